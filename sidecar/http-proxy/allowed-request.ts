@@ -1,4 +1,5 @@
-// What an allowed request is forwarded with: its output cap, the question for usage, and the reader of its answer.
+// Prepares an allowed request for forwarding: applies the output cap, requests usage in a stream, and chooses the
+// reader of the answer.
 
 import { METERED_UNITS } from '../../core/call/unit.ts';
 import type { AllowedCall } from '../call/allowed-call.ts';
@@ -15,7 +16,7 @@ import type { ProxyContext } from './proxy-context.ts';
 import type { AllowedRequest, KnownFacts, MeteredRequest } from './read-request.ts';
 import { askingForUsage, toUpstreamRequest } from './upstream-request.ts';
 
-/** Nothing is sent before it is started. */
+/** Creates the forwarding of an allowed request. Nothing is sent until its `start` is called. */
 export function createForwarding(
   context: ProxyContext,
   { messages, upstream, target, headers, trace }: ProxiedRequest,
@@ -42,7 +43,7 @@ export function createForwarding(
     request,
     toAskingRequest: splice && (() => askingForUsage(request, sent, splice)),
     decisionId,
-    // One for each, in their order.
+    // `allowed` and `calls` have the same order.
     calls: allowed.map(
       (call, at) => new ForwardedCall(call, (calls[at] as MeteredRequest).meters, cap?.mostTokens),
     ),
@@ -58,7 +59,10 @@ export function createForwarding(
   });
 }
 
-/** Whether a limit counts what only the usage of a stream tells, and the upstream is known to tell it or not known. */
+/**
+ * Whether a stream must report its usage: a limit counts tokens or dollars, and the upstream has not rejected that
+ * option before.
+ */
 export function needsUsage(
   context: ProxyContext,
   upstream: Upstream,
@@ -70,11 +74,11 @@ export function needsUsage(
   );
 }
 
-/** The cap that a strict limit left the model call of a request. */
+/** The output cap that a strict limit imposes on the model call of a request. */
 type SentOutputCap = {
-  /** As the body says it, for each answer. */
+  /** The cap for each answer, as it is written into the body. */
   readonly tokens: number;
-  /** Of all answers. */
+  /** The cap for all answers together. */
   readonly mostTokens: number;
   readonly splices: readonly Splice[];
 };

@@ -1,5 +1,6 @@
-// Calls that go on at the provider after their answer. What such a call used is learned when somebody asks the provider
-// for it, through this sidecar; until then it is charged as reserved (docs/adr/0013-responses-whose-cost-shows-later.md).
+// Tracks background jobs: calls that keep running at the provider after their response has ended. The sidecar learns a
+// job's usage when the agent polls the provider through it. Until then the job is charged as reserved
+// (docs/adr/0013-responses-whose-cost-shows-later.md).
 
 import { RESERVATION_DEADLINE_MS } from '../../core/chain/engine.ts';
 import type { Clock } from '../../runtime/clock.ts';
@@ -7,16 +8,18 @@ import type { AnswerEnd, JobState, UsageReader } from '../protocol/protocol.ts';
 import { whenRead } from '../protocol/when-read.ts';
 import type { CallEnd, ForwardedCall } from './forwarded-call.ts';
 
-/** Jobs kept at once, about 2 KB each. Beyond it the one without news for longest stays charged as reserved. */
+/**
+ * The most jobs that are tracked, about 2 KB each. Beyond that, the least recently renewed job is charged as reserved.
+ */
 export const MAX_JOBS = 4_096;
 
-/** News within this time of the last are no news. */
+/** A job is renewed at most once in this interval. */
 const RENEWAL_INTERVAL_MS = 1_000;
 
-/** Which call at which provider. An id means nothing to another agent, or at another upstream. */
+/** Identifies a job. Its id is valid only for one agent at one upstream. */
 export type JobKey = { readonly upstream: string; readonly agent: string; readonly id: string };
 
-/** What is asked of a call that was taken over. */
+/** The methods that a job needs of its call. */
 export type KeptCall = Pick<ForwardedCall, 'renew' | 'settle'>;
 
 type Job = {
@@ -27,13 +30,13 @@ type Job = {
 };
 
 /**
- * The jobs that are open. Each is settled exactly once: by the first answer about it that says it is over, or as reserved
- * when such an answer brings no usage, when there was no news of it for as long as a reservation lives, when there are
- * too many, or at the end. Whatever comes later finds nothing.
+ * The open background jobs. Each job is settled exactly once, by the first answer that reports its end. It is settled
+ * as reserved if that answer has no usage, if its reservation expires without an update, if there are too many jobs, or
+ * at shutdown. Later answers are ignored.
  */
 export class BackgroundJobs {
   readonly #clock: Clock;
-  /** The one without news for longest first. */
+  /** Ordered by last renewal, oldest first. */
   readonly #jobs = new Map<string, Job>();
   #timer: NodeJS.Timeout | undefined;
 
@@ -41,25 +44,25 @@ export class BackgroundJobs {
     this.#clock = clock;
   }
 
-  /** Jobs that are open. */
+  /** The number of open jobs. */
   get size(): number {
     return this.#jobs.size;
   }
 
-  /** True while a call of this agent is known to go on. */
+  /** Whether the job is tracked and not yet settled. */
   isOpen(key: JobKey): boolean {
     return this.#jobs.has(nameOf(key));
   }
 
   /**
-   * Takes over a call whose exchange has ended, if its answer says that it goes on; else false, and the call is still
-   * to be settled.
+   * Takes over a call whose exchange has ended, if its answer reports that it is still running. Otherwise returns
+   * false, and the caller must settle the call.
    */
   keep(owner: Omit<JobKey, 'id'>, call: KeptCall, { status, reader }: CallEnd): boolean {
     const job = reader?.job;
     if (job === undefined || job.isOver || status >= 400) return false;
     const name = nameOf({ ...owner, id: job.id });
-    // The provider names two calls alike: which one an answer is about can no longer be told.
+    // If the provider gave two calls the same id, later answers are ambiguous. So settle the earlier call now.
     this.#endAsReserved(name);
     if (this.#jobs.size >= MAX_JOBS) this.#endAsReserved(this.#jobs.keys().next().value ?? '');
     this.#renew(name, { call, status }, this.#clock.nowMs());
@@ -67,12 +70,12 @@ export class BackgroundJobs {
     return true;
   }
 
-  /** A reader of an answer about a job, over one that reads answers of its kind. */
+  /** Wraps the reader of an answer about a job, so that the answer renews or settles the job. */
   watch(key: JobKey, reader: UsageReader): UsageReader {
     return new JobReader(reader, (isEnd) => this.#hear(key, reader, isEnd));
   }
 
-  /** Settles as reserved what there was no news of for too long. */
+  /** Settles expired jobs as reserved. */
   sweep(): void {
     const nowMs = this.#clock.nowMs();
     for (const [name, { expiresAtMs }] of this.#jobs) {
@@ -82,13 +85,13 @@ export class BackgroundJobs {
     this.#schedule();
   }
 
-  /** Settles all as reserved: nobody can ask through us any more. */
+  /** Settles all jobs as reserved, because agents can no longer poll through this sidecar. */
   close(): void {
     for (const name of this.#jobs.keys()) this.#endAsReserved(name);
     clearTimeout(this.#timer);
   }
 
-  /** An answer about a job has come so far, or to its end. */
+  /** Renews or settles a job after each chunk of an answer about it, and at the end of that answer. */
   #hear({ upstream, agent, id }: JobKey, reader: UsageReader, isEnd: boolean): void {
     const news = reader.job;
     if (news?.id !== id) return;
@@ -101,7 +104,7 @@ export class BackgroundJobs {
     else if (!news.isOver && job.renewedAtMs + RENEWAL_INTERVAL_MS <= nowMs) this.#renew(name, job, nowMs);
   }
 
-  /** It goes to the end of the line. */
+  /** Extends the job's deadline and moves the job to the end of `#jobs`. */
   #renew(name: string, { call, status }: Pick<Job, 'call' | 'status'>, nowMs: number): void {
     call.renew();
     this.#jobs.delete(name);
@@ -134,12 +137,12 @@ export class BackgroundJobs {
   }
 }
 
-/** Ids and names hold no line breaks. */
+/** The map key of a job. Ids and names contain no line breaks. */
 function nameOf({ upstream, agent, id }: JobKey): string {
   return [upstream, agent, id].join('\n');
 }
 
-/** Passes an answer about a job through its reader and tells that there is news. */
+/** Passes an answer about a job to its reader, and calls back after each chunk and at the end. */
 class JobReader implements UsageReader {
   readonly #reader: UsageReader;
   readonly #heard: (isEnd: boolean) => void;

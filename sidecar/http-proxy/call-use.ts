@@ -1,4 +1,4 @@
-// What a call is charged when it ends: quota.md section 1, "settle", as far as an HTTP exchange can tell.
+// Works out what a call is charged when it ends, from what its HTTP exchange has shown.
 
 import type { Ending } from '../../core/decide/settlement.ts';
 import type { Reason } from '../../core/denial/denial.ts';
@@ -9,50 +9,54 @@ import type { UsageReader } from '../protocol/protocol.ts';
 /** Why the upstream failed, and the status that the caller got. */
 export type Failure = { readonly reason: Reason; readonly status: number };
 
-/** What is known of a call at its end. */
+/** What is known about a call when it ends. */
 export type EndedCall = {
   readonly outcome: CallOutcome;
   /** The request was written to a connection, so the upstream may have seen it. */
   readonly wasSent: boolean;
-  /** Status of the upstream's answer; 0 = none came. */
+  /** The HTTP status from the upstream; 0 if there was no response. */
   readonly status: number;
   /** Undefined for calls that are only counted. */
   readonly metered: MeteredCall | undefined;
-  /** How long the tool ran; undefined for calls of no tool. */
+  /** How long the tool ran; undefined if this is not a tool call. */
   readonly ranMs: number | undefined;
-  /** Undefined where no answer came, or none that is read. */
+  /** Undefined if there was no answer, or the answer is not parsed. */
   readonly reader: UsageReader | undefined;
-  /** The provider was asked to go on by itself, whatever becomes of the connection. */
+  /** The request asked the provider to keep running even if the connection closes. */
   readonly isBackground: boolean;
   readonly failure?: Failure | undefined;
-  /** The output tokens that its answer could have under a cap of ours; undefined where there was none. */
+  /** The output cap that the sidecar imposed, in tokens; undefined if it imposed none. */
   readonly outputCap?: number | undefined;
 };
 
-/** What it is charged, and what is known of that. */
+/** What a call is charged, and whether that is an estimate. */
 export type CallUse = {
-  /** Undefined = as reserved. */
+  /** Undefined if the call is charged as reserved. */
   readonly ending: Ending | undefined;
   readonly metered: MeteredUse | undefined;
   readonly estimated: boolean;
   readonly error: EstimateError | undefined;
-  /** The answer ended at a cap of ours. */
+  /** The answer reached the output cap that the sidecar imposed. */
   readonly isCut: boolean;
 };
 
-/** Statuses of a gateway that gave up waiting: RFC 9110, section 15.6.5, and Cloudflare's own. */
+/** Statuses of a gateway timeout: 504 (RFC 9110, section 15.6.5) and Cloudflare's 524. */
 const GATEWAY_TIMEOUTS: ReadonlySet<number> = new Set([504, 524]);
 
 const STATUSES: ReadonlySet<number> = new Set([301, 302, 303, 307, 308]);
 
 /**
- * - never sent, or sent on to another place: nothing. - a tool: the call and the time that it ran. - only counted: the request.
- * - a report of the provider that is whole: the report. One that was cut off: its input, and the output it names or the
- *   output that was seen, whichever is more.
- * - an error of the upstream, whatever its status, before anything was generated, a success without an answer, or a connection that
- *   broke before the answer: the request, no tokens. - ended well and unreadable, or in the background: as reserved.
- * - anything else, and an upstream that did not answer in time, since it may have worked all the while: the estimated input
- *   and the output that was seen.
+ * Returns what a call is charged.
+ * - Never sent, or redirected: nothing.
+ * - A tool call: the call and the time that it ran.
+ * - A call that is only counted: the request.
+ * - The provider's usage report is complete: the reported usage.
+ * - The report is incomplete: the reported input, and the larger of the reported output and the output seen.
+ * - An upstream error before any output, a success without an answer, or a connection that broke before the answer: the
+ *   request, but no tokens.
+ * - A successful answer that cannot be parsed, or a background call without usage: as reserved.
+ * - Anything else: the estimated input and the output seen. This includes a timeout, because the upstream may have been
+ *   working all that time.
  */
 export function useOf(ended: EndedCall): CallUse {
   const { metered, ranMs, reader, outputCap = Number.POSITIVE_INFINITY } = ended;
@@ -76,15 +80,15 @@ export function useOf(ended: EndedCall): CallUse {
   };
 }
 
-/** No later report could say more. */
+/** Whether the reported usage is final. */
 function isFinal({ outcome, reader }: EndedCall): boolean {
   if (reader?.job?.isOver || reader?.ending === 'whole') return true;
-  // Gemini reports the input with each chunk, and the output with the last: that may never have come.
+  // Gemini reports the input in each chunk, but the output only in the last one, which may be missing.
   const lacksOutput = reader !== undefined && reader.outputBytes > 0 && reader.usage()?.outputTokens === 0;
   return outcome === 'complete' && reader?.ending !== 'failed' && !lacksOutput;
 }
 
-/** The upstream did not do what was asked. */
+/** Whether the upstream failed without generating anything. */
 function hasFailed({ outcome, status, reader, failure, isBackground }: EndedCall): boolean {
   if (failure?.reason === 'UPSTREAM_TIMEOUT' || GATEWAY_TIMEOUTS.has(status)) return false;
   if (status >= 400 || (status === 0 && outcome === 'upstream-failed')) return true;
@@ -92,7 +96,10 @@ function hasFailed({ outcome, status, reader, failure, isBackground }: EndedCall
   return reader?.ending === 'failed' && reader.outputBytes === 0;
 }
 
-/** It was never sent, or sent on elsewhere. A tool that answers with 301 to 303 has done its work: its client only reads there. */
+/**
+ * Whether the call was never sent, or was redirected. A tool that responds with 301 to 303 has already run: its client
+ * only fetches the result from the new location.
+ */
 function isStillToMake({ wasSent, status, ranMs }: EndedCall): boolean {
   if (!wasSent) return true;
   return ranMs === undefined ? isRedirect(status) : status === 307 || status === 308;
@@ -111,7 +118,7 @@ function exact(ending: Ending): CallUse {
   return { ending, metered: undefined, estimated: false, error: undefined, isCut: false };
 }
 
-/** Whether an answer sends its client elsewhere. */
+/** Whether the status is a redirect. */
 export function isRedirect(status: number): boolean {
   return STATUSES.has(status);
 }

@@ -1,4 +1,4 @@
-// The call that a request makes: who, what, how long its caller will wait, and how often it has asked before.
+// Identifies the call that a request makes, and reads the client's timeout and retry count from its headers.
 
 import { type Call, UNKNOWN, UNREADABLE_MODEL } from '../../core/call/call.ts';
 import { clientOfCall } from '../../wire/clients.ts';
@@ -12,7 +12,7 @@ import { sessionOf } from '../protocol/session.ts';
 
 const NO_TOOLS: readonly string[] = [];
 
-/** Of a call whose body is not read. */
+/** The facts of a call whose body is not read. */
 export const NOTHING_SAID: CallFacts = {
   kind: 'HTTP',
   model: '',
@@ -24,7 +24,7 @@ export const NOTHING_SAID: CallFacts = {
   features: undefined,
 };
 
-/** Of a request that is denied before it is looked into. */
+/** The content of a request that is denied before its body is read. */
 export const NO_CONTENT: RequestContent = {
   facts: NOTHING_SAID,
   isUnreadable: false,
@@ -42,18 +42,21 @@ export type CalledTarget = {
   readonly path: string;
 };
 
-/** What the request says beside its headers. */
+/** What is known about a request apart from its headers. */
 export type RequestContent = {
   readonly facts: CallFacts;
   /** True for a paid route whose model and cost cannot be read. */
   readonly isUnreadable: boolean;
   /** Estimated input; 0 for requests whose body is not read. */
   readonly inputTokens: number;
-  /** The user whom a signed token proves; undefined without one. */
+  /** The user that a signed token has verified; undefined without a token. */
   readonly verifiedUser: string | undefined;
 };
 
-/** The call, with every attribute cleaned. User and session come from headers first, then from the protocol's own fields. */
+/**
+ * Builds the call, with every attribute sanitized. User and session come from headers or from the protocol's own body
+ * fields.
+ */
 export function identify(
   { workload, families }: { readonly workload: Workload; readonly families: Families },
   headers: ReadonlyMap<string, string>,
@@ -92,7 +95,7 @@ export function identify(
   };
 }
 
-/** After how long the client gives up, in milliseconds; Infinity where it does not say. */
+/** The client's timeout in milliseconds; Infinity if its headers state none. */
 export function patienceMs(
   { timeoutHeaders }: Pick<Service, 'timeoutHeaders'>,
   headers: ReadonlyMap<string, string>,
@@ -102,10 +105,13 @@ export function patienceMs(
   return seconds > 0 ? seconds * 1_000 : Number.POSITIVE_INFINITY;
 }
 
-/** After so long without an answer the `fetch` of Node gives up, whatever deadline an SDK on it announces. Python has no such limit. */
+/**
+ * Node's `fetch` times out after this long without a response, whatever timeout an SDK announces. Python has no such
+ * limit.
+ */
 const FETCH_PATIENCE_MS = 300_000;
 
-/** How long the call may be held, and for what: by its client's own deadline, else by the table of clients. */
+/** How long the call may be held. The client's announced timeout decides, or else the table of known clients. */
 export function holdOf(
   service: Pick<Service, 'timeoutHeaders'>,
   headers: ReadonlyMap<string, string>,
@@ -123,20 +129,21 @@ export function holdOf(
   return { maxHoldMs: MAX_HOLD_MS, isPatient, isHeldFirst, patienceMs: holdMs, personWaitMs };
 }
 
-/** The same for MCP, whose SDKs give up after 60 s. */
+/** How long an MCP call may be held. MCP SDKs time out after 60 s. */
 export const MCP_HOLD: ReturnType<typeof holdOf> = {
   maxHoldMs: holdBoundMs(60_000),
   isPatient: true,
   personWaitMs: personWaitBoundMs(60_000),
 };
 
-/** An upstream may be silent for so long where its caller does not say how long it waits. */
+/** The idle timeout for an upstream if the client announces no timeout. */
 const USUAL_SILENCE_MS = 20 * 60_000;
 const MAX_SILENCE_MS = 24 * 60 * 60_000;
 
 /**
- * How long an upstream may take to begin its answer, and be silent in it, in milliseconds: as long as the client waits. One that waits
- * for a shorter time than usual leaves by itself, and may mean the beginning alone.
+ * How long an upstream may take to start its response, or pause within it, in milliseconds. This is the client's
+ * timeout, but at least the default. A client with a shorter timeout disconnects by itself, and its timeout may cover
+ * only the start of the response.
  */
 export function silenceMs(
   service: Pick<Service, 'timeoutHeaders'>,
@@ -148,7 +155,7 @@ export function silenceMs(
     : Math.min(Math.max(patience, USUAL_SILENCE_MS), MAX_SILENCE_MS);
 }
 
-/** How often an SDK has made the call before, by its own count; undefined where it does not say. */
+/** The retry count that the SDK sends; undefined if it sends none. */
 export function repeatsOf(
   { repeatsHeader }: Pick<Service, 'repeatsHeader'>,
   headers: ReadonlyMap<string, string>,

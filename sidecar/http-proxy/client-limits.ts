@@ -1,15 +1,16 @@
-// The mode in which Claude Code shows limits by itself: it takes us for a gateway, sends its key as a bearer token, and reads how the
-// limit stands from headers that the provider has for subscriptions. `flyball run --client-limits` switches it on.
+// Supports `flyball run --client-limits`, in which Claude Code displays limits itself. Claude Code then treats the
+// sidecar as a gateway and sends its key as a bearer token. It reads the limit's usage from the headers that Anthropic
+// sends for subscriptions.
 
 import { isAdded } from '../../core/adaptive/added-rules.ts';
 import type { Standing } from '../../core/view/standing.ts';
 
-/** Percent from which the client shows a notice; the last that is passed counts. */
+/** Percentages at which the client shows a notice. The highest one that is reached applies. */
 const THRESHOLDS = [75, 95] as const;
 
 const PREFIX = 'anthropic-ratelimit-';
 
-/** Puts the key back where the upstream wants it. `headers` are alternating names and values. */
+/** Moves the key back into the header that the upstream expects. `headers` alternates names and values. */
 export function restoreKey(headers: string[], place: string): void {
   if (place !== 'x-api-key') return;
   const at = headers.findIndex((name, index) => index % 2 === 0 && name.toLowerCase() === 'authorization');
@@ -19,7 +20,10 @@ export function restoreKey(headers: string[], place: string): void {
   headers.splice(at, 2, ...(hasKey ? [] : [place, token]));
 }
 
-/** Says how the tightest limit stands, in place of the limits of the provider's account, which are not the user's. */
+/**
+ * Reports the usage of the tightest limit. Removes the headers about the provider account's limits, which are not the
+ * user's.
+ */
 export function showLimits(headers: string[], standings: readonly Standing[], wallClockMs: number): void {
   const enforced = standings.filter(({ rule }) => !rule.shadow && !isAdded(rule.limit));
   const [first, ...others] = enforced;

@@ -1,5 +1,5 @@
-// In whose words a request is refused that names no upstream: a base URL without its last part, a wrong Host, a stop.
-// SDKs show nothing of an error that is not in their own API's form.
+// Chooses the error format for a request that is denied before its upstream is known: an incomplete base URL, a wrong
+// Host, a shutdown. SDKs display an error only if it has their own API's format.
 
 import * as http from '../protocol/http/answer.ts';
 import type { Protocol } from '../protocol/protocol.ts';
@@ -7,9 +7,10 @@ import { routeOf } from '../protocol/route.ts';
 import type { Upstream } from '../upstream/upstream.ts';
 
 /**
- * Renders refusals in the words of the upstream that the path begins with (`/openai/...`, `/@agent/openai/...`,
- * `/upstream/openai/...`), else of the API that has a model call at this path (`POST /v1/messages`), else as problem
- * details. Any text may be given as `url`.
+ * Returns the function that renders the denial. `url` may be any text. The first match decides the format:
+ * - the upstream that the path starts with (`/openai/...`, `/@agent/openai/...`, `/upstream/openai/...`)
+ * - the API that has a model call at this path (`POST /v1/messages`)
+ * - problem details
  */
 export function dialectOf(
   upstreams: ReadonlyMap<string, Upstream>,

@@ -1,4 +1,15 @@
-// One request through the sidecar: read, decided, and then forwarded or answered by us.
+// One request on its way through the sidecar. Start here to follow a call.
+//
+// The methods of `Exchange` are in the order in which a request passes them:
+// 1. Identify and route: `start` verifies the user, and `#route` finds out what the path means.
+// 2. Read the body: `#readToolCall` or `#readModelCall`. A model call then passes `#checkConversation`, which detects
+//    runaways, and `#applyToolRules`. Other routes go straight to step 3.
+// 3. Decide: `#decide` estimates the cost and detects repeated calls, `#chooseModel` may switch to a cheaper model, and
+//    `#checkLimits` lets the governor allow, hold or deny (../call/pending-calls.ts).
+// 4. Respond: `#forward` sends an allowed request upstream (forwarding.ts). `#sendDenial` responds to a denied one.
+// 5. End: `#end` runs when the response closes, and releases whatever is still open.
+//
+// The methods after these handle events from outside: timers, stops, cancellations and shutdown.
 
 import type { Call } from '../../core/call/call.ts';
 import { subjectOf } from '../../core/call/subject.ts';
@@ -35,32 +46,32 @@ import type { ProxyContext } from './proxy-context.ts';
 import { type AllowedRequest, type MeteredRequest, NOT_READ, type ReadRequest } from './read-request.ts';
 import type { FollowedCall, RedirectTarget } from './redirects.ts';
 
-/** So many are kept for a request that is being read: the latest. */
+/** How many cancellations are kept for a request that is still being read. The oldest are dropped. */
 const MAX_EARLY_CANCELLATIONS = 64;
 
 export class Exchange implements OpenCall {
   place = 0;
-  /** Why we answered in the upstream's place; set before that answer is written. */
+  /** Why the sidecar responded instead of the upstream. Set before that response is written. */
   denial: Denial | undefined;
   readonly #context: ProxyContext;
   readonly #request: ProxiedRequest;
-  /** What its caller gets, whatever changes it on the way. */
+  /** The response to the client, after all edits. */
   readonly #response: InterruptibleResponse;
   #pending: PendingCalls | undefined;
   #forwarding: Forwarding | undefined;
-  /** Undefined unless the tool calls of a model's answer are decided. */
+  /** Undefined unless the tool calls in the model's answer are decided. */
   #turn: ModelTurn | undefined;
-  /** Undefined unless it is a model call, and a policy watches for runaways. */
+  /** Undefined unless this is a model call and a policy detects runaways. */
   #watched: JudgedCall | undefined;
-  /** Undefined unless a policy watches for runaways, and a repeat of it can be known. */
+  /** Undefined unless a policy detects runaways and a repeat of this call can be recognized. */
   #repeated: RepeatedCall | undefined;
-  /** Those that overtook it; undefined unless it is being read as a request to a tool server. */
+  /** Cancellations that arrived while the body of a tool request was being read; undefined at other times. */
   #earlyCancellations: Cancellation[] | undefined;
-  /** Of a compressed body: it is kept both ways. */
+  /** The decoded size of a compressed body, which is kept in both forms; otherwise 0. */
   #decodedBytes = 0;
-  /** Undefined unless its body counts among the held ones. */
+  /** Undefined unless the body is counted in `HeldBodies`. */
   #uncountBody: (() => void) | undefined;
-  /** Undefined once nothing of it is left open. */
+  /** Undefined once the exchange has ended. */
   #ended: (() => void) | undefined;
 
   constructor(context: ProxyContext, messages: Messages, target: UpstreamTarget, upstream: Upstream) {
@@ -71,7 +82,7 @@ export class Exchange implements OpenCall {
     this.#request = new ProxiedRequest(context, { request, body, response, connection }, target, upstream);
   }
 
-  /** Who calls. */
+  /** The agent that makes the request. */
   get agent(): string {
     return this.#request.agent;
   }
@@ -80,14 +91,14 @@ export class Exchange implements OpenCall {
     return [this.#pending, this.#turn, this.#watched, this.#repeated].some((each) => each?.isHeld);
   }
 
-  /** A stop that holds for one of the calls that it has sent, also after its end. */
+  /** A stop that matches one of the forwarded calls. Also valid after the exchange has ended. */
   get stoppedBy(): Stop | undefined {
     return this.#forwarding?.calls.flatMap(
       ({ allowed }) => this.#context.governor.stops.find(allowed.call) ?? [],
     )[0];
   }
 
-  /** Begins. `ended` is called once, when nothing of the call is left open. */
+  /** Starts handling the request. Calls `ended` once, when nothing of the call is open any more. */
   start(ended: () => void): void {
     this.#ended = ended;
     this.#request.messages.response.on('close', () => this.#end('client-abort'));
@@ -102,14 +113,14 @@ export class Exchange implements OpenCall {
     this.#turn?.response.tick();
   }
 
-  /** The process is stopping: a call that is held is denied now, a stream that only listens ends, others may still end by themselves. */
+  /** Called at shutdown. Denies a held call and ends a stream that only listens. Other calls may still finish. */
   stopIfHeld(): void {
     this.#turn?.stop(stopping(this.#request.messages.connection.id));
     const recorded = this.#denyIfHeld(stopping(this.#request.messages.connection.id));
     if (recorded === undefined && isListening(this.#request)) this.#endEarly('shutdown');
   }
 
-  /** Returns the denial where it was held for its limits. */
+  /** Denies the call if it is held. Returns the recorded denial if it was waiting for its limits. */
   #denyIfHeld(denial: Denial): RecordedDenial | undefined {
     this.#watched?.stop(denial);
     this.#repeated?.stop(denial);
@@ -118,7 +129,7 @@ export class Exchange implements OpenCall {
     return recorded;
   }
 
-  /** Where it is held, its body counts among the held ones until it is sent, denied or given up. */
+  /** If the call is held, counts its body in `HeldBodies` until the call is sent, denied or abandoned. */
   #countBody(call: Call | undefined, read: Buffer | undefined): void {
     if (call === undefined || this.#uncountBody !== undefined) return;
     if (!(this.#pending?.isHeld || this.#watched?.isHeld || this.#repeated?.isHeld)) return;
@@ -133,14 +144,14 @@ export class Exchange implements OpenCall {
     this.#uncountBody = undefined;
   }
 
-  /** Ends it as if its caller had left, where its request is one of these. */
+  /** Ends the exchange as if the client had disconnected, if the cancellation matches its request. */
   cancelIf(isCancelled: Cancellation): void {
     const early = this.#earlyCancellations;
     if (early !== undefined && early.push(isCancelled) > MAX_EARLY_CANCELLATIONS) early.shift();
     if (isCancelled(this.#request)) this.#endEarly('client-abort');
   }
 
-  /** Ends the response without the answer, unless that is on its way. */
+  /** Ends the response without an answer, unless the answer is already being sent. */
   #endEarly(outcome: 'client-abort' | 'shutdown'): void {
     if (!(this.#forwarding?.mayEndEarly ?? this.isHeld)) return;
     const { response } = this.#request.messages;
@@ -149,7 +160,7 @@ export class Exchange implements OpenCall {
     else sendAnswer(response, NO_EVENTS);
   }
 
-  /** Ends a call that is on its way, where a stop holds for it. A stdio server is out of reach. */
+  /** Interrupts a call in flight if a stop matches it. A call to a stdio server cannot be interrupted. */
   interruptIfStopped(): void {
     this.#watched?.denyIfStopped();
     this.#repeated?.denyIfStopped();
@@ -182,9 +193,9 @@ export class Exchange implements OpenCall {
     else this.#forwarding.end(outcome, ended);
   }
 
-  /** Who calls is known as far as it will be. */
+  /** Routes the request, once the user token, if there is one, has been checked. */
   #begin(proof: UserProof): void {
-    // Verifying a token takes a moment, in which the caller may have gone.
+    // Verifying a token is asynchronous, so the client may have disconnected.
     if (this.#ended === undefined) return;
     if (proof.kind === 'refused') {
       this.#deny(identityInvalid(proof.detail));
@@ -268,7 +279,8 @@ export class Exchange implements OpenCall {
       answer: (recorded) => this.#answer(recorded),
     });
     this.#watched = watched;
-    // V8 puts a function that is written straight into a property into the old generation, where it would keep the whole call.
+    // V8 allocates a function that is assigned directly to a property in the old generation. There it would retain the
+    // whole call.
     const onHead: InterruptibleResponse['onHead'] = (status, fields) =>
       this.denial === undefined ? watched.answered(status, fields) : fields;
     this.#response.onHead = onHead;
@@ -276,7 +288,10 @@ export class Exchange implements OpenCall {
     this.#countBody(call, parsed.facts.body);
   }
 
-  /** `body`: the decoded one, unless a note was added. */
+  /**
+   * Applies the rules on the model's tools to the request. `body` is the decoded body, perhaps with a runaway note
+   * added.
+   */
   #prepare(
     { facts, decoded, asking }: Extract<ParsedBody, { kind: 'parsed' }>,
     endpoint: Endpoint,
@@ -292,7 +307,7 @@ export class Exchange implements OpenCall {
     else this.#deny(prepared);
   }
 
-  /** Undefined where no rule looks at the tools of a model, and no call was ever withheld. */
+  /** Undefined if no rule applies to a model's tools and no tool call was ever withheld. */
   #toTurn(endpoint: Endpoint, facts: CallFacts, isFetched: boolean): ModelTurn | undefined {
     const { governor, withheld } = this.#context;
     if (endpoint.tools === undefined || (!governor.seesModelTools && withheld.isEmpty)) return undefined;
@@ -317,7 +332,7 @@ export class Exchange implements OpenCall {
     this.#request.editResponse(turn.response);
   }
 
-  /** A model call with a body of ours. */
+  /** Parses and decides a model call whose body the sidecar has rewritten. */
   #decideChanged(body: Buffer, endpoint: Endpoint): void {
     if (this.#ended === undefined) return;
     this.#request.restoreModel();
@@ -329,12 +344,12 @@ export class Exchange implements OpenCall {
     });
   }
 
-  /** A model call whose body is too large to be read. It passes where no limit needs to know what it costs. */
+  /** Decides a model call whose body is too large to read. It is allowed only if no limit needs its cost. */
   #decideUnread(body: Buffer | undefined): void {
     const read = { facts: { ...NOT_READ, body }, isUnreadable: true };
     const { request } = this.#request.meter(NOTHING_SAID, read);
     const preview = this.#context.governor.check({ ...request, callerHash: () => 0 });
-    // What forbids it may hold only for what the body says, such as another model.
+    // The rule that forbids the call might not match if the body were known, for example its model.
     if (
       preview.kind === 'deny' &&
       preview.denial.class === 'FORBIDDEN' &&
@@ -344,20 +359,20 @@ export class Exchange implements OpenCall {
     else this.#decide(read);
   }
 
-  /** Fetches the answer of a model call from where its provider has sent the caller. */
+  /** Decides the GET with which a client follows a redirect of its model call. */
   #follow(call: FollowedCall): void {
     this.#guard(this.#toTurn(call.endpoint, call.facts.calls[0] ?? NOTHING_SAID, false));
     this.#decide(call);
   }
 
-  /** Asks about a call that may go on in the background. */
+  /** Decides a request that polls a background job. */
   #ask({ endpoint, id }: Extract<Route, { kind: 'report' }>): void {
     const job = { upstream: this.#request.upstream.name, agent: this.agent, id };
     this.#guard(this.#toTurn(endpoint, NOTHING_SAID, true));
     this.#decide({ facts: NOT_READ, ...(this.#context.jobs.isOpen(job) && { endpoint, job }) });
   }
 
-  /** `asking`: see `ParsedBody`. */
+  /** Estimates the cost of the calls and checks for a repeated call. For `asking`, see `ParsedBody`. */
   #decide(read: ReadRequest, asking?: RequestFacts): void {
     const calls = read.facts.calls.map((facts) => this.#request.meter(facts, read));
     const context = this.#watched?.context ?? this.#context;
@@ -365,7 +380,7 @@ export class Exchange implements OpenCall {
     const { messages, mcp } = this.#request;
     const { body } = read.facts;
     const request = calls.length === 1 ? calls[0]?.request : undefined;
-    // Calls whose bodies were not read cannot be told apart.
+    // Repeats cannot be recognized if the body was not read.
     if (
       runaways?.plan === undefined ||
       request === undefined ||
@@ -433,7 +448,7 @@ export class Exchange implements OpenCall {
     this.#forwarding.start();
   }
 
-  /** Denies what was never decided. */
+  /** Denies a request before it reaches the governor. */
   #deny(denial: Denial): void {
     this.#answer(deny(this.#context, { call: this.#request.identify(NO_CONTENT), denial }));
   }

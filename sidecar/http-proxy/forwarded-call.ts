@@ -1,5 +1,5 @@
-// An allowed call whose answer tells what it uses. It holds no bytes of the request or of the answer, so that it may live longer
-// than the exchange that made it.
+// Tops up and settles one allowed call, from the usage in its answer. It keeps no bytes of the request or the answer,
+// so it can be kept after its exchange has ended.
 
 import { actualOf } from '../../core/decide/settlement.ts';
 import type { AllowedCall } from '../call/allowed-call.ts';
@@ -10,13 +10,13 @@ import { type EndedCall, useOf } from './call-use.ts';
 /** How the call ended. */
 export type CallEnd = Omit<EndedCall, 'metered' | 'ranMs' | 'outputCap'>;
 
-/** What a call costs and who learns from it. */
+/** The meters that estimate a call's cost and learn from its real usage. */
 export type CallMeters = {
   /** Undefined for calls that are only counted. */
   readonly metered: MeteredCall | undefined;
-  /** Undefined for calls of no tool. */
+  /** Undefined if this is not a tool call. */
   readonly tool: MeteredTool | undefined;
-  /** See `CallFacts`. */
+  /** See `CallFacts.isRefunded`. */
   readonly isRefunded?: (() => boolean) | undefined;
 };
 
@@ -25,14 +25,14 @@ export class ForwardedCall {
   readonly #meters: CallMeters;
   readonly #outputCap: number | undefined;
 
-  /** `outputCap`: the output tokens that its answer can have under a cap of ours. */
+  /** `outputCap` is the output cap that the sidecar imposed, in tokens. */
   constructor(allowed: AllowedCall, meters: CallMeters, outputCap: number | undefined) {
     this.allowed = allowed;
     this.#meters = meters;
     this.#outputCap = outputCap;
   }
 
-  /** It goes on, and so much output was seen: the reservation lives on, and what it lacks is charged now. */
+  /** Renews the reservation of a running call, and charges now for output beyond what is reserved. */
   topUp(outputBytes: number): void {
     const { metered } = this.#meters;
     if (metered === undefined) {
@@ -43,12 +43,12 @@ export class ForwardedCall {
     this.allowed.topUp(actualOf({ kind: 'used', ...used }), actualOf({ kind: 'used', ...held }));
   }
 
-  /** It is not over, whoever may have left: the reservation lives on. */
+  /** Renews the reservation of a call that is still running, even if its client has disconnected. */
   renew(): void {
     this.allowed.renew();
   }
 
-  /** Settles it. To be called once. */
+  /** Settles the call. Call this once. */
   settle(end: CallEnd): void {
     const { metered, tool, isRefunded } = this.#meters;
     const { outcome, status, failure } = end;

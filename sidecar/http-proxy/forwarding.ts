@@ -1,5 +1,5 @@
-// An allowed request on its way to its upstream, and the answer on its way back. Whatever happens, it ends once, and its calls are
-// settled then.
+// Forwards an allowed request to its upstream and streams the answer back. Whatever happens, a forwarding ends exactly
+// once, and then settles its calls.
 
 import type { Denial } from '../../core/denial/denial.ts';
 import { WatchedAnswer } from '../adaptive/watched-answer.ts';
@@ -23,31 +23,37 @@ import { appendLimitHeaders } from './limit-headers.ts';
 import type { ProxyContext } from './proxy-context.ts';
 import type { SentModelCall } from './redirects.ts';
 
-/** Informational answers forwarded; an upstream that sends more would fill our memory before its head. */
+/**
+ * The most informational (1xx) responses that are forwarded. Without a bound, an upstream could fill the sidecar's
+ * memory.
+ */
 const MAX_INFORMATIONAL = 16;
 
-/** How servers answer a field that they do not know. */
+/** The statuses with which servers reject an unknown field. */
 const UNKNOWN_FIELD: ReadonlySet<number> = new Set([400, 422]);
 
-/** What is forwarded. */
+/** Everything that is needed to forward one request. */
 export type ForwardedRequest = {
   readonly messages: Messages;
   readonly upstream: Upstream;
   readonly target: UpstreamTarget;
   readonly request: OutgoingRequest;
-  /** Makes the same, asking for usage in its stream; undefined where that is not needed. Its copy of the body is not kept. */
+  /**
+   * Creates a copy of the request that asks for usage in its stream; undefined if not needed. The copied body is not
+   * kept.
+   */
   readonly toAskingRequest: (() => OutgoingRequest) | undefined;
   readonly decisionId: string;
   readonly calls: readonly ForwardedCall[];
-  /** Undefined for other requests. */
+  /** Undefined if this is not a model call. */
   readonly modelCall: SentModelCall | undefined;
-  /** The cap on output tokens that we wrote into the body; undefined where it is the caller's. */
+  /** The output cap that the sidecar wrote into the body; undefined if the client's cap is unchanged. */
   readonly outputCap: number | undefined;
-  /** The provider goes on by itself, whatever becomes of the connection. */
+  /** The provider keeps running even if the connection closes. */
   readonly isBackground: boolean;
-  /** Its client shows how the limits stand. */
+  /** The client displays the usage of limits itself (client-limits.ts). */
   readonly showsLimits: boolean;
-  /** `usageSpliced`: the usage event is to be taken out of the answer. */
+  /** `usageSpliced` is true if the reader must remove the usage event from the answer. */
   createReader(head: AnswerHead, usageSpliced: boolean): UsageReader | undefined;
   toAnswer(recorded: RecordedDenial): Answer;
 };
@@ -63,12 +69,12 @@ export class Forwarding implements ResponseHandler {
   #status = 0;
   #informational = 0;
   #isSettled = false;
-  /** Why its answer was not passed on. */
+  /** Why the answer was not passed on. */
   #rejection: Failure | undefined;
   #isOpenStream = false;
-  /** Waits for it to be settled. */
+  /** Called when the calls are settled. */
   #ended: (() => void) | undefined;
-  /** What we asked for stands in the answer: that is not as long as the upstream says. */
+  /** The sidecar asked for usage. It removes that event from the answer, so the upstream's content-length is wrong. */
   #isAsking: boolean;
   readonly #watched: WatchedAnswer | undefined;
 
@@ -84,7 +90,7 @@ export class Forwarding implements ResponseHandler {
     );
   }
 
-  /** No answer has begun, or one of events that may end after any of them. */
+  /** True if no answer has started, or if the answer is an event stream that may end after any event. */
   get mayEndEarly(): boolean {
     return this.#state === 'sent' || (this.#state === 'answering' && this.#isOpenStream);
   }
@@ -96,7 +102,9 @@ export class Forwarding implements ResponseHandler {
     for (const { allowed } of calls) allowed.record();
   }
 
-  /** The upstream refused the request, maybe because it asked for usage, which its caller never did: it is sent again as it came. */
+  /**
+   * Sends the request again unchanged. The upstream rejected it, perhaps because the sidecar added the usage option.
+   */
   #sendUnasked(): void {
     const { upstream, request } = this.#forwarded;
     this.#isAsking = false;
@@ -104,15 +112,15 @@ export class Forwarding implements ResponseHandler {
     this.#transfer = upstream.dispatcher.dispatch(request, this);
   }
 
-  /** It goes on, whether bytes come or not: what its calls hold keeps up with them. To be called every second. */
+  /** Keeps the reservations of running calls up to date. Call this every second, even if no bytes arrive. */
   topUp(): void {
     if (this.#state === 'done') return;
     for (const call of this.#forwarded.calls) call.topUp(this.#reader?.outputBytes ?? 0);
   }
 
   /**
-   * Ends it for its caller, who has gone or is sent away, unless it has ended. Calls `ended` once it is settled: what came is
-   * read to its end before.
+   * Ends the forwarding because the client disconnected or the sidecar ends the call. Calls `ended` when the calls are
+   * settled, which is after all received bytes are read.
    */
   end(outcome: 'client-abort' | 'shutdown', ended: () => void): void {
     if (this.#isSettled) {
@@ -121,7 +129,7 @@ export class Forwarding implements ResponseHandler {
     }
     this.#ended = ended;
     if (this.#state === 'done') return;
-    // First: a held call gets its slot when it is settled, and is sent at once.
+    // Abort first: settling gives the slot to a held call, which is sent at once.
     this.#transfer?.abort();
     this.#reader?.end();
     this.#settle(outcome);
@@ -131,7 +139,10 @@ export class Forwarding implements ResponseHandler {
     return this.#forwarded.calls;
   }
 
-  /** Its answer is not passed on, or not to its end, which is recorded. Returns what its caller is told. `hasBegun`: that has a status. */
+  /**
+   * Records that the answer is not passed on, or only in part. Returns the denial for the client. `hasBegun` is true if
+   * the client has already received a status.
+   */
   reject(denial: Denial, hasBegun: boolean): Answer {
     const { decisionId, toAnswer } = this.#forwarded;
     const answer = toAnswer({ denial, decisionId });
@@ -161,16 +172,16 @@ export class Forwarding implements ResponseHandler {
     if (isRedirect(status)) this.#leadBack(out);
     if (contentLength !== undefined && !this.#isAsking) out.push('content-length', contentLength);
     this.#appendOwn(out, status);
-    // An answer before the end of the request: what else its caller sends has nowhere to go.
+    // The upstream responded before the request ended, so the rest of the request cannot be delivered.
     if (!messages.body.isComplete) this.#response.keepsAlive = false;
     this.#response.begin(status, out, reason);
-    // The head of a stream goes out at once; that of a plain answer travels with its first bytes.
+    // The head of a stream is flushed at once. The head of a plain answer is sent with its first bytes.
     if (!contentType.startsWith('text/event-stream')) return;
     this.#isOpenStream = contentLength === undefined;
     this.#response.flushHead();
   }
 
-  /** What we say of the call, beside what the provider says. */
+  /** Appends Flyball's own headers to those of the provider. */
   #appendOwn(headers: string[], status: number): void {
     const { decisionId, calls, outputCap, showsLimits } = this.#forwarded;
     if (calls.length > 0) headers.push('flyball-decision', decisionId);
@@ -180,7 +191,7 @@ export class Forwarding implements ResponseHandler {
     const [first] = calls;
     const change = first?.allowed.modelChange;
     if (change?.isShadow === false) headers.push('flyball-model', change.to);
-    // Nearly every request makes one call, and `flatMap` takes longer than all the rest here.
+    // Nearly every request makes one call, and `flatMap` is slower than everything else here.
     const standings =
       first !== undefined && calls.length === 1
         ? governor.standings(first.allowed.chain)
@@ -195,7 +206,7 @@ export class Forwarding implements ResponseHandler {
     if (at > 0) headers[at] = this.#context.redirects.lead(headers[at] ?? '', upstream, target, modelCall);
   }
 
-  /** Forwards an informational answer. Switching protocols is not forwarded, nor is a flood. */
+  /** Forwards an informational (1xx) response, except 100, 101 and any beyond `MAX_INFORMATIONAL`. */
   #inform({ status, fields }: ResponseHead): void {
     if (status > 101 && ++this.#informational <= MAX_INFORMATIONAL)
       this.#response.inform(status, readAnswerHeaders(fields).forwarded);
@@ -203,7 +214,7 @@ export class Forwarding implements ResponseHandler {
 
   onData(data: Buffer): void {
     const reader = this.#reader;
-    // What the reader does not change, the caller need not wait for.
+    // If the reader does not change the bytes, write them first, so that the client does not wait for it.
     this.#response.write((this.#isAsking ? reader?.push(data) : undefined) ?? data);
     if (!this.#isAsking) reader?.push(data);
     this.#watched?.data(reader);
@@ -217,7 +228,7 @@ export class Forwarding implements ResponseHandler {
     }
   }
 
-  /** Goes on when neither the caller nor the reader is behind. */
+  /** Resumes the transfer when neither the client nor the reader applies backpressure. */
   #resume(): void {
     if (!this.#response.isBehind && !this.#reader?.isBehind) this.#transfer?.resume();
   }
@@ -225,12 +236,12 @@ export class Forwarding implements ResponseHandler {
   onEnd(data: Buffer, trailers: Fields): void {
     const forwarded = trailers.length === 0 ? trailers : readAnswerHeaders(trailers).forwarded;
     this.#response.end(this.#isAsking ? this.#readLast(data) : data, forwarded);
-    // The caller waits for none of this.
+    // The response has ended, so the rest adds no latency.
     if (!this.#isAsking) this.#readLast(data);
     this.#settle('complete');
   }
 
-  /** Returns the last bytes for the caller. */
+  /** Reads the end of the answer. Returns the last bytes for the client. */
   #readLast(data: Buffer): Buffer {
     const reader = this.#reader;
     const out = reader === undefined || data.length === 0 ? data : reader.push(data);
@@ -241,7 +252,7 @@ export class Forwarding implements ResponseHandler {
   onError(error: unknown): void {
     if (this.#state === 'done') return;
     if (this.#state === 'answering') {
-      // Too late for an answer of ours: the caller sees what we saw, a transfer that broke.
+      // It is too late for an error response. The client sees a broken transfer, as the sidecar did.
       this.#reader?.end();
       this.#settle('upstream-broken', { reason: upstreamFailed(error, true).reason, status: this.#status });
       this.#response.destroy();
@@ -250,7 +261,7 @@ export class Forwarding implements ResponseHandler {
     this.#fail(error);
   }
 
-  /** No answer came. */
+  /** Responds with an error if the upstream failed before its response started. */
   #fail(error: unknown): void {
     const { decisionId, toAnswer } = this.#forwarded;
     const denial: Denial = upstreamFailed(error, this.#wasSent);
@@ -259,11 +270,12 @@ export class Forwarding implements ResponseHandler {
     sendAnswer(this.#response, answer);
   }
 
-  /** Settles it as soon as what came is read. */
+  /** Settles the calls as soon as all received bytes are read. */
   #settle(outcome: CallOutcome, failure?: Failure): void {
     this.#state = 'done';
     whenRead(this.#reader, () => {
-      // Who leaves behind the last word has had a whole answer. Who runs the server itself leaves to say so.
+      // A client that disconnects after the final event has the whole answer. The wrapper of a stdio server disconnects
+      // to signal that the call has ended.
       const isOver = this.#reader?.ending === 'whole' || this.#forwarded.upstream.isStdio;
       const isWhole = outcome === 'client-abort' && isOver;
       if (outcome === 'complete') this.#watched?.end(this.#reader);
@@ -273,7 +285,7 @@ export class Forwarding implements ResponseHandler {
     });
   }
 
-  /** A call that goes on in the background is settled by whoever learns of its end. */
+  /** A background call that is still running is handed to `BackgroundJobs`, which settles it later. */
   #settleCalls(outcome: CallOutcome, failure: Failure | undefined): void {
     const { calls, isBackground, upstream } = this.#forwarded;
     const end = {

@@ -1,23 +1,23 @@
-// One pass over the headers of a message: what is forwarded, and what we need to know.
+// Reads the headers of a message in one pass: selects those to forward, and extracts those that the sidecar needs.
 
 import { detached, type Fields, fieldValue, withoutFields } from '../http1/fields.ts';
 import { type HeaderRoles, ROLES, type Role } from '../identity/header-roles.ts';
 
-/** What one pass over a request's headers yields. */
+/** The result of reading a request's headers. */
 export type RequestHeaders = {
   /** Alternating names and values for the upstream. */
   readonly forwarded: string[];
-  /** Lower-case lookup of the headers that must be single, and of the one that names the client. */
+  /** By lower-case name: the headers that may occur only once, and the header that identifies the client. */
   readonly single: ReadonlyMap<string, string>;
-  /** The first header that came twice although it must be single; undefined = none. */
+  /** The first header that occurred twice although it may occur only once; undefined if there is none. */
   readonly repeated: { readonly name: string; readonly role: 'identity' | 'reading' } | undefined;
   /** Position of accept-encoding's value in `forwarded`; -1 when absent. */
   acceptEncodingAt: number;
 };
 
 /**
- * Reads a request's raw headers (alternating names and values). Our own headers and the one that carries user tokens
- * never reach the upstream.
+ * Reads a request's raw headers (alternating names and values). Flyball's own headers and the header with the user
+ * token are never forwarded.
  */
 export function readRequestHeaders(
   raw: readonly string[],
@@ -29,15 +29,15 @@ export function readRequestHeaders(
   return pass;
 }
 
-/** Say something of one body. */
+/** Headers that describe one particular body. */
 const OF_THE_BODY = ['content-encoding', 'content-md5', 'content-digest', 'digest', 'idempotency-key'];
 
-/** The headers of the same request with another body, which is not compressed. */
+/** The headers for the same request with another, uncompressed body. */
 export function forOtherBody(headers: RequestHeaders): RequestHeaders {
   return withForwarded(headers, withoutFields(headers.forwarded, OF_THE_BODY));
 }
 
-/** The headers of the same request, of which the upstream gets these. */
+/** The same headers, with another list to forward. */
 export function withForwarded(headers: RequestHeaders, forwarded: string[]): RequestHeaders {
   const nameAt = forwarded.findIndex((name, at) => at % 2 === 0 && name.toLowerCase() === 'accept-encoding');
   return { ...headers, forwarded, acceptEncodingAt: nameAt < 0 ? -1 : nameAt + 1 };
@@ -83,15 +83,15 @@ class RequestPass implements RequestHeaders {
   }
 }
 
-/** Servers that read headers as variables of an environment take `-` and `_` for the same. */
+/** Servers that map headers to environment variables treat `-` and `_` alike. */
 const OURS = /^flyball[-_]/;
 
-/** Headers of one connection, those that its Connection header names, and ours. */
+/** Whether a header is not forwarded: hop-by-hop headers, those named in Connection, and Flyball's own. */
 function staysHere(lower: string, role: Role | undefined, named: ReadonlySet<string> | undefined): boolean {
   return role === 'hop' || (lower[0] === 'f' && OURS.test(lower)) || named?.has(lower) === true;
 }
 
-/** What one pass over an answer's headers yields. */
+/** The result of reading a response's headers. */
 export type AnswerHeaders = {
   /** Alternating names and values for the caller, without content-length. */
   readonly forwarded: string[];
@@ -101,7 +101,10 @@ export type AnswerHeaders = {
   readonly contentLength: string | undefined;
 };
 
-/** Reads the headers or the trailers of an answer; names are forwarded in lower case. Nobody but us may speak as flyball. */
+/**
+ * Reads the headers or trailers of a response. Names are forwarded in lower case. `flyball-` headers are dropped, so
+ * that an upstream cannot pose as Flyball.
+ */
 export function readAnswerHeaders(fields: Fields): AnswerHeaders {
   const forwarded: string[] = [];
   const named = namedByConnection(fields);
@@ -119,7 +122,7 @@ export function readAnswerHeaders(fields: Fields): AnswerHeaders {
   return { forwarded, contentType: contentType ?? '', contentEncoding: contentEncoding ?? '', contentLength };
 }
 
-/** Headers that Connection headers name besides the usual ones; undefined where there are only the usual ones. */
+/** The header names listed in Connection; undefined if it is absent, `keep-alive` or `close`. */
 function namedByConnection(fields: Fields): Set<string> | undefined {
   const value = fieldValue(fields, 'connection');
   return value === undefined || value === 'keep-alive' || value === 'close'
@@ -134,7 +137,7 @@ function tokens(value: string): string[] {
     .map((token) => token.trim());
 }
 
-/** Undefined when nothing is left. */
+/** Removes Flyball's members from a baggage header. Returns undefined if none are left. */
 function withoutOurBaggage(value: string): string | undefined {
   const kept = value
     .split(',')

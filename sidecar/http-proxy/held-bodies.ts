@@ -1,12 +1,13 @@
-// The bodies of held requests, bounded in bytes. All calls of a sidecar have one priority, so whoever keeps the most gives way.
+// Bounds the memory used by the bodies of held requests. All calls in a sidecar have the same priority, so the caller
+// that uses the most memory is shed first.
 
 import type { Subject } from '../../core/call/subject.ts';
 
-/** Held requests keep at most so many bodies of the largest size that is read, and never less room than this. */
+/** The bound is this many bodies of the maximum size, but at least `LEAST_BYTES`. */
 const LARGEST_BODIES = 4;
 const LEAST_BYTES = 128 * 2 ** 20;
 
-/** The bound that goes with `--max-body`. */
+/** The bound for a given `--max-body`. */
 export function maxHeldBytes(maxBodyBytes: number): number {
   return Math.max(LEAST_BYTES, LARGEST_BODIES * maxBodyBytes);
 }
@@ -14,7 +15,7 @@ export function maxHeldBytes(maxBodyBytes: number): number {
 /** Denies a held request. */
 type Shed = () => void;
 
-/** All requests, those of a party, a user or a session, or one request. */
+/** A node in the tree of held bytes: all requests, a party, a user, a session, or one request. */
 type Group = { bytes: number; readonly members: Map<string | Shed, Group>; shed?: Shed };
 
 export class HeldBodies {
@@ -26,8 +27,9 @@ export class HeldBodies {
   }
 
   /**
-   * Counts a request until the returned function is called. Beyond the bound some `shed` is called, before more is read but not within
-   * this call: that of the largest request of the session, of the user, of the party that keeps the most; of equal ones the newest.
+   * Counts a request until the returned function is called. If the bound is exceeded, requests are shed in a microtask,
+   * before more is read. The choice goes down the tree: the largest party, its largest user, session and request. Among
+   * equals it takes the newest.
    */
   add({ party, user, session }: Subject, bytes: number, shed: Shed): () => void {
     const path: { readonly parent: Group; readonly name: string | Shed; readonly group: Group }[] = [];
@@ -51,7 +53,7 @@ export class HeldBodies {
       remove();
       shed();
     };
-    // Not now: the governor may be in the middle of waking the very call that has to go.
+    // Deferred, because the governor may be waking the very call that must be shed.
     if (this.#all.bytes > this.#maxBytes) queueMicrotask(() => this.#makeRoom());
     return remove;
   }

@@ -1,11 +1,11 @@
-// Denials of what only HTTP knows: upgrades, paths and bodies.
+// Denials that are specific to HTTP: upgrades, unknown paths and large bodies.
 
 import { hashString } from '../../core/common/hash-string.ts';
 import { unavailable } from '../../core/decide/deny.ts';
 import type { Denial } from '../../core/denial/denial.ts';
 import { denial } from '../call/denials.ts';
 
-/** The connection was to be used for something that cannot be metered. `protocol` is what was asked for. */
+/** Denies an upgrade or CONNECT, whose traffic cannot be metered. `protocol` is the requested protocol. */
 export function upgradeNotForwarded(protocol: string | undefined): Denial {
   const isWebSocket = protocol?.toLowerCase().includes('websocket') === true;
   return denial('INVALID', 'UPGRADE_NOT_FORWARDED', isWebSocket ? NO_WEBSOCKETS : NO_UPGRADES);
@@ -16,18 +16,18 @@ const NO_WEBSOCKETS =
 const NO_UPGRADES =
   'Protocol upgrades and CONNECT are not forwarded, since calls inside cannot be metered: send each call over HTTP/1.1 to a base URL of this sidecar.';
 
-/** A path that leads nowhere. */
+/** Denies a request for an unknown path. */
 export function unknownRoute(detail: string): Denial {
   return denial('INVALID', 'UNKNOWN_ROUTE', detail);
 }
 
-/** The body is larger than `maxBytes`, as sent or as decoded, and a limit counts what it says. */
+/** Denies a body larger than `maxBytes`, as sent or as decoded, when a limit needs its content. */
 export function bodyTooLarge(maxBytes: number): Denial {
   const detail = `The request body is larger than ${maxBytes} bytes, so its tokens cannot be counted for a limit: send less, or raise --max-body (FLYBALL_MAX_BODY).`;
   return denial('TOO_LARGE', 'BODY_TOO_LARGE', detail);
 }
 
-/** A held request gives way. Callers on different connections are told different waits. */
+/** Denies a held request to free memory. The wait has jitter that depends on the connection. */
 export function tooMuchHeld(connectionId: number): Denial {
   const detail = 'The requests that wait take too much memory, and this caller has the most of them.';
   return unavailable('TOO_MUCH_HELD', hashString(String(connectionId)), detail);

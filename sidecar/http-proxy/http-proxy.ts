@@ -1,4 +1,5 @@
-// The HTTP port of the sidecar: base URLs for the providers, upstreams by name, and the agent's own view.
+// The sidecar's HTTP port, where every HTTP call enters. It serves the providers' base URLs, named upstreams and the
+// sidecar's own endpoints. Each request to an upstream becomes an `Exchange` (exchange.ts).
 
 import { UNKNOWN } from '../../core/call/call.ts';
 import { rememberLast } from '../../core/common/remember-last.ts';
@@ -51,24 +52,26 @@ export type HttpProxyOptions = Omit<
   readonly log: Pick<Log, 'warn'>;
   readonly providers: readonly Provider[];
   readonly upstreams: ReadonlyMap<string, Upstream>;
-  /** Which names may stand in a path. */
+  /** The agent names that are accepted in a path. */
   readonly roster: AgentRoster;
-  /** Time for the head of a request, and for the whole of it. */
+  /** Timeouts for the head of a request, and for the whole request. */
   readonly headersTimeoutMs: number;
   readonly requestTimeoutMs: number;
 } & OpenedTasks;
 
-/** Time for the last large answers to be read to their end, so that they are settled: they take milliseconds. */
+/**
+ * At shutdown, the time to finish reading large answers so that their calls are settled. It usually takes milliseconds.
+ */
 const READING_MS = 2_000;
 
-/** Time for the ends of tasks to be stored and sent. */
+/** At shutdown, the time to store and send the results of tasks. */
 const LAST_RESPONSES_MS = 1_000;
 
-/** Idle connections of the agent are cheap, and closing one under a request in flight is not. */
+/** Long, because idle connections are cheap, and closing one just as the agent sends a request fails that request. */
 const KEEP_ALIVE_MS = 65_000;
 const MAX_HEADER_BYTES = 16 * 1_024;
 
-/** Time between looks at how much open calls have used so far. */
+/** How often the reservations of open calls are topped up. */
 const TOP_UP_INTERVAL_MS = 1_000;
 
 /** Serves one sidecar's HTTP port. */
@@ -117,7 +120,7 @@ export class HttpProxy {
     }, TOP_UP_INTERVAL_MS).unref();
   }
 
-  /** Calls in progress: being read, held, or sent and not answered to their end. */
+  /** The number of calls in progress: being read, held, or waiting for the end of their answer. */
   get openCalls(): number {
     return this.#open.size;
   }
@@ -132,13 +135,13 @@ export class HttpProxy {
     return counts;
   }
 
-  /** Ends the calls on their way for which a stop holds. */
+  /** Interrupts the calls in flight that a stop matches. */
   interruptStopped(): void {
     for (const exchange of this.#open.all()) exchange.interruptIfStopped();
     this.#options.tasks.interruptStopped();
   }
 
-  /** From `listen` to `close`. */
+  /** True from `listen` until `close`. */
   get isTakingCalls(): boolean {
     return this.#server.isListening;
   }
@@ -149,21 +152,21 @@ export class HttpProxy {
   }
 
   /**
-   * Takes no new calls, gives open ones `graceMs` to end, then ends them. Held calls are refused at once. Resolves when
-   * every call is settled and every connection closed.
+   * Shuts down gracefully: accepts no new calls, gives open calls `graceMs` to finish, then ends them. Held calls are
+   * denied at once. Resolves when every call is settled and every connection is closed.
    */
   async close(graceMs: number): Promise<void> {
     const closed = this.#server.close();
     this.#options.tasks.drain();
     for (const exchange of this.#open.all()) exchange.stopIfHeld();
     if (this.#open.size > 0) await this.#idle(graceMs);
-    // First, so that they end with the true reason. Who opened them waits for the writes.
+    // Stop tasks first, so that they record the true reason. The code that opened the tasks awaits their writes.
     void this.#options.tasks.stop();
     for (const exchange of this.#open.all()) exchange.stop();
     if (this.#open.size > 0) await this.#idle(READING_MS);
     clearInterval(this.#toppingUp);
     this.#context.jobs.close();
-    // Who waits for a task is answered after its call has ended.
+    // A client that waits for a task gets its response only after the task's call has ended.
     this.#server.finishConnections();
     const breaking = setTimeout(() => this.#server.destroyConnections(), LAST_RESPONSES_MS);
     await closed;
@@ -245,7 +248,7 @@ export class HttpProxy {
   }
 
   #cancel(isCancelled: Cancellation): void {
-    // Held calls first: the end of another would give them its slot.
+    // Cancel held calls first. Otherwise a cancelled running call would give them its slot.
     const open = this.#open.all();
     for (const exchange of [...open.filter(({ isHeld }) => isHeld), ...open]) exchange.cancelIf(isCancelled);
   }
@@ -259,7 +262,9 @@ export class HttpProxy {
     sendAnswer(response, this.#answer(reason, request, agent));
   }
 
-  /** The answer to what never became a call of an agent. It is a decision all the same, with an id and a line. */
+  /**
+   * Denies a request that never became an exchange. The denial still gets a decision id and a line in the decision log.
+   */
   #answer(reason: Denial, request: RequestHead | undefined, agent?: string): Answer {
     const { clock } = this.#context;
     const call = identify(this.#context, NO_HEADERS, { ...NO_TARGET, agent }, NO_CONTENT);

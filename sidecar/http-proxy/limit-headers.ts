@@ -11,12 +11,12 @@ import { limitName } from '../../core/denial/violation.ts';
 import type { LimitRule } from '../../core/policy/plan.ts';
 import type { Standing } from '../../core/view/standing.ts';
 
-/** Limits named in one answer; the tightest come first. */
+/** The most limits that one response lists. The tightest come first. */
 const MAX_LIMITS = 4;
 
 const texts = new WeakMap<LimitRule, LimitText>();
 
-/** Appends the header pairs for these limits. Nothing is appended where no limit is enforced: Shadow does not speak. */
+/** Appends the headers for these limits. Limits of Shadow policies are left out. */
 export function appendLimitHeaders(headers: string[], standings: readonly Standing[]): void {
   const enforced = standings.filter(({ rule }) => !rule.shadow);
   if (enforced.length === 0) return;
@@ -25,7 +25,7 @@ export function appendLimitHeaders(headers: string[], standings: readonly Standi
   if (fields.warning !== '') headers.push('flyball-warning', fields.warning);
 }
 
-/** One standing per limit name, the tightest window of it, tightest limits first. */
+/** Picks the tightest window of each limit, and sorts the tightest limits first. */
 function tightest(standings: readonly Standing[]): readonly Standing[] {
   if (standings.length === 1) return standings;
   const picked: Standing[] = [];
@@ -33,7 +33,7 @@ function tightest(standings: readonly Standing[]): readonly Standing[] {
   return picked.length > MAX_LIMITS ? picked.slice(0, MAX_LIMITS) : picked;
 }
 
-/** Most answers name few limits of like use, so each standing goes in at the end and past few others. */
+/** An insertion sort: most responses have few limits with similar usage, so an entry moves only a little. */
 function insert(picked: Standing[], standing: Standing): void {
   const same = indexOfLimit(picked, standing.rule);
   if (same >= 0) {

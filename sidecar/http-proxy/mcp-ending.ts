@@ -1,4 +1,4 @@
-// MCP requests that nobody waits for, although their connections stay open.
+// Recognizes MCP requests that can be ended early: cancelled requests, and streams that only listen.
 
 import { fieldValue } from '../http1/fields.ts';
 import type { Messages } from '../http1/request-handler.ts';
@@ -6,10 +6,13 @@ import { idOf, type McpBody } from '../protocol/mcp/message.ts';
 import type { Answer } from '../protocol/protocol.ts';
 import type { Upstream } from '../upstream/upstream.ts';
 
-/** For such a request. A broken connection would end the whole session of some clients. */
+/**
+ * The response to such a request: an empty event stream. A broken connection would end the whole session in some
+ * clients.
+ */
 export const NO_EVENTS: Answer = { status: 200, headers: [['content-type', 'text/event-stream']], body: '' };
 
-/** What cancelling needs to know of a request. */
+/** The fields of a request that cancellation needs. */
 type McpRequest = {
   readonly agent: string;
   readonly upstream: Upstream;
@@ -17,18 +20,19 @@ type McpRequest = {
   readonly mcp: McpBody | undefined;
 };
 
-/** Whether a request is one of those that a notice names. */
+/** Whether a cancellation notification names this request. */
 export type Cancellation = (request: McpRequest) => boolean;
 
 /**
- * Which requests this one cancels; undefined where it names none. Outside a session every client counts from the same id, and a
- * request in a batch shares its response with others: neither is cancelled.
+ * Returns a test for the requests that this notification cancels; undefined if it cancels none. Requests outside a
+ * session are never cancelled, because all clients use the same ids. Requests in a batch are not either, because they
+ * share one response.
  */
 export function cancelledBy(notice: McpRequest): Cancellation | undefined {
   const notices = notice.mcp?.messages.filter(({ method }) => method === 'notifications/cancelled');
   const session = notices?.length ? sessionOf(notice) : undefined;
   if (notices === undefined || session === undefined) return undefined;
-  // The notice may be large, and its cancellation is kept for a while.
+  // The cancellation is kept for a while, so it must not retain the notification, which may be large.
   const { upstream, agent } = notice;
   const ids = notices.flatMap(({ params }) => idOf({ id: params.requestId }) ?? []);
   return (request) =>
@@ -39,7 +43,10 @@ export function cancelledBy(notice: McpRequest): Cancellation | undefined {
     sessionOf(request) === session;
 }
 
-/** Whether it only waits for what the server may have to say one day. A resumed stream may bring the result of a call. */
+/**
+ * Whether the request only listens for messages from the server. A resumed stream does not count: it may deliver a
+ * call's result.
+ */
 export function isListening({ mcp, messages: { request } }: McpRequest): boolean {
   if (mcp === undefined || mcp.isBatch) return false;
   return request.method === 'GET'

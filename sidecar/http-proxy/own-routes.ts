@@ -1,4 +1,4 @@
-// The sidecar's own endpoints: what an agent may ask about itself, and an operator about all.
+// The sidecar's own endpoints: an agent's view of itself, and the view of all agents in `/v1/top`.
 
 import type { Denial } from '../../core/denial/denial.ts';
 import type { ProviderAddress } from '../../wire/base-urls.ts';
@@ -18,14 +18,14 @@ const UNKNOWN_DECISION = 'No decision of this id is remembered; older ones are i
 const OWN_PATHS =
   '/upstream/NAME/..., /v1/about, /v1/limits, /v1/usage, /v1/tasks, /v1/decisions/ID, and without an agent /v1/top.';
 
-/** What the answers are made from. */
+/** The sources of the responses. */
 type OwnContext = {
   readonly own: OwnRoutes;
   readonly userTokens: UserTokens;
   readonly providers: readonly ProviderAddress[];
 };
 
-/** Answers `GET` of our own paths; refuses everything else. */
+/** Responds to GET and HEAD on the sidecar's own paths. Denies every other request. */
 export function answerOwn(
   { own, userTokens, providers }: OwnContext,
   { request, response }: Messages,
@@ -34,7 +34,7 @@ export function answerOwn(
 ): void {
   const isRead = request.method === 'GET' || request.method === 'HEAD';
   if (isRead && target.path.startsWith(DECISIONS)) {
-    // Asking is no call: what is not remembered is told without a decision of its own.
+    // A lookup is not a call, so an unknown id gets a plain 404 and no decision of its own.
     const decision = own.decision(target.path.slice(DECISIONS.length), target.agent);
     if (decision !== undefined) sendJson(response, 200, decision);
     else sendJson(response, 404, { title: 'Not Found', status: 404, detail: UNKNOWN_DECISION });
@@ -66,7 +66,7 @@ function limitsQuery(
   return { agent, verifiedUser, user: header('flyball-user'), session: header('flyball-session') ?? run };
 }
 
-/** Undefined where there is none. */
+/** Undefined if the path has no view. */
 function viewOf(own: OwnRoutes, { agent, path }: OwnTarget): unknown {
   switch (path) {
     case '/v1/about':

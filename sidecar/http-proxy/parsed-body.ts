@@ -1,4 +1,5 @@
-// The body of a model call: read whole, decoded for reading, parsed; forwarded as it came, unless it must ask for usage.
+// Reads, decodes and parses the body of a model call. The original bytes are forwarded, unless the sidecar must add the
+// usage option.
 
 import type { Denial } from '../../core/denial/denial.ts';
 import { inSlices, type Steps } from '../../runtime/slices.ts';
@@ -11,22 +12,28 @@ import type { Endpoint, RequestFacts } from '../protocol/protocol.ts';
 import { type ReadTurn, readTurnInSteps } from '../protocol/turns/turn-reader.ts';
 
 export type ParsedBody =
-  /** `asking`: of a compressed request whose stream has no usage unless it is asked for, the same with the decoded body. */
+  /**
+   * `asking` is set for a compressed request whose stream reports usage only on request. It has the same facts with the
+   * decoded body.
+   */
   | {
       readonly kind: 'parsed';
       readonly facts: RequestFacts;
       readonly decoded: Buffer;
-      /** Undefined where it was not asked for, or there is no history. */
+      /** Undefined if `readsTurn` was false, or the request has no history. */
       readonly turn: ReadTurn | undefined;
       readonly asking?: RequestFacts | undefined;
     }
   | { readonly kind: 'refused'; readonly denial: Denial }
-  /** It is larger than is read. `body` is all of it where it came whole and is larger only when it is decoded; else it is still to be sent. */
+  /**
+   * The body exceeds `maxBytes`. `body` is set if only its decoded form is too large; otherwise it is still to be
+   * streamed.
+   */
   | { readonly kind: 'too-large'; readonly body: Buffer | undefined };
 
 type ReadBody = Exclude<ParsedBody, { kind: 'too-large' }>;
 
-/** How bodies are read. `maxBytes` bounds one as sent and as decoded. */
+/** How bodies are read. `maxBytes` bounds a body both as sent and as decoded. */
 export type BodyReading = {
   readonly endpoint: Endpoint;
   readonly maxBytes: number;
@@ -34,8 +41,8 @@ export type BodyReading = {
 };
 
 /**
- * Reads and parses, a large body in slices; calls `done` once, unless the caller leaves first. Of a declared length above the bound
- * nothing is asked for.
+ * Reads and parses a body, in slices if it is large. Calls `done` once, unless the client disconnects first. Reads
+ * nothing if the declared length exceeds `maxBytes`.
  */
 export function readParsedBody(
   messages: Messages,
@@ -68,7 +75,7 @@ export function readParsedBody(
   }, maxBytes);
 }
 
-/** Parses a body of our own making, in the same way. */
+/** Parses a body that the sidecar has rewritten. */
 export function parseChanged(
   { connection }: Messages,
   body: Buffer,
@@ -78,7 +85,7 @@ export function parseChanged(
   inSlices(parse(body, body, { endpoint, readsTurn: false }), connection, done);
 }
 
-/** Parses what was decoded; what is sent is `sent`, unless it could be read as it came. */
+/** Parses `decoded`. The facts carry `sent`, the bytes to forward, which cannot be edited if they are compressed. */
 function* parse(
   decoded: Buffer,
   sent: Buffer,

@@ -1,4 +1,5 @@
-// The routes of `run` and `serve` that are for the person at the terminal. What changes something needs the confirmation code.
+// The routes of `run` and `serve` for the person at the terminal. Routes that change something need the confirmation
+// code.
 
 import type { PrivateRoutes } from '../../runtime/health-server.ts';
 import { fieldValue } from '../http1/fields.ts';
@@ -9,7 +10,10 @@ import { sendAnswer, toJsonAnswer } from '../response/answer-sender.ts';
 /** `views` answer GET, `actions` POST. */
 export type PersonRoutes = PrivateRoutes & { readonly confirmation: Confirmation };
 
-/** 401: the code is wrong or missing. 403: the process has shown none. False where the request is for none of these routes. */
+/**
+ * Responds to one of these routes, or returns false. Sends 401 if the code is wrong or missing, and 403 if the process
+ * has shown no code.
+ */
 export function answerPerson(
   { confirmation, views = {}, actions = {} }: PersonRoutes,
   { request, response }: Messages,
@@ -18,7 +22,7 @@ export function answerPerson(
   const route = request.method === 'POST' ? actions[pathname] : request.method === 'GET' && views[pathname];
   if (!route) return false;
   const send = (status: number, body: unknown): void => sendAnswer(response, toJsonAnswer(status, body));
-  // Also where any code will do the header must be there: a web page cannot send it.
+  // The header is required even if any code is accepted, because a web page cannot send it.
   const code = fieldValue(request.fields, CODE_HEADER);
   if (request.method === 'GET' || (code !== undefined && isConfirmed(confirmation, code)))
     Promise.resolve(searchParams)

@@ -1,4 +1,4 @@
-// A request to an upstream as far as it is known: who calls, what its calls cost, and in which protocol it is denied.
+// The state of one request to an upstream: who calls, what its calls cost, and the format of its denials.
 
 import type { Call } from '../../core/call/call.ts';
 import { createReportCost, createRequestCost, LEARNED } from '../../core/call/cost.ts';
@@ -43,10 +43,10 @@ export class ProxiedRequest {
   verifiedUser: string | undefined;
   /** Undefined unless the request is MCP. */
   mcp: McpBody | undefined;
-  /** Undefined unless it is sampled. */
+  /** Undefined unless the request is sampled for tracing. */
   trace: CallTrace | undefined;
   readonly #context: ProxyContext;
-  /** Undefined while it has the model that it asked for. */
+  /** Undefined while the request has its original model. */
   #changed: { readonly model: string; readonly askedTarget: UpstreamTarget } | undefined;
 
   constructor(context: ProxyContext, messages: Messages, target: UpstreamTarget, upstream: Upstream) {
@@ -67,26 +67,26 @@ export class ProxiedRequest {
     return this.target.agent ?? this.#context.workload.agent;
   }
 
-  /** Leads the answer through this writer, uncompressed. */
+  /** Sends the response through this writer, and asks the upstream not to compress it. */
   editResponse(response: ResponseWriter): void {
     this.messages = { ...this.messages, response };
     askUncompressed(this.headers);
   }
 
-  /** It goes to another model than it asked for, with this target and these headers. */
+  /** Switches the request to another model, with this target and these headers. */
   changeModel(model: string, target: UpstreamTarget, headers: RequestHeaders): void {
     this.#changed = { model, askedTarget: this.#changed?.askedTarget ?? this.target };
     this.target = target;
     this.headers = headers;
   }
 
-  /** It is made again, for the model that it asked for. */
+  /** Switches back to the original model, before the request is made again. */
   restoreModel(): void {
     this.target = this.#changed?.askedTarget ?? this.target;
     this.#changed = undefined;
   }
 
-  /** Reads it as a request to a tool server. See `ToolRequestReader.read`. */
+  /** Reads the body as a request to a tool server. See `ToolRequestReader.read`. */
   readTool(pathNames: readonly string[], done: (read: ToolRequest) => void): void {
     const { messages, upstream, target, verifiedUser } = this;
     const identify = (facts: CallFacts): Call => this.identify({ ...NO_CONTENT, facts, verifiedUser });
@@ -101,7 +101,7 @@ export class ProxiedRequest {
     });
   }
 
-  /** Who makes the tool calls in the answer to this model call. */
+  /** The caller to whom the tool calls in this model call's answer are attributed. */
   toModelCaller(facts: CallFacts): ModelCaller {
     return {
       call: this.identify({
@@ -115,7 +115,7 @@ export class ProxiedRequest {
     };
   }
 
-  /** One of its calls, ready to be decided. */
+  /** Estimates the cost of one of the request's calls, and prepares it for the decision. */
   meter(facts: CallFacts, { facts: request, isUnreadable = false, job }: ReadRequest): MeteredRequest {
     const { meter, tools } = this.#context;
     const { service, isRegional } = this.upstream;
@@ -155,7 +155,7 @@ export class ProxiedRequest {
     return this.trace === undefined ? call : { ...call, trace: this.trace };
   }
 
-  /** A denial in the protocol of its caller. */
+  /** Renders a denial in the client's protocol. */
   toAnswer({ denial, decisionId }: RecordedDenial): Answer {
     const { service } = this.upstream;
     const attempt = 1 + (repeatsOf(service, this.headers.single) ?? 0);
@@ -165,7 +165,7 @@ export class ProxiedRequest {
     return service.protocol.toAnswer(denial, { decisionId, wallClockMs, attempt, form });
   }
 
-  /** An answer of `toAnswer` as the last event of a stream. */
+  /** Renders a denial response as the last event of a stream. */
   toErrorEvent({ body }: Answer): string {
     if (this.mcp) return `event: message\ndata: ${body}\n\n`;
     return (
@@ -174,13 +174,13 @@ export class ProxiedRequest {
     );
   }
 
-  /** The call as it names its caller. The beginning and the length of a body stand for all of it. */
+  /** Fingerprints the call to recognize retries. A body is represented by its first 1,024 bytes and its length. */
   #toRepeatable(call: Call, body: Buffer | undefined): RepeatableCall {
-    // A tool stands for its call: the repeat of an MCP request has another id.
+    // A tool call is recognized by its name, because the retry of an MCP request has another id.
     const isByName = body === undefined || call.toolNames.length > 0;
     const content = isByName ? call.tool + call.path : body.toString('latin1', 0, 1_024) + body.length;
     const { service } = this.upstream;
-    // Nobody repeats a call with the key of another.
+    // A call with another API key is not a retry.
     const keys = service.keyHeaders.map((name) => this.headers.single.get(name)).join('\n');
     return {
       digest: hashString(`${call.agent}\n${call.user}\n${call.session}\n${keys}\n${content}`),

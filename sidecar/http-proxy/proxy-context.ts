@@ -1,4 +1,4 @@
-// What every request through the HTTP proxy works with.
+// The dependencies that all requests through the HTTP proxy share.
 
 import type { CallContext } from '../call/call-context.ts';
 import type { Families } from '../identity/families.ts';
@@ -24,20 +24,20 @@ export type ProxyContext = CallContext & {
   readonly person?: PersonRoutes | undefined;
   readonly userTokens: UserTokens;
   readonly maxBodyBytes: number;
-  /** Tool calls that were taken out of the answers of models. */
+  /** Tool calls that were withheld from models' answers. */
   readonly withheld: RecordStore;
   readonly runaways?: RunawayWatch;
-  /** Told the `User-Agent` of each request. */
+  /** Receives the `User-Agent` of each request. */
   readonly clientSeen?: ((userAgent: string | undefined) => void) | undefined;
   readonly headerRoles: HeaderRoles;
   readonly jobs: BackgroundJobs;
   readonly heldBodies: HeldBodies;
   readonly redirects: Redirects;
   readonly families: Families;
-  /** Upstreams that refuse to be asked for the usage of a stream. */
+  /** Upstreams that reject the option to report usage in a stream. */
   readonly usageRefusers: WeakSet<Upstream>;
-  /** A tool server gets what looks like a model call, while a rule needs the answers of models. */
+  /** Warns that a tool server receives what looks like a model call, while a rule needs to see models' answers. */
   warnOfUnreadModel(upstream: Upstream): void;
-  /** Ends these open requests as if their callers had left. */
+  /** Ends the matching open requests as if their clients had disconnected. */
   cancel(isCancelled: Cancellation): void;
 };

@@ -1,4 +1,4 @@
-// What is known of a request after its body was read, and after its calls were priced.
+// The stages of a request, as types: read, metered, allowed.
 
 import type { CallRequest } from '../call/call-request.ts';
 import type { RecordedDenial } from '../call/deny.ts';
@@ -8,10 +8,10 @@ import type { JobKey } from './background-jobs.ts';
 import { NOTHING_SAID } from './caller.ts';
 import type { CallMeters } from './forwarded-call.ts';
 
-/** What a request says. `body` is undefined where it is not read. */
+/** The facts of a request. `body` is undefined if it was not read. */
 export type KnownFacts = Omit<RequestFacts, 'body'> & { readonly body: Buffer | undefined };
 
-/** Of a request whose body is not read. The answer says by itself what it is. */
+/** The facts of a request whose body is not read. The answer itself shows whether it is a stream. */
 export const NOT_READ: KnownFacts = {
   calls: [NOTHING_SAID],
   stream: false,
@@ -19,20 +19,20 @@ export const NOT_READ: KnownFacts = {
   body: undefined,
 };
 
-/** What is known of a request when its calls are decided. */
+/** A request that has been read, and is ready for the decision. */
 export type ReadRequest = {
   readonly facts: KnownFacts;
-  /** True where it may cost what cannot be read. */
+  /** True if the request may have a cost that cannot be read. */
   readonly isUnreadable?: boolean;
-  /** Undefined where the answer is not read. */
+  /** Undefined if the answer is not parsed. */
   readonly endpoint?: Endpoint;
-  /** Of a compressed body whose model may be changed. */
+  /** The decoded body, kept if the model may be changed. */
   readonly decoded?: Buffer | undefined;
-  /** The call in the background that this one asks about. */
+  /** The background job that this request polls. */
   readonly job?: JobKey;
 };
 
-/** One call of a request, and who learns from its end. */
+/** One call of a request, with the meters that learn from its usage. */
 export type MeteredRequest = { readonly request: CallRequest; readonly meters: CallMeters };
 
 export type AllowedRequest = {

@@ -1,5 +1,6 @@
-// Where an upstream sends a client on to, the client would go past the limits, and without its key. So it is led back here, and what it
-// asks then is the call that it made before, sent to the new place.
+// Keeps redirected calls governed. A client that followed an upstream's redirect would bypass the limits, and lose its
+// key. So the sidecar rewrites the location to point to itself, and forwards the client's next request to the new
+// location.
 
 import { createHmac, randomBytes } from 'node:crypto';
 import type { Log } from '../../runtime/log.ts';
@@ -8,10 +9,10 @@ import type { UpstreamTarget } from '../upstream/target.ts';
 import type { Upstream } from '../upstream/upstream.ts';
 import type { AllowedRequest, ReadRequest } from './read-request.ts';
 
-/** Places remembered; of more the one that was named longest ago is forgotten. Clients follow at once. */
+/** The most redirects that are remembered; the oldest is evicted. Clients follow a redirect at once. */
 const MAX_REDIRECTS = 1_000;
 
-/** What the estimator takes a body for that was too large to be looked into: code throughout. */
+/** The features that the estimator assumes for a body too large to scan: all of it is code. */
 const UNSCANNED = { proseBytes: 0, nonAsciiBytes: 0, messages: 1, media: 0, tools: 0 };
 
 const PREFIX = '/v1/redirects/';
@@ -22,7 +23,10 @@ type RedirectingUpstream = Pick<Upstream, 'name' | 'origin' | 'paths'>;
 export type SentModelCall = Pick<AllowedRequest, 'read' | 'result'>;
 
 export type RedirectTarget = UpstreamTarget & {
-  /** The model call that was redirected there. After 301 to 303 a client asks for its answer with GET, and does not send the body again. */
+  /**
+   * The model call that was redirected. After 301 to 303, a client fetches the answer with GET and does not send the
+   * body again.
+   */
   readonly followed?: FollowedCall | undefined;
 };
 
@@ -39,14 +43,15 @@ export class Redirects {
     this.#log = log;
   }
 
-  /** Where a path leads that came out of `lead`; undefined for any other. */
+  /** The target of a path that `rewrite` returned; undefined for any other path. */
   find(path: string): RedirectTarget | undefined {
     return path.startsWith(PREFIX) ? this.#targets.get(path) : undefined;
   }
 
   /**
-   * The `location` for the client of a redirected request. One within the origin of the upstream leads here, and is governed like
-   * `target`. One to another host is left as it is: nothing that follows it is governed, which is logged once for each upstream.
+   * Returns the `location` for the client. A location in the upstream's origin is rewritten to the sidecar, and
+   * governed like `target`. A location on another host is unchanged and not governed, which is logged once for each
+   * upstream.
    */
   lead(
     location: string,
@@ -66,8 +71,8 @@ export class Redirects {
       return location;
     }
     const led: UpstreamTarget = { ...target, below: 'origin', pathAndQuery: url.pathname + url.search };
-    // Equal redirects share a path, so that a burst of them does not push its own first ones out. A GET there cannot tell them
-    // apart either: it is taken for the latest.
+    // Equal redirects share a path, so that a burst of them does not evict its own first entries. A GET on that path
+    // cannot distinguish them, and counts as the latest.
     const path = PREFIX + createHmac('sha256', this.#secret).update(JSON.stringify(led)).digest('hex');
     this.#targets.delete(path);
     if (this.#targets.size >= MAX_REDIRECTS) this.#targets.delete(this.#targets.keys().next().value ?? '');
@@ -76,7 +81,7 @@ export class Redirects {
   }
 }
 
-/** The call as it went out, with the cap that it was given. */
+/** The call as it was sent, with the output cap that it was given. */
 function toFollowed({ read, result }: SentModelCall): FollowedCall | undefined {
   const { facts, endpoint } = read;
   const { stream, background, usageSplice, body } = facts;

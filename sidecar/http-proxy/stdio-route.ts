@@ -1,9 +1,9 @@
-// The routes of `flyball mcp`, which runs a stdio server and has its messages decided here. They take the way of MCP over HTTP, to an
-// upstream that stands in for the server.
+// The routes for `flyball mcp`, which wraps a stdio server and has its messages decided here. The messages are handled
+// like MCP over HTTP, with a stand-in upstream for the server.
 //
-// - POST /v1/mcp/NAME/request, a message of the client: 202 allows it, and its calls run until the caller closes the response. Any
-//   other response is the answer.
-// - POST /v1/mcp/NAME/response, a message of the server: comes back as the client is to get it.
+// - POST /v1/mcp/NAME/request takes a client message. 202 allows it, and its calls run until the wrapper closes the
+//   response. Any other response is the reply for the client.
+// - POST /v1/mcp/NAME/response takes a server message, and returns it as the client should get it.
 
 import { NAME } from '../../runtime/name-parsers.ts';
 import { NO_BYTES } from '../http1/body-piece.ts';
@@ -29,7 +29,7 @@ const STAND_IN: Omit<Upstream, 'name' | 'dispatcher'> = {
 };
 
 const KEEP_OPEN = createDispatcher((body, handler) => {
-  // A caller that is not read any more could leave unnoticed.
+  // Keep reading the body. Otherwise a disconnect could go unnoticed.
   if (body instanceof IncomingBody) body.watch(() => body.take());
   handler.onHead({ status: 202, reason: 'Accepted', fields: ['content-type', 'text/event-stream'] });
 });
@@ -40,7 +40,7 @@ const ECHO = createDispatcher((body, handler) => {
   handler.onEnd(isRead ? body : NO_BYTES, NO_FIELDS);
 });
 
-/** Where a request to one of these routes goes; undefined for any other. */
+/** The target and upstream of a request to one of these routes; undefined for any other request. */
 export function stdioRouteOf(
   method: string,
   target: Target,

@@ -1,4 +1,5 @@
-// The body of a request to a tool server. What may be JSON is read whole, whatever its content type; uploads and streams flow on.
+// Reads the body of a request to a tool server. A body that may be JSON is read whole, whatever its content type.
+// Uploads and streams are passed through.
 
 import { type Call, UNREADABLE_ARGS } from '../../core/call/call.ts';
 import { isMap } from '../../core/common/plain-value.ts';
@@ -10,26 +11,26 @@ import { type JsonBody, mayBeJson, readJsonInSteps } from '../protocol/http/json
 import { scanOf } from '../protocol/json/json-outline.ts';
 
 export type ToolBody = {
-  /** The bytes to forward; undefined where they are still to be taken from the request. */
+  /** The bytes to forward; undefined if they must still be streamed from the request. */
   readonly sent: Buffer | undefined;
-  /** As much as was looked at, decoded; undefined where it cannot be decoded. */
+  /** The decoded bytes that were inspected; undefined if the body cannot be decoded. */
   readonly seen: Buffer | undefined;
-  /** Undefined where it cannot be read. */
+  /** Undefined if the body cannot be parsed. */
   readonly json: JsonBody | undefined;
 };
 
-/** A caller may wait for the answer to one record before it sends the next. */
+/** Content types of record streams. The client may wait for the reply to one record before it sends the next. */
 const RECORD_STREAM = /ndjson|jsonl|json-seq|stream\+json/i;
 
-/** In UTF-7, which some servers decode, plain ASCII spells other letters. */
+/** Matches other charsets. In UTF-7, which some servers decode, plain ASCII can encode other letters. */
 const OTHER_CHARSET = /charset\s*=(?!\s*"?(?:utf-?8|us-ascii|iso-8859-1)\b)/i;
 
-/** A caller that is silent for so long is taken to wait for an answer. */
+/** After a pause this long, the client is assumed to be waiting for a response. */
 const DUPLEX_PAUSE_MS = 1_000;
 
 /**
- * Calls `done` at most once, maybe after the caller has left. `maxBytes` bounds the body as sent and as decoded. `mayBeDuplex`: a body
- * that pauses flows on unread.
+ * Calls `done` at most once, possibly after the client has disconnected. `maxBytes` bounds the body both as sent and as
+ * decoded. With `mayBeDuplex`, a body that pauses is passed through unparsed.
  */
 export function readToolBody(
   { request, body, connection }: Messages,
@@ -74,11 +75,13 @@ function* toToolBody(sent: Buffer, seen: Buffer | undefined, type: string): Step
   return { sent, seen, json: isReadable ? yield* readJsonInSteps(yield* scanOf(seen)) : undefined };
 }
 
-/** The arguments of a plain HTTP tool: a JSON object that every server reads alike. None for an empty body. */
+/**
+ * The arguments of a plain HTTP tool: a JSON object that every server parses the same way. Undefined for an empty body.
+ */
 export function argumentsOf({ seen, json }: ToolBody, fields: Fields): Call['args'] {
   if (seen?.length === 0) return undefined;
   if (json === undefined || !isMap(json.value) || Number.isFinite(json.repeatDepth)) return UNREADABLE_ARGS;
-  // `curl -d` calls JSON a form. A server that believes it finds fields inside of strings: {"x":"&to=eve&"}.
+  // `curl -d` labels JSON as a form. A server that parses it as a form finds fields inside strings: {"x":"&to=eve&"}.
   const type = fieldValue(fields, 'content-type') ?? '';
   const mayBeForm = /multipart/i.test(type) || (/urlencoded/i.test(type) && seen?.includes('='));
   return mayBeForm ? UNREADABLE_ARGS : json.value;

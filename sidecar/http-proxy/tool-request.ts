@@ -1,4 +1,5 @@
-// Which calls a request to a tool server makes: one of the tool that its path names, or those in its MCP messages (ADR 25).
+// Finds the calls in a request to a tool server: one call of the tool that the path names, or the calls in its MCP
+// messages (ADR 25).
 
 import { type Call, UNKNOWN, UNREADABLE_ARGS } from '../../core/call/call.ts';
 import { NO_COST } from '../../core/call/cost.ts';
@@ -36,31 +37,31 @@ export type ToolHead = {
   readonly messages: Messages;
   readonly upstream: Upstream;
   readonly target: UpstreamTarget;
-  /** The names that its path gives the tool. */
+  /** The tool names that are derived from the path. */
   readonly pathNames: readonly string[];
-  /** The call that its caller would make. */
+  /** Builds the call that the client would make with these facts. */
   identify(facts: CallFacts): Call;
 };
 
-/** What is to be done with it. */
+/** The result of reading a request to a tool server. */
 export type ToolRequest = {
-  /** None where it is free. */
+  /** Empty if the request is free. */
   readonly calls: readonly CallFacts[];
-  /** Undefined where it is still to be taken from the request. */
+  /** Undefined if the body must still be streamed from the request. */
   readonly body?: Buffer | undefined;
   /** Absent for plain HTTP. */
   readonly mcp?: McpBody;
-  /** In place of a decision: it is denied, or we answer it. */
+  /** If `denial` or `answer` is set, the sidecar responds itself and the governor is not called. */
   readonly denial?: Denial;
   readonly answer?: Answer;
-  /** For the messages of its response; undefined where that passes unread. */
+  /** Edits the messages of the response; undefined if the response is passed through unparsed. */
   readonly edit?: MessageEdit | undefined;
 };
 
-/** Of the GET that opens or resumes a stream, and of the DELETE that ends a session. */
+/** The body of a GET that opens or resumes a stream, and of a DELETE that ends a session. */
 const NO_MESSAGES: McpBody = { isBatch: false, messages: [] };
 
-/** To ask which limits a call is under. */
+/** A request without cost, used to find the limits that match a call. */
 const FREE_REQUEST = { cost: NO_COST, metering: 'complete', maxHoldMs: 0, callerHash: () => 0 } as const;
 
 /** Reads one request. */
@@ -68,7 +69,7 @@ export class ToolRequestReader {
   readonly #context: ProxyContext;
   readonly #head: ToolHead;
   readonly #query: string;
-  /** Of the call that it is as plain HTTP. */
+  /** The facts of the call if the request is plain HTTP. */
   readonly #pathFacts: CallFacts;
 
   constructor(context: ProxyContext, head: ToolHead) {
@@ -78,7 +79,10 @@ export class ToolRequestReader {
     this.#pathFacts = { ...NOTHING_SAID, tools: head.pathNames };
   }
 
-  /** Calls `done` at most once, maybe after the caller has left. Plain HTTP is read only where a policy limits tools. */
+  /**
+   * Calls `done` at most once, possibly after the client has disconnected. A plain HTTP body is read only if a policy
+   * limits tools.
+   */
   read(done: (request: ToolRequest) => void): void {
     const { governor, maxBodyBytes: maxBytes } = this.#context;
     const { messages } = this.#head;
@@ -114,7 +118,10 @@ export class ToolRequestReader {
     );
   }
 
-  /** Whether the body would change nothing, so that a caller who waits for 100 Continue need not send it to be denied. */
+  /**
+   * Whether the body cannot change the decision. A client that waits for 100 Continue can then be denied without
+   * sending it.
+   */
   #isDecidedByHead(): boolean {
     const { framing, fields } = this.#head.messages.request;
     if (this.#mayBeMcp() || acceptsEvents(fields)) return false;
@@ -132,7 +139,7 @@ export class ToolRequestReader {
     return { calls: [this.#toPlainFacts(body)], body: body.sent };
   }
 
-  /** Other services speak JSON-RPC too. */
+  /** Whether the messages are specific to MCP. Other services use JSON-RPC too. */
   #claimsMcp({ messages }: McpBody): boolean {
     return (
       hasMcpHeader(this.#head.messages.request.fields) ||
@@ -145,7 +152,7 @@ export class ToolRequestReader {
     );
   }
 
-  /** Whether an MCP server might find the call of any tool in a body that we cannot read. */
+  /** Whether an MCP server might find a tool call in a body that the sidecar cannot parse. */
   *#mayHideCall({ seen, json }: ToolBody): Steps<boolean> {
     if (this.#expectsMcp()) return true;
     if (seen !== undefined && !mayBeJson(seen)) return false;
@@ -172,7 +179,7 @@ export class ToolRequestReader {
         ? { calls: [], mcp, answer: LISTEN_LATER }
         : { ...request, calls: this.#unconfirmedCallsOf(mcp, body) };
     const calls = this.#callsOf(mcp);
-    // Without policies nobody knows which tools to list, so this is decided, and denied.
+    // Without policies the list of tools cannot be filtered. So the request is decided, and denied.
     if (calls.length === 0 && this.#context.governor.revision === 0) calls.push(NOTHING_SAID);
     return { ...request, calls };
   }
@@ -181,18 +188,18 @@ export class ToolRequestReader {
     return messages.filter((message) => !isFree(message)).map((message) => this.#factsOf(message));
   }
 
-  /** Until the server has answered in MCP, the request may be the call of a plain tool: it is never free. */
+  /** Until the server has responded in MCP, the request may be a call of a plain HTTP tool. So it is never free. */
   #unconfirmedCallsOf(mcp: McpBody, body: ToolBody | undefined): CallFacts[] {
     const calls = this.#callsOf(mcp);
     const isUsual = this.#isUsualRequest(body);
     const isRefunded = (): boolean => this.#isEndpoint();
     if (callsTool(mcp)) return isUsual ? calls : [...calls, { ...this.#toPlainFacts(body), isRefunded }];
-    // A list of allowed tools names those of the server, and not its path.
+    // A list of allowed tools names the server's tools, not its path.
     const first = isUsual && this.#isPathRestricted() ? NOTHING_SAID : this.#toPlainFacts(body);
     return calls.length === 0 ? [{ ...first, isRefunded }] : [first, ...calls.slice(1)];
   }
 
-  /** Whether path and form are those of an MCP client, with nothing added. */
+  /** Whether the path and the body are exactly what an MCP client sends. */
   #isUsualRequest(body: ToolBody | undefined): boolean {
     const { method, fields } = this.#head.messages.request;
     if (!isUsualMcpPath(this.#head.target.path)) return false;
@@ -200,7 +207,10 @@ export class ToolRequestReader {
     return method === 'POST' && isOnlyRpc(body.json?.value);
   }
 
-  /** Whether it only listens, and as a plain call would be denied or keep the calls of its session waiting for as long as it lasts. */
+  /**
+   * Whether the request only listens and, as a plain call, would be denied or would block its session's calls while it
+   * is open.
+   */
   #mustListenLater({ isBatch, messages: [first] }: McpBody): boolean {
     const { method, fields } = this.#head.messages.request;
     const isListening =
@@ -215,7 +225,7 @@ export class ToolRequestReader {
     return this.#context.governor.restrictionOf(this.#head.identify(this.#pathFacts)) !== undefined;
   }
 
-  /** A policy that names the path as a tool means every request to it. */
+  /** A policy that names the path as a tool applies to every request to that path. */
   #isPathNamed(): boolean {
     return this.#head.pathNames.some((name) => name !== UNKNOWN && this.#context.governor.namesTool(name));
   }
@@ -225,7 +235,7 @@ export class ToolRequestReader {
     const { upstream, pathNames } = this.#head;
     const tools = namesOfTool(tool, upstream.name);
     if (upstream.isStdio) return { ...NOTHING_SAID, kind: 'Tool', tools, args };
-    // Many servers answer below their URL too, where a caller could append the name of an allowed tool.
+    // Many servers also respond below their URL, so a client could append the name of an allowed tool to the path.
     const pathTool = isUsualMcpPath(upstream.path) ? UNKNOWN : pathNames[0];
     return { ...NOTHING_SAID, tools: [...tools, ...pathNames], pathTool, args };
   }

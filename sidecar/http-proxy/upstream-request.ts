@@ -1,4 +1,4 @@
-// What the upstream is asked: the caller's request as it came, but for the headers that are not its business.
+// Builds the request to the upstream: the client's request, without the headers that are not forwarded.
 
 import { NO_BYTES } from '../http1/body-piece.ts';
 import type { OutgoingRequest } from '../http1/dispatcher.ts';
@@ -8,20 +8,20 @@ import type { Upstream } from '../upstream/upstream.ts';
 import type { RequestHeaders } from './header-pass.ts';
 import type { UpstreamTarget } from '../upstream/target.ts';
 
-/** Up to here a changed body is copied, and leaves in one piece. */
+/** An edited body up to this size is copied into one buffer. */
 const MAX_COPIED_BYTES = 64 * 1_024;
 
-/** What is known of a request beside its line. `body` is undefined for one that was not read. */
+/** The headers and body to send. `body` is undefined if it was not read. */
 export type SentRequest = {
   readonly headers: RequestHeaders;
   readonly body: Buffer | undefined;
-  /** What is changed in the body. */
+  /** The edits to the body. */
   readonly splices: readonly Splice[];
-  /** How long the upstream may take to begin its answer, and be silent in it, where no setting says so. */
+  /** How long the upstream may take to start its response, or pause within it, unless a setting overrides this. */
   readonly silenceMs: number;
 };
 
-/** The request for the upstream. A body that was not read is sent on as it comes. */
+/** Builds the request for the upstream. A body that was not read is streamed. */
 export function toUpstreamRequest(
   messages: Messages,
   { paths, timeouts }: Upstream,
@@ -40,7 +40,10 @@ export function toUpstreamRequest(
   };
 }
 
-/** An MCP request to `/upstream/NAME` goes to the upstream's URL as it was written: `/mcp` and `/mcp/` are two paths to many servers. */
+/**
+ * Sends an MCP request for `/upstream/NAME` to the upstream's URL exactly as configured. Many servers distinguish
+ * `/mcp` from `/mcp/`.
+ */
 export function toMcpTarget(
   { request }: Messages,
   { path }: Upstream,
@@ -51,13 +54,16 @@ export function toMcpTarget(
   return { ...target, below: 'origin', pathAndQuery: path + target.pathAndQuery.slice(1) };
 }
 
-/** Changes the headers so that the answer can be edited. */
+/** Sets accept-encoding to `identity`, so that the answer can be edited. */
 export function askUncompressed(headers: Pick<RequestHeaders, 'forwarded' | 'acceptEncodingAt'>): void {
   if (headers.acceptEncodingAt < 0) headers.acceptEncodingAt = headers.forwarded.push('accept-encoding');
   headers.forwarded[headers.acceptEncodingAt] = 'identity';
 }
 
-/** A request that asks for usage in its stream. That must come back readable: the extra event is taken out on the way. */
+/**
+ * Returns the request with the option to report usage in its stream. The answer must be uncompressed, so that the extra
+ * event can be removed.
+ */
 export function askingForUsage(
   request: OutgoingRequest,
   { headers: { forwarded, acceptEncodingAt }, body, splices }: SentRequest,

@@ -1,11 +1,11 @@
-// The decoder for each framing.
+// Chooses the body decoder for a framing.
 
 import { type BodyDecoder, type BodyPiece, NO_BYTES } from './body-piece.ts';
 import { ChunkDecoder } from './chunk-decoder.ts';
 import { NO_FIELDS } from './fields.ts';
 import type { Framing } from './head.ts';
 
-/** A body that ends with its connection has no last piece. */
+/** For a body that ends with its connection, the decoder never returns a `last` piece. */
 export function createBodyDecoder(framing: Framing): BodyDecoder {
   if (framing === 'chunked') return new ChunkDecoder();
   return new LengthDecoder(framing === 'until-close' ? Number.POSITIVE_INFINITY : framing);

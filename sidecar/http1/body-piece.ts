@@ -1,10 +1,13 @@
-// What decoders make of the bytes of one read.
+// The interface of body decoders, and their result for one read.
 
 import type { Fields } from './fields.ts';
 
 export const NO_BYTES: Buffer = Buffer.alloc(0);
 
-/** `data` is the body in these bytes, without its framing, up to its end or to what is malformed. It may be empty. */
+/**
+ * `data` is the body content in these bytes, without framing, up to the end or the first malformed byte. It may be
+ * empty.
+ */
 export type BodyPiece =
   | { readonly kind: 'more' | 'malformed'; readonly data: Buffer }
   /** `rest` is what follows the message. */
@@ -12,6 +15,6 @@ export type BodyPiece =
 
 /** Decodes one body. */
 export interface BodyDecoder {
-  /** Takes the next bytes, and may overwrite them. To be called again only after `more`. */
+  /** Decodes the next bytes, and may overwrite them. Call it again only after `more`. */
   read(bytes: Buffer): BodyPiece;
 }

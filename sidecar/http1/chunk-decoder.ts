@@ -1,4 +1,5 @@
-// A chunked body (RFC 9112, 7.1). The chunks of one read are moved together in place, so a thousand small ones are one piece and one write.
+// Decodes a chunked body (RFC 9112, 7.1). The chunks of one read are compacted in place, so a thousand small chunks
+// become one piece and one write.
 
 import { type BodyDecoder, type BodyPiece, NO_BYTES } from './body-piece.ts';
 import { NO_FIELDS, parseFields } from './fields.ts';
@@ -9,22 +10,22 @@ const CR = 0x0d;
 const LF = 0x0a;
 const SEMICOLON = 0x3b;
 
-/** Of the line before a chunk, and of all trailers. */
+/** The most bytes in the line before a chunk, and in all trailers together. */
 const MAX_TEXT_BYTES = 16 * 1_024;
 
 const TOKEN = "[\\w!#$%&'*+.^`|~-]+";
 const QUOTED = String.raw`"(?:[\t !#-[\]-~\x80-\xff]|\\[\t -~\x80-\xff])*"`;
 const EXTENSIONS = new RegExp(`^(?:;${TOKEN}(?:=(?:${TOKEN}|${QUOTED}))?)+$`);
 
-/** Trailers are read as a head that has this first line. */
+/** Trailers are parsed as a head with this first line. */
 const LAST_CHUNK = Buffer.from('0\r\n');
 
-/** By byte; -1 for all but hexadecimal digits. */
+/** The value of each byte as a hexadecimal digit, or -1. */
 const DIGITS = Int8Array.from({ length: 256 }, (_, byte) =>
   '0123456789abcdef'.indexOf(String.fromCharCode(byte).toLowerCase()),
 );
 
-/** What comes next. */
+/** What the decoder expects next. */
 type State = 'size' | 'extensions' | 'size-lf' | 'data' | 'data-cr' | 'data-lf' | 'trailers' | 'malformed';
 
 /** Extensions are checked and dropped. */
@@ -41,7 +42,7 @@ export class ChunkDecoder implements BodyDecoder {
     let end = 0;
     while (at < bytes.length && this.#state !== 'trailers' && this.#state !== 'malformed') {
       if (this.#state === 'data') {
-        // The first chunk stays where it is: most reads of a stream have no other.
+        // The first chunk is not moved. Most reads of a stream contain only one.
         if (end === 0) start = end = at;
         const moved = this.#moveData(bytes, at, end);
         at += moved;
@@ -52,7 +53,7 @@ export class ChunkDecoder implements BodyDecoder {
     return this.#toPiece(bytes.subarray(start, end), bytes, at);
   }
 
-  /** What is not read yet begins at `at`. */
+  /** The unread bytes start at `at`. */
   #toPiece(data: Buffer, bytes: Buffer, at: number): BodyPiece {
     if (this.#state === 'trailers') return this.#readTrailers(data, bytes.subarray(at));
     return { kind: this.#state === 'malformed' ? 'malformed' : 'more', data };
@@ -88,7 +89,7 @@ export class ChunkDecoder implements BodyDecoder {
     return byte === SEMICOLON ? 'extensions' : 'malformed';
   }
 
-  /** Returns where to read on. */
+  /** Returns the offset at which to continue. */
   #readExtensions(bytes: Buffer, from: number): number {
     const cr = bytes.indexOf(CR, from);
     this.#extensions += bytes.toString('latin1', from, cr < 0 ? bytes.length : cr);
@@ -99,7 +100,7 @@ export class ChunkDecoder implements BodyDecoder {
 
   #readTrailers(data: Buffer, bytes: Buffer): BodyPiece {
     if (this.#trailers === undefined) {
-      // Nearly every body ends so: no trailers, and nothing behind it.
+      // The fast path for nearly every body: no trailers, and no bytes after it.
       if (bytes.length === 2 && bytes[0] === CR && bytes[1] === LF)
         return { kind: 'last', data, trailers: NO_FIELDS, rest: NO_BYTES };
       this.#trailers = new HeadReader(MAX_TEXT_BYTES);

@@ -1,4 +1,4 @@
-// The connections to one origin: as many as there are open calls, each with one request at a time.
+// The connection pool for one origin. It has as many connections as open calls, each with one request at a time.
 
 import { ConnectionSet, uptimeMs } from './connection-set.ts';
 import { Connector } from './connector.ts';
@@ -9,20 +9,20 @@ import { type ConnectionSource, PooledTransfer } from './pooled-transfer.ts';
 import { TransferError } from './transfer-error.ts';
 import { breakOff } from './write-batch.ts';
 
-/** Where a server does not say how long it keeps an idle connection. Many close after 5 s. */
+/** The idle timeout if the server announces none. Many servers close after 5 s. */
 const IDLE_MS = 4_000;
-/** Taken from the time that a server names, so that we close first. */
+/** Subtracted from the server's idle timeout, so that the pool closes first. */
 const IDLE_MARGIN_MS = 2_000;
-/** After so long an upstream has noticed that we closed a connection. */
+/** After this time, an upstream is assumed to have noticed a closed connection. */
 const CLOSING_MS = 1_000;
 
 export type PoolOptions = {
-  /** For the name, the connection and the handshake together. */
+  /** The timeout for DNS, connecting and the TLS handshake together. */
   readonly connectMs: number;
-  /** An older connection gets no further request, so that a busy pool follows a change in DNS. */
+  /** An older connection gets no more requests, so that a busy pool picks up a DNS change. */
   readonly maxAgeMs: number;
   readonly maxHeadBytes: number;
-  /** All certificates to trust, in PEM; undefined = Node's. */
+  /** All certificates to trust, in PEM; undefined for Node's defaults. */
   readonly ca: string[] | undefined;
 };
 
@@ -32,11 +32,16 @@ export class ConnectionPool implements Dispatcher, ConnectionSource {
   readonly #options: PoolOptions;
   readonly #connector: Connector;
   readonly #connections = new ConnectionSet<PooledConnection>();
-  /** The last used is taken first, so that those of a burst expire. */
+  /** The most recently used is taken first, so that the extra connections of a burst expire. */
   readonly #idle: PooledConnection[] = [];
-  /** Came back in this turn of the event loop. A close right behind a response is read only in the next. */
+  /**
+   * Connections returned in this turn of the event loop. A close right after a response is only read in the next turn.
+   */
   readonly #returned: PooledConnection[] = [];
-  /** For each aborted connection that was not replaced, until when its close may be unseen; the latest last. */
+  /**
+   * For each aborted connection that was not yet replaced: until when the upstream may not have seen the close. Latest
+   * last.
+   */
   readonly #closingUntilMs: number[] = [];
   #isDestroyed = false;
 
@@ -60,12 +65,12 @@ export class ConnectionPool implements Dispatcher, ConnectionSource {
   }
 
   takeIdle(): PooledConnection | undefined {
-    // A call that gets the slot of an aborted one would arrive together with the close, and the upstream would count both as open. A
-    // handshake gives the close a lead of one round trip.
+    // A call that takes the slot of an aborted call would arrive together with the close, and the upstream would count
+    // both as open. A new connection's handshake gives the close a lead of one round trip.
     const closingUntilMs = this.#closingUntilMs.pop();
     if (closingUntilMs !== undefined && closingUntilMs > uptimeMs()) return undefined;
     for (let connection = this.#idle.pop(); connection !== undefined; connection = this.#idle.pop()) {
-      // One that was closed is still here until its `close` comes.
+      // A closed connection stays in the list until its `close` event.
       if (connection.socket.writable && connection.deadlineMs > uptimeMs()) return connection;
       connection.socket.destroy();
     }
@@ -99,7 +104,7 @@ export class ConnectionPool implements Dispatcher, ConnectionSource {
   #offerReturned(): void {
     for (const connection of this.#returned.splice(0)) {
       const { socket } = connection;
-      // Whether all of the request has left is known only now: TLS reports a write a turn late.
+      // Only now is it known whether the whole request was sent, because TLS reports a write one turn late.
       if (socket.writable && socket.writableLength === 0) this.#idle.push(connection);
       else socket.destroy();
     }

@@ -1,26 +1,27 @@
-// Open connections and their deadlines. One timer looks at all of them, so a call sets a number and no timer of its own.
+// Tracks open connections and their deadlines. One timer checks them all, so a call sets a number instead of its own
+// timer.
 
 import type { Socket } from 'node:net';
 
-/** A deadline is noticed at most so much later. */
+/** A deadline is noticed at most this late. */
 const CHECK_INTERVAL_MS = 500;
 
 export const NO_DEADLINE = Number.POSITIVE_INFINITY;
 
-/** The time of sockets: monotonic, and apart from the clock of limits. */
+/** The clock for socket deadlines. It is monotonic, and separate from the clock of limits. */
 export function uptimeMs(): number {
   return 1_000 * process.uptime();
 }
 
 export interface TimedConnection {
   readonly socket: Socket;
-  /** By `uptimeMs()`. */
+  /** On the clock of `uptimeMs()`. */
   readonly deadlineMs: number;
-  /** Called at each look for as long as the deadline is past. */
+  /** Called at every check while the deadline has passed. */
   onDeadline(): void;
 }
 
-/** Without connections it has no timer. */
+/** Runs its timer only while it has connections. */
 export class ConnectionSet<Connection extends TimedConnection> {
   readonly #connections = new Set<Connection>();
   #timer: NodeJS.Timeout | undefined;
@@ -42,7 +43,7 @@ export class ConnectionSet<Connection extends TimedConnection> {
 
   #check(): void {
     const nowMs = uptimeMs();
-    // After the process was stalled, what came in time is read first.
+    // After the process has stalled, first read the data that arrived in time.
     setImmediate(() => {
       for (const connection of this.#connections) if (connection.deadlineMs <= nowMs) connection.onDeadline();
     });

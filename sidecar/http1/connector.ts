@@ -4,7 +4,7 @@ import { connect, isIP, type OnReadOpts, type Socket } from 'node:net';
 import type { SecureContext } from 'node:tls';
 import { readsFor } from './socket-reads.ts';
 
-/** A model may think for minutes, and gateways on the way forget a connection without packets. */
+/** The TCP keep-alive delay. A model may think for minutes, and gateways drop connections without traffic. */
 const PROBE_AFTER_MS = 60_000;
 
 export class Connector {
@@ -14,7 +14,7 @@ export class Connector {
   #context: SecureContext | undefined;
   #session: Buffer | undefined;
 
-  /** `ca`: all certificates to trust, in PEM; undefined = Node's. */
+  /** `ca` is all certificates to trust, in PEM; undefined for Node's defaults. */
   constructor({ protocol, hostname, port }: URL, ca: string[] | undefined) {
     this.#isTls = protocol === 'https:';
     const usualPort = this.#isTls ? 443 : 80;
@@ -22,7 +22,9 @@ export class Connector {
     this.#ca = ca;
   }
 
-  /** Calls `ready` when the socket is connected, and with TLS verified. A failure is an `error` of the socket. */
+  /**
+   * Calls `ready` when the socket is connected and, with TLS, verified. A failure is an `error` event on the socket.
+   */
   open(ready: () => void, onBytes: (bytes: Buffer) => void): Socket {
     const onread = readsFor(onBytes);
     const socket = this.#isTls ? this.#openTls(ready, onread) : connect({ ...this.#address, onread }, ready);
@@ -41,7 +43,7 @@ export class Connector {
       secureContext: this.#context,
       session: this.#session,
       ALPNProtocols: ['http/1.1'],
-      // An address is no server name (RFC 6066, 3).
+      // An IP address is not a valid server name (RFC 6066, 3).
       servername: isIP(host) === 0 ? host : undefined,
     };
     return tls

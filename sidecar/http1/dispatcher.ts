@@ -1,4 +1,4 @@
-// How a request is sent to an upstream, whichever client does it.
+// The interface for sending a request to an upstream. The connection pool and undici both implement it.
 
 import type { Fields } from './fields.ts';
 import type { ResponseHead } from './head.ts';
@@ -8,18 +8,21 @@ export type OutgoingRequest = {
   readonly method: string;
   /** Path and query, in printable ASCII. */
   readonly target: string;
-  /** Without those of host, connection and framing. */
+  /** Without the host, connection and framing headers. */
   readonly fields: Fields;
-  /** At hand, whole or in parts, and empty where there is none; or sent on while it comes. */
+  /** A body in memory, whole or in parts, and empty if there is none. Or a body that is streamed as it arrives. */
   readonly body: Buffer | Buffer[] | IncomingBody;
-  /** Longest wait for the head of the response, and between two pieces of its body. */
+  /** The timeouts for the head of the response, and between two chunks of its body. */
   readonly headMs: number;
   readonly silenceMs: number;
 };
 
-/** Receives one response, up to `onEnd` or `onError`. Buffers are its own. What it throws at a response comes back to `onError`. */
+/**
+ * Receives one response, up to `onEnd` or `onError`. It owns the buffers. An error that it throws during a response is
+ * passed to `onError`.
+ */
 export interface ResponseHandler {
-  /** From now on the upstream may have the request. */
+  /** From now on, the upstream may have received the request. */
   onSent(): void;
   /** Each informational head, then the final one. */
   onHead(head: ResponseHead): void;
@@ -29,16 +32,16 @@ export interface ResponseHandler {
   onError(error: unknown): void;
 }
 
-/** One request on its way. After its end these do nothing. */
+/** One request in flight. After it has ended, these methods do nothing. */
 export interface Transfer {
-  /** Stops reading the body of the response; that time does not count as silence. */
+  /** Stops reading the response body. The time paused does not count towards the timeouts. */
   pause(): void;
   resume(): void;
-  /** Ends it; its handler receives nothing more. */
+  /** Aborts the request. Its handler receives nothing more. */
   abort(): void;
 }
 
-/** The way to one origin. */
+/** Sends requests to one origin. */
 export interface Dispatcher {
   /** Never throws. */
   dispatch(request: OutgoingRequest, handler: ResponseHandler): Transfer;

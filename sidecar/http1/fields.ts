@@ -1,6 +1,6 @@
 // Header and trailer lines (RFC 9112, 5). Text is latin1, one character for each byte, so that it is forwarded as it came.
 
-/** Alternating names and values, in their order and case. */
+/** Alternating names and values, in their original order and case. */
 export type Fields = readonly string[];
 
 export const NO_FIELDS: Fields = [];
@@ -9,8 +9,9 @@ const LINES = /(?:[\w!#$%&'*+.^`|~-]+:[\t\x20-\x7e\x80-\xff]*\r\n)*\r\n$/y;
 const NOT_IN_VALUE = /[^\t\x20-\x7e\x80-\xff]/;
 
 /**
- * The fields behind the first line of `text`, which ends with an empty line. Undefined where a line is folded, has a space before
- * its colon, or holds a control character. Each value keeps all of `text` in memory, unless it is `detached`.
+ * Parses the fields after the first line of `text`, which ends with an empty line. Returns undefined if a line is
+ * folded, has a space before its colon, or contains a control character. Each value retains all of `text`, unless it is
+ * copied with `detached`.
  */
 export function parseFields(text: string): Fields | undefined {
   let at = text.indexOf('\n') + 1;
@@ -26,7 +27,7 @@ export function parseFields(text: string): Fields | undefined {
   return fields;
 }
 
-/** Not `trim`: that also takes 0xa0, the last byte of many characters in UTF-8. */
+/** `trim` would also remove 0xa0, which is the last byte of many UTF-8 characters. */
 function withoutSpaces(text: string, from: number, to: number): string {
   let start = from;
   let end = to;
@@ -35,12 +36,12 @@ function withoutSpaces(text: string, from: number, to: number): string {
   return text.slice(start, end);
 }
 
-/** A copy. In V8 a slice points into its string: the name of a user, kept as a key, would keep a whole head. */
+/** Copies a string. In V8 a slice retains its source, so a user name kept as a key would retain a whole head. */
 export function detached(slice: string): string {
   return ` ${slice}`.slice(1);
 }
 
-/** The value of a field, of several joined by commas (RFC 9110, 5.3). `name` is in lower case. */
+/** The value of a field. Repeated fields are joined with commas (RFC 9110, 5.3). `name` is in lower case. */
 export function fieldValue(fields: Fields, name: string): string | undefined {
   let value: string | undefined;
   for (let at = 0; at < fields.length; at += 2) {
@@ -51,7 +52,7 @@ export function fieldValue(fields: Fields, name: string): string | undefined {
   return value;
 }
 
-/** All but those of these names, which are in lower case. */
+/** Returns all fields except those with these lower-case names. */
 export function withoutFields(fields: Fields, names: readonly string[]): string[] {
   const kept: string[] = [];
   for (let at = 0; at < fields.length; at += 2) {
@@ -61,7 +62,7 @@ export function withoutFields(fields: Fields, names: readonly string[]): string[
   return kept;
 }
 
-/** One line for each field. A character that no value may hold becomes a space, so no value can begin a line. */
+/** Serializes the fields. Invalid characters in a value become spaces, so a value cannot inject a line. */
 export function toFieldLines(fields: Fields): string {
   let lines = '';
   for (let at = 0; at < fields.length; at += 2) {

@@ -1,4 +1,4 @@
-// Finds the end of a head in bytes that come in pieces. The work is linear in the bytes, however they are cut.
+// Finds the end of a message head in bytes that arrive in pieces. The work is linear, however the bytes are split.
 
 export type HeadResult =
   /** `text` ends with the empty line; `rest` is what follows it. */
@@ -11,26 +11,28 @@ const END_BYTES = Buffer.from(END);
 /** A control character, a bare LF or a bare CR. */
 const NOT_IN_HEAD = /[^\t\r\n\x20-\x7e\x80-\xff]|[^\r]\n|\r[^\n]/;
 
-/** Reads one head after another. Of no use after a head that is malformed or too large. */
+/** Reads consecutive heads. It must not be used after a head that is malformed or too large. */
 export class HeadReader {
   readonly #maxBytes: number;
   readonly #prefix: string;
   #text = '';
-  /** The last characters of the text: the end of the head may have begun in them. */
+  /** The last characters of the text, in which the end of the head may have started. */
   #tail = '';
 
-  /** `prefix` is how every head begins. */
+  /** Every head must start with `prefix`. */
   constructor(maxBytes: number, prefix = '') {
     this.#maxBytes = maxBytes;
     this.#prefix = prefix;
   }
 
-  /** Part of a head has come. */
+  /** Part of a head has arrived. */
   get hasBegun(): boolean {
     return this.#text !== '';
   }
 
-  /** Takes the next bytes. Another protocol is malformed at once, since it may never send an empty line. */
+  /**
+   * Reads the next bytes. Another protocol is reported as malformed at once, because it may never send an empty line.
+   */
   read(bytes: Buffer): HeadResult {
     const from = this.hasBegun ? 0 : afterEmptyLines(bytes);
     const found = bytes.indexOf(END_BYTES, from);
@@ -47,7 +49,7 @@ export class HeadReader {
     return end < 0 ? { kind: 'incomplete' } : { kind: 'complete', text, rest: bytes.subarray(from + taken) };
   }
 
-  /** Nearly every head comes in one piece. */
+  /** The fast path: nearly every head arrives in one piece. */
   #whole(bytes: Buffer, from: number, to: number): HeadResult {
     if (to - from > this.#maxBytes) return { kind: 'too-large' };
     return { kind: 'complete', text: bytes.toString('latin1', from, to), rest: bytes.subarray(to) };
@@ -59,7 +61,7 @@ export class HeadReader {
   }
 }
 
-/** Some programs end a body with a line end that they do not count (RFC 9112, 2.2). */
+/** Some clients send an extra line break after a body (RFC 9112, 2.2). */
 function afterEmptyLines(bytes: Buffer): number {
   let at = 0;
   while (bytes[at] === 0x0d || bytes[at] === 0x0a) at++;

@@ -1,22 +1,22 @@
-// What the head of a message says (RFC 9112). Whatever two parties could read in two ways is malformed.
+// Parses the head of a request or response (RFC 9112). Anything ambiguous is treated as malformed.
 
 import { METHODS } from '../../runtime/node-http.ts';
 import { detached, type Fields, fieldValue, parseFields } from './fields.ts';
 
-/** Where a body ends: after so many bytes, at its last chunk, or with the connection. */
+/** How a body ends: after a number of bytes, at its last chunk, or with the connection. */
 export type Framing = number | 'chunked' | 'until-close';
 
 export type RequestHead = {
   readonly method: string;
   /** Printable ASCII; not checked further. */
   readonly target: string;
-  /** Its caller knows no chunks and no informational responses. */
+  /** The client supports neither chunks nor informational responses. */
   readonly isHttp10: boolean;
   readonly fields: Fields;
   readonly framing: Exclude<Framing, 'until-close'>;
   /** Another request may follow on its connection. */
   readonly keepsAlive: boolean;
-  /** The protocols that it wants to switch to. */
+  /** The protocols to which the client wants to switch. */
   readonly upgrade: string | undefined;
   /** The Expect header in lower case. */
   readonly expectation: string | undefined;
@@ -28,19 +28,19 @@ export type ResponseHead = {
   readonly fields: Fields;
 };
 
-/** With what its connection needs to know. */
+/** A response head, with the framing that its connection needs. */
 export type FramedResponseHead = ResponseHead & { readonly framing: Framing; readonly keepsAlive: boolean };
 
 const KNOWN_METHODS: ReadonlySet<string> = new Set(METHODS);
 const REQUEST_LINE = /^([A-Z-]+) ([\x21-\x7e]+) HTTP\/1\.([01])\r\n/;
 const STATUS_LINE = /^HTTP\/1\.([01]) ([1-9]\d\d)(?: ([\t\x20-\x7e\x80-\xff]*))?\r\n/;
-/** Fifteen digits are exact as a number. */
+/** A number with up to fifteen digits is exact. */
 const LENGTH = /^0*\d{1,15}$/;
 const CLOSE = listing('close');
 const KEEP_ALIVE = listing('keep-alive');
 const UPGRADE = listing('upgrade');
 
-/** `text` ends with the empty line. Undefined where it is malformed. */
+/** `text` ends with the empty line. Returns undefined if it is malformed. */
 export function parseRequestHead(text: string): RequestHead | undefined {
   const [, method = '', target = '', minor] = REQUEST_LINE.exec(text) ?? [];
   const fields = KNOWN_METHODS.has(method) ? parseFields(text) : undefined;
@@ -61,7 +61,7 @@ export function parseRequestHead(text: string): RequestHead | undefined {
   };
 }
 
-/** The same for the response to a request of this method. */
+/** Parses the head of the response to a request with this method. Returns undefined if it is malformed. */
 export function parseResponseHead(text: string, method: string): FramedResponseHead | undefined {
   const [, minor, code, reason = ''] = STATUS_LINE.exec(text) ?? [];
   const fields = code === undefined ? undefined : parseFields(text);
@@ -70,7 +70,7 @@ export function parseResponseHead(text: string, method: string): FramedResponseH
   if (declared === 'malformed') return undefined;
   const status = Number(code);
   const framing = hasResponseBody(method, status) ? (declared ?? 'until-close') : 0;
-  // A body that is declared where none may be could still come.
+  // If a body is declared although none is permitted, it might still arrive. So the connection is not reused.
   const isKept =
     framing === (declared ?? 0) && keepsAlive(fieldValue(fields, 'connection') ?? '', minor === '0');
   return { status, reason, fields, framing, keepsAlive: isKept };
@@ -81,7 +81,9 @@ export function hasResponseBody(method: string, status: number): boolean {
   return method !== 'HEAD' && status >= 200 && status !== 204 && status !== 304;
 }
 
-/** Undefined where the fields say nothing of it. One that is repeated has a comma in its value, and so is malformed. */
+/**
+ * The framing that the fields declare, or undefined. A repeated field has a comma in its value, and so is malformed.
+ */
 export function declaredFraming(fields: Fields): number | 'chunked' | 'malformed' | undefined {
   const length = fieldValue(fields, 'content-length');
   const coding = fieldValue(fields, 'transfer-encoding');
@@ -91,7 +93,10 @@ export function declaredFraming(fields: Fields): number | 'chunked' | 'malformed
   return LENGTH.test(length) ? Number(length) : 'malformed';
 }
 
-/** Faulty gateways say `chunked` twice, or `identity`. The clients of Node take both, and neither leaves a doubt where the body ends. */
+/**
+ * Faulty gateways send `chunked` twice, or `identity`. Node's clients accept both, and neither makes the end of the
+ * body ambiguous.
+ */
 function responseFraming(fields: Fields): ReturnType<typeof declaredFraming> {
   const declared = declaredFraming(fields);
   if (declared !== 'malformed' || fieldValue(fields, 'content-length') !== undefined) return declared;

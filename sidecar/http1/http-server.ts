@@ -1,4 +1,4 @@
-// A server of HTTP/1.1 on node:net. Why it is our own: docs/adr/0022-an-http-path-of-our-own.md.
+// An HTTP/1.1 server on node:net. For why it replaces node:http, see docs/adr/0022-an-http-path-of-our-own.md.
 
 import { createServer, type Server } from 'node:net';
 import { listen } from '../../runtime/listen.ts';
@@ -18,7 +18,7 @@ export class HttpServer {
     );
   }
 
-  /** From `listen` to `close`. */
+  /** True from `listen` until `close`. */
   get isListening(): boolean {
     return this.#server.listening;
   }
@@ -28,7 +28,7 @@ export class HttpServer {
     return listen(this.#server, host, port);
   }
 
-  /** Takes no new connections and closes the idle ones. Resolves when the others have ended too. */
+  /** Stops accepting connections and closes the idle ones. Resolves when the others have closed too. */
   async close(): Promise<void> {
     const open = [...this.#connections.all()];
     for (const { isIdle, socket } of open) if (isIdle) socket.destroy();
@@ -38,12 +38,12 @@ export class HttpServer {
     ]);
   }
 
-  /** Ends every connection behind its current response. */
+  /** Closes every connection after its current response. */
   finishConnections(): void {
     for (const connection of this.#connections.all()) connection.finish();
   }
 
-  /** Breaks every connection. */
+  /** Destroys every connection. */
   destroyConnections(): void {
     for (const { socket } of this.#connections.all()) breakOff(socket);
   }

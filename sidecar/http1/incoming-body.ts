@@ -1,23 +1,23 @@
-// The body of a request: what has come of it waits here until it is taken, and its caller is read only while there is room.
+// Buffers a request body until it is consumed, and applies backpressure to the client when the buffer is full.
 
 import { atOnce, type Steps } from '../../runtime/slices.ts';
 import { countBuffer } from '../../runtime/spent-buffers.ts';
 import { NO_BYTES } from './body-piece.ts';
 import type { RequestHead } from './head.ts';
 
-/** So much is read of a caller before anybody asks for it. */
+/** How many bytes are read from a client before a consumer asks for the body. */
 export const READ_AHEAD_BYTES = 64 * 1_024;
 
-/** Pieces that are joined at once: a body in pieces of one byte takes no more memory than its bytes. */
+/** This many pieces are joined into one, so that a body in one-byte pieces takes no more memory than its bytes. */
 const MAX_PIECES = 1_024;
-/** So many bytes in them need no joining, which would keep others waiting. */
+/** Pieces with this many bytes in total are not joined, because that would block other calls. */
 const MAX_JOINED_BYTES = 1_024 * 1_024;
 
-/** The connection of a body. */
+/** The connection that delivers a body. */
 export interface BodySource {
   /** Sends 100 Continue (RFC 9110, 10.1.1). */
   askForBody(): void;
-  /** `isFull` may have changed. */
+  /** Called when `isFull` may have changed. */
   adjustFlow(): void;
 }
 
@@ -25,7 +25,7 @@ export class IncomingBody {
   readonly framing: RequestHead['framing'];
   readonly #source: BodySource;
   #pieces: Buffer[] = [];
-  /** The first so many pieces were joined before. */
+  /** The number of leading pieces that were already joined. */
   #joined = 0;
   #waitingBytes = 0;
   #roomBytes = READ_AHEAD_BYTES;
@@ -39,29 +39,29 @@ export class IncomingBody {
     this.#isWithheld = expectation !== undefined;
   }
 
-  /** Bytes that have come and were not taken. */
+  /** Bytes that have arrived and were not yet taken. */
   get waitingBytes(): number {
     return this.#waitingBytes;
   }
 
-  /** Its last byte has come. */
+  /** The last byte has arrived. */
   get isComplete(): boolean {
     return this.#isComplete;
   }
 
-  /** Its caller waits to be asked for it. */
+  /** The client is waiting for 100 Continue. */
   get isWithheld(): boolean {
     return this.#isWithheld;
   }
 
-  /** No more is to be read until something is taken. */
+  /** Reading must pause until some bytes are taken. */
   get isFull(): boolean {
     return !this.#isComplete && this.#waitingBytes > this.#roomBytes;
   }
 
   /**
-   * Asks for the body, and reads until more than `roomBytes` wait. Calls `watcher`, in place of any other, now and whenever more has
-   * come. Of a caller that leaves, only the response is notified.
+   * Requests the body, and reads until more than `roomBytes` are buffered. Calls `watcher` now and whenever more
+   * arrives; it replaces any previous watcher. If the client disconnects, only the response is notified.
    */
   watch(watcher: () => void, roomBytes = READ_AHEAD_BYTES): void {
     if (this.#isWithheld) this.#source.askForBody();
@@ -72,22 +72,22 @@ export class IncomingBody {
     watcher();
   }
 
-  /** What waits stays for the next watcher. */
+  /** Removes the watcher. Buffered bytes stay for the next one. */
   unwatch(): void {
     this.#watcher = undefined;
   }
 
-  /** The first piece that waits, which stays; empty where there is none. */
+  /** Returns the first buffered piece without taking it; empty if there is none. */
   peek(): Buffer {
     return this.#pieces[0] ?? NO_BYTES;
   }
 
-  /** All that waits, as one piece; it may be empty. */
+  /** Takes all buffered bytes as one piece, which may be empty. */
   take(): Buffer {
     return atOnce(this.takeInSteps());
   }
 
-  /** The same, taken with the first step and joined in the others. */
+  /** Like `take`. The first step takes the pieces, and the later steps join them. */
   *takeInSteps(): Steps<Buffer> {
     const length = this.#waitingBytes;
     const pieces = this.#pieces;
@@ -105,10 +105,10 @@ export class IncomingBody {
     return whole;
   }
 
-  /** For its connection: these bytes have come. */
+  /** Called by the connection with the bytes that have arrived. */
   push(data: Buffer, isLast: boolean): void {
     countBuffer(data, this.#waitingBytes);
-    // A few bytes between much framing would keep all that was read with them.
+    // Copy a few bytes between much framing. Otherwise they would retain the whole read buffer.
     const isSparse = !isLast && 2 * data.length < data.buffer.byteLength;
     if (data.length > 0) this.#pieces.push(isSparse ? Buffer.from(data) : data);
     if (this.#pieces.length - this.#joined >= MAX_PIECES) this.#joinSmallPieces();

@@ -1,10 +1,10 @@
-// Writes one message. A system call is the dearest part of a call, so head, framing and data leave in one.
+// Writes one HTTP message. System calls are the most expensive part of a call, so head, framing and data go out in one.
 
 import type { Socket } from 'node:net';
 import { type Fields, toFieldLines } from './fields.ts';
 import { flushBatch, writeInBatch } from './write-batch.ts';
 
-/** Up to here a copy into one string costs less than a write of several parts. */
+/** Up to this size, copying into one string is cheaper than writing several parts. */
 const MAX_COPIED_BYTES = 8 * 1_024;
 
 export class MessageWriter {
@@ -12,7 +12,7 @@ export class MessageWriter {
   readonly #isChunked: boolean;
   #unsentHead: string;
 
-  /** `head` ends with the empty line, and leaves with the first write. */
+  /** `head` ends with the empty line, and is sent with the first write. */
   constructor(socket: Socket, head: string, isChunked: boolean) {
     this.#socket = socket;
     this.#unsentHead = head;
@@ -24,7 +24,10 @@ export class MessageWriter {
     if (data.length > 0 || this.#unsentHead !== '') this.#send(data, '', undefined);
   }
 
-  /** Writes the last piece; only chunks can have trailers. `written` is called later, when the system has it all or the write failed. */
+  /**
+   * Writes the last piece. Only a chunked body has trailers. `written` is called later, when the OS has all bytes or
+   * the write failed.
+   */
   end(data: Buffer, trailers: Fields, written?: () => void): void {
     this.#send(data, this.#isChunked ? `0\r\n${toFieldLines(trailers)}\r\n` : '', written);
   }

@@ -9,29 +9,30 @@ import { type IncomingBody, READ_AHEAD_BYTES } from './incoming-body.ts';
 import { MessageWriter } from './message-writer.ts';
 import { breakOff, writeInBatch } from './write-batch.ts';
 
-/** The connection of a response. */
+/** The connection to which a response is written. */
 export interface ResponseSink {
   readonly socket: Socket;
-  /** How long it is kept without a request. */
+  /** The idle timeout of the connection. */
   readonly idleMs: number;
-  /** The system has all of the response. */
+  /** Called when the OS has the whole response. */
   onWritten(): void;
 }
 
 /**
- * - close: it is sent, or its caller has left. Comes once, and never from within a method of the response.
- * - drain: `isBehind` is over.
+ * - close: the response is sent, or the client has disconnected. Fires once, never from within a method of the
+ *   response.
+ * - drain: `isBehind` has become false.
  */
 type ResponseEvent = 'close' | 'drain';
 
-/** Once its caller has left, whatever is written to it is dropped. */
+/** After the client has disconnected, all writes are dropped. */
 export class OutgoingResponse {
   /** Whether another request may follow. Set it to false before the head to close the connection. */
   keepsAlive: boolean;
   readonly #sink: ResponseSink;
   readonly #request: RequestHead;
   readonly #requestBody: IncomingBody;
-  /** From the head to the end. */
+  /** Set from `begin` until `end`. */
   #writer: MessageWriter | undefined;
   #hasBegun = false;
   #hasBody = false;
@@ -45,38 +46,41 @@ export class OutgoingResponse {
     this.keepsAlive = request.keepsAlive;
   }
 
-  /** It has its head. */
+  /** `begin` has been called. */
   get hasBegun(): boolean {
     return this.#hasBegun;
   }
 
-  /** The caller reads more slowly than is written. */
+  /** The client reads more slowly than the response is written. */
   get isBehind(): boolean {
     return this.#sink.socket.writableNeedDrain;
   }
 
   /**
-   * Sets the one listener of an event. Not a property to assign: V8 puts a function that is written as `a.b = () => c` into the old
-   * generation, where it keeps its whole call until a full collection.
+   * Sets the single listener of an event. This is a method because V8 allocates a function assigned as `a.b = () => c`
+   * in the old generation. There it would retain its whole call until a full collection.
    */
   on(event: ResponseEvent, listener: () => void): void {
     if (event === 'close') this.#onClose = listener;
     else this.#onDrain = listener;
   }
 
-  /** For its connection. */
+  /** Called by the connection. */
   notify(event: ResponseEvent): void {
     (event === 'close' ? this.#onClose : this.#onDrain)?.();
   }
 
-  /** Sends an informational response, to a caller that knows them and has no final one. */
+  /** Sends an informational response, if the client supports them and the final response has not started. */
   inform(status: number, fields: Fields): void {
     const { socket } = this.#sink;
     if (socket.writable && !this.#hasBegun && !this.#request.isHttp10)
       writeInBatch(socket, `${toHeadLines(status, fields)}\r\n`);
   }
 
-  /** To be called once; the head leaves with the first write. Of framing and connection, `fields` may say only a true content-length. */
+  /**
+   * Sets the head, which is sent with the first write. Call this once. `fields` must have no framing or connection
+   * headers, except a correct content-length.
+   */
   begin(status: number, fields: Fields, reason?: string): void {
     const { socket, idleMs } = this.#sink;
     this.#hasBegun = true;
@@ -93,7 +97,7 @@ export class OutgoingResponse {
     this.#writer = new MessageWriter(socket, head, isChunked);
   }
 
-  /** Sends the head in this turn of the event loop, with the body that follows at once or without. */
+  /** Sends the head in this turn of the event loop, together with any body that is written at once. */
   flushHead(): void {
     process.nextTick(() => this.write(NO_BYTES));
   }
@@ -110,7 +114,7 @@ export class OutgoingResponse {
     this.#writer = undefined;
   }
 
-  /** Breaks the transfer, and its connection. */
+  /** Destroys the response and its connection. */
   destroy(): void {
     breakOff(this.#sink.socket);
   }
@@ -121,14 +125,14 @@ export function toHeadLines(status: number, fields: Fields, reason = STATUS_CODE
   return `HTTP/1.1 ${status} ${reason}\r\n${toFieldLines(fields)}`;
 }
 
-/** Whether what is missing of a body is short and on its way, so that the next request can be read behind it. */
+/** Whether the rest of a body is short and already being sent, so that the next request can be read after it. */
 function isSkippable({ isComplete, isWithheld, framing }: IncomingBody): boolean {
   return isComplete || (!isWithheld && framing !== 'chunked' && framing <= READ_AHEAD_BYTES);
 }
 
 let lastDate = { second: 0, line: '' };
 
-/** Every response has one (RFC 9110, 6.6.1). */
+/** Every response needs a Date header (RFC 9110, 6.6.1). */
 function dateLine(): string {
   const second = Math.floor(Date.now() / 1_000);
   if (second !== lastDate.second) lastDate = { second, line: `date: ${new Date().toUTCString()}\r\n` };

@@ -1,4 +1,4 @@
-// One connection to an upstream. What happens on it goes to the transfer that uses it; whatever happens on an idle one closes it.
+// One connection to an upstream. Its events go to the transfer that uses it. Any event on an idle connection closes it.
 
 import type { Socket } from 'node:net';
 import { type TimedConnection, uptimeMs } from './connection-set.ts';
@@ -8,7 +8,7 @@ const RESETS: ReadonlySet<unknown> = new Set(['ECONNRESET', 'EPIPE']);
 
 type Written = (error?: Error | null) => void;
 
-/** Who uses a connection. */
+/** The transfer that uses a connection. */
 export interface ConnectionUser {
   /** A request may be written. */
   onReady(): void;
@@ -22,7 +22,7 @@ export interface ConnectionUser {
 
 export class PooledConnection implements TimedConnection {
   readonly socket: Socket;
-  /** By `uptimeMs()`. */
+  /** On the clock of `uptimeMs()`. */
   readonly openedMs = uptimeMs();
   deadlineMs: number;
   /** Undefined while it is idle. */
@@ -48,8 +48,8 @@ export class PooledConnection implements TimedConnection {
   }
 
   /**
-   * An upstream may answer (401, 413) and close while the body is written. Node destroys a socket whose write fails, with that answer
-   * unread: so such a failure waits until all is read.
+   * An upstream may respond (401, 413) and close while the body is still being written. Node destroys a socket whose
+   * write fails, and the response would be lost. So the write error is deferred until everything is read.
    */
   #readPastResets(): void {
     const { socket } = this;

@@ -1,4 +1,5 @@
-// One request on a connection of the pool, and its response. The connection goes back only when both ended exactly where they said.
+// One request and its response on a pooled connection. The connection is reused only if both ended exactly as their
+// framing declared.
 
 import { createBodyDecoder } from './body-decoder.ts';
 import { type BodyDecoder, NO_BYTES } from './body-piece.ts';
@@ -12,7 +13,7 @@ import type { ConnectionUser, PooledConnection } from './pooled-connection.ts';
 import { RequestSender } from './request-sender.ts';
 import { TransferError } from './transfer-error.ts';
 
-/** They change nothing (RFC 9110, 9.2.1). Any other call is counted once, and so is never sent twice. */
+/** Safe methods (RFC 9110, 9.2.1) may be retried. Any other call is counted once, so it is never sent twice. */
 const SAFE_METHODS: ReadonlySet<string> = new Set(['GET', 'HEAD', 'OPTIONS']);
 
 /** What a transfer needs of its pool. */
@@ -21,11 +22,11 @@ export interface ConnectionSource {
   readonly host: string;
   readonly maxHeadBytes: number;
   takeIdle(): PooledConnection | undefined;
-  /** Throws where not even an attempt can be made. */
+  /** Throws if it cannot even start to connect. */
   open(): PooledConnection;
   /** Takes a connection back after a response with these fields. */
   keep(connection: PooledConnection, fields: Fields): void;
-  /** Closes a connection whose request the upstream may still work on. */
+  /** Closes a connection whose request the upstream may still be processing. */
   abort(connection: PooledConnection): void;
 }
 
@@ -38,9 +39,9 @@ export class PooledTransfer implements Transfer, ConnectionUser {
   #connection: PooledConnection | undefined;
   /** Undefined while it connects. */
   #sender: RequestSender | undefined;
-  /** From the final head on. */
+  /** Set when the final head has arrived. */
   #response: { readonly head: FramedResponseHead; readonly decoder: BodyDecoder } | undefined;
-  /** An upstream may close a kept connection while a request is on its way. */
+  /** A retry is possible, because an upstream may close a reused connection just as a request is sent. */
   #mayRepeat = false;
   #isPaused = false;
 
@@ -51,7 +52,7 @@ export class PooledTransfer implements Transfer, ConnectionUser {
     this.#heads = new HeadReader(pool.maxHeadBytes, 'HTTP/1.');
   }
 
-  /** Sends the request: at once where a connection is idle. */
+  /** Sends the request, synchronously if a connection is idle. */
   start(): void {
     const { method, body } = this.#request;
     this.#connection = this.#pool.takeIdle();
@@ -141,7 +142,7 @@ export class PooledTransfer implements Transfer, ConnectionUser {
     if (read.kind === 'incomplete') return NO_BYTES;
     if (read.kind !== 'complete') throw new TransferError('MALFORMED_RESPONSE');
     const head = parseResponseHead(read.text, this.#request.method);
-    // No request of ours asks to switch protocols.
+    // The sidecar never asks to switch protocols.
     if (head === undefined || head.status === 101) throw new TransferError('MALFORMED_RESPONSE');
     if (head.status >= 200) this.#response = { head, decoder: createBodyDecoder(head.framing) };
     else this.#renewDeadline();
@@ -163,7 +164,7 @@ export class PooledTransfer implements Transfer, ConnectionUser {
     else if (this.#connection !== undefined) throw new TransferError('MALFORMED_RESPONSE');
   }
 
-  /** `keptAfter` is undefined where the connection is not to be used again. */
+  /** `keptAfter` is undefined if the connection must not be reused. */
   #finish(data: Buffer, trailers: Fields, keptAfter: FramedResponseHead | undefined): void {
     const connection = this.#detach();
     try {
@@ -175,7 +176,7 @@ export class PooledTransfer implements Transfer, ConnectionUser {
     else connection?.socket.destroy();
   }
 
-  /** Time in which the caller is waited for is not the upstream's. */
+  /** Time spent waiting for the client does not count towards the upstream's timeout. */
   #renewDeadline(): void {
     if (this.#connection === undefined || this.#sender === undefined) return;
     const waitMs = this.#response === undefined ? this.#request.headMs : this.#request.silenceMs;

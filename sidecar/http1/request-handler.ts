@@ -1,11 +1,11 @@
-// What the server and its user agree on.
+// The interface between the HTTP server and the code that handles its requests.
 
 import type { Fields } from './fields.ts';
 import type { RequestHead } from './head.ts';
 import type { IncomingBody } from './incoming-body.ts';
 import type { OutgoingResponse } from './outgoing-response.ts';
 
-/** Where a response is written: to its connection, or to something that changes or keeps it on the way. */
+/** The writer of a response: the connection itself, or a wrapper that edits or buffers the response. */
 export type ResponseWriter = Omit<OutgoingResponse, 'notify'>;
 
 /** A request and its response. */
@@ -13,29 +13,32 @@ export type Messages = {
   readonly request: RequestHead;
   readonly body: IncomingBody;
   readonly response: ResponseWriter;
-  /** The same for all requests of one connection. Who keeps it keeps no socket. */
+  /** The same object for all requests of one connection. It does not retain the socket. */
   readonly connection: { readonly id: number; readonly isOpen: boolean };
 };
 
-/** Why a request cannot be read; `too-large` is said of its head. */
+/** Why a request cannot be read. `too-large` refers to its head. */
 export type RequestFault = 'malformed' | 'too-large' | 'too-slow';
 
-/** A response that is at hand. `fields` has its length. */
+/** A complete response in memory. `fields` includes its content-length. */
 export type WholeResponse = { readonly status: number; readonly fields: Fields; readonly body: Buffer };
 
 export interface RequestHandler {
-  /** A head has come. Nothing behind this request is parsed before its response has ended. */
+  /** Called when a head has arrived. The next request is not parsed until this response has ended. */
   onRequest(messages: Messages): void;
-  /** The last response of a connection whose request cannot be read. `request` is undefined where the fault is in the head. */
+  /**
+   * Returns the last response on a connection whose request cannot be read. `request` is undefined if the fault is in
+   * the head.
+   */
   onFault(fault: RequestFault, request: RequestHead | undefined): WholeResponse;
 }
 
-/** What a caller may take. */
+/** The size limit and the timeouts for clients. */
 export type ServerBounds = {
   readonly maxHeadBytes: number;
-  /** From the first byte of a request to the end of its head, and to the end of its body. */
+  /** The timeouts from the first byte of a request to the end of its head, and to the end of its body. */
   readonly headMs: number;
   readonly requestMs: number;
-  /** Between requests. */
+  /** The timeout between requests. */
   readonly idleMs: number;
 };

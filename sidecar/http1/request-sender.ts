@@ -1,4 +1,4 @@
-// Writes a request to an upstream. Its framing is always ours, never the caller's bytes.
+// Writes a request to an upstream. The framing is always generated here, and never copied from the client.
 
 import type { Socket } from 'node:net';
 import { NO_BYTES } from './body-piece.ts';
@@ -7,16 +7,19 @@ import { NO_FIELDS, toFieldLines } from './fields.ts';
 import { IncomingBody } from './incoming-body.ts';
 import { MessageWriter } from './message-writer.ts';
 
-/** Methods for which servers expect a body, and so a length even of 0 (RFC 9110, 8.6). */
+/** Methods for which servers expect a body, and so a content-length even if it is 0 (RFC 9110, 8.6). */
 const WITH_BODY: ReadonlySet<string> = new Set(['POST', 'PUT', 'PATCH', 'QUERY', 'PROPFIND', 'PROPPATCH']);
 
-/** So much of a body that is at hand is written in one turn of the event loop: TLS encrypts all that it is given at once. */
+/**
+ * The most bytes of an in-memory body that are written in one turn of the event loop. TLS encrypts each write
+ * synchronously.
+ */
 const SLICE_BYTES = 512 * 1_024;
 
 export class RequestSender {
   readonly #socket: Socket;
   readonly #writer: MessageWriter;
-  /** Of a body that is at hand, the parts that are not written. */
+  /** The unsent parts of an in-memory body, or the streamed body. */
   readonly #body: Buffer[] | IncomingBody;
   readonly #keepsAlive: boolean;
   #hasEnded = false;
@@ -27,7 +30,7 @@ export class RequestSender {
     const framing =
       unsent instanceof IncomingBody ? unsent.framing : unsent.reduce((sum, { length }) => sum + length, 0);
     const expectsBody = WITH_BODY.has(method);
-    // Some servers take an unexpected body for the next request, and some send a body to HEAD.
+    // Some servers mistake an unexpected body for the next request, and some send a body in response to HEAD.
     this.#keepsAlive = expectsBody || (framing === 0 && method !== 'HEAD');
     const connection = this.#keepsAlive ? 'keep-alive' : 'close';
     let head = `${method} ${target} HTTP/1.1\r\nhost: ${host}\r\nconnection: ${connection}\r\n${toFieldLines(fields)}`;
@@ -38,17 +41,17 @@ export class RequestSender {
     this.#body = unsent;
   }
 
-  /** The upstream takes the body as fast as it comes, and more is to come. */
+  /** The upstream is ready for more of the body, but the client has not sent it yet. */
   get waitsForCaller(): boolean {
     return this.#body instanceof IncomingBody && this.#mayWrite;
   }
 
-  /** All of it is written, and another request may follow it. */
+  /** The whole request is written, and another may follow it. */
   get allowsReuse(): boolean {
     return this.#keepsAlive && this.#hasEnded;
   }
 
-  /** Writes what has come of the body, unless the upstream is behind. */
+  /** Writes the available part of the body, unless the upstream applies backpressure. */
   send(): void {
     if (!this.#mayWrite) return;
     const body = this.#body;

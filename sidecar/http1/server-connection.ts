@@ -1,4 +1,4 @@
-// One connection of a caller. It serves one request at a time: pipelined ones wait, unparsed, for the response before them.
+// One client connection. It serves one request at a time. Pipelined requests wait, unparsed, for the previous response.
 
 import type { Socket } from 'node:net';
 import { createBodyDecoder } from './body-decoder.ts';
@@ -14,11 +14,14 @@ import type { Messages, RequestFault, RequestHandler, ServerBounds } from './req
 import { takeOver } from './socket-reads.ts';
 import { flushBatch } from './write-batch.ts';
 
-/** Behind an early response so much of the request is dropped: a close with unread bytes is a reset, which may cost the response. */
+/**
+ * After an early response, this much of the request is read and discarded. Closing with unread bytes causes a reset,
+ * which may lose the response.
+ */
 const MAX_DROPPED_BYTES = 8 * 1_024 * 1_024;
 const MAX_DROPPING_MS = 2_000;
 
-/** Beyond the idle time that was announced, for a request that is on its way. */
+/** Added to the announced idle timeout, for a request that is already in transit. */
 const IDLE_MARGIN_MS = 1_000;
 
 export class ServerConnection implements TimedConnection, BodySource, ResponseSink {
@@ -32,13 +35,13 @@ export class ServerConnection implements TimedConnection, BodySource, ResponseSi
   /** When the first byte of the request was read; undefined between requests. */
   #startMs: number | undefined;
   #current: (Messages & { readonly response: OutgoingResponse }) | undefined;
-  /** While the body of the request comes. */
+  /** Set while the request body is arriving. */
   #decoder: BodyDecoder | undefined;
-  /** What came behind the request. */
+  /** The bytes that arrived after the current request. */
   #pipelined = NO_BYTES;
   #isPaused = false;
 
-  /** `accepted` has not been read. */
+  /** Nothing must have been read from `accepted`. */
   constructor(accepted: Socket, id: number, handler: RequestHandler, bounds: ServerBounds) {
     const socket = takeOver(accepted, (bytes) => this.#read(bytes));
     this.socket = socket;
@@ -48,7 +51,7 @@ export class ServerConnection implements TimedConnection, BodySource, ResponseSi
     this.#bounds = bounds;
     this.#named = { id, isOpen: true };
     this.#heads = new HeadReader(bounds.maxHeadBytes);
-    // A caller that only closes its side cannot be told from one that has left.
+    // A client that half-closes cannot be distinguished from one that has disconnected.
     const close = (): void => this.#close();
     socket.on('end', close).on('error', close).on('close', close);
     socket.on('drain', () => this.#current?.response.notify('drain'));
@@ -59,7 +62,7 @@ export class ServerConnection implements TimedConnection, BodySource, ResponseSi
     return this.#current === undefined && !this.#heads.hasBegun;
   }
 
-  /** Ends it behind the response that is under way, or now where there is none. */
+  /** Closes the connection after the current response, or now if there is none. */
   finish(): void {
     if (this.#current === undefined) this.socket.destroy();
     else this.#current.response.keepsAlive = false;
@@ -103,7 +106,7 @@ export class ServerConnection implements TimedConnection, BodySource, ResponseSi
     else if (this.#heads.hasBegun) this.#allow(this.#bounds.headMs);
   }
 
-  /** Gives the request so much time from its first byte. */
+  /** Sets the deadline to `durationMs` after the first byte of the request. */
   #allow(durationMs: number): void {
     this.#startMs ??= uptimeMs();
     this.deadlineMs = this.#startMs + durationMs;
@@ -151,7 +154,7 @@ export class ServerConnection implements TimedConnection, BodySource, ResponseSi
     });
   }
 
-  /** The request is over: the next one is served, or the connection ends. */
+  /** After a request has ended, serves the next one or closes the connection. */
   #next(): void {
     if (this.#current?.response.keepsAlive !== true) {
       this.#close();
@@ -162,7 +165,7 @@ export class ServerConnection implements TimedConnection, BodySource, ResponseSi
     if (bytes.length > 0) this.#read(bytes);
   }
 
-  /** The fault is reported where the caller can tell what the response is for. */
+  /** Closes the connection. Sends an error response first, unless a response has already started. */
   #fail(fault: RequestFault): void {
     if (this.#current?.response.hasBegun !== true) {
       const { status, fields, body } = this.#handler.onFault(fault, this.#current?.request);
@@ -173,7 +176,7 @@ export class ServerConnection implements TimedConnection, BodySource, ResponseSi
     this.#close();
   }
 
-  /** What was written still leaves, within the idle time. */
+  /** Closes the connection. Written bytes are still flushed, within the idle timeout. */
   #close(): void {
     if (!this.#named.isOpen) return;
     this.#named.isOpen = false;

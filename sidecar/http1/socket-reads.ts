@@ -1,16 +1,20 @@
-// Sockets are read into one buffer, past Node's streams. Those take 64 KiB from the allocator for each read, and a new ArrayBuffer.
+// Reads all sockets into one shared buffer, bypassing Node's streams. Those allocate 64 KiB and a new ArrayBuffer for
+// each read.
 
 import { type OnReadOpts, Socket, type SocketConstructorOpts } from 'node:net';
 
 const SHARED = Buffer.allocUnsafeSlow(64 * 1_024);
 
-/** Small reads share a slab. A call that is held keeps all of it, so it is smaller than those of `Buffer.allocUnsafe`. */
+/**
+ * Small reads share a slab. A held call retains its whole slab, so it is smaller than the slabs of
+ * `Buffer.allocUnsafe`.
+ */
 const SLAB_BYTES = 8 * 1_024;
 
 let slab = new ArrayBuffer(SLAB_BYTES);
 let slabUsedBytes = 0;
 
-/** The `onread` of a socket. `onBytes` gets bytes of its own, in place of `data` events. */
+/** Creates the `onread` option of a socket. `onBytes` replaces `data` events, and owns the bytes that it gets. */
 export function readsFor(onBytes: (bytes: Buffer) => void): OnReadOpts {
   return {
     buffer: SHARED,
@@ -24,11 +28,11 @@ export function readsFor(onBytes: (bytes: Buffer) => void): OnReadOpts {
 }
 
 /**
- * The connection of a socket that a server has accepted with `pauseOnConnect`, as a new socket that is read in the same way. The
- * server no longer counts it.
+ * Moves a connection that a server accepted with `pauseOnConnect` to a new socket that reads into the shared buffer.
+ * The server no longer counts the connection.
  */
 export function takeOver(accepted: Socket, onBytes: (bytes: Buffer) => void): Socket {
-  // A server of Node takes no `onread`. It makes its own sockets from a handle like this.
+  // Node's server has no `onread` option. It creates its own sockets from a handle in this way.
   const owner = accepted as Socket & { _handle: SocketConstructorOpts['handle'] | null };
   const handle = owner._handle ?? undefined;
   owner._handle = null;

@@ -1,4 +1,4 @@
-// How a transfer fails where its socket reports no error.
+// The error of a transfer that fails without a socket error.
 
 type TransferErrorCode = 'CONNECT_TIMEOUT' | 'RESPONSE_TIMEOUT' | 'MALFORMED_RESPONSE' | 'CONNECTION_CLOSED';
 

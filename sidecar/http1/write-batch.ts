@@ -1,23 +1,24 @@
-// Short writes that come in one turn of the event loop leave together. Calls then run one after another through code that is still in the
-// processor's cache, and a peer that sleeps is woken once for many. A write that comes alone does not wait.
+// Batches the short writes of one turn of the event loop. Calls then run one after another through code that is still
+// in the CPU cache, and a sleeping peer is woken only once. A single write is not delayed.
 
 import { writeSync } from 'node:fs';
 import type { Socket } from 'node:net';
 
-/** With more, peers wait for us and then we for them. */
+/** With larger batches, peers and the sidecar end up waiting for each other. */
 const MAX_WAITING = 16;
 
 type Written = (() => void) | undefined;
 type Write = { readonly socket: Socket; readonly text: string; readonly written: Written };
 
 let waiting: Write[] = [];
-/** Of writes that have left in this turn. */
+/** The callbacks of writes that completed in this turn. */
 let finished: (() => void)[] = [];
 let hasWritten = false;
 
 /**
- * Writes latin1 text: at once if it is the first of this turn, else at the latest when the turn ends. `written` is called later, when
- * the system has it all or the write failed. Whoever else writes to the socket or closes it calls `flushBatch` before.
+ * Writes latin1 text: at once if it is the first write of this turn, otherwise by the end of the turn. `written` is
+ * called later, when the OS has all bytes or the write failed. Call `flushBatch` before writing to the socket in
+ * another way, or closing it.
  */
 export function writeInBatch(socket: Socket, text: string, written?: () => void): void {
   if (hasWritten) {
@@ -29,14 +30,14 @@ export function writeInBatch(socket: Socket, text: string, written?: () => void)
   write(socket, text, written);
 }
 
-/** Writes all that waits. */
+/** Flushes all pending writes. */
 export function flushBatch(): void {
   const writes = waiting;
   waiting = [];
   for (const { socket, text, written } of writes) write(socket, text, written);
 }
 
-/** Breaks a connection behind what was written to it. */
+/** Flushes pending writes, then destroys the socket. */
 export function breakOff(socket: Socket): void {
   flushBatch();
   socket.destroy();
@@ -52,19 +53,22 @@ function endTurn(): void {
 
 function write(socket: Socket, text: string, written: Written): void {
   const taken = writeNow(socket, text);
-  // An empty write too is reported behind those before it.
+  // Even an empty write must complete after the earlier ones.
   if (taken < text.length || socket.writableLength > 0) socket.write(text.slice(taken), 'latin1', written);
   else if (written !== undefined) finished.push(written);
 }
 
-/** Past Node's stream, where nothing waits in that and nothing is encrypted. Returns how many bytes the system has taken. */
+/**
+ * Writes directly to the file descriptor, if the socket is unencrypted and has nothing queued. Returns the number of
+ * bytes written.
+ */
 function writeNow(socket: Socket, text: string): number {
   const { _handle: handle, encrypted } = socket as Socket & { _handle?: { fd: number }; encrypted?: true };
   if (encrypted || !handle || socket.writableLength > 0 || !socket.writable) return 0;
   try {
     return writeSync(handle.fd, text, null, 'latin1');
   } catch {
-    // It is full or broken: the stream waits, or reports that.
+    // The socket is full or broken. The stream will wait, or report the error.
     return 0;
   }
 }

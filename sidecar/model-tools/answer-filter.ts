@@ -1,4 +1,5 @@
-// From the answers of a provider to the one that the agent gets: each tool call waits for its decision, and what follows it waits too.
+// Filters a provider's answers into the one answer that the agent gets. Each tool call is buffered until it is decided,
+// and so is everything after it.
 
 import type { Notice } from '../protocol/tool-calls/notice.ts';
 import type { ProviderCalls } from '../protocol/tool-calls/provider-calls.ts';
@@ -6,15 +7,15 @@ import type { ModelAnswer, ToolCall, ToolDialect } from '../protocol/tool-calls/
 import { IncomingAnswer, type Passage } from './incoming-answer.ts';
 import { RewrittenAnswer } from './rewritten-answer.ts';
 
-/** Of a withheld call. `notice` is undefined where nothing may stand in its place. */
+/** The result for a withheld call. `notice` is undefined if no text may replace the call. */
 export type Withholding = { readonly notice: Notice | undefined };
 
 export interface ToolJudge {
-  /** Calls `decided` once, at once or later: without a withholding where the call is allowed. */
+  /** Calls `decided` once, synchronously or later. It passes no withholding if the call is allowed. */
   decide(call: ToolCall, decided: (withholding?: Withholding) => void): void;
 }
 
-/** Text is latin1. Until a call is withheld, what comes out is what went in. */
+/** Text is latin1. Until a call is withheld, the output equals the input. */
 export class AnswerFilter {
   readonly #dialect: ToolDialect;
   readonly #judge: ToolJudge;
@@ -23,14 +24,14 @@ export class AnswerFilter {
   readonly #passages: Passage[] = [];
   #incoming: IncomingAnswer;
   #rewritten: RewrittenAnswer | undefined;
-  /** Of the calls of the first passage. */
+  /** The verdicts so far on the calls of the first passage. */
   #verdicts: (Withholding | undefined)[] = [];
   #isHeld = false;
   #waitingBytes = 0;
   #hasOutput = false;
   #allowedCalls = 0;
 
-  /** `onDecided`: a call that was held is decided, so there is more to `take`. */
+  /** `onDecided` is called when a held call is decided, so that `take` has more output. */
   constructor(dialect: ToolDialect, judge: ToolJudge, maxBytes: number, onDecided: () => void) {
     this.#dialect = dialect;
     this.#judge = judge;
@@ -39,12 +40,12 @@ export class AnswerFilter {
     this.#incoming = new IncomingAnswer(dialect, maxBytes);
   }
 
-  /** A call waits for its decision. */
+  /** A call is waiting for its decision. */
   get isHeld(): boolean {
     return this.#isHeld;
   }
 
-  /** Too much waits behind it. */
+  /** More than `maxBytes` are buffered. */
   get isFull(): boolean {
     return this.#waitingBytes > this.#maxBytes;
   }
@@ -53,32 +54,32 @@ export class AnswerFilter {
     return this.#rewritten !== undefined || this.#verdicts.some((verdict) => verdict !== undefined);
   }
 
-  /** Nothing was withheld or is kept back. */
+  /** No call was withheld, and nothing is buffered. */
   get isTransparent(): boolean {
     return this.#passages.length === 0 && !this.#incoming.isKeeping && this.#rewritten === undefined;
   }
 
-  /** See `Framing`; undefined before an answer has begun. */
+  /** See `EventFraming.keepAlive`. Undefined before an answer has started. */
   get keepAlive(): string | undefined {
     return this.#incoming.framing?.keepAlive;
   }
 
-  /** Of the latest answer. */
+  /** The tools that the provider ran in the latest answer. */
   get providerCalls(): ProviderCalls {
     return this.#incoming.providerCalls;
   }
 
-  /** The latest answer, as far as it has come. */
+  /** The latest answer, as far as it has arrived. */
   assemble(): ModelAnswer {
     return this.#incoming.assemble();
   }
 
-  /** True where the agent may have this piece at once, as it is. Else it is to be pushed. */
+  /** True if this piece can go to the agent at once, unchanged. Otherwise the caller must `push` it. */
   pass(piece: string): boolean {
     return this.isTransparent && this.#incoming.pass(piece);
   }
 
-  /** Throws UnreadableAnswer. */
+  /** Adds a piece of the answer. Throws UnreadableAnswer. */
   push(piece: string, isLast: boolean): void {
     const passages = this.#incoming.push(piece);
     for (const passage of isLast ? [...passages, ...this.#incoming.end()] : passages) {
@@ -87,7 +88,7 @@ export class AnswerFilter {
     }
   }
 
-  /** All that the agent may have by now. */
+  /** Removes and returns all output that can go to the agent now. */
   take(): string {
     let output = '';
     for (let next = this.#passages[0]; next !== undefined && this.#decide(next); next = this.#passages[0]) {
@@ -99,18 +100,18 @@ export class AnswerFilter {
     return output;
   }
 
-  /** Another answer follows the one whose calls were withheld. */
+  /** Starts the next answer, after the calls of the previous one were withheld. */
   goOn(): void {
     this.#incoming = new IncomingAnswer(this.#dialect, this.#maxBytes);
     this.#rewritten?.goOn();
   }
 
-  /** What ends the body, when all is taken and no other answer follows. */
+  /** The text that ends the body. Call this when all output is taken and no other answer follows. */
   end(): string {
     return this.#rewritten?.end(this.#allowedCalls > 0) ?? '';
   }
 
-  /** True when all its calls are decided. */
+  /** Decides the calls of a passage in order. True when all are decided. */
   #decide({ calls }: Passage): boolean {
     for (
       let call = calls[this.#verdicts.length];

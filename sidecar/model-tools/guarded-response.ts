@@ -1,5 +1,5 @@
-// The response to a model call whose tool calls are decided on the way. It takes several responses of the provider, one after the
-// other, and makes one of them. What it cannot read does not pass, unless it only watches.
+// The response to a model call whose tool calls are decided while it streams. It merges consecutive responses of the
+// provider into one. An answer that cannot be parsed is blocked, unless no tool rule is enforced.
 
 import { NO_BYTES } from '../http1/body-piece.ts';
 import { type Fields, fieldValue, NO_FIELDS, withoutFields } from '../http1/fields.ts';
@@ -8,7 +8,7 @@ import { type Coding, decodeAnswer, toCoding } from '../protocol/content-encodin
 import { type ToolDialect, UnreadableAnswer } from '../protocol/tool-calls/tool-dialect.ts';
 import { AnswerFilter, type ToolJudge } from './answer-filter.ts';
 
-/** Seconds for which a client gets nothing while something is kept back from it. */
+/** While output is buffered, the client gets a keep-alive after this many seconds without data. */
 const KEEP_ALIVE_SECONDS = 5;
 
 export interface ResponseGuard extends ToolJudge {
@@ -16,20 +16,25 @@ export interface ResponseGuard extends ToolJudge {
   readonly maxBytes: number;
   /** No rule on tools is enforced, as in Shadow. */
   readonly isWatching: boolean;
-  /** Added to the head. */
+  /** Headers that are added to the response. */
   readonly fields: Fields;
-  /** An answer is over, and the agent cannot have gone on from it yet. True if another one is asked for; only where `isWhole`. */
+  /**
+   * Called when an answer has ended, before the agent can act on it. Returns true if another answer is requested, which
+   * requires `isWhole`.
+   */
   answered(answer: Pick<AnswerFilter, 'assemble' | 'providerCalls'>, isWhole: boolean): boolean;
-  /** Ends the real response. */
+  /** Ends the client's response with an error. */
   fail(cause: string): void;
 }
 
 type Head = { readonly status: number; readonly fields: Fields; readonly reason: string | undefined };
 
 /**
- * - waiting, asking: for the head of the first response, of a later one. - passing: an error of the provider, or an answer that is
- *   given up, as it comes.
- * - reading: an answer comes. - read: all of it has come, and a call is held.
+ * - waiting: for the head of the first response.
+ * - asking: waiting for the head of a later response.
+ * - passing: a provider error, or an answer that cannot be parsed, passes through unchanged.
+ * - reading: an answer is arriving.
+ * - read: the whole answer has arrived, and a call is held.
  */
 type State = 'waiting' | 'passing' | 'reading' | 'read' | 'asking' | 'done';
 
@@ -38,11 +43,11 @@ export class GuardedResponse implements ResponseWriter {
   readonly #guard: ResponseGuard;
   readonly #filter: AnswerFilter;
   #state: State = 'waiting';
-  /** Until it is sent. */
+  /** The head, until it is sent. */
   #head: Head | undefined;
-  /** Of a server that compresses unasked: it is read at its end. */
+  /** The body from a server that compresses although asked not to. It is decoded when it is complete. */
   #packed: { readonly coding: Coding; text: string } | undefined;
-  /** What has come and is not sent, while the answer may still pass unread. */
+  /** The bytes received but not yet sent. Kept only while the answer may still be passed through unparsed. */
   #unsent: string | undefined;
   #trailers = NO_FIELDS;
   #keepAlive = '\n';
@@ -53,7 +58,7 @@ export class GuardedResponse implements ResponseWriter {
     this.#out = out;
     this.#guard = guard;
     this.#unsent = guard.isWatching ? '' : undefined;
-    // Not within the governor, which is waking other calls.
+    // Deferred, because the governor is in the middle of waking other calls.
     this.#filter = new AnswerFilter(guard.dialect, guard, guard.maxBytes, () =>
       queueMicrotask(() => this.#goOn()),
     );
@@ -121,14 +126,14 @@ export class GuardedResponse implements ResponseWriter {
     this.close();
   }
 
-  /** Nothing more is written. */
+  /** Stops writing. */
   close(): void {
     const isInAnswer = this.#state === 'reading' || this.#state === 'read';
     this.#state = 'done';
     if (isInAnswer) this.#guard.answered(this.#filter, false);
   }
 
-  /** To be called every second. */
+  /** Sends a keep-alive if one is due. Call this every second. */
   tick(): void {
     const isKeeping = this.#state !== 'done' && this.#state !== 'passing' && !this.#filter.isTransparent;
     if (isKeeping && ++this.#quietSeconds >= KEEP_ALIVE_SECONDS) this.#send(toBytes(this.#keepAlive));
@@ -152,12 +157,12 @@ export class GuardedResponse implements ResponseWriter {
       if (this.#state === 'read' && !this.#filter.isHeld) this.#endAnswer(output);
       else this.#send(output);
     } catch (error) {
-      // Such as JSON that nests too deeply to be written.
+      // Other errors come, for example, from JSON that nests too deeply to be serialized.
       this.#giveUp(error instanceof UnreadableAnswer ? error.message : 'it has an unexpected form');
     }
   }
 
-  /** What the agent may have with this data. */
+  /** Filters this data, and returns what can go to the agent. */
   #toOutput(data: Buffer): Buffer {
     const filter = this.#filter;
     const piece = data.toString('latin1');

@@ -1,4 +1,5 @@
-// One answer of a provider while it comes: what of it has no tool call, and the events of each call, kept together.
+// Splits a provider's answer into passages while it arrives: text without tool calls, and the events of each call,
+// grouped.
 
 import { type Framing, framingOf, parseEvent } from '../protocol/tool-calls/framing.ts';
 import type { Json } from '../protocol/json/json.ts';
@@ -11,17 +12,20 @@ import {
   UnreadableAnswer,
 } from '../protocol/tool-calls/tool-dialect.ts';
 
-/** Up to here an answer is kept as it came, and never parsed unless a call is withheld. Put together it takes far less room. */
+/**
+ * Up to this size an answer is kept raw, and parsed only if a call is withheld. A larger one is assembled, which takes
+ * far less memory.
+ */
 const MAX_UNREAD_BYTES = 256 * 1_024;
 
-/** Of one answer: each is a decision, and a file where it is withheld. */
+/** The most tool calls in one answer. Each costs a decision, and a file if it is withheld. */
 export const MAX_CALLS = 1_024;
 
-/** Frames in a row, and the calls that stand whole in them. */
+/** Consecutive frames, and the complete calls in them. */
 export type Passage = {
   text: string;
   readonly calls: ToolCall[];
-  /** The events in which the calls were found, by their frames. */
+  /** The events in which the calls were found, with their frames. */
   readonly events: [frame: string, event: Json][];
 };
 
@@ -33,16 +37,16 @@ export class IncomingAnswer {
   #framing: Framing | undefined;
   #finder: ToolCallReader | undefined;
   #assembler: ToolCallReader | undefined;
-  /** The beginning of a frame. */
+  /** The start of an incomplete frame. */
   #tail = '';
-  /** Of calls that are not whole. */
+  /** The passage of calls that are not yet complete. */
   #open: Passage | undefined;
-  /** What the assembler has not read. */
+  /** The text that the assembler has not read. */
   #unread = '';
   #bytes = 0;
   #calls = 0;
 
-  /** `maxBytes`: of one event, of the events of one call, and of an answer that can be gone on from. */
+  /** `maxBytes` bounds one event, the events of one call, and an answer that the sidecar can continue from. */
   constructor(dialect: ToolDialect, maxBytes: number) {
     this.#dialect = dialect;
     this.#maxBytes = maxBytes;
@@ -53,19 +57,22 @@ export class IncomingAnswer {
     return this.#framing;
   }
 
-  /** Something has come that is in no passage yet. */
+  /** Some received text is not yet in a passage. */
   get isKeeping(): boolean {
     return this.#tail !== '' || this.#open !== undefined;
   }
 
-  /** In place of `push` for nearly every piece of a stream: whole frames without a call. Takes nothing of any other, and is false. */
+  /**
+   * The fast path for nearly every piece of a stream: complete frames without a call. For any other piece it does
+   * nothing and returns false.
+   */
   pass(piece: string): boolean {
     if (this.isKeeping || !this.#framing?.endsFrame(piece) || this.#mayHaveCall(piece)) return false;
     this.#keepUnread(piece);
     return true;
   }
 
-  /** The passages that are whole with this piece. Their texts, one after the other, are the body. */
+  /** Returns the passages that this piece completes. All passages together are the body. */
   push(piece: string): Passage[] {
     this.#framing ??= framingOf(piece, this.#dialect);
     const end = this.#framing?.cut(piece) ?? 0;
@@ -77,7 +84,7 @@ export class IncomingAnswer {
     return passages;
   }
 
-  /** The rest. */
+  /** Returns the remaining passages. */
   end(): Passage[] {
     const passages = this.#take(this.#tail);
     this.#open?.calls.push(...this.#count(this.#finder?.end() ?? []));
@@ -87,7 +94,7 @@ export class IncomingAnswer {
     return passages;
   }
 
-  /** All that has come. */
+  /** Assembles everything that has arrived. */
   assemble(): ModelAnswer {
     this.#assembler ??= this.#dialect.createReader();
     const framing = this.#framing;

@@ -1,5 +1,5 @@
-// One request of an agent to a model under rules on tools: its history restored, its tool calls decided, and the provider asked again
-// where none of them is left.
+// Applies tool rules to one model request. It restores withheld calls in the history, and decides the tool calls in the
+// answer. If all of them are withheld, it asks the model again.
 
 import type { Denial } from '../../core/denial/denial.ts';
 import type { CallContext } from '../call/call-context.ts';
@@ -16,10 +16,10 @@ import type { RecordStore } from './record-store.ts';
 import { type ModelCaller, ToolDecisions } from './tool-decisions.ts';
 import { type DeniedCall, WithheldMemory } from './withheld-memory.ts';
 
-/** Requests of ours for one of the agent: a model that insists is not paid for without end. */
+/** The most follow-up requests for one request of the agent. This bounds the cost of a model that insists. */
 const MAX_ASKED_AGAIN = 3;
 
-/** Tools that the header names. */
+/** The most tools that the `flyball-tools-removed` header lists. */
 const MAX_NAMED = 32;
 
 export type TurnContext = CallContext & { readonly withheld: RecordStore; readonly maxBodyBytes: number };
@@ -28,12 +28,12 @@ export type TurnContext = CallContext & { readonly withheld: RecordStore; readon
 export type TurnHost = {
   readonly agent: string;
   readonly response: ResponseWriter;
-  /** It fetches a response that the provider has stored, maybe again and again. */
+  /** The request fetches a response that the provider has stored, possibly several times. */
   readonly isFetched: boolean;
   toCaller(): ModelCaller;
-  /** Decides and sends another model call, whose response is written to that of the turn. */
+  /** Decides and sends a follow-up model call. Its response is written to the turn's response. */
   ask(body: Buffer): void;
-  /** Answers in place of the provider, or breaks the response that has begun. */
+  /** Responds with the denial, or destroys the response if it has started. */
   fail(denial: Denial): void;
 };
 
@@ -42,7 +42,7 @@ export class ModelTurn implements ResponseGuard {
   readonly maxBytes: number;
   readonly fields: string[] = [];
   readonly isWatching: boolean;
-  /** Where the responses of the provider are to be written. */
+  /** The writer for the provider's responses. */
   readonly response: GuardedResponse;
   readonly #context: TurnContext;
   readonly #host: TurnHost;
@@ -53,13 +53,13 @@ export class ModelTurn implements ResponseGuard {
   #body: Buffer | undefined;
   #document: RequestDocument | undefined;
   #conversation: string | undefined;
-  /** The request has results that the provider waited for. */
+  /** The request carries tool results that the provider's stored conversation was waiting for. */
   #settlesConversation = false;
   #firstId: string | undefined;
   #asksLeft = 0;
-  /** Its answer may be read again. */
+  /** The answer may be fetched again. */
   #isPolled: boolean;
-  /** Of the latest answer. */
+  /** The number of tool calls in the latest answer. */
   #calls = 0;
   #denied: DeniedCall[] = [];
 
@@ -74,17 +74,20 @@ export class ModelTurn implements ResponseGuard {
     this.response = new GuardedResponse(host.response, this);
   }
 
-  /** A tool call waits for its limits. */
+  /** A tool call is waiting for its limits. */
   get isHeld(): boolean {
     return this.#decisions?.isHeld === true;
   }
 
-  /** Its answer must pass through `response`. */
+  /** The answer must pass through `response`. */
   get isGuarded(): boolean {
     return this.#context.governor.seesModelTools || this.#settlesConversation;
   }
 
-  /** The body to send, which is this one unless it must change; or why the request is denied. Without it nobody is asked again. */
+  /**
+   * Returns the body to send, which is `body` itself if nothing changes, or a denial. Without this call the model is
+   * never asked again.
+   */
   prepare(body: Buffer, facts: CallFacts, isBackground: boolean): Buffer | Denial {
     this.#body = body;
     this.#conversation = facts.conversation;
@@ -125,7 +128,7 @@ export class ModelTurn implements ResponseGuard {
       if (asksAgain) this.#askAgain(answer, denied);
       return asksAgain;
     } catch (error) {
-      // JSON that nests too deeply to be written: the notices stand.
+      // The JSON nests too deeply to be serialized. The agent gets the notices instead.
       if (error instanceof RangeError) return false;
       throw error;
     }
@@ -137,13 +140,13 @@ export class ModelTurn implements ResponseGuard {
     this.#host.fail(denial('UPSTREAM_FAILED', 'UPSTREAM_BROKEN', detail));
   }
 
-  /** The process is stopping: a call that is or would be held is withheld, and the turn ends with it. */
+  /** Called at shutdown. Withholds any call that is or would be held, and sends no follow-up request. */
   stop(recorded: Denial): void {
     this.#asksLeft = 0;
     this.#decider.stop(recorded);
   }
 
-  /** The response is over, or its caller has gone. */
+  /** Called when the response has ended or the client has disconnected. */
   close(): void {
     this.#decisions?.abandon();
     this.response.close();
@@ -154,7 +157,7 @@ export class ModelTurn implements ResponseGuard {
     return this.#decisions;
   }
 
-  /** Most requests are never looked into. One that was not read has no fields. */
+  /** Created lazily, because most requests are never inspected. A request that was not read has no fields. */
   get #request(): RequestDocument {
     this.#document ??= new RequestDocument(this.#body ?? Buffer.from('{}'));
     return this.#document;
@@ -174,7 +177,7 @@ export class ModelTurn implements ResponseGuard {
     const { offerMarker } = this.dialect;
     if (!seesModelTools || !(hidesTools || isUnbounded || (offerMarker && body.includes(offerMarker))))
       return undefined;
-    // Not kept: the model that makes the calls is chosen after this.
+    // Not stored in `#decisions`, because the model that makes the calls is chosen later.
     const offers = new ToolDecisions(this.#context, this.#host.toCaller());
     const removed = new Set<string>();
     let ofFirst: Denial | undefined;
@@ -200,7 +203,7 @@ export class ModelTurn implements ResponseGuard {
     callsBefore: number,
     recorded: RecordedDenial,
   ): Withholding {
-    // A notice cannot hold brackets.
+    // A notice cannot contain brackets.
     const detail = recorded.denial.detail.replace(/\[(\d+)\]/, '.$1');
     const notice = this.dialect.wantsJson(this.#request)
       ? undefined
@@ -215,12 +218,12 @@ export class ModelTurn implements ResponseGuard {
   }
 
   #remember(answer: ModelAnswer, denied: readonly DeniedCall[], asksAgain: boolean): void {
-    // After an empty answer the provider still waits for the results of the one before.
+    // After an empty answer, the provider still waits for the tool results of the previous one.
     if (this.#firstId !== undefined && answer.id === '' && denied.length === 0) return;
     this.#firstId ??= answer.id;
     this.#memory.keep(denied, answer, asksAgain);
     if (this.dialect.resume === undefined) return;
-    // The agent has had the answers that followed the one which it fetches.
+    // The agent has already received the answers that followed the one that it now fetches.
     const kept = this.#host.isFetched ? this.#memory.continuationOf(answer.id) : undefined;
     if (kept !== undefined && kept.answerId !== answer.id) return;
     const continuation = { answerId: answer.id, results: denied.map(({ result }) => result) };
@@ -235,7 +238,7 @@ export class ModelTurn implements ResponseGuard {
       denied.map(({ result }) => result),
     );
     const body = this.#request.toBytes();
-    // The call that has ended is settled first: it may hold the only slot.
+    // Let the finished call settle first, because it may hold the only slot.
     queueMicrotask(() => this.#host.ask(body));
   }
 }

@@ -1,5 +1,5 @@
-// Small JSON records by key: in memory, and a file each where there is a folder, which several processes may share. Both are bounded,
-// and what was used longest ago goes first. A record that cannot be written or read is as good as forgotten.
+// A bounded LRU store of small JSON records. They are kept in memory and, if there is a folder, in one file each.
+// Several processes may share the folder. A record that cannot be written or read is treated as absent.
 
 import { hash } from 'node:crypto';
 import {
@@ -20,10 +20,10 @@ import { mapOf, parseExactly } from '../protocol/json/json.ts';
 
 const FORMAT = 1;
 
-/** In memory, and again on disk: the state volume of a pod has 64 MiB. */
+/** The bound in memory, and separately on disk. The state volume of a pod has 64 MiB. */
 const MAX_BYTES = 16 * 1_024 * 1_024;
 const MAX_RECORD_BYTES = 1_024 * 1_024;
-/** What a small file takes. */
+/** The disk space that a small file takes. */
 const BLOCK_BYTES = 4_096;
 const MAX_UNUSED_MS = 30 * 24 * 3_600_000;
 /** How often a file is marked as used. */
@@ -40,7 +40,7 @@ export class RecordStore {
   #diskBytes = 0;
   #hasWarned = false;
 
-  /** The folder is made with the first record. */
+  /** The folder is created when the first record is written. */
   constructor(folder: string | undefined, clock: Pick<Clock, 'wallMs'>, log: Pick<Log, 'warn'>) {
     this.#folder = folder;
     this.#clock = clock;
@@ -48,12 +48,12 @@ export class RecordStore {
     if (folder !== undefined && existsSync(folder)) this.#try(() => this.#prune(folder));
   }
 
-  /** As far as this process knows. */
+  /** True if this process knows of no record. */
   get isEmpty(): boolean {
     return this.#memoryBytes === 0 && this.#diskBytes === 0;
   }
 
-  /** Undefined where there is none. */
+  /** Returns the record, or undefined. */
   get(key: string): unknown {
     const entry = this.#entries.get(key) ?? this.#read(key);
     if (entry === undefined) return undefined;
@@ -63,7 +63,9 @@ export class RecordStore {
     return format === FORMAT ? record : undefined;
   }
 
-  /** `stored`: what is written to disk in its place, and kept where the record is too large. */
+  /**
+   * Stores a record. `stored` is the form that is written to disk; it is also kept in memory if `record` is too large.
+   */
   set(key: string, record: unknown, stored = record): void {
     const whole = JSON.stringify({ format: FORMAT, record });
     const text = JSON.stringify({ format: FORMAT, record: stored });
@@ -113,7 +115,7 @@ export class RecordStore {
     return file && existsSync(file) ? this.#try(() => use(file)) : undefined;
   }
 
-  /** Leaves room, so that it is seldom needed. */
+  /** Evicts files down to 90 % of the bound, so that pruning is rare. */
   #prune(folder: string): void {
     const files = readdirSync(folder).flatMap((name) => {
       const stats = statSync(join(folder, name), { throwIfNoEntry: false });
@@ -140,7 +142,7 @@ export class RecordStore {
   }
 }
 
-/** Or not at all: a full disk takes an empty file for each attempt. */
+/** Writes the file atomically. On a full disk, each attempt would otherwise leave an empty file. */
 function writeWhole(file: string, text: string): void {
   const draft = `${file}.${process.pid}`;
   try {

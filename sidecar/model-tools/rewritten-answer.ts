@@ -1,21 +1,21 @@
-// The body of a response from its first withheld call on.
+// Rewrites the body of a response, from its first withheld call on.
 
 import { type Framing, parseEvent } from '../protocol/tool-calls/framing.ts';
 import type { Json } from '../protocol/json/json.ts';
 import type { AnswerRewriter, Notices } from '../protocol/tool-calls/tool-dialect.ts';
 import type { Passage } from './incoming-answer.ts';
 
-/** Text is latin1. Events that stay as they are keep their bytes. */
+/** Text is latin1. Unchanged events keep their bytes. */
 export class RewrittenAnswer {
   readonly #rewriter: AnswerRewriter;
   readonly #framing: Framing;
   readonly #frames = new WeakMap<Json, string>();
   #isFirst: boolean;
   #lastFrame = '';
-  /** Another answer has begun, and said nothing so far. */
+  /** Another answer has started, but has had no content yet. */
   #awaitsAnswer = false;
 
-  /** `isFirst`: no event was sent before. */
+  /** `isFirst` is true if no event has been sent yet. */
   constructor(rewriter: AnswerRewriter, framing: Framing, isFirst: boolean) {
     this.#rewriter = rewriter;
     this.#framing = framing;
@@ -46,7 +46,7 @@ export class RewrittenAnswer {
     return this.#write(this.#rewriter.rewrite(events, calls, notices)) + others;
   }
 
-  /** See `AnswerRewriter.goOn`. The answer before ends the body unless this one has an event. */
+  /** See `AnswerRewriter.goOn`. If the next answer has no event, the previous one ends the body. */
   goOn(): void {
     this.#awaitsAnswer = true;
   }

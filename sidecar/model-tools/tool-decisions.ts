@@ -1,4 +1,5 @@
-// The decisions about the tools of one model call: those that it offers, those that its answer asks for, those that the provider ran.
+// Decides the tools of one model call: those that the request offers, those that the answer calls, and those that the
+// provider ran.
 
 import { type Call, UNKNOWN } from '../../core/call/call.ts';
 import { createToolCost } from '../../core/call/cost.ts';
@@ -15,7 +16,7 @@ import type { Messages } from '../http1/request-handler.ts';
 import { cleanId } from '../identity/identity.ts';
 import type { Offer, ToolCall } from '../protocol/tool-calls/tool-dialect.ts';
 
-/** How long such a tool runs is not seen. */
+/** The sidecar cannot see how long such a tool runs, so it charges no time. */
 const COST = createToolCost({ learnedMs: 0, strictMs: 0 });
 
 const HANDED_OVER: CallUse = {
@@ -29,7 +30,7 @@ const HANDED_OVER: CallUse = {
   estimateError: undefined,
 };
 
-/** For a client that is not known and announces no deadline: all that were tried wait so long. */
+/** The timeout assumed for an unknown client that announces none. All tested clients wait at least this long. */
 const USUAL_PATIENCE_MS = 20_000;
 
 /** Who calls the model. */
@@ -42,7 +43,7 @@ export type ModelCaller = {
 export class ToolDecisions {
   readonly #context: CallContext;
   readonly #caller: ModelCaller;
-  /** All calls of a response share the patience of its client. */
+  /** The time held so far. All calls in a response share the client's timeout. */
   #heldMs = 0;
   #isStopping = false;
   #pending: PendingCalls | undefined;
@@ -57,7 +58,10 @@ export class ToolDecisions {
     return this.#pending?.isHeld === true;
   }
 
-  /** One call at a time. Calls `decided` once, at once or later: without a denial where it is allowed and counted. */
+  /**
+   * Decides one call at a time. Calls `decided` once, synchronously or later. It passes no denial if the call is
+   * allowed and counted.
+   */
   decide(toolCall: ToolCall, decided: (recorded?: RecordedDenial) => void): void {
     const { clock } = this.#context;
     const { inner = [] } = toolCall;
@@ -78,7 +82,10 @@ export class ToolDecisions {
     this.#pending.start();
   }
 
-  /** Why the model is not to be offered this tool; undefined where it may. One of the provider cannot be withheld later. */
+  /**
+   * The reason to remove this tool from the request; undefined if it may stay. Tools that the provider runs are checked
+   * now, because they cannot be withheld later.
+   */
   denialOf({ names, isRunByProvider }: Offer): Denial | undefined {
     const { governor } = this.#context;
     if (!isRunByProvider) {
@@ -91,7 +98,7 @@ export class ToolDecisions {
     return preview.kind === 'deny' ? preview.denial : undefined;
   }
 
-  /** Counts calls that the provider has made, each given by the names of its tool. */
+  /** Charges the calls that the provider has run. Each is given by the names of its tool. */
   charge(calls: readonly (readonly string[])[]): void {
     const byTool = new Map<string, [readonly string[], number]>();
     for (const names of calls) {
@@ -102,14 +109,14 @@ export class ToolDecisions {
       this.#context.governor.charge(this.#toRequest(names), count);
   }
 
-  /** Denies the call that is held, and holds no later one. */
+  /** Denies the held call, and holds no later one. */
   stop(denial: Denial): void {
     this.#isStopping = true;
     const recorded = this.#pending?.stop(denial);
     if (recorded !== undefined) this.#decided?.(recorded);
   }
 
-  /** The caller has gone. */
+  /** Called when the client has disconnected. */
   abandon(): void {
     this.#pending?.abandon();
   }

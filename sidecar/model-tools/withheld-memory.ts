@@ -1,4 +1,4 @@
-// What later requests need of the calls that were withheld.
+// Remembers withheld tool calls, so that later requests can restore them in the history.
 
 import { hash } from 'node:crypto';
 import { isMap, type Json, listOf, mapsOf, textOf } from '../protocol/json/json.ts';
@@ -12,13 +12,15 @@ import type {
 } from '../protocol/tool-calls/tool-dialect.ts';
 import type { RecordStore } from './record-store.ts';
 
-/** For one request, and more than the store holds: each may go to the disk, while no other call is served. */
+/**
+ * The most lookups for one request; more than the store holds. Each may read the disk, which blocks all other calls.
+ */
 const MAX_LOOKUPS = 10_000;
 
-/** A call that is withheld now. */
+/** A call that was just withheld. */
 export type DeniedCall = WithheldCall & { readonly notice: Notice | undefined };
 
-/** Of one API: another one would not take the calls. */
+/** The records are separate for each API, because one API would not accept the calls of another. */
 export class WithheldMemory implements WithheldCalls {
   readonly #store: RecordStore;
   readonly #dialect: ToolDialect;
@@ -26,7 +28,7 @@ export class WithheldMemory implements WithheldCalls {
   readonly #given = new Set<string>();
   #hasUnmarked: boolean | undefined;
 
-  /** One for each request. */
+  /** Create one for each request. */
   constructor(store: RecordStore, dialect: ToolDialect, agent: string) {
     this.#store = store;
     this.#dialect = dialect;
@@ -47,7 +49,7 @@ export class WithheldMemory implements WithheldCalls {
     return signature !== '' && this.hasUnmarked ? this.#takeCalls(this.#keyOf('behind', signature)) : [];
   }
 
-  /** `id`: of an answer or a conversation, as the agent knows it. */
+  /** `id` is the id of an answer or a conversation, as the agent knows it. */
   continuationOf(id: string): Continuation | undefined {
     const record = this.#store.get(this.#keyOf('after', id));
     return isMap(record) ? { answerId: textOf(record.answerId), results: mapsOf(record.results) } : undefined;
@@ -57,7 +59,9 @@ export class WithheldMemory implements WithheldCalls {
     this.#store.set(this.#keyOf('after', id), continuation);
   }
 
-  /** Of a call in a stored response: it counts once, however often that is fetched. */
+  /**
+   * Whether this call in a stored response was already allowed. It counts once, however often the response is fetched.
+   */
   wasAllowed(call: Json): boolean {
     return this.#store.get(this.#keyOf('allowed', JSON.stringify(call))) === true;
   }
@@ -87,7 +91,9 @@ export class WithheldMemory implements WithheldCalls {
       this.#store.set(this.#keyOf('unmarked', this.#agent), true);
   }
 
-  /** A call that follows no thinking is not missed. */
+  /**
+   * The key of a call that follows this thinking part. Undefined without a signature: such a call need not be restored.
+   */
   #keyBehind(part: Json = {}): string | undefined {
     const signature = this.#dialect.signatureOf(part);
     return signature === '' ? undefined : this.#keyOf('behind', signature);

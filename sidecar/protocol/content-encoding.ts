@@ -1,4 +1,4 @@
-// Content codings (RFC 9110, section 8.4.1): bodies are decoded into bounded copies, only to be read.
+// Decodes compressed bodies (RFC 9110, section 8.4.1) into copies of bounded size, which are only used for parsing.
 
 import type { Transform } from 'node:stream';
 import { promisify } from 'node:util';
@@ -24,20 +24,26 @@ import {
   zstdDecompressSync,
 } from 'node:zlib';
 
-/** The codings that we read. `unknown` stands for all others, and for several at once. */
+/** The supported codings. `unknown` stands for any other coding, and for several at once. */
 export type Coding = 'identity' | 'gzip' | 'deflate' | 'br' | 'zstd' | 'unknown';
 
 export type DecodedBody =
   | { readonly kind: 'decoded'; readonly body: Buffer }
-  /** Larger than allowed, or suspiciously dense. */
+  /** Larger than allowed, or compressed at a suspicious ratio. */
   | { readonly kind: 'too-large' }
   /** One sentence that says what to change. */
   | { readonly kind: 'invalid'; readonly problem: string };
 
-/** Text shrinks 3 to 20 times. What grows over 100 times was made to hurt, except where it stays small anyway. */
+/**
+ * Text compresses 3 to 20 times. A body that expands more than 100 times is a decompression bomb, unless it stays
+ * small.
+ */
 const MAX_RATIO = 100;
 const SMALL_REQUEST_BYTES = 65_536;
-/** A model that repeats itself up to its cap shrinks a thousand times, and that is its dearest answer. */
+/**
+ * The answer of a model that repeats itself up to its cap compresses a thousand times. It is also the most expensive
+ * answer.
+ */
 const SMALL_ANSWER_BYTES = 32 * 1_048_576;
 
 /** The coding that a Content-Encoding header names; '' and `identity` are the same. */
@@ -85,14 +91,14 @@ export async function decodeRequestBody(
   }
 }
 
-/** Decodes as much as arrived, whether or not the rest ever comes. As constants they would load zlib in every process. */
+/** Options to decode a truncated body. They are functions because constants would load zlib in every process. */
 const cutZlib = (): ZlibOptions => ({ finishFlush: constants.Z_SYNC_FLUSH });
 const cutBrotli = (): BrotliOptions => ({ finishFlush: constants.BROTLI_OPERATION_FLUSH });
 const cutZstd = (): ZstdOptions => ({ finishFlush: constants.ZSTD_e_flush });
 
 /**
- * Decodes as much of an answer as arrived, at once: for small copies only. Undefined when it is not what its coding says,
- * or larger than `maxBytes` or `maxAnswerBytes`.
+ * Synchronously decodes as much of an answer as has arrived; use it only for small bodies. Returns undefined if the
+ * body is invalid in its coding, or larger than `maxBytes` or `maxAnswerBytes`.
  */
 export function decodeAnswer(coding: Coding, body: Buffer, maxBytes: number): Buffer | undefined {
   const maxOutputLength = Math.min(maxBytes, maxAnswerBytes(body.length));
@@ -116,7 +122,10 @@ export function decodeAnswer(coding: Coding, body: Buffer, maxBytes: number): Bu
   }
 }
 
-/** A stream that decodes an answer off the event loop; undefined for a coding that is not read. `first` are its first bytes. */
+/**
+ * Creates a stream that decodes an answer off the event loop; undefined for identity and unknown codings. `first` is
+ * the answer's first bytes.
+ */
 export function createAnswerDecoder(coding: Coding, first: Buffer): Transform | undefined {
   switch (coding) {
     case 'gzip':
@@ -143,7 +152,7 @@ function decode(coding: ReadableCoding, body: Buffer, maxOutputLength: number): 
   return promisify(isZlib(body) ? inflate : inflateRaw)(body, options);
 }
 
-/** How much `encodedBytes` of an answer may become. */
+/** The largest decoded size that is accepted for `encodedBytes` of an answer. */
 export function maxAnswerBytes(encodedBytes: number): number {
   return Math.max(SMALL_ANSWER_BYTES, MAX_RATIO * encodedBytes);
 }

@@ -1,4 +1,4 @@
-// A denial for a client that loses the text of the usual one.
+// Adapts a denial for a client that would not display the text of the standard error.
 
 import type { Denial } from '../../core/denial/denial.ts';
 import { toCause } from '../../core/denial/message.ts';
@@ -6,22 +6,24 @@ import { announcedWait } from '../../core/denial/retry-after.ts';
 import type { DenialForm } from '../../wire/clients.ts';
 import type { Answer } from './protocol.ts';
 
-/** A refusal as a dialect sees it: the status it answers with and the headers and body of its own. */
+/** A denial in one API's error format: its status, its own headers and its body. */
 export type Dialect = {
   readonly status: number;
   readonly contentType: string;
   readonly headers: readonly Header[];
-  /** The body for a refusal of which perhaps not every violation is shown. Its JSON is ASCII. */
+  /** Renders the body as ASCII JSON. `fitted` may have fewer violations than the denial, to fit the size limit. */
   readonly toBody: (fitted: Denial) => DialectBody;
 };
 
 /** Name and value of a header, the name in lower case. */
 export type Header = Answer['headers'][number];
 
-/** What a form may change is in its `error`; problem details have none. */
+/** A `DenialForm` changes only `error`. Problem details have no such field. */
 type DialectBody = { readonly error?: Readonly<Record<string, unknown>> } & Readonly<Record<string, unknown>>;
 
-/** The dialect with what `form` says in it. The rest stays, so that programs read the same as everywhere. */
+/**
+ * Applies a client's `form` to the dialect. Everything else is unchanged, so programs can parse the denial as usual.
+ */
 export function inForm(dialect: Dialect, form: DenialForm, denial: Denial, wallClockMs: number): Dialect {
   const { status = dialect.status, type, headers = {}, resetField, textHeader } = form;
   const wait = announcedWait(denial);

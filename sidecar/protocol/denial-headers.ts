@@ -1,5 +1,4 @@
-// What every dialect has in common: the headers that a refusal carries whatever its body looks like, and the rule that
-// a body stays within its size.
+// The parts of a denial response that are the same in every API: the common headers, and the size limit of the body.
 
 import { MAX_SIGNAL_BYTES } from '../../core/denial/backpressure.ts';
 import type { Denial } from '../../core/denial/denial.ts';
@@ -11,7 +10,7 @@ import { countedViolations, limitName } from '../../core/denial/violation.ts';
 import { type Dialect, type Header, inForm } from './denial-form.ts';
 import type { Answer, AnswerContext } from './protocol.ts';
 
-/** The answer in one dialect: the common headers, then the dialect's, and a body of at most MAX_SIGNAL_BYTES. */
+/** Renders a denial: the common headers, then the dialect's headers, and a body of at most MAX_SIGNAL_BYTES. */
 export function toDialectAnswer(denial: Denial, context: AnswerContext, usual: Dialect): Answer {
   const { form, wallClockMs } = context;
   const dialect = form === undefined ? usual : inForm(usual, form, denial, wallClockMs);
@@ -27,8 +26,8 @@ export function toDialectAnswer(denial: Denial, context: AnswerContext, usual: D
 }
 
 /**
- * The headers of every refusal, in any dialect: whose decision it is and why, how long to wait, and the violated
- * limits. `content-length` is the sender's to add.
+ * The headers of every denial: the decision and its reason, how long to wait, and the violated limits. The sender adds
+ * `content-length`.
  */
 function toDenialHeaders(denial: Denial, context: AnswerContext): readonly Header[] {
   return [
@@ -38,9 +37,9 @@ function toDenialHeaders(denial: Denial, context: AnswerContext): readonly Heade
     ['cache-control', 'no-store'],
     ...toWaitHeaders(denial),
     ...toLimitHeaders(denial),
-    // RFC 9110, 15.5.2 demands a challenge with a 401; identity comes from the pod, not from a login.
+    // RFC 9110, 15.5.2 requires a challenge with a 401, although identity comes from the pod and not from a login.
     ...(denial.class === 'UNAUTHENTICATED' ? [['www-authenticate', 'Flyball'] as const] : []),
-    // 15.5.22 demands the protocol to use with a 426.
+    // RFC 9110, 15.5.22 requires a 426 to name the protocol to use.
     ...(denial.reason === 'UPGRADE_NOT_FORWARDED' ? UPGRADE_TO_HTTP : []),
   ];
 }
@@ -72,7 +71,7 @@ function toLimitHeaders(denial: Denial): readonly Header[] {
       ];
 }
 
-/** One state for each violated limit; of several windows of one limit the first, which is the binding one. */
+/** One state for each violated limit. If a limit has several windows, takes the first, which is the binding one. */
 function toStates(denial: Denial): readonly RateLimitState[] {
   const states = new Map<string, RateLimitState>();
   for (const violation of countedViolations(denial)) {

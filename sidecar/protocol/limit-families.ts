@@ -1,5 +1,5 @@
-// Providers sort their rate headers by families (requests, tokens, ...). This finds the violated limit of each family;
-// a dialect only writes it down in its own header names.
+// Providers group their rate limit headers into families (requests, tokens, ...). This file finds the violated limit of
+// each family. Each dialect then writes it under its own header names.
 
 import type { Unit } from '../../core/call/unit.ts';
 import { toWhole } from '../../core/denial/amount.ts';
@@ -10,12 +10,12 @@ import { countedViolations } from '../../core/denial/violation.ts';
 /** A family and the units that it counts. Units in no family have no header in that dialect. */
 export type LimitFamily = { readonly name: string; readonly units: readonly Unit[] };
 
-/** What a dialect says about one family: whole numbers. */
+/** The values that a dialect reports for one family, as whole numbers. */
 export type FamilyReading = {
   readonly family: string;
   readonly limit: number;
   readonly remaining: number;
-  /** Known for the binding limit only: for the others the announced wait is no more than an upper bound. */
+  /** Known only for the binding limit. For the others, the announced wait is only an upper bound. */
   readonly resetMs: number | undefined;
 };
 

@@ -2,7 +2,7 @@
 
 import type { CallFacts } from './protocol.ts';
 
-/** What a body says of its one call to a model, beside what all such calls have in common. */
+/** Completes the facts parsed from a body with the fields that all model calls share. */
 export function toModelCall(said: Omit<CallFacts, 'kind' | 'tools' | 'args'>): CallFacts {
   return { ...said, kind: 'LLM', tools: NO_TOOLS, args: undefined };
 }

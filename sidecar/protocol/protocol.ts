@@ -1,6 +1,13 @@
-// The port that every wire protocol implements. Each protocol is a folder with the same file names: route.ts (which path is
-// what), answer.ts (denial -> native answer), and a folder for each endpoint that is metered, again with the same names:
-// endpoint.ts, request.ts (body -> facts), usage.ts (answer -> usage). What else a provider is known by is a row of providers.ts.
+// The interfaces that every wire protocol implements. Start with `Protocol` and `Endpoint`. To add a provider, see the
+// steps in providers.ts.
+//
+// Each protocol is a folder with the same file names:
+// - protocol.ts: the `Protocol` object
+// - route.ts: maps a path to a `Route`
+// - denial-response.ts: renders a denial in the API's own error format
+// - a folder for each metered endpoint, with endpoint.ts, request.ts (body -> facts) and usage.ts (answer -> usage)
+//
+// An "answer" is what a model or tool returns. An `HttpResponse` is a response that the sidecar writes itself.
 
 import type { Call, CallKind } from '../../core/call/call.ts';
 import type { Usage } from '../../core/call/usage.ts';
@@ -15,12 +22,13 @@ import type { TurnDialect } from './turns/turn-dialect.ts';
 
 /**
  * What a request path means.
- * - metered: calls that stand in the body, which their endpoint reads. Where the path names the model, the endpoint is made for it.
- * - free: counted as a request, costs no tokens and no dollars (model lists, count_tokens, reads).
- * - report: free, and its answer may say what the background call `id` has used, in the words of that call's endpoint.
- * - unparsed: any other route. `paid` says that it may cost tokens or dollars that we cannot read, so under a
- *   token or USD limit it is denied with its reason. `tools`: see `CallFacts`.
- * - invalid: a path that could be read in several ways. `problem` is one sentence for the caller.
+ * - metered: the body contains calls, which `endpoint` parses. If the path names the model, the endpoint is created for
+ *   that model.
+ * - free: counts as a request, but costs no tokens or dollars (model lists, count_tokens, reads).
+ * - report: free, but the answer may report the usage of the background call `id`, in the format of `endpoint`.
+ * - unparsed: any other route. With `paid`, it may cost tokens or dollars that cannot be read, so a token or USD limit
+ *   denies it. For `tools`, see `CallFacts`.
+ * - invalid: an ambiguous path. `problem` is one sentence for the caller.
  */
 export type Route =
   | { readonly kind: 'metered'; readonly endpoint: Endpoint }
@@ -29,67 +37,72 @@ export type Route =
   | { readonly kind: 'unparsed'; readonly paid: boolean; readonly tools?: readonly string[] }
   | { readonly kind: 'invalid'; readonly problem: string };
 
-/** What a request says of one call that it makes. No text of the prompt is kept. */
+/** The facts of one call, parsed from its request. They contain no text of the prompt. */
 export type CallFacts = {
   readonly kind: CallKind;
   /** At most 256 characters, printable; '' when absent. */
   readonly model: string;
-  /** Every name under which its tool could be known, the usual one first; none for calls of no tool. */
+  /** Every name by which a policy may refer to the tool, the usual one first. Empty if this is not a tool call. */
   readonly tools: readonly string[];
   readonly pathTool?: Call['pathTool'];
-  /** Asked at its end: the answer has shown that it was no call of this tool, so it costs nothing. */
+  /**
+   * Called when the call ends. True if the answer showed that this was not a call of this tool, so it costs nothing.
+   */
   readonly isRefunded?: (() => boolean) | undefined;
-  /** Of a tool; undefined where they are not read. */
+  /** The arguments of a tool call; undefined if they are not read. */
   readonly args: Call['args'];
   /** The protocol's own field for the end user; undefined when absent. */
   readonly user: string | undefined;
   /** The protocol's own field for the session; undefined when absent. */
   readonly session: string | undefined;
-  /** The conversation that the provider keeps and adds the call to, by its id. */
+  /** The id of the conversation that the provider stores and adds this call to. */
   readonly conversation?: string | undefined;
-  /** The earlier answer that the provider has kept and the call goes on with, by its id. */
+  /** The id of the earlier answer, stored at the provider, that this call continues. */
   readonly previousAnswer?: string | undefined;
   /** Explicit cap on output tokens, times the number of choices; undefined when the caller set none. */
   readonly maxOutputTokens: number | undefined;
-  /** The service tier that it asks for, by the name that has a price; absent where the caller chose none. */
+  /** The requested service tier, by its name in the price list; absent if the caller chose none. */
   readonly tier?: string | undefined;
-  /** The provider does more within the call than its cap bounds: it runs tools, or compacts the conversation. */
+  /** The output cap does not bound the call's cost, because the provider runs tools or compacts the conversation. */
   readonly isUnbounded?: boolean;
-  /** What its input is made of; undefined where it was not looked into. */
+  /** The composition of the input, for the token estimate; undefined if the input was not scanned. */
   readonly features: InputFeatures | undefined;
 };
 
-/** What a request says. */
+/** The facts parsed from a request body. */
 export type RequestFacts = {
-  /** All of them are allowed, or none. At most one is of a model: the answer reports the usage of one. */
+  /** Either all calls are allowed or none. At most one is a model call, because an answer reports the usage of one. */
   readonly calls: readonly CallFacts[];
   readonly stream: boolean;
-  /** The provider is asked to go on after its answer, and to say later, to whoever asks, what it used. */
+  /** The provider is asked to keep running after its response, and reports the usage when it is polled. */
   readonly background: boolean;
-  /** The very bytes received. */
+  /** The bytes exactly as received. */
   readonly body: Buffer;
-  /** Start and end of each item of its history in the decoded body, or of the one text that stands for them. An endpoint with `turns` notes them. */
+  /**
+   * The start and end offset of each history item in the decoded body, or of a single input text. Set by endpoints with
+   * `turns`.
+   */
   readonly itemBounds?: readonly number[];
-  /** What makes the body ask for usage in its stream; absent where the provider reports it anyway. */
+  /** The edit that makes the body ask for usage in its stream; absent if the provider reports usage anyway. */
   readonly usageSplice?: Splice | undefined;
-  /** It names something at the provider that no other model can use. */
+  /** The request refers to something stored at the provider that no other model can use. */
   readonly isTiedToModel?: boolean;
-  /** Its cap on output tokens, to be lowered; absent where the body cannot be changed, or nothing is written. */
+  /** The output cap, which the sidecar can lower; absent if the body cannot be edited or the call has no output. */
   readonly output?: OutputField | undefined;
 };
 
-/** What of a request decides how its answer looks. */
+/** The options of a request that determine the format of its answer. */
 export type Asked = Pick<RequestFacts, 'stream'> & {
-  /** We asked for usage, so that the extra usage event must be kept from the caller. */
+  /** The sidecar asked for usage, so the reader must remove the extra usage event from the answer. */
   readonly usageSpliced: boolean;
 };
 
 export type ParsedRequest =
   | { readonly kind: 'parsed'; readonly facts: RequestFacts }
-  /** One sentence that names the field and the fix, without any text of the caller's. */
+  /** One sentence that names the field and the fix. It quotes nothing from the request. */
   | { readonly kind: 'invalid'; readonly problem: string };
 
-/** What an answer says of the call that it belongs to. */
+/** The state of a call at the provider, as an answer reports it. */
 export type JobState = {
   readonly id: string;
   /** Nothing more is generated: `usage` is final. */
@@ -97,62 +110,64 @@ export type JobState = {
 };
 
 /**
- * What an answer says of its own end.
- * - open: nothing yet. - whole: this was its last word, and whoever leaves now has had all of it.
- * - failed: an error, although its status was a success, or an end in the middle. Nothing more was generated than what came.
+ * How an answer has ended, according to its content.
+ * - open: it has not ended yet.
+ * - whole: its final event has arrived. A client that disconnects now has the complete answer.
+ * - failed: it has an error despite a success status, or it stopped in the middle. Nothing more was generated than what
+ *   arrived.
  */
 export type AnswerEnd = 'open' | 'whole' | 'failed';
 
 /**
- * Reads usage beside the answer as it passes. Bounded: at most 64 KiB of one event are kept, and what is longer is followed
- * without keeping it. Never throws on any input.
+ * Reads the usage from an answer while the answer streams to the client. Buffers at most 64 KiB of one event, and scans
+ * longer events without buffering them. Never throws, on any input.
  */
 export interface UsageReader {
   /**
-   * Looks at the next bytes and returns those that go to the caller: the same buffer, except where the usage event
-   * that we asked for is taken out. May return an empty buffer.
+   * Reads the next bytes and returns the bytes for the client. That is the same buffer, unless the reader removes the
+   * usage event that the sidecar asked for. May return an empty buffer.
    */
   push(chunk: Buffer): Buffer;
-  /** The end of the body: what is still held back for the caller (empty when nothing is). */
+  /** Ends the body. Returns the bytes that are still buffered for the client, possibly none. */
   end(): Buffer;
   /** The usage seen so far; undefined when the provider has not reported any. */
   usage(): Usage | undefined;
   /** Bytes of generated text seen so far, for the estimate when no usage comes. */
   readonly outputBytes: number;
-  /** True while it reads more slowly than the answer comes: then `push` should wait for `whenRead`. Left out: never. */
+  /** True while the reader lags behind the answer. The next `push` should then wait for `whenRead`. Default: false. */
   readonly isBehind?: boolean;
-  /** Calls `done` once, as soon as everything that came is read. Left out: that is so at once. */
+  /** Calls `done` once, when all pushed bytes are read. Absent if the reader is synchronous. */
   whenRead?(done: () => void): void;
-  /** Left out: open. */
+  /** Default: open. */
   readonly ending?: AnswerEnd;
-  /** Nothing that is an answer has come: no body, or the page of some gateway. Left out: false. */
+  /** True if the body is not an answer: it is empty, or a gateway's web page. Default: false. */
   readonly isBlank?: boolean;
-  /** What is known of the call at the provider; undefined where the answer names none. */
+  /** The state of the call at the provider; undefined if the answer reports none. */
   readonly job?: JobState | undefined;
 }
 
-/** The head of an answer, as far as usage needs it. Header names in lower case. */
+/** The parts of a response head that a usage reader needs. */
 export type AnswerHead = {
   readonly status: number;
   readonly contentType: string;
   readonly contentEncoding: string;
 };
 
-/** A complete answer made by us. */
+/** A complete HTTP response that the sidecar writes itself, such as a denial. */
 export type Answer = {
   readonly status: number;
   readonly headers: readonly (readonly [name: string, value: string])[];
   readonly body: string;
 };
 
-/** What an answer needs to know beside the refusal. */
+/** What is needed to render a denial, besides the denial itself. */
 export type AnswerContext = {
   readonly decisionId: string;
-  /** For the rate headers of a dialect: the wall clock, display only. */
+  /** The wall clock, used only to display times in rate limit headers. */
   readonly wallClockMs: number;
   /** X-Stainless-Retry-Count + 1, or 1. */
   readonly attempt: number;
-  /** What its client needs to show the text; left out for the usual form. */
+  /** The changes that this client needs to display the text; absent for the standard format. */
   readonly form?: DenialForm | undefined;
 };
 
@@ -160,56 +175,62 @@ export type AnswerContext = {
 export interface Endpoint {
   /** Never throws. */
   parseRequest(body: Buffer): ParsedRequest;
-  /** The same in steps, from a new scan of the body. Absent where bodies are not JSON. */
+  /**
+   * Like `parseRequest`, but in steps, so that a large body does not block. Takes a fresh scan. Absent if bodies are
+   * not JSON.
+   */
   parseInSteps?(scan: JsonScan): Steps<ParsedRequest>;
   createUsageReader(asked: Asked, head: AnswerHead): UsageReader;
-  /** Absent where its answers have no tool calls. */
+  /** Absent if the endpoint's answers have no tool calls. */
   readonly tools?: ToolDialect;
-  /** Absent where its requests have no history. */
+  /** Absent if the endpoint's requests have no history. */
   readonly turns?: TurnDialect;
 }
 
-/** One API as it is spoken on the wire. */
+/** The wire format of one API. */
 export interface Protocol {
   /**
-   * `path` is the path at the provider behind its version, without query, for example `/chat/completions`. Undefined where the row of
-   * the provider says enough.
+   * Classifies a request. `path` has no version prefix and no query, for example `/chat/completions`. Returns undefined
+   * to let `routeOf` decide from the method and the service's `freePosts`.
    */
   route(method: string, path: string): Route | undefined;
   toAnswer(denial: Denial, context: AnswerContext): Answer;
-  /** The body of an answer of `toAnswer` as the last event of a stream from this path. Left out: an event `error` with the body. */
+  /**
+   * Renders the body of a denial response as the last event of a stream from this path. Default: an `error` event with
+   * that body.
+   */
   toErrorEvent?(body: string, path: string): string;
 }
 
-/** The cap of a request, as it can be changed. */
+/** The output cap in a request body, and how to change it. */
 export type OutputField = {
-  /** Answers that may each get as long as the cap says. */
+  /** The number of answers that are requested. The cap applies to each. */
   readonly answers: number;
-  /** The least cap that the provider takes with the rest of the request. */
+  /** The lowest cap that the provider accepts for this request. */
   readonly least: number;
-  /** What makes the body say this cap. */
+  /** Returns the edits that set the cap to `tokens`. */
   toSplices(tokens: number): readonly Splice[];
 };
 
-/** How a service is spoken to. Names of headers are in lower case. */
+/** The protocol of an upstream, and the conventions of its clients. Header names are in lower case. */
 export type Service = {
   readonly protocol: Protocol;
-  /** What its paths begin with, such as `/v1`. Calls may leave it out. */
+  /** The prefix of its paths, such as `/v1`. Requests may omit it. */
   readonly version: string;
-  /** Paths behind the version whose POST costs no tokens and no dollars. Reads and deletions never do. */
+  /** Paths, without the version, at which a POST costs no tokens or dollars. Reads and deletions are always free. */
   readonly freePosts: readonly RegExp[];
-  /** Headers that name a session, the one that wins first. IN_BODY: the field of the body, if it has one. */
+  /** Headers that name a session, in order of precedence. `IN_BODY` stands for the session field of the body. */
   readonly sessionNames: readonly string[];
-  /** Headers that hold the key of the caller. */
+  /** Headers that carry the client's API key. */
   readonly keyHeaders: readonly string[];
-  /** A parameter of the query that may stand for the first of them. */
+  /** A query parameter that may carry the key instead of the first of `keyHeaders`. */
   readonly keyParameter?: string;
-  /** Headers in which clients say after how many seconds they give up. */
+  /** Headers in which clients send their timeout, in seconds. */
   readonly timeoutHeaders: readonly string[];
-  /** The header in which clients say how often they have sent the call before. */
+  /** The header in which clients send their retry count. */
   readonly repeatsHeader: string;
-  /** Hosts that keep calls in one region, which costs a surcharge. Where answers say it themselves, none. */
+  /** Hosts that keep calls in one region, at a surcharge. Absent if the answers report the region themselves. */
   readonly regionalHosts?: RegExp;
-  /** Its `gen_ai.provider.name` in OpenTelemetry, where that is not its name. */
+  /** The provider's `gen_ai.provider.name` in OpenTelemetry, if that differs from its name. */
   readonly genAiName?: string;
 };

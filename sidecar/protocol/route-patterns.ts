@@ -1,8 +1,8 @@
-// Paths of an API as its row lists them.
+// Compiles the path patterns in a provider's `freePosts`.
 
 /**
- * Whole paths. `ID` stands for one segment that the caller writes, `*` at the end for one or more. Both are matched strictly, so that
- * no dots or escapes lead elsewhere.
+ * Each pattern matches a whole path. `ID` stands for one segment, and a final `*` for one or more. Segments may contain
+ * no dots or escapes, so a matching path cannot resolve to another one.
  */
 export function routePatterns(...paths: readonly string[]): readonly RegExp[] {
   return paths.map(

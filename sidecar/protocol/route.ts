@@ -1,14 +1,14 @@
-// What a request is: by its protocol, else by the row of its service.
+// Classifies a request by method and path. The protocol decides first, then the service's `freePosts` and the method.
 
 import { rememberLast } from '../../core/common/remember-last.ts';
 import type { Route, Service } from './protocol.ts';
 
 const FREE: Route = { kind: 'free' };
 
-/** May cost tokens or dollars that we cannot read. */
+/** A route that may cost tokens or dollars that the sidecar cannot read. */
 export const PAID: Route = { kind: 'unparsed', paid: true };
 
-/** Methods that read or delete what is there. */
+/** Methods that only read or delete. */
 export const FREE_METHODS: ReadonlySet<string> = new Set(['GET', 'HEAD', 'DELETE', 'OPTIONS']);
 
 const DISGUISED: Route = {
@@ -16,16 +16,16 @@ const DISGUISED: Route = {
   problem: 'The path of a model call must be written exactly as the API has it.',
 };
 
-/** What says what a request is. */
+/** The fields of a service that routing needs. */
 type Routes = Pick<Service, 'protocol' | 'version' | 'freePosts'>;
 
 /**
- * `path` is the path at the service, without query, with or without its version. One that is no model call as it stands, and could be
- * one to a lenient server, is invalid.
+ * Returns the route of a request. `path` has no query; its version prefix is optional. A path is invalid if it is not a
+ * model call as written, but a lenient server might treat it as one.
  */
 export const routeOf = rememberLast((service: Routes, method: string, path: string): Route => {
   const route = readRoute(service, method, path);
-  // An id in the path may hold slashes, unless a server that decodes them would take it for something else.
+  // An id may contain encoded slashes, but only if the route is still free for a server that decodes them.
   if (route.kind === 'free' && path.includes('%')) {
     const decoded = readRoute(service, method, path.replaceAll(/%2f/gi, '/'));
     return decoded.kind === 'free' ? route : DISGUISED;
@@ -42,7 +42,7 @@ function readRoute({ protocol, version, freePosts }: Routes, method: string, pat
   return isFree ? FREE : PAID;
 }
 
-/** A path as a lenient server might read it: in any case, without parameters, without a slash at its end. */
+/** The path as a lenient server might read it: case-insensitive, without `;` parameters, without a trailing slash. */
 function lenientPath(path: string): string {
   return path
     .toLowerCase()

@@ -1,11 +1,14 @@
-// What an answer says beside its usage, and what decides the price of it.
+// Merges an answer's usage with its other fields that affect the price.
 
 import type { Usage } from '../../core/call/usage.ts';
 
-/** Who served a call and how, the id of the answer and the searches that it shows; undefined where the answer does not say it. */
+/**
+ * The answer's id, the model and tier that served it, and its searches. Each is undefined if the answer does not report
+ * it.
+ */
 export type Served = Pick<Usage, 'id' | 'model' | 'tier' | 'webSearches' | 'fileSearches'>;
 
-/** The usage with what is said of it elsewhere in the answer. What the usage says itself stays. */
+/** Adds these fields to the usage. A model, tier or web search count in the usage itself takes precedence. */
 export function servedUsage(usage: Usage | undefined, served: Served): Usage | undefined {
   const { id, model, tier, webSearches = 0, fileSearches = 0 } = served;
   const whole = usage && { ...usage, id, model: usage.model ?? model, tier: usage.tier ?? tier };

@@ -1,10 +1,10 @@
-// Which session a call belongs to, from what clients send without being asked.
+// Finds a call's session in the headers and fields that clients send by default.
 
 import { IN_BODY } from './providers.ts';
 
 /**
- * The first session that is named; undefined when nothing names one. `names`: see `Service.sessionNames`. `inBody`: what the body
- * names.
+ * Returns the first session found, or undefined. For `names`, see `Service.sessionNames`. `inBody` is the session that
+ * the body names.
  */
 export function sessionOf(
   names: readonly string[],

@@ -1,5 +1,5 @@
-// The generated parts of docs/signals.md. Statuses, headers and bodies are taken from real answers, so the page cannot
-// say anything that the code does not do.
+// Renders the generated sections of docs/signals.md. Statuses, headers and bodies come from real denial responses, so
+// the page always matches the code.
 
 import {
   DENY_CLASSES,
@@ -57,8 +57,8 @@ const DOLLARS: Violation = {
 };
 
 /**
- * The page with its generated sections written anew. A section stands between `<!-- generated:NAME -->` and
- * `<!-- /generated:NAME -->`; sections of other names are left alone.
+ * Returns the page with its generated sections rendered again. A section is between `<!-- generated:NAME -->` and `<!--
+ * /generated:NAME -->`. Sections with other names are unchanged.
  *
  * @throws Error when the page lacks one of the sections
  */
@@ -73,9 +73,9 @@ export function renderSignalsPage(page: string): string {
 }
 
 /**
- * The page with another text between the marks of one section.
+ * Returns the page with the text between the markers of one section replaced.
  *
- * @throws Error when the page lacks it
+ * @throws Error when the page lacks the section
  */
 export function replaceSection(page: string, name: string, body: string): string {
   const start = `<!-- generated:${name} -->\n`;
@@ -188,7 +188,7 @@ export function renderTable(head: readonly string[], rows: readonly (readonly st
   return lines.join('');
 }
 
-/** A likely refusal of each class. */
+/** A typical denial of each class. */
 const EXAMPLES: Readonly<Record<DenyClass, Denial>> = {
   THROTTLED: example('THROTTLED', 'TOKEN_RATE_EXCEEDED', [OUTPUT], 3141),
   DEFERRED: example('DEFERRED', 'SPEND_RATE_EXCEEDED', [DOLLARS], 7_412_345),

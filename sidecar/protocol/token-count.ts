@@ -1,12 +1,15 @@
-// Token counts in answers. They come from a server that may be wrong or hostile: what is no count is as if not there.
+// Reads token counts in answers. The server may be faulty or hostile, so an invalid count is treated as absent.
 
 import type { JsonScan } from './json/json-scan.ts';
 
 const QUOTE = 0x22;
-/** Of Number.MAX_SAFE_INTEGER. */
+/** The number of digits in Number.MAX_SAFE_INTEGER. */
 const MAX_DIGITS = 16;
 
-/** Takes one value: a whole number from 0 to Number.MAX_SAFE_INTEGER, also as a string of digits, or undefined for anything else. */
+/**
+ * Consumes one value. Returns it if it is a safe non-negative integer, as a number or a string of digits; otherwise
+ * undefined.
+ */
 export function readTokens(scan: JsonScan): number | undefined {
   const count = scan.peek() === QUOTE ? readDigits(scan) : scan.readNumber();
   return count !== undefined && count >= 0 && Number.isSafeInteger(count) ? count : undefined;

@@ -1,24 +1,27 @@
-// What a provider reports of the use of one call, gathered while its answer passes.
+// Collects the usage that a provider reports for one call, while the answer streams.
 
 import { wholeInputTokens } from '../../core/call/counted-tokens.ts';
 import type { Usage } from '../../core/call/usage.ts';
 import type { JsonScan } from './json/json-scan.ts';
 
-/** The usage itself, or what the tools of the provider used where that stands beside it. */
+/** Which field is read: the usage itself, or a separate field with the usage of the provider's tools. */
 export type ReportPart = 'usage' | 'tools';
 
-/** The reports of one answer, which may bring several. How they add up is for each API to say. */
+/** Collects the usage reports of one answer, which may have several. Each API defines how they add up. */
 export interface UsageReport {
   /** What was reported so far; undefined when nothing was. */
   readonly usage: Usage | undefined;
   /**
-   * Takes the value of such a field. It counts once the function that is returned is called, and not before: the rest of
-   * the document may turn out to be broken. Undefined for what is none of this API.
+   * Consumes the value of a usage field, and returns a function that commits it. The commit is separate because the
+   * rest of the document may be invalid. Returns undefined if the value is not a report of this API.
    */
   read(scan: JsonScan, part: ReportPart): (() => void) | undefined;
 }
 
-/** Of two reports that each count the whole answer. Some servers fill what they do not repeat with 0, which takes nothing back. */
+/**
+ * Merges two cumulative reports. Some servers send 0 for counts that they do not repeat, so a 0 keeps the earlier
+ * count.
+ */
 export function laterUsage(known: Usage | undefined, said: Usage): Usage {
   if (known === undefined) return said;
   const outputTokens = said.outputTokens === 0 ? known.outputTokens : said.outputTokens;

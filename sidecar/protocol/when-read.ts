@@ -1,8 +1,8 @@
-// When what came of an answer is read.
+// Waits until a usage reader has caught up with its answer.
 
 import type { UsageReader } from './protocol.ts';
 
-/** Calls `done` once, as soon as everything that came is read: for most readers, and without one, that is at once. */
+/** Calls `done` once, when all pushed bytes are read. For most readers, and without a reader, that is at once. */
 export function whenRead(reader: UsageReader | undefined, done: () => void): void {
   if (reader?.whenRead === undefined) done();
   else reader.whenRead(done);

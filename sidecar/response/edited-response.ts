@@ -6,7 +6,10 @@ import type { ResponseWriter } from '../http1/request-handler.ts';
 import { toCoding } from '../protocol/content-encoding.ts';
 import { type MessageEdit, MessageStream } from '../protocol/mcp/message-stream.ts';
 
-/** Errors, our own denials, compressed bodies and messages of more than `maxBytes` pass as they are. Names of fields are in lower case. */
+/**
+ * Errors, the sidecar's own denials, compressed bodies and messages over `maxBytes` pass unchanged. Field names are in
+ * lower case.
+ */
 export class EditedResponse implements ResponseWriter {
   readonly #response: ResponseWriter;
   readonly #edit: MessageEdit;
@@ -68,7 +71,7 @@ export class EditedResponse implements ResponseWriter {
     this.#response.end(out, trailers);
   }
 
-  /** `length` replaces a declared one. */
+  /** Sends the delayed head. `length` replaces the declared content-length. */
   #sendHead(length: string | undefined): void {
     if (this.#head === undefined) return;
     const { status, fields, reason } = this.#head;

@@ -1,4 +1,4 @@
-// A response that can be ended before its upstream has ended it, in a way that its client can read.
+// A response that the sidecar can end before the upstream does, with an error that the client can parse.
 
 import { type Fields, fieldValue } from '../http1/fields.ts';
 import type { ResponseWriter } from '../http1/request-handler.ts';
@@ -12,22 +12,22 @@ const CARRIAGE_RETURN = 0x0d;
 /** Line feeds that end an event. */
 const EVENT_END = 2;
 
-/** Time for the rest of an event that has begun. */
+/** How long to wait for the rest of a partly sent event. */
 const REST_OF_EVENT_MS = 250;
 
-/** What a caller is told: `answer` in place of a response, `event` at the end of an event stream. */
+/** What the client gets: `answer` if no response has started, or `event` at the end of an event stream. */
 export type Interruption = { readonly answer: Answer; readonly event: string };
 
 type Closing = { readonly event: string; readonly timer: NodeJS.Timeout; ended(): void };
 
-/** Until `interrupt` everything passes as it is. Names of fields are in lower case. */
+/** Passes everything through unchanged until `interrupt` is called. Field names are in lower case. */
 export class InterruptibleResponse implements ResponseWriter {
-  /** Sees the head, and returns the fields to send. */
+  /** Receives the head, and returns the fields to send. */
   onHead: ((status: number, fields: Fields) => Fields) | undefined;
   readonly #out: ResponseWriter;
   /** Undefined before the head. */
   #fields: Fields | undefined;
-  /** At the end of what was written, carriage returns aside. */
+  /** The number of line feeds at the end of the written bytes, ignoring carriage returns. */
   #lineFeeds = EVENT_END;
   #closing: Closing | undefined;
   #isOver = false;
@@ -52,14 +52,15 @@ export class InterruptibleResponse implements ResponseWriter {
     return this.#out.isBehind;
   }
 
-  /** It has not ended, and is not being interrupted. */
+  /** True if the response has not ended and is not being interrupted. */
   get isOpen(): boolean {
     return !this.#isOver && this.#closing === undefined;
   }
 
   /**
-   * Ends an open response: with the answer where none has begun, an event stream with the event behind its last whole one. Anything
-   * else is broken off, as is a stream whose event is not whole in time. Calls `ended` once, and not from within a write.
+   * Ends an open response. Sends `answer` if the response has not started. In an event stream, sends `event` after the
+   * current event. Otherwise, or if the current event does not end in time, destroys the response. Calls `ended` once,
+   * never from within a write.
    */
   interrupt({ answer, event }: Interruption, ended: () => void): void {
     if (this.#fields !== undefined && isEventStream(this.#fields)) {
@@ -117,14 +118,14 @@ export class InterruptibleResponse implements ResponseWriter {
     this.#out.flushHead();
   }
 
-  /** Writes these bytes as far as they belong to the event that has begun, and ours once that is whole. */
+  /** Writes the bytes that belong to the current event. When that event is complete, ends with the error event. */
   #closeBehind(data: Buffer): void {
     let end = 0;
     for (; end < data.length && this.#lineFeeds < EVENT_END; end++)
       this.#lineFeeds = lineFeedsBehind(this.#lineFeeds, data.subarray(end, end + 1));
     if (end > 0) this.#out.write(data.subarray(0, end));
     if (this.#lineFeeds < EVENT_END) return;
-    // In a chunk of its own: Google's client for JavaScript finds an error nowhere else.
+    // A separate chunk, because Google's JavaScript client detects an error only there.
     this.#out.end(Buffer.from(this.#closing?.event ?? ''));
     this.#finish();
   }
@@ -138,7 +139,7 @@ export class InterruptibleResponse implements ResponseWriter {
   }
 }
 
-/** One that more can be added to. */
+/** Whether this is an event stream to which an event can be appended. */
 function isEventStream(fields: Fields): boolean {
   return (
     /^text\/event-stream/i.test(fieldValue(fields, 'content-type') ?? '') &&
@@ -147,7 +148,7 @@ function isEventStream(fields: Fields): boolean {
   );
 }
 
-/** Line feeds at the end once these bytes follow, up to those that end an event. */
+/** The number of trailing line feeds after `data` is written, at most `EVENT_END`. */
 function lineFeedsBehind(before: number, data: Buffer): number {
   let count = 0;
   for (let at = data.length - 1; at >= 0 && count < EVENT_END; at--) {

@@ -1,4 +1,5 @@
-// The way to a provider whose key the sidecar holds: the key goes out where the caller has put the placeholder, and does not come back.
+// A dispatcher for a provider whose API key the sidecar holds. It replaces the client's placeholder with the key, and
+// masks the key in the response.
 
 import { KEY_PLACEHOLDER } from '../../wire/key-placeholder.ts';
 import type { Dispatcher, OutgoingRequest, ResponseHandler, Transfer } from '../http1/dispatcher.ts';
@@ -12,7 +13,7 @@ type KeyPlaces = Pick<Service, 'keyHeaders' | 'keyParameter'>;
 
 const PLACEHOLDER = new RegExp(`^(?:[Bb]earer +)?${KEY_PLACEHOLDER}$`);
 
-/** A request without the placeholder passes as it is. */
+/** A request without the placeholder passes unchanged. */
 export class KeyedDispatcher implements Dispatcher {
   readonly #inner: Dispatcher;
   readonly #places: KeyPlaces;
@@ -33,7 +34,7 @@ export class KeyedDispatcher implements Dispatcher {
     const keyed = request.fields.map((text, at) =>
       this.#isPlaceholder(request.fields, at) ? text.slice(0, -KEY_PLACEHOLDER.length) + read.key : text,
     );
-    // A key in a compressed answer could not be found.
+    // The key could not be masked in a compressed response.
     const fields = [...withoutFields(keyed, ['accept-encoding']), 'accept-encoding', 'identity'];
     return this.#inner.dispatch({ ...request, fields }, new MaskedResponse(handler, read.key));
   }
@@ -42,7 +43,7 @@ export class KeyedDispatcher implements Dispatcher {
     return this.#inner.destroy();
   }
 
-  /** Only where the provider takes a key: what stands elsewhere it may store, or show to a model. */
+  /** Matches only in the provider's key headers. The provider may store other headers, or show them to a model. */
   #isPlaceholder(fields: Fields, at: number): boolean {
     return (
       at % 2 === 1 &&
@@ -52,7 +53,7 @@ export class KeyedDispatcher implements Dispatcher {
   }
 }
 
-/** A placeholder in the query moves to a header: servers on the way log queries. */
+/** Moves a placeholder from the query to a header, because intermediate servers log queries. */
 function withoutKeyParameter(
   request: OutgoingRequest,
   { keyHeaders: [header], keyParameter }: KeyPlaces,
@@ -70,7 +71,7 @@ function withoutKeyParameter(
   };
 }
 
-/** Not at once: the caller records its call after it has dispatched it. */
+/** Fails asynchronously, because the caller records its call after dispatching it. */
 function failSoon(handler: ResponseHandler, error: Error): Transfer {
   const failing = setImmediate(() => handler.onError(error));
   return { pause: () => undefined, resume: () => undefined, abort: () => clearImmediate(failing) };

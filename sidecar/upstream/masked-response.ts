@@ -1,14 +1,17 @@
-// A response without the key that its request was sent with. Providers and gateways quote a key that they do not accept.
+// Masks the API key in a response. Providers and gateways quote a key that they reject.
 
 import { NO_BYTES } from '../http1/body-piece.ts';
 import type { ResponseHandler } from '../http1/dispatcher.ts';
 import { type Fields, fieldValue, withoutFields } from '../http1/fields.ts';
 import type { ResponseHead } from '../http1/head.ts';
 
-/** A shorter key may be a word that a model writes, such as `anything`: it is masked in errors alone. */
+/** A shorter key, such as `anything`, may be a word that a model writes. It is masked only in errors. */
 const MIN_UNIQUE_LENGTH = 16;
 
-/** Each character of the key becomes `*`, so lengths stay. Bytes wait only while they may be the beginning of the key. */
+/**
+ * Replaces each character of the key with `*`, so lengths do not change. Buffers only bytes that may be the start of
+ * the key.
+ */
 export class MaskedResponse implements ResponseHandler {
   readonly #handler: ResponseHandler;
   readonly #key: string;
@@ -57,7 +60,7 @@ export class MaskedResponse implements ResponseHandler {
     return fields.map((text, at) => (at % 2 === 0 ? text : this.#maskText(text)));
   }
 
-  /** What was held, and these bytes. */
+  /** Returns the buffered bytes and `data`, masked. */
   #mask(data: Buffer): Buffer {
     if (this.#treatment !== 'mask') return this.#treatment === 'pass' ? data : NO_BYTES;
     const bytes = this.#held.length === 0 ? data : Buffer.concat([this.#held, data]);
@@ -66,7 +69,7 @@ export class MaskedResponse implements ResponseHandler {
       : bytes;
   }
 
-  /** How many bytes at the end are the beginning of the key. */
+  /** The number of trailing bytes that are a prefix of the key. */
   #begunBytes(bytes: Buffer): number {
     if (this.#treatment !== 'mask') return 0;
     const tail = bytes.toString('latin1', Math.max(0, bytes.length - this.#key.length + 1));

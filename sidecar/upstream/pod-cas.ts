@@ -1,5 +1,5 @@
-// The private CAs of a pod: files and folders in volumes of its containers. They may come late, as when an init container writes them,
-// and they are rotated.
+// Reads a pod's private CA certificates from files and folders in its volumes. They may appear late, for example from
+// an init container, and they may be rotated.
 
 import { readdirSync, readFileSync, type Stats, statSync } from 'node:fs';
 import { join } from 'node:path';
@@ -22,7 +22,10 @@ export class PodCas {
     this.#log = log;
   }
 
-  /** In PEM; the same list until one of them has changed. What cannot be read is logged and left out. Never throws. */
+  /**
+   * The certificates in PEM. Returns the same array until one changes. Unreadable paths are logged and skipped. Never
+   * throws.
+   */
   get certificates(): readonly string[] {
     const version = this.#paths.map(versionOf).join();
     if (version === this.#version) return this.#certificates;
@@ -53,7 +56,9 @@ function statOf(path: string): Stats | undefined {
   }
 }
 
-/** Kubelet renews a volume by a link in its folder, which changes the folder and every file. */
+/**
+ * Changes whenever the path does. Kubelet updates a volume by swapping a link, which changes the folder and every file.
+ */
 function versionOf(path: string): string {
   const stats = statOf(path);
   return stats === undefined ? '' : `${stats.ino} ${stats.size} ${stats.ctimeMs}`;
@@ -71,7 +76,7 @@ function filesAt(path: string): string[] {
 
 function certificatesIn(file: string): string[] {
   const stats = statOf(file);
-  // Reading a pipe would stop every call.
+  // Reading a pipe would block every call.
   if (stats?.isFile() !== true || stats.size > MAX_FILE_BYTES) return [];
   try {
     return readFileSync(file, 'latin1').match(CERTIFICATE) ?? [];

@@ -1,10 +1,10 @@
-// The key of a provider, in the file that kubelet makes of an entry of a Secret.
+// Reads a provider's API key from the file into which kubelet mounts an entry of a Secret.
 
 import { readFileSync } from 'node:fs';
 import { basename, dirname } from 'node:path';
 import type { Log } from '../../runtime/log.ts';
 
-/** The key, or one sentence about why there is none. That never holds anything of the file. */
+/** The key, or one sentence on why it is missing. The sentence never quotes the file's content. */
 export type ReadKey =
   | { readonly kind: 'key'; readonly key: string }
   | { readonly kind: 'missing'; readonly problem: string };
@@ -15,10 +15,10 @@ export class ProviderKey {
   readonly #provider: string;
   readonly #file: string;
   readonly #log: Pick<Log, 'warn'>;
-  /** What the log was told last; '' while there is a key. */
+  /** The problem that was logged last; '' while there is a key. */
   #problem = '';
 
-  /** `file` ends in SECRET/ENTRY. The log says at once when it has no key. */
+  /** `file` ends in SECRET/ENTRY. Logs a warning at once if it has no key. */
   constructor(provider: string, file: string, log: Pick<Log, 'warn'>) {
     this.#provider = provider;
     this.#file = file;
@@ -26,7 +26,7 @@ export class ProviderKey {
     this.read();
   }
 
-  /** What the file holds now: it lies in memory, so each call can ask. Never throws. */
+  /** Reads the file again. It is on a memory volume, so reading it for each call is cheap. Never throws. */
   read(): ReadKey {
     const key = readText(this.#file);
     if (key !== undefined && KEY.test(key)) {
@@ -47,7 +47,7 @@ export class ProviderKey {
   }
 }
 
-/** Without the line break that `echo` and editors add. */
+/** Trims the line break that `echo` and editors add. */
 function readText(file: string): string | undefined {
   try {
     return readFileSync(file, 'utf8').trim();

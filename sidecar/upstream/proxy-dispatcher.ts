@@ -1,5 +1,5 @@
-// The way to an upstream where the environment names a proxy. undici knows tunnels, passwords and NO_PROXY; it takes much memory, and is
-// loaded only here.
+// A dispatcher that reaches an upstream through the proxy in the environment. It uses undici, which supports tunnels,
+// passwords and NO_PROXY. undici needs much memory, so it is loaded only here.
 
 import { BlockList, isIP } from 'node:net';
 import { Problem } from '../../runtime/problem.ts';
@@ -7,7 +7,7 @@ import type { PoolOptions } from '../http1/connection-pool.ts';
 import type { Dispatcher } from '../http1/dispatcher.ts';
 import { UndiciTransfer } from './undici-transfer.ts';
 
-/** Proxies by the protocol of the upstream, '' for none, and a list of the hosts that need none. */
+/** The proxy for each upstream scheme ('' for none), and the hosts that bypass the proxy. */
 export type UpstreamProxy = {
   readonly httpProxy: string;
   readonly httpsProxy: string;
@@ -16,7 +16,7 @@ export type UpstreamProxy = {
 
 const PROXY_SCHEME = /^(?:https?|socks5?):$/;
 
-/** Throws a Problem (INVALID) where a proxy is no URL; that is not quoted, since it may hold a password. */
+/** Throws a Problem (INVALID) if a proxy is not a URL. The value is not quoted, because it may contain a password. */
 export function createProxyDispatcher(
   { origin, hostname }: URL,
   given: UpstreamProxy,
@@ -47,7 +47,10 @@ export function createProxyDispatcher(
   };
 }
 
-/** HTTP where it has no scheme, as Python reads it. undici always lets a SOCKS proxy resolve names, as `socks5h` asks. */
+/**
+ * The scheme defaults to HTTP, as in Python. `socks5h` becomes `socks5`, because undici always lets a SOCKS proxy
+ * resolve names.
+ */
 function toProxyUrl(text: string): string {
   if (text === '') return text;
   const url = text.includes('://') ? text.replace(/^socks5h:/i, 'socks5:') : `http://${text}`;
@@ -55,7 +58,10 @@ function toProxyUrl(text: string): string {
   throw new Problem('INVALID', 'HTTPS_PROXY or HTTP_PROXY is not the URL of a proxy: write http://HOST:PORT');
 }
 
-/** Whether the host is an address in a network of the list, such as 10.0.0.0/8. undici knows only names and single addresses. */
+/**
+ * Whether the host is an address in one of the listed networks, such as 10.0.0.0/8. undici matches only names and
+ * single addresses.
+ */
 function isInNetworks(hostname: string, noProxy: string): boolean {
   const address = hostname.replace(/^\[|\]$/g, '');
   const version = isIP(address);

@@ -1,5 +1,5 @@
-// Which upstream a request path names. The path is read strictly: whatever two parties could read in two ways is
-// refused, because a limit or a restriction that is matched on one reading would be passed by the other.
+// Parses a request path into its run, agent and upstream. Ambiguous paths are rejected: if the sidecar and the upstream
+// read a path differently, a call could bypass a limit or a restriction.
 
 import { MAX_PATH_LENGTH } from '../../core/call/call.ts';
 import { NAME } from '../../runtime/name-parsers.ts';
@@ -7,22 +7,25 @@ import { type ProviderAddress, providerOf, RUN_ID, RUN_PREFIX } from '../../wire
 import { FREE_METHODS } from '../protocol/route.ts';
 import type { UpstreamPaths } from './upstream.ts';
 
-/** Where a request wants to go. */
+/** The destination of a request. */
 export type Target =
-  /** `path` is the path at the provider without query (`/v1/chat/completions`), `pathAndQuery` what stands below one of the upstream's paths. */
+  /**
+   * `path` is the path at the provider, without query (`/v1/chat/completions`). `pathAndQuery` is appended to the
+   * upstream path that `below` selects.
+   */
   | {
       readonly kind: 'upstream';
       readonly agent: string | undefined;
       /** The id of the run that the base URL names. */
       readonly run?: string | undefined;
       readonly upstream: string;
-      /** Which address of the upstream, where a provider has several: `openai.1`. */
+      /** The name of the upstream's address, such as `openai.1`. A provider may have several. */
       readonly address: string;
       readonly path: string;
       readonly below: keyof UpstreamPaths;
       readonly pathAndQuery: string;
     }
-  /** One of our own endpoints: `path` is what follows the run and the agent, for example `/v1/limits`. */
+  /** One of the sidecar's own endpoints. `path` is the part after the run and the agent, for example `/v1/limits`. */
   | {
       readonly kind: 'own';
       readonly agent: string | undefined;
@@ -35,27 +38,33 @@ export type Target =
 /** A request to an upstream. */
 export type UpstreamTarget = Extract<Target, { kind: 'upstream' }>;
 
-/** A request to one of our own endpoints. */
+/** A request to one of the sidecar's own endpoints. */
 export type OwnTarget = Extract<Target, { kind: 'own' }>;
 
-/** Whatever the path: they cost nothing, and are sent under the path that the client wrote. */
+/** These methods are free on any path, and are forwarded with the path that the client wrote. */
 const READS: ReadonlySet<string> = new Set(['GET', 'HEAD', 'OPTIONS']);
 
 /**
- * Slashes, backslashes, percent signs, controls and whatever never needs to be encoded (letters, digits, `-._~`), in an
- * encoded form: no honest client sends them, and servers disagree.
+ * Percent-encoded slashes, backslashes, percent signs, control characters and unreserved characters (letters, digits,
+ * `-._~`). Normal clients do not send them, and servers disagree on their meaning.
  */
 const DISGUISED = /%(?:2[5def]|3\d|[46][1-9a-f]|5[0-9acf]|7[0-9aef]|[01][0-9a-f])/i;
-/** The same where an id stands in the path, such as `qwen%2Fqwen3-8b`: it may hold slashes, and percent signs that encode nothing. */
+/**
+ * The same for a path with an id, such as `qwen%2Fqwen3-8b`. It accepts encoded slashes, and percent signs that start
+ * no second encoding.
+ */
 const DISGUISED_ID = /%(?:2[de]|25[0-9a-f]{2}|3\d|[46][1-9a-f]|5[0-9acf]|7[0-9aef]|[01][0-9a-f])/i;
 const PLAIN_PATH = /^\/[\x21-\x7e]*$/;
 
-/** Longest request target read, in bytes; a path is part of it. */
+/** The longest request target, in bytes, including its path. */
 const MAX_TARGET_BYTES = MAX_PATH_LENGTH;
 
 type Providers = readonly ProviderAddress[];
 
-/** Reads a request's target: behind `[/run/ID][/@agent]` come `/PROVIDER/…`, `/upstream/NAME/…`, or our own paths below `/v1/`. */
+/**
+ * Parses a request target. After `[/run/ID][/@agent]` comes `/PROVIDER/…`, `/upstream/NAME/…`, or one of the sidecar's
+ * own paths under `/v1/`.
+ */
 export function parseTarget(providers: Providers, method: string, url: string): Target {
   if (url.length > MAX_TARGET_BYTES) return invalid(`The path is longer than ${MAX_TARGET_BYTES} bytes.`);
   const queryAt = url.indexOf('?');
@@ -83,7 +92,9 @@ export function parseTarget(providers: Providers, method: string, url: string): 
   };
 }
 
-/** Who a path says is calling, and what follows that; or one sentence about what is wrong. */
+/**
+ * Splits the run and the agent from the rest of the path. If they are invalid, returns one sentence about the problem.
+ */
 function callerOf(path: string): (Pick<OwnTarget, 'agent' | 'run'> & { readonly rest: string }) | string {
   const at = path.startsWith(RUN_PREFIX) ? endOfSegment(path, RUN_PREFIX.length) : 0;
   const run = at === 0 ? undefined : path.slice(RUN_PREFIX.length, at);
@@ -96,10 +107,12 @@ function callerOf(path: string): (Pick<OwnTarget, 'agent' | 'run'> & { readonly 
   return { agent, run, rest: path.slice(end) };
 }
 
-/** `sent` is the part of the path that stands below the one which `below` names. */
+/** `sent` is the part of the path that is appended to the upstream path that `below` selects. */
 type Place = Pick<UpstreamTarget, 'upstream' | 'address' | 'path' | 'below'> & { readonly sent: string };
 
-/** Or one sentence about what is wrong. Undefined where the path names no upstream. */
+/**
+ * Finds the upstream that the path names. Returns a sentence if the name is invalid, and undefined if there is none.
+ */
 function placeOf(providers: Providers, method: string, path: string): Place | string | undefined {
   const address = path.slice(1, endOfSegment(path, 1));
   const below = path.slice(address.length + 1);
@@ -108,7 +121,10 @@ function placeOf(providers: Providers, method: string, path: string): Place | st
   return provider && providerPlace(provider, { address, below, isRead: READS.has(method) });
 }
 
-/** Tools and model calls are limited by their paths; in one that is read or deleted at a provider there may be an id. */
+/**
+ * Whether the path may contain an id: only in a read or deletion at a provider. Tool and model calls are limited by
+ * their paths.
+ */
 function hasId(providers: Providers, method: string, { address }: Place): boolean {
   return FREE_METHODS.has(method) && providerOf(providers, address) !== undefined;
 }
@@ -116,7 +132,7 @@ function hasId(providers: Providers, method: string, { address }: Place): boolea
 /** What follows the address of a provider in a path. */
 type Below = { readonly address: string; readonly below: string; readonly isRead: boolean };
 
-/** Undefined where the path is none of the provider's. */
+/** Undefined if the path does not belong to the provider. */
 function providerPlace(provider: ProviderAddress, { address, below, isRead }: Below): Place | undefined {
   const { name: upstream, version, isVersionInBaseUrl } = provider;
   const hasVersion = below === version || below.startsWith(`${version}/`);
@@ -132,12 +148,12 @@ function providerPlace(provider: ProviderAddress, { address, below, isRead }: Be
       sent: below,
     };
   if (isVersionInBaseUrl || below === '') return undefined;
-  // Older clients leave the version out; the provider wants it.
+  // Older clients omit the version, but the provider requires it.
   const path = version + below;
   return { upstream, address, path, below: 'base', sent: path };
 }
 
-/** Or one sentence about what is wrong. Undefined where nothing is named. */
+/** Parses `/NAME/...`. Returns a sentence if the name is invalid, and undefined if the path is empty. */
 function namedPlace(providers: Providers, below: string): Place | string | undefined {
   if (below === '') return undefined;
   const address = below.slice(1, endOfSegment(below, 1));

@@ -1,9 +1,10 @@
-// The way to an origin whose CAs can change: each change opens a new one, and calls that are under way end on the old.
+// A dispatcher for an origin whose CAs can change. Each change opens a new dispatcher; calls in flight finish on the
+// old one.
 
 import type { Dispatcher, OutgoingRequest, ResponseHandler, Transfer } from '../http1/dispatcher.ts';
 import type { PodCas } from './pod-cas.ts';
 
-/** Earlier ways that may still carry calls. The calls of an older one are ended. */
+/** How many old dispatchers are kept for their calls in flight. An older one is destroyed with its calls. */
 const MAX_EARLIER = 16;
 
 export class TrustingDispatcher implements Dispatcher {
@@ -13,7 +14,7 @@ export class TrustingDispatcher implements Dispatcher {
   #trusted: readonly string[] = [];
   #current: Dispatcher;
 
-  /** `open` is called here once, and may throw only then. */
+  /** The constructor calls `open` once. Only that call may throw. */
   constructor(cas: PodCas, open: (certificates: readonly string[]) => Dispatcher) {
     this.#cas = cas;
     this.#open = open;

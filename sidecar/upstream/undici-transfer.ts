@@ -1,4 +1,4 @@
-// One request that undici sends.
+// Adapts one undici request to the `Transfer` interface.
 
 import { Readable } from 'node:stream';
 import type { Dispatcher as Undici } from 'undici';
@@ -79,11 +79,12 @@ export class UndiciTransfer implements Transfer, Undici.DispatchHandler {
     };
     const stream = new Readable({
       read: () => {
-        // After the end, the rest of the body is watched by its connection.
+        // After the transfer has ended, the connection watches the rest of the body.
         if (this.#handler !== undefined) body.watch(pass);
       },
     });
-    // undici destroys it with the error of the transfer, at times after it has stopped listening: that would end the process.
+    // undici destroys the stream with the transfer's error, sometimes after removing its listener. That would crash the
+    // process.
     return stream.on('error', () => undefined);
   }
 }

@@ -1,4 +1,4 @@
-// Why an upstream gave no answer, from the errors of sockets, of TLS, of our pool and of undici, and what helps.
+// Turns the errors of sockets, TLS, the connection pool and undici into a denial that explains the cause and the fix.
 
 import type { Denial, Reason } from '../../core/denial/denial.ts';
 
@@ -14,7 +14,7 @@ const PROXY = 'The proxy did not connect to the upstream: check HTTPS_PROXY, HTT
 const PROXY_LOGIN =
   'The proxy on the way to the upstream wants a user name and a password (407): write them into HTTPS_PROXY or HTTP_PROXY, as http://USER:PASSWORD@HOST:PORT.';
 
-/** Errors after which certainly nothing was sent, by their codes. */
+/** By code, the errors that guarantee that nothing was sent. */
 const UNREACHABLE: Readonly<Record<string, string>> = {
   ENOTFOUND: DNS,
   EAI_AGAIN: DNS,
@@ -40,13 +40,13 @@ const UNREACHABLE: Readonly<Record<string, string>> = {
   UND_ERR_PRX_TLS: PROXY,
 };
 
-/** Codes of OpenSSL for a chain that it rejects, beside those above. */
+/** OpenSSL's other codes for a rejected certificate chain. */
 const BAD_CERTIFICATE = /^(?:\w*CERT\w*|INVALID_CA|INVALID_PURPOSE|PATH_LENGTH_EXCEEDED|UNSPECIFIED)$/;
 
 /** The sidecar has not sent the call. The message is one sentence for the caller. */
 export class UnsentError extends Error {}
 
-/** What an error of a call to an upstream says. Only what certainly was not sent may be called unreachable. */
+/** The denial for an upstream error. The reason is UPSTREAM_UNREACHABLE only if the request was certainly not sent. */
 export function upstreamFailed(error: unknown, wasSent: boolean): Denial {
   return { class: 'UPSTREAM_FAILED', ...causeOf(error, wasSent), waitMs: 0, violations: [] };
 }
@@ -66,7 +66,7 @@ function causeOf(error: unknown, wasSent: boolean): Cause {
     readonly message?: unknown;
   };
   const [code, message] = [String(given), String(text)];
-  // undici has no code for what a proxy answers, only these words.
+  // undici has no error code for a proxy's response, only this message.
   if (/^Proxy .*\(407\)/.test(message)) return { reason: 'UPSTREAM_UNREACHABLE', detail: PROXY_LOGIN };
   if (code === 'RESPONSE_TIMEOUT' || code === 'UND_ERR_HEADERS_TIMEOUT' || code === 'UND_ERR_BODY_TIMEOUT')
     return { reason: 'UPSTREAM_TIMEOUT', detail: 'The upstream did not answer in time.' };

@@ -1,4 +1,4 @@
-// All upstreams of a sidecar: the providers, and what the user named.
+// Opens all upstreams of a sidecar: the providers, and those that the user configured.
 
 import type { Log } from '../../runtime/log.ts';
 import { Problem } from '../../runtime/problem.ts';
@@ -12,15 +12,16 @@ import { ProviderKey } from './provider-key.ts';
 import type { UpstreamProxy } from './proxy-dispatcher.ts';
 import { createUpstream, type Upstream } from './upstream.ts';
 
-/** The upstreams and how to let go of them. */
+/** The upstreams by name. `close` closes their connections. */
 export type UpstreamTable = {
   readonly upstreams: ReadonlyMap<string, Upstream>;
   close(): Promise<void>;
 };
 
 /**
- * Opens every upstream; those of the settings replace `builtIn` ones of the same name, and these the usual ones. Throws a Problem (INVALID) when a
- * provider is given a name under which its calls would not be read, or when the certificates or a proxy's URL cannot be read.
+ * Opens every upstream. For the same name, the settings override `builtIn`, which overrides the providers' default
+ * URLs. Throws a Problem (INVALID) if a provider is given a name under which its calls would not be parsed, or if the
+ * certificates or a proxy URL cannot be read.
  */
 export function openUpstreams(
   settings: SidecarSettings,
@@ -62,7 +63,7 @@ export function openUpstreams(
   };
 }
 
-/** The key goes to the URL of this address, under whichever name a container calls that, and to no other. */
+/** Gives the key to every name of this provider that has the same URL as `address`, and to no other upstream. */
 function giveKey(
   upstreams: Map<string, Upstream>,
   providers: readonly Provider[],
@@ -88,7 +89,7 @@ function providerAt(providers: readonly Provider[], { hostname }: URL): Provider
   return providers.find(({ url, isKnownByHost }) => isKnownByHost && url.hostname === hostname);
 }
 
-/** The proxy of our own environment; in a pod that of the first container that has one. */
+/** The proxy from the sidecar's environment. In a pod, the proxy of the first container that has one. */
 export function findProxy({ containers }: SidecarSettings): UpstreamProxy | undefined {
   for (const env of knownEnvironments(process.env, containers, PROXY_VARIABLES)) {
     const [httpsProxy = '', httpProxy = '', noProxy = ''] = ['https_proxy', 'http_proxy', 'no_proxy'].map(

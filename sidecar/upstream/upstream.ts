@@ -1,4 +1,4 @@
-// The services behind the sidecar: by name, where they are and which protocol they speak.
+// An upstream is a service behind the sidecar: its name, its address and its protocol.
 
 import { readFileSync } from 'node:fs';
 import { Problem } from '../../runtime/problem.ts';
@@ -16,56 +16,56 @@ export type Upstream = {
   readonly service: Service;
   /** Scheme, host and port. */
   readonly origin: string;
-  /** Of its URL, as it was written. */
+  /** The path of its URL, exactly as configured. */
   readonly path: string;
   readonly paths: UpstreamPaths;
   readonly timeouts: Pick<UpstreamTimeouts, 'headersMs' | 'bodyMs'>;
-  /** It bills a surcharge for keeping calls in one region. */
+  /** The provider bills a surcharge for keeping calls in one region. */
   readonly isRegional: boolean;
-  /** It stands in for a server that the caller runs: `http-proxy/stdio-route.ts`. */
+  /** The upstream is a stand-in for a stdio server that the client runs (http-proxy/stdio-route.ts). */
   readonly isStdio: boolean;
   readonly mcpEndpoints: McpEndpoints;
   readonly dispatcher: Dispatcher;
 };
 
-/** What requests may be appended to, each without a slash at its end. */
+/** The prefixes to which a request path may be appended, without a trailing slash. */
 export type UpstreamPaths = {
-  /** Of the base URL. */
+  /** The path of the base URL. */
   readonly base: string;
-  /** The same without the version of the API. */
+  /** The same without the API version. */
   readonly root: string;
-  /** Of the whole server. */
+  /** The root of the server. */
   readonly origin: '';
 };
 
-/** How long an upstream may take. What is undefined is left to each call. */
+/** The timeouts of an upstream. If one is undefined, each call sets its own. */
 export type UpstreamTimeouts = {
   readonly connectMs: number;
-  /** From the request sent to the head of the answer. */
+  /** From sending the request until the head of the response. */
   readonly headersMs: number | undefined;
-  /** Between two pieces of the answer. */
+  /** Between two chunks of the response. */
   readonly bodyMs: number | undefined;
 };
 
 /** What is needed to reach upstreams. */
 export type UpstreamOptions = {
   readonly timeouts: UpstreamTimeouts;
-  /** A file of PEM certificates to trust beside the system's; undefined = none. */
+  /** A file of PEM certificates to trust in addition to the system's; undefined if there is none. */
   readonly caFile: string | undefined;
-  /** Trusted beside both. */
+  /** The pod's CAs, which are also trusted. */
   readonly podCas?: PodCas | undefined;
   readonly proxy: UpstreamProxy | undefined;
-  /** That of another upstream at the same origin: one server has one pool. */
+  /** The dispatcher of another upstream at the same origin, so that one server has one pool. */
   readonly dispatcher?: Dispatcher | undefined;
 };
 
-/** Largest head of an answer accepted, in bytes. */
+/** The largest response head that is accepted, in bytes. */
 const MAX_HEAD_BYTES = 32 * 1_024;
 
-/** So long after a change in DNS, new calls may still go to the old address. */
+/** After a DNS change, new calls may go to the old address for this long. */
 const MAX_CONNECTION_AGE_MS = 60_000;
 
-/** Opens the way to a service. `url` must be http or https, without credentials, query or fragment. */
+/** Creates an upstream. `url` must be http or https, without credentials, query or fragment. */
 export function createUpstream(name: string, url: URL, service: Service, options: UpstreamOptions): Upstream {
   const { timeouts, dispatcher = createDispatcher(url, options) } = options;
   const base = url.pathname.replace(/\/+$/, '');
@@ -96,7 +96,7 @@ function createDispatcher(url: URL, { timeouts, caFile, podCas, proxy }: Upstrea
   return podCas !== undefined && mayUseTls ? new TrustingDispatcher(podCas, open) : open([]);
 }
 
-/** The system's certificates and these: naming a private one must not distrust all others. */
+/** Adds the system's certificates, so that configuring a private CA does not distrust all others. */
 function trustedWith(certificates: readonly string[]): string[] | undefined {
   if (certificates.length === 0) return undefined;
   return [...process.getBuiltinModule('node:tls').getCACertificates('default'), ...certificates];

@@ -1,4 +1,4 @@
-// One model call under budgets with `cheaperModels`: which model it is decided as. The laws are in core/decide/cheaper-models.ts.
+// Chooses the model for a call under budgets with `cheaperModels`. The rules are in core/decide/cheaper-models.ts.
 
 import { STRICT } from '../../../core/call/cost.ts';
 import { WITH_CACHE_READS } from '../../../core/call/unit.ts';
@@ -27,17 +27,18 @@ import { forOtherModel, type ModelRequest } from './other-model.ts';
 /** A request with its one call, ready to be decided. */
 export type ModelAttempt = { readonly read: ReadRequest; readonly metered: MeteredRequest };
 
-/** The attempt that an offer makes. */
+/** An attempt with a cheaper model that a budget offers. */
 type Offered = ModelAttempt & { readonly offer: ModelOffer; readonly target: UpstreamTarget };
 
-/** `isChanged`: it is not the request that came. */
+/** `isChanged` is true if the attempt differs from the client's request. */
 type Decide = (attempt: ModelAttempt, isChanged: boolean) => void;
 
 type Context = Pick<ProxyContext, 'governor' | 'priceOf'>;
 
 /**
- * Calls `decide` with the request for the model that is due, and once more whenever a decision shows that another one is. Such a decision
- * is not recorded, and charged nowhere. Target and headers of `request` are those of the last attempt.
+ * Calls `decide` with the request for the model that applies now. If the decision shows that another model applies,
+ * calls `decide` again; the replaced decision is neither recorded nor charged. Afterwards `request` has the target and
+ * headers of the last attempt.
  */
 export function chooseModel(
   context: Context,
@@ -63,10 +64,10 @@ class ModelChoice implements ModelReview {
   readonly #context: Context;
   readonly #request: ProxiedRequest;
   readonly #given: Given;
-  /** The limits of the call as it came. */
+  /** The limits that match the original call. */
   #ownRules: readonly LimitRule[] = [];
   #offers: readonly ModelOffer[] = [];
-  /** Undefined while it has its own model. */
+  /** Undefined while the call has its original model. */
   #taken: Offered | undefined;
   #heldMs = 0;
 
@@ -80,7 +81,7 @@ class ModelChoice implements ModelReview {
     const { own, asked } = this.#given;
     const preview = this.#preview(own.metered.request);
     const { chain } = preview;
-    // Another model is no way around what forbids the call.
+    // Changing the model must not bypass a rule that forbids the call.
     if (chain !== undefined && (preview.kind !== 'deny' || preview.denial.class !== 'FORBIDDEN')) {
       this.#ownRules = chain.rules;
       this.#offers = offersFor(asked.model, chain.rules, (at) =>
@@ -106,7 +107,9 @@ class ModelChoice implements ModelReview {
     return true;
   }
 
-  /** Owners have said with their grant what is spent of the budgets of which this process knew nothing. */
+  /**
+   * Checks the offers again after a grant, in which owners report the spend of budgets that this sidecar did not know.
+   */
   #lookAgain({ chain, cap }: Extract<FinalDecision, { kind: 'allow' }>): Offered | undefined {
     if (this.#offers.every(({ spentPercent }) => spentPercent !== undefined)) return undefined;
     const cost = cap?.cost ?? (this.#taken ?? this.#given.own).metered.request.cost;
@@ -121,7 +124,7 @@ class ModelChoice implements ModelReview {
     return this.#findDue();
   }
 
-  /** Where only Shadow has one, that is noted and nothing is changed. */
+  /** Finds the offer that applies now. An offer of a Shadow policy is only recorded, and changes nothing. */
   #findDue(): Offered | undefined {
     const due = this.#offers.filter(isDue);
     const enforced = this.#find(due.filter(({ rule }) => !rule.shadow));
@@ -139,7 +142,9 @@ class ModelChoice implements ModelReview {
     return undefined;
   }
 
-  /** Undefined unless its model can take the call, and is cheaper than the last one: so attempts come to an end. */
+  /**
+   * Undefined unless the offered model can serve the call and is cheaper than the last one. So the attempts always end.
+   */
   #toAttempt(offer: ModelOffer): Offered | undefined {
     const { priceOf } = this.#context;
     const { own, asked } = this.#given;
@@ -164,7 +169,10 @@ class ModelChoice implements ModelReview {
     return { offer, target, read, metered: { ...metered, request } };
   }
 
-  /** Forbidden, too large, or for long denied by a limit that its own model does not have. */
+  /**
+   * Whether the call would be forbidden, too large, or denied for a long time by a limit that the original model does
+   * not have.
+   */
   #isBarred(request: CallRequest): boolean {
     const preview = this.#preview(request);
     if (preview.kind !== 'deny' || preview.denial.class === 'THROTTLED') return false;

@@ -1,4 +1,4 @@
-// A request to a model, as it is for another model.
+// Rewrites a model request for another model.
 
 import type { UpstreamTarget } from '../../upstream/target.ts';
 import { applySplices } from '../../protocol/json/body-splice.ts';
@@ -7,7 +7,7 @@ import type { CallFacts, Endpoint, RequestFacts } from '../../protocol/protocol.
 import { routeOf } from '../../protocol/route.ts';
 import type { Upstream } from '../../upstream/upstream.ts';
 
-/** `body` is not compressed. */
+/** A request to a model. `body` is not compressed. */
 export type ModelRequest = {
   readonly model: string;
   readonly target: UpstreamTarget;
@@ -15,15 +15,15 @@ export type ModelRequest = {
   readonly body: Buffer;
 };
 
-/** It was read again: its facts are those of the bytes that the provider gets. */
+/** A rewritten request. It was parsed again, so its facts describe the bytes that the provider gets. */
 export type ChangedRequest = Pick<ModelRequest, 'target' | 'endpoint'> & {
   readonly facts: RequestFacts;
   readonly call: CallFacts;
 };
 
 /**
- * The request for `model`, with a cap of at most `maxOutputTokens` where it has one. Undefined where it cannot be made to say so, and for
- * requests that write nothing: embeddings of two models do not go together.
+ * Rewrites the request for `model`, and lowers its output cap, if it has one, to `maxOutputTokens`. Returns undefined
+ * if the model cannot be changed, or if the request generates no output: embeddings from two models are not compatible.
  */
 export function forOtherModel(
   request: ModelRequest,
@@ -53,7 +53,7 @@ function withModel(
   return { model, target: { ...target, path, pathAndQuery }, endpoint: route.endpoint, body };
 }
 
-/** Undefined where something else names its model, such as the deployment in the path of a host. */
+/** Undefined if something else determines the model, such as a deployment name in the path. */
 function read({ model, target, endpoint, body }: ModelRequest): ChangedRequest | undefined {
   const parsed = endpoint.parseRequest(body);
   if (parsed.kind === 'invalid') return undefined;

@@ -1,4 +1,4 @@
-// A refusal in the words of the Anthropic API: its error envelope, with the Backpressure object beside it.
+// Renders a denial in the Anthropic API's error format, with the Backpressure object as an extra field.
 
 import { toBackpressure } from '../../../core/denial/backpressure.ts';
 import type { Denial, DenyClass } from '../../../core/denial/denial.ts';
@@ -30,10 +30,10 @@ const FAMILIES: readonly LimitFamily[] = [
   { name: 'output-tokens', units: ['OutputTokens'] },
 ];
 
-/** The provider's status for "try again soon, it is not you". */
+/** Anthropic's status for an overloaded service, which clients retry. */
 const OVERLOADED = 529;
 
-/** Renders a refusal for Anthropic SDKs. The body is JSON of at most 2 KiB; nothing in it comes from the caller. */
+/** Renders a denial for Anthropic SDKs. The body is JSON of at most 2 KiB, and quotes nothing from the request. */
 export function toAnswer(denial: Denial, context: AnswerContext): Answer {
   return toDialectAnswer(denial, context, {
     status: denial.class === 'UNAVAILABLE' ? OVERLOADED : httpStatusOf(denial),
@@ -53,8 +53,8 @@ function toEnvelope(denial: Denial, context: AnswerContext): ReturnType<Dialect[
     type: 'error',
     error: { type: ERROR_TYPES[denial.class], message },
     request_id: context.decisionId,
-    // Without a message at the top the TypeScript SDK shows the whole body as the error's text, names of policies
-    // included, and frameworks that search this text would find more in it than we say.
+    // Without a top-level message, the TypeScript SDK uses the whole body as the error text, including policy names.
+    // Frameworks that search this text could then match unintended words.
     message,
     flyball: toBackpressure(denial, context),
   };

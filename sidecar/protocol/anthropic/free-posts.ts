@@ -1,8 +1,8 @@
-// What may be posted to the Anthropic API without running a model: it stores, manages, or ends what costs.
+// The Anthropic paths at which a POST runs no model. They store or manage resources, or cancel paid work.
 
 import { routePatterns } from '../route-patterns.ts';
 
-/** What starts or continues a session, a dream or a deployment is not among them. */
+/** Paths that start or continue a session, a dream or a deployment are not free. */
 export const FREE_POSTS = routePatterns(
   '/agents',
   '/agents/ID',

@@ -1,4 +1,4 @@
-// The anthropic protocol behind the port that all protocols share.
+// The `Protocol` of the Anthropic API.
 
 import type { Protocol } from '../protocol.ts';
 import { toAnswer } from './answer.ts';

@@ -1,4 +1,4 @@
-// Which path of the Anthropic API is what.
+// Maps the paths of the Anthropic API to routes.
 
 import { chat } from '../openai/chat/endpoint.ts';
 import type { Route } from '../protocol.ts';
@@ -9,7 +9,7 @@ const METERED: ReadonlyMap<string, Route> = new Map([
   ['/chat/completions', { kind: 'metered', endpoint: chat }],
 ]);
 
-/** Messages are metered, and the chat completions that it serves to clients of OpenAI. */
+/** Meters messages, and the chat completions that Anthropic serves to OpenAI clients. */
 export function route(method: string, path: string): Route | undefined {
   return method === 'POST' ? METERED.get(path) : undefined;
 }

@@ -1,5 +1,5 @@
-// A refusal in the words of Google's APIs: `google.rpc.Status` as JSON, with the details that its clients look for and the
-// Backpressure object beside them.
+// Renders a denial in Google's error format: `google.rpc.Status` as JSON, with the details that its clients expect and
+// the Backpressure object.
 
 import { toBackpressure } from '../../../core/denial/backpressure.ts';
 import type { Denial } from '../../../core/denial/denial.ts';
@@ -12,10 +12,10 @@ import type { Answer, AnswerContext } from '../protocol.ts';
 
 const TYPE = 'type.googleapis.com/google.rpc.';
 
-/** Gemini CLI repeats a 429 that announces no wait, unless it speaks of this. */
+/** Gemini CLI retries a 429 that announces no wait, unless the message contains this text. */
 const FOR_GOOD = 'Spending cap reached.';
 
-/** Renders a refusal for Google's SDKs. The body is JSON of at most 2 KiB; nothing in it comes from the caller. */
+/** Renders a denial for Google's SDKs. The body is JSON of at most 2 KiB, and quotes nothing from the request. */
 export function toAnswer(denial: Denial, context: AnswerContext): Answer {
   const status = httpStatusOf(denial);
   return toDialectAnswer(denial, context, {
@@ -34,7 +34,10 @@ export function toAnswer(denial: Denial, context: AnswerContext): Answer {
   });
 }
 
-/** Google writes an error between the events as it is. Behind `data:` its client for JavaScript takes it for an empty answer. */
+/**
+ * Google writes errors in a stream without `data:`. With that prefix, its JavaScript client would treat the error as an
+ * empty answer.
+ */
 export function toErrorEvent(body: string): string {
   return `${body}\n`;
 }
@@ -47,7 +50,7 @@ function toDetails(denial: Denial): readonly object[] {
   if (violations.length > 0)
     details.push({
       '@type': `${TYPE}QuotaFailure`,
-      // No `quotaId`: where a name in it says "PerDay", Gemini CLI shows a text of its own.
+      // No `quotaId`: if that contains "PerDay", Gemini CLI shows its own text instead.
       violations: violations.map((violation) => ({
         subject: limitName(violation.policy.name, violation.limit),
         description: toReadingWords(violation),

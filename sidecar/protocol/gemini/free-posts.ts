@@ -1,4 +1,4 @@
-// What may be posted to the Gemini API without running a model: it stores, manages, or ends what costs.
+// The Gemini paths at which a POST runs no model. They store or manage resources, or cancel paid work.
 
 import { routePatterns } from '../route-patterns.ts';
 
@@ -9,8 +9,8 @@ function below(...paths: readonly string[]): readonly RegExp[] {
 }
 
 /**
- * Storage that is billed by time (cached contents), texts that are embedded as they are stored (chunks, imports into file search
- * stores), and what starts a run later (batches, tuning, triggers) are not among them.
+ * Not free: storage that is billed by time (cached contents), texts that are embedded when stored (chunks, imports into
+ * file search stores), and requests that start a later run (batches, tuning, triggers).
  */
 export const FREE_POSTS = [
   ...below(
@@ -34,7 +34,7 @@ export const FREE_POSTS = [
   ...routePatterns(`/upload${VERSION}/files`),
 ];
 
-/** What may be changed in the same way. */
+/** The paths at which a PATCH is free. */
 export const FREE_PATCHES = below(
   '/corpora/ID',
   '/corpora/ID/documents/ID',

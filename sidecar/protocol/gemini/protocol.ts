@@ -1,4 +1,4 @@
-// The Gemini API behind the port that all protocols share.
+// The `Protocol` of the Gemini API.
 
 import type { Protocol } from '../protocol.ts';
 import { toAnswer, toErrorEvent } from './answer.ts';

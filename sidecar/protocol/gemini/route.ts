@@ -1,4 +1,4 @@
-// Which path of the Gemini API is what. Callers choose its version, and the path names the model.
+// Maps the paths of the Gemini API to routes. The client chooses the version, and the path names the model.
 
 import { hostedChat } from '../openai/chat/hosted-chat.ts';
 import type { Endpoint, Route } from '../protocol.ts';
@@ -8,11 +8,11 @@ import { generate } from './generate/endpoint.ts';
 
 const FREE: Route = { kind: 'free' };
 
-/** `/v1beta/models/gemini-4-neon:generateContent`; a tuned model keeps its folder in its name. */
+/** Matches `/v1beta/models/gemini-4-neon:generateContent`. The name of a tuned model keeps its prefix. */
 const MODEL_CALL =
   /^\/v1(?:alpha|beta\d?)?\/(?:models\/|(?=(?:tunedModels|dynamic)\/))((?:[a-zA-Z]+\/)?[\w.@-]+):([a-zA-Z]+)$/;
 
-/** The methods of a model whose cost is read. */
+/** The model methods that are metered. */
 const ENDPOINTS: ReadonlyMap<string, (model: string) => Endpoint> = new Map([
   ['generateContent', (model) => generate(model, false)],
   ['streamGenerateContent', (model) => generate(model, true)],
@@ -20,10 +20,10 @@ const ENDPOINTS: ReadonlyMap<string, (model: string) => Endpoint> = new Map([
   ['batchEmbedContents', embedContents],
 ]);
 
-/** They count, and run no model. */
+/** These methods count tokens, and run no model. */
 const COUNTS: ReadonlySet<string> = new Set(['countTokens', 'countMessageTokens', 'countTextTokens']);
 
-/** Where it serves clients of OpenAI. They may write a model with its folder. */
+/** The path at which Gemini serves OpenAI clients. They may prefix the model with `models/`. */
 const CHAT_PATH = /^\/v1(?:alpha|beta\d?)?(?:\/openai)?\/chat\/completions$/;
 const CHAT: Route = { kind: 'metered', endpoint: hostedChat((model) => model.replace(/^models\//, '')) };
 

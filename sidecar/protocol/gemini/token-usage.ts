@@ -1,4 +1,4 @@
-// Usage as this API reports it, with every answer and every chunk of a stream.
+// Reads the usage that the Gemini API reports in every answer and every chunk of a stream.
 
 import type { Usage } from '../../../core/call/usage.ts';
 import { MAX_WORD_BYTES } from '../read-answer/answer-shape.ts';
@@ -25,8 +25,7 @@ const GROUNDING_KEYS = new KeyTable(['webSearchQueries']);
 type Counts = { [Name in (typeof COUNTS)[number]]?: number | undefined };
 
 /**
- * What the last report says: each counts the whole answer up to then. The web searches stand in an answer beside it, those
- * of each candidate in its own place.
+ * The usage in the last report; reports are cumulative. Web searches are reported separately, in each candidate.
  */
 export class TokenUsage implements UsageReport {
   private tokens: Usage | undefined = undefined;
@@ -34,7 +33,7 @@ export class TokenUsage implements UsageReport {
   private readonly isBilledBySearch: boolean;
 
   constructor(model: string) {
-    // Up to 2.5 a prompt that searches is billed once.
+    // Up to Gemini 2.5, a prompt that searches is billed once, however many searches it makes.
     this.isBilledBySearch = !/^gemini-[12]\b/.test(model);
   }
 
@@ -78,8 +77,8 @@ export class TokenUsage implements UsageReport {
 }
 
 /**
- * The prompt includes what was read from a cache, and neither what the tools of the provider brought nor the thoughts are
- * included elsewhere. Counts of 0 are left out. Where the parts of the output are missing, the total tells them.
+ * The prompt count includes cache reads. The input from provider tools and the thoughts have separate counts. The API
+ * omits counts of 0. If the output counts are missing, they are derived from the total.
  */
 function toUsage(counts: Counts): Usage {
   const prompt = counts.promptTokenCount ?? 0;

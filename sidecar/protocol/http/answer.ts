@@ -1,4 +1,4 @@
-// A refusal for any other HTTP client: problem details (RFC 9457) with the problem types of the RateLimit draft.
+// Renders a denial for any other HTTP client: problem details (RFC 9457) with the problem types of the RateLimit draft.
 
 import { toBackpressure } from '../../../core/denial/backpressure.ts';
 import type { Denial, DenyClass } from '../../../core/denial/denial.ts';
@@ -37,16 +37,16 @@ const PROBLEMS: Readonly<Record<DenyClass, Problem>> = {
   UNAVAILABLE: TEMPORARY_REDUCED_CAPACITY,
 };
 
-/** Of statuses that are not their class's. */
+/** For statuses that differ from the status of their class. */
 const PROBLEMS_BY_STATUS: ReadonlyMap<number, Problem> = new Map([
   [426, plain('Upgrade Required')],
   [504, plain('Gateway Timeout')],
 ]);
 
-/** Renders a refusal as problem+json. The body is JSON of at most 2 KiB; nothing in it comes from the caller. */
+/** Renders a denial as problem+json. The body is JSON of at most 2 KiB, and quotes nothing from the request. */
 export function toAnswer(denial: Denial, context: AnswerContext): Answer {
   const status = httpStatusOf(denial);
-  // Forms are for clients of models, whose errors they show.
+  // A `DenialForm` applies only to the error formats of model APIs.
   return toDialectAnswer(
     denial,
     { ...context, form: undefined },
@@ -66,7 +66,7 @@ export function toAnswer(denial: Denial, context: AnswerContext): Answer {
   );
 }
 
-/** The draft's member: names as they stand in `RateLimit-Policy`, each once. */
+/** The draft's `violated-policies` member: the names from `RateLimit-Policy`, each once. */
 function toViolatedPolicies(denial: Denial): { readonly 'violated-policies'?: readonly string[] } {
   const names = countedViolations(denial).map(({ policy, limit }) => limitName(policy.name, limit));
   return names.length === 0 ? {} : { 'violated-policies': [...new Set(names)] };

@@ -1,4 +1,4 @@
-// The JSON body of a tool call as plain data, with a note where its server could read other data from the same bytes.
+// Parses the JSON body of a tool call, and detects duplicate keys, which its server might read differently.
 
 import { isUtf8 } from 'node:buffer';
 import { atOnce, type Steps } from '../../../runtime/slices.ts';
@@ -8,11 +8,14 @@ import { takeValue } from '../json/json-value.ts';
 
 export type JsonBody = {
   readonly value: unknown;
-  /** Depth of the outermost object that has a key twice, in any letter case: 1 is the body itself. Infinity where none has. */
+  /**
+   * The depth of the outermost object with a duplicate key, ignoring case. 1 is the body itself; Infinity if there is
+   * none.
+   */
   readonly repeatDepth: number;
 };
 
-/** Each takes microseconds to compare and to build, in which no other call is served. */
+/** Each key takes microseconds to compare and build, and blocks all other calls meanwhile. */
 export const MAX_KEYS = 50_000;
 
 /** Undefined unless the bytes are one JSON document in UTF-8, within MAX_KEYS and the bounds of `JsonScan`. Never throws. */
@@ -20,7 +23,7 @@ export function readJson(bytes: Buffer): JsonBody | undefined {
   return atOnce(readJsonInSteps(new JsonScan(bytes)));
 }
 
-/** The same in steps, from a new scan of the bytes. */
+/** Like `readJson`, but in steps. Takes a fresh scan. */
 export function* readJsonInSteps(scan: JsonScan): Steps<JsonBody | undefined> {
   const { bytes } = scan;
   if (!isUtf8(bytes)) return undefined;
@@ -34,12 +37,12 @@ export function* readJsonInSteps(scan: JsonScan): Steps<JsonBody | undefined> {
   }
 }
 
-/** A key as parsers see it that ignore letter case, such as Go's. To them a long s (U+017F) is an s. */
+/** A key as case-insensitive parsers, such as Go's, see it. They treat a long s (U+017F) as an s. */
 export function foldKey(key: string): string {
   return key.toUpperCase().toLowerCase();
 }
 
-/** Whether a body that begins so could be a JSON object or list, in any Unicode encoding. */
+/** Whether a body with this start could be a JSON object or list, in any Unicode encoding. */
 export function mayBeJson(start: Buffer): boolean {
   return /^[\s\0\xef\xbb\xbf\xfe\xff]*(?:[[{]|$)/.test(start.toString('latin1', 0, 64));
 }

@@ -1,4 +1,4 @@
-// Any other HTTP service behind the port that all protocols share.
+// The `Protocol` for any other HTTP service.
 
 import type { Protocol } from '../protocol.ts';
 import { toAnswer } from './answer.ts';

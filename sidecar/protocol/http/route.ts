@@ -1,15 +1,16 @@
-// Any other HTTP service: every call is one of a tool, and costs no tokens unless it looks like a call of a model.
+// Routes requests to any other HTTP service. Every call is a tool call, and costs no tokens unless it looks like a
+// model call.
 
 import type { Route } from '../protocol.ts';
 import { toolNamesOf } from './tool-names.ts';
 
-/** How the paths of model APIs end, whoever serves them and however leniently. */
+/** The endings of model API paths, on any server and however leniently it matches them. */
 const MODEL_CALL =
   /\/(?:chat\/completions|completions|messages|responses(?:\/compact)?|embeddings|images\/(?:generations|edits)|audio\/[a-z]+)\/*$/i;
 
 /**
- * A call of a tool server costs no tokens and no dollars. One that ends like a call of a model API may: a provider that
- * was given another name must not be free under a token or dollar limit.
+ * A call to a tool server costs no tokens or dollars, unless its path ends like a model call. Otherwise a provider
+ * configured under another name would bypass token and dollar limits.
  */
 export function route(method: string, path: string): Route {
   const tools = toolNamesOf(path);

@@ -2,19 +2,19 @@
 
 import { UNKNOWN } from '../../../core/call/call.ts';
 
-/** Longest name kept, in characters; a longer segment is cut, and so limited under the cut name. */
+/** The longest name, in characters. A longer segment is truncated, and limits apply to the truncated name. */
 const MAX_LENGTH = 128;
 
-/** Most paths: nothing in them is to be decoded or cut. */
+/** The fast path for most requests: nothing to decode or truncate. */
 const ONE_PLAIN_NAME = /^\/[a-z0-9_-]{1,128}$/;
 
-/** Segments looked at. */
+/** The most segments that a path may have. */
 const MAX_SEGMENTS = 64;
 
 /**
- * The names under which an HTTP call could be known as a tool: its decoded path segments, the first one first, each
- * also without its parameters (`search;v=1` is `search` to some servers); UNKNOWN for the root.
- * Undefined when a segment cannot be decoded or there are too many.
+ * The tool names of an HTTP call: its decoded path segments, in order. Each also appears without its parameters,
+ * because some servers read `search;v=1` as `search`. The root is UNKNOWN. Returns undefined if a segment cannot be
+ * decoded or there are too many.
  */
 export function toolNamesOf(path: string): string[] | undefined {
   if (ONE_PLAIN_NAME.test(path)) return [path.slice(1)];
@@ -24,14 +24,14 @@ export function toolNamesOf(path: string): string[] | undefined {
   try {
     return segments.flatMap(namesOf);
   } catch {
-    // A malformed escape: decodeURIComponent has no other way to say so.
+    // decodeURIComponent throws on a malformed escape.
     return undefined;
   }
 }
 
 /** Throws on a malformed escape. */
 function namesOf(segment: string): string[] {
-  // In one spelling: `Search` and `search` are one tool to some servers, and must not have two buckets.
+  // Normalize the case: some servers treat `Search` and `search` as one tool, so they must share a bucket.
   const name = decodeURIComponent(segment).trim().toLowerCase().slice(0, MAX_LENGTH);
   const semicolon = name.indexOf(';');
   return semicolon < 0 ? [name] : [name.slice(0, semicolon), name];

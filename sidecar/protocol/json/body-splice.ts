@@ -1,14 +1,16 @@
-// The only changes that we may make to a body.
+// Edits a body by replacing byte ranges. All other bytes stay as they are.
 
-/** Bytes to put in the place of `removedBytes` bytes at `at`. */
+/** Replaces `removedBytes` bytes at offset `at` with `inserted`. */
 export type Splice = { readonly at: number; readonly removedBytes: number; readonly inserted: string };
 
-/** A copy of the body with these splices in it, which do not overlap; all other bytes are the same. Without any it is the body itself. */
+/**
+ * Returns a copy of the body with the splices applied. They must not overlap. Without splices, returns the body itself.
+ */
 export function applySplices(body: Buffer, splices: readonly Splice[]): Buffer {
   return splices.length === 0 ? body : Buffer.concat(splicedParts(body, splices));
 }
 
-/** The same in parts, which share their bytes with the body. */
+/** Like `applySplices`, but returns parts that share their bytes with the body. */
 export function splicedParts(body: Buffer, splices: readonly Splice[]): Buffer[] {
   const parts: Buffer[] = [];
   let from = 0;

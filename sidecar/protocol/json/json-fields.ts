@@ -1,4 +1,4 @@
-// An object of which a few members matter.
+// Reads selected members of a JSON object, and skips the rest.
 
 import type { Steps } from '../../../runtime/slices.ts';
 import { KeyTable, NO_KEY } from './json-keys.ts';
@@ -10,8 +10,8 @@ const TYPE = new KeyTable(['type']);
 const MAX_TYPE_BYTES = 64;
 
 /**
- * Takes an object and hands each member that the table names to `read`, which must take its value; steps over all
- * others. A name that is given twice is a problem: parsers disagree about which one counts.
+ * Consumes an object. Calls `read` for each member in `keys`, which must consume its value, and skips all others. A
+ * duplicate name is a problem, because parsers disagree about which one counts.
  */
 export function readFields<Name extends string>(
   scan: JsonScan,
@@ -30,8 +30,8 @@ export function readFields<Name extends string>(
 }
 
 /**
- * The index of the member whose key was just taken. NO_KEY where its value is not to be read: it is stepped over, or is a problem.
- * `seen` has a bit for each index that was read before.
+ * The index of the member whose key was just consumed. Returns NO_KEY if the member was skipped, or is a problem.
+ * `seen` has a bit for each index that was already read.
  */
 function fieldToRead(scan: JsonScan, keys: KeyTable, seen: number): number {
   const index = scan.keyIn(keys);
@@ -42,7 +42,7 @@ function fieldToRead(scan: JsonScan, keys: KeyTable, seen: number): number {
   return NO_KEY;
 }
 
-/** As `readFields` where an object comes next; any other value is stepped over. */
+/** Like `readFields` if the next value is an object. Skips any other value. */
 export function readFieldsIfObject<Name extends string>(
   scan: JsonScan,
   keys: KeyTable<Name>,
@@ -52,11 +52,11 @@ export function readFieldsIfObject<Name extends string>(
   else scan.skip();
 }
 
-/** Takes the value of a field: at once, or in the steps that it returns. */
+/** Consumes the value of a field, either synchronously or in the steps that it returns. */
 // biome-ignore lint/suspicious/noConfusingVoidType: most have nothing to return
 export type FieldReader<Name> = (name: Name) => Steps<unknown> | void;
 
-/** As `readFields`, in steps. */
+/** Like `readFields`, but in steps. */
 export function* readFieldsInSteps<Name extends string>(
   scan: JsonScan,
   keys: KeyTable<Name>,
@@ -75,7 +75,7 @@ export function* readFieldsInSteps<Name extends string>(
   }
 }
 
-/** As `readFieldsIfObject`, in steps. */
+/** Like `readFieldsIfObject`, but in steps. */
 export function* readObjectInSteps<Name extends string>(
   scan: JsonScan,
   keys: KeyTable<Name>,
@@ -85,7 +85,7 @@ export function* readObjectInSteps<Name extends string>(
   else scan.skip();
 }
 
-/** Takes any value: the `type` of an object that has one, '' where that is no short text. */
+/** Consumes any value. Returns its `type` if it is an object with one, or '' if that is not a short string. */
 export function* takeType(scan: JsonScan): Steps<string | undefined> {
   let type: string | undefined;
   yield* readObjectInSteps(scan, TYPE, () => {

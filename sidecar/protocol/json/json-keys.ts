@@ -1,8 +1,8 @@
-// Which of a few known names a key in a JSON document is, found by comparing bytes.
+// Matches a JSON key against a few known names, by comparing bytes.
 
 /** The key is none of the names. */
 export const NO_KEY = -1;
-/** The key is not a name, but some parsers would take it for one. */
+/** The key is none of the names, but some parsers would treat it as one. */
 export const LOOK_ALIKE = -2;
 
 const UPPER_A = 0x41;
@@ -20,14 +20,14 @@ const NOTHING: Candidate = { index: NO_KEY, name: [] };
 /**
  * A fixed set of ASCII names, no two of which differ in case alone.
  *
- * Parsers disagree about keys: Go's encoding/json, for one, takes `"Model"` for `model`, and a long s (U+017F) for an s.
- * Such a key is a LOOK_ALIKE, so that the caller may refuse what we and the upstream could read differently. Keys that
- * are written with escapes are decoded first.
+ * Parsers disagree about keys. Go's encoding/json, for example, reads `"Model"` as `model`, and a long s (U+017F) as an
+ * s. Such a key is a LOOK_ALIKE, so that the caller can reject a body that the upstream might read differently. Keys
+ * with escapes are decoded first.
  */
 export class KeyTable<Name extends string = string> {
   readonly names: readonly Name[];
   private readonly byLength: readonly (readonly Candidate[])[];
-  /** For the text of a problem. */
+  /** The required spelling, for error messages. */
   readonly spelling: string;
   private readonly folded: readonly string[];
 
@@ -45,7 +45,7 @@ export class KeyTable<Name extends string = string> {
       : 'as the API has them';
   }
 
-  /** The index of the name that the key in `[start, end)` (inside its quotes) is, or NO_KEY, or LOOK_ALIKE. */
+  /** Matches the key in `[start, end)`, inside its quotes. Returns the name's index, NO_KEY or LOOK_ALIKE. */
   find(bytes: Buffer, start: number, end: number): number {
     const candidates = end - start < this.byLength.length ? (this.byLength[end - start] ?? NONE) : NONE;
     let isSuspect = false;
@@ -59,13 +59,13 @@ export class KeyTable<Name extends string = string> {
     return isSuspect || isOdd(bytes, start, end) ? this.findDecoded(bytes, start, end) : NO_KEY;
   }
 
-  /** Letter by letter and without decoding the whole: documents may be full of such keys. */
+  /** Compares letter by letter without decoding the whole key, because a document may be full of such keys. */
   private findDecoded(bytes: Buffer, start: number, end: number): number {
     let folded = '';
     let exact = '';
     for (let pos = start; pos < end; ) {
       const { unit, length } = unitAt(bytes, pos);
-      // What cannot be decoded, a lenient parser may.
+      // A lenient parser might still decode a broken escape.
       if (length === 0) return LOOK_ALIKE;
       const letter = fold(unit);
       if (letter > MAX_ASCII || folded.length + 1 >= this.byLength.length) return NO_KEY;
@@ -78,10 +78,10 @@ export class KeyTable<Name extends string = string> {
   }
 }
 
-/** 0 where the bytes at `start` are the name, CASE_BIT where they differ in no other bit, else any other number. */
+/** 0 if the bytes at `start` are the name, CASE_BIT if they differ only in that bit, otherwise any other number. */
 function differingBits(bytes: Buffer, start: number, name: readonly number[]): number {
   let bits = 0;
-  // From both ends: half the turns, and names that begin alike differ at once.
+  // Compare from both ends. That halves the iterations, and quickly separates names with a common prefix.
   for (let low = 0, high = name.length - 1; low <= high; low += 1, high -= 1) {
     bits |= ((bytes[start + low] ?? 0) ^ (name[low] ?? 0)) | ((bytes[start + high] ?? 0) ^ (name[high] ?? 0));
     if ((bits | CASE_BIT) !== CASE_BIT) break;
@@ -109,7 +109,7 @@ function unitAt(bytes: Buffer, pos: number): UnitAt {
   const byte = bytes[pos] ?? 0;
   if (byte === BACKSLASH) return escapedAt(bytes, pos);
   if (byte <= MAX_ASCII) return { unit: byte, length: 1 };
-  // Of all letters beyond ASCII only these two fold to one within; the others need no decoding.
+  // Only these two non-ASCII letters fold to ASCII, so the others need no decoding.
   if (bytes.subarray(pos, pos + 2).equals(LONG_S_BYTES)) return { unit: LONG_S, length: 2 };
   if (bytes.subarray(pos, pos + 3).equals(KELVIN_BYTES)) return { unit: KELVIN, length: 3 };
   return { unit: byte, length: 1 };
@@ -133,14 +133,14 @@ function hexAt(bytes: Buffer, pos: number): number | undefined {
   return value;
 }
 
-/** Upper case as lower case, and the two letters beyond ASCII that parsers fold into it. */
+/** Folds to lower case, including the two non-ASCII letters that parsers fold to ASCII. */
 function fold(unit: number): number {
   if (unit === LONG_S) return 0x73;
   if (unit === KELVIN) return 0x6b;
   return unit >= UPPER_A && unit <= UPPER_Z ? unit + 0x20 : unit;
 }
 
-/** Could be a name in another spelling: escapes and non-ASCII letters change the length. */
+/** Whether the key has escapes or non-ASCII letters, and so could be a name despite its length. */
 function isOdd(bytes: Buffer, start: number, end: number): boolean {
   for (let pos = start; pos < end; pos += 1) {
     const byte = bytes[pos] ?? 0;

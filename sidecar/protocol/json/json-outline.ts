@@ -1,20 +1,20 @@
-// The long parts of a large JSON document, found in steps. With them a scan takes any value in a short time.
+// Indexes the long parts of a large JSON document, in steps. With this outline, a scan can skip any value quickly.
 
 import type { Steps } from '../../../runtime/slices.ts';
 import { JsonScan, type LongPart, MAX_DEPTH } from './json-scan.ts';
 import { digitsEnd, isEscaped, MALFORMED, scalarEnd, spaceEnd, stringEnd } from './json-tokens.ts';
 
 export type JsonOutline = {
-  /** Every part that is longer is listed, up to the first fault of the document. */
+  /** Every part longer than this is listed, up to the first syntax error. */
   readonly stepBytes: number;
-  /** By their first byte. */
+  /** The long parts, by start offset. */
   readonly parts: ReadonlyMap<number, LongPart>;
 };
 
-/** Of the slowest kind so many bytes are read in a third of a millisecond. */
+/** The bytes of one step. The slowest kind of input takes a third of a millisecond for them. */
 export const STEP_BYTES = 16 * 1_024;
 
-/** Smaller documents are read at once, in at most 2 ms and mostly in 0.05: an outline would add a third to that. */
+/** Smaller documents are read in one step, usually in 0.05 ms and at most in 2 ms. An outline would add a third. */
 const MIN_OUTLINED_BYTES = 256 * 1_024;
 
 const SPACE = 0x20;
@@ -33,22 +33,22 @@ const LOWER_E = 0x65;
 const OPEN_OBJECT = 0x7b;
 const CLOSE_OBJECT = 0x7d;
 
-/** For as long as their documents live. */
+/** An outline is cached for as long as its document exists. */
 const outlines = new WeakMap<Buffer, JsonOutline>();
 
-/** A scan of a whole document, with an outline where that is large. The bytes must not change afterwards. */
+/** Creates a scan of a whole document, with an outline if it is large. The bytes must not change afterwards. */
 export function* scanOf(bytes: Buffer): Steps<JsonScan> {
   if (bytes.length < MIN_OUTLINED_BYTES) return new JsonScan(bytes);
   outlines.set(bytes, yield* outlineOf(bytes));
   return scanAgain(bytes);
 }
 
-/** The same at once: with the outline that `scanOf` has made of this very buffer, or without one. */
+/** Creates a scan synchronously. It reuses the outline that `scanOf` made for this same buffer, if there is one. */
 export function scanAgain(bytes: Buffer): JsonScan {
   return new JsonScan(bytes, 0, bytes.length, outlines.get(bytes));
 }
 
-/** Of any bytes. It takes the grammar as `JsonScan` does. */
+/** Builds the outline of any bytes. Accepts the same grammar as `JsonScan`. */
 export function outlineOf(bytes: Buffer, stepBytes = STEP_BYTES): Steps<JsonOutline> {
   return new Outliner(bytes, stepBytes).read();
 }
@@ -91,9 +91,9 @@ class Outliner {
     return { stepBytes: this.#stepBytes, parts: this.#parts };
   }
 
-  /** One step. True where it has stopped at a token that may be long. */
+  /** Runs one step. Returns true if it stopped at a token that may be long. */
   #takeShortTokens(): boolean {
-    // Native searches end with their buffer.
+    // A native search runs to the end of its buffer, so give it a window.
     const window = this.#bytes.subarray(0, this.#pos + this.#stepBytes);
     const first = this.#pos;
     while (this.#expected !== 'nothing') {
@@ -135,7 +135,7 @@ class Outliner {
     return yield* this.#runEnd(digitsEnd, hasSign ? end + 2 : end + 1);
   }
 
-  /** Behind one or more bytes of a kind; MALFORMED where there is none. */
+  /** The offset after a run of one or more matching bytes; MALFORMED if there is none. */
   *#runEnd(endOf: typeof spaceEnd, start: number): Steps<number> {
     for (let from = start; ; from += this.#stepBytes) {
       const found = endOf(this.#bytes, from, Math.min(from + this.#stepBytes, this.#bytes.length));
@@ -145,7 +145,7 @@ class Outliner {
     }
   }
 
-  /** Takes the next token, which ends there. */
+  /** Consumes the next token, which ends at `end`. */
   #take(end: number): void {
     const byte = this.#bytes[this.#pos] ?? 0;
     const next = end >= MALFORMED ? undefined : this.#behind(byte, end);
@@ -154,7 +154,7 @@ class Outliner {
     this.#pos = end;
   }
 
-  /** What is expected behind a token; undefined where it has no place here. */
+  /** What is expected after this token; undefined if the token is not valid here. */
   #behind(byte: number, end: number): Expected | undefined {
     const expected = this.#expected;
     if (byte <= SPACE) return expected;
@@ -206,7 +206,7 @@ class Outliner {
   }
 
   #fail(isTooDeep: boolean): void {
-    // A scan counts a value before it finds that there is none.
+    // Match `JsonScan`, which counts a value before it finds that the value is missing.
     const values = this.#expected === 'comma' ? this.#values : this.#values + 1;
     for (const { start, valuesBefore } of this.#open)
       this.#parts.set(start, { end: MALFORMED, values: values - valuesBefore, isTooDeep });
@@ -214,7 +214,7 @@ class Outliner {
   }
 }
 
-/** Behind the token or the white space at `start`; MALFORMED or more where there is none. */
+/** The offset after the token or white space at `start`; MALFORMED or more if there is none. */
 function tokenEnd(bytes: Buffer, start: number): number {
   const byte = bytes[start] ?? 0;
   if (byte === QUOTE) return stringEnd(bytes, start + 1, bytes.length) + 1;

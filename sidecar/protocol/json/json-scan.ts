@@ -1,5 +1,5 @@
-// A cursor over one complete JSON document. The caller walks the objects it knows and reads the fields it wants; all
-// else is stepped over byte by byte, so that nothing is built and nothing is allocated in proportion to the document.
+// A cursor over one complete JSON document. The caller enters the objects that it knows, and reads the fields that it
+// needs. Everything else is skipped, so allocation does not grow with the document.
 
 import type { Steps } from '../../../runtime/slices.ts';
 import { type KeyTable, LOOK_ALIKE } from './json-keys.ts';
@@ -7,14 +7,13 @@ import { decodeString, MALFORMED, numberIn, scalarEnd, spaceEnd, stringEnd } fro
 
 /** Containers nested deeper than this are a problem. */
 export const MAX_DEPTH = 64;
-/** Longer numbers are not read: nothing that we count needs them. */
+/** Longer numbers are not read. No real count is that long. */
 export const MAX_NUMBER_BYTES = 64;
 /**
- * A document with more values is a problem: no prompt has as many, and stepping over them one by one would block every
- * other call.
+ * A document with more values is a problem. No prompt has that many, and skipping them would block all other calls.
  */
 const MAX_VALUES = 250_000;
-/** So many numbers one after another are stepped over in about 20 ms: tokens, of which a request may hold 300,000 and more. */
+/** This many consecutive numbers are skipped in about 20 ms. They are token ids; a request may have 300,000 or more. */
 const MAX_NUMBERS = 2_000_000;
 /** What `peek` returns when nothing is left. */
 export const END = -1;
@@ -38,49 +37,52 @@ const TOO_MANY = `the body must not hold more than ${MAX_VALUES} values`;
 const TOO_MANY_NUMBERS = `the body must not hold more than ${MAX_NUMBERS} numbers`;
 const TOO_DEEP = `the body must not nest deeper than ${MAX_DEPTH} levels`;
 
-/** Is told what `walk` passes. Offsets are in the scanned bytes; those of keys and strings lie inside the quotes. */
+/**
+ * Receives the tokens that `walk` passes. Offsets refer to the scanned bytes; for keys and strings they exclude the
+ * quotes.
+ */
 export interface JsonVisitor {
   /** The key of the value that comes next. */
   key(start: number, end: number): void;
   string(start: number, end: number): void;
   /** A container opens; `start` is its bracket. */
   open(start: number): void;
-  /** A container closed; `end` is behind its bracket. */
+  /** A container closed; `end` is the offset after its bracket. */
   close(end: number): void;
 }
 
 /** A string, a number, a container or a run of white space. */
 export type LongPart = {
-  /** Behind it; MALFORMED where the document goes wrong within it. */
+  /** The offset after the part; MALFORMED if it contains a syntax error. */
   readonly end: number;
-  /** Itself and the values in it, up to where it goes wrong. */
+  /** The number of values in the part, including itself, up to any error. */
   readonly values: number;
-  /** That is what goes wrong. */
+  /** The error is nesting deeper than MAX_DEPTH. */
   readonly isTooDeep: boolean;
 };
 
-/** What a scan uses of a `JsonOutline`: the long parts by their first byte, and the bytes of one step. */
+/** The fields of a `JsonOutline` that a scan uses: the long parts by start offset, and the bytes of one step. */
 export type KnownParts = { readonly parts: ReadonlyMap<number, LongPart>; readonly stepBytes: number };
 
 /**
- * Reads JSON (RFC 8259) from `bytes[start, end)`; a byte order mark in front is skipped.
+ * Reads JSON (RFC 8259) from `bytes[start, end)`. A leading byte order mark is skipped.
  *
- * Promises: one pass, time linear in the document, nesting bounded by MAX_DEPTH. The grammar is checked everywhere but
- * inside strings that are only stepped over: escapes, control characters and UTF-8 are checked in strings that are
- * read. After the first problem each method returns false, undefined or END, so that the caller may look at `problem`
- * once, when it is done. A document is well formed when `atEnd()` is true.
+ * It makes one pass, in linear time, with nesting bounded by MAX_DEPTH. The grammar is checked everywhere except inside
+ * skipped strings. Escapes, control characters and UTF-8 are checked only in strings that are read. After the first
+ * problem, each method returns false, undefined or END, so the caller can check `problem` once at the end. A document
+ * is well formed if `atEnd()` is true.
  *
- * With the outline of its bytes it gives the same results, and no method but `walk` takes longer than a step. Loops over elements then
- * yield when `isDue()`.
+ * With an outline the results are the same, and no method except `walk` takes longer than a step. Loops over elements
+ * should then yield when `isDue()`.
  */
 export class JsonScan {
   readonly bytes: Buffer;
   readonly outline: KnownParts | undefined;
   /** Offset of the next byte to read. */
   pos: number;
-  /** The first thing that was wrong: one sentence without any text of the document. */
+  /** The first error, as one sentence that quotes nothing from the document. */
   problem: string | undefined = undefined;
-  /** How many were stepped over or walked. */
+  /** The number of values skipped or walked so far. */
   values = 0;
   private readonly end: number;
   private depth = 0;
@@ -112,7 +114,7 @@ export class JsonScan {
     return false;
   }
 
-  /** The next byte that is not white space, without taking it; END when nothing is left. */
+  /** The next byte that is not white space, without consuming it; END if nothing is left. */
   peek(): number {
     const { bytes, pos, end } = this;
     const byte = pos < end ? (bytes[pos] ?? END) : END;
@@ -127,7 +129,7 @@ export class JsonScan {
     return byte === (this.bytes[this.pos] === OPEN_ARRAY ? CLOSE_ARRAY : CLOSE_OBJECT);
   }
 
-  /** True once for each step of bytes that was taken; never without an outline. */
+  /** Whether the caller should yield. True once for each step of bytes consumed; never without an outline. */
   isDue(): boolean {
     if (this.pos < this.pauseAt || this.outline === undefined) return false;
     this.pauseAt = this.pos + this.outline.stepBytes;
@@ -141,39 +143,41 @@ export class JsonScan {
     return part !== undefined && part.end !== MALFORMED && this.values + part.values <= MAX_VALUES;
   }
 
-  /** Takes the `{` of an object; its members follow by `nextKey`. */
+  /** Consumes the `{` of an object. Iterate its members with `nextKey`. */
   enterObject(): boolean {
     return this.enter(OPEN_OBJECT);
   }
 
-  /** Takes the `[` of an array; its items follow by `nextItem`. */
+  /** Consumes the `[` of an array. Iterate its items with `nextItem`. */
   enterArray(): boolean {
     return this.enter(OPEN_ARRAY);
   }
 
-  /** Takes a key and its colon, so that the value is next; false after the last member, whose `}` is taken. */
+  /**
+   * Consumes a key and its colon, so that the value is next. After the last member, consumes the `}` and returns false.
+   */
   nextKey(): boolean {
     return this.nextElement(CLOSE_OBJECT) && this.takeKey();
   }
 
-  /** Makes the next item the next value; false after the last one, whose `]` is taken. */
+  /** Advances to the next item. After the last one, consumes the `]` and returns false. */
   nextItem(): boolean {
     return this.nextElement(CLOSE_ARRAY);
   }
 
-  /** Which name of the table the key taken last is: its index, or NO_KEY. A look-alike is a problem. */
+  /** The index of the last consumed key in the table, or NO_KEY. A look-alike is a problem. */
   keyIn(table: KeyTable): number {
     const index = table.find(this.bytes, this.keyFrom, this.keyTo);
     if (index === LOOK_ALIKE) this.fail(`the names of fields must be written exactly, ${table.spelling}`);
     return index;
   }
 
-  /** The text of the key taken last; undefined where it is no valid string. */
+  /** The text of the last consumed key; undefined if it is not a valid string. */
   keyText(): string | undefined {
     return decodeString(this.bytes, this.keyFrom, this.keyTo);
   }
 
-  /** Takes one value: its text when it is a valid string of at most `maxBytes` bytes in the document. */
+  /** Consumes one value. Returns its text if it is a valid string of at most `maxBytes` bytes in the document. */
   readString(maxBytes: number): string | undefined {
     const isString = this.peek() === QUOTE;
     const start = this.pos + 1;
@@ -181,7 +185,7 @@ export class JsonScan {
     return decodeString(this.bytes, start, this.pos - 1);
   }
 
-  /** Takes one value: its value when it is a number, written in at most MAX_NUMBER_BYTES. */
+  /** Consumes one value. Returns it if it is a number of at most MAX_NUMBER_BYTES. */
   readNumber(): number | undefined {
     const first = this.peek();
     const start = this.pos;
@@ -190,19 +194,19 @@ export class JsonScan {
     return numberIn(this.bytes, start, this.pos);
   }
 
-  /** Takes one value: its value when it is true or false. */
+  /** Consumes one value. Returns it if it is true or false. */
   readBoolean(): boolean | undefined {
     const first = this.peek();
     if (!this.skip()) return undefined;
     return first === LOWER_T ? true : first === LOWER_F ? false : undefined;
   }
 
-  /** Takes one value of any kind. */
+  /** Consumes one value of any kind. */
   skip(): boolean {
     return this.walk(undefined);
   }
 
-  /** Takes the numbers that come next in an array, until a pause is due; returns how many. */
+  /** Consumes consecutive numbers in an array, until a yield is due. Returns how many. */
   skipNumbers(): number {
     const { bytes, end } = this;
     let count = 0;
@@ -221,7 +225,7 @@ export class JsonScan {
     return count;
   }
 
-  /** Takes one value of any kind and tells the visitor what is in it. */
+  /** Consumes one value of any kind, and reports its tokens to the visitor. */
   walk(visitor: JsonVisitor | undefined): boolean {
     this.visitor = visitor;
     const start = this.spaceEnd(this.pos);
@@ -230,13 +234,16 @@ export class JsonScan {
     return this.pos <= this.end ? this.problem === undefined : this.fail(NOT_JSON);
   }
 
-  /** The same in steps. */
+  /** Like `walk`, but in steps. */
   *walkInSteps(visitor: JsonVisitor): Steps {
     if (this.isLongContainer()) yield* this.walkElements(visitor, undefined);
     else this.walk(visitor);
   }
 
-  /** The same for an array, or a long container, that `peek` has shown. Adds start and end of each element to `bounds`. */
+  /**
+   * Walks, in steps, the array or long container that `peek` has shown. Appends each element's start and end to
+   * `bounds`.
+   */
   *walkElements(visitor: JsonVisitor, bounds: number[] | undefined): Steps {
     const isArray = this.bytes[this.pos] === OPEN_ARRAY;
     this.values += 1;
@@ -261,8 +268,8 @@ export class JsonScan {
     return this.problem === undefined;
   }
 
-  // The methods below carry the position in locals: twice as fast as in a field. Each returns an offset that is not
-  // before the one it was given, MALFORMED at the latest, so that they end whatever the bytes are.
+  // The methods below keep the position in locals, which is twice as fast as in a field. The offset that each returns
+  // never moves backwards and is at most MALFORMED, so they terminate on any input.
 
   private valueEnd(pos: number, depth: number): number {
     this.values += 1;
@@ -390,7 +397,7 @@ export class JsonScan {
   }
 }
 
-/** Whether a value that begins so is a number. */
+/** Whether a value with this first byte is a number. */
 function isNumber(first = 0): boolean {
   return first === MINUS || (first >= ZERO && first <= NINE);
 }

@@ -1,4 +1,4 @@
-// Where the tokens of JSON end, and what a string says.
+// Finds the ends of JSON tokens, and decodes strings and numbers.
 
 const TAB = 0x09;
 const LINE_FEED = 0x0a;
@@ -15,13 +15,13 @@ const LOWER_E = 0x65;
 const TILDE = 0x7e;
 const CASE_BIT = 0x20;
 
-/** The offset that stands for "malformed": behind every document. */
+/** The offset that stands for "malformed". It is past the end of every document. */
 export const MALFORMED = 0x3fffffff;
 
-/** So many digits fit a double without loss. */
+/** This many digits fit in a double without loss. */
 const MAX_EXACT_DIGITS = 15;
 
-/** For so many bytes a loop is faster than a call into native code (about 30 ns). */
+/** Up to this many bytes, a loop is faster than a call into native code (about 30 ns). */
 const NEAR_BYTES = 32;
 
 /** The offset of the first byte that is not white space; `end` when there is none. */
@@ -36,8 +36,8 @@ function isSpace(byte: number | undefined): boolean {
 }
 
 /**
- * The offset of the quote that closes a string; MALFORMED when there is none before `end`. `start` is behind the
- * opening quote. What lies between is not checked.
+ * The offset of the quote that closes a string; MALFORMED if there is none before `end`. `start` is just after the
+ * opening quote. The content is not checked.
  */
 export function stringEnd(bytes: Buffer, start: number, end: number): number {
   const quote = nextQuote(bytes, start, end);
@@ -45,7 +45,10 @@ export function stringEnd(bytes: Buffer, start: number, end: number): number {
   return quote > start && bytes[quote - 1] === BACKSLASH ? closingQuote(bytes, start, quote, end) : quote;
 }
 
-/** The same from the `first` quote on, which may be escaped. Escaped quotes come in crowds: JSON inside JSON. */
+/**
+ * Finds the closing quote, starting at the `first` quote, which may be escaped. Escaped quotes come in clusters: JSON
+ * inside JSON.
+ */
 function closingQuote(bytes: Buffer, start: number, first: number, end: number): number {
   let quote = first;
   while (quote < end && isEscaped(bytes, start, quote))
@@ -53,11 +56,11 @@ function closingQuote(bytes: Buffer, start: number, first: number, end: number):
   return quote < end ? quote : MALFORMED;
 }
 
-/** Goes on to a quote that is not escaped, or to where escaped ones have become rare. */
+/** Advances to an unescaped quote, or to the end of a cluster of escaped ones. */
 function crowdEnd(bytes: Buffer, start: number, end: number): number {
   let near = start + NEAR_BYTES;
   let pos = start;
-  // Two bytes a turn: an escape, or two others.
+  // Two bytes per iteration: an escape, or two other bytes.
   while (pos < near && pos + 1 < end) {
     const byte = bytes[pos];
     const next = bytes[pos + 1];
@@ -71,7 +74,10 @@ function crowdEnd(bytes: Buffer, start: number, end: number): number {
   return pos;
 }
 
-/** Escaped or not; `end` or more when there is none. Four bytes a turn: the checks of a turn cost more than its comparisons. */
+/**
+ * The next quote, escaped or not; `end` or more if there is none. Unrolled, because the loop's checks cost more than
+ * its comparisons.
+ */
 function nextQuote(bytes: Buffer, start: number, end: number): number {
   const near = Math.min(start + NEAR_BYTES, end - 3);
   let pos = start;
@@ -85,14 +91,14 @@ function nextQuote(bytes: Buffer, start: number, end: number): number {
   return quote < 0 ? end : quote;
 }
 
-/** True when an odd number of backslashes stands before `at`; none of them may belong to an escape before `start`. */
+/** True if an odd number of backslashes precedes `at`. None of them may belong to an escape before `start`. */
 export function isEscaped(bytes: Buffer, start: number, at: number): boolean {
   let pos = at;
   while (pos > start && bytes[pos - 1] === BACKSLASH) pos -= 1;
   return ((at - pos) & 1) === 1;
 }
 
-/** The offset behind the number, `true`, `false` or `null` at `start`; MALFORMED when there is none. */
+/** The offset after the number, `true`, `false` or `null` at `start`; MALFORMED if there is none. */
 export function scalarEnd(bytes: Buffer, start: number, end: number): number {
   return (bytes[start] ?? 0) <= NINE ? numberEnd(bytes, start, end) : literalEnd(bytes, start);
 }
@@ -101,7 +107,7 @@ export function scalarEnd(bytes: Buffer, start: number, end: number): number {
 function numberEnd(bytes: Buffer, start: number, end: number): number {
   const first = bytes[start] === MINUS ? start + 1 : start;
   const whole = digitsEnd(bytes, first, end);
-  // A zero in front of other digits is the one shape that digits alone do not exclude.
+  // A leading zero is the only invalid form that consists of digits alone.
   if (bytes[first] === ZERO && whole > first + 1) return MALFORMED;
   if (whole >= end) return whole;
   const next = bytes[whole] ?? 0;
@@ -115,7 +121,7 @@ function fractionEnd(bytes: Buffer, start: number, end: number): number {
   return digitsEnd(bytes, sign === PLUS || sign === MINUS ? pos + 2 : pos + 1, end);
 }
 
-/** Behind one or more digits; MALFORMED when there is none. */
+/** The offset after one or more digits; MALFORMED if there is none. */
 export function digitsEnd(bytes: Buffer, start: number, end: number): number {
   let pos = start;
   while (pos < end) {
@@ -150,7 +156,7 @@ function literalEnd(bytes: Buffer, start: number): number {
 
 /** True when the bytes at `start` are those of `expected`, which is not empty. */
 export function startsWith(bytes: Buffer, start: number, expected: Buffer): boolean {
-  // From both ends: half the turns.
+  // Compare from both ends, which halves the iterations.
   for (let low = 0, high = expected.length - 1; low <= high; low += 1, high -= 1) {
     if (bytes[start + low] !== expected[low] || bytes[start + high] !== expected[high]) return false;
   }
@@ -172,14 +178,17 @@ export function decodeString(bytes: Buffer, start: number, end: number): string 
   }
   try {
     const raw = UTF8.decode(bytes.subarray(start, end));
-    // The cast holds: what stands between two quotes parses to a string or not at all.
+    // The cast is safe: text between two quotes parses to a string or throws.
     return JSON.parse(`"${raw}"`) as string;
   } catch {
     return undefined;
   }
 }
 
-/** By length. Call after call names the same model, and to compare it costs less than to make a string. */
+/**
+ * A cache of the last string of each length. Calls repeat the same model, and comparing is cheaper than creating a
+ * string.
+ */
 const lastPlainTexts = Array.from<string | undefined>({ length: 48 });
 
 function isWritten(bytes: Buffer, start: number, text: string): boolean {
@@ -202,8 +211,8 @@ function isPlain(bytes: Buffer, start: number, end: number): boolean {
 const ESCAPE_BYTES = 6;
 
 /**
- * Where a piece of a string that begins at `start` ends: after about `pieceBytes`, at `end` at the latest, and neither within an escape
- * nor within a character.
+ * The end of a piece of a string that starts at `start`. It is after about `pieceBytes`, at most at `end`, and never
+ * inside an escape or a character.
  */
 export function pieceEnd(bytes: Buffer, start: number, end: number, pieceBytes: number): number {
   let cut = start + Math.max(pieceBytes, ESCAPE_BYTES);

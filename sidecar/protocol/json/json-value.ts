@@ -1,4 +1,4 @@
-// JSON as plain data, built in steps: `JSON.parse` is only given what is short.
+// Parses JSON into plain data in steps. `JSON.parse` gets only short pieces, so it never blocks for long.
 
 import type { Steps } from '../../../runtime/slices.ts';
 import type { JsonScan } from './json-scan.ts';
@@ -9,15 +9,15 @@ const OPEN_ARRAY = 0x5b;
 
 /** A list or a map that is being built. */
 interface Container {
-  /** Makes the value of its next element the next of the scan; false after the last. */
+  /** Advances the scan to the value of the next element; false after the last. */
   next(): boolean;
-  /** Adds elements as they are written, with the commas between them. */
+  /** Adds elements from their JSON text, separated by commas. */
   addShort(json: string): void;
-  /** Takes and adds the value that is next. */
+  /** Consumes and adds the next value. */
   takeLong(): Steps;
 }
 
-/** Takes one value of a well-formed document, as `JSON.parse` reads it. Like that it throws at a string that is not valid. */
+/** Consumes one value of a well-formed document, with the same result as `JSON.parse`. Throws on an invalid string. */
 export function* takeValue(scan: JsonScan): Steps<unknown> {
   if (scan.isLongContainer()) return yield* scan.peek() === OPEN_ARRAY ? takeList(scan) : takeMap(scan);
   const { bytes, pos: start, outline } = scan;
@@ -49,7 +49,7 @@ function* takeList(scan: JsonScan): Steps<unknown[]> {
 
 function* takeMap(scan: JsonScan): Steps<object> {
   const map = {};
-  // An assignment to `__proto__` would make no field.
+  // An assignment to `__proto__` would not create a field.
   const add = (key: string, value: unknown): void => {
     Object.defineProperty(map, key, { value, writable: true, enumerable: true, configurable: true });
   };
@@ -68,7 +68,7 @@ function* takeMap(scan: JsonScan): Steps<object> {
   return map;
 }
 
-/** Short elements are parsed a step at a time: one by one they cost several times as much. */
+/** Parses short elements in batches of one step. One by one they cost several times as much. */
 function* takeElements(scan: JsonScan, container: Container): Steps {
   let from = scan.pos;
   let to = from;
@@ -85,7 +85,7 @@ function* takeElements(scan: JsonScan, container: Container): Steps {
     }
     addRun();
     if (isLong) yield* container.takeLong();
-    // The next run begins behind the comma.
+    // The next batch starts after the comma.
     scan.peek();
     from = scan.pos + 1;
     yield;

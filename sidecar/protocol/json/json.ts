@@ -1,4 +1,4 @@
-// JSON of any shape, read without trusting it.
+// Helpers that read untrusted JSON of any shape.
 
 import { isMap, listOf } from '../../../core/common/plain-value.ts';
 
@@ -12,7 +12,7 @@ const LONG_NUMBER = /[:,[]\s*-?\d{16}/;
 // Node has it since version 21.
 const { rawJSON } = JSON as unknown as { rawJSON(source: string): unknown };
 
-/** Undefined for what is not JSON. Long whole numbers are opaque, and `JSON.stringify` writes them as they came. */
+/** Parses JSON, or returns undefined. Large integers stay opaque, so `JSON.stringify` writes them back unchanged. */
 export function parseExactly(text: string): unknown {
   try {
     return JSON.parse(text, LONG_NUMBER.test(text) ? keepLongNumber : undefined);
@@ -26,7 +26,10 @@ function keepLongNumber(_key: string, value: unknown, context?: { source?: strin
   return isLong && context?.source !== undefined ? rawJSON(context.source) : value;
 }
 
-/** The arguments of a tool as plain data, from JSON text or from a value. Undefined unless they are an object, or left out. */
+/**
+ * The arguments of a tool as plain data, from JSON text or from a value. Missing arguments are `{}`. Undefined if they
+ * are not an object.
+ */
 export function toArguments(given: unknown): Json | undefined {
   try {
     const value: unknown = JSON.parse(
@@ -55,7 +58,7 @@ export function mapsOf(value: unknown): Json[] {
 
 const DECODER = new TextDecoder();
 
-/** The same without checks and bounds, for what no decision depends on. */
+/** Parses JSON without checks or bounds, or returns undefined. No decision may depend on the result. */
 export function parseJson(bytes: Buffer): unknown {
   try {
     return JSON.parse(DECODER.decode(bytes));

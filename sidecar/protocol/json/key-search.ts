@@ -1,21 +1,21 @@
-// Finds a key in one event without reading the event: the filter in front of everything that costs more.
+// Finds a key in an event without parsing it. This is the cheap filter before any parsing.
 
 import { spaceEnd, startsWith } from './json-tokens.ts';
 
 const COLON = 0x3a;
 
 /**
- * Searches for one key, whatever object it stands in, after Horspool (1980): it looks at every n-th byte for a word of n
- * bytes, and closer only where that byte can belong to the word. On a few hundred bytes that takes 50 to 150 ns, a call
- * into native code 250. Text of the model cannot be mistaken for a key: inside a string the quotes are escaped. A key
- * that is written with escapes is not found.
+ * Searches for one key at any depth, with Horspool's algorithm (1980). For a key of n bytes it checks every n-th byte,
+ * and looks closer only if that byte can belong to the key. A few hundred bytes take 50 to 150 ns; a call into native
+ * code takes 250. The model's text cannot be mistaken for a key, because quotes inside a string are escaped. A key that
+ * is written with escapes is not found.
  */
 export class KeySearch {
   /** The key with its quotes. */
   private readonly word: Buffer;
-  /** By the byte under the word's last place: how far the word may move on. */
+  /** How far to shift forward, by the byte at the word's last position. */
   private readonly shifts: Uint8Array;
-  /** By the byte under the word's first place: how far the word may move back. */
+  /** How far to shift back, by the byte at the word's first position. */
   private readonly shiftsBack: Uint8Array;
 
   constructor(name: string) {
@@ -30,7 +30,7 @@ export class KeySearch {
     }
   }
 
-  /** Of the key with its quotes: one byte less than that may be cut off at the end of a chunk. */
+  /** The length of the key with its quotes. Up to one byte less may be cut off at the end of a chunk. */
   get wordBytes(): number {
     return this.word.length;
   }
@@ -62,13 +62,13 @@ export class KeySearch {
     return -1;
   }
 
-  /** The offset of its value when the key stands at `at` (`end` when the value is cut off), or -1. */
+  /** If the key is at `at`, the offset of its value (`end` if the value is cut off). Otherwise -1. */
   valueOf(bytes: Buffer, at: number, end: number): number {
     const isThere = at + this.word.length <= end && startsWith(bytes, at, this.word);
     return isThere ? this.valueOfFound(bytes, at, end) : -1;
   }
 
-  /** The same where the word is known to stand at `at`. */
+  /** Like `valueOf`, if the word is known to be at `at`. */
   valueOfFound(bytes: Buffer, at: number, end: number): number {
     const behind = at + this.word.length;
     const colon = bytes[behind] === COLON ? behind : spaceEnd(bytes, behind, end);

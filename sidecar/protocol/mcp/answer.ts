@@ -1,4 +1,5 @@
-// Our own answers to MCP clients. They throw on any status but 2xx, and show the model only what is a result.
+// The responses that the sidecar writes to MCP clients. Those clients throw on any status but 2xx, and show only
+// results to the model.
 
 import { isMap } from '../../../core/common/plain-value.ts';
 import { toBackpressure } from '../../../core/denial/backpressure.ts';
@@ -9,7 +10,9 @@ import { toAnswer as toHttpAnswer } from '../http/answer.ts';
 import type { Answer, AnswerContext } from '../protocol.ts';
 import type { McpBody, McpId } from './message.ts';
 
-/** JSON-RPC error codes: ours for a denial, and that of revision 2026-07-28 for headers that contradict the body. */
+/**
+ * JSON-RPC error codes: Flyball's for a denial, and that of revision 2026-07-28 for headers that contradict the body.
+ */
 export const DENIED = 42_901;
 const HEADER_MISMATCH = -32_020;
 
@@ -26,14 +29,17 @@ export const HEADERS_DIFFER: Denial = {
   detail: 'The headers Mcp-Method and Mcp-Name must name the method and the tool of the body.',
 };
 
-/** In place of a stream that only listens: it ends at once, and its client opens it again a second later. */
+/** Replaces a stream that only listens. It ends at once, and the client reconnects a second later. */
 export const LISTEN_LATER: Answer = {
   status: 200,
   headers: [['content-type', 'text/event-stream']],
   body: 'retry: 1000\n\n',
 };
 
-/** Denies every request in a body: a tool call by a result with `isError`, others by an error. Without requests it is problem details. */
+/**
+ * Denies every request in a body: a tool call with an `isError` result, others with an error. A body without requests
+ * gets problem details.
+ */
 export function toMcpAnswer({ isBatch, messages }: McpBody, denial: Denial, context: AnswerContext): Answer {
   const plain = toHttpAnswer(denial, context);
   const requests = messages.filter(({ id }) => id !== undefined);
@@ -42,7 +48,7 @@ export function toMcpAnswer({ isBatch, messages }: McpBody, denial: Denial, cont
   const data = toBackpressure(denial, context);
   const error = { code: isMismatch ? HEADER_MISMATCH : DENIED, message: toMessage(denial), data };
   const text = toToolResultText(denial) + (messages.length > 1 ? `\n${IN_BATCH}` : '');
-  // Not in `structuredContent`: clients check that against the tool's schema, on errors too.
+  // Not in `structuredContent`, because clients validate that against the tool's schema, even on errors.
   const result = { ...toErrorResult(text), _meta: { 'flyball.dev/backpressure': data } };
   const responses = requests.map(({ id, tool, params }) => {
     if (tool === undefined || isMismatch) return { jsonrpc: '2.0', id, error };
@@ -59,7 +65,7 @@ export function toMcpAnswer({ isBatch, messages }: McpBody, denial: Denial, cont
   };
 }
 
-/** False for a tool call that asks for a task (revision 2025-11-25): its client takes a task or an error, and nothing else. */
+/** False for a tool call that asks for a task (revision 2025-11-25). Its client accepts only a task or an error. */
 export function takesToolResult(params: unknown): boolean {
   return !(isMap(params) && isMap(params.task));
 }

@@ -1,6 +1,7 @@
-// Where an upstream speaks MCP. A caller cannot say so: it would dress the call of a plain tool as free discovery (ADR 25).
+// Tracks the paths at which an upstream speaks MCP. A client cannot declare them, because it could disguise a plain
+// tool call as free discovery (ADR 25).
 
-/** Remembered for one upstream; of more the oldest is forgotten. */
+/** The most confirmed endpoints for one upstream. The oldest is evicted. */
 const MAX_CONFIRMED = 64;
 
 const USUAL_PATH = /^(?:\/api)?(?:\/v\d+)?\/mcp\/?$/;
@@ -11,17 +12,17 @@ export function isUsualMcpPath(path: string): boolean {
   return USUAL_PATH.test(path);
 }
 
-/** Paths are those below the upstream's URL. A query is '' or begins with `?`; some servers route by it. */
+/** Paths are relative to the upstream's URL. A query is '' or starts with `?`; some servers route by it. */
 export class McpEndpoints {
   readonly #isNamed: boolean;
   readonly #confirmed = new Set<string>();
 
-  /** `description`: the name and the URL that the operator gave. */
+  /** `description` is the upstream's configured name and URL. */
   constructor(description: string) {
     this.#isNamed = WORD.test(description);
   }
 
-  /** Whether MCP is spoken here: the operator says so, or the server has answered in it. */
+  /** Whether this is an MCP endpoint: the configured name or URL contains "mcp", or the server has responded in MCP. */
   has(path: string, query: string): boolean {
     return (this.#isNamed && (path === '/' || isUsualMcpPath(path))) || this.#confirmed.has(path + query);
   }
@@ -31,7 +32,7 @@ export class McpEndpoints {
     return this.#isNamed || this.#confirmed.size > 0 || WORD.test(path);
   }
 
-  /** The server has sent an MCP result from here. */
+  /** Records that the server has sent an MCP result from this path. */
   confirm(path: string, query: string): void {
     this.#confirmed.add(path + query);
     const [oldest = ''] = this.#confirmed;

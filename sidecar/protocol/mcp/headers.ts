@@ -1,26 +1,29 @@
-// What the headers of Streamable HTTP say. No decision to allow rests on them.
+// Reads the headers of MCP's Streamable HTTP transport. The decision to allow a call never relies on them.
 
 import { type Fields, fieldValue } from '../../http1/fields.ts';
 import type { McpBody } from './message.ts';
 
 const OWN_HEADERS = ['mcp-protocol-version', 'mcp-session-id', 'mcp-method'];
 
-/** Whether a request has a header that only MCP knows. The first one of a session has none. */
+/** Whether a request has a header that is specific to MCP. The first request of a session has none. */
 export function hasMcpHeader(fields: Fields): boolean {
   return OWN_HEADERS.some((name) => fieldValue(fields, name) !== undefined);
 }
 
-/** Every MCP client says so, and some clients of other services. */
+/** Whether the request accepts an event stream. Every MCP client does, and so do some other clients. */
 export function acceptsEvents(fields: Fields): boolean {
   return fieldValue(fields, 'accept')?.includes('text/event-stream') === true;
 }
 
-/** Whether it asks for the rest of a stream, which may bring the result of a call. */
+/** Whether the request resumes a stream, which may deliver the result of a call. */
 export function resumesStream(fields: Fields): boolean {
   return fieldValue(fields, 'last-event-id') !== undefined;
 }
 
-/** Whether Mcp-Method or Mcp-Name names another method or tool than the body. A gateway behind us might go by them. */
+/**
+ * Whether Mcp-Method or Mcp-Name names another method or tool than the body. A gateway upstream might route by the
+ * headers.
+ */
 export function contradictsBody(fields: Fields, { messages }: McpBody): boolean {
   const method = fieldValue(fields, 'mcp-method');
   const name = fieldValue(fields, 'mcp-name')?.replace(/^=\?base64\?(.*)\?=$/, (_, encoded: string) =>

@@ -1,10 +1,10 @@
-// The limits of an agent as a resource of every MCP server that it uses.
+// Serves an agent's limits as a resource of every MCP server that it uses.
 
 import type { Answer } from '../protocol.ts';
 import { toResultAnswer } from './answer.ts';
 import type { McpBody } from './message.ts';
 
-/** As it stands in `resources/list`. */
+/** The entry in `resources/list`. */
 export const LIMITS_RESOURCE = {
   uri: 'flyball://limits',
   name: 'flyball-limits',
@@ -12,7 +12,7 @@ export const LIMITS_RESOURCE = {
   mimeType: 'application/json',
 } as const;
 
-/** The answer to a body that reads the resource; undefined for any other. */
+/** The response to a request that reads the resource; undefined for any other request. */
 export function toLimitsAnswer(
   { isBatch, messages: [first] }: McpBody,
   limits: () => unknown,

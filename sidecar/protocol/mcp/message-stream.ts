@@ -1,6 +1,7 @@
-// The messages in the body of an MCP response, to be changed on their way: the whole body, or the data of each event.
+// Splits an MCP response body into messages, so that they can be edited. A message is the whole body, or the data of
+// one event.
 
-/** Gets a message or batch, which may be any bytes. Returns the same buffer to leave it as it is. */
+/** Edits a message or batch, which may be any bytes. Returns the same buffer to leave it unchanged. */
 export type MessageEdit = (message: Buffer) => Buffer;
 
 const LINE_FEED = 0x0a;
@@ -8,15 +9,16 @@ const CARRIAGE_RETURN = 0x0d;
 const DATA_LINE = /^((?:\xef\xbb\xbf)?data: ?)(.*)(\r\n|\r|\n|$)/gm;
 
 /**
- * Holds one message until it is whole; one of more than `maxBytes` passes unread. What is not edited leaves as the bytes that came,
- * however they were cut into chunks. Unlike `SseEvents` it keeps all of an event, since clients resume by its id.
+ * Buffers one message until it is complete; a message over `maxBytes` passes unparsed. Unedited bytes are passed on
+ * unchanged, however they were split into chunks. Unlike `SseEvents` it keeps all fields of an event, because clients
+ * resume by its id.
  */
 export class MessageStream {
   readonly #isEvents: boolean;
   readonly #edit: MessageEdit;
   readonly #maxBytes: number;
   #held: Buffer[] = [];
-  /** Of the message so far, held or not. */
+  /** The size of the current message so far, buffered or not. */
   #bytes = 0;
   #previous = LINE_FEED;
 
@@ -40,7 +42,7 @@ export class MessageStream {
     return Buffer.concat(this.#bytes > this.#maxBytes ? [...out, ...this.#held.splice(0)] : out);
   }
 
-  /** Returns what is held, as a whole message. To be called at the end of the body. */
+  /** Returns the buffered bytes as a complete message. Call this at the end of the body. */
   flush(): Buffer {
     const whole = Buffer.concat(this.#held);
     const isUnread = this.#bytes > this.#maxBytes;
@@ -58,7 +60,7 @@ export class MessageStream {
   #endsEvent(byte: number, isFirst: boolean): boolean {
     const previous = this.#previous;
     this.#previous = byte;
-    // An event ends at the CR of its empty line. Clients wait for the LF behind it, so that is not held.
+    // An event ends at the CR of its empty line. Clients wait for the following LF, so that is not buffered.
     if (byte === LINE_FEED) return previous === LINE_FEED || isFirst;
     return byte === CARRIAGE_RETURN && (previous === LINE_FEED || previous === CARRIAGE_RETURN);
   }

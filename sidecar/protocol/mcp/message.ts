@@ -11,11 +11,11 @@ type JsonMap = Readonly<Record<string, unknown>>;
 export type McpId = string | number;
 
 export type McpMessage = {
-  /** Of a request; undefined for notifications and responses, which get no answer. */
+  /** The id of a request; undefined for notifications and responses, which get no reply. */
   readonly id: McpId | undefined;
   /** '' for a response. */
   readonly method: string;
-  /** Empty where it has none. */
+  /** Empty if the message has none. */
   readonly params: JsonMap;
   /** Both undefined unless it calls a tool. */
   readonly tool: string | undefined;
@@ -29,10 +29,10 @@ export type ReadMcp =
   | { readonly kind: 'mcp'; readonly body: McpBody }
   /** JSON in which no server finds a message. */
   | { readonly kind: 'other' }
-  /** A server might find other messages in it than we do. */
+  /** A server might parse other messages from it than the sidecar does. */
   | { readonly kind: 'unreadable' };
 
-/** Each message of a batch is a decision, and may get an answer of some kilobytes. */
+/** Each message in a batch costs a decision, and may get a reply of several kilobytes. */
 export const MAX_BATCH = 100;
 
 const MESSAGE_KEYS: ReadonlySet<string> = new Set(['jsonrpc', 'method', 'params']);
@@ -40,7 +40,7 @@ const RPC_KEYS: ReadonlySet<string> = new Set([...MESSAGE_KEYS, 'id', 'result', 
 const CALL_KEYS: ReadonlySet<string> = new Set(['name', 'arguments']);
 const EMPTY: JsonMap = {};
 
-/** Discovery, upkeep of the connection, and following a call that was counted when it began. */
+/** Methods for discovery, for maintaining the connection, and for tracking a call that was already counted. */
 const FREE_METHOD =
   /^(?:|initialize|ping|server\/discover|logging\/setLevel|(?:tools|prompts|resources|resources\/templates)\/list|resources\/(?:un)?subscribe|subscriptions\/listen|(?:notifications|tasks)\/.+)$/;
 
@@ -52,10 +52,13 @@ const CALL_METHOD = new RegExp(
   }).join(''),
   'i',
 );
-/** With each of its characters as an escape. */
+/** The length of that string if every character is escaped. */
 const MAX_CALL_METHOD_LENGTH = 6 * '"tools/call"'.length;
 
-/** The messages in a body; `json` is undefined where it could not be parsed. Unknown methods and fields are no problem. */
+/**
+ * Reads the messages in a body. `json` is undefined if the body could not be parsed. Unknown methods and fields are
+ * accepted.
+ */
 export function readMcp(json: JsonBody | undefined): ReadMcp {
   if (json === undefined) return { kind: 'unreadable' };
   const { value, repeatDepth } = json;
@@ -70,12 +73,12 @@ export function readMcp(json: JsonBody | undefined): ReadMcp {
     : { kind: 'unreadable' };
 }
 
-/** Whether no limit counts it. */
+/** Whether the message counts against no limit. */
 export function isFree({ method }: McpMessage): boolean {
   return FREE_METHOD.test(method);
 }
 
-/** Whether a message or batch is JSON-RPC 2.0 and nothing else: no field of it could be the argument of a plain tool. */
+/** Whether a message or batch has only JSON-RPC 2.0 fields, so that none could be an argument of a plain tool. */
 export function isOnlyRpc(value: unknown): boolean {
   return [value]
     .flat()
@@ -88,11 +91,11 @@ export function isOnlyRpc(value: unknown): boolean {
     );
 }
 
-/** Whether bytes that cannot be read as messages name the method that calls a tool. */
+/** Whether a body that cannot be parsed contains the method name `tools/call`. */
 export function* findToolCall(bytes: Buffer): Steps<boolean> {
   let text = '';
   for (let at = 0; at < bytes.length; at += STEP_BYTES) {
-    // Without its zeros, ASCII is the same in every Unicode encoding.
+    // With the zero bytes removed, ASCII is the same in every Unicode encoding.
     text =
       text.slice(-MAX_CALL_METHOD_LENGTH) +
       withoutZeros(bytes.subarray(at, at + STEP_BYTES)).toString('latin1');

@@ -1,4 +1,5 @@
-// What a server answers. Results are known by their form: on a resumed stream they come without their request.
+// Recognizes and edits an MCP server's results. They are recognized by shape, because on a resumed stream they arrive
+// without their request.
 
 import { isMap } from '../../../core/common/plain-value.ts';
 import { applySplices, type Splice } from '../json/body-splice.ts';
@@ -12,7 +13,7 @@ const OPEN_ARRAY = 0x5b;
 const OPEN_OBJECT = 0x7b;
 const QUOTE = 0x22;
 
-/** Of `initialize`, `server/discover`, `tools/list` and `tools/call`. */
+/** Fields in the results of `initialize`, `server/discover`, `tools/list` and `tools/call`. */
 const RESULT_FIELDS = ['protocolVersion', 'supportedVersions', 'tools', 'content'];
 
 type Item = {
@@ -24,7 +25,7 @@ type Item = {
 /** `end` is the offset of its closing bracket. */
 type List = { readonly items: readonly Item[]; readonly end: number };
 
-/** Whether only an MCP server answers so. A service that echoes a request does not. */
+/** Whether only an MCP server would send this. False for a service that echoes a request. */
 export function isMcpResult(bytes: Buffer): boolean {
   const messages = [parseJson(bytes)].flat();
   return (
@@ -38,8 +39,8 @@ export function isMcpResult(bytes: Buffer): boolean {
 }
 
 /**
- * A message or batch without the hidden tools, and with the limits on the last page of resources. All other bytes stay. It is the same
- * buffer where nothing changes or it cannot be read.
+ * Removes hidden tools from a message or batch, and adds the limits to the last page of resources. All other bytes
+ * stay. Returns the same buffer if nothing changes or it cannot be parsed.
  */
 export function editLists(bytes: Buffer, isHidden: (tool: string) => boolean): Buffer {
   const scan = new JsonScan(bytes);
@@ -70,7 +71,10 @@ function editResult(scan: JsonScan, isHidden: (tool: string) => boolean): Splice
   return lists.resources === undefined || hasMore ? [] : appendLimits(lists.resources);
 }
 
-/** The keys of the next value, undefined for unknown ones; the caller takes each member. What is no object is skipped. */
+/**
+ * Yields the keys of the next object, undefined for unknown ones. The caller consumes each value. A non-object is
+ * skipped.
+ */
 function* keysOf(scan: JsonScan): Generator<(typeof KEYS.names)[number] | undefined> {
   if (scan.peek() !== OPEN_OBJECT) scan.skip();
   else if (scan.enterObject()) while (scan.nextKey()) yield KEYS.names[scan.keyIn(KEYS)];
@@ -93,7 +97,7 @@ function removeTools({ items }: List, isHidden: (tool: string) => boolean): Spli
   const lastKept = hidden.lastIndexOf(false);
   return items.flatMap(({ start, end }, index) => {
     if (!hidden[index]) return [];
-    // Each takes one comma with it: the next, or behind the last tool that stays the one before.
+    // Remove one comma with each tool: the following one or, after the last kept tool, the preceding one.
     const at = index < lastKept ? start : (items[index - 1]?.end ?? start);
     const to = index < lastKept ? (items[index + 1]?.start ?? end) : end;
     return [{ at, removedBytes: to - at, inserted: '' }];

@@ -1,5 +1,5 @@
-// A refusal in the words of the OpenAI API: the error envelope that its SDKs and the frameworks on them know, with the
-// Backpressure object inside it.
+// Renders a denial in the OpenAI API's error format, which its SDKs and frameworks understand. The error includes the
+// Backpressure object.
 
 import { toTenths } from '../../../core/denial/amount.ts';
 import { toBackpressure } from '../../../core/denial/backpressure.ts';
@@ -33,7 +33,7 @@ const FAMILIES: readonly LimitFamily[] = [
   { name: 'tokens', units: ['TotalTokens', 'InputTokens', 'OutputTokens'] },
 ];
 
-/** Renders a refusal for OpenAI SDKs. The body is JSON of at most 2 KiB; nothing in it comes from the caller. */
+/** Renders a denial for OpenAI SDKs. The body is JSON of at most 2 KiB, and quotes nothing from the request. */
 export function toAnswer(denial: Denial, context: AnswerContext): Answer {
   return toDialectAnswer(denial, context, {
     status: httpStatusOf(denial),
@@ -54,7 +54,10 @@ export function toAnswer(denial: Denial, context: AnswerContext): Answer {
   });
 }
 
-/** Events of responses have a type and a rising number, and their errors stand beside these too. */
+/**
+ * Events of the responses API need a type and an increasing sequence number, and have the error's fields at the top
+ * level.
+ */
 export function toErrorEvent(body: string, path: string): string {
   if (!/\/responses(?:\/|$)/.test(path)) return `data: ${body}\n\n`;
   const { error } = JSON.parse(body);

@@ -1,13 +1,13 @@
-// Who calls, as the bodies of the OpenAI API say it.
+// Reads the user and the session from a request body of the OpenAI API.
 
 import type { JsonScan } from '../json/json-scan.ts';
 import { readId } from '../read-request/request-fields.ts';
 
-/** The fields that say it; part of the key table of a request. */
+/** The fields that identify the caller. Include them in a request's key table. */
 export const CALLER_FIELDS = ['user', 'safety_identifier', 'prompt_cache_key'] as const;
 export type CallerField = (typeof CALLER_FIELDS)[number];
 
-/** What they say. */
+/** The values of those fields. */
 export class CallerFields {
   /** `prompt_cache_key`. */
   session: string | undefined = undefined;

@@ -1,8 +1,11 @@
-// What may be posted to the OpenAI API without running a model: it stores, manages, or ends what costs.
+// The OpenAI paths at which a POST runs no model. They store or manage resources, or cancel paid work.
 
 import { routePatterns } from '../route-patterns.ts';
 
-/** Storage that is billed by time (containers, vector stores) is not among them, nor is what starts or continues a run later. */
+/**
+ * Not free: storage that is billed by time (containers, vector stores), and requests that start or continue a later
+ * run.
+ */
 export const FREE_POSTS = routePatterns(
   '/agents',
   '/agents/(?!automations$|environments$|sessions$)ID',

@@ -1,4 +1,4 @@
-// The openai protocol behind the port that all protocols share.
+// The `Protocol` of the OpenAI API.
 
 import type { Protocol } from '../protocol.ts';
 import { toAnswer, toErrorEvent } from './answer.ts';

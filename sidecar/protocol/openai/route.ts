@@ -1,4 +1,4 @@
-// Which path of the OpenAI API is what.
+// Maps the paths of the OpenAI API to routes.
 
 import type { Endpoint, Route } from '../protocol.ts';
 import { FREE_METHODS, PAID } from '../route.ts';
@@ -7,12 +7,12 @@ import { hostedChat } from './chat/hosted-chat.ts';
 import { embeddings } from './embeddings/endpoint.ts';
 import { responses } from './responses/endpoint.ts';
 
-/** The endpoints whose cost is read. */
+/** The endpoints that are metered. */
 const ENDPOINTS: ReadonlyMap<string, Endpoint> = new Map([
   ['/chat/completions', chat],
   ['/completions', chat],
   ['/responses', responses],
-  // It summarises a conversation: a call of the same words.
+  // Summarises a conversation, with the same request and answer format.
   ['/responses/compact', responses],
   ['/embeddings', embeddings],
 ]);
@@ -20,13 +20,13 @@ const ENDPOINTS: ReadonlyMap<string, Endpoint> = new Map([
 /** A chat completion at Azure. The deployment chooses the model, whatever the body says. */
 const DEPLOYMENT = /^(?:\/openai)?\/deployments\/([\w.-]{1,256})\/chat\/completions$/;
 
-/** Asking for a response, or for its end. */
+/** Fetches or cancels a response. */
 const RESPONSE = /^(?:GET \/responses\/([A-Za-z0-9_-]+)|POST \/responses\/([A-Za-z0-9_-]+)\/cancel)$/;
 
 /** A GET that opens a session in which models work. */
 const SESSIONS = /\/(?:realtime|responses)\/?$/;
 
-/** What is said of a response may report its usage. */
+/** Fetching or cancelling a response is a `report` route, because the answer may report its usage. */
 export function route(method: string, path: string): Route | undefined {
   const [, read, cancelled] = RESPONSE.exec(`${method} ${path}`) ?? [];
   const id = read ?? cancelled;

@@ -1,4 +1,5 @@
-// Usage as this API reports it. Chats and responses mean the same by it under names of their own, which gateways mix.
+// Reads the usage of the OpenAI API. Chat completions and responses have different names for the same counts, and
+// gateways mix them.
 
 import type { Usage } from '../../../core/call/usage.ts';
 import { readFieldsIfObject } from '../json/json-fields.ts';
@@ -9,15 +10,15 @@ import { laterUsage, type UsageReport } from '../usage-report.ts';
 
 const DETAIL_KEYS = new KeyTable(['cached_tokens', 'cache_write_tokens', 'reasoning_tokens']);
 const USAGE_KEYS = new KeyTable([
-  // All input: what was read from the cache and what was written to it included.
+  // All input, including cache reads and cache writes.
   'prompt_tokens',
   'input_tokens',
-  // Reasoning included; some who speak like this API count it beside.
+  // Includes reasoning, although some compatible servers count that separately.
   'completion_tokens',
   'output_tokens',
   'total_tokens',
   'reasoning_tokens',
-  // Where Moonshot and DeepSeek say how much of the input was read from the cache.
+  // The fields in which Moonshot and DeepSeek report cache reads.
   'cached_tokens',
   'prompt_cache_hit_tokens',
   'prompt_tokens_details',
@@ -28,10 +29,10 @@ const USAGE_KEYS = new KeyTable([
 
 type Field = (typeof USAGE_KEYS | typeof DETAIL_KEYS)['names'][number];
 
-/** Takes a usage object; undefined for anything else, and when neither input nor output is counted. */
+/** Consumes a usage object. Returns undefined for any other value, or if it counts neither input nor output. */
 export type ReadUsage = (scan: JsonScan) => Usage | undefined;
 
-/** What was reported; -1 = no such count. */
+/** The reported counts; -1 if a count is absent. */
 type Counts = {
   input: number;
   output: number;
@@ -41,7 +42,7 @@ type Counts = {
   reasoning: number;
 };
 
-/** The reports of one answer: the last one wins, as far as it counts anything. */
+/** Collects the reports of one answer. The last one wins, except for counts of 0. */
 export class LastUsage implements UsageReport {
   usage: Usage | undefined = undefined;
   private readonly readUsage: ReadUsage;
@@ -61,7 +62,7 @@ export class LastUsage implements UsageReport {
   }
 }
 
-/** See `ReadUsage`. Of a count under two names the larger one holds: gateways fill the other with 0. */
+/** See `ReadUsage`. If a count has two names, the larger value wins, because gateways fill the other with 0. */
 export function readTokenUsage(scan: JsonScan): Usage | undefined {
   const counts: Counts = { input: -1, output: -1, total: -1, cached: 0, written: 0, reasoning: 0 };
   readFieldsIfObject(scan, USAGE_KEYS, (field) => readField(scan, counts, field));
@@ -115,8 +116,8 @@ function toUsage(counts: Counts): Usage {
 }
 
 /**
- * The output with its reasoning. That was counted beside it where the total says so, or where there is more of it than
- * of all output.
+ * The output including reasoning. Reasoning was counted separately if the total shows that, or if it exceeds the output
+ * count.
  */
 function wholeOutput({ input, output, total, reasoning }: Counts): number {
   const counted = Math.max(0, output);

@@ -3,12 +3,12 @@
 import { finished, type Transform } from 'node:stream';
 import { maxAnswerBytes } from '../content-encoding.ts';
 
-/** So many encoded bytes may wait before the answer should come more slowly. */
+/** With more encoded bytes queued than this, the decoder applies backpressure. */
 const MAX_WAITING_BYTES = 1_048_576;
 
-/** One answer. What cannot be decoded, or grows beyond `maxAnswerBytes`, ends it early. */
+/** Decodes one answer. Invalid data, or growth beyond `maxAnswerBytes`, ends decoding early. */
 export class AnswerDecoder {
-  /** It ended early. */
+  /** Decoding ended early. */
   isBroken = false;
   private readonly stream: Transform;
   private encodedBytes = 0;
@@ -18,7 +18,7 @@ export class AnswerDecoder {
   private isEnding = false;
   private waiting: (() => void)[] = [];
 
-  /** `read` is given the decoded bytes in their order. */
+  /** `read` receives the decoded bytes in order. */
   constructor(stream: Transform, read: (decoded: Buffer) => void) {
     this.stream = stream;
     stream.on('data', (decoded: Buffer) => {
@@ -33,12 +33,12 @@ export class AnswerDecoder {
     });
   }
 
-  /** True when what waits should be decoded before more comes. */
+  /** True if the queued bytes should be decoded before more are written. */
   get isBehind(): boolean {
     return this.waitingBytes > MAX_WAITING_BYTES && !this.isOver;
   }
 
-  /** The bytes stay the caller's. */
+  /** Copies the bytes, so the caller keeps its buffer. */
   write(bytes: Buffer): void {
     if (this.stream.destroyed) return;
     this.encodedBytes += bytes.length;
@@ -54,7 +54,7 @@ export class AnswerDecoder {
     this.stream.end();
   }
 
-  /** Calls `done` once, when all that was written is decoded; behind `end`, when all of it was read. */
+  /** Calls `done` once, when all written bytes are decoded. After `end`, waits until all output has been read. */
   whenRead(done: () => void): void {
     if (this.isOver || (this.waitingBytes === 0 && !this.isEnding)) done();
     else this.waiting.push(done);

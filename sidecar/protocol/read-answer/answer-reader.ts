@@ -1,4 +1,4 @@
-// Reads a JSON answer while it passes: its usage, how much text it brings, and how it ended.
+// Reads a plain JSON answer while it arrives: its usage, the size of its text, and how it ended.
 
 import type { Usage } from '../../../core/call/usage.ts';
 import {
@@ -26,7 +26,7 @@ const QUOTE = 0x22;
 const COMMA = 0x2c;
 const COLON = 0x3a;
 const OPEN_OBJECT = 0x7b;
-/** What sets `{` apart from `[`. */
+/** The bit that distinguishes `{` from `[`. */
 const BRACE_BIT = 0x20;
 const EMPTY = Buffer.alloc(0);
 
@@ -35,21 +35,21 @@ for (const byte of Buffer.from('"{}[]:,')) IS_STRUCTURE[byte] = 1;
 
 const WORDS: ReadonlySet<string> = new Set<Word>(['id', 'status', 'type', 'model', 'tier', 'finish']);
 
-/** A job of which an answer says this is over. */
+/** The statuses of a job that has ended. */
 const OVER = new Set(['completed', 'incomplete', 'failed', 'cancelled']);
 
-/** What an answer says of its job by these two fields; undefined when it does not name one. */
+/** The state of a job from an answer's id and status; undefined without an id. */
 export function toJobState(id: string | undefined, status: string | undefined): JobState | undefined {
   return id === undefined ? undefined : { id, isOver: status !== undefined && OVER.has(status) };
 }
 
-/** A container in which members matter, or whose items are such containers. */
+/** An open container whose members matter, or a list of such containers. */
 type Level = { readonly shape: AnswerShape; readonly isObject: boolean };
 
 /**
- * Follows the brackets and strings of one JSON document, an object or a list of such, over any cuts; what it keeps is at most one key, one usage object
- * and a few words. `outputBytes` counts all strings that are values inside of text, names of types and roles included.
- * The document is only followed, not checked: a malformed one reports whatever was seen.
+ * Tracks the brackets and strings of one JSON object or list of objects, however it is split into chunks. It buffers at
+ * most one key, one usage object and a few words. `outputBytes` counts all string values inside text parts, including
+ * the names of types and roles. The document is not validated: a malformed one reports whatever was seen.
  */
 export class AnswerReader implements UsageReader {
   outputBytes = 0;
@@ -64,18 +64,18 @@ export class AnswerReader implements UsageReader {
   private isList = false;
   private isOver = false;
   private depth = 0;
-  /** Those that are open, the outermost first: containers inside of them that do not matter are only counted. */
+  /** The open containers that matter, outermost first. Other containers are only counted in `depth`. */
   private readonly levels: Level[] = [];
-  /** What the value is that the position is in, as far as the innermost level tells. */
+  /** The role of the current value, according to the innermost level. */
   private part: Part | undefined = undefined;
   private isText = false;
-  /** In an object that matters, before a key. */
+  /** The position is before a key, in an object that matters. */
   private expectsKey = false;
   private isInString = false;
   /** The last chunk ended between a backslash and what it escapes. */
   private isInEscape = false;
   private stringBytes = 0;
-  /** The key, the usage object or the word that is being kept. */
+  /** The key, usage object or word that is being buffered. */
   private readonly span = new ChunkSpan(MAX_USAGE_BYTES);
   private isKeeping = false;
 
@@ -90,7 +90,9 @@ export class AnswerReader implements UsageReader {
     return servedUsage(this.report.usage, { id, model, tier, webSearches, fileSearches });
   }
 
-  /** In the middle of a document usage may still come, whatever its status says; one without status is about no job. */
+  /**
+   * A job is not over before the document ends, because usage may still follow. A document without a status has no job.
+   */
   get job(): JobState | undefined {
     const { id, status } = this.words;
     if (this.isOver && status === undefined) return undefined;
@@ -102,10 +104,10 @@ export class AnswerReader implements UsageReader {
   }
 
   get ending(): AnswerEnd {
-    // A list is a stream: what comes in front of an error was made.
+    // A list is a stream, so the items before an error were generated.
     if (this.isList && this.hasError) return 'failed';
     if (!this.isOver) return 'open';
-    // Some servers tell of an error in words of their own: then there is nothing of what was asked for.
+    // Some servers report errors in their own format. Such a document has no result.
     const isOther = !this.hasResult && this.words.status === undefined;
     return this.usage() === undefined && (isOther || hasFailed(this)) ? 'failed' : 'whole';
   }
@@ -127,7 +129,10 @@ export class AnswerReader implements UsageReader {
     return EMPTY;
   }
 
-  /** Most answers come in one chunk: a scan of the whole costs half. False when this is not a whole document. */
+  /**
+   * The fast path: most answers arrive in one chunk, and one scan costs half as much. False if the chunk is not a whole
+   * document.
+   */
   private readWhole(chunk: Buffer): boolean {
     const { shape, report } = this;
     const { usual = shape } = shape;
@@ -144,7 +149,7 @@ export class AnswerReader implements UsageReader {
     return true;
   }
 
-  /** Goes on behind the next opening quote, or to the end of the chunk. */
+  /** Advances past the next opening quote, or to the end of the chunk. */
   private passStructure(chunk: Buffer, start: number): number {
     let pos = structureFrom(chunk, start);
     while (pos < chunk.length) {
@@ -164,7 +169,7 @@ export class AnswerReader implements UsageReader {
     return pos;
   }
 
-  /** Goes on behind the closing quote, or to the end of the chunk. */
+  /** Advances past the closing quote, or to the end of the chunk. */
   private passString(chunk: Buffer, start: number): number {
     const from = this.isInEscape ? start + 1 : start;
     const quote = stringEnd(chunk, from, chunk.length);
@@ -189,7 +194,7 @@ export class AnswerReader implements UsageReader {
     }
   }
 
-  /** A string or a container begins that is what its key says. */
+  /** Notes that a string or container starts as the value of the current part. */
   private noteValue(): void {
     this.hasError ||= this.part === 'error';
     this.hasResult ||= isResult(this.part);
@@ -241,7 +246,7 @@ export class AnswerReader implements UsageReader {
     if (typeof shape !== 'object' || (!isObject && !isNamed)) return;
     levels.push({ shape, isObject });
     this.expectsKey = isObject;
-    // The items of a list are what the list is.
+    // The items of a list have the list's shape.
     this.enter(isObject ? undefined : shape);
   }
 
@@ -254,12 +259,12 @@ export class AnswerReader implements UsageReader {
     if (this.depth <= 0) this.isOver = true;
   }
 
-  /** Behind the last member or item of the innermost level. */
+  /** Closes the innermost level. */
   private leave(): void {
     const { shape } = this.levels.pop() ?? { shape: this.shape };
     this.isKeeping = false;
     this.expectsKey = false;
-    // In a list the next item is like this one.
+    // In a list, the next item has the same shape.
     this.enter(this.levels.at(-1)?.isObject === false ? shape : undefined);
   }
 

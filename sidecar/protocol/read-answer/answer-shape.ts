@@ -1,4 +1,4 @@
-// Where in an answer, or in an event of one, the few things stand that matter here.
+// Describes where an answer or event has the few fields that the sidecar needs, and reads them.
 
 import { KeyTable } from '../json/json-keys.ts';
 import type { JsonScan, JsonVisitor } from '../json/json-scan.ts';
@@ -14,32 +14,39 @@ export const MAX_USAGE_BYTES = 65_536;
 export const MAX_WORD_BYTES = 256;
 
 /**
- * What a member is.
- * - usage, tools: an object for the report. - error: an error, unless it is null. - text: what the model wrote.
- * - result: what was asked for, and no text. - a word, a count: a string. - a shape: an object of that shape, or a list.
+ * The role of a member.
+ * - usage, tools: an object that the `UsageReport` reads.
+ * - error: an error, unless it is null.
+ * - text: text that the model generated.
+ * - result: the requested result, which is not text.
+ * - a `Word` or `SearchCount`: a string.
+ * - a shape: an object of that shape, or a list of them.
  */
 export type Part = ReportPart | 'error' | 'text' | 'result' | Word | SearchCount | AnswerShape;
-/** The searches that a document tells of. */
+/** The searches that a document reports. */
 export type Searches = { webSearches: number; fileSearches: number };
-/** A string that tells of searches: adds them to those of the document. */
+/** Receives a string that may indicate a search, and updates the document's counts. */
 export type SearchCount = (word: string | undefined, searches: Searches) => void;
-/** Who served the call (`model`) and how (`tier`) decides its price. `finish`: why it ended, which is said with its last words. */
+/**
+ * The short strings that are kept. `model` and `tier` determine the price. `finish` is the finish reason, which comes
+ * with the last output.
+ */
 export type Word = 'id' | 'status' | 'type' | 'model' | 'tier' | 'finish';
 
-/** The members of an object that matter; all others are passed over. */
+/** The members of an object that matter. All others are skipped. */
 export type AnswerShape = {
   readonly keys: KeyTable;
   /** In the order of the keys. */
   readonly parts: readonly Part[];
-  /** What the members hold that are not named is text of the model. */
+  /** The members that are not listed count as the model's text. */
   readonly isText: boolean;
-  /** Where nearly all answers have their usage: read first, since it costs less. */
+  /** A simpler shape that finds the usage in nearly all answers. It is tried first, because it is cheaper. */
   readonly usual?: AnswerShape;
-  /** A whole answer may be a list of such objects: a stream that is no event stream. */
+  /** The answer may be a JSON list of such objects, which is a stream without server-sent events. */
   readonly mayBeList?: boolean;
 };
 
-/** An object with these members. Among others, or among text of the model. */
+/** Creates the shape of an object. `others` is whether the unlisted members are skipped or count as text. */
 export function shapeOf(
   members: Readonly<Record<string, Part>>,
   others: 'others' | 'text' = 'others',
@@ -54,7 +61,7 @@ export function shapeOf(
 /** The words that a document has. */
 export type Words = { readonly [Each in Word]: string | undefined };
 
-/** None yet; each is set as it is read, since every answer has some and a copy for each takes microseconds. */
+/** Creates empty words, which are then set in place. A copy for each word would take microseconds on every answer. */
 export function createWords(): { -readonly [Each in Word]: Words[Each] } {
   return {
     id: undefined,
@@ -66,17 +73,17 @@ export function createWords(): { -readonly [Each in Word]: Words[Each] } {
   };
 }
 
-/** What a whole document says. */
+/** The fields found in a complete document. */
 export type Found = Readonly<Searches> & {
   readonly words: Words;
   readonly hasError: boolean;
-  /** There was a member for text or for a result, whatever is in it. */
+  /** The document has a text or result member, whatever its content. */
   readonly hasResult: boolean;
-  /** Of all strings that are text of the model, escapes as written. */
+  /** The size of all the model's text, with escapes as written. */
   readonly textBytes: number;
 };
 
-/** Reads a document at once. Undefined, and nothing is reported, when it is not a whole JSON object. */
+/** Reads a whole document. If it is not a complete JSON object, reports nothing and returns undefined. */
 export function readAnswer(scan: JsonScan, shape: AnswerShape, report: UsageReport): Found | undefined {
   const reading = new Reading(scan, report);
   return reading.readWhole(shape) ? reading : undefined;
@@ -91,7 +98,7 @@ class Reading implements Found, JsonVisitor {
   fileSearches = 0;
   private readonly scan: JsonScan;
   private readonly report: UsageReport;
-  /** The last of each part, which counts once the document is whole. */
+  /** The last commit function for each part. They run once the document is complete. */
   private readonly accepts: { [Each in ReportPart]?: () => void } = {};
 
   constructor(scan: JsonScan, report: UsageReport) {
@@ -167,22 +174,22 @@ class Reading implements Found, JsonVisitor {
   }
 }
 
-/** True where an answer, or an event of one, says that the call failed. */
+/** Whether an answer or event reports that the call failed. */
 export function hasFailed({ words, hasError }: Pick<Found, 'words' | 'hasError'>): boolean {
   return hasError || words.status === 'failed' || words.type === 'error';
 }
 
-/** True for what the report reads. */
+/** Whether the `UsageReport` reads this part. */
 export function isReport(part: Part | undefined): part is ReportPart {
   return part === 'usage' || part === 'tools';
 }
 
-/** True for what holds text or a result. */
+/** Whether this part contains text or a result. */
 export function isResult(part: Part | undefined): boolean {
   return part === 'text' || part === 'result' || (typeof part === 'object' && part.isText);
 }
 
-/** By the first byte of a value: false for null, numbers and truth values. */
+/** Whether a value with this first byte is an object, a list or a string. */
 export function isSomething(first: number): boolean {
   return first === OPEN_OBJECT || first === OPEN_ARRAY || first === QUOTE;
 }

@@ -1,19 +1,19 @@
-// A stretch of bytes in a stream: used in place when it lies in one chunk, copied only when it crosses into the next.
+// A span of bytes in a stream. It is used in place if it lies in one chunk, and copied only if it crosses chunks.
 
 const EMPTY = Buffer.alloc(0);
 const FIRST_BYTES = 1024;
 
 /**
- * Follows one stretch at a time. `begin` it, `carry` it over the end of every chunk that it does not end in, and
- * `finish` it; then `bytes[start, end)` holds it until the next call. A stretch of more than `maxBytes` is not kept;
- * that does not depend on how the stream was cut.
+ * Tracks one span at a time. Call `begin`, then `carry` at the end of every chunk in which the span does not end, then
+ * `finish`. The span is then in `bytes[start, end)` until the next call. A span over `maxBytes` is dropped, however the
+ * stream was split.
  */
 export class ChunkSpan {
   bytes: Buffer = EMPTY;
   start = 0;
   end = 0;
   private readonly maxBytes: number;
-  /** Where the stretch goes on in the current chunk. */
+  /** The offset at which the span continues in the current chunk. */
   private from = 0;
   private store = EMPTY;
   /** Bytes of earlier chunks; they are in `store` unless there are too many. */
@@ -23,7 +23,7 @@ export class ChunkSpan {
     this.maxBytes = maxBytes;
   }
 
-  /** What earlier chunks had of it; undefined when it is too long already. */
+  /** The span's bytes from earlier chunks; undefined if it is already too long. */
   get kept(): Buffer | undefined {
     return this.carried <= this.maxBytes ? this.store.subarray(0, this.carried) : undefined;
   }
@@ -33,13 +33,13 @@ export class ChunkSpan {
     this.carried = 0;
   }
 
-  /** The stretch goes on in the next chunk; of this one it has what is before `to`. */
+  /** Copies the span's bytes before `to`, because it continues in the next chunk. */
   carry(chunk: Buffer, to: number): void {
     this.append(chunk, to);
     this.from = 0;
   }
 
-  /** The stretch ends before `at`. False when it is too long: then it is lost. */
+  /** Ends the span before `at`. Returns false if it was too long, and so dropped. */
   finish(chunk: Buffer, at: number): boolean {
     if (this.carried === 0) {
       this.bytes = chunk;

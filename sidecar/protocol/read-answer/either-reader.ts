@@ -1,4 +1,5 @@
-// Whether an answer is plain or an event stream. SDKs go by what they asked for, so a wrong content type goes unnoticed by them.
+// Detects whether an answer is plain or an event stream. The content type may be wrong, because SDKs ignore it and
+// expect what they requested.
 
 import type { Usage } from '../../../core/call/usage.ts';
 import { readerFor } from './encoded-reader.ts';
@@ -13,7 +14,10 @@ const BEGINS_EVENT = Buffer.from(':deir');
 /** Makes a reader of the decoded answer. */
 type CreateReader = (isStream: boolean) => UsageReader;
 
-/** A reader for one answer as it comes: as its request and its content type say, and where they disagree, as it begins. */
+/**
+ * Creates a reader for one answer. If the request and the content type disagree about streaming, the first byte
+ * decides.
+ */
 export function createEitherReader({ stream }: Asked, head: AnswerHead, create: CreateReader): UsageReader {
   const type = head.contentType.toLowerCase();
   const isLabelledStream = type.startsWith('text/event-stream');
@@ -26,7 +30,7 @@ class EitherReader implements UsageReader {
   private inner: UsageReader;
   private hasBegun = false;
 
-  /** `isStream` holds for a body that begins like neither. */
+  /** `isStream` is the default for a body that starts like neither. */
   constructor(create: CreateReader, isStream: boolean) {
     this.create = create;
     this.inner = create(isStream);

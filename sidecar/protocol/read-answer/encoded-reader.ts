@@ -1,4 +1,4 @@
-// Reads an encoded answer beside its way; the caller gets the very bytes that came.
+// Reads the usage from a copy of a compressed answer. The client gets the original bytes.
 
 import type { Usage } from '../../../core/call/usage.ts';
 import { AnswerDecoder } from './answer-decoder.ts';
@@ -6,7 +6,7 @@ import { ChunkSpan } from './chunk-span.ts';
 import { type Coding, createAnswerDecoder, decodeAnswer, toCoding } from '../content-encoding.ts';
 import type { AnswerEnd, AnswerHead, JobState, UsageReader } from '../protocol.ts';
 
-/** Of an encoded answer so much is kept, and decoded at its end in one step. Most answers of models are far smaller. */
+/** An encoded answer up to this size is buffered, and decoded in one step at its end. Most answers are far smaller. */
 const MAX_ENCODED_BYTES = 524_288;
 /** 2 MiB take about 5 ms. */
 const MAX_DECODED_BYTES = 2_097_152;
@@ -14,12 +14,11 @@ const MAX_DECODED_BYTES = 2_097_152;
 const EMPTY = Buffer.alloc(0);
 
 /**
- * A reader over the reader of the decoded answer. Usage is known once it is read, which of a large one is a moment after
- * `end`. Until something is decoded, and for what cannot be, `outputBytes` is the number of encoded bytes: text shrinks
- * about as much as the format around it adds.
+ * Decodes an answer for an inner reader. The usage of a large answer is known only a moment after `end`. Before
+ * decoding, or if it fails, `outputBytes` is the encoded size: compression saves about as much as the format adds.
  *
- * Nothing can be taken out of an encoded stream. Where usage was spliced into the request, the proxy must therefore send
- * `accept-encoding: identity`; if the answer is encoded all the same, the caller sees the extra event.
+ * No event can be removed from an encoded stream. So if the sidecar asked for usage, it must send `accept-encoding:
+ * identity`. If the answer is encoded anyway, the client sees the extra event.
  */
 export class EncodedReader implements UsageReader {
   private readonly coding: Coding;
@@ -28,10 +27,10 @@ export class EncodedReader implements UsageReader {
   private readonly copy = new ChunkSpan(MAX_ENCODED_BYTES);
   private encodedBytes = 0;
   private isDecoded = false;
-  /** Of a large answer. */
+  /** Used only for a large answer. */
   private decoder: AnswerDecoder | undefined = undefined;
 
-  /** Without text in the answer there is no output, whatever its size. */
+  /** If `hasText` is false, the answer has no output, whatever its size. */
   constructor(coding: Coding, inner: UsageReader, hasText: boolean) {
     this.coding = coding;
     this.inner = inner;
@@ -89,7 +88,7 @@ export class EncodedReader implements UsageReader {
     else this.decoder.whenRead(done);
   }
 
-  /** What is kept goes first. `next` shows what it is when nothing was. */
+  /** Starts decoding with the buffered bytes. If there are none, `next` is used to detect the format. */
   private startDecoder(next: Buffer): void {
     const kept = this.copy.kept ?? EMPTY;
     const stream = createAnswerDecoder(this.coding, kept.length > 0 ? kept : next);
@@ -104,7 +103,7 @@ export class EncodedReader implements UsageReader {
   }
 }
 
-/** A reader of the answer as it comes, from one of the decoded answer. `hasText` is false where there is never any output. */
+/** Wraps a reader so that it also reads compressed answers. `hasText` is false for answers that never have output. */
 export function readerFor(
   { contentEncoding }: AnswerHead,
   decoded: UsageReader,

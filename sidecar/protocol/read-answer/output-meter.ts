@@ -1,4 +1,4 @@
-// How much text a streamed answer has produced, for the case that its usage never comes.
+// Measures the text in a streamed answer, in case its usage is never reported.
 
 import { KeyTable, NO_KEY } from '../json/json-keys.ts';
 import { JsonScan, type JsonVisitor } from '../json/json-scan.ts';
@@ -8,7 +8,9 @@ import { KeySearch } from '../json/key-search.ts';
 const QUOTE = 0x22;
 const OPEN_OBJECT = 0x7b;
 const CLOSE_OBJECT = 0x7d;
-/** How the deltas begin that have one string and nothing else: nearly all of a chat, and of Anthropic's messages. */
+/**
+ * The prefixes of deltas with a single string. Nearly all deltas of chat completions and Anthropic messages have one.
+ */
 const USUAL_STARTS = [
   '{"content":"',
   '{"type":"text_delta","text":"',
@@ -22,10 +24,9 @@ const TEXT = new KeySearch('text');
 const NOT_WRITTEN = new KeyTable(['role', 'type', 'id', 'signature']);
 
 /**
- * Counts the bytes of the strings in the `delta` of each event, or of the `delta` itself where it is a string (in older completions
- * the `text` of a choice): text,
- * refusals, thinking, and the names and arguments of tools, in all APIs. An approximation: escapes count as they are
- * written, and of several deltas in one event only the first counts.
+ * Counts the bytes of the strings in each event's `delta`, or in a choice's `text` in older completions. In all APIs
+ * that covers text, the model's refusals, thinking, and tool names and arguments. It is an approximation: escapes count
+ * as written, and only the first delta in an event counts.
  */
 export class OutputMeter implements JsonVisitor {
   outputBytes = 0;
@@ -33,10 +34,10 @@ export class OutputMeter implements JsonVisitor {
   /** Where the event ends. */
   private end = 0;
   private isWritten = false;
-  /** Where the last delta stood, from the start of its event: streams repeat themselves. */
+  /** The offset of the last delta in its event. The next event probably has the same layout. */
   private usualPlace = 0;
 
-  /** Adds the event whose JSON is `bytes[start, end)`. False when there was nothing in it. */
+  /** Adds the event whose JSON is `bytes[start, end)`. Returns false if it had no text. */
   addEvent(bytes: Buffer, start: number, end: number): boolean {
     const before = this.outputBytes;
     const value = this.deltaIn(bytes, start, end);
@@ -66,7 +67,7 @@ export class OutputMeter implements JsonVisitor {
     this.isWritten = true;
   }
 
-  /** A usual delta needs no scan. False for any other. */
+  /** The fast path for a usual delta, without a scan. Returns false for any other. */
   private addUsual(bytes: Buffer, delta: number): boolean {
     const usual = USUAL_STARTS.find((each) => startsWith(bytes, delta, each));
     if (usual === undefined) return false;
@@ -77,7 +78,7 @@ export class OutputMeter implements JsonVisitor {
     return true;
   }
 
-  /** The string of an event that was cut off has no end. */
+  /** A string in a truncated event has no end, so stop at the end of the event. */
   private add(start: number, end: number): void {
     this.outputBytes += Math.min(end, this.end) - start;
   }
@@ -92,7 +93,7 @@ export class OutputMeter implements JsonVisitor {
   }
 }
 
-/** The text of the first choice of a completion that is no chat; below 0 where there is none. */
+/** The offset of the first choice's text in an older completion; negative if there is none. */
 function textIn(bytes: Buffer, start: number, end: number): number {
   const choices = CHOICES.find(bytes, start, end);
   const text = choices < 0 ? choices : TEXT.find(bytes, choices, end);

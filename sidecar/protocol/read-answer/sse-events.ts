@@ -1,4 +1,4 @@
-// The events of a stream (WHATWG HTML, "server-sent events"), found while its chunks pass.
+// Splits a stream into events (WHATWG HTML, "server-sent events") while its chunks arrive.
 
 import { startsWith } from '../json/json-tokens.ts';
 
@@ -10,20 +10,20 @@ const BYTE_ORDER_MARK = Buffer.from('\ufeff');
 const LINE_END = Buffer.from('\n');
 const EMPTY = Buffer.alloc(0);
 
-/** Data of more bytes is not kept: it comes in pieces. */
+/** Longer data is not buffered, but passed on in pieces. */
 export const MAX_EVENT_BYTES = 65_536;
 const FIRST_BYTES = 1_024;
 
-/** What the line is that the position is in. */
+/** The kind of the current line. */
 type Line = 'new' | 'field' | 'data' | 'other';
 
 /**
- * Splits a stream into events. Lines end in LF, CRLF or CR; a byte order mark in front is left out. Which events there are
- * does not depend on how the stream was cut into chunks.
+ * Splits a stream into events. Lines end in LF, CRLF or CR, and a leading byte order mark is skipped. The result does
+ * not depend on how the stream was split into chunks.
  *
- * After each `push` call `next` until it is false; at the end of the stream call `flush` once. After a call that returned
- * true, the event covers `[from, to)` of the stream, comments in front of it left out, and `bytes[start, end)` is its data:
- * in place where it lies in one line of one chunk, else a copy in which line feeds join its lines. Data of more than
+ * After each `push`, call `next` until it returns false. At the end of the stream, call `flush` once. After either
+ * returns true, the event covers `[from, to)` of the stream, without leading comments. Its data is `bytes[start, end)`:
+ * in place if it is one line in one chunk, otherwise a copy with its lines joined by line feeds. Data over
  * MAX_EVENT_BYTES went to `passLong` in pieces instead, and `isLong` is true.
  */
 export class SseEvents {
@@ -31,24 +31,24 @@ export class SseEvents {
   start = 0;
   end = 0;
   isLong = false;
-  /** Of the event that the position is in, also when it has no end yet; -1 between events. */
+  /** The stream offset of the current event, even if it is incomplete; -1 between events. */
   from = -1;
   to = 0;
   private readonly passLong: (piece: Buffer) => void;
   private chunk: Buffer = EMPTY;
   /** Offset of the chunk in the stream. */
   private base = 0;
-  /** In the chunk: the first byte that was not looked at. */
+  /** The offset of the first unread byte in the chunk. */
   private pos = 0;
-  /** In the chunk, at or behind `pos`; its length when there is none. */
+  /** The offsets of the next LF and CR in the chunk, at or after `pos`; the chunk's length if there is none. */
   private lineFeed = 0;
   private carriageReturn = 0;
-  /** The chunk ended in a CR; an LF in front of the next one belongs to it. */
+  /** The chunk ended in a CR. An LF at the start of the next chunk belongs to it. */
   private endsInReturn = false;
-  /** Of the byte order mark, in front of everything. */
+  /** How many bytes of a leading byte order mark were seen. */
   private markBytes = 0;
   private line: Line = 'new';
-  /** In a field: how many bytes of `data:` there were. */
+  /** In a field name: how many bytes of `data:` have matched. */
   private matched = 0;
   private hasData = false;
   private isWhole = false;
@@ -78,12 +78,12 @@ export class SseEvents {
       if (this.takeUsualEvent()) return true;
       if (this.passLine() && this.endLine()) return true;
     }
-    // The chunk is not ours beyond this call.
+    // The chunk may be reused after this call.
     if (this.bytes === this.chunk) this.copy();
     return false;
   }
 
-  /** The last event, when the stream ended without the empty line behind it. */
+  /** Ends the last event, if the stream ended without its empty line. */
   flush(): boolean {
     this.push(EMPTY);
     if (this.isWhole) this.forget();
@@ -91,7 +91,7 @@ export class SseEvents {
     return this.from >= 0 && this.endEvent();
   }
 
-  /** Most events end in one line of data and two line feeds, all in one chunk: that is taken in one step. */
+  /** The fast path: most events end with one data line and two line feeds, all in one chunk. */
   private takeUsualEvent(): boolean {
     if (this.line !== 'new' || this.hasData || this.endsInReturn) return false;
     const { chunk, pos } = this;
@@ -104,7 +104,7 @@ export class SseEvents {
     return this.endEvent();
   }
 
-  /** Goes on behind the end of the line; false when that is not in the chunk. */
+  /** Advances past the end of the line. Returns false if the line does not end in this chunk. */
   private passLine(): boolean {
     const { chunk } = this;
     if (this.endsInReturn) {
@@ -122,7 +122,7 @@ export class SseEvents {
     return isInChunk;
   }
 
-  /** Where in the chunk the line has its end; the length of the chunk when it goes on. */
+  /** The offset of the line's end in the chunk; the chunk's length if the line continues. */
   private lineEnd(): number {
     const { chunk, pos } = this;
     // Between events the empty line is next.
@@ -131,7 +131,7 @@ export class SseEvents {
     return Math.min(this.lineFeed, this.carriageReturn);
   }
 
-  /** The line goes on until `end`, which is behind the position. */
+  /** Consumes the line up to `end`, which is after the current position. */
   private takePart(end: number): void {
     const { chunk } = this;
     if (this.line === 'new') this.beginLine();
@@ -155,7 +155,7 @@ export class SseEvents {
     if (this.from < 0) this.from = this.base + pos;
     this.line = 'field';
     this.matched = 0;
-    // Seldom is a line cut within its name.
+    // The fast path: a line is rarely split inside its field name.
     if (!startsWith(chunk, pos, DATA)) return;
     this.pos += DATA.length;
     this.beginData();
@@ -230,7 +230,7 @@ export class SseEvents {
     this.store = grown;
   }
 
-  /** What only begins like the mark is the beginning of a field that nobody knows. */
+  /** Skips the byte order mark. A partial match is the start of an unknown field. */
   private skipMark(): void {
     const { chunk } = this;
     while (this.pos < chunk.length && chunk[this.pos] === BYTE_ORDER_MARK[this.markBytes]) {
@@ -244,7 +244,7 @@ export class SseEvents {
   }
 }
 
-/** The offset of the byte at or behind `from`; the length of the chunk when there is none. */
+/** The offset of the byte at or after `from`; the chunk's length if there is none. */
 function find(chunk: Buffer, byte: number, from: number): number {
   const at = chunk.indexOf(byte, from);
   return at < 0 ? chunk.length : at;

@@ -1,4 +1,4 @@
-// Reads an event stream while it passes: usage, how much text it brings, and how it ends.
+// Reads an event stream while it arrives: its usage, the size of its text, and how it ends.
 
 import type { Usage } from '../../../core/call/usage.ts';
 import { AnswerReader, toJobState } from './answer-reader.ts';
@@ -15,37 +15,37 @@ import type { UsageReport } from '../usage-report.ts';
 const LOWER_H = 0x68;
 const LOWER_L = 0x6c;
 const OPEN_OBJECT = 0x7b;
-/** With this OpenAI, and all who speak like it, end a stream. */
+/** OpenAI and compatible servers end a stream with this. */
 const DONE = Buffer.from('[DONE]');
 const EMPTY = Buffer.alloc(0);
 
-/** How an API writes its streams. Each event has its text in a `delta`, or where the shape says. */
+/** The format of an API's streams. An event has its text in a `delta`, or where its shape says. */
 export type StreamShape = {
   readonly event: AnswerShape;
-  /** The same with the text of its delta, for an event that is too long to be searched. */
+  /** Like `event`, but including the delta's text. It is used for an event that is too long to buffer and search. */
   readonly longEvent: AnswerShape;
-  /** The key of an object that stands in every event with a report. */
+  /** The key of an object that is in every event with a usage report. */
   readonly report: KeySearch;
-  /** Events with a report repeat text that came before. */
+  /** Events with a usage report repeat earlier text. */
   readonly repeatsText: boolean;
 };
 
-/** Takes events out of a stream. */
+/** Removes events from a stream. */
 export interface EventFilter {
-  /** `events` stand at a whole event. */
+  /** Called when `events` is at a complete event. */
   see(events: SseEvents, hasReport: boolean): void;
-  /** All events of the chunk were seen: what goes to the caller now. */
+  /** Called after all events of the chunk. Returns the bytes for the client. */
   take(events: SseEvents, chunk: Buffer): Buffer;
-  /** The end of the stream: what is still owed to the caller. */
+  /** Called at the end of the stream. Returns the bytes that are still buffered. */
   end(events: SseEvents): Buffer;
 }
 
-/** Google writes an error between the events as it is, without `data:`. */
+/** Google writes an error between events as plain JSON, without `data:`. */
 function isBareError(chunk: Buffer): boolean {
   return chunk[0] === OPEN_OBJECT && /^\{\s*"error"/.test(chunk.toString('latin1', 0, 64));
 }
 
-/** True where the key has an object as its value, also in front of a null of the same name. */
+/** Whether the key has an object as its value, even if a later key of the same name is null. */
 function hasObject(key: KeySearch, bytes: Buffer, start: number, end: number): boolean {
   for (let at = key.findLast(bytes, start, end); at >= 0; at = key.findLast(bytes, start, at)) {
     if (bytes[key.valueOfFound(bytes, at, end)] === OPEN_OBJECT) return true;
@@ -55,20 +55,20 @@ function hasObject(key: KeySearch, bytes: Buffer, start: number, end: number): b
 }
 
 /**
- * Nearly every chunk of a chat has its `"usage":null` behind `"finish_reason":null}],`, and such a choice has no last report. Two
- * letters tell that, the h and the last l: searching on would take 150 ns for each chunk.
+ * Nearly every chat chunk has `"usage":null` right after `"finish_reason":null}],`, and such a choice has no final
+ * report. Checking two letters, the h and the last l, detects that. Searching further would take 150 ns per chunk.
  */
 function isBehindOpenChoice(bytes: Buffer, at: number): boolean {
   return bytes[at - 'l}],'.length] === LOWER_L && bytes[at - 'h_reason":null}],'.length] === LOWER_H;
 }
 
-/** A type of event whose report is only of the beginning, and one behind which nothing comes. */
+/** The event type that reports only the initial usage, and the type that ends the stream. */
 const FIRST_TYPE = 'message_start';
 const LAST_TYPE = 'message_stop';
 
 /**
- * A reader of the events of one stream; without a filter every byte passes as it came. An event that brings text and no
- * report is only searched, not parsed, unless it is the first: some servers name the model only beside text.
+ * Reads the events of one stream. Without a filter, every byte passes unchanged. An event with text and no report is
+ * only searched, not parsed. The first is an exception, because some servers name the model only in events with text.
  */
 export class StreamReader implements UsageReader {
   ending: AnswerEnd = 'open';
@@ -78,14 +78,14 @@ export class StreamReader implements UsageReader {
   private readonly filter: EventFilter | undefined;
   private readonly events = new SseEvents((piece) => this.readPiece(piece));
   private readonly output = new OutputMeter();
-  /** In events without a `delta`. */
+  /** The size of the text in events without a `delta`. */
   private textBytes = 0;
   private served: Served = {};
-  /** Of the event that the position is in, when it is too long to be kept. */
+  /** The reader of the current event, if that is too long to buffer. */
   private long: AnswerReader | undefined = undefined;
   private hasEvents = false;
   private hadText = false;
-  /** What was reported last is only of the beginning. */
+  /** The last report was only the initial usage. */
   private hasBegun = false;
 
   constructor(shape: StreamShape, report: UsageReport, filter?: EventFilter) {
@@ -137,7 +137,7 @@ export class StreamReader implements UsageReader {
     filter?.see(events, hasReport);
   }
 
-  /** True where there may be a report. */
+  /** Returns true if the event may have a usage report. */
   private readData(bytes: Buffer, start: number, end: number): boolean {
     const json = spaceEnd(bytes, start, end);
     if (json === end || bytes[json] === OPEN_OBJECT) return this.readObject(bytes, json, end);
@@ -147,7 +147,7 @@ export class StreamReader implements UsageReader {
 
   private readObject(bytes: Buffer, start: number, end: number): boolean {
     const { report, repeatsText, event } = this.shape;
-    // What is repeated holds the caller's tools and metadata, where the key may stand again.
+    // The repeated response contains the client's tools and metadata, in which the key may occur again.
     const hasReport = repeatsText
       ? report.findLast(bytes, start, end) >= 0
       : hasObject(report, bytes, start, end);
@@ -168,7 +168,7 @@ export class StreamReader implements UsageReader {
     const { served } = this;
     this.served = {
       id: id ?? served.id,
-      // Azure leaves it empty in chunks of its own.
+      // Azure leaves the model empty in its own extra chunks.
       model: model || served.model,
       tier: tier ?? served.tier,
       webSearches: Math.max(found.webSearches, served.webSearches ?? 0),
@@ -179,7 +179,7 @@ export class StreamReader implements UsageReader {
     else if (this.job?.isOver || type === LAST_TYPE || finish !== undefined) this.close('whole');
   }
 
-  /** What comes behind an error changes nothing. */
+  /** Sets the ending. Nothing after an error changes it. */
   private close(ending: AnswerEnd): void {
     if (this.ending !== 'failed') this.ending = ending;
   }

@@ -1,4 +1,4 @@
-// Walks messages and their parts and decides of each string whether the model reads it, and as what.
+// Walks messages and their parts, and classifies each string: whether the model reads it, and as what.
 
 import { KeyTable, NO_KEY } from '../json/json-keys.ts';
 import type { JsonVisitor } from '../json/json-scan.ts';
@@ -7,9 +7,9 @@ import { TextTally } from './text-tally.ts';
 /** How the value of a key counts. */
 type Treatment = 'text' | 'code' | 'media' | 'nothing' | 'type' | 'source' | 'field';
 
-/** Of all APIs: their names do not contradict each other. A key without an entry holds text, so nothing hides. */
+/** The keys of all APIs, which do not conflict. An unlisted key counts as text, so no input goes uncounted. */
 const TREATMENTS: readonly (readonly [key: string, treatment: Treatment])[] = [
-  // Written by machines for machines, or not charged.
+  // Metadata, or not charged.
   ['role', 'nothing'],
   ['type', 'type'],
   ['id', 'nothing'],
@@ -21,7 +21,7 @@ const TREATMENTS: readonly (readonly [key: string, treatment: Treatment])[] = [
   ['signature', 'nothing'],
   ['thoughtSignature', 'nothing'],
   ['thought_signature', 'nothing'],
-  // What a tool was called with: JSON in a string (OpenAI), plain JSON (Anthropic, Gemini). What it answered (Gemini).
+  // Tool arguments, as JSON in a string (OpenAI) or plain JSON (Anthropic, Gemini), and tool results (Gemini).
   ['arguments', 'code'],
   ['input', 'code'],
   ['args', 'code'],
@@ -40,7 +40,7 @@ const TREATMENTS: readonly (readonly [key: string, treatment: Treatment])[] = [
   ['fileData', 'media'],
   // Reasoning that only the provider can read: as opaque as an image.
   ['encrypted_content', 'media'],
-  // Of an Anthropic image or document.
+  // The source of an Anthropic image or document.
   ['source', 'source'],
 ];
 const KEYS = new KeyTable(TREATMENTS.map(([key]) => key));
@@ -54,10 +54,10 @@ const SOURCE_DATA = 0;
 const SOURCE_TYPE = 1;
 const SOURCE_CONTENT = 2;
 const SOURCE_KEYS = new KeyTable(['data', 'type', 'content']);
-/** The types of a source that hold text; all others hold the data of a medium or point to one. */
+/** The source types that contain text. All others contain media or refer to it. */
 const TEXT_SOURCES = new KeyTable(['text', 'content']);
 
-/** An open `source` object. Its type may stand behind its data, so what the data is falls due where it closes. */
+/** An open `source` object. Its type may come after its data, so the data is classified when the object closes. */
 type Source = {
   readonly depth: number;
   readonly outer: Source | undefined;
@@ -67,7 +67,7 @@ type Source = {
   dataEnd: number;
 };
 
-/** Counts what the visited values give the model to read. Lives for one request and its bytes. */
+/** Counts the model's input in the visited values. Create one for each request. */
 export class ContentVisitor implements JsonVisitor {
   readonly tally = new TextTally();
   /** Objects directly in a visited array. */
@@ -79,7 +79,7 @@ export class ContentVisitor implements JsonVisitor {
   private depth = 0;
   /** How the next value counts: set by its key; text for the items of arrays. */
   private next: Treatment = 'text';
-  /** How deep inside a container that is not looked into; 0 outside of any. */
+  /** The depth inside a container whose strings are not classified one by one; 0 outside of any. */
   private sealed = 0;
   private codeStart = -1;
   /** The innermost open source. */

@@ -1,4 +1,4 @@
-// The features of one request that the estimator works on, gathered in the pass that steps over the messages.
+// Collects the estimator's features of one request, in the same pass that skips its messages.
 
 import type { InputFeatures } from '../../../core/estimate/features.ts';
 import type { Steps } from '../../../runtime/slices.ts';
@@ -12,11 +12,11 @@ const OPEN_OBJECT = 0x7b;
 const LOWER_N = 0x6e;
 
 /**
- * Takes from a scan the values that reach the model, in any order, and sums up what they are. Data of images, audio and
- * files is never counted as text. A value that is null counts nothing.
+ * Consumes the values that reach the model, in any order, and sums them up by kind. The data of images, audio and files
+ * never counts as text. A null counts as nothing.
  */
 export class InputMeter {
-  /** See `RequestFacts`. */
+  /** See `RequestFacts.itemBounds`. */
   readonly itemBounds: number[] = [];
   private readonly scan: JsonScan;
   private readonly visitor: ContentVisitor;
@@ -31,7 +31,7 @@ export class InputMeter {
     this.visitor = new ContentVisitor(scan.bytes);
   }
 
-  /** Takes the value of `messages`, or of `input` of a response: items, or one text. */
+  /** Consumes the value of `messages`, or the `input` of a response: a list of items, or one text. */
   *readMessages(): Steps {
     const { scan, visitor } = this;
     const first = scan.peek();
@@ -48,8 +48,8 @@ export class InputMeter {
   }
 
   /**
-   * Takes texts to embed or to complete: one, or an array of them; each a string or an array of tokens. Each is a message;
-   * returns how many.
+   * Consumes one text, or an array of texts, to embed or complete. A text is a string or an array of tokens. Each
+   * counts as a message. Returns how many there are.
    */
   *readTexts(): Steps<number> {
     const { scan } = this;
@@ -63,7 +63,7 @@ export class InputMeter {
     let isOneText = false;
     while (scan.nextItem()) {
       const isTokens: boolean = yield* this.readTokensOrText();
-      // A pause may part the tokens of one text.
+      // A yield may split the tokens of one text.
       if (!(isTokens && isOneText)) texts += 1;
       isOneText = isTokens;
     }
@@ -72,7 +72,9 @@ export class InputMeter {
     return messages;
   }
 
-  /** Takes the reference to a prompt that is stored at the provider, and the values for its variables; false for null. */
+  /**
+   * Consumes a reference to a prompt stored at the provider, with the values of its variables. Returns false for null.
+   */
   *readStoredPrompt(): Steps<boolean> {
     const isGiven = this.scan.peek() !== LOWER_N;
     if (isGiven) this.noteReference();
@@ -80,24 +82,24 @@ export class InputMeter {
     return isGiven;
   }
 
-  /** The model reads something that the body only points to. */
+  /** Counts input that the body only refers to. */
   noteReference(): void {
     this.references += 1;
   }
 
-  /** Takes a value whose strings are prompt: a system prompt as a string or in parts. */
+  /** Consumes a value whose strings are prompt text, such as a system prompt as a string or in parts. */
   readText(): Steps {
     return this.scan.walkInSteps(this.visitor);
   }
 
-  /** Takes a system prompt, which each call of a conversation brings. */
+  /** Consumes a system prompt, which is repeated in each call of a conversation. */
   *readInstructions(): Steps {
     const before = this.textBytes;
     yield* this.readText();
     this.repeatedBytes += this.textBytes - before;
   }
 
-  /** Takes a value that reaches the model as JSON: a schema. */
+  /** Consumes a value that reaches the model as JSON, such as a schema. */
   readCode(): void {
     const isNull = this.scan.peek() === LOWER_N;
     const start = this.scan.pos;
@@ -105,16 +107,16 @@ export class InputMeter {
   }
 
   /**
-   * Takes the definitions of tools: code, and counted. Returns how many of them the provider runs: those with a type that
-   * `isRunByCaller` does not know.
+   * Consumes tool definitions, and counts them and their code. Returns how many the provider runs: those with a type
+   * for which `isRunByCaller` is false.
    */
   readTools(isRunByCaller?: (type: string) => boolean): Steps<number> {
     return this.readToolList(() => this.takeTool(isRunByCaller));
   }
 
   /**
-   * Takes tools that come in sets: under the keys of `functions` stand lists of those that the caller runs. Each other member is a tool
-   * that the provider runs, and the model reads what it brings. Returns how many these are.
+   * Consumes tool sets. The keys in `functions` list the tools that the client runs. Every other member is a tool that
+   * the provider runs, whose results the model reads. Returns the number of provider tools.
    */
   readToolSets(functions: KeyTable): Steps<number> {
     return this.readToolList(() => this.takeToolSet(functions));
@@ -142,7 +144,10 @@ export class InputMeter {
     return proseBytes + codeBytes + nonAsciiBytes;
   }
 
-  /** Takes a list as code. `takeItem` takes one item, and says how many tools in it the provider runs: the model reads what they bring. */
+  /**
+   * Consumes a list as code. `takeItem` consumes one item and returns its number of provider tools, whose results are
+   * input too.
+   */
   private *readToolList(takeItem: () => Steps<number>): Steps<number> {
     const { scan } = this;
     if (scan.peek() !== OPEN_ARRAY) {
@@ -191,7 +196,7 @@ export class InputMeter {
     }
   }
 
-  /** Takes one tool; 1 where the provider runs it. */
+  /** Consumes one tool. Returns 1 if the provider runs it. */
   private *takeTool(isRunByCaller: ((type: string) => boolean) | undefined): Steps<number> {
     this.tools += 1;
     if (isRunByCaller === undefined) return this.scan.skip() ? 0 : 1;
@@ -199,7 +204,7 @@ export class InputMeter {
     return type === undefined || isRunByCaller(type) ? 0 : 1;
   }
 
-  /** Takes one item of an array of texts, or tokens up to a pause or the next item that is none; true for tokens. */
+  /** Consumes one item of an array of texts, or a run of tokens up to the next yield. Returns true for tokens. */
   private *readTokensOrText(): Steps<boolean> {
     const { scan } = this;
     if (scan.isDue()) yield;

@@ -1,4 +1,4 @@
-// Where a request names its model, and how to make it name another one.
+// Replaces the model in a request's body or path.
 
 import { applySplices, type Splice } from '../json/body-splice.ts';
 import { readFields } from '../json/json-fields.ts';
@@ -7,7 +7,7 @@ import { scanAgain } from '../json/json-outline.ts';
 
 const MODEL = new KeyTable(['model']);
 
-/** A body that was parsed, with this value in its own field `model`. All other bytes are the same. */
+/** Replaces the top-level `model` of an already parsed body. All other bytes stay. */
 export function bodyWithModel(body: Buffer, model: string): Buffer {
   const scan = scanAgain(body);
   const splices: Splice[] = [];
@@ -20,7 +20,10 @@ export function bodyWithModel(body: Buffer, model: string): Buffer {
   return applySplices(body, splices);
 }
 
-/** A path, with or without its query, that names the model `to`; undefined where it does not name `from`, as those of Gemini do. */
+/**
+ * Replaces the model in a Gemini-style path, with or without a query. Returns undefined if the path does not name
+ * `from`.
+ */
 export function pathWithModel(path: string, from: string, to: string): string | undefined {
   const named = `/models/${from}:`;
   const at = path.indexOf(named);

@@ -1,4 +1,4 @@
-// Where a request says how long its answer may get, and how to make it say less.
+// Reads a request's output cap, and builds the edits that lower it.
 
 import type { Splice } from '../json/body-splice.ts';
 import type { JsonScan } from '../json/json-scan.ts';
@@ -7,7 +7,7 @@ import { readCount } from './request-fields.ts';
 
 type Place = Omit<Splice, 'inserted'>;
 
-/** A field of a cap, and whether it says null: nothing. */
+/** A field with a cap. A null value means no cap. */
 type Field = Place & { readonly name: string; readonly isNull: boolean };
 
 const NONE: readonly Field[] = [];
@@ -15,19 +15,19 @@ const NONE: readonly Field[] = [];
 const LOWER_N = 0x6e;
 
 /**
- * Reads the fields of a cap, and is what they say as one. Where there are several, the provider may obey any. Whoever reads a request
- * sets what the rest of it says.
+ * Reads all fields that set the output cap, and combines them. If there are several, the provider may obey any. The
+ * request's parser sets the public properties.
  */
 export class OutputFields implements OutputField {
   answers = 1;
   least = 1;
-  /** The field to add where there is none. */
+  /** The field to add if the request has none. */
   name = 'max_tokens';
-  /** The place of the last brace of the body, behind another member. */
+  /** The offset of the body's closing brace, which follows another member. */
   closingBrace = 0;
-  /** Where and within what the cap is added in place of that. */
+  /** Where to add the cap instead of at `closingBrace`, and the text around it. */
   added: { readonly at: number; readonly before: string; readonly after: string } | undefined = undefined;
-  /** The largest that was read; undefined while there is none. */
+  /** The largest cap read so far; undefined if there is none. */
   tokens: number | undefined = undefined;
   private readonly scan: JsonScan;
   private fields = NONE;
@@ -36,7 +36,7 @@ export class OutputFields implements OutputField {
     this.scan = scan;
   }
 
-  /** Takes the value of one. */
+  /** Consumes the value of one cap field. */
   read(name = this.name): void {
     const isNull = this.scan.peek() === LOWER_N;
     const at = this.scan.pos;
@@ -47,7 +47,7 @@ export class OutputFields implements OutputField {
 
   toSplices(tokens: number): readonly Splice[] {
     const said = this.fields.filter(({ isNull, name }) => !isNull || name === this.name);
-    // A null beside a number stays: a model may refuse to be told twice.
+    // A null next to a number stays null, because a model may reject a request with two caps.
     const given = said.filter(({ isNull }) => !isNull);
     if (said.length === 0) {
       const { at, before, after } = this.added ?? {

@@ -1,4 +1,4 @@
-// The body of a request as one JSON object, read in one pass and without a copy.
+// Parses a request body as one JSON object, in one pass and without copying.
 
 import type { Steps } from '../../../runtime/slices.ts';
 import { readFieldsInSteps } from '../json/json-fields.ts';
@@ -8,15 +8,15 @@ import type { ParsedRequest, RequestFacts } from '../protocol.ts';
 
 /** Reads the fields of one request. */
 export interface RequestReader<Field extends string> {
-  /** Takes the value of a field: at once, or in the steps that it returns. */
+  /** Consumes the value of a field, either synchronously or in the steps that it returns. */
   read(field: Field): Steps<unknown> | undefined;
-  /** What the fields say, when all have been read. `closingBrace` is the place of the last brace. */
+  /** The facts, after all fields are read. `closingBrace` is the offset of the last brace. */
   facts(closingBrace: number): RequestFacts;
 }
 
 /**
- * Reads the fields of `keys`, and steps over all others. A body is invalid when it is not a JSON object, when a field that
- * is read is given twice or has another type than the reader takes, or when it nests deeper than the scanner goes.
+ * Reads the fields in `keys`, and skips all others. A body is invalid if it is not a JSON object, or nests too deeply.
+ * It is also invalid if one of these fields occurs twice or has a type that the reader rejects.
  */
 export function* parseBody<Field extends string>(
   scan: JsonScan,

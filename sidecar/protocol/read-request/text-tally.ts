@@ -1,5 +1,5 @@
-// How much prose, code and non-ASCII text a request holds, from samples: the share of punctuation tells code from prose
-// about as well as the estimator can use, and costs at most a microsecond a string, however long it is.
+// Estimates by sampling how much prose, code and non-ASCII text a request has. The share of punctuation distinguishes
+// code from prose well enough for the estimator. It costs at most a microsecond per string, of any length.
 
 const SPACE = 0x20;
 const ZERO = 0x30;
@@ -7,12 +7,15 @@ const BACKSLASH = 0x5c;
 const LOWER_N = 0x6e;
 const LOWER_U = 0x75;
 
-/** Bytes looked at in one place: enough to tell code from prose, few enough to see where one turns into the other. */
+/**
+ * The size of one sample: enough to distinguish code from prose, and small enough to see where one turns into the
+ * other.
+ */
 const WINDOW_BYTES = 60;
 const MAX_WINDOWS = 16;
 /** Strings up to this size are read whole. */
 const WHOLE_BYTES = 256;
-/** Longer ones get a few windows, and one more for so many bytes, until there are MAX_WINDOWS. */
+/** Longer strings get `BASE_WINDOWS` windows, plus one per `BYTES_PER_WINDOW`, up to `MAX_WINDOWS`. */
 const BASE_WINDOWS = 2;
 const BYTES_PER_WINDOW = 512;
 /** A piece is code when at least 2 in 25 of its bytes, spaces aside, are marks of code. */
@@ -21,8 +24,8 @@ const CODE_SHARE = 2 / 25;
 const ESCAPE_BYTES = 6;
 const ESCAPED_BYTES_PER_UTF8_BYTE = 2;
 
-// A window is counted in one number: six bits for each of five counts. A window has fewer than 64 bytes, so none of
-// them runs over.
+// A window's five counts are packed into one number, six bits each. A window has fewer than 64 bytes, so none
+// overflows.
 const COUNT_BITS = 6;
 const COUNT_MASK = (1 << COUNT_BITS) - 1;
 const ONE_SPACE = 1;
@@ -31,7 +34,7 @@ const ONE_DIGIT = 1 << (2 * COUNT_BITS);
 const ONE_NON_ASCII = 1 << (3 * COUNT_BITS);
 const ONE_ESCAPE = 1 << (4 * COUNT_BITS);
 
-/** What each byte adds. Marks, and digits, are frequent in code and rare in prose. A backslash asks for a closer look. */
+/** What each byte adds. Marks and digits are frequent in code and rare in prose. A backslash triggers the slow path. */
 const WEIGHTS = new Int32Array(256).fill(ONE_NON_ASCII, 0x80);
 WEIGHTS[SPACE] = ONE_SPACE;
 WEIGHTS[BACKSLASH] = ONE_ESCAPE;
@@ -42,16 +45,16 @@ for (const digit of Buffer.from('0123456789')) WEIGHTS[digit] = ONE_DIGIT;
  * Sums up text by class. Without escapes, prose, code and non-ASCII add up to the bytes of all strings added. A non-ASCII
  * character that is written as an escape (`\u4e2d`) counts as the three bytes of UTF-8 that a tokenizer sees.
  *
- * Measured on pieces of 64 bytes, these were taken for code: JSON 99 %, source files 55 to 70 % (the rest is comments and
- * names), licence texts 7 %. What the windows of a long string show stands for the rest of it.
+ * In measurements on 64-byte pieces, these shares were classified as code: JSON 99 %, source files 55 to 70 % (the rest
+ * is comments and names), licence texts 7 %. The windows of a long string are extrapolated to all of it.
  */
 export class TextTally {
   proseBytes = 0;
   codeBytes = 0;
-  /** Among prose and code. */
+  /** Digits, which are also counted in prose or code. */
   digitBytes = 0;
   nonAsciiBytes = 0;
-  // What the windows of the current string held.
+  // The counts in the windows of the current string.
   private seenAscii = 0;
   private seenDigits = 0;
   private seenCode = 0;
@@ -97,7 +100,7 @@ export class TextTally {
     return looked;
   }
 
-  /** Counts one window. Returns where it ended: behind `end` when an escape reaches over it. */
+  /** Counts one window. Returns its end, which is after `end` if an escape crosses it. */
   private lookAt(bytes: Buffer, start: number, end: number): number {
     let counts = plainCounts(bytes, start, end);
     if (counts < ONE_ESCAPE) {
@@ -135,7 +138,7 @@ export class TextTally {
   }
 }
 
-/** The weights of a window, added four a turn. It stops at a backslash: then they are at least ONE_ESCAPE. */
+/** Sums the weights of a window, four per iteration. Stops at a backslash; the sum is then at least ONE_ESCAPE. */
 function plainCounts(bytes: Buffer, start: number, end: number): number {
   let counts = 0;
   let pos = start;

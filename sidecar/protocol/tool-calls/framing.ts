@@ -1,27 +1,31 @@
-// How the events of an answer stand in its body. Text is latin1, one character for each byte, so that it is forwarded as it came.
+// Splits the body of an answer into events, and writes events back. Text is latin1, one character per byte, so it is
+// forwarded unchanged.
 
 import { isMap, type Json, parseExactly, textOf } from '../json/json.ts';
 import type { ToolDialect } from './tool-dialect.ts';
 
-/** A frame is an event with all that stands around it. */
+/** A frame is an event together with its delimiters. */
 export interface Framing {
-  /** What may stand between frames, and keeps a client waiting. */
+  /** The text that may be sent between frames to keep a client waiting. */
   readonly keepAlive: string;
-  /** Takes the next piece of the body: where its last frame ends, 0 if none does. */
+  /** Consumes the next piece of the body. Returns the offset at which its last frame ends; 0 if none ends in it. */
   cut(piece: string): number;
   /** True only if a frame ends where this piece does, whatever came before it. */
   endsFrame(piece: string): boolean;
-  /** The frames of a text that begins with one. The last may be unfinished. */
+  /** Splits a text that starts with a frame. The last frame may be incomplete. */
   split(text: string): string[];
-  /** Its JSON text, or what stands in the place of that. */
+  /** The frame's data, usually JSON text. */
   dataOf(frame: string): string;
-  /** It ends the body, and is no event. */
+  /** Whether the frame is the body's terminator, and not an event. */
   isLast(frame: string): boolean;
-  /** The frame of an event; `given` is the one in which it came. */
+  /** Writes the frame of an event. `given` is the frame in which it arrived, if any. */
   write(event: Json, given: string | undefined, isFirst: boolean): string;
 }
 
-/** By how a body begins, which servers get right more often than its type. Undefined while it is blank. */
+/**
+ * Detects the framing from the start of the body, which is more reliable than its content type. Undefined while the
+ * body is blank.
+ */
 export function framingOf(start: string, dialect: ToolDialect): Framing | undefined {
   const first = /[^\s\xef\xbb\xbf]/.exec(start)?.[0];
   if (first === undefined) return undefined;
@@ -29,7 +33,7 @@ export function framingOf(start: string, dialect: ToolDialect): Framing | undefi
   return first === '[' ? new JsonList() : new EventStream(dialect);
 }
 
-/** Undefined unless it is a JSON object. */
+/** Parses an event. Returns undefined unless it is a JSON object. */
 export function parseEvent(data: string): Json | undefined {
   const isAscii = Buffer.byteLength(data) === data.length;
   const event = parseExactly(isAscii ? data : Buffer.from(data, 'latin1').toString());
@@ -54,7 +58,7 @@ const ONE_OBJECT: Framing = {
   write: (event, given) => given ?? toData(event),
 };
 
-/** A line end and an empty line. A CR behind CRLF waits for its LF. */
+/** A line end and an empty line. A CR after CRLF waits for its LF. */
 const EVENT_END = /\n\r?\n|\r\r\n?|\n\r(?=[^\n])/g;
 const DATA_LINE = /^(?:\xef\xbb\xbf)?data:(.*)/gm;
 
@@ -62,7 +66,7 @@ const DATA_LINE = /^(?:\xef\xbb\xbf)?data:(.*)/gm;
 class EventStream implements Framing {
   readonly keepAlive: string;
   readonly #namesEvents: boolean;
-  /** The last characters of an unfinished frame: its end may begin there. */
+  /** The last characters of an incomplete frame, in which its terminator may start. */
   #carried = '';
 
   constructor({ keepAlive, namesEvents }: ToolDialect) {

@@ -1,14 +1,14 @@
-// The text that an agent gets in place of a tool call, and how it is found again in later requests.
+// Creates the notice that an agent gets in place of a withheld tool call, and finds it again in later requests.
 
 import { randomBytes } from 'node:crypto';
 import type { Denial } from '../../../core/denial/denial.ts';
 import { toCause } from '../../../core/denial/message.ts';
 import { toToolResultText } from '../../../core/denial/tool-result.ts';
 
-/** `id` is random: who knows it can have the call put into a request. */
+/** `id` is random, because anyone who knows it can have the call restored in a request. */
 export type Notice = { readonly id: string; readonly text: string };
 
-/** Stands in every request that has a notice, or refers to one. */
+/** A text that is in every request that contains or refers to a notice. */
 export const NOTICE_MARKER = 'flyball';
 
 const NOTICE = /\n{0,2}\[The tool [^[\]]{1,2000}\(flyball ([0-9a-f]{24})(?:, decision \w{26})?\)\]\n{0,2}/g;
@@ -25,7 +25,7 @@ export function toErrorText(tool: string, denial: Denial): string {
   return `${notRun(tool)} ${toToolResultText(denial)}`;
 }
 
-/** A name that can stand in a text and in a header, whatever the model or the agent wrote. */
+/** Sanitizes a tool name from the model or the agent, for use in a text or a header. */
 export function toPlainName(tool: string): string {
   return tool.slice(0, 128).replaceAll(/[^\w.:/-]/g, '?');
 }
@@ -38,7 +38,10 @@ export function hasNotice(text: string): boolean {
   return text.search(NOTICE) >= 0;
 }
 
-/** The text in pieces, with what `find` knows in place of notices. Blank pieces are left out. Undefined where it knows none. */
+/**
+ * Splits the text at notices, and replaces each with the result of `find`. Omits blank pieces. Returns undefined if
+ * `find` knows none.
+ */
 export function splitAtNotices<Found extends object>(
   text: string,
   find: (id: string) => Found | undefined,

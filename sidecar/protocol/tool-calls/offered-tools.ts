@@ -1,19 +1,22 @@
-// Lists of tools that a request offers, with some taken out.
+// Removes tools from the lists that a request offers.
 
 import { isMap, type Json, listOf } from '../json/json.ts';
 import { isSame, type RequestDocument } from './request-document.ts';
 
-/** What stays of a tool: itself, a narrower one, or nothing. */
+/** Returns the tool itself, a restricted version of it, or undefined to remove it. */
 export type Narrow = (tool: Json) => Json | undefined;
 
-/** Narrows the tools of a request. True where that takes the last one: with it go the fields that APIs take only beside tools. */
+/**
+ * Narrows the tools of a request. If that removes the last one, also removes the `companions`, which APIs accept only
+ * with tools, and returns true.
+ */
 export function narrowTools(
   request: RequestDocument,
   narrow: Narrow,
   companions: readonly string[],
 ): boolean {
   const given = request.get('tools');
-  // Gemini takes one set of tools without a list around it.
+  // Gemini also accepts a single tool set without a list.
   const tools = isMap(given) ? [given] : listOf(given);
   const kept = narrowAll(tools, narrow);
   if (isSame(tools, kept)) return false;
@@ -22,7 +25,7 @@ export function narrowTools(
   return kept.length === 0;
 }
 
-/** Narrows the list in a field of `group`, whose items are tools or their names. Undefined where that takes its last one. */
+/** Narrows the list of tools or tool names in a field of `group`. Returns undefined if that removes the last one. */
 export function narrowGroup(group: Json, field: string, narrow: Narrow): Json | undefined {
   const tools = listOf(group[field]);
   const kept = narrowAll(tools, narrow);

@@ -1,12 +1,12 @@
-// The tool calls in a program that a model has written. Codex gives its newer models one tool, `exec`, whose input is JavaScript that
-// calls the others: `await tools.exec_command({ cmd: "ls" })`.
+// Finds the tool calls in a program that a model has written. Codex gives its newer models one tool, `exec`, whose
+// input is JavaScript that calls the others: `await tools.exec_command({ cmd: "ls" })`.
 
 import { isMap } from '../../../core/common/plain-value.ts';
 import { type Token, tokensOf } from './program-tokens.ts';
 
 export type ProgramCall = {
   readonly name: string;
-  /** A string stands under `input`, as that of a custom tool. Undefined where the program computes them. */
+  /** A string argument is put under `input`, as for a custom tool. Undefined if the program computes the arguments. */
   readonly args: Readonly<Record<string, unknown>> | undefined;
 };
 
@@ -20,8 +20,8 @@ const KEYWORDS: ReadonlyMap<string, boolean | null> = new Map([
 ]);
 
 /**
- * One call for each `tools.NAME` and `tools["NAME"]`, however often the program passes there. A tool that is reached in another way,
- * such as `tools[name]`, is not found. Takes linear time, and never throws.
+ * Returns one call for each `tools.NAME` and `tools["NAME"]` in the source, however often it would run. A tool that is
+ * reached in another way, such as `tools[name]`, is not found. Takes linear time, and never throws.
  */
 export function callsOfProgram(source: string): ProgramCall[] {
   const tokens = tokensOf(source);
@@ -35,7 +35,10 @@ function isCode(token: Token | undefined, text: string): boolean {
   return token?.text === text && token.kind !== 'string';
 }
 
-/** Each `const NAME = "text";` whose name occurs just once more, so that no other variable can have it. Models write patches so. */
+/**
+ * Finds each `const NAME = "text";` whose name occurs only once more, so it cannot be shadowed. Models write patches
+ * this way.
+ */
 function constantsOf(tokens: readonly Token[]): ReadonlyMap<string, string> {
   const occurrences = new Map<string, number>();
   const declared: [name: string, value: string][] = [];
@@ -50,7 +53,7 @@ function constantsOf(tokens: readonly Token[]): ReadonlyMap<string, string> {
   return new Map(declared.filter(([name]) => occurrences.get(name) === 2));
 }
 
-/** Reads what follows the word `tools`. Each method returns undefined for what is not a literal. */
+/** Parses the code after the word `tools`. Each method returns undefined for anything but a literal. */
 class CallReader {
   readonly #tokens: readonly Token[];
   readonly #constants: ReadonlyMap<string, string>;

@@ -1,4 +1,4 @@
-// Splits JavaScript into tokens, as far as is needed to tell code from strings and comments. Nothing is run.
+// Splits JavaScript into tokens, just enough to distinguish code from strings and comments. Nothing is run.
 
 /** The text of a string is its value. `other`: punctuation, a regular expression, a piece of a template with substitutions. */
 export type Token = { readonly kind: 'word' | 'number' | 'string' | 'other'; readonly text: string };
@@ -17,7 +17,7 @@ const ESCAPED: Readonly<Record<string, string>> = {
 /** After these a slash begins a regular expression; after others it divides. */
 const BEFORE_PATTERN = /^(?:[(,=:[!&|?{;>]|\$\{|return)$/;
 
-/** Takes linear time, and never throws. What is not closed reaches to the end. */
+/** Takes linear time, and never throws. An unclosed token extends to the end. */
 export function tokensOf(source: string): readonly Token[] {
   return new Tokenizer(source).read();
 }
@@ -74,7 +74,7 @@ class Tokenizer {
     while (this.#readThrough(['/', '[', '\n']).end === '[') this.#readThrough([']', '\n']);
   }
 
-  /** Up to and with the first of `ends` that no backslash escapes. */
+  /** Reads up to and including the first unescaped one of `ends`. */
   #readThrough(ends: readonly string[]): { readonly raw: string; readonly end: string } {
     const source = this.#source;
     const start = this.#at;

@@ -1,4 +1,4 @@
-// The body of a request, to be changed field by field. Fields, and items of lists, that stay keep their bytes.
+// A request body that can be edited field by field. Unchanged fields and list items keep their bytes.
 
 import { scanAgain } from '../json/json-outline.ts';
 import { JsonScan } from '../json/json-scan.ts';
@@ -13,7 +13,7 @@ export class RequestDocument {
   readonly #sources = new WeakMap<object, Buffer>();
   #isChanged = false;
 
-  /** `body`: a JSON object that its endpoint has parsed. */
+  /** `body` is a JSON object that its endpoint has already parsed. */
   constructor(body: Buffer) {
     this.#body = body;
     const scan = scanAgain(body);
@@ -24,7 +24,7 @@ export class RequestDocument {
     }
   }
 
-  /** Undefined where the field is absent. Not to be changed in place. */
+  /** Returns undefined if the field is absent. Do not mutate the result. */
   get(name: string): unknown {
     const bytes = this.#fields.get(name);
     if (bytes !== undefined && !this.#values.has(name)) this.#values.set(name, this.#parse(bytes));
@@ -40,7 +40,7 @@ export class RequestDocument {
     else this.#fields.set(name, this.#write(value));
   }
 
-  /** The very body where nothing was changed. */
+  /** Returns the original buffer if nothing was changed. */
   toBytes(): Buffer {
     if (!this.#isChanged) return this.#body;
     const fields = Array.from(this.#fields, ([name, value]) => [
@@ -58,7 +58,7 @@ export class RequestDocument {
     while (scan.nextItem()) {
       const source = takeValue(scan);
       const parsed = parseExactly(source.toString());
-      // What only a lenient server can read is kept for it.
+      // Keep the bytes of an item that only a lenient server can parse.
       const item = parsed === undefined ? {} : parsed;
       if (isMap(item)) this.#sources.set(item, source);
       items.push(item);

@@ -1,21 +1,21 @@
-// One message of an agent's history, as the answers that the provider really gave.
+// Splits one message in an agent's history back into the answers that the provider really gave.
 
 import { type Json, textOf } from '../json/json.ts';
 import { splitAtNotices } from './notice.ts';
 import type { WithheldCall, WithheldCalls } from './tool-dialect.ts';
 
-/** How an API writes the parts of a message. Text stands in a field `text`. */
+/** How an API writes the parts of a message. Text is always in the field `text`. */
 export type PartForms = {
   isCall(part: Json): boolean;
   signatureOf(part: Json): string;
 };
 
-/** `withheld`: its calls whose results the agent does not have. */
+/** `withheld` lists the answer's calls for which the agent has no result. */
 export type RestoredAnswer = { readonly parts: Json[]; readonly withheld: WithheldCall[] };
 
 type Piece = { readonly part: Json; readonly call?: WithheldCall };
 
-/** Undefined where nothing of these parts is known as withheld. */
+/** Restores the answers in a message. Returns undefined if the parts refer to no known withheld call. */
 export function restoreAnswers(
   parts: readonly Json[],
   withheld: WithheldCalls,
@@ -26,7 +26,8 @@ export function restoreAnswers(
   const answers: RestoredAnswer[] = [];
   let partsLeft = 0;
   for (const { part, call } of pieces) {
-    // An answer that was asked again had no call for the agent, whatever its client has dropped of it.
+    // If the model was asked again, the earlier answer had no call for the agent. So a call starts the next answer,
+    // even if the client dropped parts.
     const isOver = partsLeft === 0 || (Number.isFinite(partsLeft) && forms.isCall(part));
     if (isOver) answers.push({ parts: [], withheld: [] });
     answers.at(-1)?.parts.push(part);
@@ -43,7 +44,7 @@ function toPieces(part: Json, withheld: WithheldCalls, { signatureOf }: PartForm
   return pieces?.map(toPiece) ?? [{ part }, ...withheld.behind(signatureOf(part)).map(toPiece)];
 }
 
-/** Some clients move all text, and so the notices, before the calls. */
+/** Restores the order of the calls. Some clients move all text, including notices, before the calls. */
 function withCallsInOrder({ parts, withheld }: RestoredAnswer, { isCall }: PartForms): RestoredAnswer {
   const restored = new Set(withheld.map(({ part }) => part));
   const calls = parts.filter((part) => isCall(part) && !restored.has(part));
@@ -51,7 +52,7 @@ function withCallsInOrder({ parts, withheld }: RestoredAnswer, { isCall }: PartF
   return { parts: parts.map((part) => (isCall(part) && calls.shift()) || part), withheld };
 }
 
-/** The parts of the agent's next message with the missing results, each in the place of its call. */
+/** Inserts the missing results into the agent's next message, each at the position of its call. */
 export function withResults(
   parts: readonly Json[],
   withheld: readonly WithheldCall[],

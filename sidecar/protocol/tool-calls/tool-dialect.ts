@@ -1,17 +1,26 @@
-// How one model API speaks of tools. Each has a folder `tools/` with the same file names: reader.ts (answer -> tool calls), rewriter.ts
-// (notices in their place), history.ts (notices -> calls and error results), offers.ts (the tools of a request), dialect.ts.
+// The interface through which tool rules read and edit one model API. Each API has a folder `tools/` with the same file
+// names:
+// - dialect.ts: the `ToolDialect` object
+// - reader.ts: finds the tool calls in an answer
+// - rewriter.ts: replaces withheld calls with notices
+// - history.ts: turns notices back into calls and error results
+// - offers.ts: filters the tools in a request
 //
-// A part is a block, an item or a part of an answer, as the API writes it. A plain answer counts as a stream of one event.
+// A "part" is whatever the API calls a block, an item or a part of an answer. A plain answer counts as a stream of one
+// event.
 
 import type { Json } from '../json/json.ts';
 import type { Notice } from './notice.ts';
 import type { ProviderCalls } from './provider-calls.ts';
 import type { RequestDocument } from './request-document.ts';
 
-/** Tool calls could pass unseen. Its message is for the caller. */
+/** An answer cannot be parsed, so tool calls could pass unchecked. The message is shown to the client. */
 export class UnreadableAnswer extends Error {}
 
-/** Finds these words, and any letter that is escaped: that would hide them from us, and not from the client. */
+/**
+ * Matches these words, and also any escaped letter. An escape would hide a word from the sidecar, but not from the
+ * client.
+ */
 export function toMarker(words: RegExp): RegExp {
   return new RegExp(String.raw`${words.source}|\\u00[4-7]`);
 }
@@ -21,73 +30,73 @@ export type ToolCall = {
   readonly part: Json;
   /** See `namesOfTool`. */
   readonly names: readonly string[];
-  /** Undefined where they cannot be read. */
+  /** Undefined if the arguments cannot be read. */
   readonly args: Json | undefined;
-  /** Of its part in the stream; in a chat completion, of its choice. */
+  /** The index of its part in the stream. In a chat completion, the index of its choice. */
   readonly index: number;
-  /** Of a program: the calls that it makes. All are allowed with it, or none. */
+  /** For a program, the calls that it makes. They are allowed or withheld together with it. */
   readonly inner?: readonly Pick<ToolCall, 'names' | 'args'>[];
 };
 
-/** What the agent gets in place of each withheld call; undefined: nothing. */
+/** The notice that replaces each withheld call; undefined if the call is removed without one. */
 export type Notices = ReadonlyMap<ToolCall, Notice | undefined>;
 
-/** One answer of the provider, put together. */
+/** One assembled answer of the provider. */
 export type ModelAnswer = {
   readonly id: string;
   readonly parts: readonly Json[];
-  /** Where code of the model waits for the results. */
+  /** The container in which the model's code waits for the results. */
   readonly container?: string;
-  /** The model has stopped in order, with one answer: it can be asked to go on. */
+  /** The model stopped normally with a single answer, so it can be asked to continue. */
   readonly canGoOn: boolean;
 };
 
-/** Reads one answer. To find calls it needs only events with the marker, and all while `isInCall`. */
+/** Reads one answer. To find calls, it needs only the events that match the marker, and all events while `isInCall`. */
 export interface ToolCallReader {
-  /** The calls that are whole with this event. */
+  /** Returns the calls that this event completes. */
   read(event: Json): ToolCall[];
   /** The calls that the answer has left unfinished. */
   end(): ToolCall[];
   readonly isInCall: boolean;
-  /** Whole where it has read every event. */
+  /** The assembled answer. It is complete only if the reader has read every event. */
   readonly answer: ModelAnswer;
 }
 
-/** Writes the rest of a response from its first withheld call on. An event that stays as it is comes back as the same object. */
+/** Rewrites a response from its first withheld call on. An unchanged event is returned as the same object. */
 export interface AnswerRewriter {
-  /** `calls`: all that stand in these events. Those that end the answer are kept back. */
+  /** `calls` are all calls in these events. Events that end the answer are buffered until `end`. */
   rewrite(events: readonly Json[], calls: readonly ToolCall[], notices: Notices): Json[];
-  /** Another answer follows as part of the same one. */
+  /** Starts the next answer, which continues the same response. */
   goOn(): void;
-  /** The events that end it. `hasCalls`: the agent got a call. */
+  /** Returns the events that end the response. `hasCalls` is true if the agent received a call. */
   end(hasCalls: boolean): Json[];
 }
 
-/** A call that the agent never got, as later requests need it. */
+/** A withheld call, with what later requests need to restore it. */
 export type WithheldCall = {
   readonly part: Json;
   /** The error result for the model. */
   readonly result: Json;
-  /** Calls before it in its answer. */
+  /** The number of calls before it in its answer. */
   readonly callsBefore: number;
-  /** Set where the provider was asked again after it: the parts between it and the end of its answer. */
+  /** The number of parts after it in its answer. Set only if the model was asked again after this call. */
   readonly partsAfter?: number | undefined;
 };
 
-/** What a provider that keeps the conversation knows otherwise than the agent. */
+/** How a conversation that the provider stores differs from the agent's view of it. */
 export type Continuation = {
-  /** Of the last answer; the agent knows that of the first. */
+  /** The id of the last answer. The agent knows only the id of the first. */
   readonly answerId: string;
-  /** Those that the provider still waits for. */
+  /** The tool results that the provider is still waiting for. */
   readonly results: readonly Json[];
 };
 
-/** What is remembered, for one request. Each call is given out once. */
+/** Looks up withheld calls for one request. Each call is returned only once. */
 export interface WithheldCalls {
   ofNotice(id: string): WithheldCall | undefined;
-  /** Those that were left out without a notice behind the thinking with this signature. */
+  /** The calls that were removed without a notice, after the thinking with this signature. */
   behind(signature: string): WithheldCall[];
-  /** Some call of this agent was left out without a notice. */
+  /** Some call of this agent was removed without a notice. */
   readonly hasUnmarked: boolean;
 }
 
@@ -95,40 +104,46 @@ export interface WithheldCalls {
 export type Offer = {
   readonly names: readonly string[];
   readonly isRunByProvider: boolean;
-  /** It runs for every answer, and no answer says so. */
+  /** The tool runs for every answer, but answers do not report it. */
   readonly isAlwaysRun?: boolean;
 };
 
-/** Says which offers stay. A forced one that may not stay denies the request. */
+/** Returns whether an offered tool stays. If a forced tool may not stay, the request is denied. */
 export type OfferFilter = (offer: Offer, isForced: boolean) => boolean;
 
 export interface ToolDialect {
-  /** Stands in the keys of stored records. */
+  /** Part of the keys of stored records. */
   readonly name: string;
-  /** Found in every event that begins a tool call or reports one of the provider's. See `toMarker`. */
+  /** Matches every event that starts a tool call or reports a provider's call. See `toMarker`. */
   readonly marker: RegExp;
-  /** Found in requests that offer a tool of the provider although their cost is bounded. */
+  /** A text in requests that offer a provider tool although their cost is bounded. */
   readonly offerMarker?: string;
-  /** What keeps a client waiting in an event stream. */
+  /** The text that keeps a client waiting in an event stream. */
   readonly keepAlive: string;
-  /** Its events have a line `event: TYPE`. */
+  /** The API's events have a line `event: TYPE`. */
   readonly namesEvents: boolean;
   createReader(providerCalls?: ProviderCalls): ToolCallReader;
-  /** `answerId`: the one that the agent knows. `callsBefore`: calls that it has already. */
+  /** `answerId` is the id that the agent knows. `callsBefore` is the number of calls that it has already received. */
   createRewriter(answerId: string, callsBefore: number): AnswerRewriter;
   toResult(call: Json, error: string): Json;
   /** The call as it may be stored: without arguments, unless a signature in its answer may cover them. */
   toStored(call: Json, answer: ModelAnswer): Json;
-  /** Of a part that is thinking; else ''. */
+  /** The signature of a thinking part; '' for any other part. */
   signatureOf(part: Json): string;
-  /** The text of the answer is to be JSON, which a notice would break. */
+  /** Whether the request asks for JSON output, which a notice would break. */
   wantsJson(request: RequestDocument): boolean;
-  /** Turns notices back into calls and their results. Where a call is forgotten it keeps the request valid as far as the API allows. */
+  /**
+   * Turns notices back into calls and their results. If a call is no longer stored, keeps the request valid as far as
+   * the API permits.
+   */
   restore(request: RequestDocument, withheld: WithheldCalls): void;
-  /** Where the provider can keep the conversation: makes the request go on from what that has. */
+  /** For APIs that can store the conversation: edits the request to continue from the provider's state. */
   resume?(request: RequestDocument, continuation: Continuation): void;
-  /** Makes it the request that follows this answer and these results. */
+  /** Turns the request into the follow-up to this answer and these results. */
   askAgain(request: RequestDocument, answer: ModelAnswer, results: readonly Json[]): void;
-  /** True where the request demands a call of some tool, and all that it may choose from were taken out. */
+  /**
+   * Removes the tools that `keeps` rejects. Returns true if the request requires a tool call, and no tool is left to
+   * choose.
+   */
   filterOffers(request: RequestDocument, keeps: OfferFilter): boolean;
 }

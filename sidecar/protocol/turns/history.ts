@@ -1,4 +1,4 @@
-// The items of the history in a request, parsed one by one where they are asked for.
+// The items in a request's history, each parsed on demand.
 
 import type { Steps } from '../../../runtime/slices.ts';
 import { applySplices, type Splice } from '../json/body-splice.ts';
@@ -8,18 +8,21 @@ import type { JsonScan } from '../json/json-scan.ts';
 import { takeValue } from '../json/json-value.ts';
 import type { Piece, TurnDialect } from './turn-dialect.ts';
 
-/** Items that are looked at for the first message. They may belong to the last turn too, and are parsed once. */
+/**
+ * How many items are searched for the first user message. They are cached, because they may also belong to the last
+ * turn.
+ */
 export const MAX_FIRST_ITEMS = 8;
 
 export class History {
-  /** Its body is too long for one step. */
+  /** The body is too long for one step. */
   readonly needsPauses: boolean;
   readonly dialect: TurnDialect;
   readonly #scan: JsonScan;
   readonly #bounds: readonly number[];
   readonly #firstPieces: Piece[][] = [];
 
-  /** `scan`: of a body that its endpoint has parsed. `bounds`: its `itemBounds`. */
+  /** `scan` is of a body that its endpoint has already parsed. `bounds` is its `itemBounds`. */
   constructor(scan: JsonScan, dialect: TurnDialect, bounds: readonly number[]) {
     this.#bounds = bounds;
     this.needsPauses = scan.bytes.length > STEP_BYTES;
@@ -27,12 +30,12 @@ export class History {
     this.dialect = dialect;
   }
 
-  /** In items. */
+  /** The number of items. */
   get length(): number {
     return this.#bounds.length / 2;
   }
 
-  /** In bytes. */
+  /** The size of an item, in bytes. */
   sizeAt(at: number): number {
     return this.#endAt(at) - this.#startAt(at);
   }
@@ -51,7 +54,7 @@ export class History {
     return pieces;
   }
 
-  /** `withNote` of `ReadTurn`. It keeps nothing of what was parsed. */
+  /** Creates `ReadTurn.withNote`. The function retains nothing that was parsed. */
   toNoting(): (text: string) => Buffer {
     const last = this.length - 1;
     return withNote.bind(undefined, this.#scan.bytes, this.dialect, {
@@ -88,7 +91,7 @@ function withNote(
   return applySplices(body, [splice]);
 }
 
-/** Empty where a string in it is not valid. */
+/** Returns an empty item if it contains an invalid string. */
 function* takeItem(scan: JsonScan, start: number, end: number): Steps<Json> {
   try {
     const isLong = scan.outline?.parts.has(start);

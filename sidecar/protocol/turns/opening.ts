@@ -1,4 +1,5 @@
-// The hash of the first message of a user. It names the conversation in stored quarantines, so its value must never change.
+// Hashes a user's first message. The hash identifies the conversation in stored quarantines, so its value must never
+// change.
 
 import { crc32 } from 'node:zlib';
 import { hashString, mix, SEED } from '../../../core/common/hash-string.ts';
@@ -7,21 +8,21 @@ import type { Steps } from '../../../runtime/slices.ts';
 import { type History, MAX_FIRST_ITEMS } from './history.ts';
 import { type TurnDialect, textsOf } from './turn-dialect.ts';
 
-/** Either takes about a tenth of a millisecond. */
+/** Each of these steps takes about a tenth of a millisecond. */
 const HASH_STEP_LENGTH = 64 * 1_024;
 const CHECKSUM_STEP_BYTES = 256 * 1_024;
 
-/** Shorter items are hashed as fast as they are looked up. */
+/** Shorter items are not cached, because hashing them is as fast as a lookup. */
 const MIN_REMEMBERED_BYTES = 1_024;
 const REMEMBERED_ITEMS = 512;
 
 /**
- * Hashes of long first messages, by length and CRC-32 of their bytes. Every call of a conversation brings its first message again, and
- * that checksum is native, many times as fast as parsing and hashing.
+ * A cache of the hashes of long first messages, by their length and CRC-32. Every call in a conversation repeats its
+ * first message, and the native checksum is many times faster than parsing and hashing.
  */
 const remembered = new WeakMap<TurnDialect, RecentTable<number, string>>();
 
-/** SEED where none of the first items has a text of the user. */
+/** The hash of the first user message; SEED if none of the first items has user text. */
 export function* openingOf(history: History): Steps<number> {
   for (let at = 0; at < Math.min(history.length, MAX_FIRST_ITEMS); at += 1) {
     const isLong = history.sizeAt(at) >= MIN_REMEMBERED_BYTES;
@@ -58,7 +59,7 @@ function* keyOf(bytes: Buffer): Steps<string> {
   return `${bytes.length} ${checksum}`;
 }
 
-/** Undefined where it has no text of the user. */
+/** Undefined if the item has no user text. */
 function* hashOfItem(history: History, at: number): Steps<number | undefined> {
   let hash: number | undefined;
   for (const piece of yield* history.piecesAt(at)) {

@@ -1,26 +1,28 @@
-// How one model API writes the history of a conversation. Each has a file `turns.ts`.
+// The interface through which runaway detection reads one model API's history. Each API implements it in `turns.ts`.
 
 import { isMap, type Json, textOf } from '../json/json.ts';
 
-/** A part of an item of the history. `id` is '' where calls and results are paired by their order. */
+/** A part of a history item. `id` is '' if calls and results are paired by order. */
 export type Piece =
   | { readonly kind: 'call'; readonly id: string; readonly tool: string; readonly args: unknown }
-  /** Whatever else the model has written. */
+  /** Any other output of the model. */
   | { readonly kind: 'answer' }
   | { readonly kind: 'result'; readonly id: string; readonly content: unknown; readonly isFailure: boolean }
   | { readonly kind: 'message'; readonly content: unknown; readonly isOfUser: boolean };
 
 export interface TurnDialect {
   piecesOf(item: Json): Piece[];
-  /** How a text of ours gets behind the last item: in a new one, or in that item, unless that has no place for it. */
+  /** How the sidecar appends a note: as a new item, or joined to the last item if that can take it. */
   readonly note:
     | { readonly kind: 'added'; toItem(text: string): Json }
     | { readonly kind: 'joined'; toItem(text: string, last: Json): Json | undefined };
-  /** With a note its provider could refuse this request, or later ones. */
+  /** Whether a note could make the provider reject this request, or later ones. */
   barsNote?(request: Json): boolean;
 }
 
-/** A text, or blocks, or any JSON, as texts. Marks for the prompt cache are left out: they move from call to call. */
+/**
+ * Converts a text, blocks or any JSON to texts. Prompt cache markers are removed, because they move from call to call.
+ */
 export function textsOf(content: unknown): string[] {
   if (typeof content === 'string') return [content];
   if (Array.isArray(content)) return content.flatMap(textsOf);
@@ -29,7 +31,7 @@ export function textsOf(content: unknown): string[] {
   return [isText ? textOf(content.text) : JSON.stringify({ ...content, cache_control: undefined })];
 }
 
-/** For APIs that have no mark for a failure: does the result begin as frameworks write one? */
+/** For APIs without a failure flag: whether the result starts like a framework's error message. */
 export function readsAsFailure(content: unknown): boolean {
   return /^\W{0,4}(?:an )?error\b/i.test(textsOf(content)[0] ?? '');
 }

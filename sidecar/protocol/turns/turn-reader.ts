@@ -1,4 +1,5 @@
-// What a model request adds to its conversation. Of the history only the first message and the last turn are parsed.
+// Reads what a model request adds to its conversation. Only the first message and the last turn of the history are
+// parsed.
 
 import { crc32 } from 'node:zlib';
 import { saysItWaits } from '../../../core/approval/approval-words.ts';
@@ -10,21 +11,27 @@ import { History } from './history.ts';
 import { openingOf } from './opening.ts';
 import { type Piece, type TurnDialect, textsOf } from './turn-dialect.ts';
 
-/** Pieces that are looked at for the last turn. */
+/** The most pieces that are read for the last turn. */
 const MAX_PIECES = 1_024;
 
 export type ReadTurn = Turn & {
   /** A hash of the first message of the user. */
   readonly opening: number;
-  /** The one tool that all results are of. */
+  /** The tool that all calls in the last answer used; undefined if they differ. */
   readonly tool: string | undefined;
-  /** The body with this text at the end of its history; the same body where its provider could refuse this or later calls for that. */
+  /**
+   * Returns the body with this text appended to its history. Returns it unchanged if the provider could then reject
+   * this or later calls.
+   */
   withNote(text: string): Buffer;
 };
 
 type ToolCall = Extract<Piece, { kind: 'call' }>;
 
-/** From a scan of a body that its endpoint has parsed, and the `itemBounds` of its facts. Undefined where it has no history. Never throws. */
+/**
+ * Reads the turn from an already parsed body and its `itemBounds`. Returns undefined if it has no history. Never
+ * throws.
+ */
 export function* readTurnInSteps(
   scan: JsonScan,
   dialect: TurnDialect,
@@ -45,7 +52,7 @@ export function* readTurnInSteps(
   };
 }
 
-/** The last answer of the model, and what follows it. Neither where they are too long. */
+/** The model's last answer, and everything after it. Both are empty if they are too long. */
 function* lastTurn(history: History): Steps<{ answer: Piece[]; added: Piece[] }> {
   const { length } = history;
   const answer: Piece[] = [];
@@ -75,7 +82,8 @@ function* toNews(
   let results = 0;
   const callOf = (id: string): number => {
     results += 1;
-    // Without its call a result such as "ok" says nothing: its id makes it new.
+    // A result such as "ok" means nothing without its call. If the call is unknown, the id makes the result count as
+    // new.
     return (id === '' ? hashes[results - 1] : byId.get(id)) ?? hashOf(id);
   };
   const news: News[] = [];

@@ -1,4 +1,4 @@
-// POST /v1/messages behind the port that all endpoints share.
+// The `Endpoint` for POST /v1/messages.
 
 import type { Endpoint } from '../../protocol.ts';
 import { parseInSteps, parseRequest } from './request.ts';

@@ -1,4 +1,4 @@
-// Usage as the messages API reports it: in a plain answer, and in two kinds of event of a stream.
+// Reads the usage of the messages API, from a plain answer or from two kinds of stream event.
 
 import type { Usage } from '../../../../core/call/usage.ts';
 import { MAX_WORD_BYTES } from '../../read-answer/answer-shape.ts';
@@ -25,18 +25,18 @@ const INNER_KEYS = new KeyTable(INNER);
 const ITERATION_KEYS = new KeyTable([...TOKENS, ...WORDS, 'cache_creation', 'server_tool_use']);
 const USAGE_KEYS = new KeyTable([...ITERATION_KEYS.names, 'iterations']);
 
-/** What a usage object, or one of its iterations, says. */
+/** The fields of a usage object, or of one of its iterations. */
 type Said = { [Name in (typeof COUNTS)[number]]?: number | undefined } & {
   [Name in (typeof WORDS)[number]]?: string | undefined;
 };
 
 /**
- * Types of `iterations` that are billed and not in the counts around them. Those of messages are in them, except what a
- * model used that declined, so that another one answered: that is not billed.
+ * Types of `iterations` that are billed but not included in the top-level counts. Message iterations are included
+ * there. The exception is a model that declined so that another one answered, which is not billed.
  */
 const BILLED_BESIDE: ReadonlySet<string | undefined> = new Set(['compaction', 'advisor_message']);
 
-/** What was reported of one message: by its answer, or by the events of a stream one after the other. */
+/** The usage reported for one message, by a plain answer or by consecutive stream events. */
 export class MessageUsage implements UsageReport {
   usage: Usage | undefined = undefined;
   private known: Said = {};
@@ -62,8 +62,8 @@ export class MessageUsage implements UsageReport {
 }
 
 /**
- * Counts are cumulative, so the last one wins and none is added up. What is absent or null keeps its earlier value, and
- * so does an input of 0, with which some servers fill what they do not repeat.
+ * Counts are cumulative, so the last one wins. An absent or null field keeps its earlier value. So does an input count
+ * of 0, which some servers send for counts that they do not repeat.
  */
 function merge(known: Said, said: Said): Said {
   const merged: Said = {};
@@ -75,7 +75,7 @@ function merge(known: Said, said: Said): Said {
   return merged;
 }
 
-/** Takes the value of this member. */
+/** Consumes the value of this member. */
 function readMember(scan: JsonScan, said: Said, name: (typeof ITERATION_KEYS.names)[number]): void {
   switch (name) {
     case 'cache_creation':
@@ -96,7 +96,10 @@ function readMember(scan: JsonScan, said: Said, name: (typeof ITERATION_KEYS.nam
   }
 }
 
-/** Takes the value of `iterations`: those that are billed beside the message, or undefined when it is no list. */
+/**
+ * Consumes `iterations`. Returns those that are billed in addition to the message, or undefined if the value is not a
+ * list.
+ */
 function readIterations(scan: JsonScan): readonly Usage[] | undefined {
   if (scan.peek() !== OPEN_ARRAY) {
     scan.skip();
@@ -112,7 +115,7 @@ function readIterations(scan: JsonScan): readonly Usage[] | undefined {
   return beside;
 }
 
-/** Fast mode is priced as a tier. `us` is the one region that can be asked for; anything else is global. */
+/** Fast mode is priced as a tier. `us` is the only region that can be requested; anything else is global. */
 function toUsage(said: Said): Usage {
   const { speed, inference_geo: region } = said;
   return {
@@ -128,7 +131,7 @@ function toUsage(said: Said): Usage {
   };
 }
 
-/** The message with what is billed beside it. Searches are counted for all of it, and so in none of its parts. */
+/** Adds the separately billed iterations to the message. Searches count for the total, and not for any part. */
 function withParts(message: Usage, beside: readonly Usage[]): Usage {
   if (beside.length === 0) return message;
   const parts = [message, ...beside].map((part) => ({ ...part, webSearches: undefined }));

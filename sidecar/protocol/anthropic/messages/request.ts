@@ -1,4 +1,4 @@
-// The body of POST /v1/messages: what it says about its cost and its caller, in one pass and without a copy.
+// Parses the cost and the caller from the body of POST /v1/messages, in one pass and without copying.
 
 import { atOnce, type Steps } from '../../../../runtime/slices.ts';
 import { InputMeter } from '../../read-request/input-meter.ts';
@@ -41,14 +41,14 @@ const CONTEXT_FIELDS = new KeyTable(['edits']);
 export const RUN_BY_CALLER = /^(custom$|function$|bash_|text_editor_|computer_|memory_)/;
 
 /**
- * Reads a messages request. The user and the session come from `metadata.user_id`. The body is returned as the very
- * buffer that came: this API reports usage unasked.
+ * Parses a messages request. The user and the session come from `metadata.user_id`. The body needs no edit, because
+ * this API always reports usage.
  */
 export function parseInSteps(scan: JsonScan): Steps<ParsedRequest> {
   return parseBody(scan, FIELDS, new MessagesRequest(scan));
 }
 
-/** The same at once. */
+/** Like `parseInSteps`, but synchronous. */
 export function parseRequest(body: Buffer): ParsedRequest {
   return atOnce(parseInSteps(new JsonScan(body)));
 }
@@ -100,7 +100,7 @@ class MessagesRequest implements RequestReader<Field> {
         break;
       case 'thinking':
         return readObjectInSteps(scan, THINKING_FIELDS, () => {
-          // The API wants a cap above what is for thinking.
+          // The API requires a cap above the thinking budget.
           this.cap.least = 1 + (readCount(scan) ?? 0);
         });
       case 'mcp_servers':
@@ -142,7 +142,7 @@ class MessagesRequest implements RequestReader<Field> {
     };
   }
 
-  /** To compact a conversation the model reads it once more, and writes a summary beside the answer. */
+  /** Compaction makes the model read the conversation once more, and write a summary in addition to the answer. */
   private *readEdits(): Steps {
     const { scan } = this;
     if (scan.peek() !== OPEN_ARRAY) {

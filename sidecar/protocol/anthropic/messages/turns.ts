@@ -1,4 +1,4 @@
-// The history of a messages request.
+// The `TurnDialect` of the messages API: how to read its history.
 
 import { type Json, mapOf, mapsOf, textOf } from '../../json/json.ts';
 import type { Piece, TurnDialect } from '../../turns/turn-dialect.ts';
@@ -11,8 +11,8 @@ export const turns: TurnDialect = {
       : blocks.map((block) => ofCaller(block, role === 'user'));
   },
   note: { kind: 'added', toItem: (content) => ({ role: 'user', content }) },
-  // Thinking is signed with what stood before it, and later requests lack the note. A tool of the provider that waits for results takes
-  // nothing but them.
+  // The signature of thinking covers the earlier messages, and later requests would lack the note. A provider tool that
+  // waits for results accepts nothing else.
   barsNote: ({ thinking, messages }) =>
     (mapOf(thinking).type ?? 'disabled') !== 'disabled' ||
     mapsOf(messages).some(({ content }) =>

@@ -1,4 +1,4 @@
-// The answers of POST /v1/messages: where their usage is.
+// Reads the usage from the answers of POST /v1/messages.
 
 import { AnswerReader } from '../../read-answer/answer-reader.ts';
 import { shapeOf } from '../../read-answer/answer-shape.ts';
@@ -18,9 +18,9 @@ const EVENT = {
 } as const;
 
 /**
- * `message_start` brings the input and one token of output, each `message_delta` what there was in all up to then. So
- * `usage` of a stream that was cut before its `message_delta` has the true input and an output that is far too small:
- * whoever settles a cut stream takes the larger of that and what `outputBytes` says.
+ * `message_start` reports the input and one output token. Each `message_delta` reports the totals so far. So a stream
+ * that is cut before its `message_delta` reports the true input, but far too little output. Settlement then takes the
+ * larger of that and the estimate from `outputBytes`.
  */
 const STREAM: StreamShape = {
   event: shapeOf(EVENT),

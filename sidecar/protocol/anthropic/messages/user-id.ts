@@ -1,4 +1,5 @@
-// `metadata.user_id` names an end user; agents on Anthropic's tooling put their session into it as well.
+// Parses `metadata.user_id`. It names the end user, and agents built on Anthropic's tooling also put their session in
+// it.
 
 import { readFields } from '../../json/json-fields.ts';
 import { KeyTable } from '../../json/json-keys.ts';

@@ -1,10 +1,10 @@
-// embedContent and batchEmbedContents behind the port that all endpoints share.
+// The `Endpoint`s for embedContent and batchEmbedContents.
 
 import type { Endpoint } from '../../protocol.ts';
 import { parseBatch, parseBatchInSteps, parseInSteps, parseRequest } from './request.ts';
 import { createUsageReader } from './usage.ts';
 
-/** One text to embed. */
+/** The endpoint that embeds one text. */
 export function embedContent(model: string): Endpoint {
   return {
     parseRequest: (body) => parseRequest(body, model),
@@ -13,7 +13,7 @@ export function embedContent(model: string): Endpoint {
   };
 }
 
-/** Several at once. */
+/** The endpoint that embeds a batch of texts. */
 export function embedContents(model: string): Endpoint {
   return {
     parseRequest: (body) => parseBatch(body, model),

@@ -1,4 +1,4 @@
-// The bodies of embedContent and batchEmbedContents: what they say about their cost, in one pass and without a copy.
+// Parses the cost from the bodies of embedContent and batchEmbedContents, in one pass and without copying.
 
 import { atOnce, type Steps } from '../../../../runtime/slices.ts';
 import { InputMeter } from '../../read-request/input-meter.ts';
@@ -12,25 +12,25 @@ import { parseBody, type RequestReader } from '../../read-request/request-reader
 const OPEN_ARRAY = 0x5b;
 
 const CONTENT = new KeyTable(['content']);
-/** Each is the body of embedContent. */
+/** Each item of `requests` is a body of embedContent. */
 const REQUESTS = new KeyTable(['requests']);
 
-/** Reads one text to embed. There is no output, which is a cap of 0. */
+/** Parses a request to embed one text. It has no output, so its cap is 0. */
 export function parseInSteps(scan: JsonScan, model: string): Steps<ParsedRequest> {
   return parseBody(scan, CONTENT, new EmbeddingRequest(scan, model));
 }
 
-/** The same at once. */
+/** Like `parseInSteps`, but synchronous. */
 export function parseRequest(body: Buffer, model: string): ParsedRequest {
   return atOnce(parseInSteps(new JsonScan(body), model));
 }
 
-/** Reads several of them. Each is a message to the estimate. */
+/** Parses a batch of requests. The estimate counts each as one message. */
 export function parseBatchInSteps(scan: JsonScan, model: string): Steps<ParsedRequest> {
   return parseBody(scan, REQUESTS, new EmbeddingRequest(scan, model));
 }
 
-/** The same at once. */
+/** Like `parseBatchInSteps`, but synchronous. */
 export function parseBatch(body: Buffer, model: string): ParsedRequest {
   return atOnce(parseBatchInSteps(new JsonScan(body), model));
 }

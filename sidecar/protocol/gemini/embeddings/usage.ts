@@ -1,4 +1,4 @@
-// The answers of embedContent and batchEmbedContents: where their usage is. Older models report none.
+// Reads the usage from the answers of embedContent and batchEmbedContents. Older models report none.
 
 import { AnswerReader } from '../../read-answer/answer-reader.ts';
 import { shapeOf } from '../../read-answer/answer-shape.ts';
@@ -6,7 +6,7 @@ import { readerFor } from '../../read-answer/encoded-reader.ts';
 import type { AnswerHead, Asked, UsageReader } from '../../protocol.ts';
 import { TokenUsage } from '../token-usage.ts';
 
-/** The vectors are no output: nothing in the answer is text that the model wrote. */
+/** The vectors do not count as output, because the model generates no text. */
 const ANSWER = shapeOf({
   embedding: 'result',
   embeddings: 'result',

@@ -1,4 +1,4 @@
-// generateContent and streamGenerateContent behind the port that all endpoints share.
+// The `Endpoint` for generateContent and streamGenerateContent.
 
 import type { Endpoint } from '../../protocol.ts';
 import { parseInSteps, parseRequest } from './request.ts';

@@ -1,5 +1,5 @@
-// The body of generateContent: what it says about its cost, in one pass and without a copy. The API takes each field under
-// two names, as JSON and as protocol buffers write it.
+// Parses the cost from the body of generateContent, in one pass and without copying. The API accepts each field in both
+// camelCase and snake_case.
 
 import { atOnce, type Steps } from '../../../../runtime/slices.ts';
 import { InputMeter } from '../../read-request/input-meter.ts';
@@ -46,12 +46,12 @@ const OPEN_OBJECT = 0x7b;
 
 const FUNCTIONS = new KeyTable(['functionDeclarations', 'function_declarations']);
 
-/** Reads a request to this model. The body is returned as the very buffer that came: this API reports usage unasked. */
+/** Parses a request to this model. The body needs no edit, because this API always reports usage. */
 export function parseInSteps(scan: JsonScan, model: string, stream: boolean): Steps<ParsedRequest> {
   return parseBody(scan, FIELDS, new GenerateRequest(scan, model, stream));
 }
 
-/** The same at once. */
+/** Like `parseInSteps`, but synchronous. */
 export function parseRequest(body: Buffer, model: string, stream: boolean): ParsedRequest {
   return atOnce(parseInSteps(new JsonScan(body), model, stream));
 }
@@ -62,7 +62,7 @@ class GenerateRequest implements RequestReader<Field> {
   private readonly input: InputMeter;
   private readonly model: string;
   private readonly stream: boolean;
-  /** Of one candidate, thoughts included: a thinking budget is spent within it. */
+  /** The cap for one candidate. It includes the thinking budget. */
   private readonly cap: OutputFields;
   private candidates = 1;
   private hasCachedContent = false;

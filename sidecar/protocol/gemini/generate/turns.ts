@@ -1,4 +1,4 @@
-// The history of a request to generate content.
+// The `TurnDialect` of generateContent: how to read its history.
 
 import { isMap, type Json, mapOf, mapsOf, textOf } from '../../json/json.ts';
 import type { Piece, TurnDialect } from '../../turns/turn-dialect.ts';
@@ -10,7 +10,7 @@ export const turns: TurnDialect = {
   note: { kind: 'added', toItem: (text) => ({ role: 'user', parts: [{ text }] }) },
 };
 
-// Clients make up ids for results whose calls have none, so both are paired by their order, as the API does.
+// Clients invent ids for results whose calls have none. So calls and results are paired by order, as the API does.
 
 function toCalls(part: Json): Piece[] {
   const call = fieldOf(part, 'functionCall');

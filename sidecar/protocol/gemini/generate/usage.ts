@@ -1,4 +1,4 @@
-// The answers of generateContent: where their usage is.
+// Reads the usage from the answers of generateContent.
 
 import { AnswerReader } from '../../read-answer/answer-reader.ts';
 import { shapeOf } from '../../read-answer/answer-shape.ts';
@@ -8,10 +8,10 @@ import type { AnswerHead, Asked, UsageReader } from '../../protocol.ts';
 import { StreamReader, type StreamShape } from '../../read-answer/stream-reader.ts';
 import { TokenUsage } from '../token-usage.ts';
 
-/** Beside the text of the model, parts hold its media and what it wants back unread. */
+/** Besides text, parts contain media and opaque signatures, which do not count as text. */
 const PARTS = shapeOf({ thoughtSignature: 'result', inlineData: 'result' }, 'text');
 
-/** An answer, and each chunk of a stream: an event, or without `alt=sse` an item of one list. */
+/** The shape of an answer, and of each chunk of a stream. A chunk is an event or, without `alt=sse`, a list item. */
 const ANSWER = shapeOf({
   candidates: shapeOf({
     content: shapeOf({ parts: PARTS }),

@@ -1,4 +1,4 @@
-// POST /chat/completions behind the port that all endpoints share.
+// The `Endpoint` for POST /chat/completions.
 
 import type { Endpoint } from '../../protocol.ts';
 import { parseInSteps, parseRequest } from './request.ts';

@@ -1,4 +1,4 @@
-// Takes the usage event that only we asked for out of a stream, and leaves every other byte where and when it was.
+// Removes from a stream the usage event that only the sidecar asked for. All other bytes keep their order and timing.
 
 import { ChunkSpan } from '../../read-answer/chunk-span.ts';
 import { spaceEnd } from '../../json/json-tokens.ts';
@@ -13,23 +13,23 @@ const OPEN_OBJECT = 0x7b;
 const CHOICES = new KeySearch('choices');
 const EMPTY = Buffer.alloc(0);
 
-/** An event that is not whole yet is held back at most this far. */
+/** The most bytes of an incomplete event that are buffered. */
 const MAX_HELD_BYTES = MAX_EVENT_BYTES;
 
 /**
- * Cuts the extra events out of one stream. Whole events leave with the chunk that they came in. Only the part of an event
- * that has no end yet is held back, and only while it could be the extra one: up to a non-empty `choices`, and for at most
- * 64 KiB. No client could act on such a part, because an event counts from its empty line on.
+ * Removes the extra events from one stream. Complete events are passed on with the chunk in which they arrived. An
+ * incomplete event is buffered only while it could be the extra one: until a non-empty `choices`, and for at most 64
+ * KiB. That delays no client, because an event takes effect only at its empty line.
  */
 export class ExtraEventFilter implements EventFilter {
-  /** The extra events of this chunk: where in the stream each begins and ends. */
+  /** The start and end offsets, in the stream, of this chunk's extra events. */
   private cuts: (readonly [from: number, to: number])[] = [];
   private readonly held = new ChunkSpan(MAX_HELD_BYTES);
-  /** Where in the stream the held part begins; -1 when nothing is held. */
+  /** The stream offset of the buffered bytes; -1 if nothing is buffered. */
   private heldFrom = -1;
-  /** Where in the stream the event began of which a part has left; -1 when there was none. */
+  /** The stream offset of the last event that was partly passed on; -1 if there was none. */
   private passedFrom = -1;
-  /** The event without end that was searched for `choices`, and how far. */
+  /** The offset of the incomplete event that was searched for `choices`, and how far it was searched. */
   private searchedFrom = -1;
   private searchedTo = 0;
 
@@ -63,7 +63,7 @@ export class ExtraEventFilter implements EventFilter {
     return this.withoutCuts(held, this.heldFrom);
   }
 
-  /** From where on the stream stays here for now; `total` when nothing does. */
+  /** The stream offset from which to buffer; `total` to buffer nothing. */
   private holdFrom(events: SseEvents): number {
     const { from, total } = events;
     if (from < 0 || from === this.passedFrom) return total;
@@ -72,7 +72,7 @@ export class ExtraEventFilter implements EventFilter {
     return total;
   }
 
-  /** False when the event without end is another one for certain. */
+  /** False if the incomplete event is certainly not the extra one. */
   private couldBeExtra({ bytes, start, end, from, isLong }: SseEvents): boolean {
     if (isLong) return false;
     const json = spaceEnd(bytes, start, end);

@@ -4,7 +4,9 @@ import type { Endpoint, ParsedRequest } from '../../protocol.ts';
 import { chat } from './endpoint.ts';
 import { parseInSteps, parseRequest } from './request.ts';
 
-/** `toModel` gives the name that limits and prices know, from that of the body ('' without one). The body stays as it is. */
+/**
+ * `toModel` maps the model in the body ('' if absent) to the name that limits and prices use. The body is not changed.
+ */
 export function hostedChat(toModel: (written: string) => string): Endpoint {
   const renamed = (parsed: ParsedRequest): ParsedRequest => {
     if (parsed.kind === 'invalid') return parsed;

@@ -1,4 +1,5 @@
-// The body of POST /chat/completions, and of its older form POST /completions: what it says about its cost and its caller, in one pass and without a copy.
+// Parses the cost and the caller from the body of POST /chat/completions or the older POST /completions, in one pass
+// and without copying.
 
 import { atOnce, type Steps } from '../../../../runtime/slices.ts';
 import type { Splice } from '../../json/body-splice.ts';
@@ -33,23 +34,27 @@ const FIELDS = new KeyTable([
   'web_search_options',
 ]);
 
-/** The models of OpenAI itself take `max_completion_tokens`, and the newer ones nothing else; other servers know `max_tokens`. */
+/**
+ * OpenAI's own models accept `max_completion_tokens`, and the newer ones accept only that. Other servers use
+ * `max_tokens`.
+ */
 const TAKES_COMPLETION_TOKENS = /^(ft:)?(gpt-(?!oss)|chatgpt-|o\d)/;
 
 type Field = (typeof FIELDS.names)[number];
 
 /**
- * Reads a completions request, with messages or with prompts.
+ * Parses a completions request, with messages or with prompts.
  *
- * The output cap is the larger of `max_tokens` and `max_completion_tokens`, times the larger of `n` and `best_of`, for each prompt:
- * with two names for one thing, the provider may obey either. The user is `safety_identifier`, else `user`; the session is
- * `prompt_cache_key`. Of a streamed request that does not ask for usage, `usageSplice` says how it would.
+ * The output cap is the larger of `max_tokens` and `max_completion_tokens`, because the provider may obey either. It is
+ * multiplied by the larger of `n` and `best_of`, and by the number of prompts. The user is `safety_identifier`, else
+ * `user`. The session is `prompt_cache_key`. For a stream that does not ask for usage, `usageSplice` is the edit that
+ * adds the option.
  */
 export function parseInSteps(scan: JsonScan): Steps<ParsedRequest> {
   return parseBody(scan, FIELDS, new ChatRequest(scan));
 }
 
-/** The same at once. */
+/** Like `parseInSteps`, but synchronous. */
 export function parseRequest(body: Buffer): ParsedRequest {
   return atOnce(parseInSteps(new JsonScan(body)));
 }

@@ -1,4 +1,4 @@
-// The history of a chat completion request.
+// The `TurnDialect` of chat completions: how to read their history.
 
 import { type Json, mapOf, mapsOf, textOf } from '../../json/json.ts';
 import { type Piece, readsAsFailure, type TurnDialect } from '../../turns/turn-dialect.ts';
@@ -12,7 +12,7 @@ export const turns: TurnDialect = {
       ? [{ kind: 'result', id: textOf(id), content, isFailure: readsAsFailure(content) }]
       : [{ kind: 'message', content, isOfUser: role === 'user' }];
   },
-  // Some compatible servers refuse a user's message behind a tool's, or behind another one of the user.
+  // Some compatible servers reject a user message that follows a tool message or another user message.
   note: {
     kind: 'joined',
     toItem: (text, { content, ...last }) => {

@@ -1,4 +1,5 @@
-// The chunk that a stream has only because usage was asked for. Some servers send their last chunk unasked, and say more in it.
+// Recognizes the chunk that a stream has only because usage was requested. Some servers always send a final chunk, with
+// more in it.
 
 import { KeyTable } from '../../json/json-keys.ts';
 import { JsonScan } from '../../json/json-scan.ts';
@@ -28,8 +29,8 @@ const USUAL = new KeyTable([
 const NEEDED = (1 << USUAL.names.indexOf('choices')) | (1 << USUAL.names.indexOf('usage'));
 
 /**
- * True where `choices` is empty, `usage` is an object, and there is no moderation result, no error, no unusual field and none twice. The
- * JSON of the chunk is `bytes[start, end)`.
+ * True if `choices` is empty, `usage` is an object, and the chunk has no moderation result, error, unknown field or
+ * duplicate field. The chunk's JSON is `bytes[start, end)`.
  */
 export function isUsageChunk(bytes: Buffer, start: number, end: number): boolean {
   const scan = new JsonScan(bytes, start, end);
@@ -43,7 +44,7 @@ export function isUsageChunk(bytes: Buffer, start: number, end: number): boolean
   return scan.atEnd() && (seen & NEEDED) === NEEDED;
 }
 
-/** Takes the value of a field; false where the usage chunk cannot have it. */
+/** Consumes the value of a field. Returns false if the usage chunk cannot have this value. */
 function takeValue(scan: JsonScan, field: (typeof USUAL.names)[number] | undefined): boolean {
   const first = scan.peek();
   const from = scan.pos;

@@ -1,4 +1,4 @@
-// How to ask the provider for usage in a stream whose caller did not, where there is exactly one way to read its body.
+// Builds the edit that makes a streamed request ask for usage, if the client did not and the body is unambiguous.
 
 import type { Steps } from '../../../../runtime/slices.ts';
 import type { Splice } from '../../json/body-splice.ts';
@@ -13,8 +13,8 @@ const OPEN_OBJECT = 0x7b;
 const OPTION_KEYS = new KeyTable(['include_usage']);
 
 /**
- * Takes the value of `stream_options`. Returns the splice that makes it ask for usage; undefined when it already does,
- * or when what it asks for is not clear (the provider will say so).
+ * Consumes the value of `stream_options`. Returns the splice that makes it ask for usage. Returns undefined if it
+ * already does, or if the value is invalid, which the provider will report.
  */
 export function* readStreamOptions(scan: JsonScan): Steps<Splice | undefined> {
   const first = scan.peek();

@@ -1,4 +1,4 @@
-// The answers of POST /chat/completions: where their usage is.
+// Reads the usage from the answers of POST /chat/completions.
 
 import { AnswerReader } from '../../read-answer/answer-reader.ts';
 import { createEitherReader } from '../../read-answer/either-reader.ts';
@@ -9,8 +9,8 @@ import { CHAT_ANSWER, CHAT_STREAM } from './chat-usage.ts';
 import { ExtraEventFilter } from './extra-event.ts';
 
 /**
- * A reader for one answer, plain or streamed. Where we asked for the usage event ourselves it is taken
- * out of the stream, unless the answer is encoded (see EncodedReader: the proxy must ask for `identity` then).
+ * A reader for one answer, plain or streamed. If the sidecar asked for the usage event, the reader removes it from the
+ * stream. That is impossible in a compressed answer (see `EncodedReader`).
  */
 export function createUsageReader(asked: Asked, head: AnswerHead): UsageReader {
   const report = new LastUsage(readTokenUsage);

@@ -1,4 +1,4 @@
-// POST /embeddings behind the port that all endpoints share.
+// The `Endpoint` for POST /embeddings.
 
 import type { Endpoint } from '../../protocol.ts';
 import { parseInSteps, parseRequest } from './request.ts';

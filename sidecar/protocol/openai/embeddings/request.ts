@@ -1,4 +1,4 @@
-// The body of POST /embeddings: what it says about its cost and its caller, in one pass and without a copy.
+// Parses the cost and the caller from the body of POST /embeddings, in one pass and without copying.
 
 import { atOnce, type Steps } from '../../../../runtime/slices.ts';
 import { InputMeter } from '../../read-request/input-meter.ts';
@@ -13,14 +13,14 @@ const FIELDS = new KeyTable(['model', 'input', 'user']);
 type Field = (typeof FIELDS.names)[number];
 
 /**
- * Reads an embeddings request. Each text is a message to the estimate, and each token number a token. There is no
- * output, which is a cap of 0. The body is returned as the very buffer that came: this API reports usage unasked.
+ * Parses an embeddings request. The estimate counts each text as a message, and each token id as a token. There is no
+ * output, so the cap is 0. The body needs no edit, because this API always reports usage.
  */
 export function parseInSteps(scan: JsonScan): Steps<ParsedRequest> {
   return parseBody(scan, FIELDS, new EmbeddingsRequest(scan));
 }
 
-/** The same at once. */
+/** Like `parseInSteps`, but synchronous. */
 export function parseRequest(body: Buffer): ParsedRequest {
   return atOnce(parseInSteps(new JsonScan(body)));
 }

@@ -1,4 +1,4 @@
-// The answers of POST /embeddings: where their usage is.
+// Reads the usage from the answers of POST /embeddings.
 
 import type { Usage } from '../../../../core/call/usage.ts';
 import { AnswerReader } from '../../read-answer/answer-reader.ts';
@@ -11,7 +11,7 @@ import type { AnswerHead, Asked, UsageReader } from '../../protocol.ts';
 import { readTokens } from '../../token-count.ts';
 import { LastUsage } from '../token-usage.ts';
 
-/** The vectors are no output: nothing in the answer is text that the model wrote. */
+/** The vectors do not count as output, because the model generates no text. */
 const ANSWER = shapeOf({ data: 'result', usage: 'usage', error: 'error' });
 
 const COUNTS = new KeyTable(['prompt_tokens', 'total_tokens']);

@@ -1,4 +1,4 @@
-// The conversation that a response continues: its id, or an object with it.
+// Reads the conversation that a response continues: an id, or an object with an id.
 
 import type { Steps } from '../../../../runtime/slices.ts';
 import { readFieldsInSteps } from '../../json/json-fields.ts';
@@ -9,7 +9,7 @@ import { readId } from '../../read-request/request-fields.ts';
 const OPEN_OBJECT = 0x7b;
 const KEYS = new KeyTable(['id']);
 
-/** Takes the value of `conversation`: its id, or undefined for null and for one without id. */
+/** Consumes the value of `conversation`. Returns its id, or undefined if it is null or has none. */
 export function* readConversation(scan: JsonScan): Steps<string | undefined> {
   if (scan.peek() !== OPEN_OBJECT) return readId(scan);
   let id: string | undefined;

@@ -1,4 +1,4 @@
-// POST /responses behind the port that all endpoints share.
+// The `Endpoint` for POST /responses.
 
 import type { Endpoint } from '../../protocol.ts';
 import { parseInSteps, parseRequest } from './request.ts';

@@ -1,4 +1,4 @@
-// The body of POST /responses: what it says about its cost and its caller, in one pass and without a copy.
+// Parses the cost and the caller from the body of POST /responses, in one pass and without copying.
 
 import { UNREADABLE_MODEL } from '../../../../core/call/call.ts';
 import { atOnce, type Steps } from '../../../../runtime/slices.ts';
@@ -30,7 +30,7 @@ const FIELDS = new KeyTable([
 ]);
 type Field = (typeof FIELDS.names)[number];
 
-/** The API takes no smaller one. */
+/** The API accepts no smaller cap. */
 const LEAST_CAP = 16;
 
 /** Tools of any other type (searches, interpreters, remote servers) are run by the provider within the call. */
@@ -46,17 +46,17 @@ export const RUN_BY_CALLER: ReadonlySet<string> = new Set([
 ]);
 
 /**
- * Reads a responses request. The user is `safety_identifier`, else `user`; the session is `prompt_cache_key`, else the
- * conversation. The body is returned as the very buffer that came: this API reports usage unasked.
+ * Parses a responses request. The user is `safety_identifier`, else `user`. The session is `prompt_cache_key`, else the
+ * conversation. The body needs no edit, because this API always reports usage.
  *
- * A conversation, an earlier response, a stored prompt, an item that is only pointed to and what the tools of the
- * provider find are input that the body does not show: `features.references` counts them.
+ * `features.references` counts input that is not in the body: a conversation, an earlier response, a stored prompt, a
+ * referenced item, and the results of provider tools.
  */
 export function parseInSteps(scan: JsonScan): Steps<ParsedRequest> {
   return parseBody(scan, FIELDS, new ResponsesRequest(scan));
 }
 
-/** The same at once. */
+/** Like `parseInSteps`, but synchronous. */
 export function parseRequest(body: Buffer): ParsedRequest {
   return atOnce(parseInSteps(new JsonScan(body)));
 }
@@ -131,7 +131,7 @@ class ResponsesRequest implements RequestReader<Field> {
   facts(closingBrace: number): RequestFacts {
     this.cap.closingBrace = closingBrace;
     const call = toModelCall({
-      // A stored prompt may name it: then it is known from the answer.
+      // A stored prompt may name the model, which is then known only from the answer.
       model: this.model === '' && this.hasStoredPrompt ? UNREADABLE_MODEL : this.model,
       maxOutputTokens: this.cap.tokens,
       isUnbounded: this.runsTools,

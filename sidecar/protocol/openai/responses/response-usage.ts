@@ -1,4 +1,4 @@
-// Usage as responses report it: in a plain answer, and in the events of a stream that bring the whole response.
+// Reads the usage of the responses API, from a plain answer or from the stream events that contain the whole response.
 
 import type { Usage } from '../../../../core/call/usage.ts';
 import { type SearchCount, shapeOf } from '../../read-answer/answer-shape.ts';
@@ -14,7 +14,7 @@ import { readTokenUsage } from '../token-usage.ts';
 const TOOLS = new KeyTable(['web_search']);
 const SEARCHES = new KeyTable(['num_requests']);
 
-/** The last report of tokens, and of the web searches that are billed beside them. */
+/** The last reported tokens, and the web searches that are billed in addition. */
 export class ResponseUsage implements UsageReport {
   private tokens: Usage | undefined = undefined;
   private webSearches: number | undefined = undefined;
@@ -60,8 +60,8 @@ const STATE = {
 } as const;
 
 /**
- * `tool_usage` has no file searches, and may be left out. Then each call of the web search is billed, but for those that only read
- * a page.
+ * `tool_usage` does not include file searches, and may be absent. Then each web search call is billed, except those
+ * that only read a page.
  */
 const countItem: SearchCount = (type, searches) => {
   if (type === 'web_search_call') searches.webSearches += 1;

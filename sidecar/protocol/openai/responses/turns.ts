@@ -1,4 +1,4 @@
-// The history of a request for a response.
+// The `TurnDialect` of the responses API: how to read its history.
 
 import { type Json, textOf } from '../../json/json.ts';
 import { type Piece, readsAsFailure, type TurnDialect } from '../../turns/turn-dialect.ts';

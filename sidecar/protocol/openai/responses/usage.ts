@@ -1,4 +1,4 @@
-// The answers of POST /responses, and of asking for a response later: where their usage is, and whether it is final.
+// Reads the usage, and whether it is final, from the answers of POST /responses and of later polls.
 
 import { AnswerReader } from '../../read-answer/answer-reader.ts';
 import { createEitherReader } from '../../read-answer/either-reader.ts';

@@ -1,4 +1,4 @@
-// How messages speak of tools.
+// The `ToolDialect` of the messages API.
 
 import { isMap, mapOf } from '../../../json/json.ts';
 import { type ToolDialect, toMarker } from '../../../tool-calls/tool-dialect.ts';

@@ -1,4 +1,4 @@
-// The messages of a request, with the calls that were withheld and their error results.
+// Restores withheld calls and their error results in the messages of a request.
 
 import { isMap, type Json, listOf, mapOf, mapsOf, textOf } from '../../../json/json.ts';
 import { hasNotice } from '../../../tool-calls/notice.ts';
@@ -55,7 +55,10 @@ function restoreMessage(message: Json, withheld: WithheldCalls): [Json, readonly
   return answers.map((answer) => [{ ...message, content: answer.parts }, answer.withheld]);
 }
 
-/** Thinking of two answers may not stand in one message: behind a notice whose call is forgotten, the later one stays. */
+/**
+ * One message must not contain the thinking of two answers. After a notice whose call is no longer stored, keeps only
+ * the later thinking.
+ */
 function withOneThinking(message: Json): Json {
   const blocks = blocksOf(message);
   const lastThinking = blocks.findLastIndex(isThinking);
@@ -86,7 +89,7 @@ export function askAgain(
     resume(request, { answerId: id, results });
     return;
   }
-  // The API writes blank text, and does not take it.
+  // The API generates blank text blocks, but rejects them as input.
   const content = parts.filter((block) => block.type !== 'text' || textOf(block.text).trim() !== '');
   request.set('messages', [
     ...listOf(request.get('messages')),

@@ -1,4 +1,4 @@
-// The tools and MCP servers that a request for a message offers.
+// Filters the tools and MCP servers that a messages request offers.
 
 import { namesOfTool } from '../../../../../core/call/tool-name.ts';
 import { type Json, mapOf, mapsOf, textOf } from '../../../json/json.ts';
@@ -27,7 +27,7 @@ export function filterOffers(request: RequestDocument, keeps: OfferFilter): bool
   return narrowTools(request, narrow, ['tool_choice']) && choice.type === 'any';
 }
 
-/** Only the tools that the request names are known. */
+/** Only the tools that the request names can be checked. */
 function narrowToolset(toolset: Json, keeps: OfferFilter): Json {
   const configs = mapOf(toolset.configs);
   const server = textOf(toolset.mcp_server_name);

@@ -1,4 +1,4 @@
-// The tool calls of a message: blocks of type tool_use, whole at their content_block_stop.
+// Finds the tool calls in a message: blocks of type tool_use, which are complete at their content_block_stop.
 
 import { namesOfTool } from '../../../../../core/call/tool-name.ts';
 import {
@@ -13,7 +13,7 @@ import {
 import { namesOfProviderTool, type ProviderCalls } from '../../../tool-calls/provider-calls.ts';
 import type { ModelAnswer, ToolCall, ToolCallReader } from '../../../tool-calls/tool-dialect.ts';
 
-/** `input`: the JSON text of its deltas. */
+/** `input` is the JSON text of the block's deltas. */
 type Block = { readonly part: Record<string, unknown>; input: string };
 
 export class MessageReader implements ToolCallReader {
@@ -65,7 +65,7 @@ export class MessageReader implements ToolCallReader {
     return [...this.#openCalls].flatMap((index) => this.#stop(index));
   }
 
-  /** Calls that code of the model makes stand whole in message_start. */
+  /** Calls that the model's own code makes arrive complete in message_start. */
   #readMessage({ id, stop_reason, usage, content, container }: Json): ToolCall[] {
     this.#id ||= textOf(id);
     this.#stopReason = stop_reason ?? this.#stopReason;
@@ -76,7 +76,7 @@ export class MessageReader implements ToolCallReader {
     return mapsOf(content).flatMap((block, index) => [...this.#start(index, block), ...this.#stop(index)]);
   }
 
-  /** Returns the call that was left open under the same number. */
+  /** Starts a block. Returns any call that was left open at the same index. */
   #start(index: number, block: Json): ToolCall[] {
     const unfinished = this.#stop(index);
     const name = textOf(block.name);

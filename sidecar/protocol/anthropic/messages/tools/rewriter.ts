@@ -1,4 +1,4 @@
-// A message with a text block in the place of each withheld call.
+// Rewrites a message, replacing each withheld call with a text block.
 
 import { type Json, mapOf, mapsOf, numberOf } from '../../../json/json.ts';
 import type { Notice } from '../../../tool-calls/notice.ts';
@@ -9,11 +9,11 @@ type NoticesByIndex = ReadonlyMap<number, Notice | undefined>;
 
 export class MessageRewriter implements AnswerRewriter {
   readonly #numbers = new PartNumbers();
-  /** Of plain answers. */
+  /** The content blocks of plain answers. */
   readonly #content: Json[] = [];
   readonly #id: string;
   #isFirst = true;
-  /** Of a later message_start, which the agent does not get. */
+  /** The usage in a later message_start, an event that the agent does not get. */
   #startUsage: Json = {};
   #closing: Json[] = [];
 
@@ -56,7 +56,7 @@ export class MessageRewriter implements AnswerRewriter {
     const message = mapOf(event.message);
     const blocks = this.#blocksOf(message, notices).flatMap(([index, block]) => toEvents(index, block));
     const { stop_reason, container, usage } = message;
-    // A message that is whole at its start has no message_delta.
+    // A message that is complete in message_start has no message_delta.
     if (typeof stop_reason === 'string')
       this.#closing.push({ type: 'message_delta', delta: { stop_reason, container }, usage });
     if (this.#isFirst)
@@ -65,7 +65,7 @@ export class MessageRewriter implements AnswerRewriter {
     return blocks;
   }
 
-  /** With the agent's number of each. */
+  /** The blocks of a message, each with the index that the agent sees. */
   #blocksOf(message: Json, notices: NoticesByIndex): [number, Json][] {
     return mapsOf(message.content).flatMap((block, index) =>
       notices.has(index) ? this.#replace(index, notices.get(index)) : [[this.#numbers.of(index), block]],

@@ -1,4 +1,4 @@
-// How Gemini speaks of tools.
+// The `ToolDialect` of the Gemini API.
 
 import { mapOf } from '../../../json/json.ts';
 import { type ToolDialect, toMarker } from '../../../tool-calls/tool-dialect.ts';
@@ -11,7 +11,7 @@ import { fieldOf, nameIn } from './spelling.ts';
 export const tools: ToolDialect = {
   name: 'gemini/generate',
   marker: toMarker(/functionCall"|executableCode"|webSearchQueries"|urlMetadata"/),
-  // Its SDKs take a comment for an error.
+  // Gemini's SDKs treat an SSE comment as an error.
   keepAlive: '\r\n\r\n',
   namesEvents: false,
   createReader: (providerCalls) => new ContentReader(providerCalls),

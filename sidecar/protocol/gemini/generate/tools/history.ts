@@ -1,4 +1,4 @@
-// The contents of a Gemini request, with the calls that were withheld and their error results.
+// Restores withheld calls and their error results in the contents of a Gemini request.
 
 import { isMap, type Json, listOf, mapOf, mapsOf, textOf } from '../../../json/json.ts';
 import { hasNotice } from '../../../tool-calls/notice.ts';
@@ -10,7 +10,7 @@ import { fieldOf } from './spelling.ts';
 
 const FORMS = { isCall: (part: Json) => isMap(fieldOf(part, 'functionCall')), signatureOf: () => '' };
 
-/** What Google publishes for a call whose signature nobody has. */
+/** The placeholder that Google documents for a call without a signature. */
 const NO_SIGNATURE = 'skip_thought_signature_validator';
 
 export function toResult(call: Json, error: string): Json {
@@ -47,7 +47,7 @@ export function restore(request: RequestDocument, withheld: WithheldCalls): void
   request.set('contents', contents);
 }
 
-/** Some clients keep each event of a stream as a content of its own. */
+/** Groups consecutive contents with the same role. Some clients store each stream event as a separate content. */
 function toTurns(contents: readonly Json[]): Json[][] {
   const turns: Json[][] = [];
   for (const [at, content] of contents.entries()) {
@@ -61,7 +61,9 @@ function partsOf(turn: readonly Json[]): Json[] {
   return turn.flatMap(({ parts }) => mapsOf(parts)).filter((part) => part.text !== '' || isSigned(part));
 }
 
-/** The first call of an answer has the signature, which is gone with a call that is not restored. */
+/**
+ * Only the first call of an answer has a signature. If that call cannot be restored, the next one gets the placeholder.
+ */
 function withSignature(turn: readonly Json[], { hasUnmarked }: WithheldCalls): readonly Json[] {
   const parts = partsOf(turn);
   const first = parts.find(FORMS.isCall);

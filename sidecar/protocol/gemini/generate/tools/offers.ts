@@ -1,4 +1,5 @@
-// The tools that a Gemini request offers: sets with functions of the agent, and a field for each tool of the provider.
+// Filters the tools that a Gemini request offers. Each tool set has the agent's functions, and one field for each
+// provider tool.
 
 import { namesOfTool } from '../../../../../core/call/tool-name.ts';
 import { type Json, mapOf, textOf } from '../../../json/json.ts';
@@ -8,7 +9,7 @@ import type { RequestDocument } from '../../../tool-calls/request-document.ts';
 import type { OfferFilter } from '../../../tool-calls/tool-dialect.ts';
 import { fieldOf, nameIn, toSnakeCase } from './spelling.ts';
 
-/** The functionCallingConfig of a request, in one spelling. */
+/** The functionCallingConfig of a request, normalized to one spelling. */
 export function callingOf(request: RequestDocument): Json {
   const calling = mapOf(fieldOf(mapOf(request.get(nameIn(request, 'toolConfig'))), 'functionCallingConfig'));
   return {

@@ -1,4 +1,4 @@
-// The tool calls of a Gemini answer: parts with a functionCall, each whole in its event.
+// Finds the tool calls in a Gemini answer: parts with a functionCall, each complete in one event.
 
 import { namesOfTool } from '../../../../../core/call/tool-name.ts';
 import {

@@ -1,4 +1,4 @@
-// A Gemini answer with a text in the place of each withheld call.
+// Rewrites a Gemini answer, replacing each withheld call with a text part.
 
 import { type Json, mapOf, mapsOf } from '../../../json/json.ts';
 import type { AnswerRewriter, Notices, ToolCall } from '../../../tool-calls/tool-dialect.ts';
@@ -6,9 +6,9 @@ import { partsOf } from './reader.ts';
 
 export class ContentRewriter implements AnswerRewriter {
   readonly #id: string;
-  /** From the event with the finishReason on. A plain answer is such an event. */
+  /** The events from the one with the finishReason on. A plain answer is such an event. */
   #closing: Json[] = [];
-  /** What those of the answer before had to say: it goes with the next event. */
+  /** The parts in the previous answer's closing events. They are sent with the next event. */
   #carried: Json[] = [];
 
   constructor(id: string) {

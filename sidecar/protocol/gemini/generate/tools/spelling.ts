@@ -1,4 +1,4 @@
-// The Gemini API takes the name of each field in two spellings.
+// The Gemini API accepts each field name in both camelCase and snake_case.
 
 import type { Json } from '../../../json/json.ts';
 import type { RequestDocument } from '../../../tool-calls/request-document.ts';
@@ -7,12 +7,12 @@ export function toSnakeCase(name: string): string {
   return name.replaceAll(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`);
 }
 
-/** `name` is in camel case. */
+/** Reads a field in either spelling. `name` is in camel case. */
 export function fieldOf(object: Json, name: string): unknown {
   return object[name] ?? object[toSnakeCase(name)];
 }
 
-/** As this request spells it. */
+/** The field name as this request spells it. */
 export function nameIn(request: RequestDocument, name: string): string {
   return request.get(name) === undefined ? toSnakeCase(name) : name;
 }

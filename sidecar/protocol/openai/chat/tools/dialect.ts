@@ -1,4 +1,4 @@
-// How chat completions speak of tools.
+// The `ToolDialect` of chat completions.
 
 import { mapOf, textOf } from '../../../json/json.ts';
 import { type ToolDialect, toMarker } from '../../../tool-calls/tool-dialect.ts';

@@ -1,4 +1,4 @@
-// The messages of a chat request, with the calls that were withheld and their error results.
+// Restores withheld calls and their error results in the messages of a chat request.
 
 import { isMap, type Json, listOf, mapOf, mapsOf, textOf } from '../../../json/json.ts';
 import type { RequestDocument } from '../../../tool-calls/request-document.ts';
@@ -8,7 +8,7 @@ import { LEGACY } from './reader.ts';
 
 const FORMS = { isCall: (part: Json) => isMap(part.function ?? part.custom), signatureOf: () => '' };
 
-/** The fields of a message or a delta that has these calls and no others. */
+/** The fields that give a message or a delta exactly these calls. */
 export function toCallFields(calls: readonly Json[]): Json {
   const current = calls.filter(({ type }) => type !== LEGACY);
   return {
@@ -23,7 +23,7 @@ export function toResult(call: Json, content: string): Json {
 }
 
 export function toStored(call: Json): Json {
-  // Gemini's signature stands there, and may cover the arguments.
+  // `extra_content` has Gemini's signature, which may cover the arguments.
   if (call.extra_content !== undefined) return call;
   if (isMap(call.custom)) return { ...call, custom: { ...call.custom, input: '' } };
   return { ...call, function: { ...mapOf(call.function), arguments: '{}' } };

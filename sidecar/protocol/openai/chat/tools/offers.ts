@@ -1,4 +1,4 @@
-// The tools that a chat request offers.
+// Filters the tools that a chat request offers.
 
 import { namesOfTool } from '../../../../../core/call/tool-name.ts';
 import { isMap, type Json, mapOf, textOf } from '../../../json/json.ts';
@@ -9,7 +9,7 @@ import type { OfferFilter } from '../../../tool-calls/tool-dialect.ts';
 export const SEARCH_FIELD = 'web_search_options';
 
 export function filterOffers(request: RequestDocument, keeps: OfferFilter): boolean {
-  // The models that take this field always search.
+  // The models that accept this field always search.
   if (isMap(request.get(SEARCH_FIELD)))
     keeps({ names: ['web_search'], isRunByProvider: true, isAlwaysRun: true }, true);
   const choice = request.get('tool_choice');

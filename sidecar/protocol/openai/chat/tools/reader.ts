@@ -1,4 +1,5 @@
-// The tool calls of a chat completion. Their deltas may alternate, so all of a choice are whole at its finish_reason.
+// Finds the tool calls in a chat completion. Their deltas may interleave, so a choice's calls are complete only at its
+// finish_reason.
 
 import { namesOfTool } from '../../../../../core/call/tool-name.ts';
 import {
@@ -13,18 +14,18 @@ import {
 } from '../../../json/json.ts';
 import type { ModelAnswer, ToolCall, ToolCallReader } from '../../../tool-calls/tool-dialect.ts';
 
-/** The type that we give to a `function_call`, the form before `tool_calls`. */
+/** The internal type of a `function_call`, the predecessor of `tool_calls`. */
 export const LEGACY = 'function_call';
 
-/** They come whole. Some servers repeat them in each delta, or give each another id. */
+/** These fields are never split across deltas. Some servers repeat them in each delta, or give each delta a new id. */
 const SAID_ONCE: ReadonlySet<string> = new Set(['role', 'id', 'type']);
 
 const WHOLE: ReadonlySet<unknown> = new Set(['tool_calls', 'function_call', 'stop']);
 
-/** `key`: by what its deltas name it. */
+/** `key` is the value by which deltas refer to the call. */
 type OpenCall = { readonly choice: number; readonly key: unknown; readonly part: Record<string, unknown> };
 
-/** The parts of its answer are the message without calls, then each call. */
+/** The parts of the assembled answer are the message without its calls, and then each call. */
 export class ChatReader implements ToolCallReader {
   readonly #message: Record<string, unknown> = { role: 'assistant' };
   readonly #calls: Json[] = [];
@@ -32,7 +33,10 @@ export class ChatReader implements ToolCallReader {
   #id = '';
   #hasChoices = false;
   #finishReason: unknown;
-  /** Some servers give a finish_reason before the arguments are whole. Then only the end of the answer tells. */
+  /**
+   * Some servers send a finish_reason before the arguments are complete. The calls are then complete only at the end of
+   * the answer.
+   */
   #finishesEarly = false;
 
   get isInCall(): boolean {
@@ -91,7 +95,9 @@ export class ChatReader implements ToolCallReader {
     merge(call.part, delta, NOT_OF_CALL);
   }
 
-  /** A delta without an index goes on with the call that has its id, else with the last without an index, else with the last. */
+  /**
+   * A delta without an index continues the call with its id, else the last call without an index, else the last call.
+   */
   #openCallOf(choice: number, key: unknown, { id }: Json): OpenCall | undefined {
     const byKey = this.#open.findLast((open) => open.choice === choice && open.key === key);
     if (key !== undefined && key !== null) return byKey;
@@ -100,7 +106,7 @@ export class ChatReader implements ToolCallReader {
   }
 }
 
-/** Some servers write all fields of a call into each delta, also where there is none. */
+/** Some servers write empty call fields into every delta, even if there is no call. */
 function isBlank({ id, function: given, custom }: Json): boolean {
   return !id && !Object.values({ ...mapOf(given), ...mapOf(custom) }).some(Boolean);
 }
@@ -109,7 +115,10 @@ function mayGoOn({ part, args }: ToolCall): boolean {
   return isMap(part.function) && (args === undefined || !part.function.arguments);
 }
 
-/** Some servers put an empty delta beside the message of a plain answer, and the message so far beside a delta. */
+/**
+ * Whether a choice is from a plain answer. Some servers add an empty delta to a plain answer, and the message so far to
+ * a delta.
+ */
 export function isPlain({ object }: Json, { message, delta }: Json): boolean {
   if (!isMap(message) || !isMap(delta)) return isMap(message);
   return (
@@ -123,7 +132,9 @@ export function isPlain({ object }: Json, { message, delta }: Json): boolean {
 const NOT_OF_MESSAGE = ['tool_calls', 'function_call'];
 const NOT_OF_CALL = ['index'];
 
-/** Some servers give all calls the same index, or none, and some no id either. */
+/**
+ * Whether the delta starts a new call. Some servers give all calls the same index or none, and some send no id either.
+ */
 function beginsAnother(call: Json, delta: Json): boolean {
   const [known, given] = [mapOf(call.function), mapOf(delta.function)];
   if (!given.name || !known.name) return false;
@@ -151,7 +162,7 @@ function joined(field: string, known: unknown, added: unknown): unknown {
   return whole;
 }
 
-/** Lists that are ours, and not of an event: they grow in place. */
+/** Lists that this reader created. They belong to no event, so they can grow in place. */
 const OWN_LISTS = new WeakSet<unknown[]>();
 
 function appended(known: unknown[], added: readonly unknown[]): unknown[] {

@@ -1,4 +1,4 @@
-// A chat completion with notices in its content. Allowed calls follow them, each whole.
+// Rewrites a chat completion, adding notices to its content. The allowed calls follow them, each in one chunk.
 
 import { isMap, type Json, mapOf, mapsOf, numberOf, textOf } from '../../../json/json.ts';
 import type { AnswerRewriter, Notices, ToolCall } from '../../../tool-calls/tool-dialect.ts';
@@ -7,9 +7,9 @@ import { isPlain } from './reader.ts';
 
 export class ChatRewriter implements AnswerRewriter {
   readonly #id: string;
-  /** Calls that the agent got, by choice. */
+  /** The number of calls that the agent has received, by choice. */
   readonly #callCounts = new Map<number, number>();
-  /** Of plain answers, by choice. */
+  /** The content of plain answers, by choice. */
   readonly #contents = new Map<number, string>();
   #isFirst = true;
   #closing: Json[] = [];
@@ -61,7 +61,7 @@ export class ChatRewriter implements AnswerRewriter {
     }));
   }
 
-  /** Returns the count before. */
+  /** Adds to a choice's count of calls. Returns the previous count. */
   #count(choice: number, calls: number): number {
     const before = this.#callCounts.get(choice) ?? 0;
     this.#callCounts.set(choice, before + calls);
@@ -84,7 +84,7 @@ export class ChatRewriter implements AnswerRewriter {
     return { ...choice, message: { ...message, content: content || null, ...toCallFields(allowed) } };
   }
 
-  /** What ends a choice, and usage, is kept for the end. */
+  /** Removes the calls from an event. Finish reasons and usage are buffered until the end. */
   #withoutCalls(event: Json): Json[] {
     if (!Array.isArray(event.choices)) return [event];
     const choices = mapsOf(event.choices);
@@ -99,7 +99,7 @@ export class ChatRewriter implements AnswerRewriter {
     return rest.length === 0 ? [] : [this.#toChunk(event, rest)];
   }
 
-  /** Clients join a repeated role like text. */
+  /** Clients concatenate a repeated role like text, so only the first answer sends it. */
   #restOf(delta: Json): Json {
     return { ...delta, ...toCallFields([]), role: this.#isFirst ? delta.role : undefined };
   }

@@ -1,4 +1,4 @@
-// The kinds of item by which a response asks its agent to run something.
+// The item types with which a response asks the agent to run something.
 
 import { namesOfTool } from '../../../../../core/call/tool-name.ts';
 import { type Json, mapOf, textOf, toArguments } from '../../../json/json.ts';
@@ -8,9 +8,9 @@ import { type ToolCall, UnreadableAnswer } from '../../../tool-calls/tool-dialec
 type CallItem = {
   /** JSON text, or a value. */
   argumentsOf(item: Json): unknown;
-  /** The fields of its result, beside type and call_id. */
+  /** The fields of an error result, besides type and call_id. */
   toFailure(error: string): Json;
-  /** Fields in place of its arguments; absent where the API takes no call without them. */
+  /** Empty fields that replace the arguments; absent if the API accepts no call without real ones. */
   readonly blank?: Json;
 };
 
@@ -52,7 +52,7 @@ const CALL_ITEMS: ReadonlyMap<unknown, CallItem> = new Map<unknown, CallItem>([
   ],
 ]);
 
-/** Of a tool or its call: a shell in a container of the provider. */
+/** Whether a tool or call is a shell in one of the provider's containers. */
 export function isHosted({ environment }: Json): boolean {
   return textOf(mapOf(environment).type).startsWith('container');
 }
@@ -72,12 +72,12 @@ export function toCall(part: Json, index: number): ToolCall {
   return { part, index, inner, names: namesOf(part), args: argumentsOf(part) };
 }
 
-/** See `ToolCall.args`. An item that is no call has none. */
+/** See `ToolCall.args`. An item that is not a call has no arguments. */
 export function argumentsOf(item: Json): ToolCall['args'] {
   return toArguments(CALL_ITEMS.get(item.type)?.argumentsOf(item));
 }
 
-/** Of a tool or its call. Codex puts the tools of an MCP server into a namespace `mcp__SERVER`. */
+/** The names of a tool or call. Codex puts the tools of an MCP server into the namespace `mcp__SERVER`. */
 export function namesOf({ type, name, namespace }: Json): string[] {
   const server = /^mcp__(.+?)(?:__)?$/.exec(textOf(namespace))?.[1];
   return namesOfTool(textOf(name) || textOf(type).replace(/_call$|_use_preview$/, ''), server);

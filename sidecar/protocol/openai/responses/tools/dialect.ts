@@ -1,4 +1,4 @@
-// How responses speak of tools.
+// The `ToolDialect` of the responses API.
 
 import { mapOf, textOf } from '../../../json/json.ts';
 import { type ToolDialect, toMarker } from '../../../tool-calls/tool-dialect.ts';
@@ -12,7 +12,7 @@ export const tools: ToolDialect = {
   name: 'openai/responses',
   marker: toMarker(/_call"/),
   offerMarker: 'container_',
-  // Codex does not count a comment.
+  // Codex does not count an SSE comment as activity.
   keepAlive: 'event: keepalive\ndata: {"type":"keepalive"}\n\n',
   namesEvents: true,
   createReader: (providerCalls) => new ResponseReader(providerCalls),

@@ -1,4 +1,4 @@
-// The input of a request for a response, with the calls that were withheld and their error results.
+// Restores withheld calls and their error results in the input of a responses request.
 
 import { isMap, type Json, listOf, mapOf, mapsOf, textOf } from '../../../json/json.ts';
 import { hasNotice, NOTICE_MARKER, splitAtNotices } from '../../../tool-calls/notice.ts';
@@ -11,13 +11,13 @@ import type {
 } from '../../../tool-calls/tool-dialect.ts';
 import { isCall } from './call-items.ts';
 
-/** With the id of a notice, the id of its item: some clients send nothing else of it. */
+/** The prefix of a notice's item id; the notice's id follows. Some clients send back only this id. */
 export const NOTICE_ITEM = `msg_${NOTICE_MARKER}`;
 
-/** An item, and the result that it lacks. */
+/** An item, and its missing result. */
 type Restored = Pick<WithheldCall, 'part'> & Partial<Pick<WithheldCall, 'result'>>;
 
-/** Of reasoning, or a reference to it. Clients that store nothing may leave its id out. */
+/** The id of a reasoning item, or of a reference to one. Clients that store nothing may omit it. */
 export function signatureOf(item: Json): string {
   return isReasoning(item) ? textOf(item.id) : '';
 }
@@ -45,14 +45,14 @@ function restoreItem(item: Json, withheld: WithheldCalls): Restored[] {
   if (pieces === undefined) return [{ part: item }, ...withheld.behind(signatureOf(item))];
   return pieces.map((piece, at) => {
     if (typeof piece !== 'string') return piece;
-    // Of messages that a client has joined, the first has given its id.
+    // If a client has merged messages, the id is that of the first.
     const keepsId = at === 0 && id !== '' && !isOurs;
     const content = [{ type: 'output_text', text: piece, annotations: [] }];
     return { part: keepsId ? { ...item, content } : { role: 'assistant', content: piece } };
   });
 }
 
-/** The call of a function with its id needs the reasoning of its answer, which some clients drop. */
+/** A function call with an id requires the reasoning of its answer. Some clients drop that, so remove the id then. */
 function fitCall(call: Json, input: readonly Json[]): Json {
   const isOutput = (item: Json): boolean =>
     isCall(item) || item.role === 'assistant' || item.type === 'item_reference';
@@ -60,7 +60,10 @@ function fitCall(call: Json, input: readonly Json[]): Json {
   return call.name === undefined || signatureOf(before) !== '' ? call : { ...call, id: undefined };
 }
 
-/** The API takes no reasoning without the item that followed it, and no id that it has not given. */
+/**
+ * Adds a notice whose call is no longer stored. The API rejects reasoning without its following item, and ids that it
+ * did not issue.
+ */
 function addForgotten(input: Json[], notice: Json): void {
   while (isReasoning(input.at(-1) ?? {})) input.pop();
   const content = assistantTextOf(notice);
@@ -77,7 +80,7 @@ export function askAgain(request: RequestDocument, { parts }: ModelAnswer, resul
   const choice = mapOf(request.get('tool_choice'));
   if (request.get('tool_choice') !== 'auto')
     request.set('tool_choice', choice.type === 'allowed_tools' ? { ...choice, mode: 'auto' } : undefined);
-  // Reasoning that is neither stored nor handed out cannot be sent back, nor can ids that depend on it.
+  // Reasoning that is neither stored nor returned encrypted cannot be sent back, nor can ids that depend on it.
   const isLost =
     request.get('store') === false && parts.some((item) => isReasoning(item) && !item.encrypted_content);
   const output = isLost

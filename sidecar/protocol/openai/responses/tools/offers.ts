@@ -1,4 +1,4 @@
-// The tools that a request for a response offers.
+// Filters the tools that a responses request offers.
 
 import { namesOfTool } from '../../../../../core/call/tool-name.ts';
 import { isMap, type Json, mapOf, textOf } from '../../../json/json.ts';
@@ -32,7 +32,7 @@ export function filterOffers(request: RequestDocument, keeps: OfferFilter): bool
   return false;
 }
 
-/** Of a tool, or of the choice of one. */
+/** The offer for a tool, or for a `tool_choice` that names one. */
 function offerOf(tool: Json): Offer {
   const type = textOf(tool.type);
   if (isHosted(tool)) return { names: ['code_execution', type], isRunByProvider: true };
@@ -45,7 +45,7 @@ function offerOf(tool: Json): Offer {
   return { names, isRunByProvider: true };
 }
 
-/** Only the tools that the request names are known. */
+/** Only the tools that the request names can be checked. */
 function narrowServer(server: Json, keeps: OfferFilter): Json | undefined {
   const narrow = (tool: Json): Json | undefined =>
     keeps(offerOf({ ...server, name: tool.name }), false) ? tool : undefined;

@@ -1,4 +1,4 @@
-// The tool calls of a response: items that are whole at their output_item.done.
+// Finds the tool calls in a response: items that are complete at their output_item.done.
 
 import { namesOfTool } from '../../../../../core/call/tool-name.ts';
 import { type Json, mapOf, mapsOf, numberOf, textOf } from '../../../json/json.ts';
@@ -15,9 +15,9 @@ function isRunning({ status }: Json): boolean {
 export class ResponseReader implements ToolCallReader {
   readonly #providerCalls: ProviderCalls | undefined;
   readonly #items: Json[] = [];
-  /** By their keys, with their numbers. */
+  /** The incomplete calls by key, with their output index. */
   readonly #openCalls = new Map<unknown, [number, Json]>();
-  /** What the events of each function have said, by its number. */
+  /** The streamed arguments of each function call, by output index. */
   readonly #arguments = new Map<number, string>();
   #id = '';
   #isCompleted = false;
@@ -52,7 +52,7 @@ export class ResponseReader implements ToolCallReader {
     return calls.map((call) => ({ ...call, args: undefined }));
   }
 
-  /** Some servers have items only here. */
+  /** Reads a whole response object. Some servers send items only there. */
   #readResponse(event: Json): ToolCall[] {
     const response = mapOf(event.response ?? event);
     this.#id ||= textOf(response.id);
@@ -61,12 +61,12 @@ export class ResponseReader implements ToolCallReader {
     const output = mapsOf(response.output);
     if (output.length === 0) return [];
     const repeated = repeatedItems(output, this.#items);
-    // The arguments of an open call are not whole before its stream says so.
+    // The arguments of an open call are complete only when its stream reports that.
     const isOpen = (item: Json): boolean => isRunning(response) && this.#openCalls.has(keyOf(item));
     return output.flatMap((item, index) => (repeated[index] || isOpen(item) ? [] : this.#take(index, item)));
   }
 
-  /** The item with the arguments of its events where it has none itself: some clients read only those. */
+  /** Closes an item. If it has no arguments, fills in the streamed ones, because some clients read only those. */
   #close(index: number, item: Json): Json {
     if (!this.#openCalls.delete(keyOf(item)) && isCall(item)) {
       const begun = [...this.#openCalls.values()].find(

@@ -1,4 +1,5 @@
-// A response with a message in the place of each withheld call. It keeps its first id: clients end at another one.
+// Rewrites a response, replacing each withheld call with a message. It keeps its first id, because clients stop at a
+// different one.
 
 import { isMap, type Json, mapOf, mapsOf, numberOf, textOf } from '../../../json/json.ts';
 import type { Notice } from '../../../tool-calls/notice.ts';
@@ -13,7 +14,7 @@ const LAST_EVENT = /^response\.(completed|incomplete|failed)$/;
 export class ResponseRewriter implements AnswerRewriter {
   readonly #id: string;
   readonly #numbers = new PartNumbers();
-  /** Of this answer, by the items of their calls. */
+  /** The notices of the current answer, by the item of their call. */
   readonly #notices = new Map<Json, Notice | undefined>();
   readonly #output: Json[] = [];
   #sequence: number | undefined;
@@ -89,7 +90,7 @@ export class ResponseRewriter implements AnswerRewriter {
   }
 }
 
-/** The call that an event tells of: by its id, else by its number. */
+/** The call that an event belongs to: by id, or else by output index. */
 function callOf({ item, item_id, output_index }: Json, calls: readonly ToolCall[]): ToolCall | undefined {
   const hasId = ({ part }: ToolCall): boolean =>
     isMap(item) ? keyOf(item) === keyOf(part) : item_id !== undefined && item_id === part.id;

@@ -1,15 +1,18 @@
-// A stream tells of an item several times: when it begins, when it is done, and in the whole response at the end. Some servers give it
-// other ids each time.
+// Matches repeats of an item. A stream sends each item several times: when it starts, when it is done, and in the final
+// response. Some servers give it a different id each time.
 
 import type { Json } from '../../../json/json.ts';
 import { argumentsOf } from './call-items.ts';
 
-/** By what an item is known where its ids stay. */
+/** The key of an item, for servers whose ids are stable. */
 export function keyOf(item: Json): unknown {
   return item.call_id ?? item.id ?? item.name;
 }
 
-/** For each item of `output` the one of `streamed` that it repeats, if any: by its key, else as the first other that asks for the same. */
+/**
+ * For each item of `output`, finds the item of `streamed` that it repeats, if any: by key, or else the first unmatched
+ * one with the same content.
+ */
 export function repeatedItems(output: readonly Json[], streamed: readonly Json[]): (Json | undefined)[] {
   const byKey = new Map(streamed.map((item) => [keyOf(item), item]));
   const keys = new Set(output.map(keyOf));
@@ -26,7 +29,7 @@ export function repeatedItems(output: readonly Json[], streamed: readonly Json[]
   );
 }
 
-/** All that a decision depends on. */
+/** Everything in an item that a decision depends on. */
 function contentOf(item: Json): string {
   return JSON.stringify([item.type, item.namespace, item.name, argumentsOf(item)]);
 }
