@@ -6,7 +6,7 @@ import type { AllowedCall } from '../call/allowed-call.ts';
 import { CLIENT_LIMITS } from '../identity/header-roles.ts';
 import type { Splice } from '../protocol/json/body-splice.ts';
 import type { Upstream } from '../upstream/upstream.ts';
-import { silenceMs } from './caller.ts';
+import { idleTimeoutMs } from './caller.ts';
 import { restoreKey } from './client-limits.ts';
 import { ForwardedCall } from './forwarded-call.ts';
 import { Forwarding } from './forwarding.ts';
@@ -20,7 +20,7 @@ import { askingForUsage, toUpstreamRequest } from './upstream-request.ts';
 export function createForwarding(
   context: ProxyContext,
   { messages, upstream, target, headers, trace }: ProxiedRequest,
-  { read, calls, result, toAnswer }: AllowedRequest,
+  { read, calls, result, toDenialResponse }: AllowedRequest,
 ): Forwarding {
   const { facts, endpoint, job } = read;
   const { allowed, decisionId } = result;
@@ -32,7 +32,7 @@ export function createForwarding(
     headers: isTraced ? withForwarded(headers, trace.passOn(decisionId, headers.forwarded)) : headers,
     body: facts.body,
     splices: cap?.splices ?? [],
-    silenceMs: silenceMs(upstream.service, headers.single),
+    idleTimeoutMs: idleTimeoutMs(upstream.service, headers.single),
   };
   const request = toUpstreamRequest(messages, upstream, target, sent);
   const splice = needsUsage(context, upstream, allowed) ? facts.usageSplice : undefined;
@@ -55,7 +55,7 @@ export function createForwarding(
       const reader = endpoint?.createUsageReader({ stream: facts.stream, usageSpliced }, head);
       return reader === undefined || job === undefined ? reader : context.jobs.watch(job, reader);
     },
-    toAnswer,
+    toDenialResponse,
   });
 }
 
@@ -68,7 +68,7 @@ export function needsUsage(
   upstream: Upstream,
   allowed: readonly AllowedCall[],
 ): boolean {
-  if (context.usageRefusers.has(upstream)) return false;
+  if (context.usageRejectedBy.has(upstream)) return false;
   return allowed.some(({ chain }) =>
     (chain.whole ?? chain).rules.some(({ unit }) => METERED_UNITS.has(unit)),
   );

@@ -72,7 +72,7 @@ export class BackgroundJobs {
 
   /** Wraps the reader of an answer about a job, so that the answer renews or settles the job. */
   watch(key: JobKey, reader: UsageReader): UsageReader {
-    return new JobReader(reader, (isEnd) => this.#hear(key, reader, isEnd));
+    return new JobReader(reader, (isEnd) => this.#update(key, reader, isEnd));
   }
 
   /** Settles expired jobs as reserved. */
@@ -92,16 +92,16 @@ export class BackgroundJobs {
   }
 
   /** Renews or settles a job after each chunk of an answer about it, and at the end of that answer. */
-  #hear({ upstream, agent, id }: JobKey, reader: UsageReader, isEnd: boolean): void {
-    const news = reader.job;
-    if (news?.id !== id) return;
+  #update({ upstream, agent, id }: JobKey, reader: UsageReader, isEnd: boolean): void {
+    const state = reader.job;
+    if (state?.id !== id) return;
     const name = nameOf({ upstream, agent, id });
     const job = this.#jobs.get(name);
     if (job === undefined) return;
     const nowMs = this.#clock.nowMs();
     if (job.expiresAtMs <= nowMs) this.#endAsReserved(name);
-    else if (news.isOver && isEnd) this.#end(name, reader);
-    else if (!news.isOver && job.renewedAtMs + RENEWAL_INTERVAL_MS <= nowMs) this.#renew(name, job, nowMs);
+    else if (state.isOver && isEnd) this.#end(name, reader);
+    else if (!state.isOver && job.renewedAtMs + RENEWAL_INTERVAL_MS <= nowMs) this.#renew(name, job, nowMs);
   }
 
   /** Extends the job's deadline and moves the job to the end of `#jobs`. */
@@ -145,11 +145,11 @@ function nameOf({ upstream, agent, id }: JobKey): string {
 /** Passes an answer about a job to its reader, and calls back after each chunk and at the end. */
 class JobReader implements UsageReader {
   readonly #reader: UsageReader;
-  readonly #heard: (isEnd: boolean) => void;
+  readonly #onUpdate: (isEnd: boolean) => void;
 
-  constructor(reader: UsageReader, heard: (isEnd: boolean) => void) {
+  constructor(reader: UsageReader, onUpdate: (isEnd: boolean) => void) {
     this.#reader = reader;
-    this.#heard = heard;
+    this.#onUpdate = onUpdate;
   }
 
   get outputBytes(): number {
@@ -174,13 +174,13 @@ class JobReader implements UsageReader {
 
   push(chunk: Buffer): Buffer {
     const out = this.#reader.push(chunk);
-    this.#heard(false);
+    this.#onUpdate(false);
     return out;
   }
 
   end(): Buffer {
     const rest = this.#reader.end();
-    this.whenRead(() => this.#heard(true));
+    this.whenRead(() => this.#onUpdate(true));
     return rest;
   }
 

@@ -7,7 +7,7 @@ import type { EstimateError, MeteredCall, MeteredUse } from '../meter/meter.ts';
 import type { UsageReader } from '../protocol/protocol.ts';
 
 /** Why the upstream failed, and the status that the caller got. */
-export type Failure = { readonly reason: Reason; readonly status: number };
+export type UpstreamFailure = { readonly reason: Reason; readonly status: number };
 
 /** What is known about a call when it ends. */
 export type EndedCall = {
@@ -24,13 +24,13 @@ export type EndedCall = {
   readonly reader: UsageReader | undefined;
   /** The request asked the provider to keep running even if the connection closes. */
   readonly isBackground: boolean;
-  readonly failure?: Failure | undefined;
+  readonly failure?: UpstreamFailure | undefined;
   /** The output cap that the sidecar imposed, in tokens; undefined if it imposed none. */
   readonly outputCap?: number | undefined;
 };
 
 /** What a call is charged, and whether that is an estimate. */
-export type CallUse = {
+export type CallCharge = {
   /** Undefined if the call is charged as reserved. */
   readonly ending: Ending | undefined;
   readonly metered: MeteredUse | undefined;
@@ -43,7 +43,7 @@ export type CallUse = {
 /** Statuses of a gateway timeout: 504 (RFC 9110, section 15.6.5) and Cloudflare's 524. */
 const GATEWAY_TIMEOUTS: ReadonlySet<number> = new Set([504, 524]);
 
-const STATUSES: ReadonlySet<number> = new Set([301, 302, 303, 307, 308]);
+const REDIRECT_STATUSES: ReadonlySet<number> = new Set([301, 302, 303, 307, 308]);
 
 /**
  * Returns what a call is charged.
@@ -58,9 +58,9 @@ const STATUSES: ReadonlySet<number> = new Set([301, 302, 303, 307, 308]);
  * - Anything else: the estimated input and the output seen. This includes a timeout, because the upstream may have been
  *   working all that time.
  */
-export function useOf(ended: EndedCall): CallUse {
+export function chargeOf(ended: EndedCall): CallCharge {
   const { metered, ranMs, reader, outputCap = Number.POSITIVE_INFINITY } = ended;
-  if (isStillToMake(ended)) return exact({ kind: 'unsent' });
+  if (isUnsentOrRedirected(ended)) return exact({ kind: 'unsent' });
   if (ranMs !== undefined) return exact({ kind: 'ran', ranMs });
   if (metered === undefined) return exact({ kind: 'counted' });
   const usage = reader?.usage();
@@ -100,7 +100,7 @@ function hasFailed({ outcome, status, reader, failure, isBackground }: EndedCall
  * Whether the call was never sent, or was redirected. A tool that responds with 301 to 303 has already run: its client
  * only fetches the result from the new location.
  */
-function isStillToMake({ wasSent, status, ranMs }: EndedCall): boolean {
+function isUnsentOrRedirected({ wasSent, status, ranMs }: EndedCall): boolean {
   if (!wasSent) return true;
   return ranMs === undefined ? isRedirect(status) : status === 307 || status === 308;
 }
@@ -114,11 +114,11 @@ function toEnding({ tokens, spendMicros }: MeteredUse): Ending {
   return { kind: 'used', tokens, spendMicros };
 }
 
-function exact(ending: Ending): CallUse {
+function exact(ending: Ending): CallCharge {
   return { ending, metered: undefined, estimated: false, error: undefined, isCut: false };
 }
 
 /** Whether the status is a redirect. */
 export function isRedirect(status: number): boolean {
-  return STATUSES.has(status);
+  return REDIRECT_STATUSES.has(status);
 }

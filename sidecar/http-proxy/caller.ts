@@ -96,7 +96,7 @@ export function identify(
 }
 
 /** The client's timeout in milliseconds; Infinity if its headers state none. */
-export function patienceMs(
+export function clientTimeoutMs(
   { timeoutHeaders }: Pick<Service, 'timeoutHeaders'>,
   headers: ReadonlyMap<string, string>,
 ): number {
@@ -109,23 +109,23 @@ export function patienceMs(
  * Node's `fetch` times out after this long without a response, whatever timeout an SDK announces. Python has no such
  * limit.
  */
-const FETCH_PATIENCE_MS = 300_000;
+const FETCH_TIMEOUT_MS = 300_000;
 
 /** How long the call may be held. The client's announced timeout decides, or else the table of known clients. */
 export function holdOf(
   service: Pick<Service, 'timeoutHeaders'>,
   headers: ReadonlyMap<string, string>,
 ): Pick<CallRequest, 'maxHoldMs' | 'isPatient' | 'isHeldFirst' | 'patienceMs' | 'personWaitMs'> {
-  const announcedMs = patienceMs(service, headers);
+  const announcedMs = clientTimeoutMs(service, headers);
   const userAgent = headers.get(CLIENT_HEADER);
   if (announcedMs < Number.POSITIVE_INFINITY) {
-    const isCutShort = announcedMs > FETCH_PATIENCE_MS && !/python/i.test(userAgent ?? '');
-    const personWaitMs = personWaitBoundMs(isCutShort ? FETCH_PATIENCE_MS : announcedMs);
+    const isCutShort = announcedMs > FETCH_TIMEOUT_MS && !/python/i.test(userAgent ?? '');
+    const personWaitMs = personWaitBoundMs(isCutShort ? FETCH_TIMEOUT_MS : announcedMs);
     return { maxHoldMs: holdBoundMs(announcedMs), isPatient: true, isHeldFirst: true, personWaitMs };
   }
   const { holdMs, isHeldFirst } = clientOfCall(userAgent) ?? {};
   const isPatient = holdMs !== undefined;
-  const personWaitMs = isPatient ? personWaitBoundMs(FETCH_PATIENCE_MS) : undefined;
+  const personWaitMs = isPatient ? personWaitBoundMs(FETCH_TIMEOUT_MS) : undefined;
   return { maxHoldMs: MAX_HOLD_MS, isPatient, isHeldFirst, patienceMs: holdMs, personWaitMs };
 }
 
@@ -137,26 +137,26 @@ export const MCP_HOLD: ReturnType<typeof holdOf> = {
 };
 
 /** The idle timeout for an upstream if the client announces no timeout. */
-const USUAL_SILENCE_MS = 20 * 60_000;
-const MAX_SILENCE_MS = 24 * 60 * 60_000;
+const DEFAULT_IDLE_TIMEOUT_MS = 20 * 60_000;
+const MAX_IDLE_TIMEOUT_MS = 24 * 60 * 60_000;
 
 /**
  * How long an upstream may take to start its response, or pause within it, in milliseconds. This is the client's
  * timeout, but at least the default. A client with a shorter timeout disconnects by itself, and its timeout may cover
  * only the start of the response.
  */
-export function silenceMs(
+export function idleTimeoutMs(
   service: Pick<Service, 'timeoutHeaders'>,
   headers: ReadonlyMap<string, string>,
 ): number {
-  const patience = patienceMs(service, headers);
-  return patience === Number.POSITIVE_INFINITY
-    ? USUAL_SILENCE_MS
-    : Math.min(Math.max(patience, USUAL_SILENCE_MS), MAX_SILENCE_MS);
+  const timeoutMs = clientTimeoutMs(service, headers);
+  return timeoutMs === Number.POSITIVE_INFINITY
+    ? DEFAULT_IDLE_TIMEOUT_MS
+    : Math.min(Math.max(timeoutMs, DEFAULT_IDLE_TIMEOUT_MS), MAX_IDLE_TIMEOUT_MS);
 }
 
 /** The retry count that the SDK sends; undefined if it sends none. */
-export function repeatsOf(
+export function retryCountOf(
   { repeatsHeader }: Pick<Service, 'repeatsHeader'>,
   headers: ReadonlyMap<string, string>,
 ): number | undefined {

@@ -12,17 +12,17 @@ import type { Upstream } from '../upstream/upstream.ts';
  * - the API that has a model call at this path (`POST /v1/messages`)
  * - problem details
  */
-export function dialectOf(
+export function denialFormatOf(
   upstreams: ReadonlyMap<string, Upstream>,
   method: string,
   url: string,
-): Protocol['toAnswer'] {
+): Protocol['toDenialResponse'] {
   const path = url.split('?', 1)[0] ?? '';
   const name = /^(?:\/run\/[^/]*)?(?:\/@[^/]*)?(?:\/upstream)?\/([^/]*)/.exec(path)?.[1] ?? '';
   const named = upstreams.get(name)?.service.protocol;
-  if (named !== undefined) return named.toAnswer;
+  if (named !== undefined) return named.toDenialResponse;
   for (const { service } of upstreams.values()) {
-    if (routeOf(service, method, path).kind === 'metered') return service.protocol.toAnswer;
+    if (routeOf(service, method, path).kind === 'metered') return service.protocol.toDenialResponse;
   }
-  return http.toAnswer;
+  return http.toDenialResponse;
 }

@@ -44,7 +44,7 @@ import { type ParsedBody, parseChanged, readParsedBody } from './parsed-body.ts'
 import { ProxiedRequest } from './proxied-request.ts';
 import type { ProxyContext } from './proxy-context.ts';
 import { type AllowedRequest, type MeteredRequest, NOT_READ, type ReadRequest } from './read-request.ts';
-import type { FollowedCall, RedirectTarget } from './redirects.ts';
+import type { RedirectedCall, RedirectTarget } from './redirects.ts';
 
 /** How many cancellations are kept for a request that is still being read. The oldest are dropped. */
 const MAX_EARLY_CANCELLATIONS = 64;
@@ -62,7 +62,7 @@ export class Exchange implements OpenCall {
   /** Undefined unless the tool calls in the model's answer are decided. */
   #turn: ModelTurn | undefined;
   /** Undefined unless this is a model call and a policy detects runaways. */
-  #watched: JudgedCall | undefined;
+  #judged: JudgedCall | undefined;
   /** Undefined unless a policy detects runaways and a repeat of this call can be recognized. */
   #repeated: RepeatedCall | undefined;
   /** Cancellations that arrived while the body of a tool request was being read; undefined at other times. */
@@ -88,7 +88,7 @@ export class Exchange implements OpenCall {
   }
 
   get isHeld(): boolean {
-    return [this.#pending, this.#turn, this.#watched, this.#repeated].some((each) => each?.isHeld);
+    return [this.#pending, this.#turn, this.#judged, this.#repeated].some((each) => each?.isHeld);
   }
 
   /** A stop that matches one of the forwarded calls. Also valid after the exchange has ended. */
@@ -98,103 +98,19 @@ export class Exchange implements OpenCall {
     )[0];
   }
 
+  // 1. Identify and route
+
   /** Starts handling the request. Calls `ended` once, when nothing of the call is open any more. */
   start(ended: () => void): void {
     this.#ended = ended;
     this.#request.messages.response.on('close', () => this.#end('client-abort'));
     const { repeated, single } = this.#request.headers;
-    if (repeated === undefined) proveUser(this.#context.userTokens, single, (proof) => this.#begin(proof));
+    if (repeated === undefined) proveUser(this.#context.userTokens, single, (proof) => this.#route(proof));
     else this.#deny(repeatedHeader(repeated));
   }
 
-  /** See `Forwarding.topUp`. */
-  topUp(): void {
-    this.#forwarding?.topUp();
-    this.#turn?.response.tick();
-  }
-
-  /** Called at shutdown. Denies a held call and ends a stream that only listens. Other calls may still finish. */
-  stopIfHeld(): void {
-    this.#turn?.stop(stopping(this.#request.messages.connection.id));
-    const recorded = this.#denyIfHeld(stopping(this.#request.messages.connection.id));
-    if (recorded === undefined && isListening(this.#request)) this.#endEarly('shutdown');
-  }
-
-  /** Denies the call if it is held. Returns the recorded denial if it was waiting for its limits. */
-  #denyIfHeld(denial: Denial): RecordedDenial | undefined {
-    this.#watched?.stop(denial);
-    this.#repeated?.stop(denial);
-    const recorded = this.#pending?.stop(denial);
-    if (recorded !== undefined) this.#answer(recorded);
-    return recorded;
-  }
-
-  /** If the call is held, counts its body in `HeldBodies` until the call is sent, denied or abandoned. */
-  #countBody(call: Call | undefined, read: Buffer | undefined): void {
-    if (call === undefined || this.#uncountBody !== undefined) return;
-    if (!(this.#pending?.isHeld || this.#watched?.isHeld || this.#repeated?.isHeld)) return;
-    const { body, connection } = this.#request.messages;
-    const bytes = (read?.length ?? body.waitingBytes) + this.#decodedBytes;
-    const shed = (): unknown => this.#denyIfHeld(tooMuchHeld(connection.id));
-    this.#uncountBody = this.#context.heldBodies.add(subjectOf(call), bytes, shed);
-  }
-
-  #endHold(): void {
-    this.#uncountBody?.();
-    this.#uncountBody = undefined;
-  }
-
-  /** Ends the exchange as if the client had disconnected, if the cancellation matches its request. */
-  cancelIf(isCancelled: Cancellation): void {
-    const early = this.#earlyCancellations;
-    if (early !== undefined && early.push(isCancelled) > MAX_EARLY_CANCELLATIONS) early.shift();
-    if (isCancelled(this.#request)) this.#endEarly('client-abort');
-  }
-
-  /** Ends the response without an answer, unless the answer is already being sent. */
-  #endEarly(outcome: 'client-abort' | 'shutdown'): void {
-    if (!(this.#forwarding?.mayEndEarly ?? this.isHeld)) return;
-    const { response } = this.#request.messages;
-    this.#end(outcome);
-    if (response.hasBegun) response.end(NO_BYTES);
-    else sendAnswer(response, NO_EVENTS);
-  }
-
-  /** Interrupts a call in flight if a stop matches it. A call to a stdio server cannot be interrupted. */
-  interruptIfStopped(): void {
-    this.#watched?.denyIfStopped();
-    this.#repeated?.denyIfStopped();
-    const forwarding = this.#forwarding;
-    if (forwarding === undefined || !this.#response.isOpen || this.#request.upstream.isStdio) return;
-    const stop = this.stoppedBy;
-    if (stop === undefined) return;
-    const answer = forwarding.reject(denyStopped(stop, 'INTERRUPTED'), this.#response.hasBegun);
-    this.#response.interrupt({ answer, event: this.#request.toErrorEvent(answer) }, () =>
-      this.#end('shutdown'),
-    );
-  }
-
-  /** Ends the call at once and settles what it used. */
-  stop(): void {
-    this.#end('shutdown');
-    this.#request.messages.response.destroy();
-  }
-
-  #end(outcome: 'client-abort' | 'shutdown'): void {
-    const ended = this.#ended;
-    this.#ended = undefined;
-    if (ended === undefined) return;
-    this.#endHold();
-    this.#watched?.abandon();
-    this.#repeated?.abandon();
-    this.#pending?.abandon();
-    this.#turn?.close();
-    if (this.#forwarding === undefined) ended();
-    else this.#forwarding.end(outcome, ended);
-  }
-
   /** Routes the request, once the user token, if there is one, has been checked. */
-  #begin(proof: UserProof): void {
+  #route(proof: UserProof): void {
     // Verifying a token is asynchronous, so the client may have disconnected.
     if (this.#ended === undefined) return;
     if (proof.kind === 'refused') {
@@ -205,7 +121,7 @@ export class Exchange implements OpenCall {
     const { upstream, messages, target } = this.#request;
     const { followed }: RedirectTarget = target;
     if (followed !== undefined && messages.request.method === 'GET') {
-      this.#follow(followed);
+      this.#decideRedirected(followed);
       return;
     }
     const route = routeOf(upstream.service, messages.request.method, target.path);
@@ -214,21 +130,24 @@ export class Exchange implements OpenCall {
         this.#deny(malformed(route.problem));
         return;
       case 'metered':
-        this.#read(route.endpoint);
+        this.#readModelCall(route.endpoint);
         return;
       case 'report':
-        this.#ask(route);
+        this.#decideJobPoll(route);
         return;
       case 'free':
         this.#decide({ facts: NOT_READ });
         return;
       case 'unparsed':
         if (route.tools === undefined) this.#decide({ facts: NOT_READ, isUnreadable: route.paid });
-        else this.#readTool(route.tools, route.paid);
+        else this.#readToolCall(route.tools, route.paid);
     }
   }
 
-  #readTool(pathNames: readonly string[], isUnreadable: boolean): void {
+  // 2. Read the body
+
+  /** Reads a request to a tool server, and finds the tool calls in it. */
+  #readToolCall(pathNames: readonly string[], isUnreadable: boolean): void {
     if (isUnreadable && this.#context.governor.seesModelTools)
       this.#context.warnOfUnreadModel(this.#request.upstream);
     const early: Cancellation[] = [];
@@ -248,43 +167,45 @@ export class Exchange implements OpenCall {
     });
   }
 
-  #read(endpoint: Endpoint): void {
+  /** Reads and parses the body of a model call. */
+  #readModelCall(endpoint: Endpoint): void {
     const { maxBodyBytes: maxBytes, runaways } = this.#context;
     const reading = { endpoint, maxBytes, readsTurn: runaways?.plan !== undefined };
     readParsedBody(this.#request.messages, reading, (parsed) => {
       if (this.#ended === undefined) return;
-      if (parsed.kind === 'refused') this.#deny(parsed.denial);
-      else if (parsed.kind === 'parsed') this.#watch(parsed, endpoint);
+      if (parsed.kind === 'denied') this.#deny(parsed.denial);
+      else if (parsed.kind === 'parsed') this.#checkConversation(parsed, endpoint);
       else {
-        this.#guard(this.#toTurn(endpoint, NOTHING_SAID, false));
+        this.#guardResponse(this.#toTurn(endpoint, NOTHING_SAID, false));
         this.#decideUnread(parsed.body);
       }
     });
   }
 
-  #watch(parsed: Extract<ParsedBody, { kind: 'parsed' }>, endpoint: Endpoint): void {
+  /** Checks the conversation for a runaway, if a policy asks for that. The call may be held, denied or get a note. */
+  #checkConversation(parsed: Extract<ParsedBody, { kind: 'parsed' }>, endpoint: Endpoint): void {
     const { runaways } = this.#context;
     const [facts] = parsed.facts.calls;
     if (parsed.decoded !== parsed.facts.body) this.#decodedBytes = parsed.decoded.length;
     if (runaways?.plan === undefined || facts?.kind !== 'LLM') {
-      this.#prepare(parsed, endpoint, parsed.decoded);
+      this.#applyToolRules(parsed, endpoint, parsed.decoded);
       return;
     }
     const { upstream, headers, verifiedUser } = this.#request;
     const call = this.#request.identify({ ...NO_CONTENT, facts, verifiedUser });
-    const watched = new JudgedCall(this.#context, runaways, {
+    const judged = new JudgedCall(this.#context, runaways, {
       call,
       hold: holdOf(upstream.service, headers.single),
-      goOn: (body) => this.#prepare(parsed, endpoint, body),
-      answer: (recorded) => this.#answer(recorded),
+      goOn: (body) => this.#applyToolRules(parsed, endpoint, body),
+      answer: (recorded) => this.#sendDenial(recorded),
     });
-    this.#watched = watched;
+    this.#judged = judged;
     // V8 allocates a function that is assigned directly to a property in the old generation. There it would retain the
     // whole call.
     const onHead: InterruptibleResponse['onHead'] = (status, fields) =>
-      this.denial === undefined ? watched.answered(status, fields) : fields;
+      this.denial === undefined ? judged.answered(status, fields) : fields;
     this.#response.onHead = onHead;
-    watched.start(parsed.decoded, parsed.turn);
+    judged.start(parsed.decoded, parsed.turn);
     this.#countBody(call, parsed.facts.body);
   }
 
@@ -292,18 +213,18 @@ export class Exchange implements OpenCall {
    * Applies the rules on the model's tools to the request. `body` is the decoded body, perhaps with a runaway note
    * added.
    */
-  #prepare(
+  #applyToolRules(
     { facts, decoded, asking }: Extract<ParsedBody, { kind: 'parsed' }>,
     endpoint: Endpoint,
     body: Buffer,
   ): void {
-    const [said = NOTHING_SAID] = facts.calls;
-    const turn = this.#toTurn(endpoint, said, false);
-    const prepared = turn?.prepare(body, said, facts.background) ?? body;
-    this.#guard(turn);
+    const [callFacts = NOTHING_SAID] = facts.calls;
+    const turn = this.#toTurn(endpoint, callFacts, false);
+    const prepared = turn?.prepare(body, callFacts, facts.background) ?? body;
+    this.#guardResponse(turn);
     const kept = this.#context.governor.hasCheaperModels ? decoded : undefined;
     if (prepared === decoded) this.#decide({ facts, endpoint, decoded: kept }, asking);
-    else if (Buffer.isBuffer(prepared)) this.#decideChanged(prepared, endpoint);
+    else if (Buffer.isBuffer(prepared)) this.#decideRewritten(prepared, endpoint);
     else this.#deny(prepared);
   }
 
@@ -317,7 +238,7 @@ export class Exchange implements OpenCall {
       response,
       isFetched,
       toCaller: () => this.#request.toModelCaller(facts),
-      ask: (body) => this.#decideChanged(body, endpoint),
+      ask: (body) => this.#decideRewritten(body, endpoint),
       fail: (denial) => {
         const answer = this.#forwarding?.reject(denial, response.hasBegun);
         if (answer === undefined || response.hasBegun) response.destroy();
@@ -326,14 +247,17 @@ export class Exchange implements OpenCall {
     });
   }
 
-  #guard(turn: ModelTurn | undefined): void {
+  /** Passes the response through the turn, which decides the answer's tool calls. */
+  #guardResponse(turn: ModelTurn | undefined): void {
     if (!turn?.isGuarded) return;
     this.#turn = turn;
     this.#request.editResponse(turn.response);
   }
 
+  // 3. Decide. The first four methods are special cases that lead to `#decide`.
+
   /** Parses and decides a model call whose body the sidecar has rewritten. */
-  #decideChanged(body: Buffer, endpoint: Endpoint): void {
+  #decideRewritten(body: Buffer, endpoint: Endpoint): void {
     if (this.#ended === undefined) return;
     this.#request.restoreModel();
     this.#request.headers = forOtherBody(this.#request.headers);
@@ -360,22 +284,22 @@ export class Exchange implements OpenCall {
   }
 
   /** Decides the GET with which a client follows a redirect of its model call. */
-  #follow(call: FollowedCall): void {
-    this.#guard(this.#toTurn(call.endpoint, call.facts.calls[0] ?? NOTHING_SAID, false));
+  #decideRedirected(call: RedirectedCall): void {
+    this.#guardResponse(this.#toTurn(call.endpoint, call.facts.calls[0] ?? NOTHING_SAID, false));
     this.#decide(call);
   }
 
   /** Decides a request that polls a background job. */
-  #ask({ endpoint, id }: Extract<Route, { kind: 'report' }>): void {
+  #decideJobPoll({ endpoint, id }: Extract<Route, { kind: 'report' }>): void {
     const job = { upstream: this.#request.upstream.name, agent: this.agent, id };
-    this.#guard(this.#toTurn(endpoint, NOTHING_SAID, true));
+    this.#guardResponse(this.#toTurn(endpoint, NOTHING_SAID, true));
     this.#decide({ facts: NOT_READ, ...(this.#context.jobs.isOpen(job) && { endpoint, job }) });
   }
 
   /** Estimates the cost of the calls and checks for a repeated call. For `asking`, see `ParsedBody`. */
   #decide(read: ReadRequest, asking?: RequestFacts): void {
     const calls = read.facts.calls.map((facts) => this.#request.meter(facts, read));
-    const context = this.#watched?.context ?? this.#context;
+    const context = this.#judged?.context ?? this.#context;
     const { runaways } = this.#context;
     const { messages, mcp } = this.#request;
     const { body } = read.facts;
@@ -393,7 +317,7 @@ export class Exchange implements OpenCall {
       call: request.call,
       hold: request,
       goOn: (observed) => this.#chooseModel(observed, read, calls, asking),
-      answer: (recorded) => this.#answer(recorded),
+      answer: (recorded) => this.#sendDenial(recorded),
     });
     this.#repeated.start(() => ({
       digest: request.toRepeatable().digest,
@@ -403,6 +327,7 @@ export class Exchange implements OpenCall {
     this.#countBody(request.call, body);
   }
 
+  /** Switches to a cheaper model, if a budget calls for that. */
   #chooseModel(
     context: CallContext,
     read: ReadRequest,
@@ -411,14 +336,15 @@ export class Exchange implements OpenCall {
   ): void {
     const [metered] = calls;
     if (!context.governor.hasCheaperModels || metered === undefined || calls.length > 1)
-      this.#askLimits(context, read, calls, asking);
+      this.#checkLimits(context, read, calls, asking);
     else
       chooseModel(this.#context, this.#request, { read, metered }, (attempt, isChanged) =>
-        this.#askLimits(context, attempt.read, [attempt.metered], isChanged ? undefined : asking),
+        this.#checkLimits(context, attempt.read, [attempt.metered], isChanged ? undefined : asking),
       );
   }
 
-  #askLimits(
+  /** Has the governor decide the calls. The callback runs when they are allowed or denied, possibly after a hold. */
+  #checkLimits(
     context: CallContext,
     read: ReadRequest,
     calls: readonly MeteredRequest[],
@@ -428,14 +354,36 @@ export class Exchange implements OpenCall {
       context,
       calls.map(({ request }) => request),
       (result) => {
-        if (result.kind === 'denied') this.#answer(result.recorded);
-        else this.#forward({ read, calls, result, toAnswer: (recorded) => this.#toAnswer(recorded) }, asking);
+        if (result.kind === 'denied') this.#sendDenial(result.recorded);
+        else
+          this.#forward(
+            { read, calls, result, toDenialResponse: (recorded) => this.#toDenialResponse(recorded) },
+            asking,
+          );
       },
     );
     this.#pending.start();
     this.#countBody(calls[0]?.request.call, read.facts.body);
   }
 
+  /** If the call is held, counts its body in `HeldBodies` until the call is sent, denied or abandoned. */
+  #countBody(call: Call | undefined, read: Buffer | undefined): void {
+    if (call === undefined || this.#uncountBody !== undefined) return;
+    if (!(this.#pending?.isHeld || this.#judged?.isHeld || this.#repeated?.isHeld)) return;
+    const { body, connection } = this.#request.messages;
+    const bytes = (read?.length ?? body.waitingBytes) + this.#decodedBytes;
+    const shed = (): unknown => this.#denyIfHeld(tooMuchHeld(connection.id));
+    this.#uncountBody = this.#context.heldBodies.add(subjectOf(call), bytes, shed);
+  }
+
+  #endHold(): void {
+    this.#uncountBody?.();
+    this.#uncountBody = undefined;
+  }
+
+  // 4. Respond
+
+  /** Sends an allowed request to its upstream. */
   #forward(allowed: AllowedRequest, asking?: RequestFacts): void {
     const request = this.#request;
     this.#endHold();
@@ -448,19 +396,96 @@ export class Exchange implements OpenCall {
     this.#forwarding.start();
   }
 
-  /** Denies a request before it reaches the governor. */
+  /** Records and sends a denial that does not come from the governor. */
   #deny(denial: Denial): void {
-    this.#answer(deny(this.#context, { call: this.#request.identify(NO_CONTENT), denial }));
+    this.#sendDenial(deny(this.#context, { call: this.#request.identify(NO_CONTENT), denial }));
   }
 
-  #answer(recorded: RecordedDenial): void {
+  /** Responds with a recorded denial, in the client's protocol. */
+  #sendDenial(recorded: RecordedDenial): void {
     this.#endHold();
-    sendAnswer(this.#request.messages.response, this.#toAnswer(recorded));
+    sendAnswer(this.#request.messages.response, this.#toDenialResponse(recorded));
   }
 
-  #toAnswer(recorded: RecordedDenial): Answer {
+  #toDenialResponse(recorded: RecordedDenial): Answer {
     this.denial = recorded.denial;
-    return this.#request.toAnswer(recorded);
+    return this.#request.toDenialResponse(recorded);
+  }
+
+  // 5. End
+
+  /** Abandons whatever is still held, and settles what was sent. Only the first call has an effect. */
+  #end(outcome: 'client-abort' | 'shutdown'): void {
+    const ended = this.#ended;
+    this.#ended = undefined;
+    if (ended === undefined) return;
+    this.#endHold();
+    this.#judged?.abandon();
+    this.#repeated?.abandon();
+    this.#pending?.abandon();
+    this.#turn?.close();
+    if (this.#forwarding === undefined) ended();
+    else this.#forwarding.end(outcome, ended);
+  }
+
+  // Events from outside
+
+  /** See `Forwarding.topUp`. */
+  topUp(): void {
+    this.#forwarding?.topUp();
+    this.#turn?.response.tick();
+  }
+
+  /** Ends the exchange as if the client had disconnected, if the cancellation matches its request. */
+  cancelIf(isCancelled: Cancellation): void {
+    const early = this.#earlyCancellations;
+    if (early !== undefined && early.push(isCancelled) > MAX_EARLY_CANCELLATIONS) early.shift();
+    if (isCancelled(this.#request)) this.#endEarly('client-abort');
+  }
+
+  /** Interrupts a call in flight if a stop matches it. A call to a stdio server cannot be interrupted. */
+  interruptIfStopped(): void {
+    this.#judged?.denyIfStopped();
+    this.#repeated?.denyIfStopped();
+    const forwarding = this.#forwarding;
+    if (forwarding === undefined || !this.#response.isOpen || this.#request.upstream.isStdio) return;
+    const stop = this.stoppedBy;
+    if (stop === undefined) return;
+    const answer = forwarding.reject(denyStopped(stop, 'INTERRUPTED'), this.#response.hasBegun);
+    this.#response.interrupt({ answer, event: this.#request.toErrorEvent(answer) }, () =>
+      this.#end('shutdown'),
+    );
+  }
+
+  /** Called at shutdown. Denies a held call and ends a stream that only listens. Other calls may still finish. */
+  stopIfHeld(): void {
+    this.#turn?.stop(stopping(this.#request.messages.connection.id));
+    const recorded = this.#denyIfHeld(stopping(this.#request.messages.connection.id));
+    if (recorded === undefined && isListening(this.#request)) this.#endEarly('shutdown');
+  }
+
+  /** Ends the call at once and settles what it used. */
+  stop(): void {
+    this.#end('shutdown');
+    this.#request.messages.response.destroy();
+  }
+
+  /** Denies the call if it is held. Returns the recorded denial if it was waiting for its limits. */
+  #denyIfHeld(denial: Denial): RecordedDenial | undefined {
+    this.#judged?.stop(denial);
+    this.#repeated?.stop(denial);
+    const recorded = this.#pending?.stop(denial);
+    if (recorded !== undefined) this.#sendDenial(recorded);
+    return recorded;
+  }
+
+  /** Ends the response without an answer, unless the answer is already being sent. */
+  #endEarly(outcome: 'client-abort' | 'shutdown'): void {
+    if (!(this.#forwarding?.mayEndEarly ?? this.isHeld)) return;
+    const { response } = this.#request.messages;
+    this.#end(outcome);
+    if (response.hasBegun) response.end(NO_BYTES);
+    else sendAnswer(response, NO_EVENTS);
   }
 }
 

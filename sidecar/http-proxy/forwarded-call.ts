@@ -5,7 +5,7 @@ import { actualOf } from '../../core/decide/settlement.ts';
 import type { AllowedCall } from '../call/allowed-call.ts';
 import type { MeteredCall } from '../meter/meter.ts';
 import type { MeteredTool } from '../meter/tool-meter.ts';
-import { type EndedCall, useOf } from './call-use.ts';
+import { chargeOf, type EndedCall } from './call-use.ts';
 
 /** How the call ended. */
 export type CallEnd = Omit<EndedCall, 'metered' | 'ranMs' | 'outputCap'>;
@@ -55,7 +55,7 @@ export class ForwardedCall {
     const { ranMs } = this.allowed;
     if (status > 0 && status < 400) tool?.ran(ranMs);
     const wasSent = end.wasSent && isRefunded?.() !== true;
-    const use = useOf({ ...end, wasSent, metered, ranMs: tool && ranMs, outputCap: this.#outputCap });
+    const use = chargeOf({ ...end, wasSent, metered, ranMs: tool && ranMs, outputCap: this.#outputCap });
     this.allowed.settle({
       actual: use.ending && actualOf(use.ending),
       outcome,

@@ -15,7 +15,7 @@ import { sendAnswer } from '../response/answer-sender.ts';
 import type { UpstreamTarget } from '../upstream/target.ts';
 import type { Upstream } from '../upstream/upstream.ts';
 import { upstreamFailed } from '../upstream/upstream-error.ts';
-import { type Failure, isRedirect } from './call-use.ts';
+import { isRedirect, type UpstreamFailure } from './call-use.ts';
 import { showLimits } from './client-limits.ts';
 import type { ForwardedCall } from './forwarded-call.ts';
 import { readAnswerHeaders } from './header-pass.ts';
@@ -55,7 +55,7 @@ export type ForwardedRequest = {
   readonly showsLimits: boolean;
   /** `usageSpliced` is true if the reader must remove the usage event from the answer. */
   createReader(head: AnswerHead, usageSpliced: boolean): UsageReader | undefined;
-  toAnswer(recorded: RecordedDenial): Answer;
+  toDenialResponse(recorded: RecordedDenial): Answer;
 };
 
 export class Forwarding implements ResponseHandler {
@@ -70,19 +70,19 @@ export class Forwarding implements ResponseHandler {
   #informational = 0;
   #isSettled = false;
   /** Why the answer was not passed on. */
-  #rejection: Failure | undefined;
+  #rejection: UpstreamFailure | undefined;
   #isOpenStream = false;
   /** Called when the calls are settled. */
   #ended: (() => void) | undefined;
   /** The sidecar asked for usage. It removes that event from the answer, so the upstream's content-length is wrong. */
-  #isAsking: boolean;
+  #asksForUsage: boolean;
   readonly #watched: WatchedAnswer | undefined;
 
   constructor(context: ProxyContext, forwarded: ForwardedRequest) {
     this.#context = context;
     this.#forwarded = forwarded;
     this.#response = forwarded.messages.response;
-    this.#isAsking = forwarded.toAskingRequest !== undefined;
+    this.#asksForUsage = forwarded.toAskingRequest !== undefined;
     this.#watched = WatchedAnswer.of(
       forwarded.calls,
       context.clock,
@@ -105,9 +105,9 @@ export class Forwarding implements ResponseHandler {
   /**
    * Sends the request again unchanged. The upstream rejected it, perhaps because the sidecar added the usage option.
    */
-  #sendUnasked(): void {
+  #resendUnchanged(): void {
     const { upstream, request } = this.#forwarded;
-    this.#isAsking = false;
+    this.#asksForUsage = false;
     this.#transfer?.abort();
     this.#transfer = upstream.dispatcher.dispatch(request, this);
   }
@@ -144,8 +144,8 @@ export class Forwarding implements ResponseHandler {
    * the client has already received a status.
    */
   reject(denial: Denial, hasBegun: boolean): Answer {
-    const { decisionId, toAnswer } = this.#forwarded;
-    const answer = toAnswer({ denial, decisionId });
+    const { decisionId, toDenialResponse } = this.#forwarded;
+    const answer = toDenialResponse({ denial, decisionId });
     this.#rejection = { reason: denial.reason, status: hasBegun ? this.#status : answer.status };
     return answer;
   }
@@ -156,7 +156,7 @@ export class Forwarding implements ResponseHandler {
 
   onHead(head: ResponseHead): void {
     if (head.status < 200) this.#inform(head);
-    else if (this.#isAsking && UNKNOWN_FIELD.has(head.status)) this.#sendUnasked();
+    else if (this.#asksForUsage && UNKNOWN_FIELD.has(head.status)) this.#resendUnchanged();
     else this.#begin(head);
   }
 
@@ -166,11 +166,11 @@ export class Forwarding implements ResponseHandler {
     this.#state = 'answering';
     this.#status = status;
     this.#watched?.head(this.#forwarded.request, status, fields);
-    if (toAskingRequest !== undefined && !this.#isAsking && status < 400)
-      this.#context.usageRefusers.add(upstream);
-    this.#reader = createReader({ status, contentType, contentEncoding }, this.#isAsking);
-    if (isRedirect(status)) this.#leadBack(out);
-    if (contentLength !== undefined && !this.#isAsking) out.push('content-length', contentLength);
+    if (toAskingRequest !== undefined && !this.#asksForUsage && status < 400)
+      this.#context.usageRejectedBy.add(upstream);
+    this.#reader = createReader({ status, contentType, contentEncoding }, this.#asksForUsage);
+    if (isRedirect(status)) this.#rewriteLocation(out);
+    if (contentLength !== undefined && !this.#asksForUsage) out.push('content-length', contentLength);
     this.#appendOwn(out, status);
     // The upstream responded before the request ended, so the rest of the request cannot be delivered.
     if (!messages.body.isComplete) this.#response.keepsAlive = false;
@@ -200,10 +200,10 @@ export class Forwarding implements ResponseHandler {
     if (showsLimits) showLimits(headers, standings, clock.wallMs());
   }
 
-  #leadBack(headers: string[]): void {
+  #rewriteLocation(headers: string[]): void {
     const at = headers.findIndex((name, index) => index % 2 === 0 && name === 'location') + 1;
     const { upstream, target, modelCall } = this.#forwarded;
-    if (at > 0) headers[at] = this.#context.redirects.lead(headers[at] ?? '', upstream, target, modelCall);
+    if (at > 0) headers[at] = this.#context.redirects.rewrite(headers[at] ?? '', upstream, target, modelCall);
   }
 
   /** Forwards an informational (1xx) response, except 100, 101 and any beyond `MAX_INFORMATIONAL`. */
@@ -215,8 +215,8 @@ export class Forwarding implements ResponseHandler {
   onData(data: Buffer): void {
     const reader = this.#reader;
     // If the reader does not change the bytes, write them first, so that the client does not wait for it.
-    this.#response.write((this.#isAsking ? reader?.push(data) : undefined) ?? data);
-    if (!this.#isAsking) reader?.push(data);
+    this.#response.write((this.#asksForUsage ? reader?.push(data) : undefined) ?? data);
+    if (!this.#asksForUsage) reader?.push(data);
     this.#watched?.data(reader);
     if (this.#response.isBehind) {
       this.#transfer?.pause();
@@ -235,9 +235,9 @@ export class Forwarding implements ResponseHandler {
 
   onEnd(data: Buffer, trailers: Fields): void {
     const forwarded = trailers.length === 0 ? trailers : readAnswerHeaders(trailers).forwarded;
-    this.#response.end(this.#isAsking ? this.#readLast(data) : data, forwarded);
+    this.#response.end(this.#asksForUsage ? this.#readLast(data) : data, forwarded);
     // The response has ended, so the rest adds no latency.
-    if (!this.#isAsking) this.#readLast(data);
+    if (!this.#asksForUsage) this.#readLast(data);
     this.#settle('complete');
   }
 
@@ -263,15 +263,15 @@ export class Forwarding implements ResponseHandler {
 
   /** Responds with an error if the upstream failed before its response started. */
   #fail(error: unknown): void {
-    const { decisionId, toAnswer } = this.#forwarded;
+    const { decisionId, toDenialResponse } = this.#forwarded;
     const denial: Denial = upstreamFailed(error, this.#wasSent);
-    const answer = toAnswer({ denial, decisionId });
+    const answer = toDenialResponse({ denial, decisionId });
     this.#settle('upstream-failed', { reason: denial.reason, status: answer.status });
     sendAnswer(this.#response, answer);
   }
 
   /** Settles the calls as soon as all received bytes are read. */
-  #settle(outcome: CallOutcome, failure?: Failure): void {
+  #settle(outcome: CallOutcome, failure?: UpstreamFailure): void {
     this.#state = 'done';
     whenRead(this.#reader, () => {
       // A client that disconnects after the final event has the whole answer. The wrapper of a stdio server disconnects
@@ -286,7 +286,7 @@ export class Forwarding implements ResponseHandler {
   }
 
   /** A background call that is still running is handed to `BackgroundJobs`, which settles it later. */
-  #settleCalls(outcome: CallOutcome, failure: Failure | undefined): void {
+  #settleCalls(outcome: CallOutcome, failure: UpstreamFailure | undefined): void {
     const { calls, isBackground, upstream } = this.#forwarded;
     const end = {
       outcome,

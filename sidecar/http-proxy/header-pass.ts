@@ -30,11 +30,11 @@ export function readRequestHeaders(
 }
 
 /** Headers that describe one particular body. */
-const OF_THE_BODY = ['content-encoding', 'content-md5', 'content-digest', 'digest', 'idempotency-key'];
+const BODY_HEADERS = ['content-encoding', 'content-md5', 'content-digest', 'digest', 'idempotency-key'];
 
 /** The headers for the same request with another, uncompressed body. */
 export function forOtherBody(headers: RequestHeaders): RequestHeaders {
-  return withForwarded(headers, withoutFields(headers.forwarded, OF_THE_BODY));
+  return withForwarded(headers, withoutFields(headers.forwarded, BODY_HEADERS));
 }
 
 /** The same headers, with another list to forward. */
@@ -67,7 +67,7 @@ class RequestPass implements RequestHeaders {
       this.single.set(lower, role === 'identity' ? detached(value) : value);
     }
     if (role === 'client') this.single.set(lower, detached(value));
-    if (!isToken && !staysHere(lower, role, this.#named)) this.#forward(name, value, role);
+    if (!isToken && !isNotForwarded(lower, role, this.#named)) this.#forward(name, value, role);
   }
 
   #forward(name: string, value: string, role: Role | undefined): void {
@@ -78,17 +78,21 @@ class RequestPass implements RequestHeaders {
       }
       this.acceptEncodingAt = this.forwarded.length + 1;
     }
-    const kept = role === 'baggage' ? withoutOurBaggage(value) : value;
+    const kept = role === 'baggage' ? withoutOwnBaggage(value) : value;
     if (kept !== undefined) this.forwarded.push(name, kept);
   }
 }
 
 /** Servers that map headers to environment variables treat `-` and `_` alike. */
-const OURS = /^flyball[-_]/;
+const OWN_HEADER = /^flyball[-_]/;
 
 /** Whether a header is not forwarded: hop-by-hop headers, those named in Connection, and Flyball's own. */
-function staysHere(lower: string, role: Role | undefined, named: ReadonlySet<string> | undefined): boolean {
-  return role === 'hop' || (lower[0] === 'f' && OURS.test(lower)) || named?.has(lower) === true;
+function isNotForwarded(
+  lower: string,
+  role: Role | undefined,
+  named: ReadonlySet<string> | undefined,
+): boolean {
+  return role === 'hop' || (lower[0] === 'f' && OWN_HEADER.test(lower)) || named?.has(lower) === true;
 }
 
 /** The result of reading a response's headers. */
@@ -117,7 +121,7 @@ export function readAnswerHeaders(fields: Fields): AnswerHeaders {
     if (name === 'content-type') contentType ??= value;
     else if (name === 'content-encoding') contentEncoding ??= value;
     else if (name === 'content-length') contentLength ??= value;
-    if (!staysHere(name, ROLES.get(name), named)) forwarded.push(name, value);
+    if (!isNotForwarded(name, ROLES.get(name), named)) forwarded.push(name, value);
   }
   return { forwarded, contentType: contentType ?? '', contentEncoding: contentEncoding ?? '', contentLength };
 }
@@ -138,7 +142,7 @@ function tokens(value: string): string[] {
 }
 
 /** Removes Flyball's members from a baggage header. Returns undefined if none are left. */
-function withoutOurBaggage(value: string): string | undefined {
+function withoutOwnBaggage(value: string): string | undefined {
   const kept = value
     .split(',')
     .filter((member) => !member.trimStart().toLowerCase().startsWith('flyball.'))

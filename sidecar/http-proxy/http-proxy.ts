@@ -26,13 +26,13 @@ import { type OwnTarget, parseTarget, type UpstreamTarget } from '../upstream/ta
 import type { Upstream } from '../upstream/upstream.ts';
 import { BackgroundJobs } from './background-jobs.ts';
 import { identify, NO_CONTENT } from './caller.ts';
-import { dialectOf } from './dialect.ts';
+import { denialFormatOf } from './dialect.ts';
 import { Exchange } from './exchange.ts';
 import { HeldBodies, maxHeldBytes } from './held-bodies.ts';
 import { unknownRoute, upgradeNotForwarded } from './http-denials.ts';
 import type { Cancellation } from './mcp-ending.ts';
-import { answerOwn } from './own-routes.ts';
-import { answerPerson } from './person-routes.ts';
+import { serveOwnRoute } from './own-routes.ts';
+import { servePersonRoute } from './person-routes.ts';
 import type { ProxyContext } from './proxy-context.ts';
 import { Redirects } from './redirects.ts';
 import { stdioRouteOf } from './stdio-route.ts';
@@ -44,7 +44,7 @@ export type HttpProxyOptions = Omit<
   | 'headerRoles'
   | 'redirects'
   | 'families'
-  | 'usageRefusers'
+  | 'usageRejectedBy'
   | 'warnOfUnreadModel'
   | 'cancel'
   | 'heldBodies'
@@ -97,7 +97,7 @@ export class HttpProxy {
       heldBodies: new HeldBodies(maxHeldBytes(options.maxBodyBytes)),
       redirects: new Redirects(options.log),
       families: new Families(),
-      usageRefusers: new WeakSet(),
+      usageRejectedBy: new WeakSet(),
       warnOfUnreadModel: (upstream) => this.#warnOfUnreadModel(upstream),
       cancel: (isCancelled) => this.#cancel(isCancelled),
       headerRoles: createHeaderRoles([...options.providers, OTHER_SERVICE]),
@@ -106,7 +106,8 @@ export class HttpProxy {
     this.#server = new HttpServer(
       {
         onRequest: (messages) => this.#onRequest(messages),
-        onFault: (fault, request) => toWholeResponse(this.#answer(malformed(FAULTS[fault]), request)),
+        onFault: (fault, request) =>
+          toWholeResponse(this.#toDenialResponse(malformed(FAULTS[fault]), request)),
       },
       {
         maxHeadBytes: MAX_HEADER_BYTES,
@@ -189,13 +190,13 @@ export class HttpProxy {
     const isSwitch = request.method === 'CONNECT' || (request.upgrade ?? 'h2c').toLowerCase() !== 'h2c';
     if (isSwitch || !this.isTakingCalls) {
       response.keepsAlive = false;
-      this.#refuse(messages, isSwitch ? upgradeNotForwarded(request.upgrade) : stopping(connection.id));
+      this.#deny(messages, isSwitch ? upgradeNotForwarded(request.upgrade) : stopping(connection.id));
       return;
     }
     const isMet = request.expectation === undefined || request.expectation === '100-continue';
     const problem = isMet ? requestProblem(request.fields) : 'The Expect header may only say 100-continue.';
     if (problem === undefined) this.#route(messages);
-    else this.#refuse(messages, malformed(problem));
+    else this.#deny(messages, malformed(problem));
   }
 
   #route(messages: Messages): void {
@@ -204,22 +205,22 @@ export class HttpProxy {
     const stdio = stdioRouteOf(method, parsed);
     const target = stdio?.target ?? parsed;
     if (target.kind === 'invalid') {
-      this.#refuse(messages, malformed(target.problem));
+      this.#deny(messages, malformed(target.problem));
       return;
     }
     const { agent } = target;
-    const stranger = agent && this.#options.roster.problemOf(agent);
-    if (stranger !== undefined) {
-      this.#refuse(messages, identityInvalid(stranger));
+    const rosterProblem = agent && this.#options.roster.problemOf(agent);
+    if (rosterProblem !== undefined) {
+      this.#deny(messages, identityInvalid(rosterProblem));
       return;
     }
     if (target.kind === 'own') {
-      this.#answerOwn(messages, target);
+      this.#serveOwn(messages, target);
       return;
     }
     const upstream = stdio?.upstream ?? this.#options.upstreams.get(target.address);
     if (upstream === undefined) {
-      this.#refuse(messages, unknownRoute(UNKNOWN_UPSTREAM), agent);
+      this.#deny(messages, unknownRoute(UNKNOWN_UPSTREAM), agent);
       return;
     }
     if (agent !== undefined) this.#options.roster.take(agent);
@@ -227,11 +228,12 @@ export class HttpProxy {
     else this.#taskRouter.route(messages, target, (call) => this.#start(call, target, upstream));
   }
 
-  #answerOwn(messages: Messages, target: OwnTarget): void {
+  #serveOwn(messages: Messages, target: OwnTarget): void {
     const { person } = this.#options;
-    if (person !== undefined && answerPerson(person, messages)) return;
+    if (person !== undefined && servePersonRoute(person, messages)) return;
     if (target.path.startsWith(TASKS_PATH)) this.#taskRouter.answer(messages, target);
-    else answerOwn(this.#options, messages, target, (reason) => this.#refuse(messages, reason, target.agent));
+    else
+      serveOwnRoute(this.#options, messages, target, (reason) => this.#deny(messages, reason, target.agent));
   }
 
   #start(messages: Messages, target: UpstreamTarget, upstream: Upstream): Exchange {
@@ -258,19 +260,23 @@ export class HttpProxy {
     if (this.#open.size === 0) this.#onIdle?.();
   }
 
-  #refuse({ request, response }: Messages, reason: Denial, agent?: string): void {
-    sendAnswer(response, this.#answer(reason, request, agent));
+  #deny({ request, response }: Messages, reason: Denial, agent?: string): void {
+    sendAnswer(response, this.#toDenialResponse(reason, request, agent));
   }
 
   /**
    * Denies a request that never became an exchange. The denial still gets a decision id and a line in the decision log.
    */
-  #answer(reason: Denial, request: RequestHead | undefined, agent?: string): Answer {
+  #toDenialResponse(reason: Denial, request: RequestHead | undefined, agent?: string): Answer {
     const { clock } = this.#context;
     const call = identify(this.#context, NO_HEADERS, { ...NO_TARGET, agent }, NO_CONTENT);
     const { decisionId } = deny(this.#context, { call, denial: reason });
-    const toAnswer = dialectOf(this.#options.upstreams, request?.method ?? '', request?.target ?? '');
-    return toAnswer(reason, { decisionId, wallClockMs: clock.wallMs(), attempt: 1 });
+    const toDenialResponse = denialFormatOf(
+      this.#options.upstreams,
+      request?.method ?? '',
+      request?.target ?? '',
+    );
+    return toDenialResponse(reason, { decisionId, wallClockMs: clock.wallMs(), attempt: 1 });
   }
 }
 

@@ -26,11 +26,11 @@ type OwnContext = {
 };
 
 /** Responds to GET and HEAD on the sidecar's own paths. Denies every other request. */
-export function answerOwn(
+export function serveOwnRoute(
   { own, userTokens, providers }: OwnContext,
   { request, response }: Messages,
   target: OwnTarget,
-  refuse: (reason: Denial) => void,
+  deny: (reason: Denial) => void,
 ): void {
   const isRead = request.method === 'GET' || request.method === 'HEAD';
   if (isRead && target.path.startsWith(DECISIONS)) {
@@ -43,13 +43,13 @@ export function answerOwn(
   if (isRead && target.path === '/v1/limits') {
     const header = (name: string): string | undefined => fieldValue(request.fields, name);
     proveUser(userTokens, { get: header }, (proof) => {
-      if (proof.kind === 'refused') refuse(identityInvalid(proof.detail));
+      if (proof.kind === 'refused') deny(identityInvalid(proof.detail));
       else sendJson(response, 200, own.limits(limitsQuery(target, proof, header)));
     });
     return;
   }
   const view = isRead ? viewOf(own, target) : undefined;
-  if (view === undefined) refuse(unknownRoute(`Known paths: ${providers.map(toPath).join('')}${OWN_PATHS}`));
+  if (view === undefined) deny(unknownRoute(`Known paths: ${providers.map(toPath).join('')}${OWN_PATHS}`));
   else sendJson(response, 200, view);
 }
 

@@ -24,7 +24,7 @@ export type ParsedBody =
       readonly turn: ReadTurn | undefined;
       readonly asking?: RequestFacts | undefined;
     }
-  | { readonly kind: 'refused'; readonly denial: Denial }
+  | { readonly kind: 'denied'; readonly denial: Denial }
   /**
    * The body exceeds `maxBytes`. `body` is set if only its decoded form is too large; otherwise it is still to be
    * streamed.
@@ -60,7 +60,7 @@ export function readParsedBody(
     const decoded = await decodeRequestBody(sent, encoding, maxBytes);
     if (decoded.kind === 'decoded') inSlices(parse(decoded.body, sent, reading), connection, done);
     else if (decoded.kind === 'too-large') done({ kind: 'too-large', body: sent });
-    else done(refused(malformed(decoded.problem)));
+    else done(denied(malformed(decoded.problem)));
   };
   body.watch(() => {
     const isTooLarge = body.waitingBytes > maxBytes;
@@ -93,7 +93,7 @@ function* parse(
 ): Steps<ReadBody> {
   const scan = yield* scanOf(decoded);
   const parsed = endpoint.parseInSteps ? yield* endpoint.parseInSteps(scan) : endpoint.parseRequest(decoded);
-  if (parsed.kind === 'invalid') return refused(malformed(parsed.problem));
+  if (parsed.kind === 'invalid') return denied(malformed(parsed.problem));
   const turn =
     readsTurn && endpoint.turns
       ? yield* readTurnInSteps(scan, endpoint.turns, parsed.facts.itemBounds ?? [])
@@ -109,6 +109,6 @@ function* parse(
   };
 }
 
-function refused(denial: Denial): ReadBody {
-  return { kind: 'refused', denial };
+function denied(denial: Denial): ReadBody {
+  return { kind: 'denied', denial };
 }

@@ -14,7 +14,7 @@ export type PersonRoutes = PrivateRoutes & { readonly confirmation: Confirmation
  * Responds to one of these routes, or returns false. Sends 401 if the code is wrong or missing, and 403 if the process
  * has shown no code.
  */
-export function answerPerson(
+export function servePersonRoute(
   { confirmation, views = {}, actions = {} }: PersonRoutes,
   { request, response }: Messages,
 ): boolean {

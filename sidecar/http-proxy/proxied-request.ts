@@ -11,7 +11,7 @@ import type { RecordedDenial } from '../call/deny.ts';
 import type { Messages, ResponseWriter } from '../http1/request-handler.ts';
 import { CLIENT_HEADER } from '../identity/header-roles.ts';
 import type { ModelCaller } from '../model-tools/tool-decisions.ts';
-import { toMcpAnswer } from '../protocol/mcp/answer.ts';
+import { toMcpDenialResponse } from '../protocol/mcp/answer.ts';
 import type { McpBody } from '../protocol/mcp/message.ts';
 import type { Answer, CallFacts } from '../protocol/protocol.ts';
 import { EditedResponse } from '../response/edited-response.ts';
@@ -24,7 +24,7 @@ import {
   NO_CONTENT,
   NOTHING_SAID,
   type RequestContent,
-  repeatsOf,
+  retryCountOf,
 } from './caller.ts';
 import { type RequestHeaders, readRequestHeaders } from './header-pass.ts';
 import type { ProxyContext } from './proxy-context.ts';
@@ -156,13 +156,13 @@ export class ProxiedRequest {
   }
 
   /** Renders a denial in the client's protocol. */
-  toAnswer({ denial, decisionId }: RecordedDenial): Answer {
+  toDenialResponse({ denial, decisionId }: RecordedDenial): Answer {
     const { service } = this.upstream;
-    const attempt = 1 + (repeatsOf(service, this.headers.single) ?? 0);
+    const attempt = 1 + (retryCountOf(service, this.headers.single) ?? 0);
     const wallClockMs = this.#context.clock.wallMs();
-    if (this.mcp) return toMcpAnswer(this.mcp, denial, { decisionId, wallClockMs, attempt });
+    if (this.mcp) return toMcpDenialResponse(this.mcp, denial, { decisionId, wallClockMs, attempt });
     const form = clientOfCall(this.headers.single.get(CLIENT_HEADER))?.denials?.[denial.class];
-    return service.protocol.toAnswer(denial, { decisionId, wallClockMs, attempt, form });
+    return service.protocol.toDenialResponse(denial, { decisionId, wallClockMs, attempt, form });
   }
 
   /** Renders a denial response as the last event of a stream. */
@@ -185,7 +185,7 @@ export class ProxiedRequest {
     return {
       digest: hashString(`${call.agent}\n${call.user}\n${call.session}\n${keys}\n${content}`),
       connection: this.messages.connection,
-      repeats: repeatsOf(service, this.headers.single),
+      repeats: retryCountOf(service, this.headers.single),
     };
   }
 }

@@ -35,7 +35,7 @@ export type ProxyContext = CallContext & {
   readonly redirects: Redirects;
   readonly families: Families;
   /** Upstreams that reject the option to report usage in a stream. */
-  readonly usageRefusers: WeakSet<Upstream>;
+  readonly usageRejectedBy: WeakSet<Upstream>;
   /** Warns that a tool server receives what looks like a model call, while a rule needs to see models' answers. */
   warnOfUnreadModel(upstream: Upstream): void;
   /** Ends the matching open requests as if their clients had disconnected. */

@@ -39,5 +39,5 @@ export type AllowedRequest = {
   readonly read: ReadRequest;
   readonly calls: readonly MeteredRequest[];
   readonly result: Extract<CallsResult, { kind: 'allowed' }>;
-  toAnswer(recorded: RecordedDenial): Answer;
+  toDenialResponse(recorded: RecordedDenial): Answer;
 };

@@ -27,11 +27,11 @@ export type RedirectTarget = UpstreamTarget & {
    * The model call that was redirected. After 301 to 303, a client fetches the answer with GET and does not send the
    * body again.
    */
-  readonly followed?: FollowedCall | undefined;
+  readonly followed?: RedirectedCall | undefined;
 };
 
 /** A model call without its body. */
-export type FollowedCall = ReadRequest & { readonly endpoint: Endpoint };
+export type RedirectedCall = ReadRequest & { readonly endpoint: Endpoint };
 
 export class Redirects {
   readonly #log: Pick<Log, 'warn'>;
@@ -53,7 +53,7 @@ export class Redirects {
    * governed like `target`. A location on another host is unchanged and not governed, which is logged once for each
    * upstream.
    */
-  lead(
+  rewrite(
     location: string,
     { name, origin, paths }: RedirectingUpstream,
     { followed: _, ...target }: RedirectTarget,
@@ -70,19 +70,19 @@ export class Redirects {
       this.#warned.add(name);
       return location;
     }
-    const led: UpstreamTarget = { ...target, below: 'origin', pathAndQuery: url.pathname + url.search };
+    const rewritten: UpstreamTarget = { ...target, below: 'origin', pathAndQuery: url.pathname + url.search };
     // Equal redirects share a path, so that a burst of them does not evict its own first entries. A GET on that path
     // cannot distinguish them, and counts as the latest.
-    const path = PREFIX + createHmac('sha256', this.#secret).update(JSON.stringify(led)).digest('hex');
+    const path = PREFIX + createHmac('sha256', this.#secret).update(JSON.stringify(rewritten)).digest('hex');
     this.#targets.delete(path);
     if (this.#targets.size >= MAX_REDIRECTS) this.#targets.delete(this.#targets.keys().next().value ?? '');
-    this.#targets.set(path, { ...led, followed: sent && toFollowed(sent) });
+    this.#targets.set(path, { ...rewritten, followed: sent && toFollowed(sent) });
     return path;
   }
 }
 
 /** The call as it was sent, with the output cap that it was given. */
-function toFollowed({ read, result }: SentModelCall): FollowedCall | undefined {
+function toFollowed({ read, result }: SentModelCall): RedirectedCall | undefined {
   const { facts, endpoint } = read;
   const { stream, background, usageSplice, body } = facts;
   const calls = facts.calls.map((call, at) => ({

@@ -12,8 +12,8 @@ import { NO_FIELDS } from '../http1/fields.ts';
 import { IncomingBody } from '../http1/incoming-body.ts';
 import { McpEndpoints } from '../protocol/mcp/endpoints.ts';
 import { OTHER_SERVICE } from '../protocol/providers.ts';
+import type { RequestTarget, UpstreamTarget } from '../upstream/target.ts';
 import type { Upstream } from '../upstream/upstream.ts';
-import type { Target, UpstreamTarget } from '../upstream/target.ts';
 
 const ROUTE = /^\/v1\/mcp\/([^/]+)\/(request|response)$/;
 
@@ -43,7 +43,7 @@ const ECHO = createDispatcher((body, handler) => {
 /** The target and upstream of a request to one of these routes; undefined for any other request. */
 export function stdioRouteOf(
   method: string,
-  target: Target,
+  target: RequestTarget,
 ): { readonly target: UpstreamTarget; readonly upstream: Upstream } | undefined {
   if (target.kind !== 'own' || method !== 'POST') return undefined;
   const [, name = '', side] = ROUTE.exec(target.path) ?? [];

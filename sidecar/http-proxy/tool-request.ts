@@ -13,7 +13,7 @@ import { MAX_KEYS, mayBeJson } from '../protocol/http/json-body.ts';
 import { HEADERS_DIFFER, LISTEN_LATER } from '../protocol/mcp/answer.ts';
 import { isUsualMcpPath } from '../protocol/mcp/endpoints.ts';
 import { acceptsEvents, contradictsBody, hasMcpHeader, resumesStream } from '../protocol/mcp/headers.ts';
-import { toLimitsAnswer } from '../protocol/mcp/limits-resource.ts';
+import { toLimitsResponse } from '../protocol/mcp/limits-resource.ts';
 import {
   findToolCall,
   isFree,
@@ -168,7 +168,7 @@ export class ToolRequestReader {
   #toMcpRequest(mcp: McpBody, body: ToolBody | undefined): ToolRequest {
     if (contradictsBody(this.#head.messages.request.fields, mcp))
       return { calls: [], mcp, denial: HEADERS_DIFFER };
-    const answer = toLimitsAnswer(mcp, () => this.#limits());
+    const answer = toLimitsResponse(mcp, () => this.#limits());
     if (answer !== undefined) return { calls: [], mcp, answer };
     const isEndpoint = this.#isEndpoint();
     const edit = !isEndpoint || this.#mayGetList(mcp) ? (message: Buffer) => this.#edit(message) : undefined;

@@ -4,9 +4,9 @@ import { NO_BYTES } from '../http1/body-piece.ts';
 import type { OutgoingRequest } from '../http1/dispatcher.ts';
 import type { Messages } from '../http1/request-handler.ts';
 import { applySplices, type Splice, splicedParts } from '../protocol/json/body-splice.ts';
+import type { UpstreamTarget } from '../upstream/target.ts';
 import type { Upstream } from '../upstream/upstream.ts';
 import type { RequestHeaders } from './header-pass.ts';
-import type { UpstreamTarget } from '../upstream/target.ts';
 
 /** An edited body up to this size is copied into one buffer. */
 const MAX_COPIED_BYTES = 64 * 1_024;
@@ -18,7 +18,7 @@ export type SentRequest = {
   /** The edits to the body. */
   readonly splices: readonly Splice[];
   /** How long the upstream may take to start its response, or pause within it, unless a setting overrides this. */
-  readonly silenceMs: number;
+  readonly idleTimeoutMs: number;
 };
 
 /** Builds the request for the upstream. A body that was not read is streamed. */
@@ -26,7 +26,7 @@ export function toUpstreamRequest(
   messages: Messages,
   { paths, timeouts }: Upstream,
   target: UpstreamTarget,
-  { headers: { forwarded }, body, splices, silenceMs }: SentRequest,
+  { headers: { forwarded }, body, splices, idleTimeoutMs }: SentRequest,
 ): OutgoingRequest {
   const path = paths[target.below] + target.pathAndQuery;
   const unread = messages.request.framing === 0 ? NO_BYTES : messages.body;
@@ -35,8 +35,8 @@ export function toUpstreamRequest(
     target: path.startsWith('/') ? path : `/${path}`,
     fields: forwarded,
     body: body === undefined ? unread : toSent(body, splices),
-    headMs: timeouts.headersMs ?? silenceMs,
-    silenceMs: timeouts.bodyMs ?? silenceMs,
+    headMs: timeouts.headersMs ?? idleTimeoutMs,
+    idleTimeoutMs: timeouts.bodyMs ?? idleTimeoutMs,
   };
 }
 

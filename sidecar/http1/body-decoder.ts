@@ -3,10 +3,10 @@
 import { type BodyDecoder, type BodyPiece, NO_BYTES } from './body-piece.ts';
 import { ChunkDecoder } from './chunk-decoder.ts';
 import { NO_FIELDS } from './fields.ts';
-import type { Framing } from './head.ts';
+import type { BodyFraming } from './head.ts';
 
 /** For a body that ends with its connection, the decoder never returns a `last` piece. */
-export function createBodyDecoder(framing: Framing): BodyDecoder {
+export function createBodyDecoder(framing: BodyFraming): BodyDecoder {
   if (framing === 'chunked') return new ChunkDecoder();
   return new LengthDecoder(framing === 'until-close' ? Number.POSITIVE_INFINITY : framing);
 }

@@ -14,7 +14,7 @@ export type OutgoingRequest = {
   readonly body: Buffer | Buffer[] | IncomingBody;
   /** The timeouts for the head of the response, and between two chunks of its body. */
   readonly headMs: number;
-  readonly silenceMs: number;
+  readonly idleTimeoutMs: number;
 };
 
 /**

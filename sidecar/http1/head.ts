@@ -4,7 +4,7 @@ import { METHODS } from '../../runtime/node-http.ts';
 import { detached, type Fields, fieldValue, parseFields } from './fields.ts';
 
 /** How a body ends: after a number of bytes, at its last chunk, or with the connection. */
-export type Framing = number | 'chunked' | 'until-close';
+export type BodyFraming = number | 'chunked' | 'until-close';
 
 export type RequestHead = {
   readonly method: string;
@@ -13,7 +13,7 @@ export type RequestHead = {
   /** The client supports neither chunks nor informational responses. */
   readonly isHttp10: boolean;
   readonly fields: Fields;
-  readonly framing: Exclude<Framing, 'until-close'>;
+  readonly framing: Exclude<BodyFraming, 'until-close'>;
   /** Another request may follow on its connection. */
   readonly keepsAlive: boolean;
   /** The protocols to which the client wants to switch. */
@@ -29,7 +29,10 @@ export type ResponseHead = {
 };
 
 /** A response head, with the framing that its connection needs. */
-export type FramedResponseHead = ResponseHead & { readonly framing: Framing; readonly keepsAlive: boolean };
+export type FramedResponseHead = ResponseHead & {
+  readonly framing: BodyFraming;
+  readonly keepsAlive: boolean;
+};
 
 const KNOWN_METHODS: ReadonlySet<string> = new Set(METHODS);
 const REQUEST_LINE = /^([A-Z-]+) ([\x21-\x7e]+) HTTP\/1\.([01])\r\n/;

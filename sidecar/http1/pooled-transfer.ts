@@ -179,7 +179,7 @@ export class PooledTransfer implements Transfer, ConnectionUser {
   /** Time spent waiting for the client does not count towards the upstream's timeout. */
   #renewDeadline(): void {
     if (this.#connection === undefined || this.#sender === undefined) return;
-    const waitMs = this.#response === undefined ? this.#request.headMs : this.#request.silenceMs;
+    const waitMs = this.#response === undefined ? this.#request.headMs : this.#request.idleTimeoutMs;
     const waitsForCaller = this.#isPaused || this.#sender.waitsForCaller;
     this.#connection.deadlineMs = waitsForCaller ? NO_DEADLINE : uptimeMs() + waitMs;
   }

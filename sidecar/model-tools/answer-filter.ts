@@ -1,14 +1,14 @@
 // Filters a provider's answers into the one answer that the agent gets. Each tool call is buffered until it is decided,
 // and so is everything after it.
 
-import type { Notice } from '../protocol/tool-calls/notice.ts';
+import type { ToolNotice } from '../protocol/tool-calls/notice.ts';
 import type { ProviderCalls } from '../protocol/tool-calls/provider-calls.ts';
 import type { ModelAnswer, ToolCall, ToolDialect } from '../protocol/tool-calls/tool-dialect.ts';
 import { IncomingAnswer, type Passage } from './incoming-answer.ts';
 import { RewrittenAnswer } from './rewritten-answer.ts';
 
 /** The result for a withheld call. `notice` is undefined if no text may replace the call. */
-export type Withholding = { readonly notice: Notice | undefined };
+export type Withholding = { readonly notice: ToolNotice | undefined };
 
 export interface ToolJudge {
   /** Calls `decided` once, synchronously or later. It passes no withholding if the call is allowed. */
@@ -131,7 +131,7 @@ export class AnswerFilter {
   }
 
   #toOutput(passage: Passage): string {
-    const notices = new Map<ToolCall, Notice | undefined>();
+    const notices = new Map<ToolCall, ToolNotice | undefined>();
     for (const [at, call] of passage.calls.entries()) {
       const withholding = this.#verdicts[at];
       if (withholding !== undefined) notices.set(call, withholding.notice);

@@ -229,14 +229,14 @@ export class GuardedResponse implements ResponseWriter {
     const head = this.#head;
     if (head === undefined) return;
     this.#head = undefined;
-    const fields = withoutFields(head.fields, OF_THE_BODY);
+    const fields = withoutFields(head.fields, BODY_HEADERS);
     fields.push(...this.#guard.fields);
     if (bodyBytes !== undefined) fields.push('content-length', String(bodyBytes));
     this.#out.begin(head.status, fields, head.reason);
   }
 }
 
-const OF_THE_BODY = ['content-length', 'content-encoding'];
+const BODY_HEADERS = ['content-length', 'content-encoding'];
 
 function toBytes(text: string): Buffer {
   return Buffer.from(text, 'latin1');

@@ -1,8 +1,8 @@
 // Splits a provider's answer into passages while it arrives: text without tool calls, and the events of each call,
 // grouped.
 
-import { type Framing, framingOf, parseEvent } from '../protocol/tool-calls/framing.ts';
-import type { Json } from '../protocol/json/json.ts';
+import type { JsonObject } from '../protocol/json/json.ts';
+import { type EventFraming, framingOf, parseEvent } from '../protocol/tool-calls/framing.ts';
 import { ProviderCalls } from '../protocol/tool-calls/provider-calls.ts';
 import {
   type ModelAnswer,
@@ -26,7 +26,7 @@ export type Passage = {
   text: string;
   readonly calls: ToolCall[];
   /** The events in which the calls were found, with their frames. */
-  readonly events: [frame: string, event: Json][];
+  readonly events: [frame: string, event: JsonObject][];
 };
 
 /** Text is latin1. `push` and `end` throw UnreadableAnswer. */
@@ -34,7 +34,7 @@ export class IncomingAnswer {
   readonly providerCalls = new ProviderCalls();
   readonly #dialect: ToolDialect;
   readonly #maxBytes: number;
-  #framing: Framing | undefined;
+  #framing: EventFraming | undefined;
   #finder: ToolCallReader | undefined;
   #assembler: ToolCallReader | undefined;
   /** The start of an incomplete frame. */
@@ -53,7 +53,7 @@ export class IncomingAnswer {
   }
 
   /** Known from the first passage that is not blank. */
-  get framing(): Framing | undefined {
+  get framing(): EventFraming | undefined {
     return this.#framing;
   }
 
@@ -136,7 +136,7 @@ export class IncomingAnswer {
     return this.#open !== undefined || this.#dialect.marker.test(text);
   }
 
-  #read(frame: string, framing: Framing, passages: Passage[]): void {
+  #read(frame: string, framing: EventFraming, passages: Passage[]): void {
     const passage = this.#open ?? toPassage('');
     const data = framing.dataOf(frame);
     const event = parseEvent(data);

@@ -14,7 +14,7 @@ import type { Withholding } from './answer-filter.ts';
 import { GuardedResponse, type ResponseGuard } from './guarded-response.ts';
 import type { RecordStore } from './record-store.ts';
 import { type ModelCaller, ToolDecisions } from './tool-decisions.ts';
-import { type DeniedCall, WithheldMemory } from './withheld-memory.ts';
+import { type DeniedToolCall, WithheldMemory } from './withheld-memory.ts';
 
 /** The most follow-up requests for one request of the agent. This bounds the cost of a model that insists. */
 const MAX_ASKED_AGAIN = 3;
@@ -61,7 +61,7 @@ export class ModelTurn implements ResponseGuard {
   #isPolled: boolean;
   /** The number of tool calls in the latest answer. */
   #calls = 0;
-  #denied: DeniedCall[] = [];
+  #denied: DeniedToolCall[] = [];
 
   constructor(context: TurnContext, dialect: ToolDialect, host: TurnHost) {
     this.#context = context;
@@ -184,11 +184,11 @@ export class ModelTurn implements ResponseGuard {
     let ofForced: Denial | undefined;
     const isNoChoiceLeft = this.dialect.filterOffers(this.#request, (offer, isForced) => {
       if (offer.isAlwaysRun) this.#alwaysRun.push(offer.names);
-      const refused = offers.denialOf(offer);
-      if (refused === undefined) return true;
+      const offerDenial = offers.denialOf(offer);
+      if (offerDenial === undefined) return true;
       removed.add(toPlainName(offer.names[0] ?? ''));
-      ofFirst ??= refused;
-      if (isForced) ofForced ??= refused;
+      ofFirst ??= offerDenial;
+      if (isForced) ofForced ??= offerDenial;
       return false;
     });
     if (removed.size > 0)
@@ -217,7 +217,7 @@ export class ModelTurn implements ResponseGuard {
     return { notice };
   }
 
-  #remember(answer: ModelAnswer, denied: readonly DeniedCall[], asksAgain: boolean): void {
+  #remember(answer: ModelAnswer, denied: readonly DeniedToolCall[], asksAgain: boolean): void {
     // After an empty answer, the provider still waits for the tool results of the previous one.
     if (this.#firstId !== undefined && answer.id === '' && denied.length === 0) return;
     this.#firstId ??= answer.id;
@@ -230,7 +230,7 @@ export class ModelTurn implements ResponseGuard {
     this.#memory.keepContinuation(this.#conversation ?? this.#firstId, continuation);
   }
 
-  #askAgain(answer: ModelAnswer, denied: readonly DeniedCall[]): void {
+  #askAgain(answer: ModelAnswer, denied: readonly DeniedToolCall[]): void {
     this.#asksLeft -= 1;
     this.dialect.askAgain(
       this.#request,

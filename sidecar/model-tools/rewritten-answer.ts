@@ -1,22 +1,22 @@
 // Rewrites the body of a response, from its first withheld call on.
 
-import { type Framing, parseEvent } from '../protocol/tool-calls/framing.ts';
-import type { Json } from '../protocol/json/json.ts';
+import type { JsonObject } from '../protocol/json/json.ts';
+import { type EventFraming, parseEvent } from '../protocol/tool-calls/framing.ts';
 import type { AnswerRewriter, Notices } from '../protocol/tool-calls/tool-dialect.ts';
 import type { Passage } from './incoming-answer.ts';
 
 /** Text is latin1. Unchanged events keep their bytes. */
 export class RewrittenAnswer {
   readonly #rewriter: AnswerRewriter;
-  readonly #framing: Framing;
-  readonly #frames = new WeakMap<Json, string>();
+  readonly #framing: EventFraming;
+  readonly #frames = new WeakMap<JsonObject, string>();
   #isFirst: boolean;
   #lastFrame = '';
   /** Another answer has started, but has had no content yet. */
   #awaitsAnswer = false;
 
   /** `isFirst` is true if no event has been sent yet. */
-  constructor(rewriter: AnswerRewriter, framing: Framing, isFirst: boolean) {
+  constructor(rewriter: AnswerRewriter, framing: EventFraming, isFirst: boolean) {
     this.#rewriter = rewriter;
     this.#framing = framing;
     this.#isFirst = isFirst;
@@ -25,7 +25,7 @@ export class RewrittenAnswer {
   rewrite({ text, calls, events: parsed }: Passage, notices: Notices): string {
     const framing = this.#framing;
     const known = new Map(parsed);
-    const events: Json[] = [];
+    const events: JsonObject[] = [];
     let others = '';
     let lastFrame: string | undefined;
     for (const frame of framing.split(text)) {
@@ -56,7 +56,7 @@ export class RewrittenAnswer {
     return this.#write(this.#rewriter.end(hasCalls)) + this.#lastFrame;
   }
 
-  #write(events: readonly Json[]): string {
+  #write(events: readonly JsonObject[]): string {
     let text = '';
     for (const event of events) {
       text += this.#framing.write(event, this.#frames.get(event), this.#isFirst);

@@ -1,8 +1,8 @@
 // Remembers withheld tool calls, so that later requests can restore them in the history.
 
 import { hash } from 'node:crypto';
-import { isMap, type Json, listOf, mapsOf, textOf } from '../protocol/json/json.ts';
-import type { Notice } from '../protocol/tool-calls/notice.ts';
+import { isMap, type JsonObject, listOf, mapsOf, textOf } from '../protocol/json/json.ts';
+import type { ToolNotice } from '../protocol/tool-calls/notice.ts';
 import type {
   Continuation,
   ModelAnswer,
@@ -18,7 +18,7 @@ import type { RecordStore } from './record-store.ts';
 const MAX_LOOKUPS = 10_000;
 
 /** A call that was just withheld. */
-export type DeniedCall = WithheldCall & { readonly notice: Notice | undefined };
+export type DeniedToolCall = WithheldCall & { readonly notice: ToolNotice | undefined };
 
 /** The records are separate for each API, because one API would not accept the calls of another. */
 export class WithheldMemory implements WithheldCalls {
@@ -62,24 +62,24 @@ export class WithheldMemory implements WithheldCalls {
   /**
    * Whether this call in a stored response was already allowed. It counts once, however often the response is fetched.
    */
-  wasAllowed(call: Json): boolean {
+  wasAllowed(call: JsonObject): boolean {
     return this.#store.get(this.#keyOf('allowed', JSON.stringify(call))) === true;
   }
 
-  keepAllowed(call: Json): void {
+  keepAllowed(call: JsonObject): void {
     this.#store.set(this.#keyOf('allowed', JSON.stringify(call)), true);
   }
 
   /** Keeps the withheld calls of one answer. */
-  keep(denied: readonly DeniedCall[], answer: ModelAnswer, isAskedAgain: boolean): void {
+  keep(denied: readonly DeniedToolCall[], answer: ModelAnswer, isAskedAgain: boolean): void {
     const { parts } = answer;
     const ids = new Set(denied.map(({ part }) => part.id));
     const records = new Map<string, WithheldCall[]>();
     for (const [at, { notice, ...call }] of denied.entries()) {
-      const place = placeOf(call.part, parts);
-      const before = parts.slice(0, place).findLast(({ id }) => id === undefined || !ids.has(id));
+      const position = positionOf(call.part, parts);
+      const before = parts.slice(0, position).findLast(({ id }) => id === undefined || !ids.has(id));
       const key = notice === undefined ? this.#keyBehind(before) : this.#keyOf('notice', notice.id);
-      const partsAfter = isAskedAgain && at === denied.length - 1 ? parts.length - 1 - place : undefined;
+      const partsAfter = isAskedAgain && at === denied.length - 1 ? parts.length - 1 - position : undefined;
       if (key !== undefined) records.set(key, [...(records.get(key) ?? []), { ...call, partsAfter }]);
     }
     const toStored = (call: WithheldCall): WithheldCall => ({
@@ -94,7 +94,7 @@ export class WithheldMemory implements WithheldCalls {
   /**
    * The key of a call that follows this thinking part. Undefined without a signature: such a call need not be restored.
    */
-  #keyBehind(part: Json = {}): string | undefined {
+  #keyBehind(part: JsonObject = {}): string | undefined {
     const signature = this.#dialect.signatureOf(part);
     return signature === '' ? undefined : this.#keyOf('behind', signature);
   }
@@ -111,7 +111,7 @@ export class WithheldMemory implements WithheldCalls {
 }
 
 /** A call without an id counts as the last part. */
-function placeOf(call: Json, parts: readonly Json[]): number {
+function positionOf(call: JsonObject, parts: readonly JsonObject[]): number {
   return parts.findLastIndex(({ id }) => call.id === undefined || id === call.id);
 }
 

@@ -7,7 +7,7 @@ import type { DenialForm } from '../../wire/clients.ts';
 import type { Answer } from './protocol.ts';
 
 /** A denial in one API's error format: its status, its own headers and its body. */
-export type Dialect = {
+export type DenialDialect = {
   readonly status: number;
   readonly contentType: string;
   readonly headers: readonly Header[];
@@ -24,7 +24,12 @@ type DialectBody = { readonly error?: Readonly<Record<string, unknown>> } & Read
 /**
  * Applies a client's `form` to the dialect. Everything else is unchanged, so programs can parse the denial as usual.
  */
-export function inForm(dialect: Dialect, form: DenialForm, denial: Denial, wallClockMs: number): Dialect {
+export function applyForm(
+  dialect: DenialDialect,
+  form: DenialForm,
+  denial: Denial,
+  wallClockMs: number,
+): DenialDialect {
   const { status = dialect.status, type, headers = {}, resetField, textHeader } = form;
   const wait = announcedWait(denial);
   const reset =

@@ -7,13 +7,13 @@ import { fitDenial, MAX_VIOLATIONS } from '../../core/denial/fit-denial.ts';
 import { type RateLimitState, toLimitText, toRateLimitFields } from '../../core/denial/rate-limit-fields.ts';
 import { announcedWait } from '../../core/denial/retry-after.ts';
 import { countedViolations, limitName } from '../../core/denial/violation.ts';
-import { type Dialect, type Header, inForm } from './denial-form.ts';
-import type { Answer, AnswerContext } from './protocol.ts';
+import { applyForm, type DenialDialect, type Header } from './denial-form.ts';
+import type { Answer, DenialContext } from './protocol.ts';
 
 /** Renders a denial: the common headers, then the dialect's headers, and a body of at most MAX_SIGNAL_BYTES. */
-export function toDialectAnswer(denial: Denial, context: AnswerContext, usual: Dialect): Answer {
+export function renderDenial(denial: Denial, context: DenialContext, usual: DenialDialect): Answer {
   const { form, wallClockMs } = context;
-  const dialect = form === undefined ? usual : inForm(usual, form, denial, wallClockMs);
+  const dialect = form === undefined ? usual : applyForm(usual, form, denial, wallClockMs);
   return {
     status: dialect.status,
     headers: [['content-type', dialect.contentType], ...toDenialHeaders(denial, context), ...dialect.headers],
@@ -29,7 +29,7 @@ export function toDialectAnswer(denial: Denial, context: AnswerContext, usual: D
  * The headers of every denial: the decision and its reason, how long to wait, and the violated limits. The sender adds
  * `content-length`.
  */
-function toDenialHeaders(denial: Denial, context: AnswerContext): readonly Header[] {
+function toDenialHeaders(denial: Denial, context: DenialContext): readonly Header[] {
   return [
     ['flyball-decision', context.decisionId],
     ['flyball-origin', 'flyball'],

@@ -161,7 +161,7 @@ export type Answer = {
 };
 
 /** What is needed to render a denial, besides the denial itself. */
-export type AnswerContext = {
+export type DenialContext = {
   readonly decisionId: string;
   /** The wall clock, used only to display times in rate limit headers. */
   readonly wallClockMs: number;
@@ -194,7 +194,7 @@ export interface Protocol {
    * to let `routeOf` decide from the method and the service's `freePosts`.
    */
   route(method: string, path: string): Route | undefined;
-  toAnswer(denial: Denial, context: AnswerContext): Answer;
+  toDenialResponse(denial: Denial, context: DenialContext): Answer;
   /**
    * Renders the body of a denial response as the last event of a stream from this path. Default: an `error` event with
    * that body.

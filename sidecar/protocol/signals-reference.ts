@@ -15,7 +15,7 @@ import * as anthropic from './anthropic/answer.ts';
 import * as gemini from './gemini/answer.ts';
 import * as http from './http/answer.ts';
 import * as openai from './openai/answer.ts';
-import type { Answer, AnswerContext } from './protocol.ts';
+import type { Answer, DenialContext } from './protocol.ts';
 
 const WHEN: Readonly<Record<DenyClass, string>> = {
   THROTTLED: 'the wait is at most 59 s',
@@ -29,7 +29,7 @@ const WHEN: Readonly<Record<DenyClass, string>> = {
   UNAVAILABLE: 'nothing may be admitted at the moment',
 };
 
-const CONTEXT: AnswerContext = {
+const CONTEXT: DenialContext = {
   decisionId: '01KATZ3Q6V7N2M5R8T0W4X1Y3B',
   wallClockMs: Date.UTC(2026, 10, 24, 16),
   attempt: 1,
@@ -94,7 +94,7 @@ function renderClasses(): string {
       return [
         denyClass,
         WHEN[denyClass],
-        statuses(denyClass, http.toAnswer),
+        statuses(denyClass, http.toDenialResponse),
         waitWords(denyClass),
         shouldRetry,
         `\`${action}\``,
@@ -112,9 +112,9 @@ function waitWords(denyClass: DenyClass): string {
 }
 
 /** Every status that the class has over its reasons. */
-function statuses(denyClass: DenyClass, toAnswer: typeof http.toAnswer): string {
+function statuses(denyClass: DenyClass, toDenialResponse: typeof http.toDenialResponse): string {
   const all = REASONS.filter((reason) => mayCarry(denyClass, reason)).map(
-    (reason) => toAnswer({ ...EXAMPLES[denyClass], reason }, CONTEXT).status,
+    (reason) => toDenialResponse({ ...EXAMPLES[denyClass], reason }, CONTEXT).status,
   );
   return [...new Set(all)].join(' / ');
 }
@@ -130,16 +130,16 @@ function renderDialects(): string {
     ],
     DENY_CLASSES.map((denyClass) => {
       const denial = EXAMPLES[denyClass];
-      const inOpenai = bodyOf(openai.toAnswer(denial, CONTEXT)).error;
-      const inAnthropic = bodyOf(anthropic.toAnswer(denial, CONTEXT)).error;
-      const inGemini = bodyOf(gemini.toAnswer(denial, CONTEXT)).error;
-      const inHttp = bodyOf(http.toAnswer(denial, CONTEXT));
+      const inOpenai = bodyOf(openai.toDenialResponse(denial, CONTEXT)).error;
+      const inAnthropic = bodyOf(anthropic.toDenialResponse(denial, CONTEXT)).error;
+      const inGemini = bodyOf(gemini.toDenialResponse(denial, CONTEXT)).error;
+      const inHttp = bodyOf(http.toDenialResponse(denial, CONTEXT));
       return [
         denyClass,
-        `${statuses(denyClass, openai.toAnswer)} \`${inOpenai?.type}\` \`${inOpenai?.code}\``,
-        `${statuses(denyClass, anthropic.toAnswer)} \`${inAnthropic?.type}\``,
-        `${statuses(denyClass, gemini.toAnswer)} \`${inGemini?.status}\``,
-        `${statuses(denyClass, http.toAnswer)} \`${inHttp.type?.replace(/^.*#/, '…#')}\``,
+        `${statuses(denyClass, openai.toDenialResponse)} \`${inOpenai?.type}\` \`${inOpenai?.code}\``,
+        `${statuses(denyClass, anthropic.toDenialResponse)} \`${inAnthropic?.type}\``,
+        `${statuses(denyClass, gemini.toDenialResponse)} \`${inGemini?.status}\``,
+        `${statuses(denyClass, http.toDenialResponse)} \`${inHttp.type?.replace(/^.*#/, '…#')}\``,
       ];
     }),
   );
@@ -170,10 +170,10 @@ function renderExamples(): string {
   const texts = DENY_CLASSES.map((denyClass) => [denyClass, toMessage(EXAMPLES[denyClass])]);
   return [
     `The text of each class:\n\n${renderTable(['class', 'text'], texts)}`,
-    `THROTTLED for an OpenAI SDK:\n\n${renderAnswer(openai.toAnswer(EXAMPLES.THROTTLED, CONTEXT))}`,
-    `THROTTLED for an Anthropic SDK:\n\n${renderAnswer(anthropic.toAnswer(EXAMPLES.THROTTLED, CONTEXT))}`,
-    `THROTTLED for a Google SDK:\n\n${renderAnswer(gemini.toAnswer(EXAMPLES.THROTTLED, CONTEXT))}`,
-    `THROTTLED for any other client:\n\n${renderAnswer(http.toAnswer(EXAMPLES.THROTTLED, CONTEXT))}`,
+    `THROTTLED for an OpenAI SDK:\n\n${renderAnswer(openai.toDenialResponse(EXAMPLES.THROTTLED, CONTEXT))}`,
+    `THROTTLED for an Anthropic SDK:\n\n${renderAnswer(anthropic.toDenialResponse(EXAMPLES.THROTTLED, CONTEXT))}`,
+    `THROTTLED for a Google SDK:\n\n${renderAnswer(gemini.toDenialResponse(EXAMPLES.THROTTLED, CONTEXT))}`,
+    `THROTTLED for any other client:\n\n${renderAnswer(http.toDenialResponse(EXAMPLES.THROTTLED, CONTEXT))}`,
   ].join('\n');
 }
 

@@ -8,7 +8,7 @@ import type { JsonScan } from './json/json-scan.ts';
 export type ReportPart = 'usage' | 'tools';
 
 /** Collects the usage reports of one answer, which may have several. Each API defines how they add up. */
-export interface UsageReport {
+export interface UsageCollector {
   /** What was reported so far; undefined when nothing was. */
   readonly usage: Usage | undefined;
   /**
@@ -22,8 +22,8 @@ export interface UsageReport {
  * Merges two cumulative reports. Some servers send 0 for counts that they do not repeat, so a 0 keeps the earlier
  * count.
  */
-export function laterUsage(known: Usage | undefined, said: Usage): Usage {
-  if (known === undefined) return said;
-  const outputTokens = said.outputTokens === 0 ? known.outputTokens : said.outputTokens;
-  return { ...(wholeInputTokens(said) === 0 ? known : said), outputTokens };
+export function laterUsage(known: Usage | undefined, reported: Usage): Usage {
+  if (known === undefined) return reported;
+  const outputTokens = reported.outputTokens === 0 ? known.outputTokens : reported.outputTokens;
+  return { ...(wholeInputTokens(reported) === 0 ? known : reported), outputTokens };
 }

@@ -8,7 +8,7 @@ import { FREE_METHODS } from '../protocol/route.ts';
 import type { UpstreamPaths } from './upstream.ts';
 
 /** The destination of a request. */
-export type Target =
+export type RequestTarget =
   /**
    * `path` is the path at the provider, without query (`/v1/chat/completions`). `pathAndQuery` is appended to the
    * upstream path that `below` selects.
@@ -36,10 +36,10 @@ export type Target =
   | { readonly kind: 'invalid'; readonly problem: string };
 
 /** A request to an upstream. */
-export type UpstreamTarget = Extract<Target, { kind: 'upstream' }>;
+export type UpstreamTarget = Extract<RequestTarget, { kind: 'upstream' }>;
 
 /** A request to one of the sidecar's own endpoints. */
-export type OwnTarget = Extract<Target, { kind: 'own' }>;
+export type OwnTarget = Extract<RequestTarget, { kind: 'own' }>;
 
 /** These methods are free on any path, and are forwarded with the path that the client wrote. */
 const READS: ReadonlySet<string> = new Set(['GET', 'HEAD', 'OPTIONS']);
@@ -65,7 +65,7 @@ type Providers = readonly ProviderAddress[];
  * Parses a request target. After `[/run/ID][/@agent]` comes `/PROVIDER/…`, `/upstream/NAME/…`, or one of the sidecar's
  * own paths under `/v1/`.
  */
-export function parseTarget(providers: Providers, method: string, url: string): Target {
+export function parseTarget(providers: Providers, method: string, url: string): RequestTarget {
   if (url.length > MAX_TARGET_BYTES) return invalid(`The path is longer than ${MAX_TARGET_BYTES} bytes.`);
   const queryAt = url.indexOf('?');
   const path = queryAt < 0 ? url : url.slice(0, queryAt);
@@ -75,11 +75,12 @@ export function parseTarget(providers: Providers, method: string, url: string): 
   const caller = callerOf(path);
   if (typeof caller === 'string') return invalid(caller);
   const { agent, run, rest } = caller;
-  const place = placeOf(providers, method, rest);
-  if (typeof place === 'string') return invalid(place);
-  if (isDisguised(path, place !== undefined && hasId(providers, method, place))) return invalid(DISGUISE);
-  if (place === undefined) return { kind: 'own', agent, run, path: rest };
-  const { upstream, address, path: pathThere, below, sent } = place;
+  const location = locationOf(providers, method, rest);
+  if (typeof location === 'string') return invalid(location);
+  if (isDisguised(path, location !== undefined && hasId(providers, method, location)))
+    return invalid(DISGUISE);
+  if (location === undefined) return { kind: 'own', agent, run, path: rest };
+  const { upstream, address, path: pathThere, below, sent } = location;
   return {
     kind: 'upstream',
     agent,
@@ -108,32 +109,41 @@ function callerOf(path: string): (Pick<OwnTarget, 'agent' | 'run'> & { readonly 
 }
 
 /** `sent` is the part of the path that is appended to the upstream path that `below` selects. */
-type Place = Pick<UpstreamTarget, 'upstream' | 'address' | 'path' | 'below'> & { readonly sent: string };
+type UpstreamLocation = Pick<UpstreamTarget, 'upstream' | 'address' | 'path' | 'below'> & {
+  readonly sent: string;
+};
 
 /**
  * Finds the upstream that the path names. Returns a sentence if the name is invalid, and undefined if there is none.
  */
-function placeOf(providers: Providers, method: string, path: string): Place | string | undefined {
+function locationOf(
+  providers: Providers,
+  method: string,
+  path: string,
+): UpstreamLocation | string | undefined {
   const address = path.slice(1, endOfSegment(path, 1));
   const below = path.slice(address.length + 1);
-  if (address === 'upstream') return namedPlace(providers, below);
+  if (address === 'upstream') return namedLocation(providers, below);
   const provider = providerOf(providers, address);
-  return provider && providerPlace(provider, { address, below, isRead: READS.has(method) });
+  return provider && providerLocation(provider, { address, below, isRead: READS.has(method) });
 }
 
 /**
  * Whether the path may contain an id: only in a read or deletion at a provider. Tool and model calls are limited by
  * their paths.
  */
-function hasId(providers: Providers, method: string, { address }: Place): boolean {
+function hasId(providers: Providers, method: string, { address }: UpstreamLocation): boolean {
   return FREE_METHODS.has(method) && providerOf(providers, address) !== undefined;
 }
 
 /** What follows the address of a provider in a path. */
-type Below = { readonly address: string; readonly below: string; readonly isRead: boolean };
+type ProviderPath = { readonly address: string; readonly below: string; readonly isRead: boolean };
 
 /** Undefined if the path does not belong to the provider. */
-function providerPlace(provider: ProviderAddress, { address, below, isRead }: Below): Place | undefined {
+function providerLocation(
+  provider: ProviderAddress,
+  { address, below, isRead }: ProviderPath,
+): UpstreamLocation | undefined {
   const { name: upstream, version, isVersionInBaseUrl } = provider;
   const hasVersion = below === version || below.startsWith(`${version}/`);
   if (isVersionInBaseUrl && hasVersion)
@@ -154,7 +164,7 @@ function providerPlace(provider: ProviderAddress, { address, below, isRead }: Be
 }
 
 /** Parses `/NAME/...`. Returns a sentence if the name is invalid, and undefined if the path is empty. */
-function namedPlace(providers: Providers, below: string): Place | string | undefined {
+function namedLocation(providers: Providers, below: string): UpstreamLocation | string | undefined {
   if (below === '') return undefined;
   const address = below.slice(1, endOfSegment(below, 1));
   if (!NAME.test(address)) return 'The upstream name in the path is missing or not a name.';
@@ -189,6 +199,6 @@ function endOfSegment(path: string, from: number): number {
   return slash < 0 ? path.length : slash;
 }
 
-function invalid(problem: string): Target {
+function invalid(problem: string): RequestTarget {
   return { kind: 'invalid', problem };
 }

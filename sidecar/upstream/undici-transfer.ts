@@ -22,7 +22,14 @@ export class UndiciTransfer implements Transfer, Undici.DispatchHandler {
   /** Sends the request, unless it was aborted. */
   start(agent: Undici, origin: string, request: OutgoingRequest): void {
     if (this.#handler === undefined) return;
-    const { method, target: path, fields, body, headMs: headersTimeout, silenceMs: bodyTimeout } = request;
+    const {
+      method,
+      target: path,
+      fields,
+      body,
+      headMs: headersTimeout,
+      idleTimeoutMs: bodyTimeout,
+    } = request;
     const isStreamed = body instanceof IncomingBody;
     const headers = [...fields];
     if (isStreamed && body.framing !== 'chunked') headers.push('content-length', String(body.framing));

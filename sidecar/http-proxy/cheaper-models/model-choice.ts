@@ -57,13 +57,17 @@ export function chooseModel(
   new ModelChoice(context, request, { own, asked, decide }).start();
 }
 
-type Given = { readonly own: ModelAttempt; readonly asked: ModelRequest; readonly decide: Decide };
+type ModelChoiceOptions = {
+  readonly own: ModelAttempt;
+  readonly asked: ModelRequest;
+  readonly decide: Decide;
+};
 
 class ModelChoice implements ModelReview {
   change: ModelChange | undefined;
   readonly #context: Context;
   readonly #request: ProxiedRequest;
-  readonly #given: Given;
+  readonly #options: ModelChoiceOptions;
   /** The limits that match the original call. */
   #ownRules: readonly LimitRule[] = [];
   #offers: readonly ModelOffer[] = [];
@@ -71,14 +75,14 @@ class ModelChoice implements ModelReview {
   #taken: Offered | undefined;
   #heldMs = 0;
 
-  constructor(context: Context, request: ProxiedRequest, given: Given) {
+  constructor(context: Context, request: ProxiedRequest, options: ModelChoiceOptions) {
     this.#context = context;
     this.#request = request;
-    this.#given = given;
+    this.#options = options;
   }
 
   start(): void {
-    const { own, asked } = this.#given;
+    const { own, asked } = this.#options;
     const preview = this.#preview(own.metered.request);
     const { chain } = preview;
     // Changing the model must not bypass a rule that forbids the call.
@@ -98,7 +102,7 @@ class ModelChoice implements ModelReview {
   isReplaced(decision: FinalDecision, { heldMs }: Waited): boolean {
     const next =
       decision.kind === 'allow'
-        ? this.#lookAgain(decision)
+        ? this.#recheck(decision)
         : this.#find(offersInsteadOf(decision.denial, this.#offers));
     if (next === undefined) return false;
     if (decision.kind === 'allow') this.#context.governor.settle(decision.reservation, UNSENT);
@@ -110,9 +114,9 @@ class ModelChoice implements ModelReview {
   /**
    * Checks the offers again after a grant, in which owners report the spend of budgets that this sidecar did not know.
    */
-  #lookAgain({ chain, cap }: Extract<FinalDecision, { kind: 'allow' }>): Offered | undefined {
+  #recheck({ chain, cap }: Extract<FinalDecision, { kind: 'allow' }>): Offered | undefined {
     if (this.#offers.every(({ spentPercent }) => spentPercent !== undefined)) return undefined;
-    const cost = cap?.cost ?? (this.#taken ?? this.#given.own).metered.request.cost;
+    const cost = cap?.cost ?? (this.#taken ?? this.#options.own).metered.request.cost;
     this.#offers = this.#offers.map((offer) => {
       const { id, per } = offer.rule;
       const at = chain.rules.findIndex((rule) => rule.id === id);
@@ -147,7 +151,7 @@ class ModelChoice implements ModelReview {
    */
   #toAttempt(offer: ModelOffer): Offered | undefined {
     const { priceOf } = this.#context;
-    const { own, asked } = this.#given;
+    const { own, asked } = this.#options;
     const [price, ownPrice, lastPrice] = [
       offer.with,
       asked.model,
@@ -191,7 +195,7 @@ class ModelChoice implements ModelReview {
   }
 
   #decide(offered: Offered | undefined): void {
-    const { own, decide } = this.#given;
+    const { own, decide } = this.#options;
     if (offered !== undefined) {
       this.#taken = offered;
       this.change = this.#toChange(offered.offer);
@@ -207,7 +211,7 @@ class ModelChoice implements ModelReview {
 
   #toChange({ with: to, rule, fromSpentPercent, spentPercent }: ModelOffer): ModelChange {
     return {
-      ...{ from: this.#given.asked.model, to, policy: policyLabel(policyOf(rule)), limit: rule.limit },
+      ...{ from: this.#options.asked.model, to, policy: policyLabel(policyOf(rule)), limit: rule.limit },
       ...{ fromSpentPercent, isShadow: rule.shadow },
       ...(spentPercent !== undefined && { spentPercent }),
     };

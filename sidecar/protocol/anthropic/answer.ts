@@ -4,10 +4,10 @@ import { toBackpressure } from '../../../core/denial/backpressure.ts';
 import type { Denial, DenyClass } from '../../../core/denial/denial.ts';
 import { httpStatusOf } from '../../../core/denial/deny-class.ts';
 import { toMessage } from '../../../core/denial/message.ts';
-import type { Dialect, Header } from '../denial-form.ts';
-import { toDialectAnswer } from '../denial-headers.ts';
+import type { DenialDialect, Header } from '../denial-form.ts';
+import { renderDenial } from '../denial-headers.ts';
 import { type FamilyReading, type LimitFamily, readFamilies } from '../limit-families.ts';
-import type { Answer, AnswerContext } from '../protocol.ts';
+import type { Answer, DenialContext } from '../protocol.ts';
 
 /** `error.type` of the envelope: the provider's own names. */
 const ERROR_TYPES: Readonly<Record<DenyClass, string>> = {
@@ -34,8 +34,8 @@ const FAMILIES: readonly LimitFamily[] = [
 const OVERLOADED = 529;
 
 /** Renders a denial for Anthropic SDKs. The body is JSON of at most 2 KiB, and quotes nothing from the request. */
-export function toAnswer(denial: Denial, context: AnswerContext): Answer {
-  return toDialectAnswer(denial, context, {
+export function toDenialResponse(denial: Denial, context: DenialContext): Answer {
+  return renderDenial(denial, context, {
     status: denial.class === 'UNAVAILABLE' ? OVERLOADED : httpStatusOf(denial),
     contentType: 'application/json',
     // The SDKs show this header as the error's request id.
@@ -47,7 +47,7 @@ export function toAnswer(denial: Denial, context: AnswerContext): Answer {
   });
 }
 
-function toEnvelope(denial: Denial, context: AnswerContext): ReturnType<Dialect['toBody']> {
+function toEnvelope(denial: Denial, context: DenialContext): ReturnType<DenialDialect['toBody']> {
   const message = toMessage(denial);
   return {
     type: 'error',

@@ -1,7 +1,7 @@
 // The `Protocol` of the Anthropic API.
 
 import type { Protocol } from '../protocol.ts';
-import { toAnswer } from './answer.ts';
+import { toDenialResponse } from './answer.ts';
 import { route } from './route.ts';
 
-export const anthropic: Protocol = { route, toAnswer };
+export const anthropic: Protocol = { route, toDenialResponse };

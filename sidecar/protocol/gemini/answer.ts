@@ -7,25 +7,25 @@ import { DENY_CLASS_RULES, httpStatusOf } from '../../../core/denial/deny-class.
 import { toMessage } from '../../../core/denial/message.ts';
 import { announcedWait } from '../../../core/denial/retry-after.ts';
 import { countedViolations, limitName, toReadingWords } from '../../../core/denial/violation.ts';
-import { toDialectAnswer } from '../denial-headers.ts';
-import type { Answer, AnswerContext } from '../protocol.ts';
+import { renderDenial } from '../denial-headers.ts';
+import type { Answer, DenialContext } from '../protocol.ts';
 
 const TYPE = 'type.googleapis.com/google.rpc.';
 
 /** Gemini CLI retries a 429 that announces no wait, unless the message contains this text. */
-const FOR_GOOD = 'Spending cap reached.';
+const NO_RETRY_TEXT = 'Spending cap reached.';
 
 /** Renders a denial for Google's SDKs. The body is JSON of at most 2 KiB, and quotes nothing from the request. */
-export function toAnswer(denial: Denial, context: AnswerContext): Answer {
+export function toDenialResponse(denial: Denial, context: DenialContext): Answer {
   const status = httpStatusOf(denial);
-  return toDialectAnswer(denial, context, {
+  return renderDenial(denial, context, {
     status,
     contentType: 'application/json',
     headers: [],
     toBody: (fitted) => ({
       error: {
         code: status,
-        message: fitted.class === 'EXHAUSTED' ? `${FOR_GOOD} ${toMessage(fitted)}` : toMessage(fitted),
+        message: fitted.class === 'EXHAUSTED' ? `${NO_RETRY_TEXT} ${toMessage(fitted)}` : toMessage(fitted),
         status: DENY_CLASS_RULES[fitted.class].grpcCode,
         details: toDetails(fitted),
         flyball: toBackpressure(fitted, context),

@@ -1,12 +1,12 @@
 // Reads the usage that the Gemini API reports in every answer and every chunk of a stream.
 
 import type { Usage } from '../../../core/call/usage.ts';
-import { MAX_WORD_BYTES } from '../read-answer/answer-shape.ts';
 import { readFieldsIfObject } from '../json/json-fields.ts';
-import { KeyTable } from '../json/json-keys.ts';
+import { JsonKeyTable } from '../json/json-keys.ts';
 import type { JsonScan } from '../json/json-scan.ts';
+import { MAX_WORD_BYTES } from '../read-answer/answer-shape.ts';
 import { readTokens } from '../token-count.ts';
-import { laterUsage, type ReportPart, type UsageReport } from '../usage-report.ts';
+import { laterUsage, type ReportPart, type UsageCollector } from '../usage-report.ts';
 import { toTier } from './tier.ts';
 
 const OPEN_ARRAY = 0x5b;
@@ -19,15 +19,15 @@ const COUNTS = [
   'thoughtsTokenCount',
   'totalTokenCount',
 ] as const;
-const KEYS = new KeyTable([...COUNTS, 'serviceTier']);
-const GROUNDING_KEYS = new KeyTable(['webSearchQueries']);
+const KEYS = new JsonKeyTable([...COUNTS, 'serviceTier']);
+const GROUNDING_KEYS = new JsonKeyTable(['webSearchQueries']);
 
 type Counts = { [Name in (typeof COUNTS)[number]]?: number | undefined };
 
 /**
  * The usage in the last report; reports are cumulative. Web searches are reported separately, in each candidate.
  */
-export class TokenUsage implements UsageReport {
+export class TokenUsage implements UsageCollector {
   private tokens: Usage | undefined = undefined;
   private webSearches: number | undefined = undefined;
   private readonly isBilledBySearch: boolean;

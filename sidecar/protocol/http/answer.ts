@@ -5,8 +5,8 @@ import type { Denial, DenyClass } from '../../../core/denial/denial.ts';
 import { httpStatusOf } from '../../../core/denial/deny-class.ts';
 import { toMessage } from '../../../core/denial/message.ts';
 import { countedViolations, limitName } from '../../../core/denial/violation.ts';
-import { toDialectAnswer } from '../denial-headers.ts';
-import type { Answer, AnswerContext } from '../protocol.ts';
+import { renderDenial } from '../denial-headers.ts';
+import type { Answer, DenialContext } from '../protocol.ts';
 
 type Problem = { readonly type: string; readonly title: string };
 
@@ -44,10 +44,10 @@ const PROBLEMS_BY_STATUS: ReadonlyMap<number, Problem> = new Map([
 ]);
 
 /** Renders a denial as problem+json. The body is JSON of at most 2 KiB, and quotes nothing from the request. */
-export function toAnswer(denial: Denial, context: AnswerContext): Answer {
+export function toDenialResponse(denial: Denial, context: DenialContext): Answer {
   const status = httpStatusOf(denial);
   // A `DenialForm` applies only to the error formats of model APIs.
-  return toDialectAnswer(
+  return renderDenial(
     denial,
     { ...context, form: undefined },
     {

@@ -1,12 +1,12 @@
 // Reads selected members of a JSON object, and skips the rest.
 
 import type { Steps } from '../../../runtime/slices.ts';
-import { KeyTable, NO_KEY } from './json-keys.ts';
+import { JsonKeyTable, NO_KEY } from './json-keys.ts';
 import type { JsonScan } from './json-scan.ts';
 
 const OPEN_OBJECT = 0x7b;
 
-const TYPE = new KeyTable(['type']);
+const TYPE = new JsonKeyTable(['type']);
 const MAX_TYPE_BYTES = 64;
 
 /**
@@ -15,7 +15,7 @@ const MAX_TYPE_BYTES = 64;
  */
 export function readFields<Name extends string>(
   scan: JsonScan,
-  keys: KeyTable<Name>,
+  keys: JsonKeyTable<Name>,
   read: (name: Name) => void,
 ): void {
   let seen = 0;
@@ -33,7 +33,7 @@ export function readFields<Name extends string>(
  * The index of the member whose key was just consumed. Returns NO_KEY if the member was skipped, or is a problem.
  * `seen` has a bit for each index that was already read.
  */
-function fieldToRead(scan: JsonScan, keys: KeyTable, seen: number): number {
+function fieldToRead(scan: JsonScan, keys: JsonKeyTable, seen: number): number {
   const index = scan.keyIn(keys);
   const name = index < 0 ? undefined : keys.names[index];
   if (name === undefined) scan.skip();
@@ -45,7 +45,7 @@ function fieldToRead(scan: JsonScan, keys: KeyTable, seen: number): number {
 /** Like `readFields` if the next value is an object. Skips any other value. */
 export function readFieldsIfObject<Name extends string>(
   scan: JsonScan,
-  keys: KeyTable<Name>,
+  keys: JsonKeyTable<Name>,
   read: (name: Name) => void,
 ): void {
   if (scan.peek() === OPEN_OBJECT) readFields(scan, keys, read);
@@ -59,7 +59,7 @@ export type FieldReader<Name> = (name: Name) => Steps<unknown> | void;
 /** Like `readFields`, but in steps. */
 export function* readFieldsInSteps<Name extends string>(
   scan: JsonScan,
-  keys: KeyTable<Name>,
+  keys: JsonKeyTable<Name>,
   read: FieldReader<Name>,
 ): Steps {
   let seen = 0;
@@ -78,7 +78,7 @@ export function* readFieldsInSteps<Name extends string>(
 /** Like `readFieldsIfObject`, but in steps. */
 export function* readObjectInSteps<Name extends string>(
   scan: JsonScan,
-  keys: KeyTable<Name>,
+  keys: JsonKeyTable<Name>,
   read: FieldReader<Name>,
 ): Steps {
   if (scan.peek() === OPEN_OBJECT) yield* readFieldsInSteps(scan, keys, read);

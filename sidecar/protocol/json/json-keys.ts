@@ -24,7 +24,7 @@ const NOTHING: Candidate = { index: NO_KEY, name: [] };
  * s. Such a key is a LOOK_ALIKE, so that the caller can reject a body that the upstream might read differently. Keys
  * with escapes are decoded first.
  */
-export class KeyTable<Name extends string = string> {
+export class JsonKeyTable<Name extends string = string> {
   readonly names: readonly Name[];
   private readonly byLength: readonly (readonly Candidate[])[];
   /** The required spelling, for error messages. */

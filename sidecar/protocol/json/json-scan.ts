@@ -2,7 +2,7 @@
 // needs. Everything else is skipped, so allocation does not grow with the document.
 
 import type { Steps } from '../../../runtime/slices.ts';
-import { type KeyTable, LOOK_ALIKE } from './json-keys.ts';
+import { type JsonKeyTable, LOOK_ALIKE } from './json-keys.ts';
 import { decodeString, MALFORMED, numberIn, scalarEnd, spaceEnd, stringEnd } from './json-tokens.ts';
 
 /** Containers nested deeper than this are a problem. */
@@ -166,7 +166,7 @@ export class JsonScan {
   }
 
   /** The index of the last consumed key in the table, or NO_KEY. A look-alike is a problem. */
-  keyIn(table: KeyTable): number {
+  keyIn(table: JsonKeyTable): number {
     const index = table.find(this.bytes, this.keyFrom, this.keyTo);
     if (index === LOOK_ALIKE) this.fail(`the names of fields must be written exactly, ${table.spelling}`);
     return index;

@@ -4,7 +4,7 @@ import { isMap, listOf } from '../../../core/common/plain-value.ts';
 
 export { isMap, listOf, mapOf } from '../../../core/common/plain-value.ts';
 
-export type Json = Readonly<Record<string, unknown>>;
+export type JsonObject = Readonly<Record<string, unknown>>;
 
 /** A number that a double may not hold, such as the id of a message. */
 const LONG_NUMBER = /[:,[]\s*-?\d{16}/;
@@ -30,7 +30,7 @@ function keepLongNumber(_key: string, value: unknown, context?: { source?: strin
  * The arguments of a tool as plain data, from JSON text or from a value. Missing arguments are `{}`. Undefined if they
  * are not an object.
  */
-export function toArguments(given: unknown): Json | undefined {
+export function toArguments(given: unknown): JsonObject | undefined {
   try {
     const value: unknown = JSON.parse(
       typeof given === 'string' ? given || '{}' : JSON.stringify(given ?? {}),
@@ -52,7 +52,7 @@ export function numberOf(value: unknown): number {
 }
 
 /** The objects of a list; none for anything else. */
-export function mapsOf(value: unknown): Json[] {
+export function mapsOf(value: unknown): JsonObject[] {
   return listOf(value).filter(isMap);
 }
 

@@ -6,8 +6,8 @@ import { toBackpressure } from '../../../core/denial/backpressure.ts';
 import type { Denial } from '../../../core/denial/denial.ts';
 import { toMessage } from '../../../core/denial/message.ts';
 import { toToolResultText } from '../../../core/denial/tool-result.ts';
-import { toAnswer as toHttpAnswer } from '../http/answer.ts';
-import type { Answer, AnswerContext } from '../protocol.ts';
+import { toDenialResponse as toHttpAnswer } from '../http/answer.ts';
+import type { Answer, DenialContext } from '../protocol.ts';
 import type { McpBody, McpId } from './message.ts';
 
 /**
@@ -40,7 +40,11 @@ export const LISTEN_LATER: Answer = {
  * Denies every request in a body: a tool call with an `isError` result, others with an error. A body without requests
  * gets problem details.
  */
-export function toMcpAnswer({ isBatch, messages }: McpBody, denial: Denial, context: AnswerContext): Answer {
+export function toMcpDenialResponse(
+  { isBatch, messages }: McpBody,
+  denial: Denial,
+  context: DenialContext,
+): Answer {
   const plain = toHttpAnswer(denial, context);
   const requests = messages.filter(({ id }) => id !== undefined);
   if (requests.length === 0) return plain;
@@ -76,7 +80,7 @@ export function toErrorResult(text: string): object {
 }
 
 /** Answers one request with this result. */
-export function toResultAnswer(id: McpId, result: object): Answer {
+export function toResultResponse(id: McpId, result: object): Answer {
   return {
     status: 200,
     headers: [JSON_TYPE, ['cache-control', 'no-store']],

@@ -1,7 +1,7 @@
 // Serves an agent's limits as a resource of every MCP server that it uses.
 
 import type { Answer } from '../protocol.ts';
-import { toResultAnswer } from './answer.ts';
+import { toResultResponse } from './answer.ts';
 import type { McpBody } from './message.ts';
 
 /** The entry in `resources/list`. */
@@ -13,7 +13,7 @@ export const LIMITS_RESOURCE = {
 } as const;
 
 /** The response to a request that reads the resource; undefined for any other request. */
-export function toLimitsAnswer(
+export function toLimitsResponse(
   { isBatch, messages: [first] }: McpBody,
   limits: () => unknown,
 ): Answer | undefined {
@@ -21,5 +21,5 @@ export function toLimitsAnswer(
   if (isBatch || first?.id === undefined || first.method !== 'resources/read' || first.params.uri !== uri)
     return undefined;
   const contents = [{ uri, mimeType, text: JSON.stringify(limits()) }];
-  return toResultAnswer(first.id, { resultType: 'complete', cacheScope: 'private', ttlMs: 0, contents });
+  return toResultResponse(first.id, { resultType: 'complete', cacheScope: 'private', ttlMs: 0, contents });
 }

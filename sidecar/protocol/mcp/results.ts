@@ -4,11 +4,11 @@
 import { isMap } from '../../../core/common/plain-value.ts';
 import { applySplices, type Splice } from '../json/body-splice.ts';
 import { parseJson } from '../json/json.ts';
-import { KeyTable } from '../json/json-keys.ts';
+import { JsonKeyTable } from '../json/json-keys.ts';
 import { JsonScan } from '../json/json-scan.ts';
 import { LIMITS_RESOURCE } from './limits-resource.ts';
 
-const KEYS = new KeyTable(['result', 'tools', 'resources', 'nextCursor', 'content']);
+const KEYS = new JsonKeyTable(['result', 'tools', 'resources', 'nextCursor', 'content']);
 const OPEN_ARRAY = 0x5b;
 const OPEN_OBJECT = 0x7b;
 const QUOTE = 0x22;

@@ -7,9 +7,9 @@ import type { Denial, DenyClass } from '../../../core/denial/denial.ts';
 import { httpStatusOf } from '../../../core/denial/deny-class.ts';
 import { toMessage } from '../../../core/denial/message.ts';
 import type { Header } from '../denial-form.ts';
-import { toDialectAnswer } from '../denial-headers.ts';
+import { renderDenial } from '../denial-headers.ts';
 import { type FamilyReading, type LimitFamily, readFamilies } from '../limit-families.ts';
-import type { Answer, AnswerContext } from '../protocol.ts';
+import type { Answer, DenialContext } from '../protocol.ts';
 
 /**
  * `type` and `code` of the envelope. `insufficient_quota` makes frameworks stop instead of backing off; the other
@@ -34,8 +34,8 @@ const FAMILIES: readonly LimitFamily[] = [
 ];
 
 /** Renders a denial for OpenAI SDKs. The body is JSON of at most 2 KiB, and quotes nothing from the request. */
-export function toAnswer(denial: Denial, context: AnswerContext): Answer {
-  return toDialectAnswer(denial, context, {
+export function toDenialResponse(denial: Denial, context: DenialContext): Answer {
+  return renderDenial(denial, context, {
     status: httpStatusOf(denial),
     contentType: 'application/json',
     // The SDKs show this header as the error's request id.

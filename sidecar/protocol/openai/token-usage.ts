@@ -3,13 +3,13 @@
 
 import type { Usage } from '../../../core/call/usage.ts';
 import { readFieldsIfObject } from '../json/json-fields.ts';
-import { KeyTable } from '../json/json-keys.ts';
+import { JsonKeyTable } from '../json/json-keys.ts';
 import type { JsonScan } from '../json/json-scan.ts';
 import { readTokens } from '../token-count.ts';
-import { laterUsage, type UsageReport } from '../usage-report.ts';
+import { laterUsage, type UsageCollector } from '../usage-report.ts';
 
-const DETAIL_KEYS = new KeyTable(['cached_tokens', 'cache_write_tokens', 'reasoning_tokens']);
-const USAGE_KEYS = new KeyTable([
+const DETAIL_KEYS = new JsonKeyTable(['cached_tokens', 'cache_write_tokens', 'reasoning_tokens']);
+const USAGE_KEYS = new JsonKeyTable([
   // All input, including cache reads and cache writes.
   'prompt_tokens',
   'input_tokens',
@@ -43,7 +43,7 @@ type Counts = {
 };
 
 /** Collects the reports of one answer. The last one wins, except for counts of 0. */
-export class LastUsage implements UsageReport {
+export class LastUsage implements UsageCollector {
   usage: Usage | undefined = undefined;
   private readonly readUsage: ReadUsage;
 

@@ -1,6 +1,12 @@
 // Reads a plain JSON answer while it arrives: its usage, the size of its text, and how it ended.
 
 import type { Usage } from '../../../core/call/usage.ts';
+import { NO_KEY } from '../json/json-keys.ts';
+import { JsonScan } from '../json/json-scan.ts';
+import { decodeString, isEscaped, MALFORMED, stringEnd } from '../json/json-tokens.ts';
+import type { AnswerEnd, JobState, UsageReader } from '../protocol.ts';
+import { servedUsage } from '../served-usage.ts';
+import type { ReportPart, UsageCollector } from '../usage-report.ts';
 import {
   type AnswerShape,
   createWords,
@@ -15,12 +21,6 @@ import {
   type Word,
 } from './answer-shape.ts';
 import { ChunkSpan } from './chunk-span.ts';
-import { NO_KEY } from '../json/json-keys.ts';
-import { JsonScan } from '../json/json-scan.ts';
-import { decodeString, isEscaped, MALFORMED, stringEnd } from '../json/json-tokens.ts';
-import type { AnswerEnd, JobState, UsageReader } from '../protocol.ts';
-import { servedUsage } from '../served-usage.ts';
-import type { ReportPart, UsageReport } from '../usage-report.ts';
 
 const QUOTE = 0x22;
 const COMMA = 0x2c;
@@ -59,7 +59,7 @@ export class AnswerReader implements UsageReader {
   fileSearches = 0;
   private hasResult = false;
   private readonly shape: AnswerShape;
-  private readonly report: UsageReport;
+  private readonly report: UsageCollector;
   private hasBegun = false;
   private isList = false;
   private isOver = false;
@@ -79,7 +79,7 @@ export class AnswerReader implements UsageReader {
   private readonly span = new ChunkSpan(MAX_USAGE_BYTES);
   private isKeeping = false;
 
-  constructor(shape: AnswerShape, report: UsageReport) {
+  constructor(shape: AnswerShape, report: UsageCollector) {
     this.shape = shape;
     this.report = report;
   }

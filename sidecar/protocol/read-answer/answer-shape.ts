@@ -1,8 +1,8 @@
 // Describes where an answer or event has the few fields that the sidecar needs, and reads them.
 
-import { KeyTable } from '../json/json-keys.ts';
+import { JsonKeyTable } from '../json/json-keys.ts';
 import type { JsonScan, JsonVisitor } from '../json/json-scan.ts';
-import type { ReportPart, UsageReport } from '../usage-report.ts';
+import type { ReportPart, UsageCollector } from '../usage-report.ts';
 
 const QUOTE = 0x22;
 const OPEN_ARRAY = 0x5b;
@@ -15,7 +15,7 @@ export const MAX_WORD_BYTES = 256;
 
 /**
  * The role of a member.
- * - usage, tools: an object that the `UsageReport` reads.
+ * - usage, tools: an object that the `UsageCollector` reads.
  * - error: an error, unless it is null.
  * - text: text that the model generated.
  * - result: the requested result, which is not text.
@@ -35,7 +35,7 @@ export type Word = 'id' | 'status' | 'type' | 'model' | 'tier' | 'finish';
 
 /** The members of an object that matter. All others are skipped. */
 export type AnswerShape = {
-  readonly keys: KeyTable;
+  readonly keys: JsonKeyTable;
   /** In the order of the keys. */
   readonly parts: readonly Part[];
   /** The members that are not listed count as the model's text. */
@@ -52,7 +52,7 @@ export function shapeOf(
   others: 'others' | 'text' = 'others',
 ): AnswerShape {
   return {
-    keys: new KeyTable(Object.keys(members)),
+    keys: new JsonKeyTable(Object.keys(members)),
     parts: Object.values(members),
     isText: others === 'text',
   };
@@ -74,7 +74,7 @@ export function createWords(): { -readonly [Each in Word]: Words[Each] } {
 }
 
 /** The fields found in a complete document. */
-export type Found = Readonly<Searches> & {
+export type AnswerFields = Readonly<Searches> & {
   readonly words: Words;
   readonly hasError: boolean;
   /** The document has a text or result member, whatever its content. */
@@ -84,12 +84,16 @@ export type Found = Readonly<Searches> & {
 };
 
 /** Reads a whole document. If it is not a complete JSON object, reports nothing and returns undefined. */
-export function readAnswer(scan: JsonScan, shape: AnswerShape, report: UsageReport): Found | undefined {
+export function readAnswer(
+  scan: JsonScan,
+  shape: AnswerShape,
+  report: UsageCollector,
+): AnswerFields | undefined {
   const reading = new Reading(scan, report);
   return reading.readWhole(shape) ? reading : undefined;
 }
 
-class Reading implements Found, JsonVisitor {
+class Reading implements AnswerFields, JsonVisitor {
   readonly words = createWords();
   hasError = false;
   hasResult = false;
@@ -97,11 +101,11 @@ class Reading implements Found, JsonVisitor {
   webSearches = 0;
   fileSearches = 0;
   private readonly scan: JsonScan;
-  private readonly report: UsageReport;
+  private readonly report: UsageCollector;
   /** The last commit function for each part. They run once the document is complete. */
   private readonly accepts: { [Each in ReportPart]?: () => void } = {};
 
-  constructor(scan: JsonScan, report: UsageReport) {
+  constructor(scan: JsonScan, report: UsageCollector) {
     this.scan = scan;
     this.report = report;
   }
@@ -175,11 +179,11 @@ class Reading implements Found, JsonVisitor {
 }
 
 /** Whether an answer or event reports that the call failed. */
-export function hasFailed({ words, hasError }: Pick<Found, 'words' | 'hasError'>): boolean {
+export function hasFailed({ words, hasError }: Pick<AnswerFields, 'words' | 'hasError'>): boolean {
   return hasError || words.status === 'failed' || words.type === 'error';
 }
 
-/** Whether the `UsageReport` reads this part. */
+/** Whether the `UsageCollector` reads this part. */
 export function isReport(part: Part | undefined): part is ReportPart {
   return part === 'usage' || part === 'tools';
 }

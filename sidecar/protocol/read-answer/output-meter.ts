@@ -1,6 +1,6 @@
 // Measures the text in a streamed answer, in case its usage is never reported.
 
-import { KeyTable, NO_KEY } from '../json/json-keys.ts';
+import { JsonKeyTable, NO_KEY } from '../json/json-keys.ts';
 import { JsonScan, type JsonVisitor } from '../json/json-scan.ts';
 import { startsWith, stringEnd } from '../json/json-tokens.ts';
 import { KeySearch } from '../json/key-search.ts';
@@ -21,7 +21,7 @@ const DELTA = new KeySearch('delta');
 const CHOICES = new KeySearch('choices');
 const TEXT = new KeySearch('text');
 /** Strings in a delta that the model did not write. */
-const NOT_WRITTEN = new KeyTable(['role', 'type', 'id', 'signature']);
+const NOT_WRITTEN = new JsonKeyTable(['role', 'type', 'id', 'signature']);
 
 /**
  * Counts the bytes of the strings in each event's `delta`, or in a choice's `text` in older completions. In all APIs

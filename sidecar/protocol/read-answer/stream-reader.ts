@@ -1,16 +1,16 @@
 // Reads an event stream while it arrives: its usage, the size of its text, and how it ends.
 
 import type { Usage } from '../../../core/call/usage.ts';
-import { AnswerReader, toJobState } from './answer-reader.ts';
-import { type AnswerShape, type Found, hasFailed, readAnswer, type Searches } from './answer-shape.ts';
 import { JsonScan } from '../json/json-scan.ts';
 import { spaceEnd, startsWith } from '../json/json-tokens.ts';
 import type { KeySearch } from '../json/key-search.ts';
-import { OutputMeter } from './output-meter.ts';
 import type { AnswerEnd, JobState, UsageReader } from '../protocol.ts';
 import { type Served, servedUsage } from '../served-usage.ts';
+import type { UsageCollector } from '../usage-report.ts';
+import { AnswerReader, toJobState } from './answer-reader.ts';
+import { type AnswerFields, type AnswerShape, hasFailed, readAnswer, type Searches } from './answer-shape.ts';
+import { OutputMeter } from './output-meter.ts';
 import { SseEvents } from './sse-events.ts';
-import type { UsageReport } from '../usage-report.ts';
 
 const LOWER_H = 0x68;
 const LOWER_L = 0x6c;
@@ -74,7 +74,7 @@ export class StreamReader implements UsageReader {
   ending: AnswerEnd = 'open';
   job: JobState | undefined = undefined;
   private readonly shape: StreamShape;
-  private readonly report: UsageReport;
+  private readonly report: UsageCollector;
   private readonly filter: EventFilter | undefined;
   private readonly events = new SseEvents((piece) => this.readPiece(piece));
   private readonly output = new OutputMeter();
@@ -88,7 +88,7 @@ export class StreamReader implements UsageReader {
   /** The last report was only the initial usage. */
   private hasBegun = false;
 
-  constructor(shape: StreamShape, report: UsageReport, filter?: EventFilter) {
+  constructor(shape: StreamShape, report: UsageCollector, filter?: EventFilter) {
     this.shape = shape;
     this.report = report;
     this.filter = filter;
@@ -163,7 +163,7 @@ export class StreamReader implements UsageReader {
     return hasReport;
   }
 
-  private take(found: Pick<Found, 'words' | 'hasError' | keyof Searches>): void {
+  private take(found: Pick<AnswerFields, 'words' | 'hasError' | keyof Searches>): void {
     const { id, status, type, model, tier, finish } = found.words;
     const { served } = this;
     this.served = {

@@ -1,6 +1,6 @@
 // Walks messages and their parts, and classifies each string: whether the model reads it, and as what.
 
-import { KeyTable, NO_KEY } from '../json/json-keys.ts';
+import { JsonKeyTable, NO_KEY } from '../json/json-keys.ts';
 import type { JsonVisitor } from '../json/json-scan.ts';
 import { TextTally } from './text-tally.ts';
 
@@ -43,19 +43,19 @@ const TREATMENTS: readonly (readonly [key: string, treatment: Treatment])[] = [
   // The source of an Anthropic image or document.
   ['source', 'source'],
 ];
-const KEYS = new KeyTable(TREATMENTS.map(([key]) => key));
+const KEYS = new JsonKeyTable(TREATMENTS.map(([key]) => key));
 const TREATMENT_OF = TREATMENTS.map(([, treatment]) => treatment);
 
 /** An item of this type stands for another one that the provider has stored. */
-const REFERENCE = new KeyTable(['item_reference']);
+const REFERENCE = new JsonKeyTable(['item_reference']);
 
 const OPEN_OBJECT = 0x7b;
 const SOURCE_DATA = 0;
 const SOURCE_TYPE = 1;
 const SOURCE_CONTENT = 2;
-const SOURCE_KEYS = new KeyTable(['data', 'type', 'content']);
+const SOURCE_KEYS = new JsonKeyTable(['data', 'type', 'content']);
 /** The source types that contain text. All others contain media or refer to it. */
-const TEXT_SOURCES = new KeyTable(['text', 'content']);
+const TEXT_SOURCES = new JsonKeyTable(['text', 'content']);
 
 /** An open `source` object. Its type may come after its data, so the data is classified when the object closes. */
 type Source = {

@@ -2,10 +2,10 @@
 
 import type { InputFeatures } from '../../../core/estimate/features.ts';
 import type { Steps } from '../../../runtime/slices.ts';
-import { ContentVisitor } from './content-visitor.ts';
 import { takeType } from '../json/json-fields.ts';
-import { type KeyTable, NO_KEY } from '../json/json-keys.ts';
+import { type JsonKeyTable, NO_KEY } from '../json/json-keys.ts';
 import type { JsonScan } from '../json/json-scan.ts';
+import { ContentVisitor } from './content-visitor.ts';
 
 const OPEN_ARRAY = 0x5b;
 const OPEN_OBJECT = 0x7b;
@@ -118,7 +118,7 @@ export class InputMeter {
    * Consumes tool sets. The keys in `functions` list the tools that the client runs. Every other member is a tool that
    * the provider runs, whose results the model reads. Returns the number of provider tools.
    */
-  readToolSets(functions: KeyTable): Steps<number> {
+  readToolSets(functions: JsonKeyTable): Steps<number> {
     return this.readToolList(() => this.takeToolSet(functions));
   }
 
@@ -168,7 +168,7 @@ export class InputMeter {
     return runByProvider;
   }
 
-  private *takeToolSet(functions: KeyTable): Steps<number> {
+  private *takeToolSet(functions: JsonKeyTable): Steps<number> {
     const { scan } = this;
     if (scan.peek() !== OPEN_OBJECT) {
       scan.skip();

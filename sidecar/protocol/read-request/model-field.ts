@@ -2,10 +2,10 @@
 
 import { applySplices, type Splice } from '../json/body-splice.ts';
 import { readFields } from '../json/json-fields.ts';
-import { KeyTable } from '../json/json-keys.ts';
+import { JsonKeyTable } from '../json/json-keys.ts';
 import { scanAgain } from '../json/json-outline.ts';
 
-const MODEL = new KeyTable(['model']);
+const MODEL = new JsonKeyTable(['model']);
 
 /** Replaces the top-level `model` of an already parsed body. All other bytes stay. */
 export function bodyWithModel(body: Buffer, model: string): Buffer {

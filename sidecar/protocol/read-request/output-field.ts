@@ -5,10 +5,10 @@ import type { JsonScan } from '../json/json-scan.ts';
 import type { OutputField } from '../protocol.ts';
 import { readCount } from './request-fields.ts';
 
-type Place = Omit<Splice, 'inserted'>;
+type ByteRange = Omit<Splice, 'inserted'>;
 
 /** A field with a cap. A null value means no cap. */
-type Field = Place & { readonly name: string; readonly isNull: boolean };
+type Field = ByteRange & { readonly name: string; readonly isNull: boolean };
 
 const NONE: readonly Field[] = [];
 

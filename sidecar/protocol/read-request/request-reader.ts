@@ -2,7 +2,7 @@
 
 import type { Steps } from '../../../runtime/slices.ts';
 import { readFieldsInSteps } from '../json/json-fields.ts';
-import type { KeyTable } from '../json/json-keys.ts';
+import type { JsonKeyTable } from '../json/json-keys.ts';
 import type { JsonScan } from '../json/json-scan.ts';
 import type { ParsedRequest, RequestFacts } from '../protocol.ts';
 
@@ -20,7 +20,7 @@ export interface RequestReader<Field extends string> {
  */
 export function* parseBody<Field extends string>(
   scan: JsonScan,
-  keys: KeyTable<Field>,
+  keys: JsonKeyTable<Field>,
   reader: RequestReader<Field>,
 ): Steps<ParsedRequest> {
   yield* readFieldsInSteps(scan, keys, (field) => reader.read(field));

@@ -1,11 +1,11 @@
 // Splits the body of an answer into events, and writes events back. Text is latin1, one character per byte, so it is
 // forwarded unchanged.
 
-import { isMap, type Json, parseExactly, textOf } from '../json/json.ts';
+import { isMap, type JsonObject, parseExactly, textOf } from '../json/json.ts';
 import type { ToolDialect } from './tool-dialect.ts';
 
 /** A frame is an event together with its delimiters. */
-export interface Framing {
+export interface EventFraming {
   /** The text that may be sent between frames to keep a client waiting. */
   readonly keepAlive: string;
   /** Consumes the next piece of the body. Returns the offset at which its last frame ends; 0 if none ends in it. */
@@ -19,14 +19,14 @@ export interface Framing {
   /** Whether the frame is the body's terminator, and not an event. */
   isLast(frame: string): boolean;
   /** Writes the frame of an event. `given` is the frame in which it arrived, if any. */
-  write(event: Json, given: string | undefined, isFirst: boolean): string;
+  write(event: JsonObject, given: string | undefined, isFirst: boolean): string;
 }
 
 /**
  * Detects the framing from the start of the body, which is more reliable than its content type. Undefined while the
  * body is blank.
  */
-export function framingOf(start: string, dialect: ToolDialect): Framing | undefined {
+export function framingOf(start: string, dialect: ToolDialect): EventFraming | undefined {
   const first = /[^\s\xef\xbb\xbf]/.exec(start)?.[0];
   if (first === undefined) return undefined;
   if (first === '{') return ONE_OBJECT;
@@ -34,13 +34,13 @@ export function framingOf(start: string, dialect: ToolDialect): Framing | undefi
 }
 
 /** Parses an event. Returns undefined unless it is a JSON object. */
-export function parseEvent(data: string): Json | undefined {
+export function parseEvent(data: string): JsonObject | undefined {
   const isAscii = Buffer.byteLength(data) === data.length;
   const event = parseExactly(isAscii ? data : Buffer.from(data, 'latin1').toString());
   return isMap(event) ? event : undefined;
 }
 
-function toData(event: Json): string {
+function toData(event: JsonObject): string {
   return Buffer.from(JSON.stringify(event)).toString('latin1');
 }
 
@@ -48,7 +48,7 @@ function fromBrace(frame: string): string {
   return frame.slice(Math.max(0, frame.indexOf('{')));
 }
 
-const ONE_OBJECT: Framing = {
+const ONE_OBJECT: EventFraming = {
   keepAlive: ' ',
   cut: () => 0,
   endsFrame: () => false,
@@ -63,7 +63,7 @@ const EVENT_END = /\n\r?\n|\r\r\n?|\n\r(?=[^\n])/g;
 const DATA_LINE = /^(?:\xef\xbb\xbf)?data:(.*)/gm;
 
 /** WHATWG HTML, "server-sent events". */
-class EventStream implements Framing {
+class EventStream implements EventFraming {
   readonly keepAlive: string;
   readonly #namesEvents: boolean;
   /** The last characters of an incomplete frame, in which its terminator may start. */
@@ -103,7 +103,7 @@ class EventStream implements Framing {
     return this.dataOf(frame).trim() === '[DONE]';
   }
 
-  write(event: Json, given: string | undefined): string {
+  write(event: JsonObject, given: string | undefined): string {
     if (given !== undefined && eventEnds(given).length > 0) return given;
     return `${this.#namesEvents ? `event: ${textOf(event.type)}\n` : ''}data: ${toData(event)}\n\n`;
   }
@@ -117,7 +117,7 @@ function eventEnds(text: string): number[] {
 }
 
 /** A JSON list whose objects come one by one, as Gemini streams without `alt=sse`. */
-class JsonList implements Framing {
+class JsonList implements EventFraming {
   readonly keepAlive = ' ';
   #depth = 0;
   #isInString = false;
@@ -143,7 +143,7 @@ class JsonList implements Framing {
     return frame.trim() === ']';
   }
 
-  write(event: Json, given: string | undefined, isFirst: boolean): string {
+  write(event: JsonObject, given: string | undefined, isFirst: boolean): string {
     return (isFirst ? '[' : ',\r\n') + (given === undefined ? toData(event) : fromBrace(given));
   }
 

@@ -6,7 +6,7 @@ import { toCause } from '../../../core/denial/message.ts';
 import { toToolResultText } from '../../../core/denial/tool-result.ts';
 
 /** `id` is random, because anyone who knows it can have the call restored in a request. */
-export type Notice = { readonly id: string; readonly text: string };
+export type ToolNotice = { readonly id: string; readonly text: string };
 
 /** A text that is in every request that contains or refers to a notice. */
 export const NOTICE_MARKER = 'flyball';
@@ -14,7 +14,7 @@ export const NOTICE_MARKER = 'flyball';
 const NOTICE = /\n{0,2}\[The tool [^[\]]{1,2000}\(flyball ([0-9a-f]{24})(?:, decision \w{26})?\)\]\n{0,2}/g;
 
 /** `decisionId` is for `flyball explain`. It can be guessed, so it restores nothing. */
-export function createNotice(tool: string, denial: Denial, decisionId: string): Notice {
+export function createNotice(tool: string, denial: Denial, decisionId: string): ToolNotice {
   const id = randomBytes(12).toString('hex');
   const cause = toCause(denial).replaceAll(/[[\]]/g, '');
   return { id, text: `\n\n[${notRun(tool)} ${cause} (${NOTICE_MARKER} ${id}, decision ${decisionId})]\n\n` };

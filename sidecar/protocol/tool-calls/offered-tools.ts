@@ -1,10 +1,10 @@
 // Removes tools from the lists that a request offers.
 
-import { isMap, type Json, listOf } from '../json/json.ts';
+import { isMap, type JsonObject, listOf } from '../json/json.ts';
 import { isSame, type RequestDocument } from './request-document.ts';
 
 /** Returns the tool itself, a restricted version of it, or undefined to remove it. */
-export type Narrow = (tool: Json) => Json | undefined;
+export type Narrow = (tool: JsonObject) => JsonObject | undefined;
 
 /**
  * Narrows the tools of a request. If that removes the last one, also removes the `companions`, which APIs accept only
@@ -26,7 +26,7 @@ export function narrowTools(
 }
 
 /** Narrows the list of tools or tool names in a field of `group`. Returns undefined if that removes the last one. */
-export function narrowGroup(group: Json, field: string, narrow: Narrow): Json | undefined {
+export function narrowGroup(group: JsonObject, field: string, narrow: Narrow): JsonObject | undefined {
   const tools = listOf(group[field]);
   const kept = narrowAll(tools, narrow);
   if (isSame(tools, kept)) return group;

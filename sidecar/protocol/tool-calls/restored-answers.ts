@@ -1,23 +1,23 @@
 // Splits one message in an agent's history back into the answers that the provider really gave.
 
-import { type Json, textOf } from '../json/json.ts';
+import { type JsonObject, textOf } from '../json/json.ts';
 import { splitAtNotices } from './notice.ts';
 import type { WithheldCall, WithheldCalls } from './tool-dialect.ts';
 
 /** How an API writes the parts of a message. Text is always in the field `text`. */
 export type PartForms = {
-  isCall(part: Json): boolean;
-  signatureOf(part: Json): string;
+  isCall(part: JsonObject): boolean;
+  signatureOf(part: JsonObject): string;
 };
 
 /** `withheld` lists the answer's calls for which the agent has no result. */
-export type RestoredAnswer = { readonly parts: Json[]; readonly withheld: WithheldCall[] };
+export type RestoredAnswer = { readonly parts: JsonObject[]; readonly withheld: WithheldCall[] };
 
-type Piece = { readonly part: Json; readonly call?: WithheldCall };
+type Piece = { readonly part: JsonObject; readonly call?: WithheldCall };
 
 /** Restores the answers in a message. Returns undefined if the parts refer to no known withheld call. */
 export function restoreAnswers(
-  parts: readonly Json[],
+  parts: readonly JsonObject[],
   withheld: WithheldCalls,
   forms: PartForms,
 ): RestoredAnswer[] | undefined {
@@ -37,7 +37,7 @@ export function restoreAnswers(
   return answers.map((answer) => withCallsInOrder(answer, forms));
 }
 
-function toPieces(part: Json, withheld: WithheldCalls, { signatureOf }: PartForms): Piece[] {
+function toPieces(part: JsonObject, withheld: WithheldCalls, { signatureOf }: PartForms): Piece[] {
   const toPiece = (piece: string | WithheldCall): Piece =>
     typeof piece === 'string' ? { part: { ...part, text: piece } } : { part: piece.part, call: piece };
   const pieces = splitAtNotices(textOf(part.text), (id) => withheld.ofNotice(id));
@@ -54,10 +54,10 @@ function withCallsInOrder({ parts, withheld }: RestoredAnswer, { isCall }: PartF
 
 /** Inserts the missing results into the agent's next message, each at the position of its call. */
 export function withResults(
-  parts: readonly Json[],
+  parts: readonly JsonObject[],
   withheld: readonly WithheldCall[],
-  isResult: (part: Json) => boolean,
-): Json[] {
+  isResult: (part: JsonObject) => boolean,
+): JsonObject[] {
   const all = [...parts];
   for (const { result, callsBefore } of withheld)
     all.splice(Math.min(callsBefore, all.findLastIndex(isResult) + 1), 0, result);

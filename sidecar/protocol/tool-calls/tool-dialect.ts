@@ -9,8 +9,8 @@
 // A "part" is whatever the API calls a block, an item or a part of an answer. A plain answer counts as a stream of one
 // event.
 
-import type { Json } from '../json/json.ts';
-import type { Notice } from './notice.ts';
+import type { JsonObject } from '../json/json.ts';
+import type { ToolNotice } from './notice.ts';
 import type { ProviderCalls } from './provider-calls.ts';
 import type { RequestDocument } from './request-document.ts';
 
@@ -27,11 +27,11 @@ export function toMarker(words: RegExp): RegExp {
 
 /** A model's request for a tool that the agent runs. */
 export type ToolCall = {
-  readonly part: Json;
+  readonly part: JsonObject;
   /** See `namesOfTool`. */
   readonly names: readonly string[];
   /** Undefined if the arguments cannot be read. */
-  readonly args: Json | undefined;
+  readonly args: JsonObject | undefined;
   /** The index of its part in the stream. In a chat completion, the index of its choice. */
   readonly index: number;
   /** For a program, the calls that it makes. They are allowed or withheld together with it. */
@@ -39,12 +39,12 @@ export type ToolCall = {
 };
 
 /** The notice that replaces each withheld call; undefined if the call is removed without one. */
-export type Notices = ReadonlyMap<ToolCall, Notice | undefined>;
+export type Notices = ReadonlyMap<ToolCall, ToolNotice | undefined>;
 
 /** One assembled answer of the provider. */
 export type ModelAnswer = {
   readonly id: string;
-  readonly parts: readonly Json[];
+  readonly parts: readonly JsonObject[];
   /** The container in which the model's code waits for the results. */
   readonly container?: string;
   /** The model stopped normally with a single answer, so it can be asked to continue. */
@@ -54,7 +54,7 @@ export type ModelAnswer = {
 /** Reads one answer. To find calls, it needs only the events that match the marker, and all events while `isInCall`. */
 export interface ToolCallReader {
   /** Returns the calls that this event completes. */
-  read(event: Json): ToolCall[];
+  read(event: JsonObject): ToolCall[];
   /** The calls that the answer has left unfinished. */
   end(): ToolCall[];
   readonly isInCall: boolean;
@@ -65,18 +65,18 @@ export interface ToolCallReader {
 /** Rewrites a response from its first withheld call on. An unchanged event is returned as the same object. */
 export interface AnswerRewriter {
   /** `calls` are all calls in these events. Events that end the answer are buffered until `end`. */
-  rewrite(events: readonly Json[], calls: readonly ToolCall[], notices: Notices): Json[];
+  rewrite(events: readonly JsonObject[], calls: readonly ToolCall[], notices: Notices): JsonObject[];
   /** Starts the next answer, which continues the same response. */
   goOn(): void;
   /** Returns the events that end the response. `hasCalls` is true if the agent received a call. */
-  end(hasCalls: boolean): Json[];
+  end(hasCalls: boolean): JsonObject[];
 }
 
 /** A withheld call, with what later requests need to restore it. */
 export type WithheldCall = {
-  readonly part: Json;
+  readonly part: JsonObject;
   /** The error result for the model. */
-  readonly result: Json;
+  readonly result: JsonObject;
   /** The number of calls before it in its answer. */
   readonly callsBefore: number;
   /** The number of parts after it in its answer. Set only if the model was asked again after this call. */
@@ -88,7 +88,7 @@ export type Continuation = {
   /** The id of the last answer. The agent knows only the id of the first. */
   readonly answerId: string;
   /** The tool results that the provider is still waiting for. */
-  readonly results: readonly Json[];
+  readonly results: readonly JsonObject[];
 };
 
 /** Looks up withheld calls for one request. Each call is returned only once. */
@@ -125,11 +125,11 @@ export interface ToolDialect {
   createReader(providerCalls?: ProviderCalls): ToolCallReader;
   /** `answerId` is the id that the agent knows. `callsBefore` is the number of calls that it has already received. */
   createRewriter(answerId: string, callsBefore: number): AnswerRewriter;
-  toResult(call: Json, error: string): Json;
+  toResult(call: JsonObject, error: string): JsonObject;
   /** The call as it may be stored: without arguments, unless a signature in its answer may cover them. */
-  toStored(call: Json, answer: ModelAnswer): Json;
+  toStored(call: JsonObject, answer: ModelAnswer): JsonObject;
   /** The signature of a thinking part; '' for any other part. */
-  signatureOf(part: Json): string;
+  signatureOf(part: JsonObject): string;
   /** Whether the request asks for JSON output, which a notice would break. */
   wantsJson(request: RequestDocument): boolean;
   /**
@@ -140,7 +140,7 @@ export interface ToolDialect {
   /** For APIs that can store the conversation: edits the request to continue from the provider's state. */
   resume?(request: RequestDocument, continuation: Continuation): void;
   /** Turns the request into the follow-up to this answer and these results. */
-  askAgain(request: RequestDocument, answer: ModelAnswer, results: readonly Json[]): void;
+  askAgain(request: RequestDocument, answer: ModelAnswer, results: readonly JsonObject[]): void;
   /**
    * Removes the tools that `keeps` rejects. Returns true if the request requires a tool call, and no tool is left to
    * choose.

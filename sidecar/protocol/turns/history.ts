@@ -2,11 +2,11 @@
 
 import type { Steps } from '../../../runtime/slices.ts';
 import { applySplices, type Splice } from '../json/body-splice.ts';
-import { type Json, mapOf, parseJson } from '../json/json.ts';
+import { type JsonObject, mapOf, parseJson } from '../json/json.ts';
 import { STEP_BYTES } from '../json/json-outline.ts';
 import type { JsonScan } from '../json/json-scan.ts';
 import { takeValue } from '../json/json-value.ts';
-import type { Piece, TurnDialect } from './turn-dialect.ts';
+import type { HistoryPiece, TurnDialect } from './turn-dialect.ts';
 
 /**
  * How many items are searched for the first user message. They are cached, because they may also belong to the last
@@ -20,7 +20,7 @@ export class History {
   readonly dialect: TurnDialect;
   readonly #scan: JsonScan;
   readonly #bounds: readonly number[];
-  readonly #firstPieces: Piece[][] = [];
+  readonly #firstPieces: HistoryPiece[][] = [];
 
   /** `scan` is of a body that its endpoint has already parsed. `bounds` is its `itemBounds`. */
   constructor(scan: JsonScan, dialect: TurnDialect, bounds: readonly number[]) {
@@ -44,7 +44,7 @@ export class History {
     return this.#scan.bytes.subarray(this.#startAt(at), this.#endAt(at));
   }
 
-  *piecesAt(at: number): Steps<Piece[]> {
+  *piecesAt(at: number): Steps<HistoryPiece[]> {
     const known = this.#firstPieces[at];
     if (known !== undefined) return known;
     const item = yield* takeItem(this.#scan, this.#startAt(at), this.#endAt(at));
@@ -92,7 +92,7 @@ function withNote(
 }
 
 /** Returns an empty item if it contains an invalid string. */
-function* takeItem(scan: JsonScan, start: number, end: number): Steps<Json> {
+function* takeItem(scan: JsonScan, start: number, end: number): Steps<JsonObject> {
   try {
     const isLong = scan.outline?.parts.has(start);
     return toItem(
@@ -103,6 +103,6 @@ function* takeItem(scan: JsonScan, start: number, end: number): Steps<Json> {
   }
 }
 
-function toItem(value: unknown): Json {
+function toItem(value: unknown): JsonObject {
   return typeof value === 'string' ? { role: 'user', content: value } : mapOf(value);
 }

@@ -1,9 +1,9 @@
 // The interface through which runaway detection reads one model API's history. Each API implements it in `turns.ts`.
 
-import { isMap, type Json, textOf } from '../json/json.ts';
+import { isMap, type JsonObject, textOf } from '../json/json.ts';
 
 /** A part of a history item. `id` is '' if calls and results are paired by order. */
-export type Piece =
+export type HistoryPiece =
   | { readonly kind: 'call'; readonly id: string; readonly tool: string; readonly args: unknown }
   /** Any other output of the model. */
   | { readonly kind: 'answer' }
@@ -11,13 +11,13 @@ export type Piece =
   | { readonly kind: 'message'; readonly content: unknown; readonly isOfUser: boolean };
 
 export interface TurnDialect {
-  piecesOf(item: Json): Piece[];
+  piecesOf(item: JsonObject): HistoryPiece[];
   /** How the sidecar appends a note: as a new item, or joined to the last item if that can take it. */
   readonly note:
-    | { readonly kind: 'added'; toItem(text: string): Json }
-    | { readonly kind: 'joined'; toItem(text: string, last: Json): Json | undefined };
+    | { readonly kind: 'added'; toItem(text: string): JsonObject }
+    | { readonly kind: 'joined'; toItem(text: string, last: JsonObject): JsonObject | undefined };
   /** Whether a note could make the provider reject this request, or later ones. */
-  barsNote?(request: Json): boolean;
+  barsNote?(request: JsonObject): boolean;
 }
 
 /**

@@ -23,16 +23,16 @@ afterEach(() => {
   jobs = new BackgroundJobs(clock);
 });
 
-type Told = { readonly id: string; readonly isOver: boolean; readonly usage?: Usage };
+type JobUpdate = { readonly id: string; readonly isOver: boolean; readonly usage?: Usage };
 
 /** A reader that has read this. */
-function readerOf(told: Told | undefined): UsageReader {
+function readerOf(update: JobUpdate | undefined): UsageReader {
   return {
     push: (chunk) => chunk,
     end: () => EMPTY,
-    usage: () => told?.usage,
+    usage: () => update?.usage,
     outputBytes: 0,
-    job: told && { id: told.id, isOver: told.isOver },
+    job: update && { id: update.id, isOver: update.isOver },
   };
 }
 
@@ -53,8 +53,8 @@ function createCall(): CountedCall {
   return call;
 }
 
-function endOf(told: Told | undefined, status = 200): CallEnd {
-  return { outcome: 'complete', wasSent: true, status, reader: readerOf(told), isBackground: true };
+function endOf(update: JobUpdate | undefined, status = 200): CallEnd {
+  return { outcome: 'complete', wasSent: true, status, reader: readerOf(update), isBackground: true };
 }
 
 function keep(id: string, owner = OWNER): CountedCall {
@@ -64,37 +64,37 @@ function keep(id: string, owner = OWNER): CountedCall {
 }
 
 /** An answer about a job passes through, to its end. */
-function hear(key: JobKey, told: Told | undefined): void {
-  const reader = jobs.watch(key, readerOf(told));
+function receive(key: JobKey, update: JobUpdate | undefined): void {
+  const reader = jobs.watch(key, readerOf(update));
   reader.push(EMPTY);
   reader.end();
 }
 
-const over = (id: string): Told => ({ id, isOver: true, usage: USAGE });
+const over = (id: string): JobUpdate => ({ id, isOver: true, usage: USAGE });
 
 describe('a call in the background', () => {
-  it.each<[string, Told | undefined, number]>([
+  it.each<[string, JobUpdate | undefined, number]>([
     ['names no call', undefined, 200],
     ['is over already', over('r'), 200],
     ['is an error', { id: 'r', isOver: false }, 400],
-  ])('is left to its exchange when its answer %s', (_what, told, status) => {
+  ])('is left to its exchange when its answer %s', (_what, update, status) => {
     const call = createCall();
-    expect(jobs.keep(OWNER, call, endOf(told, status))).toBe(false);
+    expect(jobs.keep(OWNER, call, endOf(update, status))).toBe(false);
     expect([jobs.size, call.settled]).toEqual([0, []]);
   });
 
   it('is settled with the usage of the first answer that says it is over', () => {
     const call = keep('r');
-    hear({ ...OWNER, id: 'r' }, { id: 'r', isOver: false });
+    receive({ ...OWNER, id: 'r' }, { id: 'r', isOver: false });
     expect([jobs.isOpen({ ...OWNER, id: 'r' }), call.settled]).toEqual([true, []]);
-    hear({ ...OWNER, id: 'r' }, over('r'));
-    hear({ ...OWNER, id: 'r' }, { ...over('r'), usage: { ...USAGE, outputTokens: 1 } });
+    receive({ ...OWNER, id: 'r' }, over('r'));
+    receive({ ...OWNER, id: 'r' }, { ...over('r'), usage: { ...USAGE, outputTokens: 1 } });
     expect([jobs.isOpen({ ...OWNER, id: 'r' }), call.settled]).toEqual([false, [USAGE]]);
   });
 
   it('is settled as reserved by an answer that says it is over without usage', () => {
     const call = keep('r');
-    hear({ ...OWNER, id: 'r' }, { id: 'r', isOver: true });
+    receive({ ...OWNER, id: 'r' }, { id: 'r', isOver: true });
     expect(call.settled).toEqual([undefined]);
   });
 
@@ -104,16 +104,16 @@ describe('a call in the background', () => {
     expect(call.settled).toEqual([]);
   });
 
-  it.each<[string, JobKey, Told | undefined]>([
+  it.each<[string, JobKey, JobUpdate | undefined]>([
     ['to another agent', { ...OWNER, agent: 'b', id: 'r' }, over('r')],
     ['of another upstream', { ...OWNER, upstream: 'other', id: 'r' }, over('r')],
     ['about another call', { ...OWNER, id: 's' }, over('s')],
     ['that names another call than was asked for', { ...OWNER, id: 'r' }, over('s')],
     ['that names none', { ...OWNER, id: 'r' }, undefined],
     ['of a name that runs over its end', { upstream: 'openai\na', agent: 'r', id: '' }, over('')],
-  ])('is not settled by an answer %s', (_whose, key, told) => {
+  ])('is not settled by an answer %s', (_whose, key, update) => {
     const call = keep('r');
-    hear(key, told);
+    receive(key, update);
     expect([jobs.size, call.settled]).toEqual([1, []]);
   });
 
@@ -123,7 +123,7 @@ describe('a call in the background', () => {
     jobs.sweep();
     expect(call.settled).toEqual([]);
     clock.advance(1);
-    hear({ ...OWNER, id: 'r' }, over('r'));
+    receive({ ...OWNER, id: 'r' }, over('r'));
     expect(call.settled).toEqual([undefined]);
   });
 
@@ -131,24 +131,24 @@ describe('a call in the background', () => {
     const call = keep('r');
     for (let minute = 0; minute < 60; minute += 1) {
       clock.advance(60_000);
-      for (let poll = 0; poll < 5; poll += 1) hear({ ...OWNER, id: 'r' }, { id: 'r', isOver: false });
+      for (let poll = 0; poll < 5; poll += 1) receive({ ...OWNER, id: 'r' }, { id: 'r', isOver: false });
     }
     expect([call.settled, call.renewals]).toEqual([[], 61]);
-    hear({ ...OWNER, id: 'r' }, over('r'));
+    receive({ ...OWNER, id: 'r' }, over('r'));
     expect(call.settled).toEqual([USAGE]);
   });
 
   it('is settled as reserved when another one of its name comes', () => {
     const [first, second] = [keep('r'), keep('r')];
     expect([first.settled, second.settled]).toEqual([[undefined], []]);
-    hear({ ...OWNER, id: 'r' }, over('r'));
+    receive({ ...OWNER, id: 'r' }, over('r'));
     expect([first.settled, second.settled]).toEqual([[undefined], [USAGE]]);
   });
 
   it('is settled as reserved when there are too many, the one without news for longest first', () => {
     const calls = Array.from({ length: MAX_JOBS }, (_, index) => keep(`r${index}`));
     clock.advance(1_000);
-    hear({ ...OWNER, id: 'r0' }, { id: 'r0', isOver: false });
+    receive({ ...OWNER, id: 'r0' }, { id: 'r0', isOver: false });
     keep('last');
     expect(jobs.size).toBe(MAX_JOBS);
     expect(calls.flatMap(({ settled }, index) => (settled.length > 0 ? [index] : []))).toEqual([1]);
@@ -200,7 +200,7 @@ class DumbJobs {
     this.open.set(name, { call, sinceMs: clock.nowMs() });
   }
 
-  hear(name: string, isOver: boolean): void {
+  receive(name: string, isOver: boolean): void {
     const job = this.open.get(name);
     if (job === undefined) return;
     if (isOver) this.end(name, USAGE);
@@ -227,6 +227,6 @@ function take(each: Step, twin: DumbJobs): void {
     twin.keep(name, keep(each.id, owner));
     return;
   }
-  hear({ ...owner, id: each.id }, { id: each.named, isOver: each.isOver, usage: USAGE });
-  if (each.named === each.id) twin.hear(name, each.isOver);
+  receive({ ...owner, id: each.id }, { id: each.named, isOver: each.isOver, usage: USAGE });
+  if (each.named === each.id) twin.receive(name, each.isOver);
 }

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import type { Usage } from '../../../core/call/usage.ts';
-import { type EndedCall, useOf } from '../../../sidecar/http-proxy/call-use.ts';
+import { chargeOf, type EndedCall } from '../../../sidecar/http-proxy/call-use.ts';
 import type { MeteredCall, MeteredUse } from '../../../sidecar/meter/meter.ts';
 import type { UsageReader } from '../../../sidecar/protocol/protocol.ts';
 
@@ -202,14 +202,14 @@ describe('what a call is charged when it ends', () => {
       false,
     ],
   ])('is %s', (_rule, ended, ...[kind, tokens, estimated]) => {
-    const use = useOf(ended);
+    const use = chargeOf(ended);
     expect(use.ending?.kind).toBe(kind);
     expect(use.metered && [use.metered.tokens.input, use.metered.tokens.output]).toEqual(tokens);
     expect(use.estimated).toBe(estimated);
   });
 
   it('teaches the estimator only whole reports', () => {
-    expect(useOf({ ...SENT, outcome: 'complete' }).error).toBeDefined();
-    expect(useOf({ ...SENT, outcome: 'client-abort' }).error).toBeUndefined();
+    expect(chargeOf({ ...SENT, outcome: 'complete' }).error).toBeDefined();
+    expect(chargeOf({ ...SENT, outcome: 'client-abort' }).error).toBeUndefined();
   });
 });

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { silenceMs } from '../../../sidecar/http-proxy/caller.ts';
+import { idleTimeoutMs } from '../../../sidecar/http-proxy/caller.ts';
 import { OTHER_SERVICE, PROVIDERS } from '../../../sidecar/protocol/providers.ts';
 
 const MINUTE_MS = 60_000;
@@ -13,11 +13,11 @@ describe('an upstream may be silent', () => {
     ['20 minutes where the client says nothing of use', { 'x-stainless-timeout': 'never' }, 20],
     ['a day at most', { 'x-stainless-timeout': '1e12' }, 24 * 60],
   ])('%s', (_what, headers, minutes) => {
-    expect(silenceMs(OTHER_SERVICE, new Map(Object.entries(headers)))).toBe(minutes * MINUTE_MS);
+    expect(idleTimeoutMs(OTHER_SERVICE, new Map(Object.entries(headers)))).toBe(minutes * MINUTE_MS);
   });
 
   it("as long as Google's SDKs wait", () => {
     const gemini = PROVIDERS.find(({ name }) => name === 'gemini') ?? OTHER_SERVICE;
-    expect(silenceMs(gemini, new Map([['x-server-timeout', '3600']]))).toBe(60 * MINUTE_MS);
+    expect(idleTimeoutMs(gemini, new Map([['x-server-timeout', '3600']]))).toBe(60 * MINUTE_MS);
   });
 });

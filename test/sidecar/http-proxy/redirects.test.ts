@@ -29,7 +29,7 @@ describe('a redirect', () => {
     ['https://gateway.test/login', '/login'],
   ])('within the origin of the upstream is the same call at another path: %s', (location, pathAndQuery) => {
     const { redirects, warnings } = createRedirects();
-    const path = redirects.lead(location, UPSTREAM, TARGET);
+    const path = redirects.rewrite(location, UPSTREAM, TARGET);
     expect(redirects.find(path)).toEqual({ ...TARGET, below: 'origin', pathAndQuery });
     expect(redirects.find(`${path}x`)).toBeUndefined();
     expect(warnings).toEqual([]);
@@ -40,13 +40,13 @@ describe('a redirect', () => {
     'http://gateway.test/ai/v1/files',
     'http://[',
   ])('to anywhere else is left as it is: %s', (location) => {
-    expect(createRedirects().redirects.lead(location, UPSTREAM, TARGET)).toBe(location);
+    expect(createRedirects().redirects.rewrite(location, UPSTREAM, TARGET)).toBe(location);
   });
 
   it('to another host is logged once for each upstream, without its path', () => {
     const { redirects, warnings } = createRedirects();
     for (const name of ['openai', 'openai', 'mail'])
-      redirects.lead('https://storage.test/secret', { ...UPSTREAM, name }, TARGET);
+      redirects.rewrite('https://storage.test/secret', { ...UPSTREAM, name }, TARGET);
     expect(warnings).toEqual(
       ['openai', 'mail'].map((upstream) => ({ upstream, origin: 'https://storage.test' })),
     );
@@ -54,14 +54,14 @@ describe('a redirect', () => {
 
   it('is found however many calls of its agent are sent to the same place at once', () => {
     const { redirects } = createRedirects();
-    const first = redirects.lead('/x', UPSTREAM, TARGET);
-    for (let call = 0; call < 2_000; call++) redirects.lead('/x', UPSTREAM, { ...TARGET, agent: 'other' });
+    const first = redirects.rewrite('/x', UPSTREAM, TARGET);
+    for (let call = 0; call < 2_000; call++) redirects.rewrite('/x', UPSTREAM, { ...TARGET, agent: 'other' });
     expect(redirects.find(first)).toMatchObject({ agent: 'bot', pathAndQuery: '/x' });
   });
 
   it('is forgotten after a thousand to other places', () => {
     const { redirects } = createRedirects();
-    const paths = Array.from({ length: 1_001 }, (_, at) => redirects.lead(`/${at}`, UPSTREAM, TARGET));
+    const paths = Array.from({ length: 1_001 }, (_, at) => redirects.rewrite(`/${at}`, UPSTREAM, TARGET));
     expect(paths.map((path) => redirects.find(path) !== undefined).indexOf(true)).toBe(1);
   });
 });

@@ -6,7 +6,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import fc from 'fast-check';
 import { createBodyDecoder } from '../../../sidecar/http1/body-decoder.ts';
 import type { Fields } from '../../../sidecar/http1/fields.ts';
-import { type Framing, parseRequestHead, parseResponseHead } from '../../../sidecar/http1/head.ts';
+import { type BodyFraming, parseRequestHead, parseResponseHead } from '../../../sidecar/http1/head.ts';
 import { HeadReader } from '../../../sidecar/http1/head-reader.ts';
 
 /** The first message in some bytes. */
@@ -49,7 +49,7 @@ export function damaged(texts: readonly string[]): fc.Arbitrary<string> {
     );
 }
 
-type Head = Pick<Reading, 'line' | 'fields'> & { readonly framing: Framing };
+type Head = Pick<Reading, 'line' | 'fields'> & { readonly framing: BodyFraming };
 
 /** Undefined where it is malformed or incomplete. */
 export function readOurRequest(text: string, pieceBytes = text.length): Reading | undefined {

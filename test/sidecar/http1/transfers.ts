@@ -36,7 +36,7 @@ export function send(dispatcher: Dispatcher, changes: Partial<OutgoingRequest> =
     fields: [],
     body: Buffer.alloc(0),
     headMs: LONG_MS,
-    silenceMs: LONG_MS,
+    idleTimeoutMs: LONG_MS,
   };
   const transfer = dispatcher.dispatch(
     { ...request, ...changes },

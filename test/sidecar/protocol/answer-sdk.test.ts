@@ -48,7 +48,7 @@ async function startRefuser(answer: Answer, refusals: number, success: unknown):
 
 const SDKS = {
   openai: {
-    toAnswer: openai.toAnswer,
+    toDenialResponse: openai.toDenialResponse,
     success: { id: 'a', object: 'chat.completion', choices: [] },
     call: (baseURL: string): Promise<unknown> =>
       new OpenAI({ baseURL, apiKey: 'none' }).chat.completions.create({
@@ -57,7 +57,7 @@ const SDKS = {
       }),
   },
   anthropic: {
-    toAnswer: anthropic.toAnswer,
+    toDenialResponse: anthropic.toDenialResponse,
     success: { id: 'a', type: 'message', role: 'assistant', content: [] },
     call: (baseURL: string): Promise<unknown> =>
       new Anthropic({ baseURL, apiKey: 'none' }).messages.create({
@@ -90,7 +90,7 @@ async function callRefused(sdk: keyof typeof SDKS, answer: Answer, refusals: num
 }
 
 describe.each(['openai', 'anthropic'] as const)('the %s SDK', (sdk) => {
-  const { toAnswer } = SDKS[sdk];
+  const { toDenialResponse } = SDKS[sdk];
   const errors = sdk === 'openai' ? OpenAI : Anthropic;
 
   it.each<[DenyClass, Reason, abstract new (...parameters: never) => Error]>([
@@ -101,7 +101,7 @@ describe.each(['openai', 'anthropic'] as const)('the %s SDK', (sdk) => {
     ['INVALID', 'MALFORMED_REQUEST', errors.BadRequestError],
     ['UNAUTHENTICATED', 'IDENTITY_INVALID', errors.AuthenticationError],
   ])('calls once for %s and shows its own error with our text', async (denyClass, reason, errorClass) => {
-    const answer = toAnswer(denialOf(denyClass, reason, 1), CONTEXT);
+    const answer = toDenialResponse(denialOf(denyClass, reason, 1), CONTEXT);
     const { outcome, calls } = await callRefused(sdk, answer, Number.POSITIVE_INFINITY);
     expect(calls).toBe(1);
     expect(outcome).toBeInstanceOf(errorClass);
@@ -111,7 +111,10 @@ describe.each(['openai', 'anthropic'] as const)('the %s SDK', (sdk) => {
   });
 
   it('waits as long as THROTTLED says, in milliseconds rather than seconds, and is then served', async () => {
-    const answer = toAnswer({ ...denialOf('THROTTLED', 'TOKEN_RATE_EXCEEDED', 1), waitMs: 1100 }, CONTEXT);
+    const answer = toDenialResponse(
+      { ...denialOf('THROTTLED', 'TOKEN_RATE_EXCEEDED', 1), waitMs: 1100 },
+      CONTEXT,
+    );
     const { outcome, calls, waitedMs } = await callRefused(sdk, answer, 1);
     expect([outcome, calls]).toEqual(['served', 2]);
     expect(waitedMs).toBeGreaterThanOrEqual(1099);
@@ -119,21 +122,27 @@ describe.each(['openai', 'anthropic'] as const)('the %s SDK', (sdk) => {
   });
 
   it('gives up on THROTTLED after three calls', async () => {
-    const answer = toAnswer({ ...denialOf('THROTTLED', 'TOKEN_RATE_EXCEEDED', 1), waitMs: 50 }, CONTEXT);
+    const answer = toDenialResponse(
+      { ...denialOf('THROTTLED', 'TOKEN_RATE_EXCEEDED', 1), waitMs: 50 },
+      CONTEXT,
+    );
     const { outcome, calls } = await callRefused(sdk, answer, Number.POSITIVE_INFINITY);
     expect(calls).toBe(3);
     expect(outcome).toBeInstanceOf(errors.RateLimitError);
   });
 
   it('waits at least a second on UNAVAILABLE and is then served', async () => {
-    const answer = toAnswer({ ...denialOf('UNAVAILABLE', 'POLICIES_MISSING', 0), waitMs: 0 }, CONTEXT);
+    const answer = toDenialResponse(
+      { ...denialOf('UNAVAILABLE', 'POLICIES_MISSING', 0), waitMs: 0 },
+      CONTEXT,
+    );
     const { outcome, calls, waitedMs } = await callRefused(sdk, answer, 1);
     expect([outcome, calls]).toEqual(['served', 2]);
     expect(waitedMs).toBeGreaterThanOrEqual(999);
   });
 
   it('repeats UPSTREAM_FAILED at its own pace and is then served', async () => {
-    const answer = toAnswer(denialOf('UPSTREAM_FAILED', 'UPSTREAM_UNREACHABLE', 0), CONTEXT);
+    const answer = toDenialResponse(denialOf('UPSTREAM_FAILED', 'UPSTREAM_UNREACHABLE', 0), CONTEXT);
     const { outcome, calls } = await callRefused(sdk, answer, 1);
     expect([outcome, calls]).toEqual(['served', 2]);
   });

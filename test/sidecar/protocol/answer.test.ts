@@ -8,14 +8,14 @@ import * as anthropic from '../../../sidecar/protocol/anthropic/answer.ts';
 import * as gemini from '../../../sidecar/protocol/gemini/answer.ts';
 import * as http from '../../../sidecar/protocol/http/answer.ts';
 import * as openai from '../../../sidecar/protocol/openai/answer.ts';
-import type { Answer, AnswerContext } from '../../../sidecar/protocol/protocol.ts';
+import type { Answer, DenialContext } from '../../../sidecar/protocol/protocol.ts';
 import { anyDenial, CARRIED, denialOf, sampleDenial, sampleViolation } from '../../core/denial/denials.ts';
 import { expectGolden } from '../../golden-file.ts';
 
 const DIALECTS = { openai, anthropic, http, gemini };
 const NAMES = ['openai', 'anthropic', 'http', 'gemini'] as const;
 
-const CONTEXT: AnswerContext = {
+const CONTEXT: DenialContext = {
   decisionId: '01J9ZK3Q6V7N2M5R8T0W4X1Y3B',
   wallClockMs: Date.parse('2026-11-24T16:00:00.123Z'),
   attempt: 1,
@@ -92,7 +92,7 @@ function headersOf(answer: Answer): Record<string, string> {
 function toTranscript(name: keyof typeof DIALECTS): string {
   const cases = CARRIED.flatMap(([denyClass, reason]) =>
     (reason === 'TOKEN_RATE_EXCEEDED' ? ([0, 1, 3] as const) : ([0, 1] as const)).map((limits) => {
-      const answer = DIALECTS[name].toAnswer(denialOf(denyClass, reason, limits), CONTEXT);
+      const answer = DIALECTS[name].toDenialResponse(denialOf(denyClass, reason, limits), CONTEXT);
       const headers = answer.headers.map(([header, value]) => `${header}: ${value}\n`).join('');
       return `# ${denyClass} ${reason}, limits: ${limits}\n${answer.status}\n${headers}\n${answer.body}\n`;
     }),
@@ -101,7 +101,7 @@ function toTranscript(name: keyof typeof DIALECTS): string {
 }
 
 describe.each(NAMES)('toAnswer of %s', (name) => {
-  const { toAnswer } = DIALECTS[name];
+  const { toDenialResponse } = DIALECTS[name];
 
   it('renders every class and reason, with limits and without, as in the transcript', () => {
     expectGolden(import.meta.url, `answers-${name}.txt`, toTranscript(name));
@@ -110,7 +110,7 @@ describe.each(NAMES)('toAnswer of %s', (name) => {
   it('is of valid headers and a JSON body of at most 2 KiB whatever the refusal holds', () => {
     fc.assert(
       fc.property(anyDenial, (denial) => {
-        const answer = toAnswer(denial, CONTEXT);
+        const answer = toDenialResponse(denial, CONTEXT);
         for (const [header, value] of answer.headers) {
           validateHeaderName(header);
           validateHeaderValue(header, value);
@@ -141,7 +141,7 @@ describe.each(NAMES)('toAnswer of %s', (name) => {
         }));
         const waitMs = Number.MAX_SAFE_INTEGER;
         const detail = 'd'.repeat(5000);
-        const { body } = toAnswer({ class: denyClass, reason, waitMs, violations, detail }, CONTEXT);
+        const { body } = toDenialResponse({ class: denyClass, reason, waitMs, violations, detail }, CONTEXT);
         expect(body.length).toBeLessThanOrEqual(2048);
         expect(JSON.parse(body)).toBeTypeOf('object');
       }
@@ -162,24 +162,26 @@ describe.each(NAMES)('toAnswer of %s', (name) => {
         call: canary,
         user: canary,
       };
-      expect(JSON.stringify(toAnswer(denial, { ...CONTEXT, ...{ path: canary } }))).not.toContain('CANARY');
+      expect(JSON.stringify(toDenialResponse(denial, { ...CONTEXT, ...{ path: canary } }))).not.toContain(
+        'CANARY',
+      );
     }
   });
 
   it('does not say the name of a limit where it would end the waiting', () => {
     const violations = [sampleViolation({ policy: { namespace: 'agents', name: 'billing', revision: 1 } })];
-    expect(textOf(bodyOf(toAnswer(sampleDenial({ violations }), CONTEXT)))).not.toContain('billing');
+    expect(textOf(bodyOf(toDenialResponse(sampleDenial({ violations }), CONTEXT)))).not.toContain('billing');
   });
 
   it.each(DENY_CLASSES)('answers %s natively', (denyClass) => {
     const reason = CARRIED.find(([candidate]) => candidate === denyClass)?.[1] ?? UPSTREAM_TIMEOUT;
-    expect(nativeOf(toAnswer(denialOf(denyClass, reason, 1), CONTEXT))).toBe(
+    expect(nativeOf(toDenialResponse(denialOf(denyClass, reason, 1), CONTEXT))).toBe(
       NATIVE[denyClass][NAMES.indexOf(name)],
     );
   });
 
   it('answers 504 where the upstream did not answer in time', () => {
-    const answer = toAnswer(denialOf('UPSTREAM_FAILED', UPSTREAM_TIMEOUT, 0), CONTEXT);
+    const answer = toDenialResponse(denialOf('UPSTREAM_FAILED', UPSTREAM_TIMEOUT, 0), CONTEXT);
     expect(answer.status).toBe(504);
     expect(bodyOf(answer).title).toBe(name === 'http' ? 'Gateway Timeout' : undefined);
   });
@@ -187,7 +189,7 @@ describe.each(NAMES)('toAnswer of %s', (name) => {
   it('says the same text as the other dialects', () => {
     const denial = denialOf('DEFERRED', 'SPEND_RATE_EXCEEDED', 1);
     const texts = NAMES.map((dialect) =>
-      textOf(JSON.parse(DIALECTS[dialect].toAnswer(denial, CONTEXT).body)),
+      textOf(JSON.parse(DIALECTS[dialect].toDenialResponse(denial, CONTEXT).body)),
     );
     expect(new Set(texts).size).toBe(1);
   });
@@ -198,7 +200,7 @@ describe('the headers of every refusal', () => {
 
   it('say whose decision it is and why, and forbid storing it', () => {
     for (const name of NAMES) {
-      expect(headersOf(DIALECTS[name].toAnswer(sampleDenial(), CONTEXT))).toMatchObject({
+      expect(headersOf(DIALECTS[name].toDenialResponse(sampleDenial(), CONTEXT))).toMatchObject({
         'flyball-decision': CONTEXT.decisionId,
         'flyball-origin': 'flyball',
         'flyball-reason': 'TOKEN_RATE_EXCEEDED',
@@ -211,7 +213,7 @@ describe('the headers of every refusal', () => {
   it('announce waits as their class says: whole numbers of at least 1, the seconds never shorter', () => {
     fc.assert(
       fc.property(anyDenial, anyDialect, (denial, name) => {
-        const headers = headersOf(DIALECTS[name].toAnswer(denial, CONTEXT));
+        const headers = headersOf(DIALECTS[name].toDenialResponse(denial, CONTEXT));
         const rule = DENY_CLASS_RULES[denial.class];
         expect('retry-after' in headers).toBe(rule.retryAfter.kind === 'wait');
         expect('retry-after-ms' in headers).toBe(rule.retryAfter.kind === 'wait' && rule.retryAfter.inMs);
@@ -229,7 +231,7 @@ describe('the headers of every refusal', () => {
   it('describe the violated limits in well-formed RateLimit fields that never reset after Retry-After', () => {
     fc.assert(
       fc.property(anyDenial, anyDialect, (denial, name) => {
-        const headers = headersOf(DIALECTS[name].toAnswer(denial, CONTEXT));
+        const headers = headersOf(DIALECTS[name].toDenialResponse(denial, CONTEXT));
         const policies = parseList(headers['ratelimit-policy'] ?? '');
         const states = parseList(headers.ratelimit ?? '');
         expect(states.map(([limit]) => limit)).toEqual(policies.map(([limit]) => limit));
@@ -245,12 +247,14 @@ describe('the headers of every refusal', () => {
 
   it('list a limit once, though two of its windows were violated', () => {
     const violations = [sampleViolation(), sampleViolation({ windowSeconds: 3600, quota: 1_000_000 })];
-    const headers = headersOf(openai.toAnswer(sampleDenial({ violations }), CONTEXT));
+    const headers = headersOf(openai.toDenialResponse(sampleDenial({ violations }), CONTEXT));
     expect(headers['ratelimit-policy']).toBe('"code-review/output";q=50000;qu="flyball:output_tokens";w=60');
   });
 
   it('tell the time of a reset for the binding limit only', () => {
-    const headers = headersOf(http.toAnswer(denialOf('THROTTLED', 'TOKEN_RATE_EXCEEDED', 3), CONTEXT));
+    const headers = headersOf(
+      http.toDenialResponse(denialOf('THROTTLED', 'TOKEN_RATE_EXCEEDED', 3), CONTEXT),
+    );
     expect(headers.ratelimit).toBe(
       '"code-review/output";r=200;t=4, "code-review/hourly";r=0, "code-review/requests";r=0',
     );
@@ -258,7 +262,10 @@ describe('the headers of every refusal', () => {
 
   it('carry no levels where these are not the cause', () => {
     for (const name of NAMES) {
-      const answer = DIALECTS[name].toAnswer(denialOf('FORBIDDEN', 'MODEL_WITHOUT_PRICE', 1), CONTEXT);
+      const answer = DIALECTS[name].toDenialResponse(
+        denialOf('FORBIDDEN', 'MODEL_WITHOUT_PRICE', 1),
+        CONTEXT,
+      );
       expect(answer.headers.filter(([header]) => header.includes('ratelimit'))).toEqual([]);
       expect(answer.body).not.toContain('violated-policies');
     }
@@ -266,7 +273,7 @@ describe('the headers of every refusal', () => {
 
   it('challenge with a 401, and only then', () => {
     for (const [denyClass, reason] of CARRIED) {
-      const headers = headersOf(http.toAnswer(denialOf(denyClass, reason, 0), CONTEXT));
+      const headers = headersOf(http.toDenialResponse(denialOf(denyClass, reason, 0), CONTEXT));
       expect(headers['www-authenticate']).toBe(denyClass === 'UNAUTHENTICATED' ? 'Flyball' : undefined);
     }
   });
@@ -282,7 +289,7 @@ describe('the rate headers of the providers', () => {
   const rateHeaders = (answer: Answer) => answer.headers.filter(([header]) => header.includes('-ratelimit-'));
 
   it('of OpenAI give the first violated limit of each family, and the reset of the binding one', () => {
-    expect(rateHeaders(openai.toAnswer(sampleDenial({ violations }), CONTEXT))).toEqual([
+    expect(rateHeaders(openai.toDenialResponse(sampleDenial({ violations }), CONTEXT))).toEqual([
       ['x-ratelimit-limit-requests', '5'],
       ['x-ratelimit-remaining-requests', '0'],
       ['x-ratelimit-reset-requests', '3.2s'],
@@ -292,7 +299,7 @@ describe('the rate headers of the providers', () => {
   });
 
   it('of Anthropic keep input and output tokens apart, and reset at a whole second', () => {
-    expect(rateHeaders(anthropic.toAnswer(sampleDenial({ violations }), CONTEXT))).toEqual([
+    expect(rateHeaders(anthropic.toDenialResponse(sampleDenial({ violations }), CONTEXT))).toEqual([
       ['anthropic-ratelimit-requests-limit', '5'],
       ['anthropic-ratelimit-requests-remaining', '0'],
       ['anthropic-ratelimit-requests-reset', '2026-11-24T16:00:04Z'],
@@ -305,14 +312,14 @@ describe('the rate headers of the providers', () => {
 
   it('of Anthropic have no reset where no wait is announced', () => {
     const denial: Denial = denialOf('TOO_LARGE', 'REQUEST_EXCEEDS_LIMIT', 1);
-    const names = rateHeaders(anthropic.toAnswer(denial, CONTEXT)).map(([header]) => header);
+    const names = rateHeaders(anthropic.toDenialResponse(denial, CONTEXT)).map(([header]) => header);
     expect(names.some((header) => header.endsWith('-reset'))).toBe(false);
   });
 });
 
 describe('the details of Google', () => {
   const detailsOf = (denial: Denial) => {
-    const { details } = JSON.parse(gemini.toAnswer(denial, CONTEXT).body).error;
+    const { details } = JSON.parse(gemini.toDenialResponse(denial, CONTEXT).body).error;
     return Object.fromEntries(
       details.map(({ '@type': type, ...detail }: { '@type': string }) => [
         type.replace('type.googleapis.com/google.rpc.', ''),
@@ -335,7 +342,7 @@ describe('the details of Google', () => {
   });
 
   it('come with the words after which Gemini CLI stops where a budget does not come back', () => {
-    const { body } = gemini.toAnswer(denialOf('EXHAUSTED', 'BUDGET_EXHAUSTED', 1), CONTEXT);
+    const { body } = gemini.toDenialResponse(denialOf('EXHAUSTED', 'BUDGET_EXHAUSTED', 1), CONTEXT);
     expect(JSON.parse(body).error.message).toMatch(/\b(spending|spend)\s+cap\b/i);
   });
 });

@@ -1,12 +1,12 @@
 // Reads the usage of the messages API, from a plain answer or from two kinds of stream event.
 
 import type { Usage } from '../../../../core/call/usage.ts';
-import { MAX_WORD_BYTES } from '../../read-answer/answer-shape.ts';
 import { readFieldsIfObject } from '../../json/json-fields.ts';
-import { KeyTable } from '../../json/json-keys.ts';
+import { JsonKeyTable } from '../../json/json-keys.ts';
 import type { JsonScan } from '../../json/json-scan.ts';
+import { MAX_WORD_BYTES } from '../../read-answer/answer-shape.ts';
 import { readTokens } from '../../token-count.ts';
-import type { UsageReport } from '../../usage-report.ts';
+import type { UsageCollector } from '../../usage-report.ts';
 
 const OPEN_ARRAY = 0x5b;
 
@@ -21,12 +21,12 @@ const INNER = ['ephemeral_1h_input_tokens', 'web_search_requests'] as const;
 const COUNTS = [...TOKENS, ...INNER] as const;
 const WORDS = ['type', 'model', 'service_tier', 'speed', 'inference_geo'] as const;
 
-const INNER_KEYS = new KeyTable(INNER);
-const ITERATION_KEYS = new KeyTable([...TOKENS, ...WORDS, 'cache_creation', 'server_tool_use']);
-const USAGE_KEYS = new KeyTable([...ITERATION_KEYS.names, 'iterations']);
+const INNER_KEYS = new JsonKeyTable(INNER);
+const ITERATION_KEYS = new JsonKeyTable([...TOKENS, ...WORDS, 'cache_creation', 'server_tool_use']);
+const USAGE_KEYS = new JsonKeyTable([...ITERATION_KEYS.names, 'iterations']);
 
 /** The fields of a usage object, or of one of its iterations. */
-type Said = { [Name in (typeof COUNTS)[number]]?: number | undefined } & {
+type ReportedFields = { [Name in (typeof COUNTS)[number]]?: number | undefined } & {
   [Name in (typeof WORDS)[number]]?: string | undefined;
 };
 
@@ -37,25 +37,25 @@ type Said = { [Name in (typeof COUNTS)[number]]?: number | undefined } & {
 const BILLED_BESIDE: ReadonlySet<string | undefined> = new Set(['compaction', 'advisor_message']);
 
 /** The usage reported for one message, by a plain answer or by consecutive stream events. */
-export class MessageUsage implements UsageReport {
+export class MessageUsage implements UsageCollector {
   usage: Usage | undefined = undefined;
-  private known: Said = {};
+  private known: ReportedFields = {};
   private beside: readonly Usage[] = [];
 
   read(scan: JsonScan): (() => void) | undefined {
-    const said: Said = {};
+    const reported: ReportedFields = {};
     let beside: readonly Usage[] | undefined;
     readFieldsIfObject(scan, USAGE_KEYS, (name) => {
       if (name === 'iterations') beside = readIterations(scan);
-      else readMember(scan, said, name);
+      else readMember(scan, reported, name);
     });
-    const isReport = this.usage !== undefined || TOKENS.some((name) => said[name] !== undefined);
+    const isReport = this.usage !== undefined || TOKENS.some((name) => reported[name] !== undefined);
     if (scan.problem !== undefined || (!isReport && beside === undefined)) return undefined;
-    return () => this.add(said, beside ?? this.beside);
+    return () => this.add(reported, beside ?? this.beside);
   }
 
-  private add(said: Said, beside: readonly Usage[]): void {
-    this.known = merge(this.known, said);
+  private add(reported: ReportedFields, beside: readonly Usage[]): void {
+    this.known = merge(this.known, reported);
     this.beside = beside;
     this.usage = withParts(toUsage(this.known), beside);
   }
@@ -65,23 +65,27 @@ export class MessageUsage implements UsageReport {
  * Counts are cumulative, so the last one wins. An absent or null field keeps its earlier value. So does an input count
  * of 0, which some servers send for counts that they do not repeat.
  */
-function merge(known: Said, said: Said): Said {
-  const merged: Said = {};
-  for (const name of WORDS) merged[name] = said[name] ?? known[name];
+function merge(known: ReportedFields, reported: ReportedFields): ReportedFields {
+  const merged: ReportedFields = {};
+  for (const name of WORDS) merged[name] = reported[name] ?? known[name];
   for (const name of COUNTS) {
-    const isFilled = said[name] === 0 && name !== 'output_tokens';
-    merged[name] = isFilled ? (known[name] ?? 0) : (said[name] ?? known[name]);
+    const isFilled = reported[name] === 0 && name !== 'output_tokens';
+    merged[name] = isFilled ? (known[name] ?? 0) : (reported[name] ?? known[name]);
   }
   return merged;
 }
 
 /** Consumes the value of this member. */
-function readMember(scan: JsonScan, said: Said, name: (typeof ITERATION_KEYS.names)[number]): void {
+function readMember(
+  scan: JsonScan,
+  reported: ReportedFields,
+  name: (typeof ITERATION_KEYS.names)[number],
+): void {
   switch (name) {
     case 'cache_creation':
     case 'server_tool_use':
       readFieldsIfObject(scan, INNER_KEYS, (inner) => {
-        said[inner] = readTokens(scan);
+        reported[inner] = readTokens(scan);
       });
       break;
     case 'type':
@@ -89,10 +93,10 @@ function readMember(scan: JsonScan, said: Said, name: (typeof ITERATION_KEYS.nam
     case 'service_tier':
     case 'speed':
     case 'inference_geo':
-      said[name] = scan.readString(MAX_WORD_BYTES);
+      reported[name] = scan.readString(MAX_WORD_BYTES);
       break;
     default:
-      said[name] = readTokens(scan);
+      reported[name] = readTokens(scan);
   }
 }
 
@@ -108,25 +112,25 @@ function readIterations(scan: JsonScan): readonly Usage[] | undefined {
   const beside: Usage[] = [];
   scan.enterArray();
   while (scan.nextItem()) {
-    const said: Said = {};
-    readFieldsIfObject(scan, ITERATION_KEYS, (name) => readMember(scan, said, name));
-    if (BILLED_BESIDE.has(said.type)) beside.push(toUsage(said));
+    const reported: ReportedFields = {};
+    readFieldsIfObject(scan, ITERATION_KEYS, (name) => readMember(scan, reported, name));
+    if (BILLED_BESIDE.has(reported.type)) beside.push(toUsage(reported));
   }
   return beside;
 }
 
 /** Fast mode is priced as a tier. `us` is the only region that can be requested; anything else is global. */
-function toUsage(said: Said): Usage {
-  const { speed, inference_geo: region } = said;
+function toUsage(reported: ReportedFields): Usage {
+  const { speed, inference_geo: region } = reported;
   return {
-    inputTokens: said.input_tokens ?? 0,
-    cacheReadTokens: said.cache_read_input_tokens ?? 0,
-    cacheWriteTokens: said.cache_creation_input_tokens ?? 0,
-    outputTokens: said.output_tokens ?? 0,
-    hourCacheWriteTokens: said.ephemeral_1h_input_tokens,
-    webSearches: said.web_search_requests,
-    model: said.model,
-    tier: speed === 'fast' ? speed : said.service_tier,
+    inputTokens: reported.input_tokens ?? 0,
+    cacheReadTokens: reported.cache_read_input_tokens ?? 0,
+    cacheWriteTokens: reported.cache_creation_input_tokens ?? 0,
+    outputTokens: reported.output_tokens ?? 0,
+    hourCacheWriteTokens: reported.ephemeral_1h_input_tokens,
+    webSearches: reported.web_search_requests,
+    model: reported.model,
+    tier: speed === 'fast' ? speed : reported.service_tier,
     isRegional: region === undefined ? undefined : region === 'us',
   };
 }

@@ -1,20 +1,27 @@
 // Parses the cost and the caller from the body of POST /v1/messages, in one pass and without copying.
 
 import { atOnce, type Steps } from '../../../../runtime/slices.ts';
-import { InputMeter } from '../../read-request/input-meter.ts';
 import { readObjectInSteps, takeType } from '../../json/json-fields.ts';
-import { KeyTable } from '../../json/json-keys.ts';
+import { JsonKeyTable } from '../../json/json-keys.ts';
 import { JsonScan } from '../../json/json-scan.ts';
 import { toModelCall } from '../../model-call.ts';
-import { OutputFields } from '../../read-request/output-field.ts';
 import type { ParsedRequest, RequestFacts } from '../../protocol.ts';
-import { readCount, readFlag, readId, readIsGiven, readModel, readText } from '../../read-request/request-fields.ts';
+import { InputMeter } from '../../read-request/input-meter.ts';
+import { OutputFields } from '../../read-request/output-field.ts';
+import {
+  readCount,
+  readFlag,
+  readId,
+  readIsGiven,
+  readModel,
+  readText,
+} from '../../read-request/request-fields.ts';
 import { parseBody, type RequestReader } from '../../read-request/request-reader.ts';
 import { parseUserId, type UserId } from './user-id.ts';
 
 const OPEN_ARRAY = 0x5b;
 
-const FIELDS = new KeyTable([
+const FIELDS = new JsonKeyTable([
   'model',
   'stream',
   'max_tokens',
@@ -32,10 +39,10 @@ const FIELDS = new KeyTable([
 ]);
 type Field = (typeof FIELDS.names)[number];
 
-const METADATA_FIELDS = new KeyTable(['user_id']);
-const THINKING_FIELDS = new KeyTable(['budget_tokens']);
-const THREAD_FIELDS = new KeyTable(['previous_message_id']);
-const CONTEXT_FIELDS = new KeyTable(['edits']);
+const METADATA_FIELDS = new JsonKeyTable(['user_id']);
+const THINKING_FIELDS = new JsonKeyTable(['budget_tokens']);
+const THREAD_FIELDS = new JsonKeyTable(['previous_message_id']);
+const CONTEXT_FIELDS = new JsonKeyTable(['edits']);
 
 /** Tools of any other type (searches, code, remote servers) are run by the provider within the call. */
 export const RUN_BY_CALLER = /^(custom$|function$|bash_|text_editor_|computer_|memory_)/;

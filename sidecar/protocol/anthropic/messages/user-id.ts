@@ -2,14 +2,14 @@
 // it.
 
 import { readFields } from '../../json/json-fields.ts';
-import { KeyTable } from '../../json/json-keys.ts';
+import { JsonKeyTable } from '../../json/json-keys.ts';
 import { JsonScan } from '../../json/json-scan.ts';
 import { readId, toId } from '../../read-request/request-fields.ts';
 
 export type UserId = { readonly user: string | undefined; readonly session: string | undefined };
 
 const OPEN_OBJECT = '{';
-const FIELDS = new KeyTable(['account_uuid', 'device_id', 'session_id']);
+const FIELDS = new JsonKeyTable(['account_uuid', 'device_id', 'session_id']);
 /** `user_<hash>_account_<uuid or nothing>_session_<uuid>` */
 const LEGACY = /^(.+)_session_([0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12})$/is;
 

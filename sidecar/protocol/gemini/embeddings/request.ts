@@ -1,19 +1,19 @@
 // Parses the cost from the bodies of embedContent and batchEmbedContents, in one pass and without copying.
 
 import { atOnce, type Steps } from '../../../../runtime/slices.ts';
-import { InputMeter } from '../../read-request/input-meter.ts';
 import { readObjectInSteps } from '../../json/json-fields.ts';
-import { KeyTable } from '../../json/json-keys.ts';
+import { JsonKeyTable } from '../../json/json-keys.ts';
 import { JsonScan } from '../../json/json-scan.ts';
 import { toModelCall } from '../../model-call.ts';
 import type { ParsedRequest, RequestFacts } from '../../protocol.ts';
+import { InputMeter } from '../../read-request/input-meter.ts';
 import { parseBody, type RequestReader } from '../../read-request/request-reader.ts';
 
 const OPEN_ARRAY = 0x5b;
 
-const CONTENT = new KeyTable(['content']);
+const CONTENT = new JsonKeyTable(['content']);
 /** Each item of `requests` is a body of embedContent. */
-const REQUESTS = new KeyTable(['requests']);
+const REQUESTS = new JsonKeyTable(['requests']);
 
 /** Parses a request to embed one text. It has no output, so its cap is 0. */
 export function parseInSteps(scan: JsonScan, model: string): Steps<ParsedRequest> {

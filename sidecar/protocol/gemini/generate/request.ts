@@ -2,18 +2,18 @@
 // camelCase and snake_case.
 
 import { atOnce, type Steps } from '../../../../runtime/slices.ts';
-import { InputMeter } from '../../read-request/input-meter.ts';
 import { readObjectInSteps } from '../../json/json-fields.ts';
-import { KeyTable } from '../../json/json-keys.ts';
+import { JsonKeyTable } from '../../json/json-keys.ts';
 import { JsonScan } from '../../json/json-scan.ts';
 import { toModelCall } from '../../model-call.ts';
-import { OutputFields } from '../../read-request/output-field.ts';
 import type { ParsedRequest, RequestFacts } from '../../protocol.ts';
+import { InputMeter } from '../../read-request/input-meter.ts';
+import { OutputFields } from '../../read-request/output-field.ts';
 import { readCount, readId, readText } from '../../read-request/request-fields.ts';
 import { parseBody, type RequestReader } from '../../read-request/request-reader.ts';
 import { toTier } from '../tier.ts';
 
-const FIELDS = new KeyTable([
+const FIELDS = new JsonKeyTable([
   'contents',
   'systemInstruction',
   'system_instruction',
@@ -27,7 +27,7 @@ const FIELDS = new KeyTable([
 ]);
 type Field = (typeof FIELDS.names)[number];
 
-const CONFIG_FIELDS = new KeyTable([
+const CONFIG_FIELDS = new JsonKeyTable([
   'maxOutputTokens',
   'max_output_tokens',
   'candidateCount',
@@ -40,11 +40,11 @@ const CONFIG_FIELDS = new KeyTable([
   'thinking_config',
 ]);
 
-const THINKING_FIELDS = new KeyTable(['thinkingBudget', 'thinking_budget']);
+const THINKING_FIELDS = new JsonKeyTable(['thinkingBudget', 'thinking_budget']);
 
 const OPEN_OBJECT = 0x7b;
 
-const FUNCTIONS = new KeyTable(['functionDeclarations', 'function_declarations']);
+const FUNCTIONS = new JsonKeyTable(['functionDeclarations', 'function_declarations']);
 
 /** Parses a request to this model. The body needs no edit, because this API always reports usage. */
 export function parseInSteps(scan: JsonScan, model: string, stream: boolean): Steps<ParsedRequest> {

@@ -3,18 +3,18 @@
 
 import { atOnce, type Steps } from '../../../../runtime/slices.ts';
 import type { Splice } from '../../json/body-splice.ts';
-import { InputMeter } from '../../read-request/input-meter.ts';
-import { KeyTable } from '../../json/json-keys.ts';
+import { JsonKeyTable } from '../../json/json-keys.ts';
 import { JsonScan } from '../../json/json-scan.ts';
 import { toModelCall } from '../../model-call.ts';
-import { OutputFields } from '../../read-request/output-field.ts';
 import type { ParsedRequest, RequestFacts } from '../../protocol.ts';
+import { InputMeter } from '../../read-request/input-meter.ts';
+import { OutputFields } from '../../read-request/output-field.ts';
 import { readCount, readFlag, readModel, readText, takeNull } from '../../read-request/request-fields.ts';
 import { parseBody, type RequestReader } from '../../read-request/request-reader.ts';
 import { CALLER_FIELDS, CallerFields } from '../caller-fields.ts';
 import { addStreamOptions, readStreamOptions } from './usage-splice.ts';
 
-const FIELDS = new KeyTable([
+const FIELDS = new JsonKeyTable([
   'model',
   'stream',
   'stream_options',

@@ -1,7 +1,7 @@
 // Recognizes the chunk that a stream has only because usage was requested. Some servers always send a final chunk, with
 // more in it.
 
-import { KeyTable } from '../../json/json-keys.ts';
+import { JsonKeyTable } from '../../json/json-keys.ts';
 import { JsonScan } from '../../json/json-scan.ts';
 import { spaceEnd } from '../../json/json-tokens.ts';
 
@@ -10,7 +10,7 @@ const OPEN_OBJECT = 0x7b;
 const LOWER_N = 0x6e;
 
 /** The fields that every chunk may have. */
-const USUAL = new KeyTable([
+const USUAL = new JsonKeyTable([
   'id',
   'object',
   'created',

@@ -3,14 +3,14 @@
 import type { Steps } from '../../../../runtime/slices.ts';
 import type { Splice } from '../../json/body-splice.ts';
 import { readFieldsInSteps } from '../../json/json-fields.ts';
-import { KeyTable } from '../../json/json-keys.ts';
+import { JsonKeyTable } from '../../json/json-keys.ts';
 import type { JsonScan } from '../../json/json-scan.ts';
 
 const LOWER_F = 0x66;
 const LOWER_N = 0x6e;
 const OPEN_OBJECT = 0x7b;
 
-const OPTION_KEYS = new KeyTable(['include_usage']);
+const OPTION_KEYS = new JsonKeyTable(['include_usage']);
 
 /**
  * Consumes the value of `stream_options`. Returns the splice that makes it ask for usage. Returns undefined if it

@@ -1,15 +1,15 @@
 // Parses the cost and the caller from the body of POST /embeddings, in one pass and without copying.
 
 import { atOnce, type Steps } from '../../../../runtime/slices.ts';
-import { InputMeter } from '../../read-request/input-meter.ts';
-import { KeyTable } from '../../json/json-keys.ts';
+import { JsonKeyTable } from '../../json/json-keys.ts';
 import { JsonScan } from '../../json/json-scan.ts';
 import { toModelCall } from '../../model-call.ts';
 import type { ParsedRequest, RequestFacts } from '../../protocol.ts';
+import { InputMeter } from '../../read-request/input-meter.ts';
 import { readId, readModel } from '../../read-request/request-fields.ts';
 import { parseBody, type RequestReader } from '../../read-request/request-reader.ts';
 
-const FIELDS = new KeyTable(['model', 'input', 'user']);
+const FIELDS = new JsonKeyTable(['model', 'input', 'user']);
 type Field = (typeof FIELDS.names)[number];
 
 /**

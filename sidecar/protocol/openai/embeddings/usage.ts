@@ -1,20 +1,20 @@
 // Reads the usage from the answers of POST /embeddings.
 
 import type { Usage } from '../../../../core/call/usage.ts';
+import { readFieldsIfObject } from '../../json/json-fields.ts';
+import { JsonKeyTable } from '../../json/json-keys.ts';
+import type { JsonScan } from '../../json/json-scan.ts';
+import type { AnswerHead, Asked, UsageReader } from '../../protocol.ts';
 import { AnswerReader } from '../../read-answer/answer-reader.ts';
 import { shapeOf } from '../../read-answer/answer-shape.ts';
 import { readerFor } from '../../read-answer/encoded-reader.ts';
-import { readFieldsIfObject } from '../../json/json-fields.ts';
-import { KeyTable } from '../../json/json-keys.ts';
-import type { JsonScan } from '../../json/json-scan.ts';
-import type { AnswerHead, Asked, UsageReader } from '../../protocol.ts';
 import { readTokens } from '../../token-count.ts';
 import { LastUsage } from '../token-usage.ts';
 
 /** The vectors do not count as output, because the model generates no text. */
 const ANSWER = shapeOf({ data: 'result', usage: 'usage', error: 'error' });
 
-const COUNTS = new KeyTable(['prompt_tokens', 'total_tokens']);
+const COUNTS = new JsonKeyTable(['prompt_tokens', 'total_tokens']);
 
 /** A reader for one answer, which is never a stream. */
 export function createUsageReader(_asked: Asked, head: AnswerHead): UsageReader {

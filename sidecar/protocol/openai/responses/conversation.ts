@@ -2,12 +2,12 @@
 
 import type { Steps } from '../../../../runtime/slices.ts';
 import { readFieldsInSteps } from '../../json/json-fields.ts';
-import { KeyTable } from '../../json/json-keys.ts';
+import { JsonKeyTable } from '../../json/json-keys.ts';
 import type { JsonScan } from '../../json/json-scan.ts';
 import { readId } from '../../read-request/request-fields.ts';
 
 const OPEN_OBJECT = 0x7b;
-const KEYS = new KeyTable(['id']);
+const KEYS = new JsonKeyTable(['id']);
 
 /** Consumes the value of `conversation`. Returns its id, or undefined if it is null or has none. */
 export function* readConversation(scan: JsonScan): Steps<string | undefined> {

@@ -2,18 +2,18 @@
 
 import { UNREADABLE_MODEL } from '../../../../core/call/call.ts';
 import { atOnce, type Steps } from '../../../../runtime/slices.ts';
-import { InputMeter } from '../../read-request/input-meter.ts';
-import { KeyTable } from '../../json/json-keys.ts';
+import { JsonKeyTable } from '../../json/json-keys.ts';
 import { JsonScan } from '../../json/json-scan.ts';
 import { toModelCall } from '../../model-call.ts';
-import { OutputFields } from '../../read-request/output-field.ts';
 import type { ParsedRequest, RequestFacts } from '../../protocol.ts';
+import { InputMeter } from '../../read-request/input-meter.ts';
+import { OutputFields } from '../../read-request/output-field.ts';
 import { readFlag, readId, readModel, readText } from '../../read-request/request-fields.ts';
 import { parseBody, type RequestReader } from '../../read-request/request-reader.ts';
 import { CALLER_FIELDS, CallerFields } from '../caller-fields.ts';
 import { readConversation } from './conversation.ts';
 
-const FIELDS = new KeyTable([
+const FIELDS = new JsonKeyTable([
   'model',
   'stream',
   'background',

@@ -1,21 +1,21 @@
 // Reads the usage of the responses API, from a plain answer or from the stream events that contain the whole response.
 
 import type { Usage } from '../../../../core/call/usage.ts';
-import { type SearchCount, shapeOf } from '../../read-answer/answer-shape.ts';
 import { readFieldsIfObject } from '../../json/json-fields.ts';
-import { KeyTable } from '../../json/json-keys.ts';
+import { JsonKeyTable } from '../../json/json-keys.ts';
 import type { JsonScan } from '../../json/json-scan.ts';
 import { KeySearch } from '../../json/key-search.ts';
+import { type SearchCount, shapeOf } from '../../read-answer/answer-shape.ts';
 import type { StreamShape } from '../../read-answer/stream-reader.ts';
 import { readTokens } from '../../token-count.ts';
-import { laterUsage, type ReportPart, type UsageReport } from '../../usage-report.ts';
+import { laterUsage, type ReportPart, type UsageCollector } from '../../usage-report.ts';
 import { readTokenUsage } from '../token-usage.ts';
 
-const TOOLS = new KeyTable(['web_search']);
-const SEARCHES = new KeyTable(['num_requests']);
+const TOOLS = new JsonKeyTable(['web_search']);
+const SEARCHES = new JsonKeyTable(['num_requests']);
 
 /** The last reported tokens, and the web searches that are billed in addition. */
-export class ResponseUsage implements UsageReport {
+export class ResponseUsage implements UsageCollector {
   private tokens: Usage | undefined = undefined;
   private webSearches: number | undefined = undefined;
 

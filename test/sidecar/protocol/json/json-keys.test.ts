@@ -1,9 +1,9 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { KeyTable, LOOK_ALIKE, NO_KEY } from '../../../../sidecar/protocol/json/json-keys.ts';
+import { JsonKeyTable, LOOK_ALIKE, NO_KEY } from '../../../../sidecar/protocol/json/json-keys.ts';
 
 const NAMES = ['model', 'n', 'user', 'messages', 'max_tokens', 'links'] as const;
-const TABLE = new KeyTable(NAMES);
+const TABLE = new JsonKeyTable(NAMES);
 
 /** The index of a key that is written in a document as `written`. */
 function find(written: string): number {

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { KeyTable } from '../../../../sidecar/protocol/json/json-keys.ts';
+import { JsonKeyTable } from '../../../../sidecar/protocol/json/json-keys.ts';
 import { JsonScan, MAX_DEPTH } from '../../../../sidecar/protocol/json/json-scan.ts';
 import { jsonText } from '../json-text.ts';
 
@@ -153,7 +153,7 @@ describe('stepping over a document', () => {
 });
 
 describe('reading fields', () => {
-  const KEYS = new KeyTable(['text', 'count', 'flag']);
+  const KEYS = new JsonKeyTable(['text', 'count', 'flag']);
 
   /** Reads the fields of one object with the methods of the cursor. */
   function read(text: string): {

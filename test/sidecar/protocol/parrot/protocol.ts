@@ -15,7 +15,7 @@ import type {
 
 const SQUAWK = /^\/models\/([a-z0-9-]+):squawk$/;
 
-export const parrot: Protocol = { route, toAnswer };
+export const parrot: Protocol = { route, toDenialResponse };
 
 function route(method: string, path: string): Route | undefined {
   const [, model] = (method === 'POST' && SQUAWK.exec(path)) || [];
@@ -23,7 +23,7 @@ function route(method: string, path: string): Route | undefined {
   return method === 'POST' && path === '/tools' ? { kind: 'metered', endpoint: tools } : undefined;
 }
 
-function toAnswer({ reason }: Denial): Answer {
+function toDenialResponse({ reason }: Denial): Answer {
   return { status: 418, headers: [['content-type', 'text/parrot']], body: `Squawk! ${reason}` };
 }
 

@@ -1,6 +1,6 @@
 // Restores withheld calls and their error results in the messages of a request.
 
-import { isMap, type Json, listOf, mapOf, mapsOf, textOf } from '../../../json/json.ts';
+import { isMap, type JsonObject, listOf, mapOf, mapsOf, textOf } from '../../../json/json.ts';
 import { hasNotice } from '../../../tool-calls/notice.ts';
 import type { RequestDocument } from '../../../tool-calls/request-document.ts';
 import { restoreAnswers, withResults } from '../../../tool-calls/restored-answers.ts';
@@ -11,26 +11,26 @@ import type {
   WithheldCalls,
 } from '../../../tool-calls/tool-dialect.ts';
 
-const FORMS = { isCall: ({ type }: Json) => type === 'tool_use', signatureOf };
+const FORMS = { isCall: ({ type }: JsonObject) => type === 'tool_use', signatureOf };
 
-export function signatureOf(block: Json): string {
+export function signatureOf(block: JsonObject): string {
   return textOf(block.type === 'redacted_thinking' ? block.data : block.signature);
 }
 
-export function toResult(call: Json, error: string): Json {
+export function toResult(call: JsonObject, error: string): JsonObject {
   return { type: 'tool_result', tool_use_id: call.id, is_error: true, content: error };
 }
 
-export function toStored(call: Json, { parts }: ModelAnswer): Json {
+export function toStored(call: JsonObject, { parts }: ModelAnswer): JsonObject {
   return parts.some(isThinking) ? call : { ...call, input: {} };
 }
 
 export function restore(request: RequestDocument, withheld: WithheldCalls): void {
   const given = request.get('messages');
   if (!Array.isArray(given) || !given.every(isMap)) return;
-  const messages: Json[] = [];
+  const messages: JsonObject[] = [];
   let owed: readonly WithheldCall[] = [];
-  const addResults = (message: Json = { role: 'user' }): void => {
+  const addResults = (message: JsonObject = { role: 'user' }): void => {
     if (owed.length > 0)
       messages.push({ ...message, content: withResults(blocksOf(message), owed, isResult) });
     owed = [];
@@ -48,7 +48,10 @@ export function restore(request: RequestDocument, withheld: WithheldCalls): void
   request.set('messages', messages);
 }
 
-function restoreMessage(message: Json, withheld: WithheldCalls): [Json, readonly WithheldCall[]][] {
+function restoreMessage(
+  message: JsonObject,
+  withheld: WithheldCalls,
+): [JsonObject, readonly WithheldCall[]][] {
   if (message.role !== 'assistant') return [[message, []]];
   const answers = restoreAnswers(blocksOf(message), withheld, FORMS);
   if (answers === undefined) return [[withOneThinking(message), []]];
@@ -59,7 +62,7 @@ function restoreMessage(message: Json, withheld: WithheldCalls): [Json, readonly
  * One message must not contain the thinking of two answers. After a notice whose call is no longer stored, keeps only
  * the later thinking.
  */
-function withOneThinking(message: Json): Json {
+function withOneThinking(message: JsonObject): JsonObject {
   const blocks = blocksOf(message);
   const lastThinking = blocks.findLastIndex(isThinking);
   const at = blocks.findLastIndex(({ text }, index) => index < lastThinking && hasNotice(textOf(text)));
@@ -77,7 +80,7 @@ export function resume(request: RequestDocument, { answerId, results }: Continua
 export function askAgain(
   request: RequestDocument,
   { id, parts, container }: ModelAnswer,
-  results: readonly Json[],
+  results: readonly JsonObject[],
 ): void {
   if (container) request.set('container', { ...mapOf(request.get('container')), id: container });
   // A forced tool would be chosen again.
@@ -98,14 +101,14 @@ export function askAgain(
   ]);
 }
 
-function blocksOf({ content }: Json): Json[] {
+function blocksOf({ content }: JsonObject): JsonObject[] {
   return typeof content === 'string' ? [{ type: 'text', text: content }] : mapsOf(content);
 }
 
-function isThinking(block: Json): boolean {
+function isThinking(block: JsonObject): boolean {
   return signatureOf(block) !== '';
 }
 
-function isResult({ type }: Json): boolean {
+function isResult({ type }: JsonObject): boolean {
   return type === 'tool_result';
 }

@@ -1,7 +1,7 @@
 // Filters the tools and MCP servers that a messages request offers.
 
 import { namesOfTool } from '../../../../../core/call/tool-name.ts';
-import { type Json, mapOf, mapsOf, textOf } from '../../../json/json.ts';
+import { type JsonObject, mapOf, mapsOf, textOf } from '../../../json/json.ts';
 import { narrowTools } from '../../../tool-calls/offered-tools.ts';
 import { namesOfProviderTool, namesOfRemoteServer } from '../../../tool-calls/provider-calls.ts';
 import type { RequestDocument } from '../../../tool-calls/request-document.ts';
@@ -16,7 +16,7 @@ export function filterOffers(request: RequestDocument, keeps: OfferFilter): bool
   if (kept.length < servers.length) request.set('mcp_servers', kept.length > 0 ? kept : undefined);
 
   const choice = mapOf(request.get('tool_choice'));
-  const narrow = (tool: Json): Json | undefined => {
+  const narrow = (tool: JsonObject): JsonObject | undefined => {
     if (tool.type === 'mcp_toolset')
       return keepsServer(tool.mcp_server_name) ? narrowToolset(tool, keeps) : undefined;
     const name = textOf(tool.name ?? tool.type);
@@ -28,7 +28,7 @@ export function filterOffers(request: RequestDocument, keeps: OfferFilter): bool
 }
 
 /** Only the tools that the request names can be checked. */
-function narrowToolset(toolset: Json, keeps: OfferFilter): Json {
+function narrowToolset(toolset: JsonObject, keeps: OfferFilter): JsonObject {
   const configs = mapOf(toolset.configs);
   const server = textOf(toolset.mcp_server_name);
   const disabled = Object.keys(configs)

@@ -2,7 +2,7 @@
 
 import { namesOfTool } from '../../../../../core/call/tool-name.ts';
 import {
-  type Json,
+  type JsonObject,
   mapOf,
   mapsOf,
   numberOf,
@@ -42,7 +42,7 @@ export class MessageReader implements ToolCallReader {
     };
   }
 
-  read(event: Json): ToolCall[] {
+  read(event: JsonObject): ToolCall[] {
     const index = numberOf(event.index);
     switch (event.type) {
       case 'content_block_start':
@@ -66,7 +66,7 @@ export class MessageReader implements ToolCallReader {
   }
 
   /** Calls that the model's own code makes arrive complete in message_start. */
-  #readMessage({ id, stop_reason, usage, content, container }: Json): ToolCall[] {
+  #readMessage({ id, stop_reason, usage, content, container }: JsonObject): ToolCall[] {
     this.#id ||= textOf(id);
     this.#stopReason = stop_reason ?? this.#stopReason;
     this.#container = container ?? this.#container;
@@ -77,7 +77,7 @@ export class MessageReader implements ToolCallReader {
   }
 
   /** Starts a block. Returns any call that was left open at the same index. */
-  #start(index: number, block: Json): ToolCall[] {
+  #start(index: number, block: JsonObject): ToolCall[] {
     const unfinished = this.#stop(index);
     const name = textOf(block.name);
     this.#blocks.set(index, { part: { ...block }, input: '' });
@@ -88,7 +88,7 @@ export class MessageReader implements ToolCallReader {
     return unfinished;
   }
 
-  #add(index: number, delta: Json): void {
+  #add(index: number, delta: JsonObject): void {
     const block = this.#blocks.get(index);
     if (block === undefined) return;
     const { part } = block;

@@ -1,27 +1,27 @@
 // Rewrites a message, replacing each withheld call with a text block.
 
-import { type Json, mapOf, mapsOf, numberOf } from '../../../json/json.ts';
-import type { Notice } from '../../../tool-calls/notice.ts';
+import { type JsonObject, mapOf, mapsOf, numberOf } from '../../../json/json.ts';
+import type { ToolNotice } from '../../../tool-calls/notice.ts';
 import { PartNumbers } from '../../../tool-calls/part-numbers.ts';
 import type { AnswerRewriter, Notices, ToolCall } from '../../../tool-calls/tool-dialect.ts';
 
-type NoticesByIndex = ReadonlyMap<number, Notice | undefined>;
+type NoticesByIndex = ReadonlyMap<number, ToolNotice | undefined>;
 
 export class MessageRewriter implements AnswerRewriter {
   readonly #numbers = new PartNumbers();
   /** The content blocks of plain answers. */
-  readonly #content: Json[] = [];
+  readonly #content: JsonObject[] = [];
   readonly #id: string;
   #isFirst = true;
   /** The usage in a later message_start, an event that the agent does not get. */
-  #startUsage: Json = {};
-  #closing: Json[] = [];
+  #startUsage: JsonObject = {};
+  #closing: JsonObject[] = [];
 
   constructor(id: string) {
     this.#id = id;
   }
 
-  rewrite(events: readonly Json[], _calls: readonly ToolCall[], notices: Notices): Json[] {
+  rewrite(events: readonly JsonObject[], _calls: readonly ToolCall[], notices: Notices): JsonObject[] {
     const byIndex = new Map(Array.from(notices, ([{ index }, notice]) => [index, notice]));
     return events.flatMap((event) => {
       if (typeof event.index === 'number') return this.#rewriteBlock(event, byIndex);
@@ -40,8 +40,8 @@ export class MessageRewriter implements AnswerRewriter {
     this.#closing = [];
   }
 
-  end(hasCalls: boolean): Json[] {
-    const stopped = (state: Json): Json =>
+  end(hasCalls: boolean): JsonObject[] {
+    const stopped = (state: JsonObject): JsonObject =>
       state.stop_reason === 'tool_use' && !hasCalls ? { ...state, stop_reason: 'end_turn' } : state;
     return this.#closing.map((event) => {
       if (event.type === 'message_stop') return event;
@@ -52,7 +52,7 @@ export class MessageRewriter implements AnswerRewriter {
     });
   }
 
-  #start(event: Json, notices: NoticesByIndex): Json[] {
+  #start(event: JsonObject, notices: NoticesByIndex): JsonObject[] {
     const message = mapOf(event.message);
     const blocks = this.#blocksOf(message, notices).flatMap(([index, block]) => toEvents(index, block));
     const { stop_reason, container, usage } = message;
@@ -66,19 +66,19 @@ export class MessageRewriter implements AnswerRewriter {
   }
 
   /** The blocks of a message, each with the index that the agent sees. */
-  #blocksOf(message: Json, notices: NoticesByIndex): [number, Json][] {
+  #blocksOf(message: JsonObject, notices: NoticesByIndex): [number, JsonObject][] {
     return mapsOf(message.content).flatMap((block, index) =>
       notices.has(index) ? this.#replace(index, notices.get(index)) : [[this.#numbers.of(index), block]],
     );
   }
 
-  #replace(index: number, notice: Notice | undefined): [number, Json][] {
+  #replace(index: number, notice: ToolNotice | undefined): [number, JsonObject][] {
     if (notice !== undefined) return [[this.#numbers.of(index), { type: 'text', text: notice.text }]];
     this.#numbers.leaveOut(index);
     return [];
   }
 
-  #rewriteBlock(event: Json, notices: NoticesByIndex): Json[] {
+  #rewriteBlock(event: JsonObject, notices: NoticesByIndex): JsonObject[] {
     const given = numberOf(event.index);
     if (notices.has(given)) {
       const replaced = event.type === 'content_block_start' ? this.#replace(given, notices.get(given)) : [];
@@ -90,7 +90,7 @@ export class MessageRewriter implements AnswerRewriter {
 }
 
 /** Clients show only the text of deltas. */
-function toEvents(index: number, block: Json): Json[] {
+function toEvents(index: number, block: JsonObject): JsonObject[] {
   const isText = block.type === 'text';
   return [
     { type: 'content_block_start', index, content_block: isText ? { ...block, text: '' } : block },

@@ -1,6 +1,6 @@
 // Restores withheld calls and their error results in the contents of a Gemini request.
 
-import { isMap, type Json, listOf, mapOf, mapsOf, textOf } from '../../../json/json.ts';
+import { isMap, type JsonObject, listOf, mapOf, mapsOf, textOf } from '../../../json/json.ts';
 import { hasNotice } from '../../../tool-calls/notice.ts';
 import type { RequestDocument } from '../../../tool-calls/request-document.ts';
 import { restoreAnswers, withResults } from '../../../tool-calls/restored-answers.ts';
@@ -8,26 +8,26 @@ import type { ModelAnswer, WithheldCall, WithheldCalls } from '../../../tool-cal
 import { callingOf, setCalling } from './offers.ts';
 import { fieldOf } from './spelling.ts';
 
-const FORMS = { isCall: (part: Json) => isMap(fieldOf(part, 'functionCall')), signatureOf: () => '' };
+const FORMS = { isCall: (part: JsonObject) => isMap(fieldOf(part, 'functionCall')), signatureOf: () => '' };
 
 /** The placeholder that Google documents for a call without a signature. */
 const NO_SIGNATURE = 'skip_thought_signature_validator';
 
-export function toResult(call: Json, error: string): Json {
+export function toResult(call: JsonObject, error: string): JsonObject {
   const { id, name } = mapOf(call.functionCall);
   return { functionResponse: { id, name, response: { error } } };
 }
 
-export function toStored(call: Json): Json {
+export function toStored(call: JsonObject): JsonObject {
   return call.thoughtSignature ? call : { ...call, functionCall: { ...mapOf(call.functionCall), args: {} } };
 }
 
 export function restore(request: RequestDocument, withheld: WithheldCalls): void {
   const given = request.get('contents');
   if (!Array.isArray(given) || !given.every(isMap)) return;
-  const contents: Json[] = [];
+  const contents: JsonObject[] = [];
   let owed: readonly WithheldCall[] = [];
-  const addResults = (turn: readonly Json[]): void => {
+  const addResults = (turn: readonly JsonObject[]): void => {
     const own = turn.filter((content) => owed.length > 0 && mapsOf(content.parts).some(isResult));
     if (owed.length > 0) contents.push({ role: 'user', parts: withResults(partsOf(own), owed, isResult) });
     const taken = new Set(own);
@@ -48,8 +48,8 @@ export function restore(request: RequestDocument, withheld: WithheldCalls): void
 }
 
 /** Groups consecutive contents with the same role. Some clients store each stream event as a separate content. */
-function toTurns(contents: readonly Json[]): Json[][] {
-  const turns: Json[][] = [];
+function toTurns(contents: readonly JsonObject[]): JsonObject[][] {
+  const turns: JsonObject[][] = [];
   for (const [at, content] of contents.entries()) {
     if (at === 0 || content.role !== contents[at - 1]?.role) turns.push([]);
     turns.at(-1)?.push(content);
@@ -57,14 +57,14 @@ function toTurns(contents: readonly Json[]): Json[][] {
   return turns;
 }
 
-function partsOf(turn: readonly Json[]): Json[] {
+function partsOf(turn: readonly JsonObject[]): JsonObject[] {
   return turn.flatMap(({ parts }) => mapsOf(parts)).filter((part) => part.text !== '' || isSigned(part));
 }
 
 /**
  * Only the first call of an answer has a signature. If that call cannot be restored, the next one gets the placeholder.
  */
-function withSignature(turn: readonly Json[], { hasUnmarked }: WithheldCalls): readonly Json[] {
+function withSignature(turn: readonly JsonObject[], { hasUnmarked }: WithheldCalls): readonly JsonObject[] {
   const parts = partsOf(turn);
   const first = parts.find(FORMS.isCall);
   if (first === undefined || isSigned(first)) return turn;
@@ -74,7 +74,11 @@ function withSignature(turn: readonly Json[], { hasUnmarked }: WithheldCalls): r
   ];
 }
 
-export function askAgain(request: RequestDocument, { parts }: ModelAnswer, results: readonly Json[]): void {
+export function askAgain(
+  request: RequestDocument,
+  { parts }: ModelAnswer,
+  results: readonly JsonObject[],
+): void {
   const given = request.get('contents');
   // A single content needs no list and no role.
   const contents = (isMap(given) ? [given] : listOf(given)).map((content) =>
@@ -87,10 +91,10 @@ export function askAgain(request: RequestDocument, { parts }: ModelAnswer, resul
     setCalling(request, { mode: allowedFunctionNames ? 'VALIDATED' : 'AUTO', allowedFunctionNames });
 }
 
-function isSigned(part: Json): boolean {
+function isSigned(part: JsonObject): boolean {
   return Boolean(fieldOf(part, 'thoughtSignature'));
 }
 
-function isResult(part: Json): boolean {
+function isResult(part: JsonObject): boolean {
   return isMap(fieldOf(part, 'functionResponse'));
 }

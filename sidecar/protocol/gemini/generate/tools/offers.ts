@@ -2,7 +2,7 @@
 // provider tool.
 
 import { namesOfTool } from '../../../../../core/call/tool-name.ts';
-import { type Json, mapOf, textOf } from '../../../json/json.ts';
+import { type JsonObject, mapOf, textOf } from '../../../json/json.ts';
 import { narrowGroup, narrowTools } from '../../../tool-calls/offered-tools.ts';
 import { namesOfProviderTool, namesOfRemoteServer } from '../../../tool-calls/provider-calls.ts';
 import type { RequestDocument } from '../../../tool-calls/request-document.ts';
@@ -10,7 +10,7 @@ import type { OfferFilter } from '../../../tool-calls/tool-dialect.ts';
 import { fieldOf, nameIn, toSnakeCase } from './spelling.ts';
 
 /** The functionCallingConfig of a request, normalized to one spelling. */
-export function callingOf(request: RequestDocument): Json {
+export function callingOf(request: RequestDocument): JsonObject {
   const calling = mapOf(fieldOf(mapOf(request.get(nameIn(request, 'toolConfig'))), 'functionCallingConfig'));
   return {
     mode: textOf(calling.mode).toUpperCase(),
@@ -18,7 +18,7 @@ export function callingOf(request: RequestDocument): Json {
   };
 }
 
-export function setCalling(request: RequestDocument, functionCallingConfig: Json): void {
+export function setCalling(request: RequestDocument, functionCallingConfig: JsonObject): void {
   const name = nameIn(request, 'toolConfig');
   request.set(name, {
     ...mapOf(request.get(name)),
@@ -29,13 +29,13 @@ export function setCalling(request: RequestDocument, functionCallingConfig: Json
 
 export function filterOffers(request: RequestDocument, keeps: OfferFilter): boolean {
   const calling = callingOf(request);
-  const narrowFunction = (tool: Json): Json | undefined =>
+  const narrowFunction = (tool: JsonObject): JsonObject | undefined =>
     keeps({ names: namesOfTool(textOf(tool.name)), isRunByProvider: false }, false) ? tool : undefined;
-  const narrowServer = (server: Json): Json | undefined =>
+  const narrowServer = (server: JsonObject): JsonObject | undefined =>
     keeps({ names: namesOfRemoteServer(textOf(server.name)), isRunByProvider: true }, false)
       ? server
       : undefined;
-  const narrowField = (set: Json, field: string): unknown => {
+  const narrowField = (set: JsonObject, field: string): unknown => {
     const name = toSnakeCase(field);
     if (name === 'function_declarations') return narrowGroup(set, field, narrowFunction)?.[field];
     if (name === 'mcp_servers' && Array.isArray(set[field]))
@@ -43,7 +43,7 @@ export function filterOffers(request: RequestDocument, keeps: OfferFilter): bool
     const names = name === 'mcp_servers' ? ['remote_mcp'] : namesOfProviderTool(name);
     return set[field] === null || keeps({ names, isRunByProvider: true }, false) ? set[field] : undefined;
   };
-  const narrow = (set: Json): Json | undefined => {
+  const narrow = (set: JsonObject): JsonObject | undefined => {
     const fields = Object.keys(set).map((field) => [field, narrowField(set, field)] as const);
     if (fields.every(([field, value]) => value === set[field])) return set;
     return fields.some(([, value]) => value) ? Object.fromEntries(fields) : undefined;

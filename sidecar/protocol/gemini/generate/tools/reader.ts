@@ -3,7 +3,7 @@
 import { namesOfTool } from '../../../../../core/call/tool-name.ts';
 import {
   isMap,
-  type Json,
+  type JsonObject,
   listOf,
   mapOf,
   mapsOf,
@@ -14,14 +14,14 @@ import {
 import type { ProviderCalls } from '../../../tool-calls/provider-calls.ts';
 import type { ModelAnswer, ToolCall, ToolCallReader } from '../../../tool-calls/tool-dialect.ts';
 
-export function partsOf(candidate: Json): Json[] {
+export function partsOf(candidate: JsonObject): JsonObject[] {
   return mapsOf(mapOf(candidate.content).parts);
 }
 
 export class ContentReader implements ToolCallReader {
   readonly isInCall = false;
   readonly #providerCalls: ProviderCalls | undefined;
-  readonly #parts: Json[] = [];
+  readonly #parts: JsonObject[] = [];
   #id = '';
   #hasChoices = false;
   #finishReason: unknown;
@@ -34,7 +34,7 @@ export class ContentReader implements ToolCallReader {
     return { id: this.#id, parts: this.#parts, canGoOn: !this.#hasChoices && this.#finishReason === 'STOP' };
   }
 
-  read({ responseId, candidates }: Json): ToolCall[] {
+  read({ responseId, candidates }: JsonObject): ToolCall[] {
     this.#id ||= textOf(responseId);
     return mapsOf(candidates).flatMap((candidate) => {
       const index = numberOf(candidate.index);
@@ -54,7 +54,7 @@ export class ContentReader implements ToolCallReader {
     if (listOf(calls).length > 0) this.#providerCalls?.report(tool, listOf(calls).length);
   }
 
-  #take(index: number, part: Json): ToolCall[] {
+  #take(index: number, part: JsonObject): ToolCall[] {
     if (part.text !== '' || part.thoughtSignature) this.#parts.push(part);
     if (isMap(part.executableCode)) this.#providerCalls?.see(['code_execution']);
     if (!isMap(part.functionCall)) return [];

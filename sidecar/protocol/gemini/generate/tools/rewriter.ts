@@ -1,21 +1,21 @@
 // Rewrites a Gemini answer, replacing each withheld call with a text part.
 
-import { type Json, mapOf, mapsOf } from '../../../json/json.ts';
+import { type JsonObject, mapOf, mapsOf } from '../../../json/json.ts';
 import type { AnswerRewriter, Notices, ToolCall } from '../../../tool-calls/tool-dialect.ts';
 import { partsOf } from './reader.ts';
 
 export class ContentRewriter implements AnswerRewriter {
   readonly #id: string;
   /** The events from the one with the finishReason on. A plain answer is such an event. */
-  #closing: Json[] = [];
+  #closing: JsonObject[] = [];
   /** The parts in the previous answer's closing events. They are sent with the next event. */
-  #carried: Json[] = [];
+  #carried: JsonObject[] = [];
 
   constructor(id: string) {
     this.#id = id;
   }
 
-  rewrite(events: readonly Json[], _calls: readonly ToolCall[], notices: Notices): Json[] {
+  rewrite(events: readonly JsonObject[], _calls: readonly ToolCall[], notices: Notices): JsonObject[] {
     const texts = new Map(
       Array.from(notices, ([{ part }, notice]) => [part, notice ? [{ text: notice.text }] : []]),
     );
@@ -36,11 +36,11 @@ export class ContentRewriter implements AnswerRewriter {
     this.#closing = [];
   }
 
-  end(): Json[] {
+  end(): JsonObject[] {
     return this.#closing;
   }
 
-  #withTexts(event: Json, texts: ReadonlyMap<Json, Json[]>): Json {
+  #withTexts(event: JsonObject, texts: ReadonlyMap<JsonObject, JsonObject[]>): JsonObject {
     const candidates = mapsOf(event.candidates).map((candidate) => {
       const parts = [
         ...this.#carried.splice(0),

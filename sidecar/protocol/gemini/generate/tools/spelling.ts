@@ -1,6 +1,6 @@
 // The Gemini API accepts each field name in both camelCase and snake_case.
 
-import type { Json } from '../../../json/json.ts';
+import type { JsonObject } from '../../../json/json.ts';
 import type { RequestDocument } from '../../../tool-calls/request-document.ts';
 
 export function toSnakeCase(name: string): string {
@@ -8,7 +8,7 @@ export function toSnakeCase(name: string): string {
 }
 
 /** Reads a field in either spelling. `name` is in camel case. */
-export function fieldOf(object: Json, name: string): unknown {
+export function fieldOf(object: JsonObject, name: string): unknown {
   return object[name] ?? object[toSnakeCase(name)];
 }
 

@@ -1,15 +1,15 @@
 // Restores withheld calls and their error results in the messages of a chat request.
 
-import { isMap, type Json, listOf, mapOf, mapsOf, textOf } from '../../../json/json.ts';
+import { isMap, type JsonObject, listOf, mapOf, mapsOf, textOf } from '../../../json/json.ts';
 import type { RequestDocument } from '../../../tool-calls/request-document.ts';
 import { restoreAnswers } from '../../../tool-calls/restored-answers.ts';
 import type { ModelAnswer, WithheldCalls } from '../../../tool-calls/tool-dialect.ts';
 import { LEGACY } from './reader.ts';
 
-const FORMS = { isCall: (part: Json) => isMap(part.function ?? part.custom), signatureOf: () => '' };
+const FORMS = { isCall: (part: JsonObject) => isMap(part.function ?? part.custom), signatureOf: () => '' };
 
 /** The fields that give a message or a delta exactly these calls. */
-export function toCallFields(calls: readonly Json[]): Json {
+export function toCallFields(calls: readonly JsonObject[]): JsonObject {
   const current = calls.filter(({ type }) => type !== LEGACY);
   return {
     tool_calls: current.length > 0 ? current : undefined,
@@ -17,12 +17,12 @@ export function toCallFields(calls: readonly Json[]): Json {
   };
 }
 
-export function toResult(call: Json, content: string): Json {
+export function toResult(call: JsonObject, content: string): JsonObject {
   if (call.type === LEGACY) return { role: 'function', name: mapOf(call.function).name, content };
   return { role: 'tool', tool_call_id: call.id, content };
 }
 
-export function toStored(call: Json): Json {
+export function toStored(call: JsonObject): JsonObject {
   // `extra_content` has Gemini's signature, which may cover the arguments.
   if (call.extra_content !== undefined) return call;
   if (isMap(call.custom)) return { ...call, custom: { ...call.custom, input: '' } };
@@ -38,7 +38,7 @@ export function restore(request: RequestDocument, withheld: WithheldCalls): void
   );
 }
 
-function restoreMessage(message: Json, withheld: WithheldCalls): Json[] {
+function restoreMessage(message: JsonObject, withheld: WithheldCalls): JsonObject[] {
   const { role, content, tool_calls, function_call } = message;
   if (role !== 'assistant') return [message];
   const given = [
@@ -57,7 +57,11 @@ function restoreMessage(message: Json, withheld: WithheldCalls): Json[] {
   return restored ?? [message];
 }
 
-export function askAgain(request: RequestDocument, { parts }: ModelAnswer, results: readonly Json[]): void {
+export function askAgain(
+  request: RequestDocument,
+  { parts }: ModelAnswer,
+  results: readonly JsonObject[],
+): void {
   const [message = {}, ...calls] = parts;
   const answer = {
     ...message,

@@ -1,7 +1,7 @@
 // Filters the tools that a chat request offers.
 
 import { namesOfTool } from '../../../../../core/call/tool-name.ts';
-import { isMap, type Json, mapOf, textOf } from '../../../json/json.ts';
+import { isMap, type JsonObject, mapOf, textOf } from '../../../json/json.ts';
 import { narrowGroup, narrowTools } from '../../../tool-calls/offered-tools.ts';
 import type { RequestDocument } from '../../../tool-calls/request-document.ts';
 import type { OfferFilter } from '../../../tool-calls/tool-dialect.ts';
@@ -13,7 +13,7 @@ export function filterOffers(request: RequestDocument, keeps: OfferFilter): bool
   if (isMap(request.get(SEARCH_FIELD)))
     keeps({ names: ['web_search'], isRunByProvider: true, isAlwaysRun: true }, true);
   const choice = request.get('tool_choice');
-  const narrow = (tool: Json): Json | undefined => {
+  const narrow = (tool: JsonObject): JsonObject | undefined => {
     const isForced = isMap(choice) && nameOf(choice) === nameOf(tool);
     return keeps({ names: namesOfTool(nameOf(tool)), isRunByProvider: false }, isForced) ? tool : undefined;
   };
@@ -26,6 +26,6 @@ export function filterOffers(request: RequestDocument, keeps: OfferFilter): bool
   return narrowTools(request, narrow, ['tool_choice', 'parallel_tool_calls']) && choice === 'required';
 }
 
-function nameOf(tool: Json): string {
+function nameOf(tool: JsonObject): string {
   return textOf(mapOf(tool.function ?? tool.custom).name);
 }

@@ -4,7 +4,7 @@
 import { namesOfTool } from '../../../../../core/call/tool-name.ts';
 import {
   isMap,
-  type Json,
+  type JsonObject,
   listOf,
   mapOf,
   mapsOf,
@@ -18,7 +18,7 @@ import type { ModelAnswer, ToolCall, ToolCallReader } from '../../../tool-calls/
 export const LEGACY = 'function_call';
 
 /** These fields are never split across deltas. Some servers repeat them in each delta, or give each delta a new id. */
-const SAID_ONCE: ReadonlySet<string> = new Set(['role', 'id', 'type']);
+const NEVER_SPLIT: ReadonlySet<string> = new Set(['role', 'id', 'type']);
 
 const WHOLE: ReadonlySet<unknown> = new Set(['tool_calls', 'function_call', 'stop']);
 
@@ -28,7 +28,7 @@ type OpenCall = { readonly choice: number; readonly key: unknown; readonly part:
 /** The parts of the assembled answer are the message without its calls, and then each call. */
 export class ChatReader implements ToolCallReader {
   readonly #message: Record<string, unknown> = { role: 'assistant' };
-  readonly #calls: Json[] = [];
+  readonly #calls: JsonObject[] = [];
   #open: OpenCall[] = [];
   #id = '';
   #hasChoices = false;
@@ -48,7 +48,7 @@ export class ChatReader implements ToolCallReader {
     return { id: this.#id, parts: [this.#message, ...this.#calls], canGoOn };
   }
 
-  read(event: Json): ToolCall[] {
+  read(event: JsonObject): ToolCall[] {
     const { id, choices } = event;
     this.#id ||= textOf(id);
     const calls: ToolCall[] = [];
@@ -77,14 +77,14 @@ export class ChatReader implements ToolCallReader {
     return calls;
   }
 
-  #add(choice: number, delta: Json, isStream: boolean): void {
+  #add(choice: number, delta: JsonObject, isStream: boolean): void {
     merge(this.#message, delta, NOT_OF_MESSAGE);
     if (isMap(delta.function_call))
       this.#addToCall(choice, LEGACY, { type: LEGACY, function: delta.function_call });
     for (const call of mapsOf(delta.tool_calls)) this.#addToCall(choice, isStream ? call.index : call, call);
   }
 
-  #addToCall(choice: number, key: unknown, delta: Json): void {
+  #addToCall(choice: number, key: unknown, delta: JsonObject): void {
     let call = this.#openCallOf(choice, key, delta);
     if (call === undefined && isBlank(delta)) return;
     if (call === undefined || beginsAnother(call.part, delta)) {
@@ -98,7 +98,7 @@ export class ChatReader implements ToolCallReader {
   /**
    * A delta without an index continues the call with its id, else the last call without an index, else the last call.
    */
-  #openCallOf(choice: number, key: unknown, { id }: Json): OpenCall | undefined {
+  #openCallOf(choice: number, key: unknown, { id }: JsonObject): OpenCall | undefined {
     const byKey = this.#open.findLast((open) => open.choice === choice && open.key === key);
     if (key !== undefined && key !== null) return byKey;
     const own = this.#open.filter((open) => open.choice === choice && open.key !== LEGACY);
@@ -107,7 +107,7 @@ export class ChatReader implements ToolCallReader {
 }
 
 /** Some servers write empty call fields into every delta, even if there is no call. */
-function isBlank({ id, function: given, custom }: Json): boolean {
+function isBlank({ id, function: given, custom }: JsonObject): boolean {
   return !id && !Object.values({ ...mapOf(given), ...mapOf(custom) }).some(Boolean);
 }
 
@@ -119,7 +119,7 @@ function mayGoOn({ part, args }: ToolCall): boolean {
  * Whether a choice is from a plain answer. Some servers add an empty delta to a plain answer, and the message so far to
  * a delta.
  */
-export function isPlain({ object }: Json, { message, delta }: Json): boolean {
+export function isPlain({ object }: JsonObject, { message, delta }: JsonObject): boolean {
   if (!isMap(message) || !isMap(delta)) return isMap(message);
   return (
     object === 'chat.completion' &&
@@ -135,7 +135,7 @@ const NOT_OF_CALL = ['index'];
 /**
  * Whether the delta starts a new call. Some servers give all calls the same index or none, and some send no id either.
  */
-function beginsAnother(call: Json, delta: Json): boolean {
+function beginsAnother(call: JsonObject, delta: JsonObject): boolean {
   const [known, given] = [mapOf(call.function), mapOf(delta.function)];
   if (!given.name || !known.name) return false;
   if (delta.id && call.id && delta.id !== call.id) return true;
@@ -144,7 +144,7 @@ function beginsAnother(call: Json, delta: Json): boolean {
   return beginsArguments && Boolean(known.arguments) && toArguments(known.arguments) !== undefined;
 }
 
-function merge(whole: Record<string, unknown>, delta: Json, except: readonly string[] = []): void {
+function merge(whole: Record<string, unknown>, delta: JsonObject, except: readonly string[] = []): void {
   for (const field in delta)
     if (field !== '__proto__' && !except.includes(field))
       whole[field] = joined(field, whole[field], delta[field]);
@@ -152,7 +152,7 @@ function merge(whole: Record<string, unknown>, delta: Json, except: readonly str
 
 function joined(field: string, known: unknown, added: unknown): unknown {
   if (typeof added === 'string') {
-    const isRepeated = SAID_ONCE.has(field) ? Boolean(known) : field === 'name' && known === added;
+    const isRepeated = NEVER_SPLIT.has(field) ? Boolean(known) : field === 'name' && known === added;
     return isRepeated ? known : textOf(known) + added;
   }
   if (Array.isArray(added)) return appended(Array.isArray(known) ? known : [], added);

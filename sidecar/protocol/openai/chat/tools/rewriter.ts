@@ -1,6 +1,6 @@
 // Rewrites a chat completion, adding notices to its content. The allowed calls follow them, each in one chunk.
 
-import { isMap, type Json, mapOf, mapsOf, numberOf, textOf } from '../../../json/json.ts';
+import { isMap, type JsonObject, mapOf, mapsOf, numberOf, textOf } from '../../../json/json.ts';
 import type { AnswerRewriter, Notices, ToolCall } from '../../../tool-calls/tool-dialect.ts';
 import { toCallFields } from './history.ts';
 import { isPlain } from './reader.ts';
@@ -12,14 +12,14 @@ export class ChatRewriter implements AnswerRewriter {
   /** The content of plain answers, by choice. */
   readonly #contents = new Map<number, string>();
   #isFirst = true;
-  #closing: Json[] = [];
+  #closing: JsonObject[] = [];
 
   constructor(id: string, callsBefore: number) {
     this.#id = id;
     this.#callCounts.set(0, callsBefore);
   }
 
-  rewrite(events: readonly Json[], calls: readonly ToolCall[], notices: Notices): Json[] {
+  rewrite(events: readonly JsonObject[], calls: readonly ToolCall[], notices: Notices): JsonObject[] {
     const last = events.findLast(({ choices }) => mapsOf(choices).length > 0) ?? {};
     const choices = mapsOf(last.choices);
     if (choices.some((choice) => isPlain(last, choice))) {
@@ -29,7 +29,7 @@ export class ChatRewriter implements AnswerRewriter {
       });
       return [];
     }
-    const toChunk = (index: number, delta: Json): Json =>
+    const toChunk = (index: number, delta: JsonObject): JsonObject =>
       this.#toChunk(last, [{ index, delta, finish_reason: null }]);
     return [
       ...events.flatMap((event) => this.#withoutCalls(event)),
@@ -47,8 +47,8 @@ export class ChatRewriter implements AnswerRewriter {
     this.#closing = [];
   }
 
-  end(): Json[] {
-    const stopped = (choice: Json): Json => {
+  end(): JsonObject[] {
+    const stopped = (choice: JsonObject): JsonObject => {
       const promisesCalls = choice.finish_reason === 'tool_calls' || choice.finish_reason === 'function_call';
       return promisesCalls && !this.#callCounts.get(numberOf(choice.index))
         ? { ...choice, finish_reason: 'stop' }
@@ -68,7 +68,7 @@ export class ChatRewriter implements AnswerRewriter {
     return before;
   }
 
-  #rewriteWhole(choice: Json, calls: readonly ToolCall[], notices: Notices): Json {
+  #rewriteWhole(choice: JsonObject, calls: readonly ToolCall[], notices: Notices): JsonObject {
     const index = numberOf(choice.index);
     const message = mapOf(choice.message);
     const own = calls.filter((call) => call.index === index);
@@ -85,7 +85,7 @@ export class ChatRewriter implements AnswerRewriter {
   }
 
   /** Removes the calls from an event. Finish reasons and usage are buffered until the end. */
-  #withoutCalls(event: Json): Json[] {
+  #withoutCalls(event: JsonObject): JsonObject[] {
     if (!Array.isArray(event.choices)) return [event];
     const choices = mapsOf(event.choices);
     const ends = choices
@@ -100,11 +100,11 @@ export class ChatRewriter implements AnswerRewriter {
   }
 
   /** Clients concatenate a repeated role like text, so only the first answer sends it. */
-  #restOf(delta: Json): Json {
+  #restOf(delta: JsonObject): JsonObject {
     return { ...delta, ...toCallFields([]), role: this.#isFirst ? delta.role : undefined };
   }
 
-  #toChunk(like: Json, choices: readonly Json[]): Json {
+  #toChunk(like: JsonObject, choices: readonly JsonObject[]): JsonObject {
     return { ...like, id: this.#id, choices, usage: undefined };
   }
 }

@@ -1,6 +1,6 @@
 // Restores withheld calls and their error results in the input of a responses request.
 
-import { isMap, type Json, listOf, mapOf, mapsOf, textOf } from '../../../json/json.ts';
+import { isMap, type JsonObject, listOf, mapOf, mapsOf, textOf } from '../../../json/json.ts';
 import { hasNotice, NOTICE_MARKER, splitAtNotices } from '../../../tool-calls/notice.ts';
 import type { RequestDocument } from '../../../tool-calls/request-document.ts';
 import type {
@@ -18,15 +18,15 @@ export const NOTICE_ITEM = `msg_${NOTICE_MARKER}`;
 type Restored = Pick<WithheldCall, 'part'> & Partial<Pick<WithheldCall, 'result'>>;
 
 /** The id of a reasoning item, or of a reference to one. Clients that store nothing may omit it. */
-export function signatureOf(item: Json): string {
+export function signatureOf(item: JsonObject): string {
   return isReasoning(item) ? textOf(item.id) : '';
 }
 
 export function restore(request: RequestDocument, withheld: WithheldCalls): void {
   const given = request.get('input');
   if (!Array.isArray(given) || !given.every(isMap)) return;
-  const input: Json[] = [];
-  const owed: Json[] = [];
+  const input: JsonObject[] = [];
+  const owed: JsonObject[] = [];
   for (const { part, result } of given.flatMap((item) => restoreItem(item, withheld))) {
     if (!isCall(part)) input.push(...owed.splice(0));
     if (isNotice(part)) addForgotten(input, part);
@@ -36,7 +36,7 @@ export function restore(request: RequestDocument, withheld: WithheldCalls): void
   request.set('input', [...input, ...owed]);
 }
 
-function restoreItem(item: Json, withheld: WithheldCalls): Restored[] {
+function restoreItem(item: JsonObject, withheld: WithheldCalls): Restored[] {
   const id = textOf(item.id);
   const isOurs = id.startsWith(NOTICE_ITEM);
   const text = assistantTextOf(item);
@@ -53,8 +53,8 @@ function restoreItem(item: Json, withheld: WithheldCalls): Restored[] {
 }
 
 /** A function call with an id requires the reasoning of its answer. Some clients drop that, so remove the id then. */
-function fitCall(call: Json, input: readonly Json[]): Json {
-  const isOutput = (item: Json): boolean =>
+function fitCall(call: JsonObject, input: readonly JsonObject[]): JsonObject {
+  const isOutput = (item: JsonObject): boolean =>
     isCall(item) || item.role === 'assistant' || item.type === 'item_reference';
   const before = input.findLast((item) => isReasoning(item) || !isOutput(item)) ?? {};
   return call.name === undefined || signatureOf(before) !== '' ? call : { ...call, id: undefined };
@@ -64,7 +64,7 @@ function fitCall(call: Json, input: readonly Json[]): Json {
  * Adds a notice whose call is no longer stored. The API rejects reasoning without its following item, and ids that it
  * did not issue.
  */
-function addForgotten(input: Json[], notice: Json): void {
+function addForgotten(input: JsonObject[], notice: JsonObject): void {
   while (isReasoning(input.at(-1) ?? {})) input.pop();
   const content = assistantTextOf(notice);
   if (content !== '') input.push({ role: 'assistant', content });
@@ -75,7 +75,11 @@ export function resume(request: RequestDocument, { answerId, results }: Continua
   if (results.length > 0) request.set('input', [...results, ...inputOf(request)]);
 }
 
-export function askAgain(request: RequestDocument, { parts }: ModelAnswer, results: readonly Json[]): void {
+export function askAgain(
+  request: RequestDocument,
+  { parts }: ModelAnswer,
+  results: readonly JsonObject[],
+): void {
   // A forced tool would be chosen again.
   const choice = mapOf(request.get('tool_choice'));
   if (request.get('tool_choice') !== 'auto')
@@ -94,15 +98,15 @@ function inputOf(request: RequestDocument): readonly unknown[] {
   return typeof input === 'string' ? [{ role: 'user', content: input }] : listOf(input);
 }
 
-function isReasoning({ type, id }: Json): boolean {
+function isReasoning({ type, id }: JsonObject): boolean {
   return type === 'reasoning' || textOf(id).startsWith('rs_');
 }
 
-function isNotice(item: Json): boolean {
+function isNotice(item: JsonObject): boolean {
   return item.id === undefined ? hasNotice(assistantTextOf(item)) : textOf(item.id).startsWith(NOTICE_ITEM);
 }
 
-function assistantTextOf({ role, content }: Json): string {
+function assistantTextOf({ role, content }: JsonObject): string {
   if (role !== 'assistant') return '';
   return typeof content === 'string'
     ? content

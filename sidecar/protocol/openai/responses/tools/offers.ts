@@ -1,7 +1,7 @@
 // Filters the tools that a responses request offers.
 
 import { namesOfTool } from '../../../../../core/call/tool-name.ts';
-import { isMap, type Json, mapOf, textOf } from '../../../json/json.ts';
+import { isMap, type JsonObject, mapOf, textOf } from '../../../json/json.ts';
 import { narrowGroup, narrowTools } from '../../../tool-calls/offered-tools.ts';
 import { namesOfProviderTool, namesOfRemoteServer } from '../../../tool-calls/provider-calls.ts';
 import type { RequestDocument } from '../../../tool-calls/request-document.ts';
@@ -11,7 +11,7 @@ import { isHosted, namesOf } from './call-items.ts';
 
 export function filterOffers(request: RequestDocument, keeps: OfferFilter): boolean {
   const choice = request.get('tool_choice');
-  const narrow = (tool: Json): Json | undefined => {
+  const narrow = (tool: JsonObject): JsonObject | undefined => {
     if (tool.type === 'namespace')
       return narrowGroup(tool, 'tools', (inner) =>
         keeps(offerOf({ ...inner, namespace: tool.name }), false) ? inner : undefined,
@@ -33,7 +33,7 @@ export function filterOffers(request: RequestDocument, keeps: OfferFilter): bool
 }
 
 /** The offer for a tool, or for a `tool_choice` that names one. */
-function offerOf(tool: Json): Offer {
+function offerOf(tool: JsonObject): Offer {
   const type = textOf(tool.type);
   if (isHosted(tool)) return { names: ['code_execution', type], isRunByProvider: true };
   if (RUN_BY_CALLER.has(type)) return { names: namesOf(tool), isRunByProvider: false };
@@ -46,8 +46,8 @@ function offerOf(tool: Json): Offer {
 }
 
 /** Only the tools that the request names can be checked. */
-function narrowServer(server: Json, keeps: OfferFilter): Json | undefined {
-  const narrow = (tool: Json): Json | undefined =>
+function narrowServer(server: JsonObject, keeps: OfferFilter): JsonObject | undefined {
+  const narrow = (tool: JsonObject): JsonObject | undefined =>
     keeps(offerOf({ ...server, name: tool.name }), false) ? tool : undefined;
   if (!isMap(server.allowed_tools)) return narrowGroup(server, 'allowed_tools', narrow);
   const allowed = narrowGroup(server.allowed_tools, 'tool_names', narrow);

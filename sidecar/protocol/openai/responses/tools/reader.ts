@@ -1,22 +1,22 @@
 // Finds the tool calls in a response: items that are complete at their output_item.done.
 
 import { namesOfTool } from '../../../../../core/call/tool-name.ts';
-import { type Json, mapOf, mapsOf, numberOf, textOf } from '../../../json/json.ts';
+import { type JsonObject, mapOf, mapsOf, numberOf, textOf } from '../../../json/json.ts';
 import { namesOfProviderTool, type ProviderCalls } from '../../../tool-calls/provider-calls.ts';
 import type { ModelAnswer, ToolCall, ToolCallReader } from '../../../tool-calls/tool-dialect.ts';
 import { isCall, isHosted, toCall } from './call-items.ts';
 import { keyOf, repeatedItems } from './same-items.ts';
 
 /** Whether a response may have more to come. */
-function isRunning({ status }: Json): boolean {
+function isRunning({ status }: JsonObject): boolean {
   return status === 'queued' || status === 'in_progress';
 }
 
 export class ResponseReader implements ToolCallReader {
   readonly #providerCalls: ProviderCalls | undefined;
-  readonly #items: Json[] = [];
+  readonly #items: JsonObject[] = [];
   /** The incomplete calls by key, with their output index. */
-  readonly #openCalls = new Map<unknown, [number, Json]>();
+  readonly #openCalls = new Map<unknown, [number, JsonObject]>();
   /** The streamed arguments of each function call, by output index. */
   readonly #arguments = new Map<number, string>();
   #id = '';
@@ -34,7 +34,7 @@ export class ResponseReader implements ToolCallReader {
     return { id: this.#id, parts: this.#items, canGoOn: this.#isCompleted };
   }
 
-  read(event: Json): ToolCall[] {
+  read(event: JsonObject): ToolCall[] {
     const index = numberOf(event.output_index);
     if (event.type === 'response.function_call_arguments.delta')
       this.#arguments.set(index, (this.#arguments.get(index) ?? '') + textOf(event.delta));
@@ -53,7 +53,7 @@ export class ResponseReader implements ToolCallReader {
   }
 
   /** Reads a whole response object. Some servers send items only there. */
-  #readResponse(event: Json): ToolCall[] {
+  #readResponse(event: JsonObject): ToolCall[] {
     const response = mapOf(event.response ?? event);
     this.#id ||= textOf(response.id);
     this.#isCompleted ||= event.type === 'response.completed' || response.status === 'completed';
@@ -62,12 +62,12 @@ export class ResponseReader implements ToolCallReader {
     if (output.length === 0) return [];
     const repeated = repeatedItems(output, this.#items);
     // The arguments of an open call are complete only when its stream reports that.
-    const isOpen = (item: Json): boolean => isRunning(response) && this.#openCalls.has(keyOf(item));
+    const isOpen = (item: JsonObject): boolean => isRunning(response) && this.#openCalls.has(keyOf(item));
     return output.flatMap((item, index) => (repeated[index] || isOpen(item) ? [] : this.#take(index, item)));
   }
 
   /** Closes an item. If it has no arguments, fills in the streamed ones, because some clients read only those. */
-  #close(index: number, item: Json): Json {
+  #close(index: number, item: JsonObject): JsonObject {
     if (!this.#openCalls.delete(keyOf(item)) && isCall(item)) {
       const begun = [...this.#openCalls.values()].find(
         ([at, { name }]) => at === index && name === item.name,
@@ -81,7 +81,7 @@ export class ResponseReader implements ToolCallReader {
       : item;
   }
 
-  #take(index: number, given: Json): ToolCall[] {
+  #take(index: number, given: JsonObject): ToolCall[] {
     const item = this.#close(index, given);
     this.#items.push(item);
     if (isCall(item)) return [toCall(item, index)];

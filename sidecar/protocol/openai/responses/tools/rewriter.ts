@@ -1,8 +1,8 @@
 // Rewrites a response, replacing each withheld call with a message. It keeps its first id, because clients stop at a
 // different one.
 
-import { isMap, type Json, mapOf, mapsOf, numberOf, textOf } from '../../../json/json.ts';
-import type { Notice } from '../../../tool-calls/notice.ts';
+import { isMap, type JsonObject, mapOf, mapsOf, numberOf, textOf } from '../../../json/json.ts';
+import type { ToolNotice } from '../../../tool-calls/notice.ts';
 import { PartNumbers } from '../../../tool-calls/part-numbers.ts';
 import type { AnswerRewriter, Notices, ToolCall } from '../../../tool-calls/tool-dialect.ts';
 import { isCall } from './call-items.ts';
@@ -15,16 +15,16 @@ export class ResponseRewriter implements AnswerRewriter {
   readonly #id: string;
   readonly #numbers = new PartNumbers();
   /** The notices of the current answer, by the item of their call. */
-  readonly #notices = new Map<Json, Notice | undefined>();
-  readonly #output: Json[] = [];
+  readonly #notices = new Map<JsonObject, ToolNotice | undefined>();
+  readonly #output: JsonObject[] = [];
   #sequence: number | undefined;
-  #last: Json | undefined;
+  #last: JsonObject | undefined;
 
   constructor(id: string) {
     this.#id = id;
   }
 
-  rewrite(events: readonly Json[], calls: readonly ToolCall[], notices: Notices): Json[] {
+  rewrite(events: readonly JsonObject[], calls: readonly ToolCall[], notices: Notices): JsonObject[] {
     this.#sequence ??= numberOf(events[0]?.sequence_number);
     for (const [{ part }, notice] of notices) this.#notices.set(part, notice);
     const unsaid = new Set(notices.keys());
@@ -43,7 +43,7 @@ export class ResponseRewriter implements AnswerRewriter {
     this.#last = undefined;
   }
 
-  end(): Json[] {
+  end(): JsonObject[] {
     const last = this.#last;
     if (last === undefined) return [];
     const whole = { id: this.#id, output: this.#output };
@@ -54,7 +54,7 @@ export class ResponseRewriter implements AnswerRewriter {
     ];
   }
 
-  #pass(event: Json): Json[] {
+  #pass(event: JsonObject): JsonObject[] {
     if (LAST_EVENT.test(textOf(event.type)) || Array.isArray(event.output)) {
       this.#last = event;
       this.#output.push(...this.#withNotices(mapsOf(mapOf(event.response ?? event).output)));
@@ -66,7 +66,7 @@ export class ResponseRewriter implements AnswerRewriter {
     return [output_index === event.output_index ? event : { ...event, output_index }];
   }
 
-  #withNotices(output: readonly Json[]): Json[] {
+  #withNotices(output: readonly JsonObject[]): JsonObject[] {
     const withheld = repeatedItems(output, [...this.#notices.keys()]);
     return output.flatMap((item, at) => {
       const call = withheld[at];
@@ -76,13 +76,13 @@ export class ResponseRewriter implements AnswerRewriter {
     });
   }
 
-  #replace(index: number, notice: Notice | undefined): Json[] {
+  #replace(index: number, notice: ToolNotice | undefined): JsonObject[] {
     if (notice !== undefined) return toEvents(this.#numbers.of(index), notice);
     this.#numbers.leaveOut(index);
     return [];
   }
 
-  #numbered(event: Json): Json {
+  #numbered(event: JsonObject): JsonObject {
     if (event.sequence_number === undefined && !textOf(event.type).startsWith('response.')) return event;
     const sequence_number = this.#sequence ?? 0;
     this.#sequence = sequence_number + 1;
@@ -91,7 +91,10 @@ export class ResponseRewriter implements AnswerRewriter {
 }
 
 /** The call that an event belongs to: by id, or else by output index. */
-function callOf({ item, item_id, output_index }: Json, calls: readonly ToolCall[]): ToolCall | undefined {
+function callOf(
+  { item, item_id, output_index }: JsonObject,
+  calls: readonly ToolCall[],
+): ToolCall | undefined {
   const hasId = ({ part }: ToolCall): boolean =>
     isMap(item) ? keyOf(item) === keyOf(part) : item_id !== undefined && item_id === part.id;
   const hasNumber = ({ part, index }: ToolCall): boolean =>
@@ -99,11 +102,11 @@ function callOf({ item, item_id, output_index }: Json, calls: readonly ToolCall[
   return calls.find(hasId) ?? calls.find(hasNumber);
 }
 
-function toText(text: string): Json {
+function toText(text: string): JsonObject {
   return { type: 'output_text', text, annotations: [], logprobs: [] };
 }
 
-function toMessage({ id, text }: Notice): Json {
+function toMessage({ id, text }: ToolNotice): JsonObject {
   return {
     id: NOTICE_ITEM + id,
     type: 'message',
@@ -113,7 +116,7 @@ function toMessage({ id, text }: Notice): Json {
   };
 }
 
-function toEvents(output_index: number, notice: Notice): Json[] {
+function toEvents(output_index: number, notice: ToolNotice): JsonObject[] {
   const { text } = notice;
   const item = toMessage(notice);
   const place = { item_id: item.id, output_index, content_index: 0 };
