@@ -286,7 +286,7 @@ const NO_TARGET = { upstream: UNKNOWN, service: OTHER_SERVICE, method: '', path:
 const UNKNOWN_UPSTREAM = 'There is no upstream of this name; add it with --upstream NAME=URL.';
 
 const UNREAD_MODEL =
-  'rules on tools do not hold for the answers of this upstream: if it serves models, name it openai, anthropic or gemini';
+  'rules on tools do not apply to the answers of this upstream: if it serves models, name it openai, anthropic or gemini';
 
 const FAULTS: Readonly<Record<RequestFault, string>> = {
   malformed: 'The request is not well-formed HTTP/1.1.',

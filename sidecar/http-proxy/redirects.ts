@@ -63,7 +63,7 @@ export class Redirects {
     const url = URL.canParse(location, from) ? new URL(location, from) : undefined;
     if (url?.origin !== origin) {
       if (!this.#warned.has(name))
-        this.#log.warn('an upstream sends clients to another host, where no limit holds', {
+        this.#log.warn('an upstream redirects clients to another host, where no limit applies', {
           upstream: name,
           origin: url?.origin ?? '',
         });

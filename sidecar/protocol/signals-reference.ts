@@ -20,13 +20,13 @@ import type { Answer, DenialContext } from './protocol.ts';
 const WHEN: Readonly<Record<DenyClass, string>> = {
   THROTTLED: 'the wait is at most 59 s',
   DEFERRED: 'the wait is longer than 59 s',
-  EXHAUSTED: 'used up, with no time at which it comes back',
-  TOO_LARGE: 'the call can never fit',
-  FORBIDDEN: 'not allowed at any rate',
-  INVALID: 'input that cannot be governed',
-  UNAUTHENTICATED: 'identity missing or contradictory where one is required',
-  UPSTREAM_FAILED: 'the upstream was dead or broke before its first byte',
-  UNAVAILABLE: 'nothing may be admitted at the moment',
+  EXHAUSTED: 'the limit is used up, and has no reset time',
+  TOO_LARGE: 'the call is too large ever to fit the limit',
+  FORBIDDEN: 'the call is never allowed, whatever the usage',
+  INVALID: 'the request is invalid, or cannot be governed',
+  UNAUTHENTICATED: 'a required identity is missing or contradictory',
+  UPSTREAM_FAILED: 'the upstream was unavailable, or failed before its first byte',
+  UNAVAILABLE: 'no call can be allowed at the moment',
 };
 
 const CONTEXT: DenialContext = {

@@ -73,7 +73,7 @@ function giveKey(
   const provider = providerOf(providers, address);
   const meant = upstreams.get(address);
   if (provider === undefined || meant === undefined)
-    throw new Problem('INVALID', `FLYBALL_PROVIDER_KEYS: ${address} is no address of a provider`);
+    throw new Problem('INVALID', `FLYBALL_PROVIDER_KEYS: ${address} is not the address of a provider`);
   const dispatcher = new KeyedDispatcher(
     meant.dispatcher,
     provider,
