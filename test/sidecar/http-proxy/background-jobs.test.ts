@@ -127,7 +127,7 @@ describe('a call in the background', () => {
     expect(call.settled).toEqual([undefined]);
   });
 
-  it('lives on with every news that it runs, told to its reservation at most once a second', () => {
+  it('is renewed by every update that it still runs, but at most once a second', () => {
     const call = keep('r');
     for (let minute = 0; minute < 60; minute += 1) {
       clock.advance(60_000);
@@ -163,13 +163,13 @@ describe('a call in the background', () => {
   it('is settled exactly once, whatever comes in whatever order', () => {
     fc.assert(
       fc.property(fc.array(step, { maxLength: 30 }), (steps) => {
-        const twin = new DumbJobs();
-        for (const each of steps) take(each, twin);
-        expect(jobs.size).toBe(twin.open.size);
-        for (const { call } of twin.open.values()) expect(call.settled).toEqual([]);
-        for (const [call, usage] of twin.ended) expect(call.settled).toEqual([usage]);
+        const reference = new ReferenceJobs();
+        for (const each of steps) take(each, reference);
+        expect(jobs.size).toBe(reference.open.size);
+        for (const { call } of reference.open.values()) expect(call.settled).toEqual([]);
+        for (const [call, usage] of reference.ended) expect(call.settled).toEqual([usage]);
         jobs.close();
-        for (const { call } of twin.open.values()) expect(call.settled).toEqual([undefined]);
+        for (const { call } of reference.open.values()) expect(call.settled).toEqual([undefined]);
       }),
     );
   });
@@ -184,8 +184,8 @@ const step = fc.oneof(
 );
 type Step = typeof step extends fc.Arbitrary<infer Value> ? Value : never;
 
-/** The dumb twin: who waits for news, and since when. */
-class DumbJobs {
+/** The reference model: which jobs wait for an update, and since when. */
+class ReferenceJobs {
   readonly open = new Map<string, { call: CountedCall; sinceMs: number }>();
   readonly ended = new Map<CountedCall, Usage | undefined>();
 
@@ -214,19 +214,19 @@ class DumbJobs {
 }
 
 /** One step of both. */
-function take(each: Step, twin: DumbJobs): void {
+function take(each: Step, reference: ReferenceJobs): void {
   if (each.kind === 'advance') {
     clock.advance(each.ms);
     jobs.sweep();
-    twin.expire();
+    reference.expire();
     return;
   }
   const owner = { upstream: 'openai', agent: each.agent };
   const name = `${each.agent}/${each.id}`;
   if (each.kind === 'keep') {
-    twin.keep(name, keep(each.id, owner));
+    reference.keep(name, keep(each.id, owner));
     return;
   }
   receive({ ...owner, id: each.id }, { id: each.named, isOver: each.isOver, usage: USAGE });
-  if (each.named === each.id) twin.receive(name, each.isOver);
+  if (each.named === each.id) reference.receive(name, each.isOver);
 }

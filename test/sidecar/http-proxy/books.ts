@@ -1,4 +1,4 @@
-// What a sidecar says about its calls: limits, gauges and the ledger. The provider's meter is the judge of it.
+// What a sidecar says about its calls: limits, gauges and the decision log. The provider's meter is the judge of it.
 
 import type { LogEntry } from '../../../sidecar/records/decision-log.ts';
 import type { LimitsView } from '../../../sidecar/views/limits-view.ts';
@@ -92,7 +92,7 @@ export async function untilClear(governed: Governed): Promise<void> {
   await governed.provider.meter.idle();
 }
 
-/** The ledger's entry of the decision that an answer names, once the call is settled. */
+/** The decision log's entry of the decision that an answer names, once the call is settled. */
 export function readRecord(
   governed: Pick<Governed, 'url'>,
   { headers }: Pick<Response, 'headers'> | Pick<RawAnswer, 'headers'>,
@@ -102,7 +102,7 @@ export function readRecord(
   return readEntry(governed, id ?? '');
 }
 
-/** The ledger's entry of a decision, once the call is settled. */
+/** The decision log's entry of a decision, once the call is settled. */
 export async function readEntry({ url }: Pick<Governed, 'url'>, decisionId: string): Promise<LogEntry> {
   const read = async (): Promise<LogEntry | undefined> => {
     const response = await fetch(`${url}/v1/decisions/${decisionId}`);

@@ -16,7 +16,7 @@ async function burst(target: Governed, count: number, body: Record<string, unkno
   return Promise.all(Array.from({ length: count }, () => askChat(target, body)));
 }
 
-function admitted(outcomes: readonly ChatOutcome[]): number {
+function countAllowed(outcomes: readonly ChatOutcome[]): number {
   return outcomes.filter(({ status }) => status === 200).length;
 }
 
@@ -24,7 +24,7 @@ describe('400 calls at once', () => {
   it.each([
     ['plain', false],
     ['streamed', true],
-  ])('against a limit of 100 requests admit exactly 100 (%s)', async (_name, stream) => {
+  ])('against a limit of 100 requests allow exactly 100 (%s)', async (_name, stream) => {
     governed = await startGoverned({
       policies: policyOf([
         '{name: r, unit: Requests, rates: [{limit: 100, window: 1h}], onLimit: {action: Deny}}',
@@ -32,13 +32,13 @@ describe('400 calls at once', () => {
       provider: { behaviour: { thinkMs: THINK_MS } },
     });
     const outcomes = await burst(governed, CALLS, chatBody({ stream }));
-    expect(admitted(outcomes)).toBe(100);
+    expect(countAllowed(outcomes)).toBe(100);
     expect(outcomes.filter(({ status }) => status === 429)).toHaveLength(300);
     expect(governed.provider.meter.total().calls).toBe(100);
     expect(outcomes.every(({ complete }) => complete)).toBe(true);
   });
 
-  it('against a token limit worth 100 of them admit at least 40 before any refund, and the rest as refunds arrive', async () => {
+  it('against a token limit worth 100 of them allow at least 40 before any refund, and the rest as refunds arrive', async () => {
     const cost = await costOfOneCall();
     governed = await startGoverned({
       policies: policyOf([
@@ -51,10 +51,10 @@ describe('400 calls at once', () => {
     governed.provider.meter.reset();
     const outcomes = await burst(governed, CALLS, chatBody({ user: 'measured' }));
     const atOnce = governed.provider.meter.report().peakOpenCalls;
-    expect(admitted(outcomes)).toBeGreaterThanOrEqual(atOnce);
+    expect(countAllowed(outcomes)).toBeGreaterThanOrEqual(atOnce);
     // Each holds its input and twice the output that is expected.
     expect(atOnce).toBeGreaterThanOrEqual(40);
-    const later = await askUntilRefused(governed, chatBody({ user: 'measured' }));
+    const later = await askUntilDenied(governed, chatBody({ user: 'measured' }));
     const { inputTokens, outputTokens, calls } = governed.provider.meter.total();
     expect(inputTokens + outputTokens).toBeLessThanOrEqual(100 * cost);
     // The last ones need room for what they hold, not for what they will use.
@@ -78,7 +78,7 @@ async function learn(target: Governed): Promise<void> {
   for (let i = 0; i < 400; i++) await askChat(target, chatBody({ user: 'teacher' }));
 }
 
-async function askUntilRefused(target: Governed, body: Record<string, unknown>): Promise<ChatOutcome> {
+async function askUntilDenied(target: Governed, body: Record<string, unknown>): Promise<ChatOutcome> {
   for (;;) {
     const outcome = await askChat(target, body);
     if (outcome.status !== 200) return outcome;

@@ -358,7 +358,7 @@ describe('the body of an answer', () => {
     expect(headerOf(answer, 'connection')).toBe('close');
     await client.send(rest);
     client.socket.end();
-    // Whoever closed at once would have answered these bytes with a reset.
+    // A server that closed at once would have answered these bytes with a reset.
     expect(await client.closed).toBe(false);
   });
 
@@ -463,7 +463,7 @@ describe('connections', () => {
     }
   });
 
-  it('outlive a refusal, whether the request had a body or not', async () => {
+  it('stay open after a denial, whether the request had a body or not', async () => {
     governed.change(FORBIDDING);
     const client = open();
     for (const request of [
@@ -479,7 +479,7 @@ describe('connections', () => {
     expect(upstream.calls).toBe(0);
   });
 
-  it('carry a body only after the caller was told to send it', async () => {
+  it('carry a body only after the caller was asked to send it', async () => {
     const client = open();
     await client.send(requestHead(CHAT, ['Expect: 100-continue', 'Content-Length: 36']));
     await client.until('HTTP/1.1 100 Continue\r\n\r\n');
@@ -492,7 +492,7 @@ describe('connections', () => {
     expect((await client.answer()).status).toBe(200);
   });
 
-  it('carry no body for a call that is refused without it', async () => {
+  it('carry no body for a call that is denied without it', async () => {
     governed.change(FORBIDDING);
     const client = open();
     await client.send(requestHead('POST /upstream/raw/x', ['Expect: 100-continue', 'Content-Length: 36']));

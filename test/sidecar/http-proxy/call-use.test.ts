@@ -112,7 +112,7 @@ describe('what a call is charged when it ends', () => {
       false,
     ],
     [
-      'the report behind the last word of the answer, whoever left then',
+      'the report after the final event of the answer, even if the client left then',
       { ...SENT, outcome: 'client-abort', reader: { ...reader(REPORT, 99), ending: 'whole' } },
       'used',
       [10, 5],

@@ -4,7 +4,7 @@ import { OTHER_SERVICE, PROVIDERS } from '../../../sidecar/protocol/providers.ts
 
 const MINUTE_MS = 60_000;
 
-describe('an upstream may be silent', () => {
+describe('an upstream may be idle', () => {
   it.each([
     ['20 minutes where nobody says more', {}, 20],
     ['20 minutes where the client leaves earlier', { 'x-stainless-timeout': '60' }, 20],

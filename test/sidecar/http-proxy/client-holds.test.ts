@@ -30,7 +30,7 @@ describe('how long a call may be held', () => {
     expect(library.maxHoldMs).toBe(60_000);
   });
 
-  it('is what the limit says for a client that nobody knows', () => {
+  it('is what the limit says for an unknown client', () => {
     const unknown = new Map([['user-agent', 'curl/8']]);
     expect(holdOf(service, unknown)).toMatchObject({ maxHoldMs: 60_000, isPatient: false });
   });
@@ -82,7 +82,7 @@ describe('a client that is lost when it is denied', () => {
     return answer.status;
   };
 
-  it('is held until its limit has room, where others are told to wait', async () => {
+  it('is held until its limit has room, while others are denied with a wait', async () => {
     const limitOf = (calls: number): string =>
       policyOf([`{name: calls, unit: Requests, rates: [{limit: ${calls}, window: 40s}]}`]);
     governed = await startGoverned({ policies: limitOf(1) });

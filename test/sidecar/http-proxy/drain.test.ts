@@ -1,4 +1,4 @@
-// Stopping: held calls are refused, open ones may end, what does not end in time is ended and settled.
+// Stopping: held calls are denied, open ones may end, what does not end in time is ended and settled.
 
 import { readFile } from 'node:fs/promises';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
@@ -70,7 +70,7 @@ async function openStream(
   return { client, call };
 }
 
-/** What the ledger's file says about every call in the end: `allow aborted`, `deny`, … in the order of decisions. */
+/** The final outcome of every call in the decision log (`allow aborted`, `deny`, …), in the order of decisions. */
 async function readEnds(): Promise<readonly string[]> {
   const lines = (await readFile(folder.pathOf('ledger'), 'utf8')).split('\n').map(parseLogLine);
   const ends = new Map<string, string>();
@@ -81,7 +81,7 @@ async function readEnds(): Promise<readonly string[]> {
 }
 
 describe('a sidecar that stops', () => {
-  it('refuses what it holds and what comes, and lets open streams end', async () => {
+  it('denies what it holds and what comes, and lets open streams end', async () => {
     await start({ grace: 30_000 });
     const idle = open();
     await idle.send(requestHead('GET /v1/limits'));
@@ -93,9 +93,9 @@ describe('a sidecar that stops', () => {
     await untilHeld(governed, 1);
 
     const closed = governed.sidecar.close();
-    const refused = await held.answer();
-    expect([refused.status, headerOf(refused, 'flyball-reason')]).toEqual([503, 'SHUTTING_DOWN']);
-    expect(Number(headerOf(refused, 'retry-after'))).toBeGreaterThanOrEqual(1);
+    const denied = await held.answer();
+    expect([denied.status, headerOf(denied, 'flyball-reason')]).toEqual([503, 'SHUTTING_DOWN']);
+    expect(Number(headerOf(denied, 'retry-after'))).toBeGreaterThanOrEqual(1);
     await idle.closed;
     const late = open();
     await late.closed;
@@ -118,7 +118,7 @@ describe('a sidecar that stops', () => {
     expect(governed.sidecar.openCalls).toBe(0);
   });
 
-  it('ends what outlives its grace, and settles it with what was seen', async () => {
+  it('ends what runs beyond its grace period, and settles it with what was seen', async () => {
     await start({ grace: 50 });
     const { client, call } = await openStream();
     const body = open();

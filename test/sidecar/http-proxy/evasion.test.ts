@@ -116,7 +116,7 @@ describe('a page of another site', () => {
 });
 
 describe('dots with parameters', () => {
-  it('are dots to some servers, and refused like dots', async () => {
+  it('are dots to some servers, and rejected like dots', async () => {
     const { url, provider } = await start(TEN_REQUESTS, {
       upstreams: { mail: '/tools' },
     });
@@ -131,7 +131,7 @@ describe('a body of very many values', () => {
     ['empty lists', '[],'],
     ['escaped keys', '{"\\u0072ole":""},'],
     ['keys beyond ASCII', '{"\u00e9":"b"},'],
-  ])('is refused before it is read to its end: %s', async (_what, item) => {
+  ])('is rejected before it is read to its end: %s', async (_what, item) => {
     const { openaiBaseUrl, provider } = await start(TEN_REQUESTS);
     const body = `{"model":"gpt-5-mini","messages":[${item.repeat(400_000)}0]}`;
     const response = await fetch(`${openaiBaseUrl}/chat/completions`, { method: 'POST', body });

@@ -34,7 +34,7 @@ describe('beyond a bound of 10 bytes', () => {
   });
 });
 
-it('of held requests beyond 128 MiB one is told to try again, and those that go on make room', async () => {
+it('of held requests beyond 128 MiB one is denied with a wait, and those that go on make room', async () => {
   const server = await startRecorder(() => undefined);
   const limit = '{name: calls, per: [pod], unit: Concurrency, max: 1, onLimit: {maxWait: 60s}}';
   const upstreams = everyUpstream({ url: server.url.origin });

@@ -202,7 +202,7 @@ describe('a request that cannot be governed', () => {
       ),
     ],
     ['with another expectation', rawRequest(CHAT, ['Expect: 200-ok', 'Content-Length: 2'])],
-  ])('is refused: %s', async (_name, bytes) => {
+  ])('is rejected: %s', async (_name, bytes) => {
     expect(signalOf(await answerTo(bytes))).toEqual(MALFORMED);
   });
 
@@ -224,11 +224,11 @@ describe('a request that cannot be governed', () => {
       rawRequest(CHAT, ['Connection: upgrade', 'Upgrade: x', 'Content-Length: 2'], '{}'),
     ],
     ['that wants a tunnel', 'CONNECT evil.com:443 HTTP/1.1\r\nHost: evil.com:443\r\n\r\n'],
-  ])('is refused with its own reason: %s', async (_name, bytes) => {
+  ])('is rejected with its own reason: %s', async (_name, bytes) => {
     expect(signalOf(await answerTo(bytes))).toEqual([426, 'INVALID', 'UPGRADE_NOT_FORWARDED']);
   });
 
-  it('is refused in the words of the API that it was meant for', async () => {
+  it('is rejected in the format of the API that it was meant for', async () => {
     const [openai, anthropic, other] = await Promise.all([
       answerTo(requestOf(CHAT, '{')),
       answerTo(requestOf(MESSAGES, '{')),
@@ -270,7 +270,7 @@ describe('a body that cannot be read', () => {
     ['a model that is a number', '{"model":1}'],
     ['a model of 10 KB', `{"model":"${'m'.repeat(10_000)}"}`],
     ['a model with a control character', '{"model":"m\\u0000"}'],
-  ])('is refused with its problem, in both APIs: %s', async (_name, body) => {
+  ])('is rejected with its problem, in both APIs: %s', async (_name, body) => {
     for (const line of [CHAT, MESSAGES]) {
       const answer = await answerTo(requestOf(line, body));
       expect(signalOf(answer)).toEqual(MALFORMED);
@@ -296,7 +296,7 @@ describe('a body that cannot be read', () => {
 });
 
 describe('a body that is too large', () => {
-  it('by its own account is refused before a byte of it is read', async () => {
+  it('by its own account is rejected before a byte of it is read', async () => {
     const answer = await answerTo(rawRequest(CHAT, [`Content-Length: ${200 * MIB}`]));
     expect(signalOf(answer)).toEqual(TOO_LARGE);
     const waiting = open();
@@ -314,7 +314,7 @@ describe('a body that is too large', () => {
       Buffer.from('10\r\nxxxxxxxxxxxxxxxx\r\n'.repeat(12_000)),
     ],
     ['in chunks of one byte', 'Transfer-Encoding: chunked', Buffer.from('1\r\nx\r\n'.repeat(40_000))],
-  ])('is refused while it is still sent, and the sender is stopped: %s', async (_name, framing, piece) => {
+  ])('is rejected while it is still sent, and the sender is stopped: %s', async (_name, framing, piece) => {
     await restart({ maxBody: MIB / 8 });
     const client = open();
     await client.send(rawRequest(CHAT, [framing]));
@@ -325,7 +325,7 @@ describe('a body that is too large', () => {
     await client.closed;
   });
 
-  it('is refused with an answer that its sender can read, however much had come', async () => {
+  it('is rejected with an answer that its sender can read, however much had come', async () => {
     await restart({ maxBody: 12 * MIB });
     const client = connect(governed.sidecar.port, { staysOpen: true });
     const piece = `100000\r\n${' '.repeat(MIB)}\r\n`;
@@ -334,7 +334,7 @@ describe('a body that is too large', () => {
     expect(signalOf(await client.answer())).toEqual(TOO_LARGE);
     await client.send(`${piece}${piece}0\r\n\r\n`);
     client.socket.end();
-    // Whoever closed at once would have answered these bytes with a reset.
+    // A server that closed at once would have answered these bytes with a reset.
     expect(await client.closed).toBe(false);
   });
 });
@@ -356,7 +356,7 @@ describe('a compressed body', () => {
     ['in an unknown coding', 'lzma', PLAIN, MALFORMED],
     ['in two codings', 'gzip, br', brotliCompressSync(gzipSync(PLAIN)), MALFORMED],
     ['empty', 'gzip', Buffer.alloc(0), MALFORMED],
-  ])('is refused: %s', async (_name, coding, body, signal) => {
+  ])('is rejected: %s', async (_name, coding, body, signal) => {
     for (const line of [CHAT, MESSAGES]) {
       expect(signalOf(await answerTo(requestOf(line, body, [`Content-Encoding: ${coding}`])))).toEqual(
         signal,

@@ -17,7 +17,7 @@ import {
   STREAM_HEAD,
 } from './scripted-upstream.ts';
 
-/** Set only where an upstream is to be too slow: a busy machine is silent for a moment too. */
+/** Set only where an upstream is to be too slow: a busy machine is idle for a moment too. */
 const TIMEOUT_MS = 1_000;
 const LIMITS = policyOf([
   '{name: requests, unit: Requests, rates: [{limit: 1k, window: 744h}]}',
@@ -233,7 +233,7 @@ describe('an upstream that says more than its length', () => {
   it.each([
     ['a few bytes', ' and more'],
     ['a whole answer', `${HEAD}content-length: 6\r\nflyball-decision: forged\r\n\r\npoison`],
-  ])('is heard up to its length, and never by the next call: %s', async (_name, surplus) => {
+  ])('is read up to its length, and never by the next call: %s', async (_name, surplus) => {
     for (const caller of CALLERS) {
       const { client, at } = await call(caller);
       await at.write(`${HEAD}content-length: 7\r\n\r\nexactly${surplus}`);

@@ -115,7 +115,7 @@ describe('a repeated header', () => {
     ['Content-Type', 400, 'MALFORMED_REQUEST'],
     ['Content-Encoding', 400, 'MALFORMED_REQUEST'],
     ['Host', 400, 'MALFORMED_REQUEST'],
-  ])('%s is refused, even with one value', async (name, status, reason) => {
+  ])('%s is rejected, even with one value', async (name, status, reason) => {
     await start();
     const client = connect(governed.sidecar.port);
     const value = name === 'Host' ? 'localhost' : 'x';
@@ -127,8 +127,8 @@ describe('a repeated header', () => {
   });
 });
 
-describe('made-up identities', () => {
-  const MADE_UP = 200;
+describe('client-supplied identities', () => {
+  const UNVERIFIED = 200;
 
   it.each([
     ['users', 'user', 'flyball-user'],
@@ -143,10 +143,10 @@ describe('made-up identities', () => {
       return response.status;
     };
     const statuses: number[] = [];
-    for (let i = 0; i < MADE_UP; i++) statuses.push(await ask(`made-up-${i}`));
+    for (let i = 0; i < UNVERIFIED; i++) statuses.push(await ask(`made-up-${i}`));
     expect(new Set(statuses)).toEqual(new Set([200]));
-    for (let i = 0; i < MADE_UP; i += 7) expect(await ask(`made-up-${i}`)).toBe(429);
-    expect(governed.provider.meter.total().calls).toBe(MADE_UP);
+    for (let i = 0; i < UNVERIFIED; i += 7) expect(await ask(`made-up-${i}`)).toBe(429);
+    expect(governed.provider.meter.total().calls).toBe(UNVERIFIED);
   });
 
   it('of any number are bounded by the agent’s own limit', async () => {

@@ -24,7 +24,7 @@ function namesIn(headers: readonly string[], name: string): string[] {
 }
 
 /** Sorts all, keeps the first of each name, cuts. */
-function twin(given: readonly Given[]): string[] {
+function reference(given: readonly Given[]): string[] {
   const names = given.toSorted((a, b) => b.usedPercent - a.usedPercent).map(({ limit }) => limit);
   return [...new Set(names)].slice(0, 4);
 }
@@ -67,8 +67,8 @@ describe('the limits of an answer', () => {
     fc.assert(
       fc.property(fc.array(given, { minLength: 1, maxLength: 12 }), (limits) => {
         const headers = headersOf(limits);
-        expect(namesIn(headers, 'ratelimit')).toEqual(twin(limits));
-        expect(namesIn(headers, 'ratelimit-policy')).toEqual(twin(limits));
+        expect(namesIn(headers, 'ratelimit')).toEqual(reference(limits));
+        expect(namesIn(headers, 'ratelimit-policy')).toEqual(reference(limits));
       }),
     );
   });

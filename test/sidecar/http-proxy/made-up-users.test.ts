@@ -1,5 +1,5 @@
-// A flood of made-up users through a real sidecar: its memory and its metrics stay bounded, and verified users, who share
-// names with it, are served as if there were none.
+// A flood of unverified users through a real sidecar: its memory and its metrics stay bounded, and verified users, who
+// share names with it, are served as if there were none.
 
 import { Agent, request } from 'node:http';
 import { afterEach, describe, expect, it } from 'vitest';
@@ -48,7 +48,7 @@ function call(tool: string, headers: Record<string, string>): Promise<number> {
   });
 }
 
-/** Statuses of made-up users from number `from` on; one of them calls under the name of a verified user. */
+/** Statuses of unverified users from number `from` on; one of them calls under the name of a verified user. */
 async function flood(from: number): Promise<Map<number, number>> {
   const statuses = new Map<number, number>();
   let next = from;
@@ -64,7 +64,7 @@ async function flood(from: number): Promise<Map<number, number>> {
   return statuses;
 }
 
-describe(`${2 * FLOOD} made-up users, sessions and tools`, () => {
+describe(`${2 * FLOOD} unverified users, sessions and tools`, () => {
   it('leave a sidecar small and verified users alone', { timeout: 240_000 }, async ({ annotate }) => {
     const issuer = createIssuer('one');
     folder = createFolder({ 'keys.json': JSON.stringify({ keys: [issuer.jwk] }) });

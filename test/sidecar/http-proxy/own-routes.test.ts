@@ -78,7 +78,7 @@ describe('GET /v1/limits', () => {
     expect(await readMetric(governed, 'flyball_decisions_total')).toBe(0);
   });
 
-  it('shows the keys of the asker and nobody else’s', async () => {
+  it('shows the keys of the caller only', async () => {
     const send = (path: string, headers: Record<string, string>): Promise<Response> =>
       fetch(`${governed.url}${path}/upstream/tools/search`, { headers });
     await send('', { 'flyball-user': 'ann', 'x-session-id': 's-1' });
@@ -162,7 +162,7 @@ describe('the views of several agents', () => {
     expect((await fetch(`${governed.url}/@coder/v1/top`)).status).toBe(400);
   });
 
-  it('tell each agent what it used and has open', async () => {
+  it('show each agent what it used and has open', async () => {
     await call('coder', 'search', {});
     await call('coder', 'read', {});
     await call('mailer', 'send', {});
@@ -177,7 +177,7 @@ describe('the views of several agents', () => {
     expect(JSON.parse(await read('/v1/usage'))).toMatchObject({ agent: 'agent', usage: [] });
   });
 
-  it('tell an agent of a refusal that never became a call of it', async () => {
+  it('show an agent a denial that never became a call of it', async () => {
     const response = await fetch(`${governed.url}/@coder/upstream/nothing/x`);
     const id = response.headers.get('flyball-decision');
     expect(JSON.parse(await read(`/@coder/v1/decisions/${id}`))).toMatchObject({
@@ -223,8 +223,8 @@ describe('the views of several agents', () => {
   });
 });
 
-describe('agents that nobody listed', () => {
-  it('are governed up to a number, and those beyond it are refused with the way out', async () => {
+describe('unlisted agents', () => {
+  it('are governed up to a number, and those beyond it are denied with the way out', async () => {
     const ask = (agent: string, path = '/upstream/tools/x'): Promise<Response> =>
       fetch(`${governed.url}/@${agent}${path}`, {
         headers: { 'flyball-user': agent, 'x-session-id': agent },
@@ -238,7 +238,7 @@ describe('agents that nobody listed', () => {
 });
 
 describe('GET /v1/decisions/ID', () => {
-  it('tells a decision and how it ended, without a word of the prompt, a key or a path', async () => {
+  it('shows a decision and how it ended, without a word of the prompt, a key or a path', async () => {
     const body = chatBody({ user: 'ann', messages: [{ role: 'user', content: 'secret words' }] });
     const answer = await askChat(governed, body, { authorization: 'Bearer secret-key' });
     const entry = await readRecord(governed, answer);
@@ -254,11 +254,11 @@ describe('GET /v1/decisions/ID', () => {
     expect(JSON.stringify(entry)).not.toMatch(/secret|completions|Bearer/);
   });
 
-  it('tells a refusal', async () => {
+  it('shows a denial', async () => {
     for (let i = 0; i < 5; i++) await askChat(governed, chatBody({ user: 'ann' }));
-    const refused = await askChat(governed, chatBody({ user: 'ann' }));
-    expect(refused.status).toBe(429);
-    const { decision, settle } = await readRecord(governed, refused);
+    const denied = await askChat(governed, chatBody({ user: 'ann' }));
+    expect(denied.status).toBe(429);
+    const { decision, settle } = await readRecord(governed, denied);
     expect(decision).toMatchObject({ outcome: 'deny', class: 'DEFERRED', reason: 'REQUEST_RATE_EXCEEDED' });
     expect(decision.limits[0]).toMatchObject({ limit: 'calls', remaining: 0, requested: 1 });
     expect(settle).toBeUndefined();
@@ -293,7 +293,7 @@ describe('an own path that does not exist', () => {
     ['POST', '/openai'],
     ['POST', '/openai/v2/models'],
     ['GET', '/@agent'],
-  ])('is refused with the paths that do: %s %s', async (method, path) => {
+  ])('is denied with the paths that do: %s %s', async (method, path) => {
     const response = await fetch(`${governed.url}${path}`, { method });
     expect(response.status).toBe(400);
     expect(response.headers.get('flyball-reason')).toBe('UNKNOWN_ROUTE');

@@ -171,7 +171,7 @@ describe('a broken file', () => {
       'a: &a [x,x]\nb: &b [*a,*a,*a]\nc: &c [*b,*b,*b,*b,*b,*b,*b,*b]\nd: [*c,*c,*c,*c,*c,*c,*c,*c,*c,*c]',
       '',
     ],
-  ])('leaves the last good revision in force and says what is wrong: %s', async (_name, text, message) => {
+  ])('leaves the last good revision active and says what is wrong: %s', async (_name, text, message) => {
     await write('a.yaml', limitOf(2));
     await start();
     expect(await ask()).toBe(200);
@@ -204,7 +204,7 @@ describe('a broken file', () => {
   it.each([
     ['is gone', async () => rm(folder.pathOf('a.yaml'))],
     ['is empty of policies', async () => write('a.yaml', '# nothing\n')],
-  ])('and a directory that %s leave the limits in force', async (_name, change) => {
+  ])('and a directory that %s leave the limits active', async (_name, change) => {
     await write('a.yaml', limitOf(1));
     await start();
     expect(await ask()).toBe(200);

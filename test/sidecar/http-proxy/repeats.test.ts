@@ -13,7 +13,7 @@ async function startUsedUp(): Promise<void> {
   for (const text of ['a', 'b', 'c']) await ask(text, false);
 }
 
-/** The wait that the call is told, in seconds; 0 where it passes. */
+/** The wait that the call gets, in seconds; 0 where it passes. */
 function ask(text: string, agent: Agent | false, headers: Record<string, string> = {}): Promise<number> {
   const body = JSON.stringify({ model: 'gpt-5-mini', messages: [{ role: 'user', content: text }] });
   return new Promise((resolve, reject) => {
@@ -32,7 +32,7 @@ describe('a denied call that is repeated too early', () => {
   it.each([
     ['without a count', {}],
     ['with a count that stays 0', { 'x-stainless-retry-count': '0' }],
-  ])('on new connections is told the same time each time, %s', async (_, headers) => {
+  ])('on new connections gets the same wait each time, %s', async (_, headers) => {
     await startUsedUp();
     const waits: number[] = [];
     for (let repeat = 0; repeat < 5; repeat += 1) waits.push(await ask('again', false, headers));

@@ -35,7 +35,7 @@ async function start(limits: readonly string[] = LIMITS): Promise<OpenAI> {
   return clientOf('openai/v1');
 }
 
-/** The SDK as it comes, but for one try: a refusal shows at once. */
+/** The SDK as it comes, but for one try: a denial shows at once. */
 function clientOf(path: string): OpenAI {
   return new OpenAI({ apiKey: 'key', baseURL: `${governed.url}/${path}`, maxRetries: 0 });
 }
@@ -53,7 +53,7 @@ function billed(): Readonly<Record<string, number>> {
   return { input: inputTokens + cacheWriteTokens, output: outputTokens, dollars: costMicros };
 }
 
-/** The ledger's entry of the call that an answer of the SDK belongs to. */
+/** The decision log's entry of the call that an answer of the SDK belongs to. */
 async function recordOf(response: Response): Promise<LogEntry> {
   return readEntry(governed, response.headers.get('flyball-decision') ?? '');
 }
@@ -123,7 +123,7 @@ describe('a response', () => {
     expect(await errors('unseen')).toBeGreaterThan(0);
   });
 
-  it('that does not fit is refused in the words of its API, streamed or not', async () => {
+  it('that does not fit is denied in the format of its API, streamed or not', async () => {
     const client = await start(['{name: requests, unit: Requests, rates: [{limit: 1, window: 744h}]}']);
     await client.responses.create(asked());
     for (const call of [
@@ -159,7 +159,7 @@ async function readStream(call: APIPromise<Stream<ResponseStreamEvent>>) {
 }
 
 describe('a response in the background', () => {
-  it('stays charged as reserved until an answer to whoever asks carries its usage', async () => {
+  it('stays charged as reserved until an answer to a poll carries its usage', async () => {
     const client = await start();
     const { data: queued, response } = await client.responses
       .create(asked({ background: true }))
@@ -179,7 +179,7 @@ describe('a response in the background', () => {
     expect(settle?.durationMs).toBeGreaterThanOrEqual(0);
   });
 
-  it('is settled once, however often its usage is told', async () => {
+  it('is settled once, however often its usage is reported', async () => {
     const client = await start();
     const { id } = await client.responses.create(
       asked({ background: true }),
@@ -274,14 +274,14 @@ describe('a response in the background', () => {
     expect((await recordOf(response)).settle).toMatchObject({ outcome: 'ok', estimated: true });
   });
 
-  it('that is refused by the provider costs the request alone', async () => {
+  it('that is rejected by the provider costs the request alone', async () => {
     const client = await start();
     await client.responses.create(asked({ background: true }), provider({ status: '400' })).catch(() => '');
     await untilClear(governed);
     expect(await readUsed(governed)).toMatchObject({ requests: 1, input: 0, output: 0, slots: 0 });
   });
 
-  it('that nobody asked for is charged as reserved when the sidecar stops', async () => {
+  it('that was never polled is charged as reserved when the sidecar stops', async () => {
     const client = await start();
     await client.responses.create(asked({ background: true }));
     await governed.sidecar.close();
@@ -322,7 +322,7 @@ describe('embeddings', () => {
 describe('a route that is paid and not metered', () => {
   const images = (client: OpenAI) => client.images.generate({ model: 'gpt-image-1', prompt: 'a governor' });
 
-  it('is refused under a limit that could not be kept, and says which routes can', async () => {
+  it('is denied under a limit that could not be kept, and says which routes can', async () => {
     const client = await start();
     const error: unknown = await images(client).catch((refused: unknown) => refused);
     expect(error).toBeInstanceOf(OpenAI.PermissionDeniedError);

@@ -325,7 +325,7 @@ describe('slots', () => {
   ];
 
   it('go to the call that is held when the one before it ends', async () => {
-    // At once, and not when somebody happens to look: here nobody does before its wait is over, after 30 s.
+    // At once, and not at the next check: here there is none before its wait is over, after 30 s.
     vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] });
     onTestFinished(() => void vi.useRealTimers());
     await start(ONE_SLOT);

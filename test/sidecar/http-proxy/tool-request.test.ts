@@ -469,7 +469,7 @@ describe('where the server has not answered in MCP yet', () => {
     expect(reasonOf(await send('/deploy', toolCall('c')))).toBe('TOOL_RATE_EXCEEDED');
   });
 
-  it('a call that has to count twice in a limit of 1 is told what helps', async () => {
+  it('a call that has to count twice in a limit of 1 is denied with what helps', async () => {
     await start(policyOf([ONE_CALL, EACH_TOOL]), '/rpc');
     expect(String((await send('', DELETE, SESSION)).body)).toMatch(/TOO_LARGE.*connect again/);
   });
@@ -486,7 +486,7 @@ describe('where the server has not answered in MCP yet', () => {
     expect(String((await send(path, body, SESSION, method)).body)).toBe(DONE);
   });
 
-  it('a batch that no wait would let pass is told so at once, and what helps', async () => {
+  it('a batch that no wait would let pass is denied at once, with what helps', async () => {
     await start(policyOf([ONE_SLOT]), '/rpc');
     const denied = await send('', `[${DELETE},${toolCall('search', {}, 2)}]`, SESSION);
     expect(reasonOf(denied)).toBe('REQUEST_EXCEEDS_LIMIT');

@@ -50,10 +50,10 @@ describe('the smallest useful policy', () => {
       '  restrictedTools: [delete_file]\n',
     );
     for (let i = 0; i < 5; i++) expect(await statusOf('send_email')).toBe(200);
-    const refused = await callTool('send_email');
-    expect(refused.status).toBe(429);
-    expect(refused.headers.get('flyball-reason')).toBe('TOOL_RATE_EXCEEDED');
-    expect(await refused.json()).toMatchObject({
+    const denied = await callTool('send_email');
+    expect(denied.status).toBe(429);
+    expect(denied.headers.get('flyball-reason')).toBe('TOOL_RATE_EXCEEDED');
+    expect(await denied.json()).toMatchObject({
       'violated-policies': ['test/email'],
       flyball: {
         violations: [{ limit: { unit: 'tool_calls', quota: 5, remaining: 0, windowSeconds: 3_600 } }],
@@ -102,11 +102,11 @@ describe('a limit on tool calls', () => {
     const answers = await Promise.all(Array.from({ length: 50 }, () => callTool('send')));
     await Promise.all(answers.map((answer) => answer.arrayBuffer()));
     const took = seconds();
-    const refused = answers.filter(({ status }) => status === 429);
-    expect(refused.length).toBe(30);
+    const denied = answers.filter(({ status }) => status === 429);
+    expect(denied.length).toBe(30);
     expect(governed.provider.meter.total().calls).toBe(20);
     // Twenty may come in an hour, the others in two: a place is 180 s, of which a tenth may pass, and 5 s of jitter.
-    const waits = refused.map(({ headers }) => Number(headers.get('retry-after'))).sort((a, b) => a - b);
+    const waits = denied.map(({ headers }) => Number(headers.get('retry-after'))).sort((a, b) => a - b);
     for (const [at, wait] of waits.entries()) {
       const rounds = at < 20 ? 1 : 2;
       expect(wait).toBeGreaterThanOrEqual(rounds * 3_600 - 1 - took);
@@ -179,7 +179,7 @@ describe('a limit on compute time', () => {
 });
 
 describe('a limit on sessions', () => {
-  it('lets those go on that are active, refuses further ones, and says until when', async () => {
+  it('lets those go on that are active, denies further ones, and says until when', async () => {
     await start([
       '{name: sessions, unit: Sessions, rates: [{limit: 2, window: 10m}], onLimit: {action: Deny}}',
     ]);
@@ -187,10 +187,10 @@ describe('a limit on sessions', () => {
     const seconds = createStopwatch();
     expect(await statusOf('search', as('a'))).toBe(200);
     expect((await askChat(governed, chatBody({}), as('b'))).status).toBe(200);
-    const refused = await askChat(governed, chatBody({}), as('c'));
-    expect(refused.status).toBe(429);
-    expect(refused.headers.get('flyball-reason')).toBe('SESSIONS_EXCEEDED');
-    const wait = Number(refused.headers.get('retry-after'));
+    const denied = await askChat(governed, chatBody({}), as('c'));
+    expect(denied.status).toBe(429);
+    expect(denied.headers.get('flyball-reason')).toBe('SESSIONS_EXCEEDED');
+    const wait = Number(denied.headers.get('retry-after'));
     expect(wait).toBeGreaterThan(599 - seconds());
     expect(wait).toBeLessThanOrEqual(605);
     for (let i = 0; i < 3; i++) expect(await statusOf('search', as('b'))).toBe(200);

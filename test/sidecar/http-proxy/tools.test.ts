@@ -42,14 +42,14 @@ describe('a restricted tool', () => {
     '/@other/upstream/tools/delete_file',
     '/upstream/tools/delete_file%20now',
     '/upstream/tools/DELETE_File',
-  ])('is refused wherever it stands in the path: %s', async (path) => {
+  ])('is denied wherever it stands in the path: %s', async (path) => {
     await start([REQUESTS], NO_DELETION);
     expect(reasonOf(await askRaw(path))).toEqual([403, 'TOOL_RESTRICTED']);
     expect(governed.provider.meter.total().calls).toBe(0);
     expect(await readUsed(governed)).toEqual({ requests: 0 });
   });
 
-  it.each(['GET', 'HEAD', 'PUT', 'DELETE', 'OPTIONS', 'PATCH'])('is refused for %s too', async (method) => {
+  it.each(['GET', 'HEAD', 'PUT', 'DELETE', 'OPTIONS', 'PATCH'])('is denied for %s too', async (method) => {
     await start([REQUESTS], NO_DELETION);
     expect(reasonOf(await askRaw('/upstream/tools/delete_file', method))).toEqual([403, 'TOOL_RESTRICTED']);
     expect(governed.provider.meter.total().calls).toBe(0);
@@ -119,16 +119,16 @@ describe('a limit that matches tools', () => {
     expect(governed.provider.meter.total({ path: '/tools/v2' }).calls).toBe(0);
   });
 
-  it('counts one tool, however it is spelt, and refuses in problem details', async () => {
+  it('counts one tool, however it is spelt, and denies in problem details', async () => {
     await start([
       '{name: mail, match: {tools: [send]}, per: [tool], unit: Requests, rates: [{limit: 2, window: 744h}], onLimit: {action: Deny}}',
     ]);
     expect((await askRaw('/upstream/tools/send')).status).toBe(200);
     expect((await askRaw('/upstream/tools/send;a=1')).status).toBe(200);
-    const refused = await askRaw('/upstream/tools/send;b=2');
-    expect(reasonOf(refused)).toEqual([429, 'REQUEST_RATE_EXCEEDED']);
-    expect(headerOf(refused, 'content-type')).toBe('application/problem+json');
-    expect(JSON.parse(refused.body.toString())).toMatchObject({
+    const denied = await askRaw('/upstream/tools/send;b=2');
+    expect(reasonOf(denied)).toEqual([429, 'REQUEST_RATE_EXCEEDED']);
+    expect(headerOf(denied, 'content-type')).toBe('application/problem+json');
+    expect(JSON.parse(denied.body.toString())).toMatchObject({
       type: 'https://iana.org/assignments/http-problem-types#quota-exceeded',
       status: 429,
       'violated-policies': ['test/mail'],
@@ -156,7 +156,7 @@ describe('a paid route that cannot be read', () => {
     ['USD', '"10.00"'],
   ];
 
-  it.each(PAID)('is refused under a limit of tokens or dollars, and never sent: %s', async (path) => {
+  it.each(PAID)('is denied under a limit of tokens or dollars, and never sent: %s', async (path) => {
     for (const [unit, amount] of UNITS) {
       await start([REQUESTS, `{name: spend, unit: ${unit}, rates: [{limit: ${amount}, window: 744h}]}`]);
       const answer = await askRaw(path);
@@ -221,7 +221,7 @@ describe('a model call', () => {
 });
 
 describe('a model without a price', () => {
-  it('is refused under a limit of dollars, and never sent', async () => {
+  it('is denied under a limit of dollars, and never sent', async () => {
     await start([REQUESTS, DOLLARS]);
     const { status, headers, text } = await askChat(governed, chatBody({ model: 'made-up-model' }));
     expect([status, headers.get('flyball-reason')]).toEqual([403, 'MODEL_WITHOUT_PRICE']);
@@ -241,7 +241,7 @@ describe('Shadow', () => {
     ['a rate', ['{name: r, unit: Requests, rates: [{limit: 1, window: 744h}]}'], '', 'DEFERRED'],
     ['a limit of 0', ['{name: r, unit: Requests, rates: [{limit: 0, window: 1h}]}'], '', 'FORBIDDEN'],
     ['a restricted tool', [REQUESTS], '  restrictedTools: [search]\n', 'FORBIDDEN'],
-  ])('refuses nothing and records what it would have refused: %s', async (_name, limits, rest, denyClass) => {
+  ])('denies nothing and records what it would have denied: %s', async (_name, limits, rest, denyClass) => {
     await start(limits, `${rest}  mode: Shadow\n`);
     const send = (): Promise<RawAnswer> => askRaw('/upstream/tools/search');
     await send();
@@ -255,7 +255,7 @@ describe('Shadow', () => {
   it.each([
     ['a paid route that cannot be read', 'TotalTokens', '100k'],
     ['a paid route that cannot be read', 'USD', '"10.00"'],
-  ])('refuses nothing: %s under %s', async (_name, unit, amount) => {
+  ])('denies nothing: %s under %s', async (_name, unit, amount) => {
     await start([`{name: s, unit: ${unit}, mode: Shadow, rates: [{limit: ${amount}, window: 744h}]}`]);
     const answer = await askRaw('/openai/v1/images/generations');
     expect(answer.status).toBe(404);
@@ -265,7 +265,7 @@ describe('Shadow', () => {
     expect(decision.limits).toEqual([expect.objectContaining({ limit: 's', unit })]);
   });
 
-  it('records the numbers of the limit that would have refused', async () => {
+  it('records the numbers of the limit that would have denied', async () => {
     await start(['{name: r, unit: Requests, mode: Shadow, rates: [{limit: 1, window: 1h}]}']);
     await askRaw('/upstream/tools/search');
     const answer = await askRaw('/upstream/tools/search');
@@ -282,7 +282,7 @@ describe('a tool that a policy forbids', () => {
   it.each([
     { mode: 'Enforce', status: 403, outcome: 'deny' },
     { mode: 'Shadow', status: 200, outcome: 'shadow' },
-  ])('names that policy in ledger, metrics and answer: $mode', async ({ mode, status, outcome }) => {
+  ])('names that policy in decision log, metrics and answer: $mode', async ({ mode, status, outcome }) => {
     await start([REQUESTS], `  restrictedTools: [search]\n  mode: ${mode}\n`);
     const answer = await askRaw('/upstream/tools/search');
     expect(answer.status).toBe(status);
@@ -301,7 +301,7 @@ describe('a tool that a policy forbids', () => {
     });
   });
 
-  it('is in the revisions in force although its policy has no limit', async () => {
+  it('is in the revisions active although its policy has no limit', async () => {
     await start([REQUESTS]);
     governed.change(policyOf([], '  restrictedTools: [search]\n').replace('  limits:\n', ''));
     expect(await readMetric(governed, 'flyball_policy_revision', { policy: 'default/test' })).toBe(2);

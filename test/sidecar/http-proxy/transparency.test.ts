@@ -108,7 +108,7 @@ describe('the usage of a stream', () => {
       expect(seen.map((call) => [codingOf(call), call.body])).toEqual([['gzip', body]]);
     });
 
-    it('leaves it as it came once the upstream has refused the question', async () => {
+    it('leaves it as it came once the upstream has rejected the option', async () => {
       const { governed, seen } = await startWith([TOKENS], (call, response) => {
         if (asksForUsage(call)) sendJson(response, 400, { error: { message: 'unknown field' } });
         else sendEvents(response, DONE);
@@ -118,7 +118,7 @@ describe('the usage of a stream', () => {
     });
   });
 
-  it.each([400, 422])('is not asked for again where the upstream refused that with %s', async (status) => {
+  it.each([400, 422])('is not asked for again where the upstream rejected that with %s', async (status) => {
     const { governed, seen } = await startWith([TOKENS], (call, response) => {
       if (asksForUsage(call)) sendJson(response, status, { error: { message: 'unknown field' } });
       else sendEvents(response, DELTA + DONE);
@@ -130,7 +130,7 @@ describe('the usage of a stream', () => {
     expect(await readUsed(governed)).toMatchObject({ tokens: expect.any(Number) });
   });
 
-  it('is asked for again where the request was refused for another reason, which the caller sees', async () => {
+  it('is asked for again where the request was rejected for another reason, which the caller sees', async () => {
     const { governed, seen } = await startWith([TOKENS], (_call, response) =>
       sendJson(response, 400, { error: { message: 'no such model' } }),
     );
@@ -170,7 +170,7 @@ describe('calls at once', () => {
   });
 });
 
-describe('an upstream that is silent for long', () => {
+describe('an upstream that is idle for long', () => {
   it('keeps the slot of its call, and ends it well', async () => {
     // Only the clock of the limits runs ahead: sockets and their timeouts have timers of their own.
     const now = performance.now.bind(performance);

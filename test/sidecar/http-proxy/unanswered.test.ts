@@ -39,7 +39,7 @@ async function ask(): Promise<RawClient> {
 }
 
 describe('a held call whose caller leaves', () => {
-  it('is one decision: aborted, in the ledger and in the metrics', async () => {
+  it('is one decision: aborted, in the decision log and in the metrics', async () => {
     const folder = createFolder();
     const decisionLog = folder.pathOf('decisions.jsonl');
     await start({ decisionLog });
@@ -143,7 +143,7 @@ describe('an upstream that fails', () => {
 });
 
 describe('a sidecar that stops', () => {
-  it('tells callers on different connections different waits of 1 to 5 s', async () => {
+  it('gives callers on different connections different waits of 1 to 5 s', async () => {
     await start();
     await ask();
     await upstream.next();

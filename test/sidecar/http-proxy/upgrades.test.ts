@@ -1,4 +1,4 @@
-// Upgrades are refused, in the words of the API that was meant, with what to do instead.
+// Upgrades are denied, in the format of the API that was meant, with what to do instead.
 
 import OpenAI from 'openai';
 import { OpenAIRealtimeWebSocket } from 'openai/realtime/websocket';
@@ -38,7 +38,7 @@ describe('a WebSocket', () => {
     '/openai/v1/realtime?model=gpt-realtime',
     '/openai/v1/responses',
     '/@crew/openai/v1/responses',
-  ])('to OpenAI is refused in its words, and told what to use instead: %s', async (path) => {
+  ])('to OpenAI is denied in its format, with what to use instead: %s', async (path) => {
     const answer = await upgrade(path);
     expect([answer.status, headerOf(answer, 'upgrade')]).toEqual([426, 'HTTP/1.1']);
     expect(headerOf(answer, 'flyball-reason')).toBe('UPGRADE_NOT_FORWARDED');
@@ -50,7 +50,7 @@ describe('a WebSocket', () => {
     expect(error.message).toContain('The call was not executed.');
   });
 
-  it('to any other upstream is refused as a problem', async () => {
+  it('to any other upstream is denied as a problem', async () => {
     const answer = await upgrade('/upstream/tools/live');
     expect(headerOf(answer, 'content-type')).toBe('application/problem+json');
     expect(JSON.parse(answer.body.toString())).toMatchObject({
@@ -82,7 +82,7 @@ describe('a WebSocket', () => {
 });
 
 describe('any other upgrade', () => {
-  it('is told to send the call itself', async () => {
+  it('is asked to send the call itself', async () => {
     const answer = await upgrade('/openai/v1/chat/completions', 'TLS/1.2');
     const { error } = JSON.parse(answer.body.toString());
     expect(error.message).toContain('over HTTP/1.1 to a base URL of this sidecar');

@@ -35,7 +35,7 @@ async function start(options: Partial<GovernedOptions> = {}): Promise<void> {
 const ask = (headers: Record<string, string>, fields = {}) => askChat(governed, chatBody(fields), headers);
 
 describe('a verified user', () => {
-  it('wins over what the request says, and the ledger tells it from a claimed one', async () => {
+  it('wins over what the request says, and the decision log distinguishes it from an unverified one', async () => {
     await start();
     const token = await issuer.sign();
     const proven = await ask({ 'flyball-user-token': token }, { user: 'bob' });
@@ -50,7 +50,7 @@ describe('a verified user', () => {
     });
   });
 
-  it('has an allowance that nobody else can spend, and cannot hide in that of a claimed name', async () => {
+  it('has an allowance that no other user can spend, and cannot hide in that of an unverified name', async () => {
     await start();
     const token = await issuer.sign();
     const statusOf = async (headers: Record<string, string>): Promise<number> => (await ask(headers)).status;
@@ -86,7 +86,7 @@ describe('a user token', () => {
       async () => ({ 'flyball-user-token': await issuer.sign(), 'flyball-user': 'bob' }),
       'names another user than the user token.',
     ],
-  ])('that %s is refused, never ignored, and reaches no upstream', async (_, headers, reason) => {
+  ])('that %s is rejected, never ignored, and reaches no upstream', async (_, headers, reason) => {
     await start();
     const sent = await headers();
     const answer = await ask(sent);
@@ -96,7 +96,7 @@ describe('a user token', () => {
     expect(governed.provider.meter.total().calls).toBe(0);
   });
 
-  it('is refused where no keys are set', async () => {
+  it('is rejected where no keys are set', async () => {
     governed = await startGoverned({ policies: policyOf([PER_USER]) });
     const answer = await ask({ 'flyball-user-token': await issuer.sign() });
     expect(answer.status).toBe(401);
@@ -146,7 +146,7 @@ describe('a user token', () => {
 });
 
 describe('the user that a process is started for', () => {
-  it('is verified for calls that name none, and another one than whoever claims its name', async () => {
+  it('is verified for calls that name none, and another one than an unverified user of the same name', async () => {
     // The workload of the tests has no user: the settings of the process say it in `flyball run`.
     await start({ workload: { user: 'alice' } });
     const own = await ask({});

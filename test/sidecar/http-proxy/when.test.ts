@@ -53,7 +53,7 @@ describe('a limit with an expression', () => {
     expect(statuses).toEqual([200, 200, 429, 200, 429]);
   });
 
-  it('applies to a paid route whose model it cannot tell', async () => {
+  it('applies to a paid route whose model it cannot read', async () => {
     await start(limitWhen('call.model.startsWith("gpt-5")'));
     const speak = { method: 'POST', headers: { 'content-type': 'application/json' }, body: '{}' };
     await ask('/openai/v1/audio/speech', speak);
@@ -61,7 +61,7 @@ describe('a limit with an expression', () => {
     expect(await ask('/upstream/tools/x')).toBe(200);
   });
 
-  it('says what it would refuse where it is in Shadow, and refuses nothing', async () => {
+  it('says what it would deny where it is in Shadow, and denies nothing', async () => {
     await start(limitWhen('call.path.endsWith("/x")', ', mode: Shadow'));
     expect([await ask('/upstream/tools/x'), await ask('/upstream/tools/y')]).toEqual([200, 200]);
     const response = await fetch(`${governed.url}/upstream/tools/x`);

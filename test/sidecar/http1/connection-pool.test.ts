@@ -43,7 +43,7 @@ async function exchange(response = KEPT, request: Partial<OutgoingRequest> = {})
 }
 
 describe('a connection', () => {
-  it('is used again, also after a 100 that nobody asked for', async () => {
+  it('is used again, also after a 100 that was not requested', async () => {
     await exchange(`HTTP/1.1 100 Continue\r\n\r\n${KEPT}`);
     expect((await exchange()).connection).toBe(1);
   });
@@ -89,7 +89,7 @@ describe('a connection', () => {
     await (await exchange(okWith('keep-alive: timeout=2'))).closed;
   });
 
-  it('is closed when a response comes that nobody asked for', async () => {
+  it('is closed when a response comes that was not requested', async () => {
     const call = await exchange();
     await call.write(OK);
     await call.closed;

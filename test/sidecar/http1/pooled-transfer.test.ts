@@ -28,7 +28,7 @@ afterEach(async () => {
 });
 
 describe('a transfer', () => {
-  it('waits anew for its head after an informational response', async () => {
+  it('waits again for its head after an informational response', async () => {
     const { events } = send(pool);
     const call = await upstream.next();
     const deadlineMs = Number(pool.latest?.deadlineMs);

@@ -61,7 +61,7 @@ const CHAT_HABITS: Readonly<Record<string, Habit>> = {
   ],
 };
 
-it('tells calls apart where the index 0 is left out and their deltas alternate', async () => {
+it('distinguishes calls where the index 0 is left out and their deltas alternate', async () => {
   const governed = await startScripted(SHELLS);
   void governed.answer([
     toChunk({ ...BEGUN, index: undefined }),

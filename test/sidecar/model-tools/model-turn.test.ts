@@ -68,7 +68,7 @@ describe.each(FORMS)('$name', (form) => {
     expect(await readUsed(governed)).toMatchObject({ calls: 2, tokens: inputTokens + outputTokens });
   });
 
-  it('tells the client the usage of the last answer alone', async () => {
+  it('sends the client the usage of the last answer alone', async () => {
     const governed = await start({ provider: { script: deleteThenSay() } });
     const answer = await ask(
       governed,
@@ -105,7 +105,7 @@ describe.each(FORMS)('$name', (form) => {
     expect(await answer).not.toContain('flyball');
   });
 
-  it('withholds a call that would wait too long, and tells the model the wait', async () => {
+  it('withholds a call that would wait too long, and gives the model the wait', async () => {
     const script = inTurn([MAIL], [MAIL], [say('Later.')]);
     const governed = await start({ policies: mails('{limit: 1, window: 1h}'), provider: { script } });
     await ask(governed, form);

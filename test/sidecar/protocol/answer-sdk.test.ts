@@ -12,20 +12,20 @@ import * as openai from '../../../sidecar/protocol/openai/answer.ts';
 import type { Answer } from '../../../sidecar/protocol/protocol.ts';
 import { denialOf } from '../../core/denial/denials.ts';
 
-/** A server that refuses the first `refusals` calls and serves the rest. */
-type Refuser = { readonly url: string; readonly arrivalsMs: number[]; close(): Promise<void> };
+/** A server that denies the first `denials` calls and serves the rest. */
+type Denier = { readonly url: string; readonly arrivalsMs: number[]; close(): Promise<void> };
 
-const open: Refuser[] = [];
+const open: Denier[] = [];
 afterEach(async () => {
-  await Promise.all(open.splice(0).map((refuser) => refuser.close()));
+  await Promise.all(open.splice(0).map((denier) => denier.close()));
 });
 
-async function startRefuser(answer: Answer, refusals: number, success: unknown): Promise<Refuser> {
+async function startDenier(answer: Answer, denials: number, success: unknown): Promise<Denier> {
   const arrivalsMs: number[] = [];
   const server: Server = createServer((request, response) => {
     arrivalsMs.push(performance.now());
     request.resume();
-    if (arrivalsMs.length <= refusals) {
+    if (arrivalsMs.length <= denials) {
       response.writeHead(answer.status, Object.fromEntries(answer.headers)).end(answer.body);
     } else {
       response.writeHead(200, { 'content-type': 'application/json' }).end(JSON.stringify(success));
@@ -33,7 +33,7 @@ async function startRefuser(answer: Answer, refusals: number, success: unknown):
   });
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
   const { port } = server.address() as AddressInfo; // listens on TCP, so never a path or null
-  const refuser: Refuser = {
+  const denier: Denier = {
     url: `http://127.0.0.1:${port}`,
     arrivalsMs,
     close: () =>
@@ -42,8 +42,8 @@ async function startRefuser(answer: Answer, refusals: number, success: unknown):
         server.closeAllConnections();
       }),
   };
-  open.push(refuser);
-  return refuser;
+  open.push(denier);
+  return denier;
 }
 
 const SDKS = {
@@ -74,17 +74,17 @@ const CONTEXT = {
   attempt: 1,
 };
 
-async function callRefused(sdk: keyof typeof SDKS, answer: Answer, refusals: number) {
+async function callDenied(sdk: keyof typeof SDKS, answer: Answer, denials: number) {
   const { call, success } = SDKS[sdk];
-  const refuser = await startRefuser(answer, refusals, success);
-  const outcome: unknown = await call(refuser.url).then(
+  const denier = await startDenier(answer, denials, success);
+  const outcome: unknown = await call(denier.url).then(
     () => 'served',
     (error: unknown) => error,
   );
-  const [first, second] = refuser.arrivalsMs;
+  const [first, second] = denier.arrivalsMs;
   return {
     outcome,
-    calls: refuser.arrivalsMs.length,
+    calls: denier.arrivalsMs.length,
     waitedMs: (second ?? Number.NaN) - (first ?? Number.NaN),
   };
 }
@@ -102,7 +102,7 @@ describe.each(['openai', 'anthropic'] as const)('the %s SDK', (sdk) => {
     ['UNAUTHENTICATED', 'IDENTITY_INVALID', errors.AuthenticationError],
   ])('calls once for %s and shows its own error with our text', async (denyClass, reason, errorClass) => {
     const answer = toDenialResponse(denialOf(denyClass, reason, 1), CONTEXT);
-    const { outcome, calls } = await callRefused(sdk, answer, Number.POSITIVE_INFINITY);
+    const { outcome, calls } = await callDenied(sdk, answer, Number.POSITIVE_INFINITY);
     expect(calls).toBe(1);
     expect(outcome).toBeInstanceOf(errorClass);
     expect(outcome).toMatchObject({ status: answer.status, requestID: CONTEXT.decisionId });
@@ -115,7 +115,7 @@ describe.each(['openai', 'anthropic'] as const)('the %s SDK', (sdk) => {
       { ...denialOf('THROTTLED', 'TOKEN_RATE_EXCEEDED', 1), waitMs: 1100 },
       CONTEXT,
     );
-    const { outcome, calls, waitedMs } = await callRefused(sdk, answer, 1);
+    const { outcome, calls, waitedMs } = await callDenied(sdk, answer, 1);
     expect([outcome, calls]).toEqual(['served', 2]);
     expect(waitedMs).toBeGreaterThanOrEqual(1099);
     expect(waitedMs).toBeLessThan(2000);
@@ -126,7 +126,7 @@ describe.each(['openai', 'anthropic'] as const)('the %s SDK', (sdk) => {
       { ...denialOf('THROTTLED', 'TOKEN_RATE_EXCEEDED', 1), waitMs: 50 },
       CONTEXT,
     );
-    const { outcome, calls } = await callRefused(sdk, answer, Number.POSITIVE_INFINITY);
+    const { outcome, calls } = await callDenied(sdk, answer, Number.POSITIVE_INFINITY);
     expect(calls).toBe(3);
     expect(outcome).toBeInstanceOf(errors.RateLimitError);
   });
@@ -136,14 +136,14 @@ describe.each(['openai', 'anthropic'] as const)('the %s SDK', (sdk) => {
       { ...denialOf('UNAVAILABLE', 'POLICIES_MISSING', 0), waitMs: 0 },
       CONTEXT,
     );
-    const { outcome, calls, waitedMs } = await callRefused(sdk, answer, 1);
+    const { outcome, calls, waitedMs } = await callDenied(sdk, answer, 1);
     expect([outcome, calls]).toEqual(['served', 2]);
     expect(waitedMs).toBeGreaterThanOrEqual(999);
   });
 
   it('repeats UPSTREAM_FAILED at its own pace and is then served', async () => {
     const answer = toDenialResponse(denialOf('UPSTREAM_FAILED', 'UPSTREAM_UNREACHABLE', 0), CONTEXT);
-    const { outcome, calls } = await callRefused(sdk, answer, 1);
+    const { outcome, calls } = await callDenied(sdk, answer, 1);
     expect([outcome, calls]).toEqual(['served', 2]);
   });
 });

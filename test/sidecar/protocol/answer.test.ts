@@ -107,7 +107,7 @@ describe.each(NAMES)('toAnswer of %s', (name) => {
     expectGolden(import.meta.url, `answers-${name}.txt`, toTranscript(name));
   });
 
-  it('is of valid headers and a JSON body of at most 2 KiB whatever the refusal holds', () => {
+  it('is of valid headers and a JSON body of at most 2 KiB whatever the denial holds', () => {
     fc.assert(
       fc.property(anyDenial, (denial) => {
         const answer = toDenialResponse(denial, CONTEXT);
@@ -148,7 +148,7 @@ describe.each(NAMES)('toAnswer of %s', (name) => {
     }
   });
 
-  it('reads nothing of a refusal but what the contract lists', () => {
+  it('reads nothing of a denial but what the contract lists', () => {
     const canary = 'CANARY-prompt-or-key';
     const violation = {
       ...sampleViolation(),
@@ -195,7 +195,7 @@ describe.each(NAMES)('toAnswer of %s', (name) => {
   });
 });
 
-describe('the headers of every refusal', () => {
+describe('the headers of every denial', () => {
   const anyDialect = fc.constantFrom(...NAMES);
 
   it('say whose decision it is and why, and forbid storing it', () => {
@@ -251,7 +251,7 @@ describe('the headers of every refusal', () => {
     expect(headers['ratelimit-policy']).toBe('"code-review/output";q=50000;qu="flyball:output_tokens";w=60');
   });
 
-  it('tell the time of a reset for the binding limit only', () => {
+  it('give the time of a reset for the binding limit only', () => {
     const headers = headersOf(
       http.toDenialResponse(denialOf('THROTTLED', 'TOKEN_RATE_EXCEEDED', 3), CONTEXT),
     );

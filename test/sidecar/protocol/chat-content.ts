@@ -1,4 +1,4 @@
-// Messages for property tests: what agents send to either API, and fields that nobody knows.
+// Messages for property tests: what agents send to either API, and unknown fields.
 
 import fc from 'fast-check';
 

@@ -33,7 +33,7 @@ async function denied(limit: string, path: string, client: string): Promise<Deni
 }
 
 describe('a denial that a client would show without our text', () => {
-  it('tells Codex what its limit is and when it ends, in the fields that it reads', async () => {
+  it('shows Codex what its limit is and when it ends, in the fields that it reads', async () => {
     const { status, headers, error } = await denied(HOURLY, '/openai/v1/responses', CODEX);
     expect([status, error.type, error.code]).toEqual([429, 'usage_limit_reached', 'insufficient_quota']);
     expect(headers.get('x-codex-promo-message')).toBe(
@@ -43,14 +43,14 @@ describe('a denial that a client would show without our text', () => {
     expect(Math.abs(inSeconds - Number(headers.get('retry-after')))).toBeLessThan(60);
   });
 
-  it('tells Claude Code by 429 that a call is too large', async () => {
+  it('shows Claude Code by 429 that a call is too large', async () => {
     const { status, headers, error } = await denied(SMALL, '/anthropic/v1/messages', CLAUDE_CODE);
     expect([status, error.type]).toEqual([429, 'billing_error']);
     expect(headers.get('x-should-retry')).toBe('false');
     expect(error.message).toContain('The call is too large for test/small');
   });
 
-  it('tells Claude Code behind a gateway that the limit is its own', async () => {
+  it('shows Claude Code behind a gateway that the limit is its own', async () => {
     const { status, headers, error } = await denied(HOURLY, '/anthropic/v1/messages', CLAUDE_CODE);
     expect([status, error.type]).toEqual([429, 'rate_limit_error']);
     expect(headers.get('anthropic-ratelimit-unified-status')).toBe('rejected');

@@ -8,7 +8,7 @@ import { injectionSettings } from '../../operator/inject/settings.ts';
 import { type Governed, policyOf, startGoverned } from '../governed.ts';
 import { parrot } from './parrot/protocol.ts';
 
-/** All that the code is told of it. */
+/** All that the code knows of it. */
 const PARROT: Provider = {
   ...OTHER_SERVICE,
   name: 'parrot',

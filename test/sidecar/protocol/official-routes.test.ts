@@ -1,5 +1,5 @@
-// Every route that the official SDKs know, and what it is here. A new version of an SDK may bring new ones: whoever updates it decides
-// what they cost, and `REWRITE=1` writes that down.
+// Every route that the official SDKs know, and what it is here. A new version of an SDK may bring new ones: the author
+// of the update decides what they cost, and `REWRITE=1` writes that down.
 
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';

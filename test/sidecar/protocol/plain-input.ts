@@ -1,4 +1,4 @@
-// The dumb twin of the input's features: JSON.parse, then a walk over the values.
+// The reference model of the input's features: JSON.parse, then a walk over the values.
 
 import fc from 'fast-check';
 import type { InputFeatures } from '../../../core/estimate/features.ts';

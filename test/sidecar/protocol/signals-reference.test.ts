@@ -25,7 +25,7 @@ describe('renderSignalsPage', () => {
     expect(renderSignalsPage(stale)).toBe(before);
   });
 
-  it('refuses a page that lost a section', () => {
+  it('rejects a page that lost a section', () => {
     expect(() => renderSignalsPage(page.replace('<!-- generated:reasons -->', ''))).toThrow(
       'generated:reasons',
     );

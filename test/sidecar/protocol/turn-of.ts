@@ -5,7 +5,7 @@ import type { TurnDialect } from '../../../sidecar/protocol/turns/turn-dialect.t
 import { type ReadTurn, readTurnInSteps } from '../../../sidecar/protocol/turns/turn-reader.ts';
 import { ENDPOINTS, outlined } from './outlined.ts';
 
-/** Without `stepBytes` the body has no outline. Throws where the endpoint refuses it. */
+/** Without `stepBytes` the body has no outline. Throws where the endpoint rejects it. */
 export function turnSteps(
   body: Buffer,
   dialect: TurnDialect,

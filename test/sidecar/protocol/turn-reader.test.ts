@@ -20,7 +20,7 @@ describe.each(['anthropic', 'chat', 'responses', 'gemini'] as const)('a history 
     expect(read([])?.news).toEqual([]);
   });
 
-  it('tells arguments, results, failures and tasks apart', () => {
+  it('distinguishes arguments, results, failures and tasks', () => {
     const [news] = read([POLL])?.news ?? [];
     expect(read([{ ...POLL, args: { pid: 8 } }])?.news[0]?.call).not.toBe(news?.call);
     expect(read([{ ...POLL, result: 'done' }])?.news[0]?.shape).not.toBe(news?.shape);

@@ -120,7 +120,7 @@ it.each([
   [undefined, 'create the Secret llm with the entry openai in the namespace of the pod'],
   ['', 'the entry openai of the Secret llm must hold the key alone'],
   ['sk-one\r\nx-other: sk-two', 'the entry openai of the Secret llm must hold the key alone'],
-])('with the entry %j nothing is sent or charged, and agent and log are told the fix', async (text, fix) => {
+])('with the entry %j nothing is sent or charged, and agent and log get the fix', async (text, fix) => {
   const { governed, chat, folder, accounts, logged } = await start();
   if (text === undefined) rmSync(folder.pathOf('llm/openai'));
   else folder.write('llm/openai', text);

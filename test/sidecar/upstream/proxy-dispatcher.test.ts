@@ -3,7 +3,7 @@ import { createProxyDispatcher, type UpstreamProxy } from '../../../sidecar/upst
 import { createScriptedUpstream, type ScriptedUpstream } from '../http-proxy/scripted-upstream.ts';
 import { OK, POOL_OPTIONS, send } from '../http1/transfers.ts';
 
-/** It is the upstream and the proxy: the request line tells as which it was asked. */
+/** It is the upstream and the proxy: the request line shows as which it was asked. */
 let server: ScriptedUpstream;
 beforeEach(async () => {
   server = await createScriptedUpstream();

@@ -26,7 +26,7 @@ describe('an upstream', () => {
   it.each([
     ['oai', 'https://api.openai.com/v1', 'name it openai'],
     ['claude', 'https://api.anthropic.com', 'name it anthropic'],
-  ])('%s that is a provider under another name is refused, since its tokens would not be counted', async (name, url, text) => {
+  ])('%s that is a provider under another name is rejected, since its tokens would not be counted', async (name, url, text) => {
     const start = startGoverned({
       policies: POLICIES,
       settings: { upstreams: new Map([[name, new URL(url)]]) },
@@ -86,7 +86,7 @@ describe('an upstream', () => {
   it.each([
     'https://far.example',
     'http://far.example',
-  ])('behind a proxy that wants a password is refused with what to write: %s', async (address) => {
+  ])('behind a proxy that wants a password is rejected with what to write: %s', async (address) => {
     const proxy = createProxy((_request, response) => response.writeHead(407).end());
     proxy.on('connect', (_request, socket) => socket.end('HTTP/1.1 407 Login\r\n\r\n'));
     await new Promise<void>((resolve) => proxy.listen(0, '127.0.0.1', resolve));

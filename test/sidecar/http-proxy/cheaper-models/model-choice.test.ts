@@ -250,7 +250,7 @@ describe('a call under a budget with cheaper models', () => {
   });
 });
 
-it('a call that is ahead of the pace gets a model that is not, or is told that it is the pace', async () => {
+it('a call that is ahead of the pace gets a model that is not, or a denial that names the pace', async () => {
   const day = `period: Day, timeZone: "${middayZone()}", pace: {headStartPercent: 10}`;
   const governed = await start([budgetOf([entry(90, OPUS, HAIKU)], 'reserve: Strict', day)], {
     settings: { strictCaps: 'keep' },

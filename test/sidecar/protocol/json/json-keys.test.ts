@@ -41,9 +41,9 @@ describe('a key', () => {
       );
     fc.assert(
       fc.property(fc.oneof(fc.string(), near), (key) => {
-        const twin = NAMES.indexOf(key as (typeof NAMES)[number]); // Any text may be looked for.
+        const reference = NAMES.indexOf(key as (typeof NAMES)[number]); // Any text may be looked for.
         const found = find(JSON.stringify(key).slice(1, -1));
-        expect(found === LOOK_ALIKE ? NO_KEY : found).toBe(twin);
+        expect(found === LOOK_ALIKE ? NO_KEY : found).toBe(reference);
       }),
     );
   });

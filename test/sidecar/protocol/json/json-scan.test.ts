@@ -30,7 +30,7 @@ describe('stepping over a document', () => {
     );
   });
 
-  it('refuses whatever JSON.parse refuses, but for what is inside strings', () => {
+  it('rejects whatever JSON.parse rejects, but for what is inside strings', () => {
     const edit = fc.record({
       at: fc.nat(),
       removed: fc.nat(2),
@@ -110,7 +110,7 @@ describe('stepping over a document', () => {
     ['a bracket too many', '[]]'],
     ['a NUL byte', '[\0]'],
     ['UTF-16', Buffer.from('{"a":1}', 'utf16le').toString('latin1')],
-  ])('refuses %s', (_name, text) => {
+  ])('rejects %s', (_name, text) => {
     expect(isWellFormed(Buffer.from(text, 'latin1'))).toBe(false);
   });
 

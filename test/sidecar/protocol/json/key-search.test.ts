@@ -5,7 +5,7 @@ import { KeySearch } from '../../../../sidecar/protocol/json/key-search.ts';
 const KEY = /"usage"[ \n\r\t]*(?::|$)/g;
 
 /** All offsets of the key in a text that ends where the searched part ends. */
-function twinOf(text: string): number[] {
+function referenceOf(text: string): number[] {
   return [...text.matchAll(KEY)].map(({ index }) => index);
 }
 
@@ -23,7 +23,7 @@ describe('a search for a key', () => {
       fc.property(eventText, eventText, eventText, (before, text, behind) => {
         const bytes = Buffer.from(before + text + behind);
         const [start, end] = [before.length, before.length + text.length];
-        const places = twinOf(text);
+        const places = referenceOf(text);
         expect(search.find(bytes, start, end)).toBe(places.length === 0 ? -1 : start + (places[0] ?? 0));
         expect(search.findLast(bytes, start, end)).toBe(
           places.length === 0 ? -1 : start + (places.at(-1) ?? 0),

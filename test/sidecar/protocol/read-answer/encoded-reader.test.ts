@@ -137,7 +137,7 @@ describe('vectors that cannot be decoded', () => {
   });
 });
 
-describe('an answer in a coding that nobody reads', () => {
+describe('an answer in an unsupported coding', () => {
   it.each([
     'compress',
     'gzip, br',

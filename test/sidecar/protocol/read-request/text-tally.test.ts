@@ -38,10 +38,10 @@ describe('a string', () => {
   it('of up to 256 bytes has its digits and non-ASCII bytes counted exactly', () => {
     fc.assert(
       fc.property(fc.string({ unit: fc.constantFrom(...'ab 12{é蒸'), maxLength: 80 }), (string) => {
-        const twin = Buffer.from(string);
+        const reference = Buffer.from(string);
         const { digitBytes, nonAsciiBytes } = tally(string);
-        expect(digitBytes).toBe(twin.filter((byte) => byte >= 0x30 && byte <= 0x39).length);
-        expect(nonAsciiBytes).toBe(twin.filter((byte) => byte >= 0x80).length);
+        expect(digitBytes).toBe(reference.filter((byte) => byte >= 0x30 && byte <= 0x39).length);
+        expect(nonAsciiBytes).toBe(reference.filter((byte) => byte >= 0x80).length);
       }),
     );
   });
@@ -61,7 +61,7 @@ describe('a string', () => {
     ['prose in short lines', PROSE.repeat(3).replaceAll(/(\w+) /g, '$1\\n'), [1, 0, 0]],
     ['half prose and half code', PROSE.repeat(40) + CODE.repeat(60), [0.48, 0.52, 0]],
     ['a third Chinese', PROSE.repeat(20) + CJK.repeat(30), [0.66, 0, 0.34]],
-  ])('is told apart: %s', (_name, text, expected) => {
+  ])('is distinguished: %s', (_name, text, expected) => {
     const got = shares(tally(text));
     expected.forEach((share, place) => {
       expect(got[place]).toBeGreaterThan(share - 0.1);

@@ -31,8 +31,8 @@ const messagesRequest = fc.record(
 );
 type MessagesRequest = typeof messagesRequest extends fc.Arbitrary<infer Value> ? Value : never;
 
-/** The dumb twin: the whole document as values, each field by its name. */
-function twinOf(request: MessagesRequest) {
+/** The reference model: the whole document as values, each field by its name. */
+function referenceOf(request: MessagesRequest) {
   const contents = [...(request.messages ?? []), request.system ?? null].map(countContent);
   const schemas = [request.tools, request.output_config].filter(
     (each) => each !== undefined && each !== null,
@@ -75,7 +75,7 @@ describe('a messages request', () => {
           parseRequest(bytes),
         );
         expect({ model, stream, maxOutputTokens, user, session, input: toPlainInput(features) }).toEqual(
-          twinOf(request),
+          referenceOf(request),
         );
         expect([body === bytes, usageSplice]).toEqual([true, undefined]);
       }),

@@ -60,7 +60,7 @@ describe('the use of generated content', () => {
     });
   });
 
-  it('has the output that only the total tells', () => {
+  it('has the output that only the total reports', () => {
     const { usage } = readPlain(chunk('hello', { promptTokenCount: 10, totalTokenCount: 25 }));
     expect(usage).toMatchObject({ inputTokens: 10, outputTokens: 15 });
   });

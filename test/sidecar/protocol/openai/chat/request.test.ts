@@ -47,8 +47,8 @@ const chatRequest = fc.record(
 );
 type ChatRequest = typeof chatRequest extends fc.Arbitrary<infer Value> ? Value : never;
 
-/** The dumb twin: the whole document as values, each field by its name. */
-function twinOf(request: ChatRequest) {
+/** The reference model: the whole document as values, each field by its name. */
+function referenceOf(request: ChatRequest) {
   const caps = [request.max_tokens, request.max_completion_tokens].filter((each) => typeof each === 'number');
   const choices = Math.max(1, request.n ?? 1, request.best_of ?? 1);
   const contents = [
@@ -81,7 +81,7 @@ describe('a chat completions request', () => {
       fc.property(reorder(chatRequest), (request) => {
         const { model, stream, maxOutputTokens, user, session, features } = parse(JSON.stringify(request));
         expect({ model, stream, maxOutputTokens, user, session, input: toPlainInput(features) }).toEqual(
-          twinOf(request),
+          referenceOf(request),
         );
       }),
       { numRuns: 1_000 },

@@ -26,8 +26,8 @@ function dataOf(event: string): Record<string, unknown> {
   return data === undefined ? {} : JSON.parse(data);
 }
 
-/** The dumb twin: every event parsed; what a caller who did not ask for usage should get. */
-function twinOf(text: string): { readonly out: string; readonly usage: unknown } {
+/** The reference model: every event parsed; what a caller who did not ask for usage should get. */
+function referenceOf(text: string): { readonly out: string; readonly usage: unknown } {
   const events = eventsOf(text);
   const isExtra = (event: string) => {
     const { choices, usage, text: other } = dataOf(event);
@@ -80,7 +80,7 @@ describe.each(FIXTURES)('the stream %s', (name, usage, written, hasExtra) => {
   });
 
   it('loses the event that we asked for, and nothing else, wherever it is cut', () => {
-    const { out } = twinOf(text);
+    const { out } = referenceOf(text);
     expect(out !== text).toBe(hasExtra);
     for (const chunks of everyCut(bytes)) {
       expect(readThrough(reader(true), chunks)).toEqual({ ...expected, out });
@@ -90,7 +90,7 @@ describe.each(FIXTURES)('the stream %s', (name, usage, written, hasExtra) => {
   it('may end its lines in CRLF or CR', () => {
     for (const end of ['\r\n', '\r']) {
       const other = Buffer.from(text.replaceAll('\n', end), 'latin1');
-      const { out } = twinOf(text);
+      const { out } = referenceOf(text);
       for (const chunks of everyCut(other)) {
         expect(readThrough(reader(true), chunks)).toEqual({ ...expected, out: out.replaceAll('\n', end) });
       }
@@ -102,7 +102,7 @@ const EXTRA = 'data: {"id":"x","choices":[],"usage":{"prompt_tokens":2,"completi
 const CONTENT = 'data: {"id":"x","choices":[{"index":0,"delta":{"content":"hi"}}],"usage":null}\n\n';
 
 describe('the event that we asked for', () => {
-  it('is told from all others as by parsing each event, however the stream is cut', () => {
+  it('is distinguished from all others as by parsing each event, however the stream is cut', () => {
     const choices = fc.constantFrom(
       '[]',
       '[ ]',
@@ -141,7 +141,7 @@ describe('the event that we asked for', () => {
     fc.assert(
       fc.property(cutStream, ({ bytes, chunks }) => {
         const text = bytes.toString('latin1');
-        const { out } = twinOf(text.replaceAll('data: broken', 'ignored: '));
+        const { out } = referenceOf(text.replaceAll('data: broken', 'ignored: '));
         const expected = out.replaceAll('ignored: ', 'data: broken');
         const whole = readThrough(reader(true), [bytes]);
         expect(whole.out).toBe(expected);

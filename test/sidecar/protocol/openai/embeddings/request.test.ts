@@ -12,8 +12,8 @@ function parse(request: object): ModelFacts {
 const tokens = fc.array(fc.nat(200_000), { maxLength: 8 });
 const input = fc.oneof(text, fc.array(text, { maxLength: 4 }), tokens, fc.array(tokens, { maxLength: 4 }));
 
-/** The dumb twin: texts and tokens of the values. */
-function twinOf(given: string | readonly (string | number | readonly number[])[]) {
+/** The reference model: texts and tokens of the values. */
+function referenceOf(given: string | readonly (string | number | readonly number[])[]) {
   const texts: readonly unknown[] = typeof given === 'string' ? [given] : given;
   const isOneText = texts.some((each) => typeof each === 'number');
   return {
@@ -29,7 +29,7 @@ describe('an embeddings request', () => {
       fc.property(input, (given) => {
         const { features, maxOutputTokens, stream, background } = parse({ input: given, model: 'm' });
         const { textBytes, messages } = toPlainInput(features);
-        expect({ textBytes, messages, tokens: features.tokens ?? 0 }).toEqual(twinOf(given));
+        expect({ textBytes, messages, tokens: features.tokens ?? 0 }).toEqual(referenceOf(given));
         expect({ maxOutputTokens, stream, background }).toEqual({
           maxOutputTokens: 0,
           stream: false,

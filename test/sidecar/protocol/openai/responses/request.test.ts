@@ -53,8 +53,8 @@ function modelOf({ model, prompt }: ResponsesRequest): string {
   return model || (prompt ? 'unreadable' : '');
 }
 
-/** The dumb twin: the whole document as values, each field by its name. */
-function twinOf(request: ResponsesRequest) {
+/** The reference model: the whole document as values, each field by its name. */
+function referenceOf(request: ResponsesRequest) {
   const { conversation, previous_response_id: previous, prompt, input, instructions } = request;
   const items = Array.isArray(input) ? input : [];
   const conversationId = (typeof conversation === 'object' ? conversation?.id : conversation) || undefined;
@@ -89,7 +89,9 @@ describe('a responses request', () => {
           JSON.stringify(request),
         );
         const input = toPlainInput(features);
-        expect({ model, stream, background, maxOutputTokens, user, session, input }).toEqual(twinOf(request));
+        expect({ model, stream, background, maxOutputTokens, user, session, input }).toEqual(
+          referenceOf(request),
+        );
       }),
       { numRuns: 1_000 },
     );
