@@ -1,11 +1,12 @@
-// What an allowed request is forwarded with: its output cap, the question for usage, and the reader of its answer.
+// Prepares an allowed request for forwarding: applies the output cap, requests usage in a stream, and chooses the
+// reader of the answer.
 
 import { METERED_UNITS } from '../../core/call/unit.ts';
 import type { AllowedCall } from '../call/allowed-call.ts';
 import { CLIENT_LIMITS } from '../identity/header-roles.ts';
 import type { Splice } from '../protocol/json/body-splice.ts';
 import type { Upstream } from '../upstream/upstream.ts';
-import { silenceMs } from './caller.ts';
+import { idleTimeoutMs } from './caller.ts';
 import { restoreKey } from './client-limits.ts';
 import { ForwardedCall } from './forwarded-call.ts';
 import { Forwarding } from './forwarding.ts';
@@ -15,11 +16,11 @@ import type { ProxyContext } from './proxy-context.ts';
 import type { AllowedRequest, KnownFacts, MeteredRequest } from './read-request.ts';
 import { askingForUsage, toUpstreamRequest } from './upstream-request.ts';
 
-/** Nothing is sent before it is started. */
+/** Creates the forwarding of an allowed request. Nothing is sent until its `start` is called. */
 export function createForwarding(
   context: ProxyContext,
   { messages, upstream, target, headers, trace }: ProxiedRequest,
-  { read, calls, result, toAnswer }: AllowedRequest,
+  { read, calls, result, toDenialResponse }: AllowedRequest,
 ): Forwarding {
   const { facts, endpoint, job } = read;
   const { allowed, decisionId } = result;
@@ -31,7 +32,7 @@ export function createForwarding(
     headers: isTraced ? withForwarded(headers, trace.passOn(decisionId, headers.forwarded)) : headers,
     body: facts.body,
     splices: cap?.splices ?? [],
-    silenceMs: silenceMs(upstream.service, headers.single),
+    idleTimeoutMs: idleTimeoutMs(upstream.service, headers.single),
   };
   const request = toUpstreamRequest(messages, upstream, target, sent);
   const splice = needsUsage(context, upstream, allowed) ? facts.usageSplice : undefined;
@@ -42,7 +43,7 @@ export function createForwarding(
     request,
     toAskingRequest: splice && (() => askingForUsage(request, sent, splice)),
     decisionId,
-    // One for each, in their order.
+    // `allowed` and `calls` have the same order.
     calls: allowed.map(
       (call, at) => new ForwardedCall(call, (calls[at] as MeteredRequest).meters, cap?.mostTokens),
     ),
@@ -54,27 +55,30 @@ export function createForwarding(
       const reader = endpoint?.createUsageReader({ stream: facts.stream, usageSpliced }, head);
       return reader === undefined || job === undefined ? reader : context.jobs.watch(job, reader);
     },
-    toAnswer,
+    toDenialResponse,
   });
 }
 
-/** Whether a limit counts what only the usage of a stream tells, and the upstream is known to tell it or not known. */
+/**
+ * Whether a stream must report its usage: a limit counts tokens or dollars, and the upstream has not rejected that
+ * option before.
+ */
 export function needsUsage(
   context: ProxyContext,
   upstream: Upstream,
   allowed: readonly AllowedCall[],
 ): boolean {
-  if (context.usageRefusers.has(upstream)) return false;
+  if (context.usageRejectedBy.has(upstream)) return false;
   return allowed.some(({ chain }) =>
     (chain.whole ?? chain).rules.some(({ unit }) => METERED_UNITS.has(unit)),
   );
 }
 
-/** The cap that a strict limit left the model call of a request. */
+/** The output cap that a strict limit imposes on the model call of a request. */
 type SentOutputCap = {
-  /** As the body says it, for each answer. */
+  /** The cap for each answer, as it is written into the body. */
   readonly tokens: number;
-  /** Of all answers. */
+  /** The cap for all answers together. */
   readonly mostTokens: number;
   readonly splices: readonly Splice[];
 };

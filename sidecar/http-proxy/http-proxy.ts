@@ -1,4 +1,5 @@
-// The HTTP port of the sidecar: base URLs for the providers, upstreams by name, and the agent's own view.
+// The sidecar's HTTP port, where every HTTP call enters. It serves the providers' base URLs, named upstreams and the
+// sidecar's own endpoints. Each request to an upstream becomes an `Exchange` (exchange.ts).
 
 import { UNKNOWN } from '../../core/call/call.ts';
 import { rememberLast } from '../../core/common/remember-last.ts';
@@ -25,13 +26,13 @@ import { type OwnTarget, parseTarget, type UpstreamTarget } from '../upstream/ta
 import type { Upstream } from '../upstream/upstream.ts';
 import { BackgroundJobs } from './background-jobs.ts';
 import { identify, NO_CONTENT } from './caller.ts';
-import { dialectOf } from './dialect.ts';
+import { denialFormatOf } from './dialect.ts';
 import { Exchange } from './exchange.ts';
 import { HeldBodies, maxHeldBytes } from './held-bodies.ts';
 import { unknownRoute, upgradeNotForwarded } from './http-denials.ts';
 import type { Cancellation } from './mcp-ending.ts';
-import { answerOwn } from './own-routes.ts';
-import { answerPerson } from './person-routes.ts';
+import { serveOwnRoute } from './own-routes.ts';
+import { servePersonRoute } from './person-routes.ts';
 import type { ProxyContext } from './proxy-context.ts';
 import { Redirects } from './redirects.ts';
 import { stdioRouteOf } from './stdio-route.ts';
@@ -43,7 +44,7 @@ export type HttpProxyOptions = Omit<
   | 'headerRoles'
   | 'redirects'
   | 'families'
-  | 'usageRefusers'
+  | 'usageRejectedBy'
   | 'warnOfUnreadModel'
   | 'cancel'
   | 'heldBodies'
@@ -51,24 +52,26 @@ export type HttpProxyOptions = Omit<
   readonly log: Pick<Log, 'warn'>;
   readonly providers: readonly Provider[];
   readonly upstreams: ReadonlyMap<string, Upstream>;
-  /** Which names may stand in a path. */
+  /** The agent names that are accepted in a path. */
   readonly roster: AgentRoster;
-  /** Time for the head of a request, and for the whole of it. */
+  /** Timeouts for the head of a request, and for the whole request. */
   readonly headersTimeoutMs: number;
   readonly requestTimeoutMs: number;
 } & OpenedTasks;
 
-/** Time for the last large answers to be read to their end, so that they are settled: they take milliseconds. */
+/**
+ * At shutdown, the time to finish reading large answers so that their calls are settled. It usually takes milliseconds.
+ */
 const READING_MS = 2_000;
 
-/** Time for the ends of tasks to be stored and sent. */
+/** At shutdown, the time to store and send the results of tasks. */
 const LAST_RESPONSES_MS = 1_000;
 
-/** Idle connections of the agent are cheap, and closing one under a request in flight is not. */
+/** Long, because idle connections are cheap, and closing one just as the agent sends a request fails that request. */
 const KEEP_ALIVE_MS = 65_000;
 const MAX_HEADER_BYTES = 16 * 1_024;
 
-/** Time between looks at how much open calls have used so far. */
+/** How often the reservations of open calls are topped up. */
 const TOP_UP_INTERVAL_MS = 1_000;
 
 /** Serves one sidecar's HTTP port. */
@@ -94,7 +97,7 @@ export class HttpProxy {
       heldBodies: new HeldBodies(maxHeldBytes(options.maxBodyBytes)),
       redirects: new Redirects(options.log),
       families: new Families(),
-      usageRefusers: new WeakSet(),
+      usageRejectedBy: new WeakSet(),
       warnOfUnreadModel: (upstream) => this.#warnOfUnreadModel(upstream),
       cancel: (isCancelled) => this.#cancel(isCancelled),
       headerRoles: createHeaderRoles([...options.providers, OTHER_SERVICE]),
@@ -103,7 +106,8 @@ export class HttpProxy {
     this.#server = new HttpServer(
       {
         onRequest: (messages) => this.#onRequest(messages),
-        onFault: (fault, request) => toWholeResponse(this.#answer(malformed(FAULTS[fault]), request)),
+        onFault: (fault, request) =>
+          toWholeResponse(this.#toDenialResponse(malformed(FAULTS[fault]), request)),
       },
       {
         maxHeadBytes: MAX_HEADER_BYTES,
@@ -117,7 +121,7 @@ export class HttpProxy {
     }, TOP_UP_INTERVAL_MS).unref();
   }
 
-  /** Calls in progress: being read, held, or sent and not answered to their end. */
+  /** The number of calls in progress: being read, held, or waiting for the end of their answer. */
   get openCalls(): number {
     return this.#open.size;
   }
@@ -132,13 +136,13 @@ export class HttpProxy {
     return counts;
   }
 
-  /** Ends the calls on their way for which a stop holds. */
+  /** Interrupts the calls in flight that a stop matches. */
   interruptStopped(): void {
     for (const exchange of this.#open.all()) exchange.interruptIfStopped();
     this.#options.tasks.interruptStopped();
   }
 
-  /** From `listen` to `close`. */
+  /** True from `listen` until `close`. */
   get isTakingCalls(): boolean {
     return this.#server.isListening;
   }
@@ -149,21 +153,21 @@ export class HttpProxy {
   }
 
   /**
-   * Takes no new calls, gives open ones `graceMs` to end, then ends them. Held calls are refused at once. Resolves when
-   * every call is settled and every connection closed.
+   * Shuts down gracefully: accepts no new calls, gives open calls `graceMs` to finish, then ends them. Held calls are
+   * denied at once. Resolves when every call is settled and every connection is closed.
    */
   async close(graceMs: number): Promise<void> {
     const closed = this.#server.close();
     this.#options.tasks.drain();
     for (const exchange of this.#open.all()) exchange.stopIfHeld();
     if (this.#open.size > 0) await this.#idle(graceMs);
-    // First, so that they end with the true reason. Who opened them waits for the writes.
+    // Stop tasks first, so that they record the true reason. The code that opened the tasks awaits their writes.
     void this.#options.tasks.stop();
     for (const exchange of this.#open.all()) exchange.stop();
     if (this.#open.size > 0) await this.#idle(READING_MS);
     clearInterval(this.#toppingUp);
     this.#context.jobs.close();
-    // Who waits for a task is answered after its call has ended.
+    // A client that waits for a task gets its response only after the task's call has ended.
     this.#server.finishConnections();
     const breaking = setTimeout(() => this.#server.destroyConnections(), LAST_RESPONSES_MS);
     await closed;
@@ -186,13 +190,13 @@ export class HttpProxy {
     const isSwitch = request.method === 'CONNECT' || (request.upgrade ?? 'h2c').toLowerCase() !== 'h2c';
     if (isSwitch || !this.isTakingCalls) {
       response.keepsAlive = false;
-      this.#refuse(messages, isSwitch ? upgradeNotForwarded(request.upgrade) : stopping(connection.id));
+      this.#deny(messages, isSwitch ? upgradeNotForwarded(request.upgrade) : stopping(connection.id));
       return;
     }
     const isMet = request.expectation === undefined || request.expectation === '100-continue';
     const problem = isMet ? requestProblem(request.fields) : 'The Expect header may only say 100-continue.';
     if (problem === undefined) this.#route(messages);
-    else this.#refuse(messages, malformed(problem));
+    else this.#deny(messages, malformed(problem));
   }
 
   #route(messages: Messages): void {
@@ -201,22 +205,22 @@ export class HttpProxy {
     const stdio = stdioRouteOf(method, parsed);
     const target = stdio?.target ?? parsed;
     if (target.kind === 'invalid') {
-      this.#refuse(messages, malformed(target.problem));
+      this.#deny(messages, malformed(target.problem));
       return;
     }
     const { agent } = target;
-    const stranger = agent && this.#options.roster.problemOf(agent);
-    if (stranger !== undefined) {
-      this.#refuse(messages, identityInvalid(stranger));
+    const rosterProblem = agent && this.#options.roster.problemOf(agent);
+    if (rosterProblem !== undefined) {
+      this.#deny(messages, identityInvalid(rosterProblem));
       return;
     }
     if (target.kind === 'own') {
-      this.#answerOwn(messages, target);
+      this.#serveOwn(messages, target);
       return;
     }
     const upstream = stdio?.upstream ?? this.#options.upstreams.get(target.address);
     if (upstream === undefined) {
-      this.#refuse(messages, unknownRoute(UNKNOWN_UPSTREAM), agent);
+      this.#deny(messages, unknownRoute(UNKNOWN_UPSTREAM), agent);
       return;
     }
     if (agent !== undefined) this.#options.roster.take(agent);
@@ -224,11 +228,12 @@ export class HttpProxy {
     else this.#taskRouter.route(messages, target, (call) => this.#start(call, target, upstream));
   }
 
-  #answerOwn(messages: Messages, target: OwnTarget): void {
+  #serveOwn(messages: Messages, target: OwnTarget): void {
     const { person } = this.#options;
-    if (person !== undefined && answerPerson(person, messages)) return;
+    if (person !== undefined && servePersonRoute(person, messages)) return;
     if (target.path.startsWith(TASKS_PATH)) this.#taskRouter.answer(messages, target);
-    else answerOwn(this.#options, messages, target, (reason) => this.#refuse(messages, reason, target.agent));
+    else
+      serveOwnRoute(this.#options, messages, target, (reason) => this.#deny(messages, reason, target.agent));
   }
 
   #start(messages: Messages, target: UpstreamTarget, upstream: Upstream): Exchange {
@@ -245,7 +250,7 @@ export class HttpProxy {
   }
 
   #cancel(isCancelled: Cancellation): void {
-    // Held calls first: the end of another would give them its slot.
+    // Cancel held calls first. Otherwise a cancelled running call would give them its slot.
     const open = this.#open.all();
     for (const exchange of [...open.filter(({ isHeld }) => isHeld), ...open]) exchange.cancelIf(isCancelled);
   }
@@ -255,17 +260,23 @@ export class HttpProxy {
     if (this.#open.size === 0) this.#onIdle?.();
   }
 
-  #refuse({ request, response }: Messages, reason: Denial, agent?: string): void {
-    sendAnswer(response, this.#answer(reason, request, agent));
+  #deny({ request, response }: Messages, reason: Denial, agent?: string): void {
+    sendAnswer(response, this.#toDenialResponse(reason, request, agent));
   }
 
-  /** The answer to what never became a call of an agent. It is a decision all the same, with an id and a line. */
-  #answer(reason: Denial, request: RequestHead | undefined, agent?: string): Answer {
+  /**
+   * Denies a request that never became an exchange. The denial still gets a decision id and a line in the decision log.
+   */
+  #toDenialResponse(reason: Denial, request: RequestHead | undefined, agent?: string): Answer {
     const { clock } = this.#context;
     const call = identify(this.#context, NO_HEADERS, { ...NO_TARGET, agent }, NO_CONTENT);
     const { decisionId } = deny(this.#context, { call, denial: reason });
-    const toAnswer = dialectOf(this.#options.upstreams, request?.method ?? '', request?.target ?? '');
-    return toAnswer(reason, { decisionId, wallClockMs: clock.wallMs(), attempt: 1 });
+    const toDenialResponse = denialFormatOf(
+      this.#options.upstreams,
+      request?.method ?? '',
+      request?.target ?? '',
+    );
+    return toDenialResponse(reason, { decisionId, wallClockMs: clock.wallMs(), attempt: 1 });
   }
 }
 
@@ -275,7 +286,7 @@ const NO_TARGET = { upstream: UNKNOWN, service: OTHER_SERVICE, method: '', path:
 const UNKNOWN_UPSTREAM = 'There is no upstream of this name; add it with --upstream NAME=URL.';
 
 const UNREAD_MODEL =
-  'rules on tools do not hold for the answers of this upstream: if it serves models, name it openai, anthropic or gemini';
+  'rules on tools do not apply to the answers of this upstream: if it serves models, name it openai, anthropic or gemini';
 
 const FAULTS: Readonly<Record<RequestFault, string>> = {
   malformed: 'The request is not well-formed HTTP/1.1.',

@@ -1,9 +1,9 @@
-// The routes of `flyball mcp`, which runs a stdio server and has its messages decided here. They take the way of MCP over HTTP, to an
-// upstream that stands in for the server.
+// The routes for `flyball mcp`, which wraps a stdio server and has its messages decided here. The messages are handled
+// like MCP over HTTP, with a stand-in upstream for the server.
 //
-// - POST /v1/mcp/NAME/request, a message of the client: 202 allows it, and its calls run until the caller closes the response. Any
-//   other response is the answer.
-// - POST /v1/mcp/NAME/response, a message of the server: comes back as the client is to get it.
+// - POST /v1/mcp/NAME/request takes a client message. 202 allows it, and its calls run until the wrapper closes the
+//   response. Any other response is the reply for the client.
+// - POST /v1/mcp/NAME/response takes a server message, and returns it as the client should get it.
 
 import { NAME } from '../../runtime/name-parsers.ts';
 import { NO_BYTES } from '../http1/body-piece.ts';
@@ -12,8 +12,8 @@ import { NO_FIELDS } from '../http1/fields.ts';
 import { IncomingBody } from '../http1/incoming-body.ts';
 import { McpEndpoints } from '../protocol/mcp/endpoints.ts';
 import { OTHER_SERVICE } from '../protocol/providers.ts';
+import type { RequestTarget, UpstreamTarget } from '../upstream/target.ts';
 import type { Upstream } from '../upstream/upstream.ts';
-import type { Target, UpstreamTarget } from '../upstream/target.ts';
 
 const ROUTE = /^\/v1\/mcp\/([^/]+)\/(request|response)$/;
 
@@ -29,7 +29,7 @@ const STAND_IN: Omit<Upstream, 'name' | 'dispatcher'> = {
 };
 
 const KEEP_OPEN = createDispatcher((body, handler) => {
-  // A caller that is not read any more could leave unnoticed.
+  // Keep reading the body. Otherwise a disconnect could go unnoticed.
   if (body instanceof IncomingBody) body.watch(() => body.take());
   handler.onHead({ status: 202, reason: 'Accepted', fields: ['content-type', 'text/event-stream'] });
 });
@@ -40,10 +40,10 @@ const ECHO = createDispatcher((body, handler) => {
   handler.onEnd(isRead ? body : NO_BYTES, NO_FIELDS);
 });
 
-/** Where a request to one of these routes goes; undefined for any other. */
+/** The target and upstream of a request to one of these routes; undefined for any other request. */
 export function stdioRouteOf(
   method: string,
-  target: Target,
+  target: RequestTarget,
 ): { readonly target: UpstreamTarget; readonly upstream: Upstream } | undefined {
   if (target.kind !== 'own' || method !== 'POST') return undefined;
   const [, name = '', side] = ROUTE.exec(target.path) ?? [];

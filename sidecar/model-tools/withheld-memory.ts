@@ -1,8 +1,8 @@
-// What later requests need of the calls that were withheld.
+// Remembers withheld tool calls, so that later requests can restore them in the history.
 
 import { hash } from 'node:crypto';
-import { isMap, type Json, listOf, mapsOf, textOf } from '../protocol/json/json.ts';
-import type { Notice } from '../protocol/tool-calls/notice.ts';
+import { isMap, type JsonObject, listOf, mapsOf, textOf } from '../protocol/json/json.ts';
+import type { ToolNotice } from '../protocol/tool-calls/notice.ts';
 import type {
   Continuation,
   ModelAnswer,
@@ -12,13 +12,15 @@ import type {
 } from '../protocol/tool-calls/tool-dialect.ts';
 import type { RecordStore } from './record-store.ts';
 
-/** For one request, and more than the store holds: each may go to the disk, while no other call is served. */
+/**
+ * The most lookups for one request; more than the store holds. Each may read the disk, which blocks all other calls.
+ */
 const MAX_LOOKUPS = 10_000;
 
-/** A call that is withheld now. */
-export type DeniedCall = WithheldCall & { readonly notice: Notice | undefined };
+/** A call that was just withheld. */
+export type DeniedToolCall = WithheldCall & { readonly notice: ToolNotice | undefined };
 
-/** Of one API: another one would not take the calls. */
+/** The records are separate for each API, because one API would not accept the calls of another. */
 export class WithheldMemory implements WithheldCalls {
   readonly #store: RecordStore;
   readonly #dialect: ToolDialect;
@@ -26,7 +28,7 @@ export class WithheldMemory implements WithheldCalls {
   readonly #given = new Set<string>();
   #hasUnmarked: boolean | undefined;
 
-  /** One for each request. */
+  /** Create one for each request. */
   constructor(store: RecordStore, dialect: ToolDialect, agent: string) {
     this.#store = store;
     this.#dialect = dialect;
@@ -47,7 +49,7 @@ export class WithheldMemory implements WithheldCalls {
     return signature !== '' && this.hasUnmarked ? this.#takeCalls(this.#keyOf('behind', signature)) : [];
   }
 
-  /** `id`: of an answer or a conversation, as the agent knows it. */
+  /** `id` is the id of an answer or a conversation, as the agent knows it. */
   continuationOf(id: string): Continuation | undefined {
     const record = this.#store.get(this.#keyOf('after', id));
     return isMap(record) ? { answerId: textOf(record.answerId), results: mapsOf(record.results) } : undefined;
@@ -57,25 +59,27 @@ export class WithheldMemory implements WithheldCalls {
     this.#store.set(this.#keyOf('after', id), continuation);
   }
 
-  /** Of a call in a stored response: it counts once, however often that is fetched. */
-  wasAllowed(call: Json): boolean {
+  /**
+   * Whether this call in a stored response was already allowed. It counts once, however often the response is fetched.
+   */
+  wasAllowed(call: JsonObject): boolean {
     return this.#store.get(this.#keyOf('allowed', JSON.stringify(call))) === true;
   }
 
-  keepAllowed(call: Json): void {
+  keepAllowed(call: JsonObject): void {
     this.#store.set(this.#keyOf('allowed', JSON.stringify(call)), true);
   }
 
   /** Keeps the withheld calls of one answer. */
-  keep(denied: readonly DeniedCall[], answer: ModelAnswer, isAskedAgain: boolean): void {
+  keep(denied: readonly DeniedToolCall[], answer: ModelAnswer, isAskedAgain: boolean): void {
     const { parts } = answer;
     const ids = new Set(denied.map(({ part }) => part.id));
     const records = new Map<string, WithheldCall[]>();
     for (const [at, { notice, ...call }] of denied.entries()) {
-      const place = placeOf(call.part, parts);
-      const before = parts.slice(0, place).findLast(({ id }) => id === undefined || !ids.has(id));
+      const position = positionOf(call.part, parts);
+      const before = parts.slice(0, position).findLast(({ id }) => id === undefined || !ids.has(id));
       const key = notice === undefined ? this.#keyBehind(before) : this.#keyOf('notice', notice.id);
-      const partsAfter = isAskedAgain && at === denied.length - 1 ? parts.length - 1 - place : undefined;
+      const partsAfter = isAskedAgain && at === denied.length - 1 ? parts.length - 1 - position : undefined;
       if (key !== undefined) records.set(key, [...(records.get(key) ?? []), { ...call, partsAfter }]);
     }
     const toStored = (call: WithheldCall): WithheldCall => ({
@@ -87,8 +91,10 @@ export class WithheldMemory implements WithheldCalls {
       this.#store.set(this.#keyOf('unmarked', this.#agent), true);
   }
 
-  /** A call that follows no thinking is not missed. */
-  #keyBehind(part: Json = {}): string | undefined {
+  /**
+   * The key of a call that follows this thinking part. Undefined without a signature: such a call need not be restored.
+   */
+  #keyBehind(part: JsonObject = {}): string | undefined {
     const signature = this.#dialect.signatureOf(part);
     return signature === '' ? undefined : this.#keyOf('behind', signature);
   }
@@ -105,7 +111,7 @@ export class WithheldMemory implements WithheldCalls {
 }
 
 /** A call without an id counts as the last part. */
-function placeOf(call: Json, parts: readonly Json[]): number {
+function positionOf(call: JsonObject, parts: readonly JsonObject[]): number {
   return parts.findLastIndex(({ id }) => call.id === undefined || id === call.id);
 }
 

@@ -1,5 +1,5 @@
-// The generated parts of docs/signals.md. Statuses, headers and bodies are taken from real answers, so the page cannot
-// say anything that the code does not do.
+// Renders the generated sections of docs/signals.md. Statuses, headers and bodies come from real denial responses, so
+// the page always matches the code.
 
 import {
   DENY_CLASSES,
@@ -15,21 +15,21 @@ import * as anthropic from './anthropic/answer.ts';
 import * as gemini from './gemini/answer.ts';
 import * as http from './http/answer.ts';
 import * as openai from './openai/answer.ts';
-import type { Answer, AnswerContext } from './protocol.ts';
+import type { Answer, DenialContext } from './protocol.ts';
 
 const WHEN: Readonly<Record<DenyClass, string>> = {
   THROTTLED: 'the wait is at most 59 s',
   DEFERRED: 'the wait is longer than 59 s',
-  EXHAUSTED: 'used up, with no time at which it comes back',
-  TOO_LARGE: 'the call can never fit',
-  FORBIDDEN: 'not allowed at any rate',
-  INVALID: 'input that cannot be governed',
-  UNAUTHENTICATED: 'identity missing or contradictory where one is required',
-  UPSTREAM_FAILED: 'the upstream was dead or broke before its first byte',
-  UNAVAILABLE: 'nothing may be admitted at the moment',
+  EXHAUSTED: 'the limit is used up, and has no reset time',
+  TOO_LARGE: 'the call is too large ever to fit the limit',
+  FORBIDDEN: 'the call is never allowed, whatever the usage',
+  INVALID: 'the request is invalid, or cannot be governed',
+  UNAUTHENTICATED: 'a required identity is missing or contradictory',
+  UPSTREAM_FAILED: 'the upstream was unavailable, or failed before its first byte',
+  UNAVAILABLE: 'no call can be allowed at the moment',
 };
 
-const CONTEXT: AnswerContext = {
+const CONTEXT: DenialContext = {
   decisionId: '01KATZ3Q6V7N2M5R8T0W4X1Y3B',
   wallClockMs: Date.UTC(2026, 10, 24, 16),
   attempt: 1,
@@ -57,8 +57,8 @@ const DOLLARS: Violation = {
 };
 
 /**
- * The page with its generated sections written anew. A section stands between `<!-- generated:NAME -->` and
- * `<!-- /generated:NAME -->`; sections of other names are left alone.
+ * Returns the page with its generated sections rendered again. A section is between `<!-- generated:NAME -->` and `<!--
+ * /generated:NAME -->`. Sections with other names are unchanged.
  *
  * @throws Error when the page lacks one of the sections
  */
@@ -73,9 +73,9 @@ export function renderSignalsPage(page: string): string {
 }
 
 /**
- * The page with another text between the marks of one section.
+ * Returns the page with the text between the markers of one section replaced.
  *
- * @throws Error when the page lacks it
+ * @throws Error when the page lacks the section
  */
 export function replaceSection(page: string, name: string, body: string): string {
   const start = `<!-- generated:${name} -->\n`;
@@ -94,7 +94,7 @@ function renderClasses(): string {
       return [
         denyClass,
         WHEN[denyClass],
-        statuses(denyClass, http.toAnswer),
+        statuses(denyClass, http.toDenialResponse),
         waitWords(denyClass),
         shouldRetry,
         `\`${action}\``,
@@ -112,9 +112,9 @@ function waitWords(denyClass: DenyClass): string {
 }
 
 /** Every status that the class has over its reasons. */
-function statuses(denyClass: DenyClass, toAnswer: typeof http.toAnswer): string {
+function statuses(denyClass: DenyClass, toDenialResponse: typeof http.toDenialResponse): string {
   const all = REASONS.filter((reason) => mayCarry(denyClass, reason)).map(
-    (reason) => toAnswer({ ...EXAMPLES[denyClass], reason }, CONTEXT).status,
+    (reason) => toDenialResponse({ ...EXAMPLES[denyClass], reason }, CONTEXT).status,
   );
   return [...new Set(all)].join(' / ');
 }
@@ -130,16 +130,16 @@ function renderDialects(): string {
     ],
     DENY_CLASSES.map((denyClass) => {
       const denial = EXAMPLES[denyClass];
-      const inOpenai = bodyOf(openai.toAnswer(denial, CONTEXT)).error;
-      const inAnthropic = bodyOf(anthropic.toAnswer(denial, CONTEXT)).error;
-      const inGemini = bodyOf(gemini.toAnswer(denial, CONTEXT)).error;
-      const inHttp = bodyOf(http.toAnswer(denial, CONTEXT));
+      const inOpenai = bodyOf(openai.toDenialResponse(denial, CONTEXT)).error;
+      const inAnthropic = bodyOf(anthropic.toDenialResponse(denial, CONTEXT)).error;
+      const inGemini = bodyOf(gemini.toDenialResponse(denial, CONTEXT)).error;
+      const inHttp = bodyOf(http.toDenialResponse(denial, CONTEXT));
       return [
         denyClass,
-        `${statuses(denyClass, openai.toAnswer)} \`${inOpenai?.type}\` \`${inOpenai?.code}\``,
-        `${statuses(denyClass, anthropic.toAnswer)} \`${inAnthropic?.type}\``,
-        `${statuses(denyClass, gemini.toAnswer)} \`${inGemini?.status}\``,
-        `${statuses(denyClass, http.toAnswer)} \`${inHttp.type?.replace(/^.*#/, '…#')}\``,
+        `${statuses(denyClass, openai.toDenialResponse)} \`${inOpenai?.type}\` \`${inOpenai?.code}\``,
+        `${statuses(denyClass, anthropic.toDenialResponse)} \`${inAnthropic?.type}\``,
+        `${statuses(denyClass, gemini.toDenialResponse)} \`${inGemini?.status}\``,
+        `${statuses(denyClass, http.toDenialResponse)} \`${inHttp.type?.replace(/^.*#/, '…#')}\``,
       ];
     }),
   );
@@ -170,10 +170,10 @@ function renderExamples(): string {
   const texts = DENY_CLASSES.map((denyClass) => [denyClass, toMessage(EXAMPLES[denyClass])]);
   return [
     `The text of each class:\n\n${renderTable(['class', 'text'], texts)}`,
-    `THROTTLED for an OpenAI SDK:\n\n${renderAnswer(openai.toAnswer(EXAMPLES.THROTTLED, CONTEXT))}`,
-    `THROTTLED for an Anthropic SDK:\n\n${renderAnswer(anthropic.toAnswer(EXAMPLES.THROTTLED, CONTEXT))}`,
-    `THROTTLED for a Google SDK:\n\n${renderAnswer(gemini.toAnswer(EXAMPLES.THROTTLED, CONTEXT))}`,
-    `THROTTLED for any other client:\n\n${renderAnswer(http.toAnswer(EXAMPLES.THROTTLED, CONTEXT))}`,
+    `THROTTLED for an OpenAI SDK:\n\n${renderAnswer(openai.toDenialResponse(EXAMPLES.THROTTLED, CONTEXT))}`,
+    `THROTTLED for an Anthropic SDK:\n\n${renderAnswer(anthropic.toDenialResponse(EXAMPLES.THROTTLED, CONTEXT))}`,
+    `THROTTLED for a Google SDK:\n\n${renderAnswer(gemini.toDenialResponse(EXAMPLES.THROTTLED, CONTEXT))}`,
+    `THROTTLED for any other client:\n\n${renderAnswer(http.toDenialResponse(EXAMPLES.THROTTLED, CONTEXT))}`,
   ].join('\n');
 }
 
@@ -188,7 +188,7 @@ export function renderTable(head: readonly string[], rows: readonly (readonly st
   return lines.join('');
 }
 
-/** A likely refusal of each class. */
+/** A typical denial of each class. */
 const EXAMPLES: Readonly<Record<DenyClass, Denial>> = {
   THROTTLED: example('THROTTLED', 'TOKEN_RATE_EXCEEDED', [OUTPUT], 3141),
   DEFERRED: example('DEFERRED', 'SPEND_RATE_EXCEEDED', [DOLLARS], 7_412_345),

@@ -1,13 +1,13 @@
-// A refusal in the words of the Anthropic API: its error envelope, with the Backpressure object beside it.
+// Renders a denial in the Anthropic API's error format, with the Backpressure object as an extra field.
 
 import { toBackpressure } from '../../../core/denial/backpressure.ts';
 import type { Denial, DenyClass } from '../../../core/denial/denial.ts';
 import { httpStatusOf } from '../../../core/denial/deny-class.ts';
 import { toMessage } from '../../../core/denial/message.ts';
-import type { Dialect, Header } from '../denial-form.ts';
-import { toDialectAnswer } from '../denial-headers.ts';
+import type { DenialDialect, Header } from '../denial-form.ts';
+import { renderDenial } from '../denial-headers.ts';
 import { type FamilyReading, type LimitFamily, readFamilies } from '../limit-families.ts';
-import type { Answer, AnswerContext } from '../protocol.ts';
+import type { Answer, DenialContext } from '../protocol.ts';
 
 /** `error.type` of the envelope: the provider's own names. */
 const ERROR_TYPES: Readonly<Record<DenyClass, string>> = {
@@ -30,12 +30,12 @@ const FAMILIES: readonly LimitFamily[] = [
   { name: 'output-tokens', units: ['OutputTokens'] },
 ];
 
-/** The provider's status for "try again soon, it is not you". */
+/** Anthropic's status for an overloaded service, which clients retry. */
 const OVERLOADED = 529;
 
-/** Renders a refusal for Anthropic SDKs. The body is JSON of at most 2 KiB; nothing in it comes from the caller. */
-export function toAnswer(denial: Denial, context: AnswerContext): Answer {
-  return toDialectAnswer(denial, context, {
+/** Renders a denial for Anthropic SDKs. The body is JSON of at most 2 KiB, and quotes nothing from the request. */
+export function toDenialResponse(denial: Denial, context: DenialContext): Answer {
+  return renderDenial(denial, context, {
     status: denial.class === 'UNAVAILABLE' ? OVERLOADED : httpStatusOf(denial),
     contentType: 'application/json',
     // The SDKs show this header as the error's request id.
@@ -47,14 +47,14 @@ export function toAnswer(denial: Denial, context: AnswerContext): Answer {
   });
 }
 
-function toEnvelope(denial: Denial, context: AnswerContext): ReturnType<Dialect['toBody']> {
+function toEnvelope(denial: Denial, context: DenialContext): ReturnType<DenialDialect['toBody']> {
   const message = toMessage(denial);
   return {
     type: 'error',
     error: { type: ERROR_TYPES[denial.class], message },
     request_id: context.decisionId,
-    // Without a message at the top the TypeScript SDK shows the whole body as the error's text, names of policies
-    // included, and frameworks that search this text would find more in it than we say.
+    // Without a top-level message, the TypeScript SDK uses the whole body as the error text, including policy names.
+    // Frameworks that search this text could then match unintended words.
     message,
     flyball: toBackpressure(denial, context),
   };

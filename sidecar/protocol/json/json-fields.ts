@@ -1,21 +1,21 @@
-// An object of which a few members matter.
+// Reads selected members of a JSON object, and skips the rest.
 
 import type { Steps } from '../../../runtime/slices.ts';
-import { KeyTable, NO_KEY } from './json-keys.ts';
+import { JsonKeyTable, NO_KEY } from './json-keys.ts';
 import type { JsonScan } from './json-scan.ts';
 
 const OPEN_OBJECT = 0x7b;
 
-const TYPE = new KeyTable(['type']);
+const TYPE = new JsonKeyTable(['type']);
 const MAX_TYPE_BYTES = 64;
 
 /**
- * Takes an object and hands each member that the table names to `read`, which must take its value; steps over all
- * others. A name that is given twice is a problem: parsers disagree about which one counts.
+ * Consumes an object. Calls `read` for each member in `keys`, which must consume its value, and skips all others. A
+ * duplicate name is a problem, because parsers disagree about which one counts.
  */
 export function readFields<Name extends string>(
   scan: JsonScan,
-  keys: KeyTable<Name>,
+  keys: JsonKeyTable<Name>,
   read: (name: Name) => void,
 ): void {
   let seen = 0;
@@ -30,10 +30,10 @@ export function readFields<Name extends string>(
 }
 
 /**
- * The index of the member whose key was just taken. NO_KEY where its value is not to be read: it is stepped over, or is a problem.
- * `seen` has a bit for each index that was read before.
+ * The index of the member whose key was just consumed. Returns NO_KEY if the member was skipped, or is a problem.
+ * `seen` has a bit for each index that was already read.
  */
-function fieldToRead(scan: JsonScan, keys: KeyTable, seen: number): number {
+function fieldToRead(scan: JsonScan, keys: JsonKeyTable, seen: number): number {
   const index = scan.keyIn(keys);
   const name = index < 0 ? undefined : keys.names[index];
   if (name === undefined) scan.skip();
@@ -42,24 +42,24 @@ function fieldToRead(scan: JsonScan, keys: KeyTable, seen: number): number {
   return NO_KEY;
 }
 
-/** As `readFields` where an object comes next; any other value is stepped over. */
+/** Like `readFields` if the next value is an object. Skips any other value. */
 export function readFieldsIfObject<Name extends string>(
   scan: JsonScan,
-  keys: KeyTable<Name>,
+  keys: JsonKeyTable<Name>,
   read: (name: Name) => void,
 ): void {
   if (scan.peek() === OPEN_OBJECT) readFields(scan, keys, read);
   else scan.skip();
 }
 
-/** Takes the value of a field: at once, or in the steps that it returns. */
+/** Consumes the value of a field, either synchronously or in the steps that it returns. */
 // biome-ignore lint/suspicious/noConfusingVoidType: most have nothing to return
 export type FieldReader<Name> = (name: Name) => Steps<unknown> | void;
 
-/** As `readFields`, in steps. */
+/** Like `readFields`, but in steps. */
 export function* readFieldsInSteps<Name extends string>(
   scan: JsonScan,
-  keys: KeyTable<Name>,
+  keys: JsonKeyTable<Name>,
   read: FieldReader<Name>,
 ): Steps {
   let seen = 0;
@@ -75,17 +75,17 @@ export function* readFieldsInSteps<Name extends string>(
   }
 }
 
-/** As `readFieldsIfObject`, in steps. */
+/** Like `readFieldsIfObject`, but in steps. */
 export function* readObjectInSteps<Name extends string>(
   scan: JsonScan,
-  keys: KeyTable<Name>,
+  keys: JsonKeyTable<Name>,
   read: FieldReader<Name>,
 ): Steps {
   if (scan.peek() === OPEN_OBJECT) yield* readFieldsInSteps(scan, keys, read);
   else scan.skip();
 }
 
-/** Takes any value: the `type` of an object that has one, '' where that is no short text. */
+/** Consumes any value. Returns its `type` if it is an object with one, or '' if that is not a short string. */
 export function* takeType(scan: JsonScan): Steps<string | undefined> {
   let type: string | undefined;
   yield* readObjectInSteps(scan, TYPE, () => {

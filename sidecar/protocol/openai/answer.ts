@@ -1,5 +1,5 @@
-// A refusal in the words of the OpenAI API: the error envelope that its SDKs and the frameworks on them know, with the
-// Backpressure object inside it.
+// Renders a denial in the OpenAI API's error format, which its SDKs and frameworks understand. The error includes the
+// Backpressure object.
 
 import { toTenths } from '../../../core/denial/amount.ts';
 import { toBackpressure } from '../../../core/denial/backpressure.ts';
@@ -7,9 +7,9 @@ import type { Denial, DenyClass } from '../../../core/denial/denial.ts';
 import { httpStatusOf } from '../../../core/denial/deny-class.ts';
 import { toMessage } from '../../../core/denial/message.ts';
 import type { Header } from '../denial-form.ts';
-import { toDialectAnswer } from '../denial-headers.ts';
+import { renderDenial } from '../denial-headers.ts';
 import { type FamilyReading, type LimitFamily, readFamilies } from '../limit-families.ts';
-import type { Answer, AnswerContext } from '../protocol.ts';
+import type { Answer, DenialContext } from '../protocol.ts';
 
 /**
  * `type` and `code` of the envelope. `insufficient_quota` makes frameworks stop instead of backing off; the other
@@ -33,9 +33,9 @@ const FAMILIES: readonly LimitFamily[] = [
   { name: 'tokens', units: ['TotalTokens', 'InputTokens', 'OutputTokens'] },
 ];
 
-/** Renders a refusal for OpenAI SDKs. The body is JSON of at most 2 KiB; nothing in it comes from the caller. */
-export function toAnswer(denial: Denial, context: AnswerContext): Answer {
-  return toDialectAnswer(denial, context, {
+/** Renders a denial for OpenAI SDKs. The body is JSON of at most 2 KiB, and quotes nothing from the request. */
+export function toDenialResponse(denial: Denial, context: DenialContext): Answer {
+  return renderDenial(denial, context, {
     status: httpStatusOf(denial),
     contentType: 'application/json',
     // The SDKs show this header as the error's request id.
@@ -54,7 +54,10 @@ export function toAnswer(denial: Denial, context: AnswerContext): Answer {
   });
 }
 
-/** Events of responses have a type and a rising number, and their errors stand beside these too. */
+/**
+ * Events of the responses API need a type and an increasing sequence number, and have the error's fields at the top
+ * level.
+ */
 export function toErrorEvent(body: string, path: string): string {
   if (!/\/responses(?:\/|$)/.test(path)) return `data: ${body}\n\n`;
   const { error } = JSON.parse(body);

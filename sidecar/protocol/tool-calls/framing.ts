@@ -1,42 +1,46 @@
-// How the events of an answer stand in its body. Text is latin1, one character for each byte, so that it is forwarded as it came.
+// Splits the body of an answer into events, and writes events back. Text is latin1, one character per byte, so it is
+// forwarded unchanged.
 
-import { isMap, type Json, parseExactly, textOf } from '../json/json.ts';
+import { isMap, type JsonObject, parseExactly, textOf } from '../json/json.ts';
 import type { ToolDialect } from './tool-dialect.ts';
 
-/** A frame is an event with all that stands around it. */
-export interface Framing {
-  /** What may stand between frames, and keeps a client waiting. */
+/** A frame is an event together with its delimiters. */
+export interface EventFraming {
+  /** The text that may be sent between frames to keep a client waiting. */
   readonly keepAlive: string;
-  /** Takes the next piece of the body: where its last frame ends, 0 if none does. */
+  /** Consumes the next piece of the body. Returns the offset at which its last frame ends; 0 if none ends in it. */
   cut(piece: string): number;
   /** True only if a frame ends where this piece does, whatever came before it. */
   endsFrame(piece: string): boolean;
-  /** The frames of a text that begins with one. The last may be unfinished. */
+  /** Splits a text that starts with a frame. The last frame may be incomplete. */
   split(text: string): string[];
-  /** Its JSON text, or what stands in the place of that. */
+  /** The frame's data, usually JSON text. */
   dataOf(frame: string): string;
-  /** It ends the body, and is no event. */
+  /** Whether the frame is the body's terminator, and not an event. */
   isLast(frame: string): boolean;
-  /** The frame of an event; `given` is the one in which it came. */
-  write(event: Json, given: string | undefined, isFirst: boolean): string;
+  /** Writes the frame of an event. `given` is the frame in which it arrived, if any. */
+  write(event: JsonObject, given: string | undefined, isFirst: boolean): string;
 }
 
-/** By how a body begins, which servers get right more often than its type. Undefined while it is blank. */
-export function framingOf(start: string, dialect: ToolDialect): Framing | undefined {
+/**
+ * Detects the framing from the start of the body, which is more reliable than its content type. Undefined while the
+ * body is blank.
+ */
+export function framingOf(start: string, dialect: ToolDialect): EventFraming | undefined {
   const first = /[^\s\xef\xbb\xbf]/.exec(start)?.[0];
   if (first === undefined) return undefined;
   if (first === '{') return ONE_OBJECT;
   return first === '[' ? new JsonList() : new EventStream(dialect);
 }
 
-/** Undefined unless it is a JSON object. */
-export function parseEvent(data: string): Json | undefined {
+/** Parses an event. Returns undefined unless it is a JSON object. */
+export function parseEvent(data: string): JsonObject | undefined {
   const isAscii = Buffer.byteLength(data) === data.length;
   const event = parseExactly(isAscii ? data : Buffer.from(data, 'latin1').toString());
   return isMap(event) ? event : undefined;
 }
 
-function toData(event: Json): string {
+function toData(event: JsonObject): string {
   return Buffer.from(JSON.stringify(event)).toString('latin1');
 }
 
@@ -44,7 +48,7 @@ function fromBrace(frame: string): string {
   return frame.slice(Math.max(0, frame.indexOf('{')));
 }
 
-const ONE_OBJECT: Framing = {
+const ONE_OBJECT: EventFraming = {
   keepAlive: ' ',
   cut: () => 0,
   endsFrame: () => false,
@@ -54,15 +58,15 @@ const ONE_OBJECT: Framing = {
   write: (event, given) => given ?? toData(event),
 };
 
-/** A line end and an empty line. A CR behind CRLF waits for its LF. */
+/** A line end and an empty line. A CR after CRLF waits for its LF. */
 const EVENT_END = /\n\r?\n|\r\r\n?|\n\r(?=[^\n])/g;
 const DATA_LINE = /^(?:\xef\xbb\xbf)?data:(.*)/gm;
 
 /** WHATWG HTML, "server-sent events". */
-class EventStream implements Framing {
+class EventStream implements EventFraming {
   readonly keepAlive: string;
   readonly #namesEvents: boolean;
-  /** The last characters of an unfinished frame: its end may begin there. */
+  /** The last characters of an incomplete frame, in which its terminator may start. */
   #carried = '';
 
   constructor({ keepAlive, namesEvents }: ToolDialect) {
@@ -99,7 +103,7 @@ class EventStream implements Framing {
     return this.dataOf(frame).trim() === '[DONE]';
   }
 
-  write(event: Json, given: string | undefined): string {
+  write(event: JsonObject, given: string | undefined): string {
     if (given !== undefined && eventEnds(given).length > 0) return given;
     return `${this.#namesEvents ? `event: ${textOf(event.type)}\n` : ''}data: ${toData(event)}\n\n`;
   }
@@ -113,7 +117,7 @@ function eventEnds(text: string): number[] {
 }
 
 /** A JSON list whose objects come one by one, as Gemini streams without `alt=sse`. */
-class JsonList implements Framing {
+class JsonList implements EventFraming {
   readonly keepAlive = ' ';
   #depth = 0;
   #isInString = false;
@@ -139,7 +143,7 @@ class JsonList implements Framing {
     return frame.trim() === ']';
   }
 
-  write(event: Json, given: string | undefined, isFirst: boolean): string {
+  write(event: JsonObject, given: string | undefined, isFirst: boolean): string {
     return (isFirst ? '[' : ',\r\n') + (given === undefined ? toData(event) : fromBrace(given));
   }
 

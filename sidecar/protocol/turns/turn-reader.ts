@@ -1,4 +1,5 @@
-// What a model request adds to its conversation. Of the history only the first message and the last turn are parsed.
+// Reads what a model request adds to its conversation. Only the first message and the last turn of the history are
+// parsed.
 
 import { crc32 } from 'node:zlib';
 import { saysItWaits } from '../../../core/approval/approval-words.ts';
@@ -8,23 +9,29 @@ import type { Steps } from '../../../runtime/slices.ts';
 import type { JsonScan } from '../json/json-scan.ts';
 import { History } from './history.ts';
 import { openingOf } from './opening.ts';
-import { type Piece, type TurnDialect, textsOf } from './turn-dialect.ts';
+import { type HistoryPiece, type TurnDialect, textsOf } from './turn-dialect.ts';
 
-/** Pieces that are looked at for the last turn. */
+/** The most pieces that are read for the last turn. */
 const MAX_PIECES = 1_024;
 
 export type ReadTurn = Turn & {
   /** A hash of the first message of the user. */
   readonly opening: number;
-  /** The one tool that all results are of. */
+  /** The tool that all calls in the last answer used; undefined if they differ. */
   readonly tool: string | undefined;
-  /** The body with this text at the end of its history; the same body where its provider could refuse this or later calls for that. */
+  /**
+   * Returns the body with this text appended to its history. Returns it unchanged if the provider could then reject
+   * this or later calls.
+   */
   withNote(text: string): Buffer;
 };
 
-type ToolCall = Extract<Piece, { kind: 'call' }>;
+type ToolCall = Extract<HistoryPiece, { kind: 'call' }>;
 
-/** From a scan of a body that its endpoint has parsed, and the `itemBounds` of its facts. Undefined where it has no history. Never throws. */
+/**
+ * Reads the turn from an already parsed body and its `itemBounds`. Returns undefined if it has no history. Never
+ * throws.
+ */
 export function* readTurnInSteps(
   scan: JsonScan,
   dialect: TurnDialect,
@@ -45,11 +52,11 @@ export function* readTurnInSteps(
   };
 }
 
-/** The last answer of the model, and what follows it. Neither where they are too long. */
-function* lastTurn(history: History): Steps<{ answer: Piece[]; added: Piece[] }> {
+/** The model's last answer, and everything after it. Both are empty if they are too long. */
+function* lastTurn(history: History): Steps<{ answer: HistoryPiece[]; added: HistoryPiece[] }> {
   const { length } = history;
-  const answer: Piece[] = [];
-  const added: Piece[] = [];
+  const answer: HistoryPiece[] = [];
+  const added: HistoryPiece[] = [];
   for (let at = length - 1; at >= 0; at -= 1) {
     const pieces = yield* history.piecesAt(at);
     const isAnswer = pieces.some(({ kind }) => kind === 'call' || kind === 'answer');
@@ -62,7 +69,7 @@ function* lastTurn(history: History): Steps<{ answer: Piece[]; added: Piece[] }>
 }
 
 function* toNews(
-  added: readonly Piece[],
+  added: readonly HistoryPiece[],
   calls: readonly ToolCall[],
   { needsPauses }: History,
 ): Steps<News[]> {
@@ -75,7 +82,8 @@ function* toNews(
   let results = 0;
   const callOf = (id: string): number => {
     results += 1;
-    // Without its call a result such as "ok" says nothing: its id makes it new.
+    // A result such as "ok" means nothing without its call. If the call is unknown, the id makes the result count as
+    // new.
     return (id === '' ? hashes[results - 1] : byId.get(id)) ?? hashOf(id);
   };
   const news: News[] = [];
@@ -86,7 +94,7 @@ function* toNews(
   return news;
 }
 
-function newsOf(piece: Piece, callOf: (id: string) => number): News[] {
+function newsOf(piece: HistoryPiece, callOf: (id: string) => number): News[] {
   if (piece.kind === 'message')
     return [{ ...fingerprintOf(textsOf(piece.content), 'message'), call: 0, isFailure: false }];
   if (piece.kind !== 'result') return [];

@@ -12,20 +12,20 @@ import * as openai from '../../../sidecar/protocol/openai/answer.ts';
 import type { Answer } from '../../../sidecar/protocol/protocol.ts';
 import { denialOf } from '../../core/denial/denials.ts';
 
-/** A server that refuses the first `refusals` calls and serves the rest. */
-type Refuser = { readonly url: string; readonly arrivalsMs: number[]; close(): Promise<void> };
+/** A server that denies the first `denials` calls and serves the rest. */
+type Denier = { readonly url: string; readonly arrivalsMs: number[]; close(): Promise<void> };
 
-const open: Refuser[] = [];
+const open: Denier[] = [];
 afterEach(async () => {
-  await Promise.all(open.splice(0).map((refuser) => refuser.close()));
+  await Promise.all(open.splice(0).map((denier) => denier.close()));
 });
 
-async function startRefuser(answer: Answer, refusals: number, success: unknown): Promise<Refuser> {
+async function startDenier(answer: Answer, denials: number, success: unknown): Promise<Denier> {
   const arrivalsMs: number[] = [];
   const server: Server = createServer((request, response) => {
     arrivalsMs.push(performance.now());
     request.resume();
-    if (arrivalsMs.length <= refusals) {
+    if (arrivalsMs.length <= denials) {
       response.writeHead(answer.status, Object.fromEntries(answer.headers)).end(answer.body);
     } else {
       response.writeHead(200, { 'content-type': 'application/json' }).end(JSON.stringify(success));
@@ -33,7 +33,7 @@ async function startRefuser(answer: Answer, refusals: number, success: unknown):
   });
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
   const { port } = server.address() as AddressInfo; // listens on TCP, so never a path or null
-  const refuser: Refuser = {
+  const denier: Denier = {
     url: `http://127.0.0.1:${port}`,
     arrivalsMs,
     close: () =>
@@ -42,13 +42,13 @@ async function startRefuser(answer: Answer, refusals: number, success: unknown):
         server.closeAllConnections();
       }),
   };
-  open.push(refuser);
-  return refuser;
+  open.push(denier);
+  return denier;
 }
 
 const SDKS = {
   openai: {
-    toAnswer: openai.toAnswer,
+    toDenialResponse: openai.toDenialResponse,
     success: { id: 'a', object: 'chat.completion', choices: [] },
     call: (baseURL: string): Promise<unknown> =>
       new OpenAI({ baseURL, apiKey: 'none' }).chat.completions.create({
@@ -57,7 +57,7 @@ const SDKS = {
       }),
   },
   anthropic: {
-    toAnswer: anthropic.toAnswer,
+    toDenialResponse: anthropic.toDenialResponse,
     success: { id: 'a', type: 'message', role: 'assistant', content: [] },
     call: (baseURL: string): Promise<unknown> =>
       new Anthropic({ baseURL, apiKey: 'none' }).messages.create({
@@ -74,23 +74,23 @@ const CONTEXT = {
   attempt: 1,
 };
 
-async function callRefused(sdk: keyof typeof SDKS, answer: Answer, refusals: number) {
+async function callDenied(sdk: keyof typeof SDKS, answer: Answer, denials: number) {
   const { call, success } = SDKS[sdk];
-  const refuser = await startRefuser(answer, refusals, success);
-  const outcome: unknown = await call(refuser.url).then(
+  const denier = await startDenier(answer, denials, success);
+  const outcome: unknown = await call(denier.url).then(
     () => 'served',
     (error: unknown) => error,
   );
-  const [first, second] = refuser.arrivalsMs;
+  const [first, second] = denier.arrivalsMs;
   return {
     outcome,
-    calls: refuser.arrivalsMs.length,
+    calls: denier.arrivalsMs.length,
     waitedMs: (second ?? Number.NaN) - (first ?? Number.NaN),
   };
 }
 
 describe.each(['openai', 'anthropic'] as const)('the %s SDK', (sdk) => {
-  const { toAnswer } = SDKS[sdk];
+  const { toDenialResponse } = SDKS[sdk];
   const errors = sdk === 'openai' ? OpenAI : Anthropic;
 
   it.each<[DenyClass, Reason, abstract new (...parameters: never) => Error]>([
@@ -101,8 +101,8 @@ describe.each(['openai', 'anthropic'] as const)('the %s SDK', (sdk) => {
     ['INVALID', 'MALFORMED_REQUEST', errors.BadRequestError],
     ['UNAUTHENTICATED', 'IDENTITY_INVALID', errors.AuthenticationError],
   ])('calls once for %s and shows its own error with our text', async (denyClass, reason, errorClass) => {
-    const answer = toAnswer(denialOf(denyClass, reason, 1), CONTEXT);
-    const { outcome, calls } = await callRefused(sdk, answer, Number.POSITIVE_INFINITY);
+    const answer = toDenialResponse(denialOf(denyClass, reason, 1), CONTEXT);
+    const { outcome, calls } = await callDenied(sdk, answer, Number.POSITIVE_INFINITY);
     expect(calls).toBe(1);
     expect(outcome).toBeInstanceOf(errorClass);
     expect(outcome).toMatchObject({ status: answer.status, requestID: CONTEXT.decisionId });
@@ -111,30 +111,39 @@ describe.each(['openai', 'anthropic'] as const)('the %s SDK', (sdk) => {
   });
 
   it('waits as long as THROTTLED says, in milliseconds rather than seconds, and is then served', async () => {
-    const answer = toAnswer({ ...denialOf('THROTTLED', 'TOKEN_RATE_EXCEEDED', 1), waitMs: 1100 }, CONTEXT);
-    const { outcome, calls, waitedMs } = await callRefused(sdk, answer, 1);
+    const answer = toDenialResponse(
+      { ...denialOf('THROTTLED', 'TOKEN_RATE_EXCEEDED', 1), waitMs: 1100 },
+      CONTEXT,
+    );
+    const { outcome, calls, waitedMs } = await callDenied(sdk, answer, 1);
     expect([outcome, calls]).toEqual(['served', 2]);
     expect(waitedMs).toBeGreaterThanOrEqual(1099);
     expect(waitedMs).toBeLessThan(2000);
   });
 
   it('gives up on THROTTLED after three calls', async () => {
-    const answer = toAnswer({ ...denialOf('THROTTLED', 'TOKEN_RATE_EXCEEDED', 1), waitMs: 50 }, CONTEXT);
-    const { outcome, calls } = await callRefused(sdk, answer, Number.POSITIVE_INFINITY);
+    const answer = toDenialResponse(
+      { ...denialOf('THROTTLED', 'TOKEN_RATE_EXCEEDED', 1), waitMs: 50 },
+      CONTEXT,
+    );
+    const { outcome, calls } = await callDenied(sdk, answer, Number.POSITIVE_INFINITY);
     expect(calls).toBe(3);
     expect(outcome).toBeInstanceOf(errors.RateLimitError);
   });
 
   it('waits at least a second on UNAVAILABLE and is then served', async () => {
-    const answer = toAnswer({ ...denialOf('UNAVAILABLE', 'POLICIES_MISSING', 0), waitMs: 0 }, CONTEXT);
-    const { outcome, calls, waitedMs } = await callRefused(sdk, answer, 1);
+    const answer = toDenialResponse(
+      { ...denialOf('UNAVAILABLE', 'POLICIES_MISSING', 0), waitMs: 0 },
+      CONTEXT,
+    );
+    const { outcome, calls, waitedMs } = await callDenied(sdk, answer, 1);
     expect([outcome, calls]).toEqual(['served', 2]);
     expect(waitedMs).toBeGreaterThanOrEqual(999);
   });
 
   it('repeats UPSTREAM_FAILED at its own pace and is then served', async () => {
-    const answer = toAnswer(denialOf('UPSTREAM_FAILED', 'UPSTREAM_UNREACHABLE', 0), CONTEXT);
-    const { outcome, calls } = await callRefused(sdk, answer, 1);
+    const answer = toDenialResponse(denialOf('UPSTREAM_FAILED', 'UPSTREAM_UNREACHABLE', 0), CONTEXT);
+    const { outcome, calls } = await callDenied(sdk, answer, 1);
     expect([outcome, calls]).toEqual(['served', 2]);
   });
 });

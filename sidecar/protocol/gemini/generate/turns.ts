@@ -1,7 +1,7 @@
-// The history of a request to generate content.
+// The `TurnDialect` of generateContent: how to read its history.
 
-import { isMap, type Json, mapOf, mapsOf, textOf } from '../../json/json.ts';
-import type { Piece, TurnDialect } from '../../turns/turn-dialect.ts';
+import { isMap, type JsonObject, mapOf, mapsOf, textOf } from '../../json/json.ts';
+import type { HistoryPiece, TurnDialect } from '../../turns/turn-dialect.ts';
 import { fieldOf } from './tools/spelling.ts';
 
 export const turns: TurnDialect = {
@@ -10,14 +10,14 @@ export const turns: TurnDialect = {
   note: { kind: 'added', toItem: (text) => ({ role: 'user', parts: [{ text }] }) },
 };
 
-// Clients make up ids for results whose calls have none, so both are paired by their order, as the API does.
+// Clients invent ids for results whose calls have none. So calls and results are paired by order, as the API does.
 
-function toCalls(part: Json): Piece[] {
+function toCalls(part: JsonObject): HistoryPiece[] {
   const call = fieldOf(part, 'functionCall');
   return isMap(call) ? [{ kind: 'call', id: '', tool: textOf(call.name), args: call.args }] : [];
 }
 
-function ofCaller(part: Json): Piece {
+function ofCaller(part: JsonObject): HistoryPiece {
   const result = fieldOf(part, 'functionResponse');
   if (!isMap(result)) return { kind: 'message', content: part.text ?? part, isOfUser: true };
   const content = [JSON.stringify(result.response), result.parts];

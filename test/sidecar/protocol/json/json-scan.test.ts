@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { KeyTable } from '../../../../sidecar/protocol/json/json-keys.ts';
+import { JsonKeyTable } from '../../../../sidecar/protocol/json/json-keys.ts';
 import { JsonScan, MAX_DEPTH } from '../../../../sidecar/protocol/json/json-scan.ts';
 import { jsonText } from '../json-text.ts';
 
@@ -30,7 +30,7 @@ describe('stepping over a document', () => {
     );
   });
 
-  it('refuses whatever JSON.parse refuses, but for what is inside strings', () => {
+  it('rejects whatever JSON.parse rejects, but for what is inside strings', () => {
     const edit = fc.record({
       at: fc.nat(),
       removed: fc.nat(2),
@@ -110,7 +110,7 @@ describe('stepping over a document', () => {
     ['a bracket too many', '[]]'],
     ['a NUL byte', '[\0]'],
     ['UTF-16', Buffer.from('{"a":1}', 'utf16le').toString('latin1')],
-  ])('refuses %s', (_name, text) => {
+  ])('rejects %s', (_name, text) => {
     expect(isWellFormed(Buffer.from(text, 'latin1'))).toBe(false);
   });
 
@@ -153,7 +153,7 @@ describe('stepping over a document', () => {
 });
 
 describe('reading fields', () => {
-  const KEYS = new KeyTable(['text', 'count', 'flag']);
+  const KEYS = new JsonKeyTable(['text', 'count', 'flag']);
 
   /** Reads the fields of one object with the methods of the cursor. */
   function read(text: string): {

@@ -1,8 +1,8 @@
-// The tool calls of a message: blocks of type tool_use, whole at their content_block_stop.
+// Finds the tool calls in a message: blocks of type tool_use, which are complete at their content_block_stop.
 
 import { namesOfTool } from '../../../../../core/call/tool-name.ts';
 import {
-  type Json,
+  type JsonObject,
   mapOf,
   mapsOf,
   numberOf,
@@ -13,7 +13,7 @@ import {
 import { namesOfProviderTool, type ProviderCalls } from '../../../tool-calls/provider-calls.ts';
 import type { ModelAnswer, ToolCall, ToolCallReader } from '../../../tool-calls/tool-dialect.ts';
 
-/** `input`: the JSON text of its deltas. */
+/** `input` is the JSON text of the block's deltas. */
 type Block = { readonly part: Record<string, unknown>; input: string };
 
 export class MessageReader implements ToolCallReader {
@@ -42,7 +42,7 @@ export class MessageReader implements ToolCallReader {
     };
   }
 
-  read(event: Json): ToolCall[] {
+  read(event: JsonObject): ToolCall[] {
     const index = numberOf(event.index);
     switch (event.type) {
       case 'content_block_start':
@@ -65,8 +65,8 @@ export class MessageReader implements ToolCallReader {
     return [...this.#openCalls].flatMap((index) => this.#stop(index));
   }
 
-  /** Calls that code of the model makes stand whole in message_start. */
-  #readMessage({ id, stop_reason, usage, content, container }: Json): ToolCall[] {
+  /** Calls that the model's own code makes arrive complete in message_start. */
+  #readMessage({ id, stop_reason, usage, content, container }: JsonObject): ToolCall[] {
     this.#id ||= textOf(id);
     this.#stopReason = stop_reason ?? this.#stopReason;
     this.#container = container ?? this.#container;
@@ -76,8 +76,8 @@ export class MessageReader implements ToolCallReader {
     return mapsOf(content).flatMap((block, index) => [...this.#start(index, block), ...this.#stop(index)]);
   }
 
-  /** Returns the call that was left open under the same number. */
-  #start(index: number, block: Json): ToolCall[] {
+  /** Starts a block. Returns any call that was left open at the same index. */
+  #start(index: number, block: JsonObject): ToolCall[] {
     const unfinished = this.#stop(index);
     const name = textOf(block.name);
     this.#blocks.set(index, { part: { ...block }, input: '' });
@@ -88,7 +88,7 @@ export class MessageReader implements ToolCallReader {
     return unfinished;
   }
 
-  #add(index: number, delta: Json): void {
+  #add(index: number, delta: JsonObject): void {
     const block = this.#blocks.get(index);
     if (block === undefined) return;
     const { part } = block;

@@ -1,9 +1,10 @@
-// The tool calls of a chat completion. Their deltas may alternate, so all of a choice are whole at its finish_reason.
+// Finds the tool calls in a chat completion. Their deltas may interleave, so a choice's calls are complete only at its
+// finish_reason.
 
 import { namesOfTool } from '../../../../../core/call/tool-name.ts';
 import {
   isMap,
-  type Json,
+  type JsonObject,
   listOf,
   mapOf,
   mapsOf,
@@ -13,26 +14,29 @@ import {
 } from '../../../json/json.ts';
 import type { ModelAnswer, ToolCall, ToolCallReader } from '../../../tool-calls/tool-dialect.ts';
 
-/** The type that we give to a `function_call`, the form before `tool_calls`. */
+/** The internal type of a `function_call`, the predecessor of `tool_calls`. */
 export const LEGACY = 'function_call';
 
-/** They come whole. Some servers repeat them in each delta, or give each another id. */
-const SAID_ONCE: ReadonlySet<string> = new Set(['role', 'id', 'type']);
+/** These fields are never split across deltas. Some servers repeat them in each delta, or give each delta a new id. */
+const NEVER_SPLIT: ReadonlySet<string> = new Set(['role', 'id', 'type']);
 
 const WHOLE: ReadonlySet<unknown> = new Set(['tool_calls', 'function_call', 'stop']);
 
-/** `key`: by what its deltas name it. */
+/** `key` is the value by which deltas refer to the call. */
 type OpenCall = { readonly choice: number; readonly key: unknown; readonly part: Record<string, unknown> };
 
-/** The parts of its answer are the message without calls, then each call. */
+/** The parts of the assembled answer are the message without its calls, and then each call. */
 export class ChatReader implements ToolCallReader {
   readonly #message: Record<string, unknown> = { role: 'assistant' };
-  readonly #calls: Json[] = [];
+  readonly #calls: JsonObject[] = [];
   #open: OpenCall[] = [];
   #id = '';
   #hasChoices = false;
   #finishReason: unknown;
-  /** Some servers give a finish_reason before the arguments are whole. Then only the end of the answer tells. */
+  /**
+   * Some servers send a finish_reason before the arguments are complete. The calls are then complete only at the end of
+   * the answer.
+   */
   #finishesEarly = false;
 
   get isInCall(): boolean {
@@ -44,7 +48,7 @@ export class ChatReader implements ToolCallReader {
     return { id: this.#id, parts: [this.#message, ...this.#calls], canGoOn };
   }
 
-  read(event: Json): ToolCall[] {
+  read(event: JsonObject): ToolCall[] {
     const { id, choices } = event;
     this.#id ||= textOf(id);
     const calls: ToolCall[] = [];
@@ -73,14 +77,14 @@ export class ChatReader implements ToolCallReader {
     return calls;
   }
 
-  #add(choice: number, delta: Json, isStream: boolean): void {
+  #add(choice: number, delta: JsonObject, isStream: boolean): void {
     merge(this.#message, delta, NOT_OF_MESSAGE);
     if (isMap(delta.function_call))
       this.#addToCall(choice, LEGACY, { type: LEGACY, function: delta.function_call });
     for (const call of mapsOf(delta.tool_calls)) this.#addToCall(choice, isStream ? call.index : call, call);
   }
 
-  #addToCall(choice: number, key: unknown, delta: Json): void {
+  #addToCall(choice: number, key: unknown, delta: JsonObject): void {
     let call = this.#openCallOf(choice, key, delta);
     if (call === undefined && isBlank(delta)) return;
     if (call === undefined || beginsAnother(call.part, delta)) {
@@ -91,8 +95,10 @@ export class ChatReader implements ToolCallReader {
     merge(call.part, delta, NOT_OF_CALL);
   }
 
-  /** A delta without an index goes on with the call that has its id, else with the last without an index, else with the last. */
-  #openCallOf(choice: number, key: unknown, { id }: Json): OpenCall | undefined {
+  /**
+   * A delta without an index continues the call with its id, else the last call without an index, else the last call.
+   */
+  #openCallOf(choice: number, key: unknown, { id }: JsonObject): OpenCall | undefined {
     const byKey = this.#open.findLast((open) => open.choice === choice && open.key === key);
     if (key !== undefined && key !== null) return byKey;
     const own = this.#open.filter((open) => open.choice === choice && open.key !== LEGACY);
@@ -100,8 +106,8 @@ export class ChatReader implements ToolCallReader {
   }
 }
 
-/** Some servers write all fields of a call into each delta, also where there is none. */
-function isBlank({ id, function: given, custom }: Json): boolean {
+/** Some servers write empty call fields into every delta, even if there is no call. */
+function isBlank({ id, function: given, custom }: JsonObject): boolean {
   return !id && !Object.values({ ...mapOf(given), ...mapOf(custom) }).some(Boolean);
 }
 
@@ -109,8 +115,11 @@ function mayGoOn({ part, args }: ToolCall): boolean {
   return isMap(part.function) && (args === undefined || !part.function.arguments);
 }
 
-/** Some servers put an empty delta beside the message of a plain answer, and the message so far beside a delta. */
-export function isPlain({ object }: Json, { message, delta }: Json): boolean {
+/**
+ * Whether a choice is from a plain answer. Some servers add an empty delta to a plain answer, and the message so far to
+ * a delta.
+ */
+export function isPlain({ object }: JsonObject, { message, delta }: JsonObject): boolean {
   if (!isMap(message) || !isMap(delta)) return isMap(message);
   return (
     object === 'chat.completion' &&
@@ -123,8 +132,10 @@ export function isPlain({ object }: Json, { message, delta }: Json): boolean {
 const NOT_OF_MESSAGE = ['tool_calls', 'function_call'];
 const NOT_OF_CALL = ['index'];
 
-/** Some servers give all calls the same index, or none, and some no id either. */
-function beginsAnother(call: Json, delta: Json): boolean {
+/**
+ * Whether the delta starts a new call. Some servers give all calls the same index or none, and some send no id either.
+ */
+function beginsAnother(call: JsonObject, delta: JsonObject): boolean {
   const [known, given] = [mapOf(call.function), mapOf(delta.function)];
   if (!given.name || !known.name) return false;
   if (delta.id && call.id && delta.id !== call.id) return true;
@@ -133,7 +144,7 @@ function beginsAnother(call: Json, delta: Json): boolean {
   return beginsArguments && Boolean(known.arguments) && toArguments(known.arguments) !== undefined;
 }
 
-function merge(whole: Record<string, unknown>, delta: Json, except: readonly string[] = []): void {
+function merge(whole: Record<string, unknown>, delta: JsonObject, except: readonly string[] = []): void {
   for (const field in delta)
     if (field !== '__proto__' && !except.includes(field))
       whole[field] = joined(field, whole[field], delta[field]);
@@ -141,7 +152,7 @@ function merge(whole: Record<string, unknown>, delta: Json, except: readonly str
 
 function joined(field: string, known: unknown, added: unknown): unknown {
   if (typeof added === 'string') {
-    const isRepeated = SAID_ONCE.has(field) ? Boolean(known) : field === 'name' && known === added;
+    const isRepeated = NEVER_SPLIT.has(field) ? Boolean(known) : field === 'name' && known === added;
     return isRepeated ? known : textOf(known) + added;
   }
   if (Array.isArray(added)) return appended(Array.isArray(known) ? known : [], added);
@@ -151,7 +162,7 @@ function joined(field: string, known: unknown, added: unknown): unknown {
   return whole;
 }
 
-/** Lists that are ours, and not of an event: they grow in place. */
+/** Lists that this reader created. They belong to no event, so they can grow in place. */
 const OWN_LISTS = new WeakSet<unknown[]>();
 
 function appended(known: unknown[], added: readonly unknown[]): unknown[] {

@@ -1,6 +1,6 @@
-// The input of a request for a response, with the calls that were withheld and their error results.
+// Restores withheld calls and their error results in the input of a responses request.
 
-import { isMap, type Json, listOf, mapOf, mapsOf, textOf } from '../../../json/json.ts';
+import { isMap, type JsonObject, listOf, mapOf, mapsOf, textOf } from '../../../json/json.ts';
 import { hasNotice, NOTICE_MARKER, splitAtNotices } from '../../../tool-calls/notice.ts';
 import type { RequestDocument } from '../../../tool-calls/request-document.ts';
 import type {
@@ -11,22 +11,22 @@ import type {
 } from '../../../tool-calls/tool-dialect.ts';
 import { isCall } from './call-items.ts';
 
-/** With the id of a notice, the id of its item: some clients send nothing else of it. */
+/** The prefix of a notice's item id; the notice's id follows. Some clients send back only this id. */
 export const NOTICE_ITEM = `msg_${NOTICE_MARKER}`;
 
-/** An item, and the result that it lacks. */
+/** An item, and its missing result. */
 type Restored = Pick<WithheldCall, 'part'> & Partial<Pick<WithheldCall, 'result'>>;
 
-/** Of reasoning, or a reference to it. Clients that store nothing may leave its id out. */
-export function signatureOf(item: Json): string {
+/** The id of a reasoning item, or of a reference to one. Clients that store nothing may omit it. */
+export function signatureOf(item: JsonObject): string {
   return isReasoning(item) ? textOf(item.id) : '';
 }
 
 export function restore(request: RequestDocument, withheld: WithheldCalls): void {
   const given = request.get('input');
   if (!Array.isArray(given) || !given.every(isMap)) return;
-  const input: Json[] = [];
-  const owed: Json[] = [];
+  const input: JsonObject[] = [];
+  const owed: JsonObject[] = [];
   for (const { part, result } of given.flatMap((item) => restoreItem(item, withheld))) {
     if (!isCall(part)) input.push(...owed.splice(0));
     if (isNotice(part)) addForgotten(input, part);
@@ -36,7 +36,7 @@ export function restore(request: RequestDocument, withheld: WithheldCalls): void
   request.set('input', [...input, ...owed]);
 }
 
-function restoreItem(item: Json, withheld: WithheldCalls): Restored[] {
+function restoreItem(item: JsonObject, withheld: WithheldCalls): Restored[] {
   const id = textOf(item.id);
   const isOurs = id.startsWith(NOTICE_ITEM);
   const text = assistantTextOf(item);
@@ -45,23 +45,26 @@ function restoreItem(item: Json, withheld: WithheldCalls): Restored[] {
   if (pieces === undefined) return [{ part: item }, ...withheld.behind(signatureOf(item))];
   return pieces.map((piece, at) => {
     if (typeof piece !== 'string') return piece;
-    // Of messages that a client has joined, the first has given its id.
+    // If a client has merged messages, the id is that of the first.
     const keepsId = at === 0 && id !== '' && !isOurs;
     const content = [{ type: 'output_text', text: piece, annotations: [] }];
     return { part: keepsId ? { ...item, content } : { role: 'assistant', content: piece } };
   });
 }
 
-/** The call of a function with its id needs the reasoning of its answer, which some clients drop. */
-function fitCall(call: Json, input: readonly Json[]): Json {
-  const isOutput = (item: Json): boolean =>
+/** A function call with an id requires the reasoning of its answer. Some clients drop that, so remove the id then. */
+function fitCall(call: JsonObject, input: readonly JsonObject[]): JsonObject {
+  const isOutput = (item: JsonObject): boolean =>
     isCall(item) || item.role === 'assistant' || item.type === 'item_reference';
   const before = input.findLast((item) => isReasoning(item) || !isOutput(item)) ?? {};
   return call.name === undefined || signatureOf(before) !== '' ? call : { ...call, id: undefined };
 }
 
-/** The API takes no reasoning without the item that followed it, and no id that it has not given. */
-function addForgotten(input: Json[], notice: Json): void {
+/**
+ * Adds a notice whose call is no longer stored. The API rejects reasoning without its following item, and ids that it
+ * did not issue.
+ */
+function addForgotten(input: JsonObject[], notice: JsonObject): void {
   while (isReasoning(input.at(-1) ?? {})) input.pop();
   const content = assistantTextOf(notice);
   if (content !== '') input.push({ role: 'assistant', content });
@@ -72,12 +75,16 @@ export function resume(request: RequestDocument, { answerId, results }: Continua
   if (results.length > 0) request.set('input', [...results, ...inputOf(request)]);
 }
 
-export function askAgain(request: RequestDocument, { parts }: ModelAnswer, results: readonly Json[]): void {
+export function askAgain(
+  request: RequestDocument,
+  { parts }: ModelAnswer,
+  results: readonly JsonObject[],
+): void {
   // A forced tool would be chosen again.
   const choice = mapOf(request.get('tool_choice'));
   if (request.get('tool_choice') !== 'auto')
     request.set('tool_choice', choice.type === 'allowed_tools' ? { ...choice, mode: 'auto' } : undefined);
-  // Reasoning that is neither stored nor handed out cannot be sent back, nor can ids that depend on it.
+  // Reasoning that is neither stored nor returned encrypted cannot be sent back, nor can ids that depend on it.
   const isLost =
     request.get('store') === false && parts.some((item) => isReasoning(item) && !item.encrypted_content);
   const output = isLost
@@ -91,15 +98,15 @@ function inputOf(request: RequestDocument): readonly unknown[] {
   return typeof input === 'string' ? [{ role: 'user', content: input }] : listOf(input);
 }
 
-function isReasoning({ type, id }: Json): boolean {
+function isReasoning({ type, id }: JsonObject): boolean {
   return type === 'reasoning' || textOf(id).startsWith('rs_');
 }
 
-function isNotice(item: Json): boolean {
+function isNotice(item: JsonObject): boolean {
   return item.id === undefined ? hasNotice(assistantTextOf(item)) : textOf(item.id).startsWith(NOTICE_ITEM);
 }
 
-function assistantTextOf({ role, content }: Json): string {
+function assistantTextOf({ role, content }: JsonObject): string {
   if (role !== 'assistant') return '';
   return typeof content === 'string'
     ? content
