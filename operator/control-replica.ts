@@ -2,7 +2,6 @@
 
 import type { PageSource } from '../core/page/page-source.ts';
 import type { LimitRule } from '../core/policy/plan.ts';
-import type { PolicyLoad } from '../core/policy/policy-source.ts';
 import { readClock } from '../runtime/clock.ts';
 import { ReplicaApprovals } from './approvals/replica-approvals.ts';
 import { BudgetClerk } from './budgets/budget-clerk.ts';
@@ -12,8 +11,7 @@ import type { Claim, Cluster, Member } from './membership/cluster-layout.ts';
 import { type ClaimUser, Membership } from './membership/membership.ts';
 import { ReplicaNotices } from './notices/replica-notices.ts';
 import { PageData } from './page/page-data.ts';
-import { Publisher } from './registry/publisher.ts';
-import type { RegistryState } from './registry/registry.ts';
+import { PolicyFlow } from './policy-flow.ts';
 import type { ControlReplicaOptions } from './replica-options.ts';
 import type { ReplicaState } from './replica-state.ts';
 import { OwnedShards } from './shards/owned-shards.ts';
@@ -33,6 +31,8 @@ const SWEEP_MS = 10_000;
 
 /** See above. It owns nothing before `join`. */
 export class ControlReplica implements ClaimUser {
+  /** Carries policies from the source to owners and sidecars. */
+  readonly policyFlow: PolicyFlow;
   /** Serves sidecars. */
   readonly hub: SidecarHub;
   /** Takes extra amounts and resets, whichever replica owns the budget. */
@@ -47,13 +47,11 @@ export class ControlReplica implements ClaimUser {
   readonly #shards: OwnedShards;
   readonly #register: SidecarRegister;
   readonly #reconciler: RegisterReconciler;
-  readonly #publisher: Publisher;
   readonly #tasks: SharedTasks;
   readonly approvals: ReplicaApprovals;
   readonly notices: ReplicaNotices;
   #membership: Membership | undefined;
   #cluster: Cluster | undefined;
-  #registry: RegistryState | undefined;
   #sweeper: NodeJS.Timeout | undefined;
   /** How the store did when it was last looked at. */
   #storeKind: StoreHealth['kind'] = 'well';
@@ -67,7 +65,6 @@ export class ControlReplica implements ClaimUser {
     const { name: replica, store, clock, log, metrics } = options;
     this.#options = options;
     this.budgets = new BudgetRegister(store, clock);
-    this.#publisher = new Publisher({ ...options, replica });
     this.#register = new SidecarRegister({
       ...{ store, clock, log, replica },
       registered: (sidecar) => this.hub.admit(sidecar),
@@ -88,7 +85,7 @@ export class ControlReplica implements ClaimUser {
     this.approvals = new ReplicaApprovals({
       ...options,
       budgets: this.budgets,
-      isResponsible: () => this.#publisher.isActive,
+      isResponsible: () => this.policyFlow.publisher.isActive,
     });
     this.pageData = new PageData(this, this.#shards, options);
     this.pageSource = this.pageData.source;
@@ -104,12 +101,17 @@ export class ControlReplica implements ClaimUser {
         this.#shards.gone(sidecar, death);
       },
     });
+    this.policyFlow = new PolicyFlow(options, {
+      owners: this.#shards,
+      sidecars: this.hub,
+      announce: (digest) => this.#membership?.setPolicies(digest),
+    });
   }
 
   /** Joins the others, and owns its part from then on. */
   join(place: Pick<Member, 'address' | 'healthPort'>): void {
     this.#membership = new Membership({ ...this.#options, ...place, user: this });
-    this.#membership.setPolicies(this.#publisher.digest);
+    this.#membership.setPolicies(this.policyFlow.publisher.digest);
     this.#register.begin();
     this.pageData.begin();
     this.#stopFollowing = this.#options.store.follow(FORGOTTEN_PREFIX, (reading) => {
@@ -126,39 +128,11 @@ export class ControlReplica implements ClaimUser {
     clearInterval(this.#sweeper);
     this.#stopFollowing?.();
     this.#endClerk?.();
-    await this.#publisher.close();
+    await this.policyFlow.publisher.close();
     await this.#membership?.leave();
     await this.#register.close();
     // Nobody else may know of the sidecars that have ended last.
     await this.#reconciler.reconcile();
-  }
-
-  /** Takes a reading of the directory. `isEdited`: it was changed while this replica ran. */
-  setDirectory(load: PolicyLoad, isEdited: boolean): void {
-    this.#publisher.setDirectory(load, isEdited);
-    this.#membership?.setPolicies(this.#publisher.digest);
-  }
-
-  /** Takes a state of the registry. What is in force goes to owners and sidecars. */
-  setRegistry(state: RegistryState): void {
-    const { log } = this.#options;
-    this.#registry = state;
-    this.#publisher.setRegistry(state);
-    this.#membership?.setPolicies(this.#publisher.digest);
-    if (state.kind === 'doubtful') log.error('the registry is in doubt', { problem: state.problem });
-    if (state.kind !== 'current') return;
-    const { policies } = state;
-    log.info('policies are in force', { revision: policies.revision });
-    try {
-      this.#shards.apply(policies);
-    } catch (error) {
-      // Sidecars of a later version may know them.
-      log.error('the newest policies are not enforced by this replica', {
-        revision: policies.revision,
-        error,
-      });
-    }
-    this.hub.setPolicies(policies);
   }
 
   /** How everything stands. */
@@ -167,9 +141,7 @@ export class ControlReplica implements ClaimUser {
     return {
       ...{ replica, nowMs: clock.nowMs(), store: store.health },
       isMember: this.#membership?.isListed === true && clock.nowMs() < this.#membership.safeUntilMs,
-      isPublisher: this.#publisher.isActive,
-      registry: this.#registry,
-      directory: this.#publisher.state,
+      ...this.policyFlow.status,
       cluster: this.#cluster,
       shards: this.#shards.states,
       sidecars: this.#register.connected,
@@ -203,24 +175,24 @@ export class ControlReplica implements ClaimUser {
   }
 
   won(claim: Claim, epoch: number, spreads: boolean): void {
-    if (claim === 'publisher') this.#publisher.won(epoch);
+    if (claim === 'publisher') this.policyFlow.publisher.won(epoch);
     else this.#shards.won(claim, epoch, spreads);
   }
 
   async release(claim: Claim): Promise<void> {
-    if (claim === 'publisher') this.#publisher.lost();
+    if (claim === 'publisher') this.policyFlow.publisher.lost();
     else await this.#shards.release(claim);
   }
 
   lost(claim: Claim): void {
-    if (claim === 'publisher') this.#publisher.lost();
+    if (claim === 'publisher') this.policyFlow.publisher.lost();
     else this.#shards.lost(claim);
   }
 
   clusterChanged(cluster: Cluster): void {
     this.#logChanges(this.#cluster?.members ?? new Map(), cluster.members);
     this.#cluster = cluster;
-    this.#publisher.setCluster(cluster);
+    this.policyFlow.publisher.setCluster(cluster);
     this.hub.setOwners(cluster);
   }
 
@@ -263,7 +235,7 @@ export class ControlReplica implements ClaimUser {
     const { store, clock, log } = this.#options;
     this.#logStore();
     this.#tasks.sweep().catch((error: unknown) => log.debug('expired tasks were not deleted', { error }));
-    if (this.#publisher.isActive && clock.nowMs() >= this.#pruneAtMs) {
+    if (this.policyFlow.publisher.isActive && clock.nowMs() >= this.#pruneAtMs) {
       this.#pruneAtMs = clock.nowMs() + PRUNE_MS;
       pruneHistories(store).catch((error: unknown) => log.debug('old records were not deleted', { error }));
     }
@@ -273,7 +245,7 @@ export class ControlReplica implements ClaimUser {
     try {
       await this.#reconciler.reconcile();
       // One replica is enough for this, and it must have saved what it has adopted.
-      if (!this.#publisher.isActive || !this.#register.hasSavedMissing) return;
+      if (!this.policyFlow.publisher.isActive || !this.#register.hasSavedMissing) return;
       const isMember = (name: string): boolean => this.#isMember(name);
       this.#gone = await sweepRegisters(store, isMember, this.#gone, clock.nowMs());
     } catch (error) {

@@ -1,8 +1,8 @@
 // The answer to `GET /v1/control`: replicas, owners, sidecars.
 
-import type { DirectoryState } from './registry/publisher.ts';
-import { keptShards, type ReplicaState, storeSilentMs } from './replica-state.ts';
 import type { Member } from './membership/cluster-layout.ts';
+import type { SourceState } from './registry/publisher.ts';
+import { keptShards, type ReplicaState, storeSilentMs } from './replica-state.ts';
 import type { ShardState } from './shards/owned-shard.ts';
 import type { RegisteredSidecar } from './sidecars/register-layout.ts';
 import type { MissingSidecar } from './sidecars/sidecar-register.ts';
@@ -18,7 +18,7 @@ export type ControlView = {
   readonly store: StoreHealth['kind'];
   /** For how long it has not answered; undefined while it does, and from earlier versions. */
   readonly storeSilentMs: number | undefined;
-  readonly directory: DirectoryState;
+  readonly directory: SourceState;
   readonly publisher: string | undefined;
   readonly replicas: readonly ({ readonly name: string } & Pick<Member, 'address' | 'healthPort'>)[];
   /** Those that are owned, as etcd said last. `state`: of those that are this replica's, while its lease is good. */
@@ -37,7 +37,7 @@ export type ControlView = {
 };
 
 export function toControlView(state: ReplicaState): ControlView {
-  const { replica, registry, store, directory, cluster, sidecars, missing } = state;
+  const { replica, registry, store, source, cluster, sidecars, missing } = state;
   const shards = keptShards(state);
   const policies = registry?.kind === 'current' ? registry.policies : undefined;
   return {
@@ -45,7 +45,7 @@ export function toControlView(state: ReplicaState): ControlView {
     policies: policies && { revision: policies.revision, digest: policies.digest, lineage: policies.lineage },
     store: store.kind,
     storeSilentMs: storeSilentMs(state),
-    directory,
+    directory: source,
     publisher: cluster?.holders.get('publisher')?.replica,
     replicas: [...(cluster?.members ?? [])].map(([name, { address, healthPort }]) => ({
       name,

@@ -4,7 +4,6 @@ import type { PolicySource } from '../core/policy/policy-source.ts';
 import type { Clock } from '../runtime/clock.ts';
 import type { Log } from '../runtime/log.ts';
 import type { ControlMetrics } from './metrics.ts';
-import type { Registry } from './registry/registry.ts';
 import type { Store } from './store/store.ts';
 
 export type ControlReplicaOptions = {
@@ -13,10 +12,8 @@ export type ControlReplicaOptions = {
   /** Who changes policies, for the record. */
   readonly actor: string;
   readonly store: Store;
-  readonly registry: Registry;
   readonly clock: Clock;
   readonly log: Log;
   readonly metrics: ControlMetrics;
-  /** Says who changed policies. */
-  readonly source: Pick<PolicySource, 'authors'>;
+  readonly source: PolicySource;
 };

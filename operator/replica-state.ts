@@ -2,10 +2,10 @@
 
 import { SHARDS } from '../core/lease/protocol/shard.ts';
 import type { ReadinessCheck } from '../runtime/health-server.ts';
-import type { ControlMetrics } from './metrics.ts';
-import type { DirectoryState } from './registry/publisher.ts';
-import type { RegistryState } from './registry/registry.ts';
 import type { Cluster } from './membership/cluster-layout.ts';
+import type { ControlMetrics } from './metrics.ts';
+import type { SourceState } from './registry/publisher.ts';
+import type { RegistryState } from './registry/registry.ts';
 import type { ShardState } from './shards/owned-shard.ts';
 import type { RegisteredSidecar } from './sidecars/register-layout.ts';
 import type { MissingSidecar } from './sidecars/sidecar-register.ts';
@@ -20,7 +20,7 @@ export type ReplicaState = {
   readonly isMember: boolean;
   readonly isPublisher: boolean;
   readonly registry: RegistryState | undefined;
-  readonly directory: DirectoryState;
+  readonly source: SourceState;
   readonly cluster: Cluster | undefined;
   /** Shards that it has won, and not heard to be lost: see `keptShards`. */
   readonly shards: ReadonlyMap<number, ShardState>;
@@ -29,7 +29,7 @@ export type ReplicaState = {
   readonly missing: readonly MissingSidecar[];
 };
 
-const DIRECTORY: Readonly<Record<DirectoryState, string>> = {
+const SOURCE_DETAILS: Readonly<Record<SourceState, string>> = {
   unknown: 'it is not known yet what is in force',
   'in-force': 'those of the directory are in force',
   publish: 'those of the directory will be published',
@@ -50,7 +50,7 @@ export function storeSilentMs({ store, nowMs }: ReplicaState): number | undefine
 
 /** What `/readyz` says. A directory that differs or is broken needs a person, and makes nobody wait. */
 export function toReadiness(state: ReplicaState): readonly ReadinessCheck[] {
-  const { store, isMember, registry, directory } = state;
+  const { store, isMember, registry, source } = state;
   const shards = keptShards(state);
   const broken = [...shards].filter(([, shard]) => shard === 'broken').map(([shard]) => shard);
   return [
@@ -59,7 +59,7 @@ export function toReadiness(state: ReplicaState): readonly ReadinessCheck[] {
     {
       name: 'policies',
       ok: registry?.kind === 'current',
-      detail: `${describeRegistry(registry)}; ${DIRECTORY[directory]}`,
+      detail: `${describeRegistry(registry)}; ${SOURCE_DETAILS[source]}`,
     },
     {
       name: 'shards',
@@ -117,7 +117,7 @@ export function observeReplica(metrics: ControlMetrics, read: () => ReplicaState
       set({ state }, states.filter((each) => each === state).length);
   });
   metrics.isPublisher.observe((set) => set({}, read().isPublisher ? 1 : 0));
-  metrics.directory.observe((set) => set({ state: read().directory }, 1));
+  metrics.directory.observe((set) => set({ state: read().source }, 1));
   metrics.policyRevision.observe((set) => set({}, revisionOf(read().registry)));
   metrics.storeSilence.observe((set) => set({}, (storeSilentMs(read()) ?? 0) / 1_000));
 }

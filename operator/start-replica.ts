@@ -26,7 +26,6 @@ import { toControlView } from './control-view.ts';
 import { CONTROL_METRICS } from './metrics.ts';
 import { type ReplicaPage, servePage } from './page/replica-page.ts';
 import { readAuditLog } from './registry/audit-log.ts';
-import { Registry } from './registry/registry.ts';
 import { observeReplica, type ReplicaState, toReadiness } from './replica-state.ts';
 import { ControlServer } from './sidecars/control-server.ts';
 import type { SidecarAccess } from './sidecars/sidecar-access.ts';
@@ -116,8 +115,7 @@ async function start(
   const telemetry = parts.telemetry ?? createTelemetry(clock);
   const metrics = createInstruments(CONTROL_METRICS, telemetry);
   observeProcess(metrics);
-  const registry = new Registry(store, clock);
-  const replica = new ControlReplica({ ...settings, store, source, registry, clock, log, metrics });
+  const replica = new ControlReplica({ ...settings, store, source, clock, log, metrics });
   observeReplica(metrics, () => replica.state);
   const approvalPort = await replica.approvals.start(settings, lifecycle);
   const stops = new StopRegister(store, clock);
@@ -130,15 +128,7 @@ async function start(
     onError: (error) => log.warn('the health port failed', { error }),
   });
   lifecycle.onStop('health server', () => health.close(CLOSE_GRACE_MS), CLOSE_GRACE_MS);
-  const read = (load: PolicyLoad, isEdited: boolean): void => {
-    policiesRead(load);
-    replica.setDirectory(load, isEdited);
-  };
-  read(await source.load(), false);
-  source.watch((load) => read(load, true));
-  lifecycle.onStop('policy source', () => source.close(), 0);
-  const leaveRegistry = registry.follow((state) => replica.setRegistry(state));
-  lifecycle.onStop('registry', leaveRegistry, 0);
+  await replica.policyFlow.start(lifecycle, policiesRead);
   const leaveStops = stops.follow((list) => replica.hub.setStops(list));
   lifecycle.onStop('stops', leaveStops, 0);
   replica.hub.resumeAt = { healthPort: health.port, isOnCluster: settings.isOnCluster === true };

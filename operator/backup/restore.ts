@@ -6,15 +6,15 @@ import { randomUUID } from 'node:crypto';
 import { setTimeout as pause } from 'node:timers/promises';
 import { planShard } from '../../core/lease/owner/shard-rules.ts';
 import { SHARDS } from '../../core/lease/protocol/shard.ts';
-import { parsePolicies } from '../../core/policy/parse.ts';
 import type { Policy } from '../../core/policy/policy.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import { Problem } from '../../runtime/problem.ts';
 import { SALT_KEY } from '../kube/page/passes.ts';
+import { CLAIMS, CLUSTER_PREFIX, claimKey, OFFSET_KEY, readCluster } from '../membership/cluster-layout.ts';
+import { parseDocuments } from '../registry/policy-document.ts';
 import { toNewest } from '../registry/publication.ts';
 import { type AuditEntry, revisionAfter } from '../registry/registry-layout.ts';
 import { RegistryReader, type RegistryReading } from '../registry/registry-reader.ts';
-import { CLAIMS, CLUSTER_PREFIX, claimKey, OFFSET_KEY, readCluster } from '../membership/cluster-layout.ts';
 import { UseTable } from '../shards/use-table.ts';
 import { type Change, isAsRead, KEY_PREFIX, type Reading, type Store } from '../store/store.ts';
 import { toWriteParts } from '../store/write-parts.ts';
@@ -122,14 +122,8 @@ async function readRegistry(store: Pick<Store, 'read'>): Promise<RegistryReading
 }
 
 function toPolicies({ policies: { documents } }: RegistryReading): Policy[] {
-  const resources = documents.map((document): unknown => JSON.parse(document));
-  return parsePolicies(resources, 'stored').map((parsed) => {
-    if (parsed.kind === 'valid') return parsed.policy;
-    throw new Problem(
-      'INVALID',
-      'the backup has a policy that this version does not know: use that of the control plane',
-    );
-  });
+  const message = 'the backup has a policy that this version does not know: use that of the control plane';
+  return parseDocuments(documents, () => new Problem('INVALID', message));
 }
 
 /** Resolves to the epoch of all of them. */

@@ -31,8 +31,7 @@ import { PodIdentities } from './pods/pod-identity.ts';
 import { ClusterPolicies } from './policies/cluster-policies.ts';
 import { Deletions } from './policies/deletions.ts';
 import { checkRights } from './rights.ts';
-import { ClusterViewer } from './status/cluster-view.ts';
-import { StatusWriter } from './status/status-writer.ts';
+import { startStatus } from './status/start-status.ts';
 import { observeUnreadyPolicies } from './status/unready-policies.ts';
 
 export type OperatorParts = {
@@ -109,10 +108,7 @@ async function start(parts: OperatorParts, client: ApiClient, lifecycle: Lifecyc
   lifecycle.onStop('replica', () => replica.close(), LEAVE_GRACE_MS);
   observePolicies(metrics, policies);
   buryDeadPods(replica, watch, foundation);
-  const viewer = new ClusterViewer({ policies, watch, store, state: () => replica.state });
-  lifecycle.onStop('cluster view', () => viewer.close(), 0);
-  const status = new StatusWriter({ client, events, clock, log, view: () => viewer.view });
-  lifecycle.onStop('status writer', () => status.close(), CLOSE_GRACE_MS);
+  startStatus({ client, clock, log, events, policies, watch, store, state: () => replica.state }, lifecycle);
   return replica.address;
 }
 

@@ -1,9 +1,11 @@
 // A policy as it is published: one line of JSON, known by its digest.
 
+import { mapOf } from '../../core/common/plain-value.ts';
 import { parsePolicies } from '../../core/policy/parse.ts';
-import type { ParsedPolicy } from '../../core/policy/policy.ts';
+import type { Policy, PolicyProblem } from '../../core/policy/policy.ts';
 import { Problem } from '../../runtime/problem.ts';
 import { digestOf } from '../../wire/digest.ts';
+import { parseJsonMap } from '../store/json-map.ts';
 
 /** The most that one policy may have, in bytes: a write to etcd is bounded, and this one bears more than the policy. */
 export const MAX_DOCUMENT_BYTES = 2 ** 20;
@@ -20,14 +22,34 @@ export type PolicyDocument = {
  * name of another (INVALID) or is too large (TOO_LARGE).
  */
 export function readDocuments(texts: readonly string[]): PolicyDocument[] {
-  const resources = texts.map(parseJson);
-  const documents = parsePolicies(resources, 'stored').map((parsed, i) => {
-    const text = JSON.stringify(resources[i]);
-    const document = { policy: idOf(parsed, i), text, digest: digestOf([text]) };
+  const documents = parseDocuments(texts, toInvalid).map((policy, i) => {
+    const text = JSON.stringify(JSON.parse(texts[i] ?? ''));
+    const document = { policy: idOf(policy), text, digest: digestOf([text]) };
     checkSize(document);
     return document;
   });
   return documents.sort((a, b) => (a.policy < b.policy ? -1 : 1));
+}
+
+/**
+ * Parses documents, for the publisher before it writes them and for a reader that needs their limits. Throws
+ * `toProblem` of the first invalid policy, or a Problem (INVALID) if a text is not JSON.
+ */
+export function parseDocuments(
+  texts: readonly string[],
+  toProblem: (problems: readonly PolicyProblem[], position: number) => Problem,
+): Policy[] {
+  return parsePolicies(texts.map(parseJson), 'stored').map((parsed, position) => {
+    if (parsed.kind === 'invalid') throw toProblem(parsed.problems, position);
+    return parsed.policy;
+  });
+}
+
+/** The id of a published document, as in `PolicyDocument.policy`. It reads only kind and metadata. */
+export function idOfDocument(text: string): string {
+  const { kind, metadata } = parseJsonMap(text);
+  const { namespace = 'default', name } = mapOf(metadata);
+  return idOf({ namespace: kind === 'RateLimitPolicy' ? String(namespace) : undefined, name: String(name) });
 }
 
 function parseJson(text: string, position: number): unknown {
@@ -38,12 +60,12 @@ function parseJson(text: string, position: number): unknown {
   }
 }
 
-function idOf(parsed: ParsedPolicy, position: number): string {
-  if (parsed.kind === 'invalid') {
-    const [{ path, message } = { path: '', message: 'is invalid' }] = parsed.problems;
-    throw new Problem('INVALID', `document ${position + 1} is no valid policy: ${path} ${message}`);
-  }
-  const { namespace, name } = parsed.policy;
+function toInvalid(problems: readonly PolicyProblem[], position: number): Problem {
+  const [{ path, message } = { path: '', message: 'is invalid' }] = problems;
+  return new Problem('INVALID', `document ${position + 1} is no valid policy: ${path} ${message}`);
+}
+
+function idOf({ namespace, name }: Pick<Policy, 'namespace' | 'name'>): string {
   return namespace === undefined ? `ClusterRateLimitPolicy/${name}` : `RateLimitPolicy/${namespace}/${name}`;
 }
 

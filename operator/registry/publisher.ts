@@ -6,7 +6,7 @@ import type { Clock } from '../../runtime/clock.ts';
 import type { Log } from '../../runtime/log.ts';
 import { digestOf } from '../../wire/digest.ts';
 import { type Cluster, claimKey } from '../membership/cluster-layout.ts';
-import { readDocuments } from './policy-document.ts';
+import { idOfDocument, type PolicyDocument, readDocuments } from './policy-document.ts';
 import { type PublishPlan, planPublishing } from './publish-plan.ts';
 import type { Registry, RegistryState } from './registry.ts';
 
@@ -22,9 +22,9 @@ export type PublisherOptions = {
 };
 
 /** How the directory stands to what is in force. broken: it is not valid. */
-export type DirectoryState = 'unknown' | 'broken' | PublishPlan;
+export type SourceState = 'unknown' | 'broken' | PublishPlan;
 
-type Directory = { readonly documents: readonly string[]; readonly digest: string };
+type SourcePolicies = { readonly documents: readonly PolicyDocument[]; readonly digest: string };
 type Loaded = Extract<PolicyLoad, { kind: 'loaded' }>;
 
 /** What was changed while this replica did not run is published after this time, in which others may come. */
@@ -38,7 +38,7 @@ export class Publisher {
   readonly #sinceMs: number;
   readonly #looker: NodeJS.Timeout;
   #loaded: Loaded | undefined;
-  #directory: Directory | undefined;
+  #source: SourcePolicies | undefined;
   #registry: RegistryState = { kind: 'empty' };
   #isRegistryKnown = false;
   #others: readonly string[] = [];
@@ -52,7 +52,7 @@ export class Publisher {
   #isFailing = false;
   #differsSinceMs: number | undefined;
   #isTold = false;
-  #state: DirectoryState = 'unknown';
+  #state: SourceState = 'unknown';
 
   constructor(options: PublisherOptions) {
     this.#options = options;
@@ -61,7 +61,7 @@ export class Publisher {
     this.#looker = setInterval(() => this.#look(), LOOK_MS).unref();
   }
 
-  get state(): DirectoryState {
+  get state(): SourceState {
     return this.#state;
   }
 
@@ -72,16 +72,16 @@ export class Publisher {
 
   /** Digest of the policies in the directory; empty while they are broken. */
   get digest(): string {
-    return this.#directory?.digest ?? '';
+    return this.#source?.digest ?? '';
   }
 
   /** Takes a reading of the directory. `isEdited`: it was changed while this replica ran. */
-  setDirectory(load: PolicyLoad, isEdited: boolean): void {
+  setSource(load: PolicyLoad, isEdited: boolean): void {
     this.#isEdited = isEdited;
     const before = this.#loaded;
     this.#loaded = load.kind === 'loaded' ? load : undefined;
     // Most news of a cluster are about no policy.
-    if (!isDeepStrictEqual(textsOf(this.#loaded), textsOf(before))) this.#directory = this.#toDirectory();
+    if (!isDeepStrictEqual(textsOf(this.#loaded), textsOf(before))) this.#source = this.#readSource();
     this.#look();
   }
 
@@ -94,7 +94,8 @@ export class Publisher {
     }
     this.#registry = state;
     this.#isRegistryKnown = true;
-    if (this.#loaded?.kept !== undefined) this.#directory = this.#toDirectory();
+    // Only the kept policies depend on the registry.
+    if ((this.#loaded?.kept ?? []).length > 0) this.#source = this.#readSource();
     this.#look();
   }
 
@@ -122,12 +123,12 @@ export class Publisher {
     await this.#publishing;
   }
 
-  #toDirectory(): Directory | undefined {
+  #readSource(): SourcePolicies | undefined {
     if (this.#loaded === undefined) return undefined;
     try {
       const texts = [...this.#loaded.documents, ...this.#keptTexts(this.#loaded.kept ?? [])];
-      const documents = readDocuments(texts).map(({ text }) => text);
-      return { documents, digest: digestOf(documents) };
+      const documents = readDocuments(texts);
+      return { documents, digest: digestOf(documents.map(({ text }) => text)) };
     } catch (error) {
       this.#options.log.error('the policies cannot be published', { error });
       return undefined;
@@ -137,8 +138,7 @@ export class Publisher {
   /** What is in force of these policies. */
   #keptTexts(policies: readonly string[]): readonly string[] {
     if (policies.length === 0 || this.#registry.kind !== 'current') return [];
-    const inForce = readDocuments(this.#registry.policies.documents);
-    return inForce.flatMap(({ policy, text }) => (policies.includes(policy) ? [text] : []));
+    return this.#registry.policies.documents.filter((text) => policies.includes(idOfDocument(text)));
   }
 
   #look(): void {
@@ -162,14 +162,14 @@ export class Publisher {
     else log.info('the policies of this directory do not differ from those in force any more');
   }
 
-  #plan(): DirectoryState {
+  #plan(): SourceState {
     const inForce = inForceOf(this.#registry);
     if (!this.#isRegistryKnown || this.#registry.kind === 'doubtful') return 'unknown';
-    if (this.#directory === undefined) return 'broken';
+    if (this.#source === undefined) return 'broken';
     this.#isVouched ||= this.#others.some((digest) => digest === inForce);
     const isLooking = this.#options.clock.nowMs() - this.#sinceMs < LOOK_AROUND_MS;
     return planPublishing({
-      own: this.#directory.digest,
+      own: this.#source.digest,
       inForce,
       isEdited: this.#isEdited,
       others: this.#others,
@@ -178,8 +178,8 @@ export class Publisher {
   }
 
   #publish(epoch: number): void {
-    if (this.#publishing !== undefined || this.#directory === undefined) return;
-    const { documents, digest } = this.#directory;
+    if (this.#publishing !== undefined || this.#source === undefined) return;
+    const { documents, digest } = this.#source;
     const { registry, actor, log, source } = this.#options;
     const claim = { kind: 'unchanged', key: claimKey('publisher'), modRevision: epoch } as const;
     this.#published = digest;

@@ -4,7 +4,7 @@ import { randomUUID } from 'node:crypto';
 import type { Clock } from '../../runtime/clock.ts';
 import { toProblem } from '../../runtime/problem.ts';
 import { type Condition, isAsRead, type Store } from '../store/store.ts';
-import { readDocuments } from './policy-document.ts';
+import type { PolicyDocument } from './policy-document.ts';
 import { planPublication } from './publication.ts';
 import { auditKey, HEAD_KEY } from './registry-layout.ts';
 import { type PolicySet, RegistryReader } from './registry-reader.ts';
@@ -19,8 +19,8 @@ export type RegistryState =
 
 /** What shall be in force. */
 export type ChangeSet = {
-  /** Every policy, as JSON. What is in force and not among them is deleted. */
-  readonly documents: readonly string[];
+  /** Every policy, from `readDocuments`. An active policy that is not among them is deleted. */
+  readonly documents: readonly PolicyDocument[];
   /** Who wants it so. */
   readonly by: string;
   /** Who changed each policy, where that is known; as in `PolicyChange`. */
@@ -85,9 +85,8 @@ export class Registry {
   }
 
   async #publish({ documents, by, authors = new Map(), conditions }: ChangeSet): Promise<Published> {
-    const desired = readDocuments(documents);
     const reading = await this.#reader.read();
-    const { revision, writes } = planPublication(reading?.head, desired, {
+    const { revision, writes } = planPublication(reading?.head, documents, {
       at: new Date(this.#clock.wallMs()).toISOString(),
       by,
       authors,

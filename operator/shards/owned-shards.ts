@@ -7,13 +7,10 @@ import { planShard } from '../../core/lease/owner/shard-rules.ts';
 import type { LeasedPart } from '../../core/lease/owner/shard-shares.ts';
 import type { Report } from '../../core/lease/protocol/reserve-messages.ts';
 import { shardOf } from '../../core/lease/protocol/shard.ts';
-import { parsePolicies } from '../../core/policy/parse.ts';
 import { type LimitRule, toRules } from '../../core/policy/plan.ts';
 import type { Policy } from '../../core/policy/policy.ts';
 import type { LimitsSource } from '../../core/view/limit-view.ts';
 import type { KeyStanding } from '../../core/view/standing.ts';
-import { Problem } from '../../runtime/problem.ts';
-import type { PolicySet } from '../registry/registry-reader.ts';
 import { OwnedShard, type OwnedShardOptions } from './owned-shard.ts';
 
 export type OwnedShardsOptions = Omit<OwnedShardOptions, 'shard' | 'epoch' | 'spreads' | 'bucketsElsewhere'>;
@@ -73,16 +70,8 @@ export class OwnedShards implements LimitsSource {
     return this.#shards.get(shardOf(rule))?.standingsByKey(rule) ?? [];
   }
 
-  /** Puts policies into force. Throws a Problem (INVALID) when this version does not know one of them; nothing changes then. */
-  apply({ documents, revision }: PolicySet): void {
-    const resources = documents.map((document): unknown => JSON.parse(document));
-    const policies = parsePolicies(resources, 'stored').map((parsed) => {
-      if (parsed.kind === 'valid') return parsed.policy;
-      throw new Problem(
-        'INVALID',
-        `revision ${revision} has a policy that this version of flyball does not know`,
-      );
-    });
+  /** Activates the policies of this revision in every owned shard. */
+  apply(policies: readonly Policy[], revision: number): void {
     this.#planned = { policies, revision };
     for (const [shard, owned] of this.#shards) owned.apply(planShard(policies, shard, revision));
   }

@@ -4,7 +4,7 @@ import { type ReplicaState, toReadiness } from '../../operator/replica-state.ts'
 
 const STATE: ReplicaState = {
   ...{ replica: 'a', nowMs: 12_000, store: { kind: 'well' }, isMember: true, isPublisher: false },
-  ...{ registry: undefined, directory: 'unknown', cluster: undefined },
+  ...{ registry: undefined, source: 'unknown', cluster: undefined },
   ...{ shards: new Map(), sidecars: [], missing: [] },
 };
 

@@ -3,7 +3,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import { mapOf } from '../../../core/common/plain-value.ts';
 import type { PolicyKind } from '../../../core/policy/description.ts';
-import { parsePolicy } from '../../../core/policy/parse.ts';
 import type { ParsedPolicy } from '../../../core/policy/policy.ts';
 import { describeProblem } from '../../../core/policy/problem.ts';
 import type { Clock } from '../../../runtime/clock.ts';
@@ -14,7 +13,7 @@ import type { Resource } from '../api/resource.ts';
 import { ADMISSION_WAIT_MS, within } from '../api/within.ts';
 import { CHANGED_BY, toChangedBy } from '../policies/changed-by.ts';
 import type { Deletions } from '../policies/deletions.ts';
-import { markedIdOf, toDocument } from '../policies/policy-resource.ts';
+import { markedIdOf, parseResource } from '../policies/policy-resource.ts';
 import type { Admission, AdmissionRequest } from './admission-server.ts';
 
 /** Longer names are cut. */
@@ -85,7 +84,7 @@ function identify({ kind, metadata }: Resource): string {
 /** The API server has not made the name yet that `generateName` asks for. */
 function parse(policy: Resource): ParsedPolicy {
   const metadata = { name: 'generated', ...mapOf(policy.metadata) };
-  return parsePolicy(toDocument(policy.kind as PolicyKind, { ...policy, metadata }), 'new');
+  return parseResource(policy.kind as PolicyKind, { ...policy, metadata }, 'new');
 }
 
 /** The first lines that have room, and how many others there are. */

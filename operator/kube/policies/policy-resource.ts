@@ -40,7 +40,6 @@ export function readPolicyResource(
   secrets: readonly string[] = [],
 ): PolicyResource {
   const { name, namespace, uid, generation, resourceVersion } = mapOf(metadata);
-  const document = toDocument(kind, { metadata, spec });
   const id = idOf(kind, { namespace, name });
   return {
     kind,
@@ -51,10 +50,18 @@ export function readPolicyResource(
     uid: String(uid),
     generation: Number(generation),
     resourceVersion: String(resourceVersion),
-    text: JSON.stringify(document),
-    parsed: parsePolicy(document, 'stored'),
+    text: JSON.stringify(toDocument(kind, { metadata, spec })),
+    parsed: parseResource(kind, { metadata, spec }, 'stored'),
     status: mapOf(status),
   };
+}
+
+/**
+ * Validates one resource before it is published. The webhook rejects an invalid `new` policy. An invalid `stored` one
+ * is left out of the publication, and its status reports why.
+ */
+export function parseResource(kind: PolicyKind, resource: Resource, age: 'new' | 'stored'): ParsedPolicy {
+  return parsePolicy(toDocument(kind, resource), age);
 }
 
 function authorOf(kind: PolicyKind, metadata: Resource, secrets: readonly string[]): string | undefined {
@@ -71,7 +78,7 @@ export function markedIdOf(kind: PolicyKind, { namespace, name, generateName }: 
 }
 
 /** Only what people wrote. */
-export function toDocument(kind: PolicyKind, { metadata, spec }: Resource): Resource {
+function toDocument(kind: PolicyKind, { metadata, spec }: Resource): Resource {
   const { name, namespace } = mapOf(metadata);
   return {
     apiVersion: API_VERSION,

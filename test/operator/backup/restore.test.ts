@@ -7,9 +7,6 @@ import { type RestoreOptions, restore } from '../../../operator/backup/restore.t
 import { foldJournal } from '../../../operator/history/journal-fold.ts';
 import { StoredHistory } from '../../../operator/history/stored-history.ts';
 import { UsageIntake } from '../../../operator/history/usage-intake.ts';
-import { entriesOf, readAuditLog, verifyAuditLog } from '../../../operator/registry/audit-log.ts';
-import { Registry } from '../../../operator/registry/registry.ts';
-import { auditKey } from '../../../operator/registry/registry-layout.ts';
 import {
   CLAIMS,
   CLUSTER_PREFIX,
@@ -17,6 +14,10 @@ import {
   memberKey,
   readCluster,
 } from '../../../operator/membership/cluster-layout.ts';
+import { entriesOf, readAuditLog, verifyAuditLog } from '../../../operator/registry/audit-log.ts';
+import { readDocuments } from '../../../operator/registry/policy-document.ts';
+import { Registry } from '../../../operator/registry/registry.ts';
+import { auditKey } from '../../../operator/registry/registry-layout.ts';
 import { readSavedUse, UseTable } from '../../../operator/shards/use-table.ts';
 import { toOwnersMessage } from '../../../operator/sidecars/owners-message.ts';
 import { createMemoryStore } from '../../../operator/store/memory-store.ts';
@@ -42,7 +43,7 @@ let lost: Store;
 let store: Store;
 
 const publish = (into: Store) =>
-  new Registry(into, clock).publish({ documents: [POLICY], by: 'ann', conditions: [] });
+  new Registry(into, clock).publish({ documents: readDocuments([POLICY]), by: 'ann', conditions: [] });
 const put = (into: Store, key: string, value: string) => into.write([], [{ kind: 'put', key, value }]);
 const save = async (): Promise<Backup> => parseBackup(formatBackup(await takeBackup(lost, wallMs)), 'file');
 const restoreFrom = (from: Backup, more: Partial<RestoreOptions> = {}) =>

@@ -3,6 +3,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { readAuditLog, verifyAuditLog } from '../../../operator/registry/audit-log.ts';
+import { readDocuments } from '../../../operator/registry/policy-document.ts';
 import { Registry } from '../../../operator/registry/registry.ts';
 import { readEntry } from '../../../operator/registry/registry-layout.ts';
 import { createMemoryStore } from '../../../operator/store/memory-store.ts';
@@ -16,7 +17,7 @@ async function recordOf(sets: readonly ReadonlyMap<string, number>[]): Promise<r
   const registry = new Registry(store, clock, () => 'lineage');
   for (const set of sets) {
     const documents = [...set].map(([name, limit]) => documentOf(name, limit));
-    await registry.publish({ documents, by: 'alice', conditions: [] });
+    await registry.publish({ documents: readDocuments(documents), by: 'alice', conditions: [] });
   }
   return readAuditLog(store);
 }

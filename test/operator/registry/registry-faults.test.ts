@@ -3,6 +3,7 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import { expect, it, onTestFinished } from 'vitest';
 import { entriesOf, readAuditLog, verifyAuditLog } from '../../../operator/registry/audit-log.ts';
+import { readDocuments } from '../../../operator/registry/policy-document.ts';
 import { Registry } from '../../../operator/registry/registry.ts';
 import { createEtcdStore } from '../../../operator/store/etcd-store.ts';
 import type { Store } from '../../../operator/store/store.ts';
@@ -47,10 +48,12 @@ it('keeps every publication, once, while etcd is killed in the middle of them', 
   const writers = Array.from({ length: PUBLICATIONS }, (_, i) => `writer-${i}`);
   for (const [i, by] of writers.entries()) {
     const publish = () =>
-      registry.publish({ documents: [documentOf('a', i + 1)], by, conditions: [] }).catch(() => {
-        failures++;
-        return undefined;
-      });
+      registry
+        .publish({ documents: readDocuments([documentOf('a', i + 1)]), by, conditions: [] })
+        .catch(() => {
+          failures++;
+          return undefined;
+        });
     await until(publish, (published) => published !== undefined && published.kind !== 'conflict');
     await restarted;
   }

@@ -3,7 +3,7 @@
 import { createHash } from 'node:crypto';
 import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { readAuditLog, verifyAuditLog } from '../../../operator/registry/audit-log.ts';
-import { MAX_DOCUMENT_BYTES } from '../../../operator/registry/policy-document.ts';
+import { MAX_DOCUMENT_BYTES, readDocuments } from '../../../operator/registry/policy-document.ts';
 import { type ChangeSet, Registry, type RegistryState } from '../../../operator/registry/registry.ts';
 import {
   AUDIT_PREFIX,
@@ -22,7 +22,7 @@ import { documentOf } from './sample-documents.ts';
 const clock = createFakeClock();
 
 const by = (documents: readonly string[], name = 'alice'): ChangeSet => ({
-  documents,
+  documents: readDocuments(documents),
   by: name,
   conditions: [],
 });
@@ -174,17 +174,18 @@ describe.each([
     const tooLarge = JSON.parse(documentOf('large'));
     const note = 'x'.repeat(MAX_DOCUMENT_BYTES / 5);
     tooLarge.metadata.annotations = { a: note, b: note, c: note, d: note, e: note };
-    await expect(registry.publish(by([documentOf('a'), JSON.stringify(tooLarge)]))).rejects.toMatchObject({
+    const publish = async (documents: readonly string[]) => registry.publish(by(documents));
+    await expect(publish([documentOf('a'), JSON.stringify(tooLarge)])).rejects.toMatchObject({
       code: 'TOO_LARGE',
       message: expect.stringMatching(/^RateLimitPolicy\/default\/large has 10\d{5} bytes, .* 1048576/),
     });
     for (const wrong of ['{', '{}', documentOf('A b')]) {
-      await expect(registry.publish(by([documentOf('a'), wrong]))).rejects.toMatchObject({
+      await expect(publish([documentOf('a'), wrong])).rejects.toMatchObject({
         code: 'INVALID',
         message: expect.stringContaining('document 2'),
       });
     }
-    await expect(registry.publish(by([documentOf('a'), documentOf('a')]))).rejects.toThrow('document 1');
+    await expect(publish([documentOf('a'), documentOf('a')])).rejects.toThrow('document 1');
     expect(await snapshot()).toEqual([]);
   });
 

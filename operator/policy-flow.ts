@@ -1,0 +1,103 @@
+// The path of a policy through a replica, from top to bottom: source, publish, owners, sidecars, status.
+//
+// Every replica runs all five steps, but only the elected publisher writes to the registry in etcd. Owners and sidecars
+// receive policies from the registry alone, so all replicas enforce the same revision whatever their sources hold.
+
+import type { PolicyLoad } from '../core/policy/policy-source.ts';
+import type { Lifecycle } from '../runtime/lifecycle.ts';
+import { Problem } from '../runtime/problem.ts';
+import { parseDocuments } from './registry/policy-document.ts';
+import { Publisher } from './registry/publisher.ts';
+import { Registry, type RegistryState } from './registry/registry.ts';
+import type { PolicySet } from './registry/registry-reader.ts';
+import type { ControlReplicaOptions } from './replica-options.ts';
+import type { ReplicaState } from './replica-state.ts';
+import type { OwnedShards } from './shards/owned-shards.ts';
+import type { SidecarHub } from './sidecars/sidecar-hub.ts';
+
+/** The parts of a replica that receive policies. */
+export type PolicyReceivers = {
+  readonly owners: Pick<OwnedShards, 'apply'>;
+  readonly sidecars: Pick<SidecarHub, 'setPolicies'>;
+  /** Announces the digest of this replica's source to the other replicas. */
+  announce(digest: string): void;
+};
+
+/** Connects the policy source to the registry, and the registry to shard owners and sidecars. */
+export class PolicyFlow {
+  /** Writes only while the replica holds the publisher claim. */
+  readonly publisher: Publisher;
+  readonly #options: ControlReplicaOptions;
+  readonly #receivers: PolicyReceivers;
+  readonly #registry: Registry;
+  #registryState: RegistryState | undefined;
+
+  constructor(options: ControlReplicaOptions, receivers: PolicyReceivers) {
+    this.#options = options;
+    this.#receivers = receivers;
+    this.#registry = new Registry(options.store, options.clock);
+    this.publisher = new Publisher({ ...options, registry: this.#registry, replica: options.name });
+  }
+
+  /**
+   * 1. Source: a directory of files, or the policy resources of a cluster (kube/policies/cluster-policies.ts).
+   * Resolves after the first load, then watches the source and the registry. `onLoad` is called with every load.
+   */
+  async start(lifecycle: Lifecycle, onLoad: (load: PolicyLoad) => void): Promise<void> {
+    const { source } = this.#options;
+    const loaded = (load: PolicyLoad, isEdited: boolean): void => {
+      onLoad(load);
+      this.#publish(load, isEdited);
+    };
+    loaded(await source.load(), false);
+    source.watch((load) => loaded(load, true));
+    lifecycle.onStop('policy source', () => source.close(), 0);
+    const stopWatching = this.#registry.follow((state) => this.#registryChanged(state));
+    lifecycle.onStop('registry', stopWatching, 0);
+  }
+
+  /** 2. Publish: the publisher validates the policies, and writes them to the registry as a new revision. */
+  #publish(load: PolicyLoad, isEdited: boolean): void {
+    this.publisher.setSource(load, isEdited);
+    this.#receivers.announce(this.publisher.digest);
+  }
+
+  /** The registry watch delivers each revision to every replica, the publisher included. */
+  #registryChanged(state: RegistryState): void {
+    const { log } = this.#options;
+    this.#registryState = state;
+    this.publisher.setRegistry(state);
+    this.#receivers.announce(this.publisher.digest);
+    if (state.kind === 'doubtful') log.error('the registry is in doubt', { problem: state.problem });
+    if (state.kind !== 'current') return;
+    log.info('policies are in force', { revision: state.policies.revision });
+    this.#applyToOwners(state.policies);
+    this.#sendToSidecars(state.policies);
+  }
+
+  /** 3. Owners: the shards of this replica enforce the shared limits of the new revision. */
+  #applyToOwners({ documents, revision }: PolicySet): void {
+    const toProblem = (): Problem =>
+      new Problem('INVALID', `revision ${revision} has a policy that this version of flyball does not know`);
+    try {
+      this.#receivers.owners.apply(parseDocuments(documents, toProblem), revision);
+    } catch (error) {
+      // The flow continues: sidecars of a newer version may understand these policies.
+      this.#options.log.error('the newest policies are not enforced by this replica', { revision, error });
+    }
+  }
+
+  /** 4. Sidecars: each one receives the documents, parses them, and reports the revision that it enforces. */
+  #sendToSidecars(policies: PolicySet): void {
+    this.#receivers.sidecars.setPolicies(policies);
+  }
+
+  /**
+   * 5. Status: how far the policies have come. `/readyz`, `/v1/control` and the metrics show it. On a cluster,
+   * kube/status/start-status.ts adds the revisions that sidecars report, and writes the status of each policy.
+   */
+  get status(): Pick<ReplicaState, 'source' | 'isPublisher' | 'registry'> {
+    const { state: source, isActive: isPublisher } = this.publisher;
+    return { source, isPublisher, registry: this.#registryState };
+  }
+}
