@@ -1,4 +1,5 @@
-// One replica of the control plane: what it hears of store, directory and sidecars, and who of its parts must know it.
+// One replica of the control plane: creates its parts, and routes events from etcd and sidecars to them.
+// policy-flow.ts has the path of policies.
 
 import type { PageSource } from '../core/page/page-source.ts';
 import type { LimitRule } from '../core/policy/plan.ts';
@@ -26,20 +27,20 @@ import { StopRegister } from './stops/stop-register.ts';
 import type { StoreHealth } from './store/store.ts';
 import { SharedTasks } from './tasks/shared-tasks.ts';
 
-/** Sidecars that went long ago, and expired tasks, are forgotten this often. */
+/** Interval at which long-missing sidecars and expired tasks are deleted. */
 const SWEEP_MS = 10_000;
 
-/** See above. It owns nothing before `join`. */
+/** A replica and its parts. It owns no shard before `join`. */
 export class ControlReplica implements ClaimUser {
   /** Carries policies from the source to owners and sidecars. */
   readonly policyFlow: PolicyFlow;
   /** Serves sidecars. */
   readonly hub: SidecarHub;
-  /** Takes extra amounts and resets, whichever replica owns the budget. */
+  /** Accepts extra amounts and resets for any budget, whichever replica owns it. */
   readonly budgets: BudgetRegister;
-  /** What the page shows, of all replicas together. */
+  /** The data of the web page, for all replicas together. */
   readonly pageSource: PageSource;
-  /** Keeps what that is made of. It is closed apart from the replica, after the streams of sidecars. */
+  /** Collects the data behind `pageSource`. Close it separately, after the sidecar streams have ended. */
   readonly pageData: PageData;
   #pruneAtMs = 0;
   #endClerk: (() => void) | undefined;
@@ -53,11 +54,11 @@ export class ControlReplica implements ClaimUser {
   #membership: Membership | undefined;
   #cluster: Cluster | undefined;
   #sweeper: NodeJS.Timeout | undefined;
-  /** How the store did when it was last looked at. */
+  /** The health of the store at the last sweep. */
   #storeKind: StoreHealth['kind'] = 'well';
-  /** Replicas that are gone and have left entries of sidecars, with since when. */
+  /** Replicas that have left but still have sidecar entries in the store, with the time when that was first seen. */
   #gone: ReadonlyMap<string, number> = new Map();
-  /** Instances of sidecars that somebody has said are dead. */
+  /** Sidecar instances that a user or a replica has declared dead. */
   #forgotten: readonly string[] = [];
   #stopFollowing: (() => void) | undefined;
 
@@ -108,7 +109,7 @@ export class ControlReplica implements ClaimUser {
     });
   }
 
-  /** Joins the others, and owns its part from then on. */
+  /** Joins the other replicas, and starts to claim shards. */
   join(place: Pick<Member, 'address' | 'healthPort'>): void {
     this.#membership = new Membership({ ...this.#options, ...place, user: this });
     this.#membership.setPolicies(this.policyFlow.publisher.digest);
@@ -123,7 +124,7 @@ export class ControlReplica implements ClaimUser {
     this.#sweeper = setInterval(() => void this.#sweep(), SWEEP_MS);
   }
 
-  /** Gives up what it owns, in order. Rejects when the store does not hear of it. */
+  /** Releases all claims gracefully. Rejects if the store does not confirm that. */
   async leave(): Promise<void> {
     clearInterval(this.#sweeper);
     this.#stopFollowing?.();
@@ -131,11 +132,11 @@ export class ControlReplica implements ClaimUser {
     await this.policyFlow.publisher.close();
     await this.#membership?.leave();
     await this.#register.close();
-    // Nobody else may know of the sidecars that have ended last.
+    // The other replicas may not know yet which sidecars ended last.
     await this.#reconciler.reconcile();
   }
 
-  /** How everything stands. */
+  /** A snapshot of the replica's state. */
   get state(): ReplicaState {
     const { name: replica, clock, store } = this.#options;
     return {
@@ -149,7 +150,7 @@ export class ControlReplica implements ClaimUser {
     };
   }
 
-  /** How the limits stand that it owns, and who holds what. */
+  /** The usage of the limits that this replica owns, and what each sidecar holds of them. */
   get shares(): SharesView {
     const shards = this.#shards;
     return toSharesView({
@@ -160,12 +161,14 @@ export class ControlReplica implements ClaimUser {
     });
   }
 
-  /** The active budgets, whoever owns them. */
+  /** All active budgets, including those that other replicas own. */
   get budgetRules(): readonly LimitRule[] {
     return this.#shards.allBudgets;
   }
 
-  /** Tells every replica that a sidecar is dead, unless it is connected to one. Rejects with the Problems of the store. */
+  /**
+   * Declares a sidecar dead at every replica, unless it is connected to one. Rejects with the Problems of the store.
+   */
   async forget(request: ForgetRequest): Promise<ForgetReply> {
     const { store, clock, log } = this.#options;
     const reply = await forgetSidecar(store, request, (name) => this.#isMember(name), readClock(clock));
@@ -196,12 +199,12 @@ export class ControlReplica implements ClaimUser {
     this.hub.setOwners(cluster);
   }
 
-  /** As far as it is known. */
+  /** True also while the members are not known yet. */
   #isMember(replica: string): boolean {
     return this.#cluster?.members.has(replica) ?? true;
   }
 
-  /** They have not ended for certain: one that connects to any replica again counts at all of them. */
+  /** Frees what forgotten sidecars held. If one of them reconnects to any replica, all replicas count it again. */
   #buryForgotten(): void {
     for (const instance of this.#register.setForgotten(this.#forgotten)) {
       if (!this.#register.has(instance)) continue;
@@ -217,7 +220,7 @@ export class ControlReplica implements ClaimUser {
     for (const name of before.keys()) if (!now.has(name)) log.warn('a replica is gone', { name });
   }
 
-  /** Each change once. */
+  /** Logs each change of the store's health once. */
   #logStore(): void {
     const { store, log } = this.#options;
     const { kind } = store.health;
@@ -240,11 +243,11 @@ export class ControlReplica implements ClaimUser {
       pruneHistories(store).catch((error: unknown) => log.debug('old records were not deleted', { error }));
     }
     for (const sidecar of this.#register.sweep()) this.#shards.gone(sidecar);
-    // What a replica had registered that was down meanwhile shows later.
+    // Sidecars that were registered by a replica that was down show up later, so check again.
     this.#buryForgotten();
     try {
       await this.#reconciler.reconcile();
-      // One replica is enough for this, and it must have saved what it has adopted.
+      // Only the publisher deletes old registers, and only after it has saved the sidecars that it adopted from them.
       if (!this.policyFlow.publisher.isActive || !this.#register.hasSavedMissing) return;
       const isMember = (name: string): boolean => this.#isMember(name);
       this.#gone = await sweepRegisters(store, isMember, this.#gone, clock.nowMs());

@@ -1,4 +1,4 @@
-// The settings of a control replica beside those of its store.
+// The settings of a control plane replica, except those of etcd.
 
 import { hostPort, string } from '../runtime/setting-parsers.ts';
 import type { SettingsOf, SettingsTable } from '../runtime/settings.ts';

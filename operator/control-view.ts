@@ -1,4 +1,4 @@
-// The answer to `GET /v1/control`: replicas, owners, sidecars.
+// The response to `GET /v1/control`: replicas, shard owners and sidecars.
 
 import type { Member } from './membership/cluster-layout.ts';
 import type { SourceState } from './registry/publisher.ts';
@@ -9,30 +9,32 @@ import type { MissingSidecar } from './sidecars/sidecar-register.ts';
 import type { StoreHealth } from './store/store.ts';
 
 export type ControlView = {
-  /** Who answers. */
+  /** The replica that responds. */
   readonly replica: string;
   readonly policies:
     | { readonly revision: number; readonly digest: string; readonly lineage: string }
     | undefined;
-  /** Does etcd answer, and take what is written? */
+  /** Whether etcd is available and accepts writes. */
   readonly store: StoreHealth['kind'];
-  /** For how long it has not answered; undefined while it does, and from earlier versions. */
+  /** How long etcd has been unavailable. Undefined while it is available, and in responses of earlier versions. */
   readonly storeSilentMs: number | undefined;
   readonly directory: SourceState;
   readonly publisher: string | undefined;
   readonly replicas: readonly ({ readonly name: string } & Pick<Member, 'address' | 'healthPort'>)[];
-  /** Those that are owned, as etcd said last. `state`: of those that are this replica's, while its lease is good. */
+  /**
+   * The owned shards, as last read from etcd. `state` is set only for this replica's shards, while its lease is valid.
+   */
   readonly shards: readonly {
     readonly shard: number;
     readonly owner: string;
     readonly epoch: number;
     readonly state: ShardState | undefined;
   }[];
-  /** Those that are connected to this replica. */
+  /** The sidecars that are connected to this replica. */
   readonly sidecars: readonly Omit<RegisteredSidecar, Hidden>[];
-  /** NAMESPACE/NAME that several of them have. */
+  /** Each NAMESPACE/NAME that several connected sidecars share. */
   readonly namesakes: readonly string[];
-  /** Those that were connected, and went without a word. */
+  /** Sidecars that disconnected without announcing a shutdown. */
   readonly missing: readonly Omit<MissingSidecar, Hidden>[];
 };
 
@@ -61,7 +63,7 @@ export function toControlView(state: ReplicaState): ControlView {
   };
 }
 
-/** What says nothing to people. */
+/** Internal fields that the view omits. */
 type Hidden = 'instance' | 'place' | 'podUid';
 
 function toRow<Row extends RegisteredSidecar>({

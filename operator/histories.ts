@@ -1,14 +1,15 @@
-// Bounds the records of answers, of acts on budgets and of sent notices in etcd: a webhook that answers by itself adds one for every call.
+// Prunes the histories of approval answers, budget changes and sent notices in etcd. They need a bound: a webhook that
+// approves automatically adds a record for every call.
 
 import { ANSWERS } from './approvals/stored-books.ts';
 import { ACTS_PREFIX } from './budgets/budget-register.ts';
 import { NOTICES_PREFIX } from './notices/stored-sent.ts';
 import { MAX_WRITE_CHANGES, type Store } from './store/store.ts';
 
-/** Records that are kept of each. */
+/** Records kept for each history. */
 export const MAX_RECORDS = 10_000;
 
-/** All records are read for it, so it is done seldom. */
+/** Pruning reads all records, so it runs rarely. */
 export const PRUNE_MS = 600_000;
 
 /** Deletes all but the newest. Rejects with the Problems of the store. */

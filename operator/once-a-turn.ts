@@ -1,6 +1,8 @@
-// Many changes, one call.
+// Coalesces many changes into one call.
 
-/** Returns how to ask for the task: it runs in the next turn of the event loop, once however often it was asked for. */
+/**
+ * Returns a function that schedules `task` for the next turn of the event loop. Several calls before then run it once.
+ */
 export function onceATurn(task: () => void): () => void {
   let isDue = false;
   return () => {

@@ -1,4 +1,4 @@
-// What a replica of the control plane and its parts are made with.
+// The options that a control plane replica and its parts share.
 
 import type { PolicySource } from '../core/policy/policy-source.ts';
 import type { Clock } from '../runtime/clock.ts';
@@ -7,9 +7,9 @@ import type { ControlMetrics } from './metrics.ts';
 import type { Store } from './store/store.ts';
 
 export type ControlReplicaOptions = {
-  /** Unlike that of every other replica. */
+  /** Unique among the replicas. */
   readonly name: string;
-  /** Who changes policies, for the record. */
+  /** The author of policy changes in the audit log. */
   readonly actor: string;
   readonly store: Store;
   readonly clock: Clock;

@@ -1,4 +1,4 @@
-// How a replica stands, for probes and metrics; for people control-view.ts and shares-view.ts.
+// The state of a replica, and the probes and metrics made from it. control-view.ts and shares-view.ts show it to users.
 
 import { SHARDS } from '../core/lease/protocol/shard.ts';
 import type { ReadinessCheck } from '../runtime/health-server.ts';
@@ -11,20 +11,20 @@ import type { RegisteredSidecar } from './sidecars/register-layout.ts';
 import type { MissingSidecar } from './sidecars/sidecar-register.ts';
 import type { StoreHealth } from './store/store.ts';
 
-/** How everything stands at one moment. */
+/** A snapshot of a replica. */
 export type ReplicaState = {
   readonly replica: string;
   readonly nowMs: number;
   readonly store: StoreHealth;
-  /** Is the replica listed among the others, with a lease that is good? */
+  /** True if the replica is listed as a member in etcd, and its lease is valid. */
   readonly isMember: boolean;
   readonly isPublisher: boolean;
   readonly registry: RegistryState | undefined;
   readonly source: SourceState;
   readonly cluster: Cluster | undefined;
-  /** Shards that it has won, and not heard to be lost: see `keptShards`. */
+  /** Shards that the replica has won and is not known to have lost: see `keptShards`. */
   readonly shards: ReadonlyMap<number, ShardState>;
-  /** Those that are connected. */
+  /** The connected sidecars. */
   readonly sidecars: readonly RegisteredSidecar[];
   readonly missing: readonly MissingSidecar[];
 };
@@ -38,17 +38,21 @@ const SOURCE_DETAILS: Readonly<Record<SourceState, string>> = {
   broken: 'those of the directory are not valid: `flyball check` says why',
 };
 
-/** The shards that it owns. Once its lease has run out it answers for none, though only etcd can tell it that they are lost. */
+/**
+ * The shards that the replica serves. It serves none after its lease has expired, even before etcd confirms the loss.
+ */
 export function keptShards({ isMember, shards }: ReplicaState): ReplicaState['shards'] {
   return isMember ? shards : new Map();
 }
 
-/** For how long etcd has not answered; undefined while it does. */
+/** How long etcd has been unavailable; undefined while it is available. */
 export function storeSilentMs({ store, nowMs }: ReplicaState): number | undefined {
   return store.kind === 'silent' ? nowMs - store.sinceMs : undefined;
 }
 
-/** What `/readyz` says. A directory that differs or is broken needs a person, and makes nobody wait. */
+/**
+ * The checks of `/readyz`. A source that differs or is invalid needs a person, but does not make the replica unready.
+ */
 export function toReadiness(state: ReplicaState): readonly ReadinessCheck[] {
   const { store, isMember, registry, source } = state;
   const shards = keptShards(state);

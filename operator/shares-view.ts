@@ -1,4 +1,4 @@
-// The answer to `GET /v1/shares`: how the limits stand that this replica owns, and who holds what of them.
+// The response to `GET /v1/shares`: the usage of the limits that this replica owns, and what each sidecar holds.
 
 import type { Holder } from '../core/lease/owner/shard-owner.ts';
 import type { LeasedPart } from '../core/lease/owner/shard-shares.ts';
@@ -12,44 +12,44 @@ import {
 } from '../core/view/limit-view.ts';
 import { toKeyByPart } from '../core/view/standing.ts';
 
-/** What is counted, and in which time: the rates of one limit differ in that. */
+/** The unit and the window or period, which distinguish the rates of one limit. */
 export type Bound = Pick<LimitView, 'unit' | 'windowSeconds' | 'period'>;
 
-/** What one sidecar has under one limit. */
+/** The calls of one sidecar under one limit. */
 export type ShareView = {
-  /** NAMESPACE/NAME, or its instance where that is all that is known. */
+  /** NAMESPACE/NAME, or the instance id if the name is unknown. */
   readonly sidecar: string;
   readonly policy: string;
   readonly limit: string;
-  /** Earlier versions do not tell it. */
+  /** Earlier versions omit it. */
   readonly bound?: Bound;
-  /** Calls that go on with what they were granted. */
+  /** Calls that were granted and are still running. */
   readonly running: number;
-  /** Calls that wait for an answer. */
+  /** Calls that wait for the owner's decision. */
   readonly waiting: number;
-  /** Since the last report. */
+  /** Time since the sidecar's last report. */
   readonly silentMs: number;
 };
 
-/** What one sidecar is lent of one limit for one key: it decides about so many calls without asking. */
+/** The share that one sidecar has leased of one limit and key. It allows that many calls without a reserve request. */
 export type LeaseView = {
   readonly sidecar: string;
   readonly policy: string;
   readonly limit: string;
-  /** Earlier versions do not tell it. */
+  /** Earlier versions omit it. */
   readonly bound?: Bound;
   readonly key: Readonly<Record<string, string>>;
-  /** What the lease earns, and the most that it holds; all 0 for a sidecar that asks for each call. */
+  /** Refill rate and capacity of the share. Both are 0 if the sidecar reserves each call at the owner. */
   readonly perSecond: number;
   readonly burst: number;
-  /** What its agents used lately. */
+  /** The recent demand of its agents. */
   readonly wantedPerSecond: number;
-  /** Since the last report. It reports every 10 s at least, so one that is silent for longer is cut off, frozen or dead. */
+  /** Time since the sidecar's last report. More than 10 s means that it is disconnected, frozen or dead. */
   readonly silentMs: number;
 };
 
 export type SharesView = MostUsed & {
-  /** Those with the most calls first. */
+  /** Sorted by number of calls, descending. */
   readonly shares: readonly ShareView[];
   readonly omittedShares: number;
   /** The largest first. */
@@ -61,14 +61,14 @@ export type SharesView = MostUsed & {
 export type SharesSource = LimitsSource & {
   readonly holders: readonly Holder[];
   readonly leasedParts: readonly LeasedPart[];
-  /** What people call a sidecar. */
+  /** The display name of a sidecar. */
   nameOf(instance: string): string;
 };
 
-/** Shares shown, and leases. */
+/** The most shares shown, and the most leases. */
 const MAX_SHARES = 1_000;
 
-/** Of rules that are gone nothing is shown. */
+/** Builds the view. It omits rules that are no longer active. */
 export function toSharesView(source: SharesSource): SharesView {
   const rules = new Map(source.rules.map((rule) => [rule.id, rule]));
   const shares = source.holders.flatMap((holder) => toShares(holder, rules, source.nameOf(holder.sidecar)));
@@ -85,7 +85,7 @@ export function toSharesView(source: SharesSource): SharesView {
   };
 }
 
-/** Of leasable limits a unit is a call. */
+/** For a leasable limit, one unit is one call. */
 function toLease({ rule, key, part, demandMilliPerS, silentMs }: LeasedPart, sidecar: string): LeaseView {
   return {
     sidecar,

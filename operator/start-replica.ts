@@ -1,4 +1,4 @@
-// A replica of the control plane as a process runs it: what is started in which order, and stopped in the other.
+// Starts a replica of the control plane. Its parts start in the order of this file, and stop in reverse order.
 
 import { hostname } from 'node:os';
 import type { PageSource } from '../core/page/page-source.ts';
@@ -33,7 +33,7 @@ import { StopRegister } from './stops/stop-register.ts';
 import { stopRoutes } from './stops/stop-routes.ts';
 import type { Store } from './store/store.ts';
 
-/** What a replica is made of beside its settings. */
+/** The dependencies of a replica. */
 export type ReplicaParts = {
   /** Closed with the replica. */
   readonly store: Store;
@@ -41,25 +41,25 @@ export type ReplicaParts = {
   /** Closed with the replica. */
   readonly access: SidecarAccess;
   readonly log: Log;
-  /** What else this process measures is there; a new one by default. */
+  /** The telemetry that holds the other metrics of this process; a new one by default. */
   readonly telemetry?: Telemetry;
-  /** What else must hold before sidecars may come. */
+  /** Additional readiness checks. */
   readonly checks?: () => readonly ReadinessCheck[];
-  /** Left out: it serves none. */
+  /** The web page. If omitted, the replica serves none. */
   readonly page?: ReplicaPage | undefined;
-  /** Told of every reading of the policies. */
+  /** Called with every load of the policy source. */
   policiesRead(load: PolicyLoad): void;
 };
 
-/** What is used of the settings here. */
+/** The settings that a replica uses. */
 export type ReplicaSettings = Pick<ControlSettings, 'listen' | 'advertise' | 'health'> &
   NoticeSettings &
   WebhookSettings & {
     readonly name: string;
     readonly actor: string;
-    /** People reach it with kubectl. Left out: false. */
+    /** True if users reach the replica with kubectl. Default: false. */
     readonly isOnCluster?: boolean;
-    /** Prices and user keys, which every sidecar is sent as they are. Left out: none. */
+    /** Prices and user keys, sent unchanged to every sidecar. Default: none. */
     readonly sidecarSettings?: string | undefined;
   };
 
@@ -68,26 +68,26 @@ export type RunningReplica = {
   /** Where sidecars reach it, HOST:PORT. */
   readonly address: string;
   readonly healthPort: number;
-  /** Where it takes signed answers to approval requests; undefined = nowhere. */
+  /** The port for signed answers to approval requests, if there is one. */
   readonly approvalPort: number | undefined;
-  /** Where it serves the page; undefined = nowhere. */
+  /** The port of the web page, if there is one. */
   readonly pagePort: number | undefined;
-  /** How everything stands now. */
+  /** A snapshot of the replica's state. */
   readonly state: ReplicaState;
   readonly pageSource: PageSource;
-  /** The sidecar of this instance is dead for certain. */
+  /** Frees everything that this sidecar instance holds. Call it only if the instance is certainly dead. */
   bury(instance: string): void;
-  /** Gives up what it owns, in order, and stops. Never rejects. */
+  /** Releases all claims and shuts down gracefully. Never rejects. */
   close(): Promise<void>;
 };
 
-/** Time to give up shards and save what was used of them. */
+/** Time to release shards and save their usage. */
 const LEAVE_GRACE_MS = 5_000;
 const CLOSE_GRACE_MS = 2_000;
 
 /**
- * Starts a replica. Rejects with a Problem about its settings, and with the system's error when it cannot listen. It waits for
- * neither the store nor policies: `/readyz` tells when it has them.
+ * Starts a replica. Rejects with a Problem for invalid settings, and with the system's error if it cannot listen. It
+ * does not wait for the store or for published policies: `/readyz` reports when it has them.
  */
 export async function startReplica(settings: ReplicaSettings, parts: ReplicaParts): Promise<RunningReplica> {
   const lifecycle = createLifecycle(createClock());
@@ -136,7 +136,7 @@ async function start(
   replica.notices.start(settings, health.port, lifecycle);
   const server = new ControlServer(replica.hub, access);
   const port = await server.listen(settings.listen);
-  // Sidecars are served until others own what this replica had.
+  // Sidecars are served until other replicas own the shards of this one.
   lifecycle.onStop('control server', () => server.close().then(replica.pageData.close), CLOSE_GRACE_MS);
   const address = toAddress(settings.advertise ?? settings.listen, port);
   replica.join({ address, healthPort: health.port });
@@ -153,7 +153,7 @@ async function start(
   };
 }
 
-/** What the health port offers to programs of this machine, beside `more`. */
+/** The routes of the health port for local programs, including `more`. */
 function toRoutes(replica: ControlReplica, store: Store, more: PrivateRoutes): PrivateRoutes {
   const others = joinRoutes(more, approvalRoutes(replica.approvals.keeper));
   const budgets = budgetRoutes(replica, store);

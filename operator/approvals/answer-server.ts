@@ -1,4 +1,4 @@
-// The port for signed answers to approval requests. Only the first answer to a request counts, so a replayed message changes nothing.
+// The HTTP server for signed answers to approval requests. Only the first answer counts, so a replay changes nothing.
 
 import type { IncomingMessage, Server } from 'node:http';
 import { text } from 'node:stream/consumers';
@@ -19,7 +19,7 @@ const MAX_BODY_BYTES = 4_096;
 const MAX_CONNECTIONS = 128;
 const TIMEOUT_MS = 5_000;
 
-/** It does not listen yet. */
+/** Creates the server without listening. */
 export function createAnswerServer(parts: Parts): Server {
   const limits = {
     headersTimeout: TIMEOUT_MS,

@@ -1,4 +1,4 @@
-// What a sidecar asks about approvals. The namespace is that of its stream, whatever the request says.
+// Serves a sidecar's approval requests. The namespace always comes from the stream, never from the request.
 
 import { create } from '@bufbuild/protobuf';
 import type { AskedBudget, Verdict } from '../../core/approval/approval.ts';
@@ -17,7 +17,7 @@ import { parseJsonMap } from '../store/json-map.ts';
 
 const CLAIM = /^[\w-]{16,64}$/;
 
-/** Bytes of a question: all of a namespace are one write to etcd. */
+/** The size limit of a question. All questions of a namespace must fit one write to etcd. */
 const MAX_QUESTION_BYTES = 6_000;
 
 /** Never rejects. */
@@ -47,7 +47,9 @@ async function perform(
   return desk.consult({ ...question, namespace }, claim);
 }
 
-/** Throws a Problem unless the budget is one of this namespace, and a yes would add what a person is shown. */
+/**
+ * Throws a Problem unless the budget belongs to this namespace, and an approval would add what the approver is shown.
+ */
 function checkBudget({ rule, key, unit }: AskedBudget, namespace: string): void {
   const parts = partsOfRule(rule);
   const owners = [parts.namespace, valuesOf(parts.per, key).tenant];

@@ -1,4 +1,4 @@
-// Sends each open request for approval to a URL, at least once: CloudEvents 1.0 in JSON.
+// Sends each open approval request to a URL, at least once, as CloudEvents 1.0 in JSON.
 
 import type { Approval } from '../../core/approval/approval.ts';
 import { toAmountOf } from '../../core/policy/value/amount.ts';
@@ -16,7 +16,7 @@ export type NotifierParts = {
   readonly clock: Clock;
   readonly log: Log;
   readonly metrics: ControlMetrics;
-  /** One replica is enough. */
+  /** True at the one replica that sends. */
   isResponsible(): boolean;
 };
 
@@ -24,7 +24,7 @@ const LOOK_MS = 250;
 const TIMEOUT_MS = 10_000;
 const MAX_SENDING = 8;
 
-/** After a failure; it doubles with each one. */
+/** The backoff after the first failure. It doubles with each further one. */
 const FIRST_PAUSE_MS = 1_000;
 const MAX_PAUSE_MS = 300_000;
 
@@ -32,7 +32,7 @@ export class Notifier {
   readonly #parts: NotifierParts;
   readonly #timer: NodeJS.Timeout;
   readonly #closed = new AbortController();
-  /** By the id of a request: when it may be sent next, and the pause before that. */
+  /** By request id: the time of the next attempt, and the current backoff. */
   #attempts = new Map<string, { readonly nextMs: number; readonly pauseMs: number }>();
   #sending = 0;
 
@@ -72,7 +72,7 @@ export class Notifier {
     metrics.approvalWebhooks.at({ outcome: isDelivered ? 'delivered' : 'failed' }).add(1);
     this.#sending -= 1;
     if (isDelivered)
-      // Where this fails, only another replica sends it again.
+      // If this write fails, the request is sent again only if another replica takes over.
       await books
         .update(name, (book) => ({
           book: book.map((each) => (each.id === id ? { ...each, isNotified: true } : each)),

@@ -1,4 +1,4 @@
-// Approvals at a replica, put together.
+// Wires up approvals at a replica: the stored requests, the webhook, and the port for signed answers.
 
 import type { Approval } from '../../core/approval/approval.ts';
 import type { Clock } from '../../runtime/clock.ts';
@@ -22,7 +22,7 @@ export type ApprovalParts = Pick<KeeperParts, 'budgets'> & {
   readonly clock: Clock;
   readonly log: Log;
   readonly metrics: ControlMetrics;
-  /** This replica does what one of them is enough for. */
+  /** True at the one replica that sends the webhooks. */
   isResponsible(): boolean;
 };
 
@@ -44,7 +44,7 @@ export class ReplicaApprovals {
     this.keeper = new ApprovalKeeper({ ...parts, books: this.#books, answered });
   }
 
-  /** Resolves to the port for signed answers, where there is one. Rejects with a Problem about its settings. */
+  /** Resolves to the port for signed answers, if there is one. Rejects with a Problem for invalid settings. */
   start(settings: WebhookSettings, lifecycle: Lifecycle): Promise<number | undefined> {
     const { clock, log, metrics } = this.#parts;
     const books = this.#books;
@@ -71,7 +71,7 @@ export class ReplicaApprovals {
       );
     if (file === undefined) return undefined;
     const signer = new WebhookSigner(file, clock);
-    // A wrong file must show now, and not when somebody waits.
+    // Fail on a bad key file at startup, not while a call waits for approval.
     await signer.sign('', '');
     const notifier = url && new Notifier({ ...this.#parts, books: this.#books, url, signer });
     lifecycle.onStop('approval notifier', () => notifier?.close(), 0);

@@ -21,14 +21,17 @@ const END = '/';
 export class StoredBooks implements BookStore {
   readonly #store: Store;
   #recent = new Map<string, { readonly revision: number; readonly book: Book }>();
-  /** The last step on each book: steps of one replica would only make each other begin again. */
+  /**
+   * The last pending update of each book. Updates run in sequence, because concurrent ones would only conflict and
+   * retry.
+   */
   readonly #steps = new Map<string, Promise<unknown>>();
 
   constructor(store: Store) {
     this.#store = store;
   }
 
-  /** Keeps `recent` up to date. Returns how to end that. */
+  /** Keeps `recent` up to date. Returns a function that stops the watch. */
   follow(): () => void {
     return this.#store.follow(BOOKS, ({ entries }) => {
       this.#recent = new Map(
@@ -45,7 +48,7 @@ export class StoredBooks implements BookStore {
     return this.#recent.get(name)?.book ?? [];
   }
 
-  /** The open requests of a moment ago, each with the name of its book. */
+  /** The open requests as the watch last saw them, each with the name of its book. */
   open(wallMs: number): [string, Approval][] {
     return [...this.#recent].flatMap(([name, { book }]) =>
       withoutEnded(book, wallMs)
@@ -99,7 +102,10 @@ export class StoredBooks implements BookStore {
   }
 }
 
-/** The amount of a yes goes into the same write: a yes that is stored cannot be given again, so it must not depend on this replica. */
+/**
+ * An approved amount is queued in the same write as the answer. An answer cannot be repeated, so its effect must not
+ * depend on this replica staying alive.
+ */
 function toChanges(answered: Approval): Change[] {
   const { answeredMs, id, state } = answered;
   const key = `${ANSWERS}${String(answeredMs).padStart(15, '0')}-${id}-${state}`;

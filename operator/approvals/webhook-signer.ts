@@ -1,4 +1,4 @@
-// Signatures as Standard Webhooks 1.0 says: https://www.standardwebhooks.com
+// Signs and verifies messages according to Standard Webhooks 1.0: https://www.standardwebhooks.com
 
 import { timingSafeEqual } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
@@ -8,10 +8,13 @@ import { Problem } from '../../runtime/problem.ts';
 import { signWebhook, toSignatures } from '../../runtime/webhook.ts';
 import { parseWebhookKeys } from '../../runtime/webhook-keys.ts';
 
-/** How far the time of a message may be from ours. */
+/** The largest accepted difference between a message's timestamp and this clock. */
 const TOLERANCE_S = 300;
 
-/** Methods reject with a Problem (INVALID) while the file has no keys. Each key signs and each verifies, so that one can be replaced. */
+/**
+ * Every key both signs and verifies, so keys can be rotated. Methods reject with a Problem (INVALID) if the file has no
+ * keys.
+ */
 export class WebhookSigner {
   readonly #file: string;
   readonly #clock: Pick<Clock, 'wallMs'>;
@@ -21,12 +24,12 @@ export class WebhookSigner {
     this.#clock = clock;
   }
 
-  /** The headers of a message. */
+  /** Returns the signature headers of a message. */
   async sign(id: string, body: string): Promise<Record<string, string>> {
     return signWebhook(await this.#keys(), id, body, this.#clock.wallMs());
   }
 
-  /** Was it signed with one of the keys, and of late? */
+  /** True if the message is recent and signed with one of the keys. */
   async verify(headers: IncomingHttpHeaders, body: string): Promise<boolean> {
     const {
       'webhook-id': id = '',

@@ -1,4 +1,4 @@
-// Writes the keys of a backup into a store, in place of those that it has.
+// Replaces the keys of a store with those of a backup.
 
 import { HEAD_KEY, readHead } from '../history/history-layout.ts';
 import { type Change, KEY_PREFIX, type Store } from '../store/store.ts';
@@ -8,10 +8,10 @@ import { type Backup, type BackupEntry, isTransient } from './backup.ts';
 /** Writes changes in one step, and resolves to its revision. */
 export type Write = (changes: readonly Change[]) => Promise<number>;
 
-/** These may be very many, and nobody asks in which order they were written. */
+/** These keys may be very many, and the order of their revisions does not matter. */
 const UNORDERED = ['use/', 'registry/', 'tasks/', 'task-results/'].map((name) => `${KEY_PREFIX}v1/${name}`);
 
-/** Transient keys stay. Rejects with the Problems of the store and of `write`; it may be done again then. */
+/** Leaves transient keys alone. Rejects with the Problems of the store and of `write`; it is safe to retry. */
 export async function loadBackup(
   store: Pick<Store, 'read'>,
   write: Write,
@@ -35,7 +35,7 @@ function toPut({ key, value }: BackupEntry): Change {
   return { kind: 'put', key, value };
 }
 
-/** The head of the usage history names revisions of the store, which are others now. `revisions`: new by old, ascending. */
+/** Translates the store revisions in the head of the usage history. `revisions` maps old to new, ascending. */
 function rebased(entry: BackupEntry, revisions: ReadonlyMap<number, number>): BackupEntry {
   const head = readHead({ revision: 0, entries: [{ ...entry, createRevision: 0 }] });
   const toNew = (revision: number): number => [...revisions].findLast(([old]) => old <= revision)?.[1] ?? 0;

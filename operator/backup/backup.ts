@@ -1,4 +1,4 @@
-// A copy of what Flyball keeps in etcd, and its form as a file: a line that says what it is, and a line for each key.
+// A backup of Flyball's keys in etcd, and its file format: a header line, then one line for each key.
 
 import { Problem } from '../../runtime/problem.ts';
 import { digestOf } from '../../wire/digest.ts';
@@ -12,22 +12,24 @@ export type BackupEntry = Omit<Entry, 'createRevision'>;
 
 /** All keys at one revision. */
 export type Backup = {
-  /** By the wall clock; nothing that was written before is missing. */
+  /** By the wall clock. The backup has every write before this time. */
   readonly takenMs: number;
   readonly entries: readonly BackupEntry[];
 };
 
 const FORMAT = 'flyball-backup/1';
 
-/** What belongs to running replicas; and open requests for approval, whose answers could be used a second time. */
+/** The keys of running replicas, and open approval requests, whose answers could otherwise be used twice. */
 const TRANSIENT = [CLUSTER_PREFIX, `${KEY_PREFIX}v1/page/`, BOOKS];
 
-/** Is such a key of no use after a restore? */
+/** True for a key that must not be restored. */
 export function isTransient(key: string): boolean {
   return TRANSIENT.some((prefix) => key.startsWith(prefix));
 }
 
-/** Works while replicas run. Rejects with the Problems of the store, and with NOT_FOUND where no policies were ever published. */
+/**
+ * Works while replicas run. Rejects with the Problems of the store, and with NOT_FOUND if no policy was ever published.
+ */
 export async function takeBackup(store: Pick<Store, 'read'>, takenMs: number): Promise<Backup> {
   const { entries } = await store.read(KEY_PREFIX);
   if (!entries.some(({ key }) => key === HEAD_KEY))
@@ -38,7 +40,7 @@ export async function takeBackup(store: Pick<Store, 'read'>, takenMs: number): P
   return { takenMs, entries: entries.filter(({ key }) => !isTransient(key)) };
 }
 
-/** The text of its file. */
+/** The text of the backup file. */
 export function formatBackup({ takenMs, entries }: Backup): string {
   const lines = entries.map(({ key, value, modRevision }) => JSON.stringify({ key, modRevision, value }));
   const taken = new Date(takenMs).toISOString();
@@ -46,7 +48,7 @@ export function formatBackup({ takenMs, entries }: Backup): string {
   return [JSON.stringify(head), ...lines, ''].join('\n');
 }
 
-/** Throws a Problem (INVALID) for any text that `formatBackup` did not write. `name`: of the file. */
+/** Throws a Problem (INVALID) for any text that `formatBackup` did not write. `name` is the file name, for messages. */
 export function parseBackup(text: string, name: string): Backup {
   const [first = '', ...lines] = text.trimEnd().split('\n');
   const { format, taken, digest } = parseJsonMap(first);
@@ -66,7 +68,7 @@ export function parseBackup(text: string, name: string): Backup {
   return { takenMs, entries };
 }
 
-/** Differs between registries, also between one and the next in an etcd that was emptied. */
+/** The id of the registry in the backup. It changes when etcd is emptied. */
 export function lineageOf({ entries }: Backup): string | undefined {
   return readHead(entries.find(({ key }) => key === HEAD_KEY)?.value ?? '')?.lineage;
 }

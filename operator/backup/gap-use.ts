@@ -1,5 +1,5 @@
-// What budgets count as used after a restore: what the backup knows, a stated share for the time since, and what
-// sidecars may hold.
+// Estimates the usage of budgets after a restore: the usage in the backup, a given percentage for the time since, and
+// the shares that sidecars may hold.
 
 import { BudgetPeriods } from '../../core/bucket/budget-periods.ts';
 import { periodAt } from '../../core/common/calendar.ts';
@@ -13,9 +13,9 @@ import type { LimitRule } from '../../core/policy/plan.ts';
 const ONLY_KEY = { values: [], verifiedUser: undefined, payer: undefined };
 
 /**
- * The records of a rule with `percent` of its limit more used, and all that sidecars may hold, in the period of `wallMs`; with 0
- * nothing has happened since. None for a rule that is no budget.
- * A budget without `per` has one also where nothing was saved; keys that are not saved are not known.
+ * The usage records of a budget in the period of `wallMs`; none for other rules. Each adds `percent` of the limit, and
+ * all that sidecars may hold. With 0 percent nothing is added. A budget without `per` gets a record even if none was
+ * saved; other unsaved keys are unknown.
  */
 export function countGapUse(
   rule: LimitRule,
@@ -35,7 +35,7 @@ export function countGapUse(
     const running = record.periodEndMs >= endMs ? record : { ...record, ...unused, extras: undefined };
     const known = periods.usedSince(record, capacity, wallMs);
     const allowed = capacity + (running.extras?.units ?? 0);
-    // Shares that were leased after the backup are in no bill yet, and sidecars go on spending them.
+    // The backup does not count shares that were leased after it, and sidecars keep spending them.
     const held =
       percent > 0 && isSpreadable(rule) ? SLACK * leasable(toSharedLimit(rule), allowed - known) : 0;
     const used = Math.max(known, Math.min(allowed, known + Math.ceil((allowed * percent) / 100 + held)));

@@ -1,6 +1,6 @@
-// Makes an earlier state of etcd one that replicas and running sidecars can go on with: docs/adr/0047-etcd.md.
+// Restores an earlier state of etcd so that replicas and running sidecars can continue: docs/adr/0047-etcd.md.
 //
-// It takes every claim, without a lease, and gives them back last. So no replica serves a restore that is half done.
+// It takes every claim without a lease, and releases them last. So no replica serves a half-finished restore.
 
 import { randomUUID } from 'node:crypto';
 import { setTimeout as pause } from 'node:timers/promises';
@@ -25,13 +25,13 @@ import { countGapUse } from './gap-use.ts';
 export type RestoreOptions = {
   readonly store: Store;
   readonly clock: Clock;
-  /** Without `entries` etcd has them already: it was restored from a snapshot of its own, taken at that time. */
+  /** Without `entries`, etcd has the data already: it was restored from an etcd snapshot taken at that time. */
   readonly from: Backup | Pick<Backup, 'takenMs'>;
-  /** So much of each budget counts as spent since. */
+  /** The percentage of each budget that counts as spent since the backup. */
   readonly spentPercent: number;
-  /** Who restores, for the record. */
+  /** The actor, for the audit log. */
   readonly by: string;
-  /** The longest wait for replicas that have stopped to be unlisted; by default longer than their leases. */
+  /** The longest wait for stopped replicas to be unlisted; by default longer than their leases. */
   readonly patienceMs?: number;
 };
 
@@ -42,15 +42,15 @@ const PATIENCE_MS = 15_000;
 const LOOK_MS = 250;
 
 /**
- * Sidecars obey only higher numbers than they have, and those that are cut off cannot be asked. So both go on from the clock, which
- * counts faster than etcd writes and than policies are published.
+ * Sidecars accept only epochs and revisions higher than those they have, and disconnected sidecars cannot report
+ * theirs. So both continue from the clock, which advances faster than etcd writes and policy publications.
  */
 const EPOCHS_PER_MS = 1_000;
 const MS_PER_REVISION = 10;
 
 /**
- * Rejects with a Problem. Nothing has changed where replicas run (CONFLICT), or the backup is of no use (INVALID). After any other
- * Problem nothing is served until it is done again.
+ * Rejects with a Problem. Nothing has changed if replicas are running (CONFLICT) or the backup is unusable (INVALID).
+ * After any other Problem, nothing is served until a restore succeeds.
  */
 export async function restore(options: RestoreOptions): Promise<Restored> {
   const { store, clock, from, spentPercent } = options;
@@ -87,7 +87,10 @@ export async function restore(options: RestoreOptions): Promise<Restored> {
   return { entry, budgetKeys };
 }
 
-/** The keys of the cluster, once no replica is listed. A snapshot lists those that ran then, until their leases are over. */
+/**
+ * Waits until no replica is listed, and returns the membership keys. A snapshot lists replicas until their leases
+ * expire.
+ */
 async function untilStopped({ store, clock, patienceMs = PATIENCE_MS }: RestoreOptions): Promise<Reading> {
   const endMs = clock.nowMs() + patienceMs;
   for (; ; await pause(LOOK_MS)) {
@@ -126,7 +129,7 @@ function toPolicies({ policies: { documents } }: RegistryReading): Policy[] {
   return parseDocuments(documents, () => new Problem('INVALID', message));
 }
 
-/** Resolves to the epoch of all of them. */
+/** Takes every claim. Resolves to their common epoch. */
 async function takeClaims(store: Store, cluster: Reading, wallMs: number): Promise<number> {
   const keys = CLAIMS.map(claimKey);
   const entries = new Map(cluster.entries.map((entry) => [entry.key, entry]));

@@ -1,4 +1,4 @@
-// Does the acts that wait in the register, as far as this replica owns their budgets.
+// Applies the pending budget changes in the register whose budgets this replica owns.
 
 import { setTimeout as pause } from 'node:timers/promises';
 import { partsOfRule } from '../../core/extra/budget-name.ts';
@@ -13,14 +13,14 @@ export type BudgetClerkOptions = {
   readonly register: BudgetRegister;
   readonly log: Log;
   readonly metrics: Pick<ControlMetrics, 'budgetActs'>;
-  /** Undefined where this replica does not own it. */
+  /** Undefined if this replica does not own the shard. */
   ownedShard(shard: number): Pick<OwnedShard, 'epoch' | 'changeBudget'> | undefined;
 };
 
-/** While acts wait, this replica may become their owner. */
+/** Poll interval while changes are pending: this replica may become their owner. */
 const AGAIN_MS = 100;
 
-/** One act at a time, in their order. */
+/** Applies one change at a time, in order. */
 export class BudgetClerk {
   readonly #options: BudgetClerkOptions;
   #isAsked = false;
@@ -30,7 +30,7 @@ export class BudgetClerk {
     this.#options = options;
   }
 
-  /** Returns how to end it. */
+  /** Starts working. Returns a function that stops it. */
   begin(): () => void {
     const end = this.#options.register.follow((isAsked) => {
       this.#isAsked = isAsked;
@@ -64,7 +64,7 @@ export class BudgetClerk {
     const owned = ownedShard(shard);
     const changed = await owned?.changeBudget(act);
     if (owned === undefined || changed === undefined || changed.outcome === 'pending') return;
-    // An earlier try has done it, and could not say so.
+    // An earlier attempt applied the change, but could not record the result.
     const result = changed.outcome === 'repeated' ? ({ ...changed, outcome: 'done' } as const) : changed;
     const fence = { kind: 'unchanged', key: claimKey(shard), modRevision: owned.epoch } as const;
     if (!(await register.answer(asked, result, fence)) || result.outcome !== 'done') return;

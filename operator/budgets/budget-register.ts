@@ -1,7 +1,7 @@
 // Extra amounts and resets at a control plane, in etcd below /flyball/v1/budgets/:
 //
-//   asked/ID   an act that any replica has taken, until the owner of its budget has done it
-//   acts/ID    the act and what came of it. Written by that owner, once the budget is saved.
+//   asked/ID   a pending change. Any replica writes it, and the budget's owner applies it.
+//   acts/ID    the change and its result. Written by that owner, once the budget is saved.
 
 import { setTimeout as pause } from 'node:timers/promises';
 import {
@@ -19,14 +19,14 @@ import { type Change, type Condition, type Entry, isAsRead, KEY_PREFIX, type Sto
 const ASKED_PREFIX = `${KEY_PREFIX}v1/budgets/asked/`;
 export const ACTS_PREFIX = `${KEY_PREFIX}v1/budgets/acts/`;
 
-/** Less than a command waits for its answer. */
+/** Shorter than the timeout of the command. */
 const WAIT_MS = 3_500;
 const LOOK_MS = 20;
 
-/** An act that waits for its owner. */
+/** A budget change that waits for its owner. */
 export type AskedAct = { readonly act: BudgetAct; readonly entry: Entry };
 
-/** Leaves an act for the owner of its budget. */
+/** The write that queues a change for the owner of its budget. */
 export function toAsked(act: BudgetAct): Change {
   return { kind: 'put', key: ASKED_PREFIX + act.id, value: JSON.stringify(act) };
 }
@@ -42,11 +42,12 @@ export class BudgetRegister {
   }
 
   /**
-   * Has the owner of the budget do it, whichever replica that is. An id that was done is never done again. After `pending`, or a
-   * rejection, it may still happen.
+   * Queues the change for the budget's owner, and waits for the result. Each id is applied at most once. After
+   * `pending` or a rejection, the change may still be applied.
    */
   async act(given: BudgetAct): Promise<BudgetResult> {
-    // Once its key has forgotten an act, all that are older count as expired: after one from the future, every one.
+    // Clamp the time. Once a budget key drops an act, all older acts count as expired: a future act would expire every
+    // one.
     const act = { ...given, atMs: Math.min(given.atMs, Math.floor(this.#clock.wallMs())) };
     const [askedKey, actKey] = [ASKED_PREFIX + act.id, ACTS_PREFIX + act.id];
     const untilMs = this.#clock.nowMs() + WAIT_MS;
@@ -74,12 +75,15 @@ export class BudgetRegister {
     return records.filter(({ result }) => isDone(result));
   }
 
-  /** Says whether any act waits, as soon as that is known and after each change. Returns how to end that. */
+  /**
+   * Calls `changed` with whether any change is pending, at first and after each write. Returns a function that stops
+   * it.
+   */
   follow(changed: (isAsked: boolean) => void): () => void {
     return this.#store.follow(ASKED_PREFIX, ({ entries }) => changed(entries.length > 0));
   }
 
-  /** The acts that wait, the oldest first. What is no act is deleted: every replica would wait for it for ever. */
+  /** The pending changes, oldest first. Invalid entries are deleted, or every replica would wait for them forever. */
   async asked(): Promise<AskedAct[]> {
     const asked: AskedAct[] = [];
     for (const entry of inOrder((await this.#store.read(ASKED_PREFIX)).entries)) {
@@ -90,7 +94,7 @@ export class BudgetRegister {
     return asked;
   }
 
-  /** Ends the wait of an act, if `fence` holds. False where it does not, or somebody else has. */
+  /** Records the result of a pending change. False if `fence` does not hold, or another replica recorded it first. */
   async answer({ act, entry }: AskedAct, result: BudgetResult, fence: Condition): Promise<boolean> {
     const { kind } = await this.#store.write(
       [fence, isAsRead(entry.key, entry)],

@@ -1,4 +1,4 @@
-// What the health port of a replica offers to `flyball budget`.
+// The routes of the health port for `flyball budget`.
 
 import { parseBudgetAct } from '../../core/extra/budget-act.ts';
 import {
@@ -36,7 +36,7 @@ export function budgetRoutes(replica: ReplicaBudgets, store: Store): PrivateRout
   };
 }
 
-/** Nothing is granted before it is saved, so every key that was used is in the store. */
+/** Searches the saved usage. Nothing is granted before it is saved, so every used key is in the store. */
 export async function findSavedBudgets(
   rules: readonly LimitRule[],
   store: Store,

@@ -1,11 +1,12 @@
-// The flags of one member of etcd, and the same as a configuration file: etcd without a shell can be told nothing else at its start.
+// Converts the flags of an etcd member to a configuration file. The etcd image has no shell, so only a file can pass it
+// values that are computed at startup.
 
 import { Problem } from '../../runtime/problem.ts';
 
 /** Values by name, without the dashes. */
 export type MemberFlags = ReadonlyMap<string, string>;
 
-/** What a member without data does: it founds a cluster with the others, or joins theirs. */
+/** Whether a member without data creates a cluster with the others, or joins an existing one. */
 export type ClusterState = 'new' | 'existing';
 
 const TLS_FLAG = /^(peer-)?(cert-file|key-file|trusted-ca-file|client-cert-auth)$/;
@@ -22,7 +23,7 @@ export function readMemberFlags(words: readonly string[]): MemberFlags {
   );
 }
 
-/** Throws a Problem (INVALID) where it is missing. */
+/** Throws a Problem (INVALID) if the flag is missing. */
 export function flagOf(flags: MemberFlags, name: string): string {
   const value = flags.get(name);
   if (value === undefined) throw new Problem('INVALID', `missing flag of etcd: give --${name} behind --`);

@@ -1,4 +1,4 @@
-// `GET /members` at the peer port of etcd. A member answers it also without a majority, which its client port does not.
+// `GET /members` on etcd's peer port. Unlike the client port, it responds even without a quorum.
 
 import { once } from 'node:events';
 import type { IncomingMessage } from 'node:http';
@@ -13,11 +13,14 @@ export type PeerTls = { readonly ca: Buffer; readonly cert: Buffer; readonly key
 
 const TIMEOUT_MS = 3_000;
 
-/** The client URLs of all members that have ever run, as this peer knows them: none where it has no data. Rejects where it does not say. */
+/**
+ * The client URLs of all members that have ever run, as this peer knows them; none if it has no data. Rejects if the
+ * peer does not respond.
+ */
 export async function askPeer(peer: string, tls: PeerTls): Promise<readonly string[]> {
   const signal = AbortSignal.timeout(TIMEOUT_MS);
   const request = get(new URL('/members', peer), { ...tls, agent: false, signal });
-  // What fails later ends the response too.
+  // A later error also ends the response, and is reported there.
   request.on('error', () => undefined);
   const [response] = (await once(request, 'response')) as [IncomingMessage]; // As node:http documents it.
   const members = await json(response);
@@ -25,12 +28,12 @@ export async function askPeer(peer: string, tls: PeerTls): Promise<readonly stri
   return members.flatMap((member) => [mapOf(member).clientURLs ?? []].flat().map(String));
 }
 
-/** Says to peers that this member has no data, until the function that it resolves to is called. */
+/** Reports to peers that this member has no data. Resolves to a function that stops the server. */
 export async function answerAsEmpty({ hostname, port }: URL, tls: PeerTls): Promise<() => Promise<void>> {
   const server = createServer({ ...tls, requestCert: true }, ({ url }, response) =>
     url === '/members' ? response.end('[]') : response.writeHead(503).end(),
   );
-  // Peers that run connect all the time, and a server waits for ever for one that is in its handshake when it closes.
+  // Running peers connect all the time, and `close` would wait forever for a socket that is in its handshake.
   const sockets = new Set<Duplex>();
   server.on('connection', (socket) => sockets.add(socket.once('close', () => sockets.delete(socket))));
   // To etcd, 0.0.0.0 is every address of both families.

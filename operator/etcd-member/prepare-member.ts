@@ -1,5 +1,5 @@
-// Runs before a member of etcd starts. One that has lost its data must not come back as itself: it has forgotten what it voted for and
-// acknowledged. So it is removed from the cluster and added as a new member, which gets a copy from the others.
+// Runs before an etcd member starts. A member that has lost its data must not rejoin under its old id: it has forgotten
+// its votes and acknowledgements. So it is removed and added as a new member, which gets a copy from the others.
 
 import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -15,11 +15,11 @@ const LOG_EVERY_MS = 30_000;
 const TERMS: CallTerms = { deadlineMs: 5_000, isRepeatable: false };
 
 /**
- * Resolves to how the member is to start, once that is safe: that may be never, and the log says what it waits for. Rejects where a
- * flag is missing, or a file cannot be read.
+ * Resolves to the member's initial cluster state, once starting is safe. That may be never; the log shows what it waits
+ * for. Rejects if a flag is missing or a file cannot be read.
  */
 export async function prepareMember(flags: MemberFlags, log: Log): Promise<ClusterState> {
-  // Should the data vanish later, etcd refuses to found a cluster whose peers know it.
+  // `new` is safe even if the data vanishes later: etcd does not bootstrap a member that its peers already know.
   if (await hasData(flagOf(flags, 'data-dir'))) return 'new';
   const read = (name: string): Promise<Buffer> => readFile(flagOf(flags, `peer-${name}-file`));
   const tls = { ca: await read('trusted-ca'), cert: await read('cert'), key: await read('key') };
@@ -53,7 +53,9 @@ async function hasData(folder: string): Promise<boolean> {
   return names.some((name) => name.endsWith('.wal'));
 }
 
-/** The client URLs of the cluster that runs; none where every peer says that there is none. Rejects while that is open. */
+/**
+ * The client URLs of the running cluster; none if every peer reports that there is none. Rejects while that is unknown.
+ */
 async function findCluster(peers: readonly string[], tls: PeerTls): Promise<readonly string[]> {
   const answers = await Promise.allSettled(peers.map((peer) => askPeer(peer, tls)));
   const urls = new Set(answers.flatMap((answer) => (answer.status === 'fulfilled' ? answer.value : [])));
@@ -63,11 +65,11 @@ async function findCluster(peers: readonly string[], tls: PeerTls): Promise<read
   return [...urls];
 }
 
-/** Goes by the list of members, so it may be broken off anywhere and done again. etcd refuses a step that would cost its majority. */
+/** Replaces this member. It is safe to interrupt and repeat, and etcd rejects any step that would lose the quorum. */
 async function replace(client: EtcdClient, self: string, log: Log): Promise<void> {
   const { members } = await client.call(TERMS, (etcd, call) => etcd.cluster.memberList({}, call));
   const listed = members.find(({ peerURLs }) => peerURLs.includes(self));
-  // It has never run.
+  // The member was added, but has never run.
   if (listed?.clientURLs.length === 0) return;
   if (listed !== undefined)
     await client.call(TERMS, (etcd, call) => etcd.cluster.memberRemove({ ID: listed.ID }, call));

@@ -2,11 +2,11 @@
 //
 //   open/at/tail        how many entries the journal ever had
 //   open/at/head        which pieces there are, and how far the folding of the journal has come
-//   open/journal/007    reports as a replica took them, repeats included. A ring: where it is full, sidecars keep their reports
+//   open/journal/007    reports as received, with duplicates. A ring buffer: if it is full, sidecars keep their reports
 //   open/marks          the last report of each sidecar that is in the pieces
 //   pieces/ID           the sums of one hour, or of one day. Never changed: replaced together with the head
 //
-// One reading of open/ and the pieces that it names are all sums, each once.
+// One read of open/, plus the pieces that it names, yields every sum exactly once.
 
 import { DAY_MS } from '../../core/history/coarse-sums.ts';
 import { HOUR_MS } from '../../core/history/hour-sum.ts';
@@ -33,22 +33,22 @@ export function pieceKey({ id }: Pick<Piece, 'id'>): string {
 }
 
 export type Piece = {
-  /** All have the same length. */
+  /** All ids have the same length. */
   readonly id: string;
-  /** `old`: a day that has less room. */
+  /** `old`: a day that was shrunk to fewer rows. */
   readonly kind: 'hour' | 'day' | 'old';
   readonly fromMs: number;
-  /** A bit for each hour from then on that has sums. */
+  /** A bit mask of the hours after `fromMs` that have sums. */
   readonly hours: number;
 };
 
 export type Head = {
   readonly pieces: readonly Piece[];
-  /** While the journal is folded: of its entries up to this revision, the sums of these hours are in the pieces. */
+  /** Set during a fold. For journal entries up to this revision, the sums of these hours are already in the pieces. */
   readonly folding?: { readonly revision: number; readonly hoursMs: readonly number[] } | undefined;
   /** The revision of the last entry that was folded and deleted. */
   readonly folded: number;
-  /** By the wall clock: no replica folds earlier. */
+  /** The earliest wall-clock time of the next fold, by any replica. */
   readonly nextMs: number;
 };
 
@@ -56,14 +56,14 @@ export function entryOf({ entries }: Reading, key: string): Entry | undefined {
   return entries.find((entry) => entry.key === key);
 }
 
-/** Empty where there is none. */
+/** Parses the head; an empty one if the key is absent. */
 export function readHead(reading: Reading): Head {
   const data = parseJsonMap(entryOf(reading, HEAD_KEY)?.value ?? '');
   // Only replicas write it.
   return Array.isArray(data.pieces) ? (data as Head) : { pieces: [], folded: 0, nextMs: 0 };
 }
 
-/** When each hour begins that has sums in it. */
+/** The start of each hour for which the piece has sums. */
 export function hoursOf({ fromMs, hours }: Piece): number[] {
   const all = Array.from({ length: DAY_MS / HOUR_MS }, (_, hour) => hour);
   return all.filter((hour) => (hours >> hour) & 1).map((hour) => fromMs + hour * HOUR_MS);

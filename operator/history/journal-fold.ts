@@ -1,5 +1,5 @@
-// Moves the journal into the pieces, and gives pieces less room as they grow old. Each write leaves the same totals and depends on the
-// head, so any replica may do it, two at once, or end at any step.
+// Folds the journal into the pieces, and shrinks pieces as they age. Each write keeps the totals and is conditional on
+// the head. So any replica may fold, two may fold at once, and a fold may stop at any step.
 
 import { randomBytes } from 'node:crypto';
 import { coarsenInSteps, DAY_MS } from '../../core/history/coarse-sums.ts';
@@ -23,11 +23,11 @@ import { pack, unpack } from './packed.ts';
 import { toKeptMarks } from './report-marks.ts';
 import { type SumTable, toSums, toTable } from './sum-table.ts';
 
-/** What one piece of each kind may have. Days with sums are counted, so that a wrong clock deletes nothing. */
+/** The size limits of each kind of piece. Age is counted in days that have sums, so a wrong clock deletes nothing. */
 export type PieceRooms = Readonly<
   Record<Piece['kind'], { readonly rows: number; readonly bytes: number }>
 > & {
-  /** The newest so many have the room of a `day`, and so many are kept at all. */
+  /** The newest `fullDays` days keep the size of a `day`. Days beyond `keptDays` are deleted. */
   readonly fullDays: number;
   readonly keptDays: number;
 };
@@ -40,7 +40,7 @@ export const ROOMS: PieceRooms = {
   keptDays: 400,
 };
 
-/** etcd keeps every write for up to ten minutes. */
+/** Limits the write rate, because etcd keeps every write for up to ten minutes. */
 const BYTES_PER_MS = 100;
 
 /** A longer pause was set by a wrong clock. */
@@ -49,7 +49,7 @@ const MAX_PAUSE_MS = 600_000;
 /** The shortest pause between two folds, whichever replicas do them. */
 export const FOLD_MS = 30_000;
 
-/** Does it where it is due. Rejects with the Problems of the store. */
+/** Folds the journal if that is due. Rejects with the Problems of the store. */
 export async function foldJournal(store: Store, wallMs: number, rooms = ROOMS): Promise<void> {
   const ends = await store.read(ENDS_PREFIX);
   const { folded, nextMs } = readHead(ends);
@@ -62,7 +62,7 @@ export async function foldJournal(store: Store, wallMs: number, rooms = ROOMS): 
 
 type Made = { readonly piece: Piece; readonly value: string };
 
-/** Its steps resolve to false where another replica was first. */
+/** One fold. Each step resolves to false if another replica wrote first. */
 class Fold {
   readonly #store: Store;
   readonly #wallMs: number;
@@ -114,7 +114,7 @@ class Fold {
     return true;
   }
 
-  /** One piece after the other, so that no more than two are in memory. */
+  /** Merges the pieces one at a time, so that at most two are in memory. */
   async #make(
     kind: Piece['kind'],
     fromMs: number,
@@ -158,13 +158,13 @@ class Fold {
   }
 }
 
-/** None where it is gone: then the head has changed too, unless somebody has deleted it by hand. */
+/** Empty if the piece is gone. Then the head has changed too, unless the piece was deleted by hand. */
 async function readPiece(store: Store, piece: Piece): Promise<HourSum[]> {
   const table = await unpack<SumTable>((await store.read(pieceKey(piece))).entries[0]?.value);
   return table === undefined ? [] : toSums(table);
 }
 
-/** The replica goes on answering for its limits meanwhile. */
+/** Coarsens the sums in steps, so that the replica keeps serving its limits. */
 function fitted(sums: readonly HourSum[], rows: number, kind: Piece['kind']): Promise<HourSum[]> {
   return inSteps(coarsenInSteps(sums, { rows, joinsHours: kind !== 'hour' }));
 }

@@ -1,4 +1,5 @@
-// The reports that are stored and not yet in the pieces. Any replica adds to them, whatever others have: repeats are told when they are read.
+// The journal: usage reports that are stored but not yet folded into pieces. Any replica appends to it; duplicates are
+// dropped on reading.
 
 import type { HourSum } from '../../core/history/hour-sum.ts';
 import { type Entry, isAsRead, type Reading, type Store } from '../store/store.ts';
@@ -21,10 +22,10 @@ type StoredEntry = {
   readonly table: SumTable;
 };
 
-/** Other replicas may be first. */
+/** Attempts to append, because other replicas may write first. */
 const TRIES = 3;
 
-/** Resolves to the bytes that were written; 0 where the journal has no room now. Rejects with the Problems of the store. */
+/** Resolves to the bytes written; 0 if the journal has no room now. Rejects with the Problems of the store. */
 export async function addToJournal(
   store: Store,
   reports: readonly TakenReport[],
@@ -51,21 +52,21 @@ export async function addToJournal(
   return 0;
 }
 
-/** An entry with those of its sums that count and are in no piece. */
+/** A journal entry, with only the sums that are neither duplicates nor already in a piece. */
 export type OpenEntry = {
   readonly key: string;
   readonly revision: number;
   readonly sums: readonly HourSum[];
 };
 
-/** `marks`: as they are behind these entries. */
+/** `marks` includes the reports of these entries. */
 export type Journal = { readonly entries: readonly OpenEntry[]; readonly marks: Marks };
 
 type Unpacked = Omit<StoredEntry, 'table'> & { readonly sums: readonly HourSum[] };
 
-/** Reads the journal from readings of OPEN_PREFIX. It unpacks only what the reading before did not have. */
+/** Reads the journal from reads of OPEN_PREFIX. It unpacks only the entries that are new since the previous read. */
 export class JournalReader {
-  /** By their text. */
+  /** Unpacked entries by their stored text. */
   #entries = new Map<string, Unpacked>();
   #marks: { readonly text: string | undefined; readonly marks: Marks } = {
     text: undefined,

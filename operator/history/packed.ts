@@ -7,7 +7,7 @@ export async function pack(data: unknown): Promise<string> {
   return (await promisify(deflate)(JSON.stringify(data))).toString('base64');
 }
 
-/** What was packed as `Data`; undefined where the text is missing, or its checksum says that it is something else. */
+/** Reverses `pack`. Undefined if the text is missing or corrupt. */
 export async function unpack<Data>(text: string | undefined): Promise<Data | undefined> {
   if (text === undefined) return undefined;
   try {

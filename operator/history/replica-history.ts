@@ -1,4 +1,4 @@
-// The usage history at a replica, put together: when it writes, folds and rests.
+// Wires up the usage history at a replica: schedules journal writes, folds and cache eviction.
 
 import { setTimeout as pause } from 'node:timers/promises';
 import type { Clock } from '../../runtime/clock.ts';
@@ -12,10 +12,10 @@ import { UsageIntake } from './usage-intake.ts';
 
 export type HistoryParts = { readonly store: Store; readonly clock: Clock; readonly log: Log };
 
-/** Between two entries of the journal from one replica. */
+/** The shortest pause between two journal entries from one replica. */
 const WRITE_GAP_MS = 1_500;
 
-/** etcd keeps every write for up to ten minutes. */
+/** Limits the write rate, because etcd keeps every write for up to ten minutes. */
 const BYTES_PER_MS = 50;
 
 export class ReplicaHistory {
@@ -47,7 +47,7 @@ export class ReplicaHistory {
     if (!this.#intake.isEmpty && !this.#closed.signal.aborted) this.#writing ??= this.#writeAll();
   }
 
-  /** Stores what waits, as far as the store takes it at once. Never rejects. */
+  /** Flushes the pending reports, and gives up at the first write that fails. Never rejects. */
   async close(): Promise<void> {
     for (const timer of this.#timers) clearInterval(timer);
     this.#closed.abort();

@@ -1,4 +1,4 @@
-// Tells a report from its repeats. A sidecar numbers its reports, and they are first stored in that order.
+// Deduplicates usage reports. A sidecar numbers its reports, and they are first stored in that order.
 
 import { hash } from 'node:crypto';
 import { equalShare } from '../../core/history/coarse-sums.ts';
@@ -6,20 +6,22 @@ import { HOUR_MS } from '../../core/history/hour-sum.ts';
 import { MAX_AGE_MS } from '../../wire/usage-message.ts';
 import type { SidecarIdentity } from '../sidecars/sidecar-hello.ts';
 
-/** By `senderOf`: the last report that counts, and the hour since 1970 in which it was stored. The longest unheard come first. */
+/**
+ * By `senderOf`: the last counted report, and the hour since 1970 in which it was stored. Least recently seen first.
+ */
 export type Marks = Map<string, readonly [seq: number, hour: number]>;
 
 export const MAX_MARKS = 20_000;
 
 const NAMESPACE_LENGTH = 6;
 
-/** Names one run of a sidecar. No sidecar of another namespace can have the same. */
+/** The id of one run of a sidecar. Ids never collide across namespaces. */
 export function senderOf({ namespace, instance }: Pick<SidecarIdentity, 'namespace' | 'instance'>): string {
   const digest = (text: string, length: number): string => hash('sha256', text, 'base64url').slice(0, length);
   return digest(namespace, NAMESPACE_LENGTH) + digest(`${namespace}\n${instance}`, 12);
 }
 
-/** Marks the report. False where it was marked before. */
+/** Marks the report. False if it is a duplicate. */
 export function mark(marks: Marks, sender: string, seq: number, atMs: number): boolean {
   const [last = 0] = marks.get(sender) ?? [];
   marks.delete(sender);
@@ -27,7 +29,7 @@ export function mark(marks: Marks, sender: string, seq: number, atMs: number): b
   return seq > last;
 }
 
-/** Those that are kept: of the last week, and where they are too many, the newest of each namespace. */
+/** The marks to keep: those of the last week, and if they are too many, the newest of each namespace. */
 export function toKeptMarks(marks: Marks, wallMs: number): Marks {
   const recent = [...marks].filter(([, [, hour]]) => (hour + 1) * HOUR_MS > wallMs - MAX_AGE_MS);
   const namespaces = [...Map.groupBy(recent, ([sender]) => sender.slice(0, NAMESPACE_LENGTH)).values()];

@@ -1,4 +1,5 @@
-// Answers queries from what is in etcd, so that every replica has the same totals. It keeps what it has read while somebody asks.
+// Answers usage queries from etcd, so that every replica has the same totals. It caches what it reads while queries
+// come.
 
 import { hash } from 'node:crypto';
 import { setImmediate as nextTurn } from 'node:timers/promises';
@@ -11,17 +12,17 @@ import { JournalReader, type OpenEntry } from './journal.ts';
 import { unpack } from './packed.ts';
 import { type SumTable, toSums } from './sum-table.ts';
 
-/** Of one answer. */
+/** The most rows of one result. */
 const MAX_ROWS = 250_000;
 
-/** Rows of unpacked pieces that are kept, those of the newest hours first. */
+/** The most rows of unpacked pieces in the cache. The newest hours have priority. */
 const KEPT_ROWS = 500_000;
 
-/** Rows of answers that are kept, and what each answer counts beside its own. */
+/** The most rows of cached results, and the overhead that each result counts as. */
 const ANSWER_ROWS = 100_000;
 const ROWS_OF_QUESTION = 1_000;
 
-/** Of a query whose pieces are replaced while it reads them. */
+/** Attempts for a query whose pieces are replaced while it reads them. */
 const TRIES = 5;
 
 /** All sums at one moment. */
@@ -32,26 +33,26 @@ type Snapshot = {
   readonly entries: readonly (OpenEntry & { readonly hoursMs: readonly number[] })[];
 };
 
-/** The sums of the pieces with these ids. */
+/** A cached result: the sums of the pieces whose ids are in `of`. */
 type Answer = { readonly of: string; readonly groups: Groups };
 
 export class StoredHistory implements HistoryReader {
   readonly #store: Store;
   #journal = new JournalReader();
   #snapshot: Snapshot | undefined;
-  /** By the id of their piece. */
+  /** Unpacked pieces by id. */
   readonly #tables = new Map<string, SumTable>();
-  /** By their query, the last asked last. `top` and the page ask the same again and again. */
+  /** Cached results by query, least recently used first. `top` and the page repeat the same queries. */
   readonly #answers = new Map<string, Answer>();
   #wasAsked = false;
-  /** One question at a time: ten cost the memory of one, and unpack nothing twice. */
+  /** Queries run one at a time, so ten take the memory of one and unpack nothing twice. */
   #last: Promise<unknown> = Promise.resolve();
 
   constructor(store: Store) {
     this.#store = store;
   }
 
-  /** Rejects with TOO_LARGE where the answer would have more than 250,000 rows. */
+  /** Rejects with TOO_LARGE if the result would have more than 250,000 rows. */
   query(query: HistoryQuery): Promise<HistoryRow[]> {
     return this.#inTurn(async (first) => {
       let snapshot = first;
@@ -59,7 +60,7 @@ export class StoredHistory implements HistoryReader {
         const { rows, missing } = await this.#sum(snapshot, query);
         if (missing.length === 0) return rows;
         snapshot = await this.#read();
-        // Not replaced, but lost: the rest is still of use.
+        // The missing pieces were lost, not replaced. The rest of the result is still useful.
         if (missing.every((id) => snapshot.pieces.some((piece) => piece.id === id))) return rows;
       }
       throw new Problem('UNAVAILABLE', 'the usage history changes faster than it can be read: try again');
@@ -78,7 +79,7 @@ export class StoredHistory implements HistoryReader {
     );
   }
 
-  /** Frees its memory, unless somebody has asked since the last call. */
+  /** Evicts the caches, unless there was a query since the last call. */
   rest(): void {
     if (!this.#wasAsked) {
       this.#tables.clear();
@@ -91,7 +92,7 @@ export class StoredHistory implements HistoryReader {
 
   #inTurn<Result>(work: (snapshot: Snapshot) => Promise<Result>): Promise<Result> {
     this.#wasAsked = true;
-    // Asked at once, so that those who wait for a silent store all hear of it together.
+    // Read at once, so that all queued queries time out together if the store is unavailable.
     const result = Promise.all([this.#store.read(ENDS_PREFIX), this.#last]).then(async ([ends]) =>
       work(versionOf(ends) === this.#snapshot?.version ? this.#snapshot : await this.#read()),
     );

@@ -1,4 +1,4 @@
-// Sums by columns, each name once: as they are stored, and as a replica keeps them for queries.
+// Usage sums in columns, with each name stored once. This is their form in etcd and in the query cache.
 
 import {
   AMOUNTS,
@@ -13,7 +13,7 @@ type Column = Dimension | keyof Amounts | 'hour';
 
 export type SumTable = {
   readonly names: Readonly<Record<Dimension, readonly string[]>>;
-  /** Of a dimension the position in `names`, or -1 for the first name that no row before has. `hour` counts from 1970. */
+  /** A dimension's column holds indexes into `names`; -1 means the next name not used yet. `hour` counts from 1970. */
   readonly columns: Readonly<Record<Column, readonly number[]>>;
 };
 

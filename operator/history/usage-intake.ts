@@ -1,5 +1,5 @@
-// Takes the reports of sidecars into the journal, many in one write. A report is answered once it is stored; one that finds no room is
-// not, and its sidecar sends it again.
+// Batches the usage reports of sidecars into journal writes. A report is acknowledged once it is stored. A report that
+// does not fit the queue is dropped, and its sidecar resends it.
 
 import { weightOf } from '../../core/history/coarse-sums.ts';
 import type { Clock } from '../../runtime/clock.ts';
@@ -9,22 +9,22 @@ import type { Store } from '../store/store.ts';
 import { addToJournal, type TakenReport } from './journal.ts';
 import { senderOf } from './report-marks.ts';
 
-/** Rows that wait, as `weightOf` counts them: of one namespace, and of all. */
+/** The most queued rows, as `weightOf` counts them: for one namespace, and for all. */
 export const MAX_OF_NAMESPACE = 8 * MAX_REPORT_ROWS;
 const MAX_WAITING = 5 * MAX_OF_NAMESPACE;
 
-/** An entry is full once it has so many rows. Whatever their names are, it fits a write. */
+/** A journal entry is full at this many rows. It then fits one write, however long the names are. */
 const ENTRY_ROWS = MAX_REPORT_ROWS;
 
 type Waiting = TakenReport & { readonly weight: number; stored(): void };
 
-/** By sender and number, in the order in which they came. */
+/** The queued reports of one namespace, by sender and number, in order of arrival. */
 type Line = { readonly reports: Map<string, Waiting>; weight: number };
 
 export class UsageIntake {
   readonly #store: Store;
   readonly #clock: Pick<Clock, 'wallMs'>;
-  /** By namespace; whose turn is next comes first. */
+  /** Queues by namespace, in round-robin order. */
   readonly #lines = new Map<string, Line>();
   #weight = 0;
 
@@ -37,7 +37,9 @@ export class UsageIntake {
     return this.#lines.size === 0;
   }
 
-  /** The sums count for the namespace of the sidecar. Of a report that waits already, only the later `stored` is called. */
+  /**
+   * Queues a report for the sidecar's namespace. If the report is queued already, only the newer `stored` is called.
+   */
   take(
     sidecar: Pick<SidecarIdentity, 'namespace' | 'instance'>,
     report: UsageReport,
@@ -60,7 +62,7 @@ export class UsageIntake {
     this.#lines.set(namespace, line);
   }
 
-  /** Writes one entry, one call at a time. Resolves as `addToJournal` and rejects as it does; what was not written goes on waiting. */
+  /** Writes one journal entry, one call at a time. Settles as `addToJournal`; unwritten reports stay queued. */
   async write(): Promise<number> {
     const batch = this.#nextBatch();
     if (batch.length === 0) return 0;
@@ -70,7 +72,7 @@ export class UsageIntake {
     return bytes;
   }
 
-  /** One of each namespace in turn. */
+  /** Takes one report from each namespace in turn. */
   #nextBatch(): (readonly [namespace: string, report: Waiting])[] {
     const batch: (readonly [string, Waiting])[] = [];
     const turns = [...this.#lines].map(([namespace, { reports }]) => [namespace, reports.values()] as const);

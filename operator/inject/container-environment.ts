@@ -1,4 +1,4 @@
-// What changes in a container of an agent: variables that lead its SDKs to the sidecar, and nothing else.
+// The only change to an agent's container: environment variables that point its SDKs at the sidecar.
 
 import {
   agentUrl,
@@ -15,10 +15,10 @@ import type { Container } from './pod.ts';
 /** Where containers of the pod find the sidecar. */
 export const SIDECAR_ORIGIN = `http://127.0.0.1:${CALL_PORT}`;
 
-/** The id in base URLs. A pod has no name yet when it is injected: kubelet puts it in, from a variable that stands before. */
+/** The run id in base URLs. A pod has no name yet at injection, so kubelet fills it in from this earlier variable. */
 const RUN = { name: 'FLYBALL_RUN', valueFrom: { fieldRef: { fieldPath: 'metadata.name' } } } as const;
 
-/** How a container is led to the sidecar. */
+/** The agent name and the sidecar addresses that a container's base URLs use. */
 export type Lead = {
   readonly agent: string;
   readonly addresses: ChosenAddresses;
@@ -47,12 +47,12 @@ export function governedVariables(
   return { variables: new Map([...variables, ...hosts]), warnings: unled };
 }
 
-/** Its value could be anything, so it stays out of URLs. The session is the pod all the same. */
+/** A user's own FLYBALL_RUN could hold anything, so it stays out of URLs. The session is still the pod. */
 function hasOwnRun(env: Container['env']): boolean {
   return env?.some(({ name }) => name === RUN.name) === true;
 }
 
-/** Variables do not lead every agent. One whose words have the address already needs nothing. */
+/** Warns of an agent that ignores these variables, unless its command line already passes the address. */
 function describeUnled({ name, command, args }: Container): string[] {
   const words = [...(command ?? []), ...(args ?? [])];
   const lead = leadOfCommand(words);
@@ -61,14 +61,16 @@ function describeUnled({ name, command, args }: Container): string[] {
     : [`the container ${name}: ${lead}`];
 }
 
-/** Both spellings, because programs read one or the other; undefined where the list cannot be extended. */
+/**
+ * Adds loopback to NO_PROXY in both spellings, because programs read either. Undefined if the list cannot be extended.
+ */
 function withoutProxy({ env, envFrom }: Container): [string, string][] | undefined {
   const upper = env?.findLast(({ name }) => name === 'NO_PROXY');
   const lower = env?.findLast(({ name }) => name === 'no_proxy');
   if (upper?.valueFrom !== undefined || lower?.valueFrom !== undefined) return undefined;
   const own = upper?.value ?? lower?.value;
   if (own === undefined && (envFrom ?? []).length > 0) {
-    // Kubelet puts in what the sources say, and leaves what they do not say: a host that nobody has.
+    // Kubelet expands the references that `envFrom` defines. The others stay literal, and match no host.
     return [
       ['NO_PROXY', withLoopback('$(NO_PROXY),$(no_proxy)')],
       ['no_proxy', '$(NO_PROXY)'],
@@ -81,8 +83,8 @@ function withoutProxy({ env, envFrom }: Container): [string, string][] | undefin
 }
 
 /**
- * Sets variables of the container at `path`. Those that are there keep their position, new ones come first, so that the user's may
- * refer to them: `$(FLYBALL_URL)/upstream/mail`.
+ * Sets variables of the container at `path`. Existing ones keep their position. New ones come first, so that the user's
+ * variables may refer to them: `$(FLYBALL_URL)/upstream/mail`.
  */
 export function setVariables(
   path: readonly (string | number)[],

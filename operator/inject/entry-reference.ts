@@ -3,10 +3,10 @@
 import { pairs } from '../../runtime/name-parsers.ts';
 import type { SettingParser } from '../../runtime/setting-parsers.ts';
 
-/** Without `entry` it is the usual one. */
+/** Without `entry`, the default entry is meant. */
 export type EntryReference = { readonly name: string; readonly entry: string | undefined };
 
-/** As the API server checks them. */
+/** The API server's rules for object names and entry keys. */
 const OBJECT_NAME = /^(?=.{1,253}$)[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$/;
 const ENTRY = /^(?!\.$|\.\.)[\w.-]{1,253}$/;
 
@@ -32,7 +32,7 @@ export function configMapEntry(): SettingParser<EntryReference> {
   };
 }
 
-/** Entries of Secrets by provider. Somebody may paste the key itself, so no problem quotes anything. */
+/** Parses Secret entries by provider. A user may paste the key itself, so no error quotes the value. */
 export function secretEntries(): SettingParser<ReadonlyMap<string, EntryReference>> {
   const example = 'openai=llm-keys,anthropic=claude/api-key';
   const inner = pairs('PROVIDER=SECRET[/ENTRY]', example);

@@ -1,4 +1,4 @@
-// What an installation decides for every injected sidecar.
+// The settings that an installation applies to every injected sidecar.
 
 import { OTLP_SETTINGS } from '../../runtime/otlp/otlp-settings.ts';
 import { Problem } from '../../runtime/problem.ts';
@@ -86,7 +86,7 @@ type Given = SettingsOf<typeof INJECTION_SETTINGS>;
 export type InjectionSettings = Given & {
   readonly [Name in 'image' | 'control']: NonNullable<Given[Name]>;
 } & {
-  /** Whose SDKs are led to the sidecar. */
+  /** The providers whose base URLs are pointed at the sidecar. */
   readonly providers: readonly ProviderAddress[];
 };
 

@@ -1,4 +1,4 @@
-// The sidecar put into a pod: a pod in, a patch out.
+// Injects the sidecar: takes a pod, and returns a JSON patch.
 
 import { type Labels, NAMESPACE_NAME_LABEL } from '../../core/policy/value/selector.ts';
 import { addressOf, disguiseProblem, type ProviderAddress } from '../../wire/base-urls.ts';
@@ -18,21 +18,21 @@ import { SIDECAR, sidecarContainer, sidecarVolumes, webhookVariables } from './s
 import { fitSidecar } from './sidecar-resources.ts';
 import { ToldContainers } from './told-containers.ts';
 
-/** The annotation of a pod that says which of its calls do not go through its sidecar, and why. Whoever enforces policies reads it. */
+/** The pod annotation that lists which calls bypass the sidecar, and why. The status of policies reports it. */
 export const UNGOVERNED = 'flyball.dev/ungoverned';
 
-/** By this the cluster autoscaler knows which volumes of a pod need not keep its node. */
+/** Lists the volumes that do not keep the cluster autoscaler from evicting the pod. */
 const EVICTABLE = 'cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes';
 
-/** Where a pod is created. */
+/** The namespace in which a pod is created. */
 export type InjectionPlace = {
   readonly namespace: string;
   readonly namespaceLabels: Labels;
-  /** Undefined where no cluster can be asked. */
+  /** Undefined if there is no cluster to read them from. */
   readonly bounds?: NamespaceBounds | undefined;
 };
 
-/** What is to be done with a pod. Warnings are for the person who creates it, each one sentence. */
+/** The result for one pod. Each warning is one sentence for the user who creates the pod. */
 export type Injection =
   | {
       readonly kind: 'injected';
@@ -41,10 +41,10 @@ export type Injection =
     }
   /** The pod stays as it is. */
   | { readonly kind: 'skipped'; readonly reason: string; readonly warnings: readonly string[] }
-  /** The pod must not be created: what is wrong with it, and the fix. */
+  /** The pod is rejected. `problem` says what is wrong, and how to fix it. */
   | { readonly kind: 'refused'; readonly problem: string };
 
-/** Decides about one pod. Nothing of it is lost, and a pod that has a sidecar is skipped. */
+/** Decides about one pod. The patch keeps all of the pod's fields, and a pod that has a sidecar is skipped. */
 export function injectSidecar(pod: Pod, place: InjectionPlace, settings: InjectionSettings): Injection {
   const said = readPodKeys(pod);
   if (said.kind === 'invalid') return { kind: 'refused', problem: said.problem };
@@ -61,7 +61,7 @@ export function injectSidecar(pod: Pod, place: InjectionPlace, settings: Injecti
 
 type Said = Extract<ReadPodKeys, { kind: 'valid' }>;
 
-/** Does somebody want a sidecar here? The pod decides, and where it says nothing its namespace. */
+/** Whether a sidecar is requested. The pod's label or annotation decides; without one, the label of its namespace. */
 function readWish(
   { injectLabel, inject }: Said['values'],
   { namespace, namespaceLabels }: InjectionPlace,
@@ -76,7 +76,7 @@ function readWish(
   return { kind: 'valid', value: label?.value === 'enabled' };
 }
 
-/** Why a pod gets no sidecar although somebody wants it. */
+/** Finds a reason why the pod cannot get the requested sidecar. */
 function findObstacle({ metadata, spec }: Pod, { namespace }: InjectionPlace): Injection | undefined {
   const skipped = (reason: string, warnings = [`no sidecar: ${reason}`]): Injection => ({
     kind: 'skipped',
@@ -95,7 +95,7 @@ function findObstacle({ metadata, spec }: Pod, { namespace }: InjectionPlace): I
   return spec.os?.name === 'windows' ? skipped('there is none for Windows') : undefined;
 }
 
-/** What the sidecar would not start with is denied before there is a pod. */
+/** Rejects upstreams with which the sidecar would not start, before the pod exists. */
 function findDisguise(
   { metadata }: Pod,
   upstreams: ReadonlyMap<string, URL> = new Map(),
@@ -170,7 +170,7 @@ function inject(pod: Pod, place: InjectionPlace, settings: InjectionSettings, sa
   };
 }
 
-/** What changes in each container, and what the sidecar takes over from them. */
+/** The patch of each container, and the keys and CAs that the sidecar takes over from the containers. */
 function leadContainers(
   { spec }: Pod,
   providers: readonly ProviderAddress[],
@@ -224,7 +224,7 @@ function placesOf(list: string, containers: readonly Container[]): ContainerPlac
   return containers.map((container, position) => ({ path: ['spec', list, position], container }));
 }
 
-/** Finds for each provider the address that goes where the container's calls went before. */
+/** Chooses for each provider the sidecar address that forwards to the container's original base URL. */
 function leadTo(
   container: Container,
   known: readonly ProviderAddress[],
@@ -270,7 +270,7 @@ function notGoverned({ name }: Container, target = 'any provider'): string {
   return `calls of the container ${name} to ${target} are not governed, because`;
 }
 
-/** Labels as the sidecar reads them, always in the same order; no variable where there are none. */
+/** Formats labels for the sidecar, sorted. No variable if there are no labels. */
 function labelVariable(name: string, labels: Labels): EnvVariable[] {
   const pairs = Object.entries(labels).map(([key, value]) => `${key}=${value}`);
   return pairs.length === 0 ? [] : [{ name, value: pairs.sort().join(',') }];

@@ -1,13 +1,13 @@
-// Changes of a JSON document as operations (RFC 6902), of which injection needs two.
+// The two JSON Patch operations (RFC 6902) that injection needs.
 
-/** One change; `path` is a JSON pointer (RFC 6901). `add` to a list puts the value before the one at that place. */
+/** One operation. `path` is a JSON pointer (RFC 6901). `add` on a list inserts the value before that index. */
 export type JsonPatchOperation = {
   readonly op: 'add' | 'replace';
   readonly path: string;
   readonly value: unknown;
 };
 
-/** The pointer to a place: its keys and positions from the root. */
+/** Builds a JSON pointer from keys and indexes. */
 export function pointer(...steps: readonly (string | number)[]): string {
   return steps.map((step) => `/${String(step).replaceAll('~', '~0').replaceAll('/', '~1')}`).join('');
 }

@@ -1,4 +1,4 @@
-// Keys of providers that the sidecar alone gets. Containers hold a placeholder.
+// Mounts provider keys into the sidecar alone. The other containers get a placeholder.
 
 import type { ProviderAddress } from '../../wire/base-urls.ts';
 import type { EntryReference } from './entry-reference.ts';
@@ -10,9 +10,9 @@ const FOLDER = '/var/run/flyball-keys';
 
 /** Where the calls of a container to a provider go. */
 export type Route = {
-  /** At the sidecar, such as `openai.1`. */
+  /** The address at the sidecar, such as `openai.1`. */
   readonly address: string;
-  /** What the container had as its base URL: equal where it is the same for sure, '' for none. */
+  /** Identifies the container's original base URL: equal values certainly mean the same URL. '' if it had none. */
   readonly baseUrl: string;
 };
 
@@ -32,11 +32,13 @@ type Key = {
   readonly provider: ProviderAddress;
   readonly secret: string;
   readonly entry: string;
-  /** Undefined where no container calls the provider through the sidecar, or it is not clear whose key it is. */
+  /**
+   * Undefined if no container calls the provider through the sidecar, or if it is unclear which address the key is for.
+   */
   readonly route: Route | undefined;
 };
 
-/** What the annotation says, and what it is about. */
+/** The entries that the annotation names, and the pod that they apply to. */
 export type KeyWish = {
   readonly entries: ReadonlyMap<string, EntryReference>;
   readonly providers: readonly ProviderAddress[];
@@ -45,7 +47,7 @@ export type KeyWish = {
   readonly volumes: readonly Volume[];
 };
 
-/** The pod starts without the Secrets, and the sidecar gets their keys once they are there. */
+/** The Secrets are optional: the pod starts without them, and the sidecar gets the keys once they exist. */
 export function takeKeys({ entries, providers, containers, volumes }: KeyWish): KeyCustody {
   const keys = providers.flatMap((provider): Key[] => {
     const { name: secret, entry = provider.keyVariable } = entries.get(provider.name) ?? {};
@@ -74,12 +76,12 @@ export function takeKeys({ entries, providers, containers, volumes }: KeyWish): 
   };
 }
 
-/** By this the sidecar knows what to name when the file is missing. */
+/** The path names the Secret and its entry, so the sidecar can report them if the file is missing. */
 function pathOf({ secret, entry }: Key): string {
   return `${secret}/${entry}`;
 }
 
-/** Nothing is guessed: the key of a gateway must not reach the provider, nor the reverse. */
+/** Never guesses: a gateway's key must not reach the provider, nor a provider's key the gateway. */
 function routeOf(key: Omit<Key, 'route'>, containers: readonly RoutedContainer[]): Route | undefined {
   const { name } = key.provider;
   const routed = containers.filter(({ routes }) => routes[name] !== undefined);

@@ -1,4 +1,4 @@
-// What a namespace demands of the CPU and memory of its pods: its LimitRanges and ResourceQuotas, as the API server stores them.
+// The CPU and memory constraints of a namespace: its LimitRanges and ResourceQuotas, as the API server stores them.
 
 import { type ComputeResource, type Quantities, readAmount } from './quantity.ts';
 
@@ -29,19 +29,19 @@ export type NamespaceBounds = {
   readonly resourceQuotas: readonly ResourceQuota[];
 };
 
-/** Of a namespace that has none, or of which nothing is known. */
+/** For a namespace without constraints, or whose constraints are unknown. */
 export const NO_BOUNDS: NamespaceBounds = { limitRanges: [], resourceQuotas: [] };
 
-/** Those of one namespace, out of those of many. */
+/** Selects the constraints of one namespace. */
 export function boundsIn(namespace: string | undefined, all: NamespaceBounds): NamespaceBounds {
   const isHere = ({ metadata }: Named): boolean => metadata.namespace === namespace;
   return { limitRanges: all.limitRanges.filter(isHere), resourceQuotas: all.resourceQuotas.filter(isHere) };
 }
 
-/** One number of a LimitRange, and where it stands: `spec.limits[position]`. A ratio is in thousandths. */
+/** One number of a LimitRange, found at `spec.limits[position]`. A ratio is in thousandths. */
 export type RangeAmount = { readonly amount: number; readonly range: LimitRange; readonly position: number };
 
-/** What all LimitRanges say in this field, the smallest first. */
+/** The values of this field in all LimitRanges, smallest first. */
 export function rangeAmounts(
   { limitRanges }: NamespaceBounds,
   type: 'Container' | 'Pod',
@@ -68,7 +68,7 @@ export const QUOTA_NAMES = {
   'limits.memory': ['memory', 'limit'],
 } as const;
 
-/** A quota is for the pods that are in all of them. */
+/** The scopes of a quota. It applies to the pods that match all of them. */
 export function scopesOf({ spec }: ResourceQuota): readonly QuotaScope[] {
   return [
     ...(spec.scopes ?? []).map((scopeName) => ({ scopeName, operator: 'Exists' as const })),

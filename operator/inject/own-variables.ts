@@ -1,24 +1,24 @@
-// How a container reached providers before it had a sidecar. Prompts and keys must go to no other host afterwards, so what cannot be
-// known is left as it is.
+// Reads the base URLs and the proxy that a container had before injection. Prompts and keys must not go to another host
+// afterwards, so a variable whose value cannot be determined is left unchanged.
 
 import { parseUpstreamUrl } from '../../runtime/name-parsers.ts';
 import type { ProviderAddress } from '../../wire/base-urls.ts';
 import { PROXY_VARIABLES } from '../../wire/told-environment.ts';
 import type { Container, EnvSource, EnvVariable } from './pod.ts';
 
-/** What a variable is: its value, or a reference to it. */
+/** The value of a variable, or a reference to it. */
 type Definition = Omit<EnvVariable, 'name'>;
 
-/** A variable and what it may be: of several definitions the first that exists. */
+/** A variable and its candidate definitions. The first one that exists applies. */
 export type OwnVariable = readonly [name: string, definitions: readonly Definition[]];
 
-/** What a container has of its own. */
+/** The original variables of a container. */
 export type OwnVariables =
   | { readonly kind: 'known'; readonly variables: readonly OwnVariable[] }
-  /** The container must stay as it is; undefined where that is what somebody wants. */
+  /** The container must stay unchanged. `problem` is undefined if the user intended that. */
   | { readonly kind: 'unknown'; readonly problem: string | undefined };
 
-/** The base URLs for one provider. `sidecar`: the address that somebody may have written there by hand. */
+/** The base URLs for one provider. `sidecar` is the sidecar's origin, which a user may have set by hand. */
 export function ownBaseUrls(
   container: Container,
   { baseUrlVariables }: Pick<ProviderAddress, 'baseUrlVariables'>,
@@ -51,7 +51,7 @@ function variablesOf(container: Container, names: readonly string[]): OwnVariabl
     .filter(([, definitions]) => definitions.length > 0);
 }
 
-/** As kubelet does it: what stands in `env` wins, and then the last source that has the key. */
+/** Follows kubelet's precedence: `env` wins, then the last `envFrom` source that has the key. */
 function definitionsOf({ env, envFrom }: Container, name: string): Definition[] {
   const own = env?.findLast((variable) => variable.name === name);
   if (own !== undefined && own.valueFrom === undefined) return own.value ? [{ value: own.value }] : [];
@@ -59,7 +59,9 @@ function definitionsOf({ env, envFrom }: Container, name: string): Definition[] 
   return own === undefined ? sources : [{ valueFrom: own.valueFrom }, ...sources];
 }
 
-/** The one key of a source that becomes this variable. Whether it is there only the cluster knows. */
+/**
+ * A reference to the key of a source that would become this variable. Only the cluster knows whether the key exists.
+ */
 function keyOf({ prefix = '', configMapRef, secretRef }: EnvSource, name: string): Definition[] {
   const key = name.slice(prefix.length);
   if (!name.startsWith(prefix) || key === '') return [];

@@ -1,4 +1,4 @@
-// What a pod says about its sidecar, in labels and annotations: each is declared here and nowhere else.
+// The labels and annotations with which a pod configures its sidecar. All of them are declared here.
 
 import { didYouMean } from '../../core/policy/did-you-mean.ts';
 import type { Labels } from '../../core/policy/value/selector.ts';
@@ -10,12 +10,12 @@ import { configMapEntry, secretEntries } from './entry-reference.ts';
 import type { EnvVariable, Pod } from './pod.ts';
 import { quantity } from './quantity.ts';
 
-/** One key. A pod need not have it. */
+/** One optional label or annotation. */
 export type PodKey<T = unknown> = {
   readonly key: string;
   readonly kind: 'label' | 'annotation';
   readonly parser: SettingParser<T>;
-  /** What holds without it, for a person. */
+  /** The default, as text for the docs. */
   readonly otherwise: string;
   /** One sentence or two. */
   readonly doc: string;
@@ -79,7 +79,7 @@ export const POD_KEYS = {
     otherwise: 'false',
     doc: 'The sidecar prints [every decision](#the-decision-log) as a JSON line.',
   },
-  // A body that is too large is not watched for runaways, so a pod may only raise it.
+  // A body over this size is not checked for runaways, so a pod may only raise the size.
   maxBody: toAnnotation({
     ...CALL_SETTINGS.maxBody,
     parser: bytes(32 * 2 ** 20, 2 ** 30),
@@ -112,12 +112,12 @@ export type ReadPodKeys =
   | {
       readonly kind: 'valid';
       readonly values: Partial<SettingsOf<typeof POD_KEYS>>;
-      /** Of keys that look like ours and mean nothing. */
+      /** Warnings about unknown annotations under `flyball.dev/`. */
       readonly warnings: readonly string[];
     }
   | { readonly kind: 'invalid'; readonly problem: string };
 
-/** Reads what a pod says, every problem at once. */
+/** Parses the labels and annotations of a pod, and reports all problems at once. */
 export function readPodKeys({ metadata }: Pod): ReadPodKeys {
   const given = { label: metadata?.labels ?? {}, annotation: metadata?.annotations ?? {} };
   const values: Record<string, unknown> = {};
@@ -132,7 +132,7 @@ export function readPodKeys({ metadata }: Pod): ReadPodKeys {
   return { kind: 'valid', values, warnings: Object.keys(given.annotation).flatMap(unknownKey) };
 }
 
-/** Reads one key; undefined where it is not there. */
+/** Parses one key; undefined if it is absent. */
 export function readPodKey<T>(
   { key, kind, parser }: PodKey<T>,
   given: Labels,

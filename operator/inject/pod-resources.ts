@@ -5,16 +5,16 @@ import { type NamespaceBounds, rangeAmounts } from './namespace-bounds.ts';
 import type { PodSpec, Resources } from './pod.ts';
 import { COMPUTE_RESOURCES, type ComputeResource, readAmount } from './quantity.ts';
 
-/** Of one resource, in millicores or bytes; undefined where none is stated. */
+/** The request and limit of one resource, in millicores or bytes; undefined if not stated. */
 export type Amounts = { readonly request: number | undefined; readonly limit: number | undefined };
 
 /** One resource of a pod. */
 export type PodAmounts = {
-  /** Of each container, init containers too. */
+  /** The amounts of each container, init containers included. */
   readonly containers: readonly Amounts[];
   /** The most that its containers have at one time. */
   readonly sum: { readonly request: number; readonly limit: number };
-  /** Those of `spec.resources`. */
+  /** The amounts in `spec.resources`. */
   readonly podLevel: Amounts;
   /** What LimitRanges and quotas count: `podLevel`, else `sum`. */
   readonly total: { readonly request: number; readonly limit: number };
@@ -56,7 +56,7 @@ function read(resources: Resources | null | undefined, resource: ComputeResource
   };
 }
 
-/** A pod with any limit of its own requests what its containers do, or else its limit. */
+/** If a pod has any pod-level limit, its request defaults to that of its containers, or else to its limit. */
 function podLevelOf(spec: PodSpec, resource: ComputeResource, containers: readonly Amounts[]): Amounts {
   const { request, limit } = read(spec.resources, resource);
   if (request !== undefined || Object.keys(spec.resources?.limits ?? {}).length === 0)
@@ -65,7 +65,7 @@ function podLevelOf(spec: PodSpec, resource: ComputeResource, containers: readon
   return { request: isRequested ? peakOf(spec, containers, 'request') : limit, limit };
 }
 
-/** An init container that ends runs only beside the native sidecars before it. */
+/** The peak over the pod's life. An ordinary init container runs only beside the native sidecars that precede it. */
 function peakOf({ initContainers }: PodSpec, containers: readonly Amounts[], side: keyof Amounts): number {
   let running = 0;
   let peak = 0;

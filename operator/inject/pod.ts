@@ -1,4 +1,4 @@
-// A pod as injection reads it: raw JSON, of which only these fields are looked at.
+// The fields of a pod that injection reads from its raw JSON.
 
 import type { Labels } from '../../core/policy/value/selector.ts';
 import type { Quantities } from './quantity.ts';
@@ -15,7 +15,7 @@ export type Pod = {
   readonly spec: PodSpec;
 };
 
-/** Who made a pod. */
+/** An entry of `metadata.ownerReferences`. */
 export type Owner = { readonly kind: string; readonly name: string; readonly controller?: boolean };
 
 export type PodSpec = {
@@ -41,7 +41,7 @@ export type Volume = {
   } | null;
 };
 
-/** The entries of a Secret that a volume shows; all where it names none. */
+/** The entries of a Secret that a volume mounts; all entries if `items` is absent. */
 type SecretItems = { readonly items?: readonly { readonly key: string }[] | null };
 
 export type VolumeMount = {

@@ -1,5 +1,5 @@
-// The CAs that the containers of a pod trust, for its sidecar: it speaks TLS to their upstreams in their place. It gets them as a
-// setting of its own, so they never count for the control plane.
+// Passes the CAs that a pod's containers trust to the sidecar, which makes their TLS connections to upstreams. The CAs
+// go into a separate setting, so they are never trusted for the control plane.
 
 import { posix } from 'node:path';
 import type { EntryReference } from './entry-reference.ts';
@@ -8,7 +8,7 @@ import { POD_KEYS } from './pod-keys.ts';
 import { NO_ADDITIONS, type SidecarAdditions } from './sidecar-additions.ts';
 import { freeName } from './sidecar-container.ts';
 
-/** Of Node, of OpenSSL with Go and httpx, of requests, and of curl. */
+/** The CA variables of Node, of OpenSSL (also Go and httpx), of requests, and of curl. */
 const VARIABLES = [
   'NODE_EXTRA_CA_CERTS',
   'SSL_CERT_FILE',
@@ -25,10 +25,12 @@ const SERVICE_ACCOUNT = '/var/run/secrets/kubernetes.io/serviceaccount';
 
 const FOLDER = '/var/run/flyball-ca';
 
-/** A file or folder of certificates in a volume; without one, at the same path in the sidecar. */
+/** A file or folder of certificates in a volume. Without a volume, the sidecar has it at the same path. */
 type CaPlace = { readonly volume: string | undefined; readonly path: string };
 
-/** `named`: what the annotation says. With it nobody is warned of what cannot be taken over. */
+/**
+ * `named` is the ConfigMap of the annotation. If it is set, there are no warnings about CAs that cannot be passed on.
+ */
 export function takeCas(
   containers: readonly Container[],
   volumes: readonly Volume[],
@@ -45,7 +47,7 @@ export function takeCas(
   const paths = places.map(({ volume, path }) =>
     volume === undefined ? path : posix.join(FOLDER, volume, path),
   );
-  // Whole: kubelet would make a folder of a subPath that an init container has yet to write, and does not renew one.
+  // Mount whole volumes. Kubelet does not update a subPath, and creates a folder for one that does not exist yet.
   const mounts = [...new Set(places.flatMap(({ volume }) => volume ?? []))].map((name) => ({
     name,
     mountPath: `${FOLDER}/${name}`,
@@ -82,7 +84,7 @@ function casOf({ name, env, volumeMounts }: Container): { places: CaPlace[]; war
   return { places, warnings };
 }
 
-/** Or why they cannot be known. */
+/** The locations that a variable names, or the reason why they cannot be determined. */
 function placesOf(
   { value = '', valueFrom }: EnvVariable,
   mounts: readonly VolumeMount[],
@@ -104,7 +106,7 @@ function mountedAbove(path: string, mounts: readonly VolumeMount[]): CaPlace[] {
   return nearest === undefined ? [] : placeIn(nearest, pathBelow(nearest.mountPath, path) ?? '');
 }
 
-/** What is mounted into a folder. */
+/** The volumes that are mounted at or below a folder. */
 function mountedBelow(folder: string, mounts: readonly VolumeMount[]): CaPlace[] {
   return mounts
     .filter(({ mountPath }) => pathBelow(folder, mountPath) !== undefined)
@@ -115,7 +117,7 @@ function placeIn({ name, subPath, subPathExpr }: VolumeMount, path: string): CaP
   return subPathExpr ? [] : [{ volume: name, path: posix.join(subPath ?? '', path) }];
 }
 
-/** '' for the folder itself, undefined for what is not in it. */
+/** The path relative to the folder: '' for the folder itself, undefined for a path outside it. */
 function pathBelow(folder: string, path: string): string | undefined {
   const relative = posix.relative(posix.join('/', folder), posix.join('/', path));
   return relative === '..' || relative.startsWith('../') ? undefined : relative;

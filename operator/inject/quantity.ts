@@ -1,8 +1,8 @@
-// An amount as Kubernetes writes it.
+// Parses and formats Kubernetes quantities.
 
 import type { SettingParser } from '../../runtime/setting-parsers.ts';
 
-/** What a sidecar needs of a node. Amounts are whole numbers: millicores and bytes. */
+/** The resources that a sidecar requests. Amounts are whole numbers: millicores and bytes. */
 export const COMPUTE_RESOURCES = ['cpu', 'memory'] as const;
 export type ComputeResource = (typeof COMPUTE_RESOURCES)[number];
 
@@ -27,7 +27,7 @@ const DECIMAL: Readonly<Record<string, number>> = {
 
 export const MIB = 2 ** 20;
 
-/** With an amount that Kubernetes does not know, no pod could be created. */
+/** Parses a quantity setting. With an invalid quantity, no injected pod could be created. */
 export function quantity(): SettingParser<string> {
   const hint = 'an amount of Kubernetes, such as 50m or 256Mi';
   return {
@@ -41,7 +41,7 @@ export function quantity(): SettingParser<string> {
   };
 }
 
-/** In millicores or bytes, rounded up as Kubernetes does. Undefined for what is no amount. */
+/** In millicores or bytes, rounded up as Kubernetes does. Undefined for an invalid quantity. */
 export function readAmount(resource: ComputeResource, text: string | number | undefined): number | undefined {
   const thousandths = resource === 'cpu' ? 3 : 0;
   const [, digits, exponent, binary, decimal = ''] = QUANTITY.exec(String(text)) ?? [];

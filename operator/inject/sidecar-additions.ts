@@ -1,19 +1,19 @@
-// What a pod brings to its sidecar beyond what every sidecar has.
+// The variables, mounts and volumes that one pod adds to the standard sidecar.
 
 import type { EnvVariable, Volume, VolumeMount } from './pod.ts';
 
 export type SidecarAdditions = {
-  /** Of the sidecar. */
+  /** Variables of the sidecar. */
   readonly env: readonly EnvVariable[];
   readonly mounts: readonly VolumeMount[];
-  /** New in the pod. */
+  /** Volumes to add to the pod. */
   readonly volumes: readonly Volume[];
   readonly warnings: readonly string[];
 };
 
 export const NO_ADDITIONS: SidecarAdditions = { env: [], mounts: [], volumes: [], warnings: [] };
 
-/** All of them, in their order. */
+/** Concatenates additions, in order. */
 export function joinAdditions(...all: readonly SidecarAdditions[]): SidecarAdditions {
   return {
     env: all.flatMap(({ env }) => env),

@@ -1,4 +1,4 @@
-// The container of the sidecar, and its volumes: one by which it knows the control plane and is known to it, and one for what it keeps.
+// The sidecar container and its two volumes: one with its credentials for the control plane, and one for its state.
 
 import { CALL_PORT, GRPC_PORT, HEALTH_PORT } from '../../wire/ports.ts';
 import type { InjectionSettings } from './injection-settings.ts';
@@ -8,7 +8,7 @@ import { STARTUP_PROBE } from './startup-probe.ts';
 /** Name of the container. A pod that has one of this name is injected. */
 export const SIDECAR = 'flyball';
 
-/** For whom the token of a sidecar is good. */
+/** The audience of the sidecar's service account token. */
 export const TOKEN_AUDIENCE = 'flyball.dev/control-plane';
 
 /** The ConfigMap of each namespace that holds the certificates of the control plane, as ca.crt. */
@@ -17,15 +17,17 @@ export const CA_CONFIG_MAP = 'flyball-ca';
 const IDENTITY_FOLDER = '/var/run/flyball';
 const STATE_FOLDER = '/var/run/flyball-state';
 
-/** Kubernetes ends a pod that exceeds it. All policies take 16 MiB at most, and twice that while they are replaced. */
+/**
+ * Kubernetes evicts a pod that exceeds this size. Policies take at most 16 MiB, and twice that while they are replaced.
+ */
 const STATE_SIZE = '64Mi';
 
 /** The volumes of the sidecar, which no other container mounts. */
 export type SidecarVolumes = ReturnType<typeof sidecarVolumes>;
 
 /**
- * Their names are none of `taken`. Without the ConfigMap pods start, and the sidecar connects once it is there. The state stays when
- * the container or its node starts again, and goes with the pod.
+ * Creates the volumes, with names that are not in `taken`. The pod starts without the ConfigMap, and the sidecar
+ * connects once it exists. The state persists across restarts of the container or node, and is deleted with the pod.
  */
 export function sidecarVolumes(taken: readonly string[]) {
   return {
@@ -46,14 +48,17 @@ export function sidecarVolumes(taken: readonly string[]) {
   };
 }
 
-/** A name for a volume that is none of `taken`. */
+/** A volume name that is not in `taken`. */
 export function freeName(wanted: string, taken: readonly string[]): string {
   let name = wanted;
   for (let number = 2; taken.includes(name); number++) name = `${wanted}-${number}`;
   return name;
 }
 
-/** A native sidecar (restartPolicy) that fits into the restricted Pod Security Standard. `env`: what differs between pods. */
+/**
+ * A native sidecar (restartPolicy) that meets the restricted Pod Security Standard. `env` has the pod-specific
+ * variables.
+ */
 export function sidecarContainer(
   settings: InjectionSettings,
   volumes: SidecarVolumes,
@@ -86,7 +91,7 @@ export function sidecarContainer(
   };
 }
 
-/** What lets the sidecar notify these URLs of the end of tasks. */
+/** The variables that let the sidecar notify these URLs when tasks end. */
 export function webhookVariables(urls: readonly URL[] | undefined): EnvVariable[] {
   if (urls === undefined) return [];
   const secretKeyRef = { name: 'flyball-task-webhook', key: 'keys' };
@@ -114,7 +119,8 @@ function ownVariables({ control }: InjectionSettings): EnvVariable[] {
     { name: 'FLYBALL_POD', valueFrom: { fieldRef: { fieldPath: 'metadata.name' } } },
     { name: 'FLYBALL_NAMESPACE', valueFrom: { fieldRef: { fieldPath: 'metadata.namespace' } } },
     { name: 'FLYBALL_HEALTH_HOST', value: '*' },
-    // Kubernetes sets FLYBALL_PORT for a Service called flyball, and likewise the others, unless somebody does.
+    // Set explicitly: otherwise Kubernetes sets FLYBALL_PORT for a Service called flyball, and likewise the other
+    // ports.
     { name: 'FLYBALL_PORT', value: String(CALL_PORT) },
     { name: 'FLYBALL_GRPC_PORT', value: String(GRPC_PORT) },
     { name: 'FLYBALL_HEALTH_PORT', value: String(HEALTH_PORT) },

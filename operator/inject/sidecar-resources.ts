@@ -1,5 +1,6 @@
-// The CPU and memory of a sidecar: what the installation wants, changed as little as its pod and its namespace demand. A pod that the API
-// server admits without the sidecar is admitted with it, and a Guaranteed one stays so. docs/resources.md has the rules.
+// Fits the sidecar's CPU and memory to its pod and namespace, as close to the configured values as possible. A pod that
+// the API server admits without the sidecar is admitted with it, and a Guaranteed pod stays Guaranteed.
+// docs/resources.md has the rules.
 
 import type { InjectionSettings } from './injection-settings.ts';
 import { type JsonPatchOperation, pointer } from './json-patch.ts';
@@ -28,7 +29,7 @@ export type SidecarResources =
   | {
       readonly kind: 'fitted';
       readonly sidecar: Resources;
-      /** Of `spec.resources`, where the pod has that. */
+      /** The patch of `spec.resources`, if the pod has that field. */
       readonly patch: readonly (JsonPatchOperation & { readonly value: Resources })[];
     }
   | NoRoom;
@@ -36,7 +37,7 @@ export type SidecarResources =
 /** With less, a sidecar runs out of memory under load, or takes minutes to start. */
 const LEAST_LIMIT = { cpu: 50, memory: 128 * MIB } as const;
 
-/** A CPU limit that nobody chose lies between these. Calls are served by one thread, so more than a core is of no use. */
+/** The range of a derived CPU limit. One thread serves all calls, so more than one core is of no use. */
 const LOW_CPU_LIMIT = 250;
 const HIGH_CPU_LIMIT = 1_000;
 
@@ -62,7 +63,10 @@ export function fitSidecar(
   return { kind: 'fitted', sidecar, patch: [{ op: 'replace', path: pointer('spec', 'resources'), value }] };
 }
 
-/** One request of the sidecar would bring the pod under such a quota, which then denies it for the containers without any. */
+/**
+ * True if a quota exempts BestEffort pods. A request on the sidecar would bring the pod under that quota, which would
+ * then reject it for its containers without requests.
+ */
 function sparesBestEffort({ resourceQuotas }: NamespaceBounds): boolean {
   return resourceQuotas.some(
     (quota) =>
@@ -85,7 +89,10 @@ function wantedMemory({ memory, memoryLimit }: WantedResources): Own {
   return { request: readAmount('memory', memory) ?? 0, limit: readAmount('memory', memoryLimit) };
 }
 
-/** Whatever demands a CPU limit of each container (a quota, a LimitRange, a policy engine), the pod shows it: all of its own have one. */
+/**
+ * If all containers have a CPU limit, a quota, LimitRange or policy engine may require one. So the sidecar gets one
+ * too.
+ */
 function wantedCpu({ cpu, cpuLimit }: WantedResources, { pod, isGuaranteed }: Situation): Own {
   const request = readAmount('cpu', cpu) ?? 0;
   if (cpuLimit !== undefined) return { request, limit: readAmount('cpu', cpuLimit) };
@@ -96,7 +103,7 @@ function wantedCpu({ cpu, cpuLimit }: WantedResources, { pod, isGuaranteed }: Si
   return { request, limit: Math.max(request, LOW_CPU_LIMIT, likeTheAgent) };
 }
 
-/** The strictest of what LimitRanges say about containers, or about pods. */
+/** The strictest LimitRange values for containers, or for pods. */
 function rangeOf({ bounds, resource }: Situation, type: 'Container' | 'Pod') {
   const [maxAt] = rangeAmounts(bounds, type, 'max', resource);
   const [ratio] = rangeAmounts(bounds, type, 'maxLimitRequestRatio', resource);
@@ -120,7 +127,7 @@ function fitResource(wanted: Own, situation: Situation): Fitted | NoRoom {
   const { resource, pod } = situation;
   const [each, whole] = [rangeOf(situation, 'Container'), rangeOf(situation, 'Pod')];
   const used = Math.max(pod.total.request, pod.total.limit);
-  // It is denied without the sidecar too, and the API server says why.
+  // The pod is rejected even without the sidecar, and the API server reports why.
   if (used > whole.max) return { kind: 'fitted', sidecar: wanted, podLevel: pod.podLevel };
   const { limit: wantedLimit = 0 } = wanted;
   const leastLimit = Math.min(LEAST_LIMIT[resource], wantedLimit);
@@ -135,7 +142,7 @@ function fitResource(wanted: Own, situation: Situation): Fitted | NoRoom {
   return { kind: 'fitted', sidecar: { request, limit }, podLevel };
 }
 
-/** From what would do for a container alone, to what does for its pod too. */
+/** Adjusts a request that is valid for one container so that the whole pod is valid too. */
 function fitRequest({ request, limit }: Own, podLevel: Amounts, situation: Situation): number {
   const { sum } = situation.pod;
   const whole = rangeOf(situation, 'Pod');
@@ -155,7 +162,9 @@ function fitLimit({ limit }: Own, situation: Situation): number | undefined {
   return Math.min(Math.max(limit, each.min, forPod), each.max, whole.max - others);
 }
 
-/** The agent keeps what it had: the pod grows by the sidecar, as far as it may. Beyond that they share. */
+/**
+ * Raises the pod-level resources by those of the sidecar, as far as allowed. Beyond that, agent and sidecar share them.
+ */
 function growPod({ request, limit }: Own, situation: Situation): Amounts {
   const { podLevel, sum } = situation.pod;
   const whole = rangeOf(situation, 'Pod');
@@ -184,7 +193,7 @@ function noRoom(resource: ComputeResource, { amount, range, position }: RangeAmo
   };
 }
 
-/** What else stands in `given` stays. */
+/** Keeps the other fields of `given`. */
 function write(cpu: Amounts, memory: Amounts, given: Resources = {}): Resources {
   const quantities = (side: keyof Amounts, others: Resources['limits']) => ({
     ...others,

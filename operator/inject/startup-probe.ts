@@ -1,15 +1,20 @@
-// The startup probe of a sidecar. Kubelet reports each probe that fails as a Warning event, and asks before a process can listen. So this
-// one waits, inside the container.
+// The startup probe of a sidecar. Kubelet probes before a process can listen, and reports each failure as a Warning
+// event. So this probe waits inside the container.
 
 import { GRPC_PORT } from '../../wire/ports.ts';
 
-/** Where images of Flyball have it: scripts/image/node-layer.ts. */
+/** The path of Node in Flyball's images: scripts/image/node-layer.ts. */
 const NODE = '/usr/local/bin/node';
 
-/** The port that a sidecar opens last. It needs nothing of Flyball, so the image can be replaced by any other version. */
+/**
+ * Waits for the port that a sidecar opens last. The script uses no Flyball code, so it works with any image version.
+ */
 const WAIT = `(function wait() { net.connect(${GRPC_PORT}, '127.0.0.1', () => process.exit()).on('error', () => setTimeout(wait, 50)) })()`;
 
-/** Succeeds once calls are taken. The sidecar waits at most 5 s for its first policies, so no agent waits for a control plane. */
+/**
+ * Succeeds once the sidecar accepts calls. The sidecar waits at most 5 s for policies, so agents start without a
+ * control plane.
+ */
 export const STARTUP_PROBE = {
   exec: { command: [NODE, '--eval', WAIT] },
   periodSeconds: 1,

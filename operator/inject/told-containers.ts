@@ -1,10 +1,10 @@
-// What the sidecar is told of the containers beside it.
+// Passes the original base URLs and proxies of a pod's containers to the sidecar.
 
 import { toldVariable } from '../../wire/told-environment.ts';
 import type { OwnVariable } from './own-variables.ts';
 import type { EnvVariable } from './pod.ts';
 
-/** The variables that containers had. Containers with the same ones share a number. */
+/** The original variables of containers. Containers with equal variables share a number. */
 export class ToldContainers {
   readonly #told: (readonly OwnVariable[])[] = [];
 
@@ -14,7 +14,7 @@ export class ToldContainers {
     return known < 0 ? this.#told.push(variables) : known + 1;
   }
 
-  /** For the sidecar. */
+  /** The same variables, renamed for the sidecar's environment. */
   get variables(): EnvVariable[] {
     if (this.#told.length === 0) return [];
     const told = this.#told.flatMap((variables, index) =>

@@ -1,5 +1,5 @@
-// Every metric that an operator has beside those of a control replica, in one table. docs/operator-metrics.md is made from it
-// (scripts/generate-metrics-docs.ts). Dashboards for operators know the names of the webhook's.
+// The metrics that an operator has in addition to those of a replica. scripts/generate-metrics-docs.ts generates
+// docs/operator-metrics.md from this table. The webhook metrics use the names that common operator dashboards expect.
 
 import type { Instruments, MetricsTable } from '../../runtime/instruments.ts';
 

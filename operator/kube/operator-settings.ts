@@ -1,4 +1,4 @@
-// The settings of an operator beside those of its store, of the API server and of injection.
+// The settings of an operator, except those for etcd, the API server and injection.
 
 import { hostPort, longText, string } from '../../runtime/setting-parsers.ts';
 import type { SettingsOf, SettingsTable } from '../../runtime/settings.ts';

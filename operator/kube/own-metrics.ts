@@ -1,4 +1,5 @@
-// The metrics of an operator to the collector of its sidecars. The library is loaded only where there is one.
+// Exports the operator's metrics to the OpenTelemetry collector of its sidecars. The exporter is loaded only if there
+// is one.
 
 import type { Clock } from '../../runtime/clock.ts';
 import type { Lifecycle } from '../../runtime/lifecycle.ts';

@@ -1,4 +1,4 @@
-// What an operator may do. The chart grants exactly this, and an operator that has less says so at once instead of failing later.
+// The RBAC permissions of an operator. The chart grants exactly these, and an operator checks them at startup.
 
 import type { V1ResourceAttributes, V1SelfSubjectAccessReview } from '@kubernetes/client-node';
 import { mapOf } from '../../core/common/plain-value.ts';
@@ -14,7 +14,7 @@ import { POLICY_PLURALS } from './policies/policy-resource.ts';
 export type Right = {
   readonly group: string;
   readonly resources: readonly string[];
-  /** Of the only objects that it is about; undefined for all. */
+  /** The `resourceNames` of the rule; undefined for all objects. */
   readonly names?: readonly string[];
   readonly verbs: readonly string[];
 };
@@ -24,24 +24,24 @@ export type Rights = { readonly cluster: readonly Right[]; readonly own: readonl
 
 type Installed = Pick<OperatorSettings, 'namespace' | 'service' | 'ownEtcd'>;
 
-/** Earlier charts do not grant it, and an operator runs without it: see dead-pods.ts. */
+/** Optional, because earlier charts do not grant it: see pods/dead-pods.ts. */
 const READ_NODES: Right = { group: '', resources: ['nodes'], verbs: ['get'] };
 
-/** Nor this: without it sidecars are fitted to their pods, but not to their namespaces. */
+/** Optional too. Without it, sidecars are fitted to their pods but not to their namespaces. */
 const READ_BOUNDS: Right = {
   group: '',
   resources: ['limitranges', 'resourcequotas'],
   verbs: ['list', 'watch'],
 };
 
-/** Nor this: without it nobody can sign in to the page. */
+/** Optional too. Without it, users cannot sign in to the page. */
 const REVIEW_ACCESS: Right = {
   group: 'authorization.k8s.io',
   resources: ['subjectaccessreviews'],
   verbs: ['create'],
 };
 
-/** Of an operator with these settings. Some clusters let only those who may delete something say whom it belongs to. */
+/** The permissions for these settings. Some clusters require `delete` on an object to set its owner references. */
 export function rightsOf({ service, ownEtcd }: Omit<Installed, 'namespace'>): Rights {
   const policies = Object.values(POLICY_PLURALS);
   const read = ['get', 'list', 'watch'];

@@ -1,5 +1,5 @@
-// An operator as a process runs it: a control replica whose policies and sidecars are those of a cluster, and which answers the API
-// server's questions about pods.
+// Starts an operator: a control plane replica with the policies and sidecars of a cluster, plus the admission webhooks.
+// ../policy-flow.ts has the path of a policy from `kubectl apply` to the sidecars.
 
 import { createClock } from '../../runtime/clock.ts';
 import { createInstruments } from '../../runtime/instruments.ts';
@@ -44,13 +44,16 @@ export type OperatorParts = {
 const CLOSE_GRACE_MS = 5_000;
 const LEAVE_GRACE_MS = 20_000;
 
-/** Between two searches for pods that are gone. */
+/** The interval between two searches for dead pods. */
 const DEAD_LOOK_MS = 2_500;
 
-/** What everything here is started with. */
+/** The dependencies that all parts share. */
 type Foundation = Pick<WebhookParts, 'client' | 'clock' | 'log' | 'lifecycle'>;
 
-/** Starts an operator. Rejects with a Problem when it cannot speak to the API server, and with the system's error when it cannot listen. */
+/**
+ * Starts an operator. Rejects with a Problem if it cannot use the API server, and with the system's error if it cannot
+ * listen.
+ */
 export async function startOperator(
   parts: OperatorParts,
 ): Promise<Pick<RunningReplica, 'address' | 'close'>> {
@@ -83,7 +86,7 @@ async function start(parts: OperatorParts, client: ApiClient, lifecycle: Lifecyc
   const deletions = new Deletions(store);
   const policies = new ClusterPolicies(client, deletions, log, () => certificates.secrets);
   const watch = new ClusterWatch(client, log);
-  // The replica closes store and policies itself, once there is one.
+  // Once the replica has started, it closes the store and the policies itself.
   lifecycle.onStop('store', () => store.close(), CLOSE_GRACE_MS);
   lifecycle.onStop('cluster policies', () => policies.close(), 0);
   lifecycle.onStop('cluster watch', () => watch.close(), 0);
@@ -93,7 +96,7 @@ async function start(parts: OperatorParts, client: ApiClient, lifecycle: Lifecyc
   const telemetry = createTelemetry(clock);
   const metrics = createInstruments(OPERATOR_METRICS, telemetry);
   await exportOwnMetrics(parts, telemetry, foundation);
-  // Nobody is ready who does not answer the API server.
+  // The webhooks start first: a replica must not become ready before it serves them.
   const known = { certificates, owner, access, watch, policies, deletions, events, metrics };
   await serveWebhooks({ ...parts, ...foundation, ...known, etcdCertificates });
   const page = toPage(settings, { ...foundation, store, certificates, watch });
@@ -132,7 +135,7 @@ function observePolicies(metrics: OperatorMetrics, policies: ClusterPolicies): v
   observeUnreadyPolicies(metrics, policies);
 }
 
-/** What a pod had is free once it is known to have stopped, however it ended. */
+/** Frees what a pod held as soon as the pod is known to have stopped, however it ended. */
 function buryDeadPods(
   replica: RunningReplica,
   watch: ClusterWatch,
@@ -159,7 +162,7 @@ function openCertificates(
   return Certificates.open({ client, clock, namespace, names });
 }
 
-/** How an etcd of our own is reached, and its certificates; any other one as it was given. */
+/** Adds certificates to the address of the chart's own etcd. Any other etcd address is returned unchanged. */
 async function toOwnEtcd(
   etcd: EtcdAddress,
   { ownEtcd: name, namespace }: OperatorParts['settings'],

@@ -1,29 +1,29 @@
-// Which claims a replica takes and gives up. The store lets nobody have what somebody has, whatever is planned here: a list of
-// members that is wrong or incomplete makes shards move for nothing, and never gives one two owners.
+// Plans which claims a replica takes and releases. The store gives each claim to one replica, whatever is planned here.
+// So a wrong or incomplete member list moves shards needlessly, but never gives a shard two owners.
 
 import { preferredOwner } from '../../core/lease/protocol/shard.ts';
 import { CLAIMS, type Claim } from './cluster-layout.ts';
 
-/** A shard moves to a replica that has been there for so long: one that keeps crashing would take its shards down with it. */
+/** A shard moves only to a replica that has been a member this long. A crash-looping one would take its shards down. */
 export const SETTLED_MS = 5_000;
 
 /** What a replica knows when it plans. */
 export type ClaimView = {
-  /** Its name. */
+  /** The name of this replica. */
   readonly self: string;
-  /** Replicas, and since when it knows of them, in monotonic milliseconds. It counts itself in, listed or not. */
+  /** The members, each with the monotonic time when it was first seen. `self` counts even if it is not listed. */
   readonly members: ReadonlyMap<string, number>;
-  /** Claims that somebody has, itself included. */
+  /** Claims that any replica holds, this one included. */
   readonly held: ReadonlySet<Claim>;
-  /** Claims that it has. */
+  /** Claims that this replica holds. */
   readonly own: ReadonlySet<Claim>;
 };
 
 export type ClaimPlan = { readonly take: readonly Claim[]; readonly give: readonly Claim[] };
 
 /**
- * Each shard belongs to its preferred owner among the members. Whoever publishes goes on until it leaves: a change brings
- * nothing, and may bring other policies.
+ * Gives each shard to its preferred owner among the members. The publisher keeps its claim until it leaves: a change
+ * has no benefit, and might publish different policies.
  */
 export function planClaims({ self, members, held, own }: ClaimView, nowMs: number): ClaimPlan {
   const all = [...new Set([...members.keys(), self])];

@@ -1,9 +1,9 @@
-// What replicas know of each other, in etcd below /flyball/v1/cluster/, so that one reading shows all of it at one revision:
+// The membership keys in etcd, below /flyball/v1/cluster/. One read returns all of them at one revision:
 //
-//   members/NAME   a replica that runs. With its lease.
-//   shards/07      who owns the shard. Written once for each ownership, with the owner's lease: its revision is the epoch.
-//   publisher      who publishes policies, in the same way.
-//   offset         added to every revision and epoch that sidecars get. Written by a restore, after which etcd counts from lower down.
+//   members/NAME   a running replica, tied to its lease.
+//   shards/07      the shard's owner, tied to its lease. Written once for each ownership: its revision is the epoch.
+//   publisher      the replica that publishes policies, in the same way.
+//   offset         added to every revision and epoch that sidecars get. A restore writes it: etcd's revisions drop.
 
 import { SHARDS } from '../../core/lease/protocol/shard.ts';
 import { parseJsonMap } from '../store/json-map.ts';
@@ -16,32 +16,32 @@ const SHARD_KEYS = `${ROOT}shards/`;
 export const CLUSTER_PREFIX = ROOT;
 export const OFFSET_KEY = `${ROOT}offset`;
 
-/** What one replica has at a time: a shard, or the right to publish. */
+/** What only one replica holds at a time: a shard, or the right to publish. */
 export type Claim = number | 'publisher';
 
 /** Every claim there is. */
 export const CLAIMS: readonly Claim[] = [...Array.from({ length: SHARDS }, (_, shard) => shard), 'publisher'];
 
-/** What a replica says of itself. */
+/** The entry that a replica writes about itself. */
 export type Member = {
   /** Where sidecars reach it, HOST:PORT. */
   readonly address: string;
-  /** Where its own machine can ask it for its views. */
+  /** The port on which local programs can read its views. */
   readonly healthPort: number;
-  /** Digest of the policies in its directory; empty where they are broken. */
+  /** Digest of the policies in its source; empty if the source is invalid. */
   readonly policies: string;
-  /** The lease of this run of it. */
+  /** The etcd lease of this run of the replica. */
   readonly lease: string;
-  /** It knows shares: see core/lease. */
+  /** True if its version supports shares: see core/lease. */
   readonly spreads: boolean;
-  /** Of the entry. */
+  /** The etcd revision of the entry. */
   readonly revision: number;
 };
 
-/** Who has a claim. */
+/** The replica that holds a claim. */
 export type Holder = {
   readonly replica: string;
-  /** The lease that it goes with: names one run of the replica. */
+  /** The etcd lease of the claim. It identifies one run of the replica. */
   readonly lease: string;
   /** Revision of the claim. */
   readonly epoch: number;
@@ -53,7 +53,7 @@ export type Cluster = {
   readonly revision: number;
   readonly members: ReadonlyMap<string, Member>;
   readonly holders: ReadonlyMap<Claim, Holder>;
-  /** Sidecars know `revision` and every epoch as so much higher. Left out: 0. */
+  /** Added to `revision` and to every epoch that sidecars receive. Default: 0. */
   readonly offset?: number;
 };
 
@@ -67,7 +67,7 @@ export function claimKey(claim: Claim): string {
 
 const CLAIM_OF_KEY: ReadonlyMap<string, Claim> = new Map(CLAIMS.map((claim) => [claimKey(claim), claim]));
 
-/** Members that cannot be read are left out; a claim that cannot be read is somebody's. */
+/** Parses the membership keys. An unreadable member is skipped; an unreadable claim counts as held. */
 export function readCluster({ revision, entries }: Reading): Cluster {
   const members = new Map<string, Member>();
   const holders = new Map<Claim, Holder>();
@@ -81,7 +81,7 @@ export function readCluster({ revision, entries }: Reading): Cluster {
   return { revision, members, holders, ...(Number.isSafeInteger(offset) && offset > 0 && { offset }) };
 }
 
-/** Does every replica know shares? Until then none gives any: another one would not know of them when it takes over. */
+/** True if every replica supports shares. Until then no owner leases any, because its successor might ignore them. */
 export function isSpreading({ members }: Cluster): boolean {
   return members.size > 0 && [...members.values()].every(({ spreads }) => spreads);
 }

@@ -1,5 +1,5 @@
-// One replica among the others: it is listed as long as its lease lives, and has claims that go with the lease. What it does is
-// always planned anew from what the store shows, so whatever fails or is answered late is put right with the next look.
+// Keeps this replica listed as a member, and takes and releases its claims. Both are tied to an etcd lease. Each
+// reconcile plans from what the store shows, so the next one corrects any failed or late write.
 
 import { setTimeout as pause } from 'node:timers/promises';
 import type { Clock } from '../../runtime/clock.ts';
@@ -17,19 +17,19 @@ import {
   readCluster,
 } from './cluster-layout.ts';
 
-/** How long the store keeps the claims of a replica that is silent. */
+/** How long the store keeps the claims of an unavailable replica. */
 const LEASE_MS = 5_000;
 
-/** How often plans are made when nothing happens. */
+/** The reconcile interval when nothing changes. */
 const LOOK_MS = 1_000;
 
-/** What is done with claims. */
+/** Receives the claims that this replica wins and loses. */
 export interface ClaimUser {
-  /** The claim is this replica's, until `release` has resolved, or `lost`. `spreads`: as `isSpreading`. */
+  /** This replica holds the claim until `release` resolves or `lost` is called. `spreads`: see `isSpreading`. */
   won(claim: Claim, epoch: number, spreads: boolean): void;
-  /** Stops using it, in order. Never rejects; a second time it has nothing to do. */
+  /** Stops using the claim gracefully. Never rejects; a second call does nothing. */
   release(claim: Claim): Promise<void>;
-  /** It may be somebody else's already. */
+  /** The claim is lost, and another replica may hold it already. */
   lost(claim: Claim): void;
   /** Replicas or owners have changed. */
   clusterChanged(cluster: Cluster): void;
@@ -39,7 +39,7 @@ export type MembershipOptions = {
   readonly store: Store;
   readonly clock: Clock;
   readonly log: Log;
-  /** Unlike that of every other replica. */
+  /** Unique among the replicas. */
   readonly name: string;
   /** Where sidecars reach it, HOST:PORT. */
   readonly address: string;
@@ -47,23 +47,23 @@ export type MembershipOptions = {
   readonly user: ClaimUser;
 };
 
-/** Begins at once. */
+/** The membership of one replica. The constructor starts joining. */
 export class Membership {
   readonly #options: MembershipOptions;
   readonly #stopFollowing: () => void;
   readonly #looker: NodeJS.Timeout;
   #lease: StoreLease | undefined;
   #cluster: Cluster | undefined;
-  /** Since when replicas are known. */
+  /** When each replica was first seen. */
   #known = new Map<string, number>();
   /** Claims of this replica with their epochs. */
   readonly #own = new Map<Claim, number>();
-  /** Those that were won when not every replica knew shares. */
+  /** Shards that were won while some replica did not support shares. */
   readonly #unspread = new Set<Claim>();
-  /** Epochs that were given up: a late reading may still show them. */
+  /** Epochs of released claims. A stale read may still show them. */
   readonly #given = new Set<number>();
   #policies = '';
-  /** What is under way, each once. */
+  /** The running tasks, at most one of each name. */
   readonly #tasks = new Map<Claim | 'lease' | 'member', Promise<void>>();
   #isLeaving = false;
 
@@ -78,17 +78,17 @@ export class Membership {
     this.#look();
   }
 
-  /** Until when nobody else can have the claims, in monotonic milliseconds. To be asked whenever something is done by them. */
+  /** The monotonic time until which no other replica can hold these claims. Check it before each use of a claim. */
   get safeUntilMs(): number {
     return this.#lease?.safeUntilMs ?? 0;
   }
 
-  /** Do the others see this replica? */
+  /** True if the other replicas see this one as a member. */
   get isListed(): boolean {
     return this.#entry !== undefined;
   }
 
-  /** Tells the others which policies are in the directory of this replica, by their digest. */
+  /** Announces the digest of this replica's policy source to the others. */
   setPolicies(digest: string): void {
     this.#policies = digest;
     this.#look();
@@ -99,20 +99,22 @@ export class Membership {
     return entry !== undefined && entry.lease === this.#lease?.id ? entry : undefined;
   }
 
-  /** Gives everything up in order. Others can have it once this resolves; rejects when the store does not hear of it. */
+  /**
+   * Releases all claims gracefully. Others can take them once this resolves. Rejects if the store does not confirm it.
+   */
   async leave(): Promise<void> {
     const { store, name, user } = this.#options;
     this.#isLeaving = true;
     clearInterval(this.#looker);
     await Promise.all(this.#tasks.values());
-    // First, so that the others know whose shards these will be.
+    // Unlist first, so that the others can compute the next owner of each shard.
     if (this.isListed) await store.write([], [{ kind: 'delete', key: memberKey(name) }]);
     await Promise.all([...this.#own.keys()].map((claim) => user.release(claim)));
     this.#stopFollowing();
     await this.#lease?.revoke();
   }
 
-  /** Compares what is with what should be, and starts what is missing. */
+  /** Compares the actual state with the desired one, and starts the missing writes. */
   #look(): void {
     if (this.#isLeaving) return;
     const [lease, cluster] = [this.#lease, this.#cluster];
@@ -131,24 +133,27 @@ export class Membership {
     const view = { self: this.#options.name, members: this.#known, held, own };
     const { take, give } = planClaims(view, this.#options.clock.nowMs());
     for (const claim of take) this.#start(claim, () => this.#take(claim, lease));
-    // One that is won anew gives shares.
+    // Release shards that were won without shares: once they are won again, their owner leases shares.
     const old = isSpreading(cluster) ? this.#unspread : [];
     for (const claim of [...give, ...old]) this.#start(claim, () => this.#give(claim));
   }
 
-  /** Takes in what a write did that was not answered, and what somebody did behind our back. */
+  /**
+   * Updates the own claims from the store: an unanswered write may have won one, and another writer may have removed
+   * one.
+   */
   #recognise({ revision, holders, members }: Cluster, lease: StoreLease): void {
     for (const [claim, holder] of holders) if (holder.lease === lease.id) this.#win(claim, holder.epoch);
     for (const [claim, epoch] of this.#own) {
       if (revision >= epoch && holders.get(claim)?.epoch !== epoch) this.#lose(claim);
     }
     const nowMs = this.#options.clock.nowMs();
-    // Shares that are out stay with those who know of them.
+    // Plan only with replicas that support shares, so that leased shares never move to one that ignores them.
     const peers = [...members].filter(([, { spreads }]) => spreads);
     this.#known = new Map(peers.map(([name]) => [name, this.#known.get(name) ?? nowMs]));
   }
 
-  /** Runs one task of each name at a time; what fails is planned again with the next look. */
+  /** Runs one task of each name at a time. The next reconcile retries a failed task. */
   #start(name: Claim | 'lease' | 'member', run: () => Promise<void>): void {
     if (this.#tasks.has(name)) return;
     const task = run()
@@ -169,7 +174,10 @@ export class Membership {
     this.#look();
   }
 
-  /** A run of this name that was killed is listed until its lease has run out; another replica of this name for ever. */
+  /**
+   * Writes the member entry. That fails while the name is taken: by a killed run until its lease expires, or by another
+   * replica.
+   */
   async #list(lease: StoreLease, entry: Member | undefined): Promise<void> {
     const { store, name, address, healthPort } = this.#options;
     const key = memberKey(name);
@@ -207,7 +215,7 @@ export class Membership {
           () => true,
           () => false,
         );
-    // Nobody uses it any more: whatever is planned meanwhile, it must become free.
+    // The claim is unused now, so it must be deleted even if the plan changes meanwhile.
     while (!(await isTold())) {
       if (this.#own.get(claim) !== epoch || this.#isLeaving) return;
       await pause(LOOK_MS, undefined, { ref: false });

@@ -32,7 +32,7 @@ export class ReplicaNotices {
     observeBudgetUse(parts.metrics, shards);
   }
 
-  /** `healthPort`: where the commands of people reach this replica outside a cluster. */
+  /** `healthPort`: the port at which users' commands reach this replica outside a cluster. */
   start(
     settings: NoticeSettings & { readonly isOnCluster?: boolean },
     healthPort: number,

@@ -1,5 +1,5 @@
-// The notices that the replicas have sent, in etcd below /flyball/v1/notices/: a key for each, which holds `sent`, or while somebody is
-// sending it the end of that claim by the wall clock.
+// Records the notices that replicas have sent, in etcd below /flyball/v1/notices/. Each notice has a key that holds
+// `sent`. While a replica is sending it, the key holds the wall-clock time at which that claim expires.
 
 import type { Clock } from '../../runtime/clock.ts';
 import { CLAIM_MS, type Claim, type SentNotices } from '../../wire/notices/sent-notices.ts';

@@ -1,10 +1,10 @@
-// What the agents of the connected sidecars do. Each sidecar tells every replica, so it is kept in memory alone.
+// The current activity of the agents of connected sidecars. Each sidecar reports to every replica, so it is not stored.
 
 import type { AgentActivity } from '../../core/page/agent-activity.ts';
 import { MAX_DECISIONS, readActivity } from '../../wire/activity-message.ts';
 import type { SidecarIdentity } from '../sidecars/sidecar-hello.ts';
 
-/** Characters of all reports, each counted with what it takes to keep one. */
+/** The most characters of all reports together, and the overhead counted for each report. */
 const ROOM = 48 * 2 ** 20;
 const CHARACTERS_OF_ENTRY = 200;
 
@@ -28,8 +28,8 @@ export class ActivityBoard {
   }
 
   /**
-   * Replaces what a sidecar has told; `by` is its stream. A namespace gets no more room than it leaves to others: beyond that its agents
-   * keep one decision each, or are not shown. Throws as `readActivity`.
+   * Replaces the report of a sidecar; `by` is its stream. A namespace gets no more room than it leaves to the others.
+   * Beyond that, its agents keep one decision each, or are not shown. Throws as `readActivity`.
    */
   post(
     { instance, namespace }: Pick<SidecarIdentity, 'instance' | 'namespace'>,
@@ -49,22 +49,22 @@ export class ActivityBoard {
     this.#count(namespace, posted.size);
   }
 
-  /** The stream is over. */
+  /** Removes the report of a stream that has ended. */
   ended(instance: string, by: object): void {
     if (this.#posted.get(instance)?.by === by) this.#remove(instance);
   }
 
-  /** Those that are connected and report. */
+  /** The number of sidecars that are connected and report. */
   get sidecars(): number {
     return this.#posted.size;
   }
 
-  /** It is one of them. */
+  /** True if this sidecar is connected and reports. */
   has(instance: string): boolean {
     return this.#posted.has(instance);
   }
 
-  /** Each once, whatever number of sidecars it has. */
+  /** Each agent once, merged across its sidecars. */
   get agents(): readonly AgentActivity[] {
     if (this.#merged !== undefined) return this.#merged;
     const all = [...this.#posted.values()].flatMap(({ agents }) => agents);
@@ -89,7 +89,7 @@ export class ActivityBoard {
   }
 }
 
-/** Of one at least. */
+/** `parts` must not be empty. */
 function merge(parts: readonly AgentActivity[]): AgentActivity {
   return parts.reduce((a, b) => ({
     ...{ namespace: a.namespace, agent: a.agent, lastAllowedMs: Math.max(a.lastAllowedMs, b.lastAllowedMs) },

@@ -1,7 +1,7 @@
-// How the limits of all replicas stand, at any of them. They tell each other in etcd below /flyball/v1/page/, and only when asked:
+// Collects the limit usage of all replicas at any one of them. They exchange it on demand, below /flyball/v1/page/:
 //
-//   ask            written by a replica at which somebody looks
-//   limits/NAME    the answer of a replica. Deleted by whoever asks once that is no member any more.
+//   ask            written by a replica whose page is being viewed
+//   limits/NAME    the response of a replica. The requesting replica deletes it once NAME has left.
 
 import { setTimeout as pause } from 'node:timers/promises';
 import type { KeyView, MostUsed } from '../../core/view/limit-view.ts';
@@ -13,7 +13,7 @@ import { type Entry, isAsRead, KEY_PREFIX, type Store } from '../store/store.ts'
 const ASK_KEY = `${KEY_PREFIX}v1/page/ask`;
 const LIMITS_PREFIX = `${KEY_PREFIX}v1/page/limits/`;
 
-/** For answers. One that is late counts as it was before; replicas of earlier versions give none. */
+/** The longest wait for responses. For a late replica its previous response is used; earlier versions never respond. */
 const WAIT_MS = 1_000;
 const LOOK_MS = 50;
 
@@ -25,7 +25,7 @@ export type ExchangeParts = {
   readonly store: Store;
   readonly clock: Clock;
   readonly log: Log;
-  /** Those of the shards that this replica owns. */
+  /** The usage of the limits that this replica owns. */
   own(): MostUsed;
   /** Names of all replicas. */
   members(): readonly string[];
@@ -41,7 +41,7 @@ export class LimitExchange {
     this.#parts = parts;
   }
 
-  /** Answers the others from now on. Returns how to end that. */
+  /** Starts responding to the other replicas. Returns a function that stops it. */
   begin(): () => void {
     const { name, store, log } = this.#parts;
     return store.follow(ASK_KEY, ({ entries: [ask] }) => {
@@ -99,7 +99,7 @@ function replicaOf({ key }: Entry): string {
   return key.slice(LIMITS_PREFIX.length);
 }
 
-/** A policy has one owner. While it moves two may tell of it, and the later one counts. */
+/** Merges the responses. While a policy moves between owners both may report it, and the later report wins. */
 function join(parts: readonly MostUsed[]): MostUsed {
   const policies = new Map<string, KeyView[]>(
     parts.flatMap(({ limits }) => [...Map.groupBy(limits, ({ policy }) => policy)]),

@@ -1,4 +1,4 @@
-// All that a replica keeps for the page, put together: it takes what sidecars report, and answers the other replicas.
+// Wires up the data of the web page at a replica: receives the reports of sidecars, and responds to other replicas.
 
 import type { PageSource } from '../../core/page/page-source.ts';
 import { toAllLimits } from '../../core/view/limit-view.ts';
@@ -12,7 +12,7 @@ import { ActivityBoard } from './activity-board.ts';
 import { LimitExchange } from './limit-exchange.ts';
 import { createPageSource, type ShownReplica } from './page-source.ts';
 
-/** Sidecars report every 2 s; from some 700 on more seldom, down to every 30 s at 10,000. */
+/** Sidecars report every 2 s. Above about 700 sidecars the interval grows, to 30 s at 10,000. */
 const PACE = { shortestMs: 2_000, msPerSidecar: 3, longestMs: 30_000 };
 
 export class PageData {
@@ -36,7 +36,7 @@ export class PageData {
     });
   }
 
-  /** What sidecars are asked for. */
+  /** The report interval that sidecars are sent. */
   get reportEveryMs(): number {
     return Math.min(PACE.longestMs, Math.max(PACE.shortestMs, PACE.msPerSidecar * this.#board.sidecars));
   }
@@ -63,7 +63,7 @@ export class PageData {
     this.#board.ended(instance, stream);
   }
 
-  /** After the streams of sidecars have ended, and before the store is closed. Never rejects. */
+  /** Call it after the sidecar streams have ended, and before the store is closed. Never rejects. */
   readonly close = async (): Promise<void> => {
     this.#endAnswers?.();
     await this.#history.close();

@@ -1,4 +1,4 @@
-// What the page reads and does at a replica.
+// The queries and actions of the web page at a replica.
 
 import type { HistoryReader } from '../../core/history/usage-history.ts';
 import type { PageSource, PageState } from '../../core/page/page-source.ts';
@@ -31,14 +31,14 @@ export type PageParts = {
   readonly history: HistoryReader;
   readonly board: ActivityBoard;
   readonly limits: LimitExchange;
-  /** The active ones. */
+  /** The active policies. */
   policies(): readonly Policy[];
 };
 
-/** The other replicas are asked for their limits no more often, unless somebody changes a budget here. */
+/** How long the limit usage of the other replicas is cached. A budget change at this replica clears the cache. */
 const LIMITS_MS = 2_000;
 
-/** It does nothing while nobody asks. */
+/** Creates the source. It does no work between requests. */
 export function createPageSource(replica: ShownReplica, parts: PageParts): PageSource {
   const { store, clock, log, history, board } = parts;
   const stops = new StopRegister(store, clock);
@@ -76,7 +76,10 @@ export function createPageSource(replica: ShownReplica, parts: PageParts): PageS
   };
 }
 
-/** Each is connected or silent. Silent are those of earlier versions, and those that went without a word and may still make calls. */
+/**
+ * Counts each sidecar as connected or `silent`. Silent are earlier versions, which do not report, and disconnected
+ * sidecars that may still make calls.
+ */
 function countSidecars(
   { sidecars, missing }: Pick<ReplicaState, 'sidecars' | 'missing'>,
   revision: number,

@@ -1,4 +1,4 @@
-// The stops of policies, as they hold on a control plane.
+// The stops that policies declare, as the page of a control plane shows them.
 
 import { policyLabel } from '../../core/denial/denial.ts';
 import type { AgentActivity } from '../../core/page/agent-activity.ts';
@@ -7,8 +7,8 @@ import type { Stop } from '../../core/policy/stop-rule.ts';
 import { matchesGlob } from '../../core/policy/value/glob.ts';
 
 /**
- * Each target is narrowed to what its policy is for. Replicas know no labels: of a policy with selectors there is a stop for each
- * agent that it has denied.
+ * Narrows each stop's target to the scope of its policy. Replicas do not know pod labels. So a policy with selectors
+ * yields one stop for each agent that it has denied.
  */
 export function toPolicyStops(
   policies: readonly Policy[],

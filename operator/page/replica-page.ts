@@ -11,10 +11,10 @@ import type { HostPort } from '../../runtime/setting-parsers.ts';
 
 export type ReplicaPage = {
   readonly address: HostPort;
-  /** Any port will do where that one is taken. */
+  /** If true and the port is taken, any free port is used. */
   readonly mayMove?: boolean;
   readonly access: PageAccess;
-  /** What the health port offers for it. */
+  /** Routes that the page adds to the health port. */
   readonly routes?: PrivateRoutes;
 };
 

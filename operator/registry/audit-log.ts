@@ -1,5 +1,5 @@
-// The record of the registry as lines of text, each as it is stored: audit entries in their order, the documents that they name,
-// and the head. So a file of them proves as much as etcd itself.
+// Exports and verifies the audit log of the registry. Each line is a stored value: the audit entries in order, the
+// documents that they name, and the head. So an exported file proves as much as etcd itself.
 
 import { digestOf } from '../../wire/digest.ts';
 import type { Store } from '../store/store.ts';
@@ -15,7 +15,7 @@ import {
 /** All lines of the registry, at one moment. Rejects with the Problems of the store. */
 export async function readAuditLog(store: Pick<Store, 'read'>): Promise<string[]> {
   const { entries } = await store.read(REGISTRY_PREFIX);
-  // We write no line feeds. What has one was written by others, and is told by its digest all the same.
+  // Flyball writes no line feeds. A value with one was changed by another writer, and its digest still reveals that.
   return entries.map(({ value }) => value.replaceAll('\n', ' '));
 }
 
@@ -24,15 +24,17 @@ export function entriesOf(lines: readonly string[]): AuditEntry[] {
   return lines.flatMap((line) => readEntry(line) ?? []);
 }
 
-/** `newest`: digest of the newest entry. Whoever noted it elsewhere can prove that nothing before it was ever rewritten. */
+/**
+ * `newest` is the digest of the newest entry. A copy of it kept elsewhere proves that no earlier entry was rewritten.
+ */
 export type AuditVerdict =
   | { readonly kind: 'unbroken'; readonly entries: number; readonly newest: string }
-  /** There is nothing: nothing was published, or everything is gone. */
+  /** Nothing was published, or everything was deleted. */
   | { readonly kind: 'empty' }
-  /** `problem` names the first link that does not hold. */
+  /** `problem` names the first broken link of the chain. */
   | { readonly kind: 'broken'; readonly problem: string };
 
-/** Walks the chain from its first entry to the head, and looks for every document that it names. */
+/** Walks the chain from the first entry to the head, and checks that every document it names exists. */
 export function verifyAuditLog(lines: readonly string[]): AuditVerdict {
   if (lines.length === 0) return { kind: 'empty' };
   const documents = new Set(lines.map((line) => digestOf([line])));

@@ -1,4 +1,4 @@
-// A policy as it is published: one line of JSON, known by its digest.
+// Parses policy documents. A published policy is one line of JSON, identified by its digest.
 
 import { mapOf } from '../../core/common/plain-value.ts';
 import { parsePolicies } from '../../core/policy/parse.ts';
@@ -7,7 +7,7 @@ import { Problem } from '../../runtime/problem.ts';
 import { digestOf } from '../../wire/digest.ts';
 import { parseJsonMap } from '../store/json-map.ts';
 
-/** The most that one policy may have, in bytes: a write to etcd is bounded, and this one bears more than the policy. */
+/** The size limit of one policy. A write to etcd is bounded, and carries more than the policy. */
 export const MAX_DOCUMENT_BYTES = 2 ** 20;
 
 export type PolicyDocument = {
@@ -18,8 +18,8 @@ export type PolicyDocument = {
 };
 
 /**
- * Reads resources as JSON texts, and orders them by policy. Throws a Problem for one that is no valid policy (INVALID), has the
- * name of another (INVALID) or is too large (TOO_LARGE).
+ * Validates JSON texts for publication, and sorts them by policy id. Throws a Problem for an invalid policy or a
+ * duplicate name (INVALID), and for a policy that is too large (TOO_LARGE).
  */
 export function readDocuments(texts: readonly string[]): PolicyDocument[] {
   const documents = parseDocuments(texts, toInvalid).map((policy, i) => {

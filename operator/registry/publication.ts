@@ -1,4 +1,4 @@
-// What a publication writes.
+// Plans the etcd writes that publish a set of policies.
 
 import { Problem } from '../../runtime/problem.ts';
 import { digestOf } from '../../wire/digest.ts';
@@ -16,18 +16,20 @@ import {
   revisionAfter,
 } from './registry-layout.ts';
 
-/** Who publishes, and when. `authors`: who changed each policy, where that is known. */
+/** Who publishes, and when. `authors` has the author of each policy, if known. */
 export type Publisher = Pick<AuditEntry, 'at' | 'by' | 'lineage'> & {
   readonly authors: ReadonlyMap<string, string>;
 };
 
 export type Publication = {
   readonly revision: number;
-  /** To be written in this order; none when nothing changes. Nothing is in force before the last, with entry and head. */
+  /**
+   * The writes in order; none if nothing changes. Only the last one, with audit entry and head, activates the policies.
+   */
   readonly writes: readonly (readonly Change[])[];
 };
 
-/** Plans how these documents come in force after `head`. Throws a Problem (TOO_LARGE) when they are too many, or too large. */
+/** Plans the revision after `head`. Throws a Problem (TOO_LARGE) if the documents are too many or too large. */
 export function planPublication(
   head: RegistryHead | undefined,
   documents: readonly PolicyDocument[],
@@ -45,7 +47,7 @@ export function planPublication(
     const by = authors.get(change.policy);
     return by === undefined ? change : { ...change, by };
   });
-  // After a restore sidecars may have policies that were lost, and need a higher revision to give them up.
+  // After a restore, sidecars may hold policies that the backup lacks. Only a higher revision replaces those.
   if (head !== undefined && head.gap === undefined && changes.length === 0)
     return { revision: head.revision, writes: [] };
   const entry: AuditEntry = {

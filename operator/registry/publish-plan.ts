@@ -1,29 +1,30 @@
-// Should the policies of this replica's directory be published? Directories of several replicas may differ: by mistake, or for
-// the minutes in which somebody changes one after the other. Then what is in force stays in force. A crash must not change
-// policies, and two replicas must not replace each other's for ever.
+// Decides whether this replica publishes the policies of its source.
+//
+// The sources of replicas may differ, by mistake or while a user updates one after the other. The active policies then
+// stay active. A crash must not change policies, and two replicas must not overwrite each other forever.
 
-/** Sets of policies are known by their digests. */
+/** The input of the decision. Each set of policies is given by its digest. */
 export type PublishView = {
-  /** In the directory of this replica. */
+  /** The policies in this replica's source. */
   readonly own: string;
-  /** Undefined before the first publication. */
+  /** The active policies; undefined before the first publication. */
   readonly inForce: string | undefined;
-  /** Was the directory changed since then, while this replica ran? */
+  /** True if the source changed after that publication, while this replica was running. */
   readonly isEdited: boolean;
-  /** In the directories of the other replicas that run. */
+  /** The policies in the sources of the other running replicas. */
   readonly others: readonly string[];
-  /** Has this replica seen another one with what is in force in its directory, or has it not looked for long enough? */
+  /** True if another replica's source was seen to hold the active policies, or if it is too early to know. */
   readonly isVouched: boolean;
 };
 
-/** differs: what is in force and the directory are different, and somebody must say which is right. */
+/** `in-force`: the source is active. `differs`: it is not, and a user must decide which policies are right. */
 export type PublishPlan = 'in-force' | 'publish' | 'differs';
 
-/** What the publisher does. */
+/** Decides what the publisher does. */
 export function planPublishing({ own, inForce, isEdited, others, isVouched }: PublishView): PublishPlan {
   if (own === inForce) return 'in-force';
   if (inForce === undefined || isEdited) return 'publish';
-  // It was changed while this replica did not run. The others may have been changed in the same way by now.
+  // The source changed while this replica was down. The other sources may have had the same change by now.
   const isAgreed = others.length > 0 && others.every((other) => other === own);
   return isAgreed || !isVouched ? 'publish' : 'differs';
 }

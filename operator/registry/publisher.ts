@@ -1,4 +1,5 @@
-// Publishes the policies of a directory while this replica has the claim to, and knows when directory and registry differ.
+// Publishes the policies of the source while this replica holds the publisher claim. Detects when source and registry
+// differ.
 
 import { isDeepStrictEqual } from 'node:util';
 import type { PolicyLoad, PolicySource } from '../../core/policy/policy-source.ts';
@@ -16,23 +17,23 @@ export type PublisherOptions = {
   readonly log: Log;
   /** Name of this replica. */
   readonly replica: string;
-  /** Who changes policies, for the record. */
+  /** The author of policy changes in the audit log. */
   readonly actor: string;
   readonly source: Pick<PolicySource, 'authors'>;
 };
 
-/** How the directory stands to what is in force. broken: it is not valid. */
+/** How the source compares with the active policies. `broken`: the source is invalid. */
 export type SourceState = 'unknown' | 'broken' | PublishPlan;
 
 type SourcePolicies = { readonly documents: readonly PolicyDocument[]; readonly digest: string };
 type Loaded = Extract<PolicyLoad, { kind: 'loaded' }>;
 
-/** What was changed while this replica did not run is published after this time, in which others may come. */
+/** Changes made while this replica was down are published only after this delay, in which other replicas can join. */
 const LOOK_AROUND_MS = 5_000;
 
 const LOOK_MS = 1_000;
 
-/** Is told what it needs to know, and looks at all of it whenever something has changed, and every second. */
+/** Reconciles source and registry whenever one of its inputs changes, and every second. */
 export class Publisher {
   readonly #options: PublisherOptions;
   readonly #sinceMs: number;
@@ -44,7 +45,7 @@ export class Publisher {
   #others: readonly string[] = [];
   #isEdited = false;
   #isVouched = false;
-  /** Of the claim; undefined while another replica has it. */
+  /** The epoch of the publisher claim; undefined while another replica holds it. */
   #epoch: number | undefined;
   #publishing: Promise<void> | undefined;
   /** Digest of what this replica published last. */
@@ -57,7 +58,7 @@ export class Publisher {
   constructor(options: PublisherOptions) {
     this.#options = options;
     this.#sinceMs = options.clock.nowMs();
-    // A replica that could not start must not live on.
+    // The timer must not keep the process alive if the replica fails to start.
     this.#looker = setInterval(() => this.#look(), LOOK_MS).unref();
   }
 
@@ -70,17 +71,17 @@ export class Publisher {
     return this.#epoch !== undefined;
   }
 
-  /** Digest of the policies in the directory; empty while they are broken. */
+  /** Digest of the policies in the source; empty while the source is invalid. */
   get digest(): string {
     return this.#source?.digest ?? '';
   }
 
-  /** Takes a reading of the directory. `isEdited`: it was changed while this replica ran. */
+  /** Takes a load of the source. `isEdited`: the source changed while this replica was running. */
   setSource(load: PolicyLoad, isEdited: boolean): void {
     this.#isEdited = isEdited;
     const before = this.#loaded;
     this.#loaded = load.kind === 'loaded' ? load : undefined;
-    // Most news of a cluster are about no policy.
+    // Most updates from a cluster change only a status.
     if (!isDeepStrictEqual(textsOf(this.#loaded), textsOf(before))) this.#source = this.#readSource();
     this.#look();
   }
@@ -88,7 +89,7 @@ export class Publisher {
   setRegistry(state: RegistryState): void {
     const inForce = inForceOf(state);
     if (inForce !== inForceOf(this.#registry)) {
-      // Whatever was edited before another replica published is older than that.
+      // If another replica has published, an earlier edit of this source is outdated.
       if (this.#isRegistryKnown && inForce !== this.#published) this.#isEdited = false;
       this.#isVouched = false;
     }
@@ -111,12 +112,12 @@ export class Publisher {
     this.#look();
   }
 
-  /** Another one may publish. */
+  /** This replica no longer holds the publisher claim. */
   lost(): void {
     this.#epoch = undefined;
   }
 
-  /** Resolves when nothing is being written any more. */
+  /** Resolves when no write is in progress. */
   async close(): Promise<void> {
     clearInterval(this.#looker);
     this.lost();
@@ -135,7 +136,7 @@ export class Publisher {
     }
   }
 
-  /** What is in force of these policies. */
+  /** The active documents of these policies. They stay active while the newer versions are invalid. */
   #keptTexts(policies: readonly string[]): readonly string[] {
     if (policies.length === 0 || this.#registry.kind !== 'current') return [];
     return this.#registry.policies.documents.filter((text) => policies.includes(idOfDocument(text)));
@@ -145,7 +146,7 @@ export class Publisher {
     const nowMs = this.#options.clock.nowMs();
     const plan = this.#plan();
     if (plan === 'publish' && this.#epoch !== undefined) this.#publish(this.#epoch);
-    // Another replica publishes, and has not got them.
+    // Another replica is the publisher, and its source lacks these policies.
     const isWaiting = plan === 'publish' && this.#epoch === undefined && this.#registry.kind === 'current';
     this.#state = isWaiting ? 'differs' : plan;
     if (this.#state !== 'differs') this.#differsSinceMs = undefined;
@@ -153,7 +154,7 @@ export class Publisher {
     this.#tell(this.#differsSinceMs !== undefined && nowMs - this.#differsSinceMs >= LOOK_AROUND_MS);
   }
 
-  /** Directories that are changed one after the other differ for a moment, of which the log says nothing. */
+  /** Logs a lasting difference, and its end. Sources that are updated one after the other differ only briefly. */
   #tell(differs: boolean): void {
     if (differs === this.#isTold) return;
     this.#isTold = differs;
@@ -203,7 +204,9 @@ function textsOf(load: Loaded | undefined): readonly unknown[] {
   return [load?.documents, load?.kept];
 }
 
-/** What a backup has brought back counts as nothing: the source has what was published since. */
+/**
+ * Digest of the active policies. Restored policies do not count: the source has what was published after the backup.
+ */
 function inForceOf(state: RegistryState): string | undefined {
   return state.kind === 'current' && !state.policies.isRestored ? state.policies.digest : undefined;
 }

@@ -1,11 +1,12 @@
-// What the registry keeps in etcd, below /flyball/v1/registry/:
+// The keys of the policy registry in etcd, below /flyball/v1/registry/:
 //
-//   head                     which documents are in force, and the newest audit entry
+//   head                     which documents are active, and the newest audit entry
 //   audit/000000000007       the 7th publication: who, when, what changed. Written once.
 //   documents/<policy>/<sha> one version of one policy. Its key is made of its digest, so it never changes.
 //
-// Every audit entry bears the digest of the one before, and the head that of the newest, so nothing can be changed, taken out or
-// moved without a trace. A publication is one write of entry and head: documents that nothing names are of no account.
+// Each audit entry holds the digest of the previous one, and the head holds that of the newest. So nothing can be
+// changed, removed or moved without a trace. A publication is one write of entry and head; unreferenced documents are
+// ignored.
 
 import { isMap, mapOf } from '../../core/common/plain-value.ts';
 import { parseJsonMap } from '../store/json-map.ts';
@@ -29,24 +30,24 @@ export function documentKey(policy: string, digest: string): string {
   return `${DOCUMENTS_PREFIX}${policy}/${digest}`;
 }
 
-/** One policy, as KIND/NAMESPACE/NAME (KIND/NAME of a cluster's): the digests of its document before and after. */
+/** The change of one policy (KIND/NAMESPACE/NAME, or KIND/NAME), with the digests of its document before and after. */
 export type PolicyChange = {
   readonly policy: string;
-  /** Absent: it is new. */
+  /** Absent for a new policy. */
   readonly from?: string;
-  /** Absent: it was deleted. */
+  /** Absent for a deleted policy. */
   readonly to?: string;
-  /** Who, where that is known of each policy. */
+  /** The author of this change, if known. */
   readonly by?: string;
 };
 
-/** What was published between a backup and its restore is lost. */
+/** The time between a backup and its restore. Publications in that time are lost. */
 export type RecordGap = {
   /** When the backup was taken, in ISO 8601. */
   readonly since: string;
-  /** Revision of the next entry: above all that were lost, which sidecars may have. */
+  /** Revision of the next entry. It is higher than every lost revision, which sidecars may still hold. */
   readonly nextRevision: number;
-  /** So much of each budget was counted as spent in the gap. */
+  /** The percentage of each budget that was counted as spent during the gap. */
   readonly spentPercent: number;
 };
 
@@ -56,16 +57,16 @@ export type AuditEntry = {
   readonly revision: number;
   /** By the wall clock of the publisher, in ISO 8601. */
   readonly at: string;
-  /** Who, as the publisher was told. */
+  /** The actor, as given to the publisher. */
   readonly by: string;
-  /** Names the registry: random, made with its first entry. */
+  /** The id of the registry: random, created with its first entry. */
   readonly lineage: string;
   readonly changes: readonly PolicyChange[];
-  /** Of all documents in force from then on: `Policies.digest` of control_service.proto. */
+  /** Digest of all documents that are active from this entry on: `Policies.digest` of control_service.proto. */
   readonly digest: string;
   /** Digest of the entry before; empty in the first. */
   readonly previous: string;
-  /** Of a restore, which changes no policy. */
+  /** Set in the entry of a restore, which changes no policy. */
   readonly gap?: RecordGap;
 };
 
@@ -74,7 +75,7 @@ export function revisionAfter(entry: Pick<AuditEntry, 'revision' | 'gap'> | unde
   return entry?.gap?.nextRevision ?? (entry?.revision ?? 0) + 1;
 }
 
-/** What is active. `gap` is that of the newest entry. */
+/** Names the active documents. `gap` is that of the newest entry. */
 export type RegistryHead = Pick<AuditEntry, 'lineage' | 'revision' | 'gap'> & {
   /** Digest of the newest entry. */
   readonly entry: string;
@@ -82,7 +83,7 @@ export type RegistryHead = Pick<AuditEntry, 'lineage' | 'revision' | 'gap'> & {
   readonly policies: Readonly<Record<string, string>>;
 };
 
-/** A stored entry; undefined for a text that is none. */
+/** Parses a stored audit entry; undefined if the text is not one. */
 export function readEntry(text: string): AuditEntry | undefined {
   const data = parseJsonMap(text);
   const isEntry =
@@ -94,7 +95,7 @@ export function readEntry(text: string): AuditEntry | undefined {
   return isEntry ? (data as AuditEntry) : undefined; // Checked above, field by field.
 }
 
-/** The stored head; undefined for a text that is none. */
+/** Parses the stored head; undefined if the text is not one. */
 export function readHead(text: string): RegistryHead | undefined {
   const data = parseJsonMap(text);
   const isHead =

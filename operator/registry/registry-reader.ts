@@ -1,5 +1,5 @@
-// Reads the registry, and believes only what fits together: documents and entries are known by their digests, and the registry
-// must be the one that was read before, or a later state of it. An etcd that was restored, emptied or edited is not followed.
+// Reads the registry and verifies it. Documents and entries must match their digests, and the registry must be the same
+// as at the last read, or a later state of it. So an etcd that was restored, emptied or edited is rejected.
 
 import { Problem } from '../../runtime/problem.ts';
 import { digestOf } from '../../wire/digest.ts';
@@ -17,22 +17,22 @@ import {
 
 /** All policies of one revision. */
 export type PolicySet = {
-  /** Names the registry: one that is begun anew has another. */
+  /** The id of the registry. A registry that starts again from empty has a new one. */
   readonly lineage: string;
   /** Ascending. */
   readonly revision: number;
-  /** Of the documents: `Policies.digest` of control_service.proto. */
+  /** Digest of the documents: `Policies.digest` of control_service.proto. */
   readonly digest: string;
-  /** JSON, one line each, by policy. */
+  /** One line of JSON for each policy, sorted by policy id. */
   readonly documents: readonly string[];
-  /** They are those of a backup, and nothing was published since its restore. */
+  /** Set if the policies come from a backup, and nothing was published since the restore. */
   readonly isRestored?: true;
 };
 
-/** What is in force. */
+/** The active policies, with the head that names them. */
 export type RegistryReading = {
   readonly head: RegistryHead;
-  /** Of the head's key. */
+  /** The etcd revision of the head's key. */
   readonly modRevision: number;
   readonly policies: PolicySet;
 };
@@ -41,7 +41,7 @@ export type RegistryReading = {
 export class RegistryReader {
   readonly #store: Pick<Store, 'read'>;
   #known: RegistryHead | undefined;
-  /** Documents in force, by digest. */
+  /** The active documents, by digest. */
   #documents = new Map<string, string>();
 
   constructor(store: Pick<Store, 'read'>) {
@@ -49,8 +49,8 @@ export class RegistryReader {
   }
 
   /**
-   * What is in force now; undefined before the first publication. Rejects with the Problems of the store, and with CONFLICT,
-   * and a message for people, when the registry is in doubt.
+   * Reads the active policies; undefined before the first publication. Rejects with the Problems of the store. If
+   * verification fails, rejects with CONFLICT and a message for users.
    */
   async read(): Promise<RegistryReading | undefined> {
     const known = this.#known;
@@ -67,12 +67,12 @@ export class RegistryReader {
     return { head, modRevision: stored.modRevision, policies };
   }
 
-  /** The head's key, when no audit entry is newer. */
+  /** Reads the head's key, and verifies that no audit entry is newer. */
   async #headEntry(): Promise<Entry | undefined> {
     const stored = await this.#get(HEAD_KEY);
     const next = revisionAfter(stored && readHead(stored.value));
     if ((await this.#get(auditKey(next))) === undefined) return stored;
-    // A publication came between the two, or somebody moved the head.
+    // Either a publication happened between the two reads, or the head was moved back.
     const again = await this.#get(HEAD_KEY);
     if (again?.modRevision === stored?.modRevision)
       throw doubt('has audit entries that are newer than its head');
@@ -84,7 +84,7 @@ export class RegistryReader {
     return entries.find((entry) => entry.key === key);
   }
 
-  /** Throws unless the head is that of the registry that we know, now or later. */
+  /** Throws unless `head` is the known head or a later state of the same registry. */
   async #recognise(known: RegistryHead, head: RegistryHead): Promise<void> {
     if (head.lineage !== known.lineage) throw doubt('is another one than before');
     if (head.revision < known.revision) {

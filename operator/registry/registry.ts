@@ -1,4 +1,4 @@
-// The policies that are in force, and the record of how they came to be: registry-layout.ts says what is kept, and how.
+// The registry: the active policies and their audit log, in etcd. registry-layout.ts describes the keys.
 
 import { randomUUID } from 'node:crypto';
 import type { Clock } from '../../runtime/clock.ts';
@@ -9,35 +9,37 @@ import { planPublication } from './publication.ts';
 import { auditKey, HEAD_KEY } from './registry-layout.ts';
 import { type PolicySet, RegistryReader } from './registry-reader.ts';
 
-/** How the registry stands. */
+/** The state of the registry. */
 export type RegistryState =
   /** Nothing was published yet. */
   | { readonly kind: 'empty' }
   | { readonly kind: 'current'; readonly policies: PolicySet }
-  /** It is not what it was. What was in force stays so; `problem` is for people. */
+  /** Verification failed, and the active policies stay active. `problem` is a message for users. */
   | { readonly kind: 'doubtful'; readonly problem: string };
 
-/** What shall be in force. */
+/** The policies to publish. */
 export type ChangeSet = {
   /** Every policy, from `readDocuments`. An active policy that is not among them is deleted. */
   readonly documents: readonly PolicyDocument[];
-  /** Who wants it so. */
+  /** The actor, for the audit log. */
   readonly by: string;
-  /** Who changed each policy, where that is known; as in `PolicyChange`. */
+  /** The author of each policy, if known; as in `PolicyChange`. */
   readonly authors?: ReadonlyMap<string, string>;
-  /** What must hold as well: that the publisher's claim is unchanged. */
+  /** Additional conditions of the write: that the publisher claim is unchanged. */
   readonly conditions: readonly Condition[];
 };
 
-/** `conflict`: somebody else published, or one of the conditions does not hold. */
+/** `conflict`: another replica published first, or a condition does not hold. */
 export type Published =
   | { readonly kind: 'published' | 'unchanged'; readonly revision: number }
   | { readonly kind: 'conflict' };
 
-/** After a failure, and in doubt, it is looked again this often. */
+/** Retry interval after a failed read or a failed verification. */
 const LOOK_AGAIN_MS = 1_000;
 
-/** The registry in a store. One object for a process: it remembers what it has seen, and follows no other registry. */
+/**
+ * The registry in a store. Use one object for a process: it remembers the last state, and rejects any other registry.
+ */
 export class Registry {
   readonly #store: Store;
   readonly #clock: Pick<Clock, 'wallMs'>;
@@ -53,14 +55,15 @@ export class Registry {
   }
 
   /**
-   * Puts policies in force, all at once, and records who did. Rejects with the Problems of `readDocuments` and of the store, and
-   * with CONFLICT when the registry is in doubt. After UNAVAILABLE it may have happened: publish again, and it is `unchanged`.
+   * Activates the policies atomically, and records the actor. Rejects with the Problems of `planPublication` and of the
+   * store, and with CONFLICT if the registry fails verification. After UNAVAILABLE the write may have happened; a retry
+   * then returns `unchanged`.
    */
   publish(changes: ChangeSet): Promise<Published> {
     return this.#inTurn(() => this.#publish(changes));
   }
 
-  /** Calls `told` with the state as soon as it is known, and whenever it has changed. Returns how to stop. */
+  /** Calls `changed` with the first known state, and after each change. Returns a function that stops the watch. */
   follow(told: (state: RegistryState) => void): () => void {
     let isFollowing = true;
     let last = '';
@@ -104,7 +107,7 @@ export class Registry {
     return { kind: writes.length === 0 ? 'unchanged' : 'published', revision };
   }
 
-  /** Undefined while the store does not answer. */
+  /** Undefined while the store is unavailable. */
   async #look(): Promise<RegistryState | undefined> {
     try {
       const reading = await this.#reader.read();
@@ -115,7 +118,7 @@ export class Registry {
     }
   }
 
-  /** What is known is compared with what is read: nobody else may read meanwhile. */
+  /** Runs tasks one at a time, because the reader compares each read with the previous one. */
   #inTurn<T>(task: () => Promise<T>): Promise<T> {
     const done = this.#turn.then(task);
     this.#turn = done.catch(() => undefined);

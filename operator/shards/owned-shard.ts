@@ -1,4 +1,4 @@
-// One shard at its owner: the pure owner of core/lease with a clock, a store for what must outlive it, and a way to sidecars.
+// One shard at its owner. Connects the pure `ShardOwner` of core/lease to a clock, the store and the sidecar streams.
 
 import { setTimeout as pause } from 'node:timers/promises';
 import { type BudgetAct, type BudgetResult, isDone } from '../../core/extra/budget-act.ts';
@@ -22,38 +22,38 @@ import { type Ownership, UseTable } from './use-table.ts';
 
 export type OwnedShardOptions = Ownership & {
   readonly store: Store;
-  /** It may give shares: every replica knows them. */
+  /** True if the owner may lease shares, because every replica supports them. */
   readonly spreads: boolean;
   readonly clock: Clock;
   readonly log: Log;
   readonly metrics: Pick<ControlMetrics, 'useWrites'>;
-  /** Until when nobody else can own it, in monotonic milliseconds. */
+  /** The monotonic time until which no other replica can own the shard. */
   safeUntilMs(): number;
-  /** Sidecars that may have something of an earlier owner. */
+  /** The sidecars that may hold grants or shares from an earlier owner. */
   findSidecars(): Promise<ReadonlySet<string>>;
-  /** Buckets of the replica's other shards. */
+  /** The number of buckets in the replica's other shards. */
   bucketsElsewhere(trust: Trust): number;
   send(sidecar: string, reply: Reply): void;
 };
 
-/** How a shard does. broken: what earlier owners saved cannot be read. */
+/** `broken`: the usage that earlier owners saved cannot be read. `over`: the shard was released or lost. */
 export type ShardState = 'loading' | 'serving' | 'broken' | 'over';
 
-/** After a failure of the store it is asked again after this time. */
+/** Retry interval after a store failure. */
 const RETRY_MS = 1_000;
 
-/** An act on a budget looks so often whether sidecars have returned their shares, and whether it is saved. */
+/** How often a budget change checks whether sidecars have returned their shares, and whether it is saved. */
 const ACT_LOOK_MS = 20;
 
-/** Reports that wait until the shard is loaded; what is more comes again by itself. */
+/** The most reports queued while the shard loads. Sidecars resend those that are dropped. */
 const MAX_EARLY = 10_000;
 
-/** Begins to load at once. */
+/** An owned shard. The constructor starts loading its saved usage. */
 export class OwnedShard {
   readonly #options: OwnedShardOptions;
   readonly #use: UseTable;
   #early: [sidecar: string, report: Report][] = [];
-  /** Sidecars that have nothing here, as became known before the shard was loaded. */
+  /** Sidecars that were found to hold nothing here while the shard was loading. */
   readonly #idle = new Set<string>();
   readonly #flushSoon = onceATurn(() => this.#flush());
   #policySet: PolicySet | undefined;
@@ -61,7 +61,7 @@ export class OwnedShard {
   #state: ShardState = 'loading';
   #saving: Promise<void> | undefined;
   #waker: NodeJS.Timeout | undefined;
-  /** By then everything that was granted is used, or never will be. */
+  /** The time by which every grant is either used or expired. */
   #grantsOverMs = 0;
 
   constructor(options: OwnedShardOptions) {
@@ -70,7 +70,7 @@ export class OwnedShard {
     void this.#load();
   }
 
-  /** Names the ownership. */
+  /** Identifies this ownership of the shard. */
   get epoch(): number {
     return this.#options.epoch;
   }
@@ -79,17 +79,17 @@ export class OwnedShard {
     return this.#state;
   }
 
-  /** The rules in force; none before the shard is loaded. */
+  /** The active rules; none before the shard is loaded. */
   get rules(): readonly LimitRule[] {
     return this.#owner?.rules ?? [];
   }
 
-  /** Keys of this trust that have a bucket of their own. */
+  /** The number of keys of this trust level that have their own bucket. */
   bucketsOf(trust: Trust): number {
     return this.#owner?.bucketsOf(trust) ?? 0;
   }
 
-  /** How every bucket of a rule stands. */
+  /** The level of every bucket of a rule. */
   standingsByKey(rule: LimitRule): Iterable<KeyStanding> {
     return this.#owner?.standingsByKey(rule, this.#options.clock.nowMs()) ?? [];
   }
@@ -99,21 +99,21 @@ export class OwnedShard {
     return this.#owner?.holders(this.#options.clock.nowMs()) ?? [];
   }
 
-  /** What each sidecar has been lent. */
+  /** The shares leased to each sidecar. */
   get leasedParts(): readonly LeasedPart[] {
     return this.#owner?.leasedParts(this.#options.clock.nowMs()) ?? [];
   }
 
-  /** Puts the rules of the shard into force. */
+  /** Activates the rules of the shard. */
   apply(policySet: PolicySet): void {
     this.#policySet = policySet;
     this.#owner?.apply(policySet, this.#options.clock.nowMs());
     this.#flushSoon();
   }
 
-  /** Takes in a report. Replies go out later, all that are ready in one turn of the event loop together. */
+  /** Handles a report. Replies are batched: all that are ready in one turn of the event loop are sent together. */
   take(sidecar: string, report: Report): void {
-    // Whatever is lost here the sidecar says again.
+    // The sidecar resends a report that is dropped here.
     if (this.#owner === undefined) {
       if (this.#state === 'loading' && this.#early.length < MAX_EARLY) this.#early.push([sidecar, report]);
     } else if (this.#mayGrant) {
@@ -122,13 +122,16 @@ export class OwnedShard {
     }
   }
 
-  /** The sidecar knows of this ownership, and has never asked for anything here. */
+  /** Records that the sidecar knows of this ownership, and has never sent a reserve request to this shard. */
   hasNothing(sidecar: string): void {
     if (this.#state === 'loading') this.#idle.add(sidecar);
     if (this.#owner?.hasNothing(sidecar, this.#options.clock.nowMs())) this.#flushSoon();
   }
 
-  /** Resolves once the act is saved; with `pending` where this replica cannot do it now, or could not save it in time. */
+  /**
+   * Resolves once the change is saved. The outcome is `pending` if this replica cannot apply it now, or save it in
+   * time.
+   */
   async changeBudget(act: BudgetAct): Promise<BudgetResult> {
     const { clock } = this.#options;
     const startMs = clock.nowMs();
@@ -160,8 +163,8 @@ export class OwnedShard {
   }
 
   /**
-   * Grants nothing from now on, and saves what was used (`UseTable.saveLast`): the next owner goes on from there. Resolves when nothing that
-   * was granted can be used any more. Never rejects.
+   * Stops granting, and saves the usage for the next owner (`UseTable.saveLast`). Resolves when every grant is used or
+   * expired. Never rejects.
    */
   async release(): Promise<void> {
     const owner = this.#owner;
@@ -171,7 +174,7 @@ export class OwnedShard {
     if (owner !== undefined) await this.#saveAll(owner).catch((error: unknown) => this.#logFailure(error));
   }
 
-  /** Where it fails, what was saved ahead covers it, and fast buckets begin empty. */
+  /** If this fails, the usage that was saved ahead covers the loss, and fast buckets start empty. */
   async #saveAll(owner: ShardOwner): Promise<void> {
     const nowMs = this.#options.clock.nowMs();
     const exact = owner.exactUse(nowMs);
@@ -180,7 +183,7 @@ export class OwnedShard {
     if (handover !== undefined) await this.#use.handOver(handover);
   }
 
-  /** Does nothing any more: somebody else may own the shard. */
+  /** Stops at once without saving, because another replica may own the shard. */
   abandon(): void {
     this.#state = 'over';
     this.#owner = undefined;
@@ -214,7 +217,7 @@ export class OwnedShard {
     this.#flushSoon();
   }
 
-  /** Starts to save what is due, sends what is ready, and waits for what comes next. */
+  /** Starts saving the usage that is due, sends the replies that are ready, and sets the next timer. */
   #flush(): void {
     const owner = this.#owner;
     if (owner === undefined) return;
@@ -228,7 +231,7 @@ export class OwnedShard {
     this.#waker = setTimeout(() => this.#wake(owner), waitMs);
   }
 
-  /** A grant must be over before somebody else can own the shard. */
+  /** A grant must expire before another replica can own the shard. */
   get #mayGrant(): boolean {
     const { clock, safeUntilMs } = this.#options;
     return clock.nowMs() + GRANT_MEMORY_MS < safeUntilMs();
@@ -248,7 +251,7 @@ export class OwnedShard {
     this.#flush();
   }
 
-  /** Undefined when nothing is due. Else settled once the owner knows what became of it. */
+  /** Undefined if nothing is due. Otherwise resolves once the owner has the result of the write. */
   #save(owner: ShardOwner, due: DueUse | undefined): Promise<void> | undefined {
     if (due === undefined) return undefined;
     const { clock, metrics } = this.#options;

@@ -15,10 +15,10 @@ import { OwnedShard, type OwnedShardOptions } from './owned-shard.ts';
 
 export type OwnedShardsOptions = Omit<OwnedShardOptions, 'shard' | 'epoch' | 'spreads' | 'bucketsElsewhere'>;
 
-/** Policies as owners need them. */
+/** The active policies, parsed. */
 type Planned = { readonly policies: readonly Policy[]; readonly revision: number };
 
-/** By number. All of them together are read like the limits of one process. */
+/** The owned shards by number. Views read them together, like the limits of one process. */
 export class OwnedShards implements LimitsSource {
   readonly #options: OwnedShardsOptions;
   readonly #shards = new Map<number, OwnedShard>();
@@ -28,17 +28,17 @@ export class OwnedShards implements LimitsSource {
     this.#options = options;
   }
 
-  /** Those that are owned, and how they do. */
+  /** The state of each owned shard. */
   get states(): ReadonlyMap<number, OwnedShard['state']> {
     return new Map([...this.#shards].map(([shard, { state }]) => [shard, state]));
   }
 
-  /** Of the policies in force; 0 before the first. */
+  /** The revision of the active policies; 0 before the first. */
   get revision(): number {
     return this.#planned?.revision ?? 0;
   }
 
-  /** All that are active, whoever owns their limits. */
+  /** All active policies, including those whose limits other replicas own. */
   get policies(): readonly Policy[] {
     return this.#planned?.policies ?? [];
   }
@@ -47,7 +47,7 @@ export class OwnedShards implements LimitsSource {
     return [...this.#shards.values()].flatMap(({ rules }) => rules);
   }
 
-  /** The active budgets, whoever owns them. */
+  /** All active budgets, including those that other replicas own. */
   get allBudgets(): readonly LimitRule[] {
     return (this.#planned?.policies ?? []).flatMap((policy) =>
       policy.limits.flatMap((limit) =>
@@ -61,7 +61,7 @@ export class OwnedShards implements LimitsSource {
     return [...this.#shards.values()].flatMap(({ holders }) => holders);
   }
 
-  /** What each sidecar has been lent. */
+  /** The shares leased to each sidecar. */
   get leasedParts(): readonly LeasedPart[] {
     return [...this.#shards.values()].flatMap(({ leasedParts }) => leasedParts);
   }
@@ -76,12 +76,12 @@ export class OwnedShards implements LimitsSource {
     for (const [shard, owned] of this.#shards) owned.apply(planShard(policies, shard, revision));
   }
 
-  /** Undefined where it is not owned here. */
+  /** Undefined if this replica does not own the shard. */
   get(shard: number): OwnedShard | undefined {
     return this.#shards.get(shard);
   }
 
-  /** `spreads`: it may give shares. */
+  /** Starts to serve a shard. `spreads`: the owner may lease shares. */
   won(shard: number, epoch: number, spreads: boolean): void {
     const bucketsElsewhere = (trust: Trust): number => {
       let buckets = 0;
@@ -94,27 +94,27 @@ export class OwnedShards implements LimitsSource {
       owned.apply(planShard(this.#planned.policies, shard, this.#planned.revision));
   }
 
-  /** Gives the shard up in order. Never rejects. */
+  /** Releases the shard gracefully. Never rejects. */
   async release(shard: number): Promise<void> {
     const owned = this.#shards.get(shard);
     this.#shards.delete(shard);
     await owned?.release();
   }
 
-  /** Somebody else may own it. */
+  /** Drops the shard at once, because another replica may own it. */
   lost(shard: number): void {
     this.#shards.get(shard)?.abandon();
     this.#shards.delete(shard);
   }
 
-  /** Takes a report to a shard. False when it is owned by nobody here. */
+  /** Passes a report to its shard. False if this replica does not own the shard. */
   take(sidecar: string, report: Report): boolean {
     const owned = this.#shards.get(report.shard);
     owned?.take(sidecar, report);
     return owned !== undefined;
   }
 
-  /** The sidecar knows who owns what as of this revision, and never asked anything of other shards than these. */
+  /** Records that the sidecar knows the owners as of this revision, and has reserved only at the shards in `asked`. */
   ownersTaken(sidecar: string, revision: number, asked: ReadonlySet<number>): void {
     for (const [shard, owned] of this.#shards)
       if (owned.epoch <= revision && !asked.has(shard)) owned.hasNothing(sidecar);

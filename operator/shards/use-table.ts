@@ -1,5 +1,5 @@
-// The use of budgets and slow buckets of one shard in etcd, below /flyball/v1/use/SHARD/, written by its owner alone: every write
-// is fenced by the claim.
+// Saves the usage of one shard's budgets and slow buckets in etcd, below /flyball/v1/use/SHARD/. Only the owner writes
+// there: its claim fences every write.
 
 import { createHash } from 'node:crypto';
 import { isIdleEnd } from '../../core/chain/idle-budgets.ts';
@@ -15,16 +15,16 @@ import { claimKey } from '../membership/cluster-layout.ts';
 /** One ownership of a shard. */
 export type Ownership = { readonly shard: number; readonly epoch: number };
 
-/** What a new owner finds. */
+/** What a new owner loads. */
 export type SavedShard = Pick<OwnerStart, 'saved' | 'isFirst' | 'handedOver'>;
 
-/** Changes that an owner writes at its end, while nobody serves the shard: some seventy writes. */
+/** The most changes that an owner saves on release: about seventy writes. The shard is not served meanwhile. */
 const MAX_LAST_CHANGES = 8_192;
 
 /** The rest of a write is for its keys and its fence. */
 const MAX_HANDOVER_BYTES = MAX_WRITE_BYTES - 4_096;
 
-/** What the owners of a shard have saved, for whoever only looks. Rejects as `UseTable.load`. */
+/** Reads the saved usage of a shard without owning it. Rejects as `UseTable.load`. */
 export async function readSavedUse(store: Store, shard: number): Promise<UseRecord[]> {
   return (await store.read(`${prefixOf(shard)}buckets/`)).entries.map(readRecord);
 }
@@ -33,7 +33,7 @@ function prefixOf(shard: number): string {
   return `${KEY_PREFIX}v1/use/${String(shard).padStart(2, '0')}/`;
 }
 
-/** What one owner reads and writes. */
+/** The saved usage of a shard, as one ownership reads and writes it. */
 export class UseTable {
   readonly #store: Store;
   readonly #prefix: string;
@@ -49,9 +49,9 @@ export class UseTable {
   }
 
   /**
-   * All that earlier owners saved, and whether there was none. To be read before anything is granted. What was handed over counts
-   * as used at `wallMs`, now: clocks of two machines differ by more than such buckets take to fill. Rejects with a Problem (INVALID)
-   * when an entry is none that they wrote.
+   * Loads what earlier owners saved, and whether this is the first owner. Call it before the first grant. Handed-over
+   * usage counts as used now, at `wallMs`: two machines' clocks can differ by more than such buckets take to refill.
+   * Rejects with a Problem (INVALID) for an entry that no owner wrote.
    */
   async load(wallMs: number): Promise<SavedShard> {
     const entries = this.#writer.resume(await this.#store.read(this.#prefix));
@@ -60,14 +60,14 @@ export class UseTable {
     if (handover === undefined) return { saved, isFirst: await this.#writer.begin() };
     const lines = handover.value === '' ? [] : handover.value.split('\n');
     const handedOver = lines.map((value) => ({ ...readRecord({ ...handover, value }), wallMs }));
-    // Before it is believed: an owner after this one must never find it.
+    // Delete the handover before using it, so that no later owner can use it again.
     await this.#writer.write([{ kind: 'delete', key: this.#handoverKey }]);
     return { saved, isFirst: false, handedOver };
   }
 
   /**
-   * Saves exact use at the end of an ownership, that of limits with few keys first. Of very many keys the rest stays as it was saved
-   * ahead. Rejects as `save`.
+   * Saves the exact usage at the end of an ownership, limits with few keys first. If there are too many keys, the rest
+   * keep the usage that was saved ahead. Rejects as `save`.
    */
   saveLast({ forgotten, records }: Pick<DueUse, 'forgotten' | 'records'>): Promise<void> {
     const keys = new Map<string, number>();
@@ -81,8 +81,8 @@ export class UseTable {
   }
 
   /**
-   * Leaves to the next owner what is used of buckets that are not saved else; nothing where one write cannot take it, so that they
-   * begin empty. The last write of an owner. Rejects as `save`.
+   * Passes the usage of buckets that are not otherwise saved to the next owner. If it does not fit one write, nothing
+   * is passed and those buckets start empty. This is an owner's last write. Rejects as `save`.
    */
   async handOver(records: readonly UseRecord[]): Promise<void> {
     const value = records.map(writeRecord).join('\n');
@@ -91,8 +91,8 @@ export class UseTable {
   }
 
   /**
-   * Saves what is due. Rejects with a Problem: CONFLICT when the shard is somebody else's, else those of the store. Some of it may
-   * be saved then, which is never less than the truth. One save at a time.
+   * Saves the usage that is due, one call at a time. Rejects with CONFLICT if another replica owns the shard, or with
+   * the Problems of the store. A partial save never understates the usage.
    */
   save({ forgotten, records }: Pick<DueUse, 'forgotten' | 'records'>): Promise<void> {
     const changes = new Map<string, Change>();
@@ -113,7 +113,7 @@ export class UseTable {
   }
 }
 
-/** A budget that never begins anew ends at Infinity, which JSON does not know. */
+/** A budget that never resets ends at Infinity, which JSON cannot represent. */
 function writeRecord({ periodEndMs, ...record }: UseRecord): string {
   return JSON.stringify(Number.isFinite(periodEndMs) ? { ...record, periodEndMs } : record);
 }

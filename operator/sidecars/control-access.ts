@@ -1,4 +1,4 @@
-// Who may connect to a replica: by certificate, by token, or because it is on the same machine.
+// Authenticates sidecars outside Kubernetes: by certificate, by token, or by a loopback address.
 
 import { hash, timingSafeEqual } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
@@ -11,10 +11,10 @@ import { Problem } from '../../runtime/problem.ts';
 import type { ControlSettings } from '../control-settings.ts';
 import { type SidecarAccess, TLS_PORT, toToken } from './sidecar-access.ts';
 
-/** Files are looked at this often: certificates live for hours at least. */
+/** Reload interval of the files. Certificates are valid for hours at least. */
 const LOOK_MS = 30_000;
 
-/** Shorter ones can be guessed. */
+/** Shorter tokens can be guessed. */
 const MIN_TOKEN = 16;
 
 export type AccessSettings = Pick<ControlSettings, 'listen' | 'tlsCert' | 'tlsKey' | 'tlsCa' | 'tokenFile'>;
@@ -22,11 +22,11 @@ export type AccessSettings = Pick<ControlSettings, 'listen' | 'tlsCert' | 'tlsKe
 type Credentials = {
   /** Undefined: plain text. */
   readonly tls: TlsOptions | undefined;
-  /** Digests; undefined: no token is asked for. */
+  /** Digests of the valid tokens; undefined if no token is required. */
   readonly tokens: readonly Buffer[] | undefined;
 };
 
-/** Lets in who may come. */
+/** Authenticates sidecars with the files that the settings name. */
 export class ControlAccess implements SidecarAccess {
   readonly #settings: AccessSettings;
   readonly #log: Log;
@@ -42,8 +42,8 @@ export class ControlAccess implements SidecarAccess {
   }
 
   /**
-   * Reads the files that the settings name. Throws a Problem (INVALID) when one cannot be used, when some are missing that belong
-   * together, and for an address that other machines reach while anybody could connect.
+   * Reads the files that the settings name. Throws a Problem (INVALID) for an unusable file, for an incomplete set of
+   * files, and for a non-loopback address without authentication.
    */
   static async open(settings: AccessSettings, log: Log): Promise<ControlAccess> {
     const problem = problemOf(settings);
@@ -68,7 +68,7 @@ export class ControlAccess implements SidecarAccess {
     return 'anybody';
   }
 
-  /** Takes over files that have changed. Those that cannot be used are left out: the last good ones stay. */
+  /** Reloads the files. If one is unusable, the last good credentials stay. */
   async reload(): Promise<void> {
     try {
       this.#credentials = await readCredentials(this.#settings);

@@ -1,5 +1,5 @@
-// The port of a replica for sidecars. grpc-js speaks the protocol; the sockets are ours, so that certificates are replaced while
-// it runs.
+// The gRPC server of a replica for sidecars. grpc-js speaks the protocol, but this file owns the sockets, so that
+// certificates can be replaced without a restart.
 
 import type { Server as NetServer, Socket } from 'node:net';
 import { setTimeout as pause } from 'node:timers/promises';
@@ -14,17 +14,17 @@ import type { SidecarAccess } from './sidecar-access.ts';
 import type { SidecarHub } from './sidecar-hub.ts';
 import type { ConnectCall } from './sidecar-stream.ts';
 
-/** Sidecars of one replica: a file descriptor and some ten kilobytes each. */
+/** Each sidecar takes a file descriptor and some ten kilobytes. */
 const MAX_CONNECTIONS = 20_000;
 
-/** A sidecar has one stream; a process that stands for many, as in tests, has more. */
+/** A sidecar has one stream. A process that simulates many sidecars, as tests do, has more. */
 const MAX_STREAMS = 100;
 
-/** A connection that is silent for both is dead. */
+/** A connection is dead after the keepalive interval plus the timeout without a response. */
 const KEEPALIVE_MS = 10_000;
 const KEEPALIVE_TIMEOUT_MS = 5_000;
 
-/** A connection without a stream is of no use. */
+/** Connections without a stream are closed after this time. */
 const MAX_IDLE_MS = 30_000;
 
 /** Time for the last messages to be sent. */
@@ -59,7 +59,7 @@ export class ControlServer {
     return listen(this.#listener, host, port);
   }
 
-  /** Ends every stream with a word, and every connection. */
+  /** Ends every stream with a status, then closes every connection. */
   async close(): Promise<void> {
     const closed = new Promise((resolve) => this.#listener.close(resolve));
     this.#hub.close();

@@ -1,5 +1,5 @@
-// `flyball forget`, at the replica that is asked: finds out whom a name means, and tells all replicas through the store that this one is
-// dead.
+// Serves `flyball forget`: resolves a name to one sidecar instance, and declares it dead to all replicas through the
+// store.
 
 import type { ClockReading } from '../../runtime/clock.ts';
 import type { Store } from '../store/store.ts';
@@ -7,29 +7,31 @@ import { type KnownSidecar, toKnownSidecars } from './known-sidecar.ts';
 import { forgottenKey, readRegisters } from './register-layout.ts';
 import { nameOf, type SidecarIdentity } from './sidecar-hello.ts';
 
-/** Whom to forget. */
+/** The sidecar to forget. */
 export type ForgetRequest = {
   /** NAMESPACE/NAME. */
   readonly sidecar: string;
-  /** Which run of it; needed where several are known. */
+  /** Required if several instances have that name. */
   readonly instance: string | undefined;
 };
 
-/** One run of a sidecar, as people tell it from others of its name. */
+/** One run of a sidecar, with the fields by which users distinguish runs of the same name. */
 export type SidecarRun = Pick<SidecarIdentity, 'instance' | 'agent' | 'place'> &
   Pick<KnownSidecar, 'connectedTo' | 'silentMs'>;
 
 /**
- * forgotten: what it held is free. connected: it lives, and nothing was done. several: the request must say which. unknown: there is
- * none of this name, or instance.
+ * - forgotten: what the sidecar held is free.
+ * - connected: the sidecar is alive, and nothing was done.
+ * - several: the request must name an instance.
+ * - unknown: no sidecar has this name or instance.
  */
 export type ForgetReply = {
   readonly outcome: 'forgotten' | 'connected' | 'several' | 'unknown';
-  /** The one that is meant, or all of the name where that is not clear. */
+  /** The matching run, or all runs of that name if no single one matches. */
   readonly sidecars: readonly SidecarRun[];
 };
 
-/** Rejects with the Problems of the store; then it may have happened. */
+/** Rejects with the Problems of the store; the sidecar may have been forgotten nevertheless. */
 export async function forgetSidecar(
   store: Pick<Store, 'read' | 'write'>,
   { sidecar, instance }: ForgetRequest,

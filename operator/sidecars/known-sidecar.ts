@@ -1,19 +1,19 @@
-// One run of a sidecar, as the registers of all replicas together know it.
+// Merges the registers of all replicas into one record for each sidecar instance.
 
 import type { RegisteredSidecar, Registers } from './register-layout.ts';
 
-/** See above. */
+/** One run of a sidecar, as all registers together describe it. */
 export type KnownSidecar = {
   readonly sidecar: RegisteredSidecar;
-  /** Replicas that have it in their register, be they members or gone. */
+  /** Replicas whose register lists it, including those that have left. */
   readonly listedBy: readonly string[];
   /** Members that it is connected to. */
   readonly connectedTo: readonly string[];
-  /** Since it was connected; undefined while it is, and where the replicas that could tell are gone. */
+  /** Time since it was last seen. Undefined while it is connected, or if the replicas that could know have left. */
   readonly silentMs: number | undefined;
 };
 
-/** Each instance once. */
+/** Returns one record for each instance. */
 export function toKnownSidecars(
   registers: Registers,
   isMember: (replica: string) => boolean,
@@ -39,6 +39,6 @@ type Sightings = {
   readonly sidecar: RegisteredSidecar;
   readonly listedBy: string[];
   readonly connectedTo: string[];
-  /** In milliseconds since 1970; 0 where no replica has seen it go. */
+  /** In milliseconds since 1970; 0 if no replica has seen it disconnect. */
   lastAtMs: number;
 };

@@ -1,4 +1,4 @@
-// Who owns what, for sidecars.
+// The message that announces the shard owners to sidecars.
 
 import { create } from '@bufbuild/protobuf';
 import { type Owners, OwnersSchema } from '../../proto/gen/flyball/v1/control_service_pb.ts';

@@ -1,26 +1,26 @@
-// Sends the newest policies to everybody who is connected. They may be large and the readers slow, so a bounded amount is under
-// way at once, and who does not read loses its stream.
+// Sends the newest policies to every connected sidecar. Policies may be large and readers slow, so the bytes in flight
+// are bounded. A sidecar that does not read loses its stream.
 
 import type { ConnectResponse } from '../../proto/gen/flyball/v1/control_service_pb.ts';
 import { type PolicyRevision, toPoliciesMessage } from '../../wire/policies-message.ts';
 import { type SidecarStream, toSharedResponse } from './sidecar-stream.ts';
 
-/** Copies of policies that are under way together, in bytes; one at least. */
+/** The most bytes of policies in flight to all sidecars together. One copy is always allowed. */
 const MAX_UNDER_WAY_BYTES = 64 * 2 ** 20;
 
-/** A sidecar that takes longer than this to read them is stuck. */
+/** A sidecar that takes longer to read the policies is stuck. */
 const PATIENCE_MS = 10_000;
 
-/** Whom to send what. */
+/** Tracks which sidecars still need the newest policies. */
 export class PolicyPush {
-  /** Those who do not have the newest, in the order in which they get it. */
+  /** Streams that lack the newest policies, in the order in which they will get them. */
   readonly #behind = new Set<SidecarStream>();
   readonly #all = new Set<SidecarStream>();
   readonly #underWay = new Map<SidecarStream, NodeJS.Timeout>();
   #policies: ConnectResponse | undefined;
   #bytes = 0;
 
-  /** Sends these to everybody, and to whoever comes. */
+  /** Sends these policies to all connected sidecars, and to those that connect later. */
   set(policies: PolicyRevision): void {
     this.#policies = toSharedResponse({ case: 'policies', value: toPoliciesMessage(policies) });
     this.#bytes = policies.documents.reduce((sum, document) => sum + document.length, 0);
@@ -28,14 +28,14 @@ export class PolicyPush {
     this.#push();
   }
 
-  /** Somebody has come, who may have the newest. */
+  /** Adds the stream of a sidecar that has connected. */
   add(stream: SidecarStream, hasNewest: boolean): void {
     this.#all.add(stream);
     if (!hasNewest) this.#behind.add(stream);
     this.#push();
   }
 
-  /** Somebody has gone. */
+  /** Removes a stream that has ended. */
   remove(stream: SidecarStream): void {
     this.#all.delete(stream);
     this.#behind.delete(stream);
@@ -47,7 +47,7 @@ export class PolicyPush {
     if (policies === undefined) return;
     for (const stream of this.#behind) {
       if (this.#underWay.size > 0 && (this.#underWay.size + 1) * this.#bytes > MAX_UNDER_WAY_BYTES) return;
-      // It gets the newest when it has read the ones before.
+      // This stream gets the newest policies after it has read the previous ones.
       if (this.#underWay.has(stream)) continue;
       this.#behind.delete(stream);
       this.#underWay.set(

@@ -1,9 +1,9 @@
-// What replicas know of sidecars, in the store below /flyball/v1/agents/, so that one reading shows all of it:
+// The keys of the sidecar register, below /flyball/v1/agents/. One read returns all of them:
 //
-//   REPLICA/07             some dozens of the sidecars that are connected to this replica, or missing; written by it alone
-//   forgotten/INSTANCE/    a person or a replica has said that this sidecar is dead. Until it connects again it counts as not registered.
+//   REPLICA/07             some dozens of the replica's connected or missing sidecars; only that replica writes it
+//   forgotten/INSTANCE/    a user or a replica has declared this sidecar dead; it is unregistered until it reconnects
 //
-// The second kind looks like the entry of a replica that is gone, and so it is deleted like one.
+// A `forgotten` key looks like the entry of a replica that has left, and is deleted in the same way.
 
 import { LENT_MEMORY_MS } from '../../core/lease/protocol/clocks.ts';
 import type { PodTraffic } from '../../wire/pod-traffic.ts';
@@ -13,29 +13,29 @@ import type { SidecarIdentity } from './sidecar-hello.ts';
 
 const ROOT = `${KEY_PREFIX}v1/agents/`;
 
-/** Everything that was said of dead sidecars, for `toForgotten`. */
+/** The prefix of the keys that declare sidecars dead; see `toForgotten`. */
 export const FORGOTTEN_PREFIX = `${ROOT}forgotten/`;
 
 /**
- * The register of a replica that is gone stays so long. Members adopt its sidecars much earlier; those of the version before shares do not,
- * and by then their leases are over.
+ * How long the register of a replica stays after the replica has left. Members adopt its sidecars much earlier. Members
+ * of a version without shares do not, but by this time the leases of those sidecars have expired.
  */
 export const REMEMBERED_MS = LENT_MEMORY_MS;
 
-/** A sidecar counts as dead so long after it was last seen. */
+/** A sidecar counts as dead this long after it was last seen. */
 export const MISSED_MS = 24 * 60 * 60_000;
 
-/** One sidecar. `revision` is that of the policies in force there now. */
+/** One sidecar. `revision` is that of the policies that it enforces now. */
 export type RegisteredSidecar = SidecarIdentity & {
-  /** Why it could not take the newest; empty when it could. */
+  /** Why it rejected the newest policies; empty if it applied them. */
   readonly problem: string;
-  /** Left out where it is in no pod, or of an earlier version. */
+  /** Absent if the sidecar is not in a pod, or is of an earlier version. */
   readonly traffic?: PodTraffic;
 };
 
-/** As its replica has written it. */
+/** A sidecar as its replica has stored it. */
 export type StoredSidecar = RegisteredSidecar & {
-  /** When it went without a word, in milliseconds since 1970; left out while it is connected. */
+  /** When it disconnected without notice, in milliseconds since 1970; absent while it is connected. */
   readonly lastSeenAtMs?: number;
 };
 
@@ -44,12 +44,12 @@ export function registerPrefix(replica: string): string {
   return `${ROOT}${replica}/`;
 }
 
-/** Where it stands that a sidecar is dead. */
+/** The key that declares a sidecar instance dead. */
 export function forgottenKey(instance: string): string {
   return `${FORGOTTEN_PREFIX}${instance}/`;
 }
 
-/** Instances of sidecars that somebody has said are dead. */
+/** The sidecar instances that were declared dead. */
 export function toForgotten({ entries }: Reading): readonly string[] {
   return entries.flatMap(({ key }) =>
     key.startsWith(FORGOTTEN_PREFIX) && key.endsWith('/') ? [key.slice(FORGOTTEN_PREFIX.length, -1)] : [],
@@ -59,7 +59,7 @@ export function toForgotten({ entries }: Reading): readonly string[] {
 /** Sidecars by the replica that has written them; a replica has several rows. */
 export type Registers = readonly (readonly [replica: string, sidecars: readonly StoredSidecar[]])[];
 
-/** All sidecars that any replica knows of, but those that are forgotten. Rejects with the Problems of the store. */
+/** Reads the sidecars of all replicas, except forgotten ones. Rejects with the Problems of the store. */
 export async function readRegisters(store: Pick<Store, 'read'>): Promise<Registers> {
   const reading = await store.read(ROOT);
   const forgotten = new Set(toForgotten(reading));
@@ -69,7 +69,7 @@ export async function readRegisters(store: Pick<Store, 'read'>): Promise<Registe
   ]);
 }
 
-/** Tells the register of all replicas whenever it has changed, for `toSidecars`. Returns how to stop. */
+/** Watches the registers of all replicas; `toSidecars` parses the result. Returns a function that stops the watch. */
 export function followRegister(
   store: Pick<Store, 'follow'>,
   changed: (register: Reading) => void,
@@ -77,13 +77,13 @@ export function followRegister(
   return store.follow(ROOT, changed);
 }
 
-/** Reads what `followRegister` told. */
+/** Parses what `followRegister` delivered. */
 export function toSidecars(reading: Reading): readonly RegisteredSidecar[] {
   const forgotten = new Set(toForgotten(reading));
   return reading.entries.flatMap(readPart).filter(({ instance }) => !forgotten.has(instance));
 }
 
-/** Nothing for an entry that somebody else wrote. */
+/** Parses one entry; empty for an entry that no replica wrote. */
 export function readPart({ value }: Entry): readonly StoredSidecar[] {
   try {
     const sidecars: unknown = JSON.parse(value);
@@ -94,8 +94,8 @@ export function readPart({ value }: Entry): readonly StoredSidecar[] {
 }
 
 /**
- * Deletes what replicas have registered that are gone for long. Returns those that are gone, with since when; to be given again the
- * next time. Rejects with the Problems of the store.
+ * Deletes the registers of replicas that left long ago. Returns the replicas that have left, each with the time when
+ * that was first seen: pass it as `gone` next time. Rejects with the Problems of the store.
  */
 export async function sweepRegisters(
   store: Pick<Store, 'read' | 'write'>,

@@ -1,5 +1,7 @@
-// Reconciles the register of one replica with those of all others. A sidecar that is cut off lives on its part for as long as that lasts,
-// so every replica remembers it, whichever has seen it; and a death that one replica knows of reaches the others.
+// Reconciles the sidecar register of one replica with those of the others.
+//
+// A disconnected sidecar keeps using its fallback allowance, so every replica must remember it. And when one replica
+// knows that a sidecar is dead, the others must learn it.
 
 import type { Clock } from '../../runtime/clock.ts';
 import type { Store } from '../store/store.ts';
@@ -14,11 +16,11 @@ export type ReconcilerOptions = {
   readonly clock: Clock;
   readonly register: SidecarRegister;
   isMember(replica: string): boolean;
-  /** The sidecar is dead for certain. */
+  /** Called for a sidecar that is certainly dead. */
   bury(instance: string): void;
 };
 
-/** See above. What is asynchronous rejects with the Problems of the store. */
+/** Reconciles one register. Its async methods reject with the Problems of the store. */
 export class RegisterReconciler {
   readonly #options: ReconcilerOptions;
   /** Instances that have ended, with when that became known or a register listed them last. */
@@ -28,14 +30,14 @@ export class RegisterReconciler {
     this.#options = options;
   }
 
-  /** This replica has seen that the sidecar shut down, or that it is dead. */
+  /** Records that the sidecar has shut down or is dead. */
   ended(instance: string): void {
     this.#ended.set(instance, this.#options.clock.nowMs());
   }
 
   /**
-   * Instances that may hold something of an earlier owner. All are in the register of this replica afterwards, so whatever ends a sidecar
-   * there also ends the wait for it.
+   * The instances that may hold grants or shares from an earlier owner. All of them are added to this replica's
+   * register. So an owner stops waiting for a sidecar as soon as the register drops it.
    */
   async expected(): Promise<ReadonlySet<string>> {
     const known = await this.#read();
@@ -44,7 +46,10 @@ export class RegisterReconciler {
     return new Set(instances.filter((instance) => this.#options.register.has(instance)));
   }
 
-  /** Adopts the sidecars that no member is connected to, and notifies all replicas of ends that they have missed. Call it every few seconds. */
+  /**
+   * Adopts the sidecars that are connected to no member, and notifies all replicas of deaths that they have missed.
+   * Call it every few seconds.
+   */
   async reconcile(): Promise<void> {
     const known = await this.#read();
     const unconnected = known.filter(({ connectedTo }) => connectedTo.length === 0);
@@ -76,7 +81,10 @@ export class RegisterReconciler {
     }
   }
 
-  /** Not while its next run is cut off from a member that lists it: that run lives on the parts which it has kept. */
+  /**
+   * False while the sidecar's next run is disconnected from a member that lists the old run. The new run still uses the
+   * fallback allowances of the old one.
+   */
   #mayNotify({ sidecar, listedBy }: KnownSidecar, known: readonly KnownSidecar[]): boolean {
     const members = listedBy.filter(this.#options.isMember);
     if (members.length === 0) return true;

@@ -1,30 +1,30 @@
-// Who may connect to a replica: the port. `control-access.ts` goes by files, `kube/pod-access.ts` by what Kubernetes says.
+// The interface that authenticates sidecars. control-access.ts uses files; kube/pods/pod-access.ts asks Kubernetes.
 
 import type { Server, Socket } from 'node:net';
 import type { Metadata } from '@grpc/grpc-js';
 
-/** Whom a stream may speak for. */
+/** The verified identity of a stream. */
 export type ProvenIdentity = {
   readonly namespace: string;
   readonly name: string;
-  /** Unlike that of every other pod, also of one that had its name before. */
+  /** Unique, even among pods that had the same name. */
   readonly podUid: string;
-  /** Where the pod runs; left out where its token does not say. */
+  /** The node of the pod; absent if the token does not name it. */
   readonly node?: string;
 };
 
 export interface SidecarAccess {
-  /** A server that gives connections to `accept`, decrypted. */
+  /** Creates a server that passes decrypted connections to `accept`. */
   createServer(accept: (socket: Socket) => void): Server;
   /**
-   * Who a caller is for certain; `anybody`: it may say what it likes. Rejects with a Problem (UNAUTHENTICATED) for one that may not
-   * connect.
+   * Returns the verified identity of a caller, or `anybody` if the caller may use any name. Rejects with a Problem
+   * (UNAUTHENTICATED) if the caller may not connect.
    */
   identify(metadata: Metadata): Promise<ProvenIdentity | 'anybody'>;
   close(): void;
 }
 
-/** How sidecars are served over TLS. Who does not finish the handshake in time holds a place for nothing. */
+/** TLS options of the port for sidecars. The timeout frees connections whose handshake stalls. */
 export const TLS_PORT = { noDelay: true, ALPNProtocols: ['h2'], handshakeTimeout: 10_000 };
 
 /** The token of an authorization header. */

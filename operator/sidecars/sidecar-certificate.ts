@@ -1,5 +1,5 @@
-// Whom the certificate of a sidecar names. It is a SPIFFE ID (https://spiffe.io, "SPIFFE-ID" and "X509-SVID"), the one URI among
-// its names: spiffe://DOMAIN/ns/NAMESPACE/pod/NAME, or without `/pod/NAME` for all sidecars of a namespace.
+// Checks the identity in a sidecar's certificate. It is a SPIFFE ID (https://spiffe.io, "SPIFFE-ID" and "X509-SVID"),
+// the only URI among its names: spiffe://DOMAIN/ns/NAMESPACE/pod/NAME. Without `/pod/NAME` it covers a whole namespace.
 
 import type { PeerCertificate } from 'node:tls';
 import { Problem } from '../../runtime/problem.ts';
@@ -13,8 +13,8 @@ const NAMESPACE = /^\/ns\/([^/]+)/;
 const POD = /^\/ns\/[^/]+\/pod\/([^/]+)/;
 
 /**
- * Throws a Problem (FORBIDDEN) when the certificate names another sidecar than this one. One without a name that we know may
- * speak for any, as a token does.
+ * Throws a Problem (FORBIDDEN) if the certificate names another sidecar. A certificate without a recognized name is
+ * valid for any sidecar, like a token.
  */
 export function checkCertificate(
   certificate: PeerCertificate | undefined,

@@ -1,4 +1,4 @@
-// Who a sidecar says it is.
+// Parses the identity that a sidecar states in its hello, and checks its reports against it.
 
 import { CLEAN_ID } from '../../core/call/call.ts';
 import type { Report } from '../../core/lease/protocol/reserve-messages.ts';
@@ -9,22 +9,22 @@ import { readId, readWhole } from '../../wire/field.ts';
 
 /** One run of a sidecar. */
 export type SidecarIdentity = {
-  /** Unlike that of every other run. */
+  /** Unique for each run. */
   readonly instance: string;
   /** The same after each start. */
   readonly name: string;
   readonly namespace: string;
   readonly agent: string;
   readonly version: string;
-  /** The registry that it followed last; '' for none. */
+  /** The id of the registry that its last policies came from; '' for none. */
   readonly lineage: string;
-  /** Of the policies in force there; 0 for none. */
+  /** The revision of the policies that it enforces; 0 for none. */
   readonly revision: number;
-  /** Where nobody else can have its name while it runs; '' where that is not known. */
+  /** A scope in which no other running sidecar can have its name; '' if unknown. */
   readonly place: string;
-  /** Of its pod, as Kubernetes says; '' where it does not run there. */
+  /** The uid of its pod, verified by Kubernetes; '' outside Kubernetes. */
   readonly podUid: string;
-  /** Of its pod, too; left out where that is not known. */
+  /** The node of its pod; absent if unknown. */
   readonly node?: string;
 };
 
@@ -33,7 +33,7 @@ export function nameOf({ namespace, name }: Pick<SidecarIdentity, 'namespace' | 
   return `${namespace}/${name}`;
 }
 
-/** Reads it. Throws a Problem (INVALID) that names the wrong field. */
+/** Parses a hello. Throws a Problem (INVALID) that names the invalid field. */
 export function readHello(
   hello: Hello,
   { podUid, node }: Pick<SidecarIdentity, 'podUid' | 'node'>,
@@ -54,8 +54,8 @@ export function readHello(
 }
 
 /**
- * Throws a Problem (FORBIDDEN) when a report is about calls of another sidecar, or limits of another namespace, so that nobody uses up
- * the buckets of others.
+ * Throws a Problem (FORBIDDEN) if a report names calls of another sidecar or limits of another namespace. So no sidecar
+ * can drain the buckets of others.
  */
 export function checkCalls(
   { namespace, name }: SidecarIdentity,

@@ -1,4 +1,4 @@
-// All sidecars that are connected to this replica: who they are, what they are told, and to which shard their reports go.
+// All sidecars that are connected to this replica. Sends them policies, stops and owners, and routes their reports.
 
 import type { Death } from '../../core/lease/owner/bucket-shares.ts';
 import type { Reply, Report } from '../../core/lease/protocol/reserve-messages.ts';
@@ -57,42 +57,42 @@ export type HubOptions = {
   readonly notices: Pick<ReplicaNotices, 'runaway'>;
   readonly quarantines: Pick<QuarantineDesk, 'take'>;
   readonly page: UsageReceiver;
-  /** Takes a report to its shard. False when this replica does not own it. */
+  /** Passes a report to its shard. False if this replica does not own the shard. */
   take(sidecar: string, report: Report): boolean;
-  /** The sidecar knows who owns what as of this revision, and never asked anything of other shards than these. */
+  /** The sidecar knows the owners as of this revision, and has reserved only at the shards in `asked`. */
   ownersTaken(sidecar: string, revision: number, asked: ReadonlySet<number>): void;
   /** The sidecar is known to be dead. */
   gone(sidecar: string, death: Death): void;
 };
 
-/** Between two messages about owners. */
+/** Debounce interval for messages about owners. */
 const OWNERS_GAP_MS = 50;
 
-/** Streams of one sidecar: when it connects anew, it may not be known yet that the one before is broken. */
+/** Streams of one sidecar. When it reconnects, the replica may not know yet that its old stream is broken. */
 const MAX_STREAMS = 2;
 
-/** Sidecars of one name that may hold something. One that says to be ever new ones must not fill the register. */
+/** The most instances with one name. A sidecar that keeps sending new instance ids must not fill the register. */
 const MAX_NAMESAKES = 32;
 
-/** Longest complaint about policies that is kept: it stands in the store for everybody. */
+/** The longest policy error that is kept of a sidecar: it goes into the store, which all replicas read. */
 const MAX_PROBLEM = 256;
 
-/** Messages of sidecars that are remembered, to log each once. */
+/** The most warnings about sidecars that are remembered, so that each is logged once. */
 const MAX_COMPLAINTS = 1_000;
 
-/** One sidecar. For a moment it may have two streams. */
+/** One connected sidecar. It may briefly have two streams. */
 type Guest = {
   readonly sidecar: SidecarIdentity;
   readonly streams: Set<SidecarStream>;
-  /** By which it reported last. */
+  /** The stream of its last report, on which replies are sent. */
   way: SidecarStream;
-  /** It has said that it holds nothing any more. */
+  /** The sidecar has announced that it is shutting down and holds nothing. */
   isLeaving: boolean;
 };
 
-/** See above. */
+/** Tracks the connected sidecars, and handles the events of their streams. */
 export class SidecarHub implements StreamListener {
-  /** Where people lift a quarantine. Set before any sidecar connects. */
+  /** Where users lift a quarantine. Set before any sidecar connects. */
   resumeAt = { healthPort: 0, isOnCluster: false };
   /** As `Welcome.sidecar_settings` of the contract. */
   sidecarSettings = '';
@@ -104,7 +104,7 @@ export class SidecarHub implements StreamListener {
   readonly #complaints = new Set<string>();
   #policies: PolicySet | undefined;
   #stops: ConnectResponse | undefined;
-  /** Streams that did not read when stops changed. */
+  /** Streams that were full when the stops changed. */
   readonly #behindOnStops = new WeakSet<SidecarStream>();
   #cluster: Cluster | undefined;
   #owners: ConnectResponse | undefined;
@@ -114,12 +114,12 @@ export class SidecarHub implements StreamListener {
     this.#options = options;
   }
 
-  /** Begins the stream of a sidecar, which may speak for this one alone. */
+  /** Starts to serve a stream. Its sidecar may use only the identity `proven`. */
   connect(call: ConnectCall, proven: ProvenIdentity | 'anybody'): void {
     new SidecarStream(call, proven, this.#turns, this);
   }
 
-  /** Tells everybody which policies are in force. */
+  /** Sends the active policies to all sidecars. */
   setPolicies(policies: PolicySet): void {
     const isFirst = this.#policies === undefined;
     this.#policies = policies;
@@ -127,7 +127,7 @@ export class SidecarHub implements StreamListener {
     if (isFirst) this.#welcomeAll();
   }
 
-  /** Tells everybody what is stopped. */
+  /** Sends the active stops to all sidecars. */
   setStops(list: StopList): void {
     const isFirst = this.#stops === undefined;
     this.#stops = toSharedResponse({ case: 'stops', value: { list: formatStopList(list) } });
@@ -135,7 +135,7 @@ export class SidecarHub implements StreamListener {
     else for (const stream of this.#streams()) this.#tellStops(stream);
   }
 
-  /** Tells everybody who owns what. */
+  /** Sends the shard owners to all sidecars. */
   setOwners(cluster: Cluster): void {
     this.#cluster = cluster;
     // Shards change their owners dozens at a time.
@@ -146,7 +146,7 @@ export class SidecarHub implements StreamListener {
     }, OWNERS_GAP_MS);
   }
 
-  /** Sends a reply. It is lost when the sidecar is not connected or does not read: then it will report again. */
+  /** Sends a reply. It is dropped if the sidecar is disconnected or does not read; the sidecar then reports again. */
   send(sidecar: string, reply: Reply): void {
     const way = this.#guests.get(sidecar)?.way;
     if (way?.isFull !== false) return;
@@ -154,12 +154,12 @@ export class SidecarHub implements StreamListener {
     way.tell(toResponse({ case: 'reply', value }));
   }
 
-  /** The sidecar is registered: its reports may be read. */
+  /** Resumes reading the streams of a sidecar, once it is registered. */
   admit(sidecar: string): void {
     for (const stream of this.#guests.get(sidecar)?.streams ?? []) stream.admit();
   }
 
-  /** Ends all streams: the sidecars go on with the other replicas. */
+  /** Ends all streams. The sidecars continue with the other replicas. */
   close(): void {
     clearTimeout(this.#ownersTimer);
     for (const stream of this.#streams()) stream.end('the replica stops');
@@ -174,7 +174,7 @@ export class SidecarHub implements StreamListener {
     this.#makeRoomFor(sidecar);
     const streams = this.#guests.get(instance)?.streams ?? new Set();
     this.#guests.set(instance, { sidecar, streams: streams.add(stream), way: stream, isLeaving: false });
-    // Who does not read holds up what is sent to others.
+    // A stream that is not read delays the policies for other sidecars.
     for (const old of [...streams].slice(0, -MAX_STREAMS)) old.end('the sidecar has newer streams');
     if (register.namesakesOf(sidecar).some((other) => this.#guests.has(other))) this.#logNamesakes(sidecar);
     this.#welcome(stream, sidecar);
@@ -243,7 +243,7 @@ export class SidecarHub implements StreamListener {
     else register.left(instance);
   }
 
-  /** The sidecar is dead, or has left. Whoever still speaks for it is not heard any more. */
+  /** Removes a sidecar that is dead or has shut down, and ends any stream that still uses its instance id. */
   bury(instance: string, death: Death = 'process'): void {
     const guest = this.#guests.get(instance);
     this.#guests.delete(instance);
@@ -257,7 +257,10 @@ export class SidecarHub implements StreamListener {
     return this.#cluster?.offset ?? 0;
   }
 
-  /** A sidecar that keeps crashing must not be kept out for a day by its earlier runs. Throws a Problem (EXHAUSTED) where all are recent. */
+  /**
+   * Evicts the oldest instances of the same name, so that earlier runs do not lock out a crash-looping sidecar for a
+   * day. Throws a Problem (EXHAUSTED) if all of them are recent.
+   */
   #makeRoomFor(sidecar: SidecarIdentity): void {
     const { register } = this.#options;
     const namesakes = register
@@ -270,7 +273,7 @@ export class SidecarHub implements StreamListener {
     }
   }
 
-  /** Each name once. */
+  /** Logs each duplicate name once. */
   #logNamesakes({ namespace, name }: SidecarIdentity): void {
     const complaint = `${namespace}/${name}`;
     if (this.#isNew(complaint))
@@ -279,7 +282,7 @@ export class SidecarHub implements StreamListener {
       });
   }
 
-  /** Was it not complained of before? */
+  /** True the first time that it is called with this complaint. */
   #isNew(complaint: string): boolean {
     if (this.#complaints.has(complaint)) return false;
     if (this.#complaints.size === MAX_COMPLAINTS) this.#complaints.clear();
@@ -296,7 +299,10 @@ export class SidecarHub implements StreamListener {
       for (const stream of streams) this.#welcome(stream, sidecar);
   }
 
-  /** Nobody is welcomed before policies and stops are known: with policies alone a new sidecar would allow what is stopped. */
+  /**
+   * Waits until both policies and stops are known. With policies alone, a new sidecar would allow calls that are
+   * stopped.
+   */
   #welcome(stream: SidecarStream, sidecar: SidecarIdentity): void {
     if (this.#policies === undefined || this.#stops === undefined) return;
     const { lineage, revision } = this.#policies;
@@ -319,13 +325,13 @@ export class SidecarHub implements StreamListener {
     this.#tellOwners(stream);
   }
 
-  /** Whole each time: what a sidecar does not read is not kept for it. */
+  /** Skips a full stream. Each message lists all owners, so none needs to be queued. */
   #tellOwners(stream: SidecarStream): void {
     const isWelcome = this.#policies !== undefined && this.#stops !== undefined;
     if (isWelcome && this.#owners !== undefined && !stream.isFull) stream.tell(this.#owners);
   }
 
-  /** A sidecar that does not read gets the newest when it does. */
+  /** A full stream gets the newest stops when it drains. */
   #tellStops(stream: SidecarStream): void {
     if (this.#policies === undefined || this.#stops === undefined) return;
     if (stream.isFull) this.#behindOnStops.add(stream);

@@ -1,7 +1,7 @@
-// Which sidecars are connected to a replica or missing, written to the store: some dozens in one entry, so that thousands cost a few writes.
+// The register of a replica: its connected and missing sidecars, saved in the store. One entry holds dozens of
+// sidecars, so that thousands cost few writes.
 //
-// No owner grants anything to a sidecar that is not registered. So a new owner knows whom it must hear before it can know what is
-// in use.
+// No owner grants anything to an unregistered sidecar. So a new owner knows whose reports it needs to learn the usage.
 
 import { setTimeout as pause } from 'node:timers/promises';
 import { type Clock, readClock } from '../../runtime/clock.ts';
@@ -20,23 +20,23 @@ import {
 } from './register-layout.ts';
 import { nameOf, type SidecarIdentity } from './sidecar-hello.ts';
 
-/** Entries of one replica. */
+/** The number of store entries of one replica. */
 const PARTS = 64;
 
-/** Between two writes. What changes meanwhile is written together. */
+/** The pause between two writes. Changes in that time are batched. */
 const GAP_MS = 100;
 
-/** After a failure of the store. */
+/** Retry interval after a store failure. */
 const RETRY_MS = 1_000;
 
-/** One that is not connected any more, and may have calls running. */
+/** A disconnected sidecar that may still have calls running. */
 export type MissingSidecar = RegisteredSidecar & { readonly missingMs: number };
 
 type Guest = {
   sidecar: RegisteredSidecar;
-  /** Its entry. They are given out in turn: a sidecar cannot choose one, to make it larger than the store takes. */
+  /** The number of its store entry. Entries are assigned round-robin, so that sidecars cannot make one too large. */
   readonly part: number;
-  /** When it went; undefined while it is connected. */
+  /** When it disconnected; undefined while it is connected. */
   leftMs: number | undefined;
   isSaved: boolean;
 };
@@ -47,7 +47,7 @@ export type RegisterOptions = {
   readonly log: Log;
   /** Name of this replica. */
   readonly replica: string;
-  /** The sidecar is registered: owners may take its reports. */
+  /** Called once the sidecar is saved. Owners may then accept its reports. */
   registered(instance: string): void;
 };
 
@@ -57,10 +57,10 @@ export class SidecarRegister {
   readonly #prefix: string;
   readonly #writer: OrderedWriter;
   readonly #guests = new Map<string, Guest>();
-  /** By name. */
+  /** Instance ids by sidecar name. */
   readonly #instances = new Map<string, Set<string>>();
   readonly #changed = new Set<number>();
-  /** Instances that somebody has said are dead. */
+  /** Instances that were declared dead. */
   #forgotten: ReadonlySet<string> = new Set();
   #added = 0;
   #isResumed = false;
@@ -73,18 +73,18 @@ export class SidecarRegister {
     this.#writer = new OrderedWriter(options.store, this.#prefix);
   }
 
-  /** Takes up what an earlier run of this replica has registered. */
+  /** Loads the sidecars that an earlier run of this replica registered. */
   begin(): void {
     this.#writing ??= this.#writeAll();
   }
 
-  /** Those that are connected. */
+  /** The connected sidecars. */
   get connected(): readonly RegisteredSidecar[] {
     const guests = [...this.#guests.values()].filter(({ leftMs }) => leftMs === undefined);
     return guests.map(({ sidecar }) => sidecar);
   }
 
-  /** The sidecar is connected. `registered` is called before or after this returns. */
+  /** Registers a connected sidecar. `registered` may be called before or after this returns. */
   add(sidecar: SidecarIdentity): void {
     const { instance } = sidecar;
     const known = this.#guests.get(instance);
@@ -93,12 +93,12 @@ export class SidecarRegister {
     const registered = { ...sidecar, problem: '', ...(traffic && { traffic }) };
     this.#set({ sidecar: registered, part, leftMs: undefined, isSaved });
     if (isSaved) this.#options.registered(instance);
-    // It may have got newer policies before it came back, and then never speaks of them.
+    // The sidecar may have received newer policies before it reconnected, and does not report those again.
     const isAsSaved = known?.leftMs === undefined && known?.sidecar.revision === sidecar.revision;
     if (!isSaved || !isAsSaved) this.#change(part);
   }
 
-  /** Another replica has seen this sidecar, so long ago. It is missing here from now on, unless it is known or forgotten. */
+  /** Adds a sidecar that another replica saw `missingMs` ago, as missing. Ignores one that is known or forgotten. */
   adopt(sidecar: RegisteredSidecar, missingMs: number): void {
     if (this.has(sidecar.instance) || this.#forgotten.has(sidecar.instance)) return;
     const part = this.#added++ % PARTS;
@@ -106,23 +106,23 @@ export class SidecarRegister {
     this.#change(part);
   }
 
-  /** Is it connected, or missing? */
+  /** True if the sidecar is connected or missing. */
   has(instance: string): boolean {
     return this.#guests.has(instance);
   }
 
-  /** Does the store have all that are missing here? */
+  /** True if every missing sidecar is saved in the store. */
   get hasSavedMissing(): boolean {
     return [...this.#guests.values()].every(({ leftMs, isSaved }) => isSaved || leftMs === undefined);
   }
 
-  /** Since it was last seen; 0 for one that is not missing. */
+  /** Time since the sidecar was last seen; 0 if it is not missing. */
   missingMs(instance: string): number {
     const leftMs = this.#guests.get(instance)?.leftMs;
     return leftMs === undefined ? 0 : this.#options.clock.nowMs() - leftMs;
   }
 
-  /** Those that went without a word, with for how long. */
+  /** The sidecars that disconnected without notice, and for how long. */
   get missing(): readonly MissingSidecar[] {
     const nowMs = this.#options.clock.nowMs();
     return [...this.#guests.values()].flatMap(({ sidecar, leftMs }) =>
@@ -130,19 +130,19 @@ export class SidecarRegister {
     );
   }
 
-  /** NAMESPACE/NAME of a sidecar; its instance where it is not known. */
+  /** NAMESPACE/NAME of a sidecar, or its instance id if it is unknown. */
   nameOf(instance: string): string {
     const guest = this.#guests.get(instance);
     return guest === undefined ? instance : nameOf(guest.sidecar);
   }
 
-  /** Is there another sidecar, of another name, with this instance? */
+  /** True if a sidecar with another name has this instance id. */
   isTaken(sidecar: SidecarIdentity): boolean {
     const known = this.#guests.get(sidecar.instance)?.sidecar;
     return known !== undefined && nameOf(known) !== nameOf(sidecar);
   }
 
-  /** Instances that are dead for certain, because this one has their name where only one can have it. */
+  /** The instances that this sidecar replaces. They have its name and its `place`, so they are certainly dead. */
   outlivedBy(sidecar: SidecarIdentity): readonly string[] {
     const { place } = sidecar;
     return this.namesakesOf(sidecar).filter(
@@ -150,7 +150,7 @@ export class SidecarRegister {
     );
   }
 
-  /** Is another one connected that has its name where only one can have it? */
+  /** True if another connected instance has the name and the `place` of this one. */
   isOutlived(sidecar: SidecarIdentity): boolean {
     return this.outlivedBy(sidecar).some((other) => this.#guests.get(other)?.leftMs === undefined);
   }
@@ -161,7 +161,7 @@ export class SidecarRegister {
     return instances.filter((instance) => instance !== sidecar.instance);
   }
 
-  /** The sidecar has told what became of policies. */
+  /** Records the revision that the sidecar enforces, and why it rejected a newer one, if it did. */
   applied(instance: string, revision: number, problem: string): void {
     const guest = this.#guests.get(instance);
     if (guest === undefined) return;
@@ -186,8 +186,8 @@ export class SidecarRegister {
   }
 
   /**
-   * Somebody has said that these are dead, and no others. Returns those that are: one that is connected here lives, and the store is told
-   * so.
+   * Sets the full list of instances that were declared dead. Returns those that are not connected here. For the
+   * connected ones, the declaration is deleted from the store.
    */
   setForgotten(instances: readonly string[]): readonly string[] {
     this.#forgotten = new Set(instances);
@@ -207,14 +207,16 @@ export class SidecarRegister {
     this.#change(guest.part);
   }
 
-  /** Forgets who was last seen a day ago. Returns them: they count as dead. Call it every few seconds. */
+  /**
+   * Removes and returns the sidecars that were last seen over a day ago: they count as dead. Call it every few seconds.
+   */
   sweep(): readonly string[] {
     const dead = [...this.#guests.keys()].filter((instance) => this.missingMs(instance) > MISSED_MS);
     for (const instance of dead) this.remove(instance);
     return dead;
   }
 
-  /** Writes nothing any more. Its sidecars stay registered: no other replica may know them yet. */
+  /** Stops writing. The sidecars stay registered, because the other replicas may not know them yet. */
   async close(): Promise<void> {
     this.#isClosed = true;
     await this.#writing;
@@ -240,7 +242,7 @@ export class SidecarRegister {
         await this.#write(parts);
         await pause(GAP_MS, undefined, { ref: false });
       } catch (error) {
-        // That the store is silent is told elsewhere, once.
+        // The replica logs an unavailable store once, elsewhere.
         const isSilent = toProblem(error).code === 'UNAVAILABLE';
         this.#options.log[isSilent ? 'debug' : 'warn']('sidecars cannot be registered', { error });
         for (const part of parts) this.#changed.add(part);
@@ -282,7 +284,7 @@ export class SidecarRegister {
     return leftMs === undefined ? sidecar : { ...sidecar, lastSeenAtMs: wallMs - (nowMs - leftMs) };
   }
 
-  /** Sidecars of an earlier run of this replica may come back, too. */
+  /** Loads the entries of this replica's earlier run, whose sidecars may reconnect. */
   async #resume(): Promise<void> {
     const entries = this.#writer.resume(await this.#options.store.read(this.#prefix));
     const { nowMs, wallMs } = readClock(this.#options.clock);
@@ -292,7 +294,7 @@ export class SidecarRegister {
         const isHere = this.#guests.has(sidecar.instance);
         const leftMs = nowMs - Math.max(0, wallMs - (lastSeenAtMs ?? wallMs));
         if (!isHere) this.#set({ sidecar, part, leftMs, isSaved: true });
-        // One that is here again has a new entry, and must not stay in the old one; any other one is not connected any more.
+        // Rewrite the entry: a reconnected sidecar has moved to a new one, and any other is now disconnected.
         if (isHere || lastSeenAtMs === undefined) this.#changed.add(part);
       }
     }

@@ -1,5 +1,5 @@
-// The stream of one sidecar: who it is, what it is told, and what it reports. Whatever it sends, it hurts only itself: it is read
-// one message at a time, in turn with the others, and what it does not read is not kept for it.
+// The gRPC stream of one sidecar: validates and dispatches its messages, and sends responses. A faulty sidecar harms
+// only itself. Streams are read in turn, one message each, and nothing is queued for a sidecar that does not read.
 
 import { create, type MessageInitShape } from '@bufbuild/protobuf';
 import { type ServerDuplexStream, status } from '@grpc/grpc-js';
@@ -36,22 +36,22 @@ type Told = NonNullable<MessageInitShape<typeof ConnectResponseSchema>['message'
 /** What sidecars report for the history and the page. */
 export type ToldUse = Extract<ConnectRequest['message'], { case: 'usage' | 'activity' }>;
 
-/** The message that tells sidecars something. */
+/** Wraps a message for one sidecar. */
 export function toResponse(message: Told): ConnectResponse {
   return create(ConnectResponseSchema, { message });
 }
 
-/** The same for many of them. */
+/** Wraps a message for many sidecars, so that it is encoded only once. */
 export function toSharedResponse(message: Told): ConnectResponse {
   return encodeOnce(ConnectResponseSchema, toResponse(message));
 }
 
-/** Who hears of a stream. */
+/** Receives the events of a stream. */
 export interface StreamListener {
-  /** The sidecar has said who it is. Once. Nothing more is read before `admit`. */
+  /** Called once, after the hello. The stream is not read again before `admit`. */
   greeted(stream: SidecarStream, sidecar: SidecarIdentity): void;
   applied(sidecar: SidecarIdentity, revision: number, problem: string): void;
-  /** It has heard who owns what as of this revision, and never asked anything of other shards than these. */
+  /** The sidecar knows the owners as of this revision, and has reserved only at the shards in `asked`. */
   ownersTaken(sidecar: SidecarIdentity, revision: number, asked: ReadonlySet<number>): void;
   reported(stream: SidecarStream, sidecar: SidecarIdentity, report: Report): void;
   /** Never rejects. */
@@ -60,29 +60,29 @@ export interface StreamListener {
   answerApproval(sidecar: SidecarIdentity, request: ApprovalRequest): Promise<ApprovalReply>;
   runaway(sidecar: SidecarIdentity, report: RunawayReport): void;
   quarantine(sidecar: SidecarIdentity, quarantine: Quarantine): void;
-  /** A Problem that it throws ends the stream. */
+  /** Receives a usage or activity report. A Problem that it throws ends the stream. */
   toldUse(stream: SidecarStream, sidecar: SidecarIdentity, message: ToldUse): void;
   trafficSeen(sidecar: SidecarIdentity, traffic: PodTraffic): void;
-  /** It reads again. */
+  /** The stream is no longer full. */
   drained(stream: SidecarStream): void;
-  /** `problem`: the sidecar broke the protocol. Once. */
+  /** Called once. `problem` is set if the sidecar broke the protocol. */
   ended(stream: SidecarStream, sidecar: SidecarIdentity | undefined, problem: Problem | undefined): void;
 }
 
-/** From the beginning to the hello. */
+/** The longest wait for the hello. */
 const HELLO_TIMEOUT_MS = 5_000;
 
-/** Requests about tasks whose replies have not left yet. */
+/** The most task requests whose replies are not sent yet. */
 const MAX_TASK_REQUESTS = 16;
 
-/** The same about approvals. */
+/** The most approval requests whose replies are not sent yet. */
 const MAX_APPROVAL_REQUESTS = 128;
 
 const MAX_POLICY_NAME = 253;
 const MAX_AGENT = 256;
 const MAX_SENTENCES = 512;
 
-/** See above. */
+/** Serves one sidecar stream until either side ends it. */
 export class SidecarStream implements Worker {
   readonly #call: ConnectCall;
   readonly #proven: ProvenIdentity | 'anybody';
@@ -115,17 +115,17 @@ export class SidecarStream implements Worker {
     call.on('cancelled', () => this.end());
   }
 
-  /** The sidecar does not read: what is sent now waits in memory. */
+  /** True while the sidecar does not read. Anything sent now is buffered in memory. */
   get isFull(): boolean {
     return this.#call.writableNeedDrain;
   }
 
-  /** Tells the sidecar something; does nothing once the stream is over. `sent`: it is on its way. */
+  /** Sends a message, unless the stream has ended. `sent` is called once the message is written. */
   tell(response: ConnectResponse, sent?: () => void): void {
     if (!this.#isOver) this.#call.write(response, sent);
   }
 
-  /** Ends the stream, and says why where the sidecar should try again elsewhere or later. */
+  /** Ends the stream. With a `reason` the status is UNAVAILABLE, so the sidecar retries elsewhere or later. */
   end(reason?: string): void {
     if (this.#isOver) return;
     this.#finish(undefined);
@@ -133,13 +133,13 @@ export class SidecarStream implements Worker {
     else this.#call.emit('error', { code: status.UNAVAILABLE, details: reason });
   }
 
-  /** Goes on to read after the hello. */
+  /** Resumes reading after the hello. */
   admit(): void {
     this.#isAdmitted = true;
     this.#turns.add(this);
   }
 
-  /** Takes in one message. */
+  /** Handles one message. Returns whether more are waiting. */
   work(): boolean {
     if (!this.#isAdmitted) return false;
     const received: Received<typeof ConnectRequestSchema> | null = this.#call.read();
@@ -199,7 +199,7 @@ export class SidecarStream implements Worker {
         this.#listener.trafficSeen(sidecar, readTraffic(message.value));
         return;
       case undefined:
-        // A sidecar of a later version may say what is not known here.
+        // A newer sidecar may send messages that this version does not know.
         return;
     }
   }
@@ -222,7 +222,7 @@ export class SidecarStream implements Worker {
     });
   }
 
-  /** One of a rule that only later versions have is left out. */
+  /** Ignores a report about a rule that only newer versions have. */
   #runaway(sidecar: SidecarIdentity, message: Runaway): void {
     const rule = NOTICED_RULES.find((known) => known === message.rule);
     if (rule === undefined) return;
@@ -250,7 +250,7 @@ export class SidecarStream implements Worker {
     this.#listener.greeted(this, sidecar);
   }
 
-  /** The sidecar hears what was wrong, and the stream is over. */
+  /** Ends the stream, and sends the problem to the sidecar. */
   #break(problem: Problem): void {
     if (this.#isOver) return;
     this.#finish(problem);

@@ -1,16 +1,16 @@
-// Work that many bring at the same time, one piece of each in turn. Between slices the event loop does the rest, above all the
-// keepalives without which a replica loses its shards: after a restart thousands of sidecars report within a second.
+// A round-robin queue of workers, run in short time slices. After a restart, thousands of sidecars report within a
+// second. Between slices the event loop must still send the keepalives, or the replica loses its shards.
 
-/** Somebody who may have much to do. */
+/** A source of work, such as a stream with unread messages. */
 export interface Worker {
-  /** Does one piece. Is there more? Must not throw. */
+  /** Does one unit of work, and returns whether more is left. Must not throw. */
   work(): boolean;
 }
 
-/** Longest time for work before others have their turn. */
+/** The length of a time slice. */
 const SLICE_MS = 10;
 
-/** Each worker is in the queue once, so that one with much to do makes nobody wait longer. */
+/** Each worker is queued at most once, so a busy worker does not delay the others. */
 export class TurnQueue {
   readonly #waiting = new Set<Worker>();
   #isScheduled = false;
@@ -38,7 +38,7 @@ export class TurnQueue {
 
   #workOff(endMs: number): void {
     for (const worker of this.#waiting) {
-      // A set goes on with what was added last.
+      // Iteration over a Set also visits elements that are added meanwhile.
       this.#waiting.delete(worker);
       if (worker.work()) this.#waiting.add(worker);
       if (performance.now() >= endMs) return;

@@ -1,4 +1,5 @@
-// Keeps the quarantines of sidecars as stops. Whatever they send, people still have room for stops of their own.
+// Stores the quarantines that sidecars report, as stops. They are bounded, so that users can always add their own
+// stops.
 
 import { type Quarantine, toQuarantineAct } from '../../core/runaway/quarantine.ts';
 import { activeAt, isSameTarget } from '../../core/stop/stop-act.ts';
@@ -6,7 +7,7 @@ import type { Clock } from '../../runtime/clock.ts';
 import type { Log } from '../../runtime/log.ts';
 import { MAX_STOPS, type StopRegister } from './stop-register.ts';
 
-/** Active ones of one namespace, and also those that wait to be stored. */
+/** The most active quarantines of one namespace. Also the most that wait to be stored, of all namespaces. */
 export const MAX_OF_NAMESPACE = 32;
 
 export class QuarantineDesk {
@@ -22,7 +23,7 @@ export class QuarantineDesk {
     this.#log = log;
   }
 
-  /** Stores one after the other. One that finds no room, or no store, holds at its sidecar alone. Never rejects. */
+  /** Stores quarantines one at a time. One that cannot be stored applies only at its own sidecar. Never rejects. */
   take(namespace: string, quarantine: Quarantine): Promise<void> {
     if (this.#waiting === MAX_OF_NAMESPACE) return this.#last;
     this.#waiting += 1;

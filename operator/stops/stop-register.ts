@@ -3,7 +3,7 @@
 //   active                   the stops that the last act left
 //   acts/001798222092000     one act, by its revision. Written once, together with `active`.
 //
-// They are apart from the registry, so that policies that are broken or in doubt keep nobody from stopping an agent.
+// Stops are separate from the registry, so that users can stop an agent even if the policies are invalid or damaged.
 
 import {
   applyAct,
@@ -21,7 +21,9 @@ import { isAsRead, KEY_PREFIX, type Reading, type Store } from '../store/store.t
 const ACTIVE_KEY = `${KEY_PREFIX}v1/stops/active`;
 const ACTS_PREFIX = `${KEY_PREFIX}v1/stops/acts/`;
 
-/** Each call is compared with each stop, and every sidecar gets all of them. That of everything always has room. */
+/**
+ * Each call is compared with each stop, and every sidecar gets all stops. The stop of everything does not count here.
+ */
 export const MAX_STOPS = 256;
 
 /** unchanged: a resume found no stop with its target. full: there are MAX_STOPS others. */
@@ -36,7 +38,7 @@ export class StopRegister {
     this.#clock = clock;
   }
 
-  /** Calls `changed` as soon as the stops are known, and after each act. Returns how to end that. */
+  /** Calls `changed` once the stops are known, and after each act. Returns a function that stops the watch. */
   follow(changed: (list: StopList) => void): () => void {
     return this.#store.follow(ACTIVE_KEY, (reading) => changed(toList(reading)));
   }
@@ -52,14 +54,17 @@ export class StopRegister {
     return toList(await this.#store.read(ACTIVE_KEY)).stops;
   }
 
-  /** Does it now, by this clock. Rejects with the Problems of the store; then it may have happened. */
+  /**
+   * Applies the act, timed by this replica's clock. Rejects with the Problems of the store; it may have been applied
+   * then.
+   */
   async act(given: StopAct): Promise<ActOutcome> {
     for (;;) {
       const reading = await this.#store.read(ACTIVE_KEY);
       const before = toList(reading);
       const act = { ...given, atMs: Math.floor(this.#clock.wallMs()) };
       if (!hasEffect(before.stops, act)) return 'unchanged';
-      // By the clock, so that sidecars also take what is done after etcd was restored.
+      // The revision follows the clock, so that sidecars also accept acts after etcd was restored.
       const after = { revision: Math.max(before.revision + 1, act.atMs), stops: applyAct(before.stops, act) };
       if (after.stops.filter(({ target }) => !isSameTarget(target, {})).length > MAX_STOPS) return 'full';
       const actKey = ACTS_PREFIX + String(after.revision).padStart(15, '0');
@@ -75,7 +80,7 @@ export class StopRegister {
   }
 }
 
-/** A list that cannot be read has revision 0, which lifts nothing at any sidecar. */
+/** An unreadable list gets revision 0, so no sidecar lifts a stop because of it. */
 function toList({ entries: [entry] }: Reading): StopList {
   return parseStopList(entry?.value ?? '') ?? NO_STOPS;
 }

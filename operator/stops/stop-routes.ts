@@ -1,4 +1,4 @@
-// What the health port of a replica offers to `flyball stop`, `resume` and `stops`.
+// The routes of the health port for `flyball stop`, `resume` and `stops`.
 
 import { parseAct, type StopAct, toActData } from '../../core/stop/stop-act.ts';
 import type { PrivateRoutes } from '../../runtime/health-server.ts';
@@ -22,7 +22,7 @@ export function stopRoutes(register: StopRegister, log: Log): PrivateRoutes {
   };
 }
 
-/** Does what a person has asked for. Rejects with the Problems of the store. */
+/** Applies and logs a user's stop or resume. Rejects with the Problems of the store. */
 export async function actAndLog(register: StopRegister, act: StopAct, log: Log): Promise<ActOutcome> {
   const outcome = await register.act(act);
   if (outcome === 'done')

@@ -1,4 +1,4 @@
-// Calls to etcd within a deadline, at whichever member answers. There is one client for each kind of call.
+// Calls etcd within a deadline, and fails over between its members. The store has one client for each kind of call.
 
 import { setTimeout as pause } from 'node:timers/promises';
 import { type CallOptions, InterceptingCall, status } from '@grpc/grpc-js';
@@ -7,7 +7,7 @@ import { toPrintable } from '../../runtime/printable.ts';
 import { Problem, type ProblemCode } from '../../runtime/problem.ts';
 import { type EtcdAccess, EtcdConnection } from './etcd-connection.ts';
 
-/** Where etcd is, and who we are to it. */
+/** The members of etcd, and the credentials for it. */
 export type EtcdAddress = EtcdAccess & {
   /** Its members; at least one. */
   readonly urls: readonly URL[];
@@ -15,9 +15,9 @@ export type EtcdAddress = EtcdAccess & {
 
 /** How a call is made. */
 export type CallTerms = {
-  /** The longest that it may take, repetitions included. */
+  /** The deadline of the call, retries included. */
   readonly deadlineMs: number;
-  /** It may happen twice: it is repeated, at another member, until the deadline. */
+  /** True if the call is safe to repeat. It is then retried at other members until the deadline. */
   readonly isRepeatable: boolean;
 };
 
@@ -35,7 +35,7 @@ export class EtcdClient {
     this.#address = address;
   }
 
-  /** Makes a call and resolves to its answer. Rejects with a Problem, as `Store` has them. */
+  /** Makes a call and resolves to its response. Rejects with the Problems that `Store` lists. */
   async call<T>(
     terms: CallTerms,
     make: (etcd: EtcdConnection, options: CallOptions) => Promise<T>,
@@ -43,7 +43,7 @@ export class EtcdClient {
     const endMs = performance.now() + terms.deadlineMs;
     for (;;) {
       const leftMs = endMs - performance.now();
-      // A member that is silent must leave time for another one.
+      // An unresponsive member must leave time to try another one.
       const attemptMs = terms.isRepeatable ? Math.min(leftMs, terms.deadlineMs / 2) : leftMs;
       const etcd = this.#connect();
       try {
@@ -64,9 +64,9 @@ export class EtcdClient {
     return code === 'UNAVAILABLE' && !this.#isClosed && isTimeLeft && (isRepeatable || wasNeverSent(cause));
   }
 
-  /** Gives up a connection that is in doubt; the next call goes to the next member. */
+  /** Closes a suspect connection. The next call goes to the next member. */
   leave(etcd: EtcdConnection): void {
-    // Others may have left it already.
+    // Another call may have closed it already.
     if (this.#etcd !== etcd) return;
     this.#etcd = undefined;
     this.#member++;
@@ -111,7 +111,7 @@ export class EtcdClient {
   }
 }
 
-/** The words of etcd, and what they are to us. Everything else is no answer. */
+/** Maps etcd's error messages to Problems. Any other error counts as UNAVAILABLE. */
 const ANSWERS: readonly (readonly [words: RegExp, code: ProblemCode, message: string])[] = [
   [
     /database space exceeded/,
@@ -142,7 +142,7 @@ function toProblem(error: unknown): Problem {
     : new Problem(code, message, error);
 }
 
-/** There was no connection, or its token had run out: nothing can have happened. */
+/** True if the call cannot have had an effect: there was no connection, or the token had expired. */
 function wasNeverSent(error: unknown): boolean {
   return error instanceof Error && /No connection established|invalid auth token/.test(error.message);
 }

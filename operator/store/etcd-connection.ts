@@ -1,5 +1,5 @@
-// A connection to one member of etcd. The package etcd3 has the words of etcd (messages and calls), and they are all that is used of
-// it: its own way to connect refuses reads after failed writes, repeats what may have happened, knows no deadline, and its
+// A connection to one etcd member. It uses only the messages and service clients of the package etcd3. That package's
+// own connection rejects reads after failed writes, retries writes that may have happened, and has no deadlines. Its
 // watcher loses events.
 
 import { type CallOptions, type Client, credentials, Metadata, type ServiceError } from '@grpc/grpc-js';
@@ -16,28 +16,28 @@ import { Host } from 'etcd3/lib/connection-pool.js';
 import { createTlsChannel, type TlsFiles } from '../../runtime/grpc-tls.ts';
 import type { Secret } from '../../runtime/secret.ts';
 
-/** Who we are to etcd, and who etcd must be. */
+/** The credentials for etcd, and the CA that verifies it. */
 export type EtcdAccess = {
-  /** Read for each new connection, so that renewed certificates are taken over. */
+  /** Called for each new connection, so that renewed certificates are used. */
   readonly readTls?: () => TlsFiles;
-  /** For an etcd that asks for a password. A certificate is better: it is not sent. */
+  /** For an etcd that requires a password. A certificate is safer, because its key is never sent. */
   readonly user?: { readonly name: string; readonly password: Secret<string> };
 };
 
 const CHANNEL = {
-  // What one connection suffers is not felt by another.
+  // No shared subchannels, so that a failure of one connection does not affect the others.
   'grpc.use_local_subchannel_pool': 1,
   'grpc.enable_http_proxy': 0,
   'grpc.enable_channelz': 0,
   'grpc.max_receive_message_length': -1,
 };
 
-/** Any authority of the system, and no certificate of ours. */
+/** The system's CAs, and no client certificate. */
 const USUAL: TlsFiles = { ca: undefined, own: undefined };
 
 type Service = keyof typeof Services;
 
-/** A call of one answer, as grpc-js makes it from etcd's own description. */
+/** A unary call, as grpc-js generates it from etcd's service description. */
 type UnaryCall<T> = (
   payload: unknown,
   metadata: Metadata,
@@ -45,7 +45,7 @@ type UnaryCall<T> = (
   answered: (error: ServiceError | null, answer: T) => void,
 ) => void;
 
-/** Calls reject with the error of grpc-js. Nothing is repeated. */
+/** Calls reject with the error of grpc-js, and are never retried. */
 export class EtcdConnection implements ICallable<Host> {
   readonly kv = new KVClient(this);
   readonly watches = new WatchClient(this);
@@ -65,7 +65,7 @@ export class EtcdConnection implements ICallable<Host> {
     const options = { ...CHANNEL, ...secure?.options };
     this.#host = new Host(url.host, secure?.credentials ?? credentials.createInsecure(), options);
     this.#user = user;
-    // A member without a majority is no etcd: it refuses such calls, and ends such watches.
+    // With this header, a member without a leader rejects calls and ends watches.
     this.#metadata.set('hasleader', 'true');
   }
 
@@ -94,12 +94,12 @@ export class EtcdConnection implements ICallable<Host> {
     return use({ resource: this.#host, client: this.#clientOf(service), metadata: this.#metadata });
   }
 
-  /** Whoever made the call hears of it, and decides. */
+  /** Does nothing: the caller receives the error and handles it. */
   markFailed(): void {}
 
-  /** Calls that were made go on. */
+  /** Calls in flight continue. */
   close(): void {
-    // The host's own way keeps a process alive for a second.
+    // `Host.close` would keep the process alive for a second.
     for (const client of this.#clients) client.close();
   }
 

@@ -1,5 +1,5 @@
-// A lease of etcd, kept alive. etcd forgets it a time after it *received* the last keepalive; we count from when we sent that,
-// and so stop believing in the lease first.
+// An etcd lease and its keepalives. etcd counts the TTL from when it *received* the last keepalive. This file counts
+// from when it was sent, so the holder always gives up the lease before etcd does.
 
 import type { CallOptions } from '@grpc/grpc-js';
 import type { ILeaseKeepAliveResponse } from 'etcd3';
@@ -9,26 +9,26 @@ import type { CallTerms, EtcdClient } from './etcd-client.ts';
 import type { EtcdConnection } from './etcd-connection.ts';
 import type { StoreLease } from './store.ts';
 
-/** Keepalives in the life of a lease. */
+/** Keepalives sent in one TTL. */
 const KEEPALIVES = 5;
 
 /** The longest that a call may take, however long the lease is. */
 const DEADLINE_MS = 4_000;
 
-/** Clocks do not run equally fast, and timers are late. */
+/** Clocks drift, and timers fire late. */
 const CLOCK_ERROR = 2e-3;
 const MARGIN_MS = 50;
 
-/** A keepalive that was answered, or the grant: when it was sent, and how long etcd keeps the lease from then on. */
+/** The grant or an answered keepalive: when it was sent, and the TTL that etcd returned. */
 type Renewal = { readonly sentAt: ClockReading; readonly ttlMs: number };
 
 /** What a lease needs. */
 export type LeaseOptions = { readonly client: Pick<EtcdClient, 'call'>; readonly clock: Clock };
 
-/** A new lease, alive until `revoke`, `abandon`, or until etcd says that it is gone, which calls `lost`. */
+/** Grants a lease. It lives until `revoke` or `abandon`, or until etcd reports it gone, which calls `lost`. */
 export async function grantLease(options: LeaseOptions, ttlMs: number, lost: () => void): Promise<EtcdLease> {
   const sentAt = readClock(options.clock);
-  // Asked twice, one of two leases is never used and runs out.
+  // A retry may grant a second lease, which is never used and expires.
   const granted = await options.client.call(within(ttlMs), (etcd, call) =>
     etcd.leases.leaseGrant({ TTL: Math.ceil(ttlMs / 1_000) }, call),
   );
@@ -56,7 +56,7 @@ export class EtcdLease implements StoreLease {
     if (this.#renewal === undefined) return 0;
     const { sentAt, ttlMs } = this.#renewal;
     const { nowMs, wallMs } = readClock(this.#options.clock);
-    // Monotonic time stands still while the machine sleeps; for etcd it goes on.
+    // Monotonic time stops while the machine sleeps, but the TTL in etcd keeps running.
     const sleptMs = Math.max(0, wallMs - sentAt.wallMs - (nowMs - sentAt.nowMs));
     return Math.floor(sentAt.nowMs + ttlMs * (1 - CLOCK_ERROR) - MARGIN_MS - sleptMs);
   }
@@ -78,7 +78,7 @@ export class EtcdLease implements StoreLease {
     this.#timer = setTimeout(() => void this.#renew(renewal), renewal.ttlMs / KEEPALIVES);
   }
 
-  /** A keepalive without an answer is only late: nobody has the keys before etcd says that the lease is gone. */
+  /** An unanswered keepalive is retried. The lease is lost only when etcd reports that it is gone. */
   async #renew(last: Renewal): Promise<void> {
     const renewal = await this.#options.client
       .call(within(last.ttlMs / 2), (etcd, call) => this.#keepAlive(etcd, call))
@@ -93,7 +93,7 @@ export class EtcdLease implements StoreLease {
     this.#lost();
   }
 
-  /** etcd takes keepalives as a stream; one for each needs no care for streams that hang. */
+  /** etcd takes keepalives on a stream. A new stream for each one avoids having to detect stalled streams. */
   async #keepAlive(etcd: EtcdConnection, call: CallOptions): Promise<Renewal> {
     const stream = await etcd.leases.leaseKeepAlive(call);
     const sentAt = readClock(this.#options.clock);

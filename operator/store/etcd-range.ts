@@ -1,24 +1,26 @@
-// Keys by their prefix, as etcd is asked for them.
+// Reads the keys with a prefix from etcd, in pages.
 
 import type { IKeyValue } from 'etcd3';
 import type { CallTerms, EtcdClient } from './etcd-client.ts';
 import type { Entry, Reading } from './store.ts';
 
-/** Entries of one answer: a policy may have a megabyte. */
+/** Entries of the first page. One policy may have a megabyte. */
 const PAGE_ENTRIES = 200;
 
-/** For each page etcd counts all keys that are left, so pages grow to this while entries are as small as the use of a bucket. */
+/**
+ * etcd counts all remaining keys for each page. So pages grow to this size while entries are small, like saved usage.
+ */
 const MAX_PAGE_ENTRIES = 5_000;
 const SMALL_BYTES = 4_096;
 
-/** All keys that begin with a prefix, as etcd writes that: up to the prefix whose last byte is one more. */
+/** The etcd range of a prefix. It ends at the prefix with its last byte incremented. */
 export function rangeOf(prefix: string): { readonly key: Buffer; readonly range_end: Buffer } {
   const end = Buffer.from(prefix);
   end[end.length - 1] = (end.at(-1) ?? 0) + 1;
   return { key: Buffer.from(prefix), range_end: end };
 }
 
-/** Everything below a prefix at one revision; never older than what was written before the call. */
+/** Reads all keys below a prefix at one revision. It sees every write that finished before the call. */
 export async function readRange(
   client: Pick<EtcdClient, 'call'>,
   terms: CallTerms,

@@ -1,4 +1,4 @@
-// The settings of the control plane: tables from which the reader, `--help` and docs/settings.md come.
+// The settings for etcd. The settings reader, `--help` and docs/settings.md are generated from this table.
 
 import { readFileSync } from 'node:fs';
 import { Problem } from '../../runtime/problem.ts';

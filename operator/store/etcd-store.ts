@@ -14,12 +14,12 @@ import type { Change, Condition, Store, Written } from './store.ts';
 const DEADLINE_MS = 4_000;
 const READ: CallTerms = { deadlineMs: DEADLINE_MS, isRepeatable: true };
 /**
- * What is under way when etcd loses its leader is never answered, and a new leader is there after one second or two: whoever can
- * repeat a write should not wait much longer.
+ * A write in flight when etcd loses its leader is never answered, and an election takes one or two seconds. A caller
+ * that can retry should not wait much longer.
  */
 const WRITE: CallTerms = { deadlineMs: 2_000, isRepeatable: false };
 
-/** How long etcd keeps what a key was before. Nobody here reads that; a watch that breaks needs none of it either. */
+/** How long etcd keeps old versions of keys. Flyball never reads them, not even to resume a broken watch. */
 const HISTORY_MS = 5 * 60_000;
 
 export type EtcdStoreOptions = {
@@ -29,9 +29,9 @@ export type EtcdStoreOptions = {
   readonly historyMs?: number;
 };
 
-/** Connects at once, and looks after etcd until it is closed. */
+/** Connects at once. Checks and compacts etcd until the store is closed. */
 export function createEtcdStore({ address, clock, historyMs = HISTORY_MS }: EtcdStoreOptions): Store {
-  // What one kind of call suffers is not felt by another.
+  // Separate connections, so that a failure of one kind of call does not affect the others.
   const clients = {
     reads: new EtcdClient(address),
     writes: new EtcdClient(address),
@@ -82,7 +82,7 @@ async function write(
     const { succeeded, header } = await client.call(WRITE, (etcd, call) => etcd.kv.txn(request, call));
     return succeeded ? { kind: 'written', revision: Number(header.revision) } : { kind: 'conflict' };
   } catch (error) {
-    // A lease of the changes is over.
+    // A lease that the changes use has ended.
     if (error instanceof Problem && error.code === 'NOT_FOUND') return { kind: 'conflict' };
     throw error;
   }

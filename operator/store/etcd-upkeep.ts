@@ -1,4 +1,4 @@
-// Looks after etcd: asks it how it does, and lets it forget the history of keys, without which it grows until it is full.
+// Checks the health of etcd, and compacts its history. Without compaction etcd grows until it is full.
 
 import type { Clock } from '../../runtime/clock.ts';
 import { Problem } from '../../runtime/problem.ts';
@@ -6,7 +6,7 @@ import type { CallTerms, EtcdClient } from './etcd-client.ts';
 import { rangeOf } from './etcd-range.ts';
 import { KEY_PREFIX, type StoreHealth } from './store.ts';
 
-/** etcd is asked this often, which it answers from memory. */
+/** The interval of health checks. etcd serves them from memory. */
 const LOOK_MS = 3_000;
 
 const ONE_KEY = { ...rangeOf(KEY_PREFIX), limit: 1, keys_only: true };
@@ -17,19 +17,18 @@ export type UpkeepOptions = {
   readonly terms: CallTerms;
   readonly clock: Clock;
   /**
-   * History is kept for this long at least, and for twice as long at most. An etcd that compacts by itself, and keeps less,
-   * is left to it.
+   * History is kept for at least this long, and at most twice as long. An etcd that compacts by itself may keep less.
    */
   readonly historyMs: number;
 };
 
-/** Looks from its making until it is stopped. */
+/** Checks and compacts from construction until `stop`. */
 export class EtcdUpkeep {
   readonly #options: UpkeepOptions;
   #health: StoreHealth;
   #timer: NodeJS.Timeout | undefined;
   #isStopped = false;
-  /** Nobody needs what is older than this, from `atMs` + `historyMs` on. */
+  /** The revision to compact to, once `historyMs` have passed since `atMs`. */
   #mark: { readonly revision: string; readonly atMs: number } | undefined;
 
   constructor(options: UpkeepOptions) {
@@ -38,7 +37,7 @@ export class EtcdUpkeep {
     void this.#look();
   }
 
-  /** As etcd said last; silent until it has said something. */
+  /** The result of the last check; `silent` before the first response. */
   get health(): StoreHealth {
     return this.#health;
   }
@@ -51,7 +50,7 @@ export class EtcdUpkeep {
   async #look(): Promise<void> {
     const { client, terms } = this.#options;
     try {
-      // A read that a majority must agree to; a member alone would answer others.
+      // A linearizable read needs a quorum. A member without one would still answer other requests.
       const { header } = await client.call(terms, (etcd, call) => etcd.kv.range(ONE_KEY, call));
       this.#health = { kind: (await this.#isFull()) ? 'full' : 'well' };
       await this.#compact(header.revision);
@@ -61,14 +60,14 @@ export class EtcdUpkeep {
     if (!this.#isStopped) this.#timer = setTimeout(() => void this.#look(), LOOK_MS);
   }
 
-  /** Whether etcd has raised the alarm, which stands until an operator disarms it. */
+  /** True if etcd has raised the NOSPACE alarm, which stays until an administrator disarms it. */
   async #isFull(): Promise<boolean> {
     const { client, terms } = this.#options;
     try {
       const { errors } = await client.call(terms, (etcd, call) => etcd.maintenance.status(call));
       return errors.some((error) => error.includes('NOSPACE'));
     } catch (error) {
-      // Only etcd's root user is told; others hear of it when a write is refused.
+      // Only etcd's root user may read the status. Other users notice the alarm when a write is rejected.
       if (error instanceof Problem && error.code === 'FORBIDDEN') return false;
       throw error;
     }
@@ -91,7 +90,9 @@ export class EtcdUpkeep {
   }
 }
 
-/** Another replica was first, or etcd itself; or it is left to etcd's root user, who alone may compact since 3.6.9. */
+/**
+ * Ignores that the revision is compacted already, and that compaction is forbidden: since 3.6.9 only root may compact.
+ */
 function unlessNeedless(error: unknown): void {
   if (!(error instanceof Problem && ['NOT_FOUND', 'FORBIDDEN'].includes(error.code))) throw error;
 }

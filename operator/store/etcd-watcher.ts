@@ -1,5 +1,5 @@
-// Keeps up with the keys below a prefix: lists them, then watches from the next revision. Whatever is in doubt (a broken or
-// silent stream, a compacted revision) ends the watch, and everything is listed again; so it is now and then without a doubt.
+// Watches the keys below a prefix: lists them, then watches from the next revision. It lists again after any failure (a
+// broken or stalled stream, a compacted revision), and also periodically.
 
 import { setTimeout as pause } from 'node:timers/promises';
 import type { IDuplexStream, IEvent, IWatchRequest, IWatchResponse } from 'etcd3';
@@ -8,23 +8,23 @@ import type { CallTerms, EtcdClient } from './etcd-client.ts';
 import { rangeOf, readRange, toEntry } from './etcd-range.ts';
 import type { Entry, Reading } from './store.ts';
 
-/** How much a watch is trusted. */
+/** The timing of a watch. */
 export type FollowerPace = {
-  /** Everything is listed again this often: what a watch might lose is missing no longer. */
+  /** The relist interval. It bounds how long a lost event stays missing. */
   readonly relistMs: number;
-  /** etcd is asked how far the watch is, so that a dead stream is told from a quiet one. */
+  /** The interval of progress requests, which distinguish a dead stream from an idle one. */
   readonly probeMs: number;
-  /** The longest that it may say nothing. */
+  /** A stream without any response for this long is dead. */
   readonly silenceMs: number;
 };
 
 const PACE: FollowerPace = { relistMs: 5 * 60_000, probeMs: 2_000, silenceMs: 6_000 };
 
-/** Waits before listing again after a doubt; the longer, the more doubts came in a row. */
+/** Exponential backoff before listing again after a failure. */
 const MIN_PAUSE_MS = 100;
 const MAX_PAUSE_MS = 10_000;
 
-/** What a follower needs. */
+/** The dependencies of a watcher. */
 export type FollowerOptions = {
   readonly reads: Pick<EtcdClient, 'call'>;
   readonly watches: Pick<EtcdClient, 'call' | 'leave'>;
@@ -32,14 +32,14 @@ export type FollowerOptions = {
   readonly pace?: FollowerPace;
 };
 
-/** Follows from its making until it is stopped. */
+/** Watches from construction until `stop`. */
 export class EtcdWatcher {
   readonly #options: FollowerOptions;
   readonly #prefix: string;
   readonly #changed: (reading: Reading) => void;
   readonly #stopped = new AbortController();
   readonly #entries = new Map<string, Entry>();
-  /** Of the entries; 0 before there are any. */
+  /** The revision of the entries; 0 before the first list. */
   #revision = 0;
   readonly #tell = onceATurn(() => {
     if (this.#stopped.signal.aborted) return;
@@ -64,12 +64,12 @@ export class EtcdWatcher {
       const isSound = await this.#keepUp().catch(() => false);
       doubts = isSound ? 0 : doubts + 1;
       const longestMs = Math.min(MAX_PAUSE_MS, MIN_PAUSE_MS * 2 ** doubts);
-      // Replicas that lost the same etcd do not come back at once.
+      // Jitter, so that replicas that lost the same etcd do not reconnect together.
       await pause(Math.random() * longestMs, undefined, this.#stopped).catch(() => undefined);
     }
   }
 
-  /** Lists and watches. Resolves to whether the watch was sound until its time was up. */
+  /** Lists and watches. Resolves to whether the watch stayed healthy until the next relist was due. */
   async #keepUp(): Promise<boolean> {
     const { reads, watches, readTerms } = this.#options;
     this.#list(await readRange(reads, readTerms, this.#prefix));
@@ -94,7 +94,7 @@ export class EtcdWatcher {
     if (!isKnown) this.#tell();
   }
 
-  /** Takes in events until the watch is in doubt (false), or its time is up (true). */
+  /** Handles events until the watch fails (false) or the next relist is due (true). */
   #watch(stream: IDuplexStream<IWatchRequest, IWatchResponse>): Promise<boolean> {
     const { relistMs, probeMs, silenceMs } = this.#options.pace ?? PACE;
     const startMs = performance.now();
@@ -133,7 +133,7 @@ export class EtcdWatcher {
       const entry = toEntry(kv);
       if (type === 'Delete') this.#entries.delete(entry.key);
       else this.#entries.set(entry.key, entry);
-      // The answer's own revision may be ahead of its events.
+      // The revision in the response header may be ahead of its events.
       this.#revision = Math.max(this.#revision, entry.modRevision);
     }
     this.#tell();

@@ -1,5 +1,5 @@
-// Keys, revisions and leases as etcd keeps them, in memory. Synchronous: what time does to leases is the business of those
-// who hold them.
+// Keys, revisions and leases as etcd keeps them, in memory. It is synchronous and has no clock: lease holders handle
+// expiry.
 
 import { randomUUID } from 'node:crypto';
 import type { Change, Condition, Entry, Reading, Written } from './store.ts';
@@ -11,7 +11,7 @@ type Listener = (keys: readonly string[]) => void;
 export class MemoryKeys {
   #revision = 1;
   readonly #entries = new Map<string, Entry>();
-  /** Leases by id, with what ends them for their holder. */
+  /** The `lost` callback of each lease, by id. */
   readonly #leases = new Map<string, () => void>();
   readonly #leaseOfKey = new Map<string, string>();
   readonly #listeners = new Set<Listener>();
@@ -61,14 +61,14 @@ export class MemoryKeys {
     return id;
   }
 
-  /** Ends a lease as time or an operator would: its keys go, and its holder hears of it. */
+  /** Ends a lease as expiry or an administrator would: deletes its keys, and notifies its holder. */
   endLease(id: string): void {
     const lost = this.#leases.get(id);
     this.dropLease(id);
     lost?.();
   }
 
-  /** Ends a lease whose holder knows. */
+  /** Ends a lease without notifying its holder. */
   dropLease(id: string): void {
     this.#leases.delete(id);
     const keys = [...this.#leaseOfKey].filter(([, lease]) => lease === id).map(([key]) => key);

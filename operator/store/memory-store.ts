@@ -1,4 +1,4 @@
-// A store in memory: for tests, and for a control plane that forgets.
+// An in-memory store, for tests and for a control plane without persistence.
 
 import type { Clock } from '../../runtime/clock.ts';
 import { Problem } from '../../runtime/problem.ts';
@@ -55,7 +55,7 @@ export function createMemoryStore(clock: Clock, keys = new MemoryKeys()): Store 
     close: async () => {
       isClosed = true;
       for (const stop of followers) stop();
-      // Nobody keeps them alive now.
+      // No keepalives are sent from now on, so the leases expire.
       for (const [id, ttlMs] of held) setTimeout(() => keys.dropLease(id), ttlMs).unref();
       held.clear();
     },

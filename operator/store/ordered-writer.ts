@@ -1,11 +1,11 @@
-// Writes of one writer, in their order. A write that was not answered may still happen, much later; each one changes a key that
-// the next one looks at, so that a late one changes nothing.
+// Keeps the writes of one writer in order. An unanswered write may still be applied much later. So each write updates a
+// sequence key that the next one checks, and a late write fails its condition.
 
 import { Problem, toProblem } from '../../runtime/problem.ts';
 import type { Change, Condition, Reading, Store, Written } from './store.ts';
 import { toWriteParts } from './write-parts.ts';
 
-/** Below a prefix that nobody else writes to. */
+/** Writes below a prefix that has no other writer. */
 export class OrderedWriter {
   readonly #store: Store;
   readonly #key: string;
@@ -20,13 +20,13 @@ export class OrderedWriter {
     this.#fence = fence;
   }
 
-  /** Takes up where earlier writers of a prefix have stopped. What they have written. */
+  /** Continues after the earlier writers of the prefix. Returns their entries. */
   resume({ entries }: Reading): Reading['entries'] {
     this.#turn = entries.find(({ key }) => key === this.#key)?.modRevision ?? 0;
     return entries.filter(({ key }) => key !== this.#key);
   }
 
-  /** Writes the first turn of a prefix, so that every later writer knows that there was one. False where there was. */
+  /** Creates the sequence key, so that later writers know that they are not the first. False if it existed. */
   async begin(): Promise<boolean> {
     if (this.#turn !== 0) return false;
     await this.#writePart([]);
@@ -34,8 +34,8 @@ export class OrderedWriter {
   }
 
   /**
-   * Writes changes, in several steps when they are many. Rejects with a Problem: CONFLICT when the fence does not hold, else those
-   * of the store; some of it may be written then. One call at a time.
+   * Writes changes, in several steps if they are many. One call at a time. Rejects with CONFLICT if the fence does not
+   * hold, or with the Problems of the store; some changes may be written then.
    */
   async write(changes: Iterable<Change>): Promise<void> {
     for (const part of toWriteParts(changes)) await this.#writePart(part);
@@ -47,7 +47,7 @@ export class OrderedWriter {
       this.#turn === 0 ? { kind: 'absent', key } : { kind: 'unchanged', key, modRevision: this.#turn };
     const write = (): Promise<Written> =>
       this.#store.write([...this.#fence, isNext], [...changes, { kind: 'put', key, value: '' }]);
-    // Lost with a leader of etcd, as a rule. If it did happen, the second one is a conflict.
+    // Retry once: usually the write was lost in an etcd leader change. If it was applied, the retry is a conflict.
     const written = await write().catch((error: unknown) => {
       if (toProblem(error).code === 'UNAVAILABLE') return write();
       throw error;
@@ -59,7 +59,7 @@ export class OrderedWriter {
     const { entries } = await this.#store.read(key);
     const newest = entries[0]?.modRevision ?? 0;
     if (newest === this.#turn) throw new Problem('CONFLICT', 'somebody else writes here now');
-    // A write of ours that was not answered has happened.
+    // An earlier, unanswered write of this writer was applied.
     this.#turn = newest;
     await this.#writePart(changes);
   }

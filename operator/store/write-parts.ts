@@ -1,12 +1,12 @@
-// Changes that are too many for one write of a store.
+// Splits changes that are too many for one write.
 
 import { type Change, MAX_WRITE_BYTES, MAX_WRITE_CHANGES } from './store.ts';
 
-/** Left free in each write, for the fence of whoever writes. */
+/** Room that each write leaves for the caller's fence. */
 const SPARE_CHANGES = 8;
 const SPARE_BYTES = 4_096;
 
-/** Divides changes, in their order, into as many as one write can take. A change that is too large stands alone. */
+/** Splits changes, in order, into batches that each fit one write. A change that is too large gets its own batch. */
 export function toWriteParts(changes: Iterable<Change>): Change[][] {
   const parts: Change[][] = [];
   let bytes = 0;

@@ -16,17 +16,17 @@ import {
   toTaskEntry,
 } from './task-layout.ts';
 
-/** A task with later times would never expire. */
+/** A task with times further in the future would never expire. */
 const MAX_AHEAD_MS = 3_600_000;
 
-/** Each has two keys. */
+/** Each task has two keys. */
 const SWEPT_AT_ONCE = MAX_WRITE_CHANGES / 2;
 
 export class SharedTasks {
   readonly #store: Store;
   readonly #clock: Clock;
   #index = new TaskIndex();
-  /** Of results that are being written, in any namespace. */
+  /** Bytes of the results that are being written, in all namespaces. */
   #pendingBytes = 0;
 
   constructor(store: Store, clock: Clock) {
@@ -34,7 +34,7 @@ export class SharedTasks {
     this.#clock = clock;
   }
 
-  /** Callers and ids must be well-formed. */
+  /** The task store of one namespace. Callers and ids must be well-formed. */
   of(namespace: string): TaskStore {
     return {
       get: async (key) => (await this.#read(keyOf(namespace, key)))[0],
@@ -52,7 +52,7 @@ export class SharedTasks {
     };
   }
 
-  /** Counts what all replicas have written, and deletes what has expired. Rejects as the store does. */
+  /** Rebuilds the index from the tasks of all replicas, and deletes expired ones. Rejects as the store does. */
   async sweep(): Promise<void> {
     const entries = await this.#read(TASKS_PREFIX);
     this.#index = new TaskIndex();
@@ -86,7 +86,7 @@ export class SharedTasks {
         'the clock of the sidecar is an hour ahead of the control plane; set both',
       );
     const hasRoom = (): boolean => this.#hasRoom(key, revision === 0 ? 1 : 0, body?.length ?? 0);
-    // A new task takes one request to the store. A repeat finds its task in a full store too.
+    // A new task needs only one request to the store. If the store is full, read first: a retry must find its task.
     const before =
       revision === 0 && hasRoom() ? undefined : (this.#known(key, revision) ?? (await this.#read(key))[0]);
     if ((before?.revision ?? 0) !== revision) return undefined;

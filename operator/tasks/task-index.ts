@@ -1,10 +1,10 @@
-// The tasks that a replica knows of without asking the store: those of its last sweep, and what it has written since. Bounds go by
-// it, so between two sweeps each replica can fill the room that was left.
+// A replica's cache of tasks: those of its last sweep, plus its own writes since. Size bounds are checked against it,
+// so between two sweeps each replica can fill the remaining room.
 
 import { fits, NAMESPACE_BOUNDS, type StoreSize } from '../../core/task/task-store.ts';
 import { prefixOfKey, type TaskEntry } from './task-layout.ts';
 
-/** Of all namespaces. An etcd has 2 GiB by default, and budgets need room in it. */
+/** The bounds for all namespaces together. etcd has 2 GiB by default, and budgets need room too. */
 const CLUSTER_BOUNDS: StoreSize = { tasks: 20_000, bytes: 192 * 2 ** 20 };
 
 type Namespace = { readonly entries: Map<string, TaskEntry>; bytes: number };
@@ -18,7 +18,7 @@ export class TaskIndex {
     return this.#namespaces.get(prefixOfKey(key))?.entries.get(key);
   }
 
-  /** Those of the namespace with this prefix. */
+  /** The tasks of the namespace with this prefix. */
   below(prefix: string): readonly TaskEntry[] {
     return [...(this.#namespaces.get(prefix)?.entries.values() ?? [])];
   }
@@ -29,13 +29,13 @@ export class TaskIndex {
     return fits(used, added, NAMESPACE_BOUNDS) && fits(this.#size, added, CLUSTER_BOUNDS);
   }
 
-  /** Undefined: the task is deleted. */
+  /** Stores an entry; undefined deletes it. */
   set(key: string, entry: TaskEntry | undefined): void {
     const prefix = prefixOfKey(key);
     const namespace: Namespace = this.#namespaces.get(prefix) ?? { entries: new Map(), bytes: 0 };
     this.#namespaces.set(prefix, namespace);
     const before = namespace.entries.get(key);
-    // A deleted result counts until its task is gone: so long it is in the history of etcd.
+    // A deleted result counts until its task is deleted, because it stays in etcd's history that long.
     const addedBytes = Math.abs(entry?.bodyBytes ?? 0) - Math.abs(before?.bodyBytes ?? 0);
     namespace.bytes += addedBytes;
     this.#size.bytes += addedBytes;

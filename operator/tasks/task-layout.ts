@@ -1,6 +1,6 @@
 // Tasks in the store:
 //
-//   /flyball/v1/tasks/NAMESPACE/CALLER/ID          the bytes of its stored result (negative once that is deleted), a space, and its JSON
+//   /flyball/v1/tasks/NAMESPACE/CALLER/ID          the size of its result (negative once deleted), a space, its JSON
 //   /flyball/v1/task-results/NAMESPACE/CALLER/ID   the body of its result in base64
 
 import { parseTask } from '../../core/task/parse-task.ts';
@@ -13,7 +13,7 @@ const RESULTS_PREFIX = `${KEY_PREFIX}v1/task-results/`;
 
 export type TaskEntry = StoredTask & { readonly key: string; readonly bodyBytes: number };
 
-/** No namespace has one that begins with that of another. */
+/** The key prefix of a namespace. It is never a prefix of another namespace's keys. */
 export function prefixOf(namespace: string): string {
   return `${TASKS_PREFIX}${encodeURIComponent(namespace)}/`;
 }
@@ -36,7 +36,7 @@ export function putTask(key: string, task: Task, bodyBytes: number): Change {
   return { kind: 'put', key, value: `${bodyBytes} ${JSON.stringify(task)}` };
 }
 
-/** Undefined for what this version cannot read. */
+/** Undefined for an entry that this version cannot parse. */
 export function toTaskEntry({ key, value, modRevision }: Entry): TaskEntry | undefined {
   const [, bodyBytes, json = ''] = /^(-?\d+) (.*)/s.exec(value) ?? [];
   const task = parseTask(json);

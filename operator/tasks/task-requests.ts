@@ -1,4 +1,4 @@
-// What a sidecar asks of the store of tasks. The namespace is that of its stream, whatever the request says.
+// Serves a sidecar's requests to the task store. The namespace always comes from the stream, never from the request.
 
 import { create, type MessageInitShape } from '@bufbuild/protobuf';
 import { parseTask } from '../../core/task/parse-task.ts';
@@ -63,7 +63,7 @@ async function perform(
 }
 
 async function put(store: TaskStore, { json, revision, body }: PutTask): Promise<Reply> {
-  // What is stored must be readable, to be counted and deleted; and 1e20 is longer when it is written again.
+  // Parse the task as it will be stored, so that sweeps can read it. Serializing can make it longer, as with 1e20.
   const task = parseTask(JSON.stringify(parseTask(json) ?? null));
   if (task === undefined) throw new Problem('INVALID', 'put.json is no task');
   const written = await store.put(

@@ -1,4 +1,4 @@
-// The port that the API server asks before it creates or changes something.
+// The HTTPS server for Kubernetes admission webhooks.
 
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { createServer, type Server } from 'node:https';
@@ -15,7 +15,7 @@ import type { KeyPair } from '../certificates/certificate-authority.ts';
 import type { OPERATOR_METRICS, OperatorMetrics } from '../metrics.ts';
 import { RequestMemory } from './request-memory.ts';
 
-/** What is asked: https://kubernetes.io/docs/reference/config-api/apiserver-admission.v1/ */
+/** The request of an AdmissionReview: https://kubernetes.io/docs/reference/config-api/apiserver-admission.v1/ */
 export type AdmissionRequest = {
   readonly uid: string;
   readonly namespace?: string;
@@ -27,19 +27,19 @@ export type AdmissionRequest = {
   readonly oldObject: Resource | null;
 };
 
-/** What is answered. */
+/** The result of a webhook. */
 export type Admission = {
-  /** Why the request is refused; undefined lets it pass. */
+  /** Why the request is rejected; undefined admits it. */
   readonly problem?: string;
   readonly patch?: readonly JsonPatchOperation[];
-  /** Shown to whoever made the request. */
+  /** Shown to the user who made the request. */
   readonly warnings?: readonly string[];
 };
 
-/** Decides about requests to one path. */
+/** The handler of one webhook. */
 export type Admit = (request: AdmissionRequest) => Promise<Admission>;
 
-/** Paths that the API server may ask. */
+/** The paths of the webhooks. */
 export type WebhookPath = (typeof OPERATOR_METRICS.webhookRequests.labels.webhook)[number];
 
 export type AdmissionServerOptions = {
@@ -52,10 +52,13 @@ export type AdmissionServerOptions = {
 
 const TIMEOUT_MS = 10_000;
 
-/** The API server closes idle connections after 90 s. It must be first: what it sends on one that we close is lost. */
+/**
+ * The API server closes idle connections after 90 s. It must close first, or a request could be lost on a closing
+ * connection.
+ */
 const IDLE_MS = 120_000;
 
-/** Answers the API server. */
+/** Serves the admission webhooks. */
 export class AdmissionServer {
   readonly #options: AdmissionServerOptions;
   readonly #server: Server;
@@ -78,12 +81,12 @@ export class AdmissionServer {
     return listen(this.#server, host, port);
   }
 
-  /** There is a new certificate. */
+  /** Switches to a new certificate. */
   renew(certificate: KeyPair): void {
     this.#server.setSecureContext(certificate);
   }
 
-  /** Answers what has come, for `graceMs` at most. */
+  /** Stops listening, and finishes open requests for at most `graceMs`. */
   close(graceMs: number): Promise<void> {
     return closeServer(this.#server, graceMs);
   }
@@ -111,7 +114,7 @@ export class AdmissionServer {
       });
     } catch (error) {
       const { code, meaning, message } = toProblem(error);
-      // Whoever sends nonsense must not fill the log with it.
+      // Bad requests are logged at debug level, so that a client cannot flood the log.
       const isNonsense = code === 'INVALID' || code === 'TOO_LARGE' || code === 'EXHAUSTED';
       this.#options.log[isNonsense ? 'debug' : 'warn']('an admission request was not answered', { error });
       return { status: meaning.httpStatus, body: { message } };
@@ -119,7 +122,8 @@ export class AdmissionServer {
   }
 
   #send(response: ServerResponse, status: number, body: Resource): void {
-    // Whatever is wrong with a request, its connection may hold more of it; and a server that stops keeps none.
+    // After an error, unread parts of the request may be left on the connection. A stopping server keeps no connection
+    // either.
     if (status !== 200 || !this.#server.listening) response.setHeader('connection', 'close');
     response.writeHead(status, { 'content-type': 'application/json' });
     response.end(JSON.stringify(body));
@@ -133,7 +137,7 @@ function isWebhook(path: string, handlers: AdmissionServerOptions['handlers']): 
   return Object.hasOwn(handlers, path);
 }
 
-/** Throws a Problem (INVALID) for what no API server sends. */
+/** Throws a Problem (INVALID) if the body is not an AdmissionReview. */
 function readReview(body: string): Review {
   const review = mapOf(parseJson(body));
   if (mapOf(review.request).uid === undefined) throw new Problem('INVALID', 'that is no AdmissionReview');

@@ -12,7 +12,7 @@ import type { ApiClient } from '../api/api-client.ts';
 import type { Resource } from '../api/resource.ts';
 import { ResourceWatcher } from '../api/resource-watcher.ts';
 
-/** Follows from its making until it is closed. Without the right to, it knows of none, and the log says so. */
+/** Watches from construction until `close`. Without the RBAC permission it finds none, and logs a warning. */
 export class BoundsWatch {
   readonly #ranges: ResourceWatcher<LimitRange>;
   readonly #quotas: ResourceWatcher<ResourceQuota>;

@@ -1,4 +1,4 @@
-// Puts sidecars into new pods when the API server asks.
+// The webhook that injects sidecars into new pods.
 
 import { listOf, mapOf } from '../../../core/common/plain-value.ts';
 import type { Labels } from '../../../core/policy/value/selector.ts';
@@ -22,13 +22,13 @@ export type PodAdmissionOptions = {
   readonly clock: Clock;
   readonly log: Log;
   readonly metrics: Pick<OperatorMetrics, 'injections'>;
-  /** What a namespace demands of the resources of its pods, as far as that is known now. */
+  /** The resource constraints of a namespace, as far as they are known now. */
   boundsOf?(namespace: string): NamespaceBounds;
-  /** Of a namespace. */
+  /** The labels of a namespace. */
   labelsOf(namespace: string): Promise<Labels>;
 };
 
-/** Answers for pods. */
+/** Handles admission requests for pods. */
 export class PodAdmission {
   readonly #options: PodAdmissionOptions;
 
@@ -42,19 +42,22 @@ export class PodAdmission {
     const bounds = this.#options.boundsOf?.(namespace);
     const injection = injectSidecar(object as unknown as Pod, { ...place, bounds }, settings);
     if (dryRun !== true) {
-      // A sidecar can wait for it. The API server cannot: it would start the pod without one.
+      // Do not wait for the CA bundle. The sidecar can wait, but on a timeout the API server would create the pod
+      // without one.
       if (injection.kind === 'injected')
         void bundles
           .ensure(namespace, clock.nowMs())
           .catch((error: unknown) => log.warn('sidecars find no certificates', { name: namespace, error }));
       this.#tell(injection, namespace, object);
-      // The API server asks again about a pod that has just got its sidecar, once anybody else has changed it.
+      // Count each pod once. The API server calls the webhook again if another webhook changed the pod after injection.
       if (!readAgentPod(object).isInjected) metrics.injections.at({ outcome: injection.kind }).add(1);
     }
     return toAdmission(injection);
   }
 
-  /** Whoever made the pod is no person mostly, and reads no warnings. */
+  /**
+   * Records warnings as events on the pod's owner. Most pods are created by controllers, which do not show warnings.
+   */
   #tell(injection: Injection, namespace: string, { metadata }: Resource): void {
     const { events, log } = this.#options;
     const { name, generateName, ownerReferences } = mapOf(metadata);

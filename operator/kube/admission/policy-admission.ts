@@ -1,4 +1,4 @@
-// What the API server asks about policies: is a changed one valid, and who changes it?
+// The webhook for policies: validates each change, and records its author.
 
 import { isDeepStrictEqual } from 'node:util';
 import { mapOf } from '../../../core/common/plain-value.ts';
@@ -16,12 +16,12 @@ import type { Deletions } from '../policies/deletions.ts';
 import { markedIdOf, parseResource } from '../policies/policy-resource.ts';
 import type { Admission, AdmissionRequest } from './admission-server.ts';
 
-/** Longer names are cut. */
+/** Longer user names are truncated. */
 const MAX_NAME = 256;
 
 /**
- * Characters of all problems, or of all warnings. From 4,096 characters of warnings on, those of other webhooks included, the API server
- * cuts each one and drops the last.
+ * The most characters of all problems, or of all warnings. Above 4,096 characters of warnings from all webhooks
+ * together, the API server truncates each warning and drops the last ones.
  */
 const MAX_LENGTH = 3_072;
 
@@ -31,7 +31,7 @@ export type PolicyAdmissionOptions = {
   readonly deletions: Pick<Deletions, 'note'>;
   readonly clock: Clock;
   readonly log: Log;
-  /** Is there a policy with this id? Whoever else reaches our port must not fill the store with names. */
+  /** True if a policy has this id. Other clients that reach the port must not fill the store with invented ids. */
   exists(id: string): boolean;
   /** As `Certificates.secrets`. */
   secrets(): readonly string[];
@@ -44,14 +44,14 @@ export class PolicyAdmission {
     this.#options = options;
   }
 
-  /** Denies what the parser refuses of a new or changed `spec`, and nothing else. */
+  /** Rejects a new or changed `spec` that is invalid, and nothing else. */
   async admit({ operation, object, oldObject, userInfo, dryRun }: AdmissionRequest): Promise<Admission> {
     const by = String(userInfo.username ?? 'unknown').slice(0, MAX_NAME);
     if (operation === 'DELETE') {
       if (dryRun !== true) await this.#noteDeletion(oldObject ?? {}, by);
       return {};
     }
-    // Whatever is stored, its labels can be changed and its finalizers removed.
+    // The spec is unchanged. Even an invalid policy must allow changes to its labels and finalizers.
     if (oldObject !== null && isDeepStrictEqual(object.spec, oldObject.spec))
       return { patch: stamp(object, annotationsOf(oldObject)[CHANGED_BY]) };
     const parsed = parse(object);
@@ -72,7 +72,8 @@ export class PolicyAdmission {
     const noted = deletions.note(id, by, clock.wallMs()).catch((error: unknown) => {
       log.warn('it is not known who deleted a policy', { policy: id, error });
     });
-    // Without a head start the deletion could be published before the note is there, and the record would name nobody.
+    // Wait briefly. Otherwise the deletion could be published before its author is stored, and the audit log would lack
+    // it.
     await within(ADMISSION_WAIT_MS, noted);
   }
 }
@@ -81,13 +82,13 @@ function identify({ kind, metadata }: Resource): string {
   return markedIdOf(kind as PolicyKind, mapOf(metadata));
 }
 
-/** The API server has not made the name yet that `generateName` asks for. */
+/** Uses a placeholder name, because the API server resolves `generateName` only after the webhook. */
 function parse(policy: Resource): ParsedPolicy {
   const metadata = { name: 'generated', ...mapOf(policy.metadata) };
   return parseResource(policy.kind as PolicyKind, { ...policy, metadata }, 'new');
 }
 
-/** The first lines that have room, and how many others there are. */
+/** The first lines that fit, and a count of the rest. */
 function shorten(lines: readonly string[]): readonly string[] {
   const printable = lines.map((line) => toPrintable(line, MAX_LINE_LENGTH));
   let length = 0;
@@ -100,7 +101,7 @@ function shorten(lines: readonly string[]): readonly string[] {
     : [...printable.slice(0, end), `and ${lines.length - end} more: flyball check shows them`];
 }
 
-/** The annotation says this, whatever somebody writes there. */
+/** Sets the annotation to `changedBy`, overwriting any value that the user supplied. */
 function stamp(object: Resource, changedBy: unknown): JsonPatchOperation[] {
   const { [CHANGED_BY]: said, ...others } = annotationsOf(object);
   if (changedBy === said) return [];

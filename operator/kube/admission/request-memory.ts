@@ -1,22 +1,24 @@
-// The memory that requests to our webhooks may take together. Whoever reaches the port may send any, and many at once.
+// Bounds the memory of all webhook requests together. Any client that reaches the port can send many large ones at
+// once.
 
 import type { Readable } from 'node:stream';
 import { Problem } from '../../../runtime/problem.ts';
 
 /**
- * Bytes of all bodies that arrive or are being answered; a single one may have them all, because the API server sends an object and
- * for an update the old one too, of 3 MiB at most each. Parsed, they take up to 25 times as much.
+ * The most bytes of all bodies that are being received or handled. One request may use them all: an update carries the
+ * new and the old object, up to 3 MiB each. Parsed, they take up to 25 times as much.
  */
 const MAX_OPEN_BYTES = 8 * 2 ** 20;
 
 export class RequestMemory {
-  /** Bytes of each, the oldest first. */
+  /** The bytes of each open request, oldest first. */
   readonly #open = new Map<Readable, number>();
   #sum = 0;
 
   /**
-   * Reads the body and counts it until it is answered. Where there is no room, the request that has been arriving for the longest time
-   * is cut off: those of the API server arrive at once. Rejects with a Problem (TOO_LARGE, EXHAUSTED, INVALID), or as `answer` does.
+   * Reads the body, and counts it until it is answered. If memory is short, the oldest unfinished upload is aborted:
+   * the API server sends its bodies at once. Rejects with a Problem (TOO_LARGE, EXHAUSTED, INVALID), or as `answer`
+   * does.
    */
   async use<Answer>(request: Readable, answer: (body: string) => Promise<Answer>): Promise<Answer> {
     try {
@@ -29,7 +31,7 @@ export class RequestMemory {
   async #read(request: Readable): Promise<string> {
     const chunks: Buffer[] = [];
     try {
-      // The connection is still needed, to say what is wrong.
+      // Keep the connection open for the error response.
       for await (const chunk of request.iterator({ destroyOnReturn: false }) as AsyncIterable<Buffer>) {
         this.#take(request, chunk.length);
         chunks.push(chunk);

@@ -1,5 +1,6 @@
-// Sets the status of every policy to Unknown just before `helm uninstall` takes the operators' rights. Helm creates and deletes an empty
-// ConfigMap as its pre-delete hook, and the API server asks us about that deletion: docs/adr/0051-status-and-removal.md.
+// Sets the status of every policy to Unknown just before `helm uninstall` removes the operator's permissions. Helm's
+// pre-delete hook creates and deletes an empty ConfigMap, and that deletion calls this webhook:
+// docs/adr/0051-status-and-removal.md.
 
 import { mapOf } from '../../../core/common/plain-value.ts';
 import type { Clock } from '../../../runtime/clock.ts';
@@ -19,7 +20,7 @@ export type UninstallParts = {
   readonly log: Log;
 };
 
-/** Writes at a time. */
+/** The most concurrent writes. */
 const MAX_WRITES = 32;
 
 /** The name of the hook's ConfigMap. */
@@ -27,13 +28,13 @@ export function uninstallHookOf(service: string): string {
   return `${service}-uninstall`;
 }
 
-/** Never denies. Rejects with the Problems of the API server, which then goes on without us. */
+/** Always admits. Rejects with the Problems of the API server, which then ignores the webhook. */
 export async function admitUninstall(
   { oldObject, dryRun }: AdmissionRequest,
   { settings, client, policies, clock, log }: UninstallParts,
 ): Promise<Admission> {
   if (dryRun === true) return {};
-  // Any pod can send a request to this port; only the hook itself is proof.
+  // Any pod can send a request to this port, so verify that the hook's ConfigMap exists.
   const path = `/api/v1/namespaces/${settings.namespace}/configmaps/${uninstallHookOf(settings.service)}`;
   const hook = await client.send({ method: 'GET', path }).catch(undefinedIfAbsent);
   if (hook === undefined || mapOf(hook.metadata).uid !== mapOf(oldObject?.metadata).uid) return {};

@@ -1,4 +1,4 @@
-// What the API server asks an operator, and by which certificates it and the sidecars believe the answers.
+// Starts the admission webhooks, and keeps up the certificates by which the API server and sidecars trust the operator.
 
 import type { Labels } from '../../../core/policy/value/selector.ts';
 import type { Clock } from '../../../runtime/clock.ts';
@@ -31,7 +31,7 @@ export type WebhookParts = {
   readonly client: ApiClient;
   readonly clock: Clock;
   readonly log: Log;
-  /** Ends what is started here. */
+  /** Stops what this file starts. */
   readonly lifecycle: Lifecycle;
   readonly certificates: Certificates;
   readonly etcdCertificates: EtcdCertificates | undefined;
@@ -44,15 +44,21 @@ export type WebhookParts = {
   readonly metrics: OperatorMetrics;
 };
 
-/** How soon namespaces hear whom to trust, where no new pod asks for it. */
+/** How often CA bundles are distributed to namespaces. A new pod also triggers that for its namespace. */
 const SPREAD_MS = 10_000;
 
-/** Certificates, and whether everybody trusts them, are looked at this often. A replica that starts while their Secret is missing makes others. */
+/**
+ * How often certificates and CA bundles are reconciled. A replica that starts while their Secret is missing creates a
+ * new CA.
+ */
 const TRUST_LOOK_MS = 5_000;
 
 const CLOSE_GRACE_MS = 5_000;
 
-/** Resolves once the API server can ask. Rejects with its Problems, and with the system's error when nobody can listen. */
+/**
+ * Resolves once the API server can call the webhooks. Rejects with its Problems, or with the system's error if it
+ * cannot listen.
+ */
 export async function serveWebhooks(parts: WebhookParts): Promise<void> {
   const { settings, injection, clock, log, lifecycle, metrics } = parts;
   const { certificates, access, watch, policies, deletions, events } = parts;
@@ -83,7 +89,9 @@ export async function serveWebhooks(parts: WebhookParts): Promise<void> {
   await keepTrust(new TrustKeeper({ ...parts, bundles, renewed }), parts);
 }
 
-/** Resolves after the first reconcile, and rejects with its Problems. Of later failures in a row the first is logged. */
+/**
+ * Resolves after the first reconcile, and rejects with its Problems. Later, only the first failure in a row is logged.
+ */
 async function keepTrust(keeper: TrustKeeper, { log, lifecycle }: WebhookParts): Promise<void> {
   await keeper.reconcile();
   let isFailing = false;
@@ -99,7 +107,7 @@ async function keepTrust(keeper: TrustKeeper, { log, lifecycle }: WebhookParts):
   lifecycle.onStop('certificates', stop, 0);
 }
 
-/** Sidecars hear whom to trust, now and whenever that changes. */
+/** Distributes the CA bundle to the namespaces of sidecars, now and whenever it changes. */
 function spreadTrust(parts: WebhookParts): TrustBundles {
   const { settings, client, clock, log, lifecycle, certificates, owner, watch } = parts;
   const bundles = new TrustBundles({

@@ -1,13 +1,13 @@
-// Where the API server of Kubernetes is, and how we prove to it who we are.
+// The settings for the address of the Kubernetes API server, and for the operator's credentials.
 
 import { Problem } from '../../../runtime/problem.ts';
 import { string, url } from '../../../runtime/setting-parsers.ts';
 import type { SettingsOf, SettingsTable } from '../../../runtime/settings.ts';
 
-/** Where Kubernetes puts what a pod needs to speak to its API server. */
+/** Where Kubernetes mounts a pod's service account credentials. */
 const OWN_ACCOUNT = '/var/run/secrets/kubernetes.io/serviceaccount';
 
-/** By default those of the pod that this runs in. */
+/** The defaults use the service account of the operator's pod. */
 export const API_SETTINGS = {
   kubeconfig: {
     flag: '--kubeconfig',
@@ -46,12 +46,12 @@ export const API_SETTINGS = {
 
 type Given = SettingsOf<typeof API_SETTINGS>;
 
-/** A kubeconfig wins over the three others. */
+/** A kubeconfig takes precedence over the three other settings. */
 export type ApiAddress = Pick<Given, 'kubeApi' | 'kubeCa' | 'kubeToken'> & Partial<Given>;
 
 /**
- * KUBECONFIG is often set for other programs, so it yields to --kube-api, --kube-ca and --kube-token. `origins`: the flag or variable of
- * each setting that was given. Throws a Problem (INVALID) for settings that contradict each other.
+ * KUBECONFIG is often set for other programs, so --kube-api, --kube-ca and --kube-token override it. `origins` has the
+ * flag or variable of each given setting. Throws a Problem (INVALID) for contradictory settings.
  */
 export function toApiAddress(settings: Given, origins: ReadonlyMap<string, string>): ApiAddress {
   const { kubeApi, kubeCa, kubeToken, kubeContext } = settings;

@@ -1,5 +1,5 @@
-// Speaks to the API server of Kubernetes in plain JSON, so that fields which this version does not know are never lost. How the official
-// client is used for it: docs/adr/0045-kubernetes-client.md.
+// The client for the Kubernetes API server. It uses plain JSON, so that unknown fields are never lost.
+// docs/adr/0045-kubernetes-client.md explains how it uses the official client.
 
 import { setMaxListeners } from 'node:events';
 import type { Readable } from 'node:stream';
@@ -13,13 +13,13 @@ import type { Resource } from './resource.ts';
 /** One line of a watch. */
 export type WatchEvent = { readonly type: string; readonly object: Resource };
 
-/** The API server sends a bookmark every minute or two: a watch that is silent for longer is dead. */
+/** The API server sends a bookmark every minute or two. A watch without any data for longer is dead. */
 const WATCH_SILENCE_MS = 150_000;
 
-/** A request that is told to come back later is repeated for so long. */
+/** How long a request is retried while the API server responds with `Retry-After`. */
 const PATIENCE_MS = 60_000;
 
-/** Whatever `Retry-After` says, no wait is longer. */
+/** The cap on `Retry-After`. */
 const MAX_RETRY_AFTER_S = 300;
 
 const CODES: Readonly<Record<number, ProblemCode>> = {
@@ -34,8 +34,8 @@ const CODES: Readonly<Record<number, ProblemCode>> = {
 };
 
 /**
- * Every method rejects with a Problem; its message is that of the API server. A request that gets 429 or 503 with `Retry-After` is sent
- * again after that time, for a minute.
+ * Every method rejects with a Problem that has the API server's message. A request that gets 429 or 503 with
+ * `Retry-After` is retried after that time, for up to a minute.
  */
 export class ApiClient {
   readonly #connection: ApiConnection;
@@ -51,8 +51,8 @@ export class ApiClient {
   }
 
   /**
-   * Logs in, and connects when it is first used. A watch that is silent for longer than `silenceMs` breaks. Rejects with a Problem:
-   * INVALID for files that cannot be used, UNAVAILABLE for a login that fails.
+   * Logs in; the connection opens on first use. A watch fails after `silenceMs` without data. Rejects with a Problem:
+   * INVALID for unusable files, UNAVAILABLE for a failed login.
    */
   static async open(address: ApiAddress, silenceMs = WATCH_SILENCE_MS): Promise<ApiClient> {
     // Other commands import this file too, and must not load the library.
@@ -60,7 +60,7 @@ export class ApiClient {
     return new ApiClient(await ApiConnection.open(address), silenceMs);
   }
 
-  /** Resolves to the answer. */
+  /** Resolves to the response body. */
   async send(request: ApiRequest): Promise<Resource> {
     const { body } = await this.#request(() => this.#connection.send(request), this.#closed.signal);
     try {
@@ -71,8 +71,8 @@ export class ApiClient {
   }
 
   /**
-   * Puts a resource as we want it, by server-side apply: fields that we do not name are left alone. `path` is that of the resource
-   * or of its `/status`.
+   * Writes a resource by server-side apply, which leaves the fields that `body` omits alone. `path` is that of the
+   * resource or of its `/status`.
    */
   apply(path: string, body: Resource): Promise<Resource> {
     return this.send({ method: 'PATCH', path, query: { fieldManager: 'flyball', force: 'true' }, body });
@@ -118,14 +118,14 @@ export class ApiClient {
       const waitMs = retryAfterMs(response) ?? (isPatient && response.status === 429 ? 1_000 : undefined);
       if (waitMs === undefined || (!isPatient && performance.now() > endMs)) throw problem;
       this.#onBusy?.(waitMs);
-      // Requests that were turned away together do not come back together.
+      // Jitter, so that requests that were rejected together do not retry together.
       await pause(waitMs * (1 + Math.random() / 4), undefined, { signal }).catch(() =>
         Promise.reject(problem),
       );
     }
   }
 
-  /** Credentials may have been replaced before their time, so a request that gets 401 is sent once more. */
+  /** Retries once after 401 with fresh credentials, because they may have been rotated early. */
   async #authenticated<Body>(send: () => Promise<ApiResponse<Body>>): Promise<ApiResponse<Body>> {
     const { config } = this.#connection;
     try {
@@ -142,12 +142,12 @@ export class ApiClient {
   }
 }
 
-/** For `catch`: what is not there is undefined. */
+/** For `catch`: turns NOT_FOUND into undefined, and rethrows other errors. */
 export function undefinedIfAbsent(error: unknown): undefined {
   if (toProblem(error).code !== 'NOT_FOUND') throw error;
 }
 
-/** The last one counts only when it is whole. */
+/** Splits the body into lines, and drops an incomplete last line. */
 async function* readLines(body: Readable): AsyncGenerator<string> {
   let rest = '';
   for await (const text of body.setEncoding('utf8') as AsyncIterable<string>) {
@@ -157,7 +157,7 @@ async function* readLines(body: Readable): AsyncGenerator<string> {
   }
 }
 
-/** Undefined where the API server does not ask for the request again. It gives whole seconds. */
+/** Undefined if the API server does not ask for a retry. It sends whole seconds. */
 function retryAfterMs({ status, retryAfter = '' }: ApiResponse<unknown>): number | undefined {
   if ((status !== 429 && status !== 503) || !/^\d+$/.test(retryAfter)) return undefined;
   return 1_000 * Math.min(Math.max(Number(retryAfter), 1), MAX_RETRY_AFTER_S);

@@ -24,11 +24,11 @@ export type ApiResponse<Body> = {
 
 export type ApiRequest = {
   readonly method: 'GET' | 'POST' | 'PUT' | 'PATCH' | 'DELETE';
-  /** Of the resource or collection, such as `/api/v1/pods`. */
+  /** The path of the resource or collection, such as `/api/v1/pods`. */
   readonly path: string;
   readonly query?: Readonly<Record<string, string>>;
   readonly body?: Resource;
-  /** Of a PATCH: it is a strategic merge patch, and no server-side apply. */
+  /** Makes a PATCH a strategic merge patch instead of a server-side apply. */
   readonly isMerge?: boolean;
 };
 
@@ -57,7 +57,7 @@ export class ApiConnection {
     };
   }
 
-  /** A GET whose body is a stream, over the same Agent. It breaks when it is silent for `silenceMs`. */
+  /** A GET whose body is a stream, over the same Agent. It fails after `silenceMs` without data. */
   async stream(
     { path, query = {} }: ApiRequest,
     silenceMs: number,

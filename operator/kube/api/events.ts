@@ -1,11 +1,11 @@
-// What people find with `kubectl describe` and `kubectl get events`.
+// Records Kubernetes events, which users see with `kubectl describe` and `kubectl get events`.
 
 import type { V1ObjectReference } from '@kubernetes/client-node';
 import type { Clock } from '../../../runtime/clock.ts';
 import type { Log } from '../../../runtime/log.ts';
 import type { ApiClient } from './api-client.ts';
 
-/** What an event is about, as in `involvedObject`. `namespace` is empty for what has none. */
+/** The object of an event, as in `involvedObject`. `namespace` is empty for a cluster-scoped object. */
 export type EventObject = Readonly<
   Required<Pick<V1ObjectReference, 'apiVersion' | 'kind' | 'namespace' | 'name'>> &
     Pick<V1ObjectReference, 'uid'>
@@ -18,20 +18,20 @@ export type EventText = {
   readonly message: string;
 };
 
-/** The same is said again after this time at the earliest. */
+/** An identical event is not repeated within this time. */
 const SAID_MS = 600_000;
 
-/** What is said in that time at the most: whoever makes thousands of wrong pods must not fill the cluster with events. */
+/** The most events in that time, so that thousands of invalid pods cannot flood the cluster with events. */
 const MAX_SAID = 5_000;
 
-/** The API server takes no more. */
+/** The API server's limit on the length of a message. */
 const MAX_MESSAGE = 1_024;
 
 export class Events {
   readonly #client: Pick<ApiClient, 'send'>;
   readonly #clock: Clock;
   readonly #log: Log;
-  /** With when, the oldest first. */
+  /** Recent events with their times, oldest first. */
   readonly #said = new Map<string, number>();
 
   constructor(client: Pick<ApiClient, 'send'>, clock: Clock, log: Log) {
@@ -40,7 +40,7 @@ export class Events {
     this.#log = log;
   }
 
-  /** Says it, unless it was said before. Whether it arrives matters to nobody. */
+  /** Records an event, unless it is a recent duplicate. Best effort: a failure is only logged. */
   say(involvedObject: EventObject, { type, reason, message }: EventText): void {
     const { kind, namespace, name } = involvedObject;
     const text = [kind, namespace, name, reason, message].join(' ');
@@ -49,7 +49,7 @@ export class Events {
     if (this.#said.has(text) || this.#said.size >= MAX_SAID) return;
     this.#said.set(text, nowMs);
     const at = new Date(this.#clock.wallMs()).toISOString().replace(/\.\d+/, '');
-    // Events of what has no namespace are in this one.
+    // Events of cluster-scoped objects go into `default`.
     const place = namespace === '' ? 'default' : namespace;
     const body = {
       ...{ apiVersion: 'v1', kind: 'Event', metadata: { generateName: `${name}.`, namespace: place } },

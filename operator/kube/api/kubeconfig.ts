@@ -1,4 +1,4 @@
-// Which cluster an operator speaks to, and as which user: from kubeconfig files, or from the files of a pod.
+// Reads the operator's cluster and user from kubeconfig files, or from the service account files of its pod.
 
 import { readFile } from 'node:fs/promises';
 import { delimiter, dirname, resolve } from 'node:path';
@@ -9,14 +9,14 @@ import { Problem } from '../../../runtime/problem.ts';
 import type { ApiAddress } from './api-address.ts';
 import { KubeConfig } from './kubernetes-library.ts';
 
-/** One context of a kubeconfig. `name` is undefined where there is no kubeconfig. */
+/** One context of a kubeconfig. `name` is undefined without a kubeconfig. */
 export type KubeContext = {
   readonly name: string | undefined;
   readonly cluster: Cluster;
   readonly user: User;
 };
 
-/** As the files are now. Rejects with a Problem (INVALID) that quotes nothing of them but names. */
+/** Reads the files again on each call. Rejects with a Problem (INVALID) that quotes only names from them. */
 export async function readContext(address: ApiAddress): Promise<KubeContext> {
   if (address.kubeconfig !== undefined) return readKubeconfig(address.kubeconfig, address.kubeContext);
   const fix = 'outside a cluster give --kubeconfig, or --kube-api, --kube-ca and --kube-token';
@@ -28,7 +28,7 @@ export async function readContext(address: ApiAddress): Promise<KubeContext> {
   return { name: undefined, cluster, user: { name: 'operator', token } };
 }
 
-/** As in kubectl, the first file that has a name wins; the library refuses to merge such files. */
+/** As in kubectl, the first file that defines a name wins. The library fails to merge such files. */
 async function readKubeconfig(paths: string, wanted: string | undefined): Promise<KubeContext> {
   const files = await Promise.all(paths.split(delimiter).filter(Boolean).map(loadFile));
   const find = <Entry>(get: (config: KubeConfig) => Entry | null) =>
@@ -65,7 +65,7 @@ async function loadFile(path: string): Promise<KubeconfigFile> {
   }
 }
 
-/** Adds what kubectl does and the library leaves out: `tokenFile`, and how a credential plugin is found and what it is told. */
+/** Adds what kubectl supports and the library omits: `tokenFile`, relative plugin paths, and KUBERNETES_EXEC_INFO. */
 async function complete(user: User, { folder, users }: KubeconfigFile): Promise<User> {
   const written = listOf(users).find((each) => mapOf(each).name === user.name);
   const { tokenFile } = mapOf(mapOf(written).user);

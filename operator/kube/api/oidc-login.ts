@@ -8,7 +8,7 @@ import { mapOf } from '../../../core/common/plain-value.ts';
 /** `config` of the auth provider. */
 type OidcConfig = Readonly<Record<string, string | undefined>>;
 
-/** A token that ends sooner is renewed. */
+/** A token that expires within this time is renewed. */
 const MARGIN_MS = 10_000;
 const TIMEOUT_MS = 15_000;
 
@@ -24,7 +24,10 @@ export class OidcLogin {
     this.#refreshToken = config['refresh-token'] ?? '';
   }
 
-  /** An ID token that is good now. One call at a time: a provider may accept each refresh token once. Rejects when it gives none. */
+  /**
+   * Returns a valid ID token, or rejects if the provider gives none. One call at a time: a refresh token may be
+   * single-use.
+   */
   async idToken(): Promise<string> {
     if (endMsOf(this.#idToken) > Date.now() + MARGIN_MS) return this.#idToken;
     const { 'idp-certificate-authority': file, 'idp-certificate-authority-data': data } = this.#config;
@@ -70,7 +73,7 @@ async function ask(agent: Agent, url: string, request: object): Promise<Readonly
   return mapOf(await body.json());
 }
 
-/** 0 for what is no JWT. The API server checks the signature. */
+/** The expiry of a token; 0 if it is not a JWT. The API server checks the signature. */
 function endMsOf(token: string): number {
   try {
     return 1_000 * Number(JSON.parse(Buffer.from(token.split('.')[1] ?? '', 'base64url').toString()).exp);

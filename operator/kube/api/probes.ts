@@ -1,4 +1,4 @@
-// What the probes of an operator say about its API server.
+// The operator's readiness check for the API server, and its probes during startup.
 
 import type { Clock } from '../../../runtime/clock.ts';
 import { createHealthServer, type ReadinessCheck } from '../../../runtime/health-server.ts';
@@ -21,8 +21,8 @@ export function checkCluster(
 }
 
 /**
- * Answers "alive, not ready" until the replica takes the health port, so that kubelet does not restart an operator that waits for a busy
- * API server. Resolves to what frees the port. Rejects as `createHealthServer`.
+ * Responds "alive, not ready" until the replica takes over the health port. So kubelet does not restart an operator
+ * that waits for a busy API server. Resolves to a function that frees the port. Rejects as `createHealthServer`.
  */
 export async function serveStartProbes(
   health: HostPort,

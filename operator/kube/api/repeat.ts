@@ -1,8 +1,11 @@
-// Something that is looked at again and again.
+// Runs a task periodically.
 
 import { setTimeout as pause } from 'node:timers/promises';
 
-/** Does it after each pause, never twice at a time. Keeps no process from ending. Returns how to stop. */
+/**
+ * Runs `task` after each pause, never concurrently, without keeping the process alive. Returns a function that stops
+ * it.
+ */
 export function repeat(
   pauseMs: number,
   task: () => Promise<void>,

@@ -1,5 +1,5 @@
-// Keeps up with a collection of resources: lists it, then watches from there. Whatever is in doubt (a broken or silent watch, a
-// version that is gone) ends the watch, and everything is listed again; so it is now and then without a doubt.
+// Watches a collection of resources: lists it, then watches from that version. It lists again after any failure (a
+// broken or stalled watch, an expired version), and also periodically.
 
 import { setTimeout as pause } from 'node:timers/promises';
 import { mapOf } from '../../../core/common/plain-value.ts';
@@ -12,33 +12,33 @@ import type { Resource } from './resource.ts';
 export type FollowerOptions<Item> = {
   readonly client: Pick<ApiClient, 'send' | 'watch'>;
   readonly log: Log;
-  /** Of the collection, such as `/api/v1/pods`. */
+  /** The path of the collection, such as `/api/v1/pods`. */
   readonly path: string;
   readonly pace?: Partial<FollowerPace>;
-  /** What is kept of a resource. */
+  /** Converts a resource to the item that is cached. */
   toItem(resource: Resource): Item;
-  /** Told once everything is known, and after every change. */
+  /** Called after each list, and after every change. */
   changed?(): void;
 };
 
-/** Resources of one answer of a list. */
+/** The page size of a list. */
 const PAGE = 500;
 
-/** The API server ends a watch after a time between these, in seconds; replicas then do not come back at once. */
+/** The timeout of each watch is random in this range, so that replicas do not reconnect together. */
 const MIN_WATCH_S = 300;
 const MAX_WATCH_S = 600;
 
 export type FollowerPace = {
-  /** Everything is listed again this often. */
+  /** The relist interval. */
   readonly relistMs: number;
-  /** A watch that ends by itself before this time is in doubt: so might the next one, and the next. */
+  /** A watch that ends sooner counts as a failure, so that such watches cannot cause a busy loop. */
   readonly shortWatchMs: number;
-  /** The longest waits after one doubt, and after many in a row. */
+  /** The longest backoff after one failure, and after many in a row. */
   readonly minPauseMs: number;
   readonly maxPauseMs: number;
-  /** A doubt after this time without any is the first one again. */
+  /** The backoff resets after this time without a failure. */
   readonly calmMs: number;
-  /** What is known is stale after this time without a list, an event or a bookmark. */
+  /** The cache is stale after this time without a list, an event or a bookmark. */
   readonly staleMs: number;
 };
 
@@ -48,11 +48,11 @@ const PACE: FollowerPace = {
   minPauseMs: 800,
   maxPauseMs: 30_000,
   calmMs: 120_000,
-  // Longer than a silent watch, the longest pause and a list together.
+  // Longer than a watch timeout, the longest backoff and a list together.
   staleMs: 240_000,
 };
 
-/** Follows from its making until it is stopped. */
+/** Watches from construction until `stop`. */
 export class ResourceWatcher<Item> {
   readonly #options: FollowerOptions<Item>;
   readonly #pace: FollowerPace;
@@ -61,7 +61,7 @@ export class ResourceWatcher<Item> {
   #items = new Map<string, Item>();
   /** The newest version that is known; undefined before the first list. */
   #version: string | undefined;
-  /** In a row. */
+  /** Consecutive failures. */
   #doubts = 0;
   #doubtedMs = Number.NEGATIVE_INFINITY;
   #receivedMs = performance.now();
@@ -75,22 +75,22 @@ export class ResourceWatcher<Item> {
     void this.#run();
   }
 
-  /** Has everything been listed once? */
+  /** True once the first list is complete. */
   get isSynced(): boolean {
     return this.#version !== undefined;
   }
 
-  /** Has the API server sent nothing for minutes? Then changes may have been missed. */
+  /** True if the API server has sent nothing for minutes, so changes may have been missed. */
   get isStale(): boolean {
     return performance.now() - this.#receivedMs > this.#pace.staleMs;
   }
 
-  /** Another one whenever something has changed; now and then also when nothing has. */
+  /** Changes whenever an item changes, and sometimes without that. */
   get version(): string {
     return this.#version ?? '';
   }
 
-  /** Everything that there is, by `NAMESPACE/NAME`, or by name. */
+  /** All items, by `NAMESPACE/NAME` or by name. */
   get items(): ReadonlyMap<string, Item> {
     return this.#items;
   }
@@ -112,16 +112,17 @@ export class ResourceWatcher<Item> {
     }
   }
 
-  /** Resolves when it is time to list again. */
+  /** Logs a failure, and resolves after the backoff. */
   async #doubt(error: unknown): Promise<void> {
     const { log, path } = this.#options;
     const { calmMs, minPauseMs, maxPauseMs, staleMs } = this.#pace;
     const nowMs = performance.now();
     this.#doubts = nowMs - this.#doubtedMs > calmMs ? 0 : this.#doubts + 1;
-    // One watch that breaks is nothing; what lasts must be seen.
+    // One broken watch is normal, but repeated failures need a warning.
     log[this.#doubts > 0 ? 'warn' : 'debug']('resources are listed anew', { name: path, error });
-    // After an outage every replica is unready. They must be ready again before kubelet can report that, or new pods get no sidecar.
-    // One that answers with errors may be overloaded, and is not hurried.
+    // After an outage every replica is unready. They must recover before kubelet can report that, or new pods get no
+    // sidecar. So an unreachable API server is retried quickly. One that returns errors may be overloaded, and gets the
+    // full backoff.
     const isUnreached = error instanceof Problem && error.cause !== undefined;
     const isUrgent = isUnreached && nowMs + maxPauseMs - this.#receivedMs > staleMs;
     const longestMs = Math.min(maxPauseMs, minPauseMs * 2 ** (isUrgent ? 1 : this.#doubts));
@@ -149,7 +150,7 @@ export class ResourceWatcher<Item> {
     this.#tell();
   }
 
-  /** Watches, again and again from where the last watch ended, until everything is to be listed. */
+  /** Resumes each watch where the last one ended, until the next relist is due. */
   async #watch(untilMs: number): Promise<void> {
     const { client, path } = this.#options;
     const { signal } = this.#stopped;

@@ -1,8 +1,8 @@
-// Answers of the API server that are good for a while.
+// A cache with a time to live, for responses of the API server.
 
 type Answer<T> = { readonly untilMs: number; readonly value: Promise<T> };
 
-/** Whoever asks the same meanwhile gets the same answer, also while it is under way. What went wrong is asked again. */
+/** Concurrent requests for one key share one response. Failures are not cached. */
 export class ResponseCache<T> {
   readonly #keptMs: number;
   readonly #maxAnswers: number;
@@ -13,7 +13,7 @@ export class ResponseCache<T> {
     this.#maxAnswers = maxAnswers;
   }
 
-  /** Was it answered, or is it being, however long ago? */
+  /** True if the key has an entry, even a pending or expired one. */
   has(question: string): boolean {
     return this.#answers.has(question);
   }

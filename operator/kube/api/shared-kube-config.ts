@@ -14,10 +14,10 @@ import { within } from './within.ts';
 /** Files are read again after this time. Kubernetes replaces tokens and certificates long before the old ones stop working. */
 const LOGIN_AGE_MS = 60_000;
 
-/** For a credential plugin or an identity provider. */
+/** The timeout of a credential plugin or an identity provider. */
 const LOGIN_TIMEOUT_MS = 60_000;
 
-/** For the head of a response, and between two parts of its body unless the request says otherwise. */
+/** The timeout for response headers, and by default between two chunks of the body. */
 const REQUEST_TIMEOUT_MS = 15_000;
 
 type Login = { readonly headers: Readonly<Record<string, string>>; readonly agent: Dispatcher };
@@ -28,9 +28,9 @@ export class SharedKubeConfig extends KubeConfig {
   #login: Promise<Login> | undefined;
   /** Infinity while a login is under way. */
   #loginEndMs = 0;
-  /** What the Agent was made with, as JSON. */
+  /** The options of the current Agent, as JSON. */
   #connectionText = '';
-  /** As it was last read, as JSON. */
+  /** The user as last read, as JSON. */
   #userText = '';
   #oidc: OidcLogin | undefined;
   readonly server: string;
@@ -65,19 +65,19 @@ export class SharedKubeConfig extends KubeConfig {
     return options.type === 'none' ? { type: 'agent', connect: {} } : options;
   }
 
-  /** The API server was not reached: the next request reads the files again, which may hold another CA by now. */
+  /** Makes the next request read the files again. Call it after a connection failure: the CA may have changed. */
   reload(): void {
     if (this.#loginEndMs !== Number.POSITIVE_INFINITY) this.#loginEndMs = 0;
   }
 
-  /** The API server did not accept the credentials: the next request also runs the credential plugin again. */
+  /** Makes the next request also run the credential plugin again. Call it after the credentials were rejected. */
   logOut(): void {
     // The library's way to empty its cache of credentials.
     this.setExecCredentialPluginPolicy(undefined);
     this.reload();
   }
 
-  /** Breaks the requests of its Agent off. */
+  /** Aborts all open requests. */
   async close(): Promise<void> {
     await this.#agent.destroy();
   }
@@ -97,7 +97,7 @@ export class SharedKubeConfig extends KubeConfig {
     const { cluster, user } = await readContext(this.#address);
     if (cluster.server !== this.server)
       throw new Problem('INVALID', 'the kubeconfig names another API server now: restart the operator');
-    // What a plugin or a provider says may hold a token, so it is only the cause.
+    // The output of a plugin or provider may hold a token, so it stays out of the message.
     const failed = `the login of the user "${user.name}" failed: \`kubectl version\` with the same kubeconfig says why`;
     const login = await within(LOGIN_TIMEOUT_MS, this.#authenticate(cluster, user)).catch(
       (error: unknown) => {
@@ -122,7 +122,7 @@ export class SharedKubeConfig extends KubeConfig {
     const headers = { ...probe.getHeaders(), 'user-agent': 'flyball' };
     const made = probe.getDispatcher();
     if (made !== undefined) {
-      // It serves its open requests to the end.
+      // The old Agent finishes its open requests.
       this.#agent.close().catch(() => undefined);
       this.#agent = made;
     }
@@ -130,7 +130,7 @@ export class SharedKubeConfig extends KubeConfig {
   }
 }
 
-/** In HTTP/2 all requests share one connection: when it is dead, they all wait until that is noticed. */
+/** Sets timeouts and disables HTTP/2, in which one dead connection would block all requests until it is noticed. */
 const withDefaults: Dispatcher.DispatcherComposeInterceptor = (dispatch) => (options, handler) => {
   const bodyTimeout = options.bodyTimeout ?? REQUEST_TIMEOUT_MS;
   const own = { allowH2: false, headersTimeout: REQUEST_TIMEOUT_MS, bodyTimeout };

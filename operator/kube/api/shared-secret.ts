@@ -1,11 +1,11 @@
-// A Secret that all replicas keep together.
+// Reads and updates a Secret that all replicas share.
 
 import { mapOf } from '../../../core/common/plain-value.ts';
 import { toProblem } from '../../../runtime/problem.ts';
 import { type ApiClient, undefinedIfAbsent } from './api-client.ts';
 import type { Resource } from './resource.ts';
 
-/** Texts by name. */
+/** The entries of a Secret, decoded. */
 export type Files = Readonly<Record<string, string>>;
 
 /** `isRestored`: the Secret lacked a CA that this replica knew, and has it again. */
@@ -18,8 +18,9 @@ export type SecretPlace = {
 };
 
 /**
- * Makes it hold what `revise` makes of what it holds, which is nothing where there is none. Of replicas that do so at once one is first, and
- * the others revise what that one has written. Resolves to what it holds then. Rejects with the Problems of the API server.
+ * Updates the Secret with `revise`, which gets no entries if the Secret does not exist. On a conflict with another
+ * replica, it retries on that replica's result. Resolves to the final entries. Rejects with the Problems of the API
+ * server.
  */
 export async function keepSecret(
   { client, namespace, name }: SecretPlace,

@@ -1,4 +1,4 @@
-// Signs the certificates of the control plane, so that nobody has to bring any.
+// Creates CAs and signs the certificates of the control plane, so that users need not supply any.
 
 import 'reflect-metadata'; // @peculiar/x509 needs it to be there first.
 import { createPrivateKey, webcrypto, X509Certificate } from 'node:crypto';
@@ -13,13 +13,13 @@ export type Subject = { readonly names: readonly string[]; readonly lastsMs: num
 
 const ALGORITHM = { name: 'ECDSA', namedCurve: 'P-256', hash: 'SHA-256' } as const;
 
-/** Machines whose clock is behind by no more than this believe a new certificate. */
+/** Certificates are backdated by this much, for machines whose clock is behind. */
 const CLOCK_SKEW_MS = 300_000;
 
-/** Certificates are renewed when so much of their time is over. */
+/** A certificate is renewed after this fraction of its lifetime. */
 const RENEWAL_SHARE = 2 / 3;
 
-/** A new authority, which signs for itself. */
+/** Creates a self-signed CA. */
 export async function createAuthority(lastsMs: number, wallMs: number): Promise<KeyPair> {
   const keys = await webcrypto.subtle.generateKey(ALGORITHM, true, ['sign', 'verify']);
   const cert = await x509.X509CertificateGenerator.createSelfSigned({
@@ -71,19 +71,19 @@ export async function issue(
   return { cert: cert.toString('pem'), key: await toPem(keys.privateKey) };
 }
 
-/** When it was made and when it is over, by the wall clock. */
+/** When the certificate was created and when it expires, by the wall clock. */
 export function termOf({ cert }: KeyPair): { readonly madeMs: number; readonly untilMs: number } {
   const { validFrom, validTo } = new X509Certificate(cert);
   return { madeMs: Date.parse(validFrom) + CLOCK_SKEW_MS, untilMs: Date.parse(validTo) };
 }
 
-/** Is it time for another one? */
+/** True if the certificate is due for renewal. */
 export function isDue(pair: KeyPair, wallMs: number): boolean {
   const { madeMs, untilMs } = termOf(pair);
   return wallMs > madeMs + RENEWAL_SHARE * (untilMs - madeMs);
 }
 
-/** Is it a certificate with its own key? Somebody may have damaged what was kept. */
+/** True if the key matches the certificate. Stored pairs may have been damaged. */
 export function isKeyPair({ cert, key }: KeyPair): boolean {
   try {
     return new X509Certificate(cert).checkPrivateKey(createPrivateKey(key));

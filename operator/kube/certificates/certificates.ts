@@ -1,7 +1,8 @@
-// The certificates of this replica. Authorities are kept in a Secret that all replicas read; the replica's own certificate lives in
-// memory alone.
+// The certificates of this replica. The CAs are in a Secret that all replicas share; the replica's own certificate is
+// only in memory.
 //
-// A new authority is trusted for a while before it signs anything, and until it is over. So nothing is cut off when one follows another.
+// A new CA is trusted for a while before it signs anything, and stays trusted until it expires. So a rotation breaks no
+// connection.
 
 import type { Clock } from '../../../runtime/clock.ts';
 import type { ApiClient } from '../api/api-client.ts';
@@ -12,7 +13,7 @@ const DAY_MS = 86_400_000;
 const AUTHORITY_LASTS_MS = 365 * DAY_MS;
 const OWN_LASTS_MS = 7 * DAY_MS;
 
-/** By then whoever trusts authorities has heard of a new one: kubelet brings it to pods within some minutes. */
+/** The time for a new CA to reach every client. Kubelet delivers it to pods within minutes. */
 const SPREAD_MS = 3_600_000;
 
 export type CertificatesOptions = {
@@ -46,17 +47,20 @@ export class Certificates {
     return this.#own;
   }
 
-  /** PEM: what others should trust. */
+  /** The CA bundle that clients should trust, in PEM. */
   get trusted(): string {
     return this.#authorities.map(({ cert }) => cert).join('\n');
   }
 
-  /** What replicas alone know, the oldest first. */
+  /** Secrets that only the replicas know (the CA keys), oldest first. */
   get secrets(): readonly string[] {
     return this.#authorities.map(({ key }) => key);
   }
 
-  /** Makes what is due, and hears what other replicas have made. Call it at least every minute. Rejects with the Problems of the API server. */
+  /**
+   * Renews what is due, and loads the CAs of other replicas. Call it at least every minute. Rejects with the Problems
+   * of the API server.
+   */
   async renew(): Promise<Renewal> {
     const { client, namespace, clock, names } = this.#options;
     const wallMs = clock.wallMs();
@@ -76,7 +80,10 @@ export class Certificates {
     return { isRestored };
   }
 
-  /** All that are good. What this replica knows and somebody has removed or damaged is kept again: others trust it. */
+  /**
+   * Returns all valid CAs. It restores a known CA that was removed from the Secret or damaged, because clients trust
+   * it.
+   */
   async #revise(kept: readonly KeyPair[], wallMs: number): Promise<readonly KeyPair[]> {
     const known = new Map([...kept, ...this.#authorities].map((pair) => [pair.cert, pair]));
     const good = [...known.values()].filter((pair) => termOf(pair).untilMs > wallMs).sort(byAge);
@@ -87,10 +94,10 @@ export class Certificates {
   }
 }
 
-/** Where they are kept. */
+/** The Secret that holds the CAs. */
 export const AUTHORITY_SECRET = 'flyball-authority';
 
-/** All in one file each. */
+/** One file for all certificates, and one for all keys. */
 function toFiles(authorities: readonly KeyPair[]): Files {
   const join = (field: keyof KeyPair): string => authorities.map((each) => `${each[field]}\n`).join('');
   return { 'ca.crt': join('cert'), 'ca.key': join('key') };
@@ -98,14 +105,14 @@ function toFiles(authorities: readonly KeyPair[]): Files {
 
 const PEM = /-----BEGIN [^-]+-----[^-]+-----END [^-]+-----/g;
 
-/** Those that are whole. */
+/** Parses the CAs, and skips damaged ones. */
 function readAuthorities(files: Files): readonly KeyPair[] {
   const keys = files['ca.key']?.match(PEM) ?? [];
   const certs = files['ca.crt']?.match(PEM) ?? [];
   return certs.map((cert, at) => ({ cert, key: keys[at] ?? '' })).filter(isKeyPair);
 }
 
-/** The newest that everybody has heard of; the oldest where nobody can have heard of any. */
+/** The newest CA that has reached every client, or the oldest if none has yet. */
 function signerOf(authorities: readonly KeyPair[], wallMs: number): KeyPair {
   const signer = authorities.findLast((pair) => termOf(pair).madeMs + SPREAD_MS < wallMs) ?? authorities[0];
   if (signer === undefined) throw new Error('there is no authority');

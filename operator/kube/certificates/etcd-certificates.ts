@@ -1,5 +1,5 @@
-// Certificates for the etcd that the chart brings: an authority of its own, which members and operators alone know. etcd reads a
-// renewed certificate by itself, but not a new authority; so this one lasts for ten years.
+// Certificates for the chart's etcd, from a separate CA that only its members and the operators know. etcd reloads a
+// renewed certificate, but not a new CA, so this CA lasts ten years.
 
 import { X509Certificate } from 'node:crypto';
 import type { TlsFiles } from '../../../runtime/grpc-tls.ts';
@@ -15,12 +15,12 @@ export class EtcdCertificates {
   #authority: KeyPair | undefined;
   #own: KeyPair | undefined;
 
-  /** `name`: of the Service of the members, and of the Secret that they mount: ca.crt, tls.crt, tls.key. */
+  /** `name` is that of the members' Service, and of the Secret that they mount: ca.crt, tls.crt, tls.key. */
   constructor(place: SecretPlace) {
     this.#place = place;
   }
 
-  /** What this operator shows to etcd, and trusts. */
+  /** The operator's client certificate for etcd, and the CA. */
   get files(): TlsFiles {
     if (this.#own === undefined || this.#authority === undefined)
       throw new Error('there are no certificates yet');
@@ -43,7 +43,7 @@ export class EtcdCertificates {
     return { isRestored };
   }
 
-  /** What somebody has removed or damaged is kept again: the members that run trust no other authority. */
+  /** Restores a CA that was removed or damaged, because the running members trust no other. */
   async #revise(files: Files, wallMs: number): Promise<Files> {
     const authority =
       readPair(files, 'ca') ?? this.#authority ?? (await createAuthority(AUTHORITY_LASTS_MS, wallMs));
@@ -63,7 +63,7 @@ function toFiles({ cert, key }: KeyPair, name: string): Files {
   return { [`${name}.crt`]: cert, [`${name}.key`]: key };
 }
 
-/** Undefined where it is not whole. */
+/** Undefined if the pair is missing or damaged. */
 function readPair(files: Files, name: string): KeyPair | undefined {
   const pair = { cert: files[`${name}.crt`] ?? '', key: files[`${name}.key`] ?? '' };
   return isKeyPair(pair) ? pair : undefined;

@@ -1,5 +1,6 @@
-// Everything that operators make belongs to their ClusterRole: when somebody uninstalls the chart, the API server deletes the role, and
-// Kubernetes whatever belongs to it, in every namespace. Nothing of ours has to run for that.
+// Makes the operator's ClusterRole the owner of everything that the operator creates. Uninstalling the chart deletes
+// the role, and Kubernetes then garbage-collects those objects in every namespace. No Flyball process has to run for
+// that.
 
 import { listOf, mapOf } from '../../../core/common/plain-value.ts';
 import { type ApiClient, undefinedIfAbsent } from '../api/api-client.ts';
@@ -26,8 +27,9 @@ export function secretsOf({ ownEtcd }: Pick<OperatorSettings, 'ownEtcd'>): reado
 }
 
 /**
- * The Secrets belong to the owner. That of etcd also belongs to its StatefulSet, and so outlasts a role that is replaced: a replica that
- * started without it would make a CA that no running member trusts. Rejects with the Problems of the API server.
+ * Sets the owner of the Secrets. etcd's Secret also belongs to its StatefulSet, so it survives when the role is
+ * replaced. Without it, a starting replica would create a CA that no running member trusts. Rejects with the Problems
+ * of the API server.
  */
 export async function ownSecrets(
   client: Client,
@@ -36,7 +38,7 @@ export async function ownSecrets(
 ): Promise<void> {
   await ownSecret(client, { namespace, name: AUTHORITY_SECRET }, [owner]);
   if (ownEtcd === undefined) return;
-  // Its first pod names it, and pods may be read already.
+  // Find the StatefulSet through its first pod, because the operator may already read pods.
   const path = `/api/v1/namespaces/${namespace}/pods/${ownEtcd}-0`;
   const sets = ownersOf(await client.send({ method: 'GET', path }).catch(undefinedIfAbsent))
     .filter(({ kind }) => kind === 'StatefulSet')

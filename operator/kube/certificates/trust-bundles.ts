@@ -1,4 +1,4 @@
-// What injected sidecars trust the control plane by: a ConfigMap in each namespace that has any.
+// Distributes the control plane's CA bundle, as a ConfigMap in each namespace that has sidecars.
 
 import { mapOf } from '../../../core/common/plain-value.ts';
 import type { Log } from '../../../runtime/log.ts';
@@ -8,13 +8,16 @@ import type { Resource } from '../api/resource.ts';
 import { ResponseCache } from '../api/response-cache.ts';
 import type { Owner } from './owner-reference.ts';
 
-/** Somebody may have deleted it: it is written again after this time. */
+/** A new pod rewrites a ConfigMap that is older than this, in case it was deleted. */
 const SURE_MS = 60_000;
 
-/** Also where no pod starts. Operators may not read ConfigMaps, so only a write finds out. */
+/**
+ * The rewrite interval without new pods. The operator may not read these ConfigMaps, so only a write detects a
+ * deletion.
+ */
 const REWRITE_MS = 600_000;
 
-/** Namespaces that are remembered. */
+/** The most namespaces in the cache. */
 const MAX_REMEMBERED = 10_000;
 
 const LABELS = { 'app.kubernetes.io/managed-by': 'flyball' };
@@ -22,7 +25,7 @@ const LABELS = { 'app.kubernetes.io/managed-by': 'flyball' };
 export type TrustBundlesOptions = {
   readonly client: Pick<ApiClient, 'apply'>;
   readonly log: Log;
-  /** Until `renew` names another. */
+  /** The owner of the ConfigMaps, until `renew` sets another. */
   readonly owner: Owner;
   /** The certificates to trust now, in PEM. */
   trusted(): string;
@@ -34,7 +37,7 @@ export class TrustBundles {
   readonly #options: TrustBundlesOptions;
   /** By namespace. */
   readonly #written = new ResponseCache<Resource>(SURE_MS, MAX_REMEMBERED);
-  /** Of the ConfigMaps, by namespace. */
+  /** The uid of each ConfigMap, by namespace. */
   readonly #uids = new Map<string, unknown>();
   #owner: Owner;
   #rewrittenMs: number | undefined;
@@ -44,18 +47,18 @@ export class TrustBundles {
     this.#owner = options.owner;
   }
 
-  /** Pods of this namespace find it. Rejects with the Problems of the API server. */
+  /** Ensures that this namespace has the ConfigMap. Rejects with the Problems of the API server. */
   async ensure(namespace: string, nowMs: number): Promise<void> {
     await this.#written.get(namespace, nowMs, () => this.#write(namespace));
   }
 
-  /** Something else is to be trusted, or they have another owner: `spread` writes them everywhere. */
+  /** Makes the next `spread` rewrite every ConfigMap. Call it when the CAs or the owner have changed. */
   renew(owner = this.#owner): void {
     this.#owner = owner;
     this.#written.clear();
   }
 
-  /** Writes it to every namespace that needs it and has not got it from us lately. Never rejects. */
+  /** Writes the ConfigMap to every namespace that needs it and has not received it recently. Never rejects. */
   async spread(nowMs: number): Promise<void> {
     this.#rewrittenMs ??= nowMs;
     if (nowMs >= this.#rewrittenMs + REWRITE_MS) {

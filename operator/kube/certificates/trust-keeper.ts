@@ -1,4 +1,5 @@
-// Keeps certificates current, and everything that holds them present: Secrets, CA bundles, and the caBundle of the webhooks.
+// Renews certificates, and reconciles the objects that hold them: Secrets, CA bundles, and the caBundle of the
+// webhooks.
 
 import type { Clock } from '../../../runtime/clock.ts';
 import type { Log } from '../../../runtime/log.ts';
@@ -16,18 +17,18 @@ export type TrustKeeperOptions = {
   readonly clock: Clock;
   readonly log: Log;
   readonly certificates: Certificates;
-  /** Undefined where etcd is not that of the chart. */
+  /** Undefined if etcd is not the chart's. */
   readonly etcdCertificates: EtcdCertificates | undefined;
   readonly bundles: TrustBundles;
-  /** As it was at the start. */
+  /** The owner reference at startup. */
   readonly owner: Owner;
-  /** This replica has another certificate. */
+  /** Called when this replica has a new certificate. */
   renewed(): void;
 };
 
 const RESTORED = 'a Secret was deleted or damaged, and was made again with the same CA';
 
-/** A caBundle that somebody else has written is corrected only so often, so that two writers never chase each other. */
+/** A caBundle from another writer is corrected at most this often, so that two writers cannot loop. */
 const CORRECT_MS = 60_000;
 
 export class TrustKeeper {
@@ -44,7 +45,8 @@ export class TrustKeeper {
   /** Writes only what is missing or due. Rejects with the Problems of the API server. */
   async reconcile(): Promise<void> {
     const { settings, client } = this.#options;
-    // First: without a role the chart may be uninstalled, and what was made now would stay for ever.
+    // The role comes first. If it is gone, the chart may be uninstalled, and objects created now would never be
+    // deleted.
     await this.#followOwner();
     await this.#renewOwn();
     await this.#renewEtcd();

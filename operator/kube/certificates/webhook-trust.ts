@@ -1,7 +1,7 @@
-// Tells the API server by which certificates our webhooks are to be trusted.
+// Sets the caBundle with which the API server verifies the operator's webhooks.
 //
-// Not by server-side apply: that would make us an owner of each webhook as a whole. When a later chart drops one, its name and caBundle
-// would stay, which is no valid webhook, and the API server would refuse the chart.
+// It avoids server-side apply, which would make the operator a co-owner of each webhook. If a later chart dropped a
+// webhook, its name and caBundle would remain. That is an invalid webhook, so the API server would reject the chart.
 
 import { listOf, mapOf } from '../../../core/common/plain-value.ts';
 import { toProblem } from '../../../runtime/problem.ts';
@@ -11,9 +11,9 @@ const API = 'admissionregistration.k8s.io/v1';
 const MANAGER = 'flyball';
 
 /**
- * Sets `caBundle` of every webhook of the configuration with this name, and gives up what earlier versions own there by server-side
- * apply. False where there is none: it is what people delete first when pods do not start. `sparesOthers`: it writes nothing while
- * each webhook has some `caBundle`. Rejects with the Problems of the API server.
+ * Sets `caBundle` of every webhook in the named configuration, and drops the field ownership that earlier versions took
+ * by server-side apply. False if the configuration is missing: users delete it first when pods do not start. With
+ * `sparesOthers`, any non-empty `caBundle` is accepted. Rejects with the Problems of the API server.
  */
 export async function trustWebhooks(
   client: Pick<ApiClient, 'send'>,

@@ -1,5 +1,5 @@
-// Who looks at the page of a cluster: the owner of a token that the API server knows, or the holder of a link. No header that only
-// names somebody is believed.
+// Authenticates viewers of a cluster's page, by a token that the API server verifies or by a link. Headers that merely
+// name a user are never accepted.
 
 import type { IncomingMessage } from 'node:http';
 import type { AccessDenial, PageAccess, Viewer } from '../../../page/server/access.ts';
@@ -23,10 +23,13 @@ export type ClusterAccessParts = {
 const COOKIE = 'flyball-page';
 const COOKIE_VALUE = new RegExp(`(?:^|;) *${COOKIE}=([^;]+)`);
 
-/** Of a pasted token, unless that ends before. */
+/** The lifetime of a sign-in with a pasted token, unless the token expires sooner. */
 const SIGN_IN_MS = 8 * 3_600_000;
 
-/** Whoever reaches the page can have it fail many times a second while a neighbour is silent. */
+/**
+ * Limits the rate of warnings. While etcd or the API server is unavailable, any client can cause many failures a
+ * second.
+ */
 const WARN_EVERY_MS = 10_000;
 
 const STATUSES: Partial<Record<ProblemCode, AccessDenial['status']>> = {
@@ -67,7 +70,9 @@ export class ClusterAccess implements PageAccess {
     }
   }
 
-  /** Who has opened a link is its holder, behind a proxy too; once the link is over, they are who the proxy says. */
+  /**
+   * A link's cookie takes precedence, even behind a proxy. Once the link has expired, the proxy's bearer token is used.
+   */
   async #identify({ headers }: IncomingMessage): Promise<Viewer> {
     const [, cookie] = COOKIE_VALUE.exec(headers.cookie ?? '') ?? [];
     const [, bearer] = /^Bearer +(\S+)$/i.exec(headers.authorization ?? '') ?? [];

@@ -1,4 +1,4 @@
-// The page of an operator: who may see it, and how links to it are made.
+// Wires up the web page of an operator: access control and links.
 
 import type { Log } from '../../../runtime/log.ts';
 import { ClusterAccess } from './cluster-access.ts';
@@ -11,7 +11,7 @@ import { UserRights, type UserRightsOptions } from './user-rights.ts';
 
 export type ClusterPageParts = PassesOptions & UserRightsOptions & { readonly log: Log };
 
-/** Undefined where the settings give it no address. */
+/** Undefined if the settings give the page no address. */
 export function createClusterPage(
   { page: address, pageUrl: url }: ClusterPageSettings,
   parts: ClusterPageParts,

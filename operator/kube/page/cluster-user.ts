@@ -2,7 +2,7 @@
 
 import { listOf, mapOf } from '../../../core/common/plain-value.ts';
 
-/** UserInfo of authentication.k8s.io. Authorizers may go by each field. */
+/** UserInfo of authentication.k8s.io. Authorizers may use any of its fields. */
 export type ClusterUser = {
   readonly username: string;
   readonly uid: string;
@@ -10,7 +10,7 @@ export type ClusterUser = {
   readonly extra: Readonly<Record<string, readonly string[]>>;
 };
 
-/** Undefined where it names nobody. */
+/** Undefined if there is no user name. */
 export function readClusterUser(userInfo: unknown): ClusterUser | undefined {
   const { username, uid, groups, extra } = mapOf(userInfo);
   if (typeof username !== 'string' || username === '') return undefined;

@@ -10,23 +10,23 @@ export const MAX_LINK_MS = 7 * 86_400_000;
 export const MAX_HOLDER_LENGTH = 60;
 
 export type LinkRequest = {
-  /** UserInfo, as `kubectl auth whoami` tells it. */
+  /** UserInfo, as `kubectl auth whoami` returns it. */
   readonly maker: unknown;
-  /** Left out: all that the maker may see. */
+  /** Default: all namespaces that the maker may see. */
   readonly namespaces?: readonly string[] | undefined;
   readonly mayAct: boolean;
   readonly lastsMs: number;
-  /** Whom it is for. */
+  /** The name of the person who gets the link. */
   readonly holder?: string | undefined;
 };
 
 export type Link = {
   readonly kind: 'made';
   readonly token: string;
-  /** As acts with it are recorded. */
+  /** The name under which actions with this link are recorded. */
   readonly name: string;
   readonly untilMs: number;
-  /** Where people reach the page; null where the operator does not know. */
+  /** The public URL of the page; null if the operator does not know it. */
   readonly url: string | null;
 };
 

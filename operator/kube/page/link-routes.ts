@@ -1,4 +1,5 @@
-// Makes and revokes links, for programs of the operator's pod: whoever may forward a port to it, and can stop every agent that way.
+// The routes that create and revoke links to the page. They need a port-forward to the operator's pod, which already
+// allows stopping every agent.
 
 import { randomBytes } from 'node:crypto';
 import { listOf } from '../../../core/common/plain-value.ts';
@@ -85,7 +86,10 @@ function toPass(request: string, wallMs: number): LinkPass {
   };
 }
 
-/** Throws a Problem (FORBIDDEN) unless the maker has the right in each namespace of the link, or in any where it names none. */
+/**
+ * Throws a Problem (FORBIDDEN) unless the maker has the right in each namespace of the link. If it names none, any one
+ * will do.
+ */
 function demand(reach: Reach, verb: string, { maker, scope }: LinkPass): void {
   if (reach === 'all') return;
   const lacking = scope.namespaces?.find((each) => !reach.has(each));

@@ -1,6 +1,8 @@
-// What a link or a cookie holds, sealed with AES-256-GCM so that every replica can open it and nobody else can read or change it.
+// Seals the content of links and cookies with AES-256-GCM. Every replica can open a pass; no client can read or change
+// it.
 //
-// The key is derived from a secret of the replicas and a salt in the store: a copy of the store opens nothing, and a new salt revokes all.
+// The key is derived from a secret of the replicas and a salt in the store. So a copy of the store opens nothing, and a
+// new salt revokes every pass.
 
 import { createCipheriv, createDecipheriv, hkdfSync, randomBytes, randomUUID } from 'node:crypto';
 import { deflateRawSync, inflateRawSync } from 'node:zlib';
@@ -20,11 +22,11 @@ export type Pass = { readonly untilMs: number } & (
 export type PassesOptions = {
   readonly store: Pick<Store, 'read' | 'write'>;
   readonly clock: Clock;
-  /** What replicas alone know, the oldest first. */
+  /** Secrets that only the replicas know, oldest first. */
   secrets(): readonly string[];
 };
 
-/** Tells a pass from a token of the cluster. */
+/** Distinguishes a pass from a Kubernetes token. */
 export const PASS_PREFIX = 'fb1_';
 
 /** Browsers keep cookies of 4,096 bytes, name included. */
@@ -37,7 +39,7 @@ const CIPHER = 'aes-256-gcm';
 const NONCE_BYTES = 12;
 const TAG_BYTES = 16;
 
-/** Every method rejects with a Problem (UNAVAILABLE) while the store does not answer. */
+/** Every method rejects with a Problem (UNAVAILABLE) while the store is unavailable. */
 export class Passes {
   readonly #options: PassesOptions;
   readonly #keys = new ResponseCache<readonly Buffer[]>(SALT_REMEMBERED_MS, 1);
@@ -46,9 +48,9 @@ export class Passes {
     this.#options = options;
   }
 
-  /** Rejects with a Problem (TOO_LARGE) where no cookie could hold it. */
+  /** Rejects with a Problem (TOO_LARGE) if the pass does not fit a cookie. */
   async seal(pass: Pass): Promise<string> {
-    // Another replica may have revoked all a moment ago.
+    // Bypass the cache: another replica may have just changed the salt.
     const key = (await this.#readKeys()).at(-1);
     if (key === undefined) throw new Error('there is no secret');
     const nonce = randomBytes(NONCE_BYTES);
@@ -64,7 +66,7 @@ export class Passes {
     const { clock } = this.#options;
     const sealed = Buffer.from(text.slice(PASS_PREFIX.length), 'base64url');
     const keys = await this.#keys.get('', clock.nowMs(), () => this.#readKeys());
-    // Decoding forgives characters that are foreign or left over.
+    // Base64 decoding ignores invalid and trailing characters, so compare the re-encoded text.
     const isWhole = text === PASS_PREFIX + sealed.toString('base64url');
     const [pass] = isWhole ? keys.flatMap((key) => unseal(sealed, key) ?? []) : [];
     if (pass !== undefined && clock.wallMs() < pass.untilMs) return pass;
@@ -75,7 +77,7 @@ export class Passes {
     );
   }
 
-  /** None that was sealed before opens any more: here at once, at other replicas within two seconds. */
+  /** Revokes every existing pass: at once at this replica, and within two seconds at the others. */
   async revokeAll(): Promise<void> {
     await this.#options.store.write([], [{ kind: 'put', key: SALT_KEY, value: randomUUID() }]).catch(fail);
     this.#keys.clear();

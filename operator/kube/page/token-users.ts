@@ -1,4 +1,4 @@
-// Whose token it is, by TokenReview. Whoever reaches the page can send tokens, so reviews that find nobody are rationed.
+// Resolves tokens to users by TokenReview. Any client of the page can send tokens, so failed reviews are rate-limited.
 
 import { hash } from 'node:crypto';
 import { mapOf } from '../../../core/common/plain-value.ts';
@@ -11,7 +11,7 @@ import { type ClusterUser, readClusterUser } from './cluster-user.ts';
 const REMEMBERED_MS = 30_000;
 const MAX_REMEMBERED = 2_000;
 
-/** So many reviews may find nobody at once, and then one more in each span. */
+/** The burst of failed reviews, and the interval at which one more is allowed. */
 const MAX_MISSES = 20;
 const MISS_EVERY_MS = 500;
 
@@ -22,9 +22,12 @@ export class TokenUsers {
   readonly #clock: Pick<Clock, 'nowMs'>;
   /** By digest of the token. */
   readonly #answers = new ResponseCache<ClusterUser | undefined>(REMEMBERED_MS, MAX_REMEMBERED);
-  /** Digests of the tokens that were good at their last review, the oldest first: a flood of others does not sign their owners out. */
+  /**
+   * Digests of tokens that passed their last review, oldest first. They bypass the rate limit, so a flood signs no user
+   * out.
+   */
   readonly #good = new Set<string>();
-  /** When the misses so far are paid for. */
+  /** The time at which the rate limit has fully refilled. */
   #paidMs = Number.NEGATIVE_INFINITY;
 
   constructor(client: Pick<ApiClient, 'send'>, clock: Pick<Clock, 'nowMs'>) {
@@ -43,7 +46,7 @@ export class TokenUsers {
     );
   }
 
-  /** Throws before there is a promise, so that what is turned away takes no room among the answers. */
+  /** Throws synchronously, so that a rate-limited token takes no room in the cache. */
   #rationed(token: string, digest: string): Promise<ClusterUser | undefined> {
     const priceMs = this.#good.has(digest) ? 0 : MISS_EVERY_MS;
     const nowMs = this.#clock.nowMs();
@@ -61,7 +64,7 @@ export class TokenUsers {
     });
   }
 
-  /** Without audiences it must be a token for the API server itself. */
+  /** The review names no audience, so the token must be one for the API server itself. */
   async #review(token: string): Promise<ClusterUser | undefined> {
     const { status } = await this.#client
       .send({
@@ -74,7 +77,7 @@ export class TokenUsers {
       });
     const { authenticated, user } = mapOf(status);
     const found = authenticated === true ? readClusterUser(user) : undefined;
-    // An agent whose account may edit its namespace must not answer its own requests.
+    // Reject pod tokens: an agent whose account may edit its namespace must not approve its own requests.
     return found?.extra[POD_NAME] === undefined ? found : undefined;
   }
 }

@@ -1,4 +1,5 @@
-// Where a person may read and act, by SubjectAccessReview. Kubernetes cannot list somebody's namespaces, so each is asked about.
+// Finds the namespaces in which a user may read and act, by SubjectAccessReview. Kubernetes cannot list a user's
+// namespaces, so each one is reviewed.
 
 import { hash } from 'node:crypto';
 import { mapOf } from '../../../core/common/plain-value.ts';
@@ -10,29 +11,31 @@ import { ResponseCache } from '../api/response-cache.ts';
 import { POLICY_PLURALS } from '../policies/policy-resource.ts';
 import type { ClusterUser } from './cluster-user.ts';
 
-/** The most that is wanted of somebody's rights. `namespaces`: undefined for all. */
+/** The upper bound of the rights to check. `namespaces` is undefined for all. */
 export type Scope = { readonly namespaces?: readonly string[] | undefined; readonly mayAct: boolean };
 
 export type UserRightsOptions = {
   readonly client: Pick<ApiClient, 'send'>;
   readonly clock: Pick<Clock, 'nowMs'>;
-  /** All that the cluster has. */
+  /** All namespaces of the cluster. */
   namespaces(): readonly string[];
 };
 
 type Rights = Pick<Viewer, 'reads' | 'acts'>;
 
-/** What somebody must be allowed to do with policies: to read, and to act. */
+/** The verbs on policies that a user needs: `list` to read, `update` to act. */
 type Verb = 'list' | 'update';
 
-/** A right that is taken away is gone after this time. */
+/** A revoked permission stops working after this time. */
 const REMEMBERED_MS = 30_000;
 const MAX_REMEMBERED = 1_000;
 
-/** A no holds so long for each namespace that was asked about: an open page costs five reviews a second and verb, in any cluster. */
+/**
+ * Denials are cached this long for each namespace searched. So an open page costs five reviews a second for each verb.
+ */
 const NO_HOLDS_MS = 200;
 
-/** Reviews at a time for one person, and people whose namespaces are searched at a time. */
+/** The most concurrent reviews for one user, and the most users whose namespaces are searched at once. */
 const MAX_ASKED = 8;
 const MAX_SEARCHES = 8;
 
@@ -41,7 +44,7 @@ const NOWHERE: Reach = new Set();
 export class UserRights {
   readonly #options: UserRightsOptions;
   readonly #answers = new ResponseCache<Rights>(REMEMBERED_MS, MAX_REMEMBERED);
-  /** What the last search of all namespaces found: until the next one, these alone are asked about. */
+  /** The result of the last full search. Until the next one, only these namespaces are reviewed. */
   readonly #found = new Map<string, { readonly names: ReadonlySet<string>; readonly untilMs: number }>();
   #searches = 0;
 
@@ -49,7 +52,10 @@ export class UserRights {
     this.#options = options;
   }
 
-  /** `acts` is within `reads`, and that within the scope. Rejects with a Problem (UNAVAILABLE, EXHAUSTED) unless every review is answered. */
+  /**
+   * `acts` is a subset of `reads`, and `reads` of the scope. Rejects with a Problem (UNAVAILABLE, EXHAUSTED) unless
+   * every review succeeds.
+   */
   of(user: ClusterUser, { namespaces, mayAct }: Scope): Promise<Rights> {
     const key = hash('sha256', JSON.stringify([user, namespaces, mayAct]));
     return this.#answers.get(key, this.#options.clock.nowMs(), async () => {
@@ -109,7 +115,7 @@ const SILENT = 'The API server does not say what you may see. Try again.';
 
 type May = (namespace: string) => Promise<boolean>;
 
-/** Sorted. The first review that fails ends it. */
+/** Returns the allowed names, sorted. Rejects at the first review that fails. */
 async function keepAllowed(names: readonly string[], may: May): Promise<readonly string[]> {
   const allowed: string[] = [];
   for (let at = 0; at < names.length; at += MAX_ASKED) {

@@ -1,4 +1,4 @@
-// A pod as far as it matters whether policies are enforced in it.
+// The fields of a pod that decide whether policies are enforced in it.
 
 import { listOf, mapOf } from '../../../core/common/plain-value.ts';
 import type { Labels } from '../../../core/policy/value/selector.ts';
@@ -12,11 +12,11 @@ export type AgentPod = {
   readonly name: string;
   readonly uid: string;
   readonly labels: Labels;
-  /** Has it a sidecar? */
+  /** True if the pod has a sidecar. */
   readonly isInjected: boolean;
-  /** Of a pod without one. */
+  /** Set only for a pod without a sidecar. */
   readonly role?: PodRole;
-  /** Can its agent make calls now? One that has not started, is ending or has ended makes none. */
+  /** True if its agent can make calls now: the pod has started, and is neither terminating nor ended. */
   readonly isRunning: boolean;
   /** All its containers have stopped for good. */
   readonly hasEnded: boolean;
@@ -24,7 +24,7 @@ export type AgentPod = {
   readonly ungoverned: string | undefined;
 };
 
-/** Reads a pod, whatever has become of it. */
+/** Reads a pod in any phase. */
 export function readAgentPod({ metadata, spec, status }: Resource): AgentPod {
   const { namespace, name, uid, labels, annotations, deletionTimestamp } = mapOf(metadata);
   const { phase, initContainerStatuses } = mapOf(status);

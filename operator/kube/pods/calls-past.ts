@@ -1,10 +1,10 @@
-// Which pods call past their sidecars, by what those have reported.
+// Finds the pods whose calls bypass their sidecar, from the reports of those sidecars.
 
 import { PAST_MEMORY_MS, type PodTraffic, type Sighting } from '../../../wire/pod-traffic.ts';
 
 /**
- * The newest report of each pod, by what `keyOf` says. Several replicas know a sidecar, and one that is dead or cut off has an old
- * report.
+ * The newest traffic report of each pod, by `keyOf`. Several replicas list a sidecar, and a dead or disconnected
+ * replica has an old report.
  */
 export function newestTraffic<Sidecar extends { readonly traffic?: PodTraffic }>(
   sidecars: readonly Sidecar[],
@@ -19,7 +19,7 @@ export function newestTraffic<Sidecar extends { readonly traffic?: PodTraffic }>
   return newest;
 }
 
-/** The condition `Enforced` of a policy that selects these pods; undefined where none is known to call past its sidecar. */
+/** The condition `Enforced` of a policy that selects these pods; undefined if no pod is known to bypass its sidecar. */
 export function toPastVerdict<Pod extends { readonly past?: Sighting | undefined }>(
   pods: readonly Pod[],
   namesOf: (pods: readonly Pod[]) => string,

@@ -1,4 +1,4 @@
-// Pods and namespaces as they are now.
+// Watches the pods and namespaces of the cluster.
 
 import { mapOf } from '../../../core/common/plain-value.ts';
 import type { Labels } from '../../../core/policy/value/selector.ts';
@@ -13,7 +13,7 @@ import { type AgentPod, readAgentPod } from './agent-pod.ts';
 const UNREAD =
   'a pod got its sidecar without the labels of its namespace, which the API server did not send in time: restart it if a policy selects namespaces by label';
 
-/** Follows from its making until it is closed. */
+/** Watches from construction until `close`. */
 export class ClusterWatch {
   readonly #client: Pick<ApiClient, 'send'>;
   readonly #log: Log;
@@ -28,7 +28,7 @@ export class ClusterWatch {
     this.#namespaces = new ResourceWatcher({ client, log, path: '/api/v1/namespaces', toItem: readLabels });
   }
 
-  /** Is everything known? */
+  /** True once pods and namespaces have both been listed. */
   get isSynced(): boolean {
     return this.#pods.isSynced && this.#namespaces.isSynced;
   }
@@ -48,7 +48,7 @@ export class ClusterWatch {
     return this.#pods.items;
   }
 
-  /** Those of running sidecars, each as often as it has one. */
+  /** The namespace of each running sidecar, with duplicates. */
   governedNamespaces(): readonly string[] {
     const governed = [...this.pods.values()].filter(({ isInjected, isRunning }) => isInjected && isRunning);
     return governed.map(({ namespace }) => namespace);
@@ -60,9 +60,9 @@ export class ClusterWatch {
   }
 
   /**
-   * The labels of the namespace of a pod that the webhook is asked about, within ADMISSION_WAIT_MS. The watch may not have reported the
-   * namespace or its label yet. Where the API server does not say either, the label counts as set: the webhook is asked about pods of other
-   * namespaces only when they say themselves what they want. Never rejects.
+   * The labels of a namespace for the pod webhook, within ADMISSION_WAIT_MS. Never rejects. The watch may lag behind,
+   * so the API server is asked too. If that fails, the inject label counts as enabled. This is safe: in unlabelled
+   * namespaces, the webhook is called only for pods that decide for themselves.
    */
   async labelsOf(namespace: string): Promise<Labels> {
     const known = this.namespaceLabels.get(namespace);

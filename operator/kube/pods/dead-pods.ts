@@ -1,5 +1,5 @@
-// Finds sidecars whose pods are gone or have ended: what they held is free at once. That a pod was deleted, perhaps by force, proves
-// this only where its node is Ready or gone.
+// Finds sidecars whose pods were deleted or have ended, so that what they held is freed at once. A deletion may be
+// forced, so it proves that the pod has stopped only if its node is Ready or gone.
 
 import { mapOf } from '../../../core/common/plain-value.ts';
 import { toProblem } from '../../../runtime/problem.ts';
@@ -11,12 +11,12 @@ import { type AgentPod, readAgentPod } from './agent-pod.ts';
 /** A sidecar by its pod. */
 type Sidecar = Pick<SidecarIdentity, 'instance' | 'namespace' | 'name' | 'podUid' | 'node'>;
 
-/** Questions at a time. */
+/** The most concurrent requests. */
 const MAX_ASKED = 50;
 
 /**
- * Their instances. `pods`: those that are known, by `NAMESPACE/NAME`. A new one may not be known yet, and what it holds must not be given
- * to others; so the API server is asked for each that is missing. Rejects with its Problems.
+ * Returns the instance ids of dead sidecars. `pods` is the watch cache, by `NAMESPACE/NAME`. A new pod may not be in it
+ * yet, so each missing pod is checked at the API server. Rejects with the Problems of the API server.
  */
 export async function findDead(
   client: Pick<ApiClient, 'send'>,
@@ -41,7 +41,7 @@ async function filterInTurn<Item>(
   return items.filter((_, at) => verdicts[at]);
 }
 
-/** Another pod may have its name now. Another replica may be so old that it did not register which pod it was. */
+/** Compares the uid, because another pod may have the name now. Replicas of early versions registered no uid. */
 function livesIn({ podUid = '' }: Sidecar, pod: AgentPod | undefined): boolean {
   return pod?.hasEnded === false && (podUid === '' || podUid === pod.uid);
 }
@@ -53,7 +53,7 @@ async function isGone(client: Pick<ApiClient, 'send'>, sidecar: Sidecar): Promis
   return !livesIn(sidecar, pod && readAgentPod(pod));
 }
 
-/** The node exists and is not Ready: its containers may run on, whatever was deleted. */
+/** True if the node exists and is not Ready. Its containers may keep running even after their pods were deleted. */
 async function isLost(client: Pick<ApiClient, 'send'>, name: string): Promise<boolean> {
   const node = await client.send({ method: 'GET', path: `/api/v1/nodes/${name}` }).catch((error: unknown) =>
     // The roles of earlier charts do not allow it.

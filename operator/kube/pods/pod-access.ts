@@ -1,4 +1,4 @@
-// Lets sidecars in by the identity of their pods.
+// Authenticates sidecars by the identity of their pods.
 
 import type { Socket } from 'node:net';
 import { createServer, type Server } from 'node:tls';
@@ -8,7 +8,7 @@ import { type ProvenIdentity, type SidecarAccess, TLS_PORT, toToken } from '../.
 import type { Certificates } from '../certificates/certificates.ts';
 import type { PodIdentities } from './pod-identity.ts';
 
-/** By certificates of our own and tokens of the cluster. */
+/** Serves TLS with the operator's certificate, and verifies service account tokens. */
 export class PodAccess implements SidecarAccess {
   readonly #certificates: Certificates;
   readonly #identities: PodIdentities;
@@ -32,7 +32,7 @@ export class PodAccess implements SidecarAccess {
     return this.#identities.of(toToken(String(given)), this.#clock.nowMs());
   }
 
-  /** There are new certificates. Connections keep those that they began with. */
+  /** Switches to the new certificate. Open connections keep the old one. */
   renew(): void {
     this.#server?.setSecureContext(this.#certificates.own);
   }

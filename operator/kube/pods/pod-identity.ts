@@ -1,5 +1,5 @@
-// Which pod a sidecar runs in, by the token that kubelet gives it alone. The API server says whether it is good; it is not once the
-// pod is deleted.
+// Verifies which pod a sidecar runs in, by a TokenReview of the token that kubelet gives only to the sidecar. The token
+// becomes invalid when the pod is deleted.
 
 import { hash } from 'node:crypto';
 import { listOf, mapOf } from '../../../core/common/plain-value.ts';
@@ -9,17 +9,17 @@ import type { ProvenIdentity } from '../../sidecars/sidecar-access.ts';
 import type { ApiClient } from '../api/api-client.ts';
 import { ResponseCache } from '../api/response-cache.ts';
 
-/** An answer is good for so long: sidecars come back all at once when a replica stops. */
+/** How long a review is cached. When a replica stops, all its sidecars reconnect at once. */
 const REMEMBERED_MS = 10_000;
 
-/** Questions at a time, and those that may wait for one. */
+/** The most concurrent reviews, and the most that are queued. */
 const MAX_ASKED = 50;
 const MAX_WAITING = 10_000;
 
-/** Answers that are kept. */
+/** The most cached reviews. */
 const MAX_REMEMBERED = 10_000;
 
-/** Asks the API server whose token it is. */
+/** Resolves tokens to pods. */
 export class PodIdentities {
   readonly #client: Pick<ApiClient, 'send'>;
   /** By digest of the token. */
@@ -31,7 +31,7 @@ export class PodIdentities {
     this.#client = client;
   }
 
-  /** Rejects with a Problem: UNAUTHENTICATED for one that is not good, else what the API server says. */
+  /** Rejects with a Problem: UNAUTHENTICATED for an invalid token, or else that of the API server. */
   async of(token: string, nowMs: number): Promise<ProvenIdentity> {
     if (token === '') throw new Problem('UNAUTHENTICATED', 'there is no token');
     return this.#answers.get(hash('sha256', token), nowMs, () => this.#inTurn(() => this.#review(token)));

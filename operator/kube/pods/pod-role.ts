@@ -1,4 +1,4 @@
-// What a pod says, or shows, about whether it needs a sidecar.
+// Classifies a pod by whether it needs a sidecar.
 
 import { listOf, mapOf } from '../../../core/common/plain-value.ts';
 import type { Labels } from '../../../core/policy/value/selector.ts';
@@ -20,7 +20,7 @@ const DATABASE_IMAGES: ReadonlySet<string> = new Set([
   ...['elasticsearch', 'opensearch', 'clickhouse-server', 'neo4j', 'qdrant', 'weaviate', 'milvus', 'chroma'],
 ]);
 
-/** Of PostgreSQL, MySQL, SQL Server, Redis, Memcached, MongoDB and Cassandra, whatever their image is called. */
+/** The ports of PostgreSQL, MySQL, SQL Server, Redis, Memcached, MongoDB and Cassandra, for images with other names. */
 const DATABASE_PORTS: ReadonlySet<unknown> = new Set([5432, 3306, 1433, 6379, 11_211, 27_017, 9042]);
 
 /** Reads a pod as the API server has it. */
@@ -36,7 +36,7 @@ export function readPodRole({ metadata, spec }: Resource): PodRole {
   return isDatabase(containers[0] ?? {}) ? 'database' : 'unknown';
 }
 
-/** A value that is not valid opts nobody out. */
+/** An invalid value does not opt the pod out. */
 function readWish(labels: Labels, annotations: Labels): PodRole | undefined {
   const label = readPodKey(POD_KEYS.injectLabel, labels);
   const annotation = readPodKey(POD_KEYS.inject, annotations);

@@ -1,5 +1,5 @@
-// Who changed a policy last, as our webhook writes it into the policy. While nobody answers the API server users could write there what
-// they like, so it bears a mark that replicas alone can make.
+// The annotation in which the webhook records who last changed a policy. While the webhook is down, users could write
+// any value there. So it carries an HMAC that only the replicas can compute.
 
 import { createHmac } from 'node:crypto';
 
@@ -16,7 +16,7 @@ export function toChangedBy(user: string, { id, generation }: PolicyChange, secr
   return `${user} (generation ${generation}, ${mark.slice(0, 32)})`;
 }
 
-/** Undefined where it is about another change, or from somebody else: nobody was asked about this one. */
+/** The verified author. Undefined if the annotation is about another change, or was not written by the webhook. */
 export function readChangedBy(
   annotation: unknown,
   change: PolicyChange,

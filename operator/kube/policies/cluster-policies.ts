@@ -1,4 +1,4 @@
-// The policies of a cluster, as a source like the directory of a machine.
+// The policy source of a cluster: watches RateLimitPolicy and ClusterRateLimitPolicy resources.
 
 import { API_VERSION, type PolicyKind } from '../../../core/policy/description.ts';
 import type { PolicyLoad, PolicySource } from '../../../core/policy/policy-source.ts';
@@ -8,7 +8,7 @@ import { ResourceWatcher } from '../api/resource-watcher.ts';
 import type { Deletions } from './deletions.ts';
 import { POLICY_PLURALS, type PolicyResource, readPolicyResource } from './policy-resource.ts';
 
-/** Follows from its making until it is closed. */
+/** Watches from construction until `close`. */
 export class ClusterPolicies implements PolicySource {
   readonly #deletions: Pick<Deletions, 'authors'>;
   readonly #followers: readonly ResourceWatcher<PolicyResource>[];
@@ -38,7 +38,7 @@ export class ClusterPolicies implements PolicySource {
     );
   }
 
-  /** Is everything known? */
+  /** True once both kinds have been listed. */
   get isSynced(): boolean {
     return this.#followers.every(({ isSynced }) => isSynced);
   }
@@ -68,7 +68,7 @@ export class ClusterPolicies implements PolicySource {
     this.#changed = changed;
   }
 
-  /** By what our webhook has written down. */
+  /** The authors that the webhook has recorded. */
   async authors(): Promise<ReadonlyMap<string, string>> {
     const changed = this.resources.flatMap(({ id, changedBy }) =>
       changedBy === undefined ? [] : [[id, changedBy] as const],
@@ -81,8 +81,8 @@ export class ClusterPolicies implements PolicySource {
   }
 
   /**
-   * Also when no policy has changed, but a status: that we hear of it shows that what we know is not old. A replica that took over from
-   * another one publishes only then what that one had not published yet.
+   * Also notifies if only a status has changed, because any event shows that the cache is fresh. Only then does a new
+   * publisher publish the changes that its predecessor left unpublished.
    */
   #tell(): void {
     if (!this.isSynced) return;

@@ -1,10 +1,11 @@
-// Who deleted which policy. What is gone has no annotation that could say it, so it is noted in the store until it is published.
+// Records who deleted which policy. A deleted resource has no annotation, so the author is kept in the store until
+// publication.
 
 import { KEY_PREFIX, type Store } from '../../store/store.ts';
 
 const PREFIX = `${KEY_PREFIX}v1/deletions/`;
 
-/** By then every deletion was published. */
+/** Every deletion is published within this time. */
 const KEPT_MS = 3_600_000;
 
 export class Deletions {
@@ -14,7 +15,7 @@ export class Deletions {
     this.#store = store;
   }
 
-  /** Somebody is about to delete a policy, by its id. Rejects with the Problems of the store. */
+  /** Records that `by` is about to delete the policy with this id. Rejects with the Problems of the store. */
   async note(policy: string, by: string, wallMs: number): Promise<void> {
     const { entries } = await this.#store.read(PREFIX);
     const old = entries.filter(({ value }) => wallMs - Number(value.slice(0, value.indexOf(' '))) > KEPT_MS);
@@ -25,7 +26,7 @@ export class Deletions {
     await this.#store.write([], [...changes, { kind: 'put', key, value: `${wallMs} ${by}` }]);
   }
 
-  /** By id of the policy. Rejects with the Problems of the store. */
+  /** The author of each deletion, by policy id. Rejects with the Problems of the store. */
   async authors(): Promise<ReadonlyMap<string, string>> {
     const { entries } = await this.#store.read(PREFIX);
     return new Map(

@@ -1,4 +1,4 @@
-// A policy as it is in the cluster.
+// Reads a policy resource of the cluster.
 
 import { mapOf } from '../../../core/common/plain-value.ts';
 import { API_VERSION, type PolicyKind } from '../../../core/policy/description.ts';
@@ -16,9 +16,9 @@ export type PolicyResource = {
   readonly uid: string;
   readonly generation: number;
   readonly resourceVersion: string;
-  /** Who changed it last; undefined where nobody knows. */
+  /** Who changed it last; undefined if unknown. */
   readonly changedBy: string | undefined;
-  /** What is published: only what people wrote, so that a change of the status is none of the policy. */
+  /** The document to publish. It has only what users wrote, so a status update does not change it. */
   readonly text: string;
   readonly parsed: ParsedPolicy;
   readonly status: Resource;
@@ -31,8 +31,8 @@ export const POLICY_PLURALS: Readonly<Record<PolicyKind, string>> = {
 };
 
 /**
- * Reads a resource of a list or a watch; those of a list do not name their kind. `secrets`: of the replicas, without which it is not known
- * who changed it.
+ * Reads a resource from a list or a watch. `kind` is needed because list items do not name theirs. Without the
+ * `secrets` of the replicas, the author cannot be verified.
  */
 export function readPolicyResource(
   kind: PolicyKind,
@@ -72,12 +72,14 @@ function authorOf(kind: PolicyKind, metadata: Resource, secrets: readonly string
   return read(metadata) ?? (generation === 1 ? read({ ...metadata, name: undefined }) : undefined);
 }
 
-/** The id that the mark of an author is for. The API server makes a name of `generateName` only after it has asked the webhook. */
+/**
+ * The id that the author's HMAC covers. The API server resolves `generateName` only after it has called the webhook.
+ */
 export function markedIdOf(kind: PolicyKind, { namespace, name, generateName }: Resource): string {
   return idOf(kind, { namespace, name: name ?? `${generateName ?? ''}*` });
 }
 
-/** Only what people wrote. */
+/** Keeps only the fields that users wrote. */
 function toDocument(kind: PolicyKind, { metadata, spec }: Resource): Resource {
   const { name, namespace } = mapOf(metadata);
   return {

@@ -1,4 +1,4 @@
-// What the publisher knows of the cluster when it says how policies stand.
+// Collects what the publisher needs for the status of policies: policies, pods, sidecar revisions and shard owners.
 
 import type { ReplicaState } from '../../replica-state.ts';
 import { followRegister, toSidecars } from '../../sidecars/register-layout.ts';
@@ -18,7 +18,7 @@ export type ClusterViewerOptions = {
   state(): Pick<ReplicaState, 'isPublisher' | 'registry'> & Ownerships;
 };
 
-/** Looks from its making until it is closed. */
+/** Watches the sidecar register from construction until `close`. */
 export class ClusterViewer {
   readonly #options: ClusterViewerOptions;
   readonly #revisions = new RevisionLog();
@@ -34,7 +34,9 @@ export class ClusterViewer {
     });
   }
 
-  /** The same object while nothing has changed. Undefined for a replica that does not publish, or does not know enough yet. */
+  /**
+   * The same object while nothing has changed. Undefined if this replica is not the publisher, or is not synced yet.
+   */
   get view(): ClusterView | undefined {
     const { policies, watch, state } = this.#options;
     const { isPublisher, registry, ...ownerships } = state();
@@ -63,7 +65,7 @@ export class ClusterViewer {
     const enforced = new Map<string, number>();
     const sidecars = toSidecars(register);
     const traffic = newestTraffic(sidecars, ({ podUid }) => podUid);
-    // Several replicas know a sidecar, and one that is dead may have heard of it long ago. None goes back to older policies.
+    // Take the highest revision: a dead replica's entry may be outdated, and no sidecar goes back to older policies.
     for (const { namespace, name, revision } of sidecars)
       enforced.set(`${namespace}/${name}`, Math.max(revision, enforced.get(`${namespace}/${name}`) ?? 0));
     const pods = [...watch.pods]

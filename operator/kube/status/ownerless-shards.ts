@@ -3,18 +3,18 @@
 import { SHARDS } from '../../../core/lease/protocol/shard.ts';
 import type { ReplicaState } from '../../replica-state.ts';
 
-/** What is read of a replica. */
+/** The fields of the replica's state that this file reads. */
 export type Ownerships = Pick<ReplicaState, 'nowMs' | 'isMember' | 'cluster' | 'shards'>;
 
-/** A status that changed with each rollout of the control plane would be noise. */
+/** Longer than a handover, so that a rollout of the control plane does not change the status. */
 export const OWNERLESS_AFTER_MS = 10_000;
 
-/** As one replica sees them. Without etcd it knows of no owner. */
+/** Tracks shards without an owner, as one replica sees them. Without etcd, every shard counts as ownerless. */
 export class OwnerlessShards {
-  /** By shard, since when. */
+  /** When each shard was first seen without an owner. */
   readonly #sinceMs = new Map<number, number>();
 
-  /** Those that had no owner at any call of the last OWNERLESS_AFTER_MS. Call it every second or so. */
+  /** The shards that had no owner at any call within the last OWNERLESS_AFTER_MS. Call it about every second. */
   find({ nowMs, isMember, cluster, shards }: Ownerships): ReadonlySet<number> {
     const found = new Set<number>();
     for (let shard = 0; shard < SHARDS; shard++) {

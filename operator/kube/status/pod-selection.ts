@@ -1,4 +1,5 @@
-// Which pods a policy must be enforced in. A selector may match much that is no agent: that is no error, and nobody should restart it.
+// Selects the pods in which a policy must be enforced. A selector may also match pods that are not agents. That is no
+// error, and users should not be asked to restart those.
 
 import type { Policy } from '../../../core/policy/policy.ts';
 import { holdsFor, type Labels, type Selector } from '../../../core/policy/value/selector.ts';
@@ -12,17 +13,20 @@ export type SelectablePods<Pod extends AgentPod> = {
 };
 
 export type PodSelection<Pod extends AgentPod> = {
-  /** Those that have a sidecar, or need one. */
+  /** The pods that have a sidecar, or need one. */
   readonly pods: readonly Pod[];
-  /** The selectors match them too. They have no sidecar and need none. */
+  /** Pods that match the selectors, but have no sidecar and need none. */
   readonly leftOut: readonly Pod[];
   /** Namespaces in which no pod has a sidecar, although a pod that matches may be an agent. */
   readonly bareNamespaces: readonly string[];
 };
 
 /**
- * A pod without a sidecar needs one when the policy names it by a label, when it or its namespace asks for one, or when it has a
- * variable of a provider; also when the policy names its namespace and no pod there has one. Never when `isExempt`.
+ * A pod without a sidecar needs one, unless it `isExempt`, if any of these holds:
+ * - The policy selects it by a label.
+ * - The pod or its namespace requests a sidecar.
+ * - It has a variable of a provider.
+ * - The policy names its namespace, and no pod there has a sidecar.
  */
 export function selectPods<Pod extends AgentPod>(
   { namespace, selector, namespaceSelector }: Policy,
@@ -51,13 +55,13 @@ export function selectPods<Pod extends AgentPod>(
   };
 }
 
-/** `wish`: the label of its namespace. */
+/** `wish` is the inject label of the pod's namespace. */
 function isExempt({ role }: AgentPod, wish: string | undefined): boolean {
   if (role === 'opted-in') return false;
   return role === 'opted-out' || role === 'system' || role === 'database' || wish === 'disabled';
 }
 
-/** A selector that only excludes matches whatever else runs. */
+/** True if the selector requires a label. A selector that only excludes also matches unrelated pods. */
 function asksForLabel(selector: Selector): boolean {
   return selector.some(({ operator }) => operator === 'In' || operator === 'Exists');
 }

@@ -1,4 +1,4 @@
-// What `kubectl get` and `describe` say of a policy: is it valid, published, and enforced in every pod that it is for?
+// Computes the status of a policy: whether it is valid, published, and enforced in every pod that it selects.
 
 import { shardOf } from '../../../core/lease/protocol/shard.ts';
 import { isShareable } from '../../../core/policy/plan.ts';
@@ -16,16 +16,16 @@ import { type PodSelection, type SelectablePods, selectPods } from './pod-select
 export type RunningPod = AgentPod & {
   /** Revision of the policies that its sidecar enforces; 0 for none. */
   readonly enforced: number;
-  /** Where it is known to call past its sidecar. */
+  /** Set if the pod is known to bypass its sidecar. */
   readonly past?: Sighting | undefined;
 };
 
 /** What is known of the cluster. */
 export type ClusterView = SelectablePods<RunningPod> & {
   readonly policies: readonly PolicyResource[];
-  /** Shards that nobody has served for a while. */
+  /** Shards that have had no owner for a while. */
   readonly ownerless: ReadonlySet<number>;
-  /** Since which revision the text of a policy is in force; undefined while it is not. */
+  /** The revision since which this policy text is active; undefined if it is not active. */
   revisionOf(text: string): number | undefined;
 };
 
@@ -44,16 +44,16 @@ export type Condition = Verdict & {
 
 export type PolicyStatus = {
   readonly observedGeneration: number;
-  /** Of the registry, since which this generation is in force. */
+  /** The registry revision since which this generation is active. */
   readonly revision?: number;
   readonly targets: { readonly pods: number; readonly injected: number; readonly enforcing: number };
   readonly conditions: readonly Condition[];
 };
 
-/** Characters of a message: the API server takes 32 KiB, and pods have a say in it. */
+/** The most characters of a message. The API server accepts 32 KiB, and pods supply part of the text. */
 const MAX_MESSAGE = 8_192;
 
-/** Names in a message. */
+/** The most names listed in a message. */
 const MAX_NAMED = 3;
 
 const NO_PODS: PodSelection<RunningPod> = { pods: [], leftOut: [], bareNamespaces: [] };
@@ -89,7 +89,9 @@ export function toPolicyStatus(resource: PolicyResource, view: ClusterView, wall
   };
 }
 
-/** Since which one it is in force. A publisher that took over knows that it was, and the status since when. */
+/**
+ * The revision since which the policy is active. A new publisher does not know earlier revisions, but the status does.
+ */
 function toRevision({ text, generation, status }: PolicyResource, view: ClusterView): number | undefined {
   const known = view.revisionOf(text);
   const told = status.observedGeneration === generation ? Number(status.revision ?? known) : known;
@@ -156,7 +158,10 @@ function toEnforced(
 const INJECT =
   'Label the namespace flyball.dev/inject=enabled and restart these pods. Label those that are no agents flyball.dev/inject=disabled instead';
 
-/** What the policy matches and does not govern; '' for nothing. No numbers: the status would be written for every pod of a cluster. */
+/**
+ * Describes the pods that the policy matches but does not govern; '' for none. It has no counts, which would change the
+ * status with every pod in the cluster.
+ */
 function toRemarks({ leftOut, bareNamespaces }: Omit<PodSelection<AgentPod>, 'pods'>): string {
   const kinds = Object.entries(LEFT_OUT)
     .filter(([role]) => leftOut.some((pod) => pod.role === role))
@@ -187,7 +192,7 @@ function lacksOwner({ namespace, name, limits }: Policy, { ownerless }: ClusterV
   return limits.some(isShareable) && ownerless.has(shardOf({ namespace, policy: name }));
 }
 
-/** Nothing is left to do for whoever wrote it. */
+/** `Ready` is true if the policy's author has nothing left to do. */
 function toReady(verdicts: Readonly<Record<'Accepted' | 'Published' | 'Enforced', Verdict>>): Verdict {
   const { Accepted, Published, Enforced } = verdicts;
   const missing = [Accepted, Published].find(({ status }) => status !== 'True');
@@ -205,7 +210,7 @@ function someOf(names: readonly string[]): string {
   return [...names.slice(0, MAX_NAMED), ...more].join(', ');
 }
 
-/** Since when a condition has this status; undefined when it had another. */
+/** When the condition got this status; undefined if its status is changing now. */
 function sinceOf({ status }: PolicyResource, type: string, verdict: Verdict): string | undefined {
   const before = conditionOf(status, type);
   return before.status === verdict.status ? String(before.lastTransitionTime) : undefined;

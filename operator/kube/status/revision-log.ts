@@ -1,4 +1,4 @@
-// Since when each policy is in force as it is.
+// Tracks the revision since which each policy text has been active.
 
 import type { RegistryState } from '../../registry/registry.ts';
 
@@ -6,12 +6,12 @@ export class RevisionLog {
   #since: ReadonlyMap<string, number> = new Map();
   #newest = 0;
 
-  /** The newest revision that was taken in. */
+  /** The newest revision seen. */
   get newest(): number {
     return this.#newest;
   }
 
-  /** Takes in what is in force now. Of what was in force before the first time only that is known. */
+  /** Records the active policies. Those of the first call count as active since that revision. */
   take(registry: RegistryState): void {
     if (registry.kind !== 'current' || registry.policies.revision === this.#newest) return;
     const { revision, documents } = registry.policies;
@@ -19,7 +19,7 @@ export class RevisionLog {
     this.#newest = revision;
   }
 
-  /** The revision since which this text is in force without a break; undefined while it is not. */
+  /** The revision since which this text has been active without a break; undefined if it is not active. */
   of(text: string): number | undefined {
     return this.#since.get(text);
   }

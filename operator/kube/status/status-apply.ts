@@ -6,8 +6,8 @@ import type { Resource } from '../api/resource.ts';
 import { POLICY_PLURALS, type PolicyResource } from '../policies/policy-resource.ts';
 
 /**
- * Replaces what operators wrote before. Rejects with the Problems of the API server: NOT_FOUND or CONFLICT where the policy is gone,
- * and CONFLICT where it is no longer at `resourceVersion`, if that is given.
+ * Replaces the status that operators wrote before. Rejects with the Problems of the API server: NOT_FOUND or CONFLICT
+ * if the policy is gone, and CONFLICT if it is no longer at the given `resourceVersion`.
  */
 export async function applyStatus(
   client: Pick<ApiClient, 'apply'>,
@@ -17,7 +17,7 @@ export async function applyStatus(
 ): Promise<void> {
   const place = namespace === undefined ? '' : `namespaces/${namespace}/`;
   const path = `/apis/${API_VERSION}/${place}${POLICY_PLURALS[kind]}/${name}/status`;
-  // One of the same name that was made meanwhile is another policy.
+  // The uid protects a new policy of the same name that was created meanwhile.
   const metadata = { name, uid, resourceVersion, ...(namespace !== undefined && { namespace }) };
   await client.apply(path, { apiVersion: API_VERSION, kind, metadata, status });
 }

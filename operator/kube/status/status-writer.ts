@@ -1,4 +1,4 @@
-// Keeps the status of every policy true, while this replica is the one that publishes.
+// Reconciles the status of every policy, while this replica is the publisher.
 
 import { setTimeout as pause } from 'node:timers/promises';
 import { listOf, mapOf } from '../../../core/common/plain-value.ts';
@@ -23,31 +23,31 @@ export type StatusWriterOptions = {
   view(): ClusterView | undefined;
 };
 
-/** Between two looks at everything. */
+/** The reconcile interval. */
 const LOOK_MS = 500;
 
-/** After the API server did not answer. */
+/** The retry interval after an API server failure. */
 const RETRY_MS = 5_000;
 
-/** Writes at a time. */
+/** The most concurrent writes. */
 const MAX_WRITES = 10;
 
 /**
- * What was written is not written again before this time, whatever the resource says: the watch may be late, somebody else may write
- * statuses too, and the API server may refuse ours.
+ * The same status is not written again within this time, whatever the resource shows. The watch may lag, another
+ * controller may write statuses too, and the API server may reject this one.
  */
 const SURE_MS = 60_000;
 
-/** An operator that still runs so long after an uninstall began was not uninstalled after all. */
+/** If the operator still runs this long after an uninstall began, the uninstall did not happen. */
 const UNINSTALL_MS = 120_000;
 
-/** Looks until it is closed. */
+/** Reconciles from construction until `close`. */
 export class StatusWriter {
   readonly #options: StatusWriterOptions;
   readonly #stopped = new AbortController();
-  /** By uid of the policy. */
+  /** The last status written, by uid of the policy. */
   readonly #written = new Map<string, Written>();
-  /** Every policy said what it should when this was known. */
+  /** The last view for which every status was correct. */
   #settled: ClusterView | undefined;
   readonly #startedWallMs: number;
   readonly #ended: Promise<void>;
@@ -96,7 +96,7 @@ export class StatusWriter {
     if (wrong.length === 0) this.#settled = view;
   }
 
-  /** Of this installation, and not of an earlier one. Times in a status are whole seconds. */
+  /** True if this installation, not an earlier one, is being uninstalled. Times in a status are whole seconds. */
   #isUninstalling({ status }: PolicyResource): boolean {
     const { reason, lastTransitionTime } = conditionOf(status, 'Enforced');
     const sinceMs = Date.parse(String(lastTransitionTime));
@@ -104,13 +104,13 @@ export class StatusWriter {
     return reason === UNINSTALLED && isRecent && sinceMs + 1_000 > this.#startedWallMs;
   }
 
-  /** What was written for policies that are gone. */
+  /** Drops the cached statuses of deleted policies. */
   #forget({ policies }: ClusterView): void {
     const uids = new Set(policies.map(({ uid }) => uid));
     for (const uid of this.#written.keys()) if (!uids.has(uid)) this.#written.delete(uid);
   }
 
-  /** Nothing for a policy that says what it should. */
+  /** Empty if the policy's status is correct. */
   #findWrong(policy: PolicyResource, view: ClusterView): readonly Wrong[] {
     const last = this.#written.get(policy.uid);
     const isUninstalled = conditionOf(policy.status, 'Enforced').reason === UNINSTALLED;
@@ -122,12 +122,12 @@ export class StatusWriter {
 
   async #write({ policy, before, status, text }: Wrong): Promise<void> {
     try {
-      // Else it could overtake the last status, which another replica writes at an uninstall.
+      // With the resourceVersion, this cannot overwrite the final status that another replica writes at an uninstall.
       await applyStatus(this.#options.client, policy, status, policy.resourceVersion);
       this.#tell(policy, before, status);
     } catch (error) {
       const { code, meaning } = toProblem(error);
-      // The watch brings what has changed.
+      // The watch will deliver the newer resource.
       if (code === 'CONFLICT') return;
       const isGone = code === 'NOT_FOUND';
       if (meaning.retryable && !isGone) throw error;
@@ -136,7 +136,7 @@ export class StatusWriter {
     this.#written.set(policy.uid, { status, text, atMs: this.#options.clock.nowMs() });
   }
 
-  /** Says whether it is enforced, and from when not. */
+  /** Records an event when the reason of the condition `Enforced` changes. */
   #tell({ kind, namespace = '', name, uid }: PolicyResource, before: Resource, status: PolicyStatus): void {
     const { reason, message, status: isEnforced } = conditionOf(status, 'Enforced');
     if (PASSING.has(String(reason)) || reason === conditionOf(before, 'Enforced').reason) return;
@@ -148,22 +148,22 @@ export class StatusWriter {
   }
 }
 
-/** Reasons that are over by themselves in a moment. */
+/** Transient reasons, which get no event. */
 const PASSING: ReadonlySet<string> = new Set(['NotPublished', 'WaitingForSidecars']);
 
 type Written = { readonly status: PolicyStatus; readonly text: string; readonly atMs: number };
 
-/** A policy that does not say what it should. */
+/** A policy whose status must be updated. */
 type Wrong = {
   readonly policy: PolicyResource;
-  /** What it said last, as far as we know. */
+  /** Its last known status. */
   readonly before: Resource;
   readonly status: PolicyStatus;
   readonly text: string;
   readonly last: Written | undefined;
 };
 
-/** Times that something changed are not compared: they follow from the rest. */
+/** A status in comparable form. Transition times are omitted, because they follow from the rest. */
 function meaningOf({ observedGeneration, revision, targets, conditions }: Resource): string {
   const { pods, injected, enforcing } = mapOf(targets);
   const told = listOf(conditions)

@@ -1,4 +1,4 @@
-// The last status of a policy: nobody keeps it up to date any more, so it claims nothing.
+// The final status of a policy at an uninstall. Nothing updates it afterwards, so every condition is Unknown.
 
 import type { Condition } from './policy-status.ts';
 
@@ -7,7 +7,7 @@ export const UNINSTALLED = 'Uninstalled';
 
 const MESSAGE = 'Flyball was uninstalled: only sidecars that still run enforce what they last received';
 
-/** Of a policy of this generation, from now on. */
+/** The final status for a policy of this generation. */
 export function toUninstalledStatus(
   observedGeneration: number,
   wallMs: number,

@@ -5,7 +5,7 @@ import { conditionOf } from '../api/resource.ts';
 import type { OperatorMetrics } from '../metrics.ts';
 import type { PolicyResource } from '../policies/policy-resource.ts';
 
-/** By `Ready`, not by `Enforced`: that is false in mode Shadow too. */
+/** Uses the condition `Ready`, because `Enforced` is also false in mode Shadow. */
 export function observeUnreadyPolicies(
   metrics: Pick<OperatorMetrics, 'unreadyPolicies'>,
   policies: { readonly resources: readonly Pick<PolicyResource, 'namespace' | 'name' | 'status'>[] },
