@@ -5,10 +5,10 @@ import type { PageSource } from '../core/page/page-source.ts';
 import type { LimitRule } from '../core/policy/plan.ts';
 import { readClock } from '../runtime/clock.ts';
 import { ReplicaApprovals } from './approvals/replica-approvals.ts';
-import { BudgetClerk } from './budgets/budget-clerk.ts';
+import { BudgetWorker } from './budgets/budget-clerk.ts';
 import { BudgetRegister } from './budgets/budget-register.ts';
 import { PRUNE_MS, pruneHistories } from './histories.ts';
-import type { Claim, Cluster, Member } from './membership/cluster-layout.ts';
+import type { Cluster, ReplicaClaim, ReplicaMember } from './membership/cluster-layout.ts';
 import { type ClaimUser, Membership } from './membership/membership.ts';
 import { ReplicaNotices } from './notices/replica-notices.ts';
 import { PageData } from './page/page-data.ts';
@@ -22,7 +22,7 @@ import { FORGOTTEN_PREFIX, sweepRegisters, toForgotten } from './sidecars/regist
 import { RegisterReconciler } from './sidecars/register-reconciler.ts';
 import { SidecarHub } from './sidecars/sidecar-hub.ts';
 import { SidecarRegister } from './sidecars/sidecar-register.ts';
-import { QuarantineDesk } from './stops/quarantine-desk.ts';
+import { QuarantineRecorder } from './stops/quarantine-desk.ts';
 import { StopRegister } from './stops/stop-register.ts';
 import type { StoreHealth } from './store/store.ts';
 import { SharedTasks } from './tasks/shared-tasks.ts';
@@ -43,7 +43,7 @@ export class ControlReplica implements ClaimUser {
   /** Collects the data behind `pageSource`. Close it separately, after the sidecar streams have ended. */
   readonly pageData: PageData;
   #pruneAtMs = 0;
-  #endClerk: (() => void) | undefined;
+  #stopBudgetWorker: (() => void) | undefined;
   readonly #options: ControlReplicaOptions;
   readonly #shards: OwnedShards;
   readonly #register: SidecarRegister;
@@ -60,7 +60,7 @@ export class ControlReplica implements ClaimUser {
   #gone: ReadonlyMap<string, number> = new Map();
   /** Sidecar instances that a user or a replica has declared dead. */
   #forgotten: readonly string[] = [];
-  #stopFollowing: (() => void) | undefined;
+  #stopWatching: (() => void) | undefined;
 
   constructor(options: ControlReplicaOptions) {
     const { name: replica, store, clock, log, metrics } = options;
@@ -68,12 +68,12 @@ export class ControlReplica implements ClaimUser {
     this.budgets = new BudgetRegister(store, clock);
     this.#register = new SidecarRegister({
       ...{ store, clock, log, replica },
-      registered: (sidecar) => this.hub.admit(sidecar),
+      registered: (sidecar) => this.hub.resume(sidecar),
     });
     this.#reconciler = new RegisterReconciler({
       ...{ store, clock, register: this.#register },
       isMember: (name) => this.#isMember(name),
-      bury: (sidecar) => this.hub.bury(sidecar),
+      markDead: (sidecar) => this.hub.markDead(sidecar),
     });
     this.#shards = new OwnedShards({
       ...{ store, clock, log, metrics },
@@ -94,7 +94,7 @@ export class ControlReplica implements ClaimUser {
       ...{ replica, log, metrics, register: this.#register, tasks: this.#tasks, page: this.pageData },
       approvals: this.approvals.keeper,
       notices: this.notices,
-      quarantines: new QuarantineDesk(new StopRegister(store, clock), clock, log),
+      quarantines: new QuarantineRecorder(new StopRegister(store, clock), clock, log),
       take: (sidecar, report) => this.#shards.take(sidecar, report),
       ownersTaken: (...taken) => this.#shards.ownersTaken(...taken),
       gone: (sidecar, death) => {
@@ -110,25 +110,29 @@ export class ControlReplica implements ClaimUser {
   }
 
   /** Joins the other replicas, and starts to claim shards. */
-  join(place: Pick<Member, 'address' | 'healthPort'>): void {
+  join(place: Pick<ReplicaMember, 'address' | 'healthPort'>): void {
     this.#membership = new Membership({ ...this.#options, ...place, user: this });
     this.#membership.setPolicies(this.policyFlow.publisher.digest);
     this.#register.begin();
     this.pageData.begin();
-    this.#stopFollowing = this.#options.store.follow(FORGOTTEN_PREFIX, (reading) => {
+    this.#stopWatching = this.#options.store.watch(FORGOTTEN_PREFIX, (reading) => {
       this.#forgotten = toForgotten(reading);
-      this.#buryForgotten();
+      this.#dropForgotten();
     });
     const ownedShard = (shard: number) => this.#shards.get(shard);
-    this.#endClerk = new BudgetClerk({ ...this.#options, register: this.budgets, ownedShard }).begin();
+    this.#stopBudgetWorker = new BudgetWorker({
+      ...this.#options,
+      register: this.budgets,
+      ownedShard,
+    }).begin();
     this.#sweeper = setInterval(() => void this.#sweep(), SWEEP_MS);
   }
 
   /** Releases all claims gracefully. Rejects if the store does not confirm that. */
   async leave(): Promise<void> {
     clearInterval(this.#sweeper);
-    this.#stopFollowing?.();
-    this.#endClerk?.();
+    this.#stopWatching?.();
+    this.#stopBudgetWorker?.();
     await this.policyFlow.publisher.close();
     await this.#membership?.leave();
     await this.#register.close();
@@ -177,17 +181,17 @@ export class ControlReplica implements ClaimUser {
     return reply;
   }
 
-  won(claim: Claim, epoch: number, spreads: boolean): void {
+  won(claim: ReplicaClaim, epoch: number, spreads: boolean): void {
     if (claim === 'publisher') this.policyFlow.publisher.won(epoch);
     else this.#shards.won(claim, epoch, spreads);
   }
 
-  async release(claim: Claim): Promise<void> {
+  async release(claim: ReplicaClaim): Promise<void> {
     if (claim === 'publisher') this.policyFlow.publisher.lost();
     else await this.#shards.release(claim);
   }
 
-  lost(claim: Claim): void {
+  lost(claim: ReplicaClaim): void {
     if (claim === 'publisher') this.policyFlow.publisher.lost();
     else this.#shards.lost(claim);
   }
@@ -205,7 +209,7 @@ export class ControlReplica implements ClaimUser {
   }
 
   /** Frees what forgotten sidecars held. If one of them reconnects to any replica, all replicas count it again. */
-  #buryForgotten(): void {
+  #dropForgotten(): void {
     for (const instance of this.#register.setForgotten(this.#forgotten)) {
       if (!this.#register.has(instance)) continue;
       this.#register.remove(instance);
@@ -244,7 +248,7 @@ export class ControlReplica implements ClaimUser {
     }
     for (const sidecar of this.#register.sweep()) this.#shards.gone(sidecar);
     // Sidecars that were registered by a replica that was down show up later, so check again.
-    this.#buryForgotten();
+    this.#dropForgotten();
     try {
       await this.#reconciler.reconcile();
       // Only the publisher deletes old registers, and only after it has saved the sidecars that it adopted from them.

@@ -1,6 +1,6 @@
 // The response to `GET /v1/control`: replicas, shard owners and sidecars.
 
-import type { Member } from './membership/cluster-layout.ts';
+import type { ReplicaMember } from './membership/cluster-layout.ts';
 import type { SourceState } from './registry/publisher.ts';
 import { keptShards, type ReplicaState, storeSilentMs } from './replica-state.ts';
 import type { ShardState } from './shards/owned-shard.ts';
@@ -20,7 +20,7 @@ export type ControlView = {
   readonly storeSilentMs: number | undefined;
   readonly directory: SourceState;
   readonly publisher: string | undefined;
-  readonly replicas: readonly ({ readonly name: string } & Pick<Member, 'address' | 'healthPort'>)[];
+  readonly replicas: readonly ({ readonly name: string } & Pick<ReplicaMember, 'address' | 'healthPort'>)[];
   /**
    * The owned shards, as last read from etcd. `state` is set only for this replica's shards, while its lease is valid.
    */

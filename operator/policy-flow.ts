@@ -9,7 +9,7 @@ import { Problem } from '../runtime/problem.ts';
 import { parseDocuments } from './registry/policy-document.ts';
 import { Publisher } from './registry/publisher.ts';
 import { Registry, type RegistryState } from './registry/registry.ts';
-import type { PolicySet } from './registry/registry-reader.ts';
+import type { PublishedPolicies } from './registry/registry-reader.ts';
 import type { ControlReplicaOptions } from './replica-options.ts';
 import type { ReplicaState } from './replica-state.ts';
 import type { OwnedShards } from './shards/owned-shards.ts';
@@ -52,7 +52,7 @@ export class PolicyFlow {
     loaded(await source.load(), false);
     source.watch((load) => loaded(load, true));
     lifecycle.onStop('policy source', () => source.close(), 0);
-    const stopWatching = this.#registry.follow((state) => this.#registryChanged(state));
+    const stopWatching = this.#registry.watch((state) => this.#registryChanged(state));
     lifecycle.onStop('registry', stopWatching, 0);
   }
 
@@ -76,7 +76,7 @@ export class PolicyFlow {
   }
 
   /** 3. Owners: the shards of this replica enforce the shared limits of the new revision. */
-  #applyToOwners({ documents, revision }: PolicySet): void {
+  #applyToOwners({ documents, revision }: PublishedPolicies): void {
     const toProblem = (): Problem =>
       new Problem('INVALID', `revision ${revision} has a policy that this version of flyball does not know`);
     try {
@@ -88,7 +88,7 @@ export class PolicyFlow {
   }
 
   /** 4. Sidecars: each one receives the documents, parses them, and reports the revision that it enforces. */
-  #sendToSidecars(policies: PolicySet): void {
+  #sendToSidecars(policies: PublishedPolicies): void {
     this.#receivers.sidecars.setPolicies(policies);
   }
 

@@ -76,7 +76,7 @@ export type RunningReplica = {
   readonly state: ReplicaState;
   readonly pageSource: PageSource;
   /** Frees everything that this sidecar instance holds. Call it only if the instance is certainly dead. */
-  bury(instance: string): void;
+  markDead(instance: string): void;
   /** Releases all claims and shuts down gracefully. Never rejects. */
   close(): Promise<void>;
 };
@@ -129,7 +129,7 @@ async function start(
   });
   lifecycle.onStop('health server', () => health.close(CLOSE_GRACE_MS), CLOSE_GRACE_MS);
   await replica.policyFlow.start(lifecycle, policiesRead);
-  const leaveStops = stops.follow((list) => replica.hub.setStops(list));
+  const leaveStops = stops.watch((list) => replica.hub.setStops(list));
   lifecycle.onStop('stops', leaveStops, 0);
   replica.hub.resumeAt = { healthPort: health.port, isOnCluster: settings.isOnCluster === true };
   replica.hub.sidecarSettings = settings.sidecarSettings ?? '';
@@ -149,7 +149,7 @@ async function start(
     get state() {
       return replica.state;
     },
-    bury: (instance) => replica.hub.bury(instance, 'for good'),
+    markDead: (instance) => replica.hub.markDead(instance, 'for good'),
   };
 }
 

@@ -12,7 +12,7 @@ import type { WebhookSigner } from './webhook-signer.ts';
 
 type Parts = { readonly keeper: ApprovalKeeper; readonly signer: WebhookSigner; readonly log: Log };
 
-type Reply = readonly [status: number, detail: string];
+type HttpReply = readonly [status: number, detail: string];
 
 const PATH = '/v1/approvals/answer';
 const MAX_BODY_BYTES = 4_096;
@@ -27,7 +27,7 @@ export function createAnswerServer(parts: Parts): Server {
     connectionsCheckingInterval: 1_000,
   };
   const server = createServer(limits, async (request, response) => {
-    const [status, detail] = await toReply(request, parts).catch((error: unknown): Reply => {
+    const [status, detail] = await toReply(request, parts).catch((error: unknown): HttpReply => {
       parts.log.warn('a signed answer to an approval request was not taken', { error });
       return [503, 'It could not be taken: the log of the replica says why. Send it again.'];
     });
@@ -39,7 +39,7 @@ export function createAnswerServer(parts: Parts): Server {
   return server;
 }
 
-async function toReply(request: IncomingMessage, { keeper, signer }: Parts): Promise<Reply> {
+async function toReply(request: IncomingMessage, { keeper, signer }: Parts): Promise<HttpReply> {
   if (request.method !== 'POST' || request.url !== PATH) return [404, `Send answers by POST to ${PATH}.`];
   if (!(Number(request.headers['content-length']) <= MAX_BODY_BYTES))
     return [413, `Send at most ${MAX_BODY_BYTES} bytes, with Content-Length.`];
@@ -50,11 +50,11 @@ async function toReply(request: IncomingMessage, { keeper, signer }: Parts): Pro
   const isAmount = amount === undefined || typeof amount === 'string';
   if (typeof id !== 'string' || (answer !== 'approve' && answer !== 'deny') || !isAmount)
     return [400, 'Send {"id": "...", "answer": "approve" or "deny", "by": "..."}; "amount" is a string.'];
-  const said = { id, amount, isYes: answer === 'approve', by: `${toAnswerer(by)} (webhook)` };
-  return describe(await keeper.answer(said, true));
+  const givenAnswer = { id, amount, isYes: answer === 'approve', by: `${toAnswerer(by)} (webhook)` };
+  return describe(await keeper.answer(givenAnswer, true));
 }
 
-function describe(result: AnswerOutcome): Reply {
+function describe(result: AnswerOutcome): HttpReply {
   switch (result.outcome) {
     case 'done':
       return [200, 'The answer is stored.'];

@@ -20,7 +20,7 @@ export type NotifierParts = {
   isResponsible(): boolean;
 };
 
-const LOOK_MS = 250;
+const POLL_MS = 250;
 const TIMEOUT_MS = 10_000;
 const MAX_SENDING = 8;
 
@@ -38,7 +38,7 @@ export class Notifier {
 
   constructor(parts: NotifierParts) {
     this.#parts = parts;
-    this.#timer = setInterval(() => this.#look(), LOOK_MS).unref();
+    this.#timer = setInterval(() => this.#sendDue(), POLL_MS).unref();
   }
 
   close(): void {
@@ -46,7 +46,7 @@ export class Notifier {
     this.#closed.abort();
   }
 
-  #look(): void {
+  #sendDue(): void {
     const { books, clock, isResponsible } = this.#parts;
     const due = books.open(clock.wallMs()).filter(([, { isNotified }]) => !isNotified);
     const ids = new Set(due.map(([, { id }]) => id));

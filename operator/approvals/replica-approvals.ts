@@ -48,7 +48,7 @@ export class ReplicaApprovals {
   start(settings: WebhookSettings, lifecycle: Lifecycle): Promise<number | undefined> {
     const { clock, log, metrics } = this.#parts;
     const books = this.#books;
-    lifecycle.onStop('approvals', books.follow(), 0);
+    lifecycle.onStop('approvals', books.watch(), 0);
     const sweeper = setInterval(() => {
       books
         .sweep(clock.wallMs())

@@ -8,9 +8,9 @@ import { type Book, type Step, withoutEnded } from '../../core/approval/approval
 import { toExtraAmount } from '../../core/approval/budget-question.ts';
 import { parseApprovals } from '../../core/approval/parse-approval.ts';
 import type { BookStore } from '../../wire/approvals/approval-keeper.ts';
-import { toAsked } from '../budgets/budget-register.ts';
+import { toPendingWrite } from '../budgets/budget-register.ts';
 import { parseJsonMap } from '../store/json-map.ts';
-import { type Change, type Entry, isAsRead, KEY_PREFIX, type Store } from '../store/store.ts';
+import { isAsRead, KEY_PREFIX, type Store, type StoreChange, type StoreEntry } from '../store/store.ts';
 
 export const BOOKS = `${KEY_PREFIX}v1/approvals/books/`;
 export const ANSWERS = `${KEY_PREFIX}v1/approvals/answers/`;
@@ -32,8 +32,8 @@ export class StoredBooks implements BookStore {
   }
 
   /** Keeps `recent` up to date. Returns a function that stops the watch. */
-  follow(): () => void {
-    return this.#store.follow(BOOKS, ({ entries }) => {
+  watch(): () => void {
+    return this.#store.watch(BOOKS, ({ entries }) => {
       this.#recent = new Map(
         entries.map((entry) => {
           const known = this.#recent.get(nameOf(entry));
@@ -89,7 +89,7 @@ export class StoredBooks implements BookStore {
       const before = toBook(entry);
       const { book, result, answered } = step(before);
       if (book === before) return result;
-      const change: Change =
+      const change: StoreChange =
         book.length === 0
           ? { kind: 'delete', key }
           : { kind: 'put', key, value: JSON.stringify({ requests: book }) };
@@ -106,17 +106,17 @@ export class StoredBooks implements BookStore {
  * An approved amount is queued in the same write as the answer. An answer cannot be repeated, so its effect must not
  * depend on this replica staying alive.
  */
-function toChanges(answered: Approval): Change[] {
+function toChanges(answered: Approval): StoreChange[] {
   const { answeredMs, id, state } = answered;
   const key = `${ANSWERS}${String(answeredMs).padStart(15, '0')}-${id}-${state}`;
   const extra = toExtraAmount(answered);
-  return [{ kind: 'put', key, value: JSON.stringify(answered) }, ...(extra ? [toAsked(extra)] : [])];
+  return [{ kind: 'put', key, value: JSON.stringify(answered) }, ...(extra ? [toPendingWrite(extra)] : [])];
 }
 
-function toBook(entry: Entry | undefined): Book {
+function toBook(entry: StoreEntry | undefined): Book {
   return parseApprovals(parseJsonMap(entry?.value ?? '').requests);
 }
 
-function nameOf({ key }: Entry): string {
+function nameOf({ key }: StoreEntry): string {
   return new URLSearchParams(`name=${key.slice(BOOKS.length, -END.length)}`).get('name') ?? '';
 }

@@ -1,12 +1,12 @@
 // Replaces the keys of a store with those of a backup.
 
 import { HEAD_KEY, readHead } from '../history/history-layout.ts';
-import { type Change, KEY_PREFIX, type Store } from '../store/store.ts';
+import { KEY_PREFIX, type Store, type StoreChange } from '../store/store.ts';
 import { toWriteParts } from '../store/write-parts.ts';
 import { type Backup, type BackupEntry, isTransient } from './backup.ts';
 
 /** Writes changes in one step, and resolves to its revision. */
-export type Write = (changes: readonly Change[]) => Promise<number>;
+export type Write = (changes: readonly StoreChange[]) => Promise<number>;
 
 /** These keys may be very many, and the order of their revisions does not matter. */
 const UNORDERED = ['use/', 'registry/', 'tasks/', 'task-results/'].map((name) => `${KEY_PREFIX}v1/${name}`);
@@ -31,7 +31,7 @@ export async function loadBackup(
   }
 }
 
-function toPut({ key, value }: BackupEntry): Change {
+function toPut({ key, value }: BackupEntry): StoreChange {
   return { kind: 'put', key, value };
 }
 

@@ -3,12 +3,12 @@
 import { Problem } from '../../runtime/problem.ts';
 import { digestOf } from '../../wire/digest.ts';
 import { BOOKS } from '../approvals/stored-books.ts';
-import { HEAD_KEY, readHead } from '../registry/registry-layout.ts';
 import { CLUSTER_PREFIX } from '../membership/cluster-layout.ts';
+import { HEAD_KEY, readHead } from '../registry/registry-layout.ts';
 import { parseJsonMap } from '../store/json-map.ts';
-import { type Entry, KEY_PREFIX, type Store } from '../store/store.ts';
+import { KEY_PREFIX, type Store, type StoreEntry } from '../store/store.ts';
 
-export type BackupEntry = Omit<Entry, 'createRevision'>;
+export type BackupEntry = Omit<StoreEntry, 'createRevision'>;
 
 /** All keys at one revision. */
 export type Backup = {

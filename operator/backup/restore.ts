@@ -16,7 +16,7 @@ import { toNewest } from '../registry/publication.ts';
 import { type AuditEntry, revisionAfter } from '../registry/registry-layout.ts';
 import { RegistryReader, type RegistryReading } from '../registry/registry-reader.ts';
 import { UseTable } from '../shards/use-table.ts';
-import { type Change, isAsRead, KEY_PREFIX, type Reading, type Store } from '../store/store.ts';
+import { isAsRead, KEY_PREFIX, type Reading, type Store, type StoreChange } from '../store/store.ts';
 import { toWriteParts } from '../store/write-parts.ts';
 import { type Backup, isTransient } from './backup.ts';
 import { loadBackup, type Write } from './backup-load.ts';
@@ -39,7 +39,7 @@ export type RestoreOptions = {
 export type Restored = { readonly entry: AuditEntry; readonly budgetKeys: number };
 
 const PATIENCE_MS = 15_000;
-const LOOK_MS = 250;
+const POLL_MS = 250;
 
 /**
  * Sidecars accept only epochs and revisions higher than those they have, and disconnected sidecars cannot report
@@ -82,7 +82,7 @@ export async function restore(options: RestoreOptions): Promise<Restored> {
     ...toNewest(entry, registry.head.policies),
     // Links to the page that were revoked since must not open it again.
     { kind: 'put', key: SALT_KEY, value: randomUUID() },
-    ...CLAIMS.map((claim): Change => ({ kind: 'delete', key: claimKey(claim) })),
+    ...CLAIMS.map((claim): StoreChange => ({ kind: 'delete', key: claimKey(claim) })),
   ]);
   return { entry, budgetKeys };
 }
@@ -93,7 +93,7 @@ export async function restore(options: RestoreOptions): Promise<Restored> {
  */
 async function untilStopped({ store, clock, patienceMs = PATIENCE_MS }: RestoreOptions): Promise<Reading> {
   const endMs = clock.nowMs() + patienceMs;
-  for (; ; await pause(LOOK_MS)) {
+  for (; ; await pause(POLL_MS)) {
     const reading = await store.read(CLUSTER_PREFIX);
     const { size } = readCluster(reading).members;
     if (size === 0) return reading;
@@ -138,7 +138,7 @@ async function takeClaims(store: Store, cluster: Reading, wallMs: number): Promi
   const written = await store.write(
     keys.map((key) => isAsRead(key, entries.get(key))),
     [
-      ...keys.map((key): Change => ({ kind: 'put', key, value })),
+      ...keys.map((key): StoreChange => ({ kind: 'put', key, value })),
       { kind: 'put', key: OFFSET_KEY, value: String(offset) },
     ],
   );

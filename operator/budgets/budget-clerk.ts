@@ -4,12 +4,12 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { partsOfRule } from '../../core/extra/budget-name.ts';
 import { shardOf } from '../../core/lease/protocol/shard.ts';
 import type { Log } from '../../runtime/log.ts';
-import type { ControlMetrics } from '../metrics.ts';
 import { claimKey } from '../membership/cluster-layout.ts';
+import type { ControlMetrics } from '../metrics.ts';
 import type { OwnedShard } from '../shards/owned-shard.ts';
-import type { AskedAct, BudgetRegister } from './budget-register.ts';
+import type { BudgetRegister, PendingAct } from './budget-register.ts';
 
-export type BudgetClerkOptions = {
+export type BudgetWorkerOptions = {
   readonly register: BudgetRegister;
   readonly log: Log;
   readonly metrics: Pick<ControlMetrics, 'budgetActs'>;
@@ -18,47 +18,47 @@ export type BudgetClerkOptions = {
 };
 
 /** Poll interval while changes are pending: this replica may become their owner. */
-const AGAIN_MS = 100;
+const POLL_MS = 100;
 
 /** Applies one change at a time, in order. */
-export class BudgetClerk {
-  readonly #options: BudgetClerkOptions;
-  #isAsked = false;
+export class BudgetWorker {
+  readonly #options: BudgetWorkerOptions;
+  #hasPending = false;
   #isWorking = false;
 
-  constructor(options: BudgetClerkOptions) {
+  constructor(options: BudgetWorkerOptions) {
     this.#options = options;
   }
 
   /** Starts working. Returns a function that stops it. */
   begin(): () => void {
-    const end = this.#options.register.follow((isAsked) => {
-      this.#isAsked = isAsked;
+    const end = this.#options.register.watch((hasPending) => {
+      this.#hasPending = hasPending;
       if (!this.#isWorking) void this.#work();
     });
     return () => {
       end();
-      this.#isAsked = false;
+      this.#hasPending = false;
     };
   }
 
   async #work(): Promise<void> {
     const { register, log } = this.#options;
     this.#isWorking = true;
-    while (this.#isAsked) {
+    while (this.#hasPending) {
       try {
-        for (const asked of await register.asked()) await this.#do(asked);
+        for (const pending of await register.pending()) await this.#apply(pending);
       } catch (error) {
         log.debug('changes of budgets have to wait', { error });
       }
-      await pause(AGAIN_MS, undefined, { ref: false });
+      await pause(POLL_MS, undefined, { ref: false });
     }
     this.#isWorking = false;
   }
 
-  async #do(asked: AskedAct): Promise<void> {
+  async #apply(pending: PendingAct): Promise<void> {
     const { register, ownedShard, metrics, log } = this.#options;
-    const { act } = asked;
+    const { act } = pending;
     const rule = partsOfRule(act.bucket.ruleId);
     const shard = shardOf(rule);
     const owned = ownedShard(shard);
@@ -67,7 +67,7 @@ export class BudgetClerk {
     // An earlier attempt applied the change, but could not record the result.
     const result = changed.outcome === 'repeated' ? ({ ...changed, outcome: 'done' } as const) : changed;
     const fence = { kind: 'unchanged', key: claimKey(shard), modRevision: owned.epoch } as const;
-    if (!(await register.answer(asked, result, fence)) || result.outcome !== 'done') return;
+    if (!(await register.answer(pending, result, fence)) || result.outcome !== 'done') return;
     metrics.budgetActs.at({ act: act.kind }).add(1);
     log.warn('a budget was changed', {
       command: act.kind,

@@ -14,21 +14,28 @@ import {
 } from '../../core/extra/budget-act.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import { parseJsonMap } from '../store/json-map.ts';
-import { type Change, type Condition, type Entry, isAsRead, KEY_PREFIX, type Store } from '../store/store.ts';
+import {
+  isAsRead,
+  KEY_PREFIX,
+  type Store,
+  type StoreChange,
+  type StoreEntry,
+  type WriteCondition,
+} from '../store/store.ts';
 
-const ASKED_PREFIX = `${KEY_PREFIX}v1/budgets/asked/`;
+const PENDING_PREFIX = `${KEY_PREFIX}v1/budgets/asked/`;
 export const ACTS_PREFIX = `${KEY_PREFIX}v1/budgets/acts/`;
 
 /** Shorter than the timeout of the command. */
 const WAIT_MS = 3_500;
-const LOOK_MS = 20;
+const POLL_MS = 20;
 
 /** A budget change that waits for its owner. */
-export type AskedAct = { readonly act: BudgetAct; readonly entry: Entry };
+export type PendingAct = { readonly act: BudgetAct; readonly entry: StoreEntry };
 
 /** The write that queues a change for the owner of its budget. */
-export function toAsked(act: BudgetAct): Change {
-  return { kind: 'put', key: ASKED_PREFIX + act.id, value: JSON.stringify(act) };
+export function toPendingWrite(act: BudgetAct): StoreChange {
+  return { kind: 'put', key: PENDING_PREFIX + act.id, value: JSON.stringify(act) };
 }
 
 /** Every method rejects with the Problems of the store. */
@@ -49,21 +56,21 @@ export class BudgetRegister {
     // Clamp the time. Once a budget key drops an act, all older acts count as expired: a future act would expire every
     // one.
     const act = { ...given, atMs: Math.min(given.atMs, Math.floor(this.#clock.wallMs())) };
-    const [askedKey, actKey] = [ASKED_PREFIX + act.id, ACTS_PREFIX + act.id];
+    const [pendingKey, actKey] = [PENDING_PREFIX + act.id, ACTS_PREFIX + act.id];
     const untilMs = this.#clock.nowMs() + WAIT_MS;
-    let isAsked = false;
+    let isPending = false;
     do {
-      if ((await this.#read(askedKey)) !== undefined) {
-        isAsked = true;
-        await pause(LOOK_MS);
+      if ((await this.#read(pendingKey)) !== undefined) {
+        isPending = true;
+        await pause(POLL_MS);
         continue;
       }
       const entry = await this.#read(actKey);
       const result = entry && toRecord(entry)?.result;
-      if (result !== undefined && isAsked) return result;
+      if (result !== undefined && isPending) return result;
       if (result !== undefined && isDone(result)) return { ...result, outcome: 'repeated' };
-      const conditions = [isAsRead(askedKey, undefined), isAsRead(actKey, entry)];
-      isAsked = (await this.#store.write(conditions, [toAsked(act)])).kind === 'written';
+      const conditions = [isAsRead(pendingKey, undefined), isAsRead(actKey, entry)];
+      isPending = (await this.#store.write(conditions, [toPendingWrite(act)])).kind === 'written';
     } while (this.#clock.nowMs() < untilMs);
     return { outcome: 'pending' };
   }
@@ -79,23 +86,23 @@ export class BudgetRegister {
    * Calls `changed` with whether any change is pending, at first and after each write. Returns a function that stops
    * it.
    */
-  follow(changed: (isAsked: boolean) => void): () => void {
-    return this.#store.follow(ASKED_PREFIX, ({ entries }) => changed(entries.length > 0));
+  watch(changed: (isPending: boolean) => void): () => void {
+    return this.#store.watch(PENDING_PREFIX, ({ entries }) => changed(entries.length > 0));
   }
 
   /** The pending changes, oldest first. Invalid entries are deleted, or every replica would wait for them forever. */
-  async asked(): Promise<AskedAct[]> {
-    const asked: AskedAct[] = [];
-    for (const entry of inOrder((await this.#store.read(ASKED_PREFIX)).entries)) {
+  async pending(): Promise<PendingAct[]> {
+    const pending: PendingAct[] = [];
+    for (const entry of inOrder((await this.#store.read(PENDING_PREFIX)).entries)) {
       const act = parseBudgetAct(parseJsonMap(entry.value));
-      if (act !== undefined) asked.push({ act, entry });
+      if (act !== undefined) pending.push({ act, entry });
       else await this.#store.write([isAsRead(entry.key, entry)], [{ kind: 'delete', key: entry.key }]);
     }
-    return asked;
+    return pending;
   }
 
   /** Records the result of a pending change. False if `fence` does not hold, or another replica recorded it first. */
-  async answer({ act, entry }: AskedAct, result: BudgetResult, fence: Condition): Promise<boolean> {
+  async answer({ act, entry }: PendingAct, result: BudgetResult, fence: WriteCondition): Promise<boolean> {
     const { kind } = await this.#store.write(
       [fence, isAsRead(entry.key, entry)],
       [
@@ -106,15 +113,15 @@ export class BudgetRegister {
     return kind === 'written';
   }
 
-  async #read(key: string): Promise<Entry | undefined> {
+  async #read(key: string): Promise<StoreEntry | undefined> {
     return (await this.#store.read(key)).entries.find((entry) => entry.key === key);
   }
 }
 
-function toRecord({ value }: Entry): BudgetRecord | undefined {
+function toRecord({ value }: StoreEntry): BudgetRecord | undefined {
   return parseBudgetRecord(parseJsonMap(value));
 }
 
-function inOrder(entries: readonly Entry[]): Entry[] {
+function inOrder(entries: readonly StoreEntry[]): StoreEntry[] {
   return entries.toSorted((a, b) => a.modRevision - b.modRevision);
 }

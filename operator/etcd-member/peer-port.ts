@@ -17,7 +17,7 @@ const TIMEOUT_MS = 3_000;
  * The client URLs of all members that have ever run, as this peer knows them; none if it has no data. Rejects if the
  * peer does not respond.
  */
-export async function askPeer(peer: string, tls: PeerTls): Promise<readonly string[]> {
+export async function readPeerMembers(peer: string, tls: PeerTls): Promise<readonly string[]> {
   const signal = AbortSignal.timeout(TIMEOUT_MS);
   const request = get(new URL('/members', peer), { ...tls, agent: false, signal });
   // A later error also ends the response, and is reported there.

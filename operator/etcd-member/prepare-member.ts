@@ -8,9 +8,9 @@ import type { Log } from '../../runtime/log.ts';
 import { Problem } from '../../runtime/problem.ts';
 import { type CallTerms, EtcdClient } from '../store/etcd-client.ts';
 import { type ClusterState, flagOf, type MemberFlags } from './member-flags.ts';
-import { answerAsEmpty, askPeer, type PeerTls } from './peer-port.ts';
+import { answerAsEmpty, type PeerTls, readPeerMembers } from './peer-port.ts';
 
-const AGAIN_MS = 500;
+const RETRY_MS = 500;
 const LOG_EVERY_MS = 30_000;
 const TERMS: CallTerms = { deadlineMs: 5_000, isRepeatable: false };
 
@@ -28,7 +28,7 @@ export async function prepareMember(flags: MemberFlags, log: Log): Promise<Clust
   const peers = all.map((member) => member.slice(member.indexOf('=') + 1)).filter((url) => url !== self);
   const stopAnswering = await answerAsEmpty(new URL(flagOf(flags, 'listen-peer-urls')), tls);
   try {
-    const clients = await untilDone(() => findCluster(peers, tls), log, UNHEARD);
+    const clients = await untilDone(() => findCluster(peers, tls), log, NO_RESPONSE);
     if (clients.length === 0) return 'new';
     const urls = clients
       .filter((url) => url !== flags.get('advertise-client-urls'))
@@ -41,7 +41,8 @@ export async function prepareMember(flags: MemberFlags, log: Log): Promise<Clust
   }
 }
 
-const UNHEARD = 'this member of etcd has no data, and waits until the others answer: one of them may have it';
+const NO_RESPONSE =
+  'this member of etcd has no data, and waits until the others answer: one of them may have it';
 const NO_MAJORITY =
   'this member of etcd has no data, and waits for a majority to add it: if most volumes are lost, see docs/backup.md';
 
@@ -57,11 +58,11 @@ async function hasData(folder: string): Promise<boolean> {
  * The client URLs of the running cluster; none if every peer reports that there is none. Rejects while that is unknown.
  */
 async function findCluster(peers: readonly string[], tls: PeerTls): Promise<readonly string[]> {
-  const answers = await Promise.allSettled(peers.map((peer) => askPeer(peer, tls)));
+  const answers = await Promise.allSettled(peers.map((peer) => readPeerMembers(peer, tls)));
   const urls = new Set(answers.flatMap((answer) => (answer.status === 'fulfilled' ? answer.value : [])));
-  const unheard = answers.find((answer) => answer.status === 'rejected');
-  if (urls.size === 0 && unheard !== undefined)
-    throw new Problem('UNAVAILABLE', 'a member does not answer', unheard.reason);
+  const failed = answers.find((answer) => answer.status === 'rejected');
+  if (urls.size === 0 && failed !== undefined)
+    throw new Problem('UNAVAILABLE', 'a member does not answer', failed.reason);
   return [...urls];
 }
 
@@ -80,9 +81,9 @@ async function replace(client: EtcdClient, self: string, log: Log): Promise<void
 async function untilDone<T>(
   attempt: () => Promise<T>,
   log: Log,
-  waiting: typeof UNHEARD | typeof NO_MAJORITY,
+  waiting: typeof NO_RESPONSE | typeof NO_MAJORITY,
 ): Promise<T> {
-  for (let logAtMs = 0; ; await pause(AGAIN_MS)) {
+  for (let logAtMs = 0; ; await pause(RETRY_MS)) {
     try {
       return await attempt();
     } catch (error) {

@@ -11,7 +11,7 @@
 import { DAY_MS } from '../../core/history/coarse-sums.ts';
 import { HOUR_MS } from '../../core/history/hour-sum.ts';
 import { parseJsonMap } from '../store/json-map.ts';
-import { type Entry, KEY_PREFIX, type Reading } from '../store/store.ts';
+import { KEY_PREFIX, type Reading, type StoreEntry } from '../store/store.ts';
 
 export const USAGE_PREFIX = `${KEY_PREFIX}v1/usage/`;
 export const OPEN_PREFIX = `${USAGE_PREFIX}open/`;
@@ -28,11 +28,11 @@ export function journalKey(count: number): string {
   return JOURNAL_PREFIX + String(count % JOURNAL_SLOTS).padStart(3, '0');
 }
 
-export function pieceKey({ id }: Pick<Piece, 'id'>): string {
+export function pieceKey({ id }: Pick<HistoryPiece, 'id'>): string {
   return `${USAGE_PREFIX}pieces/${id}`;
 }
 
-export type Piece = {
+export type HistoryPiece = {
   /** All ids have the same length. */
   readonly id: string;
   /** `old`: a day that was shrunk to fewer rows. */
@@ -43,7 +43,7 @@ export type Piece = {
 };
 
 export type Head = {
-  readonly pieces: readonly Piece[];
+  readonly pieces: readonly HistoryPiece[];
   /** Set during a fold. For journal entries up to this revision, the sums of these hours are already in the pieces. */
   readonly folding?: { readonly revision: number; readonly hoursMs: readonly number[] } | undefined;
   /** The revision of the last entry that was folded and deleted. */
@@ -52,7 +52,7 @@ export type Head = {
   readonly nextMs: number;
 };
 
-export function entryOf({ entries }: Reading, key: string): Entry | undefined {
+export function entryOf({ entries }: Reading, key: string): StoreEntry | undefined {
   return entries.find((entry) => entry.key === key);
 }
 
@@ -64,7 +64,7 @@ export function readHead(reading: Reading): Head {
 }
 
 /** The start of each hour for which the piece has sums. */
-export function hoursOf({ fromMs, hours }: Piece): number[] {
+export function hoursOf({ fromMs, hours }: HistoryPiece): number[] {
   const all = Array.from({ length: DAY_MS / HOUR_MS }, (_, hour) => hour);
   return all.filter((hour) => (hours >> hour) & 1).map((hour) => fromMs + hour * HOUR_MS);
 }

@@ -5,15 +5,15 @@ import { randomBytes } from 'node:crypto';
 import { coarsenInSteps, DAY_MS } from '../../core/history/coarse-sums.ts';
 import { HOUR_MS, type HourSum } from '../../core/history/hour-sum.ts';
 import { inSteps } from '../../runtime/in-steps.ts';
-import { type Change, type Entry, isAsRead, type Reading, type Store } from '../store/store.ts';
+import { isAsRead, type Reading, type Store, type StoreChange, type StoreEntry } from '../store/store.ts';
 import {
   ENDS_PREFIX,
   entryOf,
   HEAD_KEY,
   type Head,
+  type HistoryPiece,
   MARKS_KEY,
   OPEN_PREFIX,
-  type Piece,
   pieceKey,
   readHead,
   TAIL_KEY,
@@ -25,7 +25,7 @@ import { type SumTable, toSums, toTable } from './sum-table.ts';
 
 /** The size limits of each kind of piece. Age is counted in days that have sums, so a wrong clock deletes nothing. */
 export type PieceRooms = Readonly<
-  Record<Piece['kind'], { readonly rows: number; readonly bytes: number }>
+  Record<HistoryPiece['kind'], { readonly rows: number; readonly bytes: number }>
 > & {
   /** The newest `fullDays` days keep the size of a `day`. Days beyond `keptDays` are deleted. */
   readonly fullDays: number;
@@ -60,7 +60,7 @@ export async function foldJournal(store: Store, wallMs: number, rooms = ROOMS): 
   if ((await fold.takeJournal(open)) && (await fold.joinDays())) await fold.shrinkDays();
 }
 
-type Made = { readonly piece: Piece; readonly value: string };
+type PackedPiece = { readonly piece: HistoryPiece; readonly value: string };
 
 /** One fold. Each step resolves to false if another replica wrote first. */
 class Fold {
@@ -68,7 +68,7 @@ class Fold {
   readonly #wallMs: number;
   readonly #rooms: PieceRooms;
   #head: Head;
-  #asRead: Pick<Entry, 'modRevision'> | undefined;
+  #asRead: Pick<StoreEntry, 'modRevision'> | undefined;
   #bytes = 0;
 
   constructor(store: Store, open: Reading, wallMs: number, rooms: PieceRooms) {
@@ -90,7 +90,7 @@ class Fold {
     }
     return this.#write({ folding: undefined, folded: revision }, [
       { kind: 'put', key: MARKS_KEY, value: await pack([...toKeptMarks(marks, this.#wallMs)]) },
-      ...entries.map(({ key }): Change => ({ kind: 'delete', key })),
+      ...entries.map(({ key }): StoreChange => ({ kind: 'delete', key })),
     ]);
   }
 
@@ -116,11 +116,11 @@ class Fold {
 
   /** Merges the pieces one at a time, so that at most two are in memory. */
   async #make(
-    kind: Piece['kind'],
+    kind: HistoryPiece['kind'],
     fromMs: number,
-    old: readonly Piece[],
+    old: readonly HistoryPiece[],
     more: HourSum[] = [],
-  ): Promise<Made> {
+  ): Promise<PackedPiece> {
     const { rows, bytes } = this.#rooms[kind];
     let sums = await fitted(more, rows, kind);
     for (const piece of old)
@@ -134,14 +134,18 @@ class Fold {
     return { piece: { id: randomBytes(6).toString('hex'), kind, fromMs, hours }, value };
   }
 
-  #replace(old: readonly Piece[], made: Made | undefined, changed: Partial<Head> = {}): Promise<boolean> {
+  #replace(
+    old: readonly HistoryPiece[],
+    made: PackedPiece | undefined,
+    changed: Partial<Head> = {},
+  ): Promise<boolean> {
     const pieces = this.#head.pieces.filter((piece) => !old.includes(piece)).concat(made?.piece ?? []);
-    const changes = old.map((piece): Change => ({ kind: 'delete', key: pieceKey(piece) }));
+    const changes = old.map((piece): StoreChange => ({ kind: 'delete', key: pieceKey(piece) }));
     if (made !== undefined) changes.push({ kind: 'put', key: pieceKey(made.piece), value: made.value });
     return this.#write({ ...changed, pieces }, changes);
   }
 
-  async #write(changed: Partial<Head>, changes: readonly Change[]): Promise<boolean> {
+  async #write(changed: Partial<Head>, changes: readonly StoreChange[]): Promise<boolean> {
     for (const change of changes) if (change.kind === 'put') this.#bytes += change.value.length;
     const pauseMs = Math.min(MAX_PAUSE_MS, Math.max(FOLD_MS, this.#bytes / BYTES_PER_MS));
     const head = { ...this.#head, ...changed, nextMs: Math.floor(this.#wallMs + pauseMs) };
@@ -159,12 +163,12 @@ class Fold {
 }
 
 /** Empty if the piece is gone. Then the head has changed too, unless the piece was deleted by hand. */
-async function readPiece(store: Store, piece: Piece): Promise<HourSum[]> {
+async function readPiece(store: Store, piece: HistoryPiece): Promise<HourSum[]> {
   const table = await unpack<SumTable>((await store.read(pieceKey(piece))).entries[0]?.value);
   return table === undefined ? [] : toSums(table);
 }
 
 /** Coarsens the sums in steps, so that the replica keeps serving its limits. */
-function fitted(sums: readonly HourSum[], rows: number, kind: Piece['kind']): Promise<HourSum[]> {
+function fitted(sums: readonly HourSum[], rows: number, kind: HistoryPiece['kind']): Promise<HourSum[]> {
   return inSteps(coarsenInSteps(sums, { rows, joinsHours: kind !== 'hour' }));
 }

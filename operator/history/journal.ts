@@ -2,7 +2,7 @@
 // dropped on reading.
 
 import type { HourSum } from '../../core/history/hour-sum.ts';
-import { type Entry, isAsRead, type Reading, type Store } from '../store/store.ts';
+import { isAsRead, type Reading, type Store, type StoreEntry } from '../store/store.ts';
 import { entryOf, JOURNAL_PREFIX, journalKey, MARKS_KEY, readHead, TAIL_KEY } from './history-layout.ts';
 import { pack, unpack } from './packed.ts';
 import { type Marks, mark } from './report-marks.ts';
@@ -98,7 +98,7 @@ export class JournalReader {
     return { entries, marks };
   }
 
-  async #readMarks(entry: Entry | undefined): Promise<Marks> {
+  async #readMarks(entry: StoreEntry | undefined): Promise<Marks> {
     const text = entry?.value;
     if (text === this.#marks.text) return this.#marks.marks;
     const marks: Marks = new Map(await unpack<Marks>(text));

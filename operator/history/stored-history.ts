@@ -7,7 +7,14 @@ import { AMOUNTS, DIMENSIONS, type HourSum, NO_AMOUNTS } from '../../core/histor
 import type { HistoryQuery, HistoryReader, HistoryRow, Span } from '../../core/history/usage-history.ts';
 import { Problem } from '../../runtime/problem.ts';
 import type { Reading, Store } from '../store/store.ts';
-import { ENDS_PREFIX, hoursOf, OPEN_PREFIX, type Piece, pieceKey, readHead } from './history-layout.ts';
+import {
+  ENDS_PREFIX,
+  type HistoryPiece,
+  hoursOf,
+  OPEN_PREFIX,
+  pieceKey,
+  readHead,
+} from './history-layout.ts';
 import { JournalReader, type OpenEntry } from './journal.ts';
 import { unpack } from './packed.ts';
 import { type SumTable, toSums } from './sum-table.ts';
@@ -29,12 +36,12 @@ const TRIES = 5;
 type Snapshot = {
   /** Changes with head or tail. */
   readonly version: string;
-  readonly pieces: readonly (Piece & { readonly hoursMs: readonly number[] })[];
+  readonly pieces: readonly (HistoryPiece & { readonly hoursMs: readonly number[] })[];
   readonly entries: readonly (OpenEntry & { readonly hoursMs: readonly number[] })[];
 };
 
 /** A cached result: the sums of the pieces whose ids are in `of`. */
-type Answer = { readonly of: string; readonly groups: Groups };
+type CachedResult = { readonly of: string; readonly groups: Groups };
 
 export class StoredHistory implements HistoryReader {
   readonly #store: Store;
@@ -43,8 +50,8 @@ export class StoredHistory implements HistoryReader {
   /** Unpacked pieces by id. */
   readonly #tables = new Map<string, SumTable>();
   /** Cached results by query, least recently used first. `top` and the page repeat the same queries. */
-  readonly #answers = new Map<string, Answer>();
-  #wasAsked = false;
+  readonly #results = new Map<string, CachedResult>();
+  #wasQueried = false;
   /** Queries run one at a time, so ten take the memory of one and unpack nothing twice. */
   #last: Promise<unknown> = Promise.resolve();
 
@@ -81,17 +88,17 @@ export class StoredHistory implements HistoryReader {
 
   /** Evicts the caches, unless there was a query since the last call. */
   rest(): void {
-    if (!this.#wasAsked) {
+    if (!this.#wasQueried) {
       this.#tables.clear();
-      this.#answers.clear();
+      this.#results.clear();
       this.#snapshot = undefined;
       this.#journal = new JournalReader();
     }
-    this.#wasAsked = false;
+    this.#wasQueried = false;
   }
 
   #inTurn<Result>(work: (snapshot: Snapshot) => Promise<Result>): Promise<Result> {
-    this.#wasAsked = true;
+    this.#wasQueried = true;
     // Read at once, so that all queued queries time out together if the store is unavailable.
     const result = Promise.all([this.#store.read(ENDS_PREFIX), this.#last]).then(async ([ends]) =>
       work(versionOf(ends) === this.#snapshot?.version ? this.#snapshot : await this.#read()),
@@ -118,7 +125,7 @@ export class StoredHistory implements HistoryReader {
   async #sum(snapshot: Snapshot, query: HistoryQuery): Promise<{ rows: HistoryRow[]; missing: string[] }> {
     const pieces = snapshot.pieces.filter((each) => touches(each, query));
     const [question, of] = [JSON.stringify(query), pieces.map(({ id }) => id).join()];
-    const known = this.#answers.get(question);
+    const known = this.#results.get(question);
     const groups: Groups = known?.of === of ? known.groups : new Map();
     const missing: string[] = [];
     for (const piece of known?.of === of ? [] : pieces) {
@@ -134,17 +141,17 @@ export class StoredHistory implements HistoryReader {
     return { rows: [...all.values()], missing };
   }
 
-  #keep(question: string, answer: Answer): void {
-    this.#answers.delete(question);
-    this.#answers.set(question, answer);
+  #keep(question: string, answer: CachedResult): void {
+    this.#results.delete(question);
+    this.#results.set(question, answer);
     let rows = 0;
-    for (const [asked, { groups }] of [...this.#answers].reverse()) {
+    for (const [asked, { groups }] of [...this.#results].reverse()) {
       rows += ROWS_OF_QUESTION + groups.size;
-      if (rows > ANSWER_ROWS) this.#answers.delete(asked);
+      if (rows > ANSWER_ROWS) this.#results.delete(asked);
     }
   }
 
-  async #load(piece: Piece, { pieces }: Snapshot): Promise<SumTable | undefined> {
+  async #load(piece: HistoryPiece, { pieces }: Snapshot): Promise<SumTable | undefined> {
     const table = await unpack<SumTable>((await this.#store.read(pieceKey(piece))).entries[0]?.value);
     if (table === undefined) return undefined;
     const tables = new Map(this.#tables).set(piece.id, table);

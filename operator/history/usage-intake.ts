@@ -16,16 +16,16 @@ const MAX_WAITING = 5 * MAX_OF_NAMESPACE;
 /** A journal entry is full at this many rows. It then fits one write, however long the names are. */
 const ENTRY_ROWS = MAX_REPORT_ROWS;
 
-type Waiting = TakenReport & { readonly weight: number; stored(): void };
+type QueuedReport = TakenReport & { readonly weight: number; stored(): void };
 
 /** The queued reports of one namespace, by sender and number, in order of arrival. */
-type Line = { readonly reports: Map<string, Waiting>; weight: number };
+type ReportQueue = { readonly reports: Map<string, QueuedReport>; weight: number };
 
 export class UsageIntake {
   readonly #store: Store;
   readonly #clock: Pick<Clock, 'wallMs'>;
   /** Queues by namespace, in round-robin order. */
-  readonly #lines = new Map<string, Line>();
+  readonly #queues = new Map<string, ReportQueue>();
   #weight = 0;
 
   constructor(store: Store, clock: Pick<Clock, 'wallMs'>) {
@@ -34,7 +34,7 @@ export class UsageIntake {
   }
 
   get isEmpty(): boolean {
-    return this.#lines.size === 0;
+    return this.#queues.size === 0;
   }
 
   /**
@@ -47,19 +47,19 @@ export class UsageIntake {
   ): void {
     const { namespace } = sidecar;
     const [sender, { seq }] = [senderOf(sidecar), report];
-    const line = this.#lines.get(namespace) ?? { reports: new Map<string, Waiting>(), weight: 0 };
-    const known = line.reports.get(`${sender} ${seq}`);
+    const queue = this.#queues.get(namespace) ?? { reports: new Map<string, QueuedReport>(), weight: 0 };
+    const known = queue.reports.get(`${sender} ${seq}`);
     if (known !== undefined) {
       known.stored = stored;
       return;
     }
     const sums = withinReach(report.sums, this.#clock.wallMs()).map((sum) => ({ ...sum, namespace }));
     const weight = Math.max(1, weightOf(sums));
-    if (line.weight + weight > MAX_OF_NAMESPACE || this.#weight + weight > MAX_WAITING) return;
-    line.reports.set(`${sender} ${seq}`, { sender, seq, sums, weight, stored });
-    line.weight += weight;
+    if (queue.weight + weight > MAX_OF_NAMESPACE || this.#weight + weight > MAX_WAITING) return;
+    queue.reports.set(`${sender} ${seq}`, { sender, seq, sums, weight, stored });
+    queue.weight += weight;
     this.#weight += weight;
-    this.#lines.set(namespace, line);
+    this.#queues.set(namespace, queue);
   }
 
   /** Writes one journal entry, one call at a time. Settles as `addToJournal`; unwritten reports stay queued. */
@@ -73,9 +73,9 @@ export class UsageIntake {
   }
 
   /** Takes one report from each namespace in turn. */
-  #nextBatch(): (readonly [namespace: string, report: Waiting])[] {
-    const batch: (readonly [string, Waiting])[] = [];
-    const turns = [...this.#lines].map(([namespace, { reports }]) => [namespace, reports.values()] as const);
+  #nextBatch(): (readonly [namespace: string, report: QueuedReport])[] {
+    const batch: (readonly [string, QueuedReport])[] = [];
+    const turns = [...this.#queues].map(([namespace, { reports }]) => [namespace, reports.values()] as const);
     let weight = 0;
     for (const turn of turns) {
       const { value } = turn[1].next();
@@ -88,14 +88,14 @@ export class UsageIntake {
     return batch;
   }
 
-  #finish(namespace: string, { sender, seq, weight, stored }: Waiting): void {
-    const line = this.#lines.get(namespace);
-    if (line === undefined) return;
-    line.reports.delete(`${sender} ${seq}`);
-    line.weight -= weight;
+  #finish(namespace: string, { sender, seq, weight, stored }: QueuedReport): void {
+    const queue = this.#queues.get(namespace);
+    if (queue === undefined) return;
+    queue.reports.delete(`${sender} ${seq}`);
+    queue.weight -= weight;
     this.#weight -= weight;
-    this.#lines.delete(namespace);
-    if (line.reports.size > 0) this.#lines.set(namespace, line);
+    this.#queues.delete(namespace);
+    if (queue.reports.size > 0) this.#queues.set(namespace, queue);
     stored();
   }
 }

@@ -19,7 +19,7 @@ export const SIDECAR_ORIGIN = `http://127.0.0.1:${CALL_PORT}`;
 const RUN = { name: 'FLYBALL_RUN', valueFrom: { fieldRef: { fieldPath: 'metadata.name' } } } as const;
 
 /** The agent name and the sidecar addresses that a container's base URLs use. */
-export type Lead = {
+export type SidecarTarget = {
   readonly agent: string;
   readonly addresses: ChosenAddresses;
 };
@@ -33,7 +33,7 @@ export type Environment = {
 export function governedVariables(
   container: Container,
   providers: readonly ProviderAddress[],
-  { agent, addresses }: Lead,
+  { agent, addresses }: SidecarTarget,
 ): Environment {
   const base = agentUrl(SIDECAR_ORIGIN, agent, hasOwnRun(container.env) ? undefined : `$(${RUN.name})`);
   const variables = new Map(Object.entries(baseUrls(providers, base, addresses)));

@@ -80,11 +80,11 @@ export const INJECTION_SETTINGS = {
   },
 } as const satisfies SettingsTable;
 
-type Given = SettingsOf<typeof INJECTION_SETTINGS>;
+type ParsedSettings = SettingsOf<typeof INJECTION_SETTINGS>;
 
 /** Settings with which sidecars can be injected. */
-export type InjectionSettings = Given & {
-  readonly [Name in 'image' | 'control']: NonNullable<Given[Name]>;
+export type InjectionSettings = ParsedSettings & {
+  readonly [Name in 'image' | 'control']: NonNullable<ParsedSettings[Name]>;
 } & {
   /** The providers whose base URLs are pointed at the sidecar. */
   readonly providers: readonly ProviderAddress[];
@@ -92,7 +92,7 @@ export type InjectionSettings = Given & {
 
 /** Throws a Problem (INVALID) when something is missing, or sidecars could not use it. */
 export function toInjectionSettings(
-  settings: Given,
+  settings: ParsedSettings,
   providers: readonly ProviderAddress[],
 ): InjectionSettings {
   const { image, control } = settings;

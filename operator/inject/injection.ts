@@ -4,10 +4,15 @@ import { type Labels, NAMESPACE_NAME_LABEL } from '../../core/policy/value/selec
 import { addressOf, disguiseProblem, type ProviderAddress } from '../../wire/base-urls.ts';
 import { KEY_PLACEHOLDER } from '../../wire/key-placeholder.ts';
 import { agentNameOf } from './agent-name.ts';
-import { governedVariables, type Lead, SIDECAR_ORIGIN, setVariables } from './container-environment.ts';
+import {
+  governedVariables,
+  SIDECAR_ORIGIN,
+  type SidecarTarget,
+  setVariables,
+} from './container-environment.ts';
 import type { InjectionSettings } from './injection-settings.ts';
 import { type JsonPatchOperation, pointer } from './json-patch.ts';
-import { type Route, type RoutedContainer, takeKeys } from './key-custody.ts';
+import { type ProviderRoute, type RoutedContainer, takeKeys } from './key-custody.ts';
 import { type NamespaceBounds, NO_BOUNDS } from './namespace-bounds.ts';
 import { type OwnVariables, ownBaseUrls, ownProxy } from './own-variables.ts';
 import type { Container, EnvVariable, Pod } from './pod.ts';
@@ -16,7 +21,7 @@ import { takeCas } from './private-cas.ts';
 import { joinAdditions } from './sidecar-additions.ts';
 import { SIDECAR, sidecarContainer, sidecarVolumes, webhookVariables } from './sidecar-container.ts';
 import { fitSidecar } from './sidecar-resources.ts';
-import { ToldContainers } from './told-containers.ts';
+import { ContainerVariables } from './told-containers.ts';
 
 /** The pod annotation that lists which calls bypass the sidecar, and why. The status of policies reports it. */
 export const UNGOVERNED = 'flyball.dev/ungoverned';
@@ -46,24 +51,25 @@ export type Injection =
 
 /** Decides about one pod. The patch keeps all of the pod's fields, and a pod that has a sidecar is skipped. */
 export function injectSidecar(pod: Pod, place: InjectionPlace, settings: InjectionSettings): Injection {
-  const said = readPodKeys(pod);
-  if (said.kind === 'invalid') return { kind: 'refused', problem: said.problem };
-  const wish = readWish(said.values, place);
-  if (wish.kind === 'invalid') return { kind: 'refused', problem: wish.problem };
-  if (!wish.value) return { kind: 'skipped', reason: 'no label or annotation asks for it', warnings: [] };
+  const podKeys = readPodKeys(pod);
+  if (podKeys.kind === 'invalid') return { kind: 'refused', problem: podKeys.problem };
+  const requested = isRequested(podKeys.values, place);
+  if (requested.kind === 'invalid') return { kind: 'refused', problem: requested.problem };
+  if (!requested.value)
+    return { kind: 'skipped', reason: 'no label or annotation asks for it', warnings: [] };
   return (
     findObstacle(pod, place) ??
-    findDisguise(pod, said.values.upstreams, settings.providers) ??
-    findUnknownProvider(said.values.providerKeys, settings.providers) ??
-    inject(pod, place, settings, said)
+    findDisguise(pod, podKeys.values.upstreams, settings.providers) ??
+    findUnknownProvider(podKeys.values.providerKeys, settings.providers) ??
+    inject(pod, place, settings, podKeys)
   );
 }
 
-type Said = Extract<ReadPodKeys, { kind: 'valid' }>;
+type ValidPodKeys = Extract<ReadPodKeys, { kind: 'valid' }>;
 
 /** Whether a sidecar is requested. The pod's label or annotation decides; without one, the label of its namespace. */
-function readWish(
-  { injectLabel, inject }: Said['values'],
+function isRequested(
+  { injectLabel, inject }: ValidPodKeys['values'],
   { namespace, namespaceLabels }: InjectionPlace,
 ):
   | { readonly kind: 'valid'; readonly value: boolean }
@@ -120,14 +126,24 @@ function findUnknownProvider(
   return { kind: 'refused', problem };
 }
 
-function inject(pod: Pod, place: InjectionPlace, settings: InjectionSettings, said: Said): Injection {
+function inject(
+  pod: Pod,
+  place: InjectionPlace,
+  settings: InjectionSettings,
+  podKeys: ValidPodKeys,
+): Injection {
   const { spec, metadata } = pod;
-  const agent = said.values.agent ?? agentNameOf(pod);
-  const told = new ToldContainers();
-  const { led, additions } = leadContainers(pod, settings.providers, { ...said.values, agent }, told);
+  const agent = podKeys.values.agent ?? agentNameOf(pod);
+  const originals = new ContainerVariables();
+  const { led, additions } = patchContainers(
+    pod,
+    settings.providers,
+    { ...podKeys.values, agent },
+    originals,
+  );
   const { [NAMESPACE_NAME_LABEL]: _, ...otherLabels } = place.namespaceLabels;
   const upstreams = metadata?.annotations?.[POD_KEYS.upstreams.key];
-  const { cpuLimit = settings.cpuLimit } = said.values;
+  const { cpuLimit = settings.cpuLimit } = podKeys.values;
   const resources = fitSidecar(spec, { ...settings, cpuLimit }, place.bounds ?? NO_BOUNDS);
   if (resources.kind === 'no-room')
     return { kind: 'refused', problem: `${resources.problem}: ${resources.fix}` };
@@ -138,10 +154,10 @@ function inject(pod: Pod, place: InjectionPlace, settings: InjectionSettings, sa
     ...labelVariable('FLYBALL_LABELS', metadata?.labels ?? {}),
     ...labelVariable('FLYBALL_NAMESPACE_LABELS', otherLabels),
     ...(upstreams === undefined ? [] : [{ name: 'FLYBALL_UPSTREAMS', value: upstreams }]),
-    ...webhookVariables(said.values.taskWebhooks),
+    ...webhookVariables(podKeys.values.taskWebhooks),
     ...settingVariables(pod),
     ...additions.env,
-    ...told.variables,
+    ...originals.variables,
   ]);
   const volumeMounts = [...sidecar.volumeMounts, ...additions.mounts];
   const ungoverned = led.flatMap((each) => each.ungoverned);
@@ -161,38 +177,38 @@ function inject(pod: Pod, place: InjectionPlace, settings: InjectionSettings, sa
       ]),
     ],
     warnings: [
-      ...said.warnings,
+      ...podKeys.warnings,
       ...ungoverned,
       ...led.flatMap(({ warnings }) => warnings),
       ...additions.warnings,
-      ...(spec.shareProcessNamespace === true || spec.hostPID === true ? [SEEN] : []),
+      ...(spec.shareProcessNamespace === true || spec.hostPID === true ? [SHARED_PROCESSES] : []),
     ],
   };
 }
 
 /** The patch of each container, and the keys and CAs that the sidecar takes over from the containers. */
-function leadContainers(
+function patchContainers(
   { spec }: Pod,
   providers: readonly ProviderAddress[],
-  said: Said['values'] & { readonly agent: string },
-  told: ToldContainers,
+  podKeys: ValidPodKeys['values'] & { readonly agent: string },
+  originals: ContainerVariables,
 ) {
   const route = ({ path, container }: ContainerPlace) => ({
     ...{ path, container },
-    ...leadTo(container, providers, said.upstreams, told),
+    ...routeProviders(container, providers, podKeys.upstreams, originals),
   });
   const inits = placesOf('initContainers', spec.initContainers ?? []).map(route);
   const containers = [...placesOf('containers', spec.containers).map(route), ...inits];
   const volumes = spec.volumes ?? [];
-  const keys = takeKeys({ entries: said.providerKeys ?? new Map(), providers, containers, volumes });
+  const keys = takeKeys({ entries: podKeys.providerKeys ?? new Map(), providers, containers, volumes });
   const cas = takeCas(
     containers.map(({ container }) => container),
     volumes,
-    said.upstreamCa,
+    podKeys.upstreamCa,
   );
   const led = containers.map((routed) => {
     const { path, container, addresses, warnings } = routed;
-    const governed = governedVariables(container, providers, { agent: said.agent, addresses });
+    const governed = governedVariables(container, providers, { agent: podKeys.agent, addresses });
     const placeholders = keys.placeholdersOf(routed).map((name) => [name, KEY_PLACEHOLDER] as const);
     return {
       patch: setVariables(path, container, new Map([...governed.variables, ...placeholders])),
@@ -203,7 +219,7 @@ function leadContainers(
   return { led, additions: joinAdditions(keys, cas) };
 }
 
-const SEEN =
+const SHARED_PROCESSES =
   'containers that see the processes of the sidecar can read its token and stop it; leave shareProcessNamespace and hostPID out';
 
 /** Sets annotations of the pod. */
@@ -225,12 +241,13 @@ function placesOf(list: string, containers: readonly Container[]): ContainerPlac
 }
 
 /** Chooses for each provider the sidecar address that forwards to the container's original base URL. */
-function leadTo(
+function routeProviders(
   container: Container,
   known: readonly ProviderAddress[],
   upstreams: ReadonlyMap<string, URL> | undefined,
-  told: ToldContainers,
-): Pick<Lead, 'addresses'> & Pick<RoutedContainer, 'routes'> & { readonly warnings: readonly string[] } {
+  originals: ContainerVariables,
+): Pick<SidecarTarget, 'addresses'> &
+  Pick<RoutedContainer, 'routes'> & { readonly warnings: readonly string[] } {
   const proxy = ownProxy(container);
   if (proxy.kind === 'unknown')
     return {
@@ -239,17 +256,17 @@ function leadTo(
       warnings: [`${notGoverned(container)} ${proxy.problem}; take it whole from a Secret`],
     };
   const providers = known.map((provider) => {
-    const isSaid = upstreams?.has(provider.name) === true;
-    const own: OwnVariables = isSaid
+    const isAnnotated = upstreams?.has(provider.name) === true;
+    const own: OwnVariables = isAnnotated
       ? { kind: 'known', variables: [] }
       : ownBaseUrls(container, provider, SIDECAR_ORIGIN);
     return { provider: provider.name, own };
   });
   const variables = providers.flatMap(({ own }) => (own.kind === 'known' ? own.variables : []));
   const all = [...variables, ...proxy.variables];
-  const number = all.length === 0 ? 0 : told.numberOf(all);
+  const number = all.length === 0 ? 0 : originals.numberOf(all);
   const addresses: Record<string, string> = {};
-  const routes: Record<string, Route> = {};
+  const routes: Record<string, ProviderRoute> = {};
   const warnings: string[] = [];
   for (const { provider, own } of providers) {
     const usual = { address: provider, baseUrl: '' };

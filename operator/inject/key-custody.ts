@@ -9,7 +9,7 @@ import { freeName } from './sidecar-container.ts';
 const FOLDER = '/var/run/flyball-keys';
 
 /** Where the calls of a container to a provider go. */
-export type Route = {
+export type ProviderRoute = {
   /** The address at the sidecar, such as `openai.1`. */
   readonly address: string;
   /** Identifies the container's original base URL: equal values certainly mean the same URL. '' if it had none. */
@@ -19,7 +19,7 @@ export type Route = {
 /** A container, with a route for each provider that it reaches through the sidecar. */
 export type RoutedContainer = {
   readonly container: Container;
-  readonly routes: Readonly<Record<string, Route>>;
+  readonly routes: Readonly<Record<string, ProviderRoute>>;
 };
 
 export type KeyCustody = SidecarAdditions & {
@@ -35,11 +35,11 @@ type Key = {
   /**
    * Undefined if no container calls the provider through the sidecar, or if it is unclear which address the key is for.
    */
-  readonly route: Route | undefined;
+  readonly route: ProviderRoute | undefined;
 };
 
 /** The entries that the annotation names, and the pod that they apply to. */
-export type KeyWish = {
+export type KeyRequest = {
   readonly entries: ReadonlyMap<string, EntryReference>;
   readonly providers: readonly ProviderAddress[];
   /** Containers before init containers. */
@@ -48,7 +48,7 @@ export type KeyWish = {
 };
 
 /** The Secrets are optional: the pod starts without them, and the sidecar gets the keys once they exist. */
-export function takeKeys({ entries, providers, containers, volumes }: KeyWish): KeyCustody {
+export function takeKeys({ entries, providers, containers, volumes }: KeyRequest): KeyCustody {
   const keys = providers.flatMap((provider): Key[] => {
     const { name: secret, entry = provider.keyVariable } = entries.get(provider.name) ?? {};
     if (secret === undefined) return [];
@@ -82,7 +82,7 @@ function pathOf({ secret, entry }: Key): string {
 }
 
 /** Never guesses: a gateway's key must not reach the provider, nor a provider's key the gateway. */
-function routeOf(key: Omit<Key, 'route'>, containers: readonly RoutedContainer[]): Route | undefined {
+function routeOf(key: Omit<Key, 'route'>, containers: readonly RoutedContainer[]): ProviderRoute | undefined {
   const { name } = key.provider;
   const routed = containers.filter(({ routes }) => routes[name] !== undefined);
   const referring = routed.find(({ container }) => variablesOf(key, container).length > 0);

@@ -6,16 +6,16 @@ import type { PodSpec, Resources } from './pod.ts';
 import { COMPUTE_RESOURCES, type ComputeResource, readAmount } from './quantity.ts';
 
 /** The request and limit of one resource, in millicores or bytes; undefined if not stated. */
-export type Amounts = { readonly request: number | undefined; readonly limit: number | undefined };
+export type ResourceAmounts = { readonly request: number | undefined; readonly limit: number | undefined };
 
 /** One resource of a pod. */
 export type PodAmounts = {
   /** The amounts of each container, init containers included. */
-  readonly containers: readonly Amounts[];
+  readonly containers: readonly ResourceAmounts[];
   /** The most that its containers have at one time. */
   readonly sum: { readonly request: number; readonly limit: number };
   /** The amounts in `spec.resources`. */
-  readonly podLevel: Amounts;
+  readonly podLevel: ResourceAmounts;
   /** What LimitRanges and quotas count: `podLevel`, else `sum`. */
   readonly total: { readonly request: number; readonly limit: number };
 };
@@ -42,14 +42,14 @@ export function qosClassOf(
   bounds: NamespaceBounds,
 ): 'Guaranteed' | 'Burstable' | 'BestEffort' {
   const all = COMPUTE_RESOURCES.map((resource) => amountsOf(spec, resource, bounds));
-  const isStated = ({ request = 0, limit = 0 }: Amounts): boolean => request + limit > 0;
+  const isStated = ({ request = 0, limit = 0 }: ResourceAmounts): boolean => request + limit > 0;
   const podLevel = all.map((each) => each.podLevel);
   const deciding = podLevel.some(isStated) ? podLevel : all.flatMap(({ containers }) => containers);
   if (!deciding.some(isStated)) return 'BestEffort';
   return deciding.every((each) => isStated(each) && each.request === each.limit) ? 'Guaranteed' : 'Burstable';
 }
 
-function read(resources: Resources | null | undefined, resource: ComputeResource): Amounts {
+function read(resources: Resources | null | undefined, resource: ComputeResource): ResourceAmounts {
   return {
     request: readAmount(resource, resources?.requests?.[resource]),
     limit: readAmount(resource, resources?.limits?.[resource]),
@@ -57,7 +57,11 @@ function read(resources: Resources | null | undefined, resource: ComputeResource
 }
 
 /** If a pod has any pod-level limit, its request defaults to that of its containers, or else to its limit. */
-function podLevelOf(spec: PodSpec, resource: ComputeResource, containers: readonly Amounts[]): Amounts {
+function podLevelOf(
+  spec: PodSpec,
+  resource: ComputeResource,
+  containers: readonly ResourceAmounts[],
+): ResourceAmounts {
   const { request, limit } = read(spec.resources, resource);
   if (request !== undefined || Object.keys(spec.resources?.limits ?? {}).length === 0)
     return { request, limit };
@@ -66,7 +70,11 @@ function podLevelOf(spec: PodSpec, resource: ComputeResource, containers: readon
 }
 
 /** The peak over the pod's life. An ordinary init container runs only beside the native sidecars that precede it. */
-function peakOf({ initContainers }: PodSpec, containers: readonly Amounts[], side: keyof Amounts): number {
+function peakOf(
+  { initContainers }: PodSpec,
+  containers: readonly ResourceAmounts[],
+  side: keyof ResourceAmounts,
+): number {
   let running = 0;
   let peak = 0;
   for (const [position, amounts] of containers.entries()) {

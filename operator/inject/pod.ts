@@ -10,13 +10,13 @@ export type Pod = {
     readonly generateName?: string;
     readonly labels?: Labels | null;
     readonly annotations?: Labels | null;
-    readonly ownerReferences?: readonly Owner[] | null;
+    readonly ownerReferences?: readonly PodOwner[] | null;
   } | null;
   readonly spec: PodSpec;
 };
 
 /** An entry of `metadata.ownerReferences`. */
-export type Owner = { readonly kind: string; readonly name: string; readonly controller?: boolean };
+export type PodOwner = { readonly kind: string; readonly name: string; readonly controller?: boolean };
 
 export type PodSpec = {
   readonly hostNetwork?: boolean;

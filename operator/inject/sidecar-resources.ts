@@ -12,7 +12,7 @@ import {
   scopesOf,
 } from './namespace-bounds.ts';
 import type { PodSpec, Resources } from './pod.ts';
-import { type Amounts, amountsOf, type PodAmounts, qosClassOf } from './pod-resources.ts';
+import { amountsOf, type PodAmounts, qosClassOf, type ResourceAmounts } from './pod-resources.ts';
 import { type ComputeResource, MIB, readAmount, writeAmount } from './quantity.ts';
 
 export type WantedResources = Pick<InjectionSettings, 'cpu' | 'cpuLimit' | 'memory' | 'memoryLimit'>;
@@ -82,8 +82,8 @@ type Situation = {
   readonly isGuaranteed: boolean;
 };
 
-type Own = Amounts & { readonly request: number };
-type Fitted = { readonly kind: 'fitted'; readonly sidecar: Own; readonly podLevel: Amounts };
+type Own = ResourceAmounts & { readonly request: number };
+type Fitted = { readonly kind: 'fitted'; readonly sidecar: Own; readonly podLevel: ResourceAmounts };
 
 function wantedMemory({ memory, memoryLimit }: WantedResources): Own {
   return { request: readAmount('memory', memory) ?? 0, limit: readAmount('memory', memoryLimit) };
@@ -143,7 +143,7 @@ function fitResource(wanted: Own, situation: Situation): Fitted | NoRoom {
 }
 
 /** Adjusts a request that is valid for one container so that the whole pod is valid too. */
-function fitRequest({ request, limit }: Own, podLevel: Amounts, situation: Situation): number {
+function fitRequest({ request, limit }: Own, podLevel: ResourceAmounts, situation: Situation): number {
   const { sum } = situation.pod;
   const whole = rangeOf(situation, 'Pod');
   if (podLevel.request !== undefined) return Math.max(0, Math.min(request, podLevel.request - sum.request));
@@ -165,7 +165,7 @@ function fitLimit({ limit }: Own, situation: Situation): number | undefined {
 /**
  * Raises the pod-level resources by those of the sidecar, as far as allowed. Beyond that, agent and sidecar share them.
  */
-function growPod({ request, limit }: Own, situation: Situation): Amounts {
+function growPod({ request, limit }: Own, situation: Situation): ResourceAmounts {
   const { podLevel, sum } = situation.pod;
   const whole = rangeOf(situation, 'Pod');
   const grow = (own: number, more: number, max: number): number => Math.max(own, Math.min(own + more, max));
@@ -194,8 +194,8 @@ function noRoom(resource: ComputeResource, { amount, range, position }: RangeAmo
 }
 
 /** Keeps the other fields of `given`. */
-function write(cpu: Amounts, memory: Amounts, given: Resources = {}): Resources {
-  const quantities = (side: keyof Amounts, others: Resources['limits']) => ({
+function write(cpu: ResourceAmounts, memory: ResourceAmounts, given: Resources = {}): Resources {
+  const quantities = (side: keyof ResourceAmounts, others: Resources['limits']) => ({
     ...others,
     ...(cpu[side] !== undefined && { cpu: writeAmount('cpu', cpu[side]) }),
     ...(memory[side] !== undefined && { memory: writeAmount('memory', memory[side]) }),

@@ -5,19 +5,19 @@ import type { OwnVariable } from './own-variables.ts';
 import type { EnvVariable } from './pod.ts';
 
 /** The original variables of containers. Containers with equal variables share a number. */
-export class ToldContainers {
-  readonly #told: (readonly OwnVariable[])[] = [];
+export class ContainerVariables {
+  readonly #containers: (readonly OwnVariable[])[] = [];
 
   /** The number of a container with these variables, from 1. */
   numberOf(variables: readonly OwnVariable[]): number {
-    const known = this.#told.findIndex((each) => JSON.stringify(each) === JSON.stringify(variables));
-    return known < 0 ? this.#told.push(variables) : known + 1;
+    const known = this.#containers.findIndex((each) => JSON.stringify(each) === JSON.stringify(variables));
+    return known < 0 ? this.#containers.push(variables) : known + 1;
   }
 
   /** The same variables, renamed for the sidecar's environment. */
   get variables(): EnvVariable[] {
-    if (this.#told.length === 0) return [];
-    const told = this.#told.flatMap((variables, index) =>
+    if (this.#containers.length === 0) return [];
+    const renamed = this.#containers.flatMap((variables, index) =>
       variables.flatMap(([name, definitions]) =>
         definitions.map((definition, source) => ({
           name: toldVariable(index + 1, name, source + 1),
@@ -25,6 +25,6 @@ export class ToldContainers {
         })),
       ),
     );
-    return [{ name: 'FLYBALL_CONTAINERS', value: String(this.#told.length) }, ...told];
+    return [{ name: 'FLYBALL_CONTAINERS', value: String(this.#containers.length) }, ...renamed];
   }
 }

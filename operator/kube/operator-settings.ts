@@ -5,8 +5,8 @@ import type { SettingsOf, SettingsTable } from '../../runtime/settings.ts';
 import { NOTICE_SETTINGS, type NoticeSettings } from '../../wire/notices/notice-settings.ts';
 import { WEBHOOK_SETTINGS, type WebhookSettings } from '../approvals/webhook-settings.ts';
 import { CONTROL_SETTINGS } from '../control-settings.ts';
-import { CLUSTER_PAGE_SETTINGS, type ClusterPageSettings } from './page/page-settings.ts';
 import type { ReplicaSettings } from '../start-replica.ts';
+import { CLUSTER_PAGE_SETTINGS, type ClusterPageSettings } from './page/page-settings.ts';
 
 const { name, listen, advertise, health } = CONTROL_SETTINGS;
 

@@ -45,7 +45,7 @@ const CLOSE_GRACE_MS = 5_000;
 const LEAVE_GRACE_MS = 20_000;
 
 /** The interval between two searches for dead pods. */
-const DEAD_LOOK_MS = 2_500;
+const DEAD_SEARCH_MS = 2_500;
 
 /** The dependencies that all parts share. */
 type Foundation = Pick<WebhookParts, 'client' | 'clock' | 'log' | 'lifecycle'>;
@@ -110,7 +110,7 @@ async function start(parts: OperatorParts, client: ApiClient, lifecycle: Lifecyc
   );
   lifecycle.onStop('replica', () => replica.close(), LEAVE_GRACE_MS);
   observePolicies(metrics, policies);
-  buryDeadPods(replica, watch, foundation);
+  freeDeadPods(replica, watch, foundation);
   startStatus({ client, clock, log, events, policies, watch, store, state: () => replica.state }, lifecycle);
   return replica.address;
 }
@@ -128,26 +128,28 @@ function toPage(
 
 function observePolicies(metrics: OperatorMetrics, policies: ClusterPolicies): void {
   metrics.policies.observe((set) => {
-    const told = policies.resources.map(({ status }) => conditionOf(status, 'Enforced').status ?? 'Unknown');
+    const statuses = policies.resources.map(
+      ({ status }) => conditionOf(status, 'Enforced').status ?? 'Unknown',
+    );
     for (const enforced of OPERATOR_METRICS.policies.labels.enforced)
-      set({ enforced }, told.filter((each) => each === enforced).length);
+      set({ enforced }, statuses.filter((each) => each === enforced).length);
   });
   observeUnreadyPolicies(metrics, policies);
 }
 
 /** Frees what a pod held as soon as the pod is known to have stopped, however it ended. */
-function buryDeadPods(
+function freeDeadPods(
   replica: RunningReplica,
   watch: ClusterWatch,
   { client, log, lifecycle }: Foundation,
 ): void {
-  const look = async (): Promise<void> => {
+  const search = async (): Promise<void> => {
     const { sidecars, missing } = replica.state;
     if (!watch.isSynced) return;
     for (const instance of await findDead(client, [...sidecars, ...missing], watch.pods))
-      replica.bury(instance);
+      replica.markDead(instance);
   };
-  const stop = repeat(DEAD_LOOK_MS, look, (error) =>
+  const stop = repeat(DEAD_SEARCH_MS, search, (error) =>
     log.warn('pods that are gone cannot be found', { error }),
   );
   lifecycle.onStop('search for dead pods', stop, 0);

@@ -2,7 +2,7 @@
 // So a wrong or incomplete member list moves shards needlessly, but never gives a shard two owners.
 
 import { preferredOwner } from '../../core/lease/protocol/shard.ts';
-import { CLAIMS, type Claim } from './cluster-layout.ts';
+import { CLAIMS, type ReplicaClaim } from './cluster-layout.ts';
 
 /** A shard moves only to a replica that has been a member this long. A crash-looping one would take its shards down. */
 export const SETTLED_MS = 5_000;
@@ -14,12 +14,12 @@ export type ClaimView = {
   /** The members, each with the monotonic time when it was first seen. `self` counts even if it is not listed. */
   readonly members: ReadonlyMap<string, number>;
   /** Claims that any replica holds, this one included. */
-  readonly held: ReadonlySet<Claim>;
+  readonly held: ReadonlySet<ReplicaClaim>;
   /** Claims that this replica holds. */
-  readonly own: ReadonlySet<Claim>;
+  readonly own: ReadonlySet<ReplicaClaim>;
 };
 
-export type ClaimPlan = { readonly take: readonly Claim[]; readonly give: readonly Claim[] };
+export type ClaimPlan = { readonly take: readonly ReplicaClaim[]; readonly give: readonly ReplicaClaim[] };
 
 /**
  * Gives each shard to its preferred owner among the members. The publisher keeps its claim until it leaves: a change
@@ -33,6 +33,6 @@ export function planClaims({ self, members, held, own }: ClaimView, nowMs: numbe
   return { take, give };
 }
 
-function isFor(name: string, claim: Claim, members: readonly string[]): boolean {
+function isFor(name: string, claim: ReplicaClaim, members: readonly string[]): boolean {
   return claim === 'publisher' || preferredOwner(claim, members) === name;
 }

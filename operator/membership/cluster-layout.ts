@@ -7,7 +7,7 @@
 
 import { SHARDS } from '../../core/lease/protocol/shard.ts';
 import { parseJsonMap } from '../store/json-map.ts';
-import { type Entry, KEY_PREFIX, type Reading } from '../store/store.ts';
+import { KEY_PREFIX, type Reading, type StoreEntry } from '../store/store.ts';
 
 const ROOT = `${KEY_PREFIX}v1/cluster/`;
 const MEMBERS = `${ROOT}members/`;
@@ -17,13 +17,16 @@ export const CLUSTER_PREFIX = ROOT;
 export const OFFSET_KEY = `${ROOT}offset`;
 
 /** What only one replica holds at a time: a shard, or the right to publish. */
-export type Claim = number | 'publisher';
+export type ReplicaClaim = number | 'publisher';
 
 /** Every claim there is. */
-export const CLAIMS: readonly Claim[] = [...Array.from({ length: SHARDS }, (_, shard) => shard), 'publisher'];
+export const CLAIMS: readonly ReplicaClaim[] = [
+  ...Array.from({ length: SHARDS }, (_, shard) => shard),
+  'publisher',
+];
 
 /** The entry that a replica writes about itself. */
-export type Member = {
+export type ReplicaMember = {
   /** Where sidecars reach it, HOST:PORT. */
   readonly address: string;
   /** The port on which local programs can read its views. */
@@ -39,7 +42,7 @@ export type Member = {
 };
 
 /** The replica that holds a claim. */
-export type Holder = {
+export type ClaimHolder = {
   readonly replica: string;
   /** The etcd lease of the claim. It identifies one run of the replica. */
   readonly lease: string;
@@ -51,8 +54,8 @@ export type Holder = {
 export type Cluster = {
   /** Ascending. */
   readonly revision: number;
-  readonly members: ReadonlyMap<string, Member>;
-  readonly holders: ReadonlyMap<Claim, Holder>;
+  readonly members: ReadonlyMap<string, ReplicaMember>;
+  readonly holders: ReadonlyMap<ReplicaClaim, ClaimHolder>;
   /** Added to `revision` and to every epoch that sidecars receive. Default: 0. */
   readonly offset?: number;
 };
@@ -61,16 +64,18 @@ export function memberKey(name: string): string {
   return MEMBERS + name;
 }
 
-export function claimKey(claim: Claim): string {
+export function claimKey(claim: ReplicaClaim): string {
   return claim === 'publisher' ? ROOT + claim : SHARD_KEYS + String(claim).padStart(2, '0');
 }
 
-const CLAIM_OF_KEY: ReadonlyMap<string, Claim> = new Map(CLAIMS.map((claim) => [claimKey(claim), claim]));
+const CLAIM_OF_KEY: ReadonlyMap<string, ReplicaClaim> = new Map(
+  CLAIMS.map((claim) => [claimKey(claim), claim]),
+);
 
 /** Parses the membership keys. An unreadable member is skipped; an unreadable claim counts as held. */
 export function readCluster({ revision, entries }: Reading): Cluster {
-  const members = new Map<string, Member>();
-  const holders = new Map<Claim, Holder>();
+  const members = new Map<string, ReplicaMember>();
+  const holders = new Map<ReplicaClaim, ClaimHolder>();
   for (const entry of entries) {
     const claim = CLAIM_OF_KEY.get(entry.key);
     if (claim !== undefined) holders.set(claim, readHolder(entry));
@@ -86,7 +91,7 @@ export function isSpreading({ members }: Cluster): boolean {
   return members.size > 0 && [...members.values()].every(({ spreads }) => spreads);
 }
 
-function readMember({ key, value, modRevision }: Entry): Member | undefined {
+function readMember({ key, value, modRevision }: StoreEntry): ReplicaMember | undefined {
   const { address, healthPort, policies, lease, spreads } = parseJsonMap(value);
   if (!key.startsWith(MEMBERS) || typeof address !== 'string') return undefined;
   return {
@@ -99,7 +104,7 @@ function readMember({ key, value, modRevision }: Entry): Member | undefined {
   };
 }
 
-function readHolder({ value, modRevision }: Entry): Holder {
+function readHolder({ value, modRevision }: StoreEntry): ClaimHolder {
   const { replica, lease } = parseJsonMap(value);
   return { replica: textOf(replica), lease: textOf(lease), epoch: modRevision };
 }

@@ -4,16 +4,16 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import type { Clock } from '../../runtime/clock.ts';
 import type { Log } from '../../runtime/log.ts';
-import type { Condition, Store, StoreLease } from '../store/store.ts';
+import type { Store, StoreLease, WriteCondition } from '../store/store.ts';
 import { planClaims } from './claim-plan.ts';
 import {
   CLUSTER_PREFIX,
-  type Claim,
   type Cluster,
   claimKey,
   isSpreading,
-  type Member,
   memberKey,
+  type ReplicaClaim,
+  type ReplicaMember,
   readCluster,
 } from './cluster-layout.ts';
 
@@ -21,16 +21,16 @@ import {
 const LEASE_MS = 5_000;
 
 /** The reconcile interval when nothing changes. */
-const LOOK_MS = 1_000;
+const RECONCILE_MS = 1_000;
 
 /** Receives the claims that this replica wins and loses. */
 export interface ClaimUser {
   /** This replica holds the claim until `release` resolves or `lost` is called. `spreads`: see `isSpreading`. */
-  won(claim: Claim, epoch: number, spreads: boolean): void;
+  won(claim: ReplicaClaim, epoch: number, spreads: boolean): void;
   /** Stops using the claim gracefully. Never rejects; a second call does nothing. */
-  release(claim: Claim): Promise<void>;
+  release(claim: ReplicaClaim): Promise<void>;
   /** The claim is lost, and another replica may hold it already. */
-  lost(claim: Claim): void;
+  lost(claim: ReplicaClaim): void;
   /** Replicas or owners have changed. */
   clusterChanged(cluster: Cluster): void;
 }
@@ -50,32 +50,32 @@ export type MembershipOptions = {
 /** The membership of one replica. The constructor starts joining. */
 export class Membership {
   readonly #options: MembershipOptions;
-  readonly #stopFollowing: () => void;
-  readonly #looker: NodeJS.Timeout;
+  readonly #stopWatching: () => void;
+  readonly #timer: NodeJS.Timeout;
   #lease: StoreLease | undefined;
   #cluster: Cluster | undefined;
   /** When each replica was first seen. */
   #known = new Map<string, number>();
   /** Claims of this replica with their epochs. */
-  readonly #own = new Map<Claim, number>();
+  readonly #own = new Map<ReplicaClaim, number>();
   /** Shards that were won while some replica did not support shares. */
-  readonly #unspread = new Set<Claim>();
+  readonly #unspread = new Set<ReplicaClaim>();
   /** Epochs of released claims. A stale read may still show them. */
-  readonly #given = new Set<number>();
+  readonly #released = new Set<number>();
   #policies = '';
   /** The running tasks, at most one of each name. */
-  readonly #tasks = new Map<Claim | 'lease' | 'member', Promise<void>>();
+  readonly #tasks = new Map<ReplicaClaim | 'lease' | 'member', Promise<void>>();
   #isLeaving = false;
 
   constructor(options: MembershipOptions) {
     this.#options = options;
-    this.#stopFollowing = options.store.follow(CLUSTER_PREFIX, (reading) => {
+    this.#stopWatching = options.store.watch(CLUSTER_PREFIX, (reading) => {
       this.#cluster = readCluster(reading);
-      this.#look();
+      this.#reconcile();
       options.user.clusterChanged(this.#cluster);
     });
-    this.#looker = setInterval(() => this.#look(), LOOK_MS);
-    this.#look();
+    this.#timer = setInterval(() => this.#reconcile(), RECONCILE_MS);
+    this.#reconcile();
   }
 
   /** The monotonic time until which no other replica can hold these claims. Check it before each use of a claim. */
@@ -91,10 +91,10 @@ export class Membership {
   /** Announces the digest of this replica's policy source to the others. */
   setPolicies(digest: string): void {
     this.#policies = digest;
-    this.#look();
+    this.#reconcile();
   }
 
-  get #entry(): Member | undefined {
+  get #entry(): ReplicaMember | undefined {
     const entry = this.#cluster?.members.get(this.#options.name);
     return entry !== undefined && entry.lease === this.#lease?.id ? entry : undefined;
   }
@@ -105,17 +105,17 @@ export class Membership {
   async leave(): Promise<void> {
     const { store, name, user } = this.#options;
     this.#isLeaving = true;
-    clearInterval(this.#looker);
+    clearInterval(this.#timer);
     await Promise.all(this.#tasks.values());
     // Unlist first, so that the others can compute the next owner of each shard.
     if (this.isListed) await store.write([], [{ kind: 'delete', key: memberKey(name) }]);
     await Promise.all([...this.#own.keys()].map((claim) => user.release(claim)));
-    this.#stopFollowing();
+    this.#stopWatching();
     await this.#lease?.revoke();
   }
 
   /** Compares the actual state with the desired one, and starts the missing writes. */
-  #look(): void {
+  #reconcile(): void {
     if (this.#isLeaving) return;
     const [lease, cluster] = [this.#lease, this.#cluster];
     if (lease === undefined) {
@@ -154,7 +154,7 @@ export class Membership {
   }
 
   /** Runs one task of each name at a time. The next reconcile retries a failed task. */
-  #start(name: Claim | 'lease' | 'member', run: () => Promise<void>): void {
+  #start(name: ReplicaClaim | 'lease' | 'member', run: () => Promise<void>): void {
     if (this.#tasks.has(name)) return;
     const task = run()
       .catch((error: unknown) => this.#options.log.debug('etcd did not do as asked', { error }))
@@ -166,19 +166,19 @@ export class Membership {
     let isLost = false;
     const lease = await this.#options.store.lease(LEASE_MS, () => {
       isLost = true;
-      if (this.#lease === lease) this.#forgotten();
+      if (this.#lease === lease) this.#leaseLost();
     });
     if (isLost) return;
     this.#lease = lease;
-    this.#given.clear();
-    this.#look();
+    this.#released.clear();
+    this.#reconcile();
   }
 
   /**
    * Writes the member entry. That fails while the name is taken: by a killed run until its lease expires, or by another
    * replica.
    */
-  async #list(lease: StoreLease, entry: Member | undefined): Promise<void> {
+  async #list(lease: StoreLease, entry: ReplicaMember | undefined): Promise<void> {
     const { store, name, address, healthPort } = this.#options;
     const key = memberKey(name);
     const value = JSON.stringify({
@@ -188,12 +188,12 @@ export class Membership {
       lease: lease.id,
       spreads: true,
     });
-    const isOurs: Condition =
+    const isOurs: WriteCondition =
       entry === undefined ? { kind: 'absent', key } : { kind: 'unchanged', key, modRevision: entry.revision };
     await store.write([isOurs], [{ kind: 'put', key, value, lease }]);
   }
 
-  async #take(claim: Claim, lease: StoreLease): Promise<void> {
+  async #take(claim: ReplicaClaim, lease: StoreLease): Promise<void> {
     const key = claimKey(claim);
     const value = JSON.stringify({ replica: this.#options.name, lease: lease.id });
     const written = await this.#options.store.write(
@@ -203,12 +203,12 @@ export class Membership {
     if (written.kind === 'written' && this.#lease === lease) this.#win(claim, written.revision);
   }
 
-  async #give(claim: Claim): Promise<void> {
+  async #give(claim: ReplicaClaim): Promise<void> {
     const epoch = this.#own.get(claim);
     if (epoch === undefined) return;
     await this.#options.user.release(claim);
     const key = claimKey(claim);
-    const isTold = (): Promise<boolean> =>
+    const tryDelete = (): Promise<boolean> =>
       this.#options.store
         .write([{ kind: 'unchanged', key, modRevision: epoch }], [{ kind: 'delete', key }])
         .then(
@@ -216,33 +216,33 @@ export class Membership {
           () => false,
         );
     // The claim is unused now, so it must be deleted even if the plan changes meanwhile.
-    while (!(await isTold())) {
+    while (!(await tryDelete())) {
       if (this.#own.get(claim) !== epoch || this.#isLeaving) return;
-      await pause(LOOK_MS, undefined, { ref: false });
+      await pause(RECONCILE_MS, undefined, { ref: false });
     }
-    this.#given.add(epoch);
+    this.#released.add(epoch);
     this.#own.delete(claim);
     this.#unspread.delete(claim);
   }
 
-  #win(claim: Claim, epoch: number): void {
-    if (this.#own.has(claim) || this.#given.has(epoch)) return;
+  #win(claim: ReplicaClaim, epoch: number): void {
+    if (this.#own.has(claim) || this.#released.has(epoch)) return;
     const spreads = this.#cluster !== undefined && isSpreading(this.#cluster);
     this.#own.set(claim, epoch);
     if (!spreads && claim !== 'publisher') this.#unspread.add(claim);
     this.#options.user.won(claim, epoch, spreads);
   }
 
-  #lose(claim: Claim): void {
+  #lose(claim: ReplicaClaim): void {
     this.#own.delete(claim);
     this.#unspread.delete(claim);
     this.#options.user.lost(claim);
   }
 
-  #forgotten(): void {
+  #leaseLost(): void {
     this.#options.log.warn('etcd forgot this replica, which begins anew', { count: this.#own.size });
     this.#lease = undefined;
     for (const claim of this.#own.keys()) this.#lose(claim);
-    this.#look();
+    this.#reconcile();
   }
 }

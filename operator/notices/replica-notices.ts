@@ -42,7 +42,7 @@ export class ReplicaNotices {
     const { store, clock, log, metrics } = this.#parts;
     const limits = this.#shards;
     let stops: readonly StopAct[] = [];
-    const end = new StopRegister(store, clock).follow((list) => {
+    const end = new StopRegister(store, clock).watch((list) => {
       // A list that cannot be read lifts no stop.
       if (list.revision > 0) stops = list.stops;
     });

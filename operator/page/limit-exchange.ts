@@ -8,14 +8,14 @@ import type { KeyView, MostUsed } from '../../core/view/limit-view.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import type { Log } from '../../runtime/log.ts';
 import { pack, unpack } from '../history/packed.ts';
-import { type Entry, isAsRead, KEY_PREFIX, type Store } from '../store/store.ts';
+import { isAsRead, KEY_PREFIX, type Store, type StoreEntry } from '../store/store.ts';
 
 const ASK_KEY = `${KEY_PREFIX}v1/page/ask`;
 const LIMITS_PREFIX = `${KEY_PREFIX}v1/page/limits/`;
 
 /** The longest wait for responses. For a late replica its previous response is used; earlier versions never respond. */
 const WAIT_MS = 1_000;
-const LOOK_MS = 50;
+const POLL_MS = 50;
 
 /** A replica spends at most a tenth of its time on its own limits, which may have hundreds of thousands of keys. */
 const REST_PER_WORK = 9;
@@ -44,7 +44,7 @@ export class LimitExchange {
   /** Starts responding to the other replicas. Returns a function that stops it. */
   begin(): () => void {
     const { name, store, log } = this.#parts;
-    return store.follow(ASK_KEY, ({ entries: [ask] }) => {
+    return store.watch(ASK_KEY, ({ entries: [ask] }) => {
       if (ask === undefined || ask.value === name) return;
       this.#answer().catch((error: unknown) =>
         log.debug('another replica was not told of limits', { error }),
@@ -56,10 +56,10 @@ export class LimitExchange {
   async read(): Promise<MostUsed> {
     const { name, members } = this.#parts;
     const others = members().filter((member) => member !== name);
-    const answers = others.length === 0 ? [] : await this.#ask(others);
+    const answers = others.length === 0 ? [] : await this.#request(others);
     const newestLast = answers.toSorted((a, b) => a.modRevision - b.modRevision);
-    const told = await Promise.all(newestLast.map(({ value }) => unpack<MostUsed>(value)));
-    return join([...told.filter((each) => each !== undefined), this.#readOwn()]);
+    const received = await Promise.all(newestLast.map(({ value }) => unpack<MostUsed>(value)));
+    return join([...received.filter((each) => each !== undefined), this.#readOwn()]);
   }
 
   #readOwn(): MostUsed {
@@ -75,13 +75,13 @@ export class LimitExchange {
     await store.write([], [{ kind: 'put', key: LIMITS_PREFIX + name, value: await pack(this.#readOwn()) }]);
   }
 
-  async #ask(others: readonly string[]): Promise<Entry[]> {
+  async #request(others: readonly string[]): Promise<StoreEntry[]> {
     const { name, store, clock } = this.#parts;
     const asked = await store.write([], [{ kind: 'put', key: ASK_KEY, value: name }]);
     const revision = asked.kind === 'written' ? asked.revision : 0;
     const untilMs = clock.nowMs() + WAIT_MS;
     for (;;) {
-      await pause(LOOK_MS);
+      await pause(POLL_MS);
       const { entries } = await store.read(LIMITS_PREFIX);
       const fresh = entries.filter(({ modRevision }) => modRevision > revision).map(replicaOf);
       const late = others.filter((other) => !fresh.includes(other));
@@ -95,7 +95,7 @@ export class LimitExchange {
   }
 }
 
-function replicaOf({ key }: Entry): string {
+function replicaOf({ key }: StoreEntry): string {
   return key.slice(LIMITS_PREFIX.length);
 }
 

@@ -24,7 +24,7 @@ export type ShownReplica = ReplicaBudgets & {
   readonly approvals: Pick<ReplicaApprovals, 'keeper'>;
 };
 
-export type PageParts = {
+export type PageSourceParts = {
   readonly store: Store;
   readonly clock: Clock;
   readonly log: Log;
@@ -39,7 +39,7 @@ export type PageParts = {
 const LIMITS_MS = 2_000;
 
 /** Creates the source. It does no work between requests. */
-export function createPageSource(replica: ShownReplica, parts: PageParts): PageSource {
+export function createPageSource(replica: ShownReplica, parts: PageSourceParts): PageSource {
   const { store, clock, log, history, board } = parts;
   const stops = new StopRegister(store, clock);
   const { keeper } = replica.approvals;

@@ -42,7 +42,7 @@ export function verifyAuditLog(lines: readonly string[]): AuditVerdict {
     const entry = readEntry(line);
     return entry === undefined ? [] : [{ entry, digest: digestOf([line]) }];
   });
-  const inForce = new Map<string, string>();
+  const active = new Map<string, string>();
   let previous = '';
   for (const [i, { entry, digest }] of links.entries()) {
     const problem =
@@ -51,13 +51,13 @@ export function verifyAuditLog(lines: readonly string[]): AuditVerdict {
       lostDocument(entry, documents);
     if (problem !== undefined) return { kind: 'broken', problem };
     for (const { policy, to } of entry.changes) {
-      if (to === undefined) inForce.delete(policy);
-      else inForce.set(policy, to);
+      if (to === undefined) active.delete(policy);
+      else active.set(policy, to);
     }
     previous = digest;
   }
   const head = lines.map(readHead).find((found) => found !== undefined);
-  const problem = wrongHead(head, links.at(-1), inForce);
+  const problem = wrongHead(head, links.at(-1), active);
   return problem === undefined
     ? { kind: 'unbroken', entries: links.length, newest: previous }
     : { kind: 'broken', problem };
@@ -90,7 +90,7 @@ function lostDocument({ revision, changes }: AuditEntry, documents: ReadonlySet<
 function wrongHead(
   head: RegistryHead | undefined,
   newest: Link | undefined,
-  inForce: ReadonlyMap<string, string>,
+  active: ReadonlyMap<string, string>,
 ): string | undefined {
   if (head === undefined) return 'the head is missing, or is none any more: it names the newest entry';
   const revision = newest?.entry.revision ?? 0;
@@ -99,10 +99,10 @@ function wrongHead(
     return `the head names entry ${head.revision}, and entry ${revision} is newer`;
   if (head.entry !== newest?.digest) return `entry ${revision} was changed: the head knows another one`;
   const policies = Object.entries(head.policies);
-  const isInForce =
-    policies.length === inForce.size && policies.every(([policy, digest]) => inForce.get(policy) === digest);
+  const hasSamePolicies =
+    policies.length === active.size && policies.every(([policy, digest]) => active.get(policy) === digest);
   const isSame = head.lineage === newest.entry.lineage && revisionAfter(head) === revisionAfter(newest.entry);
-  return isInForce && isSame
+  return hasSamePolicies && isSame
     ? undefined
     : `the head was changed: it has something else in force than entry ${revision} says`;
 }

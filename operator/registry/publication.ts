@@ -3,7 +3,7 @@
 import { Problem } from '../../runtime/problem.ts';
 import { digestOf } from '../../wire/digest.ts';
 import { MAX_POLICIES_BYTES, sizeOf } from '../../wire/policies-message.ts';
-import type { Change } from '../store/store.ts';
+import type { StoreChange } from '../store/store.ts';
 import { toWriteParts } from '../store/write-parts.ts';
 import type { PolicyDocument } from './policy-document.ts';
 import {
@@ -17,7 +17,7 @@ import {
 } from './registry-layout.ts';
 
 /** Who publishes, and when. `authors` has the author of each policy, if known. */
-export type Publisher = Pick<AuditEntry, 'at' | 'by' | 'lineage'> & {
+export type PublicationOrigin = Pick<AuditEntry, 'at' | 'by' | 'lineage'> & {
   readonly authors: ReadonlyMap<string, string>;
 };
 
@@ -26,14 +26,14 @@ export type Publication = {
   /**
    * The writes in order; none if nothing changes. Only the last one, with audit entry and head, activates the policies.
    */
-  readonly writes: readonly (readonly Change[])[];
+  readonly writes: readonly (readonly StoreChange[])[];
 };
 
 /** Plans the revision after `head`. Throws a Problem (TOO_LARGE) if the documents are too many or too large. */
 export function planPublication(
   head: RegistryHead | undefined,
   documents: readonly PolicyDocument[],
-  { authors, ...publisher }: Publisher,
+  { authors, ...origin }: PublicationOrigin,
 ): Publication {
   // A sidecar that cannot receive them would lose its connection, and with it all shared limits.
   const bytes = documents.reduce((sum, { text }) => sum + sizeOf(text), 0);
@@ -52,7 +52,7 @@ export function planPublication(
     return { revision: head.revision, writes: [] };
   const entry: AuditEntry = {
     revision: revisionAfter(head),
-    ...publisher,
+    ...origin,
     changes,
     digest: digestOf(documents.map(({ text }) => text)),
     previous: head?.entry ?? '',
@@ -91,7 +91,7 @@ function changesBetween(
   return changes;
 }
 
-type Put = Extract<Change, { kind: 'put' }>;
+type Put = Extract<StoreChange, { kind: 'put' }>;
 
 function put(key: string, value: string): Put {
   return { kind: 'put', key, value };

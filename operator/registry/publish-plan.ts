@@ -8,7 +8,7 @@ export type PublishView = {
   /** The policies in this replica's source. */
   readonly own: string;
   /** The active policies; undefined before the first publication. */
-  readonly inForce: string | undefined;
+  readonly active: string | undefined;
   /** True if the source changed after that publication, while this replica was running. */
   readonly isEdited: boolean;
   /** The policies in the sources of the other running replicas. */
@@ -21,9 +21,9 @@ export type PublishView = {
 export type PublishPlan = 'in-force' | 'publish' | 'differs';
 
 /** Decides what the publisher does. */
-export function planPublishing({ own, inForce, isEdited, others, isVouched }: PublishView): PublishPlan {
-  if (own === inForce) return 'in-force';
-  if (inForce === undefined || isEdited) return 'publish';
+export function planPublishing({ own, active, isEdited, others, isVouched }: PublishView): PublishPlan {
+  if (own === active) return 'in-force';
+  if (active === undefined || isEdited) return 'publish';
   // The source changed while this replica was down. The other sources may have had the same change by now.
   const isAgreed = others.length > 0 && others.every((other) => other === own);
   return isAgreed || !isVouched ? 'publish' : 'differs';

@@ -29,15 +29,15 @@ type SourcePolicies = { readonly documents: readonly PolicyDocument[]; readonly 
 type Loaded = Extract<PolicyLoad, { kind: 'loaded' }>;
 
 /** Changes made while this replica was down are published only after this delay, in which other replicas can join. */
-const LOOK_AROUND_MS = 5_000;
+const SETTLE_MS = 5_000;
 
-const LOOK_MS = 1_000;
+const RECONCILE_MS = 1_000;
 
 /** Reconciles source and registry whenever one of its inputs changes, and every second. */
 export class Publisher {
   readonly #options: PublisherOptions;
   readonly #sinceMs: number;
-  readonly #looker: NodeJS.Timeout;
+  readonly #timer: NodeJS.Timeout;
   #loaded: Loaded | undefined;
   #source: SourcePolicies | undefined;
   #registry: RegistryState = { kind: 'empty' };
@@ -52,14 +52,14 @@ export class Publisher {
   #published = '';
   #isFailing = false;
   #differsSinceMs: number | undefined;
-  #isTold = false;
+  #isDifferenceLogged = false;
   #state: SourceState = 'unknown';
 
   constructor(options: PublisherOptions) {
     this.#options = options;
     this.#sinceMs = options.clock.nowMs();
     // The timer must not keep the process alive if the replica fails to start.
-    this.#looker = setInterval(() => this.#look(), LOOK_MS).unref();
+    this.#timer = setInterval(() => this.#reconcile(), RECONCILE_MS).unref();
   }
 
   get state(): SourceState {
@@ -83,33 +83,33 @@ export class Publisher {
     this.#loaded = load.kind === 'loaded' ? load : undefined;
     // Most updates from a cluster change only a status.
     if (!isDeepStrictEqual(textsOf(this.#loaded), textsOf(before))) this.#source = this.#readSource();
-    this.#look();
+    this.#reconcile();
   }
 
   setRegistry(state: RegistryState): void {
-    const inForce = inForceOf(state);
-    if (inForce !== inForceOf(this.#registry)) {
+    const active = activeDigestOf(state);
+    if (active !== activeDigestOf(this.#registry)) {
       // If another replica has published, an earlier edit of this source is outdated.
-      if (this.#isRegistryKnown && inForce !== this.#published) this.#isEdited = false;
+      if (this.#isRegistryKnown && active !== this.#published) this.#isEdited = false;
       this.#isVouched = false;
     }
     this.#registry = state;
     this.#isRegistryKnown = true;
     // Only the kept policies depend on the registry.
     if ((this.#loaded?.kept ?? []).length > 0) this.#source = this.#readSource();
-    this.#look();
+    this.#reconcile();
   }
 
   setCluster({ members }: Cluster): void {
     const others = [...members].filter(([name]) => name !== this.#options.replica);
     this.#others = others.map(([, { policies }]) => policies);
-    this.#look();
+    this.#reconcile();
   }
 
   /** This replica publishes from now on. */
   won(epoch: number): void {
     this.#epoch = epoch;
-    this.#look();
+    this.#reconcile();
   }
 
   /** This replica no longer holds the publisher claim. */
@@ -119,7 +119,7 @@ export class Publisher {
 
   /** Resolves when no write is in progress. */
   async close(): Promise<void> {
-    clearInterval(this.#looker);
+    clearInterval(this.#timer);
     this.lost();
     await this.#publishing;
   }
@@ -142,7 +142,7 @@ export class Publisher {
     return this.#registry.policies.documents.filter((text) => policies.includes(idOfDocument(text)));
   }
 
-  #look(): void {
+  #reconcile(): void {
     const nowMs = this.#options.clock.nowMs();
     const plan = this.#plan();
     if (plan === 'publish' && this.#epoch !== undefined) this.#publish(this.#epoch);
@@ -151,30 +151,30 @@ export class Publisher {
     this.#state = isWaiting ? 'differs' : plan;
     if (this.#state !== 'differs') this.#differsSinceMs = undefined;
     else this.#differsSinceMs ??= nowMs;
-    this.#tell(this.#differsSinceMs !== undefined && nowMs - this.#differsSinceMs >= LOOK_AROUND_MS);
+    this.#logDifference(this.#differsSinceMs !== undefined && nowMs - this.#differsSinceMs >= SETTLE_MS);
   }
 
   /** Logs a lasting difference, and its end. Sources that are updated one after the other differ only briefly. */
-  #tell(differs: boolean): void {
-    if (differs === this.#isTold) return;
-    this.#isTold = differs;
+  #logDifference(differs: boolean): void {
+    if (differs === this.#isDifferenceLogged) return;
+    this.#isDifferenceLogged = differs;
     const { log } = this.#options;
     if (differs) log.warn('the policies of this directory are not in force: another replica has others');
     else log.info('the policies of this directory do not differ from those in force any more');
   }
 
   #plan(): SourceState {
-    const inForce = inForceOf(this.#registry);
+    const active = activeDigestOf(this.#registry);
     if (!this.#isRegistryKnown || this.#registry.kind === 'doubtful') return 'unknown';
     if (this.#source === undefined) return 'broken';
-    this.#isVouched ||= this.#others.some((digest) => digest === inForce);
-    const isLooking = this.#options.clock.nowMs() - this.#sinceMs < LOOK_AROUND_MS;
+    this.#isVouched ||= this.#others.some((digest) => digest === active);
+    const isSettling = this.#options.clock.nowMs() - this.#sinceMs < SETTLE_MS;
     return planPublishing({
       own: this.#source.digest,
-      inForce,
+      active,
       isEdited: this.#isEdited,
       others: this.#others,
-      isVouched: this.#isVouched || isLooking,
+      isVouched: this.#isVouched || isSettling,
     });
   }
 
@@ -207,6 +207,6 @@ function textsOf(load: Loaded | undefined): readonly unknown[] {
 /**
  * Digest of the active policies. Restored policies do not count: the source has what was published after the backup.
  */
-function inForceOf(state: RegistryState): string | undefined {
+function activeDigestOf(state: RegistryState): string | undefined {
   return state.kind === 'current' && !state.policies.isRestored ? state.policies.digest : undefined;
 }

@@ -3,7 +3,7 @@
 
 import { Problem } from '../../runtime/problem.ts';
 import { digestOf } from '../../wire/digest.ts';
-import type { Entry, Store } from '../store/store.ts';
+import type { Store, StoreEntry } from '../store/store.ts';
 import {
   type AuditEntry,
   auditKey,
@@ -16,7 +16,7 @@ import {
 } from './registry-layout.ts';
 
 /** All policies of one revision. */
-export type PolicySet = {
+export type PublishedPolicies = {
   /** The id of the registry. A registry that starts again from empty has a new one. */
   readonly lineage: string;
   /** Ascending. */
@@ -34,7 +34,7 @@ export type RegistryReading = {
   readonly head: RegistryHead;
   /** The etcd revision of the head's key. */
   readonly modRevision: number;
-  readonly policies: PolicySet;
+  readonly policies: PublishedPolicies;
 };
 
 /** Remembers the newest state that it has read. */
@@ -68,7 +68,7 @@ export class RegistryReader {
   }
 
   /** Reads the head's key, and verifies that no audit entry is newer. */
-  async #headEntry(): Promise<Entry | undefined> {
+  async #headEntry(): Promise<StoreEntry | undefined> {
     const stored = await this.#get(HEAD_KEY);
     const next = revisionAfter(stored && readHead(stored.value));
     if ((await this.#get(auditKey(next))) === undefined) return stored;
@@ -79,7 +79,7 @@ export class RegistryReader {
     return this.#headEntry();
   }
 
-  async #get(key: string): Promise<Entry | undefined> {
+  async #get(key: string): Promise<StoreEntry | undefined> {
     const { entries } = await this.#store.read(key);
     return entries.find((entry) => entry.key === key);
   }
@@ -102,14 +102,14 @@ export class RegistryReader {
     return read;
   }
 
-  async #load(head: RegistryHead): Promise<PolicySet> {
+  async #load(head: RegistryHead): Promise<PublishedPolicies> {
     const { lineage, revision } = head;
     const { digest, gap } = await this.#entryOf(head);
-    const inForce = Object.entries(head.policies).sort(([a], [b]) => (a < b ? -1 : 1));
-    const documents = await Promise.all(inForce.map(([policy, sha]) => this.#document(policy, sha)));
+    const active = Object.entries(head.policies).sort(([a], [b]) => (a < b ? -1 : 1));
+    const documents = await Promise.all(active.map(([policy, sha]) => this.#document(policy, sha)));
     if (digestOf(documents) !== digest)
       throw doubt(`has other policies in force than revision ${revision} says`);
-    this.#documents = new Map(inForce.map(([, sha], i) => [sha, documents[i] ?? '']));
+    this.#documents = new Map(active.map(([, sha], i) => [sha, documents[i] ?? '']));
     return { lineage, revision, digest, documents, ...(gap && { isRestored: true }) };
   }
 

@@ -3,17 +3,17 @@
 import { randomUUID } from 'node:crypto';
 import type { Clock } from '../../runtime/clock.ts';
 import { toProblem } from '../../runtime/problem.ts';
-import { type Condition, isAsRead, type Store } from '../store/store.ts';
+import { isAsRead, type Store, type WriteCondition } from '../store/store.ts';
 import type { PolicyDocument } from './policy-document.ts';
 import { planPublication } from './publication.ts';
 import { auditKey, HEAD_KEY } from './registry-layout.ts';
-import { type PolicySet, RegistryReader } from './registry-reader.ts';
+import { type PublishedPolicies, RegistryReader } from './registry-reader.ts';
 
 /** The state of the registry. */
 export type RegistryState =
   /** Nothing was published yet. */
   | { readonly kind: 'empty' }
-  | { readonly kind: 'current'; readonly policies: PolicySet }
+  | { readonly kind: 'current'; readonly policies: PublishedPolicies }
   /** Verification failed, and the active policies stay active. `problem` is a message for users. */
   | { readonly kind: 'doubtful'; readonly problem: string };
 
@@ -26,7 +26,7 @@ export type ChangeSet = {
   /** The author of each policy, if known; as in `PolicyChange`. */
   readonly authors?: ReadonlyMap<string, string>;
   /** Additional conditions of the write: that the publisher claim is unchanged. */
-  readonly conditions: readonly Condition[];
+  readonly conditions: readonly WriteCondition[];
 };
 
 /** `conflict`: another replica published first, or a condition does not hold. */
@@ -35,7 +35,7 @@ export type Published =
   | { readonly kind: 'conflict' };
 
 /** Retry interval after a failed read or a failed verification. */
-const LOOK_AGAIN_MS = 1_000;
+const RETRY_MS = 1_000;
 
 /**
  * The registry in a store. Use one object for a process: it remembers the last state, and rejects any other registry.
@@ -64,24 +64,24 @@ export class Registry {
   }
 
   /** Calls `changed` with the first known state, and after each change. Returns a function that stops the watch. */
-  follow(told: (state: RegistryState) => void): () => void {
-    let isFollowing = true;
+  watch(changed: (state: RegistryState) => void): () => void {
+    let isWatching = true;
     let last = '';
     let timer: NodeJS.Timeout | undefined;
-    const look = async (): Promise<void> => {
-      const state = await this.#inTurn(() => this.#look());
-      if (!isFollowing) return;
+    const refresh = async (): Promise<void> => {
+      const state = await this.#inTurn(() => this.#readState());
+      if (!isWatching) return;
       clearTimeout(timer);
       if (state === undefined || state.kind === 'doubtful') {
-        timer = setTimeout(() => void look(), LOOK_AGAIN_MS);
+        timer = setTimeout(() => void refresh(), RETRY_MS);
       }
       if (state === undefined || nameOf(state) === last) return;
       last = nameOf(state);
-      told(state);
+      changed(state);
     };
-    const stop = this.#store.follow(HEAD_KEY, () => void look());
+    const stop = this.#store.watch(HEAD_KEY, () => void refresh());
     return () => {
-      isFollowing = false;
+      isWatching = false;
       clearTimeout(timer);
       stop();
     };
@@ -95,7 +95,7 @@ export class Registry {
       authors,
       lineage: reading?.head.lineage ?? this.#createLineage(),
     });
-    const fence: readonly Condition[] = [
+    const fence: readonly WriteCondition[] = [
       ...conditions,
       { kind: 'absent', key: auditKey(revision) },
       isAsRead(HEAD_KEY, reading),
@@ -108,7 +108,7 @@ export class Registry {
   }
 
   /** Undefined while the store is unavailable. */
-  async #look(): Promise<RegistryState | undefined> {
+  async #readState(): Promise<RegistryState | undefined> {
     try {
       const reading = await this.#reader.read();
       return reading === undefined ? { kind: 'empty' } : { kind: 'current', policies: reading.policies };

@@ -43,7 +43,7 @@ export type ShardState = 'loading' | 'serving' | 'broken' | 'over';
 const RETRY_MS = 1_000;
 
 /** How often a budget change checks whether sidecars have returned their shares, and whether it is saved. */
-const ACT_LOOK_MS = 20;
+const ACT_POLL_MS = 20;
 
 /** The most reports queued while the shard loads. Sidecars resend those that are dropped. */
 const MAX_EARLY = 10_000;
@@ -147,7 +147,7 @@ export class OwnedShard {
       if (isDone(result) ? this.#owner.isBudgetSaved(act.bucket, nowMs) : result.outcome !== 'pending')
         return result;
       if (nowMs > startMs + 2 * SLOW_RECALL_MS) break;
-      await pause(ACT_LOOK_MS, undefined, { ref: false });
+      await pause(ACT_POLL_MS, undefined, { ref: false });
     }
     return { outcome: 'pending' };
   }

@@ -7,10 +7,16 @@ import { isExtras } from '../../core/extra/change-extras.ts';
 import type { BucketName, DueUse, UseRecord } from '../../core/key/durable-use.ts';
 import type { OwnerStart } from '../../core/lease/owner/takeover.ts';
 import { Problem } from '../../runtime/problem.ts';
+import { claimKey } from '../membership/cluster-layout.ts';
 import { parseJsonMap } from '../store/json-map.ts';
 import { OrderedWriter } from '../store/ordered-writer.ts';
-import { type Change, type Entry, KEY_PREFIX, MAX_WRITE_BYTES, type Store } from '../store/store.ts';
-import { claimKey } from '../membership/cluster-layout.ts';
+import {
+  KEY_PREFIX,
+  MAX_WRITE_BYTES,
+  type Store,
+  type StoreChange,
+  type StoreEntry,
+} from '../store/store.ts';
 
 /** One ownership of a shard. */
 export type Ownership = { readonly shard: number; readonly epoch: number };
@@ -95,7 +101,7 @@ export class UseTable {
    * the Problems of the store. A partial save never understates the usage.
    */
   save({ forgotten, records }: Pick<DueUse, 'forgotten' | 'records'>): Promise<void> {
-    const changes = new Map<string, Change>();
+    const changes = new Map<string, StoreChange>();
     for (const name of forgotten) {
       const key = this.#keyOf(name);
       changes.set(key, { kind: 'delete', key });
@@ -120,7 +126,7 @@ function writeRecord({ periodEndMs, ...record }: UseRecord): string {
 
 const KINDS: readonly unknown[] = ['key', 'overflow', 'last-resort'] satisfies BucketName['kind'][];
 
-function readRecord({ key, value }: Entry): UseRecord {
+function readRecord({ key, value }: StoreEntry): UseRecord {
   const data = parseJsonMap(value);
   const { ruleId, kind, payer, used, wallMs, mostAllowed, periodEndMs = Number.POSITIVE_INFINITY } = data;
   const isRecord =

@@ -12,7 +12,7 @@ import type { ControlSettings } from '../control-settings.ts';
 import { type SidecarAccess, TLS_PORT, toToken } from './sidecar-access.ts';
 
 /** Reload interval of the files. Certificates are valid for hours at least. */
-const LOOK_MS = 30_000;
+const RELOAD_MS = 30_000;
 
 /** Shorter tokens can be guessed. */
 const MIN_TOKEN = 16;
@@ -30,7 +30,7 @@ type Credentials = {
 export class ControlAccess implements SidecarAccess {
   readonly #settings: AccessSettings;
   readonly #log: Log;
-  readonly #looker: NodeJS.Timeout;
+  readonly #reloadTimer: NodeJS.Timeout;
   #credentials: Credentials;
   #server: Server | undefined;
 
@@ -38,7 +38,7 @@ export class ControlAccess implements SidecarAccess {
     this.#settings = settings;
     this.#credentials = credentials;
     this.#log = log;
-    this.#looker = setInterval(() => void this.reload(), LOOK_MS).unref();
+    this.#reloadTimer = setInterval(() => void this.reload(), RELOAD_MS).unref();
   }
 
   /**
@@ -81,7 +81,7 @@ export class ControlAccess implements SidecarAccess {
   }
 
   close(): void {
-    clearInterval(this.#looker);
+    clearInterval(this.#reloadTimer);
   }
 }
 

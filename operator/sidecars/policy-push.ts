@@ -6,17 +6,17 @@ import { type PolicyRevision, toPoliciesMessage } from '../../wire/policies-mess
 import { type SidecarStream, toSharedResponse } from './sidecar-stream.ts';
 
 /** The most bytes of policies in flight to all sidecars together. One copy is always allowed. */
-const MAX_UNDER_WAY_BYTES = 64 * 2 ** 20;
+const MAX_IN_FLIGHT_BYTES = 64 * 2 ** 20;
 
 /** A sidecar that takes longer to read the policies is stuck. */
-const PATIENCE_MS = 10_000;
+const READ_TIMEOUT_MS = 10_000;
 
 /** Tracks which sidecars still need the newest policies. */
 export class PolicyPush {
   /** Streams that lack the newest policies, in the order in which they will get them. */
   readonly #behind = new Set<SidecarStream>();
   readonly #all = new Set<SidecarStream>();
-  readonly #underWay = new Map<SidecarStream, NodeJS.Timeout>();
+  readonly #inFlight = new Map<SidecarStream, NodeJS.Timeout>();
   #policies: ConnectResponse | undefined;
   #bytes = 0;
 
@@ -46,20 +46,20 @@ export class PolicyPush {
     const policies = this.#policies;
     if (policies === undefined) return;
     for (const stream of this.#behind) {
-      if (this.#underWay.size > 0 && (this.#underWay.size + 1) * this.#bytes > MAX_UNDER_WAY_BYTES) return;
+      if (this.#inFlight.size > 0 && (this.#inFlight.size + 1) * this.#bytes > MAX_IN_FLIGHT_BYTES) return;
       // This stream gets the newest policies after it has read the previous ones.
-      if (this.#underWay.has(stream)) continue;
+      if (this.#inFlight.has(stream)) continue;
       this.#behind.delete(stream);
-      this.#underWay.set(
+      this.#inFlight.set(
         stream,
-        setTimeout(() => stream.end('the policies were not read'), PATIENCE_MS),
+        setTimeout(() => stream.end('the policies were not read'), READ_TIMEOUT_MS),
       );
-      stream.tell(policies, () => this.#arrived(stream));
+      stream.send(policies, () => this.#arrived(stream));
     }
   }
 
   #arrived(stream: SidecarStream): void {
-    clearTimeout(this.#underWay.get(stream));
-    if (this.#underWay.delete(stream)) this.#push();
+    clearTimeout(this.#inFlight.get(stream));
+    if (this.#inFlight.delete(stream)) this.#push();
   }
 }

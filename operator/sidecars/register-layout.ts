@@ -7,7 +7,7 @@
 
 import { LENT_MEMORY_MS } from '../../core/lease/protocol/clocks.ts';
 import type { PodTraffic } from '../../wire/pod-traffic.ts';
-import { type Change, type Entry, KEY_PREFIX, type Reading, type Store } from '../store/store.ts';
+import { KEY_PREFIX, type Reading, type Store, type StoreChange, type StoreEntry } from '../store/store.ts';
 import { toWriteParts } from '../store/write-parts.ts';
 import type { SidecarIdentity } from './sidecar-hello.ts';
 
@@ -70,21 +70,18 @@ export async function readRegisters(store: Pick<Store, 'read'>): Promise<Registe
 }
 
 /** Watches the registers of all replicas; `toSidecars` parses the result. Returns a function that stops the watch. */
-export function followRegister(
-  store: Pick<Store, 'follow'>,
-  changed: (register: Reading) => void,
-): () => void {
-  return store.follow(ROOT, changed);
+export function watchRegister(store: Pick<Store, 'watch'>, changed: (register: Reading) => void): () => void {
+  return store.watch(ROOT, changed);
 }
 
-/** Parses what `followRegister` delivered. */
+/** Parses what `watchRegister` delivered. */
 export function toSidecars(reading: Reading): readonly RegisteredSidecar[] {
   const forgotten = new Set(toForgotten(reading));
   return reading.entries.flatMap(readPart).filter(({ instance }) => !forgotten.has(instance));
 }
 
 /** Parses one entry; empty for an entry that no replica wrote. */
-export function readPart({ value }: Entry): readonly StoredSidecar[] {
+export function readPart({ value }: StoreEntry): readonly StoredSidecar[] {
   try {
     const sidecars: unknown = JSON.parse(value);
     return Array.isArray(sidecars) ? sidecars.filter((each) => typeof each?.instance === 'string') : [];
@@ -105,7 +102,7 @@ export async function sweepRegisters(
 ): Promise<ReadonlyMap<string, number>> {
   const { entries } = await store.read(ROOT);
   const absent = new Map<string, number>();
-  const old: Change[] = [];
+  const old: StoreChange[] = [];
   for (const entry of entries) {
     const replica = replicaOf(entry);
     if (isMember(replica)) continue;
@@ -117,6 +114,6 @@ export async function sweepRegisters(
   return absent;
 }
 
-function replicaOf({ key }: Entry): string {
+function replicaOf({ key }: StoreEntry): string {
   return key.slice(ROOT.length, key.lastIndexOf('/'));
 }

@@ -17,7 +17,7 @@ export type ReconcilerOptions = {
   readonly register: SidecarRegister;
   isMember(replica: string): boolean;
   /** Called for a sidecar that is certainly dead. */
-  bury(instance: string): void;
+  markDead(instance: string): void;
 };
 
 /** Reconciles one register. Its async methods reject with the Problems of the store. */
@@ -73,10 +73,10 @@ export class RegisterReconciler {
   }
 
   #adopt(known: readonly KnownSidecar[]): void {
-    const { register, bury } = this.#options;
+    const { register, markDead } = this.#options;
     for (const { sidecar, connectedTo, silentMs = 0 } of known) {
       if (this.#ended.has(sidecar.instance) || silentMs > MISSED_MS) continue;
-      if (connectedTo.length === 0 && register.isOutlived(sidecar)) bury(sidecar.instance);
+      if (connectedTo.length === 0 && register.isReplaced(sidecar)) markDead(sidecar.instance);
       else register.adopt(sidecar, silentMs);
     }
   }

@@ -1,10 +1,10 @@
-// The interface that authenticates sidecars. control-access.ts uses files; kube/pods/pod-access.ts asks Kubernetes.
+// The interface that authenticates sidecars. One implementation uses files, the other Kubernetes tokens.
 
 import type { Server, Socket } from 'node:net';
 import type { Metadata } from '@grpc/grpc-js';
 
 /** The verified identity of a stream. */
-export type ProvenIdentity = {
+export type VerifiedIdentity = {
   readonly namespace: string;
   readonly name: string;
   /** Unique, even among pods that had the same name. */
@@ -20,7 +20,7 @@ export interface SidecarAccess {
    * Returns the verified identity of a caller, or `anybody` if the caller may use any name. Rejects with a Problem
    * (UNAUTHENTICATED) if the caller may not connect.
    */
-  identify(metadata: Metadata): Promise<ProvenIdentity | 'anybody'>;
+  identify(metadata: Metadata): Promise<VerifiedIdentity | 'anybody'>;
   close(): void;
 }
 

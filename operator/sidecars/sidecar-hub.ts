@@ -18,23 +18,23 @@ import { answerApprovalRequest } from '../approvals/approval-requests.ts';
 import type { Cluster } from '../membership/cluster-layout.ts';
 import type { ControlMetrics } from '../metrics.ts';
 import type { ReplicaNotices } from '../notices/replica-notices.ts';
-import type { PolicySet } from '../registry/registry-reader.ts';
-import type { QuarantineDesk } from '../stops/quarantine-desk.ts';
+import type { PublishedPolicies } from '../registry/registry-reader.ts';
+import type { QuarantineRecorder } from '../stops/quarantine-desk.ts';
 import type { SharedTasks } from '../tasks/shared-tasks.ts';
 import { answerTaskRequest } from '../tasks/task-requests.ts';
 import { toOwnersMessage } from './owners-message.ts';
 import { PolicyPush } from './policy-push.ts';
 import { REMEMBERED_MS } from './register-layout.ts';
-import type { ProvenIdentity } from './sidecar-access.ts';
+import type { VerifiedIdentity } from './sidecar-access.ts';
 import type { SidecarIdentity } from './sidecar-hello.ts';
 import type { SidecarRegister } from './sidecar-register.ts';
 import {
   type ConnectCall,
   SidecarStream,
-  type StreamListener,
-  type ToldUse,
+  type SidecarStreamListener,
   toResponse,
   toSharedResponse,
+  type UsageMessage,
 } from './sidecar-stream.ts';
 import { TurnQueue } from './turn-queue.ts';
 
@@ -42,7 +42,7 @@ import { TurnQueue } from './turn-queue.ts';
 export interface UsageReceiver {
   /** How often each sidecar should report. */
   readonly reportEveryMs: number;
-  take(stream: SidecarStream, sidecar: SidecarIdentity, message: ToldUse): void;
+  take(stream: SidecarStream, sidecar: SidecarIdentity, message: UsageMessage): void;
   ended(stream: SidecarStream, sidecar: SidecarIdentity): void;
 }
 
@@ -55,7 +55,7 @@ export type HubOptions = {
   readonly tasks: SharedTasks;
   readonly approvals: ApprovalDesk;
   readonly notices: Pick<ReplicaNotices, 'runaway'>;
-  readonly quarantines: Pick<QuarantineDesk, 'take'>;
+  readonly quarantines: Pick<QuarantineRecorder, 'take'>;
   readonly page: UsageReceiver;
   /** Passes a report to its shard. False if this replica does not own the shard. */
   take(sidecar: string, report: Report): boolean;
@@ -81,17 +81,17 @@ const MAX_PROBLEM = 256;
 const MAX_COMPLAINTS = 1_000;
 
 /** One connected sidecar. It may briefly have two streams. */
-type Guest = {
+type ConnectedSidecar = {
   readonly sidecar: SidecarIdentity;
   readonly streams: Set<SidecarStream>;
   /** The stream of its last report, on which replies are sent. */
-  way: SidecarStream;
+  replyStream: SidecarStream;
   /** The sidecar has announced that it is shutting down and holds nothing. */
   isLeaving: boolean;
 };
 
 /** Tracks the connected sidecars, and handles the events of their streams. */
-export class SidecarHub implements StreamListener {
+export class SidecarHub implements SidecarStreamListener {
   /** Where users lift a quarantine. Set before any sidecar connects. */
   resumeAt = { healthPort: 0, isOnCluster: false };
   /** As `Welcome.sidecar_settings` of the contract. */
@@ -100,9 +100,9 @@ export class SidecarHub implements StreamListener {
   readonly #turns = new TurnQueue();
   readonly #push = new PolicyPush();
   /** By instance. */
-  readonly #guests = new Map<string, Guest>();
+  readonly #connected = new Map<string, ConnectedSidecar>();
   readonly #complaints = new Set<string>();
-  #policies: PolicySet | undefined;
+  #policies: PublishedPolicies | undefined;
   #stops: ConnectResponse | undefined;
   /** Streams that were full when the stops changed. */
   readonly #behindOnStops = new WeakSet<SidecarStream>();
@@ -114,13 +114,13 @@ export class SidecarHub implements StreamListener {
     this.#options = options;
   }
 
-  /** Starts to serve a stream. Its sidecar may use only the identity `proven`. */
-  connect(call: ConnectCall, proven: ProvenIdentity | 'anybody'): void {
-    new SidecarStream(call, proven, this.#turns, this);
+  /** Starts to serve a stream. Its sidecar may use only the identity `verified`. */
+  connect(call: ConnectCall, verified: VerifiedIdentity | 'anybody'): void {
+    new SidecarStream(call, verified, this.#turns, this);
   }
 
   /** Sends the active policies to all sidecars. */
-  setPolicies(policies: PolicySet): void {
+  setPolicies(policies: PublishedPolicies): void {
     const isFirst = this.#policies === undefined;
     this.#policies = policies;
     this.#push.set(policies);
@@ -132,7 +132,7 @@ export class SidecarHub implements StreamListener {
     const isFirst = this.#stops === undefined;
     this.#stops = toSharedResponse({ case: 'stops', value: { list: formatStopList(list) } });
     if (isFirst) this.#welcomeAll();
-    else for (const stream of this.#streams()) this.#tellStops(stream);
+    else for (const stream of this.#streams()) this.#sendStops(stream);
   }
 
   /** Sends the shard owners to all sidecars. */
@@ -142,21 +142,21 @@ export class SidecarHub implements StreamListener {
     this.#ownersTimer ??= setTimeout(() => {
       this.#ownersTimer = undefined;
       this.#owners = toSharedResponse({ case: 'owners', value: toOwnersMessage(this.#cluster ?? cluster) });
-      for (const stream of this.#streams()) this.#tellOwners(stream);
+      for (const stream of this.#streams()) this.#sendOwners(stream);
     }, OWNERS_GAP_MS);
   }
 
   /** Sends a reply. It is dropped if the sidecar is disconnected or does not read; the sidecar then reports again. */
   send(sidecar: string, reply: Reply): void {
-    const way = this.#guests.get(sidecar)?.way;
-    if (way?.isFull !== false) return;
+    const replyStream = this.#connected.get(sidecar)?.replyStream;
+    if (replyStream?.isFull !== false) return;
     const value = toReplyMessage({ ...reply, epoch: reply.epoch + this.#offset });
-    way.tell(toResponse({ case: 'reply', value }));
+    replyStream.send(toResponse({ case: 'reply', value }));
   }
 
   /** Resumes reading the streams of a sidecar, once it is registered. */
-  admit(sidecar: string): void {
-    for (const stream of this.#guests.get(sidecar)?.streams ?? []) stream.admit();
+  resume(sidecar: string): void {
+    for (const stream of this.#connected.get(sidecar)?.streams ?? []) stream.resume();
   }
 
   /** Ends all streams. The sidecars continue with the other replicas. */
@@ -170,13 +170,19 @@ export class SidecarHub implements StreamListener {
     const { instance } = sidecar;
     if (register.isTaken(sidecar))
       throw new Problem('FORBIDDEN', 'hello.instance is that of a sidecar with another name');
-    for (const dead of register.outlivedBy(sidecar)) this.bury(dead);
+    for (const dead of register.replacedBy(sidecar)) this.markDead(dead);
     this.#makeRoomFor(sidecar);
-    const streams = this.#guests.get(instance)?.streams ?? new Set();
-    this.#guests.set(instance, { sidecar, streams: streams.add(stream), way: stream, isLeaving: false });
+    const streams = this.#connected.get(instance)?.streams ?? new Set();
+    this.#connected.set(instance, {
+      sidecar,
+      streams: streams.add(stream),
+      replyStream: stream,
+      isLeaving: false,
+    });
     // A stream that is not read delays the policies for other sidecars.
     for (const old of [...streams].slice(0, -MAX_STREAMS)) old.end('the sidecar has newer streams');
-    if (register.namesakesOf(sidecar).some((other) => this.#guests.has(other))) this.#logNamesakes(sidecar);
+    if (register.namesakesOf(sidecar).some((other) => this.#connected.has(other)))
+      this.#logNamesakes(sidecar);
     this.#welcome(stream, sidecar);
     register.add(sidecar);
   }
@@ -186,13 +192,13 @@ export class SidecarHub implements StreamListener {
   }
 
   reported(stream: SidecarStream, { instance }: SidecarIdentity, report: Report): void {
-    const guest = this.#guests.get(instance);
-    if (guest === undefined) return;
-    guest.way = stream;
-    guest.isLeaving ||= report.leaving;
+    const connected = this.#connected.get(instance);
+    if (connected === undefined) return;
+    connected.replyStream = stream;
+    connected.isLeaving ||= report.leaving;
     const isTaken = this.#options.take(instance, { ...report, epoch: report.epoch - this.#offset });
     this.#options.metrics.reports.at({ outcome: isTaken ? 'taken' : 'not-owned' }).add(1);
-    if (!isTaken) this.#tellOwners(stream);
+    if (!isTaken) this.#sendOwners(stream);
   }
 
   ownersTaken({ instance }: SidecarIdentity, revision: number, asked: ReadonlySet<number>): void {
@@ -215,7 +221,7 @@ export class SidecarHub implements StreamListener {
     void this.#options.quarantines.take(namespace, quarantine);
   }
 
-  toldUse(stream: SidecarStream, sidecar: SidecarIdentity, message: ToldUse): void {
+  usageReported(stream: SidecarStream, sidecar: SidecarIdentity, message: UsageMessage): void {
     this.#options.page.take(stream, sidecar, message);
   }
 
@@ -224,30 +230,30 @@ export class SidecarHub implements StreamListener {
   }
 
   drained(stream: SidecarStream): void {
-    if (this.#behindOnStops.delete(stream)) this.#tellStops(stream);
-    this.#tellOwners(stream);
+    if (this.#behindOnStops.delete(stream)) this.#sendStops(stream);
+    this.#sendOwners(stream);
   }
 
   ended(stream: SidecarStream, sidecar: SidecarIdentity | undefined, problem: Problem | undefined): void {
     this.#push.remove(stream);
     if (sidecar !== undefined) this.#options.page.ended(stream, sidecar);
     if (problem !== undefined) this.#complain(sidecar, problem);
-    const guest = this.#guests.get(sidecar?.instance ?? '');
-    if (sidecar === undefined || guest === undefined) return;
-    guest.streams.delete(stream);
-    if (guest.streams.size > 0) return;
+    const connected = this.#connected.get(sidecar?.instance ?? '');
+    if (sidecar === undefined || connected === undefined) return;
+    connected.streams.delete(stream);
+    if (connected.streams.size > 0) return;
     const { register } = this.#options;
     const { instance } = sidecar;
-    this.#guests.delete(instance);
-    if (guest.isLeaving) this.bury(instance);
+    this.#connected.delete(instance);
+    if (connected.isLeaving) this.markDead(instance);
     else register.left(instance);
   }
 
   /** Removes a sidecar that is dead or has shut down, and ends any stream that still uses its instance id. */
-  bury(instance: string, death: Death = 'process'): void {
-    const guest = this.#guests.get(instance);
-    this.#guests.delete(instance);
-    for (const stream of guest?.streams ?? []) stream.end();
+  markDead(instance: string, death: Death = 'process'): void {
+    const connected = this.#connected.get(instance);
+    this.#connected.delete(instance);
+    for (const stream of connected?.streams ?? []) stream.end();
     this.#options.register.remove(instance);
     this.#options.gone(instance, death);
   }
@@ -269,7 +275,7 @@ export class SidecarHub implements StreamListener {
     for (const oldest of namesakes.slice(MAX_NAMESAKES - 1)) {
       if (register.missingMs(oldest) <= REMEMBERED_MS)
         throw new Problem('EXHAUSTED', `${MAX_NAMESAKES} others had this name of late: give each its own`);
-      this.bury(oldest);
+      this.markDead(oldest);
     }
   }
 
@@ -291,11 +297,11 @@ export class SidecarHub implements StreamListener {
   }
 
   *#streams(): Iterable<SidecarStream> {
-    for (const { streams } of this.#guests.values()) yield* streams;
+    for (const { streams } of this.#connected.values()) yield* streams;
   }
 
   #welcomeAll(): void {
-    for (const { sidecar, streams } of this.#guests.values())
+    for (const { sidecar, streams } of this.#connected.values())
       for (const stream of streams) this.#welcome(stream, sidecar);
   }
 
@@ -306,7 +312,7 @@ export class SidecarHub implements StreamListener {
   #welcome(stream: SidecarStream, sidecar: SidecarIdentity): void {
     if (this.#policies === undefined || this.#stops === undefined) return;
     const { lineage, revision } = this.#policies;
-    stream.tell(
+    stream.send(
       toResponse({
         case: 'welcome',
         value: {
@@ -320,22 +326,22 @@ export class SidecarHub implements StreamListener {
         },
       }),
     );
-    stream.tell(this.#stops);
+    stream.send(this.#stops);
     this.#push.add(stream, sidecar.lineage === lineage && sidecar.revision === revision);
-    this.#tellOwners(stream);
+    this.#sendOwners(stream);
   }
 
   /** Skips a full stream. Each message lists all owners, so none needs to be queued. */
-  #tellOwners(stream: SidecarStream): void {
+  #sendOwners(stream: SidecarStream): void {
     const isWelcome = this.#policies !== undefined && this.#stops !== undefined;
-    if (isWelcome && this.#owners !== undefined && !stream.isFull) stream.tell(this.#owners);
+    if (isWelcome && this.#owners !== undefined && !stream.isFull) stream.send(this.#owners);
   }
 
   /** A full stream gets the newest stops when it drains. */
-  #tellStops(stream: SidecarStream): void {
+  #sendStops(stream: SidecarStream): void {
     if (this.#policies === undefined || this.#stops === undefined) return;
     if (stream.isFull) this.#behindOnStops.add(stream);
-    else stream.tell(this.#stops);
+    else stream.send(this.#stops);
   }
 
   #complain(sidecar: SidecarIdentity | undefined, problem: Problem): void {

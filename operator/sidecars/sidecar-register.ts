@@ -9,7 +9,7 @@ import type { Log } from '../../runtime/log.ts';
 import { toProblem } from '../../runtime/problem.ts';
 import type { PodTraffic } from '../../wire/pod-traffic.ts';
 import { OrderedWriter } from '../store/ordered-writer.ts';
-import type { Change, Store } from '../store/store.ts';
+import type { Store, StoreChange } from '../store/store.ts';
 import {
   forgottenKey,
   MISSED_MS,
@@ -32,7 +32,7 @@ const RETRY_MS = 1_000;
 /** A disconnected sidecar that may still have calls running. */
 export type MissingSidecar = RegisteredSidecar & { readonly missingMs: number };
 
-type Guest = {
+type Registration = {
   sidecar: RegisteredSidecar;
   /** The number of its store entry. Entries are assigned round-robin, so that sidecars cannot make one too large. */
   readonly part: number;
@@ -56,7 +56,7 @@ export class SidecarRegister {
   readonly #options: RegisterOptions;
   readonly #prefix: string;
   readonly #writer: OrderedWriter;
-  readonly #guests = new Map<string, Guest>();
+  readonly #registrations = new Map<string, Registration>();
   /** Instance ids by sidecar name. */
   readonly #instances = new Map<string, Set<string>>();
   readonly #changed = new Set<number>();
@@ -80,14 +80,14 @@ export class SidecarRegister {
 
   /** The connected sidecars. */
   get connected(): readonly RegisteredSidecar[] {
-    const guests = [...this.#guests.values()].filter(({ leftMs }) => leftMs === undefined);
-    return guests.map(({ sidecar }) => sidecar);
+    const registrations = [...this.#registrations.values()].filter(({ leftMs }) => leftMs === undefined);
+    return registrations.map(({ sidecar }) => sidecar);
   }
 
   /** Registers a connected sidecar. `registered` may be called before or after this returns. */
   add(sidecar: SidecarIdentity): void {
     const { instance } = sidecar;
-    const known = this.#guests.get(instance);
+    const known = this.#registrations.get(instance);
     const { isSaved, part } = known ?? { isSaved: false, part: this.#added++ % PARTS };
     const traffic = known?.sidecar.traffic;
     const registered = { ...sidecar, problem: '', ...(traffic && { traffic }) };
@@ -108,51 +108,51 @@ export class SidecarRegister {
 
   /** True if the sidecar is connected or missing. */
   has(instance: string): boolean {
-    return this.#guests.has(instance);
+    return this.#registrations.has(instance);
   }
 
   /** True if every missing sidecar is saved in the store. */
   get hasSavedMissing(): boolean {
-    return [...this.#guests.values()].every(({ leftMs, isSaved }) => isSaved || leftMs === undefined);
+    return [...this.#registrations.values()].every(({ leftMs, isSaved }) => isSaved || leftMs === undefined);
   }
 
   /** Time since the sidecar was last seen; 0 if it is not missing. */
   missingMs(instance: string): number {
-    const leftMs = this.#guests.get(instance)?.leftMs;
+    const leftMs = this.#registrations.get(instance)?.leftMs;
     return leftMs === undefined ? 0 : this.#options.clock.nowMs() - leftMs;
   }
 
   /** The sidecars that disconnected without notice, and for how long. */
   get missing(): readonly MissingSidecar[] {
     const nowMs = this.#options.clock.nowMs();
-    return [...this.#guests.values()].flatMap(({ sidecar, leftMs }) =>
+    return [...this.#registrations.values()].flatMap(({ sidecar, leftMs }) =>
       leftMs === undefined ? [] : [{ ...sidecar, missingMs: nowMs - leftMs }],
     );
   }
 
   /** NAMESPACE/NAME of a sidecar, or its instance id if it is unknown. */
   nameOf(instance: string): string {
-    const guest = this.#guests.get(instance);
-    return guest === undefined ? instance : nameOf(guest.sidecar);
+    const registration = this.#registrations.get(instance);
+    return registration === undefined ? instance : nameOf(registration.sidecar);
   }
 
   /** True if a sidecar with another name has this instance id. */
   isTaken(sidecar: SidecarIdentity): boolean {
-    const known = this.#guests.get(sidecar.instance)?.sidecar;
+    const known = this.#registrations.get(sidecar.instance)?.sidecar;
     return known !== undefined && nameOf(known) !== nameOf(sidecar);
   }
 
   /** The instances that this sidecar replaces. They have its name and its `place`, so they are certainly dead. */
-  outlivedBy(sidecar: SidecarIdentity): readonly string[] {
+  replacedBy(sidecar: SidecarIdentity): readonly string[] {
     const { place } = sidecar;
     return this.namesakesOf(sidecar).filter(
-      (instance) => place !== '' && this.#guests.get(instance)?.sidecar.place === place,
+      (instance) => place !== '' && this.#registrations.get(instance)?.sidecar.place === place,
     );
   }
 
   /** True if another connected instance has the name and the `place` of this one. */
-  isOutlived(sidecar: SidecarIdentity): boolean {
-    return this.outlivedBy(sidecar).some((other) => this.#guests.get(other)?.leftMs === undefined);
+  isReplaced(sidecar: SidecarIdentity): boolean {
+    return this.replacedBy(sidecar).some((other) => this.#registrations.get(other)?.leftMs === undefined);
   }
 
   /** Other instances of the same name. */
@@ -163,26 +163,30 @@ export class SidecarRegister {
 
   /** Records the revision that the sidecar enforces, and why it rejected a newer one, if it did. */
   applied(instance: string, revision: number, problem: string): void {
-    const guest = this.#guests.get(instance);
-    if (guest === undefined) return;
-    guest.sidecar = { ...guest.sidecar, revision, problem };
-    this.#change(guest.part);
+    const registration = this.#registrations.get(instance);
+    if (registration === undefined) return;
+    registration.sidecar = { ...registration.sidecar, revision, problem };
+    this.#change(registration.part);
   }
 
   /** The sidecar has reported the traffic of its pod. */
   setTraffic(instance: string, traffic: PodTraffic): void {
-    const guest = this.#guests.get(instance);
-    if (guest === undefined || traffic.changedAtMs <= (guest.sidecar.traffic?.changedAtMs ?? -1)) return;
-    guest.sidecar = { ...guest.sidecar, traffic };
-    this.#change(guest.part);
+    const registration = this.#registrations.get(instance);
+    if (
+      registration === undefined ||
+      traffic.changedAtMs <= (registration.sidecar.traffic?.changedAtMs ?? -1)
+    )
+      return;
+    registration.sidecar = { ...registration.sidecar, traffic };
+    this.#change(registration.part);
   }
 
   /** The sidecar is not connected any more. */
   left(instance: string): void {
-    const guest = this.#guests.get(instance);
-    if (guest === undefined) return;
-    guest.leftMs = this.#options.clock.nowMs();
-    this.#change(guest.part);
+    const registration = this.#registrations.get(instance);
+    if (registration === undefined) return;
+    registration.leftMs = this.#options.clock.nowMs();
+    this.#change(registration.part);
   }
 
   /**
@@ -191,27 +195,29 @@ export class SidecarRegister {
    */
   setForgotten(instances: readonly string[]): readonly string[] {
     this.#forgotten = new Set(instances);
-    const alive = [...this.#guests.values()].filter((guest) => this.#isWronglyForgotten(guest));
+    const alive = [...this.#registrations.values()].filter((registration) =>
+      this.#isWronglyForgotten(registration),
+    );
     for (const { part } of alive) this.#change(part);
     return instances.filter((instance) => !alive.some(({ sidecar }) => sidecar.instance === instance));
   }
 
   /** The sidecar is dead, or holds nothing any more. */
   remove(instance: string): void {
-    const guest = this.#guests.get(instance);
-    if (guest === undefined) return;
-    this.#guests.delete(instance);
-    const name = nameOf(guest.sidecar);
+    const registration = this.#registrations.get(instance);
+    if (registration === undefined) return;
+    this.#registrations.delete(instance);
+    const name = nameOf(registration.sidecar);
     this.#instances.get(name)?.delete(instance);
     if (this.#instances.get(name)?.size === 0) this.#instances.delete(name);
-    this.#change(guest.part);
+    this.#change(registration.part);
   }
 
   /**
    * Removes and returns the sidecars that were last seen over a day ago: they count as dead. Call it every few seconds.
    */
   sweep(): readonly string[] {
-    const dead = [...this.#guests.keys()].filter((instance) => this.missingMs(instance) > MISSED_MS);
+    const dead = [...this.#registrations.keys()].filter((instance) => this.missingMs(instance) > MISSED_MS);
     for (const instance of dead) this.remove(instance);
     return dead;
   }
@@ -222,10 +228,10 @@ export class SidecarRegister {
     await this.#writing;
   }
 
-  #set(guest: Guest): void {
-    const { instance } = guest.sidecar;
-    const name = nameOf(guest.sidecar);
-    this.#guests.set(instance, guest);
+  #set(registration: Registration): void {
+    const { instance } = registration.sidecar;
+    const name = nameOf(registration.sidecar);
+    this.#registrations.set(instance, registration);
     this.#instances.set(name, (this.#instances.get(name) ?? new Set()).add(instance));
   }
 
@@ -243,8 +249,8 @@ export class SidecarRegister {
         await pause(GAP_MS, undefined, { ref: false });
       } catch (error) {
         // The replica logs an unavailable store once, elsewhere.
-        const isSilent = toProblem(error).code === 'UNAVAILABLE';
-        this.#options.log[isSilent ? 'debug' : 'warn']('sidecars cannot be registered', { error });
+        const isUnavailable = toProblem(error).code === 'UNAVAILABLE';
+        this.#options.log[isUnavailable ? 'debug' : 'warn']('sidecars cannot be registered', { error });
         for (const part of parts) this.#changed.add(part);
         await pause(RETRY_MS, undefined, { ref: false });
       }
@@ -254,32 +260,37 @@ export class SidecarRegister {
 
   async #write(parts: readonly number[]): Promise<void> {
     if (!this.#isResumed) await this.#resume();
-    const byPart = new Map(parts.map((part) => [part, [] as Guest[]]));
-    for (const guest of this.#guests.values()) byPart.get(guest.part)?.push(guest);
+    const byPart = new Map(parts.map((part) => [part, [] as Registration[]]));
+    for (const registration of this.#registrations.values())
+      byPart.get(registration.part)?.push(registration);
     const written = [...byPart.values()].flat();
     await this.#writer.write([
-      ...written.filter((guest) => this.#isWronglyForgotten(guest)).map(toNoLongerForgotten),
-      ...[...byPart].map(([part, guests]) => this.#toChange(part, guests)),
+      ...written.filter((registration) => this.#isWronglyForgotten(registration)).map(toNoLongerForgotten),
+      ...[...byPart].map(([part, registrations]) => this.#toChange(part, registrations)),
     ]);
-    for (const guest of written) {
-      if (guest.isSaved) continue;
-      guest.isSaved = true;
-      this.#options.registered(guest.sidecar.instance);
+    for (const registration of written) {
+      if (registration.isSaved) continue;
+      registration.isSaved = true;
+      this.#options.registered(registration.sidecar.instance);
     }
   }
 
-  #isWronglyForgotten({ sidecar, leftMs }: Guest): boolean {
+  #isWronglyForgotten({ sidecar, leftMs }: Registration): boolean {
     return leftMs === undefined && this.#forgotten.has(sidecar.instance);
   }
 
-  #toChange(part: number, guests: readonly Guest[]): Change {
+  #toChange(part: number, registrations: readonly Registration[]): StoreChange {
     const key = this.#prefix + String(part).padStart(2, '0');
-    return guests.length === 0
+    return registrations.length === 0
       ? { kind: 'delete', key }
-      : { kind: 'put', key, value: JSON.stringify(guests.map((guest) => this.#toStored(guest))) };
+      : {
+          kind: 'put',
+          key,
+          value: JSON.stringify(registrations.map((registration) => this.#toStored(registration))),
+        };
   }
 
-  #toStored({ sidecar, leftMs }: Guest): StoredSidecar {
+  #toStored({ sidecar, leftMs }: Registration): StoredSidecar {
     const { nowMs, wallMs } = readClock(this.#options.clock);
     return leftMs === undefined ? sidecar : { ...sidecar, lastSeenAtMs: wallMs - (nowMs - leftMs) };
   }
@@ -291,7 +302,7 @@ export class SidecarRegister {
     for (const entry of entries) {
       const part = Number(entry.key.slice(this.#prefix.length));
       for (const { lastSeenAtMs, ...sidecar } of readPart(entry)) {
-        const isHere = this.#guests.has(sidecar.instance);
+        const isHere = this.#registrations.has(sidecar.instance);
         const leftMs = nowMs - Math.max(0, wallMs - (lastSeenAtMs ?? wallMs));
         if (!isHere) this.#set({ sidecar, part, leftMs, isSaved: true });
         // Rewrite the entry: a reconnected sidecar has moved to a new one, and any other is now disconnected.
@@ -302,6 +313,6 @@ export class SidecarRegister {
   }
 }
 
-function toNoLongerForgotten({ sidecar }: Guest): Change {
+function toNoLongerForgotten({ sidecar }: Registration): StoreChange {
   return { kind: 'delete', key: forgottenKey(sidecar.instance) };
 }

@@ -23,7 +23,7 @@ import { readList, readWhole } from '../../wire/field.ts';
 import { type PodTraffic, readTraffic } from '../../wire/pod-traffic.ts';
 import { checkFields, readReport } from '../../wire/report-message.ts';
 import { encodeOnce, type Received } from '../../wire/service-definition.ts';
-import type { ProvenIdentity } from './sidecar-access.ts';
+import type { VerifiedIdentity } from './sidecar-access.ts';
 import { checkCertificate } from './sidecar-certificate.ts';
 import { checkCalls, readHello, type SidecarIdentity } from './sidecar-hello.ts';
 import type { TurnQueue, Worker } from './turn-queue.ts';
@@ -31,24 +31,24 @@ import type { TurnQueue, Worker } from './turn-queue.ts';
 /** The stream as grpc-js serves it. */
 export type ConnectCall = ServerDuplexStream<Received<typeof ConnectRequestSchema>, ConnectResponse>;
 
-type Told = NonNullable<MessageInitShape<typeof ConnectResponseSchema>['message']>;
+type ResponseMessage = NonNullable<MessageInitShape<typeof ConnectResponseSchema>['message']>;
 
 /** What sidecars report for the history and the page. */
-export type ToldUse = Extract<ConnectRequest['message'], { case: 'usage' | 'activity' }>;
+export type UsageMessage = Extract<ConnectRequest['message'], { case: 'usage' | 'activity' }>;
 
 /** Wraps a message for one sidecar. */
-export function toResponse(message: Told): ConnectResponse {
+export function toResponse(message: ResponseMessage): ConnectResponse {
   return create(ConnectResponseSchema, { message });
 }
 
 /** Wraps a message for many sidecars, so that it is encoded only once. */
-export function toSharedResponse(message: Told): ConnectResponse {
+export function toSharedResponse(message: ResponseMessage): ConnectResponse {
   return encodeOnce(ConnectResponseSchema, toResponse(message));
 }
 
 /** Receives the events of a stream. */
-export interface StreamListener {
-  /** Called once, after the hello. The stream is not read again before `admit`. */
+export interface SidecarStreamListener {
+  /** Called once, after the hello. The stream is not read again before `resume`. */
   greeted(stream: SidecarStream, sidecar: SidecarIdentity): void;
   applied(sidecar: SidecarIdentity, revision: number, problem: string): void;
   /** The sidecar knows the owners as of this revision, and has reserved only at the shards in `asked`. */
@@ -61,7 +61,7 @@ export interface StreamListener {
   runaway(sidecar: SidecarIdentity, report: RunawayReport): void;
   quarantine(sidecar: SidecarIdentity, quarantine: Quarantine): void;
   /** Receives a usage or activity report. A Problem that it throws ends the stream. */
-  toldUse(stream: SidecarStream, sidecar: SidecarIdentity, message: ToldUse): void;
+  usageReported(stream: SidecarStream, sidecar: SidecarIdentity, message: UsageMessage): void;
   trafficSeen(sidecar: SidecarIdentity, traffic: PodTraffic): void;
   /** The stream is no longer full. */
   drained(stream: SidecarStream): void;
@@ -85,27 +85,27 @@ const MAX_SENTENCES = 512;
 /** Serves one sidecar stream until either side ends it. */
 export class SidecarStream implements Worker {
   readonly #call: ConnectCall;
-  readonly #proven: ProvenIdentity | 'anybody';
+  readonly #verified: VerifiedIdentity | 'anybody';
   readonly #turns: TurnQueue;
-  readonly #listener: StreamListener;
-  readonly #patience: NodeJS.Timeout;
+  readonly #listener: SidecarStreamListener;
+  readonly #helloTimer: NodeJS.Timeout;
   #sidecar: SidecarIdentity | undefined;
-  #isAdmitted = true;
+  #isReading = true;
   #isOver = false;
   #taskRequests = 0;
   #approvalRequests = 0;
 
   constructor(
     call: ConnectCall,
-    proven: ProvenIdentity | 'anybody',
+    verified: VerifiedIdentity | 'anybody',
     turns: TurnQueue,
-    listener: StreamListener,
+    listener: SidecarStreamListener,
   ) {
     this.#call = call;
-    this.#proven = proven;
+    this.#verified = verified;
     this.#turns = turns;
     this.#listener = listener;
-    this.#patience = setTimeout(
+    this.#helloTimer = setTimeout(
       () => this.#break(new Problem('INVALID', 'hello did not come')),
       HELLO_TIMEOUT_MS,
     );
@@ -121,7 +121,7 @@ export class SidecarStream implements Worker {
   }
 
   /** Sends a message, unless the stream has ended. `sent` is called once the message is written. */
-  tell(response: ConnectResponse, sent?: () => void): void {
+  send(response: ConnectResponse, sent?: () => void): void {
     if (!this.#isOver) this.#call.write(response, sent);
   }
 
@@ -134,14 +134,14 @@ export class SidecarStream implements Worker {
   }
 
   /** Resumes reading after the hello. */
-  admit(): void {
-    this.#isAdmitted = true;
+  resume(): void {
+    this.#isReading = true;
     this.#turns.add(this);
   }
 
   /** Handles one message. Returns whether more are waiting. */
   work(): boolean {
-    if (!this.#isAdmitted) return false;
+    if (!this.#isReading) return false;
     const received: Received<typeof ConnectRequestSchema> | null = this.#call.read();
     if (received === null || this.#isOver) return false;
     try {
@@ -193,7 +193,7 @@ export class SidecarStream implements Worker {
         return;
       case 'usage':
       case 'activity':
-        this.#listener.toldUse(this, sidecar, message);
+        this.#listener.usageReported(this, sidecar, message);
         return;
       case 'podTraffic':
         this.#listener.trafficSeen(sidecar, readTraffic(message.value));
@@ -208,7 +208,7 @@ export class SidecarStream implements Worker {
     if (this.#approvalRequests === MAX_APPROVAL_REQUESTS) return;
     this.#approvalRequests += 1;
     const value = await this.#listener.answerApproval(sidecar, request);
-    this.tell(toResponse({ case: 'approvalReply', value }), () => {
+    this.send(toResponse({ case: 'approvalReply', value }), () => {
       this.#approvalRequests -= 1;
     });
   }
@@ -217,7 +217,7 @@ export class SidecarStream implements Worker {
     if (this.#taskRequests === MAX_TASK_REQUESTS) return;
     this.#taskRequests += 1;
     const value = await this.#listener.answerTask(sidecar, request);
-    this.tell(toResponse({ case: 'taskReply', value }), () => {
+    this.send(toResponse({ case: 'taskReply', value }), () => {
       this.#taskRequests -= 1;
     });
   }
@@ -241,12 +241,12 @@ export class SidecarStream implements Worker {
   }
 
   #greet(hello: Hello): void {
-    const sidecar = readHello(hello, this.#proven === 'anybody' ? { podUid: '' } : this.#proven);
-    checkProof(sidecar, this.#proven);
+    const sidecar = readHello(hello, this.#verified === 'anybody' ? { podUid: '' } : this.#verified);
+    checkIdentity(sidecar, this.#verified);
     checkCertificate(this.#call.getAuthContext().sslPeerCertificate, sidecar);
     this.#sidecar = sidecar;
-    clearTimeout(this.#patience);
-    this.#isAdmitted = false;
+    clearTimeout(this.#helloTimer);
+    this.#isReading = false;
     this.#listener.greeted(this, sidecar);
   }
 
@@ -259,15 +259,15 @@ export class SidecarStream implements Worker {
 
   #finish(problem: Problem | undefined): void {
     this.#isOver = true;
-    clearTimeout(this.#patience);
+    clearTimeout(this.#helloTimer);
     this.#turns.remove(this);
     this.#listener.ended(this, this.#sidecar, problem);
   }
 }
 
-function checkProof({ namespace, name }: SidecarIdentity, proven: ProvenIdentity | 'anybody'): void {
-  if (proven === 'anybody' || (proven.namespace === namespace && proven.name === name)) return;
-  const who = `${proven.namespace}/${proven.name}`;
+function checkIdentity({ namespace, name }: SidecarIdentity, verified: VerifiedIdentity | 'anybody'): void {
+  if (verified === 'anybody' || (verified.namespace === namespace && verified.name === name)) return;
+  const who = `${verified.namespace}/${verified.name}`;
   throw new Problem(
     'FORBIDDEN',
     `${who} says that it is ${namespace}/${name}: it may speak for itself alone`,

@@ -10,7 +10,7 @@ import { MAX_STOPS, type StopRegister } from './stop-register.ts';
 /** The most active quarantines of one namespace. Also the most that wait to be stored, of all namespaces. */
 export const MAX_OF_NAMESPACE = 32;
 
-export class QuarantineDesk {
+export class QuarantineRecorder {
   readonly #register: StopRegister;
   readonly #clock: Pick<Clock, 'wallMs'>;
   readonly #log: Pick<Log, 'warn'>;

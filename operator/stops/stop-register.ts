@@ -39,8 +39,8 @@ export class StopRegister {
   }
 
   /** Calls `changed` once the stops are known, and after each act. Returns a function that stops the watch. */
-  follow(changed: (list: StopList) => void): () => void {
-    return this.#store.follow(ACTIVE_KEY, (reading) => changed(toList(reading)));
+  watch(changed: (list: StopList) => void): () => void {
+    return this.#store.watch(ACTIVE_KEY, (reading) => changed(toList(reading)));
   }
 
   /** Every act, the oldest first. Rejects with the Problems of the store. */

@@ -97,9 +97,9 @@ export class EtcdClient {
           const call = new InterceptingCall(next(options), {
             start: (metadata, _, start) =>
               start(metadata, {
-                onReceiveStatus: (received, tell) => {
+                onReceiveStatus: (received, forward) => {
                   this.#calls.delete(call);
-                  tell(received);
+                  forward(received);
                 },
               }),
           });
@@ -112,7 +112,7 @@ export class EtcdClient {
 }
 
 /** Maps etcd's error messages to Problems. Any other error counts as UNAVAILABLE. */
-const ANSWERS: readonly (readonly [words: RegExp, code: ProblemCode, message: string])[] = [
+const ERRORS: readonly (readonly [words: RegExp, code: ProblemCode, message: string])[] = [
   [
     /database space exceeded/,
     'EXHAUSTED',
@@ -136,7 +136,7 @@ const ANSWERS: readonly (readonly [words: RegExp, code: ProblemCode, message: st
 function toProblem(error: unknown): Problem {
   if (error instanceof Problem) return error;
   const words = error instanceof Error ? error.message : '';
-  const [, code, message] = ANSWERS.find(([pattern]) => pattern.test(words)) ?? [];
+  const [, code, message] = ERRORS.find(([pattern]) => pattern.test(words)) ?? [];
   return code === undefined || message === undefined
     ? new Problem('UNAVAILABLE', `etcd does not answer: ${toPrintable(toReason(words), 200)}`, error)
     : new Problem(code, message, error);

@@ -2,7 +2,7 @@
 
 import type { IKeyValue } from 'etcd3';
 import type { CallTerms, EtcdClient } from './etcd-client.ts';
-import type { Entry, Reading } from './store.ts';
+import type { Reading, StoreEntry } from './store.ts';
 
 /** Entries of the first page. One policy may have a megabyte. */
 const PAGE_ENTRIES = 200;
@@ -27,7 +27,7 @@ export async function readRange(
   prefix: string,
 ): Promise<Reading> {
   const { key: first, range_end } = rangeOf(prefix);
-  const entries: Entry[] = [];
+  const entries: StoreEntry[] = [];
   let key = first;
   let revision = 0;
   let limit = PAGE_ENTRIES;
@@ -46,7 +46,7 @@ export async function readRange(
 }
 
 /** Revisions are whole numbers far below 2^53. */
-export function toEntry({ key, value, create_revision, mod_revision }: IKeyValue): Entry {
+export function toEntry({ key, value, create_revision, mod_revision }: IKeyValue): StoreEntry {
   return {
     key: key.toString(),
     value: value.toString(),

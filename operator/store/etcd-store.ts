@@ -8,7 +8,7 @@ import { type EtcdLease, grantLease } from './etcd-lease.ts';
 import { readRange } from './etcd-range.ts';
 import { EtcdUpkeep } from './etcd-upkeep.ts';
 import { EtcdWatcher } from './etcd-watcher.ts';
-import type { Change, Condition, Store, Written } from './store.ts';
+import type { Store, StoreChange, WriteCondition, Written } from './store.ts';
 
 /** The longest that a caller waits for etcd. */
 const DEADLINE_MS = 4_000;
@@ -39,7 +39,7 @@ export function createEtcdStore({ address, clock, historyMs = HISTORY_MS }: Etcd
     leases: new EtcdClient(address),
   };
   const upkeep = new EtcdUpkeep({ client: clients.reads, terms: READ, clock, historyMs });
-  const followers = new Set<EtcdWatcher>();
+  const watchers = new Set<EtcdWatcher>();
   const leases = new Set<EtcdLease>();
   let isClosed = false;
   return {
@@ -53,19 +53,19 @@ export function createEtcdStore({ address, clock, historyMs = HISTORY_MS }: Etcd
       leases.add(lease);
       return lease;
     },
-    follow: (prefix, changed) => {
+    watch: (prefix, changed) => {
       if (isClosed) throw new Problem('UNAVAILABLE', 'the store is closed');
-      const follower = new EtcdWatcher({ ...clients, readTerms: READ }, prefix, changed);
-      followers.add(follower);
+      const watcher = new EtcdWatcher({ ...clients, readTerms: READ }, prefix, changed);
+      watchers.add(watcher);
       return () => {
-        followers.delete(follower);
-        follower.stop();
+        watchers.delete(watcher);
+        watcher.stop();
       };
     },
     close: async () => {
       isClosed = true;
       upkeep.stop();
-      for (const follower of followers) follower.stop();
+      for (const watcher of watchers) watcher.stop();
       for (const lease of leases) lease.abandon();
       for (const client of Object.values(clients)) client.close();
     },
@@ -74,8 +74,8 @@ export function createEtcdStore({ address, clock, historyMs = HISTORY_MS }: Etcd
 
 async function write(
   client: EtcdClient,
-  conditions: readonly Condition[],
-  changes: readonly Change[],
+  conditions: readonly WriteCondition[],
+  changes: readonly StoreChange[],
 ): Promise<Written> {
   const request = { compare: conditions.map(toCompare), success: changes.map(toOperation) };
   try {
@@ -88,14 +88,14 @@ async function write(
   }
 }
 
-function toCompare(condition: Condition): ICompare {
+function toCompare(condition: WriteCondition): ICompare {
   const key = Buffer.from(condition.key);
   return condition.kind === 'absent'
     ? { key, result: 'Equal', target: 'Create', create_revision: 0 }
     : { key, result: 'Equal', target: 'Mod', mod_revision: condition.modRevision };
 }
 
-function toOperation(change: Change): IRequestOp {
+function toOperation(change: StoreChange): IRequestOp {
   const key = Buffer.from(change.key);
   if (change.kind === 'delete') return { request_delete_range: { key } };
   const lease = change.lease === undefined ? {} : { lease: change.lease.id };

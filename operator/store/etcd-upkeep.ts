@@ -7,7 +7,7 @@ import { rangeOf } from './etcd-range.ts';
 import { KEY_PREFIX, type StoreHealth } from './store.ts';
 
 /** The interval of health checks. etcd serves them from memory. */
-const LOOK_MS = 3_000;
+const CHECK_MS = 3_000;
 
 const ONE_KEY = { ...rangeOf(KEY_PREFIX), limit: 1, keys_only: true };
 
@@ -34,7 +34,7 @@ export class EtcdUpkeep {
   constructor(options: UpkeepOptions) {
     this.#options = options;
     this.#health = { kind: 'silent', sinceMs: options.clock.nowMs() };
-    void this.#look();
+    void this.#check();
   }
 
   /** The result of the last check; `silent` before the first response. */
@@ -47,7 +47,7 @@ export class EtcdUpkeep {
     clearTimeout(this.#timer);
   }
 
-  async #look(): Promise<void> {
+  async #check(): Promise<void> {
     const { client, terms } = this.#options;
     try {
       // A linearizable read needs a quorum. A member without one would still answer other requests.
@@ -57,7 +57,7 @@ export class EtcdUpkeep {
     } catch {
       this.#health = this.#silent();
     }
-    if (!this.#isStopped) this.#timer = setTimeout(() => void this.#look(), LOOK_MS);
+    if (!this.#isStopped) this.#timer = setTimeout(() => void this.#check(), CHECK_MS);
   }
 
   /** True if etcd has raised the NOSPACE alarm, which stays until an administrator disarms it. */

@@ -6,10 +6,10 @@ import type { IDuplexStream, IEvent, IWatchRequest, IWatchResponse } from 'etcd3
 import { onceATurn } from '../once-a-turn.ts';
 import type { CallTerms, EtcdClient } from './etcd-client.ts';
 import { rangeOf, readRange, toEntry } from './etcd-range.ts';
-import type { Entry, Reading } from './store.ts';
+import type { Reading, StoreEntry } from './store.ts';
 
 /** The timing of a watch. */
-export type FollowerPace = {
+export type EtcdWatcherPace = {
   /** The relist interval. It bounds how long a lost event stays missing. */
   readonly relistMs: number;
   /** The interval of progress requests, which distinguish a dead stream from an idle one. */
@@ -18,36 +18,36 @@ export type FollowerPace = {
   readonly silenceMs: number;
 };
 
-const PACE: FollowerPace = { relistMs: 5 * 60_000, probeMs: 2_000, silenceMs: 6_000 };
+const PACE: EtcdWatcherPace = { relistMs: 5 * 60_000, probeMs: 2_000, silenceMs: 6_000 };
 
 /** Exponential backoff before listing again after a failure. */
 const MIN_PAUSE_MS = 100;
 const MAX_PAUSE_MS = 10_000;
 
 /** The dependencies of a watcher. */
-export type FollowerOptions = {
+export type EtcdWatcherOptions = {
   readonly reads: Pick<EtcdClient, 'call'>;
   readonly watches: Pick<EtcdClient, 'call' | 'leave'>;
   readonly readTerms: CallTerms;
-  readonly pace?: FollowerPace;
+  readonly pace?: EtcdWatcherPace;
 };
 
 /** Watches from construction until `stop`. */
 export class EtcdWatcher {
-  readonly #options: FollowerOptions;
+  readonly #options: EtcdWatcherOptions;
   readonly #prefix: string;
   readonly #changed: (reading: Reading) => void;
   readonly #stopped = new AbortController();
-  readonly #entries = new Map<string, Entry>();
+  readonly #entries = new Map<string, StoreEntry>();
   /** The revision of the entries; 0 before the first list. */
   #revision = 0;
-  readonly #tell = onceATurn(() => {
+  readonly #notify = onceATurn(() => {
     if (this.#stopped.signal.aborted) return;
     const entries = [...this.#entries.values()].sort((a, b) => (a.key < b.key ? -1 : 1));
     this.#changed({ revision: this.#revision, entries });
   });
 
-  constructor(options: FollowerOptions, prefix: string, changed: (reading: Reading) => void) {
+  constructor(options: EtcdWatcherOptions, prefix: string, changed: (reading: Reading) => void) {
     this.#options = options;
     this.#prefix = prefix;
     this.#changed = changed;
@@ -59,11 +59,11 @@ export class EtcdWatcher {
   }
 
   async #run(): Promise<void> {
-    let doubts = 0;
+    let failures = 0;
     while (!this.#stopped.signal.aborted) {
-      const isSound = await this.#keepUp().catch(() => false);
-      doubts = isSound ? 0 : doubts + 1;
-      const longestMs = Math.min(MAX_PAUSE_MS, MIN_PAUSE_MS * 2 ** doubts);
+      const isHealthy = await this.#keepUp().catch(() => false);
+      failures = isHealthy ? 0 : failures + 1;
+      const longestMs = Math.min(MAX_PAUSE_MS, MIN_PAUSE_MS * 2 ** failures);
       // Jitter, so that replicas that lost the same etcd do not reconnect together.
       await pause(Math.random() * longestMs, undefined, this.#stopped).catch(() => undefined);
     }
@@ -77,9 +77,9 @@ export class EtcdWatcher {
       etcd,
       stream: await etcd.watches.watch(),
     }));
-    const isSound = await this.#watch(opened.stream);
-    if (!isSound) watches.leave(opened.etcd);
-    return isSound;
+    const isHealthy = await this.#watch(opened.stream);
+    if (!isHealthy) watches.leave(opened.etcd);
+    return isHealthy;
   }
 
   #list({ revision, entries }: Reading): void {
@@ -91,25 +91,25 @@ export class EtcdWatcher {
     this.#entries.clear();
     for (const entry of entries) this.#entries.set(entry.key, entry);
     this.#revision = revision;
-    if (!isKnown) this.#tell();
+    if (!isKnown) this.#notify();
   }
 
   /** Handles events until the watch fails (false) or the next relist is due (true). */
   #watch(stream: IDuplexStream<IWatchRequest, IWatchResponse>): Promise<boolean> {
     const { relistMs, probeMs, silenceMs } = this.#options.pace ?? PACE;
     const startMs = performance.now();
-    let heardMs = startMs;
+    let receivedMs = startMs;
     return new Promise((resolve) => {
-      const end = (isSound: boolean): void => {
+      const end = (isHealthy: boolean): void => {
         clearInterval(probe);
         this.#stopped.signal.removeEventListener('abort', stop);
         stream.cancel();
-        resolve(isSound);
+        resolve(isHealthy);
       };
       const stop = (): void => end(true);
       const probe = setInterval(() => {
         const nowMs = performance.now();
-        if (nowMs - heardMs > silenceMs) end(false);
+        if (nowMs - receivedMs > silenceMs) end(false);
         else if (nowMs - startMs > relistMs) end(true);
         else stream.write({ progress_request: {} });
       }, probeMs);
@@ -117,7 +117,7 @@ export class EtcdWatcher {
       stream.on('error', () => end(false));
       stream.on('end', () => end(false));
       stream.on('data', ({ canceled, events }) => {
-        heardMs = performance.now();
+        receivedMs = performance.now();
         if (canceled) end(false);
         else if (events.length > 0) this.#take(events);
       });
@@ -136,6 +136,6 @@ export class EtcdWatcher {
       // The revision in the response header may be ahead of its events.
       this.#revision = Math.max(this.#revision, entry.modRevision);
     }
-    this.#tell();
+    this.#notify();
   }
 }

@@ -2,7 +2,7 @@
 // expiry.
 
 import { randomUUID } from 'node:crypto';
-import type { Change, Condition, Entry, Reading, Written } from './store.ts';
+import type { Reading, StoreChange, StoreEntry, WriteCondition, Written } from './store.ts';
 
 /** Put and deleted keys of one write. */
 type Listener = (keys: readonly string[]) => void;
@@ -10,7 +10,7 @@ type Listener = (keys: readonly string[]) => void;
 /** What several stores share, as clients of one etcd do. */
 export class MemoryKeys {
   #revision = 1;
-  readonly #entries = new Map<string, Entry>();
+  readonly #entries = new Map<string, StoreEntry>();
   /** The `lost` callback of each lease, by id. */
   readonly #leases = new Map<string, () => void>();
   readonly #leaseOfKey = new Map<string, string>();
@@ -21,7 +21,7 @@ export class MemoryKeys {
     return { revision: this.#revision, entries: entries.sort((a, b) => (a.key < b.key ? -1 : 1)) };
   }
 
-  write(conditions: readonly Condition[], changes: readonly Change[]): Written {
+  write(conditions: readonly WriteCondition[], changes: readonly StoreChange[]): Written {
     const isLeased = changes.every(
       (change) => change.kind === 'delete' || change.lease === undefined || this.#leases.has(change.lease.id),
     );
@@ -29,16 +29,16 @@ export class MemoryKeys {
     const changed = changes.filter(({ kind, key }) => kind === 'put' || this.#entries.has(key));
     if (changed.length > 0) this.#revision++;
     for (const change of changed) this.#apply(change);
-    if (changed.length > 0) this.#tell(changed.map(({ key }) => key));
+    if (changed.length > 0) this.#notify(changed.map(({ key }) => key));
     return { kind: 'written', revision: this.#revision };
   }
 
-  #holds(condition: Condition): boolean {
+  #holds(condition: WriteCondition): boolean {
     const entry = this.#entries.get(condition.key);
     return condition.kind === 'absent' ? entry === undefined : entry?.modRevision === condition.modRevision;
   }
 
-  #apply(change: Change): void {
+  #apply(change: StoreChange): void {
     const { key } = change;
     this.#leaseOfKey.delete(key);
     if (change.kind === 'delete') {
@@ -50,7 +50,7 @@ export class MemoryKeys {
     if (change.lease !== undefined) this.#leaseOfKey.set(key, change.lease.id);
   }
 
-  #tell(keys: readonly string[]): void {
+  #notify(keys: readonly string[]): void {
     for (const listener of [...this.#listeners]) listener(keys);
   }
 

@@ -4,12 +4,12 @@ import type { Clock } from '../../runtime/clock.ts';
 import { Problem } from '../../runtime/problem.ts';
 import { onceATurn } from '../once-a-turn.ts';
 import { MemoryKeys } from './memory-keys.ts';
-import { type Change, MAX_WRITE_BYTES, MAX_WRITE_CHANGES, type Reading, type Store } from './store.ts';
+import { MAX_WRITE_BYTES, MAX_WRITE_CHANGES, type Reading, type Store, type StoreChange } from './store.ts';
 
 /** A store on these keys; several stores on the same keys are like several clients of one etcd. */
 export function createMemoryStore(clock: Clock, keys = new MemoryKeys()): Store {
   const held = new Map<string, number>();
-  const followers = new Set<() => void>();
+  const watchers = new Set<() => void>();
   let isClosed = false;
   const open = (): void => {
     if (isClosed) throw new Problem('UNAVAILABLE', 'the store is closed');
@@ -43,18 +43,18 @@ export function createMemoryStore(clock: Clock, keys = new MemoryKeys()): Store 
         },
       };
     },
-    follow: (prefix, changed) => {
+    watch: (prefix, changed) => {
       open();
-      const stop = follow(keys, prefix, changed);
-      followers.add(stop);
+      const stop = watch(keys, prefix, changed);
+      watchers.add(stop);
       return () => {
-        followers.delete(stop);
+        watchers.delete(stop);
         stop();
       };
     },
     close: async () => {
       isClosed = true;
-      for (const stop of followers) stop();
+      for (const stop of watchers) stop();
       // No keepalives are sent from now on, so the leases expire.
       for (const [id, ttlMs] of held) setTimeout(() => keys.dropLease(id), ttlMs).unref();
       held.clear();
@@ -62,22 +62,22 @@ export function createMemoryStore(clock: Clock, keys = new MemoryKeys()): Store 
   };
 }
 
-function follow(keys: MemoryKeys, prefix: string, changed: (reading: Reading) => void): () => void {
-  let isFollowing = true;
-  const tell = onceATurn(() => {
-    if (isFollowing) changed(keys.read(prefix));
+function watch(keys: MemoryKeys, prefix: string, changed: (reading: Reading) => void): () => void {
+  let isWatching = true;
+  const notify = onceATurn(() => {
+    if (isWatching) changed(keys.read(prefix));
   });
-  tell();
+  notify();
   const stopListening = keys.listen((written) => {
-    if (written.some((key) => key.startsWith(prefix))) tell();
+    if (written.some((key) => key.startsWith(prefix))) notify();
   });
   return () => {
-    isFollowing = false;
+    isWatching = false;
     stopListening();
   };
 }
 
-function checkSize(conditions: number, changes: readonly Change[]): void {
+function checkSize(conditions: number, changes: readonly StoreChange[]): void {
   const bytes = changes.reduce(
     (sum, change) => sum + Buffer.byteLength(change.key + (change.kind === 'put' ? change.value : '')),
     0,

@@ -2,19 +2,19 @@
 // sequence key that the next one checks, and a late write fails its condition.
 
 import { Problem, toProblem } from '../../runtime/problem.ts';
-import type { Change, Condition, Reading, Store, Written } from './store.ts';
+import type { Reading, Store, StoreChange, WriteCondition, Written } from './store.ts';
 import { toWriteParts } from './write-parts.ts';
 
 /** Writes below a prefix that has no other writer. */
 export class OrderedWriter {
   readonly #store: Store;
   readonly #key: string;
-  readonly #fence: readonly Condition[];
+  readonly #fence: readonly WriteCondition[];
   /** Revision of the newest write; 0 before the first. */
-  #turn = 0;
+  #lastRevision = 0;
 
   /** `fence`: what must hold for every write. */
-  constructor(store: Store, prefix: string, fence: readonly Condition[] = []) {
+  constructor(store: Store, prefix: string, fence: readonly WriteCondition[] = []) {
     this.#store = store;
     this.#key = `${prefix}turn`;
     this.#fence = fence;
@@ -22,13 +22,13 @@ export class OrderedWriter {
 
   /** Continues after the earlier writers of the prefix. Returns their entries. */
   resume({ entries }: Reading): Reading['entries'] {
-    this.#turn = entries.find(({ key }) => key === this.#key)?.modRevision ?? 0;
+    this.#lastRevision = entries.find(({ key }) => key === this.#key)?.modRevision ?? 0;
     return entries.filter(({ key }) => key !== this.#key);
   }
 
   /** Creates the sequence key, so that later writers know that they are not the first. False if it existed. */
   async begin(): Promise<boolean> {
-    if (this.#turn !== 0) return false;
+    if (this.#lastRevision !== 0) return false;
     await this.#writePart([]);
     return true;
   }
@@ -37,14 +37,16 @@ export class OrderedWriter {
    * Writes changes, in several steps if they are many. One call at a time. Rejects with CONFLICT if the fence does not
    * hold, or with the Problems of the store; some changes may be written then.
    */
-  async write(changes: Iterable<Change>): Promise<void> {
+  async write(changes: Iterable<StoreChange>): Promise<void> {
     for (const part of toWriteParts(changes)) await this.#writePart(part);
   }
 
-  async #writePart(changes: readonly Change[]): Promise<void> {
+  async #writePart(changes: readonly StoreChange[]): Promise<void> {
     const key = this.#key;
-    const isNext: Condition =
-      this.#turn === 0 ? { kind: 'absent', key } : { kind: 'unchanged', key, modRevision: this.#turn };
+    const isNext: WriteCondition =
+      this.#lastRevision === 0
+        ? { kind: 'absent', key }
+        : { kind: 'unchanged', key, modRevision: this.#lastRevision };
     const write = (): Promise<Written> =>
       this.#store.write([...this.#fence, isNext], [...changes, { kind: 'put', key, value: '' }]);
     // Retry once: usually the write was lost in an etcd leader change. If it was applied, the retry is a conflict.
@@ -53,14 +55,14 @@ export class OrderedWriter {
       throw error;
     });
     if (written.kind === 'written') {
-      this.#turn = written.revision;
+      this.#lastRevision = written.revision;
       return;
     }
     const { entries } = await this.#store.read(key);
     const newest = entries[0]?.modRevision ?? 0;
-    if (newest === this.#turn) throw new Problem('CONFLICT', 'somebody else writes here now');
+    if (newest === this.#lastRevision) throw new Problem('CONFLICT', 'somebody else writes here now');
     // An earlier, unanswered write of this writer was applied.
-    this.#turn = newest;
+    this.#lastRevision = newest;
     await this.#writePart(changes);
   }
 }

@@ -2,7 +2,7 @@
 // for a control plane without persistence. Both pass test/operator/store/store-contract.ts.
 
 /** One key as it is stored. Revisions are those of the whole store, ascending. */
-export type Entry = {
+export type StoreEntry = {
   readonly key: string;
   readonly value: string;
   readonly createRevision: number;
@@ -10,20 +10,20 @@ export type Entry = {
 };
 
 /** What must hold of a key for a write to happen. */
-export type Condition =
+export type WriteCondition =
   | { readonly kind: 'absent'; readonly key: string }
   /** The key was last written at this revision. */
   | { readonly kind: 'unchanged'; readonly key: string; readonly modRevision: number };
 
 /** A condition that the key is unchanged since it was read. `entry` is undefined if the key was absent. */
-export function isAsRead(key: string, entry: Pick<Entry, 'modRevision'> | undefined): Condition {
+export function isAsRead(key: string, entry: Pick<StoreEntry, 'modRevision'> | undefined): WriteCondition {
   return entry === undefined
     ? { kind: 'absent', key }
     : { kind: 'unchanged', key, modRevision: entry.modRevision };
 }
 
 /** One change of a write. A key with a lease is deleted when the lease ends. Each put replaces the key's lease. */
-export type Change =
+export type StoreChange =
   | { readonly kind: 'put'; readonly key: string; readonly value: string; readonly lease?: StoreLease }
   | { readonly kind: 'delete'; readonly key: string };
 
@@ -61,7 +61,7 @@ export interface StoreLease {
 }
 
 /** Everything below a prefix at one revision, by key. */
-export type Reading = { readonly revision: number; readonly entries: readonly Entry[] };
+export type Reading = { readonly revision: number; readonly entries: readonly StoreEntry[] };
 
 /** The last known health of the store. */
 export type StoreHealth =
@@ -84,7 +84,7 @@ export interface Store {
   /** Reads all keys with this prefix, which may be a whole key. It sees every write that finished before the call. */
   read(prefix: string): Promise<Reading>;
   /** Applies all changes atomically if all conditions hold. A key may occur only once among the changes. */
-  write(conditions: readonly Condition[], changes: readonly Change[]): Promise<Written>;
+  write(conditions: readonly WriteCondition[], changes: readonly StoreChange[]): Promise<Written>;
   /** A new lease. `lost` is called once if it ends other than by `revoke` or `close`. */
   lease(ttlMs: number, lost: () => void): Promise<StoreLease>;
   /**
@@ -92,7 +92,7 @@ export interface Store {
    * be skipped, but never the last one. Revisions only rise, unless the store was restored or emptied. It never calls
    * back before it has returned, or after it was stopped. Returns a function that stops the watch.
    */
-  follow(prefix: string, changed: (reading: Reading) => void): () => void;
+  watch(prefix: string, changed: (reading: Reading) => void): () => void;
   /** Stops all watches and keepalives. Leases that were not revoked expire. */
   close(): Promise<void>;
 }

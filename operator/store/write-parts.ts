@@ -1,14 +1,14 @@
 // Splits changes that are too many for one write.
 
-import { type Change, MAX_WRITE_BYTES, MAX_WRITE_CHANGES } from './store.ts';
+import { MAX_WRITE_BYTES, MAX_WRITE_CHANGES, type StoreChange } from './store.ts';
 
 /** Room that each write leaves for the caller's fence. */
 const SPARE_CHANGES = 8;
 const SPARE_BYTES = 4_096;
 
 /** Splits changes, in order, into batches that each fit one write. A change that is too large gets its own batch. */
-export function toWriteParts(changes: Iterable<Change>): Change[][] {
-  const parts: Change[][] = [];
+export function toWriteParts(changes: Iterable<StoreChange>): StoreChange[][] {
+  const parts: StoreChange[][] = [];
   let bytes = 0;
   for (const change of changes) {
     const size =

@@ -4,7 +4,7 @@ import { retentionOf, type Task } from '../../core/task/task.ts';
 import { isDue, MAX_SHARED_BODY_BYTES, newest, type TaskStore } from '../../core/task/task-store.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import { Problem } from '../../runtime/problem.ts';
-import { type Change, type Condition, MAX_WRITE_CHANGES, type Store } from '../store/store.ts';
+import { MAX_WRITE_CHANGES, type Store, type StoreChange, type WriteCondition } from '../store/store.ts';
 import { TaskIndex } from './task-index.ts';
 import {
   keyOf,
@@ -127,15 +127,15 @@ export class SharedTasks {
   }
 }
 
-function toCondition({ key, revision }: Pick<TaskEntry, 'key' | 'revision'>): Condition {
+function toCondition({ key, revision }: Pick<TaskEntry, 'key' | 'revision'>): WriteCondition {
   return revision === 0 ? { kind: 'absent', key } : { kind: 'unchanged', key, modRevision: revision };
 }
 
-function toRemoval(key: string): Change[] {
+function toRemoval(key: string): StoreChange[] {
   return [key, resultKeyOf(key)].map((each) => ({ kind: 'delete', key: each }));
 }
 
-function toExpiry({ key, task, bodyBytes }: TaskEntry, nowMs: number): Change[] {
+function toExpiry({ key, task, bodyBytes }: TaskEntry, nowMs: number): StoreChange[] {
   const retention = retentionOf(task, nowMs);
   if (retention === 'gone') return toRemoval(key);
   if (retention === 'kept' || bodyBytes <= 0) return [];

@@ -6,7 +6,7 @@
 import { parseTask } from '../../core/task/parse-task.ts';
 import type { Task, TaskKey } from '../../core/task/task.ts';
 import type { StoredTask } from '../../core/task/task-store.ts';
-import { type Change, type Entry, KEY_PREFIX } from '../store/store.ts';
+import { KEY_PREFIX, type StoreChange, type StoreEntry } from '../store/store.ts';
 
 export const TASKS_PREFIX = `${KEY_PREFIX}v1/tasks/`;
 const RESULTS_PREFIX = `${KEY_PREFIX}v1/task-results/`;
@@ -32,12 +32,12 @@ export function resultKeyOf(key: string): string {
   return RESULTS_PREFIX + key.slice(TASKS_PREFIX.length);
 }
 
-export function putTask(key: string, task: Task, bodyBytes: number): Change {
+export function putTask(key: string, task: Task, bodyBytes: number): StoreChange {
   return { kind: 'put', key, value: `${bodyBytes} ${JSON.stringify(task)}` };
 }
 
 /** Undefined for an entry that this version cannot parse. */
-export function toTaskEntry({ key, value, modRevision }: Entry): TaskEntry | undefined {
+export function toTaskEntry({ key, value, modRevision }: StoreEntry): TaskEntry | undefined {
   const [, bodyBytes, json = ''] = /^(-?\d+) (.*)/s.exec(value) ?? [];
   const task = parseTask(json);
   return task && { key, task, revision: modRevision, bodyBytes: Number(bodyBytes) };

@@ -14,7 +14,7 @@ import { Problem, toProblem } from '../../runtime/problem.ts';
 import { readWhole } from '../../wire/field.ts';
 import type { SharedTasks } from './shared-tasks.ts';
 
-type Reply = MessageInitShape<typeof TaskStoreReplySchema>;
+type TaskReplyFields = MessageInitShape<typeof TaskStoreReplySchema>;
 
 const MAX_CALLBACKS = 100;
 
@@ -35,7 +35,7 @@ async function perform(
   store: TaskStore,
   instance: string,
   operation: TaskStoreRequest['operation'],
-): Promise<Reply> {
+): Promise<TaskReplyFields> {
   switch (operation.case) {
     case 'get': {
       const stored = await store.get(readKey(operation.value));
@@ -62,7 +62,7 @@ async function perform(
   }
 }
 
-async function put(store: TaskStore, { json, revision, body }: PutTask): Promise<Reply> {
+async function put(store: TaskStore, { json, revision, body }: PutTask): Promise<TaskReplyFields> {
   // Parse the task as it will be stored, so that sweeps can read it. Serializing can make it longer, as with 1e20.
   const task = parseTask(JSON.stringify(parseTask(json) ?? null));
   if (task === undefined) throw new Problem('INVALID', 'put.json is no task');
@@ -74,7 +74,7 @@ async function put(store: TaskStore, { json, revision, body }: PutTask): Promise
   return { revision: BigInt(written ?? 0) };
 }
 
-function toReply(tasks: readonly StoredTask[]): Reply {
+function toReply(tasks: readonly StoredTask[]): TaskReplyFields {
   return {
     tasks: tasks.map(({ task, revision }) => ({ json: JSON.stringify(task), revision: BigInt(revision) })),
   };

@@ -31,19 +31,19 @@ describe.skipIf(!hasKubernetes())('whoever follows the policies of a real API se
   });
   afterAll(() => server?.stop());
 
-  async function follow(url?: string, silenceMs?: number): Promise<ResourceWatcher<string>> {
+  async function watch(url?: string, silenceMs?: number): Promise<ResourceWatcher<string>> {
     const { client, close } = await openClient(server, {
       ...(url !== undefined && { url }),
       ...(silenceMs !== undefined && { silenceMs }),
     });
     const options = { client, log: SILENT, path: POLICIES, toItem: versionOf, pace: PACE };
-    const follower = new ResourceWatcher(options);
+    const watcher = new ResourceWatcher(options);
     onTestFinished(async () => {
-      follower.stop();
+      watcher.stop();
       await close();
     });
-    await until(() => follower.isSynced, Boolean);
-    return follower;
+    await until(() => watcher.isSynced, Boolean);
+    return watcher;
   }
 
   const put = (name: string, limit: number) =>
@@ -68,10 +68,10 @@ describe.skipIf(!hasKubernetes())('whoever follows the policies of a real API se
   const toText = (items: Iterable<readonly [string, string]>): string => JSON.stringify([...items].sort());
 
   /** Resolves once it knows all that there is. */
-  async function catchUp(follower: ResourceWatcher<string>): Promise<void> {
+  async function catchUp(watcher: ResourceWatcher<string>): Promise<void> {
     const all = await truth();
     await until(
-      () => toText(follower.items) === all,
+      () => toText(watcher.items) === all,
       (isSame) => isSame,
     );
   }
@@ -79,7 +79,7 @@ describe.skipIf(!hasKubernetes())('whoever follows the policies of a real API se
   it('misses nothing of 1,000 policies while the wire is cut again and again', async () => {
     const wire = await startWire(new URL(server.url).host);
     onTestFinished(() => wire.close());
-    const follower = await follow(`https://${wire.address}`);
+    const watcher = await watch(`https://${wire.address}`);
     let isWriting = true;
     let cuts = 0;
     const cut = async (): Promise<void> => {
@@ -99,26 +99,26 @@ describe.skipIf(!hasKubernetes())('whoever follows the policies of a real API se
     };
     await Promise.all([cut(), write()]);
     expect(cuts).toBeGreaterThan(5);
-    await catchUp(follower);
-    expect(follower.items.size).toBeGreaterThan(900);
+    await catchUp(watcher);
+    expect(watcher.items.size).toBeGreaterThan(900);
   });
 
   it('notices that a connection is dead although nobody closed it', async () => {
     const relay = await startRelay(new URL(server.url).host);
     // Connections that nobody uses are closed after four seconds, so nothing is sent on a dead one.
-    const follower = await follow(`https://${relay.target}`, 5_500);
+    const watcher = await watch(`https://${relay.target}`, 5_500);
     await put('alive', 1);
-    await catchUp(follower);
+    await catchUp(watcher);
     relay.swallow();
     await put('half-open', 1);
-    await catchUp(follower);
+    await catchUp(watcher);
   });
 
   it('goes on after the API server was killed and started again', async () => {
-    const follower = await follow();
+    const watcher = await watch();
     await server.restart();
     await put('restarted', 1);
-    await catchUp(follower);
+    await catchUp(watcher);
   });
 
   it('is told when the version that it knows is too old', async () => {

@@ -1,9 +1,9 @@
 // What an API server asks an operator of a test.
 
 import { AdmissionServer } from '../../operator/kube/admission/admission-server.ts';
+import { PolicyAdmission } from '../../operator/kube/admission/policy-admission.ts';
 import { createAuthority, issue } from '../../operator/kube/certificates/certificate-authority.ts';
 import { OPERATOR_METRICS } from '../../operator/kube/metrics.ts';
-import { PolicyAdmission } from '../../operator/kube/admission/policy-admission.ts';
 import { createClock } from '../../runtime/clock.ts';
 import { createInstruments } from '../../runtime/instruments.ts';
 import { type HostPort, writeHostPort } from '../../runtime/setting-parsers.ts';

@@ -116,8 +116,8 @@ describe('a shard whose owner', () => {
           await heard;
           return reading;
         },
-        follow: (prefix, changed) =>
-          store.follow(prefix, (reading) => {
+        watch: (prefix, changed) =>
+          store.watch(prefix, (reading) => {
             changed(reading);
             if (prefix === FORGOTTEN_PREFIX && reading.entries.length > 0) hear();
           }),

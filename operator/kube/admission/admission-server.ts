@@ -28,7 +28,7 @@ export type AdmissionRequest = {
 };
 
 /** The result of a webhook. */
-export type Admission = {
+export type AdmissionResult = {
   /** Why the request is rejected; undefined admits it. */
   readonly problem?: string;
   readonly patch?: readonly JsonPatchOperation[];
@@ -37,13 +37,13 @@ export type Admission = {
 };
 
 /** The handler of one webhook. */
-export type Admit = (request: AdmissionRequest) => Promise<Admission>;
+export type AdmissionHandler = (request: AdmissionRequest) => Promise<AdmissionResult>;
 
 /** The paths of the webhooks. */
 export type WebhookPath = (typeof OPERATOR_METRICS.webhookRequests.labels.webhook)[number];
 
 export type AdmissionServerOptions = {
-  readonly handlers: Readonly<Record<WebhookPath, Admit>>;
+  readonly handlers: Readonly<Record<WebhookPath, AdmissionHandler>>;
   readonly certificate: KeyPair;
   readonly clock: Clock;
   readonly log: Log;
@@ -62,7 +62,7 @@ const IDLE_MS = 120_000;
 export class AdmissionServer {
   readonly #options: AdmissionServerOptions;
   readonly #server: Server;
-  readonly #room = new RequestMemory();
+  readonly #memory = new RequestMemory();
 
   constructor(options: AdmissionServerOptions) {
     this.#options = options;
@@ -105,9 +105,9 @@ export class AdmissionServer {
     metrics.webhookLatency.at({ webhook: path }).record((clock.nowMs() - startMs) / 1_000);
   }
 
-  async #answer(request: IncomingMessage, admit: Admit): Promise<Answer> {
+  async #answer(request: IncomingMessage, admit: AdmissionHandler): Promise<WebhookResponse> {
     try {
-      return await this.#room.use(request, async (body) => {
+      return await this.#memory.use(request, async (body) => {
         const review = readReview(body);
         const response = toResponse(review.request.uid, await admit(review.request));
         return { status: 200, body: { ...review, request: undefined, response } };
@@ -115,8 +115,8 @@ export class AdmissionServer {
     } catch (error) {
       const { code, meaning, message } = toProblem(error);
       // Bad requests are logged at debug level, so that a client cannot flood the log.
-      const isNonsense = code === 'INVALID' || code === 'TOO_LARGE' || code === 'EXHAUSTED';
-      this.#options.log[isNonsense ? 'debug' : 'warn']('an admission request was not answered', { error });
+      const isBadRequest = code === 'INVALID' || code === 'TOO_LARGE' || code === 'EXHAUSTED';
+      this.#options.log[isBadRequest ? 'debug' : 'warn']('an admission request was not answered', { error });
       return { status: meaning.httpStatus, body: { message } };
     }
   }
@@ -130,7 +130,7 @@ export class AdmissionServer {
   }
 }
 
-type Answer = { readonly status: number; readonly body: Resource };
+type WebhookResponse = { readonly status: number; readonly body: Resource };
 type Review = Resource & { readonly request: AdmissionRequest };
 
 function isWebhook(path: string, handlers: AdmissionServerOptions['handlers']): path is WebhookPath {
@@ -152,7 +152,7 @@ function parseJson(text: string): unknown {
   }
 }
 
-function toResponse(uid: string, { problem, patch = [], warnings = [] }: Admission): Resource {
+function toResponse(uid: string, { problem, patch = [], warnings = [] }: AdmissionResult): Resource {
   return {
     uid,
     allowed: problem === undefined,

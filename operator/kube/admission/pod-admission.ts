@@ -13,12 +13,12 @@ import type { Resource } from '../api/resource.ts';
 import type { TrustBundles } from '../certificates/trust-bundles.ts';
 import type { OperatorMetrics } from '../metrics.ts';
 import { readAgentPod } from '../pods/agent-pod.ts';
-import type { Admission, AdmissionRequest } from './admission-server.ts';
+import type { AdmissionRequest, AdmissionResult } from './admission-server.ts';
 
 export type PodAdmissionOptions = {
   readonly settings: InjectionSettings;
   readonly bundles: Pick<TrustBundles, 'ensure'>;
-  readonly events: Pick<Events, 'say'>;
+  readonly events: Pick<Events, 'record'>;
   readonly clock: Clock;
   readonly log: Log;
   readonly metrics: Pick<OperatorMetrics, 'injections'>;
@@ -36,7 +36,7 @@ export class PodAdmission {
     this.#options = options;
   }
 
-  async admit({ object, namespace = '', dryRun }: AdmissionRequest): Promise<Admission> {
+  async admit({ object, namespace = '', dryRun }: AdmissionRequest): Promise<AdmissionResult> {
     const { settings, bundles, clock, log, metrics, labelsOf } = this.#options;
     const place = { namespace, namespaceLabels: await labelsOf(namespace) };
     const bounds = this.#options.boundsOf?.(namespace);
@@ -48,7 +48,7 @@ export class PodAdmission {
         void bundles
           .ensure(namespace, clock.nowMs())
           .catch((error: unknown) => log.warn('sidecars find no certificates', { name: namespace, error }));
-      this.#tell(injection, namespace, object);
+      this.#report(injection, namespace, object);
       // Count each pod once. The API server calls the webhook again if another webhook changed the pod after injection.
       if (!readAgentPod(object).isInjected) metrics.injections.at({ outcome: injection.kind }).add(1);
     }
@@ -58,7 +58,7 @@ export class PodAdmission {
   /**
    * Records warnings as events on the pod's owner. Most pods are created by controllers, which do not show warnings.
    */
-  #tell(injection: Injection, namespace: string, { metadata }: Resource): void {
+  #report(injection: Injection, namespace: string, { metadata }: Resource): void {
     const { events, log } = this.#options;
     const { name, generateName, ownerReferences } = mapOf(metadata);
     const problems = injection.kind === 'refused' ? [injection.problem] : injection.warnings;
@@ -74,7 +74,7 @@ export class PodAdmission {
     const { apiVersion, kind, name: ownerName, uid } = owner as Readonly<Record<string, string>>;
     const about = { apiVersion, kind, namespace, name: ownerName, uid } as EventObject; // The API server checks owners.
     const reason = REASONS[injection.kind];
-    for (const message of problems) events.say(about, { type: 'Warning', reason, message });
+    for (const message of problems) events.record(about, { type: 'Warning', reason, message });
   }
 }
 
@@ -84,7 +84,7 @@ const REASONS: Readonly<Record<Injection['kind'], string>> = {
   refused: 'InjectionRefused',
 };
 
-function toAdmission(injection: Injection): Admission {
+function toAdmission(injection: Injection): AdmissionResult {
   switch (injection.kind) {
     case 'injected':
       return { patch: injection.patch, warnings: injection.warnings };

@@ -14,7 +14,7 @@ import { ADMISSION_WAIT_MS, within } from '../api/within.ts';
 import { CHANGED_BY, toChangedBy } from '../policies/changed-by.ts';
 import type { Deletions } from '../policies/deletions.ts';
 import { markedIdOf, parseResource } from '../policies/policy-resource.ts';
-import type { Admission, AdmissionRequest } from './admission-server.ts';
+import type { AdmissionRequest, AdmissionResult } from './admission-server.ts';
 
 /** Longer user names are truncated. */
 const MAX_NAME = 256;
@@ -45,7 +45,13 @@ export class PolicyAdmission {
   }
 
   /** Rejects a new or changed `spec` that is invalid, and nothing else. */
-  async admit({ operation, object, oldObject, userInfo, dryRun }: AdmissionRequest): Promise<Admission> {
+  async admit({
+    operation,
+    object,
+    oldObject,
+    userInfo,
+    dryRun,
+  }: AdmissionRequest): Promise<AdmissionResult> {
     const by = String(userInfo.username ?? 'unknown').slice(0, MAX_NAME);
     if (operation === 'DELETE') {
       if (dryRun !== true) await this.#noteDeletion(oldObject ?? {}, by);
@@ -103,8 +109,8 @@ function shorten(lines: readonly string[]): readonly string[] {
 
 /** Sets the annotation to `changedBy`, overwriting any value that the user supplied. */
 function stamp(object: Resource, changedBy: unknown): JsonPatchOperation[] {
-  const { [CHANGED_BY]: said, ...others } = annotationsOf(object);
-  if (changedBy === said) return [];
+  const { [CHANGED_BY]: present, ...others } = annotationsOf(object);
+  if (changedBy === present) return [];
   const value = { ...others, ...(changedBy !== undefined && { [CHANGED_BY]: changedBy }) };
   return [{ op: 'add', path: pointer('metadata', 'annotations'), value }];
 }

@@ -10,7 +10,7 @@ import type { OperatorSettings } from '../operator-settings.ts';
 import type { PolicyResource } from '../policies/policy-resource.ts';
 import { applyStatus } from '../status/status-apply.ts';
 import { toUninstalledStatus } from '../status/uninstalled-status.ts';
-import type { Admission, AdmissionRequest } from './admission-server.ts';
+import type { AdmissionRequest, AdmissionResult } from './admission-server.ts';
 
 export type UninstallParts = {
   readonly settings: Pick<OperatorSettings, 'namespace' | 'service'>;
@@ -32,7 +32,7 @@ export function uninstallHookOf(service: string): string {
 export async function admitUninstall(
   { oldObject, dryRun }: AdmissionRequest,
   { settings, client, policies, clock, log }: UninstallParts,
-): Promise<Admission> {
+): Promise<AdmissionResult> {
   if (dryRun === true) return {};
   // Any pod can send a request to this port, so verify that the hook's ConfigMap exists.
   const path = `/api/v1/namespaces/${settings.namespace}/configmaps/${uninstallHookOf(settings.service)}`;

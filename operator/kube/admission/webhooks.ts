@@ -5,25 +5,25 @@ import type { Clock } from '../../../runtime/clock.ts';
 import type { Lifecycle } from '../../../runtime/lifecycle.ts';
 import type { Log } from '../../../runtime/log.ts';
 import type { InjectionSettings } from '../../inject/injection-settings.ts';
-import { BoundsWatch } from './bounds-watch.ts';
-import { admitUninstall } from './uninstall-admission.ts';
-import { AdmissionServer } from './admission-server.ts';
 import type { ApiClient } from '../api/api-client.ts';
-import { TrustKeeper } from '../certificates/trust-keeper.ts';
-import type { Certificates } from '../certificates/certificates.ts';
-import type { ClusterPolicies } from '../policies/cluster-policies.ts';
-import type { ClusterWatch } from '../pods/cluster-watch.ts';
-import type { Deletions } from '../policies/deletions.ts';
-import type { EtcdCertificates } from '../certificates/etcd-certificates.ts';
 import type { Events } from '../api/events.ts';
+import { repeat } from '../api/repeat.ts';
+import type { Certificates } from '../certificates/certificates.ts';
+import type { EtcdCertificates } from '../certificates/etcd-certificates.ts';
+import type { OwnerReference } from '../certificates/owner-reference.ts';
+import { TrustBundles } from '../certificates/trust-bundles.ts';
+import { TrustKeeper } from '../certificates/trust-keeper.ts';
 import type { OperatorMetrics } from '../metrics.ts';
 import type { OperatorSettings } from '../operator-settings.ts';
-import type { Owner } from '../certificates/owner-reference.ts';
+import type { ClusterWatch } from '../pods/cluster-watch.ts';
 import type { PodAccess } from '../pods/pod-access.ts';
+import type { ClusterPolicies } from '../policies/cluster-policies.ts';
+import type { Deletions } from '../policies/deletions.ts';
+import { AdmissionServer } from './admission-server.ts';
+import { BoundsWatch } from './bounds-watch.ts';
 import { PodAdmission } from './pod-admission.ts';
 import { PolicyAdmission } from './policy-admission.ts';
-import { repeat } from '../api/repeat.ts';
-import { TrustBundles } from '../certificates/trust-bundles.ts';
+import { admitUninstall } from './uninstall-admission.ts';
 
 export type WebhookParts = {
   readonly settings: Pick<OperatorSettings, 'namespace' | 'service' | 'webhook' | 'ownEtcd'>;
@@ -35,7 +35,7 @@ export type WebhookParts = {
   readonly lifecycle: Lifecycle;
   readonly certificates: Certificates;
   readonly etcdCertificates: EtcdCertificates | undefined;
-  readonly owner: Owner;
+  readonly owner: OwnerReference;
   readonly access: PodAccess;
   readonly watch: ClusterWatch;
   readonly policies: ClusterPolicies;
@@ -51,7 +51,7 @@ const SPREAD_MS = 10_000;
  * How often certificates and CA bundles are reconciled. A replica that starts while their Secret is missing creates a
  * new CA.
  */
-const TRUST_LOOK_MS = 5_000;
+const TRUST_RECONCILE_MS = 5_000;
 
 const CLOSE_GRACE_MS = 5_000;
 
@@ -100,7 +100,7 @@ async function keepTrust(keeper: TrustKeeper, { log, lifecycle }: WebhookParts):
     if (isFailing) log.warn('certificates are renewed and distributed again');
     isFailing = false;
   };
-  const stop = repeat(TRUST_LOOK_MS, reconcile, (error) => {
+  const stop = repeat(TRUST_RECONCILE_MS, reconcile, (error) => {
     if (!isFailing) log.error('failed to renew or distribute certificates: the present ones stay', { error });
     isFailing = true;
   });

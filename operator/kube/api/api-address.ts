@@ -44,16 +44,16 @@ export const API_SETTINGS = {
   },
 } as const satisfies SettingsTable;
 
-type Given = SettingsOf<typeof API_SETTINGS>;
+type ParsedSettings = SettingsOf<typeof API_SETTINGS>;
 
 /** A kubeconfig takes precedence over the three other settings. */
-export type ApiAddress = Pick<Given, 'kubeApi' | 'kubeCa' | 'kubeToken'> & Partial<Given>;
+export type ApiAddress = Pick<ParsedSettings, 'kubeApi' | 'kubeCa' | 'kubeToken'> & Partial<ParsedSettings>;
 
 /**
  * KUBECONFIG is often set for other programs, so --kube-api, --kube-ca and --kube-token override it. `origins` has the
  * flag or variable of each given setting. Throws a Problem (INVALID) for contradictory settings.
  */
-export function toApiAddress(settings: Given, origins: ReadonlyMap<string, string>): ApiAddress {
+export function toApiAddress(settings: ParsedSettings, origins: ReadonlyMap<string, string>): ApiAddress {
   const { kubeApi, kubeCa, kubeToken, kubeContext } = settings;
   const direct = origins.get('kubeApi') ?? origins.get('kubeCa') ?? origins.get('kubeToken');
   if (direct !== undefined && origins.get('kubeconfig') === API_SETTINGS.kubeconfig.flag)

@@ -175,10 +175,10 @@ function toUnreached(error: unknown): Problem {
 }
 
 async function toProblemOf({ status, body }: ApiResponse<unknown>): Promise<Problem> {
-  const said: V1Status | undefined = await body
+  const failure: V1Status | undefined = await body
     .text()
     .then(JSON.parse)
     .catch(() => undefined);
-  const message = typeof said?.message === 'string' ? said.message : `status ${status}`;
+  const message = typeof failure?.message === 'string' ? failure.message : `status ${status}`;
   return new Problem(CODES[status] ?? 'UNAVAILABLE', `the API server says: ${message}`);
 }

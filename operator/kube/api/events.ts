@@ -19,10 +19,10 @@ export type EventText = {
 };
 
 /** An identical event is not repeated within this time. */
-const SAID_MS = 600_000;
+const DEDUPLICATE_MS = 600_000;
 
 /** The most events in that time, so that thousands of invalid pods cannot flood the cluster with events. */
-const MAX_SAID = 5_000;
+const MAX_RECENT = 5_000;
 
 /** The API server's limit on the length of a message. */
 const MAX_MESSAGE = 1_024;
@@ -32,7 +32,7 @@ export class Events {
   readonly #clock: Clock;
   readonly #log: Log;
   /** Recent events with their times, oldest first. */
-  readonly #said = new Map<string, number>();
+  readonly #recent = new Map<string, number>();
 
   constructor(client: Pick<ApiClient, 'send'>, clock: Clock, log: Log) {
     this.#client = client;
@@ -41,13 +41,13 @@ export class Events {
   }
 
   /** Records an event, unless it is a recent duplicate. Best effort: a failure is only logged. */
-  say(involvedObject: EventObject, { type, reason, message }: EventText): void {
+  record(involvedObject: EventObject, { type, reason, message }: EventText): void {
     const { kind, namespace, name } = involvedObject;
     const text = [kind, namespace, name, reason, message].join(' ');
     const nowMs = this.#clock.nowMs();
-    this.#forget(nowMs - SAID_MS);
-    if (this.#said.has(text) || this.#said.size >= MAX_SAID) return;
-    this.#said.set(text, nowMs);
+    this.#forget(nowMs - DEDUPLICATE_MS);
+    if (this.#recent.has(text) || this.#recent.size >= MAX_RECENT) return;
+    this.#recent.set(text, nowMs);
     const at = new Date(this.#clock.wallMs()).toISOString().replace(/\.\d+/, '');
     // Events of cluster-scoped objects go into `default`.
     const place = namespace === '' ? 'default' : namespace;
@@ -62,9 +62,9 @@ export class Events {
   }
 
   #forget(untilMs: number): void {
-    for (const [text, saidMs] of this.#said) {
-      if (saidMs > untilMs) return;
-      this.#said.delete(text);
+    for (const [text, recordedMs] of this.#recent) {
+      if (recordedMs > untilMs) return;
+      this.#recent.delete(text);
     }
   }
 }

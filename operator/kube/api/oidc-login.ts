@@ -44,7 +44,11 @@ export class OidcLogin {
   /** RFC 6749, sections 2.3.1 and 6. */
   async #refresh(agent: Agent): Promise<void> {
     const { 'idp-issuer-url': issuer = '', 'client-id': id = '', 'client-secret': secret } = this.#config;
-    const discovery = await ask(agent, `${issuer.replace(/\/$/, '')}/.well-known/openid-configuration`, {});
+    const discovery = await requestJson(
+      agent,
+      `${issuer.replace(/\/$/, '')}/.well-known/openid-configuration`,
+      {},
+    );
     const form = { grant_type: 'refresh_token', refresh_token: this.#refreshToken, client_id: id };
     const basic = btoa(`${encodeURIComponent(id)}:${encodeURIComponent(secret ?? '')}`);
     const headers = {
@@ -52,14 +56,22 @@ export class OidcLogin {
       ...(secret && { authorization: `Basic ${basic}` }),
     };
     const body = new URLSearchParams(form).toString();
-    const tokens = await ask(agent, String(discovery.token_endpoint), { method: 'POST', headers, body });
+    const tokens = await requestJson(agent, String(discovery.token_endpoint), {
+      method: 'POST',
+      headers,
+      body,
+    });
     if (typeof tokens.id_token !== 'string') throw new Error('the provider gave no ID token');
     this.#idToken = tokens.id_token;
     if (typeof tokens.refresh_token === 'string') this.#refreshToken = tokens.refresh_token;
   }
 }
 
-async function ask(agent: Agent, url: string, request: object): Promise<Readonly<Record<string, unknown>>> {
+async function requestJson(
+  agent: Agent,
+  url: string,
+  request: object,
+): Promise<Readonly<Record<string, unknown>>> {
   const { protocol, origin, pathname, search } = new URL(url);
   if (protocol !== 'https:') throw new Error('tokens are sent by https alone');
   const signal = AbortSignal.timeout(TIMEOUT_MS);

@@ -9,12 +9,12 @@ import { onceATurn } from '../../once-a-turn.ts';
 import type { ApiClient, WatchEvent } from './api-client.ts';
 import type { Resource } from './resource.ts';
 
-export type FollowerOptions<Item> = {
+export type ResourceWatcherOptions<Item> = {
   readonly client: Pick<ApiClient, 'send' | 'watch'>;
   readonly log: Log;
   /** The path of the collection, such as `/api/v1/pods`. */
   readonly path: string;
-  readonly pace?: Partial<FollowerPace>;
+  readonly pace?: Partial<ResourceWatcherPace>;
   /** Converts a resource to the item that is cached. */
   toItem(resource: Resource): Item;
   /** Called after each list, and after every change. */
@@ -28,7 +28,7 @@ const PAGE = 500;
 const MIN_WATCH_S = 300;
 const MAX_WATCH_S = 600;
 
-export type FollowerPace = {
+export type ResourceWatcherPace = {
   /** The relist interval. */
   readonly relistMs: number;
   /** A watch that ends sooner counts as a failure, so that such watches cannot cause a busy loop. */
@@ -42,7 +42,7 @@ export type FollowerPace = {
   readonly staleMs: number;
 };
 
-const PACE: FollowerPace = {
+const PACE: ResourceWatcherPace = {
   relistMs: 600_000,
   shortWatchMs: 1_000,
   minPauseMs: 800,
@@ -54,22 +54,22 @@ const PACE: FollowerPace = {
 
 /** Watches from construction until `stop`. */
 export class ResourceWatcher<Item> {
-  readonly #options: FollowerOptions<Item>;
-  readonly #pace: FollowerPace;
+  readonly #options: ResourceWatcherOptions<Item>;
+  readonly #pace: ResourceWatcherPace;
   readonly #stopped = new AbortController();
-  readonly #tell: () => void;
+  readonly #notify: () => void;
   #items = new Map<string, Item>();
   /** The newest version that is known; undefined before the first list. */
   #version: string | undefined;
   /** Consecutive failures. */
-  #doubts = 0;
-  #doubtedMs = Number.NEGATIVE_INFINITY;
+  #failures = 0;
+  #failedMs = Number.NEGATIVE_INFINITY;
   #receivedMs = performance.now();
 
-  constructor(options: FollowerOptions<Item>) {
+  constructor(options: ResourceWatcherOptions<Item>) {
     this.#options = options;
     this.#pace = { ...PACE, ...options.pace };
-    this.#tell = onceATurn(() => {
+    this.#notify = onceATurn(() => {
       if (!this.#stopped.signal.aborted) options.changed?.();
     });
     void this.#run();
@@ -107,29 +107,29 @@ export class ResourceWatcher<Item> {
         await this.#watch(performance.now() + this.#pace.relistMs);
       } catch (error) {
         if (signal.aborted) return;
-        await this.#doubt(error);
+        await this.#backOff(error);
       }
     }
   }
 
   /** Logs a failure, and resolves after the backoff. */
-  async #doubt(error: unknown): Promise<void> {
+  async #backOff(error: unknown): Promise<void> {
     const { log, path } = this.#options;
     const { calmMs, minPauseMs, maxPauseMs, staleMs } = this.#pace;
     const nowMs = performance.now();
-    this.#doubts = nowMs - this.#doubtedMs > calmMs ? 0 : this.#doubts + 1;
+    this.#failures = nowMs - this.#failedMs > calmMs ? 0 : this.#failures + 1;
     // One broken watch is normal, but repeated failures need a warning.
-    log[this.#doubts > 0 ? 'warn' : 'debug']('resources are listed anew', { name: path, error });
+    log[this.#failures > 0 ? 'warn' : 'debug']('resources are listed anew', { name: path, error });
     // After an outage every replica is unready. They must recover before kubelet can report that, or new pods get no
     // sidecar. So an unreachable API server is retried quickly. One that returns errors may be overloaded, and gets the
     // full backoff.
     const isUnreached = error instanceof Problem && error.cause !== undefined;
     const isUrgent = isUnreached && nowMs + maxPauseMs - this.#receivedMs > staleMs;
-    const longestMs = Math.min(maxPauseMs, minPauseMs * 2 ** (isUrgent ? 1 : this.#doubts));
+    const longestMs = Math.min(maxPauseMs, minPauseMs * 2 ** (isUrgent ? 1 : this.#failures));
     await pause(Math.random() * longestMs, undefined, { signal: this.#stopped.signal }).catch(
       () => undefined,
     );
-    this.#doubtedMs = performance.now();
+    this.#failedMs = performance.now();
   }
 
   /** Reads all pages, of one version. */
@@ -147,7 +147,7 @@ export class ResourceWatcher<Item> {
     this.#items = items;
     this.#version = versionOf(list);
     this.#receivedMs = performance.now();
-    this.#tell();
+    this.#notify();
   }
 
   /** Resumes each watch where the last one ended, until the next relist is due. */
@@ -173,7 +173,7 @@ export class ResourceWatcher<Item> {
     if (type === 'BOOKMARK') return;
     if (type === 'DELETED') this.#items.delete(keyOf(object));
     else this.#items.set(keyOf(object), this.#options.toItem(object));
-    this.#tell();
+    this.#notify();
   }
 }
 

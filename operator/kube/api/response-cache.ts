@@ -1,12 +1,12 @@
 // A cache with a time to live, for responses of the API server.
 
-type Answer<T> = { readonly untilMs: number; readonly value: Promise<T> };
+type CachedResponse<T> = { readonly untilMs: number; readonly value: Promise<T> };
 
 /** Concurrent requests for one key share one response. Failures are not cached. */
 export class ResponseCache<T> {
   readonly #keptMs: number;
   readonly #maxAnswers: number;
-  readonly #answers = new Map<string, Answer<T>>();
+  readonly #answers = new Map<string, CachedResponse<T>>();
 
   constructor(keptMs: number, maxAnswers: number) {
     this.#keptMs = keptMs;
@@ -14,22 +14,22 @@ export class ResponseCache<T> {
   }
 
   /** True if the key has an entry, even a pending or expired one. */
-  has(question: string): boolean {
-    return this.#answers.has(question);
+  has(key: string): boolean {
+    return this.#answers.has(key);
   }
 
   clear(): void {
     this.#answers.clear();
   }
 
-  get(question: string, nowMs: number, ask: () => Promise<T>): Promise<T> {
-    const known = this.#answers.get(question);
+  get(key: string, nowMs: number, request: () => Promise<T>): Promise<T> {
+    const known = this.#answers.get(key);
     if (known !== undefined && nowMs < known.untilMs) return known.value;
     if (this.#answers.size >= this.#maxAnswers) this.#answers.clear();
-    const answer = { untilMs: nowMs + this.#keptMs, value: ask() };
-    this.#answers.set(question, answer);
+    const answer = { untilMs: nowMs + this.#keptMs, value: request() };
+    this.#answers.set(key, answer);
     answer.value.catch(() => {
-      if (this.#answers.get(question) === answer) this.#answers.delete(question);
+      if (this.#answers.get(key) === answer) this.#answers.delete(key);
     });
     return answer.value;
   }

@@ -9,7 +9,7 @@ import * as x509 from '@peculiar/x509';
 export type KeyPair = { readonly cert: string; readonly key: string };
 
 /** What a certificate is for: DNS names and IP addresses of a server. */
-export type Subject = { readonly names: readonly string[]; readonly lastsMs: number };
+export type CertificateSubject = { readonly names: readonly string[]; readonly lastsMs: number };
 
 const ALGORITHM = { name: 'ECDSA', namedCurve: 'P-256', hash: 'SHA-256' } as const;
 
@@ -39,7 +39,7 @@ export async function createAuthority(lastsMs: number, wallMs: number): Promise<
 /** A certificate for a server or a client, with a key of its own. */
 export async function issue(
   authority: KeyPair,
-  { names, lastsMs }: Subject,
+  { names, lastsMs }: CertificateSubject,
   wallMs: number,
 ): Promise<KeyPair> {
   const keys = await webcrypto.subtle.generateKey(ALGORITHM, true, ['sign', 'verify']);

@@ -6,8 +6,8 @@
 
 import type { Clock } from '../../../runtime/clock.ts';
 import type { ApiClient } from '../api/api-client.ts';
-import { createAuthority, isDue, isKeyPair, issue, type KeyPair, termOf } from './certificate-authority.ts';
 import { type Files, keepSecret, type Renewal } from '../api/shared-secret.ts';
+import { createAuthority, isDue, isKeyPair, issue, type KeyPair, termOf } from './certificate-authority.ts';
 
 const DAY_MS = 86_400_000;
 const AUTHORITY_LASTS_MS = 365 * DAY_MS;

@@ -3,8 +3,8 @@
 
 import { X509Certificate } from 'node:crypto';
 import type { TlsFiles } from '../../../runtime/grpc-tls.ts';
-import { createAuthority, isDue, isKeyPair, issue, type KeyPair } from './certificate-authority.ts';
 import { type Files, keepSecret, type Renewal, type SecretPlace } from '../api/shared-secret.ts';
+import { createAuthority, isDue, isKeyPair, issue, type KeyPair } from './certificate-authority.ts';
 
 const DAY_MS = 86_400_000;
 const AUTHORITY_LASTS_MS = 3_650 * DAY_MS;

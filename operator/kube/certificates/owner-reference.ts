@@ -13,10 +13,10 @@ const API = 'rbac.authorization.k8s.io/v1';
 type Client = Pick<ApiClient, 'apply' | 'send'>;
 
 /** An entry of `metadata.ownerReferences`. */
-export type Owner = Resource;
+export type OwnerReference = Resource;
 
 /** The role has the name of the Service. Rejects with the Problems of the API server. */
-export async function readOwner(client: Pick<ApiClient, 'send'>, name: string): Promise<Owner> {
+export async function readOwner(client: Pick<ApiClient, 'send'>, name: string): Promise<OwnerReference> {
   const role = await client.send({ method: 'GET', path: `/apis/${API}/clusterroles/${name}` });
   return { apiVersion: API, kind: 'ClusterRole', name, uid: mapOf(role.metadata).uid };
 }
@@ -33,7 +33,7 @@ export function secretsOf({ ownEtcd }: Pick<OperatorSettings, 'ownEtcd'>): reado
  */
 export async function ownSecrets(
   client: Client,
-  owner: Owner,
+  owner: OwnerReference,
   { namespace, ownEtcd }: Pick<OperatorSettings, 'namespace' | 'ownEtcd'>,
 ): Promise<void> {
   await ownSecret(client, { namespace, name: AUTHORITY_SECRET }, [owner]);
@@ -49,7 +49,7 @@ export async function ownSecrets(
 async function ownSecret(
   client: Client,
   { namespace, name }: { readonly namespace: string; readonly name: string },
-  owners: readonly Owner[],
+  owners: readonly OwnerReference[],
 ): Promise<void> {
   const path = `/api/v1/namespaces/${namespace}/secrets/${name}`;
   const secret = await client.send({ method: 'GET', path }).catch(undefinedIfAbsent);
@@ -59,6 +59,6 @@ async function ownSecret(
   await client.apply(path, { apiVersion: 'v1', kind: 'Secret', metadata });
 }
 
-function ownersOf(resource: Resource | undefined): readonly Owner[] {
+function ownersOf(resource: Resource | undefined): readonly OwnerReference[] {
   return listOf(mapOf(resource?.metadata).ownerReferences).map(mapOf);
 }

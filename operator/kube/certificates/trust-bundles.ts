@@ -6,7 +6,7 @@ import { CA_CONFIG_MAP } from '../../inject/sidecar-container.ts';
 import type { ApiClient } from '../api/api-client.ts';
 import type { Resource } from '../api/resource.ts';
 import { ResponseCache } from '../api/response-cache.ts';
-import type { Owner } from './owner-reference.ts';
+import type { OwnerReference } from './owner-reference.ts';
 
 /** A new pod rewrites a ConfigMap that is older than this, in case it was deleted. */
 const SURE_MS = 60_000;
@@ -26,7 +26,7 @@ export type TrustBundlesOptions = {
   readonly client: Pick<ApiClient, 'apply'>;
   readonly log: Log;
   /** The owner of the ConfigMaps, until `renew` sets another. */
-  readonly owner: Owner;
+  readonly owner: OwnerReference;
   /** The certificates to trust now, in PEM. */
   trusted(): string;
   /** The namespaces that need them now. */
@@ -39,7 +39,7 @@ export class TrustBundles {
   readonly #written = new ResponseCache<Resource>(SURE_MS, MAX_REMEMBERED);
   /** The uid of each ConfigMap, by namespace. */
   readonly #uids = new Map<string, unknown>();
-  #owner: Owner;
+  #owner: OwnerReference;
   #rewrittenMs: number | undefined;
 
   constructor(options: TrustBundlesOptions) {

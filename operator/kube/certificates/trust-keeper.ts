@@ -4,10 +4,10 @@
 import type { Clock } from '../../../runtime/clock.ts';
 import type { Log } from '../../../runtime/log.ts';
 import type { ApiClient } from '../api/api-client.ts';
+import type { OperatorSettings } from '../operator-settings.ts';
 import { AUTHORITY_SECRET, type Certificates } from './certificates.ts';
 import type { EtcdCertificates } from './etcd-certificates.ts';
-import type { OperatorSettings } from '../operator-settings.ts';
-import { type Owner, ownSecrets, readOwner } from './owner-reference.ts';
+import { type OwnerReference, ownSecrets, readOwner } from './owner-reference.ts';
 import type { TrustBundles } from './trust-bundles.ts';
 import { trustWebhooks } from './webhook-trust.ts';
 
@@ -21,7 +21,7 @@ export type TrustKeeperOptions = {
   readonly etcdCertificates: EtcdCertificates | undefined;
   readonly bundles: TrustBundles;
   /** The owner reference at startup. */
-  readonly owner: Owner;
+  readonly owner: OwnerReference;
   /** Called when this replica has a new certificate. */
   renewed(): void;
 };
@@ -33,7 +33,7 @@ const CORRECT_MS = 60_000;
 
 export class TrustKeeper {
   readonly #options: TrustKeeperOptions;
-  #owner: Owner;
+  #owner: OwnerReference;
   #hasWebhooks = true;
   #corrected = { trusted: '', atMs: 0 };
 
@@ -47,14 +47,14 @@ export class TrustKeeper {
     const { settings, client } = this.#options;
     // The role comes first. If it is gone, the chart may be uninstalled, and objects created now would never be
     // deleted.
-    await this.#followOwner();
+    await this.#reconcileOwner();
     await this.#renewOwn();
     await this.#renewEtcd();
     await ownSecrets(client, this.#owner, settings);
     await this.#trustWebhooks();
   }
 
-  async #followOwner(): Promise<void> {
+  async #reconcileOwner(): Promise<void> {
     const { settings, client, log } = this.#options;
     const owner = await readOwner(client, settings.service);
     if (owner.uid === this.#owner.uid) return;

@@ -1,11 +1,11 @@
 // Wires up the web page of an operator: access control and links.
 
 import type { Log } from '../../../runtime/log.ts';
+import type { ReplicaPage } from '../../page/replica-page.ts';
 import { ClusterAccess } from './cluster-access.ts';
 import { linkRoutes } from './link-routes.ts';
 import type { ClusterPageSettings } from './page-settings.ts';
 import { Passes, type PassesOptions } from './passes.ts';
-import type { ReplicaPage } from '../../page/replica-page.ts';
 import { TokenUsers } from './token-users.ts';
 import { UserRights, type UserRightsOptions } from './user-rights.ts';
 

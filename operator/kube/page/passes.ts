@@ -11,11 +11,11 @@ import { Problem } from '../../../runtime/problem.ts';
 import { KEY_PREFIX, type Store } from '../../store/store.ts';
 import { ResponseCache } from '../api/response-cache.ts';
 import type { ClusterUser } from './cluster-user.ts';
-import type { Scope } from './user-rights.ts';
+import type { RightsScope } from './user-rights.ts';
 
 /** `untilMs` is by the wall clock. */
 export type Pass = { readonly untilMs: number } & (
-  | { readonly kind: 'link'; readonly name: string; readonly maker: ClusterUser; readonly scope: Scope }
+  | { readonly kind: 'link'; readonly name: string; readonly maker: ClusterUser; readonly scope: RightsScope }
   | { readonly kind: 'token'; readonly token: string }
 );
 

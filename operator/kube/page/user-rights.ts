@@ -12,7 +12,7 @@ import { POLICY_PLURALS } from '../policies/policy-resource.ts';
 import type { ClusterUser } from './cluster-user.ts';
 
 /** The upper bound of the rights to check. `namespaces` is undefined for all. */
-export type Scope = { readonly namespaces?: readonly string[] | undefined; readonly mayAct: boolean };
+export type RightsScope = { readonly namespaces?: readonly string[] | undefined; readonly mayAct: boolean };
 
 export type UserRightsOptions = {
   readonly client: Pick<ApiClient, 'send'>;
@@ -33,10 +33,10 @@ const MAX_REMEMBERED = 1_000;
 /**
  * Denials are cached this long for each namespace searched. So an open page costs five reviews a second for each verb.
  */
-const NO_HOLDS_MS = 200;
+const DENIAL_CACHE_MS = 200;
 
 /** The most concurrent reviews for one user, and the most users whose namespaces are searched at once. */
-const MAX_ASKED = 8;
+const MAX_REVIEWS = 8;
 const MAX_SEARCHES = 8;
 
 const NOWHERE: Reach = new Set();
@@ -56,7 +56,7 @@ export class UserRights {
    * `acts` is a subset of `reads`, and `reads` of the scope. Rejects with a Problem (UNAVAILABLE, EXHAUSTED) unless
    * every review succeeds.
    */
-  of(user: ClusterUser, { namespaces, mayAct }: Scope): Promise<Rights> {
+  of(user: ClusterUser, { namespaces, mayAct }: RightsScope): Promise<Rights> {
     const key = hash('sha256', JSON.stringify([user, namespaces, mayAct]));
     return this.#answers.get(key, this.#options.clock.nowMs(), async () => {
       const reads = await this.#reach(key, user, 'list', namespaces ? new Set(namespaces) : 'all');
@@ -81,7 +81,7 @@ export class UserRights {
         names.filter((name) => last.names.has(name)),
         may,
       );
-    if (names.length <= MAX_ASKED) return keepAllowed(names, may);
+    if (names.length <= MAX_REVIEWS) return keepAllowed(names, may);
     if (this.#searches >= MAX_SEARCHES)
       throw new Problem('EXHAUSTED', 'The rights of many people are being looked up. Try again soon.');
     this.#searches += 1;
@@ -89,7 +89,7 @@ export class UserRights {
       this.#searches -= 1;
     });
     if (this.#found.size >= MAX_REMEMBERED) this.#found.clear();
-    this.#found.set(key, { names: new Set(found), untilMs: nowMs + names.length * NO_HOLDS_MS });
+    this.#found.set(key, { names: new Set(found), untilMs: nowMs + names.length * DENIAL_CACHE_MS });
     return found;
   }
 
@@ -104,22 +104,26 @@ export class UserRights {
         },
       })
       .catch((error: unknown) => {
-        throw new Problem('UNAVAILABLE', toProblem(error).code === 'FORBIDDEN' ? OLD_CHART : SILENT, error);
+        throw new Problem(
+          'UNAVAILABLE',
+          toProblem(error).code === 'FORBIDDEN' ? OLD_CHART : UNAVAILABLE,
+          error,
+        );
       });
     return mapOf(status).allowed === true;
   }
 }
 
 const OLD_CHART = 'The operator may not create subjectaccessreviews: upgrade the chart, which grants it.';
-const SILENT = 'The API server does not say what you may see. Try again.';
+const UNAVAILABLE = 'The API server does not say what you may see. Try again.';
 
 type May = (namespace: string) => Promise<boolean>;
 
 /** Returns the allowed names, sorted. Rejects at the first review that fails. */
 async function keepAllowed(names: readonly string[], may: May): Promise<readonly string[]> {
   const allowed: string[] = [];
-  for (let at = 0; at < names.length; at += MAX_ASKED) {
-    const some = names.slice(at, at + MAX_ASKED);
+  for (let at = 0; at < names.length; at += MAX_REVIEWS) {
+    const some = names.slice(at, at + MAX_REVIEWS);
     const answers = await Promise.all(some.map((name) => may(name)));
     allowed.push(...some.filter((_, i) => answers[i]));
   }

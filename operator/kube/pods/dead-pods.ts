@@ -12,7 +12,7 @@ import { type AgentPod, readAgentPod } from './agent-pod.ts';
 type Sidecar = Pick<SidecarIdentity, 'instance' | 'namespace' | 'name' | 'podUid' | 'node'>;
 
 /** The most concurrent requests. */
-const MAX_ASKED = 50;
+const MAX_REQUESTS = 50;
 
 /**
  * Returns the instance ids of dead sidecars. `pods` is the watch cache, by `NAMESPACE/NAME`. A new pod may not be in it
@@ -36,8 +36,8 @@ async function filterInTurn<Item>(
   isWanted: (item: Item) => Promise<boolean>,
 ): Promise<readonly Item[]> {
   const verdicts: boolean[] = [];
-  for (let at = 0; at < items.length; at += MAX_ASKED)
-    verdicts.push(...(await Promise.all(items.slice(at, at + MAX_ASKED).map(isWanted))));
+  for (let at = 0; at < items.length; at += MAX_REQUESTS)
+    verdicts.push(...(await Promise.all(items.slice(at, at + MAX_REQUESTS).map(isWanted))));
   return items.filter((_, at) => verdicts[at]);
 }
 

@@ -4,7 +4,12 @@ import type { Socket } from 'node:net';
 import { createServer, type Server } from 'node:tls';
 import type { Metadata } from '@grpc/grpc-js';
 import type { Clock } from '../../../runtime/clock.ts';
-import { type ProvenIdentity, type SidecarAccess, TLS_PORT, toToken } from '../../sidecars/sidecar-access.ts';
+import {
+  type SidecarAccess,
+  TLS_PORT,
+  toToken,
+  type VerifiedIdentity,
+} from '../../sidecars/sidecar-access.ts';
 import type { Certificates } from '../certificates/certificates.ts';
 import type { PodIdentities } from './pod-identity.ts';
 
@@ -27,7 +32,7 @@ export class PodAccess implements SidecarAccess {
     return this.#server;
   }
 
-  identify(metadata: Metadata): Promise<ProvenIdentity> {
+  identify(metadata: Metadata): Promise<VerifiedIdentity> {
     const [given = ''] = metadata.get('authorization');
     return this.#identities.of(toToken(String(given)), this.#clock.nowMs());
   }

@@ -5,7 +5,7 @@ import { hash } from 'node:crypto';
 import { listOf, mapOf } from '../../../core/common/plain-value.ts';
 import { Problem } from '../../../runtime/problem.ts';
 import { TOKEN_AUDIENCE } from '../../inject/sidecar-container.ts';
-import type { ProvenIdentity } from '../../sidecars/sidecar-access.ts';
+import type { VerifiedIdentity } from '../../sidecars/sidecar-access.ts';
 import type { ApiClient } from '../api/api-client.ts';
 import { ResponseCache } from '../api/response-cache.ts';
 
@@ -13,7 +13,7 @@ import { ResponseCache } from '../api/response-cache.ts';
 const REMEMBERED_MS = 10_000;
 
 /** The most concurrent reviews, and the most that are queued. */
-const MAX_ASKED = 50;
+const MAX_REVIEWS = 50;
 const MAX_WAITING = 10_000;
 
 /** The most cached reviews. */
@@ -23,16 +23,16 @@ const MAX_REMEMBERED = 10_000;
 export class PodIdentities {
   readonly #client: Pick<ApiClient, 'send'>;
   /** By digest of the token. */
-  readonly #answers = new ResponseCache<ProvenIdentity>(REMEMBERED_MS, MAX_REMEMBERED);
+  readonly #answers = new ResponseCache<VerifiedIdentity>(REMEMBERED_MS, MAX_REMEMBERED);
   readonly #waiting: (() => void)[] = [];
-  #asked = 0;
+  #reviews = 0;
 
   constructor(client: Pick<ApiClient, 'send'>) {
     this.#client = client;
   }
 
   /** Rejects with a Problem: UNAUTHENTICATED for an invalid token, or else that of the API server. */
-  async of(token: string, nowMs: number): Promise<ProvenIdentity> {
+  async of(token: string, nowMs: number): Promise<VerifiedIdentity> {
     if (token === '') throw new Problem('UNAUTHENTICATED', 'there is no token');
     return this.#answers.get(hash('sha256', token), nowMs, () => this.#inTurn(() => this.#review(token)));
   }
@@ -40,18 +40,18 @@ export class PodIdentities {
   async #inTurn<Result>(task: () => Promise<Result>): Promise<Result> {
     if (this.#waiting.length >= MAX_WAITING)
       throw new Problem('EXHAUSTED', 'too many identities are being proven; try again');
-    if (this.#asked >= MAX_ASKED) await new Promise<void>((resolve) => this.#waiting.push(resolve));
-    else this.#asked += 1;
+    if (this.#reviews >= MAX_REVIEWS) await new Promise<void>((resolve) => this.#waiting.push(resolve));
+    else this.#reviews += 1;
     try {
       return await task();
     } finally {
       const next = this.#waiting.shift();
-      if (next === undefined) this.#asked -= 1;
+      if (next === undefined) this.#reviews -= 1;
       else next();
     }
   }
 
-  async #review(token: string): Promise<ProvenIdentity> {
+  async #review(token: string): Promise<VerifiedIdentity> {
     const review = await this.#client.send({
       method: 'POST',
       path: '/apis/authentication.k8s.io/v1/tokenreviews',
@@ -72,7 +72,7 @@ export class PodIdentities {
 const ACCOUNT = /^system:serviceaccount:([^:]+):/;
 
 /** Undefined for a token that is not bound to a pod. */
-function toPod({ username, extra }: Readonly<Record<string, unknown>>): ProvenIdentity | undefined {
+function toPod({ username, extra }: Readonly<Record<string, unknown>>): VerifiedIdentity | undefined {
   const [, namespace] = ACCOUNT.exec(String(username)) ?? [];
   const [name] = listOf(mapOf(extra)['authentication.kubernetes.io/pod-name']);
   const [podUid] = listOf(mapOf(extra)['authentication.kubernetes.io/pod-uid']);

@@ -7,9 +7,9 @@ import { createHmac } from 'node:crypto';
 export const CHANGED_BY = 'flyball.dev/changed-by';
 
 /** `id` of the policy, and the generation that the change makes. */
-export type PolicyChange = { readonly id: string; readonly generation: number };
+export type PolicyGeneration = { readonly id: string; readonly generation: number };
 
-export function toChangedBy(user: string, { id, generation }: PolicyChange, secret: string): string {
+export function toChangedBy(user: string, { id, generation }: PolicyGeneration, secret: string): string {
   const mark = createHmac('sha256', secret)
     .update(JSON.stringify([id, generation, user]))
     .digest('hex');
@@ -19,7 +19,7 @@ export function toChangedBy(user: string, { id, generation }: PolicyChange, secr
 /** The verified author. Undefined if the annotation is about another change, or was not written by the webhook. */
 export function readChangedBy(
   annotation: unknown,
-  change: PolicyChange,
+  change: PolicyGeneration,
   secrets: readonly string[],
 ): string | undefined {
   if (typeof annotation !== 'string') return undefined;

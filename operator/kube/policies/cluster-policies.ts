@@ -11,7 +11,7 @@ import { POLICY_PLURALS, type PolicyResource, readPolicyResource } from './polic
 /** Watches from construction until `close`. */
 export class ClusterPolicies implements PolicySource {
   readonly #deletions: Pick<Deletions, 'authors'>;
-  readonly #followers: readonly ResourceWatcher<PolicyResource>[];
+  readonly #watchers: readonly ResourceWatcher<PolicyResource>[];
   readonly #first: Promise<void>;
   #resolveFirst: () => void = () => undefined;
   #changed: ((load: PolicyLoad) => void) | undefined;
@@ -28,34 +28,34 @@ export class ClusterPolicies implements PolicySource {
       this.#resolveFirst = resolve;
     });
     const kinds = Object.keys(POLICY_PLURALS) as PolicyKind[];
-    this.#followers = kinds.map(
+    this.#watchers = kinds.map(
       (kind) =>
         new ResourceWatcher({
           ...{ client, log, path: `/apis/${API_VERSION}/${POLICY_PLURALS[kind]}` },
           toItem: (resource) => readPolicyResource(kind, resource, secrets()),
-          changed: () => this.#tell(),
+          changed: () => this.#notify(),
         }),
     );
   }
 
   /** True once both kinds have been listed. */
   get isSynced(): boolean {
-    return this.#followers.every(({ isSynced }) => isSynced);
+    return this.#watchers.every(({ isSynced }) => isSynced);
   }
 
   /** See `ResourceWatcher.isStale`. */
   get isStale(): boolean {
-    return this.#followers.some(({ isStale }) => isStale);
+    return this.#watchers.some(({ isStale }) => isStale);
   }
 
   /** See `ResourceWatcher.version`. */
   get version(): string {
-    return this.#followers.map(({ version }) => version).join(' ');
+    return this.#watchers.map(({ version }) => version).join(' ');
   }
 
   /** Every policy that there is, valid or not. */
   get resources(): readonly PolicyResource[] {
-    return this.#followers.flatMap(({ items }) => [...items.values()]);
+    return this.#watchers.flatMap(({ items }) => [...items.values()]);
   }
 
   /** Resolves once both kinds are known. */
@@ -77,14 +77,14 @@ export class ClusterPolicies implements PolicySource {
   }
 
   close(): void {
-    for (const follower of this.#followers) follower.stop();
+    for (const watcher of this.#watchers) watcher.stop();
   }
 
   /**
    * Also notifies if only a status has changed, because any event shows that the cache is fresh. Only then does a new
    * publisher publish the changes that its predecessor left unpublished.
    */
-  #tell(): void {
+  #notify(): void {
     if (!this.isSynced) return;
     this.#resolveFirst();
     this.#changed?.(this.#read());

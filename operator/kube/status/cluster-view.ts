@@ -1,20 +1,20 @@
 // Collects what the publisher needs for the status of policies: policies, pods, sidecar revisions and shard owners.
 
 import type { ReplicaState } from '../../replica-state.ts';
-import { followRegister, toSidecars } from '../../sidecars/register-layout.ts';
+import { toSidecars, watchRegister } from '../../sidecars/register-layout.ts';
 import type { Reading, Store } from '../../store/store.ts';
 import { byNamespace } from '../pods/agent-pod.ts';
-import type { ClusterPolicies } from '../policies/cluster-policies.ts';
-import type { ClusterWatch } from '../pods/cluster-watch.ts';
-import { OwnerlessShards, type Ownerships } from './ownerless-shards.ts';
 import { newestTraffic } from '../pods/calls-past.ts';
+import type { ClusterWatch } from '../pods/cluster-watch.ts';
+import type { ClusterPolicies } from '../policies/cluster-policies.ts';
+import { OwnerlessShards, type Ownerships } from './ownerless-shards.ts';
 import type { ClusterView, RunningPod } from './policy-status.ts';
 import { RevisionLog } from './revision-log.ts';
 
 export type ClusterViewerOptions = {
   readonly policies: Pick<ClusterPolicies, 'isSynced' | 'resources' | 'version'>;
   readonly watch: Pick<ClusterWatch, 'isSynced' | 'namespaceLabels' | 'pods' | 'version'>;
-  readonly store: Pick<Store, 'follow'>;
+  readonly store: Pick<Store, 'watch'>;
   state(): Pick<ReplicaState, 'isPublisher' | 'registry'> & Ownerships;
 };
 
@@ -29,7 +29,7 @@ export class ClusterViewer {
 
   constructor(options: ClusterViewerOptions) {
     this.#options = options;
-    this.#stop = followRegister(options.store, (register) => {
+    this.#stop = watchRegister(options.store, (register) => {
       this.#register = register;
     });
   }
@@ -52,7 +52,7 @@ export class ClusterViewer {
       ...ownerless,
     ].join();
     if (this.#last?.version !== version)
-      this.#last = { version, view: this.#look(this.#register, ownerless) };
+      this.#last = { version, view: this.#build(this.#register, ownerless) };
     return this.#last.view;
   }
 
@@ -60,7 +60,7 @@ export class ClusterViewer {
     this.#stop();
   }
 
-  #look(register: Reading, ownerless: ReadonlySet<number>): ClusterView {
+  #build(register: Reading, ownerless: ReadonlySet<number>): ClusterView {
     const { policies, watch } = this.#options;
     const enforced = new Map<string, number>();
     const sidecars = toSidecars(register);

@@ -36,7 +36,7 @@ type Verdict = {
 };
 
 /** See https://github.com/kubernetes/community/blob/master/contributors/devel/sig-architecture/api-conventions.md#typical-status-properties */
-export type Condition = Verdict & {
+export type StatusCondition = Verdict & {
   readonly type: string;
   readonly observedGeneration: number;
   readonly lastTransitionTime: string;
@@ -47,7 +47,7 @@ export type PolicyStatus = {
   /** The registry revision since which this generation is active. */
   readonly revision?: number;
   readonly targets: { readonly pods: number; readonly injected: number; readonly enforcing: number };
-  readonly conditions: readonly Condition[];
+  readonly conditions: readonly StatusCondition[];
 };
 
 /** The most characters of a message. The API server accepts 32 KiB, and pods supply part of the text. */
@@ -94,8 +94,8 @@ export function toPolicyStatus(resource: PolicyResource, view: ClusterView, wall
  */
 function toRevision({ text, generation, status }: PolicyResource, view: ClusterView): number | undefined {
   const known = view.revisionOf(text);
-  const told = status.observedGeneration === generation ? Number(status.revision ?? known) : known;
-  return known === undefined || told === undefined ? undefined : Math.min(known, told);
+  const reported = status.observedGeneration === generation ? Number(status.revision ?? known) : known;
+  return known === undefined || reported === undefined ? undefined : Math.min(known, reported);
 }
 
 function toAccepted({ parsed }: PolicyResource): Verdict {

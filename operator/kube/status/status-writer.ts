@@ -16,7 +16,7 @@ import { UNINSTALLED } from './uninstalled-status.ts';
 
 export type StatusWriterOptions = {
   readonly client: Pick<ApiClient, 'apply'>;
-  readonly events: Pick<Events, 'say'>;
+  readonly events: Pick<Events, 'record'>;
   readonly clock: Clock;
   readonly log: Log;
   /** As `ClusterViewer.view`. */
@@ -24,7 +24,7 @@ export type StatusWriterOptions = {
 };
 
 /** The reconcile interval. */
-const LOOK_MS = 500;
+const RECONCILE_MS = 500;
 
 /** The retry interval after an API server failure. */
 const RETRY_MS = 5_000;
@@ -66,9 +66,9 @@ export class StatusWriter {
   async #run(): Promise<void> {
     const { signal } = this.#stopped;
     while (!signal.aborted) {
-      let pauseMs = LOOK_MS;
+      let pauseMs = RECONCILE_MS;
       try {
-        await this.#look();
+        await this.#reconcile();
       } catch (error) {
         this.#options.log.warn('the status of policies cannot be written now', { error });
         pauseMs = RETRY_MS;
@@ -77,7 +77,7 @@ export class StatusWriter {
     }
   }
 
-  async #look(): Promise<void> {
+  async #reconcile(): Promise<void> {
     const view = this.#options.view();
     if (view === undefined) {
       this.#written.clear();
@@ -86,14 +86,14 @@ export class StatusWriter {
     }
     if (view === this.#settled) return;
     this.#forget(view);
-    const wrong = view.policies.flatMap((policy) => this.#findWrong(policy, view));
+    const updates = view.policies.flatMap((policy) => this.#planUpdate(policy, view));
     const surePastMs = this.#options.clock.nowMs() - SURE_MS;
-    const due = wrong
+    const due = updates
       .filter(({ policy }) => !this.#isUninstalling(policy))
       .filter(({ text, last }) => last?.text !== text || last.atMs < surePastMs);
     for (let at = 0; at < due.length && !this.#stopped.signal.aborted; at += MAX_WRITES)
       await Promise.all(due.slice(at, at + MAX_WRITES).map((each) => this.#write(each)));
-    if (wrong.length === 0) this.#settled = view;
+    if (updates.length === 0) this.#settled = view;
   }
 
   /** True if this installation, not an earlier one, is being uninstalled. Times in a status are whole seconds. */
@@ -111,7 +111,7 @@ export class StatusWriter {
   }
 
   /** Empty if the policy's status is correct. */
-  #findWrong(policy: PolicyResource, view: ClusterView): readonly Wrong[] {
+  #planUpdate(policy: PolicyResource, view: ClusterView): readonly StatusUpdate[] {
     const last = this.#written.get(policy.uid);
     const isUninstalled = conditionOf(policy.status, 'Enforced').reason === UNINSTALLED;
     const before = isUninstalled ? policy.status : (last?.status ?? policy.status);
@@ -120,11 +120,11 @@ export class StatusWriter {
     return text === meaningOf(policy.status) ? [] : [{ policy, before, status, text, last }];
   }
 
-  async #write({ policy, before, status, text }: Wrong): Promise<void> {
+  async #write({ policy, before, status, text }: StatusUpdate): Promise<void> {
     try {
       // With the resourceVersion, this cannot overwrite the final status that another replica writes at an uninstall.
       await applyStatus(this.#options.client, policy, status, policy.resourceVersion);
-      this.#tell(policy, before, status);
+      this.#recordEvent(policy, before, status);
     } catch (error) {
       const { code, meaning } = toProblem(error);
       // The watch will deliver the newer resource.
@@ -137,11 +137,15 @@ export class StatusWriter {
   }
 
   /** Records an event when the reason of the condition `Enforced` changes. */
-  #tell({ kind, namespace = '', name, uid }: PolicyResource, before: Resource, status: PolicyStatus): void {
+  #recordEvent(
+    { kind, namespace = '', name, uid }: PolicyResource,
+    before: Resource,
+    status: PolicyStatus,
+  ): void {
     const { reason, message, status: isEnforced } = conditionOf(status, 'Enforced');
-    if (PASSING.has(String(reason)) || reason === conditionOf(before, 'Enforced').reason) return;
+    if (TRANSIENT.has(String(reason)) || reason === conditionOf(before, 'Enforced').reason) return;
     const type = isEnforced === 'False' && reason !== 'Shadow' ? 'Warning' : 'Normal';
-    this.#options.events.say(
+    this.#options.events.record(
       { apiVersion: API_VERSION, kind, namespace, name, uid },
       { type, reason: String(reason), message: String(message) },
     );
@@ -149,12 +153,12 @@ export class StatusWriter {
 }
 
 /** Transient reasons, which get no event. */
-const PASSING: ReadonlySet<string> = new Set(['NotPublished', 'WaitingForSidecars']);
+const TRANSIENT: ReadonlySet<string> = new Set(['NotPublished', 'WaitingForSidecars']);
 
 type Written = { readonly status: PolicyStatus; readonly text: string; readonly atMs: number };
 
 /** A policy whose status must be updated. */
-type Wrong = {
+type StatusUpdate = {
   readonly policy: PolicyResource;
   /** Its last known status. */
   readonly before: Resource;
@@ -166,8 +170,8 @@ type Wrong = {
 /** A status in comparable form. Transition times are omitted, because they follow from the rest. */
 function meaningOf({ observedGeneration, revision, targets, conditions }: Resource): string {
   const { pods, injected, enforcing } = mapOf(targets);
-  const told = listOf(conditions)
+  const fields = listOf(conditions)
     .map(mapOf)
     .map((each) => [each.type, each.status, each.reason, each.message, each.observedGeneration]);
-  return JSON.stringify([observedGeneration, revision, pods, injected, enforcing, told]);
+  return JSON.stringify([observedGeneration, revision, pods, injected, enforcing, fields]);
 }

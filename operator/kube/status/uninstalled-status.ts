@@ -1,6 +1,6 @@
 // The final status of a policy at an uninstall. Nothing updates it afterwards, so every condition is Unknown.
 
-import type { Condition } from './policy-status.ts';
+import type { StatusCondition } from './policy-status.ts';
 
 /** The reason of all its conditions. */
 export const UNINSTALLED = 'Uninstalled';
@@ -11,7 +11,7 @@ const MESSAGE = 'Flyball was uninstalled: only sidecars that still run enforce w
 export function toUninstalledStatus(
   observedGeneration: number,
   wallMs: number,
-): { readonly observedGeneration: number; readonly conditions: readonly Condition[] } {
+): { readonly observedGeneration: number; readonly conditions: readonly StatusCondition[] } {
   const lastTransitionTime = new Date(wallMs).toISOString().replace(/\.\d+/, '');
   const conditions = ['Accepted', 'Published', 'Enforced', 'Ready'].map((type) => ({
     ...{ type, status: 'Unknown' as const, reason: UNINSTALLED, message: MESSAGE },

@@ -38,7 +38,7 @@ function createKeeper(keys = new MemoryKeys()) {
   const clock = createClock();
   const store = createMemoryStore(clock, keys);
   const books = new StoredBooks(store);
-  books.follow();
+  books.watch();
   onTestFinished(() => store.close());
   return {
     store,
@@ -138,7 +138,7 @@ it('the amount of a yes waits for the owner of its budget, also where the replic
   const { keeper, store } = createKeeper();
   const { id } = await keeper.consult({ ...QUESTION, budget: BUDGET }, 'first');
   await keeper.answer({ id, isYes: true, by: 'bob', amount: '2.00' });
-  expect(await new BudgetRegister(store, createClock()).asked()).toMatchObject([
+  expect(await new BudgetRegister(store, createClock()).pending()).toMatchObject([
     { act: { kind: 'add', id: `approval-${id}`, units: 2_000_000, by: 'bob' } },
   ]);
 });

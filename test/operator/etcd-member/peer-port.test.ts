@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import { expect, it, onTestFinished } from 'vitest';
-import { answerAsEmpty, askPeer } from '../../../operator/etcd-member/peer-port.ts';
+import { answerAsEmpty, readPeerMembers } from '../../../operator/etcd-member/peer-port.ts';
 import { createCertificate } from '../../certificate.ts';
 import { createFolder } from '../../folder.ts';
 import { freePorts } from '../store/etcd.ts';
@@ -17,6 +17,6 @@ it('a member without data says so, and frees its port for etcd while a peer is c
   const stop = await answerAsEmpty(url, tls);
   const peer = connect(port, '127.0.0.1').resume();
   await once(peer, 'connect');
-  await expect.poll(() => askPeer(url.href, tls), { timeout: 30_000 }).toEqual([]);
+  await expect.poll(() => readPeerMembers(url.href, tls), { timeout: 30_000 }).toEqual([]);
   await Promise.all([stop(), once(peer, 'close')]);
 });

@@ -2,13 +2,13 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { preferredOwner, SHARDS } from '../../../core/lease/protocol/shard.ts';
 import { type ClaimView, planClaims, SETTLED_MS } from '../../../operator/membership/claim-plan.ts';
-import { CLAIMS, type Claim } from '../../../operator/membership/cluster-layout.ts';
+import { CLAIMS, type ReplicaClaim } from '../../../operator/membership/cluster-layout.ts';
 
 const NOW_MS = 100_000;
 const LONG_AGO = 0;
 const JUST_NOW = NOW_MS - SETTLED_MS + 1;
 
-function shardsOf(name: string, members: readonly string[]): Claim[] {
+function shardsOf(name: string, members: readonly string[]): ReplicaClaim[] {
   return CLAIMS.filter((claim) => claim !== 'publisher' && preferredOwner(claim, members) === name);
 }
 
@@ -23,7 +23,7 @@ const two = new Map([
 ]);
 
 describe('a replica', () => {
-  it.each<[string, Partial<ClaimView>, readonly Claim[], readonly Claim[]]>([
+  it.each<[string, Partial<ClaimView>, readonly ReplicaClaim[], readonly ReplicaClaim[]]>([
     ['alone takes everything', {}, CLAIMS, []],
     ['that is not listed counts itself in', { members: new Map() }, CLAIMS, []],
     ['takes nothing that somebody has', { held: all }, [], []],
@@ -87,7 +87,7 @@ describe('replicas that follow their plans', () => {
 /** A store that keeps claims, and replicas that may have read it long ago. */
 class ClaimWorld {
   readonly members = new Set<string>();
-  readonly owners = new Map<Claim, string>();
+  readonly owners = new Map<ReplicaClaim, string>();
   readonly #read = new Map<string, readonly string[]>();
 
   step(name: string, does: string): void {

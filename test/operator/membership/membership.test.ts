@@ -2,10 +2,10 @@ import { afterEach, describe, expect, it } from 'vitest';
 import { preferredOwner, SHARDS } from '../../../core/lease/protocol/shard.ts';
 import {
   CLAIMS,
-  type Claim,
   type Cluster,
   claimKey,
   memberKey,
+  type ReplicaClaim,
 } from '../../../operator/membership/cluster-layout.ts';
 import { Membership } from '../../../operator/membership/membership.ts';
 import { MemoryKeys } from '../../../operator/store/memory-keys.ts';
@@ -17,10 +17,10 @@ import { SILENT } from '../../silent-log.ts';
 
 type Replica = {
   readonly membership: Membership;
-  readonly own: Map<Claim, number>;
+  readonly own: Map<ReplicaClaim, number>;
   readonly events: string[];
   /** Shards that may give shares. */
-  readonly spreading: Set<Claim>;
+  readonly spreading: Set<ReplicaClaim>;
   cluster(): Cluster | undefined;
 };
 
@@ -35,22 +35,22 @@ afterEach(async () => {
 });
 
 function join(name: string, store = createMemoryStore(clock, keys)): Replica {
-  const own = new Map<Claim, number>();
+  const own = new Map<ReplicaClaim, number>();
   const events: string[] = [];
-  const spreading = new Set<Claim>();
+  const spreading = new Set<ReplicaClaim>();
   let cluster: Cluster | undefined;
-  const end = (event: string, claim: Claim): void => {
+  const end = (event: string, claim: ReplicaClaim): void => {
     events.push(`${event} ${claim}`);
     own.delete(claim);
     spreading.delete(claim);
   };
   const user = {
-    won: (claim: Claim, epoch: number, spreads: boolean) => {
+    won: (claim: ReplicaClaim, epoch: number, spreads: boolean) => {
       own.set(claim, epoch);
       if (spreads && claim !== 'publisher') spreading.add(claim);
     },
-    release: async (claim: Claim) => end('released', claim),
-    lost: (claim: Claim) => end('lost', claim),
+    release: async (claim: ReplicaClaim) => end('released', claim),
+    lost: (claim: ReplicaClaim) => end('lost', claim),
     clusterChanged: (changed: Cluster) => {
       cluster = changed;
     },
@@ -71,9 +71,9 @@ function join(name: string, store = createMemoryStore(clock, keys)): Replica {
   return { membership, own, events, spreading, cluster: () => cluster };
 }
 
-const shardsFor = (name: string, members: readonly string[]): Claim[] =>
+const shardsFor = (name: string, members: readonly string[]): ReplicaClaim[] =>
   CLAIMS.filter((claim) => claim !== 'publisher' && preferredOwner(claim, members) === name);
-const shardsOf = ({ own }: Replica): Claim[] =>
+const shardsOf = ({ own }: Replica): ReplicaClaim[] =>
   [...own.keys()].filter((claim) => claim !== 'publisher').sort((a, b) => Number(a) - Number(b));
 
 describe('a replica', () => {
@@ -208,8 +208,8 @@ describe('a replica', () => {
         for (const { key } of changes) tried.add(key);
         return store.write(conditions, changes);
       },
-      follow: (prefix, changed) =>
-        store.follow(prefix, ({ revision, entries }) =>
+      watch: (prefix, changed) =>
+        store.watch(prefix, ({ revision, entries }) =>
           changed({ revision, entries: entries.filter(({ key }) => key === memberKey('b')) }),
         ),
     };

@@ -1,11 +1,11 @@
 import { expect, it } from 'vitest';
 import { type PublishView, planPublishing } from '../../../operator/registry/publish-plan.ts';
 
-const VIEW: PublishView = { own: 'new', inForce: 'old', isEdited: false, others: [], isVouched: false };
+const VIEW: PublishView = { own: 'new', active: 'old', isEdited: false, others: [], isVouched: false };
 
 it.each<[string, Partial<PublishView>, string]>([
   ['are those in force', { own: 'old' }, 'in-force'],
-  ['are the first', { inForce: undefined, isVouched: true }, 'publish'],
+  ['are the first', { active: undefined, isVouched: true }, 'publish'],
   ['were edited while the replica ran', { isEdited: true, isVouched: true, others: ['old'] }, 'publish'],
   ['were changed while nobody ran', {}, 'publish'],
   [

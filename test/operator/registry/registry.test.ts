@@ -13,7 +13,7 @@ import {
   REGISTRY_PREFIX,
   readEntry,
 } from '../../../operator/registry/registry-layout.ts';
-import type { Change, Store } from '../../../operator/store/store.ts';
+import type { Store, StoreChange } from '../../../operator/store/store.ts';
 import { createFakeClock } from '../../runtime/fake-clock.ts';
 import { until } from '../../sidecar/until.ts';
 import { createEtcdWorld, createMemoryWorld, type StoreWorld } from '../store/store-worlds.ts';
@@ -50,20 +50,20 @@ describe.each([
 
   const followed = (registry: Registry): RegistryState[] => {
     const states: RegistryState[] = [];
-    onTestFinished(registry.follow((state) => states.push(state)));
+    onTestFinished(registry.watch((state) => states.push(state)));
     return states;
   };
   const policiesOf = (state: RegistryState | undefined) =>
     state?.kind === 'current' ? state.policies : undefined;
 
-  const snapshot = async (): Promise<Change[]> =>
+  const snapshot = async (): Promise<StoreChange[]> =>
     (await store.read(REGISTRY_PREFIX)).entries.map(({ key, value }) => ({ kind: 'put', key, value }));
 
   /** Makes the keys what they were, as an operator with a backup does. */
-  const restore = async (entries: readonly Change[]): Promise<void> => {
+  const restore = async (entries: readonly StoreChange[]): Promise<void> => {
     const kept = new Set(entries.map(({ key }) => key));
     const gone = (await snapshot()).filter(({ key }) => !kept.has(key));
-    const changes = [...gone.map(({ key }): Change => ({ kind: 'delete', key })), ...entries];
+    const changes = [...gone.map(({ key }): StoreChange => ({ kind: 'delete', key })), ...entries];
     for (let i = 0; i < changes.length; i += 100) await store.write([], changes.slice(i, i + 100));
   };
 
@@ -237,7 +237,7 @@ describe.each([
         },
       ],
     ];
-    let older: Change[] = [];
+    let older: StoreChange[] = [];
 
     it.each(cases)('%s', async (_case, problem, harm) => {
       const registry = open();

@@ -38,14 +38,20 @@ const isMember = (replica: string): boolean => members.has(replica);
 function join(replica: string) {
   members.add(replica);
   const register = new SidecarRegister({ store, clock, log: SILENT, replica, registered: () => undefined });
-  const bury = (instance: string): void => {
+  const markDead = (instance: string): void => {
     register.remove(instance);
     reconciler.ended(instance);
   };
-  const reconciler: RegisterReconciler = new RegisterReconciler({ store, clock, register, isMember, bury });
+  const reconciler: RegisterReconciler = new RegisterReconciler({
+    store,
+    clock,
+    register,
+    isMember,
+    markDead,
+  });
   onTestFinished(() => register.close());
   register.begin();
-  return { register, reconciler, bury, expected: async () => [...(await reconciler.expected())] };
+  return { register, reconciler, markDead, expected: async () => [...(await reconciler.expected())] };
 }
 
 /** Writes the register of a replica that does not run here. */
@@ -105,8 +111,8 @@ describe('a sidecar that is cut off', () => {
 describe('a sidecar that has ended', () => {
   it('is expected by no replica, whatever one that is gone has left behind', async () => {
     await list('gone', FAR);
-    const { reconciler, bury, expected } = join('a');
-    bury('far');
+    const { reconciler, markDead, expected } = join('a');
+    markDead('far');
     expect(await expected()).toEqual([]);
     await reconciler.reconcile();
     expect(await join('b').expected()).toEqual([]);

@@ -2,7 +2,7 @@
 
 import { afterEach, beforeEach, expect, it, onTestFinished } from 'vitest';
 import { controlKeeper } from '../../../cli/stop/stop-keeper.ts';
-import { MAX_OF_NAMESPACE, QuarantineDesk } from '../../../operator/stops/quarantine-desk.ts';
+import { MAX_OF_NAMESPACE, QuarantineRecorder } from '../../../operator/stops/quarantine-desk.ts';
 import { MAX_STOPS, StopRegister } from '../../../operator/stops/stop-register.ts';
 import { MemoryKeys } from '../../../operator/store/memory-keys.ts';
 import { createMemoryStore } from '../../../operator/store/memory-store.ts';
@@ -78,14 +78,14 @@ it('a new sidecar allows no stopped call, also where its replica hears of polici
   const mayHear = new Promise<void>((resolve) => {
     letHear = resolve;
   });
-  const follow: Store['follow'] = (prefix, changed) =>
-    real.follow(
+  const watch: Store['watch'] = (prefix, changed) =>
+    real.watch(
       prefix,
       prefix.includes('stops') ? (reading) => void mayHear.then(() => changed(reading)) : changed,
     );
   const store = new Proxy(real, {
     get: (target, name: keyof Store) =>
-      name === 'follow' ? follow : name === 'health' ? target.health : target[name].bind(target),
+      name === 'watch' ? watch : name === 'health' ? target.health : target[name].bind(target),
   });
   const replica = await world.start(POLICY, { store });
   const sidecar = await startControlled([replica.address]);
@@ -173,7 +173,7 @@ it('a quarantine of a sidecar is listed at the control plane, and lifted there',
 
 it('quarantines leave room for those of other namespaces, and for the stops of people', async () => {
   const register = createRegister();
-  const desk = new QuarantineDesk(register, { wallMs: () => 1_000 }, SILENT);
+  const desk = new QuarantineRecorder(register, { wallMs: () => 1_000 }, SILENT);
   const counts = [];
   for (const namespace of 'abcde') {
     for (let at = 0; at <= MAX_OF_NAMESPACE; at += 1)

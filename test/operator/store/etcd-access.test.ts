@@ -148,7 +148,7 @@ describe('an etcd that asks for a password', () => {
     await expect(store.read('/registry/')).rejects.toMatchObject({ code: 'FORBIDDEN' });
     let last = '';
     onTestFinished(
-      store.follow(KEY_PREFIX, ({ entries }) => (last = entries.map(({ value }) => value).join())),
+      store.watch(KEY_PREFIX, ({ entries }) => (last = entries.map(({ value }) => value).join())),
     );
     const lease = await store.lease(5_000, () => undefined);
     const grantedMs = lease.safeUntilMs;

@@ -30,7 +30,7 @@ it.each([
   const store = open([leader, ...others].map(({ url }) => url));
   let last = '';
   let losses = 0;
-  onTestFinished(store.follow('/a', ({ entries }) => (last = entries[0]?.value ?? '')));
+  onTestFinished(store.watch('/a', ({ entries }) => (last = entries[0]?.value ?? '')));
   const lease = await store.lease(5_000, () => losses++);
   await until(write(store, `before ${fate}`), (written) => written !== undefined);
   if (fate === 'killed') await leader.kill();
@@ -54,7 +54,7 @@ it('is silent at a member that hears no other', async () => {
   const [leader, one, other] = await leaderFirst(members);
   const store = open([one.url]);
   let last = '';
-  onTestFinished(store.follow('/a', ({ entries }) => (last = entries[0]?.value ?? '')));
+  onTestFinished(store.watch('/a', ({ entries }) => (last = entries[0]?.value ?? '')));
   await until(
     () => store.health.kind,
     (kind) => kind === 'well',

@@ -5,7 +5,7 @@ import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { EtcdClient } from '../../../operator/store/etcd-client.ts';
 import { createEtcdStore } from '../../../operator/store/etcd-store.ts';
-import { EtcdWatcher, type FollowerPace } from '../../../operator/store/etcd-watcher.ts';
+import { EtcdWatcher, type EtcdWatcherPace } from '../../../operator/store/etcd-watcher.ts';
 import type { Reading, Store } from '../../../operator/store/store.ts';
 import { createClock } from '../../../runtime/clock.ts';
 import { startRelay } from '../../sidecar/grpc-api/relay.ts';
@@ -47,7 +47,7 @@ describe('one etcd', () => {
   it('that stalls hangs no caller, and is followed again afterwards', async () => {
     const store = open(etcd.url);
     const seen: Reading[] = [];
-    onTestFinished(store.follow('/stalled/', (reading) => seen.push(reading)));
+    onTestFinished(store.watch('/stalled/', (reading) => seen.push(reading)));
     await put(store, '/stalled/a', '1');
     await until(healthOf(store), (kind) => kind === 'well');
     etcd.pause();
@@ -72,7 +72,7 @@ describe('one etcd', () => {
       const { createClock } = await import(${JSON.stringify(new URL('../../../runtime/clock.ts', import.meta.url).href)});
       const store = createEtcdStore({ address: { urls: [new URL('${etcd.url}')] }, clock: createClock() });
       await store.lease(60_000, () => undefined);
-      await new Promise((resolve) => store.follow('/', resolve));
+      await new Promise((resolve) => store.watch('/', resolve));
       process.kill(${etcd.pid}, 'SIGSTOP');
       const calls = [store.read('/'), store.write([], [])];
       setTimeout(async () => {
@@ -115,7 +115,7 @@ describe('one etcd', () => {
     const seen: Reading[] = [];
     const lease = await store.lease(5_000, () => losses++);
     await store.write([], [{ kind: 'put', key: '/killed/a', value: '1', lease }]);
-    onTestFinished(store.follow('/killed/', (reading) => seen.push(reading)));
+    onTestFinished(store.watch('/killed/', (reading) => seen.push(reading)));
     await until(
       () => seen.length,
       (count) => count === 1,
@@ -140,14 +140,14 @@ describe('one etcd', () => {
     const relay = await startRelay(etcd.url.host);
     const [store, far] = [open(etcd.url), connect(new URL(`http://${relay.target}`))];
     await put(store, '/cut/a', '1');
-    const pace: FollowerPace = { relistMs: 60_000, probeMs: 50, silenceMs: 500 };
+    const pace: EtcdWatcherPace = { relistMs: 60_000, probeMs: 50, silenceMs: 500 };
     const seen: Reading[] = [];
-    const follower = new EtcdWatcher(
+    const watcher = new EtcdWatcher(
       { reads: connect(etcd.url), watches: far, readTerms: TERMS, pace },
       '/cut/',
       (reading) => seen.push(reading),
     );
-    onTestFinished(() => follower.stop());
+    onTestFinished(() => watcher.stop());
     await put(store, '/cut/a', '2');
     await until(
       () => valuesOf(seen.at(-1)),
@@ -181,7 +181,7 @@ describe('one etcd', () => {
     const [store, client] = [open(etcd.url), connect(etcd.url)];
     const seen: Reading[] = [];
     let watches = 0;
-    const follower = new EtcdWatcher(
+    const watcher = new EtcdWatcher(
       {
         reads: client,
         watches: {
@@ -201,7 +201,7 @@ describe('one etcd', () => {
       '/compacted/',
       (reading) => seen.push(reading),
     );
-    onTestFinished(() => follower.stop());
+    onTestFinished(() => watcher.stop());
     await until(
       () => valuesOf(seen.at(-1)),
       (values) => values === '3',
@@ -218,7 +218,7 @@ describe('one etcd', () => {
     const store = open(etcd.url);
     const seen: Reading[] = [];
     await put(store, '/emptied/a', '1');
-    onTestFinished(store.follow('/emptied/', (reading) => seen.push(reading)));
+    onTestFinished(store.watch('/emptied/', (reading) => seen.push(reading)));
     await until(
       () => seen.length,
       (count) => count === 1,

@@ -115,7 +115,7 @@ export function describeStore(name: string, create: () => Promise<StoreWorld>): 
       const [store, other, key, elsewhere] = [open(), open(), keys(), keys()];
       await put(store, key('a'), '1');
       const seen: Reading[] = [];
-      onTestFinished(store.follow(key(''), (reading) => seen.push(reading)));
+      onTestFinished(store.watch(key(''), (reading) => seen.push(reading)));
       expect(seen).toEqual([]);
       await until(
         () => seen.length,
@@ -139,7 +139,7 @@ export function describeStore(name: string, create: () => Promise<StoreWorld>): 
     it('never leaves a follower with anything but the last state', async () => {
       const [store, other, key] = [open(), open(), keys()];
       const seen: Reading[] = [];
-      onTestFinished(store.follow(key(''), (reading) => seen.push(reading)));
+      onTestFinished(store.watch(key(''), (reading) => seen.push(reading)));
       // They arrive in any order.
       const writes = Array.from({ length: 200 }, (_, i) => put(other, key(`${i % 7}`), String(i)));
       const last = Math.max(...(await Promise.all(writes)));
@@ -205,8 +205,8 @@ export function describeStore(name: string, create: () => Promise<StoreWorld>): 
     it('does nothing any more once it is closed', async () => {
       const [store, other, key] = [open(), open(), keys()];
       let calls = 0;
-      store.follow(key(''), () => calls++);
-      const stop = other.follow(key(''), () => calls++);
+      store.watch(key(''), () => calls++);
+      const stop = other.watch(key(''), () => calls++);
       stop();
       await store.close();
       await put(other, key('a'), '1');
@@ -214,7 +214,7 @@ export function describeStore(name: string, create: () => Promise<StoreWorld>): 
       await expect(store.write([], [])).rejects.toMatchObject({ code: 'UNAVAILABLE' });
       await expect(store.lease(TTL_MS, () => undefined)).rejects.toMatchObject({ code: 'UNAVAILABLE' });
       await store.close();
-      expect(() => store.follow(key(''), () => calls++)).toThrow('closed');
+      expect(() => store.watch(key(''), () => calls++)).toThrow('closed');
       expect(calls).toBe(0);
     });
   });

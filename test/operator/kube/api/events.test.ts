@@ -10,20 +10,20 @@ const TEXT = { type: 'Warning', reason: 'NotInjected', message: 'it uses the net
 it('the same is said once in ten minutes, and something else at once', () => {
   const [api, clock] = [new FakeApi(), createFakeClock()];
   const events = new Events(api, clock, SILENT);
-  events.say(ABOUT, TEXT);
-  events.say(ABOUT, TEXT);
+  events.record(ABOUT, TEXT);
+  events.record(ABOUT, TEXT);
   expect(api.requests.length).toBe(1);
-  events.say({ ...ABOUT, name: 'b' }, TEXT);
-  events.say(ABOUT, { ...TEXT, message: 'another reason' });
+  events.record({ ...ABOUT, name: 'b' }, TEXT);
+  events.record(ABOUT, { ...TEXT, message: 'another reason' });
   expect(api.requests.length).toBe(3);
   clock.advance(600_000);
-  events.say(ABOUT, TEXT);
+  events.record(ABOUT, TEXT);
   expect(api.requests.length).toBe(4);
 });
 
 it('thousands of different things are not all said', () => {
   const [api, clock] = [new FakeApi(), createFakeClock()];
   const events = new Events(api, clock, SILENT);
-  for (let n = 0; n < 6_000; n++) events.say({ ...ABOUT, name: `pod-${n}` }, TEXT);
+  for (let n = 0; n < 6_000; n++) events.record({ ...ABOUT, name: `pod-${n}` }, TEXT);
   expect(api.requests.length).toBe(5_000);
 });

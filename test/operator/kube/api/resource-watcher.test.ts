@@ -4,7 +4,7 @@ import { describe, expect, it, onTestFinished } from 'vitest';
 import { mapOf } from '../../../../core/common/plain-value.ts';
 import { checkCluster } from '../../../../operator/kube/api/probes.ts';
 import type { Resource } from '../../../../operator/kube/api/resource.ts';
-import { type FollowerPace, ResourceWatcher } from '../../../../operator/kube/api/resource-watcher.ts';
+import { ResourceWatcher, type ResourceWatcherPace } from '../../../../operator/kube/api/resource-watcher.ts';
 import { Problem } from '../../../../runtime/problem.ts';
 import { until } from '../../../sidecar/until.ts';
 import { SILENT } from '../../../silent-log.ts';
@@ -18,23 +18,23 @@ const HASTE = { relistMs: 60_000, shortWatchMs: 0, minPauseMs: 0, maxPauseMs: 0,
 
 const versionOf = ({ metadata }: Resource): unknown => mapOf(metadata).resourceVersion;
 
-function follow(
+function watch(
   api: FakeApi,
-  pace: Partial<FollowerPace> = HASTE,
+  pace: Partial<ResourceWatcherPace> = HASTE,
   changed?: () => void,
 ): ResourceWatcher<unknown> {
-  const follower = new ResourceWatcher({
+  const watcher = new ResourceWatcher({
     ...{ client: api, log: SILENT, path: PODS, toItem: versionOf, pace },
     ...(changed && { changed }),
   });
-  onTestFinished(() => follower.stop());
-  return follower;
+  onTestFinished(() => watcher.stop());
+  return watcher;
 }
 
 /** What the follower should know. */
 const truthOf = (api: FakeApi): unknown[] => api.in(PODS).map(versionOf).sort();
-const knownBy = (follower: ResourceWatcher<unknown>): unknown[] => [...follower.items.values()].sort();
-const synced = (follower: ResourceWatcher<unknown>) => until(() => follower.isSynced, Boolean);
+const knownBy = (watcher: ResourceWatcher<unknown>): unknown[] => [...watcher.items.values()].sort();
+const synced = (watcher: ResourceWatcher<unknown>) => until(() => watcher.isSynced, Boolean);
 const listsOf = (api: FakeApi): number => api.requests.length;
 
 const ends = fc.array(
@@ -54,7 +54,7 @@ describe('whoever follows resources', () => {
         api.before = () => {
           if (answers.shift() === true) throw new Problem('UNAVAILABLE', 'etcd leader changed');
         };
-        const follower = new ResourceWatcher({
+        const watcher = new ResourceWatcher({
           ...{ client: api, log: SILENT, path: PODS, toItem: versionOf, pace: HASTE },
         });
         for (const place of places) {
@@ -63,10 +63,10 @@ describe('whoever follows resources', () => {
           await turn();
         }
         await until(
-          () => follower.isSynced && JSON.stringify(knownBy(follower)) === JSON.stringify(truthOf(api)),
+          () => watcher.isSynced && JSON.stringify(knownBy(watcher)) === JSON.stringify(truthOf(api)),
           Boolean,
         );
-        follower.stop();
+        watcher.stop();
       }),
       { numRuns: 150 },
     );
@@ -79,30 +79,30 @@ describe('whoever follows resources', () => {
     api.before = () => {
       if (++pages === 2) throw new Problem('UNAVAILABLE', 'the provided continue parameter is too old');
     };
-    const follower = follow(api);
-    await synced(follower);
-    expect(knownBy(follower)).toEqual(truthOf(api));
+    const watcher = watch(api);
+    await synced(watcher);
+    expect(knownBy(watcher)).toEqual(truthOf(api));
     expect(pages).toBe(5);
   });
 
   it('goes on from where a watch ended by itself, without a list', async () => {
     const api = new FakeApi();
     api.watchEnds.push({ after: 1, how: 'ends' }, { after: 1, how: 'ends' });
-    const follower = follow(api);
-    await synced(follower);
+    const watcher = watch(api);
+    await synced(watcher);
     for (const n of [1, 2, 3]) api.put(podAt(n), {});
     await until(
-      () => follower.items.size,
+      () => watcher.items.size,
       (size) => size === 3,
     );
-    expect([listsOf(api), follower.version]).toEqual([1, '4']);
+    expect([listsOf(api), watcher.version]).toEqual([1, '4']);
   });
 
   it('asks less and less often when watches end at once, again and again', async () => {
     const api = new FakeApi();
     api.watchEnds.push(...Array.from({ length: 10_000 }, (): WatchEnd => ({ after: 0, how: 'ends' })));
     const pace = { ...HASTE, shortWatchMs: 1_000, minPauseMs: 20, maxPauseMs: 10_000, calmMs: 60_000 };
-    follow(api, pace);
+    watch(api, pace);
     const startMs = performance.now();
     await until(
       () => performance.now() - startMs,
@@ -114,7 +114,7 @@ describe('whoever follows resources', () => {
   it('tells once of what happens at once, and nothing after it was stopped', async () => {
     const api = new FakeApi();
     let told = 0;
-    const follower = follow(api, HASTE, () => {
+    const watcher = watch(api, HASTE, () => {
       told += 1;
     });
     await until(
@@ -123,13 +123,13 @@ describe('whoever follows resources', () => {
     );
     for (let n = 0; n < 100; n++) api.put(podAt(n), {});
     await until(
-      () => follower.items.size,
+      () => watcher.items.size,
       (size) => size === 100,
     );
     await turn();
     expect(told).toBeLessThan(10);
     const before = told;
-    follower.stop();
+    watcher.stop();
     api.put(podAt(1), {});
     await turn();
     await turn();
@@ -139,20 +139,20 @@ describe('whoever follows resources', () => {
 
 describe('a replica', () => {
   /** Changes a pod all the time: on a slow machine one event could be stale before anybody looks. */
-  const untilReady = (api: FakeApi, follower: ResourceWatcher<unknown>) =>
+  const untilReady = (api: FakeApi, watcher: ResourceWatcher<unknown>) =>
     until(
-      () => api.put(podAt(1), {}) && checkCluster([follower]),
+      () => api.put(podAt(1), {}) && checkCluster([watcher]),
       ({ ok }) => ok,
     );
 
   it('is unready while it has heard nothing for long, and tries again soon however long that lasts', async () => {
     const api = new FakeApi();
     api.watchEnds.push({ after: 0, how: 'breaks' });
-    const follower = follow(api, { minPauseMs: 1, maxPauseMs: 3_600_000, calmMs: 3_600_000, staleMs: 200 });
+    const watcher = watch(api, { minPauseMs: 1, maxPauseMs: 3_600_000, calmMs: 3_600_000, staleMs: 200 });
     api.before = () => {
       throw new Problem('UNAVAILABLE', 'the API server does not answer', new Error('ECONNREFUSED'));
     };
-    const check = () => checkCluster([follower]);
+    const check = () => checkCluster([watcher]);
     await until(check, ({ ok, detail }) => !ok && detail.includes('nothing for minutes'));
     // With pauses that double, the fortieth would be an hour.
     await until(
@@ -160,7 +160,7 @@ describe('a replica', () => {
       (lists) => lists > 40,
     );
     api.before = () => undefined;
-    await untilReady(api, follower);
+    await untilReady(api, watcher);
   });
 
   it('does not hurry an API server that answers with errors, however long that lasts', async () => {
@@ -172,7 +172,7 @@ describe('a replica', () => {
       throw new Problem('UNAVAILABLE', 'the API server does not answer', new Error('ECONNREFUSED'));
     };
     for (const api of [overloaded, gone])
-      follow(api, { minPauseMs: 1, maxPauseMs: 3_600_000, calmMs: 3_600_000, staleMs: 200 });
+      watch(api, { minPauseMs: 1, maxPauseMs: 3_600_000, calmMs: 3_600_000, staleMs: 200 });
     await until(
       () => listsOf(gone),
       (lists) => lists > 100,
@@ -182,9 +182,9 @@ describe('a replica', () => {
 
   it('is ready again with the next event of a watch', async () => {
     const api = new FakeApi();
-    const follower = follow(api, { staleMs: 200 });
-    await until(() => follower.isSynced && follower.isStale, Boolean);
-    await untilReady(api, follower);
+    const watcher = watch(api, { staleMs: 200 });
+    await until(() => watcher.isSynced && watcher.isStale, Boolean);
+    await untilReady(api, watcher);
     expect(listsOf(api)).toBe(1);
   });
 });

@@ -24,7 +24,7 @@ const start = (): Promise<WorldReplica> =>
   world.start(new ClusterPolicies(api, { authors: async () => deleters }, SILENT, () => ['secret']));
 
 /** What is in force, as NAME=LIMIT. */
-function inForce({ state }: WorldReplica): string {
+function active({ state }: WorldReplica): string {
   const { registry } = state;
   if (registry?.kind !== 'current') return 'nothing';
   return registry.policies.documents
@@ -37,7 +37,7 @@ function inForce({ state }: WorldReplica): string {
 
 const become = (replica: WorldReplica, policies: string): Promise<string> =>
   until(
-    () => inForce(replica),
+    () => active(replica),
     (now) => now === policies,
   );
 

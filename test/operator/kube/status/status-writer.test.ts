@@ -39,7 +39,7 @@ beforeEach(() => {
     policies,
     watch,
     store,
-    state: () => ({ ...ownedBut(), isPublisher, registry: inForce() }),
+    state: () => ({ ...ownedBut(), isPublisher, registry: active() }),
   });
   said = [];
 });
@@ -52,14 +52,14 @@ afterEach(async () => {
 });
 
 /** Everything that there is. */
-function inForce(): RegistryState {
+function active(): RegistryState {
   const documents = policies.resources.map(({ text }) => text);
   const revision = policies.resources.reduce((sum, { generation }) => sum + generation, 0);
   return { kind: 'current', policies: { lineage: 'a', revision, digest: '', documents } };
 }
 
 function startWriter(): void {
-  const events = { say: (_about: unknown, text: EventText) => said.push(text) };
+  const events = { record: (_about: unknown, text: EventText) => said.push(text) };
   writers.push(new StatusWriter({ client: api, events, clock, log: SILENT, view: () => viewer.view }));
 }
 
