@@ -177,7 +177,7 @@ export class ControlReplica implements ClaimUser {
     const { store, clock, log } = this.#options;
     const reply = await forgetSidecar(store, request, (name) => this.#isMember(name), readClock(clock));
     if (reply.outcome === 'forgotten')
-      log.warn('somebody has said that a sidecar is dead: what it held is free', { name: request.sidecar });
+      log.warn('a sidecar was declared dead: what it held is free', { name: request.sidecar });
     return reply;
   }
 
@@ -220,8 +220,8 @@ export class ControlReplica implements ClaimUser {
   #logChanges(before: Cluster['members'], now: Cluster['members']): void {
     const { log } = this.#options;
     for (const [name, { address }] of now)
-      if (!before.has(name)) log.info('a replica is there', { name, address });
-    for (const name of before.keys()) if (!now.has(name)) log.warn('a replica is gone', { name });
+      if (!before.has(name)) log.info('a replica joined', { name, address });
+    for (const name of before.keys()) if (!now.has(name)) log.warn('a replica left', { name });
   }
 
   /** Logs each change of the store's health once. */
@@ -232,7 +232,7 @@ export class ControlReplica implements ClaimUser {
     this.#storeKind = kind;
     if (kind === 'silent')
       log.error(
-        'etcd does not answer: shared limits have no owner until it does, and sidecars live on their parts',
+        'etcd does not answer: shared limits have no owner until it does, and sidecars use their fallback allowances',
       );
     else if (kind === 'full') log.error('etcd is full: policies and budgets cannot be written');
     else log.info('etcd answers again');
@@ -256,7 +256,7 @@ export class ControlReplica implements ClaimUser {
       const isMember = (name: string): boolean => this.#isMember(name);
       this.#gone = await sweepRegisters(store, isMember, this.#gone, clock.nowMs());
     } catch (error) {
-      log.debug('what replicas left behind was not looked at', { error });
+      log.debug('failed to reconcile the sidecar registers', { error });
     }
   }
 }

@@ -9,7 +9,7 @@ export const CONTROL_METRICS = {
     type: 'gauge',
     unit: '',
     labels: { policies: ['newest', 'older', 'refused'] },
-    doc: 'Sidecars that are connected to this replica, by the policies that they enforce; `refused`: they could not take the newest',
+    doc: 'Sidecars that are connected to this replica, by the policies that they enforce; `refused`: the sidecar rejected the newest policies',
   },
   shards: {
     name: 'flyball_control_shards',
@@ -30,14 +30,14 @@ export const CONTROL_METRICS = {
     type: 'gauge',
     unit: '',
     labels: { state: ['unknown', 'in-force', 'publish', 'differs', 'broken'] },
-    doc: '1 for how the policies in the directory of this replica stand to those in force; `publish`: they will be',
+    doc: '1 for how the policy source of this replica compares with the active policies; `in-force`: it is active; `publish`: it will be published',
   },
   policyRevision: {
     name: 'flyball_control_policy_revision',
     type: 'gauge',
     unit: '',
     labels: {},
-    doc: 'Revision of the policies in force; 0 before the first publication',
+    doc: 'Revision of the active policies; 0 before the first publication',
   },
   reports: {
     name: 'flyball_control_reports_total',
@@ -65,14 +65,14 @@ export const CONTROL_METRICS = {
     type: 'counter',
     unit: '',
     labels: { outcome: ['saved', 'failed'] },
-    doc: 'Writes of used amounts to etcd; calls that wait for one that fails are refused',
+    doc: 'Writes of used amounts to etcd; calls that wait for a failed write are denied',
   },
   openApprovals: {
     name: 'flyball_control_open_approvals',
     type: 'gauge',
     unit: '',
     labels: {},
-    doc: 'Approval requests that nobody has answered yet; every replica counts all of them',
+    doc: 'Unanswered approval requests; every replica counts all of them',
   },
   approvalWebhooks: {
     name: 'flyball_control_approval_webhooks_total',

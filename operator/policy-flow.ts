@@ -68,9 +68,9 @@ export class PolicyFlow {
     this.#registryState = state;
     this.publisher.setRegistry(state);
     this.#receivers.announce(this.publisher.digest);
-    if (state.kind === 'doubtful') log.error('the registry is in doubt', { problem: state.problem });
+    if (state.kind === 'doubtful') log.error('the registry failed verification', { problem: state.problem });
     if (state.kind !== 'current') return;
-    log.info('policies are in force', { revision: state.policies.revision });
+    log.info('policies are active', { revision: state.policies.revision });
     this.#applyToOwners(state.policies);
     this.#sendToSidecars(state.policies);
   }

@@ -30,12 +30,12 @@ export type ReplicaState = {
 };
 
 const SOURCE_DETAILS: Readonly<Record<SourceState, string>> = {
-  unknown: 'it is not known yet what is in force',
-  'in-force': 'those of the directory are in force',
-  publish: 'those of the directory will be published',
+  unknown: 'the active policies are not known yet',
+  'in-force': 'the policies of the source are active',
+  publish: 'the policies of the source will be published',
   differs:
-    'those of the directory are NOT in force, but others: make all directories alike, or change a file where the publisher runs',
-  broken: 'those of the directory are not valid: `flyball check` says why',
+    'the policies of the source are NOT active: give all replicas the same policies, or change a file where the publisher runs',
+  broken: 'the policies of the source are not valid: `flyball check` says why',
 };
 
 /**
@@ -71,7 +71,7 @@ export function toReadiness(state: ReplicaState): readonly ReadinessCheck[] {
       detail:
         broken.length === 0
           ? `${shards.size} of ${SHARDS} shards of shared limits are kept here`
-          : `what was used in ${broken.join(', ')} cannot be read: the log says which key`,
+          : `the saved usage of the shards ${broken.join(', ')} cannot be read: the log says which key`,
     },
   ];
 }
@@ -81,9 +81,9 @@ function describeStore({ store, nowMs }: ReplicaState): string {
     case 'well':
       return 'it answers';
     case 'full':
-      return 'it is full: policies and budgets cannot be written until somebody makes room';
+      return 'it is full: policies and budgets cannot be written until space is freed';
     case 'silent':
-      return `it has not answered for ${Math.round((nowMs - store.sinceMs) / 1_000)} s: sidecars live on their parts of shared limits until it does`;
+      return `it has not answered for ${Math.round((nowMs - store.sinceMs) / 1_000)} s: sidecars use their fallback allowances until it does`;
   }
 }
 
@@ -101,7 +101,7 @@ function describeRegistry(registry: RegistryState | undefined): string {
     case 'empty':
       return 'none were ever published';
     case 'current':
-      return `revision ${registry.policies.revision} is in force`;
+      return `revision ${registry.policies.revision} is active`;
     case 'doubtful':
       return registry.problem;
   }

@@ -39,27 +39,27 @@ export const INJECTION_SETTINGS = {
     env: 'FLYBALL_SIDECAR_CPU',
     parser: quantity(),
     default: '50m',
-    doc: 'CPU that an injected sidecar asks for.',
+    doc: 'The CPU request of an injected sidecar.',
   },
   cpuLimit: {
     flag: '--sidecar-cpu-limit',
     env: 'FLYBALL_SIDECAR_CPU_LIMIT',
     parser: quantity(),
-    doc: 'CPU that an injected sidecar may use; by default there is a limit only where every container of the pod has one: docs/resources.md.',
+    doc: 'The CPU limit of an injected sidecar. By default it has one only if every container of the pod has one: docs/resources.md.',
   },
   memory: {
     flag: '--sidecar-memory',
     env: 'FLYBALL_SIDECAR_MEMORY',
     parser: quantity(),
     default: '128Mi',
-    doc: 'Memory that an injected sidecar asks for.',
+    doc: 'The memory request of an injected sidecar.',
   },
   memoryLimit: {
     flag: '--sidecar-memory-limit',
     env: 'FLYBALL_SIDECAR_MEMORY_LIMIT',
     parser: quantity(),
     default: '512Mi',
-    doc: 'Memory at which an injected sidecar is ended and started anew.',
+    doc: 'The memory limit of an injected sidecar, at which it is killed and restarted.',
   },
   otlpEndpoint: {
     ...OTLP_SETTINGS.otlpEndpoint,
@@ -76,7 +76,7 @@ export const INJECTION_SETTINGS = {
     ...OTLP_SETTINGS.traceRatio,
     flag: '--sidecar-trace-ratio',
     env: 'FLYBALL_SIDECAR_TRACE_RATIO',
-    doc: 'The share of calls without a traceparent that they trace; by default all.',
+    doc: 'The fraction of calls without a traceparent that injected sidecars trace; by default all.',
   },
 } as const satisfies SettingsTable;
 
@@ -96,8 +96,9 @@ export function toInjectionSettings(
   providers: readonly ProviderAddress[],
 ): InjectionSettings {
   const { image, control } = settings;
-  if (image === undefined) throw new Problem('INVALID', 'which image? Give --sidecar-image IMAGE');
-  if (control === undefined) throw new Problem('INVALID', 'which control plane? Give --sidecar-control URL');
+  if (image === undefined) throw new Problem('INVALID', 'missing sidecar image: give --sidecar-image IMAGE');
+  if (control === undefined)
+    throw new Problem('INVALID', 'missing control plane address: give --sidecar-control URL');
   if (control.some(({ protocol }) => protocol !== 'https:'))
     throw new Problem('INVALID', '--sidecar-control: pods reach the control plane by https:// alone');
   return { ...settings, image, control, providers };

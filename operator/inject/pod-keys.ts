@@ -35,14 +35,14 @@ export const POD_KEYS = {
     kind: 'label',
     parser: oneOf(['enabled', 'disabled']),
     otherwise: 'that of the namespace, else disabled',
-    doc: 'Whether a pod gets a sidecar. On a namespace it is for all pods there that do not say it themselves.',
+    doc: 'Whether a pod gets a sidecar. On a namespace it is the default for all its pods.',
   },
   inject: {
     key: `${PREFIX}inject`,
     kind: 'annotation',
     parser: boolean(),
     otherwise: 'the label decides',
-    doc: 'The same for one pod. Where label and annotation differ, the pod gets none.',
+    doc: 'The same for one pod. If label and annotation differ, the pod gets no sidecar.',
   },
   agent: {
     key: `${PREFIX}agent`,
@@ -56,7 +56,7 @@ export const POD_KEYS = {
     kind: 'annotation',
     parser: { ...upstreams(), hint: 'one or more with commas, such as mail=http://mail.tools:9000' },
     otherwise: 'none',
-    doc: 'Tool servers, reached at $FLYBALL_URL/upstream/NAME/. The names openai, anthropic and gemini say where calls of all containers to these go.',
+    doc: 'Tool servers, reached at $FLYBALL_URL/upstream/NAME/. The names openai, anthropic and gemini set the base URL of that provider for all containers.',
   },
   providerKeys: {
     key: `${PREFIX}provider-keys`,

@@ -9,7 +9,7 @@ export const OPERATOR_METRICS = {
     type: 'counter',
     unit: '',
     labels: { webhook: ['/pods', '/policies', '/uninstall'], code: 'open' },
-    doc: 'Questions of the API server about new pods and changed policies, by the HTTP status of the answer',
+    doc: 'Admission webhook requests, by the HTTP status of the response',
   },
   webhookLatency: {
     name: 'controller_runtime_webhook_latency_seconds',
@@ -17,21 +17,21 @@ export const OPERATOR_METRICS = {
     unit: 'seconds',
     labels: { webhook: ['/pods', '/policies', '/uninstall'] },
     buckets: [0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10],
-    doc: 'How long the answers took',
+    doc: 'How long admission webhook requests took',
   },
   injections: {
     name: 'flyball_operator_injections_total',
     type: 'counter',
     unit: '',
     labels: { outcome: ['injected', 'skipped', 'refused'] },
-    doc: 'New pods without a sidecar that were looked at; `skipped`: they got none',
+    doc: 'New pods without a sidecar that the webhook handled; `skipped`: the pod got none; `refused`: the pod was rejected',
   },
   policies: {
     name: 'flyball_operator_policies',
     type: 'gauge',
     unit: '',
     labels: { enforced: ['True', 'False', 'Unknown'] },
-    doc: 'Policies of the cluster by their condition `Enforced`, as the API server has it; each replica tells of all',
+    doc: 'Policies of the cluster by their condition `Enforced`, as the API server has it; each replica reports all policies',
   },
   unreadyPolicies: {
     name: 'flyball_operator_unready_policies',

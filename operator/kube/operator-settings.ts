@@ -20,7 +20,7 @@ export const OPERATOR_SETTINGS = {
     env: 'FLYBALL_WEBHOOK',
     parser: hostPort(),
     default: '*:15594',
-    doc: 'Where to listen for the API server, which asks about new pods and changed policies.',
+    doc: 'Where to serve the admission webhooks for new pods and changed policies.',
   },
   namespace: {
     flag: '--namespace',
@@ -40,7 +40,7 @@ export const OPERATOR_SETTINGS = {
     flag: '--own-etcd',
     env: 'FLYBALL_OWN_ETCD',
     parser: string('NAME'),
-    doc: 'The Service of an etcd that the chart brings, and the Secret with the certificates of its members, which are made here.',
+    doc: 'The name of the Service and of the certificate Secret of the etcd that the chart installs. The operator creates those certificates.',
   },
   sidecarSettings: {
     env: 'FLYBALL_SIDECAR_SETTINGS',

@@ -150,7 +150,7 @@ function freeDeadPods(
       replica.markDead(instance);
   };
   const stop = repeat(DEAD_SEARCH_MS, search, (error) =>
-    log.warn('pods that are gone cannot be found', { error }),
+    log.warn('failed to search for dead pods', { error }),
   );
   lifecycle.onStop('search for dead pods', stop, 0);
 }

@@ -157,7 +157,7 @@ export class Membership {
   #start(name: ReplicaClaim | 'lease' | 'member', run: () => Promise<void>): void {
     if (this.#tasks.has(name)) return;
     const task = run()
-      .catch((error: unknown) => this.#options.log.debug('etcd did not do as asked', { error }))
+      .catch((error: unknown) => this.#options.log.debug('a membership write to etcd failed', { error }))
       .finally(() => this.#tasks.delete(name));
     this.#tasks.set(name, task);
   }
@@ -240,7 +240,9 @@ export class Membership {
   }
 
   #leaseLost(): void {
-    this.#options.log.warn('etcd forgot this replica, which begins anew', { count: this.#own.size });
+    this.#options.log.warn('the etcd lease of this replica expired: it joins again', {
+      count: this.#own.size,
+    });
     this.#lease = undefined;
     for (const claim of this.#own.keys()) this.#lose(claim);
     this.#reconcile();

@@ -47,7 +47,7 @@ export class LimitExchange {
     return store.watch(ASK_KEY, ({ entries: [ask] }) => {
       if (ask === undefined || ask.value === name) return;
       this.#answer().catch((error: unknown) =>
-        log.debug('another replica was not told of limits', { error }),
+        log.debug('failed to send limit usage to another replica', { error }),
       );
     });
   }

@@ -104,5 +104,5 @@ function wrongHead(
   const isSame = head.lineage === newest.entry.lineage && revisionAfter(head) === revisionAfter(newest.entry);
   return hasSamePolicies && isSame
     ? undefined
-    : `the head was changed: it has something else in force than entry ${revision} says`;
+    : `the head was changed: its active policies differ from those of entry ${revision}`;
 }

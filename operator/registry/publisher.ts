@@ -159,8 +159,8 @@ export class Publisher {
     if (differs === this.#isDifferenceLogged) return;
     this.#isDifferenceLogged = differs;
     const { log } = this.#options;
-    if (differs) log.warn('the policies of this directory are not in force: another replica has others');
-    else log.info('the policies of this directory do not differ from those in force any more');
+    if (differs) log.warn('the policies of this source are not active: another replica has different ones');
+    else log.info('the policies of this source no longer differ from the active ones');
   }
 
   #plan(): SourceState {

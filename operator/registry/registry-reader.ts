@@ -108,7 +108,7 @@ export class RegistryReader {
     const active = Object.entries(head.policies).sort(([a], [b]) => (a < b ? -1 : 1));
     const documents = await Promise.all(active.map(([policy, sha]) => this.#document(policy, sha)));
     if (digestOf(documents) !== digest)
-      throw doubt(`has other policies in force than revision ${revision} says`);
+      throw doubt(`has active policies that differ from those of revision ${revision}`);
     this.#documents = new Map(active.map(([, sha], i) => [sha, documents[i] ?? '']));
     return { lineage, revision, digest, documents, ...(gap && { isRestored: true }) };
   }

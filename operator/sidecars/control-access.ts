@@ -76,7 +76,7 @@ export class ControlAccess implements SidecarAccess {
       if (tls !== undefined && this.#server !== undefined && 'setSecureContext' in this.#server)
         (this.#server as ReturnType<typeof createTlsServer>).setSecureContext(tls);
     } catch (error) {
-      this.#log.error('certificates or tokens cannot be read anew: the last good ones stay', { error });
+      this.#log.error('failed to reload certificates or tokens: the last good ones stay', { error });
     }
   }
 

@@ -274,7 +274,10 @@ export class SidecarHub implements SidecarStreamListener {
       .toSorted((a, b) => register.missingMs(a) - register.missingMs(b));
     for (const oldest of namesakes.slice(MAX_NAMESAKES - 1)) {
       if (register.missingMs(oldest) <= REMEMBERED_MS)
-        throw new Problem('EXHAUSTED', `${MAX_NAMESAKES} others had this name of late: give each its own`);
+        throw new Problem(
+          'EXHAUSTED',
+          `${MAX_NAMESAKES} other sidecars had this name recently: give each its own`,
+        );
       this.markDead(oldest);
     }
   }

@@ -29,19 +29,19 @@ export const ETCD_SETTINGS = {
     flag: '--etcd',
     env: 'FLYBALL_ETCD',
     parser: members(),
-    doc: 'The etcd that keeps policies, claims and budgets: its members.',
+    doc: 'The members of the etcd that stores policies, claims and budgets.',
   },
   etcdCa: {
     flag: '--etcd-ca',
     env: 'FLYBALL_ETCD_CA',
     parser: string('FILE'),
-    doc: 'PEM certificates that those of etcd are signed with; by default the usual authorities. Read anew for each connection, as the two below.',
+    doc: 'CA certificates that verify etcd, in PEM; by default the public CAs. This file and the next two are read again for each connection.',
   },
   etcdCert: {
     flag: '--etcd-cert',
     env: 'FLYBALL_ETCD_CERT',
     parser: string('FILE'),
-    doc: 'Our own certificate for etcd, in PEM.',
+    doc: 'The client certificate for etcd, in PEM.',
   },
   etcdKey: {
     flag: '--etcd-key',
@@ -53,7 +53,7 @@ export const ETCD_SETTINGS = {
     flag: '--etcd-user',
     env: 'FLYBALL_ETCD_USER',
     parser: string('USER'),
-    doc: 'Our name for an etcd that asks for a password. A certificate is better.',
+    doc: 'The user name for an etcd that requires a password. A certificate is safer.',
   },
   etcdPassword: {
     env: 'FLYBALL_ETCD_PASSWORD',

@@ -60,7 +60,7 @@ export class OrderedWriter {
     }
     const { entries } = await this.#store.read(key);
     const newest = entries[0]?.modRevision ?? 0;
-    if (newest === this.#lastRevision) throw new Problem('CONFLICT', 'somebody else writes here now');
+    if (newest === this.#lastRevision) throw new Problem('CONFLICT', 'another replica writes these keys now');
     // An earlier, unanswered write of this writer was applied.
     this.#lastRevision = newest;
     await this.#writePart(changes);

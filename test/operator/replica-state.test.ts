@@ -28,7 +28,7 @@ it.each([
     name: 'etcd',
     ok: !isAway,
     detail: isAway
-      ? 'it has not answered for 12 s: sidecars live on their parts of shared limits until it does'
+      ? 'it has not answered for 12 s: sidecars use their fallback allowances until it does'
       : 'it answers',
   });
 });

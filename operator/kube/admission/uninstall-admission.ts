@@ -41,7 +41,7 @@ export async function admitUninstall(
   log.info('Flyball is being uninstalled: the status of every policy becomes Unknown');
   const write = (policy: PolicyResource): Promise<void> =>
     applyStatus(client, policy, toUninstalledStatus(policy.generation, clock.wallMs())).catch(
-      (error: unknown) => log.warn('the status of a policy was refused', { policy: policy.id, error }),
+      (error: unknown) => log.warn('the status of a policy was rejected', { policy: policy.id, error }),
     );
   const { resources } = policies;
   for (let at = 0; at < resources.length; at += MAX_WRITES)

@@ -116,7 +116,9 @@ function spreadTrust(parts: WebhookParts): TrustBundles {
   });
   const spread = (): Promise<void> => bundles.spread(clock.nowMs());
   void spread();
-  const stop = repeat(SPREAD_MS, spread, (error) => log.error('whom to trust was not spread', { error }));
+  const stop = repeat(SPREAD_MS, spread, (error) =>
+    log.error('failed to distribute the CA bundle', { error }),
+  );
   lifecycle.onStop('trust bundles', stop, 0);
   return bundles;
 }

@@ -33,14 +33,14 @@ export const API_SETTINGS = {
     env: 'FLYBALL_KUBE_CA',
     parser: string('FILE'),
     default: `${OWN_ACCOUNT}/ca.crt`,
-    doc: 'PEM certificates that its own is signed with; read again every minute.',
+    doc: 'CA certificates that verify the API server, in PEM; read again every minute.',
   },
   kubeToken: {
     flag: '--kube-token',
     env: 'FLYBALL_KUBE_TOKEN',
     parser: string('FILE'),
     default: `${OWN_ACCOUNT}/token`,
-    doc: 'A file with the token of our service account; read again every minute.',
+    doc: 'A file with the service account token of the operator; read again every minute.',
   },
 } as const satisfies SettingsTable;
 

@@ -7,7 +7,7 @@ import type { Log } from '../../../runtime/log.ts';
 import type { HostPort } from '../../../runtime/setting-parsers.ts';
 import type { ResourceWatcher } from './resource-watcher.ts';
 
-const UNKNOWN = { name: 'cluster', ok: false, detail: 'the API server has not told yet what there is' };
+const UNKNOWN = { name: 'cluster', ok: false, detail: 'pods and policies have not been listed yet' };
 const STALE =
   'the API server has sent nothing for minutes, so changes of pods and policies may be missing: the log says why';
 

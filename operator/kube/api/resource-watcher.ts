@@ -119,7 +119,10 @@ export class ResourceWatcher<Item> {
     const nowMs = performance.now();
     this.#failures = nowMs - this.#failedMs > calmMs ? 0 : this.#failures + 1;
     // One broken watch is normal, but repeated failures need a warning.
-    log[this.#failures > 0 ? 'warn' : 'debug']('resources are listed anew', { name: path, error });
+    log[this.#failures > 0 ? 'warn' : 'debug']('a list or watch failed: resources are listed again', {
+      name: path,
+      error,
+    });
     // After an outage every replica is unready. They must recover before kubelet can report that, or new pods get no
     // sidecar. So an unreachable API server is retried quickly. One that returns errors may be overloaded, and gets the
     // full backoff.

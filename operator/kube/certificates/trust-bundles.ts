@@ -68,7 +68,7 @@ export class TrustBundles {
     for (const namespace of new Set(this.#options.namespaces()))
       if (!this.#written.has(namespace))
         await this.ensure(namespace, nowMs).catch((error: unknown) =>
-          this.#options.log.error('sidecars were not told whom to trust', { name: namespace, error }),
+          this.#options.log.error('failed to write the CA bundle of a namespace', { name: namespace, error }),
         );
   }
 

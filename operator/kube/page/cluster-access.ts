@@ -122,7 +122,7 @@ export class ClusterAccess implements PageAccess {
     const nowMs = this.#parts.clock.nowMs();
     if (status === 503 && nowMs >= this.#warnedMs + WARN_EVERY_MS) {
       this.#warnedMs = nowMs;
-      this.#parts.log.warn('nobody can sign in to the page', { error });
+      this.#parts.log.warn('sign-in to the page is unavailable', { error });
     }
     return { status, detail: message };
   }

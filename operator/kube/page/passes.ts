@@ -91,7 +91,11 @@ export class Passes {
 }
 
 function fail(error: unknown): never {
-  throw new Problem('UNAVAILABLE', 'etcd does not answer, which keeps what is revoked. Try again.', error);
+  throw new Problem(
+    'UNAVAILABLE',
+    'Revoked links cannot be checked, because etcd does not answer. Try again.',
+    error,
+  );
 }
 
 function unseal(sealed: Buffer, key: Buffer): Pass | undefined {

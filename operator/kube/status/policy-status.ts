@@ -151,7 +151,11 @@ function toEnforced(
       message: `${enforcing}; waiting for ${namesOf(late)}`,
     };
   return parsed.policy.mode === 'Shadow'
-    ? { status: 'False', reason: 'Shadow', message: `${enforcing}; mode Shadow records and refuses nothing` }
+    ? {
+        status: 'False',
+        reason: 'Shadow',
+        message: `${enforcing}; mode Shadow only records, and denies nothing`,
+      }
     : { status: 'True', reason: 'Enforced', message: `${enforcing}${toRemarks(rest)}` };
 }
 
@@ -185,7 +189,7 @@ const OWNER_MISSING: Verdict = {
   status: 'False',
   reason: 'OwnerMissing',
   message:
-    'no replica serves its shared limits: sidecars live on their parts of rates and budgets, and failureMode decides about other calls. kubectl flyball doctor says why',
+    'no replica serves its shared limits: sidecars use their fallback allowances of rates and budgets, and failureMode decides about other calls. kubectl flyball doctor says why',
 };
 
 function lacksOwner({ namespace, name, limits }: Policy, { ownerless }: ClusterView): boolean {

@@ -131,7 +131,8 @@ export class StatusWriter {
       if (code === 'CONFLICT') return;
       const isGone = code === 'NOT_FOUND';
       if (meaning.retryable && !isGone) throw error;
-      if (!isGone) this.#options.log.warn('the status of a policy was refused', { policy: policy.id, error });
+      if (!isGone)
+        this.#options.log.warn('the status of a policy was rejected', { policy: policy.id, error });
     }
     this.#written.set(policy.uid, { status, text, atMs: this.#options.clock.nowMs() });
   }

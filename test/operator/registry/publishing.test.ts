@@ -49,7 +49,7 @@ describe('the policies of a directory', () => {
     const second = await world.start(allow(2));
     await become(second, 'differs', 1);
     const ready = await fetch(`http://127.0.0.1:${second.healthPort}/readyz`);
-    expect(await ready.text()).toContain('those of the directory are NOT in force');
+    expect(await ready.text()).toContain('the policies of the source are NOT active');
     // Nor does a crash put them into force.
     await first.close();
     await until(second.view, ({ publisher }) => publisher === second.name);

@@ -222,7 +222,7 @@ describe.each([
       ],
       [
         'the head was edited',
-        'has other policies in force',
+        'has active policies that differ',
         async () => {
           const [head] = (await store.read(HEAD_KEY)).entries;
           const value = JSON.stringify({ ...JSON.parse(head?.value ?? ''), policies: {} });

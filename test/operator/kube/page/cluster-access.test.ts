@@ -142,7 +142,7 @@ describe('the owner of a token', () => {
     expect(await see(link)).toEqual({ status: 503, detail: expect.stringContaining(words) });
     failure = undefined;
     expect(await see('token-of-ann')).toEqual(ANN);
-    expect(logged).toContain('nobody can sign in');
+    expect(logged).toContain('sign-in to the page is unavailable');
     for (const secret of ['token-of-ann', link.slice(0, 30)]) expect(logged).not.toContain(secret);
   });
 });

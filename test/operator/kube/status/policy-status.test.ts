@@ -55,7 +55,7 @@ const CASES: readonly (readonly [string, Resource, ClusterView, Told])[] = [
     ownerless,
     {
       conditions: ['True Valid', 'True Published', 'False OwnerMissing', 'False OwnerMissing'],
-      message: /live on their parts.*kubectl flyball doctor/,
+      message: /fallback allowances.*kubectl flyball doctor/,
     },
   ],
   [
@@ -136,7 +136,7 @@ const CASES: readonly (readonly [string, Resource, ClusterView, Told])[] = [
     viewOf(...TWO),
     {
       conditions: ['True Valid', 'True Published', 'False Shadow', 'True Shadow'],
-      message: /refuses nothing$/,
+      message: /denies nothing$/,
     },
   ],
   [
