@@ -39,14 +39,14 @@ function sortLabels(document: unknown): unknown {
   return JSON.parse(JSON.stringify(document, (key, value) => (key === 'matchLabels' ? sort(value) : value)));
 }
 
-/** A spec that the schema takes and the parser refuses. */
+/** A spec that the schema takes and the parser rejects. */
 const WRONG = mapOf(withLimit({ rates: [{ limit: 5, window: '0s' }] })).spec;
 
 describe.skipIf(!hasKubernetes())('an API server', () => {
   let server: ApiServer;
   let webhook: AdmissionServer | undefined;
 
-  /** What the server would store, or why it refuses. */
+  /** What the server would store, or why it rejects. */
   const submit = (document: unknown): Promise<ApiAnswer> =>
     server.call({
       method: 'POST',
@@ -115,8 +115,8 @@ describe.skipIf(!hasKubernetes())('an API server', () => {
       );
     });
 
-    it('denies what the parser refuses, in its words', async () => {
-      // Empty fields it drops, and unknown ones it refuses, before it asks.
+    it('denies what the parser rejects, in its words', async () => {
+      // Empty fields it drops, and unknown ones it rejects, before it asks.
       const rows = BAD_POLICIES.filter(
         ([, document, path]) => path.startsWith('spec') && !JSON.stringify(document).includes(':null'),
       );

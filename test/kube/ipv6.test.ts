@@ -93,7 +93,7 @@ describe.skipIf(!hasKubernetes() || !HAS_IPV6)('on IPv6', { timeout: 480_000 }, 
     const [port, health, proxy] = await freePorts(3);
     const env = [
       { name: 'OPENAI_BASE_URL', value: `${providerUrl}/v1` },
-      // Nobody listens there.
+      // Nothing listens there.
       { name: 'HTTPS_PROXY', value: `http://[::1]:${proxy}` },
       { name: 'NO_PROXY', value: name === 'a' ? '::1' : 'fd00::/8,::/120' },
     ];

@@ -12,7 +12,7 @@ import { type IdentityProvider, startIdentityProvider } from './identity-provide
 
 const EXEC = 'client.authentication.k8s.io/v1';
 
-/** Notes each run, and prints the file `status` in the version that it is told, as the plugins of clouds do. */
+/** Notes each run, and prints the file `status` in the version that it is given, as the plugins of clouds do. */
 const PLUGIN = `#!${process.execPath}
 const fs = require('node:fs');
 const { apiVersion } = JSON.parse(process.env.KUBERNETES_EXEC_INFO);

@@ -48,7 +48,7 @@ describe.skipIf(!hasKubernetes())('an operator', () => {
   let operator: Awaited<ReturnType<typeof startOperator>>;
   const clients: ControlClient[] = [];
 
-  /** Rejects where the API server refuses. The process that asks answers webhooks: it must not wait for kubectl. */
+  /** Rejects where the API server rejects. The process that asks answers webhooks: it must not wait for kubectl. */
   async function ask(request: ApiRequest): Promise<Record<string, unknown>> {
     const { status: code, body } = await server.call(request);
     if (code >= 300) throw new Error(String(body.message));
@@ -129,7 +129,7 @@ describe.skipIf(!hasKubernetes())('an operator', () => {
     expect((await until(record, (people) => people.length === 5)).slice(3)).toEqual(['fay', 'gus']);
   });
 
-  it('says how a policy stands, and gets in the way of nobody who applies it', async () => {
+  it('reports the status of a policy, and does not disturb a user who applies it', async () => {
     const apply = (limit: number) =>
       ask({
         ...{ method: 'PATCH', path: `${CALLS}?fieldManager=kubectl`, body: policyOf(limit) },

@@ -159,7 +159,7 @@ esac`;
       expect([403, 404]).toContain((await ask(`${path}?namespace=team-b`, headers)).status);
   }
 
-  it('answers 401 without a token, with a wrong one, and to headers that only name somebody', async () => {
+  it('answers 401 without a token, with a wrong one, and to headers that only name a user', async () => {
     const named = { 'x-forwarded-user': 'admin', 'x-forwarded-groups': 'system:masters' };
     for (const headers of [{}, bearer('wrong'), named]) {
       for (const view of VIEWS) expect(await ask(view, headers)).toMatchObject({ status: 401 });

@@ -1,4 +1,4 @@
-// Whoever follows 1,000 policies on a real API server misses nothing, whatever happens to the wire and to the server.
+// A watcher of 1,000 policies on a real API server misses nothing, whatever happens to the wire and to the server.
 
 import { setTimeout as pause } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
@@ -103,9 +103,9 @@ describe.skipIf(!hasKubernetes())('whoever follows the policies of a real API se
     expect(watcher.items.size).toBeGreaterThan(900);
   });
 
-  it('notices that a connection is dead although nobody closed it', async () => {
+  it('notices that a connection is dead although it was never closed', async () => {
     const relay = await startRelay(new URL(server.url).host);
-    // Connections that nobody uses are closed after four seconds, so nothing is sent on a dead one.
+    // Idle connections are closed after four seconds, so nothing is sent on a dead one.
     const watcher = await watch(`https://${relay.target}`, 5_500);
     await put('alive', 1);
     await catchUp(watcher);
@@ -121,7 +121,7 @@ describe.skipIf(!hasKubernetes())('whoever follows the policies of a real API se
     await catchUp(watcher);
   });
 
-  it('is told when the version that it knows is too old', async () => {
+  it('is notified when the version that it knows is too old', async () => {
     const { client, close } = await openClient(server);
     onTestFinished(close);
     await expect(firstEvent(client)).resolves.toMatchObject({ type: 'ERROR', object: { code: 410 } });

@@ -29,7 +29,7 @@ function connect(address: string): ControlClient {
 const POLICY = policyOf(['{name: calls, unit: Requests, rates: [{limit: 100, window: 1s}]}']);
 
 describe('a replica', () => {
-  it('tells a sidecar who it is, what is stopped, which policies are in force, and who owns what', async () => {
+  it('sends a sidecar its name, what is stopped, which policies are active, and who owns what', async () => {
     const { address, name } = await world.start(POLICY);
     const sidecar = connect(address);
     sidecar.hello();
@@ -46,7 +46,7 @@ describe('a replica', () => {
     expect(documents.map((document) => JSON.parse(document).metadata.name)).toEqual(['test']);
   });
 
-  it('sends no policies to a sidecar that has the newest, and all to one that followed another registry', async () => {
+  it('sends no policies to a sidecar that has the newest, and all to one that has those of another registry', async () => {
     const { address } = await world.start(POLICY);
     const first = connect(address);
     first.hello();
@@ -79,7 +79,7 @@ describe('a replica', () => {
     });
   });
 
-  it('misses no sidecar that stopped in order, whether it was asked by it for anything or not', async () => {
+  it('misses no sidecar that shut down gracefully, whether it was asked by it for anything or not', async () => {
     const replicas = [await world.start(POLICY), await world.start(POLICY)] as const;
     const views = () => Promise.all(replicas.map(({ view }) => view()));
     await until(views, ([view]) => new Set(view?.shards.map(({ owner }) => owner)).size === 2);
@@ -111,7 +111,7 @@ describe('a replica', () => {
     sidecar.hello();
     await sidecar.hear('owners', ({ shards }) => shards.length === 64);
     sidecar.say({ case: 'report', value: { seq: 1n } });
-    // Whoever comes later is told of owners later, too.
+    // A sidecar that connects later receives the owners later, too.
     const later = connect(address);
     later.hello({ instance: 'later' });
     await later.hear('owners');

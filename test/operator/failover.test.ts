@@ -14,7 +14,7 @@ import { ControlWorld, type WorldReplica } from './control-world.ts';
 import { AskingSidecar } from './sidecars/asking-sidecar.ts';
 
 const SHARD = shardOf({ namespace: 'default', policy: 'test' });
-/** So slow that what was used outlives its owner. */
+/** So slow that its usage persists across owners. */
 const POLICY = policyOf(['{name: calls, unit: Requests, rates: [{limit: 10, window: 1h}]}']);
 const RULE = 'RateLimitPolicy/default/test/calls/Requests//3600000';
 
@@ -50,7 +50,7 @@ const refusals = async (calls: number, rule = RULE): Promise<number> => {
 };
 
 describe('a shard whose owner', () => {
-  it('stops in order is owned by another one, who knows to the unit what was used', async () => {
+  it('shuts down gracefully is owned by another one, who knows to the unit what was used', async () => {
     const { owner, other } = await startBoth();
     const askedMs = performance.now();
     expect(await refusals(4)).toBe(0);
@@ -61,7 +61,7 @@ describe('a shard whose owner', () => {
     expect(sidecar.owner).toBe(other.name);
   });
 
-  it('stops in order is followed by one that goes on with limits of a minute, too', async () => {
+  it('shuts down gracefully is replaced by one that goes on with limits of a minute, too', async () => {
     const { owner } = await startBoth(
       policyOf(['{name: calls, unit: Requests, rates: [{limit: 10, window: 1m}]}']),
     );
@@ -162,7 +162,7 @@ describe('a shard whose owner', () => {
 });
 
 describe('an owner', () => {
-  it('answers nobody while it cannot know whether it still owns the shard', async () => {
+  it('answers no sidecar while it cannot know whether it still owns the shard', async () => {
     const store = createMemoryStore(createClock(), world.keys);
     let isSure = true;
     const doubting: Store = {

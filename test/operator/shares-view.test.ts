@@ -56,7 +56,7 @@ it('people see how a shared limit stands, and who has how many calls under it', 
   expect(used[0]?.usedPerSecond).toBeCloseTo(0.1, 1);
 });
 
-it('what is lent of a limit that is gone is not shown', () => {
+it('shares of a limit that is gone are not shown', () => {
   // Nothing else of it is read.
   const lent = { rule: { id: 'gone' } } as LeasedPart;
   const source = { revision: 1, rules: [], standingsByKey: () => [], holders: [], nameOf: String };

@@ -1,4 +1,4 @@
-// Extra amounts and resets at a control plane, and at the sidecars that follow it.
+// Extra amounts and resets at a control plane, and at the sidecars that are connected to it.
 
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import {
@@ -70,7 +70,7 @@ it('a sidecar that was denied goes on at once after a reset', async () => {
   expect(await spend(sidecar)).toBeGreaterThan(0);
 });
 
-it('an act on a budget that is not active is refused, and its id stays free', async () => {
+it('an act on a budget that is not active is rejected, and its id stays free', async () => {
   const replica = await world.start(POLICY);
   const act = budgetAct(BUCKET, { kind: 'add', units: 1 });
   const wrong = { ...act, bucket: { ...BUCKET, ruleId: 'ClusterRateLimitPolicy/other/all/Requests//Total' } };

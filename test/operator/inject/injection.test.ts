@@ -60,7 +60,7 @@ it.each([
   [['sh', '-c', 'npx @google/gemini-cli -p hi'], 1],
   [['python', 'agent.py'], 0],
   [['python', 'agent.py', '--provider', 'gemini', '--url=https://example.com/gemini'], 0],
-])('whoever starts %s is warned where variables do not lead it to the sidecar', (command, warnings) => {
+])('a user who starts %s is warned if variables do not lead it to the sidecar', (command, warnings) => {
   const pod: Pod = { metadata: { name: 'coder' }, spec: { containers: [{ name: 'agent', command }] } };
   const injection = injectSidecar(pod, PLACE, SETTINGS);
   expect(injection.kind === 'injected' && injection.warnings).toHaveLength(warnings);

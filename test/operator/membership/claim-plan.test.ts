@@ -58,7 +58,7 @@ describe('a replica', () => {
 
 describe('replicas that follow their plans', () => {
   const NAMES = ['a', 'b', 'c', 'd'];
-  /** Which replica looks next, and whether it reads the members anew; or which one comes or goes. */
+  /** Which replica looks next, and whether it reads the members again; or which one comes or goes. */
   const steps = fc.array(
     fc.record({
       who: fc.constantFrom(...NAMES),

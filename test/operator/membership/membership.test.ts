@@ -141,7 +141,7 @@ describe('a replica', () => {
     );
   });
 
-  it('that the store forgot has lost everything, and begins anew with later epochs', async () => {
+  it('that the store forgot has lost everything, and starts again with later epochs', async () => {
     const a = join('a');
     await until(
       () => a.own.size,
@@ -159,7 +159,7 @@ describe('a replica', () => {
     for (const [claim, epoch] of a.own) expect(epoch).toBeGreaterThan(before.get(claim) ?? 0);
   });
 
-  it('loses a claim that somebody deletes by hand, and takes it anew', async () => {
+  it('loses a claim that is deleted by hand, and takes it again', async () => {
     const a = join('a');
     await until(
       () => a.own.size,
@@ -191,7 +191,7 @@ describe('a replica', () => {
     expect(impostor.own.size).toBe(0);
   });
 
-  it('that sees nobody but itself tries everything, and gets nothing that somebody has', async () => {
+  it('that sees only itself tries everything, and gets nothing that another replica holds', async () => {
     const a = join('a');
     await until(
       () => a.own.size,
@@ -221,7 +221,7 @@ describe('a replica', () => {
     expect([b.own.size, a.own.size, a.events]).toEqual([0, CLAIMS.length, []]);
   });
 
-  it('is listed again when somebody deletes it by hand', async () => {
+  it('is listed again when it is deleted by hand', async () => {
     const a = join('a');
     await until(
       () => a.own.size,

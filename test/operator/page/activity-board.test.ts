@@ -48,7 +48,7 @@ describe('the agents of a replica', () => {
     ]);
   });
 
-  it('go with the stream that told of them, and not with an earlier one', () => {
+  it('go with the stream that reported them, and not with an earlier one', () => {
     const board = new ActivityBoard();
     board.post({ instance: '1', namespace: 'team' }, STREAM, textOf({}));
     board.ended('1', {});

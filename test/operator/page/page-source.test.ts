@@ -112,7 +112,7 @@ describe('the history of the page', () => {
 
   it('has the calls of a sidecar that stops before its next report is due', async () => {
     const replica = await world.start(named('test').replace('limit: 2', 'limit: 1000000'));
-    // On a machine that stalls, a sidecar ends before it is heard.
+    // On a machine that stalls, a sidecar ends before its report arrives.
     const callOnce = async () => {
       const governed = await startControlled([replica.address], { workload: { pod: randomUUID() } });
       await call(governed);

@@ -10,7 +10,7 @@ import { createMemoryStore } from '../../../operator/store/memory-store.ts';
 import { createFakeClock } from '../../runtime/fake-clock.ts';
 import { documentOf } from './sample-documents.ts';
 
-/** The record after these sets were in force, one after the other. A set: limits by policy. */
+/** The record after these sets were active, one after the other. A set: limits by policy. */
 async function recordOf(sets: readonly ReadonlyMap<string, number>[]): Promise<readonly string[]> {
   const clock = createFakeClock();
   const store = createMemoryStore(clock);
@@ -81,7 +81,7 @@ describe('the record of the registry', () => {
       'the text of RateLimitPolicy/default/a as of entry 2',
     ],
     [
-      'a policy in force was exchanged',
+      'an active policy was exchanged',
       record.with(-1, (record.at(-1) ?? '').replace('default/b', 'default/c')),
       'the head was changed',
     ],

@@ -18,11 +18,11 @@ const documentsOf = (count: number, bytes = 0) =>
 it.each([
   ['more than sidecars can receive at once', documentsOf(17, 2 ** 20), '17 policies have 17825928 bytes'],
   ['too many for the registry', documentsOf(20_000), '20000 policies are more than the registry takes'],
-])('policies that are %s do not come in force', (_what, documents, problem) => {
+])('policies that are %s do not become active', (_what, documents, problem) => {
   expect(() => planPublication(undefined, documents, publisher)).toThrow(problem);
 });
 
-it('the largest policies that come in force fit the message to sidecars', () => {
+it('the largest policies that become active fit the message to sidecars', () => {
   const documents = documentsOf(16, MAX_POLICIES_BYTES / 16 - 8);
   expect(planPublication(undefined, documents, publisher).revision).toBe(1);
   const value = toPoliciesMessage({ revision: 2 ** 53 - 1, documents: documents.map(({ text }) => text) });

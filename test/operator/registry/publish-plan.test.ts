@@ -4,7 +4,7 @@ import { type PublishView, planPublishing } from '../../../operator/registry/pub
 const VIEW: PublishView = { own: 'new', active: 'old', isEdited: false, others: [], isVouched: false };
 
 it.each<[string, Partial<PublishView>, string]>([
-  ['are those in force', { own: 'old' }, 'in-force'],
+  ['are the active ones', { own: 'old' }, 'in-force'],
   ['are the first', { active: undefined, isVouched: true }, 'publish'],
   ['were edited while the replica ran', { isEdited: true, isVouched: true, others: ['old'] }, 'publish'],
   ['were changed while nobody ran', {}, 'publish'],
@@ -13,11 +13,7 @@ it.each<[string, Partial<PublishView>, string]>([
     { isVouched: true, others: ['new', 'new'] },
     'publish',
   ],
-  [
-    'differ from those of another replica, which are in force',
-    { isVouched: true, others: ['old'] },
-    'differs',
-  ],
+  ['differ from those of another replica, which are active', { isVouched: true, others: ['old'] }, 'differs'],
   ['differed from those of a replica that is gone now', { isVouched: true }, 'differs'],
   ['are not those of every other replica', { isVouched: true, others: ['new', 'third'] }, 'differs'],
 ])('policies of a directory that %s', (_why, view, plan) => {

@@ -67,7 +67,7 @@ describe.each([
     for (let i = 0; i < changes.length; i += 100) await store.write([], changes.slice(i, i + 100));
   };
 
-  it('puts a set of policies in force, with revision and digest, and tells every follower', async () => {
+  it('activates a set of policies, with revision and digest, and notifies every watcher', async () => {
     const [registry, states] = [open(), followed(open())];
     await until(
       () => states.at(-1)?.kind,
@@ -133,7 +133,7 @@ describe.each([
     expect(await snapshot()).toEqual(before);
   });
 
-  it('puts a set in force at once that takes many writes', async () => {
+  it('activates a set at once that takes many writes', async () => {
     const [registry, states] = [open(), followed(open())];
     const large = Array.from({ length: 300 }, (_, i) => documentOf(`policy-${i}`, i + 1));
     expect(await registry.publish(by([documentOf('a')]))).toEqual({ kind: 'published', revision: 1 });
@@ -169,7 +169,7 @@ describe.each([
     }
   });
 
-  it('refuses what is no policy, and says which is too large, its size and the bound', async () => {
+  it('rejects what is no policy, and says which is too large, its size and the bound', async () => {
     const registry = open();
     const tooLarge = JSON.parse(documentOf('large'));
     const note = 'x'.repeat(MAX_DOCUMENT_BYTES / 5);
@@ -189,7 +189,7 @@ describe.each([
     expect(await snapshot()).toEqual([]);
   });
 
-  describe('is in doubt, and keeps what was in force, when', () => {
+  describe('fails verification, and keeps what was active, when', () => {
     const first = [documentOf('a')];
     const cases: readonly (readonly [string, string, () => Promise<void>])[] = [
       ['it was emptied', 'is empty, and was at revision 2', () => restore([])],
@@ -268,7 +268,7 @@ describe.each([
       expect(states.flatMap((state) => policiesOf(state)?.revision ?? [])).toEqual([2, 2]);
     });
 
-    /** Followers look when the head is written, whatever is written. */
+    /** Watchers read when the head is written, whatever is written. */
     const touchHead = async (): Promise<void> => {
       const { entries } = await store.read(HEAD_KEY);
       await store.write(
@@ -278,7 +278,7 @@ describe.each([
     };
   });
 
-  it('puts no policy in force that was edited behind its back', async () => {
+  it('activates no policy that was edited behind its back', async () => {
     await open().publish(by([documentOf('a')]));
     const edited = (await snapshot())
       .filter(({ key }) => key.startsWith(DOCUMENTS_PREFIX))

@@ -22,7 +22,7 @@ beforeEach(() => {
   store = createMemoryStore(createClock(), keys);
 });
 
-/** Takes the shard from whoever has it. */
+/** Takes the shard from its current owner. */
 function own(through = store): UseTable {
   keys.write([], [{ kind: 'delete', key: claimKey(SHARD) }]);
   const written = keys.write([], [{ kind: 'put', key: claimKey(SHARD), value: '' }]);
@@ -43,7 +43,7 @@ describe('the saved use of a shard', () => {
     expect(await own().load(9)).toEqual({ saved, isFirst: false });
   });
 
-  it('says once that nobody has owned the shard', async () => {
+  it('says once that the shard never had an owner', async () => {
     expect(await own().load(9)).toEqual({ saved: [], isFirst: true });
     expect(await own().load(9)).toEqual({ saved: [], isFirst: false });
   });
@@ -172,7 +172,7 @@ describe('the saved use of a shard', () => {
     '',
     '{}',
     '{"ruleId":"r","kind":"key","key":["a"],"payer":"","used":-1,"wallMs":1,"mostAllowed":1}',
-  ])('is refused when somebody wrote %j into it', async (value) => {
+  ])('is rejected when another writer put %j into it', async (value) => {
     keys.write([], [{ kind: 'put', key: '/flyball/v1/use/07/buckets/x', value }]);
     await expect(own().load(9)).rejects.toThrow(/07\/buckets\/x in etcd is not what flyball wrote/);
   });

@@ -1,4 +1,4 @@
-// A sidecar that asks owners of one shard: the real borrower of core/lease on streams to all replicas.
+// A sidecar that reserves at the owners of one shard: the real sidecar side of core/lease on streams to all replicas.
 
 import { createRequestCost } from '../../../core/call/cost.ts';
 import { type CostVector, createCostVector } from '../../../core/call/unit.ts';

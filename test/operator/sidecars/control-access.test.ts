@@ -62,7 +62,7 @@ function filesOf(own: Certificate | undefined): TlsFiles {
 const tls = () => ({ tlsCert: server.certFile, tlsKey: server.keyFile });
 
 describe('a replica with a certificate authority for sidecars', () => {
-  it('lets in whom it has signed, and nobody else', async () => {
+  it('accepts only certificates that it has signed', async () => {
     const { address } = await world.start(POLICY, { settings: { ...tls(), tlsCa: authority.certFile } });
     await connect(address, filesOf(authority.issue('sidecar'))).hear('welcome');
     for (const wrong of [undefined, stranger.issue('sidecar')])
@@ -95,7 +95,7 @@ describe('a replica with a certificate authority for sidecars', () => {
 });
 
 describe('a replica with tokens', () => {
-  it('lets in who sends one of them, and nobody else', async () => {
+  it('accepts only sidecars that send one of them', async () => {
     const tokenFile = folder.pathOf('tokens');
     const { address } = await world.start(POLICY, { settings: { ...tls(), tokenFile } });
     await connect(address, filesOf(undefined), TOKEN).hear('welcome');
@@ -132,7 +132,7 @@ describe('the access to a replica', () => {
     ['a file that is not there', () => ({ tokenFile: folder.pathOf('missing') }), /cannot be read/],
     ['a token that can be guessed', () => ({ tokenFile: folder.pathOf('short') }), /at least 16/],
     ['a file without tokens', () => ({ tokenFile: folder.pathOf('empty') }), /at least 16/],
-  ])('is refused to %s', async (_what, settings, message) => {
+  ])('is rejected to %s', async (_what, settings, message) => {
     writeFileSync(folder.pathOf('short'), 'secret\n');
     writeFileSync(folder.pathOf('empty'), '\n');
     await expect(ControlAccess.open({ ...NOTHING, ...settings() }, SILENT)).rejects.toThrow(message);

@@ -25,7 +25,7 @@ const PLAIN: ReturnType<typeof createTlsChannel> = { credentials: credentials.cr
 export class ControlClient {
   readonly #client: Client;
   readonly #call: ClientDuplexStream<Received<typeof ConnectRequestSchema>, ConnectResponse>;
-  /** Everything heard so far, oldest first. */
+  /** Everything received so far, oldest first. */
   readonly heard: Heard[] = [];
   /** How the stream ended. */
   readonly ended: Promise<StatusObject>;

@@ -1,4 +1,4 @@
-// A sidecar whose machine is gone for good, at two replicas of which any may be told.
+// A sidecar whose machine is gone for good, at two replicas either of which may get the command.
 
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { shardOf } from '../../../core/lease/protocol/shard.ts';
@@ -56,7 +56,7 @@ const granted = (sidecar: AskingSidecar) =>
   );
 
 describe('a sidecar that is forgotten', () => {
-  it.each([0, 1] as const)('frees at once what it held, told to replica %i', async (asked) => {
+  it.each([0, 1] as const)('frees at once what it held, sent to replica %i', async (asked) => {
     const [dead, other] = [start('dead'), start('other')];
     await granted(dead);
     dead.disconnect();

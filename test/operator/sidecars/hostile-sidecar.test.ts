@@ -70,7 +70,7 @@ function askOf(id: number, pod: string): Report['asks'][number] {
   };
 }
 
-/** Reports as a good sidecar would: under the epoch and session that it was told. */
+/** Reports as a good sidecar would: under the epoch and session that it received. */
 async function adopt(client: ControlClient): Promise<Pick<Report, 'epoch' | 'session'>> {
   client.say({ case: 'report', value: toReportMessage(NOTHING) });
   const { epoch, session } = readReply(await client.hear('reply'));
@@ -85,7 +85,7 @@ const count = async (metric: string): Promise<number> => {
 };
 const errors = (): Promise<number> => count('flyball_control_protocol_errors_total');
 
-describe('a sidecar that breaks the protocol is told what was wrong, and loses its stream', () => {
+describe('a sidecar that breaks the protocol receives the error, and loses its stream', () => {
   it.each<[string, (client: ControlClient) => void, string]>([
     [
       'reports before its hello',
@@ -243,7 +243,7 @@ describe('a sidecar', () => {
     expect(await first.ended).toMatchObject({ code: status.UNAVAILABLE });
   });
 
-  it('that begins anew again and again is refused in the end', async () => {
+  it('that restarts again and again is rejected in the end', async () => {
     const ends = Array.from({ length: 33 }, (_, i) => {
       const client = connect();
       client.hello({ instance: `run ${i}`, name: 'flood' });

@@ -125,7 +125,7 @@ describe('a sidecar that has ended', () => {
     expect(await expected()).not.toContain('far');
   });
 
-  it('keeps its part at a member until its next run has connected there', async () => {
+  it('keeps its fallback allowance at a member until its next run has connected there', async () => {
     const [missing, next] = [{ ...FAR, lastSeenAtMs: clock.wallMs() }, sidecarOf('next', 'pod', 'here')];
     members.add('b');
     await list('b', missing);

@@ -95,7 +95,7 @@ describe('a sidecar', () => {
     expect(await until(known, (found) => found.length < 2)).toEqual(['one']);
   });
 
-  it('outlives the crash of its replica in the store, and is known when that comes back', async () => {
+  it('survives the crash of its replica in the store, and is known when that comes back', async () => {
     const first = open('a');
     first.register.add(sidecarOf('one'));
     await until(
@@ -125,7 +125,7 @@ describe('a sidecar', () => {
     await until(seenAt, ([at]) => at === undefined);
   });
 
-  it('that somebody has said is dead is not registered, whatever crashed replicas knew, until it connects', async () => {
+  it('that was declared dead is not registered, whatever crashed replicas knew, until it connects', async () => {
     open('crashed').register.add(sidecarOf('one'));
     await until(known, (found) => found.length > 0);
     await store.write([], [{ kind: 'put', key: forgottenKey('one'), value: '' }]);
@@ -136,7 +136,7 @@ describe('a sidecar', () => {
     expect(await until(known, (found) => found.length > 0)).toEqual(['one', 'one']);
   });
 
-  it('that is connected lives, whoever has said that it is dead', async () => {
+  it('that is connected lives, even if it was declared dead', async () => {
     const { register } = open('a');
     register.add(sidecarOf('one'));
     await until(known, (found) => found.length > 0);
@@ -163,7 +163,7 @@ it('thousands of sidecars that come at once take a few writes', async () => {
   expect(writes).toBeLessThanOrEqual(2);
 });
 
-it('nobody can choose instances that make one entry too large to be written', async () => {
+it('no sidecar can choose instances that make one entry too large to be written', async () => {
   const { register, registered } = open('a');
   const chosen = Array.from({ length: 30_000 }, (_, i) => `run ${i}`).filter(
     (run) => hashString(run) % 64 === 0,

@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { TurnQueue } from '../../../operator/sidecars/turn-queue.ts';
 import { until } from '../../sidecar/until.ts';
 
-it('whoever has little to do waits for one piece of each of the others', async () => {
+it('a worker with little to do waits for one piece of each of the others', async () => {
   const queue = new TurnQueue();
   const done: string[] = [];
   const workerOf = (name: string, pieces: number) => ({

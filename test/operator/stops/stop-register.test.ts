@@ -1,4 +1,4 @@
-// Stops at a control plane, and at the sidecars that follow it.
+// Stops at a control plane, and at the sidecars that are connected to it.
 
 import { afterEach, beforeEach, expect, it, onTestFinished } from 'vitest';
 import { controlKeeper } from '../../../cli/stop/stop-keeper.ts';
@@ -71,7 +71,7 @@ it('neither a lost control plane nor a restart of the sidecar lifts a stop', asy
   );
 });
 
-it('a new sidecar allows no stopped call, also where its replica hears of policies before stops', async () => {
+it('a new sidecar allows no stopped call, also where its replica receives policies before stops', async () => {
   await createRegister(world.keys).act(actOf({}));
   const real = createMemoryStore(createClock(), world.keys);
   let letHear = (): void => undefined;
@@ -161,7 +161,7 @@ it('a quarantine of a sidecar is listed at the control plane, and lifted there',
     `flyball resume --namespace a --runaway ${target.runaway} --control http://127.0.0.1:${replica.healthPort}\``,
   );
   expect((await poll(sidecar, 17)).status).toBe(403);
-  // The sidecar has heard of it from the replica once it has a later stop.
+  // The sidecar has received it from the replica once it has a later stop.
   await keeper.act(actOf({ agent: 'nobody' }));
   await until(sidecar.metrics, (text) => text.includes('flyball_stops 2'));
   await keeper.act(actOf(target, { kind: 'resume' }));

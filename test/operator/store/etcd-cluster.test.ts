@@ -50,7 +50,7 @@ it.each([
   else leader.resume();
 });
 
-it('is silent at a member that hears no other', async () => {
+it('is unavailable at a member that reaches no other', async () => {
   const [leader, one, other] = await leaderFirst(members);
   const store = open([one.url]);
   let last = '';

@@ -28,7 +28,7 @@ function connect(url: URL): EtcdClient {
 }
 
 const put = (store: Store, key: string, value: string) => store.write([], [{ kind: 'put', key, value }]);
-/** Again and again: the first write may go where nobody is any more, or not yet, and says so. */
+/** Again and again: the first write may go to a member that is down, or not up yet, and says so. */
 const putOnceThere = (store: Store, key: string, value: string) =>
   until(
     () => put(store, key, value).catch(() => undefined),
@@ -44,7 +44,7 @@ describe('one etcd', () => {
   });
   afterAll(() => etcd.stop());
 
-  it('that stalls hangs no caller, and is followed again afterwards', async () => {
+  it('that stalls hangs no caller, and is watched again afterwards', async () => {
     const store = open(etcd.url);
     const seen: Reading[] = [];
     onTestFinished(store.watch('/stalled/', (reading) => seen.push(reading)));
@@ -136,7 +136,7 @@ describe('one etcd', () => {
     expect(losses).toBe(0);
   });
 
-  it('whose connections go dead without a word is followed on another one', async () => {
+  it('whose connections go dead without a word is watched on another one', async () => {
     const relay = await startRelay(etcd.url.host);
     const [store, far] = [open(etcd.url), connect(new URL(`http://${relay.target}`))];
     await put(store, '/cut/a', '1');
@@ -177,7 +177,7 @@ describe('one etcd', () => {
     expect(valuesOf(await near.read('/lost/'))).toBe('1');
   });
 
-  it('that has forgotten the revision to watch from is read anew', async () => {
+  it('that has forgotten the revision to watch from is read again', async () => {
     const [store, client] = [open(etcd.url), connect(etcd.url)];
     const seen: Reading[] = [];
     let watches = 0;
@@ -214,7 +214,7 @@ describe('one etcd', () => {
     expect(watches).toBe(2);
   });
 
-  it('that was emptied is told as it is: at a lower revision', async () => {
+  it('that was emptied is reported as it is: at a lower revision', async () => {
     const store = open(etcd.url);
     const seen: Reading[] = [];
     await put(store, '/emptied/a', '1');

@@ -72,7 +72,7 @@ type Plan = {
   /** `m` and the place among `peers`. */
   readonly name: string;
   readonly url: string;
-  /** Where the members hear each other. */
+  /** Where the members reach each other. */
   readonly peers: readonly string[];
   readonly flags: readonly string[];
 };
@@ -158,7 +158,7 @@ export async function startProcess(program: string, words: readonly string[]): P
 const OWN_PORTS = [20_000, 32_000] as const;
 
 /**
- * Ports that were free a moment ago, and that nobody gets by chance: a member needs a while to take its own, and the same ones when
+ * Ports that were free a moment ago, and that no process gets by chance: a member needs a while to take its own, and the same ones when
  * it is started again.
  */
 export async function freePorts(count: number, host = LOOPBACK): Promise<readonly number[]> {

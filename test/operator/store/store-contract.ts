@@ -1,4 +1,4 @@
-// What every store promises, told as tests. It is run on each of them.
+// What every store promises, as tests. It is run on each of them.
 
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import {
@@ -99,7 +99,7 @@ export function describeStore(name: string, create: () => Promise<StoreWorld>): 
       expect(valuesOf(await open().read(key('')))).toEqual(winners);
     });
 
-    it('refuses a write beyond its bounds, and says so', async () => {
+    it('rejects a write beyond its bounds, and says so', async () => {
       const [store, key] = [open(), keys()];
       await expect(put(store, key('large'), 'x'.repeat(2 * 2 ** 20))).rejects.toMatchObject({
         code: 'TOO_LARGE',
@@ -111,7 +111,7 @@ export function describeStore(name: string, create: () => Promise<StoreWorld>): 
       expect(await store.write([], many(MAX_WRITE_CHANGES))).toMatchObject({ kind: 'written' });
     });
 
-    it('tells followers of what is there, and of every change below the prefix', async () => {
+    it('notifies watchers of what is there, and of every change below the prefix', async () => {
       const [store, other, key, elsewhere] = [open(), open(), keys(), keys()];
       await put(store, key('a'), '1');
       const seen: Reading[] = [];
@@ -136,7 +136,7 @@ export function describeStore(name: string, create: () => Promise<StoreWorld>): 
       expect(seen.at(-1)).toEqual(await store.read(key('')));
     });
 
-    it('never leaves a follower with anything but the last state', async () => {
+    it('never leaves a watcher with anything but the last state', async () => {
       const [store, other, key] = [open(), open(), keys()];
       const seen: Reading[] = [];
       onTestFinished(store.watch(key(''), (reading) => seen.push(reading)));

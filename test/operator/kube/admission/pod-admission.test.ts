@@ -55,7 +55,7 @@ describe('a new pod', () => {
     expect((await admit()).patch?.length).toBeGreaterThan(0);
   });
 
-  it('that gets none although somebody wants it is told of at its owner', async () => {
+  it('that gets none although one is requested causes an event at its owner', async () => {
     const { patch, warnings = [] } = await admit({ hostNetwork: true });
     expect([patch, warnings.length]).toEqual([undefined, 1]);
     expect(api.requests.map(({ body }) => body)).toMatchObject([

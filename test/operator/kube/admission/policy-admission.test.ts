@@ -104,7 +104,7 @@ describe('a policy', () => {
     '- spec.limits[0].rates[0].limit = -1: must be an amount such as 500, 50k or 2M (dollars: a quoted decimal string ' +
     'such as "25.00")';
 
-  it('is denied with all problems, each with its value and the fix, when somebody writes a wrong spec', async () => {
+  it('is denied with all problems, each with its value and the fix, when a user writes a wrong spec', async () => {
     expect(await admit({ operation: 'CREATE', object: bad })).toEqual({ problem: PROBLEMS });
     expect(await admit({ object: bad, oldObject: policy(1) })).toEqual({ problem: PROBLEMS });
     expect((await admit({ object: { ...policy(1), spec: undefined } })).problem).toContain(
@@ -176,11 +176,11 @@ describe('who deleted a policy', () => {
     expect((await deletions.authors()).size).toBe(0);
   });
 
-  it('keeps nobody from deleting while the store hangs', async () => {
+  it('does not block a deletion while the store hangs', async () => {
     expect(await admit(request, { note: () => new Promise(() => undefined) })).toEqual({});
   });
 
-  it('keeps nobody from deleting while the store is away', async () => {
+  it('does not block a deletion while the store is away', async () => {
     const note = () => Promise.reject(new Problem('UNAVAILABLE', 'etcd does not answer'));
     expect(await admit(request, { note })).toEqual({});
   });

@@ -41,7 +41,7 @@ const EVENTS: readonly WatchEvent[] = [
 const LINES = Buffer.from(EVENTS.map((event) => `${JSON.stringify(event)}\n`).join(''));
 
 describe('a watch', () => {
-  it('tells each event whole, wherever packets end', async () => {
+  it('delivers each event whole, wherever packets end', async () => {
     let at = 0;
     const client = await open((_, response) => {
       response.write(LINES.subarray(0, at), () => setImmediate(() => response.end(LINES.subarray(at))));
@@ -49,7 +49,7 @@ describe('a watch', () => {
     for (at = 1; at < LINES.length; at++) expect(await watch(client)).toEqual(EVENTS);
   });
 
-  it('that breaks says so, and tells nothing of the event that was on its way', async () => {
+  it('that breaks says so, and delivers nothing of the event that was on its way', async () => {
     const told: WatchEvent[] = [];
     const client = await open(async (_, response) => {
       response.write(LINES.subarray(0, -2));
@@ -63,7 +63,7 @@ describe('a watch', () => {
     expect(told).toEqual(EVENTS.slice(0, 1));
   });
 
-  it('that is silent for too long breaks', async () => {
+  it('that has no data for too long breaks', async () => {
     const client = await open((_, response) => response.write(LINES), 50);
     await expect(watch(client)).rejects.toThrow(/timeout/i);
   });
@@ -85,7 +85,7 @@ describe('a request', () => {
     await expect(sent).rejects.toMatchObject({ code, message: 'the API server says: its words' });
   });
 
-  it('bears the new token as soon as the old one is refused', async () => {
+  it('bears the new token as soon as the old one is rejected', async () => {
     const client = await open(({ headers }, response) => {
       response.writeHead(headers.authorization === 'Bearer second' ? 200 : 401).end('{}');
     });

@@ -13,7 +13,7 @@ import { FakeApi, type WatchEnd } from '../fake-api.ts';
 const PODS = '/api/v1/pods';
 const podAt = (n: number): string => `/api/v1/namespaces/agents/pods/${n}`;
 
-/** Nobody waits. */
+/** No backoff. */
 const HASTE = { relistMs: 60_000, shortWatchMs: 0, minPauseMs: 0, maxPauseMs: 0, calmMs: 0 };
 
 const versionOf = ({ metadata }: Resource): unknown => mapOf(metadata).resourceVersion;
@@ -31,7 +31,7 @@ function watch(
   return watcher;
 }
 
-/** What the follower should know. */
+/** What the watcher should know. */
 const truthOf = (api: FakeApi): unknown[] => api.in(PODS).map(versionOf).sort();
 const knownBy = (watcher: ResourceWatcher<unknown>): unknown[] => [...watcher.items.values()].sort();
 const synced = (watcher: ResourceWatcher<unknown>) => until(() => watcher.isSynced, Boolean);
@@ -45,7 +45,7 @@ const ends = fc.array(
 const failures = fc.array(fc.boolean(), { maxLength: 10 });
 const changes = fc.array(fc.integer({ min: -20, max: 20 }), { minLength: 1, maxLength: 60 });
 
-describe('whoever follows resources', () => {
+describe('a resource watcher', () => {
   it('knows in the end what there is, wherever watches and lists break', async () => {
     await fc.assert(
       fc.asyncProperty(ends, failures, changes, async (watchEnds, answers, places) => {
@@ -111,7 +111,7 @@ describe('whoever follows resources', () => {
     expect(10_000 - api.watchEnds.length).toBeLessThan(30);
   });
 
-  it('tells once of what happens at once, and nothing after it was stopped', async () => {
+  it('notifies once of what happens at once, and nothing after it was stopped', async () => {
     const api = new FakeApi();
     let told = 0;
     const watcher = watch(api, HASTE, () => {
@@ -145,7 +145,7 @@ describe('a replica', () => {
       ({ ok }) => ok,
     );
 
-  it('is unready while it has heard nothing for long, and tries again soon however long that lasts', async () => {
+  it('is unready while it has received nothing for long, and tries again soon however long that lasts', async () => {
     const api = new FakeApi();
     api.watchEnds.push({ after: 0, how: 'breaks' });
     const watcher = watch(api, { minPauseMs: 1, maxPauseMs: 3_600_000, calmMs: 3_600_000, staleMs: 200 });

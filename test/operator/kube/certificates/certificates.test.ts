@@ -64,7 +64,7 @@ const certificatesIn = (secret: Resource | undefined): number =>
     .toString()
     .split('BEGIN').length - 1;
 
-/** Whom to trust, as it was told over time. */
+/** The CA bundle, as it was distributed over time. */
 class Hearsay {
   readonly #told: { readonly atMs: number; readonly trusted: string }[];
 
@@ -84,7 +84,7 @@ class Hearsay {
     return this.#told.at(-1)?.atMs ?? 0;
   }
 
-  /** What somebody knows who asked then, or at the beginning. */
+  /** The bundle of a client that fetched it then, or at the beginning. */
   asOf(atMs: number): string {
     return (this.#told.findLast((each) => each.atMs <= atMs) ?? this.#told[0])?.trusted ?? '';
   }
@@ -101,7 +101,7 @@ describe('the certificates of a replica', () => {
 
   // On a busy machine they take half a minute.
   const slow = { timeout: 240_000 };
-  it('are believed, over 500 days, by everybody who heard an hour ago whom to trust', slow, async () => {
+  it('are trusted, over 500 days, by every client whose CA bundle is an hour old', slow, async () => {
     const replicas = [await open(), await open()];
     const startMs = clock.wallMs();
     const heard = new Hearsay(startMs, replicas[0]?.trusted ?? '');
@@ -145,7 +145,7 @@ describe('the certificates of a replica', () => {
     expect(isTrusted(next.own, trusted)).toBe(true);
   });
 
-  it('begin anew when nobody knows any more what was in the Secret', async () => {
+  it('are created again when no replica knows what was in the Secret', async () => {
     await open();
     const secret = api.at(AUTHORITY) ?? {};
     api.put(AUTHORITY, { ...secret, data: cutShort(secret) });

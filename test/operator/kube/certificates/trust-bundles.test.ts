@@ -75,7 +75,7 @@ describe('the certificates that the API server trusts', () => {
     ]);
   });
 
-  it('are not told where somebody has deleted the webhooks, and operators start all the same', async () => {
+  it('are not written if a user has deleted the webhooks, and operators start all the same', async () => {
     expect(await trustWebhooks(new FakeApi(), 'flyball', 'pem')).toBe(false);
   });
 });

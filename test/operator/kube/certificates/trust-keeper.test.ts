@@ -78,7 +78,7 @@ describe('what a replica keeps for trust', () => {
     expect([api.requests.filter(({ method }) => method !== 'GET'), warnings]).toEqual([[], []]);
   });
 
-  it('is written at once into webhooks without a caBundle, and after a minute over that of somebody else', async () => {
+  it('is written at once into webhooks without a caBundle, and after a minute over that of another writer', async () => {
     const written = api.at(WEBHOOKS)?.webhooks;
     api.put(WEBHOOKS, { webhooks: [{ name: 'a' }] });
     await keeper.reconcile();
@@ -98,7 +98,7 @@ describe('what a replica keeps for trust', () => {
     expect(ownersOf(ETCD)).toEqual([...ownersOf(AUTHORITY), 'set']);
   });
 
-  it('is back within ten minutes where somebody deleted a CA bundle and no pod starts', async () => {
+  it('is back within ten minutes if a user deleted a CA bundle and no pod starts', async () => {
     api.delete(BUNDLE);
     await bundles.spread(599_000);
     expect(api.at(BUNDLE)).toBeUndefined();

@@ -227,7 +227,7 @@ describe('a cookie', () => {
     expect(await signIn('token-of-ann', headers)).toMatch(/; Secure$/);
   });
 
-  it('is given to nobody who may see nothing, and taken from who signs out', async () => {
+  it('is not given to a user who may see nothing, and is removed at sign-out', async () => {
     expect(await signIn('wrong')).toMatchObject({ status: 401 });
     expect(await signIn(undefined)).toMatch(/^flyball-page=; Path=\/; Max-Age=0;/);
     grants.clear();

@@ -9,7 +9,7 @@ const sidecar = (name: string, podUid = '') => ({
 });
 const podAt = (name: string): string => `/api/v1/namespaces/agents/pods/${name}`;
 
-it('a sidecar is dead when the API server has no pod of its name, not when we have not heard of it yet', async () => {
+it('a sidecar is dead when the API server has no pod of its name, not when the watch has not seen it yet', async () => {
   const api = new FakeApi();
   const known = new Map([['agents/known', readAgentPod(api.put(podAt('known'), {}))]]);
   api.put(podAt('new'), {});
@@ -26,7 +26,7 @@ it('a sidecar is dead when another pod has its name', async () => {
   expect(await findDead(api, [sidecar('db-0', 'that-of-before')], pods)).toEqual(['run-of-db-0']);
 });
 
-it('nobody is dead while the API server does not answer', async () => {
+it('no sidecar is dead while the API server does not answer', async () => {
   const api = new FakeApi();
   api.before = () => {
     throw new Problem('UNAVAILABLE', 'the API server does not answer');

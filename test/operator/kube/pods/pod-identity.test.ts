@@ -13,7 +13,7 @@ import { ControlWorld } from '../../control-world.ts';
 import { ControlClient } from '../../sidecars/control-client.ts';
 import { FakeApi } from '../fake-api.ts';
 
-/** Whoever sends the token NAME is the pod agents/NAME; `nobody` is not good, and `anywhere` was not asked for its audience. */
+/** A client with the token NAME is the pod agents/NAME; `nobody` is not good, and `anywhere` was not asked for its audience. */
 function review({ body }: ApiRequest): Resource {
   const { token, audiences } = (body as { spec: { token: string; audiences: string[] } }).spec;
   const extra = {
@@ -73,7 +73,7 @@ describe('a replica on a cluster', () => {
     await world.close();
   });
 
-  it('lets each pod speak for itself alone, and nobody in without a token', async () => {
+  it('lets each pod speak for itself alone, and lets none in without a token', async () => {
     const clock = createClock();
     const options = { client: new FakeApi(), clock, namespace: 'flyball', names: ['127.0.0.1'] };
     const certificates = await Certificates.open(options);

@@ -15,7 +15,7 @@ const pod = (name: string, changes: Partial<RunningPod> = {}): RunningPod => ({
   ...{ ungoverned: undefined, hasEnded: false, enforced: 7, ...changes },
 });
 
-/** A cluster in which every policy is in force since revision 7. */
+/** A cluster in which every policy is active since revision 7. */
 const viewOf = (...pods: readonly RunningPod[]): ClusterView => ({
   policies: [],
   pods: new Map([['agents', pods]]),
@@ -208,7 +208,7 @@ describe('the status of a policy', () => {
     expect(status.conditions.map(({ observedGeneration }) => observedGeneration)).toEqual([3, 3, 3, 3]);
   });
 
-  it('keeps the revision since which it is in force when another replica begins to say it', () => {
+  it('keeps the revision since which it is active when another replica begins to say it', () => {
     const told = { observedGeneration: 2, revision: 4 };
     expect(statusOf(allow(1), viewOf(), told, 2).revision).toBe(4);
     expect(statusOf(allow(1), viewOf(), told, 3).revision).toBe(7);

@@ -96,7 +96,7 @@ describe('the status of policies', () => {
     expect(said.map(({ reason }) => reason)).toEqual(['NoPods', 'NoPods']);
   });
 
-  it('counts what a sidecar said last, whatever a replica that is dead had heard', async () => {
+  it('counts what a sidecar reported last, whatever a dead replica has stored', async () => {
     const pod = { spec: { initContainers: [{ name: 'flyball' }] }, status: RUNNING };
     api.put('/api/v1/namespaces/agents/pods/one', pod);
     api.put(policyAt('a'), allow(1));
@@ -156,7 +156,7 @@ describe('the status of policies', () => {
     expect(await until(() => reasonOf('a'), Boolean)).toBe('NoPods');
   });
 
-  it('is not fought over with somebody else who writes it', async () => {
+  it('is not fought over with another controller that writes it', async () => {
     api.put(policyAt('a'), allow(1));
     const own = api;
     api.before = ({ method, path }) => {
@@ -171,7 +171,7 @@ describe('the status of policies', () => {
     await until(written, (names) => names.filter((name) => name === 'a').length === 2);
   });
 
-  it('of a policy that is gone, or whose status is refused, keeps no other from being written', async () => {
+  it('of a policy that is gone, or whose status is rejected, keeps no other from being written', async () => {
     const names = Array.from({ length: 30 }, (_, n) => `p${n + 10}`);
     for (const name of names) api.put(policyAt(name), allow(1));
     api.before = ({ method, path }) => {
