@@ -19,7 +19,10 @@ import type { BudgetRegister } from './budget-register.ts';
 /** The active budgets of a replica, and the register that changes them. */
 export type ReplicaBudgets = { readonly budgets: BudgetRegister; readonly budgetRules: readonly LimitRule[] };
 
-/** `GET /v1/budgets?limit=NAME&agent=...` answers `FoundBudgets`, `POST /v1/budget?act=JSON` a `BudgetResult` or the outcome `invalid`. */
+/**
+ * `GET /v1/budgets?limit=NAME&agent=...` returns `FoundBudgets`. `POST /v1/budget?act=JSON` returns a `BudgetResult` or
+ * the outcome `invalid`.
+ */
 export function budgetRoutes(replica: ReplicaBudgets, store: Store): PrivateRoutes {
   const register = replica.budgets;
   return {

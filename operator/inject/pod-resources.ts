@@ -1,5 +1,5 @@
-// The CPU and memory of a pod as the API server counts them: `SetDefaults_Pod`, the admission plugin LimitRanger and `ComputePodQOS` of
-// Kubernetes 1.36. A template has had no defaults yet, so they are applied here.
+// Computes the CPU and memory of a pod as the API server does: `SetDefaults_Pod`, the admission plugin LimitRanger and
+// `ComputePodQOS` of Kubernetes 1.36. A pod template has no defaults yet, so they are applied here.
 
 import { type NamespaceBounds, rangeAmounts } from './namespace-bounds.ts';
 import type { PodSpec, Resources } from './pod.ts';

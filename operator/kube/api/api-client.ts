@@ -90,7 +90,10 @@ export class ApiClient {
     for await (const line of readLines(body)) yield JSON.parse(line) as WatchEvent;
   }
 
-  /** While `task` runs, no request gives up on a busy API server, and none fails with 429. `onBusy` is called before each wait. */
+  /**
+   * While `task` runs, requests retry a busy API server without a time limit, and never fail with 429. `onBusy` is
+   * called before each wait.
+   */
   async patiently<Result>(task: () => Promise<Result>, onBusy: (waitMs: number) => void): Promise<Result> {
     this.#onBusy = onBusy;
     try {

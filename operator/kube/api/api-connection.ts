@@ -1,5 +1,5 @@
-// Single requests to the API server, through @kubernetes/client-node. Objects go out and come back as plain JSON: the library's models
-// drop every field that they do not know.
+// Single requests to the API server, through @kubernetes/client-node. Objects are sent and received as plain JSON,
+// because the library's models drop every field that they do not know.
 
 import type { Configuration, KubernetesObject, ResponseContext } from '@kubernetes/client-node';
 import type { Dispatcher } from 'undici';
@@ -78,7 +78,10 @@ export class ApiConnection {
 /** For `read` and `delete`, which find the object by its path here. */
 const AT_PATH = { apiVersion: 'v1', kind: '', metadata: { name: '' } };
 
-/** The library's object API for one request. A path stands in for discovery, and also reaches `/status` and collections. */
+/**
+ * The library's object API for one request. An explicit path replaces discovery, and also reaches `/status` and
+ * collections.
+ */
 class PathObjectApi extends KubernetesObjectApi {
   readonly #request: ApiRequest;
 

@@ -1,5 +1,5 @@
-// All that we run of @kubernetes/client-node. It is large, so only an operator loads it, and the bundle holds it as a file of its
-// own. Its types may be imported from anywhere with `import type`.
+// The parts of @kubernetes/client-node that Flyball runs. The library is large, so it is a separate file of the bundle
+// that only an operator loads. Its types may be imported from anywhere with `import type`.
 
 export {
   createConfiguration,

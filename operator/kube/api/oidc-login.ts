@@ -1,5 +1,5 @@
-// The `oidc` auth provider of a kubeconfig: an ID token, renewed with a refresh token. The library's own renewal always throws in 2.0.2
-// (docs/adr/0045-kubernetes-client.md).
+// The `oidc` auth provider of a kubeconfig: an ID token, renewed with a refresh token. The library's own renewal always
+// throws in 2.0.2 (docs/adr/0045-kubernetes-client.md).
 
 import { readFile } from 'node:fs/promises';
 import { Agent } from 'undici';

@@ -1,5 +1,5 @@
-// A KubeConfig whose requests share one Agent and one login. The library's own makes an Agent, and so a connection, for each request,
-// and starts a credential plugin for each request that finds no token.
+// A KubeConfig whose requests share one Agent and one login. The library's own class opens a connection for each
+// request, and starts a credential plugin for each request that finds no token.
 
 import type { AgentOptions } from 'node:https';
 import type { Cluster, DispatcherOptions, User } from '@kubernetes/client-node';
@@ -11,7 +11,7 @@ import { KubeConfig, RequestContext } from './kubernetes-library.ts';
 import { OidcLogin } from './oidc-login.ts';
 import { within } from './within.ts';
 
-/** Files are read again after this time. Kubernetes replaces tokens and certificates long before the old ones stop working. */
+/** Files are read again after this time. Kubernetes replaces tokens and certificates long before they expire. */
 const LOGIN_AGE_MS = 60_000;
 
 /** The timeout of a credential plugin or an identity provider. */

@@ -6,8 +6,11 @@ import { POD_KEYS, readPodKey } from '../../inject/pod-keys.ts';
 import type { Resource } from '../api/resource.ts';
 
 /**
- * `opted-in`, `opted-out`: by its own label or annotation; Flyball's own pods opt out. `system`: it can never get a sidecar.
- * `agent`: it has a variable of a model provider. `database`: by its first container. `unknown`: nothing shows what it is.
+ * - `opted-in`, `opted-out`: by the pod's own label or annotation. Flyball's own pods opt out.
+ * - `system`: the pod can never get a sidecar.
+ * - `agent`: the pod has a variable of a model provider.
+ * - `database`: judged by its first container.
+ * - `unknown`: nothing shows what the pod is.
  */
 export type PodRole = 'opted-in' | 'opted-out' | 'system' | 'agent' | 'database' | 'unknown';
 
