@@ -75,7 +75,7 @@ describe('the saved use of a shard', () => {
   it('is not handed over by a former owner', async () => {
     const former = own();
     own();
-    await expect(former.handOver([])).rejects.toThrow(/somebody else/);
+    await expect(former.handOver([])).rejects.toThrow(/another replica writes/);
     expect((await own().load(9)).handedOver).toBeUndefined();
   });
 
@@ -109,7 +109,7 @@ describe('the saved use of a shard', () => {
     const former = own();
     await own().save({ forgotten: [], records: [recordOf('ann', 3)] });
     await expect(former.save({ forgotten: [], records: [recordOf('ann', 1)] })).rejects.toThrow(
-      /somebody else/,
+      /another replica writes/,
     );
     expect(byUser((await own().load(9)).saved)).toEqual({ ann: 3 });
   });
