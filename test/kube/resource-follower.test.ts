@@ -22,7 +22,7 @@ const PACE = { relistMs: 60_000, shortWatchMs: 20, minPauseMs: 20, maxPauseMs: 4
 
 const versionOf = ({ metadata }: Resource): string => String(mapOf(metadata).resourceVersion);
 
-describe.skipIf(!hasKubernetes())('whoever follows the policies of a real API server', () => {
+describe.skipIf(!hasKubernetes())('a watcher of the policies of a real API server', () => {
   let server: ApiServer;
   beforeAll(async () => {
     server = await startApiServer();
