@@ -1,19 +1,18 @@
-// One replica of the control plane: what it hears of store, directory and sidecars, and who of its parts must know it.
+// One replica of the control plane: creates its parts, and routes events from etcd and sidecars to them.
+// policy-flow.ts has the path of policies.
 
 import type { PageSource } from '../core/page/page-source.ts';
 import type { LimitRule } from '../core/policy/plan.ts';
-import type { PolicyLoad } from '../core/policy/policy-source.ts';
 import { readClock } from '../runtime/clock.ts';
 import { ReplicaApprovals } from './approvals/replica-approvals.ts';
-import { BudgetClerk } from './budgets/budget-clerk.ts';
+import { BudgetWorker } from './budgets/budget-clerk.ts';
 import { BudgetRegister } from './budgets/budget-register.ts';
 import { PRUNE_MS, pruneHistories } from './histories.ts';
-import type { Claim, Cluster, Member } from './membership/cluster-layout.ts';
+import type { Cluster, ReplicaClaim, ReplicaMember } from './membership/cluster-layout.ts';
 import { type ClaimUser, Membership } from './membership/membership.ts';
 import { ReplicaNotices } from './notices/replica-notices.ts';
 import { PageData } from './page/page-data.ts';
-import { Publisher } from './registry/publisher.ts';
-import type { RegistryState } from './registry/registry.ts';
+import { PolicyFlow } from './policy-flow.ts';
 import type { ControlReplicaOptions } from './replica-options.ts';
 import type { ReplicaState } from './replica-state.ts';
 import { OwnedShards } from './shards/owned-shards.ts';
@@ -23,59 +22,58 @@ import { FORGOTTEN_PREFIX, sweepRegisters, toForgotten } from './sidecars/regist
 import { RegisterReconciler } from './sidecars/register-reconciler.ts';
 import { SidecarHub } from './sidecars/sidecar-hub.ts';
 import { SidecarRegister } from './sidecars/sidecar-register.ts';
-import { QuarantineDesk } from './stops/quarantine-desk.ts';
+import { QuarantineRecorder } from './stops/quarantine-desk.ts';
 import { StopRegister } from './stops/stop-register.ts';
 import type { StoreHealth } from './store/store.ts';
 import { SharedTasks } from './tasks/shared-tasks.ts';
 
-/** Sidecars that went long ago, and expired tasks, are forgotten this often. */
+/** Interval at which long-missing sidecars and expired tasks are deleted. */
 const SWEEP_MS = 10_000;
 
-/** See above. It owns nothing before `join`. */
+/** A replica and its parts. It owns no shard before `join`. */
 export class ControlReplica implements ClaimUser {
+  /** Carries policies from the source to owners and sidecars. */
+  readonly policyFlow: PolicyFlow;
   /** Serves sidecars. */
   readonly hub: SidecarHub;
-  /** Takes extra amounts and resets, whichever replica owns the budget. */
+  /** Accepts extra amounts and resets for any budget, whichever replica owns it. */
   readonly budgets: BudgetRegister;
-  /** What the page shows, of all replicas together. */
+  /** The data of the web page, for all replicas together. */
   readonly pageSource: PageSource;
-  /** Keeps what that is made of. It is closed apart from the replica, after the streams of sidecars. */
+  /** Collects the data behind `pageSource`. Close it separately, after the sidecar streams have ended. */
   readonly pageData: PageData;
   #pruneAtMs = 0;
-  #endClerk: (() => void) | undefined;
+  #stopBudgetWorker: (() => void) | undefined;
   readonly #options: ControlReplicaOptions;
   readonly #shards: OwnedShards;
   readonly #register: SidecarRegister;
   readonly #reconciler: RegisterReconciler;
-  readonly #publisher: Publisher;
   readonly #tasks: SharedTasks;
   readonly approvals: ReplicaApprovals;
   readonly notices: ReplicaNotices;
   #membership: Membership | undefined;
   #cluster: Cluster | undefined;
-  #registry: RegistryState | undefined;
   #sweeper: NodeJS.Timeout | undefined;
-  /** How the store did when it was last looked at. */
+  /** The health of the store at the last sweep. */
   #storeKind: StoreHealth['kind'] = 'well';
-  /** Replicas that are gone and have left entries of sidecars, with since when. */
+  /** Replicas that have left but still have sidecar entries in the store, with the time when that was first seen. */
   #gone: ReadonlyMap<string, number> = new Map();
-  /** Instances of sidecars that somebody has said are dead. */
+  /** Sidecar instances that a user or a replica has declared dead. */
   #forgotten: readonly string[] = [];
-  #stopFollowing: (() => void) | undefined;
+  #stopWatching: (() => void) | undefined;
 
   constructor(options: ControlReplicaOptions) {
     const { name: replica, store, clock, log, metrics } = options;
     this.#options = options;
     this.budgets = new BudgetRegister(store, clock);
-    this.#publisher = new Publisher({ ...options, replica });
     this.#register = new SidecarRegister({
       ...{ store, clock, log, replica },
-      registered: (sidecar) => this.hub.admit(sidecar),
+      registered: (sidecar) => this.hub.resume(sidecar),
     });
     this.#reconciler = new RegisterReconciler({
       ...{ store, clock, register: this.#register },
       isMember: (name) => this.#isMember(name),
-      bury: (sidecar) => this.hub.bury(sidecar),
+      markDead: (sidecar) => this.hub.markDead(sidecar),
     });
     this.#shards = new OwnedShards({
       ...{ store, clock, log, metrics },
@@ -88,7 +86,7 @@ export class ControlReplica implements ClaimUser {
     this.approvals = new ReplicaApprovals({
       ...options,
       budgets: this.budgets,
-      isResponsible: () => this.#publisher.isActive,
+      isResponsible: () => this.policyFlow.publisher.isActive,
     });
     this.pageData = new PageData(this, this.#shards, options);
     this.pageSource = this.pageData.source;
@@ -96,7 +94,7 @@ export class ControlReplica implements ClaimUser {
       ...{ replica, log, metrics, register: this.#register, tasks: this.#tasks, page: this.pageData },
       approvals: this.approvals.keeper,
       notices: this.notices,
-      quarantines: new QuarantineDesk(new StopRegister(store, clock), clock, log),
+      quarantines: new QuarantineRecorder(new StopRegister(store, clock), clock, log),
       take: (sidecar, report) => this.#shards.take(sidecar, report),
       ownersTaken: (...taken) => this.#shards.ownersTaken(...taken),
       gone: (sidecar, death) => {
@@ -104,72 +102,51 @@ export class ControlReplica implements ClaimUser {
         this.#shards.gone(sidecar, death);
       },
     });
+    this.policyFlow = new PolicyFlow(options, {
+      owners: this.#shards,
+      sidecars: this.hub,
+      announce: (digest) => this.#membership?.setPolicies(digest),
+    });
   }
 
-  /** Joins the others, and owns its part from then on. */
-  join(place: Pick<Member, 'address' | 'healthPort'>): void {
+  /** Joins the other replicas, and starts to claim shards. */
+  join(place: Pick<ReplicaMember, 'address' | 'healthPort'>): void {
     this.#membership = new Membership({ ...this.#options, ...place, user: this });
-    this.#membership.setPolicies(this.#publisher.digest);
+    this.#membership.setPolicies(this.policyFlow.publisher.digest);
     this.#register.begin();
     this.pageData.begin();
-    this.#stopFollowing = this.#options.store.follow(FORGOTTEN_PREFIX, (reading) => {
+    this.#stopWatching = this.#options.store.watch(FORGOTTEN_PREFIX, (reading) => {
       this.#forgotten = toForgotten(reading);
-      this.#buryForgotten();
+      this.#dropForgotten();
     });
     const ownedShard = (shard: number) => this.#shards.get(shard);
-    this.#endClerk = new BudgetClerk({ ...this.#options, register: this.budgets, ownedShard }).begin();
+    this.#stopBudgetWorker = new BudgetWorker({
+      ...this.#options,
+      register: this.budgets,
+      ownedShard,
+    }).begin();
     this.#sweeper = setInterval(() => void this.#sweep(), SWEEP_MS);
   }
 
-  /** Gives up what it owns, in order. Rejects when the store does not hear of it. */
+  /** Releases all claims gracefully. Rejects if the store does not confirm that. */
   async leave(): Promise<void> {
     clearInterval(this.#sweeper);
-    this.#stopFollowing?.();
-    this.#endClerk?.();
-    await this.#publisher.close();
+    this.#stopWatching?.();
+    this.#stopBudgetWorker?.();
+    await this.policyFlow.publisher.close();
     await this.#membership?.leave();
     await this.#register.close();
-    // Nobody else may know of the sidecars that have ended last.
+    // The other replicas may not know yet which sidecars ended last.
     await this.#reconciler.reconcile();
   }
 
-  /** Takes a reading of the directory. `isEdited`: it was changed while this replica ran. */
-  setDirectory(load: PolicyLoad, isEdited: boolean): void {
-    this.#publisher.setDirectory(load, isEdited);
-    this.#membership?.setPolicies(this.#publisher.digest);
-  }
-
-  /** Takes a state of the registry. What is in force goes to owners and sidecars. */
-  setRegistry(state: RegistryState): void {
-    const { log } = this.#options;
-    this.#registry = state;
-    this.#publisher.setRegistry(state);
-    this.#membership?.setPolicies(this.#publisher.digest);
-    if (state.kind === 'doubtful') log.error('the registry is in doubt', { problem: state.problem });
-    if (state.kind !== 'current') return;
-    const { policies } = state;
-    log.info('policies are in force', { revision: policies.revision });
-    try {
-      this.#shards.apply(policies);
-    } catch (error) {
-      // Sidecars of a later version may know them.
-      log.error('the newest policies are not enforced by this replica', {
-        revision: policies.revision,
-        error,
-      });
-    }
-    this.hub.setPolicies(policies);
-  }
-
-  /** How everything stands. */
+  /** A snapshot of the replica's state. */
   get state(): ReplicaState {
     const { name: replica, clock, store } = this.#options;
     return {
       ...{ replica, nowMs: clock.nowMs(), store: store.health },
       isMember: this.#membership?.isListed === true && clock.nowMs() < this.#membership.safeUntilMs,
-      isPublisher: this.#publisher.isActive,
-      registry: this.#registry,
-      directory: this.#publisher.state,
+      ...this.policyFlow.status,
       cluster: this.#cluster,
       shards: this.#shards.states,
       sidecars: this.#register.connected,
@@ -177,7 +154,7 @@ export class ControlReplica implements ClaimUser {
     };
   }
 
-  /** How the limits stand that it owns, and who holds what. */
+  /** The usage of the limits that this replica owns, and what each sidecar holds of them. */
   get shares(): SharesView {
     const shards = this.#shards;
     return toSharesView({
@@ -188,49 +165,51 @@ export class ControlReplica implements ClaimUser {
     });
   }
 
-  /** The active budgets, whoever owns them. */
+  /** All active budgets, including those that other replicas own. */
   get budgetRules(): readonly LimitRule[] {
     return this.#shards.allBudgets;
   }
 
-  /** Tells every replica that a sidecar is dead, unless it is connected to one. Rejects with the Problems of the store. */
+  /**
+   * Declares a sidecar dead at every replica, unless it is connected to one. Rejects with the Problems of the store.
+   */
   async forget(request: ForgetRequest): Promise<ForgetReply> {
     const { store, clock, log } = this.#options;
     const reply = await forgetSidecar(store, request, (name) => this.#isMember(name), readClock(clock));
     if (reply.outcome === 'forgotten')
-      log.warn('somebody has said that a sidecar is dead: what it held is free', { name: request.sidecar });
+      log.warn('a sidecar was declared dead: what it held is free', { name: request.sidecar });
     return reply;
   }
 
-  won(claim: Claim, epoch: number, spreads: boolean): void {
-    if (claim === 'publisher') this.#publisher.won(epoch);
+  won(claim: ReplicaClaim, epoch: number, spreads: boolean): void {
+    if (claim === 'publisher') this.policyFlow.publisher.won(epoch);
     else this.#shards.won(claim, epoch, spreads);
   }
 
-  async release(claim: Claim): Promise<void> {
-    if (claim === 'publisher') this.#publisher.lost();
+  async release(claim: ReplicaClaim): Promise<void> {
+    if (claim === 'publisher') this.policyFlow.publisher.lost();
     else await this.#shards.release(claim);
   }
 
-  lost(claim: Claim): void {
-    if (claim === 'publisher') this.#publisher.lost();
+  lost(claim: ReplicaClaim): void {
+    if (claim === 'publisher') this.policyFlow.publisher.lost();
     else this.#shards.lost(claim);
   }
 
   clusterChanged(cluster: Cluster): void {
     this.#logChanges(this.#cluster?.members ?? new Map(), cluster.members);
     this.#cluster = cluster;
-    this.#publisher.setCluster(cluster);
+    this.policyFlow.publisher.setCluster(cluster);
     this.hub.setOwners(cluster);
   }
 
-  /** As far as it is known. */
+  /** True also while the members are not known yet. */
   #isMember(replica: string): boolean {
     return this.#cluster?.members.has(replica) ?? true;
   }
 
-  /** They have not ended for certain: one that connects to any replica again counts at all of them. */
-  #buryForgotten(): void {
+  /** Frees what forgotten sidecars held. If one of them reconnects to any replica, all replicas count it again. */
+  #dropForgotten(): void {
     for (const instance of this.#register.setForgotten(this.#forgotten)) {
       if (!this.#register.has(instance)) continue;
       this.#register.remove(instance);
@@ -241,11 +220,11 @@ export class ControlReplica implements ClaimUser {
   #logChanges(before: Cluster['members'], now: Cluster['members']): void {
     const { log } = this.#options;
     for (const [name, { address }] of now)
-      if (!before.has(name)) log.info('a replica is there', { name, address });
-    for (const name of before.keys()) if (!now.has(name)) log.warn('a replica is gone', { name });
+      if (!before.has(name)) log.info('a replica joined', { name, address });
+    for (const name of before.keys()) if (!now.has(name)) log.warn('a replica left', { name });
   }
 
-  /** Each change once. */
+  /** Logs each change of the store's health once. */
   #logStore(): void {
     const { store, log } = this.#options;
     const { kind } = store.health;
@@ -253,7 +232,7 @@ export class ControlReplica implements ClaimUser {
     this.#storeKind = kind;
     if (kind === 'silent')
       log.error(
-        'etcd does not answer: shared limits have no owner until it does, and sidecars live on their parts',
+        'etcd does not answer: shared limits have no owner until it does, and sidecars use their fallback allowances',
       );
     else if (kind === 'full') log.error('etcd is full: policies and budgets cannot be written');
     else log.info('etcd answers again');
@@ -263,21 +242,21 @@ export class ControlReplica implements ClaimUser {
     const { store, clock, log } = this.#options;
     this.#logStore();
     this.#tasks.sweep().catch((error: unknown) => log.debug('expired tasks were not deleted', { error }));
-    if (this.#publisher.isActive && clock.nowMs() >= this.#pruneAtMs) {
+    if (this.policyFlow.publisher.isActive && clock.nowMs() >= this.#pruneAtMs) {
       this.#pruneAtMs = clock.nowMs() + PRUNE_MS;
       pruneHistories(store).catch((error: unknown) => log.debug('old records were not deleted', { error }));
     }
     for (const sidecar of this.#register.sweep()) this.#shards.gone(sidecar);
-    // What a replica had registered that was down meanwhile shows later.
-    this.#buryForgotten();
+    // Sidecars that were registered by a replica that was down show up later, so check again.
+    this.#dropForgotten();
     try {
       await this.#reconciler.reconcile();
-      // One replica is enough for this, and it must have saved what it has adopted.
-      if (!this.#publisher.isActive || !this.#register.hasSavedMissing) return;
+      // Only the publisher deletes old registers, and only after it has saved the sidecars that it adopted from them.
+      if (!this.policyFlow.publisher.isActive || !this.#register.hasSavedMissing) return;
       const isMember = (name: string): boolean => this.#isMember(name);
       this.#gone = await sweepRegisters(store, isMember, this.#gone, clock.nowMs());
     } catch (error) {
-      log.debug('what replicas left behind was not looked at', { error });
+      log.debug('failed to reconcile the sidecar registers', { error });
     }
   }
 }

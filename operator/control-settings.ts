@@ -1,4 +1,4 @@
-// The settings of a control replica beside those of its store.
+// The settings of a control plane replica, except those of etcd.
 
 import { hostPort, string } from '../runtime/setting-parsers.ts';
 import type { SettingsOf, SettingsTable } from '../runtime/settings.ts';
@@ -10,19 +10,19 @@ export const CONTROL_SETTINGS = {
     flag: '--policies',
     env: 'FLYBALL_POLICIES',
     parser: string('PATH'),
-    doc: 'A policy file, or a directory of .yaml, .yml and .json files. One replica publishes them; changes are taken over while running.',
+    doc: 'A policy file, or a directory of .yaml, .yml and .json files. One replica publishes them; changes apply without a restart.',
   },
   actor: {
     flag: '--actor',
     env: 'FLYBALL_ACTOR',
     parser: string('WHO'),
-    doc: 'Who changes policies, for the record of `flyball audit`; by default the user of the system.',
+    doc: 'The author of policy changes in `flyball audit`; by default the operating system user.',
   },
   name: {
     flag: '--name',
     env: 'FLYBALL_REPLICA',
     parser: string('NAME'),
-    doc: 'Name of this replica, unlike that of every other; by default host name and port.',
+    doc: 'The unique name of this replica; by default host name and port.',
   },
   listen: {
     flag: '--listen',
@@ -35,7 +35,7 @@ export const CONTROL_SETTINGS = {
     flag: '--advertise',
     env: 'FLYBALL_ADVERTISE',
     parser: hostPort(),
-    doc: 'The address that sidecars are told; by default that of --listen, or the host name when that is every address.',
+    doc: 'The address that is announced to sidecars. By default that of --listen, or the host name if --listen is a wildcard.',
   },
   health: {
     flag: '--health',
@@ -48,7 +48,7 @@ export const CONTROL_SETTINGS = {
     flag: '--tls-cert',
     env: 'FLYBALL_TLS_CERT',
     parser: string('FILE'),
-    doc: 'Our certificate for sidecars, in PEM. Read anew while running, as the three below.',
+    doc: 'The server certificate for sidecars, in PEM. This file and the next three are reloaded while running.',
   },
   tlsKey: {
     flag: '--tls-key',
@@ -60,13 +60,13 @@ export const CONTROL_SETTINGS = {
     flag: '--tls-ca',
     env: 'FLYBALL_TLS_CA',
     parser: string('FILE'),
-    doc: 'PEM certificates that those of sidecars must be signed with: only who has one may connect. One with a name such as spiffe://example.com/ns/NAMESPACE/pod/NAME is good for that sidecar alone.',
+    doc: 'CA certificates in PEM. Only sidecars with a certificate that they signed may connect. A certificate named like spiffe://example.com/ns/NAMESPACE/pod/NAME is valid for that sidecar alone.',
   },
   tokenFile: {
     flag: '--token-file',
     env: 'FLYBALL_TOKEN_FILE',
     parser: string('FILE'),
-    doc: 'Tokens, one a line: only sidecars that send one of them may connect. Whoever has one can pose as any sidecar.',
+    doc: 'Tokens, one a line: only sidecars that send one of them may connect. A client with a token can pose as any sidecar.',
   },
   ...WEBHOOK_SETTINGS,
   ...NOTICE_SETTINGS,

@@ -1,22 +1,19 @@
-// What a replica of the control plane and its parts are made with.
+// The options that a control plane replica and its parts share.
 
 import type { PolicySource } from '../core/policy/policy-source.ts';
 import type { Clock } from '../runtime/clock.ts';
 import type { Log } from '../runtime/log.ts';
 import type { ControlMetrics } from './metrics.ts';
-import type { Registry } from './registry/registry.ts';
 import type { Store } from './store/store.ts';
 
 export type ControlReplicaOptions = {
-  /** Unlike that of every other replica. */
+  /** Unique among the replicas. */
   readonly name: string;
-  /** Who changes policies, for the record. */
+  /** The author of policy changes in the audit log. */
   readonly actor: string;
   readonly store: Store;
-  readonly registry: Registry;
   readonly clock: Clock;
   readonly log: Log;
   readonly metrics: ControlMetrics;
-  /** Says who changed policies. */
-  readonly source: Pick<PolicySource, 'authors'>;
+  readonly source: PolicySource;
 };

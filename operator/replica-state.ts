@@ -1,56 +1,60 @@
-// How a replica stands, for probes and metrics; for people control-view.ts and shares-view.ts.
+// The state of a replica, and the probes and metrics made from it. control-view.ts and shares-view.ts show it to users.
 
 import { SHARDS } from '../core/lease/protocol/shard.ts';
 import type { ReadinessCheck } from '../runtime/health-server.ts';
-import type { ControlMetrics } from './metrics.ts';
-import type { DirectoryState } from './registry/publisher.ts';
-import type { RegistryState } from './registry/registry.ts';
 import type { Cluster } from './membership/cluster-layout.ts';
+import type { ControlMetrics } from './metrics.ts';
+import type { SourceState } from './registry/publisher.ts';
+import type { RegistryState } from './registry/registry.ts';
 import type { ShardState } from './shards/owned-shard.ts';
 import type { RegisteredSidecar } from './sidecars/register-layout.ts';
 import type { MissingSidecar } from './sidecars/sidecar-register.ts';
 import type { StoreHealth } from './store/store.ts';
 
-/** How everything stands at one moment. */
+/** A snapshot of a replica. */
 export type ReplicaState = {
   readonly replica: string;
   readonly nowMs: number;
   readonly store: StoreHealth;
-  /** Is the replica listed among the others, with a lease that is good? */
+  /** True if the replica is listed as a member in etcd, and its lease is valid. */
   readonly isMember: boolean;
   readonly isPublisher: boolean;
   readonly registry: RegistryState | undefined;
-  readonly directory: DirectoryState;
+  readonly source: SourceState;
   readonly cluster: Cluster | undefined;
-  /** Shards that it has won, and not heard to be lost: see `keptShards`. */
+  /** Shards that the replica has won and is not known to have lost: see `keptShards`. */
   readonly shards: ReadonlyMap<number, ShardState>;
-  /** Those that are connected. */
+  /** The connected sidecars. */
   readonly sidecars: readonly RegisteredSidecar[];
   readonly missing: readonly MissingSidecar[];
 };
 
-const DIRECTORY: Readonly<Record<DirectoryState, string>> = {
-  unknown: 'it is not known yet what is in force',
-  'in-force': 'those of the directory are in force',
-  publish: 'those of the directory will be published',
+const SOURCE_DETAILS: Readonly<Record<SourceState, string>> = {
+  unknown: 'the active policies are not known yet',
+  'in-force': 'the policies of the source are active',
+  publish: 'the policies of the source will be published',
   differs:
-    'those of the directory are NOT in force, but others: make all directories alike, or change a file where the publisher runs',
-  broken: 'those of the directory are not valid: `flyball check` says why',
+    'the policies of the source are NOT active: give all replicas the same policies, or change a file where the publisher runs',
+  broken: 'the policies of the source are not valid: `flyball check` says why',
 };
 
-/** The shards that it owns. Once its lease has run out it answers for none, though only etcd can tell it that they are lost. */
+/**
+ * The shards that the replica serves. It serves none after its lease has expired, even before etcd confirms the loss.
+ */
 export function keptShards({ isMember, shards }: ReplicaState): ReplicaState['shards'] {
   return isMember ? shards : new Map();
 }
 
-/** For how long etcd has not answered; undefined while it does. */
+/** How long etcd has been unavailable; undefined while it is available. */
 export function storeSilentMs({ store, nowMs }: ReplicaState): number | undefined {
   return store.kind === 'silent' ? nowMs - store.sinceMs : undefined;
 }
 
-/** What `/readyz` says. A directory that differs or is broken needs a person, and makes nobody wait. */
+/**
+ * The checks of `/readyz`. A source that differs or is invalid needs a person, but does not make the replica unready.
+ */
 export function toReadiness(state: ReplicaState): readonly ReadinessCheck[] {
-  const { store, isMember, registry, directory } = state;
+  const { store, isMember, registry, source } = state;
   const shards = keptShards(state);
   const broken = [...shards].filter(([, shard]) => shard === 'broken').map(([shard]) => shard);
   return [
@@ -59,7 +63,7 @@ export function toReadiness(state: ReplicaState): readonly ReadinessCheck[] {
     {
       name: 'policies',
       ok: registry?.kind === 'current',
-      detail: `${describeRegistry(registry)}; ${DIRECTORY[directory]}`,
+      detail: `${describeRegistry(registry)}; ${SOURCE_DETAILS[source]}`,
     },
     {
       name: 'shards',
@@ -67,7 +71,7 @@ export function toReadiness(state: ReplicaState): readonly ReadinessCheck[] {
       detail:
         broken.length === 0
           ? `${shards.size} of ${SHARDS} shards of shared limits are kept here`
-          : `what was used in ${broken.join(', ')} cannot be read: the log says which key`,
+          : `the saved usage of the shards ${broken.join(', ')} cannot be read: the log says which key`,
     },
   ];
 }
@@ -77,9 +81,9 @@ function describeStore({ store, nowMs }: ReplicaState): string {
     case 'well':
       return 'it answers';
     case 'full':
-      return 'it is full: policies and budgets cannot be written until somebody makes room';
+      return 'it is full: policies and budgets cannot be written until space is freed';
     case 'silent':
-      return `it has not answered for ${Math.round((nowMs - store.sinceMs) / 1_000)} s: sidecars live on their parts of shared limits until it does`;
+      return `it has not answered for ${Math.round((nowMs - store.sinceMs) / 1_000)} s: sidecars use their fallback allowances until it does`;
   }
 }
 
@@ -97,7 +101,7 @@ function describeRegistry(registry: RegistryState | undefined): string {
     case 'empty':
       return 'none were ever published';
     case 'current':
-      return `revision ${registry.policies.revision} is in force`;
+      return `revision ${registry.policies.revision} is active`;
     case 'doubtful':
       return registry.problem;
   }
@@ -117,7 +121,7 @@ export function observeReplica(metrics: ControlMetrics, read: () => ReplicaState
       set({ state }, states.filter((each) => each === state).length);
   });
   metrics.isPublisher.observe((set) => set({}, read().isPublisher ? 1 : 0));
-  metrics.directory.observe((set) => set({ state: read().directory }, 1));
+  metrics.directory.observe((set) => set({ state: read().source }, 1));
   metrics.policyRevision.observe((set) => set({}, revisionOf(read().registry)));
   metrics.storeSilence.observe((set) => set({}, (storeSilentMs(read()) ?? 0) / 1_000));
 }

@@ -1,4 +1,4 @@
-// The port for signed answers to approval requests. Only the first answer to a request counts, so a replayed message changes nothing.
+// The HTTP server for signed answers to approval requests. Only the first answer counts, so a replay changes nothing.
 
 import type { IncomingMessage, Server } from 'node:http';
 import { text } from 'node:stream/consumers';
@@ -12,14 +12,14 @@ import type { WebhookSigner } from './webhook-signer.ts';
 
 type Parts = { readonly keeper: ApprovalKeeper; readonly signer: WebhookSigner; readonly log: Log };
 
-type Reply = readonly [status: number, detail: string];
+type HttpReply = readonly [status: number, detail: string];
 
 const PATH = '/v1/approvals/answer';
 const MAX_BODY_BYTES = 4_096;
 const MAX_CONNECTIONS = 128;
 const TIMEOUT_MS = 5_000;
 
-/** It does not listen yet. */
+/** Creates the server without listening. */
 export function createAnswerServer(parts: Parts): Server {
   const limits = {
     headersTimeout: TIMEOUT_MS,
@@ -27,7 +27,7 @@ export function createAnswerServer(parts: Parts): Server {
     connectionsCheckingInterval: 1_000,
   };
   const server = createServer(limits, async (request, response) => {
-    const [status, detail] = await toReply(request, parts).catch((error: unknown): Reply => {
+    const [status, detail] = await toReply(request, parts).catch((error: unknown): HttpReply => {
       parts.log.warn('a signed answer to an approval request was not taken', { error });
       return [503, 'It could not be taken: the log of the replica says why. Send it again.'];
     });
@@ -39,7 +39,7 @@ export function createAnswerServer(parts: Parts): Server {
   return server;
 }
 
-async function toReply(request: IncomingMessage, { keeper, signer }: Parts): Promise<Reply> {
+async function toReply(request: IncomingMessage, { keeper, signer }: Parts): Promise<HttpReply> {
   if (request.method !== 'POST' || request.url !== PATH) return [404, `Send answers by POST to ${PATH}.`];
   if (!(Number(request.headers['content-length']) <= MAX_BODY_BYTES))
     return [413, `Send at most ${MAX_BODY_BYTES} bytes, with Content-Length.`];
@@ -50,11 +50,11 @@ async function toReply(request: IncomingMessage, { keeper, signer }: Parts): Pro
   const isAmount = amount === undefined || typeof amount === 'string';
   if (typeof id !== 'string' || (answer !== 'approve' && answer !== 'deny') || !isAmount)
     return [400, 'Send {"id": "...", "answer": "approve" or "deny", "by": "..."}; "amount" is a string.'];
-  const said = { id, amount, isYes: answer === 'approve', by: `${toAnswerer(by)} (webhook)` };
-  return describe(await keeper.answer(said, true));
+  const givenAnswer = { id, amount, isYes: answer === 'approve', by: `${toAnswerer(by)} (webhook)` };
+  return describe(await keeper.answer(givenAnswer, true));
 }
 
-function describe(result: AnswerOutcome): Reply {
+function describe(result: AnswerOutcome): HttpReply {
   switch (result.outcome) {
     case 'done':
       return [200, 'The answer is stored.'];

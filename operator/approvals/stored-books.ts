@@ -8,9 +8,9 @@ import { type Book, type Step, withoutEnded } from '../../core/approval/approval
 import { toExtraAmount } from '../../core/approval/budget-question.ts';
 import { parseApprovals } from '../../core/approval/parse-approval.ts';
 import type { BookStore } from '../../wire/approvals/approval-keeper.ts';
-import { toAsked } from '../budgets/budget-register.ts';
+import { toPendingWrite } from '../budgets/budget-register.ts';
 import { parseJsonMap } from '../store/json-map.ts';
-import { type Change, type Entry, isAsRead, KEY_PREFIX, type Store } from '../store/store.ts';
+import { isAsRead, KEY_PREFIX, type Store, type StoreChange, type StoreEntry } from '../store/store.ts';
 
 export const BOOKS = `${KEY_PREFIX}v1/approvals/books/`;
 export const ANSWERS = `${KEY_PREFIX}v1/approvals/answers/`;
@@ -21,16 +21,19 @@ const END = '/';
 export class StoredBooks implements BookStore {
   readonly #store: Store;
   #recent = new Map<string, { readonly revision: number; readonly book: Book }>();
-  /** The last step on each book: steps of one replica would only make each other begin again. */
+  /**
+   * The last pending update of each book. Updates run in sequence, because concurrent ones would only conflict and
+   * retry.
+   */
   readonly #steps = new Map<string, Promise<unknown>>();
 
   constructor(store: Store) {
     this.#store = store;
   }
 
-  /** Keeps `recent` up to date. Returns how to end that. */
-  follow(): () => void {
-    return this.#store.follow(BOOKS, ({ entries }) => {
+  /** Keeps `recent` up to date. Returns a function that stops the watch. */
+  watch(): () => void {
+    return this.#store.watch(BOOKS, ({ entries }) => {
       this.#recent = new Map(
         entries.map((entry) => {
           const known = this.#recent.get(nameOf(entry));
@@ -45,7 +48,7 @@ export class StoredBooks implements BookStore {
     return this.#recent.get(name)?.book ?? [];
   }
 
-  /** The open requests of a moment ago, each with the name of its book. */
+  /** The open requests as the watch last saw them, each with the name of its book. */
   open(wallMs: number): [string, Approval][] {
     return [...this.#recent].flatMap(([name, { book }]) =>
       withoutEnded(book, wallMs)
@@ -86,7 +89,7 @@ export class StoredBooks implements BookStore {
       const before = toBook(entry);
       const { book, result, answered } = step(before);
       if (book === before) return result;
-      const change: Change =
+      const change: StoreChange =
         book.length === 0
           ? { kind: 'delete', key }
           : { kind: 'put', key, value: JSON.stringify({ requests: book }) };
@@ -99,18 +102,21 @@ export class StoredBooks implements BookStore {
   }
 }
 
-/** The amount of a yes goes into the same write: a yes that is stored cannot be given again, so it must not depend on this replica. */
-function toChanges(answered: Approval): Change[] {
+/**
+ * An approved amount is queued in the same write as the answer. An answer cannot be repeated, so its effect must not
+ * depend on this replica staying alive.
+ */
+function toChanges(answered: Approval): StoreChange[] {
   const { answeredMs, id, state } = answered;
   const key = `${ANSWERS}${String(answeredMs).padStart(15, '0')}-${id}-${state}`;
   const extra = toExtraAmount(answered);
-  return [{ kind: 'put', key, value: JSON.stringify(answered) }, ...(extra ? [toAsked(extra)] : [])];
+  return [{ kind: 'put', key, value: JSON.stringify(answered) }, ...(extra ? [toPendingWrite(extra)] : [])];
 }
 
-function toBook(entry: Entry | undefined): Book {
+function toBook(entry: StoreEntry | undefined): Book {
   return parseApprovals(parseJsonMap(entry?.value ?? '').requests);
 }
 
-function nameOf({ key }: Entry): string {
+function nameOf({ key }: StoreEntry): string {
   return new URLSearchParams(`name=${key.slice(BOOKS.length, -END.length)}`).get('name') ?? '';
 }

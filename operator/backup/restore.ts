@@ -1,22 +1,22 @@
-// Makes an earlier state of etcd one that replicas and running sidecars can go on with: docs/adr/0047-etcd.md.
+// Restores an earlier state of etcd so that replicas and running sidecars can continue: docs/adr/0047-etcd.md.
 //
-// It takes every claim, without a lease, and gives them back last. So no replica serves a restore that is half done.
+// It takes every claim without a lease, and releases them last. So no replica serves a half-finished restore.
 
 import { randomUUID } from 'node:crypto';
 import { setTimeout as pause } from 'node:timers/promises';
 import { planShard } from '../../core/lease/owner/shard-rules.ts';
 import { SHARDS } from '../../core/lease/protocol/shard.ts';
-import { parsePolicies } from '../../core/policy/parse.ts';
 import type { Policy } from '../../core/policy/policy.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import { Problem } from '../../runtime/problem.ts';
 import { SALT_KEY } from '../kube/page/passes.ts';
+import { CLAIMS, CLUSTER_PREFIX, claimKey, OFFSET_KEY, readCluster } from '../membership/cluster-layout.ts';
+import { parseDocuments } from '../registry/policy-document.ts';
 import { toNewest } from '../registry/publication.ts';
 import { type AuditEntry, revisionAfter } from '../registry/registry-layout.ts';
 import { RegistryReader, type RegistryReading } from '../registry/registry-reader.ts';
-import { CLAIMS, CLUSTER_PREFIX, claimKey, OFFSET_KEY, readCluster } from '../membership/cluster-layout.ts';
 import { UseTable } from '../shards/use-table.ts';
-import { type Change, isAsRead, KEY_PREFIX, type Reading, type Store } from '../store/store.ts';
+import { isAsRead, KEY_PREFIX, type Reading, type Store, type StoreChange } from '../store/store.ts';
 import { toWriteParts } from '../store/write-parts.ts';
 import { type Backup, isTransient } from './backup.ts';
 import { loadBackup, type Write } from './backup-load.ts';
@@ -25,13 +25,13 @@ import { countGapUse } from './gap-use.ts';
 export type RestoreOptions = {
   readonly store: Store;
   readonly clock: Clock;
-  /** Without `entries` etcd has them already: it was restored from a snapshot of its own, taken at that time. */
+  /** Without `entries`, etcd has the data already: it was restored from an etcd snapshot taken at that time. */
   readonly from: Backup | Pick<Backup, 'takenMs'>;
-  /** So much of each budget counts as spent since. */
+  /** The percentage of each budget that counts as spent since the backup. */
   readonly spentPercent: number;
-  /** Who restores, for the record. */
+  /** The actor, for the audit log. */
   readonly by: string;
-  /** The longest wait for replicas that have stopped to be unlisted; by default longer than their leases. */
+  /** The longest wait for stopped replicas to be unlisted; by default longer than their leases. */
   readonly patienceMs?: number;
 };
 
@@ -39,18 +39,18 @@ export type RestoreOptions = {
 export type Restored = { readonly entry: AuditEntry; readonly budgetKeys: number };
 
 const PATIENCE_MS = 15_000;
-const LOOK_MS = 250;
+const POLL_MS = 250;
 
 /**
- * Sidecars obey only higher numbers than they have, and those that are cut off cannot be asked. So both go on from the clock, which
- * counts faster than etcd writes and than policies are published.
+ * Sidecars accept only epochs and revisions higher than those they have, and disconnected sidecars cannot report
+ * theirs. So both continue from the clock, which advances faster than etcd writes and policy publications.
  */
 const EPOCHS_PER_MS = 1_000;
 const MS_PER_REVISION = 10;
 
 /**
- * Rejects with a Problem. Nothing has changed where replicas run (CONFLICT), or the backup is of no use (INVALID). After any other
- * Problem nothing is served until it is done again.
+ * Rejects with a Problem. Nothing has changed if replicas are running (CONFLICT) or the backup is unusable (INVALID).
+ * After any other Problem, nothing is served until a restore succeeds.
  */
 export async function restore(options: RestoreOptions): Promise<Restored> {
   const { store, clock, from, spentPercent } = options;
@@ -82,15 +82,18 @@ export async function restore(options: RestoreOptions): Promise<Restored> {
     ...toNewest(entry, registry.head.policies),
     // Links to the page that were revoked since must not open it again.
     { kind: 'put', key: SALT_KEY, value: randomUUID() },
-    ...CLAIMS.map((claim): Change => ({ kind: 'delete', key: claimKey(claim) })),
+    ...CLAIMS.map((claim): StoreChange => ({ kind: 'delete', key: claimKey(claim) })),
   ]);
   return { entry, budgetKeys };
 }
 
-/** The keys of the cluster, once no replica is listed. A snapshot lists those that ran then, until their leases are over. */
+/**
+ * Waits until no replica is listed, and returns the membership keys. A snapshot lists replicas until their leases
+ * expire.
+ */
 async function untilStopped({ store, clock, patienceMs = PATIENCE_MS }: RestoreOptions): Promise<Reading> {
   const endMs = clock.nowMs() + patienceMs;
-  for (; ; await pause(LOOK_MS)) {
+  for (; ; await pause(POLL_MS)) {
     const reading = await store.read(CLUSTER_PREFIX);
     const { size } = readCluster(reading).members;
     if (size === 0) return reading;
@@ -122,17 +125,11 @@ async function readRegistry(store: Pick<Store, 'read'>): Promise<RegistryReading
 }
 
 function toPolicies({ policies: { documents } }: RegistryReading): Policy[] {
-  const resources = documents.map((document): unknown => JSON.parse(document));
-  return parsePolicies(resources, 'stored').map((parsed) => {
-    if (parsed.kind === 'valid') return parsed.policy;
-    throw new Problem(
-      'INVALID',
-      'the backup has a policy that this version does not know: use that of the control plane',
-    );
-  });
+  const message = 'the backup has a policy that this version does not know: use that of the control plane';
+  return parseDocuments(documents, () => new Problem('INVALID', message));
 }
 
-/** Resolves to the epoch of all of them. */
+/** Takes every claim. Resolves to their common epoch. */
 async function takeClaims(store: Store, cluster: Reading, wallMs: number): Promise<number> {
   const keys = CLAIMS.map(claimKey);
   const entries = new Map(cluster.entries.map((entry) => [entry.key, entry]));
@@ -141,7 +138,7 @@ async function takeClaims(store: Store, cluster: Reading, wallMs: number): Promi
   const written = await store.write(
     keys.map((key) => isAsRead(key, entries.get(key))),
     [
-      ...keys.map((key): Change => ({ kind: 'put', key, value })),
+      ...keys.map((key): StoreChange => ({ kind: 'put', key, value })),
       { kind: 'put', key: OFFSET_KEY, value: String(offset) },
     ],
   );

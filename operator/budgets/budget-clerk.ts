@@ -1,73 +1,73 @@
-// Does the acts that wait in the register, as far as this replica owns their budgets.
+// Applies the pending budget changes in the register whose budgets this replica owns.
 
 import { setTimeout as pause } from 'node:timers/promises';
 import { partsOfRule } from '../../core/extra/budget-name.ts';
 import { shardOf } from '../../core/lease/protocol/shard.ts';
 import type { Log } from '../../runtime/log.ts';
-import type { ControlMetrics } from '../metrics.ts';
 import { claimKey } from '../membership/cluster-layout.ts';
+import type { ControlMetrics } from '../metrics.ts';
 import type { OwnedShard } from '../shards/owned-shard.ts';
-import type { AskedAct, BudgetRegister } from './budget-register.ts';
+import type { BudgetRegister, PendingAct } from './budget-register.ts';
 
-export type BudgetClerkOptions = {
+export type BudgetWorkerOptions = {
   readonly register: BudgetRegister;
   readonly log: Log;
   readonly metrics: Pick<ControlMetrics, 'budgetActs'>;
-  /** Undefined where this replica does not own it. */
+  /** Undefined if this replica does not own the shard. */
   ownedShard(shard: number): Pick<OwnedShard, 'epoch' | 'changeBudget'> | undefined;
 };
 
-/** While acts wait, this replica may become their owner. */
-const AGAIN_MS = 100;
+/** Poll interval while changes are pending: this replica may become their owner. */
+const POLL_MS = 100;
 
-/** One act at a time, in their order. */
-export class BudgetClerk {
-  readonly #options: BudgetClerkOptions;
-  #isAsked = false;
+/** Applies one change at a time, in order. */
+export class BudgetWorker {
+  readonly #options: BudgetWorkerOptions;
+  #hasPending = false;
   #isWorking = false;
 
-  constructor(options: BudgetClerkOptions) {
+  constructor(options: BudgetWorkerOptions) {
     this.#options = options;
   }
 
-  /** Returns how to end it. */
+  /** Starts working. Returns a function that stops it. */
   begin(): () => void {
-    const end = this.#options.register.follow((isAsked) => {
-      this.#isAsked = isAsked;
+    const end = this.#options.register.watch((hasPending) => {
+      this.#hasPending = hasPending;
       if (!this.#isWorking) void this.#work();
     });
     return () => {
       end();
-      this.#isAsked = false;
+      this.#hasPending = false;
     };
   }
 
   async #work(): Promise<void> {
     const { register, log } = this.#options;
     this.#isWorking = true;
-    while (this.#isAsked) {
+    while (this.#hasPending) {
       try {
-        for (const asked of await register.asked()) await this.#do(asked);
+        for (const pending of await register.pending()) await this.#apply(pending);
       } catch (error) {
         log.debug('changes of budgets have to wait', { error });
       }
-      await pause(AGAIN_MS, undefined, { ref: false });
+      await pause(POLL_MS, undefined, { ref: false });
     }
     this.#isWorking = false;
   }
 
-  async #do(asked: AskedAct): Promise<void> {
+  async #apply(pending: PendingAct): Promise<void> {
     const { register, ownedShard, metrics, log } = this.#options;
-    const { act } = asked;
+    const { act } = pending;
     const rule = partsOfRule(act.bucket.ruleId);
     const shard = shardOf(rule);
     const owned = ownedShard(shard);
     const changed = await owned?.changeBudget(act);
     if (owned === undefined || changed === undefined || changed.outcome === 'pending') return;
-    // An earlier try has done it, and could not say so.
+    // An earlier attempt applied the change, but could not record the result.
     const result = changed.outcome === 'repeated' ? ({ ...changed, outcome: 'done' } as const) : changed;
     const fence = { kind: 'unchanged', key: claimKey(shard), modRevision: owned.epoch } as const;
-    if (!(await register.answer(asked, result, fence)) || result.outcome !== 'done') return;
+    if (!(await register.answer(pending, result, fence)) || result.outcome !== 'done') return;
     metrics.budgetActs.at({ act: act.kind }).add(1);
     log.warn('a budget was changed', {
       command: act.kind,

@@ -1,4 +1,4 @@
-// What the health port of a replica offers to `flyball budget`.
+// The routes of the health port for `flyball budget`.
 
 import { parseBudgetAct } from '../../core/extra/budget-act.ts';
 import {
@@ -19,7 +19,10 @@ import type { BudgetRegister } from './budget-register.ts';
 /** The active budgets of a replica, and the register that changes them. */
 export type ReplicaBudgets = { readonly budgets: BudgetRegister; readonly budgetRules: readonly LimitRule[] };
 
-/** `GET /v1/budgets?limit=NAME&agent=...` answers `FoundBudgets`, `POST /v1/budget?act=JSON` a `BudgetResult` or the outcome `invalid`. */
+/**
+ * `GET /v1/budgets?limit=NAME&agent=...` returns `FoundBudgets`. `POST /v1/budget?act=JSON` returns a `BudgetResult` or
+ * the outcome `invalid`.
+ */
 export function budgetRoutes(replica: ReplicaBudgets, store: Store): PrivateRoutes {
   const register = replica.budgets;
   return {
@@ -36,7 +39,7 @@ export function budgetRoutes(replica: ReplicaBudgets, store: Store): PrivateRout
   };
 }
 
-/** Nothing is granted before it is saved, so every key that was used is in the store. */
+/** Searches the saved usage. Nothing is granted before it is saved, so every used key is in the store. */
 export async function findSavedBudgets(
   rules: readonly LimitRule[],
   store: Store,

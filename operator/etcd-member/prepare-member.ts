@@ -1,5 +1,5 @@
-// Runs before a member of etcd starts. One that has lost its data must not come back as itself: it has forgotten what it voted for and
-// acknowledged. So it is removed from the cluster and added as a new member, which gets a copy from the others.
+// Runs before an etcd member starts. A member that has lost its data must not rejoin under its old id: it has forgotten
+// its votes and acknowledgements. So it is removed and added as a new member, which gets a copy from the others.
 
 import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -8,18 +8,18 @@ import type { Log } from '../../runtime/log.ts';
 import { Problem } from '../../runtime/problem.ts';
 import { type CallTerms, EtcdClient } from '../store/etcd-client.ts';
 import { type ClusterState, flagOf, type MemberFlags } from './member-flags.ts';
-import { answerAsEmpty, askPeer, type PeerTls } from './peer-port.ts';
+import { answerAsEmpty, type PeerTls, readPeerMembers } from './peer-port.ts';
 
-const AGAIN_MS = 500;
+const RETRY_MS = 500;
 const LOG_EVERY_MS = 30_000;
 const TERMS: CallTerms = { deadlineMs: 5_000, isRepeatable: false };
 
 /**
- * Resolves to how the member is to start, once that is safe: that may be never, and the log says what it waits for. Rejects where a
- * flag is missing, or a file cannot be read.
+ * Resolves to the member's initial cluster state, once starting is safe. That may be never; the log shows what it waits
+ * for. Rejects if a flag is missing or a file cannot be read.
  */
 export async function prepareMember(flags: MemberFlags, log: Log): Promise<ClusterState> {
-  // Should the data vanish later, etcd refuses to found a cluster whose peers know it.
+  // `new` is safe even if the data vanishes later: etcd does not bootstrap a member that its peers already know.
   if (await hasData(flagOf(flags, 'data-dir'))) return 'new';
   const read = (name: string): Promise<Buffer> => readFile(flagOf(flags, `peer-${name}-file`));
   const tls = { ca: await read('trusted-ca'), cert: await read('cert'), key: await read('key') };
@@ -28,7 +28,7 @@ export async function prepareMember(flags: MemberFlags, log: Log): Promise<Clust
   const peers = all.map((member) => member.slice(member.indexOf('=') + 1)).filter((url) => url !== self);
   const stopAnswering = await answerAsEmpty(new URL(flagOf(flags, 'listen-peer-urls')), tls);
   try {
-    const clients = await untilDone(() => findCluster(peers, tls), log, UNHEARD);
+    const clients = await untilDone(() => findCluster(peers, tls), log, NO_RESPONSE);
     if (clients.length === 0) return 'new';
     const urls = clients
       .filter((url) => url !== flags.get('advertise-client-urls'))
@@ -41,7 +41,8 @@ export async function prepareMember(flags: MemberFlags, log: Log): Promise<Clust
   }
 }
 
-const UNHEARD = 'this member of etcd has no data, and waits until the others answer: one of them may have it';
+const NO_RESPONSE =
+  'this member of etcd has no data, and waits until the others answer: one of them may have it';
 const NO_MAJORITY =
   'this member of etcd has no data, and waits for a majority to add it: if most volumes are lost, see docs/backup.md';
 
@@ -53,21 +54,23 @@ async function hasData(folder: string): Promise<boolean> {
   return names.some((name) => name.endsWith('.wal'));
 }
 
-/** The client URLs of the cluster that runs; none where every peer says that there is none. Rejects while that is open. */
+/**
+ * The client URLs of the running cluster; none if every peer reports that there is none. Rejects while that is unknown.
+ */
 async function findCluster(peers: readonly string[], tls: PeerTls): Promise<readonly string[]> {
-  const answers = await Promise.allSettled(peers.map((peer) => askPeer(peer, tls)));
+  const answers = await Promise.allSettled(peers.map((peer) => readPeerMembers(peer, tls)));
   const urls = new Set(answers.flatMap((answer) => (answer.status === 'fulfilled' ? answer.value : [])));
-  const unheard = answers.find((answer) => answer.status === 'rejected');
-  if (urls.size === 0 && unheard !== undefined)
-    throw new Problem('UNAVAILABLE', 'a member does not answer', unheard.reason);
+  const failed = answers.find((answer) => answer.status === 'rejected');
+  if (urls.size === 0 && failed !== undefined)
+    throw new Problem('UNAVAILABLE', 'a member does not answer', failed.reason);
   return [...urls];
 }
 
-/** Goes by the list of members, so it may be broken off anywhere and done again. etcd refuses a step that would cost its majority. */
+/** Replaces this member. It is safe to interrupt and repeat, and etcd rejects any step that would lose the quorum. */
 async function replace(client: EtcdClient, self: string, log: Log): Promise<void> {
   const { members } = await client.call(TERMS, (etcd, call) => etcd.cluster.memberList({}, call));
   const listed = members.find(({ peerURLs }) => peerURLs.includes(self));
-  // It has never run.
+  // The member was added, but has never run.
   if (listed?.clientURLs.length === 0) return;
   if (listed !== undefined)
     await client.call(TERMS, (etcd, call) => etcd.cluster.memberRemove({ ID: listed.ID }, call));
@@ -78,9 +81,9 @@ async function replace(client: EtcdClient, self: string, log: Log): Promise<void
 async function untilDone<T>(
   attempt: () => Promise<T>,
   log: Log,
-  waiting: typeof UNHEARD | typeof NO_MAJORITY,
+  waiting: typeof NO_RESPONSE | typeof NO_MAJORITY,
 ): Promise<T> {
-  for (let logAtMs = 0; ; await pause(AGAIN_MS)) {
+  for (let logAtMs = 0; ; await pause(RETRY_MS)) {
     try {
       return await attempt();
     } catch (error) {

@@ -1,4 +1,5 @@
-// Answers queries from what is in etcd, so that every replica has the same totals. It keeps what it has read while somebody asks.
+// Answers usage queries from etcd, so that every replica has the same totals. It caches what it reads while queries
+// come.
 
 import { hash } from 'node:crypto';
 import { setImmediate as nextTurn } from 'node:timers/promises';
@@ -6,52 +7,59 @@ import { AMOUNTS, DIMENSIONS, type HourSum, NO_AMOUNTS } from '../../core/histor
 import type { HistoryQuery, HistoryReader, HistoryRow, Span } from '../../core/history/usage-history.ts';
 import { Problem } from '../../runtime/problem.ts';
 import type { Reading, Store } from '../store/store.ts';
-import { ENDS_PREFIX, hoursOf, OPEN_PREFIX, type Piece, pieceKey, readHead } from './history-layout.ts';
+import {
+  ENDS_PREFIX,
+  type HistoryPiece,
+  hoursOf,
+  OPEN_PREFIX,
+  pieceKey,
+  readHead,
+} from './history-layout.ts';
 import { JournalReader, type OpenEntry } from './journal.ts';
 import { unpack } from './packed.ts';
 import { type SumTable, toSums } from './sum-table.ts';
 
-/** Of one answer. */
+/** The most rows of one result. */
 const MAX_ROWS = 250_000;
 
-/** Rows of unpacked pieces that are kept, those of the newest hours first. */
+/** The most rows of unpacked pieces in the cache. The newest hours have priority. */
 const KEPT_ROWS = 500_000;
 
-/** Rows of answers that are kept, and what each answer counts beside its own. */
+/** The most rows of cached results, and the overhead that each result counts as. */
 const ANSWER_ROWS = 100_000;
 const ROWS_OF_QUESTION = 1_000;
 
-/** Of a query whose pieces are replaced while it reads them. */
+/** Attempts for a query whose pieces are replaced while it reads them. */
 const TRIES = 5;
 
 /** All sums at one moment. */
 type Snapshot = {
   /** Changes with head or tail. */
   readonly version: string;
-  readonly pieces: readonly (Piece & { readonly hoursMs: readonly number[] })[];
+  readonly pieces: readonly (HistoryPiece & { readonly hoursMs: readonly number[] })[];
   readonly entries: readonly (OpenEntry & { readonly hoursMs: readonly number[] })[];
 };
 
-/** The sums of the pieces with these ids. */
-type Answer = { readonly of: string; readonly groups: Groups };
+/** A cached result: the sums of the pieces whose ids are in `of`. */
+type CachedResult = { readonly of: string; readonly groups: Groups };
 
 export class StoredHistory implements HistoryReader {
   readonly #store: Store;
   #journal = new JournalReader();
   #snapshot: Snapshot | undefined;
-  /** By the id of their piece. */
+  /** Unpacked pieces by id. */
   readonly #tables = new Map<string, SumTable>();
-  /** By their query, the last asked last. `top` and the page ask the same again and again. */
-  readonly #answers = new Map<string, Answer>();
-  #wasAsked = false;
-  /** One question at a time: ten cost the memory of one, and unpack nothing twice. */
+  /** Cached results by query, least recently used first. `top` and the page repeat the same queries. */
+  readonly #results = new Map<string, CachedResult>();
+  #wasQueried = false;
+  /** Queries run one at a time, so ten take the memory of one and unpack nothing twice. */
   #last: Promise<unknown> = Promise.resolve();
 
   constructor(store: Store) {
     this.#store = store;
   }
 
-  /** Rejects with TOO_LARGE where the answer would have more than 250,000 rows. */
+  /** Rejects with TOO_LARGE if the result would have more than 250,000 rows. */
   query(query: HistoryQuery): Promise<HistoryRow[]> {
     return this.#inTurn(async (first) => {
       let snapshot = first;
@@ -59,7 +67,7 @@ export class StoredHistory implements HistoryReader {
         const { rows, missing } = await this.#sum(snapshot, query);
         if (missing.length === 0) return rows;
         snapshot = await this.#read();
-        // Not replaced, but lost: the rest is still of use.
+        // The missing pieces were lost, not replaced. The rest of the result is still useful.
         if (missing.every((id) => snapshot.pieces.some((piece) => piece.id === id))) return rows;
       }
       throw new Problem('UNAVAILABLE', 'the usage history changes faster than it can be read: try again');
@@ -78,20 +86,20 @@ export class StoredHistory implements HistoryReader {
     );
   }
 
-  /** Frees its memory, unless somebody has asked since the last call. */
+  /** Evicts the caches, unless there was a query since the last call. */
   rest(): void {
-    if (!this.#wasAsked) {
+    if (!this.#wasQueried) {
       this.#tables.clear();
-      this.#answers.clear();
+      this.#results.clear();
       this.#snapshot = undefined;
       this.#journal = new JournalReader();
     }
-    this.#wasAsked = false;
+    this.#wasQueried = false;
   }
 
   #inTurn<Result>(work: (snapshot: Snapshot) => Promise<Result>): Promise<Result> {
-    this.#wasAsked = true;
-    // Asked at once, so that those who wait for a silent store all hear of it together.
+    this.#wasQueried = true;
+    // Read at once, so that all queued queries time out together if the store is unavailable.
     const result = Promise.all([this.#store.read(ENDS_PREFIX), this.#last]).then(async ([ends]) =>
       work(versionOf(ends) === this.#snapshot?.version ? this.#snapshot : await this.#read()),
     );
@@ -117,7 +125,7 @@ export class StoredHistory implements HistoryReader {
   async #sum(snapshot: Snapshot, query: HistoryQuery): Promise<{ rows: HistoryRow[]; missing: string[] }> {
     const pieces = snapshot.pieces.filter((each) => touches(each, query));
     const [question, of] = [JSON.stringify(query), pieces.map(({ id }) => id).join()];
-    const known = this.#answers.get(question);
+    const known = this.#results.get(question);
     const groups: Groups = known?.of === of ? known.groups : new Map();
     const missing: string[] = [];
     for (const piece of known?.of === of ? [] : pieces) {
@@ -133,17 +141,17 @@ export class StoredHistory implements HistoryReader {
     return { rows: [...all.values()], missing };
   }
 
-  #keep(question: string, answer: Answer): void {
-    this.#answers.delete(question);
-    this.#answers.set(question, answer);
+  #keep(question: string, answer: CachedResult): void {
+    this.#results.delete(question);
+    this.#results.set(question, answer);
     let rows = 0;
-    for (const [asked, { groups }] of [...this.#answers].reverse()) {
+    for (const [asked, { groups }] of [...this.#results].reverse()) {
       rows += ROWS_OF_QUESTION + groups.size;
-      if (rows > ANSWER_ROWS) this.#answers.delete(asked);
+      if (rows > ANSWER_ROWS) this.#results.delete(asked);
     }
   }
 
-  async #load(piece: Piece, { pieces }: Snapshot): Promise<SumTable | undefined> {
+  async #load(piece: HistoryPiece, { pieces }: Snapshot): Promise<SumTable | undefined> {
     const table = await unpack<SumTable>((await this.#store.read(pieceKey(piece))).entries[0]?.value);
     if (table === undefined) return undefined;
     const tables = new Map(this.#tables).set(piece.id, table);

@@ -1,5 +1,5 @@
-// Takes the reports of sidecars into the journal, many in one write. A report is answered once it is stored; one that finds no room is
-// not, and its sidecar sends it again.
+// Batches the usage reports of sidecars into journal writes. A report is acknowledged once it is stored. A report that
+// does not fit the queue is dropped, and its sidecar resends it.
 
 import { weightOf } from '../../core/history/coarse-sums.ts';
 import type { Clock } from '../../runtime/clock.ts';
@@ -9,23 +9,23 @@ import type { Store } from '../store/store.ts';
 import { addToJournal, type TakenReport } from './journal.ts';
 import { senderOf } from './report-marks.ts';
 
-/** Rows that wait, as `weightOf` counts them: of one namespace, and of all. */
+/** The most queued rows, as `weightOf` counts them: for one namespace, and for all. */
 export const MAX_OF_NAMESPACE = 8 * MAX_REPORT_ROWS;
 const MAX_WAITING = 5 * MAX_OF_NAMESPACE;
 
-/** An entry is full once it has so many rows. Whatever their names are, it fits a write. */
+/** A journal entry is full at this many rows. It then fits one write, however long the names are. */
 const ENTRY_ROWS = MAX_REPORT_ROWS;
 
-type Waiting = TakenReport & { readonly weight: number; stored(): void };
+type QueuedReport = TakenReport & { readonly weight: number; stored(): void };
 
-/** By sender and number, in the order in which they came. */
-type Line = { readonly reports: Map<string, Waiting>; weight: number };
+/** The queued reports of one namespace, by sender and number, in order of arrival. */
+type ReportQueue = { readonly reports: Map<string, QueuedReport>; weight: number };
 
 export class UsageIntake {
   readonly #store: Store;
   readonly #clock: Pick<Clock, 'wallMs'>;
-  /** By namespace; whose turn is next comes first. */
-  readonly #lines = new Map<string, Line>();
+  /** Queues by namespace, in round-robin order. */
+  readonly #queues = new Map<string, ReportQueue>();
   #weight = 0;
 
   constructor(store: Store, clock: Pick<Clock, 'wallMs'>) {
@@ -34,10 +34,12 @@ export class UsageIntake {
   }
 
   get isEmpty(): boolean {
-    return this.#lines.size === 0;
+    return this.#queues.size === 0;
   }
 
-  /** The sums count for the namespace of the sidecar. Of a report that waits already, only the later `stored` is called. */
+  /**
+   * Queues a report for the sidecar's namespace. If the report is queued already, only the newer `stored` is called.
+   */
   take(
     sidecar: Pick<SidecarIdentity, 'namespace' | 'instance'>,
     report: UsageReport,
@@ -45,22 +47,22 @@ export class UsageIntake {
   ): void {
     const { namespace } = sidecar;
     const [sender, { seq }] = [senderOf(sidecar), report];
-    const line = this.#lines.get(namespace) ?? { reports: new Map<string, Waiting>(), weight: 0 };
-    const known = line.reports.get(`${sender} ${seq}`);
+    const queue = this.#queues.get(namespace) ?? { reports: new Map<string, QueuedReport>(), weight: 0 };
+    const known = queue.reports.get(`${sender} ${seq}`);
     if (known !== undefined) {
       known.stored = stored;
       return;
     }
     const sums = withinReach(report.sums, this.#clock.wallMs()).map((sum) => ({ ...sum, namespace }));
     const weight = Math.max(1, weightOf(sums));
-    if (line.weight + weight > MAX_OF_NAMESPACE || this.#weight + weight > MAX_WAITING) return;
-    line.reports.set(`${sender} ${seq}`, { sender, seq, sums, weight, stored });
-    line.weight += weight;
+    if (queue.weight + weight > MAX_OF_NAMESPACE || this.#weight + weight > MAX_WAITING) return;
+    queue.reports.set(`${sender} ${seq}`, { sender, seq, sums, weight, stored });
+    queue.weight += weight;
     this.#weight += weight;
-    this.#lines.set(namespace, line);
+    this.#queues.set(namespace, queue);
   }
 
-  /** Writes one entry, one call at a time. Resolves as `addToJournal` and rejects as it does; what was not written goes on waiting. */
+  /** Writes one journal entry, one call at a time. Settles as `addToJournal`; unwritten reports stay queued. */
   async write(): Promise<number> {
     const batch = this.#nextBatch();
     if (batch.length === 0) return 0;
@@ -70,10 +72,10 @@ export class UsageIntake {
     return bytes;
   }
 
-  /** One of each namespace in turn. */
-  #nextBatch(): (readonly [namespace: string, report: Waiting])[] {
-    const batch: (readonly [string, Waiting])[] = [];
-    const turns = [...this.#lines].map(([namespace, { reports }]) => [namespace, reports.values()] as const);
+  /** Takes one report from each namespace in turn. */
+  #nextBatch(): (readonly [namespace: string, report: QueuedReport])[] {
+    const batch: (readonly [string, QueuedReport])[] = [];
+    const turns = [...this.#queues].map(([namespace, { reports }]) => [namespace, reports.values()] as const);
     let weight = 0;
     for (const turn of turns) {
       const { value } = turn[1].next();
@@ -86,14 +88,14 @@ export class UsageIntake {
     return batch;
   }
 
-  #finish(namespace: string, { sender, seq, weight, stored }: Waiting): void {
-    const line = this.#lines.get(namespace);
-    if (line === undefined) return;
-    line.reports.delete(`${sender} ${seq}`);
-    line.weight -= weight;
+  #finish(namespace: string, { sender, seq, weight, stored }: QueuedReport): void {
+    const queue = this.#queues.get(namespace);
+    if (queue === undefined) return;
+    queue.reports.delete(`${sender} ${seq}`);
+    queue.weight -= weight;
     this.#weight -= weight;
-    this.#lines.delete(namespace);
-    if (line.reports.size > 0) this.#lines.set(namespace, line);
+    this.#queues.delete(namespace);
+    if (queue.reports.size > 0) this.#queues.set(namespace, queue);
     stored();
   }
 }

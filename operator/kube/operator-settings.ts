@@ -1,12 +1,12 @@
-// The settings of an operator beside those of its store, of the API server and of injection.
+// The settings of an operator, except those for etcd, the API server and injection.
 
 import { hostPort, longText, string } from '../../runtime/setting-parsers.ts';
 import type { SettingsOf, SettingsTable } from '../../runtime/settings.ts';
 import { NOTICE_SETTINGS, type NoticeSettings } from '../../wire/notices/notice-settings.ts';
 import { WEBHOOK_SETTINGS, type WebhookSettings } from '../approvals/webhook-settings.ts';
 import { CONTROL_SETTINGS } from '../control-settings.ts';
-import { CLUSTER_PAGE_SETTINGS, type ClusterPageSettings } from './page/page-settings.ts';
 import type { ReplicaSettings } from '../start-replica.ts';
+import { CLUSTER_PAGE_SETTINGS, type ClusterPageSettings } from './page/page-settings.ts';
 
 const { name, listen, advertise, health } = CONTROL_SETTINGS;
 
@@ -20,7 +20,7 @@ export const OPERATOR_SETTINGS = {
     env: 'FLYBALL_WEBHOOK',
     parser: hostPort(),
     default: '*:15594',
-    doc: 'Where to listen for the API server, which asks about new pods and changed policies.',
+    doc: 'Where to serve the admission webhooks for new pods and changed policies.',
   },
   namespace: {
     flag: '--namespace',
@@ -40,7 +40,7 @@ export const OPERATOR_SETTINGS = {
     flag: '--own-etcd',
     env: 'FLYBALL_OWN_ETCD',
     parser: string('NAME'),
-    doc: 'The Service of an etcd that the chart brings, and the Secret with the certificates of its members, which are made here.',
+    doc: 'The name of the Service and of the certificate Secret of the etcd that the chart installs. The operator creates those certificates.',
   },
   sidecarSettings: {
     env: 'FLYBALL_SIDECAR_SETTINGS',

@@ -1,36 +1,36 @@
-// One replica among the others: it is listed as long as its lease lives, and has claims that go with the lease. What it does is
-// always planned anew from what the store shows, so whatever fails or is answered late is put right with the next look.
+// Keeps this replica listed as a member, and takes and releases its claims. Both are tied to an etcd lease. Each
+// reconcile plans from what the store shows, so the next one corrects any failed or late write.
 
 import { setTimeout as pause } from 'node:timers/promises';
 import type { Clock } from '../../runtime/clock.ts';
 import type { Log } from '../../runtime/log.ts';
-import type { Condition, Store, StoreLease } from '../store/store.ts';
+import type { Store, StoreLease, WriteCondition } from '../store/store.ts';
 import { planClaims } from './claim-plan.ts';
 import {
   CLUSTER_PREFIX,
-  type Claim,
   type Cluster,
   claimKey,
   isSpreading,
-  type Member,
   memberKey,
+  type ReplicaClaim,
+  type ReplicaMember,
   readCluster,
 } from './cluster-layout.ts';
 
-/** How long the store keeps the claims of a replica that is silent. */
+/** How long the store keeps the claims of an unavailable replica. */
 const LEASE_MS = 5_000;
 
-/** How often plans are made when nothing happens. */
-const LOOK_MS = 1_000;
+/** The reconcile interval when nothing changes. */
+const RECONCILE_MS = 1_000;
 
-/** What is done with claims. */
+/** Receives the claims that this replica wins and loses. */
 export interface ClaimUser {
-  /** The claim is this replica's, until `release` has resolved, or `lost`. `spreads`: as `isSpreading`. */
-  won(claim: Claim, epoch: number, spreads: boolean): void;
-  /** Stops using it, in order. Never rejects; a second time it has nothing to do. */
-  release(claim: Claim): Promise<void>;
-  /** It may be somebody else's already. */
-  lost(claim: Claim): void;
+  /** This replica holds the claim until `release` resolves or `lost` is called. `spreads`: see `isSpreading`. */
+  won(claim: ReplicaClaim, epoch: number, spreads: boolean): void;
+  /** Stops using the claim gracefully. Never rejects; a second call does nothing. */
+  release(claim: ReplicaClaim): Promise<void>;
+  /** The claim is lost, and another replica may hold it already. */
+  lost(claim: ReplicaClaim): void;
   /** Replicas or owners have changed. */
   clusterChanged(cluster: Cluster): void;
 }
@@ -39,7 +39,7 @@ export type MembershipOptions = {
   readonly store: Store;
   readonly clock: Clock;
   readonly log: Log;
-  /** Unlike that of every other replica. */
+  /** Unique among the replicas. */
   readonly name: string;
   /** Where sidecars reach it, HOST:PORT. */
   readonly address: string;
@@ -47,73 +47,75 @@ export type MembershipOptions = {
   readonly user: ClaimUser;
 };
 
-/** Begins at once. */
+/** The membership of one replica. The constructor starts joining. */
 export class Membership {
   readonly #options: MembershipOptions;
-  readonly #stopFollowing: () => void;
-  readonly #looker: NodeJS.Timeout;
+  readonly #stopWatching: () => void;
+  readonly #timer: NodeJS.Timeout;
   #lease: StoreLease | undefined;
   #cluster: Cluster | undefined;
-  /** Since when replicas are known. */
+  /** When each replica was first seen. */
   #known = new Map<string, number>();
   /** Claims of this replica with their epochs. */
-  readonly #own = new Map<Claim, number>();
-  /** Those that were won when not every replica knew shares. */
-  readonly #unspread = new Set<Claim>();
-  /** Epochs that were given up: a late reading may still show them. */
-  readonly #given = new Set<number>();
+  readonly #own = new Map<ReplicaClaim, number>();
+  /** Shards that were won while some replica did not support shares. */
+  readonly #unspread = new Set<ReplicaClaim>();
+  /** Epochs of released claims. A stale read may still show them. */
+  readonly #released = new Set<number>();
   #policies = '';
-  /** What is under way, each once. */
-  readonly #tasks = new Map<Claim | 'lease' | 'member', Promise<void>>();
+  /** The running tasks, at most one of each name. */
+  readonly #tasks = new Map<ReplicaClaim | 'lease' | 'member', Promise<void>>();
   #isLeaving = false;
 
   constructor(options: MembershipOptions) {
     this.#options = options;
-    this.#stopFollowing = options.store.follow(CLUSTER_PREFIX, (reading) => {
+    this.#stopWatching = options.store.watch(CLUSTER_PREFIX, (reading) => {
       this.#cluster = readCluster(reading);
-      this.#look();
+      this.#reconcile();
       options.user.clusterChanged(this.#cluster);
     });
-    this.#looker = setInterval(() => this.#look(), LOOK_MS);
-    this.#look();
+    this.#timer = setInterval(() => this.#reconcile(), RECONCILE_MS);
+    this.#reconcile();
   }
 
-  /** Until when nobody else can have the claims, in monotonic milliseconds. To be asked whenever something is done by them. */
+  /** The monotonic time until which no other replica can hold these claims. Check it before each use of a claim. */
   get safeUntilMs(): number {
     return this.#lease?.safeUntilMs ?? 0;
   }
 
-  /** Do the others see this replica? */
+  /** True if the other replicas see this one as a member. */
   get isListed(): boolean {
     return this.#entry !== undefined;
   }
 
-  /** Tells the others which policies are in the directory of this replica, by their digest. */
+  /** Announces the digest of this replica's policy source to the others. */
   setPolicies(digest: string): void {
     this.#policies = digest;
-    this.#look();
+    this.#reconcile();
   }
 
-  get #entry(): Member | undefined {
+  get #entry(): ReplicaMember | undefined {
     const entry = this.#cluster?.members.get(this.#options.name);
     return entry !== undefined && entry.lease === this.#lease?.id ? entry : undefined;
   }
 
-  /** Gives everything up in order. Others can have it once this resolves; rejects when the store does not hear of it. */
+  /**
+   * Releases all claims gracefully. Others can take them once this resolves. Rejects if the store does not confirm it.
+   */
   async leave(): Promise<void> {
     const { store, name, user } = this.#options;
     this.#isLeaving = true;
-    clearInterval(this.#looker);
+    clearInterval(this.#timer);
     await Promise.all(this.#tasks.values());
-    // First, so that the others know whose shards these will be.
+    // Unlist first, so that the others can compute the next owner of each shard.
     if (this.isListed) await store.write([], [{ kind: 'delete', key: memberKey(name) }]);
     await Promise.all([...this.#own.keys()].map((claim) => user.release(claim)));
-    this.#stopFollowing();
+    this.#stopWatching();
     await this.#lease?.revoke();
   }
 
-  /** Compares what is with what should be, and starts what is missing. */
-  #look(): void {
+  /** Compares the actual state with the desired one, and starts the missing writes. */
+  #reconcile(): void {
     if (this.#isLeaving) return;
     const [lease, cluster] = [this.#lease, this.#cluster];
     if (lease === undefined) {
@@ -131,28 +133,31 @@ export class Membership {
     const view = { self: this.#options.name, members: this.#known, held, own };
     const { take, give } = planClaims(view, this.#options.clock.nowMs());
     for (const claim of take) this.#start(claim, () => this.#take(claim, lease));
-    // One that is won anew gives shares.
+    // Release shards that were won without shares: once they are won again, their owner leases shares.
     const old = isSpreading(cluster) ? this.#unspread : [];
     for (const claim of [...give, ...old]) this.#start(claim, () => this.#give(claim));
   }
 
-  /** Takes in what a write did that was not answered, and what somebody did behind our back. */
+  /**
+   * Updates the own claims from the store: an unanswered write may have won one, and another writer may have removed
+   * one.
+   */
   #recognise({ revision, holders, members }: Cluster, lease: StoreLease): void {
     for (const [claim, holder] of holders) if (holder.lease === lease.id) this.#win(claim, holder.epoch);
     for (const [claim, epoch] of this.#own) {
       if (revision >= epoch && holders.get(claim)?.epoch !== epoch) this.#lose(claim);
     }
     const nowMs = this.#options.clock.nowMs();
-    // Shares that are out stay with those who know of them.
+    // Plan only with replicas that support shares, so that leased shares never move to one that ignores them.
     const peers = [...members].filter(([, { spreads }]) => spreads);
     this.#known = new Map(peers.map(([name]) => [name, this.#known.get(name) ?? nowMs]));
   }
 
-  /** Runs one task of each name at a time; what fails is planned again with the next look. */
-  #start(name: Claim | 'lease' | 'member', run: () => Promise<void>): void {
+  /** Runs one task of each name at a time. The next reconcile retries a failed task. */
+  #start(name: ReplicaClaim | 'lease' | 'member', run: () => Promise<void>): void {
     if (this.#tasks.has(name)) return;
     const task = run()
-      .catch((error: unknown) => this.#options.log.debug('etcd did not do as asked', { error }))
+      .catch((error: unknown) => this.#options.log.debug('a membership write to etcd failed', { error }))
       .finally(() => this.#tasks.delete(name));
     this.#tasks.set(name, task);
   }
@@ -161,16 +166,19 @@ export class Membership {
     let isLost = false;
     const lease = await this.#options.store.lease(LEASE_MS, () => {
       isLost = true;
-      if (this.#lease === lease) this.#forgotten();
+      if (this.#lease === lease) this.#leaseLost();
     });
     if (isLost) return;
     this.#lease = lease;
-    this.#given.clear();
-    this.#look();
+    this.#released.clear();
+    this.#reconcile();
   }
 
-  /** A run of this name that was killed is listed until its lease has run out; another replica of this name for ever. */
-  async #list(lease: StoreLease, entry: Member | undefined): Promise<void> {
+  /**
+   * Writes the member entry. That fails while the name is taken: by a killed run until its lease expires, or by another
+   * replica.
+   */
+  async #list(lease: StoreLease, entry: ReplicaMember | undefined): Promise<void> {
     const { store, name, address, healthPort } = this.#options;
     const key = memberKey(name);
     const value = JSON.stringify({
@@ -180,12 +188,12 @@ export class Membership {
       lease: lease.id,
       spreads: true,
     });
-    const isOurs: Condition =
+    const isOurs: WriteCondition =
       entry === undefined ? { kind: 'absent', key } : { kind: 'unchanged', key, modRevision: entry.revision };
     await store.write([isOurs], [{ kind: 'put', key, value, lease }]);
   }
 
-  async #take(claim: Claim, lease: StoreLease): Promise<void> {
+  async #take(claim: ReplicaClaim, lease: StoreLease): Promise<void> {
     const key = claimKey(claim);
     const value = JSON.stringify({ replica: this.#options.name, lease: lease.id });
     const written = await this.#options.store.write(
@@ -195,46 +203,48 @@ export class Membership {
     if (written.kind === 'written' && this.#lease === lease) this.#win(claim, written.revision);
   }
 
-  async #give(claim: Claim): Promise<void> {
+  async #give(claim: ReplicaClaim): Promise<void> {
     const epoch = this.#own.get(claim);
     if (epoch === undefined) return;
     await this.#options.user.release(claim);
     const key = claimKey(claim);
-    const isTold = (): Promise<boolean> =>
+    const tryDelete = (): Promise<boolean> =>
       this.#options.store
         .write([{ kind: 'unchanged', key, modRevision: epoch }], [{ kind: 'delete', key }])
         .then(
           () => true,
           () => false,
         );
-    // Nobody uses it any more: whatever is planned meanwhile, it must become free.
-    while (!(await isTold())) {
+    // The claim is unused now, so it must be deleted even if the plan changes meanwhile.
+    while (!(await tryDelete())) {
       if (this.#own.get(claim) !== epoch || this.#isLeaving) return;
-      await pause(LOOK_MS, undefined, { ref: false });
+      await pause(RECONCILE_MS, undefined, { ref: false });
     }
-    this.#given.add(epoch);
+    this.#released.add(epoch);
     this.#own.delete(claim);
     this.#unspread.delete(claim);
   }
 
-  #win(claim: Claim, epoch: number): void {
-    if (this.#own.has(claim) || this.#given.has(epoch)) return;
+  #win(claim: ReplicaClaim, epoch: number): void {
+    if (this.#own.has(claim) || this.#released.has(epoch)) return;
     const spreads = this.#cluster !== undefined && isSpreading(this.#cluster);
     this.#own.set(claim, epoch);
     if (!spreads && claim !== 'publisher') this.#unspread.add(claim);
     this.#options.user.won(claim, epoch, spreads);
   }
 
-  #lose(claim: Claim): void {
+  #lose(claim: ReplicaClaim): void {
     this.#own.delete(claim);
     this.#unspread.delete(claim);
     this.#options.user.lost(claim);
   }
 
-  #forgotten(): void {
-    this.#options.log.warn('etcd forgot this replica, which begins anew', { count: this.#own.size });
+  #leaseLost(): void {
+    this.#options.log.warn('the etcd lease of this replica expired: it joins again', {
+      count: this.#own.size,
+    });
     this.#lease = undefined;
     for (const claim of this.#own.keys()) this.#lose(claim);
-    this.#look();
+    this.#reconcile();
   }
 }

@@ -1,21 +1,21 @@
-// How the limits of all replicas stand, at any of them. They tell each other in etcd below /flyball/v1/page/, and only when asked:
+// Collects the limit usage of all replicas at any one of them. They exchange it on demand, below /flyball/v1/page/:
 //
-//   ask            written by a replica at which somebody looks
-//   limits/NAME    the answer of a replica. Deleted by whoever asks once that is no member any more.
+//   ask            written by a replica whose page is being viewed
+//   limits/NAME    the response of a replica. The requesting replica deletes it once NAME has left.
 
 import { setTimeout as pause } from 'node:timers/promises';
 import type { KeyView, MostUsed } from '../../core/view/limit-view.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import type { Log } from '../../runtime/log.ts';
 import { pack, unpack } from '../history/packed.ts';
-import { type Entry, isAsRead, KEY_PREFIX, type Store } from '../store/store.ts';
+import { isAsRead, KEY_PREFIX, type Store, type StoreEntry } from '../store/store.ts';
 
 const ASK_KEY = `${KEY_PREFIX}v1/page/ask`;
 const LIMITS_PREFIX = `${KEY_PREFIX}v1/page/limits/`;
 
-/** For answers. One that is late counts as it was before; replicas of earlier versions give none. */
+/** The longest wait for responses. For a late replica its previous response is used; earlier versions never respond. */
 const WAIT_MS = 1_000;
-const LOOK_MS = 50;
+const POLL_MS = 50;
 
 /** A replica spends at most a tenth of its time on its own limits, which may have hundreds of thousands of keys. */
 const REST_PER_WORK = 9;
@@ -25,7 +25,7 @@ export type ExchangeParts = {
   readonly store: Store;
   readonly clock: Clock;
   readonly log: Log;
-  /** Those of the shards that this replica owns. */
+  /** The usage of the limits that this replica owns. */
   own(): MostUsed;
   /** Names of all replicas. */
   members(): readonly string[];
@@ -41,13 +41,13 @@ export class LimitExchange {
     this.#parts = parts;
   }
 
-  /** Answers the others from now on. Returns how to end that. */
+  /** Starts responding to the other replicas. Returns a function that stops it. */
   begin(): () => void {
     const { name, store, log } = this.#parts;
-    return store.follow(ASK_KEY, ({ entries: [ask] }) => {
+    return store.watch(ASK_KEY, ({ entries: [ask] }) => {
       if (ask === undefined || ask.value === name) return;
       this.#answer().catch((error: unknown) =>
-        log.debug('another replica was not told of limits', { error }),
+        log.debug('failed to send limit usage to another replica', { error }),
       );
     });
   }
@@ -56,10 +56,10 @@ export class LimitExchange {
   async read(): Promise<MostUsed> {
     const { name, members } = this.#parts;
     const others = members().filter((member) => member !== name);
-    const answers = others.length === 0 ? [] : await this.#ask(others);
+    const answers = others.length === 0 ? [] : await this.#request(others);
     const newestLast = answers.toSorted((a, b) => a.modRevision - b.modRevision);
-    const told = await Promise.all(newestLast.map(({ value }) => unpack<MostUsed>(value)));
-    return join([...told.filter((each) => each !== undefined), this.#readOwn()]);
+    const received = await Promise.all(newestLast.map(({ value }) => unpack<MostUsed>(value)));
+    return join([...received.filter((each) => each !== undefined), this.#readOwn()]);
   }
 
   #readOwn(): MostUsed {
@@ -75,13 +75,13 @@ export class LimitExchange {
     await store.write([], [{ kind: 'put', key: LIMITS_PREFIX + name, value: await pack(this.#readOwn()) }]);
   }
 
-  async #ask(others: readonly string[]): Promise<Entry[]> {
+  async #request(others: readonly string[]): Promise<StoreEntry[]> {
     const { name, store, clock } = this.#parts;
     const asked = await store.write([], [{ kind: 'put', key: ASK_KEY, value: name }]);
     const revision = asked.kind === 'written' ? asked.revision : 0;
     const untilMs = clock.nowMs() + WAIT_MS;
     for (;;) {
-      await pause(LOOK_MS);
+      await pause(POLL_MS);
       const { entries } = await store.read(LIMITS_PREFIX);
       const fresh = entries.filter(({ modRevision }) => modRevision > revision).map(replicaOf);
       const late = others.filter((other) => !fresh.includes(other));
@@ -95,11 +95,11 @@ export class LimitExchange {
   }
 }
 
-function replicaOf({ key }: Entry): string {
+function replicaOf({ key }: StoreEntry): string {
   return key.slice(LIMITS_PREFIX.length);
 }
 
-/** A policy has one owner. While it moves two may tell of it, and the later one counts. */
+/** Merges the responses. While a policy moves between owners both may report it, and the later report wins. */
 function join(parts: readonly MostUsed[]): MostUsed {
   const policies = new Map<string, KeyView[]>(
     parts.flatMap(({ limits }) => [...Map.groupBy(limits, ({ policy }) => policy)]),

@@ -1,4 +1,4 @@
-// All that a replica keeps for the page, put together: it takes what sidecars report, and answers the other replicas.
+// Wires up the data of the web page at a replica: receives the reports of sidecars, and responds to other replicas.
 
 import type { PageSource } from '../../core/page/page-source.ts';
 import { toAllLimits } from '../../core/view/limit-view.ts';
@@ -7,12 +7,12 @@ import { ReplicaHistory } from '../history/replica-history.ts';
 import type { ControlReplicaOptions } from '../replica-options.ts';
 import type { OwnedShards } from '../shards/owned-shards.ts';
 import type { SidecarIdentity } from '../sidecars/sidecar-hello.ts';
-import { type SidecarStream, type ToldUse, toResponse } from '../sidecars/sidecar-stream.ts';
+import { type SidecarStream, toResponse, type UsageMessage } from '../sidecars/sidecar-stream.ts';
 import { ActivityBoard } from './activity-board.ts';
 import { LimitExchange } from './limit-exchange.ts';
 import { createPageSource, type ShownReplica } from './page-source.ts';
 
-/** Sidecars report every 2 s; from some 700 on more seldom, down to every 30 s at 10,000. */
+/** Sidecars report every 2 s. Above about 700 sidecars the interval grows, to 30 s at 10,000. */
 const PACE = { shortestMs: 2_000, msPerSidecar: 3, longestMs: 30_000 };
 
 export class PageData {
@@ -36,7 +36,7 @@ export class PageData {
     });
   }
 
-  /** What sidecars are asked for. */
+  /** The report interval that sidecars are sent. */
   get reportEveryMs(): number {
     return Math.min(PACE.longestMs, Math.max(PACE.shortestMs, PACE.msPerSidecar * this.#board.sidecars));
   }
@@ -47,7 +47,7 @@ export class PageData {
   }
 
   /** Throws a Problem (INVALID, TOO_LARGE) that names the wrong field. */
-  take(stream: SidecarStream, sidecar: SidecarIdentity, message: ToldUse): void {
+  take(stream: SidecarStream, sidecar: SidecarIdentity, message: UsageMessage): void {
     if (message.case === 'activity') {
       this.#board.post(sidecar, stream, message.value.agents);
       return;
@@ -55,7 +55,7 @@ export class PageData {
     const { seq } = message.value;
     this.#history.take(sidecar, readUsage(message.value), () => {
       if (!stream.isFull)
-        stream.tell(toResponse({ case: 'usageStored', value: { seq, reportEveryMs: this.reportEveryMs } }));
+        stream.send(toResponse({ case: 'usageStored', value: { seq, reportEveryMs: this.reportEveryMs } }));
     });
   }
 
@@ -63,7 +63,7 @@ export class PageData {
     this.#board.ended(instance, stream);
   }
 
-  /** After the streams of sidecars have ended, and before the store is closed. Never rejects. */
+  /** Call it after the sidecar streams have ended, and before the store is closed. Never rejects. */
   readonly close = async (): Promise<void> => {
     this.#endAnswers?.();
     await this.#history.close();

@@ -1,9 +1,9 @@
-// What a publication writes.
+// Plans the etcd writes that publish a set of policies.
 
 import { Problem } from '../../runtime/problem.ts';
 import { digestOf } from '../../wire/digest.ts';
 import { MAX_POLICIES_BYTES, sizeOf } from '../../wire/policies-message.ts';
-import type { Change } from '../store/store.ts';
+import type { StoreChange } from '../store/store.ts';
 import { toWriteParts } from '../store/write-parts.ts';
 import type { PolicyDocument } from './policy-document.ts';
 import {
@@ -16,22 +16,24 @@ import {
   revisionAfter,
 } from './registry-layout.ts';
 
-/** Who publishes, and when. `authors`: who changed each policy, where that is known. */
-export type Publisher = Pick<AuditEntry, 'at' | 'by' | 'lineage'> & {
+/** Who publishes, and when. `authors` has the author of each policy, if known. */
+export type PublicationOrigin = Pick<AuditEntry, 'at' | 'by' | 'lineage'> & {
   readonly authors: ReadonlyMap<string, string>;
 };
 
 export type Publication = {
   readonly revision: number;
-  /** To be written in this order; none when nothing changes. Nothing is in force before the last, with entry and head. */
-  readonly writes: readonly (readonly Change[])[];
+  /**
+   * The writes in order; none if nothing changes. Only the last one, with audit entry and head, activates the policies.
+   */
+  readonly writes: readonly (readonly StoreChange[])[];
 };
 
-/** Plans how these documents come in force after `head`. Throws a Problem (TOO_LARGE) when they are too many, or too large. */
+/** Plans the revision after `head`. Throws a Problem (TOO_LARGE) if the documents are too many or too large. */
 export function planPublication(
   head: RegistryHead | undefined,
   documents: readonly PolicyDocument[],
-  { authors, ...publisher }: Publisher,
+  { authors, ...origin }: PublicationOrigin,
 ): Publication {
   // A sidecar that cannot receive them would lose its connection, and with it all shared limits.
   const bytes = documents.reduce((sum, { text }) => sum + sizeOf(text), 0);
@@ -45,12 +47,12 @@ export function planPublication(
     const by = authors.get(change.policy);
     return by === undefined ? change : { ...change, by };
   });
-  // After a restore sidecars may have policies that were lost, and need a higher revision to give them up.
+  // After a restore, sidecars may hold policies that the backup lacks. Only a higher revision replaces those.
   if (head !== undefined && head.gap === undefined && changes.length === 0)
     return { revision: head.revision, writes: [] };
   const entry: AuditEntry = {
     revision: revisionAfter(head),
-    ...publisher,
+    ...origin,
     changes,
     digest: digestOf(documents.map(({ text }) => text)),
     previous: head?.entry ?? '',
@@ -89,7 +91,7 @@ function changesBetween(
   return changes;
 }
 
-type Put = Extract<Change, { kind: 'put' }>;
+type Put = Extract<StoreChange, { kind: 'put' }>;
 
 function put(key: string, value: string): Put {
   return { kind: 'put', key, value };

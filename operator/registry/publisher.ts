@@ -1,4 +1,5 @@
-// Publishes the policies of a directory while this replica has the claim to, and knows when directory and registry differ.
+// Publishes the policies of the source while this replica holds the publisher claim. Detects when source and registry
+// differ.
 
 import { isDeepStrictEqual } from 'node:util';
 import type { PolicyLoad, PolicySource } from '../../core/policy/policy-source.ts';
@@ -6,7 +7,7 @@ import type { Clock } from '../../runtime/clock.ts';
 import type { Log } from '../../runtime/log.ts';
 import { digestOf } from '../../wire/digest.ts';
 import { type Cluster, claimKey } from '../membership/cluster-layout.ts';
-import { readDocuments } from './policy-document.ts';
+import { idOfDocument, type PolicyDocument, readDocuments } from './policy-document.ts';
 import { type PublishPlan, planPublishing } from './publish-plan.ts';
 import type { Registry, RegistryState } from './registry.ts';
 
@@ -16,52 +17,52 @@ export type PublisherOptions = {
   readonly log: Log;
   /** Name of this replica. */
   readonly replica: string;
-  /** Who changes policies, for the record. */
+  /** The author of policy changes in the audit log. */
   readonly actor: string;
   readonly source: Pick<PolicySource, 'authors'>;
 };
 
-/** How the directory stands to what is in force. broken: it is not valid. */
-export type DirectoryState = 'unknown' | 'broken' | PublishPlan;
+/** How the source compares with the active policies. `broken`: the source is invalid. */
+export type SourceState = 'unknown' | 'broken' | PublishPlan;
 
-type Directory = { readonly documents: readonly string[]; readonly digest: string };
+type SourcePolicies = { readonly documents: readonly PolicyDocument[]; readonly digest: string };
 type Loaded = Extract<PolicyLoad, { kind: 'loaded' }>;
 
-/** What was changed while this replica did not run is published after this time, in which others may come. */
-const LOOK_AROUND_MS = 5_000;
+/** Changes made while this replica was down are published only after this delay, in which other replicas can join. */
+const SETTLE_MS = 5_000;
 
-const LOOK_MS = 1_000;
+const RECONCILE_MS = 1_000;
 
-/** Is told what it needs to know, and looks at all of it whenever something has changed, and every second. */
+/** Reconciles source and registry whenever one of its inputs changes, and every second. */
 export class Publisher {
   readonly #options: PublisherOptions;
   readonly #sinceMs: number;
-  readonly #looker: NodeJS.Timeout;
+  readonly #timer: NodeJS.Timeout;
   #loaded: Loaded | undefined;
-  #directory: Directory | undefined;
+  #source: SourcePolicies | undefined;
   #registry: RegistryState = { kind: 'empty' };
   #isRegistryKnown = false;
   #others: readonly string[] = [];
   #isEdited = false;
   #isVouched = false;
-  /** Of the claim; undefined while another replica has it. */
+  /** The epoch of the publisher claim; undefined while another replica holds it. */
   #epoch: number | undefined;
   #publishing: Promise<void> | undefined;
   /** Digest of what this replica published last. */
   #published = '';
   #isFailing = false;
   #differsSinceMs: number | undefined;
-  #isTold = false;
-  #state: DirectoryState = 'unknown';
+  #isDifferenceLogged = false;
+  #state: SourceState = 'unknown';
 
   constructor(options: PublisherOptions) {
     this.#options = options;
     this.#sinceMs = options.clock.nowMs();
-    // A replica that could not start must not live on.
-    this.#looker = setInterval(() => this.#look(), LOOK_MS).unref();
+    // The timer must not keep the process alive if the replica fails to start.
+    this.#timer = setInterval(() => this.#reconcile(), RECONCILE_MS).unref();
   }
 
-  get state(): DirectoryState {
+  get state(): SourceState {
     return this.#state;
   }
 
@@ -70,116 +71,116 @@ export class Publisher {
     return this.#epoch !== undefined;
   }
 
-  /** Digest of the policies in the directory; empty while they are broken. */
+  /** Digest of the policies in the source; empty while the source is invalid. */
   get digest(): string {
-    return this.#directory?.digest ?? '';
+    return this.#source?.digest ?? '';
   }
 
-  /** Takes a reading of the directory. `isEdited`: it was changed while this replica ran. */
-  setDirectory(load: PolicyLoad, isEdited: boolean): void {
+  /** Takes a load of the source. `isEdited`: the source changed while this replica was running. */
+  setSource(load: PolicyLoad, isEdited: boolean): void {
     this.#isEdited = isEdited;
     const before = this.#loaded;
     this.#loaded = load.kind === 'loaded' ? load : undefined;
-    // Most news of a cluster are about no policy.
-    if (!isDeepStrictEqual(textsOf(this.#loaded), textsOf(before))) this.#directory = this.#toDirectory();
-    this.#look();
+    // Most updates from a cluster change only a status.
+    if (!isDeepStrictEqual(textsOf(this.#loaded), textsOf(before))) this.#source = this.#readSource();
+    this.#reconcile();
   }
 
   setRegistry(state: RegistryState): void {
-    const inForce = inForceOf(state);
-    if (inForce !== inForceOf(this.#registry)) {
-      // Whatever was edited before another replica published is older than that.
-      if (this.#isRegistryKnown && inForce !== this.#published) this.#isEdited = false;
+    const active = activeDigestOf(state);
+    if (active !== activeDigestOf(this.#registry)) {
+      // If another replica has published, an earlier edit of this source is outdated.
+      if (this.#isRegistryKnown && active !== this.#published) this.#isEdited = false;
       this.#isVouched = false;
     }
     this.#registry = state;
     this.#isRegistryKnown = true;
-    if (this.#loaded?.kept !== undefined) this.#directory = this.#toDirectory();
-    this.#look();
+    // Only the kept policies depend on the registry.
+    if ((this.#loaded?.kept ?? []).length > 0) this.#source = this.#readSource();
+    this.#reconcile();
   }
 
   setCluster({ members }: Cluster): void {
     const others = [...members].filter(([name]) => name !== this.#options.replica);
     this.#others = others.map(([, { policies }]) => policies);
-    this.#look();
+    this.#reconcile();
   }
 
   /** This replica publishes from now on. */
   won(epoch: number): void {
     this.#epoch = epoch;
-    this.#look();
+    this.#reconcile();
   }
 
-  /** Another one may publish. */
+  /** This replica no longer holds the publisher claim. */
   lost(): void {
     this.#epoch = undefined;
   }
 
-  /** Resolves when nothing is being written any more. */
+  /** Resolves when no write is in progress. */
   async close(): Promise<void> {
-    clearInterval(this.#looker);
+    clearInterval(this.#timer);
     this.lost();
     await this.#publishing;
   }
 
-  #toDirectory(): Directory | undefined {
+  #readSource(): SourcePolicies | undefined {
     if (this.#loaded === undefined) return undefined;
     try {
       const texts = [...this.#loaded.documents, ...this.#keptTexts(this.#loaded.kept ?? [])];
-      const documents = readDocuments(texts).map(({ text }) => text);
-      return { documents, digest: digestOf(documents) };
+      const documents = readDocuments(texts);
+      return { documents, digest: digestOf(documents.map(({ text }) => text)) };
     } catch (error) {
       this.#options.log.error('the policies cannot be published', { error });
       return undefined;
     }
   }
 
-  /** What is in force of these policies. */
+  /** The active documents of these policies. They stay active while the newer versions are invalid. */
   #keptTexts(policies: readonly string[]): readonly string[] {
     if (policies.length === 0 || this.#registry.kind !== 'current') return [];
-    const inForce = readDocuments(this.#registry.policies.documents);
-    return inForce.flatMap(({ policy, text }) => (policies.includes(policy) ? [text] : []));
+    return this.#registry.policies.documents.filter((text) => policies.includes(idOfDocument(text)));
   }
 
-  #look(): void {
+  #reconcile(): void {
     const nowMs = this.#options.clock.nowMs();
     const plan = this.#plan();
     if (plan === 'publish' && this.#epoch !== undefined) this.#publish(this.#epoch);
-    // Another replica publishes, and has not got them.
+    // Another replica is the publisher, and its source lacks these policies.
     const isWaiting = plan === 'publish' && this.#epoch === undefined && this.#registry.kind === 'current';
     this.#state = isWaiting ? 'differs' : plan;
     if (this.#state !== 'differs') this.#differsSinceMs = undefined;
     else this.#differsSinceMs ??= nowMs;
-    this.#tell(this.#differsSinceMs !== undefined && nowMs - this.#differsSinceMs >= LOOK_AROUND_MS);
+    this.#logDifference(this.#differsSinceMs !== undefined && nowMs - this.#differsSinceMs >= SETTLE_MS);
   }
 
-  /** Directories that are changed one after the other differ for a moment, of which the log says nothing. */
-  #tell(differs: boolean): void {
-    if (differs === this.#isTold) return;
-    this.#isTold = differs;
+  /** Logs a lasting difference, and its end. Sources that are updated one after the other differ only briefly. */
+  #logDifference(differs: boolean): void {
+    if (differs === this.#isDifferenceLogged) return;
+    this.#isDifferenceLogged = differs;
     const { log } = this.#options;
-    if (differs) log.warn('the policies of this directory are not in force: another replica has others');
-    else log.info('the policies of this directory do not differ from those in force any more');
+    if (differs) log.warn('the policies of this source are not active: another replica has different ones');
+    else log.info('the policies of this source no longer differ from the active ones');
   }
 
-  #plan(): DirectoryState {
-    const inForce = inForceOf(this.#registry);
+  #plan(): SourceState {
+    const active = activeDigestOf(this.#registry);
     if (!this.#isRegistryKnown || this.#registry.kind === 'doubtful') return 'unknown';
-    if (this.#directory === undefined) return 'broken';
-    this.#isVouched ||= this.#others.some((digest) => digest === inForce);
-    const isLooking = this.#options.clock.nowMs() - this.#sinceMs < LOOK_AROUND_MS;
+    if (this.#source === undefined) return 'broken';
+    this.#isVouched ||= this.#others.some((digest) => digest === active);
+    const isSettling = this.#options.clock.nowMs() - this.#sinceMs < SETTLE_MS;
     return planPublishing({
-      own: this.#directory.digest,
-      inForce,
+      own: this.#source.digest,
+      active,
       isEdited: this.#isEdited,
       others: this.#others,
-      isVouched: this.#isVouched || isLooking,
+      isVouched: this.#isVouched || isSettling,
     });
   }
 
   #publish(epoch: number): void {
-    if (this.#publishing !== undefined || this.#directory === undefined) return;
-    const { documents, digest } = this.#directory;
+    if (this.#publishing !== undefined || this.#source === undefined) return;
+    const { documents, digest } = this.#source;
     const { registry, actor, log, source } = this.#options;
     const claim = { kind: 'unchanged', key: claimKey('publisher'), modRevision: epoch } as const;
     this.#published = digest;
@@ -203,7 +204,9 @@ function textsOf(load: Loaded | undefined): readonly unknown[] {
   return [load?.documents, load?.kept];
 }
 
-/** What a backup has brought back counts as nothing: the source has what was published since. */
-function inForceOf(state: RegistryState): string | undefined {
+/**
+ * Digest of the active policies. Restored policies do not count: the source has what was published after the backup.
+ */
+function activeDigestOf(state: RegistryState): string | undefined {
   return state.kind === 'current' && !state.policies.isRestored ? state.policies.digest : undefined;
 }

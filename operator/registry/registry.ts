@@ -1,43 +1,45 @@
-// The policies that are in force, and the record of how they came to be: registry-layout.ts says what is kept, and how.
+// The registry: the active policies and their audit log, in etcd. registry-layout.ts describes the keys.
 
 import { randomUUID } from 'node:crypto';
 import type { Clock } from '../../runtime/clock.ts';
 import { toProblem } from '../../runtime/problem.ts';
-import { type Condition, isAsRead, type Store } from '../store/store.ts';
-import { readDocuments } from './policy-document.ts';
+import { isAsRead, type Store, type WriteCondition } from '../store/store.ts';
+import type { PolicyDocument } from './policy-document.ts';
 import { planPublication } from './publication.ts';
 import { auditKey, HEAD_KEY } from './registry-layout.ts';
-import { type PolicySet, RegistryReader } from './registry-reader.ts';
+import { type PublishedPolicies, RegistryReader } from './registry-reader.ts';
 
-/** How the registry stands. */
+/** The state of the registry. */
 export type RegistryState =
   /** Nothing was published yet. */
   | { readonly kind: 'empty' }
-  | { readonly kind: 'current'; readonly policies: PolicySet }
-  /** It is not what it was. What was in force stays so; `problem` is for people. */
+  | { readonly kind: 'current'; readonly policies: PublishedPolicies }
+  /** Verification failed, and the active policies stay active. `problem` is a message for users. */
   | { readonly kind: 'doubtful'; readonly problem: string };
 
-/** What shall be in force. */
+/** The policies to publish. */
 export type ChangeSet = {
-  /** Every policy, as JSON. What is in force and not among them is deleted. */
-  readonly documents: readonly string[];
-  /** Who wants it so. */
+  /** Every policy, from `readDocuments`. An active policy that is not among them is deleted. */
+  readonly documents: readonly PolicyDocument[];
+  /** The actor, for the audit log. */
   readonly by: string;
-  /** Who changed each policy, where that is known; as in `PolicyChange`. */
+  /** The author of each policy, if known; as in `PolicyChange`. */
   readonly authors?: ReadonlyMap<string, string>;
-  /** What must hold as well: that the publisher's claim is unchanged. */
-  readonly conditions: readonly Condition[];
+  /** Additional conditions of the write: that the publisher claim is unchanged. */
+  readonly conditions: readonly WriteCondition[];
 };
 
-/** `conflict`: somebody else published, or one of the conditions does not hold. */
+/** `conflict`: another replica published first, or a condition does not hold. */
 export type Published =
   | { readonly kind: 'published' | 'unchanged'; readonly revision: number }
   | { readonly kind: 'conflict' };
 
-/** After a failure, and in doubt, it is looked again this often. */
-const LOOK_AGAIN_MS = 1_000;
+/** Retry interval after a failed read or a failed verification. */
+const RETRY_MS = 1_000;
 
-/** The registry in a store. One object for a process: it remembers what it has seen, and follows no other registry. */
+/**
+ * The registry in a store. Use one object for a process: it remembers the last state, and rejects any other registry.
+ */
 export class Registry {
   readonly #store: Store;
   readonly #clock: Pick<Clock, 'wallMs'>;
@@ -53,47 +55,47 @@ export class Registry {
   }
 
   /**
-   * Puts policies in force, all at once, and records who did. Rejects with the Problems of `readDocuments` and of the store, and
-   * with CONFLICT when the registry is in doubt. After UNAVAILABLE it may have happened: publish again, and it is `unchanged`.
+   * Activates the policies atomically, and records the actor. Rejects with the Problems of `planPublication` and of the
+   * store, and with CONFLICT if the registry fails verification. After UNAVAILABLE the write may have happened; a retry
+   * then returns `unchanged`.
    */
   publish(changes: ChangeSet): Promise<Published> {
     return this.#inTurn(() => this.#publish(changes));
   }
 
-  /** Calls `told` with the state as soon as it is known, and whenever it has changed. Returns how to stop. */
-  follow(told: (state: RegistryState) => void): () => void {
-    let isFollowing = true;
+  /** Calls `changed` with the first known state, and after each change. Returns a function that stops the watch. */
+  watch(changed: (state: RegistryState) => void): () => void {
+    let isWatching = true;
     let last = '';
     let timer: NodeJS.Timeout | undefined;
-    const look = async (): Promise<void> => {
-      const state = await this.#inTurn(() => this.#look());
-      if (!isFollowing) return;
+    const refresh = async (): Promise<void> => {
+      const state = await this.#inTurn(() => this.#readState());
+      if (!isWatching) return;
       clearTimeout(timer);
       if (state === undefined || state.kind === 'doubtful') {
-        timer = setTimeout(() => void look(), LOOK_AGAIN_MS);
+        timer = setTimeout(() => void refresh(), RETRY_MS);
       }
       if (state === undefined || nameOf(state) === last) return;
       last = nameOf(state);
-      told(state);
+      changed(state);
     };
-    const stop = this.#store.follow(HEAD_KEY, () => void look());
+    const stop = this.#store.watch(HEAD_KEY, () => void refresh());
     return () => {
-      isFollowing = false;
+      isWatching = false;
       clearTimeout(timer);
       stop();
     };
   }
 
   async #publish({ documents, by, authors = new Map(), conditions }: ChangeSet): Promise<Published> {
-    const desired = readDocuments(documents);
     const reading = await this.#reader.read();
-    const { revision, writes } = planPublication(reading?.head, desired, {
+    const { revision, writes } = planPublication(reading?.head, documents, {
       at: new Date(this.#clock.wallMs()).toISOString(),
       by,
       authors,
       lineage: reading?.head.lineage ?? this.#createLineage(),
     });
-    const fence: readonly Condition[] = [
+    const fence: readonly WriteCondition[] = [
       ...conditions,
       { kind: 'absent', key: auditKey(revision) },
       isAsRead(HEAD_KEY, reading),
@@ -105,8 +107,8 @@ export class Registry {
     return { kind: writes.length === 0 ? 'unchanged' : 'published', revision };
   }
 
-  /** Undefined while the store does not answer. */
-  async #look(): Promise<RegistryState | undefined> {
+  /** Undefined while the store is unavailable. */
+  async #readState(): Promise<RegistryState | undefined> {
     try {
       const reading = await this.#reader.read();
       return reading === undefined ? { kind: 'empty' } : { kind: 'current', policies: reading.policies };
@@ -116,7 +118,7 @@ export class Registry {
     }
   }
 
-  /** What is known is compared with what is read: nobody else may read meanwhile. */
+  /** Runs tasks one at a time, because the reader compares each read with the previous one. */
   #inTurn<T>(task: () => Promise<T>): Promise<T> {
     const done = this.#turn.then(task);
     this.#turn = done.catch(() => undefined);

@@ -7,21 +7,18 @@ import { planShard } from '../../core/lease/owner/shard-rules.ts';
 import type { LeasedPart } from '../../core/lease/owner/shard-shares.ts';
 import type { Report } from '../../core/lease/protocol/reserve-messages.ts';
 import { shardOf } from '../../core/lease/protocol/shard.ts';
-import { parsePolicies } from '../../core/policy/parse.ts';
 import { type LimitRule, toRules } from '../../core/policy/plan.ts';
 import type { Policy } from '../../core/policy/policy.ts';
 import type { LimitsSource } from '../../core/view/limit-view.ts';
 import type { KeyStanding } from '../../core/view/standing.ts';
-import { Problem } from '../../runtime/problem.ts';
-import type { PolicySet } from '../registry/registry-reader.ts';
 import { OwnedShard, type OwnedShardOptions } from './owned-shard.ts';
 
 export type OwnedShardsOptions = Omit<OwnedShardOptions, 'shard' | 'epoch' | 'spreads' | 'bucketsElsewhere'>;
 
-/** Policies as owners need them. */
+/** The active policies, parsed. */
 type Planned = { readonly policies: readonly Policy[]; readonly revision: number };
 
-/** By number. All of them together are read like the limits of one process. */
+/** The owned shards by number. Views read them together, like the limits of one process. */
 export class OwnedShards implements LimitsSource {
   readonly #options: OwnedShardsOptions;
   readonly #shards = new Map<number, OwnedShard>();
@@ -31,17 +28,17 @@ export class OwnedShards implements LimitsSource {
     this.#options = options;
   }
 
-  /** Those that are owned, and how they do. */
+  /** The state of each owned shard. */
   get states(): ReadonlyMap<number, OwnedShard['state']> {
     return new Map([...this.#shards].map(([shard, { state }]) => [shard, state]));
   }
 
-  /** Of the policies in force; 0 before the first. */
+  /** The revision of the active policies; 0 before the first. */
   get revision(): number {
     return this.#planned?.revision ?? 0;
   }
 
-  /** All that are active, whoever owns their limits. */
+  /** All active policies, including those whose limits other replicas own. */
   get policies(): readonly Policy[] {
     return this.#planned?.policies ?? [];
   }
@@ -50,7 +47,7 @@ export class OwnedShards implements LimitsSource {
     return [...this.#shards.values()].flatMap(({ rules }) => rules);
   }
 
-  /** The active budgets, whoever owns them. */
+  /** All active budgets, including those that other replicas own. */
   get allBudgets(): readonly LimitRule[] {
     return (this.#planned?.policies ?? []).flatMap((policy) =>
       policy.limits.flatMap((limit) =>
@@ -64,7 +61,7 @@ export class OwnedShards implements LimitsSource {
     return [...this.#shards.values()].flatMap(({ holders }) => holders);
   }
 
-  /** What each sidecar has been lent. */
+  /** The shares leased to each sidecar. */
   get leasedParts(): readonly LeasedPart[] {
     return [...this.#shards.values()].flatMap(({ leasedParts }) => leasedParts);
   }
@@ -73,26 +70,18 @@ export class OwnedShards implements LimitsSource {
     return this.#shards.get(shardOf(rule))?.standingsByKey(rule) ?? [];
   }
 
-  /** Puts policies into force. Throws a Problem (INVALID) when this version does not know one of them; nothing changes then. */
-  apply({ documents, revision }: PolicySet): void {
-    const resources = documents.map((document): unknown => JSON.parse(document));
-    const policies = parsePolicies(resources, 'stored').map((parsed) => {
-      if (parsed.kind === 'valid') return parsed.policy;
-      throw new Problem(
-        'INVALID',
-        `revision ${revision} has a policy that this version of flyball does not know`,
-      );
-    });
+  /** Activates the policies of this revision in every owned shard. */
+  apply(policies: readonly Policy[], revision: number): void {
     this.#planned = { policies, revision };
     for (const [shard, owned] of this.#shards) owned.apply(planShard(policies, shard, revision));
   }
 
-  /** Undefined where it is not owned here. */
+  /** Undefined if this replica does not own the shard. */
   get(shard: number): OwnedShard | undefined {
     return this.#shards.get(shard);
   }
 
-  /** `spreads`: it may give shares. */
+  /** Starts to serve a shard. `spreads`: the owner may lease shares. */
   won(shard: number, epoch: number, spreads: boolean): void {
     const bucketsElsewhere = (trust: Trust): number => {
       let buckets = 0;
@@ -105,27 +94,27 @@ export class OwnedShards implements LimitsSource {
       owned.apply(planShard(this.#planned.policies, shard, this.#planned.revision));
   }
 
-  /** Gives the shard up in order. Never rejects. */
+  /** Releases the shard gracefully. Never rejects. */
   async release(shard: number): Promise<void> {
     const owned = this.#shards.get(shard);
     this.#shards.delete(shard);
     await owned?.release();
   }
 
-  /** Somebody else may own it. */
+  /** Drops the shard at once, because another replica may own it. */
   lost(shard: number): void {
     this.#shards.get(shard)?.abandon();
     this.#shards.delete(shard);
   }
 
-  /** Takes a report to a shard. False when it is owned by nobody here. */
+  /** Passes a report to its shard. False if this replica does not own the shard. */
   take(sidecar: string, report: Report): boolean {
     const owned = this.#shards.get(report.shard);
     owned?.take(sidecar, report);
     return owned !== undefined;
   }
 
-  /** The sidecar knows who owns what as of this revision, and never asked anything of other shards than these. */
+  /** Records that the sidecar knows the owners as of this revision, and has reserved only at the shards in `asked`. */
   ownersTaken(sidecar: string, revision: number, asked: ReadonlySet<number>): void {
     for (const [shard, owned] of this.#shards)
       if (owned.epoch <= revision && !asked.has(shard)) owned.hasNothing(sidecar);

@@ -1,4 +1,4 @@
-// All sidecars that are connected to this replica: who they are, what they are told, and to which shard their reports go.
+// All sidecars that are connected to this replica. Sends them policies, stops and owners, and routes their reports.
 
 import type { Death } from '../../core/lease/owner/bucket-shares.ts';
 import type { Reply, Report } from '../../core/lease/protocol/reserve-messages.ts';
@@ -18,23 +18,23 @@ import { answerApprovalRequest } from '../approvals/approval-requests.ts';
 import type { Cluster } from '../membership/cluster-layout.ts';
 import type { ControlMetrics } from '../metrics.ts';
 import type { ReplicaNotices } from '../notices/replica-notices.ts';
-import type { PolicySet } from '../registry/registry-reader.ts';
-import type { QuarantineDesk } from '../stops/quarantine-desk.ts';
+import type { PublishedPolicies } from '../registry/registry-reader.ts';
+import type { QuarantineRecorder } from '../stops/quarantine-desk.ts';
 import type { SharedTasks } from '../tasks/shared-tasks.ts';
 import { answerTaskRequest } from '../tasks/task-requests.ts';
 import { toOwnersMessage } from './owners-message.ts';
 import { PolicyPush } from './policy-push.ts';
 import { REMEMBERED_MS } from './register-layout.ts';
-import type { ProvenIdentity } from './sidecar-access.ts';
+import type { VerifiedIdentity } from './sidecar-access.ts';
 import type { SidecarIdentity } from './sidecar-hello.ts';
 import type { SidecarRegister } from './sidecar-register.ts';
 import {
   type ConnectCall,
   SidecarStream,
-  type StreamListener,
-  type ToldUse,
+  type SidecarStreamListener,
   toResponse,
   toSharedResponse,
+  type UsageMessage,
 } from './sidecar-stream.ts';
 import { TurnQueue } from './turn-queue.ts';
 
@@ -42,7 +42,7 @@ import { TurnQueue } from './turn-queue.ts';
 export interface UsageReceiver {
   /** How often each sidecar should report. */
   readonly reportEveryMs: number;
-  take(stream: SidecarStream, sidecar: SidecarIdentity, message: ToldUse): void;
+  take(stream: SidecarStream, sidecar: SidecarIdentity, message: UsageMessage): void;
   ended(stream: SidecarStream, sidecar: SidecarIdentity): void;
 }
 
@@ -55,44 +55,44 @@ export type HubOptions = {
   readonly tasks: SharedTasks;
   readonly approvals: ApprovalDesk;
   readonly notices: Pick<ReplicaNotices, 'runaway'>;
-  readonly quarantines: Pick<QuarantineDesk, 'take'>;
+  readonly quarantines: Pick<QuarantineRecorder, 'take'>;
   readonly page: UsageReceiver;
-  /** Takes a report to its shard. False when this replica does not own it. */
+  /** Passes a report to its shard. False if this replica does not own the shard. */
   take(sidecar: string, report: Report): boolean;
-  /** The sidecar knows who owns what as of this revision, and never asked anything of other shards than these. */
+  /** The sidecar knows the owners as of this revision, and has reserved only at the shards in `asked`. */
   ownersTaken(sidecar: string, revision: number, asked: ReadonlySet<number>): void;
   /** The sidecar is known to be dead. */
   gone(sidecar: string, death: Death): void;
 };
 
-/** Between two messages about owners. */
+/** Debounce interval for messages about owners. */
 const OWNERS_GAP_MS = 50;
 
-/** Streams of one sidecar: when it connects anew, it may not be known yet that the one before is broken. */
+/** Streams of one sidecar. When it reconnects, the replica may not know yet that its old stream is broken. */
 const MAX_STREAMS = 2;
 
-/** Sidecars of one name that may hold something. One that says to be ever new ones must not fill the register. */
+/** The most instances with one name. A sidecar that keeps sending new instance ids must not fill the register. */
 const MAX_NAMESAKES = 32;
 
-/** Longest complaint about policies that is kept: it stands in the store for everybody. */
+/** The longest policy error that is kept of a sidecar: it goes into the store, which all replicas read. */
 const MAX_PROBLEM = 256;
 
-/** Messages of sidecars that are remembered, to log each once. */
+/** The most warnings about sidecars that are remembered, so that each is logged once. */
 const MAX_COMPLAINTS = 1_000;
 
-/** One sidecar. For a moment it may have two streams. */
-type Guest = {
+/** One connected sidecar. It may briefly have two streams. */
+type ConnectedSidecar = {
   readonly sidecar: SidecarIdentity;
   readonly streams: Set<SidecarStream>;
-  /** By which it reported last. */
-  way: SidecarStream;
-  /** It has said that it holds nothing any more. */
+  /** The stream of its last report, on which replies are sent. */
+  replyStream: SidecarStream;
+  /** The sidecar has announced that it is shutting down and holds nothing. */
   isLeaving: boolean;
 };
 
-/** See above. */
-export class SidecarHub implements StreamListener {
-  /** Where people lift a quarantine. Set before any sidecar connects. */
+/** Tracks the connected sidecars, and handles the events of their streams. */
+export class SidecarHub implements SidecarStreamListener {
+  /** Where users lift a quarantine. Set before any sidecar connects. */
   resumeAt = { healthPort: 0, isOnCluster: false };
   /** As `Welcome.sidecar_settings` of the contract. */
   sidecarSettings = '';
@@ -100,11 +100,11 @@ export class SidecarHub implements StreamListener {
   readonly #turns = new TurnQueue();
   readonly #push = new PolicyPush();
   /** By instance. */
-  readonly #guests = new Map<string, Guest>();
+  readonly #connected = new Map<string, ConnectedSidecar>();
   readonly #complaints = new Set<string>();
-  #policies: PolicySet | undefined;
+  #policies: PublishedPolicies | undefined;
   #stops: ConnectResponse | undefined;
-  /** Streams that did not read when stops changed. */
+  /** Streams that were full when the stops changed. */
   readonly #behindOnStops = new WeakSet<SidecarStream>();
   #cluster: Cluster | undefined;
   #owners: ConnectResponse | undefined;
@@ -114,52 +114,52 @@ export class SidecarHub implements StreamListener {
     this.#options = options;
   }
 
-  /** Begins the stream of a sidecar, which may speak for this one alone. */
-  connect(call: ConnectCall, proven: ProvenIdentity | 'anybody'): void {
-    new SidecarStream(call, proven, this.#turns, this);
+  /** Starts to serve a stream. Its sidecar may use only the identity `verified`. */
+  connect(call: ConnectCall, verified: VerifiedIdentity | 'anybody'): void {
+    new SidecarStream(call, verified, this.#turns, this);
   }
 
-  /** Tells everybody which policies are in force. */
-  setPolicies(policies: PolicySet): void {
+  /** Sends the active policies to all sidecars. */
+  setPolicies(policies: PublishedPolicies): void {
     const isFirst = this.#policies === undefined;
     this.#policies = policies;
     this.#push.set(policies);
     if (isFirst) this.#welcomeAll();
   }
 
-  /** Tells everybody what is stopped. */
+  /** Sends the active stops to all sidecars. */
   setStops(list: StopList): void {
     const isFirst = this.#stops === undefined;
     this.#stops = toSharedResponse({ case: 'stops', value: { list: formatStopList(list) } });
     if (isFirst) this.#welcomeAll();
-    else for (const stream of this.#streams()) this.#tellStops(stream);
+    else for (const stream of this.#streams()) this.#sendStops(stream);
   }
 
-  /** Tells everybody who owns what. */
+  /** Sends the shard owners to all sidecars. */
   setOwners(cluster: Cluster): void {
     this.#cluster = cluster;
     // Shards change their owners dozens at a time.
     this.#ownersTimer ??= setTimeout(() => {
       this.#ownersTimer = undefined;
       this.#owners = toSharedResponse({ case: 'owners', value: toOwnersMessage(this.#cluster ?? cluster) });
-      for (const stream of this.#streams()) this.#tellOwners(stream);
+      for (const stream of this.#streams()) this.#sendOwners(stream);
     }, OWNERS_GAP_MS);
   }
 
-  /** Sends a reply. It is lost when the sidecar is not connected or does not read: then it will report again. */
+  /** Sends a reply. It is dropped if the sidecar is disconnected or does not read; the sidecar then reports again. */
   send(sidecar: string, reply: Reply): void {
-    const way = this.#guests.get(sidecar)?.way;
-    if (way?.isFull !== false) return;
+    const replyStream = this.#connected.get(sidecar)?.replyStream;
+    if (replyStream?.isFull !== false) return;
     const value = toReplyMessage({ ...reply, epoch: reply.epoch + this.#offset });
-    way.tell(toResponse({ case: 'reply', value }));
+    replyStream.send(toResponse({ case: 'reply', value }));
   }
 
-  /** The sidecar is registered: its reports may be read. */
-  admit(sidecar: string): void {
-    for (const stream of this.#guests.get(sidecar)?.streams ?? []) stream.admit();
+  /** Resumes reading the streams of a sidecar, once it is registered. */
+  resume(sidecar: string): void {
+    for (const stream of this.#connected.get(sidecar)?.streams ?? []) stream.resume();
   }
 
-  /** Ends all streams: the sidecars go on with the other replicas. */
+  /** Ends all streams. The sidecars continue with the other replicas. */
   close(): void {
     clearTimeout(this.#ownersTimer);
     for (const stream of this.#streams()) stream.end('the replica stops');
@@ -170,13 +170,19 @@ export class SidecarHub implements StreamListener {
     const { instance } = sidecar;
     if (register.isTaken(sidecar))
       throw new Problem('FORBIDDEN', 'hello.instance is that of a sidecar with another name');
-    for (const dead of register.outlivedBy(sidecar)) this.bury(dead);
+    for (const dead of register.replacedBy(sidecar)) this.markDead(dead);
     this.#makeRoomFor(sidecar);
-    const streams = this.#guests.get(instance)?.streams ?? new Set();
-    this.#guests.set(instance, { sidecar, streams: streams.add(stream), way: stream, isLeaving: false });
-    // Who does not read holds up what is sent to others.
+    const streams = this.#connected.get(instance)?.streams ?? new Set();
+    this.#connected.set(instance, {
+      sidecar,
+      streams: streams.add(stream),
+      replyStream: stream,
+      isLeaving: false,
+    });
+    // A stream that is not read delays the policies for other sidecars.
     for (const old of [...streams].slice(0, -MAX_STREAMS)) old.end('the sidecar has newer streams');
-    if (register.namesakesOf(sidecar).some((other) => this.#guests.has(other))) this.#logNamesakes(sidecar);
+    if (register.namesakesOf(sidecar).some((other) => this.#connected.has(other)))
+      this.#logNamesakes(sidecar);
     this.#welcome(stream, sidecar);
     register.add(sidecar);
   }
@@ -186,13 +192,13 @@ export class SidecarHub implements StreamListener {
   }
 
   reported(stream: SidecarStream, { instance }: SidecarIdentity, report: Report): void {
-    const guest = this.#guests.get(instance);
-    if (guest === undefined) return;
-    guest.way = stream;
-    guest.isLeaving ||= report.leaving;
+    const connected = this.#connected.get(instance);
+    if (connected === undefined) return;
+    connected.replyStream = stream;
+    connected.isLeaving ||= report.leaving;
     const isTaken = this.#options.take(instance, { ...report, epoch: report.epoch - this.#offset });
     this.#options.metrics.reports.at({ outcome: isTaken ? 'taken' : 'not-owned' }).add(1);
-    if (!isTaken) this.#tellOwners(stream);
+    if (!isTaken) this.#sendOwners(stream);
   }
 
   ownersTaken({ instance }: SidecarIdentity, revision: number, asked: ReadonlySet<number>): void {
@@ -215,7 +221,7 @@ export class SidecarHub implements StreamListener {
     void this.#options.quarantines.take(namespace, quarantine);
   }
 
-  toldUse(stream: SidecarStream, sidecar: SidecarIdentity, message: ToldUse): void {
+  usageReported(stream: SidecarStream, sidecar: SidecarIdentity, message: UsageMessage): void {
     this.#options.page.take(stream, sidecar, message);
   }
 
@@ -224,30 +230,30 @@ export class SidecarHub implements StreamListener {
   }
 
   drained(stream: SidecarStream): void {
-    if (this.#behindOnStops.delete(stream)) this.#tellStops(stream);
-    this.#tellOwners(stream);
+    if (this.#behindOnStops.delete(stream)) this.#sendStops(stream);
+    this.#sendOwners(stream);
   }
 
   ended(stream: SidecarStream, sidecar: SidecarIdentity | undefined, problem: Problem | undefined): void {
     this.#push.remove(stream);
     if (sidecar !== undefined) this.#options.page.ended(stream, sidecar);
     if (problem !== undefined) this.#complain(sidecar, problem);
-    const guest = this.#guests.get(sidecar?.instance ?? '');
-    if (sidecar === undefined || guest === undefined) return;
-    guest.streams.delete(stream);
-    if (guest.streams.size > 0) return;
+    const connected = this.#connected.get(sidecar?.instance ?? '');
+    if (sidecar === undefined || connected === undefined) return;
+    connected.streams.delete(stream);
+    if (connected.streams.size > 0) return;
     const { register } = this.#options;
     const { instance } = sidecar;
-    this.#guests.delete(instance);
-    if (guest.isLeaving) this.bury(instance);
+    this.#connected.delete(instance);
+    if (connected.isLeaving) this.markDead(instance);
     else register.left(instance);
   }
 
-  /** The sidecar is dead, or has left. Whoever still speaks for it is not heard any more. */
-  bury(instance: string, death: Death = 'process'): void {
-    const guest = this.#guests.get(instance);
-    this.#guests.delete(instance);
-    for (const stream of guest?.streams ?? []) stream.end();
+  /** Removes a sidecar that is dead or has shut down, and ends any stream that still uses its instance id. */
+  markDead(instance: string, death: Death = 'process'): void {
+    const connected = this.#connected.get(instance);
+    this.#connected.delete(instance);
+    for (const stream of connected?.streams ?? []) stream.end();
     this.#options.register.remove(instance);
     this.#options.gone(instance, death);
   }
@@ -257,7 +263,10 @@ export class SidecarHub implements StreamListener {
     return this.#cluster?.offset ?? 0;
   }
 
-  /** A sidecar that keeps crashing must not be kept out for a day by its earlier runs. Throws a Problem (EXHAUSTED) where all are recent. */
+  /**
+   * Evicts the oldest instances of the same name, so that earlier runs do not lock out a crash-looping sidecar for a
+   * day. Throws a Problem (EXHAUSTED) if all of them are recent.
+   */
   #makeRoomFor(sidecar: SidecarIdentity): void {
     const { register } = this.#options;
     const namesakes = register
@@ -265,12 +274,15 @@ export class SidecarHub implements StreamListener {
       .toSorted((a, b) => register.missingMs(a) - register.missingMs(b));
     for (const oldest of namesakes.slice(MAX_NAMESAKES - 1)) {
       if (register.missingMs(oldest) <= REMEMBERED_MS)
-        throw new Problem('EXHAUSTED', `${MAX_NAMESAKES} others had this name of late: give each its own`);
-      this.bury(oldest);
+        throw new Problem(
+          'EXHAUSTED',
+          `${MAX_NAMESAKES} other sidecars had this name recently: give each its own`,
+        );
+      this.markDead(oldest);
     }
   }
 
-  /** Each name once. */
+  /** Logs each duplicate name once. */
   #logNamesakes({ namespace, name }: SidecarIdentity): void {
     const complaint = `${namespace}/${name}`;
     if (this.#isNew(complaint))
@@ -279,7 +291,7 @@ export class SidecarHub implements StreamListener {
       });
   }
 
-  /** Was it not complained of before? */
+  /** True the first time that it is called with this complaint. */
   #isNew(complaint: string): boolean {
     if (this.#complaints.has(complaint)) return false;
     if (this.#complaints.size === MAX_COMPLAINTS) this.#complaints.clear();
@@ -288,19 +300,22 @@ export class SidecarHub implements StreamListener {
   }
 
   *#streams(): Iterable<SidecarStream> {
-    for (const { streams } of this.#guests.values()) yield* streams;
+    for (const { streams } of this.#connected.values()) yield* streams;
   }
 
   #welcomeAll(): void {
-    for (const { sidecar, streams } of this.#guests.values())
+    for (const { sidecar, streams } of this.#connected.values())
       for (const stream of streams) this.#welcome(stream, sidecar);
   }
 
-  /** Nobody is welcomed before policies and stops are known: with policies alone a new sidecar would allow what is stopped. */
+  /**
+   * Waits until both policies and stops are known. With policies alone, a new sidecar would allow calls that are
+   * stopped.
+   */
   #welcome(stream: SidecarStream, sidecar: SidecarIdentity): void {
     if (this.#policies === undefined || this.#stops === undefined) return;
     const { lineage, revision } = this.#policies;
-    stream.tell(
+    stream.send(
       toResponse({
         case: 'welcome',
         value: {
@@ -314,22 +329,22 @@ export class SidecarHub implements StreamListener {
         },
       }),
     );
-    stream.tell(this.#stops);
+    stream.send(this.#stops);
     this.#push.add(stream, sidecar.lineage === lineage && sidecar.revision === revision);
-    this.#tellOwners(stream);
+    this.#sendOwners(stream);
   }
 
-  /** Whole each time: what a sidecar does not read is not kept for it. */
-  #tellOwners(stream: SidecarStream): void {
+  /** Skips a full stream. Each message lists all owners, so none needs to be queued. */
+  #sendOwners(stream: SidecarStream): void {
     const isWelcome = this.#policies !== undefined && this.#stops !== undefined;
-    if (isWelcome && this.#owners !== undefined && !stream.isFull) stream.tell(this.#owners);
+    if (isWelcome && this.#owners !== undefined && !stream.isFull) stream.send(this.#owners);
   }
 
-  /** A sidecar that does not read gets the newest when it does. */
-  #tellStops(stream: SidecarStream): void {
+  /** A full stream gets the newest stops when it drains. */
+  #sendStops(stream: SidecarStream): void {
     if (this.#policies === undefined || this.#stops === undefined) return;
     if (stream.isFull) this.#behindOnStops.add(stream);
-    else stream.tell(this.#stops);
+    else stream.send(this.#stops);
   }
 
   #complain(sidecar: SidecarIdentity | undefined, problem: Problem): void {

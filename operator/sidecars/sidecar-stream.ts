@@ -1,5 +1,5 @@
-// The stream of one sidecar: who it is, what it is told, and what it reports. Whatever it sends, it hurts only itself: it is read
-// one message at a time, in turn with the others, and what it does not read is not kept for it.
+// The gRPC stream of one sidecar: validates and dispatches its messages, and sends responses. A faulty sidecar harms
+// only itself. Streams are read in turn, one message each, and nothing is queued for a sidecar that does not read.
 
 import { create, type MessageInitShape } from '@bufbuild/protobuf';
 import { type ServerDuplexStream, status } from '@grpc/grpc-js';
@@ -23,7 +23,7 @@ import { readList, readWhole } from '../../wire/field.ts';
 import { type PodTraffic, readTraffic } from '../../wire/pod-traffic.ts';
 import { checkFields, readReport } from '../../wire/report-message.ts';
 import { encodeOnce, type Received } from '../../wire/service-definition.ts';
-import type { ProvenIdentity } from './sidecar-access.ts';
+import type { VerifiedIdentity } from './sidecar-access.ts';
 import { checkCertificate } from './sidecar-certificate.ts';
 import { checkCalls, readHello, type SidecarIdentity } from './sidecar-hello.ts';
 import type { TurnQueue, Worker } from './turn-queue.ts';
@@ -31,27 +31,27 @@ import type { TurnQueue, Worker } from './turn-queue.ts';
 /** The stream as grpc-js serves it. */
 export type ConnectCall = ServerDuplexStream<Received<typeof ConnectRequestSchema>, ConnectResponse>;
 
-type Told = NonNullable<MessageInitShape<typeof ConnectResponseSchema>['message']>;
+type ResponseMessage = NonNullable<MessageInitShape<typeof ConnectResponseSchema>['message']>;
 
 /** What sidecars report for the history and the page. */
-export type ToldUse = Extract<ConnectRequest['message'], { case: 'usage' | 'activity' }>;
+export type UsageMessage = Extract<ConnectRequest['message'], { case: 'usage' | 'activity' }>;
 
-/** The message that tells sidecars something. */
-export function toResponse(message: Told): ConnectResponse {
+/** Wraps a message for one sidecar. */
+export function toResponse(message: ResponseMessage): ConnectResponse {
   return create(ConnectResponseSchema, { message });
 }
 
-/** The same for many of them. */
-export function toSharedResponse(message: Told): ConnectResponse {
+/** Wraps a message for many sidecars, so that it is encoded only once. */
+export function toSharedResponse(message: ResponseMessage): ConnectResponse {
   return encodeOnce(ConnectResponseSchema, toResponse(message));
 }
 
-/** Who hears of a stream. */
-export interface StreamListener {
-  /** The sidecar has said who it is. Once. Nothing more is read before `admit`. */
+/** Receives the events of a stream. */
+export interface SidecarStreamListener {
+  /** Called once, after the hello. The stream is not read again before `resume`. */
   greeted(stream: SidecarStream, sidecar: SidecarIdentity): void;
   applied(sidecar: SidecarIdentity, revision: number, problem: string): void;
-  /** It has heard who owns what as of this revision, and never asked anything of other shards than these. */
+  /** The sidecar knows the owners as of this revision, and has reserved only at the shards in `asked`. */
   ownersTaken(sidecar: SidecarIdentity, revision: number, asked: ReadonlySet<number>): void;
   reported(stream: SidecarStream, sidecar: SidecarIdentity, report: Report): void;
   /** Never rejects. */
@@ -60,52 +60,52 @@ export interface StreamListener {
   answerApproval(sidecar: SidecarIdentity, request: ApprovalRequest): Promise<ApprovalReply>;
   runaway(sidecar: SidecarIdentity, report: RunawayReport): void;
   quarantine(sidecar: SidecarIdentity, quarantine: Quarantine): void;
-  /** A Problem that it throws ends the stream. */
-  toldUse(stream: SidecarStream, sidecar: SidecarIdentity, message: ToldUse): void;
+  /** Receives a usage or activity report. A Problem that it throws ends the stream. */
+  usageReported(stream: SidecarStream, sidecar: SidecarIdentity, message: UsageMessage): void;
   trafficSeen(sidecar: SidecarIdentity, traffic: PodTraffic): void;
-  /** It reads again. */
+  /** The stream is no longer full. */
   drained(stream: SidecarStream): void;
-  /** `problem`: the sidecar broke the protocol. Once. */
+  /** Called once. `problem` is set if the sidecar broke the protocol. */
   ended(stream: SidecarStream, sidecar: SidecarIdentity | undefined, problem: Problem | undefined): void;
 }
 
-/** From the beginning to the hello. */
+/** The longest wait for the hello. */
 const HELLO_TIMEOUT_MS = 5_000;
 
-/** Requests about tasks whose replies have not left yet. */
+/** The most task requests whose replies are not sent yet. */
 const MAX_TASK_REQUESTS = 16;
 
-/** The same about approvals. */
+/** The most approval requests whose replies are not sent yet. */
 const MAX_APPROVAL_REQUESTS = 128;
 
 const MAX_POLICY_NAME = 253;
 const MAX_AGENT = 256;
 const MAX_SENTENCES = 512;
 
-/** See above. */
+/** Serves one sidecar stream until either side ends it. */
 export class SidecarStream implements Worker {
   readonly #call: ConnectCall;
-  readonly #proven: ProvenIdentity | 'anybody';
+  readonly #verified: VerifiedIdentity | 'anybody';
   readonly #turns: TurnQueue;
-  readonly #listener: StreamListener;
-  readonly #patience: NodeJS.Timeout;
+  readonly #listener: SidecarStreamListener;
+  readonly #helloTimer: NodeJS.Timeout;
   #sidecar: SidecarIdentity | undefined;
-  #isAdmitted = true;
+  #isReading = true;
   #isOver = false;
   #taskRequests = 0;
   #approvalRequests = 0;
 
   constructor(
     call: ConnectCall,
-    proven: ProvenIdentity | 'anybody',
+    verified: VerifiedIdentity | 'anybody',
     turns: TurnQueue,
-    listener: StreamListener,
+    listener: SidecarStreamListener,
   ) {
     this.#call = call;
-    this.#proven = proven;
+    this.#verified = verified;
     this.#turns = turns;
     this.#listener = listener;
-    this.#patience = setTimeout(
+    this.#helloTimer = setTimeout(
       () => this.#break(new Problem('INVALID', 'hello did not come')),
       HELLO_TIMEOUT_MS,
     );
@@ -115,17 +115,17 @@ export class SidecarStream implements Worker {
     call.on('cancelled', () => this.end());
   }
 
-  /** The sidecar does not read: what is sent now waits in memory. */
+  /** True while the sidecar does not read. Anything sent now is buffered in memory. */
   get isFull(): boolean {
     return this.#call.writableNeedDrain;
   }
 
-  /** Tells the sidecar something; does nothing once the stream is over. `sent`: it is on its way. */
-  tell(response: ConnectResponse, sent?: () => void): void {
+  /** Sends a message, unless the stream has ended. `sent` is called once the message is written. */
+  send(response: ConnectResponse, sent?: () => void): void {
     if (!this.#isOver) this.#call.write(response, sent);
   }
 
-  /** Ends the stream, and says why where the sidecar should try again elsewhere or later. */
+  /** Ends the stream. With a `reason` the status is UNAVAILABLE, so the sidecar retries elsewhere or later. */
   end(reason?: string): void {
     if (this.#isOver) return;
     this.#finish(undefined);
@@ -133,15 +133,15 @@ export class SidecarStream implements Worker {
     else this.#call.emit('error', { code: status.UNAVAILABLE, details: reason });
   }
 
-  /** Goes on to read after the hello. */
-  admit(): void {
-    this.#isAdmitted = true;
+  /** Resumes reading after the hello. */
+  resume(): void {
+    this.#isReading = true;
     this.#turns.add(this);
   }
 
-  /** Takes in one message. */
+  /** Handles one message. Returns whether more are waiting. */
   work(): boolean {
-    if (!this.#isAdmitted) return false;
+    if (!this.#isReading) return false;
     const received: Received<typeof ConnectRequestSchema> | null = this.#call.read();
     if (received === null || this.#isOver) return false;
     try {
@@ -193,13 +193,13 @@ export class SidecarStream implements Worker {
         return;
       case 'usage':
       case 'activity':
-        this.#listener.toldUse(this, sidecar, message);
+        this.#listener.usageReported(this, sidecar, message);
         return;
       case 'podTraffic':
         this.#listener.trafficSeen(sidecar, readTraffic(message.value));
         return;
       case undefined:
-        // A sidecar of a later version may say what is not known here.
+        // A newer sidecar may send messages that this version does not know.
         return;
     }
   }
@@ -208,7 +208,7 @@ export class SidecarStream implements Worker {
     if (this.#approvalRequests === MAX_APPROVAL_REQUESTS) return;
     this.#approvalRequests += 1;
     const value = await this.#listener.answerApproval(sidecar, request);
-    this.tell(toResponse({ case: 'approvalReply', value }), () => {
+    this.send(toResponse({ case: 'approvalReply', value }), () => {
       this.#approvalRequests -= 1;
     });
   }
@@ -217,12 +217,12 @@ export class SidecarStream implements Worker {
     if (this.#taskRequests === MAX_TASK_REQUESTS) return;
     this.#taskRequests += 1;
     const value = await this.#listener.answerTask(sidecar, request);
-    this.tell(toResponse({ case: 'taskReply', value }), () => {
+    this.send(toResponse({ case: 'taskReply', value }), () => {
       this.#taskRequests -= 1;
     });
   }
 
-  /** One of a rule that only later versions have is left out. */
+  /** Ignores a report about a rule that only newer versions have. */
   #runaway(sidecar: SidecarIdentity, message: Runaway): void {
     const rule = NOTICED_RULES.find((known) => known === message.rule);
     if (rule === undefined) return;
@@ -241,16 +241,16 @@ export class SidecarStream implements Worker {
   }
 
   #greet(hello: Hello): void {
-    const sidecar = readHello(hello, this.#proven === 'anybody' ? { podUid: '' } : this.#proven);
-    checkProof(sidecar, this.#proven);
+    const sidecar = readHello(hello, this.#verified === 'anybody' ? { podUid: '' } : this.#verified);
+    checkIdentity(sidecar, this.#verified);
     checkCertificate(this.#call.getAuthContext().sslPeerCertificate, sidecar);
     this.#sidecar = sidecar;
-    clearTimeout(this.#patience);
-    this.#isAdmitted = false;
+    clearTimeout(this.#helloTimer);
+    this.#isReading = false;
     this.#listener.greeted(this, sidecar);
   }
 
-  /** The sidecar hears what was wrong, and the stream is over. */
+  /** Ends the stream, and sends the problem to the sidecar. */
   #break(problem: Problem): void {
     if (this.#isOver) return;
     this.#finish(problem);
@@ -259,15 +259,15 @@ export class SidecarStream implements Worker {
 
   #finish(problem: Problem | undefined): void {
     this.#isOver = true;
-    clearTimeout(this.#patience);
+    clearTimeout(this.#helloTimer);
     this.#turns.remove(this);
     this.#listener.ended(this, this.#sidecar, problem);
   }
 }
 
-function checkProof({ namespace, name }: SidecarIdentity, proven: ProvenIdentity | 'anybody'): void {
-  if (proven === 'anybody' || (proven.namespace === namespace && proven.name === name)) return;
-  const who = `${proven.namespace}/${proven.name}`;
+function checkIdentity({ namespace, name }: SidecarIdentity, verified: VerifiedIdentity | 'anybody'): void {
+  if (verified === 'anybody' || (verified.namespace === namespace && verified.name === name)) return;
+  const who = `${verified.namespace}/${verified.name}`;
   throw new Problem(
     'FORBIDDEN',
     `${who} says that it is ${namespace}/${name}: it may speak for itself alone`,

@@ -8,18 +8,18 @@ import { type EtcdLease, grantLease } from './etcd-lease.ts';
 import { readRange } from './etcd-range.ts';
 import { EtcdUpkeep } from './etcd-upkeep.ts';
 import { EtcdWatcher } from './etcd-watcher.ts';
-import type { Change, Condition, Store, Written } from './store.ts';
+import type { Store, StoreChange, WriteCondition, Written } from './store.ts';
 
 /** The longest that a caller waits for etcd. */
 const DEADLINE_MS = 4_000;
 const READ: CallTerms = { deadlineMs: DEADLINE_MS, isRepeatable: true };
 /**
- * What is under way when etcd loses its leader is never answered, and a new leader is there after one second or two: whoever can
- * repeat a write should not wait much longer.
+ * A write in flight when etcd loses its leader is never answered, and an election takes one or two seconds. A caller
+ * that can retry should not wait much longer.
  */
 const WRITE: CallTerms = { deadlineMs: 2_000, isRepeatable: false };
 
-/** How long etcd keeps what a key was before. Nobody here reads that; a watch that breaks needs none of it either. */
+/** How long etcd keeps old versions of keys. Flyball never reads them, not even to resume a broken watch. */
 const HISTORY_MS = 5 * 60_000;
 
 export type EtcdStoreOptions = {
@@ -29,9 +29,9 @@ export type EtcdStoreOptions = {
   readonly historyMs?: number;
 };
 
-/** Connects at once, and looks after etcd until it is closed. */
+/** Connects at once. Checks and compacts etcd until the store is closed. */
 export function createEtcdStore({ address, clock, historyMs = HISTORY_MS }: EtcdStoreOptions): Store {
-  // What one kind of call suffers is not felt by another.
+  // Separate connections, so that a failure of one kind of call does not affect the others.
   const clients = {
     reads: new EtcdClient(address),
     writes: new EtcdClient(address),
@@ -39,7 +39,7 @@ export function createEtcdStore({ address, clock, historyMs = HISTORY_MS }: Etcd
     leases: new EtcdClient(address),
   };
   const upkeep = new EtcdUpkeep({ client: clients.reads, terms: READ, clock, historyMs });
-  const followers = new Set<EtcdWatcher>();
+  const watchers = new Set<EtcdWatcher>();
   const leases = new Set<EtcdLease>();
   let isClosed = false;
   return {
@@ -53,19 +53,19 @@ export function createEtcdStore({ address, clock, historyMs = HISTORY_MS }: Etcd
       leases.add(lease);
       return lease;
     },
-    follow: (prefix, changed) => {
+    watch: (prefix, changed) => {
       if (isClosed) throw new Problem('UNAVAILABLE', 'the store is closed');
-      const follower = new EtcdWatcher({ ...clients, readTerms: READ }, prefix, changed);
-      followers.add(follower);
+      const watcher = new EtcdWatcher({ ...clients, readTerms: READ }, prefix, changed);
+      watchers.add(watcher);
       return () => {
-        followers.delete(follower);
-        follower.stop();
+        watchers.delete(watcher);
+        watcher.stop();
       };
     },
     close: async () => {
       isClosed = true;
       upkeep.stop();
-      for (const follower of followers) follower.stop();
+      for (const watcher of watchers) watcher.stop();
       for (const lease of leases) lease.abandon();
       for (const client of Object.values(clients)) client.close();
     },
@@ -74,28 +74,28 @@ export function createEtcdStore({ address, clock, historyMs = HISTORY_MS }: Etcd
 
 async function write(
   client: EtcdClient,
-  conditions: readonly Condition[],
-  changes: readonly Change[],
+  conditions: readonly WriteCondition[],
+  changes: readonly StoreChange[],
 ): Promise<Written> {
   const request = { compare: conditions.map(toCompare), success: changes.map(toOperation) };
   try {
     const { succeeded, header } = await client.call(WRITE, (etcd, call) => etcd.kv.txn(request, call));
     return succeeded ? { kind: 'written', revision: Number(header.revision) } : { kind: 'conflict' };
   } catch (error) {
-    // A lease of the changes is over.
+    // A lease that the changes use has ended.
     if (error instanceof Problem && error.code === 'NOT_FOUND') return { kind: 'conflict' };
     throw error;
   }
 }
 
-function toCompare(condition: Condition): ICompare {
+function toCompare(condition: WriteCondition): ICompare {
   const key = Buffer.from(condition.key);
   return condition.kind === 'absent'
     ? { key, result: 'Equal', target: 'Create', create_revision: 0 }
     : { key, result: 'Equal', target: 'Mod', mod_revision: condition.modRevision };
 }
 
-function toOperation(change: Change): IRequestOp {
+function toOperation(change: StoreChange): IRequestOp {
   const key = Buffer.from(change.key);
   if (change.kind === 'delete') return { request_delete_range: { key } };
   const lease = change.lease === undefined ? {} : { lease: change.lease.id };

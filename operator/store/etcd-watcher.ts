@@ -1,53 +1,53 @@
-// Keeps up with the keys below a prefix: lists them, then watches from the next revision. Whatever is in doubt (a broken or
-// silent stream, a compacted revision) ends the watch, and everything is listed again; so it is now and then without a doubt.
+// Watches the keys below a prefix: lists them, then watches from the next revision. It lists again after any failure (a
+// broken or stalled stream, a compacted revision), and also periodically.
 
 import { setTimeout as pause } from 'node:timers/promises';
 import type { IDuplexStream, IEvent, IWatchRequest, IWatchResponse } from 'etcd3';
 import { onceATurn } from '../once-a-turn.ts';
 import type { CallTerms, EtcdClient } from './etcd-client.ts';
 import { rangeOf, readRange, toEntry } from './etcd-range.ts';
-import type { Entry, Reading } from './store.ts';
+import type { Reading, StoreEntry } from './store.ts';
 
-/** How much a watch is trusted. */
-export type FollowerPace = {
-  /** Everything is listed again this often: what a watch might lose is missing no longer. */
+/** The timing of a watch. */
+export type EtcdWatcherPace = {
+  /** The relist interval. It bounds how long a lost event stays missing. */
   readonly relistMs: number;
-  /** etcd is asked how far the watch is, so that a dead stream is told from a quiet one. */
+  /** The interval of progress requests, which distinguish a dead stream from an idle one. */
   readonly probeMs: number;
-  /** The longest that it may say nothing. */
+  /** A stream without any response for this long is dead. */
   readonly silenceMs: number;
 };
 
-const PACE: FollowerPace = { relistMs: 5 * 60_000, probeMs: 2_000, silenceMs: 6_000 };
+const PACE: EtcdWatcherPace = { relistMs: 5 * 60_000, probeMs: 2_000, silenceMs: 6_000 };
 
-/** Waits before listing again after a doubt; the longer, the more doubts came in a row. */
+/** Exponential backoff before listing again after a failure. */
 const MIN_PAUSE_MS = 100;
 const MAX_PAUSE_MS = 10_000;
 
-/** What a follower needs. */
-export type FollowerOptions = {
+/** The dependencies of a watcher. */
+export type EtcdWatcherOptions = {
   readonly reads: Pick<EtcdClient, 'call'>;
   readonly watches: Pick<EtcdClient, 'call' | 'leave'>;
   readonly readTerms: CallTerms;
-  readonly pace?: FollowerPace;
+  readonly pace?: EtcdWatcherPace;
 };
 
-/** Follows from its making until it is stopped. */
+/** Watches from construction until `stop`. */
 export class EtcdWatcher {
-  readonly #options: FollowerOptions;
+  readonly #options: EtcdWatcherOptions;
   readonly #prefix: string;
   readonly #changed: (reading: Reading) => void;
   readonly #stopped = new AbortController();
-  readonly #entries = new Map<string, Entry>();
-  /** Of the entries; 0 before there are any. */
+  readonly #entries = new Map<string, StoreEntry>();
+  /** The revision of the entries; 0 before the first list. */
   #revision = 0;
-  readonly #tell = onceATurn(() => {
+  readonly #notify = onceATurn(() => {
     if (this.#stopped.signal.aborted) return;
     const entries = [...this.#entries.values()].sort((a, b) => (a.key < b.key ? -1 : 1));
     this.#changed({ revision: this.#revision, entries });
   });
 
-  constructor(options: FollowerOptions, prefix: string, changed: (reading: Reading) => void) {
+  constructor(options: EtcdWatcherOptions, prefix: string, changed: (reading: Reading) => void) {
     this.#options = options;
     this.#prefix = prefix;
     this.#changed = changed;
@@ -59,17 +59,17 @@ export class EtcdWatcher {
   }
 
   async #run(): Promise<void> {
-    let doubts = 0;
+    let failures = 0;
     while (!this.#stopped.signal.aborted) {
-      const isSound = await this.#keepUp().catch(() => false);
-      doubts = isSound ? 0 : doubts + 1;
-      const longestMs = Math.min(MAX_PAUSE_MS, MIN_PAUSE_MS * 2 ** doubts);
-      // Replicas that lost the same etcd do not come back at once.
+      const isHealthy = await this.#keepUp().catch(() => false);
+      failures = isHealthy ? 0 : failures + 1;
+      const longestMs = Math.min(MAX_PAUSE_MS, MIN_PAUSE_MS * 2 ** failures);
+      // Jitter, so that replicas that lost the same etcd do not reconnect together.
       await pause(Math.random() * longestMs, undefined, this.#stopped).catch(() => undefined);
     }
   }
 
-  /** Lists and watches. Resolves to whether the watch was sound until its time was up. */
+  /** Lists and watches. Resolves to whether the watch stayed healthy until the next relist was due. */
   async #keepUp(): Promise<boolean> {
     const { reads, watches, readTerms } = this.#options;
     this.#list(await readRange(reads, readTerms, this.#prefix));
@@ -77,9 +77,9 @@ export class EtcdWatcher {
       etcd,
       stream: await etcd.watches.watch(),
     }));
-    const isSound = await this.#watch(opened.stream);
-    if (!isSound) watches.leave(opened.etcd);
-    return isSound;
+    const isHealthy = await this.#watch(opened.stream);
+    if (!isHealthy) watches.leave(opened.etcd);
+    return isHealthy;
   }
 
   #list({ revision, entries }: Reading): void {
@@ -91,25 +91,25 @@ export class EtcdWatcher {
     this.#entries.clear();
     for (const entry of entries) this.#entries.set(entry.key, entry);
     this.#revision = revision;
-    if (!isKnown) this.#tell();
+    if (!isKnown) this.#notify();
   }
 
-  /** Takes in events until the watch is in doubt (false), or its time is up (true). */
+  /** Handles events until the watch fails (false) or the next relist is due (true). */
   #watch(stream: IDuplexStream<IWatchRequest, IWatchResponse>): Promise<boolean> {
     const { relistMs, probeMs, silenceMs } = this.#options.pace ?? PACE;
     const startMs = performance.now();
-    let heardMs = startMs;
+    let receivedMs = startMs;
     return new Promise((resolve) => {
-      const end = (isSound: boolean): void => {
+      const end = (isHealthy: boolean): void => {
         clearInterval(probe);
         this.#stopped.signal.removeEventListener('abort', stop);
         stream.cancel();
-        resolve(isSound);
+        resolve(isHealthy);
       };
       const stop = (): void => end(true);
       const probe = setInterval(() => {
         const nowMs = performance.now();
-        if (nowMs - heardMs > silenceMs) end(false);
+        if (nowMs - receivedMs > silenceMs) end(false);
         else if (nowMs - startMs > relistMs) end(true);
         else stream.write({ progress_request: {} });
       }, probeMs);
@@ -117,7 +117,7 @@ export class EtcdWatcher {
       stream.on('error', () => end(false));
       stream.on('end', () => end(false));
       stream.on('data', ({ canceled, events }) => {
-        heardMs = performance.now();
+        receivedMs = performance.now();
         if (canceled) end(false);
         else if (events.length > 0) this.#take(events);
       });
@@ -133,9 +133,9 @@ export class EtcdWatcher {
       const entry = toEntry(kv);
       if (type === 'Delete') this.#entries.delete(entry.key);
       else this.#entries.set(entry.key, entry);
-      // The answer's own revision may be ahead of its events.
+      // The revision in the response header may be ahead of its events.
       this.#revision = Math.max(this.#revision, entry.modRevision);
     }
-    this.#tell();
+    this.#notify();
   }
 }

@@ -1,8 +1,8 @@
-// Keys, revisions and leases as etcd keeps them, in memory. Synchronous: what time does to leases is the business of those
-// who hold them.
+// Keys, revisions and leases as etcd keeps them, in memory. It is synchronous and has no clock: lease holders handle
+// expiry.
 
 import { randomUUID } from 'node:crypto';
-import type { Change, Condition, Entry, Reading, Written } from './store.ts';
+import type { Reading, StoreChange, StoreEntry, WriteCondition, Written } from './store.ts';
 
 /** Put and deleted keys of one write. */
 type Listener = (keys: readonly string[]) => void;
@@ -10,8 +10,8 @@ type Listener = (keys: readonly string[]) => void;
 /** What several stores share, as clients of one etcd do. */
 export class MemoryKeys {
   #revision = 1;
-  readonly #entries = new Map<string, Entry>();
-  /** Leases by id, with what ends them for their holder. */
+  readonly #entries = new Map<string, StoreEntry>();
+  /** The `lost` callback of each lease, by id. */
   readonly #leases = new Map<string, () => void>();
   readonly #leaseOfKey = new Map<string, string>();
   readonly #listeners = new Set<Listener>();
@@ -21,7 +21,7 @@ export class MemoryKeys {
     return { revision: this.#revision, entries: entries.sort((a, b) => (a.key < b.key ? -1 : 1)) };
   }
 
-  write(conditions: readonly Condition[], changes: readonly Change[]): Written {
+  write(conditions: readonly WriteCondition[], changes: readonly StoreChange[]): Written {
     const isLeased = changes.every(
       (change) => change.kind === 'delete' || change.lease === undefined || this.#leases.has(change.lease.id),
     );
@@ -29,16 +29,16 @@ export class MemoryKeys {
     const changed = changes.filter(({ kind, key }) => kind === 'put' || this.#entries.has(key));
     if (changed.length > 0) this.#revision++;
     for (const change of changed) this.#apply(change);
-    if (changed.length > 0) this.#tell(changed.map(({ key }) => key));
+    if (changed.length > 0) this.#notify(changed.map(({ key }) => key));
     return { kind: 'written', revision: this.#revision };
   }
 
-  #holds(condition: Condition): boolean {
+  #holds(condition: WriteCondition): boolean {
     const entry = this.#entries.get(condition.key);
     return condition.kind === 'absent' ? entry === undefined : entry?.modRevision === condition.modRevision;
   }
 
-  #apply(change: Change): void {
+  #apply(change: StoreChange): void {
     const { key } = change;
     this.#leaseOfKey.delete(key);
     if (change.kind === 'delete') {
@@ -50,7 +50,7 @@ export class MemoryKeys {
     if (change.lease !== undefined) this.#leaseOfKey.set(key, change.lease.id);
   }
 
-  #tell(keys: readonly string[]): void {
+  #notify(keys: readonly string[]): void {
     for (const listener of [...this.#listeners]) listener(keys);
   }
 
@@ -61,14 +61,14 @@ export class MemoryKeys {
     return id;
   }
 
-  /** Ends a lease as time or an operator would: its keys go, and its holder hears of it. */
+  /** Ends a lease as expiry or an administrator would: deletes its keys, and notifies its holder. */
   endLease(id: string): void {
     const lost = this.#leases.get(id);
     this.dropLease(id);
     lost?.();
   }
 
-  /** Ends a lease whose holder knows. */
+  /** Ends a lease without notifying its holder. */
   dropLease(id: string): void {
     this.#leases.delete(id);
     const keys = [...this.#leaseOfKey].filter(([, lease]) => lease === id).map(([key]) => key);

@@ -4,7 +4,7 @@ import { retentionOf, type Task } from '../../core/task/task.ts';
 import { isDue, MAX_SHARED_BODY_BYTES, newest, type TaskStore } from '../../core/task/task-store.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import { Problem } from '../../runtime/problem.ts';
-import { type Change, type Condition, MAX_WRITE_CHANGES, type Store } from '../store/store.ts';
+import { MAX_WRITE_CHANGES, type Store, type StoreChange, type WriteCondition } from '../store/store.ts';
 import { TaskIndex } from './task-index.ts';
 import {
   keyOf,
@@ -16,17 +16,17 @@ import {
   toTaskEntry,
 } from './task-layout.ts';
 
-/** A task with later times would never expire. */
+/** A task with times further in the future would never expire. */
 const MAX_AHEAD_MS = 3_600_000;
 
-/** Each has two keys. */
+/** Each task has two keys. */
 const SWEPT_AT_ONCE = MAX_WRITE_CHANGES / 2;
 
 export class SharedTasks {
   readonly #store: Store;
   readonly #clock: Clock;
   #index = new TaskIndex();
-  /** Of results that are being written, in any namespace. */
+  /** Bytes of the results that are being written, in all namespaces. */
   #pendingBytes = 0;
 
   constructor(store: Store, clock: Clock) {
@@ -34,7 +34,7 @@ export class SharedTasks {
     this.#clock = clock;
   }
 
-  /** Callers and ids must be well-formed. */
+  /** The task store of one namespace. Callers and ids must be well-formed. */
   of(namespace: string): TaskStore {
     return {
       get: async (key) => (await this.#read(keyOf(namespace, key)))[0],
@@ -52,7 +52,7 @@ export class SharedTasks {
     };
   }
 
-  /** Counts what all replicas have written, and deletes what has expired. Rejects as the store does. */
+  /** Rebuilds the index from the tasks of all replicas, and deletes expired ones. Rejects as the store does. */
   async sweep(): Promise<void> {
     const entries = await this.#read(TASKS_PREFIX);
     this.#index = new TaskIndex();
@@ -86,7 +86,7 @@ export class SharedTasks {
         'the clock of the sidecar is an hour ahead of the control plane; set both',
       );
     const hasRoom = (): boolean => this.#hasRoom(key, revision === 0 ? 1 : 0, body?.length ?? 0);
-    // A new task takes one request to the store. A repeat finds its task in a full store too.
+    // A new task needs only one request to the store. If the store is full, read first: a retry must find its task.
     const before =
       revision === 0 && hasRoom() ? undefined : (this.#known(key, revision) ?? (await this.#read(key))[0]);
     if ((before?.revision ?? 0) !== revision) return undefined;
@@ -127,15 +127,15 @@ export class SharedTasks {
   }
 }
 
-function toCondition({ key, revision }: Pick<TaskEntry, 'key' | 'revision'>): Condition {
+function toCondition({ key, revision }: Pick<TaskEntry, 'key' | 'revision'>): WriteCondition {
   return revision === 0 ? { kind: 'absent', key } : { kind: 'unchanged', key, modRevision: revision };
 }
 
-function toRemoval(key: string): Change[] {
+function toRemoval(key: string): StoreChange[] {
   return [key, resultKeyOf(key)].map((each) => ({ kind: 'delete', key: each }));
 }
 
-function toExpiry({ key, task, bodyBytes }: TaskEntry, nowMs: number): Change[] {
+function toExpiry({ key, task, bodyBytes }: TaskEntry, nowMs: number): StoreChange[] {
   const retention = retentionOf(task, nowMs);
   if (retention === 'gone') return toRemoval(key);
   if (retention === 'kept' || bodyBytes <= 0) return [];

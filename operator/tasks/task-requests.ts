@@ -1,4 +1,4 @@
-// What a sidecar asks of the store of tasks. The namespace is that of its stream, whatever the request says.
+// Serves a sidecar's requests to the task store. The namespace always comes from the stream, never from the request.
 
 import { create, type MessageInitShape } from '@bufbuild/protobuf';
 import { parseTask } from '../../core/task/parse-task.ts';
@@ -14,7 +14,7 @@ import { Problem, toProblem } from '../../runtime/problem.ts';
 import { readWhole } from '../../wire/field.ts';
 import type { SharedTasks } from './shared-tasks.ts';
 
-type Reply = MessageInitShape<typeof TaskStoreReplySchema>;
+type TaskReplyFields = MessageInitShape<typeof TaskStoreReplySchema>;
 
 const MAX_CALLBACKS = 100;
 
@@ -35,7 +35,7 @@ async function perform(
   store: TaskStore,
   instance: string,
   operation: TaskStoreRequest['operation'],
-): Promise<Reply> {
+): Promise<TaskReplyFields> {
   switch (operation.case) {
     case 'get': {
       const stored = await store.get(readKey(operation.value));
@@ -62,8 +62,8 @@ async function perform(
   }
 }
 
-async function put(store: TaskStore, { json, revision, body }: PutTask): Promise<Reply> {
-  // What is stored must be readable, to be counted and deleted; and 1e20 is longer when it is written again.
+async function put(store: TaskStore, { json, revision, body }: PutTask): Promise<TaskReplyFields> {
+  // Parse the task as it will be stored, so that sweeps can read it. Serializing can make it longer, as with 1e20.
   const task = parseTask(JSON.stringify(parseTask(json) ?? null));
   if (task === undefined) throw new Problem('INVALID', 'put.json is no task');
   const written = await store.put(
@@ -74,7 +74,7 @@ async function put(store: TaskStore, { json, revision, body }: PutTask): Promise
   return { revision: BigInt(written ?? 0) };
 }
 
-function toReply(tasks: readonly StoredTask[]): Reply {
+function toReply(tasks: readonly StoredTask[]): TaskReplyFields {
   return {
     tasks: tasks.map(({ task, revision }) => ({ json: JSON.stringify(task), revision: BigInt(revision) })),
   };

@@ -4,7 +4,7 @@ import { type ReplicaState, toReadiness } from '../../operator/replica-state.ts'
 
 const STATE: ReplicaState = {
   ...{ replica: 'a', nowMs: 12_000, store: { kind: 'well' }, isMember: true, isPublisher: false },
-  ...{ registry: undefined, directory: 'unknown', cluster: undefined },
+  ...{ registry: undefined, source: 'unknown', cluster: undefined },
   ...{ shards: new Map(), sidecars: [], missing: [] },
 };
 
@@ -28,7 +28,7 @@ it.each([
     name: 'etcd',
     ok: !isAway,
     detail: isAway
-      ? 'it has not answered for 12 s: sidecars live on their parts of shared limits until it does'
+      ? 'it has not answered for 12 s: sidecars use their fallback allowances until it does'
       : 'it answers',
   });
 });

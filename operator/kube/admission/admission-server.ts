@@ -1,4 +1,4 @@
-// The port that the API server asks before it creates or changes something.
+// The HTTPS server for Kubernetes admission webhooks.
 
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { createServer, type Server } from 'node:https';
@@ -15,7 +15,7 @@ import type { KeyPair } from '../certificates/certificate-authority.ts';
 import type { OPERATOR_METRICS, OperatorMetrics } from '../metrics.ts';
 import { RequestMemory } from './request-memory.ts';
 
-/** What is asked: https://kubernetes.io/docs/reference/config-api/apiserver-admission.v1/ */
+/** The request of an AdmissionReview: https://kubernetes.io/docs/reference/config-api/apiserver-admission.v1/ */
 export type AdmissionRequest = {
   readonly uid: string;
   readonly namespace?: string;
@@ -27,23 +27,23 @@ export type AdmissionRequest = {
   readonly oldObject: Resource | null;
 };
 
-/** What is answered. */
-export type Admission = {
-  /** Why the request is refused; undefined lets it pass. */
+/** The result of a webhook. */
+export type AdmissionResult = {
+  /** Why the request is rejected; undefined admits it. */
   readonly problem?: string;
   readonly patch?: readonly JsonPatchOperation[];
-  /** Shown to whoever made the request. */
+  /** Shown to the user who made the request. */
   readonly warnings?: readonly string[];
 };
 
-/** Decides about requests to one path. */
-export type Admit = (request: AdmissionRequest) => Promise<Admission>;
+/** The handler of one webhook. */
+export type AdmissionHandler = (request: AdmissionRequest) => Promise<AdmissionResult>;
 
-/** Paths that the API server may ask. */
+/** The paths of the webhooks. */
 export type WebhookPath = (typeof OPERATOR_METRICS.webhookRequests.labels.webhook)[number];
 
 export type AdmissionServerOptions = {
-  readonly handlers: Readonly<Record<WebhookPath, Admit>>;
+  readonly handlers: Readonly<Record<WebhookPath, AdmissionHandler>>;
   readonly certificate: KeyPair;
   readonly clock: Clock;
   readonly log: Log;
@@ -52,14 +52,17 @@ export type AdmissionServerOptions = {
 
 const TIMEOUT_MS = 10_000;
 
-/** The API server closes idle connections after 90 s. It must be first: what it sends on one that we close is lost. */
+/**
+ * The API server closes idle connections after 90 s. It must close first, or a request could be lost on a closing
+ * connection.
+ */
 const IDLE_MS = 120_000;
 
-/** Answers the API server. */
+/** Serves the admission webhooks. */
 export class AdmissionServer {
   readonly #options: AdmissionServerOptions;
   readonly #server: Server;
-  readonly #room = new RequestMemory();
+  readonly #memory = new RequestMemory();
 
   constructor(options: AdmissionServerOptions) {
     this.#options = options;
@@ -78,12 +81,12 @@ export class AdmissionServer {
     return listen(this.#server, host, port);
   }
 
-  /** There is a new certificate. */
+  /** Switches to a new certificate. */
   renew(certificate: KeyPair): void {
     this.#server.setSecureContext(certificate);
   }
 
-  /** Answers what has come, for `graceMs` at most. */
+  /** Stops listening, and finishes open requests for at most `graceMs`. */
   close(graceMs: number): Promise<void> {
     return closeServer(this.#server, graceMs);
   }
@@ -102,38 +105,39 @@ export class AdmissionServer {
     metrics.webhookLatency.at({ webhook: path }).record((clock.nowMs() - startMs) / 1_000);
   }
 
-  async #answer(request: IncomingMessage, admit: Admit): Promise<Answer> {
+  async #answer(request: IncomingMessage, admit: AdmissionHandler): Promise<WebhookResponse> {
     try {
-      return await this.#room.use(request, async (body) => {
+      return await this.#memory.use(request, async (body) => {
         const review = readReview(body);
         const response = toResponse(review.request.uid, await admit(review.request));
         return { status: 200, body: { ...review, request: undefined, response } };
       });
     } catch (error) {
       const { code, meaning, message } = toProblem(error);
-      // Whoever sends nonsense must not fill the log with it.
-      const isNonsense = code === 'INVALID' || code === 'TOO_LARGE' || code === 'EXHAUSTED';
-      this.#options.log[isNonsense ? 'debug' : 'warn']('an admission request was not answered', { error });
+      // Bad requests are logged at debug level, so that a client cannot flood the log.
+      const isBadRequest = code === 'INVALID' || code === 'TOO_LARGE' || code === 'EXHAUSTED';
+      this.#options.log[isBadRequest ? 'debug' : 'warn']('an admission request was not answered', { error });
       return { status: meaning.httpStatus, body: { message } };
     }
   }
 
   #send(response: ServerResponse, status: number, body: Resource): void {
-    // Whatever is wrong with a request, its connection may hold more of it; and a server that stops keeps none.
+    // After an error, unread parts of the request may be left on the connection. A stopping server keeps no connection
+    // either.
     if (status !== 200 || !this.#server.listening) response.setHeader('connection', 'close');
     response.writeHead(status, { 'content-type': 'application/json' });
     response.end(JSON.stringify(body));
   }
 }
 
-type Answer = { readonly status: number; readonly body: Resource };
+type WebhookResponse = { readonly status: number; readonly body: Resource };
 type Review = Resource & { readonly request: AdmissionRequest };
 
 function isWebhook(path: string, handlers: AdmissionServerOptions['handlers']): path is WebhookPath {
   return Object.hasOwn(handlers, path);
 }
 
-/** Throws a Problem (INVALID) for what no API server sends. */
+/** Throws a Problem (INVALID) if the body is not an AdmissionReview. */
 function readReview(body: string): Review {
   const review = mapOf(parseJson(body));
   if (mapOf(review.request).uid === undefined) throw new Problem('INVALID', 'that is no AdmissionReview');
@@ -148,7 +152,7 @@ function parseJson(text: string): unknown {
   }
 }
 
-function toResponse(uid: string, { problem, patch = [], warnings = [] }: Admission): Resource {
+function toResponse(uid: string, { problem, patch = [], warnings = [] }: AdmissionResult): Resource {
   return {
     uid,
     allowed: problem === undefined,

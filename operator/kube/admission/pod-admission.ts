@@ -1,4 +1,4 @@
-// Puts sidecars into new pods when the API server asks.
+// The webhook that injects sidecars into new pods.
 
 import { listOf, mapOf } from '../../../core/common/plain-value.ts';
 import type { Labels } from '../../../core/policy/value/selector.ts';
@@ -13,22 +13,22 @@ import type { Resource } from '../api/resource.ts';
 import type { TrustBundles } from '../certificates/trust-bundles.ts';
 import type { OperatorMetrics } from '../metrics.ts';
 import { readAgentPod } from '../pods/agent-pod.ts';
-import type { Admission, AdmissionRequest } from './admission-server.ts';
+import type { AdmissionRequest, AdmissionResult } from './admission-server.ts';
 
 export type PodAdmissionOptions = {
   readonly settings: InjectionSettings;
   readonly bundles: Pick<TrustBundles, 'ensure'>;
-  readonly events: Pick<Events, 'say'>;
+  readonly events: Pick<Events, 'record'>;
   readonly clock: Clock;
   readonly log: Log;
   readonly metrics: Pick<OperatorMetrics, 'injections'>;
-  /** What a namespace demands of the resources of its pods, as far as that is known now. */
+  /** The resource constraints of a namespace, as far as they are known now. */
   boundsOf?(namespace: string): NamespaceBounds;
-  /** Of a namespace. */
+  /** The labels of a namespace. */
   labelsOf(namespace: string): Promise<Labels>;
 };
 
-/** Answers for pods. */
+/** Handles admission requests for pods. */
 export class PodAdmission {
   readonly #options: PodAdmissionOptions;
 
@@ -36,26 +36,29 @@ export class PodAdmission {
     this.#options = options;
   }
 
-  async admit({ object, namespace = '', dryRun }: AdmissionRequest): Promise<Admission> {
+  async admit({ object, namespace = '', dryRun }: AdmissionRequest): Promise<AdmissionResult> {
     const { settings, bundles, clock, log, metrics, labelsOf } = this.#options;
     const place = { namespace, namespaceLabels: await labelsOf(namespace) };
     const bounds = this.#options.boundsOf?.(namespace);
     const injection = injectSidecar(object as unknown as Pod, { ...place, bounds }, settings);
     if (dryRun !== true) {
-      // A sidecar can wait for it. The API server cannot: it would start the pod without one.
+      // Do not wait for the CA bundle. The sidecar can wait, but on a timeout the API server would create the pod
+      // without one.
       if (injection.kind === 'injected')
         void bundles
           .ensure(namespace, clock.nowMs())
           .catch((error: unknown) => log.warn('sidecars find no certificates', { name: namespace, error }));
-      this.#tell(injection, namespace, object);
-      // The API server asks again about a pod that has just got its sidecar, once anybody else has changed it.
+      this.#report(injection, namespace, object);
+      // Count each pod once. The API server calls the webhook again if another webhook changed the pod after injection.
       if (!readAgentPod(object).isInjected) metrics.injections.at({ outcome: injection.kind }).add(1);
     }
     return toAdmission(injection);
   }
 
-  /** Whoever made the pod is no person mostly, and reads no warnings. */
-  #tell(injection: Injection, namespace: string, { metadata }: Resource): void {
+  /**
+   * Records warnings as events on the pod's owner. Most pods are created by controllers, which do not show warnings.
+   */
+  #report(injection: Injection, namespace: string, { metadata }: Resource): void {
     const { events, log } = this.#options;
     const { name, generateName, ownerReferences } = mapOf(metadata);
     const problems = injection.kind === 'refused' ? [injection.problem] : injection.warnings;
@@ -71,7 +74,7 @@ export class PodAdmission {
     const { apiVersion, kind, name: ownerName, uid } = owner as Readonly<Record<string, string>>;
     const about = { apiVersion, kind, namespace, name: ownerName, uid } as EventObject; // The API server checks owners.
     const reason = REASONS[injection.kind];
-    for (const message of problems) events.say(about, { type: 'Warning', reason, message });
+    for (const message of problems) events.record(about, { type: 'Warning', reason, message });
   }
 }
 
@@ -81,7 +84,7 @@ const REASONS: Readonly<Record<Injection['kind'], string>> = {
   refused: 'InjectionRefused',
 };
 
-function toAdmission(injection: Injection): Admission {
+function toAdmission(injection: Injection): AdmissionResult {
   switch (injection.kind) {
     case 'injected':
       return { patch: injection.patch, warnings: injection.warnings };

@@ -1,29 +1,29 @@
-// What the API server asks an operator, and by which certificates it and the sidecars believe the answers.
+// Starts the admission webhooks, and keeps up the certificates by which the API server and sidecars trust the operator.
 
 import type { Labels } from '../../../core/policy/value/selector.ts';
 import type { Clock } from '../../../runtime/clock.ts';
 import type { Lifecycle } from '../../../runtime/lifecycle.ts';
 import type { Log } from '../../../runtime/log.ts';
 import type { InjectionSettings } from '../../inject/injection-settings.ts';
-import { BoundsWatch } from './bounds-watch.ts';
-import { admitUninstall } from './uninstall-admission.ts';
-import { AdmissionServer } from './admission-server.ts';
 import type { ApiClient } from '../api/api-client.ts';
-import { TrustKeeper } from '../certificates/trust-keeper.ts';
-import type { Certificates } from '../certificates/certificates.ts';
-import type { ClusterPolicies } from '../policies/cluster-policies.ts';
-import type { ClusterWatch } from '../pods/cluster-watch.ts';
-import type { Deletions } from '../policies/deletions.ts';
-import type { EtcdCertificates } from '../certificates/etcd-certificates.ts';
 import type { Events } from '../api/events.ts';
+import { repeat } from '../api/repeat.ts';
+import type { Certificates } from '../certificates/certificates.ts';
+import type { EtcdCertificates } from '../certificates/etcd-certificates.ts';
+import type { OwnerReference } from '../certificates/owner-reference.ts';
+import { TrustBundles } from '../certificates/trust-bundles.ts';
+import { TrustKeeper } from '../certificates/trust-keeper.ts';
 import type { OperatorMetrics } from '../metrics.ts';
 import type { OperatorSettings } from '../operator-settings.ts';
-import type { Owner } from '../certificates/owner-reference.ts';
+import type { ClusterWatch } from '../pods/cluster-watch.ts';
 import type { PodAccess } from '../pods/pod-access.ts';
+import type { ClusterPolicies } from '../policies/cluster-policies.ts';
+import type { Deletions } from '../policies/deletions.ts';
+import { AdmissionServer } from './admission-server.ts';
+import { BoundsWatch } from './bounds-watch.ts';
 import { PodAdmission } from './pod-admission.ts';
 import { PolicyAdmission } from './policy-admission.ts';
-import { repeat } from '../api/repeat.ts';
-import { TrustBundles } from '../certificates/trust-bundles.ts';
+import { admitUninstall } from './uninstall-admission.ts';
 
 export type WebhookParts = {
   readonly settings: Pick<OperatorSettings, 'namespace' | 'service' | 'webhook' | 'ownEtcd'>;
@@ -31,11 +31,11 @@ export type WebhookParts = {
   readonly client: ApiClient;
   readonly clock: Clock;
   readonly log: Log;
-  /** Ends what is started here. */
+  /** Stops what this file starts. */
   readonly lifecycle: Lifecycle;
   readonly certificates: Certificates;
   readonly etcdCertificates: EtcdCertificates | undefined;
-  readonly owner: Owner;
+  readonly owner: OwnerReference;
   readonly access: PodAccess;
   readonly watch: ClusterWatch;
   readonly policies: ClusterPolicies;
@@ -44,15 +44,21 @@ export type WebhookParts = {
   readonly metrics: OperatorMetrics;
 };
 
-/** How soon namespaces hear whom to trust, where no new pod asks for it. */
+/** How often CA bundles are distributed to namespaces. A new pod also triggers that for its namespace. */
 const SPREAD_MS = 10_000;
 
-/** Certificates, and whether everybody trusts them, are looked at this often. A replica that starts while their Secret is missing makes others. */
-const TRUST_LOOK_MS = 5_000;
+/**
+ * How often certificates and CA bundles are reconciled. A replica that starts while their Secret is missing creates a
+ * new CA.
+ */
+const TRUST_RECONCILE_MS = 5_000;
 
 const CLOSE_GRACE_MS = 5_000;
 
-/** Resolves once the API server can ask. Rejects with its Problems, and with the system's error when nobody can listen. */
+/**
+ * Resolves once the API server can call the webhooks. Rejects with its Problems, or with the system's error if it
+ * cannot listen.
+ */
 export async function serveWebhooks(parts: WebhookParts): Promise<void> {
   const { settings, injection, clock, log, lifecycle, metrics } = parts;
   const { certificates, access, watch, policies, deletions, events } = parts;
@@ -83,7 +89,9 @@ export async function serveWebhooks(parts: WebhookParts): Promise<void> {
   await keepTrust(new TrustKeeper({ ...parts, bundles, renewed }), parts);
 }
 
-/** Resolves after the first reconcile, and rejects with its Problems. Of later failures in a row the first is logged. */
+/**
+ * Resolves after the first reconcile, and rejects with its Problems. Later, only the first failure in a row is logged.
+ */
 async function keepTrust(keeper: TrustKeeper, { log, lifecycle }: WebhookParts): Promise<void> {
   await keeper.reconcile();
   let isFailing = false;
@@ -92,14 +100,14 @@ async function keepTrust(keeper: TrustKeeper, { log, lifecycle }: WebhookParts):
     if (isFailing) log.warn('certificates are renewed and distributed again');
     isFailing = false;
   };
-  const stop = repeat(TRUST_LOOK_MS, reconcile, (error) => {
+  const stop = repeat(TRUST_RECONCILE_MS, reconcile, (error) => {
     if (!isFailing) log.error('failed to renew or distribute certificates: the present ones stay', { error });
     isFailing = true;
   });
   lifecycle.onStop('certificates', stop, 0);
 }
 
-/** Sidecars hear whom to trust, now and whenever that changes. */
+/** Distributes the CA bundle to the namespaces of sidecars, now and whenever it changes. */
 function spreadTrust(parts: WebhookParts): TrustBundles {
   const { settings, client, clock, log, lifecycle, certificates, owner, watch } = parts;
   const bundles = new TrustBundles({
@@ -108,7 +116,9 @@ function spreadTrust(parts: WebhookParts): TrustBundles {
   });
   const spread = (): Promise<void> => bundles.spread(clock.nowMs());
   void spread();
-  const stop = repeat(SPREAD_MS, spread, (error) => log.error('whom to trust was not spread', { error }));
+  const stop = repeat(SPREAD_MS, spread, (error) =>
+    log.error('failed to distribute the CA bundle', { error }),
+  );
   lifecycle.onStop('trust bundles', stop, 0);
   return bundles;
 }

@@ -1,13 +1,13 @@
-// Where the API server of Kubernetes is, and how we prove to it who we are.
+// The settings for the address of the Kubernetes API server, and for the operator's credentials.
 
 import { Problem } from '../../../runtime/problem.ts';
 import { string, url } from '../../../runtime/setting-parsers.ts';
 import type { SettingsOf, SettingsTable } from '../../../runtime/settings.ts';
 
-/** Where Kubernetes puts what a pod needs to speak to its API server. */
+/** Where Kubernetes mounts a pod's service account credentials. */
 const OWN_ACCOUNT = '/var/run/secrets/kubernetes.io/serviceaccount';
 
-/** By default those of the pod that this runs in. */
+/** The defaults use the service account of the operator's pod. */
 export const API_SETTINGS = {
   kubeconfig: {
     flag: '--kubeconfig',
@@ -33,27 +33,27 @@ export const API_SETTINGS = {
     env: 'FLYBALL_KUBE_CA',
     parser: string('FILE'),
     default: `${OWN_ACCOUNT}/ca.crt`,
-    doc: 'PEM certificates that its own is signed with; read again every minute.',
+    doc: 'CA certificates that verify the API server, in PEM; read again every minute.',
   },
   kubeToken: {
     flag: '--kube-token',
     env: 'FLYBALL_KUBE_TOKEN',
     parser: string('FILE'),
     default: `${OWN_ACCOUNT}/token`,
-    doc: 'A file with the token of our service account; read again every minute.',
+    doc: 'A file with the service account token of the operator; read again every minute.',
   },
 } as const satisfies SettingsTable;
 
-type Given = SettingsOf<typeof API_SETTINGS>;
+type ParsedSettings = SettingsOf<typeof API_SETTINGS>;
 
-/** A kubeconfig wins over the three others. */
-export type ApiAddress = Pick<Given, 'kubeApi' | 'kubeCa' | 'kubeToken'> & Partial<Given>;
+/** A kubeconfig takes precedence over the three other settings. */
+export type ApiAddress = Pick<ParsedSettings, 'kubeApi' | 'kubeCa' | 'kubeToken'> & Partial<ParsedSettings>;
 
 /**
- * KUBECONFIG is often set for other programs, so it yields to --kube-api, --kube-ca and --kube-token. `origins`: the flag or variable of
- * each setting that was given. Throws a Problem (INVALID) for settings that contradict each other.
+ * KUBECONFIG is often set for other programs, so --kube-api, --kube-ca and --kube-token override it. `origins` has the
+ * flag or variable of each given setting. Throws a Problem (INVALID) for contradictory settings.
  */
-export function toApiAddress(settings: Given, origins: ReadonlyMap<string, string>): ApiAddress {
+export function toApiAddress(settings: ParsedSettings, origins: ReadonlyMap<string, string>): ApiAddress {
   const { kubeApi, kubeCa, kubeToken, kubeContext } = settings;
   const direct = origins.get('kubeApi') ?? origins.get('kubeCa') ?? origins.get('kubeToken');
   if (direct !== undefined && origins.get('kubeconfig') === API_SETTINGS.kubeconfig.flag)

@@ -1,11 +1,11 @@
-// What people find with `kubectl describe` and `kubectl get events`.
+// Records Kubernetes events, which users see with `kubectl describe` and `kubectl get events`.
 
 import type { V1ObjectReference } from '@kubernetes/client-node';
 import type { Clock } from '../../../runtime/clock.ts';
 import type { Log } from '../../../runtime/log.ts';
 import type { ApiClient } from './api-client.ts';
 
-/** What an event is about, as in `involvedObject`. `namespace` is empty for what has none. */
+/** The object of an event, as in `involvedObject`. `namespace` is empty for a cluster-scoped object. */
 export type EventObject = Readonly<
   Required<Pick<V1ObjectReference, 'apiVersion' | 'kind' | 'namespace' | 'name'>> &
     Pick<V1ObjectReference, 'uid'>
@@ -18,21 +18,21 @@ export type EventText = {
   readonly message: string;
 };
 
-/** The same is said again after this time at the earliest. */
-const SAID_MS = 600_000;
+/** An identical event is not repeated within this time. */
+const DEDUPLICATE_MS = 600_000;
 
-/** What is said in that time at the most: whoever makes thousands of wrong pods must not fill the cluster with events. */
-const MAX_SAID = 5_000;
+/** The most events in that time, so that thousands of invalid pods cannot flood the cluster with events. */
+const MAX_RECENT = 5_000;
 
-/** The API server takes no more. */
+/** The API server's limit on the length of a message. */
 const MAX_MESSAGE = 1_024;
 
 export class Events {
   readonly #client: Pick<ApiClient, 'send'>;
   readonly #clock: Clock;
   readonly #log: Log;
-  /** With when, the oldest first. */
-  readonly #said = new Map<string, number>();
+  /** Recent events with their times, oldest first. */
+  readonly #recent = new Map<string, number>();
 
   constructor(client: Pick<ApiClient, 'send'>, clock: Clock, log: Log) {
     this.#client = client;
@@ -40,16 +40,16 @@ export class Events {
     this.#log = log;
   }
 
-  /** Says it, unless it was said before. Whether it arrives matters to nobody. */
-  say(involvedObject: EventObject, { type, reason, message }: EventText): void {
+  /** Records an event, unless it is a recent duplicate. Best effort: a failure is only logged. */
+  record(involvedObject: EventObject, { type, reason, message }: EventText): void {
     const { kind, namespace, name } = involvedObject;
     const text = [kind, namespace, name, reason, message].join(' ');
     const nowMs = this.#clock.nowMs();
-    this.#forget(nowMs - SAID_MS);
-    if (this.#said.has(text) || this.#said.size >= MAX_SAID) return;
-    this.#said.set(text, nowMs);
+    this.#forget(nowMs - DEDUPLICATE_MS);
+    if (this.#recent.has(text) || this.#recent.size >= MAX_RECENT) return;
+    this.#recent.set(text, nowMs);
     const at = new Date(this.#clock.wallMs()).toISOString().replace(/\.\d+/, '');
-    // Events of what has no namespace are in this one.
+    // Events of cluster-scoped objects go into `default`.
     const place = namespace === '' ? 'default' : namespace;
     const body = {
       ...{ apiVersion: 'v1', kind: 'Event', metadata: { generateName: `${name}.`, namespace: place } },
@@ -62,9 +62,9 @@ export class Events {
   }
 
   #forget(untilMs: number): void {
-    for (const [text, saidMs] of this.#said) {
-      if (saidMs > untilMs) return;
-      this.#said.delete(text);
+    for (const [text, recordedMs] of this.#recent) {
+      if (recordedMs > untilMs) return;
+      this.#recent.delete(text);
     }
   }
 }

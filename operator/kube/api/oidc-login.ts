@@ -1,5 +1,5 @@
-// The `oidc` auth provider of a kubeconfig: an ID token, renewed with a refresh token. The library's own renewal always throws in 2.0.2
-// (docs/adr/0045-kubernetes-client.md).
+// The `oidc` auth provider of a kubeconfig: an ID token, renewed with a refresh token. The library's own renewal always
+// throws in 2.0.2 (docs/adr/0045-kubernetes-client.md).
 
 import { readFile } from 'node:fs/promises';
 import { Agent } from 'undici';
@@ -8,7 +8,7 @@ import { mapOf } from '../../../core/common/plain-value.ts';
 /** `config` of the auth provider. */
 type OidcConfig = Readonly<Record<string, string | undefined>>;
 
-/** A token that ends sooner is renewed. */
+/** A token that expires within this time is renewed. */
 const MARGIN_MS = 10_000;
 const TIMEOUT_MS = 15_000;
 
@@ -24,7 +24,10 @@ export class OidcLogin {
     this.#refreshToken = config['refresh-token'] ?? '';
   }
 
-  /** An ID token that is good now. One call at a time: a provider may accept each refresh token once. Rejects when it gives none. */
+  /**
+   * Returns a valid ID token, or rejects if the provider gives none. One call at a time: a refresh token may be
+   * single-use.
+   */
   async idToken(): Promise<string> {
     if (endMsOf(this.#idToken) > Date.now() + MARGIN_MS) return this.#idToken;
     const { 'idp-certificate-authority': file, 'idp-certificate-authority-data': data } = this.#config;
@@ -41,7 +44,11 @@ export class OidcLogin {
   /** RFC 6749, sections 2.3.1 and 6. */
   async #refresh(agent: Agent): Promise<void> {
     const { 'idp-issuer-url': issuer = '', 'client-id': id = '', 'client-secret': secret } = this.#config;
-    const discovery = await ask(agent, `${issuer.replace(/\/$/, '')}/.well-known/openid-configuration`, {});
+    const discovery = await requestJson(
+      agent,
+      `${issuer.replace(/\/$/, '')}/.well-known/openid-configuration`,
+      {},
+    );
     const form = { grant_type: 'refresh_token', refresh_token: this.#refreshToken, client_id: id };
     const basic = btoa(`${encodeURIComponent(id)}:${encodeURIComponent(secret ?? '')}`);
     const headers = {
@@ -49,14 +56,22 @@ export class OidcLogin {
       ...(secret && { authorization: `Basic ${basic}` }),
     };
     const body = new URLSearchParams(form).toString();
-    const tokens = await ask(agent, String(discovery.token_endpoint), { method: 'POST', headers, body });
+    const tokens = await requestJson(agent, String(discovery.token_endpoint), {
+      method: 'POST',
+      headers,
+      body,
+    });
     if (typeof tokens.id_token !== 'string') throw new Error('the provider gave no ID token');
     this.#idToken = tokens.id_token;
     if (typeof tokens.refresh_token === 'string') this.#refreshToken = tokens.refresh_token;
   }
 }
 
-async function ask(agent: Agent, url: string, request: object): Promise<Readonly<Record<string, unknown>>> {
+async function requestJson(
+  agent: Agent,
+  url: string,
+  request: object,
+): Promise<Readonly<Record<string, unknown>>> {
   const { protocol, origin, pathname, search } = new URL(url);
   if (protocol !== 'https:') throw new Error('tokens are sent by https alone');
   const signal = AbortSignal.timeout(TIMEOUT_MS);
@@ -70,7 +85,7 @@ async function ask(agent: Agent, url: string, request: object): Promise<Readonly
   return mapOf(await body.json());
 }
 
-/** 0 for what is no JWT. The API server checks the signature. */
+/** The expiry of a token; 0 if it is not a JWT. The API server checks the signature. */
 function endMsOf(token: string): number {
   try {
     return 1_000 * Number(JSON.parse(Buffer.from(token.split('.')[1] ?? '', 'base64url').toString()).exp);

@@ -1,4 +1,4 @@
-// What the probes of an operator say about its API server.
+// The operator's readiness check for the API server, and its probes during startup.
 
 import type { Clock } from '../../../runtime/clock.ts';
 import { createHealthServer, type ReadinessCheck } from '../../../runtime/health-server.ts';
@@ -7,7 +7,7 @@ import type { Log } from '../../../runtime/log.ts';
 import type { HostPort } from '../../../runtime/setting-parsers.ts';
 import type { ResourceWatcher } from './resource-watcher.ts';
 
-const UNKNOWN = { name: 'cluster', ok: false, detail: 'the API server has not told yet what there is' };
+const UNKNOWN = { name: 'cluster', ok: false, detail: 'pods and policies have not been listed yet' };
 const STALE =
   'the API server has sent nothing for minutes, so changes of pods and policies may be missing: the log says why';
 
@@ -21,8 +21,8 @@ export function checkCluster(
 }
 
 /**
- * Answers "alive, not ready" until the replica takes the health port, so that kubelet does not restart an operator that waits for a busy
- * API server. Resolves to what frees the port. Rejects as `createHealthServer`.
+ * Responds "alive, not ready" until the replica takes over the health port. So kubelet does not restart an operator
+ * that waits for a busy API server. Resolves to a function that frees the port. Rejects as `createHealthServer`.
  */
 export async function serveStartProbes(
   health: HostPort,

@@ -1,5 +1,6 @@
-// Everything that operators make belongs to their ClusterRole: when somebody uninstalls the chart, the API server deletes the role, and
-// Kubernetes whatever belongs to it, in every namespace. Nothing of ours has to run for that.
+// Makes the operator's ClusterRole the owner of everything that the operator creates. Uninstalling the chart deletes
+// the role, and Kubernetes then garbage-collects those objects in every namespace. No Flyball process has to run for
+// that.
 
 import { listOf, mapOf } from '../../../core/common/plain-value.ts';
 import { type ApiClient, undefinedIfAbsent } from '../api/api-client.ts';
@@ -12,10 +13,10 @@ const API = 'rbac.authorization.k8s.io/v1';
 type Client = Pick<ApiClient, 'apply' | 'send'>;
 
 /** An entry of `metadata.ownerReferences`. */
-export type Owner = Resource;
+export type OwnerReference = Resource;
 
 /** The role has the name of the Service. Rejects with the Problems of the API server. */
-export async function readOwner(client: Pick<ApiClient, 'send'>, name: string): Promise<Owner> {
+export async function readOwner(client: Pick<ApiClient, 'send'>, name: string): Promise<OwnerReference> {
   const role = await client.send({ method: 'GET', path: `/apis/${API}/clusterroles/${name}` });
   return { apiVersion: API, kind: 'ClusterRole', name, uid: mapOf(role.metadata).uid };
 }
@@ -26,17 +27,18 @@ export function secretsOf({ ownEtcd }: Pick<OperatorSettings, 'ownEtcd'>): reado
 }
 
 /**
- * The Secrets belong to the owner. That of etcd also belongs to its StatefulSet, and so outlasts a role that is replaced: a replica that
- * started without it would make a CA that no running member trusts. Rejects with the Problems of the API server.
+ * Sets the owner of the Secrets. etcd's Secret also belongs to its StatefulSet, so it survives when the role is
+ * replaced. Without it, a starting replica would create a CA that no running member trusts. Rejects with the Problems
+ * of the API server.
  */
 export async function ownSecrets(
   client: Client,
-  owner: Owner,
+  owner: OwnerReference,
   { namespace, ownEtcd }: Pick<OperatorSettings, 'namespace' | 'ownEtcd'>,
 ): Promise<void> {
   await ownSecret(client, { namespace, name: AUTHORITY_SECRET }, [owner]);
   if (ownEtcd === undefined) return;
-  // Its first pod names it, and pods may be read already.
+  // Find the StatefulSet through its first pod, because the operator may already read pods.
   const path = `/api/v1/namespaces/${namespace}/pods/${ownEtcd}-0`;
   const sets = ownersOf(await client.send({ method: 'GET', path }).catch(undefinedIfAbsent))
     .filter(({ kind }) => kind === 'StatefulSet')
@@ -47,7 +49,7 @@ export async function ownSecrets(
 async function ownSecret(
   client: Client,
   { namespace, name }: { readonly namespace: string; readonly name: string },
-  owners: readonly Owner[],
+  owners: readonly OwnerReference[],
 ): Promise<void> {
   const path = `/api/v1/namespaces/${namespace}/secrets/${name}`;
   const secret = await client.send({ method: 'GET', path }).catch(undefinedIfAbsent);
@@ -57,6 +59,6 @@ async function ownSecret(
   await client.apply(path, { apiVersion: 'v1', kind: 'Secret', metadata });
 }
 
-function ownersOf(resource: Resource | undefined): readonly Owner[] {
+function ownersOf(resource: Resource | undefined): readonly OwnerReference[] {
   return listOf(mapOf(resource?.metadata).ownerReferences).map(mapOf);
 }

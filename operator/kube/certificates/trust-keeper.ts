@@ -1,12 +1,13 @@
-// Keeps certificates current, and everything that holds them present: Secrets, CA bundles, and the caBundle of the webhooks.
+// Renews certificates, and reconciles the objects that hold them: Secrets, CA bundles, and the caBundle of the
+// webhooks.
 
 import type { Clock } from '../../../runtime/clock.ts';
 import type { Log } from '../../../runtime/log.ts';
 import type { ApiClient } from '../api/api-client.ts';
+import type { OperatorSettings } from '../operator-settings.ts';
 import { AUTHORITY_SECRET, type Certificates } from './certificates.ts';
 import type { EtcdCertificates } from './etcd-certificates.ts';
-import type { OperatorSettings } from '../operator-settings.ts';
-import { type Owner, ownSecrets, readOwner } from './owner-reference.ts';
+import { type OwnerReference, ownSecrets, readOwner } from './owner-reference.ts';
 import type { TrustBundles } from './trust-bundles.ts';
 import { trustWebhooks } from './webhook-trust.ts';
 
@@ -16,23 +17,23 @@ export type TrustKeeperOptions = {
   readonly clock: Clock;
   readonly log: Log;
   readonly certificates: Certificates;
-  /** Undefined where etcd is not that of the chart. */
+  /** Undefined if etcd is not the chart's. */
   readonly etcdCertificates: EtcdCertificates | undefined;
   readonly bundles: TrustBundles;
-  /** As it was at the start. */
-  readonly owner: Owner;
-  /** This replica has another certificate. */
+  /** The owner reference at startup. */
+  readonly owner: OwnerReference;
+  /** Called when this replica has a new certificate. */
   renewed(): void;
 };
 
 const RESTORED = 'a Secret was deleted or damaged, and was made again with the same CA';
 
-/** A caBundle that somebody else has written is corrected only so often, so that two writers never chase each other. */
+/** A caBundle from another writer is corrected at most this often, so that two writers cannot loop. */
 const CORRECT_MS = 60_000;
 
 export class TrustKeeper {
   readonly #options: TrustKeeperOptions;
-  #owner: Owner;
+  #owner: OwnerReference;
   #hasWebhooks = true;
   #corrected = { trusted: '', atMs: 0 };
 
@@ -44,15 +45,16 @@ export class TrustKeeper {
   /** Writes only what is missing or due. Rejects with the Problems of the API server. */
   async reconcile(): Promise<void> {
     const { settings, client } = this.#options;
-    // First: without a role the chart may be uninstalled, and what was made now would stay for ever.
-    await this.#followOwner();
+    // The role comes first. If it is gone, the chart may be uninstalled, and objects created now would never be
+    // deleted.
+    await this.#reconcileOwner();
     await this.#renewOwn();
     await this.#renewEtcd();
     await ownSecrets(client, this.#owner, settings);
     await this.#trustWebhooks();
   }
 
-  async #followOwner(): Promise<void> {
+  async #reconcileOwner(): Promise<void> {
     const { settings, client, log } = this.#options;
     const owner = await readOwner(client, settings.service);
     if (owner.uid === this.#owner.uid) return;

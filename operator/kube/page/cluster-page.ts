@@ -1,17 +1,17 @@
-// The page of an operator: who may see it, and how links to it are made.
+// Wires up the web page of an operator: access control and links.
 
 import type { Log } from '../../../runtime/log.ts';
+import type { ReplicaPage } from '../../page/replica-page.ts';
 import { ClusterAccess } from './cluster-access.ts';
 import { linkRoutes } from './link-routes.ts';
 import type { ClusterPageSettings } from './page-settings.ts';
 import { Passes, type PassesOptions } from './passes.ts';
-import type { ReplicaPage } from '../../page/replica-page.ts';
 import { TokenUsers } from './token-users.ts';
 import { UserRights, type UserRightsOptions } from './user-rights.ts';
 
 export type ClusterPageParts = PassesOptions & UserRightsOptions & { readonly log: Log };
 
-/** Undefined where the settings give it no address. */
+/** Undefined if the settings give the page no address. */
 export function createClusterPage(
   { page: address, pageUrl: url }: ClusterPageSettings,
   parts: ClusterPageParts,

@@ -1,38 +1,38 @@
-// Which pod a sidecar runs in, by the token that kubelet gives it alone. The API server says whether it is good; it is not once the
-// pod is deleted.
+// Verifies which pod a sidecar runs in, by a TokenReview of the token that kubelet gives only to the sidecar. The token
+// becomes invalid when the pod is deleted.
 
 import { hash } from 'node:crypto';
 import { listOf, mapOf } from '../../../core/common/plain-value.ts';
 import { Problem } from '../../../runtime/problem.ts';
 import { TOKEN_AUDIENCE } from '../../inject/sidecar-container.ts';
-import type { ProvenIdentity } from '../../sidecars/sidecar-access.ts';
+import type { VerifiedIdentity } from '../../sidecars/sidecar-access.ts';
 import type { ApiClient } from '../api/api-client.ts';
 import { ResponseCache } from '../api/response-cache.ts';
 
-/** An answer is good for so long: sidecars come back all at once when a replica stops. */
+/** How long a review is cached. When a replica stops, all its sidecars reconnect at once. */
 const REMEMBERED_MS = 10_000;
 
-/** Questions at a time, and those that may wait for one. */
-const MAX_ASKED = 50;
+/** The most concurrent reviews, and the most that are queued. */
+const MAX_REVIEWS = 50;
 const MAX_WAITING = 10_000;
 
-/** Answers that are kept. */
+/** The most cached reviews. */
 const MAX_REMEMBERED = 10_000;
 
-/** Asks the API server whose token it is. */
+/** Resolves tokens to pods. */
 export class PodIdentities {
   readonly #client: Pick<ApiClient, 'send'>;
   /** By digest of the token. */
-  readonly #answers = new ResponseCache<ProvenIdentity>(REMEMBERED_MS, MAX_REMEMBERED);
+  readonly #answers = new ResponseCache<VerifiedIdentity>(REMEMBERED_MS, MAX_REMEMBERED);
   readonly #waiting: (() => void)[] = [];
-  #asked = 0;
+  #reviews = 0;
 
   constructor(client: Pick<ApiClient, 'send'>) {
     this.#client = client;
   }
 
-  /** Rejects with a Problem: UNAUTHENTICATED for one that is not good, else what the API server says. */
-  async of(token: string, nowMs: number): Promise<ProvenIdentity> {
+  /** Rejects with a Problem: UNAUTHENTICATED for an invalid token, or else that of the API server. */
+  async of(token: string, nowMs: number): Promise<VerifiedIdentity> {
     if (token === '') throw new Problem('UNAUTHENTICATED', 'there is no token');
     return this.#answers.get(hash('sha256', token), nowMs, () => this.#inTurn(() => this.#review(token)));
   }
@@ -40,18 +40,18 @@ export class PodIdentities {
   async #inTurn<Result>(task: () => Promise<Result>): Promise<Result> {
     if (this.#waiting.length >= MAX_WAITING)
       throw new Problem('EXHAUSTED', 'too many identities are being proven; try again');
-    if (this.#asked >= MAX_ASKED) await new Promise<void>((resolve) => this.#waiting.push(resolve));
-    else this.#asked += 1;
+    if (this.#reviews >= MAX_REVIEWS) await new Promise<void>((resolve) => this.#waiting.push(resolve));
+    else this.#reviews += 1;
     try {
       return await task();
     } finally {
       const next = this.#waiting.shift();
-      if (next === undefined) this.#asked -= 1;
+      if (next === undefined) this.#reviews -= 1;
       else next();
     }
   }
 
-  async #review(token: string): Promise<ProvenIdentity> {
+  async #review(token: string): Promise<VerifiedIdentity> {
     const review = await this.#client.send({
       method: 'POST',
       path: '/apis/authentication.k8s.io/v1/tokenreviews',
@@ -72,7 +72,7 @@ export class PodIdentities {
 const ACCOUNT = /^system:serviceaccount:([^:]+):/;
 
 /** Undefined for a token that is not bound to a pod. */
-function toPod({ username, extra }: Readonly<Record<string, unknown>>): ProvenIdentity | undefined {
+function toPod({ username, extra }: Readonly<Record<string, unknown>>): VerifiedIdentity | undefined {
   const [, namespace] = ACCOUNT.exec(String(username)) ?? [];
   const [name] = listOf(mapOf(extra)['authentication.kubernetes.io/pod-name']);
   const [podUid] = listOf(mapOf(extra)['authentication.kubernetes.io/pod-uid']);

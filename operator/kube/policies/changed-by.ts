@@ -1,5 +1,5 @@
-// Who changed a policy last, as our webhook writes it into the policy. While nobody answers the API server users could write there what
-// they like, so it bears a mark that replicas alone can make.
+// The annotation in which the webhook records who last changed a policy. While the webhook is down, users could write
+// any value there. So it carries an HMAC that only the replicas can compute.
 
 import { createHmac } from 'node:crypto';
 
@@ -7,19 +7,19 @@ import { createHmac } from 'node:crypto';
 export const CHANGED_BY = 'flyball.dev/changed-by';
 
 /** `id` of the policy, and the generation that the change makes. */
-export type PolicyChange = { readonly id: string; readonly generation: number };
+export type PolicyGeneration = { readonly id: string; readonly generation: number };
 
-export function toChangedBy(user: string, { id, generation }: PolicyChange, secret: string): string {
+export function toChangedBy(user: string, { id, generation }: PolicyGeneration, secret: string): string {
   const mark = createHmac('sha256', secret)
     .update(JSON.stringify([id, generation, user]))
     .digest('hex');
   return `${user} (generation ${generation}, ${mark.slice(0, 32)})`;
 }
 
-/** Undefined where it is about another change, or from somebody else: nobody was asked about this one. */
+/** The verified author. Undefined if the annotation is about another change, or was not written by the webhook. */
 export function readChangedBy(
   annotation: unknown,
-  change: PolicyChange,
+  change: PolicyGeneration,
   secrets: readonly string[],
 ): string | undefined {
   if (typeof annotation !== 'string') return undefined;

@@ -1,24 +1,24 @@
-// What the publisher knows of the cluster when it says how policies stand.
+// Collects what the publisher needs for the status of policies: policies, pods, sidecar revisions and shard owners.
 
 import type { ReplicaState } from '../../replica-state.ts';
-import { followRegister, toSidecars } from '../../sidecars/register-layout.ts';
+import { toSidecars, watchRegister } from '../../sidecars/register-layout.ts';
 import type { Reading, Store } from '../../store/store.ts';
 import { byNamespace } from '../pods/agent-pod.ts';
-import type { ClusterPolicies } from '../policies/cluster-policies.ts';
-import type { ClusterWatch } from '../pods/cluster-watch.ts';
-import { OwnerlessShards, type Ownerships } from './ownerless-shards.ts';
 import { newestTraffic } from '../pods/calls-past.ts';
+import type { ClusterWatch } from '../pods/cluster-watch.ts';
+import type { ClusterPolicies } from '../policies/cluster-policies.ts';
+import { OwnerlessShards, type Ownerships } from './ownerless-shards.ts';
 import type { ClusterView, RunningPod } from './policy-status.ts';
 import { RevisionLog } from './revision-log.ts';
 
 export type ClusterViewerOptions = {
   readonly policies: Pick<ClusterPolicies, 'isSynced' | 'resources' | 'version'>;
   readonly watch: Pick<ClusterWatch, 'isSynced' | 'namespaceLabels' | 'pods' | 'version'>;
-  readonly store: Pick<Store, 'follow'>;
+  readonly store: Pick<Store, 'watch'>;
   state(): Pick<ReplicaState, 'isPublisher' | 'registry'> & Ownerships;
 };
 
-/** Looks from its making until it is closed. */
+/** Watches the sidecar register from construction until `close`. */
 export class ClusterViewer {
   readonly #options: ClusterViewerOptions;
   readonly #revisions = new RevisionLog();
@@ -29,12 +29,14 @@ export class ClusterViewer {
 
   constructor(options: ClusterViewerOptions) {
     this.#options = options;
-    this.#stop = followRegister(options.store, (register) => {
+    this.#stop = watchRegister(options.store, (register) => {
       this.#register = register;
     });
   }
 
-  /** The same object while nothing has changed. Undefined for a replica that does not publish, or does not know enough yet. */
+  /**
+   * The same object while nothing has changed. Undefined if this replica is not the publisher, or is not synced yet.
+   */
   get view(): ClusterView | undefined {
     const { policies, watch, state } = this.#options;
     const { isPublisher, registry, ...ownerships } = state();
@@ -50,7 +52,7 @@ export class ClusterViewer {
       ...ownerless,
     ].join();
     if (this.#last?.version !== version)
-      this.#last = { version, view: this.#look(this.#register, ownerless) };
+      this.#last = { version, view: this.#build(this.#register, ownerless) };
     return this.#last.view;
   }
 
@@ -58,12 +60,12 @@ export class ClusterViewer {
     this.#stop();
   }
 
-  #look(register: Reading, ownerless: ReadonlySet<number>): ClusterView {
+  #build(register: Reading, ownerless: ReadonlySet<number>): ClusterView {
     const { policies, watch } = this.#options;
     const enforced = new Map<string, number>();
     const sidecars = toSidecars(register);
     const traffic = newestTraffic(sidecars, ({ podUid }) => podUid);
-    // Several replicas know a sidecar, and one that is dead may have heard of it long ago. None goes back to older policies.
+    // Take the highest revision: a dead replica's entry may be outdated, and no sidecar goes back to older policies.
     for (const { namespace, name, revision } of sidecars)
       enforced.set(`${namespace}/${name}`, Math.max(revision, enforced.get(`${namespace}/${name}`) ?? 0));
     const pods = [...watch.pods]

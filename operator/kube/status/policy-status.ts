@@ -1,4 +1,4 @@
-// What `kubectl get` and `describe` say of a policy: is it valid, published, and enforced in every pod that it is for?
+// Computes the status of a policy: whether it is valid, published, and enforced in every pod that it selects.
 
 import { shardOf } from '../../../core/lease/protocol/shard.ts';
 import { isShareable } from '../../../core/policy/plan.ts';
@@ -16,16 +16,16 @@ import { type PodSelection, type SelectablePods, selectPods } from './pod-select
 export type RunningPod = AgentPod & {
   /** Revision of the policies that its sidecar enforces; 0 for none. */
   readonly enforced: number;
-  /** Where it is known to call past its sidecar. */
+  /** Set if the pod is known to bypass its sidecar. */
   readonly past?: Sighting | undefined;
 };
 
 /** What is known of the cluster. */
 export type ClusterView = SelectablePods<RunningPod> & {
   readonly policies: readonly PolicyResource[];
-  /** Shards that nobody has served for a while. */
+  /** Shards that have had no owner for a while. */
   readonly ownerless: ReadonlySet<number>;
-  /** Since which revision the text of a policy is in force; undefined while it is not. */
+  /** The revision since which this policy text is active; undefined if it is not active. */
   revisionOf(text: string): number | undefined;
 };
 
@@ -36,7 +36,7 @@ type Verdict = {
 };
 
 /** See https://github.com/kubernetes/community/blob/master/contributors/devel/sig-architecture/api-conventions.md#typical-status-properties */
-export type Condition = Verdict & {
+export type StatusCondition = Verdict & {
   readonly type: string;
   readonly observedGeneration: number;
   readonly lastTransitionTime: string;
@@ -44,16 +44,16 @@ export type Condition = Verdict & {
 
 export type PolicyStatus = {
   readonly observedGeneration: number;
-  /** Of the registry, since which this generation is in force. */
+  /** The registry revision since which this generation is active. */
   readonly revision?: number;
   readonly targets: { readonly pods: number; readonly injected: number; readonly enforcing: number };
-  readonly conditions: readonly Condition[];
+  readonly conditions: readonly StatusCondition[];
 };
 
-/** Characters of a message: the API server takes 32 KiB, and pods have a say in it. */
+/** The most characters of a message. The API server accepts 32 KiB, and pods supply part of the text. */
 const MAX_MESSAGE = 8_192;
 
-/** Names in a message. */
+/** The most names listed in a message. */
 const MAX_NAMED = 3;
 
 const NO_PODS: PodSelection<RunningPod> = { pods: [], leftOut: [], bareNamespaces: [] };
@@ -89,11 +89,13 @@ export function toPolicyStatus(resource: PolicyResource, view: ClusterView, wall
   };
 }
 
-/** Since which one it is in force. A publisher that took over knows that it was, and the status since when. */
+/**
+ * The revision since which the policy is active. A new publisher does not know earlier revisions, but the status does.
+ */
 function toRevision({ text, generation, status }: PolicyResource, view: ClusterView): number | undefined {
   const known = view.revisionOf(text);
-  const told = status.observedGeneration === generation ? Number(status.revision ?? known) : known;
-  return known === undefined || told === undefined ? undefined : Math.min(known, told);
+  const reported = status.observedGeneration === generation ? Number(status.revision ?? known) : known;
+  return known === undefined || reported === undefined ? undefined : Math.min(known, reported);
 }
 
 function toAccepted({ parsed }: PolicyResource): Verdict {
@@ -149,14 +151,21 @@ function toEnforced(
       message: `${enforcing}; waiting for ${namesOf(late)}`,
     };
   return parsed.policy.mode === 'Shadow'
-    ? { status: 'False', reason: 'Shadow', message: `${enforcing}; mode Shadow records and refuses nothing` }
+    ? {
+        status: 'False',
+        reason: 'Shadow',
+        message: `${enforcing}; mode Shadow only records, and denies nothing`,
+      }
     : { status: 'True', reason: 'Enforced', message: `${enforcing}${toRemarks(rest)}` };
 }
 
 const INJECT =
   'Label the namespace flyball.dev/inject=enabled and restart these pods. Label those that are no agents flyball.dev/inject=disabled instead';
 
-/** What the policy matches and does not govern; '' for nothing. No numbers: the status would be written for every pod of a cluster. */
+/**
+ * Describes the pods that the policy matches but does not govern; '' for none. It has no counts, which would change the
+ * status with every pod in the cluster.
+ */
 function toRemarks({ leftOut, bareNamespaces }: Omit<PodSelection<AgentPod>, 'pods'>): string {
   const kinds = Object.entries(LEFT_OUT)
     .filter(([role]) => leftOut.some((pod) => pod.role === role))
@@ -180,14 +189,14 @@ const OWNER_MISSING: Verdict = {
   status: 'False',
   reason: 'OwnerMissing',
   message:
-    'no replica serves its shared limits: sidecars live on their parts of rates and budgets, and failureMode decides about other calls. kubectl flyball doctor says why',
+    'no replica serves its shared limits: sidecars use their fallback allowances of rates and budgets, and failureMode decides about other calls. kubectl flyball doctor says why',
 };
 
 function lacksOwner({ namespace, name, limits }: Policy, { ownerless }: ClusterView): boolean {
   return limits.some(isShareable) && ownerless.has(shardOf({ namespace, policy: name }));
 }
 
-/** Nothing is left to do for whoever wrote it. */
+/** `Ready` is true if the policy's author has nothing left to do. */
 function toReady(verdicts: Readonly<Record<'Accepted' | 'Published' | 'Enforced', Verdict>>): Verdict {
   const { Accepted, Published, Enforced } = verdicts;
   const missing = [Accepted, Published].find(({ status }) => status !== 'True');
@@ -205,7 +214,7 @@ function someOf(names: readonly string[]): string {
   return [...names.slice(0, MAX_NAMED), ...more].join(', ');
 }
 
-/** Since when a condition has this status; undefined when it had another. */
+/** When the condition got this status; undefined if its status is changing now. */
 function sinceOf({ status }: PolicyResource, type: string, verdict: Verdict): string | undefined {
   const before = conditionOf(status, type);
   return before.status === verdict.status ? String(before.lastTransitionTime) : undefined;

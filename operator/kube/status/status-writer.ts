@@ -1,4 +1,4 @@
-// Keeps the status of every policy true, while this replica is the one that publishes.
+// Reconciles the status of every policy, while this replica is the publisher.
 
 import { setTimeout as pause } from 'node:timers/promises';
 import { listOf, mapOf } from '../../../core/common/plain-value.ts';
@@ -16,38 +16,38 @@ import { UNINSTALLED } from './uninstalled-status.ts';
 
 export type StatusWriterOptions = {
   readonly client: Pick<ApiClient, 'apply'>;
-  readonly events: Pick<Events, 'say'>;
+  readonly events: Pick<Events, 'record'>;
   readonly clock: Clock;
   readonly log: Log;
   /** As `ClusterViewer.view`. */
   view(): ClusterView | undefined;
 };
 
-/** Between two looks at everything. */
-const LOOK_MS = 500;
+/** The reconcile interval. */
+const RECONCILE_MS = 500;
 
-/** After the API server did not answer. */
+/** The retry interval after an API server failure. */
 const RETRY_MS = 5_000;
 
-/** Writes at a time. */
+/** The most concurrent writes. */
 const MAX_WRITES = 10;
 
 /**
- * What was written is not written again before this time, whatever the resource says: the watch may be late, somebody else may write
- * statuses too, and the API server may refuse ours.
+ * The same status is not written again within this time, whatever the resource shows. The watch may lag, another
+ * controller may write statuses too, and the API server may reject this one.
  */
 const SURE_MS = 60_000;
 
-/** An operator that still runs so long after an uninstall began was not uninstalled after all. */
+/** If the operator still runs this long after an uninstall began, the uninstall did not happen. */
 const UNINSTALL_MS = 120_000;
 
-/** Looks until it is closed. */
+/** Reconciles from construction until `close`. */
 export class StatusWriter {
   readonly #options: StatusWriterOptions;
   readonly #stopped = new AbortController();
-  /** By uid of the policy. */
+  /** The last status written, by uid of the policy. */
   readonly #written = new Map<string, Written>();
-  /** Every policy said what it should when this was known. */
+  /** The last view for which every status was correct. */
   #settled: ClusterView | undefined;
   readonly #startedWallMs: number;
   readonly #ended: Promise<void>;
@@ -66,9 +66,9 @@ export class StatusWriter {
   async #run(): Promise<void> {
     const { signal } = this.#stopped;
     while (!signal.aborted) {
-      let pauseMs = LOOK_MS;
+      let pauseMs = RECONCILE_MS;
       try {
-        await this.#look();
+        await this.#reconcile();
       } catch (error) {
         this.#options.log.warn('the status of policies cannot be written now', { error });
         pauseMs = RETRY_MS;
@@ -77,7 +77,7 @@ export class StatusWriter {
     }
   }
 
-  async #look(): Promise<void> {
+  async #reconcile(): Promise<void> {
     const view = this.#options.view();
     if (view === undefined) {
       this.#written.clear();
@@ -86,17 +86,17 @@ export class StatusWriter {
     }
     if (view === this.#settled) return;
     this.#forget(view);
-    const wrong = view.policies.flatMap((policy) => this.#findWrong(policy, view));
+    const updates = view.policies.flatMap((policy) => this.#planUpdate(policy, view));
     const surePastMs = this.#options.clock.nowMs() - SURE_MS;
-    const due = wrong
+    const due = updates
       .filter(({ policy }) => !this.#isUninstalling(policy))
       .filter(({ text, last }) => last?.text !== text || last.atMs < surePastMs);
     for (let at = 0; at < due.length && !this.#stopped.signal.aborted; at += MAX_WRITES)
       await Promise.all(due.slice(at, at + MAX_WRITES).map((each) => this.#write(each)));
-    if (wrong.length === 0) this.#settled = view;
+    if (updates.length === 0) this.#settled = view;
   }
 
-  /** Of this installation, and not of an earlier one. Times in a status are whole seconds. */
+  /** True if this installation, not an earlier one, is being uninstalled. Times in a status are whole seconds. */
   #isUninstalling({ status }: PolicyResource): boolean {
     const { reason, lastTransitionTime } = conditionOf(status, 'Enforced');
     const sinceMs = Date.parse(String(lastTransitionTime));
@@ -104,14 +104,14 @@ export class StatusWriter {
     return reason === UNINSTALLED && isRecent && sinceMs + 1_000 > this.#startedWallMs;
   }
 
-  /** What was written for policies that are gone. */
+  /** Drops the cached statuses of deleted policies. */
   #forget({ policies }: ClusterView): void {
     const uids = new Set(policies.map(({ uid }) => uid));
     for (const uid of this.#written.keys()) if (!uids.has(uid)) this.#written.delete(uid);
   }
 
-  /** Nothing for a policy that says what it should. */
-  #findWrong(policy: PolicyResource, view: ClusterView): readonly Wrong[] {
+  /** Empty if the policy's status is correct. */
+  #planUpdate(policy: PolicyResource, view: ClusterView): readonly StatusUpdate[] {
     const last = this.#written.get(policy.uid);
     const isUninstalled = conditionOf(policy.status, 'Enforced').reason === UNINSTALLED;
     const before = isUninstalled ? policy.status : (last?.status ?? policy.status);
@@ -120,54 +120,59 @@ export class StatusWriter {
     return text === meaningOf(policy.status) ? [] : [{ policy, before, status, text, last }];
   }
 
-  async #write({ policy, before, status, text }: Wrong): Promise<void> {
+  async #write({ policy, before, status, text }: StatusUpdate): Promise<void> {
     try {
-      // Else it could overtake the last status, which another replica writes at an uninstall.
+      // With the resourceVersion, this cannot overwrite the final status that another replica writes at an uninstall.
       await applyStatus(this.#options.client, policy, status, policy.resourceVersion);
-      this.#tell(policy, before, status);
+      this.#recordEvent(policy, before, status);
     } catch (error) {
       const { code, meaning } = toProblem(error);
-      // The watch brings what has changed.
+      // The watch will deliver the newer resource.
       if (code === 'CONFLICT') return;
       const isGone = code === 'NOT_FOUND';
       if (meaning.retryable && !isGone) throw error;
-      if (!isGone) this.#options.log.warn('the status of a policy was refused', { policy: policy.id, error });
+      if (!isGone)
+        this.#options.log.warn('the status of a policy was rejected', { policy: policy.id, error });
     }
     this.#written.set(policy.uid, { status, text, atMs: this.#options.clock.nowMs() });
   }
 
-  /** Says whether it is enforced, and from when not. */
-  #tell({ kind, namespace = '', name, uid }: PolicyResource, before: Resource, status: PolicyStatus): void {
+  /** Records an event when the reason of the condition `Enforced` changes. */
+  #recordEvent(
+    { kind, namespace = '', name, uid }: PolicyResource,
+    before: Resource,
+    status: PolicyStatus,
+  ): void {
     const { reason, message, status: isEnforced } = conditionOf(status, 'Enforced');
-    if (PASSING.has(String(reason)) || reason === conditionOf(before, 'Enforced').reason) return;
+    if (TRANSIENT.has(String(reason)) || reason === conditionOf(before, 'Enforced').reason) return;
     const type = isEnforced === 'False' && reason !== 'Shadow' ? 'Warning' : 'Normal';
-    this.#options.events.say(
+    this.#options.events.record(
       { apiVersion: API_VERSION, kind, namespace, name, uid },
       { type, reason: String(reason), message: String(message) },
     );
   }
 }
 
-/** Reasons that are over by themselves in a moment. */
-const PASSING: ReadonlySet<string> = new Set(['NotPublished', 'WaitingForSidecars']);
+/** Transient reasons, which get no event. */
+const TRANSIENT: ReadonlySet<string> = new Set(['NotPublished', 'WaitingForSidecars']);
 
 type Written = { readonly status: PolicyStatus; readonly text: string; readonly atMs: number };
 
-/** A policy that does not say what it should. */
-type Wrong = {
+/** A policy whose status must be updated. */
+type StatusUpdate = {
   readonly policy: PolicyResource;
-  /** What it said last, as far as we know. */
+  /** Its last known status. */
   readonly before: Resource;
   readonly status: PolicyStatus;
   readonly text: string;
   readonly last: Written | undefined;
 };
 
-/** Times that something changed are not compared: they follow from the rest. */
+/** A status in comparable form. Transition times are omitted, because they follow from the rest. */
 function meaningOf({ observedGeneration, revision, targets, conditions }: Resource): string {
   const { pods, injected, enforcing } = mapOf(targets);
-  const told = listOf(conditions)
+  const fields = listOf(conditions)
     .map(mapOf)
     .map((each) => [each.type, each.status, each.reason, each.message, each.observedGeneration]);
-  return JSON.stringify([observedGeneration, revision, pods, injected, enforcing, told]);
+  return JSON.stringify([observedGeneration, revision, pods, injected, enforcing, fields]);
 }

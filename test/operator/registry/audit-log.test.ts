@@ -3,20 +3,21 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { readAuditLog, verifyAuditLog } from '../../../operator/registry/audit-log.ts';
+import { readDocuments } from '../../../operator/registry/policy-document.ts';
 import { Registry } from '../../../operator/registry/registry.ts';
 import { readEntry } from '../../../operator/registry/registry-layout.ts';
 import { createMemoryStore } from '../../../operator/store/memory-store.ts';
 import { createFakeClock } from '../../runtime/fake-clock.ts';
 import { documentOf } from './sample-documents.ts';
 
-/** The record after these sets were in force, one after the other. A set: limits by policy. */
+/** The record after these sets were active, one after the other. A set: limits by policy. */
 async function recordOf(sets: readonly ReadonlyMap<string, number>[]): Promise<readonly string[]> {
   const clock = createFakeClock();
   const store = createMemoryStore(clock);
   const registry = new Registry(store, clock, () => 'lineage');
   for (const set of sets) {
     const documents = [...set].map(([name, limit]) => documentOf(name, limit));
-    await registry.publish({ documents, by: 'alice', conditions: [] });
+    await registry.publish({ documents: readDocuments(documents), by: 'alice', conditions: [] });
   }
   return readAuditLog(store);
 }
@@ -80,7 +81,7 @@ describe('the record of the registry', () => {
       'the text of RateLimitPolicy/default/a as of entry 2',
     ],
     [
-      'a policy in force was exchanged',
+      'an active policy was exchanged',
       record.with(-1, (record.at(-1) ?? '').replace('default/b', 'default/c')),
       'the head was changed',
     ],

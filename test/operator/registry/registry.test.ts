@@ -3,7 +3,7 @@
 import { createHash } from 'node:crypto';
 import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { readAuditLog, verifyAuditLog } from '../../../operator/registry/audit-log.ts';
-import { MAX_DOCUMENT_BYTES } from '../../../operator/registry/policy-document.ts';
+import { MAX_DOCUMENT_BYTES, readDocuments } from '../../../operator/registry/policy-document.ts';
 import { type ChangeSet, Registry, type RegistryState } from '../../../operator/registry/registry.ts';
 import {
   AUDIT_PREFIX,
@@ -13,7 +13,7 @@ import {
   REGISTRY_PREFIX,
   readEntry,
 } from '../../../operator/registry/registry-layout.ts';
-import type { Change, Store } from '../../../operator/store/store.ts';
+import type { Store, StoreChange } from '../../../operator/store/store.ts';
 import { createFakeClock } from '../../runtime/fake-clock.ts';
 import { until } from '../../sidecar/until.ts';
 import { createEtcdWorld, createMemoryWorld, type StoreWorld } from '../store/store-worlds.ts';
@@ -22,7 +22,7 @@ import { documentOf } from './sample-documents.ts';
 const clock = createFakeClock();
 
 const by = (documents: readonly string[], name = 'alice'): ChangeSet => ({
-  documents,
+  documents: readDocuments(documents),
   by: name,
   conditions: [],
 });
@@ -50,24 +50,24 @@ describe.each([
 
   const followed = (registry: Registry): RegistryState[] => {
     const states: RegistryState[] = [];
-    onTestFinished(registry.follow((state) => states.push(state)));
+    onTestFinished(registry.watch((state) => states.push(state)));
     return states;
   };
   const policiesOf = (state: RegistryState | undefined) =>
     state?.kind === 'current' ? state.policies : undefined;
 
-  const snapshot = async (): Promise<Change[]> =>
+  const snapshot = async (): Promise<StoreChange[]> =>
     (await store.read(REGISTRY_PREFIX)).entries.map(({ key, value }) => ({ kind: 'put', key, value }));
 
   /** Makes the keys what they were, as an operator with a backup does. */
-  const restore = async (entries: readonly Change[]): Promise<void> => {
+  const restore = async (entries: readonly StoreChange[]): Promise<void> => {
     const kept = new Set(entries.map(({ key }) => key));
     const gone = (await snapshot()).filter(({ key }) => !kept.has(key));
-    const changes = [...gone.map(({ key }): Change => ({ kind: 'delete', key })), ...entries];
+    const changes = [...gone.map(({ key }): StoreChange => ({ kind: 'delete', key })), ...entries];
     for (let i = 0; i < changes.length; i += 100) await store.write([], changes.slice(i, i + 100));
   };
 
-  it('puts a set of policies in force, with revision and digest, and tells every follower', async () => {
+  it('activates a set of policies, with revision and digest, and notifies every watcher', async () => {
     const [registry, states] = [open(), followed(open())];
     await until(
       () => states.at(-1)?.kind,
@@ -133,7 +133,7 @@ describe.each([
     expect(await snapshot()).toEqual(before);
   });
 
-  it('puts a set in force at once that takes many writes', async () => {
+  it('activates a set at once that takes many writes', async () => {
     const [registry, states] = [open(), followed(open())];
     const large = Array.from({ length: 300 }, (_, i) => documentOf(`policy-${i}`, i + 1));
     expect(await registry.publish(by([documentOf('a')]))).toEqual({ kind: 'published', revision: 1 });
@@ -169,26 +169,27 @@ describe.each([
     }
   });
 
-  it('refuses what is no policy, and says which is too large, its size and the bound', async () => {
+  it('rejects what is no policy, and says which is too large, its size and the bound', async () => {
     const registry = open();
     const tooLarge = JSON.parse(documentOf('large'));
     const note = 'x'.repeat(MAX_DOCUMENT_BYTES / 5);
     tooLarge.metadata.annotations = { a: note, b: note, c: note, d: note, e: note };
-    await expect(registry.publish(by([documentOf('a'), JSON.stringify(tooLarge)]))).rejects.toMatchObject({
+    const publish = async (documents: readonly string[]) => registry.publish(by(documents));
+    await expect(publish([documentOf('a'), JSON.stringify(tooLarge)])).rejects.toMatchObject({
       code: 'TOO_LARGE',
       message: expect.stringMatching(/^RateLimitPolicy\/default\/large has 10\d{5} bytes, .* 1048576/),
     });
     for (const wrong of ['{', '{}', documentOf('A b')]) {
-      await expect(registry.publish(by([documentOf('a'), wrong]))).rejects.toMatchObject({
+      await expect(publish([documentOf('a'), wrong])).rejects.toMatchObject({
         code: 'INVALID',
         message: expect.stringContaining('document 2'),
       });
     }
-    await expect(registry.publish(by([documentOf('a'), documentOf('a')]))).rejects.toThrow('document 1');
+    await expect(publish([documentOf('a'), documentOf('a')])).rejects.toThrow('document 1');
     expect(await snapshot()).toEqual([]);
   });
 
-  describe('is in doubt, and keeps what was in force, when', () => {
+  describe('fails verification, and keeps what was active, when', () => {
     const first = [documentOf('a')];
     const cases: readonly (readonly [string, string, () => Promise<void>])[] = [
       ['it was emptied', 'is empty, and was at revision 2', () => restore([])],
@@ -221,7 +222,7 @@ describe.each([
       ],
       [
         'the head was edited',
-        'has other policies in force',
+        'has active policies that differ',
         async () => {
           const [head] = (await store.read(HEAD_KEY)).entries;
           const value = JSON.stringify({ ...JSON.parse(head?.value ?? ''), policies: {} });
@@ -236,7 +237,7 @@ describe.each([
         },
       ],
     ];
-    let older: Change[] = [];
+    let older: StoreChange[] = [];
 
     it.each(cases)('%s', async (_case, problem, harm) => {
       const registry = open();
@@ -267,7 +268,7 @@ describe.each([
       expect(states.flatMap((state) => policiesOf(state)?.revision ?? [])).toEqual([2, 2]);
     });
 
-    /** Followers look when the head is written, whatever is written. */
+    /** Watchers read when the head is written, whatever is written. */
     const touchHead = async (): Promise<void> => {
       const { entries } = await store.read(HEAD_KEY);
       await store.write(
@@ -277,7 +278,7 @@ describe.each([
     };
   });
 
-  it('puts no policy in force that was edited behind its back', async () => {
+  it('activates no policy that was edited behind its back', async () => {
     await open().publish(by([documentOf('a')]));
     const edited = (await snapshot())
       .filter(({ key }) => key.startsWith(DOCUMENTS_PREFIX))

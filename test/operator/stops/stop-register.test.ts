@@ -1,8 +1,8 @@
-// Stops at a control plane, and at the sidecars that follow it.
+// Stops at a control plane, and at the sidecars that are connected to it.
 
 import { afterEach, beforeEach, expect, it, onTestFinished } from 'vitest';
 import { controlKeeper } from '../../../cli/stop/stop-keeper.ts';
-import { MAX_OF_NAMESPACE, QuarantineDesk } from '../../../operator/stops/quarantine-desk.ts';
+import { MAX_OF_NAMESPACE, QuarantineRecorder } from '../../../operator/stops/quarantine-desk.ts';
 import { MAX_STOPS, StopRegister } from '../../../operator/stops/stop-register.ts';
 import { MemoryKeys } from '../../../operator/store/memory-keys.ts';
 import { createMemoryStore } from '../../../operator/store/memory-store.ts';
@@ -71,21 +71,21 @@ it('neither a lost control plane nor a restart of the sidecar lifts a stop', asy
   );
 });
 
-it('a new sidecar allows no stopped call, also where its replica hears of policies before stops', async () => {
+it('a new sidecar allows no stopped call, also where its replica receives policies before stops', async () => {
   await createRegister(world.keys).act(actOf({}));
   const real = createMemoryStore(createClock(), world.keys);
   let letHear = (): void => undefined;
   const mayHear = new Promise<void>((resolve) => {
     letHear = resolve;
   });
-  const follow: Store['follow'] = (prefix, changed) =>
-    real.follow(
+  const watch: Store['watch'] = (prefix, changed) =>
+    real.watch(
       prefix,
       prefix.includes('stops') ? (reading) => void mayHear.then(() => changed(reading)) : changed,
     );
   const store = new Proxy(real, {
     get: (target, name: keyof Store) =>
-      name === 'follow' ? follow : name === 'health' ? target.health : target[name].bind(target),
+      name === 'watch' ? watch : name === 'health' ? target.health : target[name].bind(target),
   });
   const replica = await world.start(POLICY, { store });
   const sidecar = await startControlled([replica.address]);
@@ -161,7 +161,7 @@ it('a quarantine of a sidecar is listed at the control plane, and lifted there',
     `flyball resume --namespace a --runaway ${target.runaway} --control http://127.0.0.1:${replica.healthPort}\``,
   );
   expect((await poll(sidecar, 17)).status).toBe(403);
-  // The sidecar has heard of it from the replica once it has a later stop.
+  // The sidecar has received it from the replica once it has a later stop.
   await keeper.act(actOf({ agent: 'nobody' }));
   await until(sidecar.metrics, (text) => text.includes('flyball_stops 2'));
   await keeper.act(actOf(target, { kind: 'resume' }));
@@ -173,7 +173,7 @@ it('a quarantine of a sidecar is listed at the control plane, and lifted there',
 
 it('quarantines leave room for those of other namespaces, and for the stops of people', async () => {
   const register = createRegister();
-  const desk = new QuarantineDesk(register, { wallMs: () => 1_000 }, SILENT);
+  const desk = new QuarantineRecorder(register, { wallMs: () => 1_000 }, SILENT);
   const counts = [];
   for (const namespace of 'abcde') {
     for (let at = 0; at <= MAX_OF_NAMESPACE; at += 1)

@@ -1,4 +1,4 @@
-// What every store promises, told as tests. It is run on each of them.
+// What every store promises, as tests. It is run on each of them.
 
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import {
@@ -99,7 +99,7 @@ export function describeStore(name: string, create: () => Promise<StoreWorld>): 
       expect(valuesOf(await open().read(key('')))).toEqual(winners);
     });
 
-    it('refuses a write beyond its bounds, and says so', async () => {
+    it('rejects a write beyond its bounds, and says so', async () => {
       const [store, key] = [open(), keys()];
       await expect(put(store, key('large'), 'x'.repeat(2 * 2 ** 20))).rejects.toMatchObject({
         code: 'TOO_LARGE',
@@ -111,11 +111,11 @@ export function describeStore(name: string, create: () => Promise<StoreWorld>): 
       expect(await store.write([], many(MAX_WRITE_CHANGES))).toMatchObject({ kind: 'written' });
     });
 
-    it('tells followers of what is there, and of every change below the prefix', async () => {
+    it('notifies watchers of what is there, and of every change below the prefix', async () => {
       const [store, other, key, elsewhere] = [open(), open(), keys(), keys()];
       await put(store, key('a'), '1');
       const seen: Reading[] = [];
-      onTestFinished(store.follow(key(''), (reading) => seen.push(reading)));
+      onTestFinished(store.watch(key(''), (reading) => seen.push(reading)));
       expect(seen).toEqual([]);
       await until(
         () => seen.length,
@@ -136,10 +136,10 @@ export function describeStore(name: string, create: () => Promise<StoreWorld>): 
       expect(seen.at(-1)).toEqual(await store.read(key('')));
     });
 
-    it('never leaves a follower with anything but the last state', async () => {
+    it('never leaves a watcher with anything but the last state', async () => {
       const [store, other, key] = [open(), open(), keys()];
       const seen: Reading[] = [];
-      onTestFinished(store.follow(key(''), (reading) => seen.push(reading)));
+      onTestFinished(store.watch(key(''), (reading) => seen.push(reading)));
       // They arrive in any order.
       const writes = Array.from({ length: 200 }, (_, i) => put(other, key(`${i % 7}`), String(i)));
       const last = Math.max(...(await Promise.all(writes)));
@@ -205,8 +205,8 @@ export function describeStore(name: string, create: () => Promise<StoreWorld>): 
     it('does nothing any more once it is closed', async () => {
       const [store, other, key] = [open(), open(), keys()];
       let calls = 0;
-      store.follow(key(''), () => calls++);
-      const stop = other.follow(key(''), () => calls++);
+      store.watch(key(''), () => calls++);
+      const stop = other.watch(key(''), () => calls++);
       stop();
       await store.close();
       await put(other, key('a'), '1');
@@ -214,7 +214,7 @@ export function describeStore(name: string, create: () => Promise<StoreWorld>): 
       await expect(store.write([], [])).rejects.toMatchObject({ code: 'UNAVAILABLE' });
       await expect(store.lease(TTL_MS, () => undefined)).rejects.toMatchObject({ code: 'UNAVAILABLE' });
       await store.close();
-      expect(() => store.follow(key(''), () => calls++)).toThrow('closed');
+      expect(() => store.watch(key(''), () => calls++)).toThrow('closed');
       expect(calls).toBe(0);
     });
   });

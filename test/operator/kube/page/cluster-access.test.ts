@@ -142,7 +142,7 @@ describe('the owner of a token', () => {
     expect(await see(link)).toEqual({ status: 503, detail: expect.stringContaining(words) });
     failure = undefined;
     expect(await see('token-of-ann')).toEqual(ANN);
-    expect(logged).toContain('nobody can sign in');
+    expect(logged).toContain('sign-in to the page is unavailable');
     for (const secret of ['token-of-ann', link.slice(0, 30)]) expect(logged).not.toContain(secret);
   });
 });
@@ -227,7 +227,7 @@ describe('a cookie', () => {
     expect(await signIn('token-of-ann', headers)).toMatch(/; Secure$/);
   });
 
-  it('is given to nobody who may see nothing, and taken from who signs out', async () => {
+  it('is not given to a user who may see nothing, and is removed at sign-out', async () => {
     expect(await signIn('wrong')).toMatchObject({ status: 401 });
     expect(await signIn(undefined)).toMatch(/^flyball-page=; Path=\/; Max-Age=0;/);
     grants.clear();

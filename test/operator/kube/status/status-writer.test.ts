@@ -39,7 +39,7 @@ beforeEach(() => {
     policies,
     watch,
     store,
-    state: () => ({ ...ownedBut(), isPublisher, registry: inForce() }),
+    state: () => ({ ...ownedBut(), isPublisher, registry: active() }),
   });
   said = [];
 });
@@ -52,14 +52,14 @@ afterEach(async () => {
 });
 
 /** Everything that there is. */
-function inForce(): RegistryState {
+function active(): RegistryState {
   const documents = policies.resources.map(({ text }) => text);
   const revision = policies.resources.reduce((sum, { generation }) => sum + generation, 0);
   return { kind: 'current', policies: { lineage: 'a', revision, digest: '', documents } };
 }
 
 function startWriter(): void {
-  const events = { say: (_about: unknown, text: EventText) => said.push(text) };
+  const events = { record: (_about: unknown, text: EventText) => said.push(text) };
   writers.push(new StatusWriter({ client: api, events, clock, log: SILENT, view: () => viewer.view }));
 }
 
@@ -96,7 +96,7 @@ describe('the status of policies', () => {
     expect(said.map(({ reason }) => reason)).toEqual(['NoPods', 'NoPods']);
   });
 
-  it('counts what a sidecar said last, whatever a replica that is dead had heard', async () => {
+  it('counts what a sidecar reported last, whatever a dead replica has stored', async () => {
     const pod = { spec: { initContainers: [{ name: 'flyball' }] }, status: RUNNING };
     api.put('/api/v1/namespaces/agents/pods/one', pod);
     api.put(policyAt('a'), allow(1));
@@ -156,7 +156,7 @@ describe('the status of policies', () => {
     expect(await until(() => reasonOf('a'), Boolean)).toBe('NoPods');
   });
 
-  it('is not fought over with somebody else who writes it', async () => {
+  it('is not fought over with another controller that writes it', async () => {
     api.put(policyAt('a'), allow(1));
     const own = api;
     api.before = ({ method, path }) => {
@@ -171,7 +171,7 @@ describe('the status of policies', () => {
     await until(written, (names) => names.filter((name) => name === 'a').length === 2);
   });
 
-  it('of a policy that is gone, or whose status is refused, keeps no other from being written', async () => {
+  it('of a policy that is gone, or whose status is rejected, keeps no other from being written', async () => {
     const names = Array.from({ length: 30 }, (_, n) => `p${n + 10}`);
     for (const name of names) api.put(policyAt(name), allow(1));
     api.before = ({ method, path }) => {
