@@ -1,5 +1,6 @@
-// One bucket that sidecars share, at its owner: what each of them holds. So a limit spreads out while it is loose, and gathers here as it
-// gets tight.
+// The owner's accounts of one shared bucket: what each sidecar holds, has spent and has returned.
+//
+// While the bucket is nearly full, sidecars hold most of it. As it empties, the units gather at the owner.
 
 import type { Call } from '../../call/call.ts';
 import type { BucketPart } from '../protocol/old-lease-messages.ts';
@@ -18,51 +19,53 @@ import { memoryMsOf, RecentUse } from './recent-use.ts';
 import { deniedMs, heldBeside, keptForOthers, leasable } from './share-size.ts';
 import { leasableInTurns, Turns } from './turns.ts';
 
-/** A call gives something back for at least so long after it was allowed. */
+/** A call can get a refund for at least this long after it was allowed. */
 const REFUND_MS = 60_000;
 
-/** A sidecar spends a budget unreported only 2 s after it counts as silent, less what clocks differ. */
+/**
+ * A sidecar spends a budget without reporting only 2 s after it counts as disconnected. This is that, less clock drift.
+ */
 const BUDGET_MARGIN_MS = 1_900;
 
-/** Nobody waits for a turn at a bucket that is so full. */
+/** No sidecar waits for a turn while the bucket is fuller than this. */
 const NEARLY_FULL = 0.9;
 
 const NOT_DENIED = { deniedUnits: 0, denyMs: 0 };
 
-/** What a call finds that asks for units of the owner's bucket. */
+/** What a reserve request can expect from one bucket. */
 export type AskedUnits = {
-  /** Units that it must leave to sidecars that had less. */
+  /** Units that the request must leave for sidecars that have had less. */
   readonly kept: number;
-  /** Until then others may give back what it lacks. */
+  /** Until this time, other sidecars may return the units that are missing. */
   readonly comesByMs: number;
-  /** These are to be told so now. */
+  /** The sidecars that must be notified now to return their shares. */
   readonly recalled: readonly string[];
 };
 
-/** What one sidecar may use of the bucket alone, and what its calls want. */
+/** What one sidecar may use of the bucket without the owner, and the demand of its calls. */
 export type Holding = { readonly part: BucketPart; readonly demandMilliPerS: number };
 
-/** process: another one may start in its place, with what it has kept. for good: its pod or machine is gone. */
+/** `process`: a new process may resume the sidecar's saved state. `for good`: its pod or machine is gone. */
 export type Death = 'process' | 'for good';
 
 type Holder = {
   readonly id: string;
   readonly use: RecentUse;
-  /** Its last one. */
+  /** The sidecar's last report. */
   report: ShareReport;
-  /** All that was leased to it, ever, and what of that it may still spend. */
+  /** All units ever leased to the sidecar, and those that it may still spend. */
   leasedTotal: number;
   leased: number;
-  /** For its next answer. */
+  /** Goes into the sidecar's next answer. */
   denied: typeof NOT_DENIED;
 };
 
-/** Sidecars are named as the owner likes. Time is whole monotonic milliseconds. */
+/** Sidecar ids are any strings that the owner chooses. Times are whole monotonic milliseconds. */
 export class BucketShares {
   readonly free: FreeUnits;
   readonly of: LimitShares;
   readonly #holders = new Map<string, Holder>();
-  /** Those that go by use. Of a budget all are 0, and say only who is silent. */
+  /** The allowances by use. For a budget all are 0, and only show which sidecars are disconnected. */
   readonly #parts = new RateParts();
   readonly #leases = new OldLeases();
   readonly #recall = new Recall();
@@ -71,15 +74,15 @@ export class BucketShares {
   /** Undefined unless sidecars take turns. */
   #turns: Turns | undefined;
   #headroom: Headroom;
-  /** What all sidecars may still spend. */
+  /** Units that all sidecars together may still spend. */
   #leased = 0;
   readonly #begunMs: number;
   readonly #inheritance: Inheritance;
-  /** The parts by use that sidecars had of earlier owners. */
+  /** The sum of the allowances by use that sidecars have reported from earlier owners. */
   #heardPart = 0;
-  /** All parts on which sidecars may be living, as they were set aside last. */
+  /** The sum of the allowances that may be in use, as last set aside. */
   #asidePart = 0;
-  /** Of a budget. */
+  /** The current period of a budget. */
   #period: { readonly endMs: number; readonly sinceMs: number };
 
   constructor(of: LimitShares, free: FreeUnits, weightOf: PartySources['weightOf'], nowMs: number) {
@@ -95,19 +98,19 @@ export class BucketShares {
     this.#update(0, nowMs);
   }
 
-  /** Is less than half of it in use? */
+  /** Is less than half of the limit in use, both of its rate and of its burst? */
   isCalm(nowMs: number): boolean {
     this.free.refill(nowMs);
     return this.isLight(nowMs) && 2 * this.#left > this.#limit.burst;
   }
 
-  /** Have calls lately used less than half of its rate, as far as this owner has seen? */
+  /** Have recent calls used less than half of the rate, as far as this owner knows? */
   isLight(nowMs: number): boolean {
     const limit = this.#limit;
     return limit.isBudget || 2 * this.#use.units(limit, nowMs) < limit.perMs * memoryMsOf(limit);
   }
 
-  /** What a sidecar holds, and what it uses; undefined for one that is not known. */
+  /** What a sidecar holds and uses; undefined if it has no share. */
   holdingOf(id: string, nowMs: number): Holding | undefined {
     const holder = this.#holders.get(id);
     if (holder === undefined) return undefined;
@@ -116,17 +119,17 @@ export class BucketShares {
     return { part, demandMilliPerS: Math.round((1e6 * holder.use.units(limit, nowMs)) / memoryMsOf(limit)) };
   }
 
-  /** The limit may have other numbers. */
+  /** Call this after the limit's numbers have changed. */
   reshape(nowMs: number): void {
     this.#headroom = this.#createHeadroom(nowMs);
     this.#turns = undefined;
     this.#update(0, nowMs);
   }
 
-  /** Returns the units that calls have used there since the last report. */
+  /** Applies a sidecar's report. Returns the units that its calls have used since the last one. */
   report(id: string, report: ShareReport, nowMs: number): number {
     const number = this.#holders.get(id)?.report.bucket ?? report.bucket;
-    // The end of a share was overtaken by the next one.
+    // The last report of a closed share has arrived after the first report of the next share.
     if (report.bucket < number) {
       this.charge(report.refilled - report.refilledKnown - report.level, nowMs);
       return 0;
@@ -137,7 +140,7 @@ export class BucketShares {
     if (report.session < holder.report.session) return 0;
     this.of.countReport(nowMs);
     this.#beginOrEndTurns(nowMs);
-    // One that had much may have been told to wait for long, behind others that want nothing any more.
+    // The sidecar may have been given a long wait, behind others that no longer want anything.
     if (this.free.level > NEARLY_FULL * (this.free.level + this.free.room)) this.#turns?.forget(id);
     return this.#count(holder, report, nowMs);
   }
@@ -147,7 +150,7 @@ export class BucketShares {
     if (this.#holders.has(id)) this.#parties.note(id, call, isAsked);
   }
 
-  /** Leases to the sidecar what it should hold, as far as it is there and no call waits for it. Nothing to one that is silent. */
+  /** Tops up the sidecar's share with the units that `LeaseGranter` grants. */
   lease(id: string, nowMs: number): void {
     const holder = this.#holders.get(id);
     if (holder === undefined) return;
@@ -164,7 +167,7 @@ export class BucketShares {
     this.#update(0, nowMs);
   }
 
-  /** What the sidecar is to hold; undefined for one that is not known. */
+  /** Builds the next answer to the sidecar; undefined if it has no share. */
   answer(id: string, nowMs: number): ShareAnswer | undefined {
     const holder = this.#holders.get(id);
     if (holder === undefined) return undefined;
@@ -193,19 +196,19 @@ export class BucketShares {
     };
   }
 
-  /** A call of this sidecar is about to ask for units of the owner's bucket. */
+  /** Call this before a reserve request of the sidecar is decided. Recalls shares if the bucket lacks the units. */
   asked(id: string, units: number, nowMs: number): AskedUnits {
     this.#refill(nowMs);
     this.of.countReport(nowMs);
     const holder = this.#holders.get(id);
-    // Its own sidecar holds something where a lease and the question have crossed.
+    // The sidecar itself may hold units, if a lease crossed the request on the way.
     const kept = holder === undefined ? 0 : Math.max(0, this.#keptFrom(holder, units, nowMs) - holder.leased);
     const missing = units - this.free.level;
     if (this.#turns !== undefined) {
       if (holder !== undefined && missing + kept > 0) this.#turns.lacked(id);
       return { kept, comesByMs: nowMs, recalled: [] };
     }
-    // The end of a budget may be enough for a call that asks for more.
+    // The rest of a budget may be enough even for a call that requests more.
     const helps = missing > 0 && this.#leased >= (this.#limit.isBudget ? 1 : missing);
     const comesByMs = helps ? this.#recall.comesByMs(id, this.#limit, nowMs) : nowMs;
     if (comesByMs !== undefined) return { kept, comesByMs, recalled: [] };
@@ -224,7 +227,7 @@ export class BucketShares {
     };
   }
 
-  /** All that sidecars hold is called back. False where none that can hear it holds anything. */
+  /** Recalls all shares. Returns false if no connected sidecar holds any units. */
   recallAll(nowMs: number): boolean {
     const isHeld = [...this.#holders.values()].some(({ id, leased }) => leased > 0 && !this.#isSilent(id));
     if (isHeld) this.#recall.begin('', this.#limit, Number.POSITIVE_INFINITY, nowMs);
@@ -236,13 +239,13 @@ export class BucketShares {
     return this.#holders.keys();
   }
 
-  /** It was granted so many. */
+  /** Counts the units of a granted reserve request. */
   granted(id: string, units: number, nowMs: number): void {
     if (this.#holders.has(id)) this.#turns?.took(id, units);
     this.#countUse(id, units, nowMs);
   }
 
-  /** It was denied. Where this bucket is the reason, it need not ask again until its share has come in. */
+  /** After a denial caused by this bucket, lets the sidecar deny such calls by itself until its share has refilled. */
   denied(id: string, units: number, nowMs: number): void {
     const holder = this.#holders.get(id);
     const limit = this.#limit;
@@ -254,29 +257,29 @@ export class BucketShares {
     holder.denied = { deniedUnits: units, denyMs: deniedMs(limit, { missing, share, part }) };
   }
 
-  /** A sidecar of an earlier version uses this part of the bucket, which an earlier owner leased to it. */
+  /** Counts a timed lease that a sidecar of an earlier version still has from an earlier owner. */
   keep(id: string, part: BucketPart, nowMs: number): void {
     this.#leases.keep(id, part, nowMs);
     this.#update(0, nowMs);
   }
 
-  /** So many units may have been spent of it that nobody will report. */
+  /** Charges units that may have been spent and will never be reported. */
   charge(units: number, nowMs: number): void {
     this.free.refill(nowMs);
     this.free.take(units);
   }
 
-  /** A sidecar that is silent may live on its part, and the others do without it. To be called several times a second. */
+  /** Sets aside the allowances of sidecars that are now disconnected. Call it several times a second. */
   sweep(nowMs: number): void {
     this.#parts.sweep(nowMs);
     if (this.#leases.sweep(nowMs)) this.#update(0, nowMs);
-    // There are thousands of buckets, and of nearly all there is nothing new.
+    // There are thousands of buckets, and nearly all of them are unchanged.
     const isTurn = this.#limit.isBudget && this.free.periodEndMs !== this.#period.endMs;
     if (isTurn || this.#silentPart !== this.#asidePart || (this.#asidePart > 0 && this.free.isAwaited))
       this.#refill(nowMs);
   }
 
-  /** Ends the book where a new one would be the same, and returns whether it has. */
+  /** Closes these accounts if they hold nothing that new ones would lack. Returns whether it did. */
   close(nowMs: number): boolean {
     if (this.#holders.size > 0 || !this.#leases.isEmpty) return false;
     this.#refill(nowMs);
@@ -285,7 +288,7 @@ export class BucketShares {
     return true;
   }
 
-  /** The sidecar is dead for certain. */
+  /** Settles the share of a sidecar that is certainly dead. */
   gone(id: string, death: Death, nowMs: number): void {
     const holder = this.#holders.get(id);
     if (holder === undefined) return;
@@ -297,7 +300,7 @@ export class BucketShares {
     const mayBeCutOff =
       silent !== undefined && (holder.report.acked === 0 || nowMs >= silent.sinceMs + BUDGET_MARGIN_MS);
     const mayGoOn = holder.report.persists && death !== 'for good';
-    // A bucket that refills does so by itself.
+    // Only a budget gets units back. A rate refills by itself.
     const returned =
       this.#limit.isBudget && !mayBeCutOff && !mayGoOn ? Math.max(0, holder.leased - unsaid) : 0;
     this.#remove(holder, nowMs);
@@ -308,7 +311,7 @@ export class BucketShares {
     return this.of.limit;
   }
 
-  /** All that is not known to be spent. Sidecars may hold more: of a limit that was lowered, or that calls have overrun. */
+  /** Units not known to be spent. Sidecars may hold more if the limit was lowered or calls have overrun it. */
   get #left(): number {
     return Math.max(0, Math.min(this.#limit.burst, this.free.level + this.free.aside + this.#leased));
   }
@@ -339,7 +342,7 @@ export class BucketShares {
     this.free.refill(nowMs);
     if (this.#asidePart + this.#silentPart > 0) this.#update(0, nowMs);
     if (this.free.periodEndMs !== this.#period.endMs) {
-      // What sidecars hold of a budget may be spent in its new period.
+      // Sidecars may spend their shares of a budget in the new period, so charge them again.
       this.#period = { endMs: this.free.periodEndMs, sinceMs: nowMs };
       this.free.take(this.#leased);
     }
@@ -364,7 +367,10 @@ export class BucketShares {
     this.free.update(elsewhere, returned, nowMs);
   }
 
-  /** What a silent sidecar holds and what it refills are in one bucket, which has the size of its part. */
+  /**
+   * Units counted both as leased and as refilled. A disconnected sidecar keeps both in one bucket, sized by its
+   * allowance.
+   */
   #countedTwice(nowMs: number): number {
     let units = 0;
     if (this.#parts.silentIds.size > FEW_SIDECARS) return units;
@@ -379,7 +385,7 @@ export class BucketShares {
     return Math.floor(units);
   }
 
-  /** The first report of a share to this owner. It may have something of an earlier one. */
+  /** Handles the first report of a share to this owner. The share may hold units from an earlier owner. */
   #join(id: string, report: ShareReport, nowMs: number): Holder {
     const { leasedTotal, refilledKnown, spentUnknown } = report;
     const held = Math.max(0, report.level);
@@ -397,7 +403,7 @@ export class BucketShares {
     this.#heardPart += report.part;
     this.#setLeased(holder, held);
     if (!this.#limit.isBudget) this.free.take(this.#inheritance.join(id, held + spentUnknown));
-    // What an earlier owner leased in this period is saved as used.
+    // Units that an earlier owner leased in this period are already saved as used.
     else if (report.periodEndMs !== this.#period.endMs) this.free.take(held + spentUnknown);
     if (held + spentUnknown > 0 && this.#inheritance.roomLeft === 0) this.free.roundDown();
     return holder;
@@ -405,7 +411,7 @@ export class BucketShares {
 
   #count(holder: Holder, report: ShareReport, nowMs: number): number {
     const { id, report: before } = holder;
-    // What was on its way to an earlier session is void.
+    // A lease that was in flight to an earlier session never takes effect.
     const isVoid = report.session > before.session || report.isOver;
     const unreceived = isVoid ? holder.leasedTotal - report.leasedTotal : 0;
     holder.leasedTotal -= unreceived;
@@ -431,7 +437,9 @@ export class BucketShares {
     this.#use.add(units, this.#limit, nowMs);
   }
 
-  /** They begin where the owner hears too much of a bucket that is nearly empty, and end when nobody waits any more. */
+  /**
+   * Turns begin when a crowded bucket is more than half empty. They end when no sidecar has had to wait for a while.
+   */
   #beginOrEndTurns(nowMs: number): void {
     const isCrowded = this.of.isCrowded && this.#holders.size > FEW_SIDECARS && this.#limit.perMs > 0;
     if (isCrowded && this.free.level < this.free.room) this.#turns ??= new Turns(nowMs);
@@ -461,7 +469,7 @@ export class BucketShares {
     this.#holders.delete(holder.id);
   }
 
-  /** What a sidecar has refilled by itself. A bucket that began empty has paid for all before. */
+  /** How many of a sidecar's refilled units to charge. A bucket that started empty has paid for all earlier ones. */
   #chargeable(id: string, units: number, nowMs: number): number {
     const ms = nowMs - this.of.emptyAtMs;
     return ms >= this.#limit.fillMs
@@ -469,7 +477,7 @@ export class BucketShares {
       : Math.min(units, Math.ceil(this.#partOf(id) * refilledIn(this.#limit, ms)));
   }
 
-  /** What the limit would still have of units that a call had set aside. */
+  /** How many refunded units the bucket would still have if the call had never reserved them. */
   #refundable(units: number, { refundAgeMs }: ShareReport, nowMs: number): number {
     const sinceMs = nowMs - refundAgeMs;
     if (units <= 0) return 0;
@@ -482,7 +490,7 @@ export class BucketShares {
     return { units: use.units(this.#limit, nowMs) + leased, typical: report.typical };
   }
 
-  /** Of all that the limit gives in the time over which use is averaged. */
+  /** Units as a fraction of what the limit refills in the time over which use is averaged. */
   #toPart(units: number): number {
     return Math.min(1, units / Math.max(1, this.#limit.perMs * memoryMsOf(this.#limit)));
   }
@@ -494,17 +502,17 @@ export class BucketShares {
     const refilledMs = nowMs - this.of.emptyAtMs;
     const othersHold = takesTurns ? 0 : this.#leased - holder.leased;
     const kept = keptForOthers(this.#limit, { units, usedPart, othersHold, refilledMs });
-    // In turns those hold most of the bucket who had much: a part of the rest is kept.
+    // During turns, the busiest sidecars hold most of the bucket. So scale by the fraction that is not leased.
     return takesTurns ? Math.floor(kept * Math.max(0, 1 - this.#leased / this.#limit.burst)) : kept;
   }
 
-  /** What it would have of the half that goes by use. */
+  /** The allowance by use that the sidecar's recent use entitles it to. */
   #wantedPart({ use }: Holder, nowMs: number): number {
     const all = this.#use.units(this.#limit, nowMs);
     return HALF * (all > 0 ? Math.min(1, use.units(this.#limit, nowMs) / all) : 1 / this.#holders.size);
   }
 
-  /** What it can have of that. */
+  /** Grows the sidecar's allowance by use as far as the rate is free, and returns it. */
   #grow(holder: Holder, nowMs: number): number {
     if (this.#limit.isBudget || this.of.lacksPart(holder.id)) return 0;
     return this.#parts.grow(
@@ -514,7 +522,7 @@ export class BucketShares {
     );
   }
 
-  /** What a sidecar should hold: its part of what is left, if that is enough for a call. */
+  /** The units that a sidecar should hold: its fraction of the leasable units, or 0 if that is less than one call. */
   #shareOf(holder: Holder, nowMs: number): number {
     const part = this.#limit.isBudget
       ? HALF / this.#holders.size + this.#wantedPart(holder, nowMs)
@@ -523,7 +531,7 @@ export class BucketShares {
     return share >= Math.max(1, holder.report.typical) ? Math.floor(share) : 0;
   }
 
-  /** Below 0 it has spent more than it had: the bucket pays for that. */
+  /** A negative `leased` means that the sidecar overspent. The owner's bucket pays the debt. */
   #setLeased(holder: Holder, leased: number): void {
     holder.leasedTotal += Math.max(0, -leased);
     this.free.take(-leased);

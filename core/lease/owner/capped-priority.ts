@@ -1,10 +1,10 @@
-// An owner does not know the labels of sidecars, so each says its priority. It is believed as far as the policies give that to anybody in
-// its namespace.
+// Caps the priority that a sidecar reports. An owner does not know the sidecar's labels, so it cannot verify the
+// priority. It accepts at most the highest one that the policies give in the sidecar's namespace.
 
 import type { LimitRule } from '../../policy/plan.ts';
 import { highestIn, type Priorities, type PriorityRule, weightUnder } from '../../policy/priority.ts';
 
-/** Under one revision of the policies. */
+/** Valid for one revision of the policies. */
 export class CappedPriority {
   readonly #rules: readonly PriorityRule[];
   /** By namespace. */
@@ -14,7 +14,7 @@ export class CappedPriority {
     this.#rules = rules;
   }
 
-  /** The weight under this limit of a sidecar of this namespace. */
+  /** The weight under `limit` of a sidecar in `namespace`. */
   weightOf(said: Priorities, namespace: string, limit: LimitRule): number {
     const highest = this.#highest.get(namespace) ?? highestIn(namespace, this.#rules);
     this.#highest.set(namespace, highest);

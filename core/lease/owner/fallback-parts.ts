@@ -1,18 +1,18 @@
-// Parts of a rate on which sidecars may be living, and what these may have refilled by now.
+// The fallback allowances that disconnected sidecars may be using, and how many units those may have refilled.
 
 import { refilledIn, type SharedLimit } from '../protocol/shared-limit.ts';
 
-/** A part, from 0 to 1, and since when its sidecar may live on it. */
+/** An allowance, from 0 to 1, and the time since which its sidecar may be using it. */
 export type FallbackPart = { readonly part: number; readonly sinceMs: number };
 
-/** Immutable. */
+/** An immutable set of such allowances. */
 export class FallbackParts {
-  /** All of them together. */
+  /** The sum of the allowances. */
   readonly part: number;
-  /** Of the earliest; Infinity for none. */
+  /** The earliest `sinceMs`; Infinity if there are none. */
   readonly sinceMs: number;
   readonly #parts: readonly FallbackPart[];
-  /** Every bucket of a rule asks the same. */
+  /** Caches the last result, because every bucket of a rule needs the same one. */
   #last: { readonly limit: SharedLimit; readonly atMs: number; readonly units: number } | undefined;
 
   constructor(parts: readonly FallbackPart[]) {
@@ -24,7 +24,7 @@ export class FallbackParts {
     );
   }
 
-  /** Units of one bucket, with their fraction. */
+  /** The units that the allowances may have refilled in one bucket. Not rounded. */
   refilled(limit: SharedLimit, nowMs: number): number {
     if (this.part === 0) return 0;
     if (this.#last?.limit === limit && this.#last.atMs === nowMs) return this.#last.units;
@@ -35,5 +35,5 @@ export class FallbackParts {
   }
 }
 
-/** Nobody is silent. */
+/** For when every sidecar is connected. */
 export const NO_FALLBACK_PARTS = new FallbackParts([]);

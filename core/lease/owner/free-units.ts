@@ -1,6 +1,8 @@
-// The owner's own bucket of a shared limit: what no sidecar holds, and none may have refilled by itself.
+// The owner's own bucket of a shared limit. It holds the units that are not leased, less what disconnected sidecars may
+// have refilled from their fallback allowances.
 //
-// What silent sidecars may have refilled is set aside, not spent. It comes back with them, and then they are charged what they say.
+// Those refills are set aside, not spent. When a sidecar reconnects they are released, and it is charged what it
+// reports.
 
 import type { Slot } from '../../bucket/bucket-shape.ts';
 import type { DeciderTables } from '../../decide/owner-buckets.ts';
@@ -10,18 +12,21 @@ import type { FallbackParts } from './fallback-parts.ts';
 import type { LimitShares } from './limit-shares.ts';
 import { ROUNDING } from './rate-parts.ts';
 
-/** What is out of the bucket. */
+/** The units and rate that are outside the owner's bucket. */
 export type Elsewhere = {
   /** Units that sidecars hold. */
   readonly leased: number;
   readonly silent: readonly FallbackParts[];
-  /** Beside that, units that sidecars which were not heard may hold; and those of them that the bucket had too many when its book began. */
+  /**
+   * Further units that missing sidecars may hold. `surplus` of them were still in the bucket when its accounts were
+   * opened.
+   */
   readonly unheard: { readonly held: number; readonly surplus: number };
-  /** What sidecars of earlier versions have. */
+  /** The timed leases of sidecars of earlier versions. */
   readonly leases: BucketPart;
 };
 
-/** Nothing is. */
+/** For a bucket that is entirely at the owner. */
 export const NOTHING_ELSEWHERE: Elsewhere = {
   leased: 0,
   silent: [],
@@ -29,19 +34,21 @@ export const NOTHING_ELSEWHERE: Elsewhere = {
   leases: { milliPerS: 0, burst: 0 },
 };
 
-/** Time is whole monotonic milliseconds. */
+/** Times are whole monotonic milliseconds. */
 export class FreeUnits {
   readonly slot: Slot;
   readonly #tables: DeciderTables;
   readonly #of: Pick<LimitShares, 'rule' | 'limit'>;
-  /** As they were set aside last, and by which numbers. */
+  /** The allowances that were last set aside, and the limit's numbers at that time. */
   #silent: readonly FallbackParts[] = [];
   #limit: SharedLimit;
   #atMs = 0;
   #aside = 0;
-  /** Of that, what is set aside because sidecars that were not heard may hold as much. */
+  /** The portion of `#aside` that covers what missing sidecars may hold. */
   #surplus = 0;
-  /** A bucket counts whole units, and refills by whole units a window. What is rounded off is added up here: of "1 a minute" that is all. */
+  /**
+   * A bucket refills by whole units per window. The remainder is summed here; for "1 a minute" it is the whole refill.
+   */
   #roundedPerMs = 0;
   #rounded = 0;
 
@@ -52,12 +59,12 @@ export class FreeUnits {
     this.#limit = of.limit;
   }
 
-  /** Units that calls may have, as of the last `refill`. */
+  /** Units available to calls, as of the last `refill`. */
   get level(): number {
     return this.#tables.buckets.levelOf(this.slot);
   }
 
-  /** Units by which it can still refill. */
+  /** Units that the bucket lacks of being full. */
   get room(): number {
     return this.#tables.buckets.missingOf(this.slot);
   }
@@ -67,17 +74,17 @@ export class FreeUnits {
     return this.#aside;
   }
 
-  /** Of a budget, by the wall clock; else 0. */
+  /** The end of a budget's period by the wall clock; 0 for other limits. */
   get periodEndMs(): number {
     return this.#tables.buckets.periodEndMs(this.slot);
   }
 
-  /** Is something of it spent or leased that is to be saved first? */
+  /** Are units spent or leased that must be saved before a sidecar is notified? */
   get isUnsaved(): boolean {
     return this.#tables.isUnsaved(this.slot);
   }
 
-  /** Do calls wait for it? */
+  /** Are calls queued for this bucket? */
   get isAwaited(): boolean {
     return this.#tables.isAwaited(this.slot);
   }
@@ -86,7 +93,7 @@ export class FreeUnits {
     this.#tables.buckets.refill(this.slot, nowMs);
   }
 
-  /** More than there are, if need be. */
+  /** Charges the units, even if that puts the bucket into debt. */
   take(units: number): void {
     if (units <= 0) return;
     this.#tables.buckets.chargeMore(this.slot, units);
@@ -98,10 +105,10 @@ export class FreeUnits {
     this.#tables.buckets.roundDown(this.slot);
   }
 
-  /** From now on this is out of the bucket. `returned` units come back to it, as far as there is room. */
+  /** Sets what is outside the bucket from now on. Adds `returned` units back, as far as they fit. */
   update(elsewhere: Elsewhere, returned: number, nowMs: number): void {
     const { buckets, standings, touch } = this.#tables;
-    // What is held of a budget is charged to it, and nobody refills it.
+    // Shares of a budget are already charged to it, and sidecars do not refill them.
     if (!this.#limit.isBudget) this.#setAside(elsewhere, returned, nowMs);
     else if (returned > 0) buckets.giveBack(this.slot, returned);
     if (returned > 0) touch(this.slot);
@@ -123,7 +130,7 @@ export class FreeUnits {
     buckets.lend(this.slot, { ...own, held, aside: 0 });
     buckets.giveBack(this.slot, returned + whole + Math.max(0, this.#surplus - unheard.surplus));
     buckets.chargeMore(this.slot, Math.max(0, unheard.surplus - this.#surplus));
-    // This fraction, that of what is set aside and the bucket's own must fit into the bucket together.
+    // This remainder, that of the units set aside, and the bucket's own must fit into the bucket together.
     const isFull = this.room <= (own.limit > 0 ? 1 : 0);
     this.#rounded = isFull || part === 0 ? Math.min(refilled - mayHave, back - whole) : back - whole;
     this.#silent = silent;
@@ -134,13 +141,14 @@ export class FreeUnits {
     this.#aside = refilled + surplus;
     if (this.#aside + unheard.held === 0) return;
     buckets.chargeMore(this.slot, refilled);
-    // The next owner refills what is saved at the whole rate, and sets aside one full part at most: verify/aside.pml.
+    // The next owner refills the saved level at the whole rate, and sets aside one full allowance at most. See
+    // verify/aside.pml.
     const mostSaved = part < 1 ? Math.floor(Math.max(0, this.level + surplus) / (1 - part)) : limit.burst;
     const aside = Math.min(this.#aside, mostSaved - this.level);
     buckets.lend(this.slot, { ...own, held: held + refilled + unheard.held, aside });
   }
 
-  /** What has refilled by now, and not into the bucket. */
+  /** Units that have refilled by now outside the bucket. */
   #takeAside(nowMs: number): number {
     const rounded = this.#rounded + this.#roundedPerMs * (nowMs - this.#atMs);
     this.#atMs = nowMs;

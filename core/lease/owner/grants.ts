@@ -1,5 +1,5 @@
-// What an owner has granted. Nothing is told before it is saved what it spends, and what is under way takes room until it has
-// arrived.
+// The reserve requests that an owner has granted. A grant is sent only after its use is saved. While it is in flight it
+// still takes room in the bucket, so that a delayed burst cannot add to a refilled one.
 
 import type { Chain } from '../../chain/chain.ts';
 import { RESERVATION_DEADLINE_MS } from '../../chain/engine.ts';
@@ -10,15 +10,15 @@ import { GRANT_MEMORY_MS } from '../protocol/clocks.ts';
 import type { Ask } from '../protocol/reserve-messages.ts';
 import { type Grant, heldMsOf, type OpenAsk } from './reserve-requests.ts';
 
-/** While more records than this are being written, what is due is not worked out anew for each report. */
+/** While a write of more records than this is running, the due use is not recomputed for each report. */
 const MANY_RECORDS = 1_024;
 
-/** See above. Time is whole monotonic milliseconds. */
+/** The grants of one shard. Times are whole monotonic milliseconds. */
 export class Grants {
   readonly #decider: Decider;
-  /** Nobody was told of them yet. */
+  /** Grants that have not been sent yet. */
   readonly #unsaved = new Set<OpenAsk>();
-  /** In the order in which they are over. */
+  /** Grants in flight, in the order in which they expire. */
   readonly #underWay: { readonly open: OpenAsk; readonly untilMs: number }[] = [];
   #isSaving = false;
   #due: DueUse | undefined;
@@ -27,7 +27,7 @@ export class Grants {
     this.#decider = decider;
   }
 
-  /** An ask was admitted. */
+  /** Records that the decider has allowed a request. */
   add(open: OpenAsk, decision: Extract<FinalDecision, { kind: 'allow' }>, nowMs: number): void {
     const { reservation, chain, cap } = decision;
     this.#decider.withhold(reservation, nowMs);
@@ -43,31 +43,31 @@ export class Grants {
     this.#unsaved.add(open);
   }
 
-  /** What the sidecar was told of this ask, for it may not have arrived; undefined for nothing. */
+  /** The grant that was already sent for this request, so that it can be sent again; undefined if there is none. */
   toldOf(open: OpenAsk): Grant | undefined {
     return open.state.kind === 'granted' && !this.#unsaved.has(open) ? open.state.answer : undefined;
   }
 
-  /** The sidecar has used what it was granted, or never will. */
+  /** Frees the room of a grant that the sidecar has used or never will. */
   letGo(open: OpenAsk | undefined, nowMs: number): void {
     if (open?.isWithheld !== true || open.state.kind !== 'granted') return;
     open.isWithheld = false;
     this.#decider.release(open.state.reservation, nowMs);
   }
 
-  /** Lets go of what is too old to be used. */
+  /** Frees the room of grants that have expired. */
   letGoOld(nowMs: number): void {
     while (this.#underWay[0] !== undefined && this.#underWay[0].untilMs <= nowMs)
       this.letGo((this.#underWay.shift() as { open: OpenAsk }).open, nowMs);
   }
 
-  /** Long calls of a sidecar that was heard then go on. */
+  /** Extends the reservation of a long call, counted from when its sidecar was last seen. */
   renew({ state }: OpenAsk, heardMs: number, nowMs: number): void {
     if (state.kind === 'granted')
       this.#decider.renew(state.reservation, heardMs + RESERVATION_DEADLINE_MS - nowMs, nowMs);
   }
 
-  /** The ask is over. `used`: undefined for as much as was reserved. */
+  /** Settles a request that has ended. If `used` is undefined, the call is charged as reserved. */
   end(open: OpenAsk, used: readonly number[] | undefined, nowMs: number): void {
     this.#unsaved.delete(open);
     this.letGo(open, nowMs);
@@ -77,7 +77,7 @@ export class Grants {
     this.#countUse(state.chain, ask, used, nowMs);
   }
 
-  /** Grants that may be told now, as their use is saved; each once. `seqOf`: the newest report of a sidecar. */
+  /** Returns the grants whose use is now saved, each once. `seqOf` gives the number of a sidecar's newest report. */
   takeSaved(seqOf: (sidecar: string) => number, nowMs: number): readonly OpenAsk[] {
     const isLongSave = this.#isSaving && (this.#due?.records.length ?? 0) > MANY_RECORDS;
     if (!isLongSave) this.#due = this.#decider.dueUse(nowMs);
@@ -101,13 +101,13 @@ export class Grants {
     return this.#due;
   }
 
-  /** It is written. */
+  /** Call this after the write has succeeded. */
   useSaved(due: DueUse): void {
     this.#isSaving = false;
     this.#decider.useSaved(due);
   }
 
-  /** It could not be written. Returns the grants that waited for it and must end: all but those of calls that run already. */
+  /** Call this after the write has failed. Returns the waiting grants that must end: all but those of running calls. */
   useNotSaved(): readonly OpenAsk[] {
     this.#isSaving = false;
     return [...this.#unsaved].filter(({ ask }) => !ask.isRunning);

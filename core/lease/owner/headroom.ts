@@ -1,5 +1,5 @@
-// The least room that a bucket has had since some time. A call that is over gives back no more than that: had it cost less from the
-// beginning, the rest would have overflowed.
+// Tracks the least room that a bucket has had since a given time. That bounds a refund: if the call had reserved less
+// from the start, anything more would have overflowed the bucket.
 
 const SLOTS = 64;
 
@@ -8,13 +8,13 @@ export class Headroom {
   readonly #least = new Float64Array(SLOTS);
   #slot = 0;
 
-  /** `memoryMs`: calls that were admitted before give back nothing. */
+  /** Calls that were allowed more than `memoryMs` ago get no refund. */
   constructor(memoryMs: number, nowMs: number) {
     this.#slotMs = memoryMs / (SLOTS - 1);
     this.#slot = this.#slotOf(nowMs);
   }
 
-  /** The room now. It has only become less since the last time. */
+  /** Records the current room. Callers ensure that the room was no smaller at any time since the last call. */
   note(room: number, nowMs: number): void {
     const slot = this.#slotOf(nowMs);
     for (let at = Math.max(this.#slot + 1, slot - SLOTS + 1); at <= slot; at++)
@@ -23,7 +23,7 @@ export class Headroom {
     this.#least[slot % SLOTS] = Math.min(this.#least[slot % SLOTS] as number, room);
   }
 
-  /** What a call that was admitted then gives back of an amount. It takes that room. */
+  /** Returns how much of `amount` is refunded to a call that was allowed at `sinceMs`. The refund uses up that room. */
   refund(amount: number, sinceMs: number): number {
     const first = this.#slotOf(sinceMs);
     if (first <= this.#slot - SLOTS) return 0;

@@ -1,35 +1,36 @@
-// What sidecars have of one bucket of a rate that this owner has not leased to them.
+// Accounts for the units of one rate bucket that sidecars have from before this owner took over.
 //
-// An earlier owner saved its leases as used. But what is saved has refilled since, up to the whole bucket, as if sidecars had neither held
-// nor refilled anything. So the bucket is charged what they refilled, or what they had beyond its room, whichever is more.
+// The earlier owner saved its leases as used. But the saved level has refilled since, as if sidecars had neither held
+// nor refilled anything. So the bucket is charged the larger of two amounts: what they refilled, and what they had
+// beyond the bucket's room.
 
-/** `join` and `settle` return the units that the bucket is to be charged now. */
+/** `join` and `settle` return the units to charge to the bucket now. */
 export class Inheritance {
   /** What the bucket lacked of being full. */
   #room: number;
   #had = 0;
   #refilled = 0;
   #charged = 0;
-  /** By sidecar, until it has said what it refilled. */
+  /** Units by sidecar, until that sidecar reports what it refilled. */
   readonly #held = new Map<string, number>();
 
   constructor(room: number) {
     this.#room = room;
   }
 
-  /** Units that further sidecars may have without a charge. */
+  /** Units that further sidecars may bring without a charge. */
   get roomLeft(): number {
     return Math.max(0, this.#room + this.#charged - this.#had);
   }
 
-  /** A sidecar holds so many units, or has spent them, of which this owner knows nothing. */
+  /** Adds units that a sidecar holds or has spent, and that this owner did not know of. */
   join(id: string, units: number): number {
     if (units > 0) this.#held.set(id, units);
     this.#had += units;
     return this.#charge();
   }
 
-  /** It has refilled so many by itself, in a bucket of this size. */
+  /** Adds units that the sidecar refilled from its allowance, in a bucket of `size` units. */
   settle(id: string, refilled: number, size: number): number {
     const held = this.#held.get(id);
     if (held === undefined) return refilled;
@@ -39,7 +40,7 @@ export class Inheritance {
     return this.#charge();
   }
 
-  /** It is gone with so many units, which are out of the bucket. After a restart it may come again with them. */
+  /** Removes a sidecar whose units are already charged. After a restart it may report them again. */
   leave(id: string, units: number): void {
     this.#held.delete(id);
     this.#room += units;

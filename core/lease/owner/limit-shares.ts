@@ -1,7 +1,7 @@
-// What holds for every bucket of one shared limit, at its owner: the half that is alike for all sidecars, and what those may have that an
-// earlier owner knew and this one has not heard.
+// The owner's state for all buckets of one shared limit: the equal allowances, and what missing sidecars may have. A
+// sidecar is missing if an earlier owner knew it and it has not reported to this one.
 //
-// Equal parts add up to a half. So once sidecars with that much were heard, nobody else has a part of this limit, whoever is missing.
+// Equal allowances add up to a half. Once that much has been reported, no missing sidecar can have an allowance.
 
 import type { LimitRule } from '../../policy/plan.ts';
 import {
@@ -19,45 +19,45 @@ import {
 } from '../protocol/shared-limit.ts';
 import { HALF, RateParts, ROUNDING } from './rate-parts.ts';
 
-/** What costs a message or a step for each sidecar is done for so many at most. */
+/** Work that costs a message or a step per sidecar is done for at most this many sidecars. */
 export const FEW_SIDECARS = 32;
-/** Answers are good for so long for each sidecar, so that renewing them takes 200 reports a second. */
+/** Each sidecar adds this much to the validity of answers, so that renewing them takes 200 reports a second. */
 const GOOD_MS_EACH = 15;
-/** A limit is crowded from so many reports of shares and asks a second. */
+/** A limit is crowded above this many share reports and reserve requests a second. */
 const CROWDED_PER_S = 600;
 
 /** How an ownership began. */
 export type Beginning = {
   readonly startedAtMs: number;
-  /** When every bucket that is not saved was empty, for all that the owner knew. -Infinity: it knew what was left. */
+  /** The time at which the owner assumes that unsaved buckets were empty. -Infinity if it knew their levels. */
   readonly emptyAtMs: number;
 };
 
-/** `told`: the part in the last answer. `isNewAmongOld`: see the method. */
+/** `lastSent` is the allowance in the last answer. For `isNewAmongOld` see the method. */
 type Member = { isIdle: boolean; told: number; readonly isNewAmongOld: boolean };
 
-/** Time is whole monotonic milliseconds. */
+/** Times are whole monotonic milliseconds. */
 export class LimitShares {
-  /** The equal parts. A budget has none. */
+  /** The equal allowances. A budget has none. */
   readonly parts = new RateParts();
   readonly #members = new Map<string, Member>();
   readonly #beginning: Beginning;
   #rule: LimitRule;
   #limit: SharedLimit;
-  /** What sidecars that were not heard are taken to have of the limit, where no other one had a part; 0: nobody is missing. */
+  /** The fraction of the limit assumed for missing sidecars until any allowance is reported; 0 if none is missing. */
   #assumed: number;
-  /** Equal parts of earlier owners that were reported; and those of sidecars that are gone, which may come again after a restart. */
+  /** Sums of equal allowances: those reported from earlier owners, and those of dead sidecars, which may restart. */
   #heard = 0;
   #gone = 0;
   #silentSinceMs: number;
   #isSilenceKnown = false;
-  /** What dead sidecars may have spent of any bucket, less what has refilled until `atMs`. */
+  /** Units that dead sidecars may have spent from any bucket, less the refill until `atMs`. */
   #lost = { units: 0, atMs: 0 };
   #isChanged = false;
-  /** Reports of shares and asks, in a sum that fades over a second. */
+  /** Share reports and reserve requests in about the last second. */
   #reports = { count: 0, atMs: 0 };
 
-  /** `hasUnheard`: an earlier owner may have given parts of it to sidecars that this one has not heard. */
+  /** `hasMissing`: an earlier owner may have given allowances to sidecars that have not reported to this one. */
   constructor(rule: LimitRule, beginning: Beginning, hasUnheard: boolean) {
     this.#rule = rule;
     this.#limit = toSharedLimit(rule);
@@ -74,63 +74,67 @@ export class LimitShares {
     return this.#limit;
   }
 
-  /** When its buckets were empty; -Infinity where their use was known. */
+  /** When the limit's buckets count as empty; -Infinity if their use was known. */
   get emptyAtMs(): number {
     return this.#limit.isSlow ? Number.NEGATIVE_INFINITY : this.#beginning.emptyAtMs;
   }
 
-  /** The most that sidecars which were not heard have of the equal half. */
+  /** The largest sum of equal allowances that missing sidecars can have. */
   get unheardEqual(): number {
     if (this.#assumed === 0 || this.#heard === 0) return HALF * this.#assumed;
     return this.#heard < HALF - ROUNDING ? HALF - this.#heard : 0;
   }
 
-  /** The same of the half of one bucket that goes by use, of which others have reported so much. */
+  /** The same for the allowances by use of one bucket. Other sidecars have `reported` this much of those. */
   unheardByUse(heard: number): number {
     if (this.unheardEqual === 0) return 0;
     return Math.max(0, Math.min(HALF - heard, this.#heard === 0 ? HALF * this.#assumed : HALF));
   }
 
-  /** Since when a sidecar that was not heard before may have lived on its part, as far as the buckets do not know of it. */
+  /** Since when a missing sidecar may have used its allowance without the buckets accounting for it. */
   unheardSinceMs(nowMs: number): number {
     return this.#assumed === 0 ? nowMs : Math.min(nowMs, Math.max(this.#silentSinceMs, this.emptyAtMs));
   }
 
-  /** For how long an answer is good. */
+  /** How long an answer is valid. */
   goodMs(isIdle: boolean): number {
     if (isIdle) return IDLE_GOOD_MS;
     return Math.max(this.#limit.goodMs, Math.min(MOST_GOOD_MS, GOOD_MS_EACH * this.#members.size));
   }
 
-  /** Does its owner hear too much of it? As of the last `countReport`. */
+  /** Does the limit cause too many messages at its owner? As of the last `countReport`. */
   get isCrowded(): boolean {
     return this.#reports.count > CROWDED_PER_S;
   }
 
-  /** A share of any bucket is reported, or a call asks for one. */
+  /** Counts a share report or a reserve request for any bucket of the limit. */
   countReport(nowMs: number): void {
     const { count, atMs } = this.#reports;
     this.#reports = { count: 1 + count * Math.exp((atMs - nowMs) / 1_000), atMs: nowMs };
   }
 
-  /** Does the sidecar know equal parts, and have none? Then it must have no other part: the next owner would not miss it. */
+  /**
+   * Does the sidecar report an equal allowance of 0? Then it must get none by use: the next owner would not miss it.
+   */
   lacksPart(id: string): boolean {
     return this.#members.has(id) && this.parts.partOf(id) <= ROUNDING;
   }
 
-  /** Did the sidecar come without a part, where others have parts of an earlier owner? */
+  /** Did the sidecar join without an allowance, while others have allowances from an earlier owner? */
   isNewAmongOld(id: string): boolean {
     return this.#members.get(id)?.isNewAmongOld === true;
   }
 
-  /** The rule has other numbers; undefined: it is gone. Of one that spreads out no more nothing may be held. */
+  /**
+   * Applies the changed rule; undefined if it was removed. Sidecars may hold nothing of a rule that cannot be leased.
+   */
   reshape(rule: LimitRule | undefined): void {
     this.#rule = rule ?? this.#rule;
     this.#limit =
       rule !== undefined && isSpreadable(rule) ? toSharedLimit(rule) : { ...this.#limit, burst: 0, perMs: 0 };
   }
 
-  /** Takes a report. Returns units that may have been spent of every bucket. */
+  /** Applies a report. Returns units that may have been spent from every bucket. */
   report(id: string, report: EqualPartReport, nowMs: number): number {
     const known = this.#members.get(id);
     if (known === undefined && report.part > 0) this.#hear(report, nowMs);
@@ -144,7 +148,7 @@ export class LimitShares {
       : 0;
   }
 
-  /** The equal part of a sidecar; undefined for one that has not reported. */
+  /** Builds the answer with a sidecar's equal allowance; undefined if the sidecar has not reported. */
   answer(id: string, isCalm: boolean, nowMs: number): EqualPartAnswer | undefined {
     const member = this.#members.get(id);
     if (member === undefined) return undefined;
@@ -159,7 +163,9 @@ export class LimitShares {
     return { ...answer, rule: this.#rule.id, isCalm, silentMs: nowMs - sinceMs };
   }
 
-  /** Sidecars that are to hear of another part now. Many hear of it with their next answer. */
+  /**
+   * Returns the sidecars to notify now of a changed allowance. If there are many, they get it with their next answer.
+   */
   takeChanged(): readonly string[] {
     if (!this.#isChanged || this.#members.size > FEW_SIDECARS) return [];
     this.#isChanged = false;
@@ -168,15 +174,15 @@ export class LimitShares {
       .map(([id]) => id);
   }
 
-  /** Sidecars that were not heard are taken to have no more than this part, above 0, where nothing better is known. */
+  /** Lowers the fraction of the limit that is assumed for missing sidecars. It must be above 0. */
   assume(part: number): void {
     this.#isChanged ||= part < this.#assumed;
     this.#assumed = Math.min(this.#assumed, part);
   }
 
-  /** Whoever was not heard is dead. Returns units that may have been spent of every bucket. */
+  /** Call this when no sidecar is missing any more. Returns units that dead ones may have spent from every bucket. */
   allHeard(nowMs: number): number {
-    // A day's refill would be charged for a restart of everything.
+    // Without this condition, a restart of all processes would be charged a day's refill.
     const missing = this.#isSilenceKnown ? this.unheardEqual + this.unheardByUse(0) : 0;
     const units = missing * refilledIn(this.#limit, nowMs - this.unheardSinceMs(nowMs));
     this.#assumed = 0;
@@ -184,7 +190,7 @@ export class LimitShares {
     return units;
   }
 
-  /** The sidecar is dead, or has left. Returns units that may have been spent of every bucket. */
+  /** Removes a sidecar that died or left. Returns units that it may have spent from every bucket. */
   gone(id: string, nowMs: number): number {
     if (!this.#members.delete(id)) return 0;
     this.parts.sweep(nowMs);
@@ -195,12 +201,12 @@ export class LimitShares {
     return silent === undefined ? 0 : silent.part * refilledIn(this.#limit, nowMs - silent.sinceMs);
   }
 
-  /** So many units may have been spent of buckets that the owner has never seen. */
+  /** Records units that may have been spent from buckets that the owner has never seen. */
   lose(units: number, nowMs: number): void {
     this.#lost = { units: Math.min(this.#limit.burst, this.lostUnits(nowMs) + units), atMs: nowMs };
   }
 
-  /** What such a bucket lacks of being full. */
+  /** The units that such an unseen bucket lacks of being full. */
   lostUnits(nowMs: number): number {
     return Math.max(0, Math.ceil(this.#lost.units - refilledIn(this.#limit, nowMs - this.#lost.atMs)));
   }
@@ -215,7 +221,7 @@ export class LimitShares {
     this.#heard += part - again;
     if (silentMs >= LONGEST_SILENCE_MS) return;
     this.#isSilenceKnown = true;
-    // The report was under way, and single shares may have expired a little earlier.
+    // Allow for the report's time in flight, and for shares that expired a little earlier.
     this.#silentSinceMs = Math.max(this.#silentSinceMs, nowMs - silentMs - this.#limit.goodMs);
   }
 }

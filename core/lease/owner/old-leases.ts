@@ -1,9 +1,9 @@
-// What sidecars of earlier versions still have of one bucket: owners of those versions leased parts of hot limits for a time.
+// The timed leases of one bucket that sidecars of earlier versions still hold during an upgrade.
 
 import { LENT_MEMORY_MS } from '../protocol/clocks.ts';
 import type { BucketPart } from '../protocol/old-lease-messages.ts';
 
-/** Time is whole monotonic milliseconds. */
+/** Times are whole monotonic milliseconds. */
 export class OldLeases {
   readonly #leases = new Map<string, BucketPart & { readonly untilMs: number }>();
 
@@ -11,7 +11,7 @@ export class OldLeases {
     return this.#leases.size === 0;
   }
 
-  /** All of them together. */
+  /** The sum of all leases. */
   get sum(): BucketPart {
     const sum = { milliPerS: 0, burst: 0 };
     for (const { milliPerS, burst } of this.#leases.values()) {
@@ -21,12 +21,12 @@ export class OldLeases {
     return sum;
   }
 
-  /** The sidecar uses this part until it says otherwise, or that is over for certain. */
+  /** Counts the lease until the sidecar reports another one, or until it has certainly expired. */
   keep(id: string, part: BucketPart, nowMs: number): void {
     this.#leases.set(id, { ...part, untilMs: nowMs + LENT_MEMORY_MS });
   }
 
-  /** Forgets those that are over, and returns whether there were any. */
+  /** Removes expired leases. Returns whether there were any. */
   sweep(nowMs: number): boolean {
     const { size } = this.#leases;
     for (const [id, { untilMs }] of this.#leases) if (untilMs <= nowMs) this.#leases.delete(id);

@@ -1,4 +1,4 @@
-// One sidecar at the owner of a shard: what it asks for, and what it is yet to hear.
+// The owner's session with one sidecar: its open reserve requests, and the next reply to it.
 
 import type { Chain } from '../../chain/chain.ts';
 import { NORMAL } from '../../policy/priority.ts';
@@ -6,31 +6,33 @@ import type { Answer, Reply } from '../protocol/reserve-messages.ts';
 import { NO_SHARE_ANSWERS, type ShareAnswers } from '../protocol/share-messages.ts';
 import { ReserveRequests } from './reserve-requests.ts';
 
-/** Those that are to hear something, now or once it is saved. With thousands of sidecars nobody looks at all of them for each report. */
+/**
+ * The sessions with a reply pending, now or after a save. This avoids scanning thousands of sessions for each report.
+ */
 export type Listeners = Set<OwnerSession>;
 
-/** See above. Time is whole monotonic milliseconds. */
+/** Collects what goes into the next reply. Times are whole monotonic milliseconds. */
 export class OwnerSession {
   readonly sidecar: string;
-  /** The owner's number for this sidecar; the sidecar reports with it once it has heard of it. */
+  /** The owner's number for this session. The sidecar adopts it and sends it in its reports. */
   readonly number: number;
   readonly asks = new ReserveRequests();
-  /** The newest report that was believed; 0 for none. */
+  /** The newest report that was accepted; 0 for none. */
   seq = 0;
-  /** Of the policies that the sidecar follows. */
+  /** The revision of the sidecar's policies. */
   revision = 0;
-  /** As the sidecar says. */
+  /** As the sidecar reports them; unverified. */
   priorities = NORMAL;
   heardMs: number;
   readonly #listeners: Listeners;
   #mustAdopt = false;
   #mustLease = false;
-  /** The last end of a hold that it was to hear of, and the length of one that it is yet to hear of. */
+  /** The end of the latest announced hold, and the length of a hold that is still to be announced. */
   #holdsUntilMs = Number.NEGATIVE_INFINITY;
   #holdsMs = 0;
   #answers: Answer[] = [];
   #ended: number[] = [];
-  /** Ends that are acknowledged once it is saved what the calls used, with the buckets that they used it of. */
+  /** Ends to acknowledge once their use is saved, with the buckets that the calls used. */
   readonly #unsavedEnds = new Map<number, Chain>();
 
   constructor(sidecar: string, number: number, listeners: Listeners, nowMs: number) {
@@ -40,19 +42,19 @@ export class OwnerSession {
     this.#listeners = listeners;
   }
 
-  /** It is to adopt epoch and session. */
+  /** Queues a reply that makes the sidecar adopt the epoch and session. */
   adopt(): void {
     this.#mustAdopt = true;
     this.#listeners.add(this);
   }
 
-  /** It is to hear of its shares. */
+  /** Queues a reply with the sidecar's shares. */
   lease(): void {
     this.#mustLease = true;
     this.#listeners.add(this);
   }
 
-  /** It is to hear, once, that an ask may be held until then. */
+  /** Announces, once, that a request may be held until `untilMs`. */
   hold(untilMs: number, nowMs: number): void {
     if (untilMs <= this.#holdsUntilMs) return;
     this.#holdsUntilMs = untilMs;
@@ -65,14 +67,14 @@ export class OwnerSession {
     this.#listeners.add(this);
   }
 
-  /** An ask is over. `spent`: what it was granted of, where that is to be saved first. */
+  /** Queues the acknowledgement of an end. With `spent`, it waits until the use of those buckets is saved. */
   end(id: number, spent: Chain | undefined): void {
     if (spent !== undefined) this.#unsavedEnds.set(id, spent);
     else if (!this.#unsavedEnds.has(id)) this.#ended.push(id);
     this.#listeners.add(this);
   }
 
-  /** Ends are acknowledged whose use is saved by now. */
+  /** Queues the acknowledgements whose use is now saved. */
   acknowledge(isUnsaved: (spent: Chain) => boolean): void {
     for (const [id, spent] of this.#unsavedEnds) {
       if (isUnsaved(spent)) continue;
@@ -82,8 +84,8 @@ export class OwnerSession {
   }
 
   /**
-   * What it is to hear now, once; undefined for nothing. `findShares`: what it is to hold, in answer to its newest report; undefined
-   * while that is not saved.
+   * Takes the pending reply; undefined if there is none. `findShares` returns the sidecar's shares in answer to its
+   * newest report, or undefined while they are not saved.
    */
   takeReply(
     from: Pick<Reply, 'shard' | 'epoch' | 'spreads'>,

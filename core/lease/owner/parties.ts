@@ -1,19 +1,22 @@
-// The sidecars that share a bucket, by the parties whose calls they decide. What a sidecar had counts as what its party had, divided by the
-// weight of its priority: so more pods gain nothing.
+// Groups the sidecars of a bucket by the party whose calls they decide, for fairness. A sidecar's use counts as its
+// party's use, divided by the weight of its priority. So a party gains nothing by running more pods.
 
 import type { Call } from '../../call/call.ts';
 import { agentPartyOf, partyOf } from '../../call/subject.ts';
 
-/** Sums are so old at most. */
+/** The sums are cached this long, plus a little for each sidecar. */
 const SUM_MS = 20;
-/** A sidecar counts as one of the busy ones of its party unless it had less by so many standard deviations. */
+/** A sidecar counts as busy unless it used this many standard deviations less than the busy ones of its party. */
 const CHANCE = 3;
-/** A party that had 5 % less than the one with most counts as having had about half: thresholds and turns are too coarse to tell less. */
+/**
+ * With this exponent, 5 % less use than the top party counts as about half. Thresholds and turns are too coarse
+ * otherwise.
+ */
 const STEEPNESS = 12;
-/** Few sidecars wait less than this part of the usual time. */
+/** Few sidecars wait less than this fraction of the usual time. */
 const FREQUENT = 0.25;
 
-/** What a sidecar had lately and holds, and what one of its calls costs. */
+/** A sidecar's recent use plus the units that it holds, and the usual cost of its calls. */
 export type Had = { readonly units: number; readonly typical: number };
 
 /** What the owner knows of sidecars. */
@@ -22,22 +25,22 @@ export type PartySources = {
   hadBy(id: string, nowMs: number): Had;
 };
 
-/** Over the sidecars of a party. `squares / units` is what its busy ones had each. */
+/** Sums over the sidecars of a party. `squares / units` is the use of each busy sidecar. */
 type Sums = { readonly weight: number; units: number; squares: number };
 
 type Member = { readonly first: Call; party: string; sums: Sums | undefined; isAsked: boolean };
 
-/** Of one bucket. Time is whole monotonic milliseconds. */
+/** The parties of one bucket. Times are whole monotonic milliseconds. */
 export class Parties {
   readonly #sources: PartySources;
   readonly #members = new Map<string, Member>();
   #summedMs = Number.NEGATIVE_INFINITY;
-  /** Sidecars are all of one party, or all of one weight and each of its own. */
+  /** True if all sidecars are of one party, or if each is its own party and all have the same weight. */
   #isEven = true;
-  /** The most that a party had for each unit of its weight, and the most that one had. */
+  /** The highest use of any party: per unit of weight, and in total. */
   #mostForWeight = 1;
   #mostUnits = 1;
-  /** For each busy sidecar, on the mean. */
+  /** The mean weight per busy sidecar. */
   #meanWeight = 1;
 
   constructor(sources: PartySources) {
@@ -45,8 +48,9 @@ export class Parties {
   }
 
   /**
-   * A call of this sidecar. One that asks for several users counts as its agent from then on. A call that only names the bucket counts
-   * until the first that asks: after a restart it is none that was made.
+   * Assigns the sidecar to the party of this call. A sidecar that reserves for several users counts as its agent from
+   * then on. A call that only names a bucket (`isRequested` false) counts until the first reserve request: after a
+   * restart it is a synthetic call.
    */
   note(id: string, call: Call, isAsked = true): void {
     const member = this.#members.get(id);
@@ -59,12 +63,12 @@ export class Parties {
     this.#members.delete(id);
   }
 
-  /** Of its priority. */
+  /** The weight of the sidecar's priority. */
   weightOf(id: string): number {
     return this.#sources.weightOf(id, this.#members.get(id)?.first.tenant ?? '');
   }
 
-  /** The units that a sidecar counts as having had, where it is decided who gets what is left. */
+  /** The use that counts against a sidecar when the remaining units are divided. */
   countedUnits(id: string, nowMs: number): number {
     const { units, typical } = this.#sources.hadBy(id, nowMs);
     const sums = this.#sumsOf(id, nowMs);
@@ -74,21 +78,22 @@ export class Parties {
     return this.#mostUnits * (own * this.#nearness(sums)) ** STEEPNESS;
   }
 
-  /** How many times as long as others a sidecar waits for its turn. */
+  /** The factor by which this sidecar waits longer for its turn than others. */
   slownessOf(id: string, nowMs: number): number {
     const sums = this.#sumsOf(id, nowMs);
     if (sums === undefined) return 1;
     const slowness = (this.#meanWeight * busyOf(sums)) / sums.weight;
-    // Frequent turns lose more to the time that messages take, so who is behind catches up. If all did, turns would spare no reports.
+    // Frequent turns lose more time to latency, so let a party that is behind catch up. If all parties did, turns would
+    // save no reports.
     return slowness < FREQUENT ? slowness * this.#nearness(sums) ** STEEPNESS : slowness;
   }
 
-  /** From 0 to 1, which is the party that had most for its weight. */
+  /** The party's use per weight, relative to the highest: from 0 to 1. */
   #nearness({ units, weight }: Sums): number {
     return units / weight / this.#mostForWeight;
   }
 
-  /** Undefined where the sidecar counts for itself. */
+  /** Undefined if only the sidecar's own use counts. */
   #sumsOf(id: string, nowMs: number): Sums | undefined {
     if (nowMs >= this.#summedMs + SUM_MS + this.#members.size / 4) this.#sum(nowMs);
     const sums = this.#isEven ? undefined : this.#members.get(id)?.sums;
@@ -113,12 +118,12 @@ export class Parties {
     this.#isEven = active.length <= 1 || (byParty.size === this.#members.size && weights.size === 1);
     this.#mostForWeight = active.reduce((most, { units, weight }) => Math.max(most, units / weight), 0);
     this.#mostUnits = active.reduce((most, { units }) => Math.max(most, units), 0);
-    // The weight of a party that wants less than its part counts as far as it is used.
+    // If a party wants less than its fair share, only the used portion of its weight counts.
     this.#meanWeight = sumOf(({ units }) => units) / this.#mostForWeight / sumOf(busyOf);
   }
 }
 
-/** How many busy sidecars a party has: those that had little count for little. */
+/** The effective number of busy sidecars in a party. Those with little use count for little. */
 function busyOf({ units, squares }: Sums): number {
   return units ** 2 / squares;
 }

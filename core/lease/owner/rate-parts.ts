@@ -1,73 +1,73 @@
-// Who has which part of one half of a rate, and who may be living on it. A part grows only by what is free, and a smaller one frees
-// nothing until its sidecar has acknowledged it.
+// Divides one half of a rate into fallback allowances, and tracks which sidecars are disconnected and may be using
+// theirs. An allowance grows only by what is free. A reduction frees nothing until the sidecar acknowledges it.
 
 import type { PartAnswer, PartReport } from '../protocol/share-messages.ts';
 import { type FallbackPart, FallbackParts, NO_FALLBACK_PARTS } from './fallback-parts.ts';
 
-/** One half of a rate is alike for all sidecars, the other goes by their use. */
+/** One half of a rate is divided equally among the sidecars, and the other half by their use. */
 export const HALF = 0.5;
 
-/** Sums of parts are not exact. */
+/** The tolerance for floating-point sums of allowances. */
 export const ROUNDING = 1e-9;
 
-/** The owner sets a part aside after so much of the time after which its sidecar lives on it. */
+/** The owner sets an allowance aside after this fraction of the answer's validity, so before the sidecar uses it. */
 const EARLIER = 0.8;
-/** Answers that are told apart, for a sidecar that acknowledges none. */
+/** The most unacknowledged answers that are tracked separately. Further ones are merged. */
 const MAX_SENT = 32;
 
-/** Silence is looked for, and counted, in steps of this time: thousands of sidecars may fall silent at once. */
+/** Disconnections are detected and grouped in steps of this length: thousands of sidecars may disconnect at once. */
 const STEP_MS = 50;
 
-/** An answer that the sidecar may have, and until when it does not live on the part in it. */
+/** An answer that the sidecar may have. It does not use the allowance before `untilMs`. */
 type SentAnswer = { readonly number: number; readonly part: number; readonly untilMs: number };
 
 type Entry = {
   session: number;
   /** The number of the last answer. */
   answered: number;
-  /** The largest that it may have. */
+  /** The largest allowance that the sidecar may have. */
   part: number;
-  /** Any of them may be the last that it took. */
+  /** Any of these may be the last answer that the sidecar applied. */
   sent: SentAnswer[];
 };
 
-/** Sidecars are named as the owner likes. Time is whole monotonic milliseconds. */
+/** Sidecar ids are any strings that the owner chooses. Times are whole monotonic milliseconds. */
 export class RateParts {
   readonly #entries = new Map<string, Entry>();
   readonly #silentSinceMs = new Map<string, number>();
-  /** Their parts, added up by that time. */
+  /** The allowances of disconnected sidecars, summed by the time of disconnection. */
   readonly #silentSums = new Map<number, FallbackPart>();
-  /** Undefined after a change. */
+  /** A cache; undefined after a change. */
   #silent: FallbackParts | undefined = NO_FALLBACK_PARTS;
   #sum = 0;
-  /** No answer expires before. */
+  /** No answer expires before this time. */
   #nextSweepMs = Number.POSITIVE_INFINITY;
 
-  /** As of the last `sweep`. The same object for as long as nothing changes. */
+  /** The allowances of disconnected sidecars, as of the last `sweep`. The same object until something changes. */
   get silent(): FallbackParts {
     this.#silent ??= new FallbackParts([...this.#silentSums.values()]);
     return this.#silent;
   }
 
-  /** Whose parts these are. */
+  /** The sidecars that count as disconnected. */
   get silentIds(): Pick<ReadonlyMap<string, number>, 'size' | 'keys'> {
     return this.#silentSinceMs;
   }
 
-  /** The largest part that the sidecar may have. */
+  /** The largest allowance that the sidecar may have. */
   partOf(id: string): number {
     return this.#entries.get(id)?.part ?? 0;
   }
 
-  /** Undefined unless the sidecar may be living on its part, as of the last `sweep`. */
+  /** The sidecar's allowance if it may be using it, as of the last `sweep`. Otherwise undefined. */
   silentPartOf(id: string): FallbackPart | undefined {
     const sinceMs = this.#silentSinceMs.get(id);
     return sinceMs === undefined ? undefined : { part: this.partOf(id), sinceMs };
   }
 
   /**
-   * Takes a report. One that begins a session may have lived on its part since `sinceMs`, and does until it acknowledges an answer;
-   * undefined: it has nothing to live on.
+   * Applies a report. A sidecar that begins a session counts as using its allowance from `sinceMs` until it
+   * acknowledges an answer. `sinceMs` is undefined if it has nothing to fall back to.
    */
   report(id: string, { session, acked, part }: PartReport, sinceMs: number | undefined, nowMs: number): void {
     const entry = this.#entries.get(id) ?? { session: -1, answered: acked, part: 0, sent: [] };
@@ -83,7 +83,10 @@ export class RateParts {
     if (!isSilent || largest > entry.part) this.#setPart(id, entry, largest);
   }
 
-  /** Enlarges a part towards `wanted`, as far as neither others nor those with `unheard` have it. Returns what its sidecar is to have. */
+  /**
+   * Grows an allowance towards `wanted`, as far as other sidecars and `missing` leave room. Returns the allowance to
+   * send.
+   */
   grow(id: string, wanted: number, unheard: number): number {
     const entry = this.#entryOf(id);
     if (wanted > entry.part && !this.#silentSinceMs.has(id))
@@ -91,7 +94,7 @@ export class RateParts {
     return Math.min(wanted, entry.part);
   }
 
-  /** The sidecar is told of a part that `grow` has just returned. */
+  /** Records and returns an answer with the allowance that `grow` has just returned. */
   answer(id: string, part: number, goodMs: number, nowMs: number): Omit<PartAnswer, 'isCalm'> {
     const entry = this.#entryOf(id);
     entry.answered += 1;
@@ -105,7 +108,7 @@ export class RateParts {
     return { session: entry.session, number: entry.answered, part, goodMs };
   }
 
-  /** Finds out who may be living on its part by now. */
+  /** Marks the sidecars whose answers have expired as disconnected. */
   sweep(nowMs: number): void {
     if (nowMs < this.#nextSweepMs) return;
     this.#nextSweepMs = Number.POSITIVE_INFINITY;
@@ -113,7 +116,7 @@ export class RateParts {
     this.#nextSweepMs = Math.max(this.#nextSweepMs, nowMs + STEP_MS);
   }
 
-  /** Its part is free. */
+  /** Frees the sidecar's allowance. */
   remove(id: string): void {
     this.#sum -= this.partOf(id);
     this.#addSilent(id, -this.partOf(id));
@@ -127,7 +130,7 @@ export class RateParts {
     return entry;
   }
 
-  /** Returns whether it is silent. */
+  /** Updates whether the sidecar counts as disconnected, and returns that. */
   #check(id: string, { sent, part }: Entry, nowMs: number): boolean {
     const untilMs = sent.reduce((first, each) => Math.min(first, each.untilMs), Number.POSITIVE_INFINITY);
     const isSilent = untilMs <= nowMs;
@@ -145,7 +148,7 @@ export class RateParts {
     entry.part = part;
   }
 
-  /** Does nothing unless the sidecar is silent. */
+  /** Does nothing if the sidecar is connected. */
   #addSilent(id: string, more: number): void {
     const sinceMs = this.#silentSinceMs.get(id);
     if (sinceMs === undefined || more === 0) return;

@@ -1,22 +1,22 @@
-// When the shares of a bucket are called back for a call that lacks them, and how long that call waits.
+// When the owner recalls the shares of a bucket for a call that lacks units, and how long that call waits.
 
 import type { SharedLimit } from '../protocol/shared-limit.ts';
 
-/** A call waits so long at most for what others give back. */
+/** The longest that a call waits for recalled units. */
 const RECALL_MS = 120;
-/** The same where a denial would be for hours. */
+/** The same for slow limits, where a denial would last hours. */
 export const SLOW_RECALL_MS = 1_000;
-/** Shares are called back so often at most. */
+/** The shortest time between two recalls. */
 const PAUSE_MS = 250;
 
-/** Of one bucket. Time is whole monotonic milliseconds. */
+/** The recalls of one bucket. Times are whole monotonic milliseconds. */
 export class Recall {
   #atMs = Number.NEGATIVE_INFINITY;
   #askedBy = '';
   #upTo = 0;
   #cameBackAtMs = Number.NEGATIVE_INFINITY;
 
-  /** Shares of sidecars up to this weight are called back now. Returns until when the call waits for them. */
+  /** Recalls the shares of sidecars with a weight of at most `upTo`. Returns until when the call waits for them. */
   begin(id: string, limit: SharedLimit, upTo: number, nowMs: number): number {
     this.#atMs = nowMs;
     this.#upTo = upTo;
@@ -24,22 +24,22 @@ export class Recall {
     return nowMs + waitMsOf(limit);
   }
 
-  /** Is a sidecar of this weight among those that were called on last? */
+  /** Did the last recall include sidecars of this weight? */
   reaches(weight: number): boolean {
     return weight <= this.#upTo;
   }
 
-  /** A sidecar has given something back. */
+  /** Records that a sidecar has returned units. */
   cameBack(nowMs: number): void {
     this.#cameBackAtMs = nowMs;
   }
 
-  /** Is what comes back for calls that ask? */
+  /** Is a recall running? Returned units then go to reserve requests, not to new leases. */
   isOn({ isSlow }: SharedLimit, nowMs: number): boolean {
     return nowMs < this.#atMs + (isSlow && !this.#hasComeBack ? SLOW_RECALL_MS : RECALL_MS);
   }
 
-  /** Until when a call of this sidecar waits for what is being called back already; undefined: it is time to `begin`. */
+  /** Until when a call of this sidecar waits for the current recall; undefined if it is time to `begin` a new one. */
   comesByMs(id: string, limit: SharedLimit, nowMs: number): number | undefined {
     const waitMs = waitMsOf(limit);
     const nextMs = this.#atMs + PAUSE_MS;
@@ -48,7 +48,7 @@ export class Recall {
       return nowMs < nextMs + waitMs ? this.#atMs + waitMs : undefined;
     }
     if (nowMs >= nextMs) return undefined;
-    // What came back may have gone to others: then it may recall in its turn, once.
+    // The returned units may have gone to other calls. Then this call may start the next recall, once.
     const isNext = waitMs > 0 && !this.isOn(limit, nowMs) && id !== this.#askedBy;
     return isNext ? nextMs : this.#atMs + waitMs;
   }
@@ -59,8 +59,8 @@ export class Recall {
 }
 
 /**
- * The weight up to which sidecars give back, so that so many units come: lower priorities first. They may have spent much of what they are
- * known to hold, so that must be twice as much. Where a denial would be for hours, all give back.
+ * The highest weight whose shares must be recalled to get `units`. Lower priorities go first. Sidecars may have spent
+ * much of what they last reported, so twice the units are recalled. For slow limits all shares are recalled.
  */
 export function recalledUpTo(
   { isSlow }: SharedLimit,
@@ -77,7 +77,7 @@ export function recalledUpTo(
   return isSlow || last === undefined ? Number.POSITIVE_INFINITY : last.weight;
 }
 
-/** In a queue a call keeps its place, and need not wait before. */
+/** A queued call keeps its position, so it need not wait before it joins the queue. */
 function waitMsOf({ isBudget, queues, isSlow }: SharedLimit): number {
   if (queues && !isBudget) return 0;
   return isSlow ? SLOW_RECALL_MS : RECALL_MS;

@@ -1,4 +1,4 @@
-// What was used of a bucket lately: a sum that fades over the time in which the bucket fills four times.
+// The recent use of a bucket: a sum that fades over four times the bucket's fill time.
 
 import type { SharedLimit } from '../protocol/shared-limit.ts';
 
@@ -9,7 +9,7 @@ export function memoryMsOf({ fillMs }: SharedLimit): number {
   return MEMORY_FILLS * fillMs;
 }
 
-/** Of one sidecar, or of all. Time is whole monotonic milliseconds. */
+/** The use of one sidecar, or of all. Times are whole monotonic milliseconds. */
 export class RecentUse {
   #units = 0;
   #atMs = 0;

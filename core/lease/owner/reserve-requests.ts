@@ -1,6 +1,6 @@
-// What an owner knows of the asks of one sidecar, so that each is decided once and ended once, however often it is heard of
-// (after RIFL: Lee et al., "Implementing Linearizability at Large Scale and Low Latency", SOSP 2015). Reports are taken in their
-// order, so a sidecar that has ended an ask says nothing more of it.
+// The owner's record of one sidecar's reserve requests. Each is decided once and ended once, however often it arrives
+// (after RIFL: Lee et al., "Implementing Linearizability at Large Scale and Low Latency", SOSP 2015). Reports are
+// applied in order, so a request never arrives again after its end.
 
 import type { Chain } from '../../chain/chain.ts';
 import type { ReservationId } from '../../chain/engine.ts';
@@ -10,56 +10,55 @@ import type { Answer, Ask } from '../protocol/reserve-messages.ts';
 export type Grant = Extract<Answer, { kind: 'granted' }>;
 type Refused = Extract<Answer, { kind: 'refused' }>;
 
-/** An ask that is not over. */
+/** A reserve request that has not ended. */
 export type OpenAsk = {
   readonly sidecar: string;
   readonly ask: Ask;
-  /** When the owner heard of it first. */
+  /** When the owner first received it. */
   readonly sinceMs: number;
-  /** What became of it so far. */
   state: /** The owner cannot decide yet. */
-  /** `notBeforeMs`: to look at it sooner is not worth the time. */
+  /** `notBeforeMs`: checking it again sooner would be wasted work. */
     | { readonly kind: 'early'; readonly notBeforeMs?: number }
     | { readonly kind: 'held'; readonly held: HeldCall }
-    /** Reserved; `answer` goes out, or waits until what it spends is saved. */
+    /** The units are reserved. `answer` is sent once their use is saved. */
     | {
         readonly kind: 'granted';
         readonly reservation: ReservationId;
         readonly chain: Chain;
         readonly answer: Grant;
       };
-  /** Its buckets hold back what it may not have used yet. */
+  /** The grant still takes room in its buckets, because the sidecar may not have used it yet. */
   isWithheld: boolean;
 };
 
-/** How long the ask has been held because it did not fit. */
+/** How long the request has been held because it did not fit. */
 export function heldMsOf({ state }: OpenAsk, nowMs: number): number {
   return state.kind === 'held' ? nowMs - state.held.joinedAtMs : 0;
 }
 
-/** How many of each a sidecar has under one rule. */
+/** The numbers of running and waiting calls that a sidecar has under one rule. */
 export type AskCount = { readonly running: number; readonly waiting: number };
 
-/** Asks of one sidecar that are open at once, and refusals that it may not have heard: a full line, and calls that run. */
+/** The most open requests and unacknowledged denials of one sidecar: enough for a full queue and the running calls. */
 export const MAX_ASKS = 2 * MAX_HELD + 16_384;
 
-/** The asks of one sidecar. */
+/** The reserve requests of one sidecar. */
 export class ReserveRequests {
   readonly #open = new Map<number, OpenAsk>();
-  /** Answers that the sidecar may not have heard. */
+  /** Denials that the sidecar may not have received. */
   readonly #refused = new Map<number, Refused>();
 
-  /** Asks that are not over. */
+  /** The requests that have not ended. */
   get open(): Iterable<OpenAsk> {
     return this.#open.values();
   }
 
-  /** Has the sidecar so many that it must be broken? Then no more are taken. */
+  /** True if the sidecar has so many requests that it must be broken. Further ones are then ignored. */
   get isFull(): boolean {
     return this.#open.size + this.#refused.size >= MAX_ASKS;
   }
 
-  /** Calls that go on with what they were granted, and asks that wait, by rule. */
+  /** Granted and waiting requests, by rule. */
   get counts(): ReadonlyMap<string, AskCount> {
     const counts = new Map<string, AskCount>();
     for (const { ask, state } of this.#open.values()) {
@@ -76,12 +75,12 @@ export class ReserveRequests {
     return this.#open.get(id);
   }
 
-  /** How this ask was refused; undefined where it was not, or the sidecar has heard it. */
+  /** The denial of this request; undefined if there is none, or if the sidecar has acknowledged it. */
   denialOf(id: number): Refused | undefined {
     return this.#refused.get(id);
   }
 
-  /** The sidecar has heard how this ask was refused, if it was. */
+  /** Drops the denial of this request, if any, because the sidecar has received it. */
   forgetDenial(id: number): void {
     this.#refused.delete(id);
   }
@@ -90,19 +89,19 @@ export class ReserveRequests {
     this.#open.set(open.ask.id, open);
   }
 
-  /** The ask is over, and the sidecar is yet to hear of it. */
+  /** Ends the request, and keeps the denial until the sidecar acknowledges it. */
   refuse(answer: Refused): void {
     this.#open.delete(answer.id);
     this.#refused.set(answer.id, answer);
   }
 
-  /** The sidecar will never speak of this ask again. */
+  /** Forgets the request. The sidecar will not send it again. */
   end(id: number): void {
     this.#open.delete(id);
     this.#refused.delete(id);
   }
 
-  /** The sidecar knows that all of these are over. */
+  /** Drops the denials of all requests below `id`. The sidecar knows that those have ended. */
   forgetBelow(id: number): void {
     for (const refused of this.#refused.keys()) if (refused < id) this.#refused.delete(refused);
   }

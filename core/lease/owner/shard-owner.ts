@@ -1,5 +1,6 @@
-// The shared limits of one shard at their owner: reports of sidecars in, replies out. Decisions are those of the decider;
-// this file sees that each ask is decided once, and not before the owner knows enough.
+// The owner of one shard: it takes the reports of sidecars and produces the replies. Start reading here.
+//
+// It passes reserve requests to `ReserveHandler`, and reports about shares to `ShardShares`.
 
 import type { DecideRequest } from '../../chain/decide-request.ts';
 import { Decider } from '../../decide/decider.ts';
@@ -25,7 +26,7 @@ import { type AskCount, heldMsOf, type OpenAsk } from './reserve-requests.ts';
 import { type AskingCall, type LeasedPart, ShardShares } from './shard-shares.ts';
 import { type OwnerStart, Takeover } from './takeover.ts';
 
-/** A sidecar as its owner knows it. */
+/** The status of a sidecar at its owner. `silentMs` is the time since it was last seen. */
 export type Holder = {
   readonly sidecar: string;
   readonly silentMs: number;
@@ -33,38 +34,43 @@ export type Holder = {
   readonly counts: ReadonlyMap<string, AskCount>;
 };
 
-/** Sidecars have this time to take over changed policies. It is shorter than they wait for an owner. */
+/** The time that sidecars get to apply changed policies. It is shorter than their timeout for an owner. */
 const FOLLOWING_MS = 1_500;
 
-/** An ask waits so long at most for a new owner to learn what is left: as long as a call waits for its sidecar's part to begin. */
+/**
+ * The longest that a request waits for a new owner to learn what is left. A call waits as long for its allowance to
+ * fill.
+ */
 const UNKNOWN_HOLD_MS = 15_000;
-/** So many wait for that at most, and each is looked at so often: there may be thousands of reports a second. */
+/** The most requests that wait for that, and how often each is checked. There may be thousands of reports a second. */
 const MAX_UNKNOWN_HOLDS = 1_024;
 const UNKNOWN_LOOK_MS = 100;
 
-/** Calls that run for long are renewed, full buckets forgotten. */
+/** How often reservations of long calls are renewed and full buckets are evicted. */
 const SWEEP_INTERVAL_MS = 5_000;
 
 const CHARGE_INTERVAL_MS = 1_000;
 
-/** Of all shards of a replica together. docs/threat-model.md says what these come to in memory. */
+/** Bounds for all shards of a replica together. docs/threat-model.md lists the memory that they need. */
 const BOUNDS = { maxBuckets: 163_840, maxKeysPerAgent: 131_072, maxChains: 0 };
 
-/** All shared limits of one shard. Time is an argument: whole monotonic milliseconds, and the wall clock for budgets. */
+/**
+ * All shared limits of one shard. Callers pass the time: whole monotonic milliseconds, and the wall clock for budgets.
+ */
 export class ShardOwner {
   readonly #shard: number;
   readonly #epoch: number;
   readonly #decider: Decider;
   readonly #grants: Grants;
   readonly #shares: ShardShares;
-  /** It gives shares. Otherwise it only counts what earlier owners gave. */
+  /** True if this owner leases shares. Otherwise it only counts the leases of earlier owners. */
   readonly #spreads: boolean;
   readonly #sessions = new Map<string, OwnerSession>();
   readonly #listeners: Listeners = new Set();
   readonly #held = new Map<HeldCall, OpenAsk>();
   readonly #early = new Set<OpenAsk>();
   readonly #takeover: Takeover;
-  /** By then sidecars should have the policies in force. */
+  /** By this time sidecars should have applied the active policies. */
   #followedAtMs = Number.NEGATIVE_INFINITY;
   #wokenAtMs: number;
   #revision = -1;
@@ -72,7 +78,7 @@ export class ShardOwner {
   #sessionNumbers = 0;
   #nextSweepMs: number;
   #nextChargeMs: number;
-  /** By then asks need not wait any longer for what other sidecars give back. */
+  /** By this time requests need no longer wait for recalled units. */
   #comesByMs = Number.NEGATIVE_INFINITY;
 
   constructor(start: OwnerStart, now: { readonly nowMs: number; readonly wallMs: number }) {
@@ -99,22 +105,22 @@ export class ShardOwner {
     this.#nextChargeMs = nowMs + CHARGE_INTERVAL_MS;
   }
 
-  /** The rules in force. */
+  /** The active rules. */
   get rules(): readonly LimitRule[] {
     return this.#decider.policySet?.rules ?? [];
   }
 
-  /** Keys of this trust that have a bucket of their own. */
+  /** The number of keys with this level of trust that have their own bucket. */
   bucketsOf(trust: Trust): number {
     return this.#decider.ownerBuckets.tables.keys.sizeOf(trust);
   }
 
-  /** How every bucket of a rule stands. Charges nothing. */
+  /** The status of every bucket of a rule. Charges nothing. */
   standingsByKey(rule: LimitRule, nowMs: number): Iterable<KeyStanding> {
     return this.#decider.standingsByKey(rule, nowMs);
   }
 
-  /** What each sidecar holds, and for how long it has been silent. */
+  /** The open requests of each sidecar, and the time since it was last seen. */
   holders(nowMs: number): readonly Holder[] {
     return [...this.#sessions].map(([sidecar, { asks, heardMs }]) => ({
       sidecar,
@@ -123,18 +129,18 @@ export class ShardOwner {
     }));
   }
 
-  /** What sidecars have been lent. */
+  /** The shares of all sidecars. */
   leasedParts(nowMs: number): readonly LeasedPart[] {
     const silentMs = (sidecar: string): number => nowMs - (this.#sessions.get(sidecar)?.heardMs ?? nowMs);
     return this.#shares.holdings(silentMs, nowMs);
   }
 
-  /** Revision of the policies in force; -1 before the first. */
+  /** The revision of the active policies; -1 before the first. */
   get revision(): number {
     return this.#revision;
   }
 
-  /** Puts the rules of the shard into force. */
+  /** Activates the rules of the shard. */
   apply(policySet: PolicySet, nowMs: number): void {
     this.#revision = policySet.revision;
     this.#followedAtMs = nowMs + FOLLOWING_MS;
@@ -145,7 +151,9 @@ export class ShardOwner {
     this.#goOn(nowMs);
   }
 
-  /** Takes in what a sidecar reports. One that cannot be believed is told what to adopt. */
+  /**
+   * Applies a sidecar's report. If its epoch or session is wrong, the sidecar only gets a reply with the right ones.
+   */
   take(sidecar: string, report: Report, nowMs: number): void {
     const session = this.#sessionOf(sidecar, nowMs);
     if (report.epoch !== this.#epoch || report.session !== session.number) {
@@ -157,30 +165,33 @@ export class ShardOwner {
     session.revision = report.revision;
     session.priorities = report.priorities ?? NORMAL;
     session.heardMs = nowMs;
-    // Reports may be read before a timer that is late.
+    // The timer may be late, so that reports are read first.
     if (nowMs >= this.#shares.nextSweepMs) this.#sweepShares(nowMs);
     this.#shares.keep(sidecar, report.leases, nowMs);
-    // What a sidecar has of limits that are not known here yet would not be counted.
+    // The sidecar may have shares of limits that this owner does not know yet. Those would not be counted.
     const isCounted =
       this.#revision >= report.revision || report.equalParts.length + report.shares.length === 0;
     if (this.#spreads && this.#revision >= 0) this.#shares.report(sidecar, report, nowMs);
     if (report.toldRunning && isCounted) this.#heard(sidecar, nowMs);
     this.#takeIn(sidecar, session, report, nowMs);
     if (report.leaving) this.gone(sidecar, nowMs);
-    // What came back is for calls that wait first.
+    // Returned units go to waiting calls first.
     this.#decideWaiting(nowMs);
     this.#shares.lease(sidecar, nowMs);
     this.#answer(nowMs);
   }
 
-  /** The sidecar has never asked for anything here. Returns whether that changes anything: thousands say so at once. */
+  /**
+   * Records that the sidecar has never used this shard. Returns whether that changes anything; thousands report it at
+   * once.
+   */
   hasNothing(sidecar: string, nowMs: number): boolean {
     if (!this.#heard(sidecar, nowMs)) return false;
     this.#goOn(nowMs);
     return true;
   }
 
-  /** The sidecar is known to be dead, or has left: what it has open is charged as reserved, its slots are free. */
+  /** Removes a sidecar that died or left. Its open calls are charged as reserved, and their slots are freed. */
   gone(sidecar: string, nowMs: number, death: Death = 'process'): void {
     this.#shares.gone(sidecar, death, nowMs);
     this.#heard(sidecar, nowMs);
@@ -193,8 +204,9 @@ export class ShardOwner {
   }
 
   /**
-   * Does it now; see `isBudgetSaved`. `pending`: nothing has changed yet, ask again in a moment. So it is before the first policies, and
-   * with `mayWait` while sidecars return what an undo would take back.
+   * Changes a budget at once; `isBudgetSaved` shows when the change is durable. The outcome `pending` means that
+   * nothing has changed: retry in a moment. That happens before the first policies, and with `mayWait` while sidecars
+   * return the units that an undo takes back.
    */
   changeBudget(act: BudgetAct, mayWait: boolean, nowMs: number): BudgetResult {
     if (this.#revision < 0) return { outcome: 'pending' };
@@ -205,17 +217,17 @@ export class ShardOwner {
       return { outcome: 'pending' };
     const result = budgets.change(act, nowMs);
     this.#shares.tellHolders(slot);
-    // Who waits for what others give back need not any longer.
+    // Requests that wait for recalled units may fit now.
     this.#goOn(nowMs);
     return result;
   }
 
-  /** Will the next owner know of all acts on this budget? */
+  /** Are all changes to this budget saved for the next owner? */
   isBudgetSaved(name: BucketName, nowMs: number): boolean {
     return this.#decider.budgets.isSaved(name, nowMs);
   }
 
-  /** Does what is due by now. Call it at `nextWakeMs`. */
+  /** Does the work that is due. Call it at `nextWakeMs`. */
   wake(nowMs: number, wallMs: number): void {
     const isTurn = wallMs >= this.#decider.nextResetWallMs;
     this.#decider.setWallClock(nowMs, wallMs);
@@ -228,7 +240,7 @@ export class ShardOwner {
     if (nowMs >= this.#nextSweepMs) {
       this.#nextSweepMs = nowMs + SWEEP_INTERVAL_MS;
       this.#renew(nowMs);
-      // After a long freeze the sweep ends reservations that still withhold something.
+      // After a long freeze, the sweep would end reservations that still take room in their buckets.
       this.#grants.letGoOld(nowMs);
       this.#decider.sweep(nowMs);
     }
@@ -236,7 +248,7 @@ export class ShardOwner {
     this.#goOn(nowMs);
   }
 
-  /** When `wake` has something to do at the latest. */
+  /** The latest time at which `wake` must be called. */
   get nextWakeMs(): number {
     const opensMs =
       this.#early.size === 0
@@ -250,11 +262,11 @@ export class ShardOwner {
     );
   }
 
-  /** What is to be sent now, by sidecar; each once. */
+  /** Takes the replies to send now, by sidecar. Each is returned once. */
   takeReplies(nowMs: number): ReadonlyMap<string, Reply> {
     const replies = new Map<string, Reply>();
     const from = { shard: this.#shard, epoch: this.#epoch, spreads: this.#spreads };
-    // Some have to wait on.
+    // Iterate over a copy: sessions that must keep waiting add themselves again.
     for (const session of [...this.#listeners]) {
       const reply = session.takeReply(from, (sidecar) => this.#shares.takeAnswers(sidecar, nowMs));
       if (reply !== undefined) replies.set(session.sidecar, reply);
@@ -263,20 +275,23 @@ export class ShardOwner {
   }
 
   /**
-   * Use to be written in one step before the answers that wait for it can go out; undefined when that is nothing, or a write is
-   * under way. Then call `useSaved` or `useNotSaved`.
+   * The use to write atomically before the replies that depend on it can be sent. Undefined if there is none, or if a
+   * write is running. After the write, call `useSaved` or `useNotSaved`.
    */
   takeDueUse(): DueUse | undefined {
     return this.#grants.takeDueUse();
   }
 
-  /** It is written. */
+  /** Call this after the write has succeeded. */
   useSaved(due: DueUse, nowMs: number): void {
     this.#grants.useSaved(due);
     this.#goOn(nowMs);
   }
 
-  /** It could not be written: whoever waits for it is refused, and charged nothing, unless the call runs already. */
+  /**
+   * Call this after the write has failed. Requests that waited for it are denied and not charged, unless already
+   * running.
+   */
   useNotSaved(nowMs: number): void {
     for (const open of this.#grants.useNotSaved()) {
       this.#close(open, UNSENT, nowMs);
@@ -285,12 +300,12 @@ export class ShardOwner {
     this.#goOn(nowMs);
   }
 
-  /** All use as it is, to be saved when the ownership ends in order. */
+  /** The exact use of slow limits and budgets, to save when the ownership ends gracefully. */
   exactUse(nowMs: number): DueUse | undefined {
     return this.#decider.exactUse(nowMs);
   }
 
-  /** The rest of it, for the next owner alone; undefined while buckets fill of which this one does not know what was used. */
+  /** The use of all other buckets, for the next owner only. Undefined while this owner does not know all of it. */
   handover(nowMs: number): readonly UseRecord[] | undefined {
     return nowMs < this.#takeover.knowsAllFromMs
       ? undefined
@@ -310,7 +325,10 @@ export class ShardOwner {
     return this.#believed.weightOf(this.#sessions.get(sidecar)?.priorities ?? NORMAL, namespace, rule);
   }
 
-  /** Calls that run come first, for they may end in the same report; slots that are free now serve those who ask after. */
+  /**
+   * Running calls go first, because they may end in the same report. Ends go before new requests, which can use the
+   * slots.
+   */
   #takeIn(
     sidecar: string,
     session: OwnerSession,
@@ -332,7 +350,7 @@ export class ShardOwner {
   }
 
   #ask(sidecar: string, session: OwnerSession, ask: Ask, nowMs: number): void {
-    // Answers may have been lost.
+    // The reply may have been lost, so send it again.
     const denial = session.asks.denialOf(ask.id);
     if (denial !== undefined) {
       session.answer(denial);
@@ -352,8 +370,8 @@ export class ShardOwner {
   }
 
   /**
-   * Has the owner the policies that the sidecar goes by, or the sidecar had time to follow, and does the owner know what is still in
-   * use?
+   * Can the request be decided now? The owner needs the sidecar's policies, or the sidecar must have had time to apply
+   * newer ones. A new owner must also know what is still in use.
    */
   #canDecide(open: OpenAsk, nowMs: number): boolean {
     const { sidecar, ask, state } = open;
@@ -366,7 +384,10 @@ export class ShardOwner {
     return !this.rules.some((rule) => ask.rules.includes(rule.id) && this.#takeover.isInDoubt(rule, nowMs));
   }
 
-  /** Does it ask for a limit that is gone, because the sidecar has older policies? One with the newest decides anew by itself. */
+  /**
+   * Does the request name a removed limit because the sidecar has older policies? A current sidecar decides again by
+   * itself.
+   */
   #isOutdated({ sidecar, ask }: OpenAsk): boolean {
     if (this.#sessions.get(sidecar)?.revision === this.#revision) return false;
     return ask.rules.some((id) => !this.rules.some((rule) => rule.id === id));
@@ -391,7 +412,7 @@ export class ShardOwner {
     } else this.#decided(open, decision, nowMs);
   }
 
-  /** Undefined while others may give back what it lacks, or turn out not to have it. */
+  /** Returns undefined if the request must wait: for recalled units, or for missing sidecars to report. */
   #decideAsked(open: OpenAsk, request: DecideRequest, nowMs: number): Decision | undefined {
     const asking = toAskingCall(open);
     const { kept, comesByMs, isUnknown } = this.#shares.asked(asking, nowMs);
@@ -420,7 +441,10 @@ export class ShardOwner {
     this.#grants.add(open, final, nowMs);
   }
 
-  /** What an ask was held for is gone: it waits until its sidecar follows. */
+  /**
+   * Undoes the decision on a held request whose limit was removed. It then waits for its sidecar to apply the new
+   * policies.
+   */
   #undo(open: OpenAsk, decision: Woken['decision'], nowMs: number): void {
     if (decision.kind === 'allow') this.#decider.settle(decision.reservation, UNSENT, nowMs);
     open.state = { kind: 'early' };
@@ -447,7 +471,7 @@ export class ShardOwner {
     session.end(id, open?.state.kind === 'granted' ? open.state.chain : undefined);
   }
 
-  /** An ask is over, whatever became of it. */
+  /** Cleans up after a request that has ended, in any state. */
   #close(open: OpenAsk, used: readonly number[] | undefined, nowMs: number): void {
     this.#early.delete(open);
     this.#grants.end(open, used, nowMs);
@@ -458,7 +482,7 @@ export class ShardOwner {
     }
   }
 
-  /** Long calls of sidecars that are heard of go on. */
+  /** Extends the reservations of long calls whose sidecars still report. */
   #renew(nowMs: number): void {
     for (const { heardMs, asks } of this.#sessions.values()) {
       for (const open of asks.open) this.#grants.renew(open, heardMs, nowMs);
@@ -469,7 +493,7 @@ export class ShardOwner {
     this.#shares.sweep(this.#sessions.size, nowMs);
   }
 
-  /** Everything that may have become possible. */
+  /** Decides the waiting requests and queues the replies that are ready. */
   #goOn(nowMs: number): void {
     this.#decideWaiting(nowMs);
     this.#answer(nowMs);
@@ -477,7 +501,7 @@ export class ShardOwner {
 
   #decideWaiting(nowMs: number): void {
     this.#grants.letGoOld(nowMs);
-    // Some may have to wait on.
+    // Iterate over a copy: requests that must keep waiting are added again.
     for (const open of [...this.#early]) {
       if (!this.#canDecide(open, nowMs)) continue;
       this.#early.delete(open);
@@ -492,7 +516,9 @@ export class ShardOwner {
     }
   }
 
-  /** Once nobody is missing who may hold something of an earlier owner, nothing is kept for them. Returns whether that is now. */
+  /**
+   * Marks the sidecar as no longer missing. If it was the last, releases what was set aside for them and returns true.
+   */
   #heard(sidecar: string, nowMs: number): boolean {
     const isLast = this.#takeover.heard(sidecar);
     if (isLast) this.#shares.allHeard(nowMs);
@@ -500,7 +526,7 @@ export class ShardOwner {
     return isLast;
   }
 
-  /** Answers go out as soon as what they spend is saved. */
+  /** Queues the grants and acknowledgements whose use is saved. */
   #answer(nowMs: number): void {
     const seqOf = (sidecar: string): number => this.#sessions.get(sidecar)?.seq ?? 0;
     const saved = this.#grants.takeSaved(seqOf, nowMs);
@@ -510,7 +536,7 @@ export class ShardOwner {
   }
 }
 
-/** An owner is asked for rules; whom they match the sidecar has found out. */
+/** The request names its rules. The sidecar has already matched them to the call. */
 function toRequest(
   { call, rules, cost, sums, output, metering, maxHoldMs, isPatient, isHeldFirst, callerHash }: Ask,
   weightUnder: DecideRequest['weightUnder'],

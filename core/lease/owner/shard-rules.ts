@@ -1,5 +1,5 @@
-// What the owner of a shard enforces: every limit in it that sidecars share, whomever it selects. Which limits apply to a call
-// the sidecar has found out.
+// The rules that the owner of a shard enforces: all shared limits in the shard, regardless of their selectors. The
+// sidecar determines which of them apply to a call.
 
 import { isShareable, type PolicySet, toRules } from '../../policy/plan.ts';
 import type { Policy } from '../../policy/policy.ts';

@@ -1,4 +1,5 @@
-// All shares that the owner of a shard gives out: a book for each limit and each bucket, and what each sidecar is yet to hear of them.
+// All shares of one shard at its owner. Routes reports to the accounts of each limit and bucket, and collects the
+// answers for each sidecar.
 
 import type { Slot } from '../../bucket/bucket-shape.ts';
 import type { Call } from '../../call/call.ts';
@@ -26,14 +27,16 @@ import type { Takeover } from './takeover.ts';
 
 /** `sweep` should be called this often. */
 const SWEEP_MS = 150;
-/** Books that nobody needs are looked for so often. */
+/** How often unused accounts of buckets are closed. */
 const CLOSE_MS = 2_000;
-/** A book takes more memory than its bucket: beyond so many, none is opened only to be charged. */
+/** Accounts take more memory than their bucket. Above this number, none are opened only to record a charge. */
 const MANY_BOOKS = 4_096;
-/** A sidecar that a new owner has not heard after this time is not waited for. Kubelet may need 90 s to bring it a new CA. */
+/**
+ * A new owner stops waiting for a missing sidecar after this time. The kubelet may need 90 s to deliver a new CA to it.
+ */
 const UNHEARD_MS = 120_000;
 
-/** What one sidecar has of one bucket. */
+/** One sidecar's share of one bucket, for views. `silentMs` is the time since the sidecar was last seen. */
 export type LeasedPart = Holding & {
   readonly sidecar: string;
   readonly rule: LimitRule;
@@ -42,38 +45,38 @@ export type LeasedPart = Holding & {
   readonly silentMs: number;
 };
 
-/** A call that asks for limits. */
+/** The fields of a reserve request that shares depend on. */
 export type AskingCall = Pick<Ask, 'rules' | 'cost'> & { readonly sidecar: string; readonly call: Call };
 
-/** What an ask finds in the buckets that are shared out. */
+/** What a reserve request can expect from the buckets that are leased as shares. */
 export type AskedShares = {
-  /** By slot: units that it must leave to others. */
+  /** By slot: units that the request must leave for other sidecars. */
   readonly kept: ReadonlyMap<Slot, number>;
-  /** Until then others may give back what it lacks. */
+  /** Until this time, other sidecars may return the units that are missing. */
   readonly comesByMs: number;
   /**
-   * It is of a new sidecar, and lacks units of a lightly used rate of which a new owner does not know yet what is left. Older sidecars
-   * have their parts meanwhile; to deny this one would be for use that may never have been.
+   * A new sidecar's request lacks units of a lightly used rate, and a new owner does not know yet what is left. Older
+   * sidecars can use their allowances meanwhile. A denial could be for use that never happened.
    */
   readonly isUnknown: boolean;
 };
 
-/** The sidecars as their owner knows them. */
+/** What `ShardShares` needs from the owner's sessions. */
 export type Sidecars = {
-  /** This one is to hear of its shares. */
+  /** Schedules a reply with the sidecar's shares. */
   tell(sidecar: string): void;
-  /** Of its priority under this limit. */
+  /** The weight of the sidecar's priority under this limit. */
   weightOf(sidecar: string, namespace: string, rule: LimitRule): number;
 };
 
-/** What one sidecar has, and is yet to hear of. */
+/** The shares of one sidecar, and the answers that are due to it. */
 type Account = {
-  /** By its number for the share. */
+  /** By the sidecar's number for the share. */
   readonly books: Map<number, BucketShares>;
   readonly oldLeases: Set<BucketShares>;
   readonly dueBooks: Set<BucketShares>;
   readonly dueLimits: Set<LimitShares>;
-  /** Of its last report: shares that are over, and parts of limits that there are not. */
+  /** From its last report: closed shares, and allowances of limits that do not exist here. */
   closed: readonly number[];
   unknown: readonly EqualPartReport[];
   /** Answers for keys that have no bucket of their own here. */
@@ -87,17 +90,17 @@ export class ShardShares {
   readonly #sidecars: Sidecars;
   /** By rule; undefined before the first policies. */
   #limits: ReadonlyMap<string, LimitShares> | undefined;
-  /** Those of rules that are gone, for as long as a sidecar has something of them: a rule may come back. */
+  /** Removed rules, for as long as a sidecar has a share of them. A rule may be added again. */
   readonly #retired = new Map<string, LimitShares>();
   readonly #books = new Map<Slot, BucketShares>();
   /** The one bucket of each limit that has no keys. */
   readonly #onlyBooks = new WeakMap<LimitShares, BucketShares>();
-  /** When a share of an overflow bucket was reported last. */
+  /** When a share of an overflow bucket was last reported. */
   readonly #overflowedMs = new WeakMap<BucketShares, number>();
   readonly #accounts = new Map<string, Account>();
   #sweptMs: number;
   #closedMs: number;
-  /** A sidecar came back then. What is set aside for it is free a moment later. */
+  /** When a sidecar last reconnected. The units set aside for it are released a moment later. */
   #cameBackMs = Number.NEGATIVE_INFINITY;
 
   constructor(buckets: OwnerBuckets, takeover: Takeover, sidecars: Sidecars, nowMs: number) {
@@ -108,7 +111,7 @@ export class ShardShares {
     this.#closedMs = nowMs;
   }
 
-  /** What each sidecar holds. `silentMs`: since its last report. */
+  /** The shares of all sidecars. `silentMs` gives the time since a sidecar's last report. */
   holdings(silentMs: (sidecar: string) => number, nowMs: number): LeasedPart[] {
     const rules = new Set(Array.from(this.#books.values(), ({ of }) => of.rule));
     const keys = new Map([...rules].flatMap((rule) => [...this.#buckets.keysOf(rule)]));
@@ -123,12 +126,12 @@ export class ShardShares {
     );
   }
 
-  /** When `sweep` has something to do. */
+  /** When `sweep` is due. */
   get nextSweepMs(): number {
     return this.#sweptMs + (this.#books.size === 0 ? CLOSE_MS : SWEEP_MS);
   }
 
-  /** The rules have changed. Sidecars hear at once what they are to hold of those with other numbers: of one that is gone, nothing. */
+  /** Applies new rules. Sidecars are notified at once of changed limits; their share of a removed one becomes 0. */
   apply(rules: readonly LimitRule[], nowMs: number): void {
     const before = new Map(Array.from(this.#limits?.values() ?? [], (of) => [of, of.limit]));
     this.#replaceLimits(rules);
@@ -139,7 +142,7 @@ export class ShardShares {
       for (const book of books.values()) if (isChanged(book)) this.#notify(sidecar).dueBooks.add(book);
   }
 
-  /** A call is about to be decided. Sidecars that hold what it lacks are told to give it back. */
+  /** Call this before a reserve request is decided. Recalls shares from other sidecars if units are missing. */
   asked(asking: AskingCall, nowMs: number): AskedShares {
     const kept = new Map<Slot, number>();
     let comesByMs = nowMs;
@@ -162,18 +165,18 @@ export class ShardShares {
     return isRecalled;
   }
 
-  /** Every sidecar with a share of this bucket hears how it stands. */
+  /** Sends the status of this bucket to every sidecar that has a share of it. */
   tellHolders(slot: Slot): void {
     const book = this.#books.get(slot);
     if (book !== undefined) for (const sidecar of book.holders) this.#notify(sidecar).dueBooks.add(book);
   }
 
-  /** It was granted what it asked for. */
+  /** Counts a granted reserve request. */
   granted(asking: AskingCall, nowMs: number): void {
     for (const { book, units } of this.#booksOf(asking, nowMs)) book.granted(asking.sidecar, units, nowMs);
   }
 
-  /** It does not fit, and is denied. */
+  /** Handles a reserve request that was denied because it did not fit. */
   denied(asking: AskingCall, nowMs: number): void {
     for (const { book, units } of this.#booksOf(asking, nowMs)) {
       book.denied(asking.sidecar, units, nowMs);
@@ -181,7 +184,7 @@ export class ShardShares {
     }
   }
 
-  /** A sidecar says what it holds. */
+  /** Applies a sidecar's report of its allowances and shares. */
   report(sidecar: string, { equalParts, shares }: ShareReports, nowMs: number): void {
     if (equalParts.length + shares.length === 0) return;
     const account = this.#notify(sidecar);
@@ -199,12 +202,12 @@ export class ShardShares {
     for (const report of shares) this.#reportShare(sidecar, account, report, nowMs);
   }
 
-  /** Leases to this sidecar what it should hold. After it was decided about the calls in its report. */
+  /** Tops up the shares that are due to this sidecar. Call it after the requests in its report are decided. */
   lease(sidecar: string, nowMs: number): void {
     for (const book of this.#accounts.get(sidecar)?.dueBooks ?? []) book.lease(sidecar, nowMs);
   }
 
-  /** A sidecar of an earlier version goes on with what an earlier owner leased to it, until that is over. */
+  /** Counts the timed leases that a sidecar of an earlier version has from an earlier owner, until they expire. */
   keep(sidecar: string, leases: readonly LeaseReport[], nowMs: number): void {
     for (const { before } of leases) {
       const book = before && this.#find(before.rule, toWholeCall(before.call), nowMs);
@@ -214,7 +217,7 @@ export class ShardShares {
     }
   }
 
-  /** What this sidecar is yet to hear, once; undefined while some of it is to be saved. */
+  /** Takes the answers that are due to this sidecar. Undefined while any of its leases is not saved. */
   takeAnswers(sidecar: string, nowMs: number): ShareAnswers | undefined {
     const account = this.#accountOf(sidecar);
     const { dueBooks, dueLimits, closed, unknown } = account;
@@ -232,13 +235,13 @@ export class ShardShares {
     return { equalParts: [...equalParts, ...unknown.map(toNoPart)], shares, closed };
   }
 
-  /** Every sidecar to which an earlier owner may have given a part was heard, or is dead. */
+  /** Call this once every sidecar that may have an allowance from an earlier owner has reported or is dead. */
   allHeard(nowMs: number): void {
     for (const of of this.#limits?.values() ?? []) this.#chargeAll(of, of.allHeard(nowMs), nowMs);
     this.#sweptMs = Number.NEGATIVE_INFINITY;
   }
 
-  /** The sidecar is dead, or holds nothing any more. */
+  /** Removes a sidecar that died or holds nothing any more. */
   gone(sidecar: string, death: Death, nowMs: number): void {
     const account = this.#accounts.get(sidecar);
     if (account === undefined) return;
@@ -252,7 +255,9 @@ export class ShardShares {
     }
   }
 
-  /** Finds out who is silent, and forgets what nobody holds. `heard`: sidecars that have reported. */
+  /**
+   * Detects disconnected sidecars and closes unused accounts. `reported` is the number of sidecars that have reported.
+   */
   sweep(heard: number, nowMs: number): void {
     this.#sweptMs = nowMs;
     for (const of of this.#limits?.values() ?? []) {
@@ -265,7 +270,7 @@ export class ShardShares {
   }
 
   #replaceLimits(rules: readonly LimitRule[]): void {
-    // Nobody has a part of a rule that came after the first ones.
+    // Only the first rules can have allowances from an earlier owner.
     const hasUnheard = this.#limits === undefined && this.#takeover.hasStrangers;
     for (const [id, of] of this.#limits ?? []) this.#retired.set(id, of);
     const limits = new Map<string, LimitShares>();
@@ -292,7 +297,7 @@ export class ShardShares {
     for (const [id, of] of this.#retired) if (!used.has(of)) this.#retired.delete(id);
   }
 
-  /** Do sidecars report shares of an overflow bucket? Its book knows none of them. */
+  /** Do sidecars report shares of this overflow bucket? Its accounts do not track those. */
   #isOverflowing(book: BucketShares): boolean {
     return this.#sweptMs < (this.#overflowedMs.get(book) ?? Number.NEGATIVE_INFINITY) + IDLE_GOOD_MS;
   }
@@ -310,7 +315,7 @@ export class ShardShares {
     if (book === undefined) return;
     if (report.isOver) books.delete(number);
     else books.set(number, book);
-    // Many shares of one sidecar may meet in it.
+    // Several shares of one sidecar may map to the same overflow bucket.
     if (this.#buckets.tables.keys.isOverflow(book.free.slot)) {
       book.charge(report.refilled - report.refilledKnown + Math.max(0, -report.level), nowMs);
       this.#overflowedMs.set(book, nowMs);
@@ -322,11 +327,11 @@ export class ShardShares {
     dueBooks.add(book);
   }
 
-  /** Until when a call that would be denied for long waits for units that are set aside for sidecars that are about to be heard. */
+  /** Under a slow limit: until when a call waits for units that are set aside for sidecars that should report soon. */
   #releasedByMs({ of, free }: BucketShares, units: number, nowMs: number): number {
     if (!of.limit.isSlow || free.level >= units || free.level + free.aside < units)
       return Number.NEGATIVE_INFINITY;
-    // While all of the limit is set aside, no wait that could be announced is true.
+    // While the whole limit is set aside, any wait that a denial announced would be wrong.
     if (of.unheardEqual === HALF) return nowMs + SWEEP_MS;
     return Math.max(this.#cameBackMs + SLOW_RECALL_MS, this.#takeover.heardByMs);
   }
@@ -334,14 +339,14 @@ export class ShardShares {
   #isUnknown(book: BucketShares, sidecar: string, nowMs: number): boolean {
     const { of } = book;
     if (nowMs >= this.#takeover.startedAtMs + UNHEARD_MS || !of.isNewAmongOld(sidecar)) return false;
-    // Under `Open` a sidecar that gives up waiting allows the call alone.
+    // Under `Open`, a sidecar that stops waiting allows the call by itself.
     if (of.limit.isSlow || of.rule.shadow || of.rule.failureMode === 'Open' || !book.isLight(nowMs))
       return false;
     const knownMs = Math.max(this.#cameBackMs + SLOW_RECALL_MS, of.emptyAtMs + of.limit.fillMs);
     return of.unheardEqual > 0 || nowMs < knownMs;
   }
 
-  /** So many units may have been spent of any bucket of the limit, and nobody will say of which. */
+  /** Charges every bucket of the limit, because it is unknown which bucket the units were spent from. */
   #chargeAll(of: LimitShares, spent: number, nowMs: number): void {
     const units = Math.floor(spent);
     if (units === 0) return;
@@ -350,7 +355,7 @@ export class ShardShares {
         this.#bookAt(of, slot, nowMs).charge(units, nowMs);
         continue;
       }
-      // Saved with the key's next call: to write all of them now would hold up every grant of the shard.
+      // Saved with the key's next call. Writing all keys now would delay every grant of the shard.
       this.#buckets.tables.buckets.refill(slot, nowMs);
       this.#buckets.tables.buckets.chargeMore(slot, units);
     }
@@ -380,7 +385,7 @@ export class ShardShares {
     for (const sidecar of of.takeChanged()) this.#notify(sidecar).dueLimits.add(of);
   }
 
-  /** Those that are shared out, with the units that the call costs there. */
+  /** The request's buckets that are leased as shares, with the call's cost in each. */
   #booksOf(
     { rules, call, cost }: AskingCall,
     nowMs: number,
@@ -411,7 +416,7 @@ export class ShardShares {
   }
 }
 
-/** Each call asks. What the sidecar owed is paid. */
+/** An answer without a share, so that every call is reserved at the owner. It also clears the sidecar's debt. */
 function toNoShare(
   { bucket, session, acked, seq, leasedTotal, level }: ShareReport,
   free: FreeUnits,
@@ -423,7 +428,7 @@ function toNoShare(
   };
 }
 
-/** A sidecar that does not follow the policies must not live on a limit that is gone. */
+/** An allowance of 0, so that a sidecar with outdated policies cannot fall back on a removed limit. */
 function toNoPart({ rule, session, acked }: EqualPartReport): EqualPartAnswer {
   return { rule, session, number: acked + 1, part: 0, goodMs: IDLE_GOOD_MS, isCalm: false, silentMs: 0 };
 }

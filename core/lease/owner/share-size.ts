@@ -1,19 +1,21 @@
-// How much of a bucket a sidecar holds, and how much it leaves to others.
+// Formulas for how much of a bucket sidecars hold, and how much a sidecar must leave for others.
 
 import { SLACK, UNREPORTED_PART } from '../protocol/share-messages.ts';
 import { refilledIn, type SharedLimit } from '../protocol/shared-limit.ts';
 
-/** Of all that is not spent so much is leased, and at least this part of the bucket. */
+/** The leased fraction of the unspent units, and the least leased fraction of the whole bucket. */
 const LEASED = 0.9;
 const LEAST_LEASED = 0.25;
-/** What a sidecar holds of a rate is lost with it. Of a slow one all hold a quarter at most, or what refills in this time, or a 64th. */
+/**
+ * A share is lost if its sidecar dies. So a slow rate leases only what refills in this time: from a 64th to a quarter.
+ */
 const LEASED_REFILL_MS = 6 * 3_600_000;
-/** What is kept for others comes back within this time. */
+/** The units left for others are at most what refills in this time. */
 const KEPT_MS = 60_000;
-/** A sidecar that was denied asks again after this time at the latest. */
+/** A denied sidecar sends a reserve request again after this time at the latest. */
 export const MOST_DENIED_MS = 15_000;
 
-/** Units that all sidecars together should hold, when so many are not spent. */
+/** The units that all sidecars together should hold if `left` units are unspent. */
 export function leasable(limit: SharedLimit, left: number): number {
   if (limit.isBudget) return LEAST_LEASED * left;
   const quarter = LEAST_LEASED * limit.burst;
@@ -21,25 +23,28 @@ export function leasable(limit: SharedLimit, left: number): number {
   return Math.min(quarter, Math.max(limit.burst * UNREPORTED_PART, refilledIn(limit, LEASED_REFILL_MS)));
 }
 
-/** The most that all sidecars together hold of leases, beside what they have refilled by themselves in this time. */
+/**
+ * The most leased units that all sidecars can hold in addition to what they refilled while disconnected for this long.
+ */
 export function heldBeside(limit: SharedLimit, silentMs: number): number {
   return Math.min(limit.burst - refilledIn(limit, silentMs), SLACK * leasable(limit, limit.burst));
 }
 
-/** A call of one sidecar among others. */
+/** A call that competes with the calls of other sidecars. */
 export type Contest = {
   readonly units: number;
-  /** What the sidecar had lately and holds, as a part of all that the limit gives in that time. */
+  /** The sidecar's recent use plus its share, as a fraction of what the limit refills in that time. */
   readonly usedPart: number;
-  /** Units that the others hold. */
+  /** Units that the other sidecars hold. */
   readonly othersHold: number;
-  /** Since the bucket was empty for a new owner. */
+  /** The time since the bucket counted as empty for a new owner. */
   readonly refilledMs: number;
 };
 
 /**
- * Where calls do not wait in a queue, who had much leaves up to two fifths of the bucket to those who had less, but no more than comes back within a
- * minute: the last units of a slow limit are for whoever wants them. What the others hold already counts.
+ * The units that a call must leave for other sidecars, if calls do not queue. A sidecar that used much leaves up to two
+ * fifths of the bucket, less what the others already hold. It leaves at most one minute's refill, so any sidecar can
+ * have the last units of a slow limit.
  */
 export function keptForOthers(
   limit: SharedLimit,
@@ -50,7 +55,10 @@ export function keptForOthers(
   return Math.max(0, Math.floor(kept - Math.max(0, othersHold - limit.burst / 5)));
 }
 
-/** For how long a sidecar denies by itself: until `missing` units have refilled, and its `share` has come in at the pace of its `part`. */
+/**
+ * How long a sidecar denies calls by itself: until `missing` units have refilled, and its `share` at its `fraction` of
+ * the rate.
+ */
 export function deniedMs(
   { perMs, fillMs }: SharedLimit,
   { missing, share, part }: { readonly missing: number; readonly share: number; readonly part: number },

@@ -1,4 +1,5 @@
-// What a new owner cannot know yet: what earlier owners granted last, and which calls go on with it. Sidecars tell, and time does.
+// What a new owner does not know yet: the last grants of earlier owners, and which of those calls still run. It learns
+// that from the reports of sidecars, or waits until the grants have expired.
 
 import { RESERVATION_DEADLINE_MS } from '../../chain/engine.ts';
 import { SLOW_MS, type UseRecord } from '../../key/durable-use.ts';
@@ -11,39 +12,43 @@ export type OwnerStart = {
   readonly shard: number;
   /** Higher than that of any earlier owner. */
   readonly epoch: number;
-  /** Nobody has owned the shard before: nothing is in use, and every bucket is full. */
+  /** The shard has never had an owner, so every bucket is full. */
   readonly isFirst: boolean;
   /** Use that earlier owners saved. */
   readonly saved: readonly UseRecord[];
-  /** All other use, by the owner just before: every bucket that is not there is full. Undefined where it did not end in order. */
+  /**
+   * All other use, from the previous owner. Buckets that are not listed are full. Undefined unless it ended gracefully.
+   */
   readonly handedOver?: readonly UseRecord[] | undefined;
-  /** Sidecars that may have calls running which an earlier owner granted. */
+  /** Sidecars that may still run calls that an earlier owner granted. */
   readonly expected: ReadonlySet<string>;
-  /** It may give shares: every replica knows them. */
+  /** The owner may lease shares, because every replica supports them. */
   readonly spreads?: boolean;
-  /** Those of the replica's other shards. */
+  /** Counts the buckets of the replica's other shards. */
   readonly bucketsElsewhere?: KeyBounds['bucketsElsewhere'];
 };
 
-/** The longest wait for sidecars to say which calls they have running: quota.md 3.9. */
+/** The longest wait for sidecars to report their running calls. */
 const LEARNING_MS = atOwnerMs(10_000);
 
-/** By then calls of a sidecar that is cut off are over, as far as any owner counts them. */
+/** After this time, the reservations of a disconnected sidecar have expired at every owner. */
 const OUTLIVED_MS = atOwnerMs(RESERVATION_DEADLINE_MS);
 
-/** See above. Time is whole monotonic milliseconds. */
+/**
+ * Tracks the missing sidecars: those that are expected and have not reported. Times are whole monotonic milliseconds.
+ */
 export class Takeover {
-  /** What the buckets begin with. */
+  /** The use that the buckets start with. */
   readonly past: Past;
-  /** By then whatever an earlier owner granted is used, or never will be. Nothing is granted before. */
+  /** By this time all grants of earlier owners are used or expired. The new owner grants nothing before it. */
   readonly grantsFromMs: number;
-  /** From then on it is known what is used of every bucket. */
+  /** From this time on, the owner knows the use of every bucket. */
   readonly knowsAllFromMs: number;
   readonly startedAtMs: number;
-  /** Sidecars that may have something of an earlier owner, and were not heard. */
+  /** Sidecars that may hold something from an earlier owner and have not reported. */
   readonly #strangers: Set<string>;
 
-  /** What was handed over of limits that were not in force here yet. */
+  /** Handed-over use of limits that have not been active here yet. */
   #unclaimed: readonly UseRecord[];
 
   constructor({ isFirst, saved, handedOver, expected }: OwnerStart, nowMs: number) {
@@ -56,12 +61,12 @@ export class Takeover {
     this.#strangers = new Set(isFirst ? [] : expected);
   }
 
-  /** When every bucket that is not saved was empty. -Infinity: it is known what was left. */
+  /** The time at which unsaved buckets count as empty. -Infinity if their levels are known. */
   get emptyAtMs(): number {
     return this.past.emptyAtMs ?? Number.NEGATIVE_INFINITY;
   }
 
-  /** By then every sidecar that can reach the owner has been heard; -Infinity once all are. */
+  /** By this time every sidecar that can reach the owner has reported. -Infinity once none is missing. */
   get heardByMs(): number {
     return this.hasStrangers ? this.startedAtMs + LEARNING_MS : Number.NEGATIVE_INFINITY;
   }
@@ -70,24 +75,26 @@ export class Takeover {
     return this.#strangers.size > 0;
   }
 
-  /** The sidecar has told all that it has of an earlier owner. Returns whether it was the last one missing. */
+  /**
+   * Records that the sidecar has reported all it has from earlier owners. Returns whether it was the last one missing.
+   */
   heard(sidecar: string): boolean {
     return this.#strangers.delete(sidecar) && this.#strangers.size === 0;
   }
 
-  /** These limits are in force: their buckets begin with what was handed over. */
+  /** Records that these limits are active, so their buckets have taken the handed-over use. */
   claim(rules: readonly LimitRule[]): void {
     this.#unclaimed = this.#unclaimed.filter(({ ruleId }) => !rules.some(({ id }) => id === ruleId));
   }
 
-  /** What was handed over and nobody has claimed, for the next owner: nothing once those buckets are full. */
+  /** The handed-over use that no limit has taken, for the next owner. Empty once those buckets would be full. */
   unclaimed(nowMs: number): readonly UseRecord[] {
     return nowMs < this.startedAtMs + SLOW_MS ? this.#unclaimed : [];
   }
 
   /**
-   * The part of a limit, from 0 to 1, on which strangers may be living at most: all of it at first, and what is theirs by their number later.
-   * `heard`: sidecars that were.
+   * The fraction of a limit, from 0 to 1, to assume for missing sidecars. At first it is the whole limit. Later it is
+   * their proportion of all sidecars, of which `reported` have reported.
    */
   strangePart({ failureMode }: Pick<LimitRule, 'failureMode'>, heard: number, nowMs: number): number {
     const untilMs = this.startedAtMs + (failureMode === 'Closed' ? OUTLIVED_MS : LEARNING_MS);
@@ -95,7 +102,7 @@ export class Takeover {
     return nowMs < untilMs && size > 0 ? 1 : size / Math.max(1, size + heard);
   }
 
-  /** While there are strangers: may one have calls that hold slots of this limit? */
+  /** Could a missing sidecar still hold concurrency slots of this limit? Call it only while sidecars are missing. */
   isInDoubt({ shape, failureMode }: LimitRule, nowMs: number): boolean {
     if (shape.windowMs !== 0) return false;
     return nowMs < this.startedAtMs + (failureMode === 'Closed' ? OUTLIVED_MS : LEARNING_MS);

@@ -2,15 +2,17 @@
 
 import type { SharedCall } from './shared-call.ts';
 
-/** A part of a token bucket. Whole numbers, so that parts add up exactly. */
+/** A slice of a token bucket's rate and burst. Both are integers, so that slices add up exactly. */
 export type BucketPart = {
-  /** Thousandths of a unit that it earns per second. */
+  /** The refill rate, in thousandths of a unit per second. */
   readonly milliPerS: number;
-  /** The most units that it holds. */
+  /** The capacity, in units. */
   readonly burst: number;
 };
 
-/** What a sidecar holds of the bucket of this call under this rule, as an earlier owner lent it. */
+/**
+ * A timed lease that an earlier owner granted. `rule` and `call` name the bucket. `floor` is the fallback allowance.
+ */
 export type HeldLease = {
   readonly rule: string;
   readonly call: SharedCall;
@@ -18,22 +20,22 @@ export type HeldLease = {
   readonly floor: BucketPart;
 };
 
-/** How a bucket stands at a sidecar that has a lease of it, or so many calls for it that a lease may be worth it. */
+/** The status of a bucket at a sidecar that has a timed lease of it, or enough calls to want one. */
 export type LeaseReport = {
-  /** The sidecar's number for the bucket. It never means another one. */
+  /** The sidecar's number for the bucket. Numbers are never reused. */
   readonly bucket: number;
-  /** Said while no lease of this session is in force. It tells which bucket is meant. */
+  /** Identifies the bucket. Sent while no lease of this session is active. */
   readonly before: HeldLease | undefined;
-  /** The newest lease of this session that was taken here: nothing older will be used again. 0 for none. */
+  /** The newest lease that the sidecar applied in this session; 0 for none. It will not use an older one again. */
   readonly leaseSeq: number;
-  /** Units that were cut off when a lease became smaller, all of this session together. The owner may have them. */
+  /** Total units that the sidecar gave up in this session because its lease shrank. The owner may reuse them. */
   readonly returned: number;
-  /** Thousandths of a unit per second that calls want here: admitted or not, asked for at the owner or not. */
+  /** The demand of all calls at the sidecar, allowed or denied, in thousandths of a unit per second. */
   readonly demandMilliPerS: number;
-  /** As much of it as is certain. */
+  /** The portion of that demand that is certain. */
   readonly sureMilliPerS: number;
   /** Units of a typical call. */
   readonly callSize: number;
-  /** Units that the sidecar's own bucket holds: for people and headers, as `elsewhere` is. */
+  /** Units in the sidecar's own bucket. Used only for views and response headers. */
   readonly level: number;
 };

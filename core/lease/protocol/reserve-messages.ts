@@ -1,7 +1,7 @@
-// What a sidecar and the owner of a shard say to each other. Plain data: `proto/flyball/v1/control_service.proto` is the same
-// on the wire, and says who may send what when.
+// The messages between a sidecar and the owner of a shard, as plain data. Their wire format and the rules for sending
+// them are in `proto/flyball/v1/control_service.proto`.
 //
-// Either side may lose, double, delay or reorder messages. Numbers below are whole, and none is below 0.
+// Messages may be lost, duplicated, delayed or reordered. All numbers below are non-negative integers.
 
 import type { CallCost, Metering, OutputCap } from '../../call/cost.ts';
 import type { CostVector } from '../../call/unit.ts';
@@ -12,20 +12,20 @@ import type { LeaseReport } from './old-lease-messages.ts';
 import type { ShareAnswers, ShareReports } from './share-messages.ts';
 import type { SharedCall } from './shared-call.ts';
 
-/** One call asks for some limits of one shard. */
+/** A request to reserve the cost of one call under some limits of one shard. */
 export type Ask = {
-  /** Ascending over all asks of a sidecar to this shard, from 1. The same number is the same ask. */
+  /** Ascends from 1 over the sidecar's requests to this shard. A retry has the same id. */
   readonly id: number;
-  /** Ids of rules. The sidecar has found that they apply. */
+  /** Ids of the rules that the sidecar has matched to the call. */
   readonly rules: readonly string[];
   readonly call: SharedCall;
   readonly cost: CallCost;
-  /** Undefined where no rule sums an argument. */
+  /** Undefined if no rule sums an argument. */
   readonly sums?: Sums | undefined;
   readonly metering: Metering;
   /** As in `DecideRequest`. */
   readonly output?: OutputCap | undefined;
-  /** The longest that the owner may hold it, in milliseconds. */
+  /** The longest time that the owner may hold the request, in milliseconds. */
   readonly maxHoldMs: number;
   /** As in `DecideRequest`. */
   readonly isPatient?: boolean | undefined;
@@ -33,16 +33,16 @@ export type Ask = {
   readonly isHeldFirst?: boolean | undefined;
   readonly callerHash: number;
   /**
-   * The call runs already, granted by an earlier owner, and costs only what it still occupies. It is granted whatever is left,
-   * before others are decided about.
+   * True if an earlier owner granted the call and it is still running. The cost is then only its concurrency slots. The
+   * owner grants it before other requests, even if the limit is full.
    */
   readonly isRunning: boolean;
 };
 
-/** An ask that was granted is over: what the call used; undefined = as reserved. Also for one whose answer never came. */
+/** Ends a reserve request, even one without a reply. `used` is what the call used; undefined means as reserved. */
 export type End = { readonly id: number; readonly used: CostVector | undefined };
 
-/** What an open call has used so far, and what it is to hold under learned limits, cumulative; undefined = what it has used. */
+/** Totals of a running call. `held` is what to keep reserved under learned limits; undefined means `usedSoFar`. */
 export type TopUp = {
   readonly id: number;
   readonly usedSoFar: CostVector;
@@ -50,8 +50,9 @@ export type TopUp = {
 };
 
 /**
- * The most that one report may hold of each, and of characters in all of its asks where there are several. What is more goes with
- * the next one, at once. Shares, and the characters of the calls that tell which buckets they are of, always fit one report.
+ * The most entries of each kind in one report. `text` bounds the characters of all reserve requests, if there are
+ * several. The rest goes into the next report at once. Shares and their bucket names (`shareText`) always fit one
+ * report.
  */
 export const REPORT_BOUNDS = {
   ...{ decided: 5_000, asks: 100, ends: 1_000, topUps: 1_000, shares: 100, equalParts: 64 },
@@ -59,10 +60,10 @@ export const REPORT_BOUNDS = {
   shareText: 32_768,
 } as const;
 
-/** A report has no more top-ups, though owners take more: they have grown, and its size must not. */
+/** The most top-ups that a sidecar sends in one report. Owners accept more, but the report must not get too large. */
 export const SENT_TOP_UPS = 500;
 
-/** Characters of an ask. */
+/** The number of characters in a reserve request. */
 export function textLengthOf({ rules, call }: Pick<Ask, 'rules' | 'call'>): number {
   const { tenant, agent, user, session, tool, model, upstream, pod } = call;
   return [...rules, tenant, agent, user, session, tool, model, upstream, pod].reduce(
@@ -71,46 +72,46 @@ export function textLengthOf({ rules, call }: Pick<Ask, 'rules' | 'call'>): numb
   );
 }
 
-/** From a sidecar to the owner of a shard. */
+/** The message from a sidecar to the owner of a shard. */
 export type Report = ShareReports & {
   readonly shard: number;
-  /** As adopted from the owner; both 0 before the first answer. */
+  /** Epoch and session as adopted from the owner. Both are 0 before the first reply. */
   readonly epoch: number;
   readonly session: number;
-  /** Ascending over all reports of this sidecar to this shard. */
+  /** Ascends over all reports of this sidecar to this shard. */
   readonly seq: number;
-  /** Of the policies in force at the sidecar. An owner that has older ones answers once it has these. */
+  /** The revision of the sidecar's active policies. An owner with older policies replies once it has this revision. */
   readonly revision: number;
-  /** Those that these policies give to the sidecar. Left out: Normal. */
+  /** The priorities that those policies give to the sidecar. Default: Normal. */
   readonly priorities?: Priorities;
   /**
-   * Asks whose grants the sidecar has made use of, or never will, and those whose refusals it has heard. Said once: a grant is over
-   * soon in any case, and `endedBelow` tells the rest.
+   * Ids of requests whose reply the sidecar has handled: it used the grant, never will, or received the denial. Each id
+   * is sent only once. If it is lost, the grant soon expires anyway, and `endedBelow` covers denials.
    */
   readonly decided: readonly number[];
-  /** All asks below this number are over, and the owner has said that it knows. */
+  /** All requests with a lower id have ended, and the owner has acknowledged that. */
   readonly endedBelow: number;
   readonly asks: readonly Ask[];
   readonly ends: readonly End[];
   readonly topUps: readonly TopUp[];
-  /** Of sidecars of earlier versions alone. */
+  /** Only sidecars of earlier versions send these. */
   readonly leases: readonly LeaseReport[];
   /**
-   * This owner has answered for every call that runs here since before it was adopted: it knows of all slots that are in use. One
-   * report may not hold them all.
+   * True once this owner has replied for every call that an earlier owner granted and that still runs here. The owner
+   * then knows all concurrency slots in use. Those calls may need several reports.
    */
   readonly toldRunning: boolean;
-  /** The sidecar stops: it holds no share any more and asks for nothing. */
+  /** The sidecar is shutting down. It holds no shares and sends no more requests. */
   readonly leaving: boolean;
 };
 
-/** How much of a limit is left, for people and headers: not a promise. */
+/** Units left under a limit. An estimate for views and response headers. */
 export type Remaining = { readonly rule: string; readonly remaining: number };
 
-/** A limit that a call did not fit. The sidecar knows the rest of it. */
+/** A limit that a call did not fit. The sidecar looks up the other details by `rule`. */
 export type Short = { readonly rule: string; readonly remaining: number; readonly requested: number };
 
-/** The answer to one ask. A refused one is charged nowhere and is over. */
+/** The owner's reply to one reserve request. A denial (`refused`) charges nothing and ends the request. */
 export type Answer = {
   readonly id: number;
   /** How long the owner held the call because it did not fit, in milliseconds. */
@@ -119,12 +120,12 @@ export type Answer = {
   | {
       readonly kind: 'granted';
       /**
-       * The last report that the owner had seen when it said so first. The grant is good for a time after the *sending* of that
-       * report, however often the answer is repeated.
+       * The newest report that the owner had received when it first sent this grant. The grant expires GRANT_MS after
+       * the sidecar *sent* that report, even if the reply is repeated.
        */
       readonly asOf: number;
       readonly limits: readonly Remaining[];
-      /** The call must be sent with a cap of so many output tokens; undefined where it may go out as it came. */
+      /** The cap on output tokens that the call must be sent with; undefined if the call may go out unchanged. */
       readonly outputCap?: number | undefined;
     }
   | {
@@ -133,33 +134,36 @@ export type Answer = {
       readonly reason: Reason;
       /** As in `Denial`. */
       readonly waitMs: number;
-      /** The binding one first. */
+      /** The limits that the call did not fit, the binding one first. */
       readonly shorts: readonly Short[];
-      /** Several keys share the binding bucket, because they found no room. */
+      /** The binding bucket is an overflow bucket, shared by the keys that did not fit into the key table. */
       readonly isOverflow: boolean;
     }
 );
 
-/** From the owner of a shard to a sidecar. */
+/** The message from the owner of a shard to a sidecar. */
 export type Reply = ShareAnswers & {
   readonly shard: number;
   readonly epoch: number;
   readonly session: number;
-  /** The owner gives shares. */
+  /** True if the owner leases shares. */
   readonly spreads: boolean;
   /**
-   * The last report that the owner had seen. What it lends is good for a time after the *sending* of that report. 0: the
-   * report was not believed; adopt epoch and session, and report anew.
+   * The newest report that the owner had received. 0 means that the owner rejected the report: the sidecar must adopt
+   * `epoch` and `session`, and report again.
    */
   readonly inReplyTo: number;
   readonly answers: readonly Answer[];
-  /** Ends that were taken in. */
+  /** Ids of the ends that the owner acknowledges. */
   readonly ended: readonly number[];
-  /** The owner holds asks for so long at most, beyond what their limits allow: see `AskedShares.isUnknown`. Left out: it holds none. */
+  /**
+   * The owner may hold requests this long, beyond what their limits allow: see `SharesOutlook.isUnknown`. Left out if
+   * it holds none.
+   */
   readonly holdsMs?: number;
 };
 
-/** With what is left of its hold. */
+/** Returns the request with `waitedMs` deducted from its longest hold. */
 export function afterWait(ask: Ask, waitedMs: number): Ask {
   return { ...ask, maxHoldMs: Math.max(0, ask.maxHoldMs - waitedMs) };
 }

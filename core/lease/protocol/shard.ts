@@ -1,10 +1,10 @@
-// Which part of the shared limits belongs together: all limits of one policy are in one shard, and each shard has one owner.
+// Maps shared limits to shards, and shards to owners. All limits of one policy are in one shard.
 
 import { hashString } from '../../common/hash-string.ts';
 import { policyLabel } from '../../denial/denial.ts';
 import type { LimitRule } from '../../policy/plan.ts';
 
-/** Shards, however many owners there are. Fixed for ever: it is part of where use is saved. */
+/** The number of shards, however many replicas there are. It must never change: saved use is stored by shard. */
 export const SHARDS = 64;
 
 /** The shard of a rule, 0 to SHARDS - 1. */
@@ -13,8 +13,8 @@ export function shardOf({ namespace, policy }: Pick<LimitRule, 'namespace' | 'po
 }
 
 /**
- * The member that should own a shard: the one with the highest score (rendezvous hashing, Thaler and Ravishankar 1998), so
- * that a member that comes or goes moves only its own shards. Undefined without members.
+ * The member that should own a shard: the one with the highest score (rendezvous hashing, Thaler and Ravishankar 1998).
+ * So a member that joins or leaves moves only its own shards. Undefined if there are no members.
  */
 export function preferredOwner(shard: number, members: readonly string[]): string | undefined {
   let best: string | undefined;
@@ -27,8 +27,8 @@ export function preferredOwner(shard: number, members: readonly string[]): strin
 }
 
 /**
- * The finalizer of MurmurHash3 (Appleby): FNV alone hardly carries the last characters into the high bits, which decide
- * here, so that one member would win nearly all shards.
+ * The finalizer of MurmurHash3 (Appleby). With FNV alone, the last characters barely affect the high bits, so one
+ * member would win nearly all shards.
  */
 function scatter(hash: number): number {
   let mixed = Math.imul(hash ^ (hash >>> 16), 0x85ebca6b);

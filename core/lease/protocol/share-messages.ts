@@ -1,133 +1,138 @@
-// What a sidecar and the owner of a shard say to each other of shares: docs/adr/0021-local-shares.md, verify/share.pml.
+// The messages about shares and fallback allowances. See docs/adr/0021-local-shares.md and verify/share.pml.
 //
-// Amounts are totals since a share began, so lost, doubled and late messages do no harm. Units are whole. Times are milliseconds.
+// A share is units that the owner has leased to one sidecar. A fallback allowance is the fraction of a rate that a
+// sidecar may use while its owner is unavailable. The field `part` always holds such an allowance.
+//
+// Amounts are totals since the share began, so lost, duplicated and late messages do no harm. Units are integers.
 
 import type { HeldLease } from './old-lease-messages.ts';
 
 /**
- * Of a budget a sidecar spends less than this part of its share before the owner knows of it, or one call: so much is lost with it, and the
- * rest comes back.
+ * A sidecar spends at most this fraction of its share of a budget, or one call, before the owner knows of it. If the
+ * sidecar dies, that much counts as spent, and the rest returns to the budget.
  */
 export const UNREPORTED_PART = 1 / 64;
 
-/** A sidecar may hold so many times its share: that is no more than its part of the burst. */
+/** A sidecar may hold this multiple of its share. That is still within its fraction of the burst. */
 export const SLACK = 1.1;
 
-/** After this time a silent sidecar is forgotten. One that has had no answer since its start reports it as `silentMs`. */
+/** The longest disconnection that owners account for. A sidecar reports it as `silentMs` until its first answer. */
 export const LONGEST_SILENCE_MS = 86_400_000;
 
-/** Which bucket is meant: that of this call under this rule. */
+/** Identifies a bucket by a rule and a call that uses the bucket. */
 export type BucketOfCall = Pick<HeldLease, 'rule' | 'call'>;
 
-/** From a sidecar, about a part of a rate on which it lives when it is cut off. */
+/** A sidecar's report of one fallback allowance. */
 export type PartReport = {
-  /** The sidecar begins a new one with each owner, and when an answer has expired. */
+  /** The sidecar begins a new session with each owner, and whenever an answer expires. */
   readonly session: number;
-  /** The last answer of this session that it took; 0: none. */
+  /** The number of the last answer that the sidecar applied in this session; 0 for none. */
   readonly acked: number;
-  /** From 0 to 1. */
+  /** The allowance, from 0 to 1. */
   readonly part: number;
-  /** No call for a minute. */
+  /** The sidecar has had no call for a minute. */
   readonly isIdle: boolean;
 };
 
-/** From the owner, about such a part. */
+/** The owner's answer about one fallback allowance. */
 export type PartAnswer = {
   readonly session: number;
-  /** Ascending. */
+  /** Ascends with each answer. */
   readonly number: number;
   readonly part: number;
-  /** The answer is good for so long from its receipt. Then the sidecar lives on its part. */
+  /** The answer is valid this long from its receipt. After that the sidecar falls back to its allowance. */
   readonly goodMs: number;
   /** Less than half of the limit is in use. */
   readonly isCalm: boolean;
 };
 
-/** About the part that a sidecar has of every bucket of a rate, also of those that it has never used. */
+/**
+ * A report of the equal allowance. It applies to every bucket of a rate, even those that the sidecar has never used.
+ */
 export type EqualPartReport = PartReport & {
   readonly rule: string;
-  /** As in the last answer, and the time since. */
+  /** `silentMs` of the last answer, plus the time since then. */
   readonly silentMs: number;
-  /** The most that an earlier process of this sidecar has spent of any bucket while it was cut off. */
+  /** The most that an earlier process of this sidecar spent from any one bucket while it was disconnected. */
   readonly spentBefore: number;
 };
 
 export type EqualPartAnswer = PartAnswer & {
   readonly rule: string;
-  /** No sidecar has lived on its part for longer. */
+  /** No sidecar has been using its allowance for longer than this. */
   readonly silentMs: number;
 };
 
-/** From a sidecar, about its share of one bucket. Its `part` goes by use, and comes on top of the equal one. */
+/** A sidecar's report of its share of one bucket. `part` is the allowance by use, which adds to the equal allowance. */
 export type ShareReport = PartReport & {
-  /** The sidecar's number for the share. Ascending: a share that begins again has another one. */
+  /** The sidecar's number for the share. It ascends: a share that is opened again gets a new number. */
   readonly bucket: number;
-  /** Said until an answer of this session was taken. */
+  /** Identifies the bucket. Sent until the sidecar has applied an answer of this session. */
   readonly of: BucketOfCall | undefined;
-  /** Ascending over the reports of this share. */
+  /** Ascends over the reports of this share. */
   readonly seq: number;
   readonly leasedTotal: number;
   readonly returned: number;
-  /** What it may spend now; below 0 it owes. */
+  /** Units that the sidecar may spend now. Negative if it is in debt. */
   readonly level: number;
-  /** What it took without a lease while it was cut off, counted when that ends; and how much of that an owner knows. */
+  /** Units refilled from the allowance, counted on reconnecting; and how many of them an owner has acknowledged. */
   readonly refilled: number;
   readonly refilledKnown: number;
-  /** What it has spent of its leases that no owner knows. */
+  /** Leased units that the sidecar has spent and that no owner has acknowledged. */
   readonly spentUnknown: number;
-  /** What calls that are over had set aside and did not use. */
+  /** Units that finished calls reserved and did not use. */
   readonly refunded: number;
-  /** How long ago the first call was admitted whose refund the owner may not know. */
+  /** The time since the oldest call was allowed whose refund the owner may not have received. */
   readonly refundAgeMs: number;
-  /** What a call usually costs, and the most that one has cost. */
+  /** The usual and the largest cost of a call. */
   readonly typical: number;
   readonly largest: number;
   /** As in the last answer. */
   readonly periodEndMs: number;
-  /** After a restart the sidecar goes on with what it holds. */
+  /** The sidecar keeps its share across a restart. */
   readonly persists: boolean;
-  /** The sidecar has given all of it back. */
+  /** The sidecar has closed the share and returned all its units. */
   readonly isOver: boolean;
 };
 
-/** From the owner, about the share of one bucket. */
+/** The owner's answer about the share of one bucket. */
 export type ShareAnswer = PartAnswer & {
   /** As in ShareReport. */
   readonly bucket: number;
   /** The last report of this share that the owner has counted. */
   readonly asOf: number;
   readonly leasedTotal: number;
-  /** What the sidecar should hold; more goes back. */
+  /** The units that the sidecar should hold. It returns any excess. */
   readonly share: number;
-  /** When the period of a budget ends in which the owner has counted this, by its wall clock; 0 for other limits. */
+  /** For a budget, the end of the period that these units count in, by the owner's wall clock. Otherwise 0. */
   readonly periodEndMs: number;
-  /** Units of the bucket that the owner and other sidecars have, as far as the owner has heard. */
+  /** Units of the bucket that the owner and other sidecars have, as last reported. */
   readonly elsewhere: number;
-  /** Calls of so many units are denied for `denyMs`: until then there will be nothing for them. 0: none are. */
+  /** For `denyMs`, the sidecar denies calls of at least this many units by itself. 0 for none. */
   readonly deniedUnits: number;
   readonly denyMs: number;
-  /** Many sidecars want more than there is: for so long this one decides calls by what it holds, and asks for no more. 0: it may ask. */
+  /** The wait for the sidecar's next turn at a crowded bucket. Until then it decides from its share. 0 for no wait. */
   readonly turnMs: number;
 };
 
-/** All that one report says of shares. */
+/** The fields of a report that are about shares. */
 export type ShareReports = {
   readonly equalParts: readonly EqualPartReport[];
   readonly shares: readonly ShareReport[];
 };
 
-/** All that one reply says of shares. */
+/** The fields of a reply that are about shares. */
 export type ShareAnswers = {
   readonly equalParts: readonly EqualPartAnswer[];
   readonly shares: readonly ShareAnswer[];
-  /** Shares of which the owner knows that they are over. */
+  /** Numbers of the shares whose closing the owner acknowledges. */
   readonly closed: readonly number[];
 };
 
-/** A reply that says nothing of them. */
+/** For a reply that has nothing about shares. */
 export const NO_SHARE_ANSWERS: ShareAnswers = { equalParts: [], shares: [], closed: [] };
 
-/** What a sidecar has spent of its leases. */
+/** The leased units that a sidecar has spent. */
 export function spentOf({ leasedTotal, returned, level }: ShareReport): number {
   return leasedTotal - returned - level;
 }

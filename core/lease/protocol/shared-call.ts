@@ -1,8 +1,8 @@
-// What an owner may know of a call.
+// The fields of a call that a sidecar sends to an owner.
 
 import type { Call } from '../../call/call.ts';
 
-/** Who calls and what, as far as keys of buckets are made of it. Never prompts or arguments. */
+/** The fields that bucket keys are made of. Never prompts or arguments. */
 export type SharedCall = Pick<
   Call,
   | 'tenant'
@@ -17,7 +17,7 @@ export type SharedCall = Pick<
   | 'pod'
 >;
 
-/** Keys are made of it. Arguments and paths stay with the sidecar. */
+/** Keeps the fields that bucket keys are made of. Arguments and paths stay in the sidecar. */
 export function toSharedCall({
   kind,
   toolNames,
@@ -35,7 +35,7 @@ export function toSharedCall({
   return rest;
 }
 
-/** What an owner was told of a call, as a call. Field by field: it is made several times for each ask, and spreading is slow. */
+/** Fills in the other fields with defaults. Avoids spreading, which is slow: this runs several times per request. */
 export function toWholeCall(call: SharedCall): Call {
   const { tenant, agent, agentListed, user, userVerified, session, tool, model, upstream, pod } = call;
   return {

@@ -1,4 +1,4 @@
-// A refusal as an owner tells it to a sidecar: limits by the ids of their rules, for the sidecar knows the rest.
+// Converts a denial to and from the form that an owner sends. That form names limits only by their rule ids.
 
 import { windowSecondsOf } from '../../bucket/bucket-shape.ts';
 import { OVERFLOW_DETAIL, toViolation } from '../../decide/deny.ts';
@@ -6,13 +6,13 @@ import type { Denial, Violation } from '../../denial/denial.ts';
 import type { LimitRule } from '../../policy/plan.ts';
 import type { Answer } from './reserve-messages.ts';
 
-/** What is said of a refusal. */
+/** A denial as the owner sends it. */
 export type SharedDenial = Pick<
   Extract<Answer, { kind: 'refused' }>,
   'class' | 'reason' | 'waitMs' | 'shorts' | 'isOverflow'
 >;
 
-/** What a sidecar needs to hear. `rules`: those in force at the owner. */
+/** Reduces a denial to what the sidecar needs. `rules` are the owner's active rules. */
 export function toSharedDenial(denial: Denial, rules: readonly LimitRule[]): SharedDenial {
   const { class: denyClass, reason, waitMs, violations } = denial;
   const shorts = violations.map((violation) => ({
@@ -23,7 +23,7 @@ export function toSharedDenial(denial: Denial, rules: readonly LimitRule[]): Sha
   return { class: denyClass, reason, waitMs, shorts, isOverflow: denial.detail.includes(OVERFLOW_DETAIL) };
 }
 
-/** What an owner told, as a refusal. `rules`: those that it was asked for. */
+/** Rebuilds the denial at the sidecar. `rules` are those of the reserve request. */
 export function toWholeDenial(shared: SharedDenial, rules: readonly LimitRule[]): Denial {
   const { class: denyClass, reason, waitMs, shorts } = shared;
   const violations = shorts.flatMap(({ rule: id, remaining, requested }) => {

@@ -1,42 +1,45 @@
-// Which limits spread out over sidecars, and the numbers by which both sides count them.
+// Which limits can be leased to sidecars as shares, and the numbers that both sides derive from such a limit.
 
 import { SLOW_MS } from '../../key/durable-use.ts';
 import type { LimitRule } from '../../policy/plan.ts';
 import type { FailureMode } from '../../policy/policy.ts';
 
-/** A budget never fills: it counts as if it did in this time. */
+/** A budget never refills. This is the fill time that calculations assume for it. */
 const BUDGET_FILL_MS = 360_000;
-/** An answer is good for as long as the bucket takes to fill, within these bounds. */
+/** An answer is valid for the time that the bucket takes to fill, within these bounds. */
 const LEAST_GOOD_MS = 1_500;
 export const MOST_GOOD_MS = 10_000;
 
-/** An answer to a sidecar without calls is good for so long. */
+/** An answer to an idle sidecar is valid this long. */
 export const IDLE_GOOD_MS = 30_000;
 
 /** A rate or a budget. */
 export type SharedLimit = {
-  /** Units that the whole bucket holds. */
+  /** The capacity of the whole bucket, in units. */
   readonly burst: number;
-  /** Units by which it refills; 0 for a budget. */
+  /** The refill rate; 0 for a budget. */
   readonly perMs: number;
   readonly fillMs: number;
-  /** How long an answer of the owner is good. */
+  /** How long an answer of the owner is valid. */
   readonly goodMs: number;
   readonly isBudget: boolean;
-  /** What is lost of it is missing for long, so its use is saved. Budgets too. */
+  /** Lost units take long to refill, so the owner saves the use. Also true for budgets. */
   readonly isSlow: boolean;
   /** Calls that do not fit wait in a queue. Otherwise they are denied. */
   readonly queues: boolean;
   readonly failureMode: FailureMode;
 };
 
-/** Rates and budgets. Strict windows, sessions, sums of arguments, calls at once and budgets with a pace are asked for. */
+/**
+ * Can the rule be leased as shares? Rates and budgets can. Strict windows, sessions, sums of arguments, concurrency,
+ * budgets with a pace and limits in Shadow mode are always reserved at the owner.
+ */
 export function isSpreadable({ shape, shadow, unit, headStartPercent }: LimitRule): boolean {
   const isAsked = unit === 'ArgumentSum' || headStartPercent !== undefined;
   return !shadow && !isAsked && shape.side === undefined && shape.windowMs > 0;
 }
 
-/** The numbers of a rule that is spreadable. */
+/** Derives the numbers of a rule that can be leased. */
 export function toSharedLimit({ shape, maxWaitMs, failureMode }: LimitRule): SharedLimit {
   const perMs = shape.limit / shape.windowMs;
   const fillMs = perMs === 0 ? BUDGET_FILL_MS : (Math.max(1, shape.capacity) * shape.windowMs) / shape.limit;

@@ -1,4 +1,5 @@
-// One shared limit at a sidecar, and the part that the sidecar has of each of its buckets: also of those that it has never used.
+// A sidecar's equal allowance of one shared limit. It applies to every bucket, even those that the sidecar has never
+// used.
 
 import type { LimitRule } from '../../policy/plan.ts';
 import {
@@ -10,29 +11,35 @@ import { type SharedLimit, toSharedLimit } from '../protocol/shared-limit.ts';
 import { HeldPart, IDLE_MS, type KeptPart } from './held-part.ts';
 import { spentAhead } from './kept-share.ts';
 
-/** Others wait for what is freed where a part shrinks by so much: one more sidecar among some dozens does that. */
+/**
+ * A reduction this large is acknowledged at once, because others wait for it. One more sidecar among dozens causes one.
+ */
 const SHRUNK = 0.0005;
 
-/** What persists of it across restarts. */
+/** The state of an equal allowance that persists across restarts. */
 export type KeptEqualPart = KeptPart & {
   readonly rule: string;
-  /** No less than what was spent of any bucket whose share is not kept, while the sidecar was cut off. */
+  /** An upper bound on what the disconnected sidecar spent from any bucket whose share is not saved. */
   readonly spent: number;
 };
 
-/** That of a budget stays 0, and is not reported. Time is whole monotonic milliseconds. */
+/** For a budget the allowance stays 0 and is not reported. Times are whole monotonic milliseconds. */
 export class EqualPart {
   readonly held: HeldPart;
   rule: LimitRule;
   limit: SharedLimit;
-  /** Of the last call under the limit. */
+  /** The time of the last call under the limit. */
   calledAtMs = Number.NEGATIVE_INFINITY;
-  /** This process has had an answer. An earlier one may have had the calls that it may owe. */
+  /**
+   * This process has had an answer. Before that it may not go into debt, because an earlier process may have done so.
+   */
   isAnswered = false;
-  /** The owner is not told of its answers before it knows what was spent without it: until then it keeps the part set aside. */
+  /**
+   * Answers are not acknowledged until the owner knows what was spent without it. So it keeps the allowance set aside.
+   */
   #isSettling = false;
   #silentSinceMs: number;
-  /** Of the bucket of which most was spent while the sidecar was cut off: by earlier processes, and by this one, rounded up. */
+  /** The most spent from one bucket while disconnected: by earlier processes, and by this one (rounded up). */
   #spentBefore = 0;
   #spent = 0;
   #kept: KeptEqualPart | undefined;
@@ -48,13 +55,13 @@ export class EqualPart {
     return this.#isSettling;
   }
 
-  /** The rule has other numbers. */
+  /** Applies the rule's new numbers. */
   reshape(rule: LimitRule): void {
     this.rule = rule;
     this.limit = toSharedLimit(rule);
   }
 
-  /** A call has come. Returns whether the owner is to hear of that: answers to an idle sidecar are good for longer. */
+  /** Records a call. Returns whether the owner must be notified: answers to an idle sidecar are valid for longer. */
   called(nowMs: number): boolean {
     const wasIdle = nowMs - this.calledAtMs >= IDLE_MS;
     this.calledAtMs = nowMs;
@@ -62,7 +69,7 @@ export class EqualPart {
     return wasIdle;
   }
 
-  /** So much is spent, since the sidecar was cut off, of a bucket whose share is not kept. */
+  /** Records the units spent since the disconnection from a bucket whose share is not saved. */
   spentAlone(units: number): void {
     if (units > this.#spent && this.limit.isSlow) this.#spent = spentAhead(units);
   }
@@ -81,7 +88,7 @@ export class EqualPart {
     };
   }
 
-  /** Returns whether the answer counts. */
+  /** Applies an answer. Returns false if it is stale. */
   take(answer: EqualPartAnswer, nowMs: number): boolean {
     this.held.expire(nowMs);
     const { part, acked } = this.held;
@@ -94,21 +101,21 @@ export class EqualPart {
     return true;
   }
 
-  /** The owner knows all that was spent without it. */
+  /** Call this once the owner knows everything that was spent without it. */
   settled(): void {
     this.#isSettling = false;
     this.#spent = 0;
     this.held.hurry();
   }
 
-  /** Takes over what an earlier process has kept. */
+  /** Restores the state that an earlier process saved. */
   resume(kept: KeptEqualPart, nowMs: number): void {
     this.held.resume(kept, nowMs);
     this.#spentBefore = kept.spent;
     this.#kept = kept;
   }
 
-  /** Would a restart take more than this sidecar has? */
+  /** Would a restart from the saved state take more than this sidecar has? */
   get mustKeep(): boolean {
     const kept = this.#kept;
     const { part, goodMs } = this.held;
@@ -118,7 +125,7 @@ export class EqualPart {
     );
   }
 
-  /** Would it take less? */
+  /** Would a restart from the saved state take less? */
   get mayKeep(): boolean {
     const { part, goodMs, isCalm } = this.held;
     const kept = this.#kept;
@@ -131,7 +138,7 @@ export class EqualPart {
     );
   }
 
-  /** What is kept from now on; undefined for nothing. */
+  /** Returns the state to save now, and remembers it; undefined if there is nothing to save. */
   keep(): KeptEqualPart | undefined {
     const { part, goodMs, isCalm } = this.held;
     this.#kept =

@@ -1,47 +1,51 @@
-// A part of a rate as a sidecar knows it: the last answer of the owner, until when that is good, and when it must be renewed.
+// A sidecar's fallback allowance: the fraction of a rate that it may use while the owner is unavailable. This file
+// tracks the owner's last answer, when it expires and when to renew it. `Share` spends the allowance.
 
 import type { PartAnswer } from '../protocol/share-messages.ts';
 
-/** An answer is renewed so often while it is good. */
+/** An answer is renewed this many times during its validity. */
 const BEATS = 3;
-/** A report that was not answered is repeated after this time; once the last answer has expired, after the longer one. */
+/** An unanswered report is retried after this time, or after the longer one once the last answer has expired. */
 const REPEAT_MS = 250;
 const EXPIRED_REPEAT_MS = 1_000;
 
-/** A limit without a call for so long is idle. */
+/** A limit is idle after this long without a call. */
 export const IDLE_MS = 60_000;
 
-/** What persists of a part across restarts. */
+/** The state of an allowance that persists across restarts. `part` is the allowance. */
 export type KeptPart = {
   readonly part: number;
-  /** For so long after a start the owner may not have set it aside. */
+  /** For this long after a start, the owner may not have set the allowance aside yet. */
   readonly goodMs: number;
   readonly isCalm: boolean;
 };
 
-/** Time is whole monotonic milliseconds. */
+/** Times are whole monotonic milliseconds. */
 export class HeldPart {
   session: number;
-  /** The last answer of this session that was taken; 0: none. */
+  /** The number of the last answer applied in this session; 0 for none. */
   acked = 0;
   part = 0;
   isCalm = false;
-  /** Of the last answer; 0 once that has expired. */
+  /** The validity of the last answer; 0 once it has expired. */
   goodMs = 0;
-  /** From then on the owner has set it aside. */
+  /** By this time the owner has set the allowance aside. */
   goodUntilMs = Number.NEGATIVE_INFINITY;
   reportedMs = Number.NEGATIVE_INFINITY;
   readonly #nextSession: () => number;
   #isAnswered = false;
   #isUrgent = true;
 
-  /** `nextSession` ascends over all parts: the owner may still know an earlier one of a limit that was removed and added again. */
+  /**
+   * `nextSession` ascends over all allowances: the owner may remember a session of a limit that was removed and added
+   * again.
+   */
   constructor(nextSession: () => number) {
     this.#nextSession = nextSession;
     this.session = nextSession();
   }
 
-  /** Takes over what an earlier process has kept. */
+  /** Restores the state that an earlier process saved. */
   resume({ part, goodMs, isCalm }: KeptPart, nowMs: number): void {
     this.part = part;
     this.isCalm = isCalm;
@@ -49,25 +53,25 @@ export class HeldPart {
     this.goodUntilMs = nowMs + goodMs;
   }
 
-  /** Answers to earlier reports are void from now on. */
+  /** Begins a new session. Answers to earlier reports are ignored from now on. */
   beginSession(): void {
     this.session = this.#nextSession();
     this.acked = 0;
     this.hurry();
   }
 
-  /** An answer that is no longer good ends its session. */
+  /** Ends the session if the last answer has expired. */
   expire(nowMs: number): void {
     if (this.goodMs === 0 || nowMs < this.goodUntilMs) return;
     this.goodMs = 0;
     this.beginSession();
   }
 
-  /** Returns whether the answer counts. */
+  /** Applies an answer. Returns false if it is stale. */
   take(answer: PartAnswer, nowMs: number): boolean {
     this.expire(nowMs);
     if (answer.session !== this.session || answer.number <= this.acked) return false;
-    // The owner goes by the answer before until it hears of this one.
+    // The owner relies on the previous answer until this one is acknowledged.
     const wasSetAside = this.acked === 0 && this.goodUntilMs > Number.NEGATIVE_INFINITY;
     if (wasSetAside || (this.acked > 0 && answer.goodMs > this.goodMs)) this.hurry();
     this.#isAnswered = true;
@@ -79,23 +83,25 @@ export class HeldPart {
     return true;
   }
 
-  /** The owner must hear of it at once. */
+  /** Makes a report due at once. */
   hurry(): void {
     this.#isUrgent = true;
   }
 
-  /** Must it be reported now? `isLeaving`: a report leaves anyway, and takes along what would soon need one of its own. */
+  /**
+   * Must the allowance be reported now? With `isLeaving`, a report is being sent anyway and includes what is due soon.
+   */
   isDue(isLeaving: boolean, nowMs: number): boolean {
     if (this.#isUrgent) return true;
     const sinceMs = nowMs - this.reportedMs;
-    // A new owner takes the first report that it gets for all that a sidecar has.
+    // A new owner assumes that the first report lists everything that the sidecar has.
     if (isLeaving && this.acked === 0 && this.part > 0) return true;
     if (!this.#isAnswered)
       return sinceMs >= (this.goodMs === 0 ? EXPIRED_REPEAT_MS : Math.max(REPEAT_MS, this.goodMs / 10));
     return sinceMs * (isLeaving ? 2 * BEATS : BEATS) >= this.goodMs;
   }
 
-  /** It is being reported. */
+  /** Records that a report is being sent. */
   reported(nowMs: number): void {
     this.reportedMs = nowMs;
     this.#isAnswered = false;

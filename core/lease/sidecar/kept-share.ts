@@ -1,5 +1,5 @@
-// What persists of one share across restarts. It is written ahead: never more than the sidecar has, and so much less that most calls and
-// answers need no write.
+// The state of a share that persists across restarts. It is written ahead, and never shows more than the sidecar has.
+// It shows somewhat less, so that most calls and answers need no write.
 
 import { type Call, CLEAN_ID, UNKNOWN } from '../../call/call.ts';
 import { keyOf } from '../../key/key.ts';
@@ -8,50 +8,50 @@ import { type SharedCall, toWholeCall } from '../protocol/shared-call.ts';
 import type { SharedLimit } from '../protocol/shared-limit.ts';
 import type { KeptPart } from './held-part.ts';
 
-/** So much is kept of a part, of the units of a slow limit, and of those of a lightly used other one. */
+/** The fractions that are saved: of an allowance, of a slow limit's units, and of a lightly used fast limit's units. */
 const KEPT_PART = 0.8;
 const KEPT_SLOW = 15 / 16;
 const KEPT_FAST = 0.5;
-/** Of a limit that fills faster no units are kept. */
+/** No units are saved for a limit that fills faster than this. */
 const LEAST_FILL_MS = 10_000;
 
 /** What a sidecar has of one bucket. */
 export type ShareState = KeptPart & {
   readonly level: number;
-  /** Of a slow limit: what was spent or refilled while the sidecar was cut off, and no owner knows. */
+  /** For a slow limit: units spent or refilled while disconnected that no owner has acknowledged. */
   readonly spent: number;
-  /** Of a budget: the period that the units are of. */
+  /** For a budget: the end of the period that the units belong to. */
   readonly periodEndMs: number;
 };
 
 export type KeptShare = ShareState & {
-  /** The id of the rule, how far the key is trusted, its verified user or '', and the values of `per`. */
+  /** The rule id, the key's level of trust, its verified user or '', and the values of `per`. */
   readonly bucket: readonly string[];
 };
 
-/** The sidecar as its calls name it. */
+/** The fields of a call that identify the sidecar. */
 export type Self = Pick<SharedCall, 'tenant' | 'agent' | 'pod'>;
 
-/** What to keep of a share that stands so. */
+/** The state to save for a share, with a safety margin. */
 export function aheadOf(state: ShareState, { isSlow, fillMs }: SharedLimit): ShareState {
   const ofFast = state.isCalm && fillMs >= LEAST_FILL_MS ? KEPT_FAST : 0;
   const level = Math.floor(Math.max(0, state.level) * (isSlow ? KEPT_SLOW : ofFast));
   return { ...state, part: KEPT_PART * state.part, level, spent: spentAhead(state.spent) };
 }
 
-/** What to keep of units that are spent. */
+/** The amount to save for spent units, with a safety margin. */
 export function spentAhead(units: number): number {
   return Math.floor(units / KEPT_SLOW);
 }
 
-/** Would a restart with `kept` take more than there is? */
+/** Would a restart from `kept` take more than the sidecar has? */
 export function isTooMuch(kept: ShareState | undefined, state: ShareState): boolean {
   if (state.spent > (kept?.spent ?? 0)) return true;
   if (kept === undefined) return false;
   return kept.part > state.part || kept.level > Math.max(0, state.level) || kept.goodMs < state.goodMs;
 }
 
-/** Would it take much less than with `ahead`? */
+/** Would a restart from `kept` take much less than one from `ahead`? */
 export function isTooLittle(kept: ShareState | undefined, ahead: ShareState): boolean {
   if (kept === undefined) return ahead.part + ahead.level > 0;
   const isOther =
@@ -59,13 +59,13 @@ export function isTooLittle(kept: ShareState | undefined, ahead: ShareState): bo
   return isOther || 2 * kept.part < ahead.part || kept.level < KEPT_PART * ahead.level;
 }
 
-/** Which bucket a call has under a rule, as it is kept. */
+/** The name under which a call's bucket is saved. */
 export function bucketOf(rule: LimitRule, call: Call): readonly string[] {
   const { trust, verifiedUser = '', values } = keyOf(rule, call);
   return [rule.id, trust, verifiedUser, ...values];
 }
 
-/** A call of this sidecar that has that bucket; undefined where it can make none. */
+/** Builds a call of this sidecar that uses the saved bucket; undefined if there can be no such call. */
 export function callFor(
   bucket: readonly string[],
   rule: LimitRule,

@@ -1,33 +1,33 @@
-// How soon a sidecar may send its next report to one owner. An owner that is overrun answers late, and is then left more time: what it
-// grants is good for a second only, so behind a long line of reports it would allow nothing at all.
+// Paces a sidecar's reports to one owner. If the owner answers late, the sidecar reports less often. A grant is valid
+// for only a second, so an owner with a long backlog of reports would allow nothing at all.
 
 /**
- * A report of shares is always answered. What comes up meanwhile waits for that, at most so long, and then goes together: under a hot limit
- * each call would send a report of its own. An answer that takes longer is late.
+ * A share report is always answered. The next report waits for that answer, at most this long, and batches what has
+ * come up. Otherwise each call under a hot limit would send its own report. An answer that takes longer is late.
  */
 const USUAL_MS = 100;
-/** Between two reports lies so many times what an answer is late. */
+/** The pause between two reports is this multiple of the lateness. */
 const PAUSES = 4;
-/** Answers expire, and so do the grants of calls that wait. */
+/** The pause is bounded because answers and grants expire. */
 const MOST_PAUSE_MS = 900;
-/** Reports whose answers are waited for. */
+/** The most unanswered reports that are tracked. */
 const MAX_SENT = 16;
 
-/** Time is whole monotonic milliseconds. */
+/** Times are whole monotonic milliseconds. */
 export class ReportPace {
   /** Reports that have no answer yet, oldest first. */
   #sent: { readonly seq: number; readonly atMs: number }[] = [];
   #last = { seq: 0, atMs: Number.NEGATIVE_INFINITY, isAwaited: false };
   #lateMs = 0;
 
-  /** No report leaves before. */
+  /** The earliest time for the next report. */
   get quietUntilMs(): number {
     const { atMs, isAwaited } = this.#last;
     const pauseMs = Math.max(isAwaited ? USUAL_MS : 0, Math.min(PAUSES * this.#lateMs, MOST_PAUSE_MS));
     return pauseMs === 0 ? Number.NEGATIVE_INFINITY : atMs + pauseMs;
   }
 
-  /** The report with this number leaves now. `isAwaited`: an owner answers it as soon as it has read it. */
+  /** Records that a report is sent. `isAwaited`: the owner answers it as soon as it has read it. */
   sent(seq: number, isAwaited: boolean, nowMs: number): void {
     this.#last = { seq, atMs: nowMs, isAwaited };
     const [oldest] = this.#sent;
@@ -44,18 +44,18 @@ export class ReportPace {
     }
     if (seq < this.#last.seq) return;
     this.#last.isAwaited = false;
-    // An owner may hold a call, so other answers can only show that it is less late. Some sidecars never get any but these.
+    // An owner may hold a call, so other answers can only lower the lateness. Some sidecars get only such answers.
     this.#lateMs = Math.min(this.#lateMs, latenessOf(this.#last, nowMs));
   }
 
-  /** A new owner has read the first report, and will answer none that left since. */
+  /** A new owner has read the first report. It will not answer the reports that were sent since. */
   adopted(nowMs: number): void {
     this.answered(this.#sent[0]?.seq ?? 0, nowMs);
     this.#sent = [];
     this.#last.isAwaited = false;
   }
 
-  /** The next report leaves at once. */
+  /** Lets the next report go out at once. */
   reset(): void {
     this.#sent = [];
     this.#last.isAwaited = false;

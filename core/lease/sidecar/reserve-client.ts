@@ -1,5 +1,5 @@
-// What one sidecar asks of one shard, whoever owns it at the time. Calls ask and end; this file sees that the owner hears of
-// each once, although messages are lost and owners change, and that a grant is used soon or not at all.
+// The sidecar's side of reserve requests to one shard. Each request and its end take effect once, even if messages are
+// lost or the owner changes. A grant is used soon or not at all.
 
 import { type CallCost, NOTHING } from '../../call/cost.ts';
 import { type CostVector, createCostVector, UNIT_INDEX, VECTOR_LENGTH } from '../../call/unit.ts';
@@ -19,47 +19,47 @@ import {
 import { ReportPace } from './report-pace.ts';
 import type { ShareHolder } from './share-holder.ts';
 
-/** What a call asks for. */
+/** What a call wants to reserve. */
 export type Wanted = Omit<Ask, 'id' | 'isRunning'>;
 
-/** What is not answered or acknowledged after this time is said again. */
+/** The retry interval for requests without a reply and ends without an acknowledgement. */
 const REPEAT_MS = 1_000;
 
 /**
- * While an ask waits for its answer the owner hears of the sidecar this often, because what it grants is good only for a time
- * after the newest report that it has seen.
+ * The heartbeat interval while a request waits for its reply. A grant is valid only for a short time after the newest
+ * report that the owner has received.
  */
 const WAITING_MS = 250;
 
-/** While calls are open the owner hears of the sidecar this often. */
+/** The heartbeat interval while calls are open. */
 const OPEN_MS = 1_000;
 
-/** So long after a decision the owner knows of it: until then the grant takes room in its bucket. */
+/** A grant is acknowledged within this time. Until then it takes room in the owner's bucket. */
 const DECIDED_MS = 100;
-/** The same where that is little room. */
+/** The same for a grant that takes little room. */
 const LITTLE_DECIDED_MS = 300;
 
 type OpenAsk = {
-  /** How the call knows it. */
+  /** The id that the caller knows. It stays the same when the request is sent under a new number. */
   readonly id: number;
   readonly wanted: Wanted;
-  /** When the call asked: its hold counts from then, however often and wherever it is asked. */
+  /** When the call first requested. Its hold counts from then, across retries and owners. */
   readonly sinceMs: number;
-  /** As it is sent. Another owner is sent another one. */
+  /** The request as it is sent. A new owner gets a new one. */
   ask: Ask;
   isGranted: boolean;
-  /** When it was sent last. */
+  /** When it was last sent. */
   sentMs: number;
-  /** What earlier owners have charged for good. */
+  /** What earlier owners have charged. That cannot be refunded. */
   charged: CostVector | undefined;
-  /** The call is over, and the owner must hear first that it ran. */
+  /** Set if the call has ended before the new owner acknowledged it as running. */
   over: Over | undefined;
 };
 
-/** What a call used in all; undefined = as reserved. */
+/** What a call used in total; undefined means as reserved. */
 type Over = { readonly used: CostVector | undefined };
 
-/** `isUrgent`: it frees or costs something. Others go with the next report. */
+/** `isUrgent`: the end frees or costs units. Other ends wait for the next report. */
 type OpenEnd = {
   readonly open: OpenAsk;
   readonly isUrgent: boolean;
@@ -71,7 +71,7 @@ type OpenEnd = {
 /** Not sent yet, or to be sent again at once. */
 const DUE = Number.NEGATIVE_INFINITY;
 
-/** The asks of one sidecar to one shard. Time is an argument: whole monotonic milliseconds. */
+/** The reserve requests of one sidecar to one shard. Callers pass the time, in whole monotonic milliseconds. */
 export class ReserveClient {
   readonly #shard: number;
   readonly #shares: ShareHolder | undefined;
@@ -80,36 +80,36 @@ export class ReserveClient {
   #seq = 0;
   #nextId = 1;
   #nextNumber = 1;
-  /** No owner has heard of asks with higher numbers. */
+  /** No request with a higher number has been sent. */
   #lastSent = 0;
   readonly #open = new Map<number, OpenAsk>();
-  /** The same by the number that the owner knows, ascending. */
+  /** The same requests by the number that the owner knows, ascending. */
   readonly #byNumber = new Map<number, OpenAsk>();
-  /** Those that have no answer yet, ascending. */
+  /** The requests that have no reply yet, ascending. */
   readonly #waiting = new Map<number, OpenAsk>();
   readonly #ends = new Map<number, OpenEnd>();
   readonly #topUps = new Map<number, TopUp>();
-  /** When reports were sent, as long as what answers them could be good. */
+  /** When each report was sent, for as long as a reply to it could be valid. */
   readonly #sentMs = new Map<number, number>();
   #lastReportMs = DUE;
   readonly #pace = new ReportPace();
-  /** Answered since the last report, and when the owner must hear of them. */
+  /** Requests that got a reply since the last report, and when the owner must be notified of them. */
   readonly #decided: number[] = [];
   #decidedDueMs = Number.POSITIVE_INFINITY;
   #isLeaving = false;
 
-  /** `shares`: what the owner of the shard gives to this sidecar. */
+  /** `shares` are this sidecar's shares in the same shard. */
   constructor(shard: number, shares?: ShareHolder) {
     this.#shard = shard;
     this.#shares = shares;
   }
 
-  /** Asks that have no answer yet, and calls that go on with what they were granted. */
+  /** The number of requests that wait for a reply or were granted and have not ended. */
   get open(): number {
     return this.#open.size;
   }
 
-  /** A call asks for limits. The number names it from now on. */
+  /** Queues a reserve request and returns its id. */
   ask(wanted: Wanted, nowMs: number): number {
     const id = this.#nextId++;
     this.#add({ id, wanted, sinceMs: nowMs, charged: undefined, over: undefined }, false);
@@ -117,8 +117,8 @@ export class ReserveClient {
   }
 
   /**
-   * The call is over: what it used; undefined = as reserved; zeros for one that was never sent. Also for one that has no answer
-   * yet. Ending what is over, or was refused, does nothing.
+   * Ends a request, even one that has no reply yet. `used` is what the call used: undefined for as reserved, zeros if
+   * it was never sent. Does nothing if the request has already ended or was denied.
    */
   end(id: number, used: CostVector | undefined): void {
     const open = this.#open.get(id);
@@ -128,14 +128,14 @@ export class ReserveClient {
       return;
     }
     this.#drop(open);
-    // Without an owner these would pile up.
+    // No owner knows this request. While the owner is unavailable, such ends would pile up.
     if (open.ask.id > this.#lastSent) return;
     const isUrgent = !open.isGranted || this.#shares?.canWait(open.wanted, used) !== true;
     const end = { id: open.ask.id, used: beyond(used, open.charged) };
     this.#ends.set(end.id, { open, over: { used }, end, sentMs: DUE, isUrgent });
   }
 
-  /** What the call has used so far, and what it is to hold. */
+  /** Reports what a running call has used so far, and what to keep reserved for it. */
   topUp(id: number, usedSoFar: CostVector, held: CostVector): void {
     const open = this.#open.get(id);
     if (open?.isGranted !== true) return;
@@ -147,8 +147,8 @@ export class ReserveClient {
   }
 
   /**
-   * Takes a reply. Returns the answers that count, with the numbers that calls know. A grant that came too late does not: it is
-   * asked for anew.
+   * Applies a message from the owner. Returns the replies for callers, with the ids that they know. A grant that has
+   * expired is not returned: its request is sent again.
    */
   take(reply: Reply, nowMs: number): readonly Answer[] {
     const isOlder = reply.epoch === this.#epoch ? reply.session < this.#session : reply.epoch < this.#epoch;
@@ -165,7 +165,7 @@ export class ReserveClient {
     return reply.answers.flatMap((answer) => this.#answered(answer, nowMs) ?? []);
   }
 
-  /** The report that must be sent now; undefined when there is nothing to say. `revision`: of the policies in force. */
+  /** Takes the report to send now; undefined if none is due. `revision` is that of the active policies. */
   takeReport(revision: number, nowMs: number): Report | undefined {
     if (nowMs < this.nextReportMs) return undefined;
     this.#seq += 1;
@@ -177,7 +177,7 @@ export class ReserveClient {
     const decided = this.#decided.splice(0, REPORT_BOUNDS.decided);
     this.#decidedDueMs = this.#decided.length === 0 ? Number.POSITIVE_INFINITY : DUE;
     const { equalParts = [], shares = [] } = this.#shares?.takeReports(nowMs) ?? {};
-    // Until an owner was heard it is not known whether it gives shares.
+    // Before the first reply it is unknown whether the owner leases shares.
     const isFirst = this.#epoch === 0 && this.#shares !== undefined;
     this.#pace.sent(this.#seq, shares.length > 0 || isFirst, nowMs);
     const asks = takeDue(this.#dueAsks(nowMs), REPORT_BOUNDS.asks, nowMs).map(({ ask, sinceMs }) =>
@@ -198,13 +198,13 @@ export class ReserveClient {
       leases: [],
       equalParts,
       shares,
-      // Calls that ran before are the first to be asked for.
+      // Requests for calls that were already running are sent first.
       toldRunning: firstOf(this.#waiting)?.ask.isRunning !== true,
       leaving: this.#isLeaving,
     };
   }
 
-  /** Those that are due, as far as their texts fit one report. */
+  /** The requests that are due, as far as their texts fit one report. */
   *#dueAsks(nowMs: number): Iterable<OpenAsk> {
     let length = 0;
     for (const open of this.#waiting.values()) {
@@ -215,7 +215,7 @@ export class ReserveClient {
     }
   }
 
-  /** When there is something to say at the latest; Infinity for never. */
+  /** When the next report is due; Infinity if there is nothing to report. */
   get nextReportMs(): number {
     if (this.#shares?.isReportDue) return this.#pace.quietUntilMs;
     const isOpen = this.#open.size > 0;
@@ -230,7 +230,7 @@ export class ReserveClient {
     return Math.max(nextMs, this.#pace.quietUntilMs);
   }
 
-  /** The way to the owner broke, or another one took over: all that was not answered is said again at once, and be it nothing. */
+  /** Call this on a new stream to the owner. Sends a report at once, with everything that is unanswered. */
   repeat(): void {
     this.#shares?.doubt();
     this.#pace.reset();
@@ -239,12 +239,12 @@ export class ReserveClient {
     for (const end of this.#ends.values()) end.sentMs = DUE;
   }
 
-  /** More time has passed than the clock says: nothing that answers an earlier report is good any more. */
+  /** Call this after the machine was suspended. Grants in reply to earlier reports count as expired. */
   slept(): void {
     this.#sentMs.clear();
   }
 
-  /** The sidecar stops, and every call has ended: the next report says so. */
+  /** Makes the next report announce that the sidecar is shutting down. Every call must have ended. */
   leave(): void {
     this.#isLeaving = true;
     this.#pace.reset();
@@ -281,7 +281,7 @@ export class ReserveClient {
     if (answer.kind === 'refused') {
       this.#drop(open);
       this.#decided.push(ask.id);
-      // A call that runs already is not counted then.
+      // A call that is already running continues without being counted.
       return ask.isRunning ? undefined : { ...answer, id };
     }
     const isGood = nowMs < (this.#sentMs.get(answer.asOf) ?? DUE) + GRANT_MS;
@@ -300,8 +300,8 @@ export class ReserveClient {
   }
 
   /**
-   * The owner is another one, or has forgotten this sidecar. It knows nothing of what was asked. What calls had reserved is
-   * charged for good; the new owner hears of the slots that they hold, and of what they use beyond.
+   * Switches to a new owner or session, which knows none of the requests. What calls had reserved stays charged. The
+   * new owner gets the concurrency slots that they hold, and what they use beyond their reservations.
    */
   #adopt({ epoch, session }: Reply): void {
     this.#epoch = epoch;
@@ -321,31 +321,31 @@ export class ReserveClient {
   }
 }
 
-/** Does the call go on with what an owner granted? */
+/** Has any owner granted the call? */
 function isRunning({ isGranted, ask }: OpenAsk): boolean {
   return isGranted || ask.isRunning;
 }
 
-/** What owners have charged for a call by now. */
+/** What owners have charged for a call so far. */
 function chargedOf(open: OpenAsk): CostVector | undefined {
   return isRunning(open)
     ? (open.charged ?? createCostVector().map((_, at) => open.wanted.cost[at] as number))
     : undefined;
 }
 
-/** Of a cost only what a running call still occupies. */
+/** Keeps only the concurrency slots of a cost. */
 function slotsOf(cost: CallCost): CallCost {
   return Array.from(cost, (amount, at) =>
     at < NOTHING && at % VECTOR_LENGTH === UNIT_INDEX.Concurrency ? amount : 0,
   );
 }
 
-/** Did a call that is over use more than is charged for good? Of one that never ran nothing is. */
+/** Did a finished call use more than earlier owners charged? False for a call that never ran. */
 function hasMore({ used }: Over, charged: CostVector | undefined): boolean {
   return charged !== undefined && beyond(used, charged)?.some((amount) => amount > 0) === true;
 }
 
-/** What was used beyond what is charged for good. */
+/** What was used beyond what earlier owners charged. */
 function beyond(used: CostVector | undefined, charged: CostVector | undefined): CostVector | undefined {
   return charged === undefined
     ? used
@@ -357,7 +357,7 @@ function firstOf<Item>(asks: ReadonlyMap<number, Item>): Item | undefined {
   return first;
 }
 
-/** The first of those that are due, which from now on are sent. */
+/** Returns at most `most` items that are due, and marks them as sent. */
 function takeDue<Item extends { sentMs: number }>(
   items: Iterable<Item>,
   most: number,

@@ -1,5 +1,5 @@
-// The shares of one sidecar from the owner of one shard: which there are, what the owner must hear of them, and what persists across
-// restarts.
+// A sidecar's shares and allowances in one shard. Opens and closes shares, builds their reports, and saves them for the
+// next start.
 
 import type { Slot } from '../../bucket/bucket-shape.ts';
 import type { Call } from '../../call/call.ts';
@@ -18,13 +18,13 @@ import { Share, type ShareContext } from './share.ts';
 /** `tick` should be called this often. */
 export const TICK_MS = 50;
 
-/** A share that no call has used for so long is given up; much earlier where half of all places are taken. */
+/** A share is closed after this long without a call. The shorter time applies once a report would be half full. */
 const FORGET_MS = 86_400_000;
 const CROWDED_FORGET_MS = 120_000;
-/** The end of a share is said again after this time. */
+/** The retry interval for the last report of a closed share. */
 const REPEAT_MS = 1_000;
 const SWEEP_MS = 10_000;
-/** What a restart could do without is written so often at most. */
+/** The shortest interval between writes that a restart does not depend on. */
 const KEEP_MS = 500;
 
 /** What persists across restarts. */
@@ -33,7 +33,7 @@ export type KeptShares = {
   readonly shares: readonly KeptShare[];
 };
 
-/** What the holders of all shards have in common. */
+/** The tables that the holders of all shards have in common. */
 export type HolderTables = Pick<ShareContext, 'buckets' | 'standings'> & {
   readonly keys: Pick<KeyTable, 'slotOf'>;
   /** By slot. */
@@ -43,32 +43,32 @@ export type HolderTables = Pick<ShareContext, 'buckets' | 'standings'> & {
 /** A call, and its bucket under a rule. */
 type CallBucket = { readonly rule: LimitRule; readonly slot: Slot; readonly call: Call };
 
-/** Time is an argument: whole monotonic milliseconds. */
+/** Callers pass the time, in whole monotonic milliseconds. */
 export class ShareHolder {
   readonly #tables: HolderTables;
   readonly #context: ShareContext;
   /** By rule. */
   #limits = new Map<string, EqualPart>();
-  /** Those that are reported. */
+  /** The allowances that are reported: those of rates. */
   #equalParts: readonly EqualPart[] = [];
   /** By number. All of them fit one report. */
   readonly #shares = new Map<number, Share>();
-  /** Those beyond, for keys that came while no owner answered. They are reported once, when they end. */
+  /** Shares that do not fit a report, opened while the owner was unavailable. Each is reported only when it closes. */
   readonly #extra = new Set<Share>();
-  /** The last reports of shares, until the owner has them. */
+  /** The last reports of closed shares, until the owner acknowledges them. */
   readonly #closing = new Map<number, { readonly report: ShareReport; sentMs: number }>();
   #lastNumber = 0;
   #lastSession = 0;
   #sweptMs = 0;
-  /** Of all that tells which buckets `#shares` are of. */
+  /** The characters of the bucket names of all `#shares`. */
   #textLength = 0;
   #isReportDue = false;
   #isOn = false;
-  /** The owner may be another one, which would not believe what is said of the last session. */
+  /** The owner may have changed. A new one would reject reports of the last session. */
   #isInDoubt = false;
   #keep: ((kept: KeptShares) => void) | undefined;
   #keptMs = Number.NEGATIVE_INFINITY;
-  /** What is kept has something that this sidecar has given up. */
+  /** The saved state has something that this sidecar has given up. */
   #isStale = false;
 
   constructor(tables: HolderTables) {
@@ -90,12 +90,12 @@ export class ShareHolder {
     return this.#isReportDue;
   }
 
-  /** Does the owner know shares? Not before it was heard. */
+  /** Does the owner lease shares? False until it has replied or saved shares are restored. */
   get isOn(): boolean {
     return this.#isOn;
   }
 
-  /** These rates and budgets of the shard are active. */
+  /** Applies the shard's active rates and budgets. */
   apply(rules: readonly LimitRule[], nowMs: number): void {
     const before = new Map(Array.from(this.#limits.values(), (equal) => [equal, equal.limit]));
     for (const rule of rules) this.#limits.get(rule.id)?.reshape(rule);
@@ -110,7 +110,7 @@ export class ShareHolder {
     }
   }
 
-  /** A new share of the bucket of this call; undefined where there can be none. `isAlone`: no owner answers. */
+  /** Opens a share of the call's bucket; undefined if that is not possible. `isAlone`: the owner is unavailable. */
   open({ rule, slot, call }: CallBucket, isAlone: boolean, nowMs: number): Share | undefined {
     const equal = this.#limits.get(rule.id);
     if (!this.#isOn || equal === undefined) return undefined;
@@ -133,7 +133,7 @@ export class ShareHolder {
     return share;
   }
 
-  /** No owner answers this call under this rule: from when on it is decided here; Infinity where it should not wait for that. */
+  /** While the owner is unavailable: when the call can be decided locally. Infinity if it should not wait for that. */
   hereAtMs(rule: LimitRule, { call, cost }: Pick<DecideRequest, 'call' | 'cost'>, nowMs: number): number {
     if (!this.#limits.has(rule.id)) return Number.POSITIVE_INFINITY;
     const slot = this.#tables.keys.slotOf(rule, call, nowMs);
@@ -145,8 +145,8 @@ export class ShareHolder {
   }
 
   /**
-   * Can news of a call that its owner granted wait for the next report? So it is where it took little of rates alone, and used what it
-   * had reserved; undefined = it did.
+   * Can the acknowledgement or end of a granted call wait for the next report? It can if the call took few units, only
+   * of rates, and used what it reserved. An undefined `used` means as reserved.
    */
   canWait({ rules, cost }: Pick<Ask, 'rules' | 'cost'>, used: CostVector | undefined): boolean {
     return rules.every((id) => {
@@ -158,7 +158,7 @@ export class ShareHolder {
     });
   }
 
-  /** To be called every TICK_MS. */
+  /** Call this every TICK_MS. */
   tick(nowMs: number): void {
     if (!this.#isOn) return;
     this.#lookForNews(nowMs);
@@ -171,7 +171,7 @@ export class ShareHolder {
     if (mayKeep || this.#mustKeep(nowMs)) this.#write(nowMs);
   }
 
-  /** What the next report says. It must be sent now. */
+  /** Takes the share reports for the next report, which must be sent now. */
   takeReports(nowMs: number): ShareReports {
     const shares: ShareReport[] = [];
     for (const share of this.#shares.values())
@@ -182,7 +182,7 @@ export class ShareHolder {
       shares: [...this.#takeClosing(shares, nowMs), ...shares],
     };
     this.#isReportDue = false;
-    // An owner that hears of less gives the rest to others.
+    // Save first: an owner that receives a smaller amount gives the rest to other sidecars.
     if (this.#keep !== undefined && this.#mustKeep(nowMs)) this.#write(nowMs);
     return reports;
   }
@@ -199,18 +199,22 @@ export class ShareHolder {
     this.#lookForNews(nowMs);
   }
 
-  /** The way to the owner is new. Nothing is given back until it was heard: another owner would not know of it. */
+  /**
+   * Call this on a new stream. No units are returned until the owner replies, because a new owner would not count them.
+   */
   doubt(): void {
     this.#isInDoubt = true;
   }
 
-  /** Another owner, or another session: it knows nothing of the shares here. */
+  /** Switches to a new owner or session, which knows none of these shares. */
   adopt(): void {
     for (const { held } of this.#equalParts) held.beginSession();
     for (const share of this.#shares.values()) share.adopt();
   }
 
-  /** An owner was heard. One that does not know shares gives all of the limit to those who ask, so nothing of it may be spent here. */
+  /**
+   * Records whether the owner leases shares. If not, it grants the whole limit to requests, so all shares are dropped.
+   */
   follow(spreads: boolean, nowMs: number): void {
     this.#isInDoubt = false;
     if (this.#isOn && !spreads) {
@@ -220,7 +224,7 @@ export class ShareHolder {
     this.#isOn = spreads;
   }
 
-  /** Gives everything up: all that it holds goes back with the next report. */
+  /** Closes all shares. Their units go back with the next report. */
   leave(nowMs: number): void {
     for (const share of this.#all) this.#close(share, nowMs);
     this.#setLimits(
@@ -230,12 +234,12 @@ export class ShareHolder {
     this.#write(nowMs);
   }
 
-  /** From now on `keep` is given all that the next start is to begin with. It must have written that when it returns. */
+  /** Sets the function that saves the state for the next start. It must write synchronously. */
   keepWith(keep: (kept: KeptShares) => void): void {
     this.#keep = keep;
   }
 
-  /** Takes over what an earlier process has kept. After `apply`, and before any call. */
+  /** Restores the state that an earlier process saved. Call it after `apply` and before any call. */
   resume({ equalParts, shares }: KeptShares, self: Self, nowMs: number): void {
     this.#isOn ||= equalParts.length + shares.length > 0;
     for (const kept of equalParts) this.#limits.get(kept.rule)?.resume(kept, nowMs);
@@ -270,7 +274,7 @@ export class ShareHolder {
     if (first !== undefined && nowMs >= first.sentMs + REPEAT_MS) this.#isReportDue = true;
   }
 
-  /** Those that fit into a report beside these, once the owner has answered the last ones. */
+  /** The reports of closed shares that are due and fit into one report with `others`. */
   #takeClosing(others: readonly ShareReport[], nowMs: number): readonly ShareReport[] {
     const reports: ShareReport[] = [];
     if (this.#closing.size === 0) return reports;
@@ -296,7 +300,7 @@ export class ShareHolder {
     }
   }
 
-  /** In a long outage ever more keys come. */
+  /** Evicts unused extra shares. In a long outage, new keys keep arriving. */
   #sweep(nowMs: number): void {
     this.#sweptMs = nowMs;
     for (const share of this.#extra) {
@@ -311,18 +315,18 @@ export class ShareHolder {
     return !this.#all.some((share) => share.equal === equal && share.isUnsettled);
   }
 
-  /** Only right after an answer: without an owner nobody would take it back. */
+  /** Closes an unused share. Only right after an answer: without an owner, its units could not be returned. */
   #forget(share: Share | undefined, nowMs: number): void {
     if (share === undefined) return;
     const isCrowded =
       2 * this.#shares.size > REPORT_BOUNDS.shares || 2 * this.#textLength > REPORT_BOUNDS.shareText;
-    // Its owner forgets no key of which a sidecar has a share.
+    // The owner cannot evict an idle key while a sidecar has a share of it.
     const isBrief = isCrowded || share.equal.rule.idleMs !== undefined;
     const isOld = nowMs - share.calledAtMs >= (isBrief ? CROWDED_FORGET_MS : FORGET_MS);
     if (isOld && !this.#isOpen(share.name.slot)) this.#close(share, nowMs);
   }
 
-  /** A call that is open may yet cost more. */
+  /** An open call may still cost more. */
   #isOpen(slot: Slot): boolean {
     return this.#tables.buckets.isOpen(slot);
   }
@@ -351,10 +355,10 @@ export class ShareHolder {
   }
 }
 
-/** What a call needs of a share. */
+/** The units that a call needs from a share. */
 export function unitsOf(rule: LimitRule, cost: DecideRequest['cost']): number {
   const charged = cost[chargeAtOf(rule)] as number;
-  // The engine charges no more than the whole bucket, unless the call is too large for good.
+  // The engine charges at most the whole bucket, unless the call can never fit.
   return charged <= rule.shape.capacity
     ? charged
     : Math.max(rule.shape.capacity, cost[knownAtOf(rule)] as number);

@@ -1,41 +1,41 @@
-// What has come to one share and left it since it began, and how much of that its owner knows.
+// The running totals of one share, and how much of them the owner has acknowledged.
 
 import { type ShareReport, spentOf } from '../protocol/share-messages.ts';
 
-/** Reports that an answer may still refer to. */
+/** The most unacknowledged reports that are tracked. */
 const MAX_SENT = 16;
 
 const NEVER = Number.POSITIVE_INFINITY;
 
-/** Amounts are as in ShareReport. `level` is what the share holds now. Time is whole monotonic milliseconds. */
+/** Amounts are as in ShareReport. `level` is what the share holds now. Times are whole monotonic milliseconds. */
 export class ShareTotals {
   leased = 0;
   returned = 0;
   refilled = 0;
   #refunded = 0;
-  /** When the first call was allowed whose refund is in no report yet. */
+  /** When the oldest call was allowed whose refund has not been reported yet. */
   #refundSinceMs = NEVER;
-  /** The last report, those that the owner may not have, and the last one that it has. */
+  /** The last report, the unacknowledged ones, and the last acknowledged one. */
   #last: ShareReport | undefined;
   #sent: { readonly report: ShareReport; readonly refundSinceMs: number }[] = [];
   #known: ShareReport | undefined;
 
-  /** The largest call that the owner knows; undefined before its first answer. */
+  /** The largest call that the owner has acknowledged; undefined before its first answer. */
   get largestKnown(): number | undefined {
     return this.#known?.largest;
   }
 
-  /** What was refilled that no owner has acknowledged. */
+  /** Refilled units that no owner has acknowledged. */
   get refilledUnknown(): number {
     return this.refilled - (this.#known?.refilled ?? 0);
   }
 
-  /** What was refilled since the last report. */
+  /** Units refilled since the last report. */
   get refilledUnreported(): number {
     return this.refilled - (this.#last?.refilled ?? 0);
   }
 
-  /** What was given back or refunded, and is not in the owner's last answer. */
+  /** Returned and refunded units that the owner's last answer does not include. */
   get backUnknown(): number {
     const { returned = 0, refunded = 0 } = this.#known ?? {};
     return this.returned - returned + this.#refunded - refunded;
@@ -45,7 +45,7 @@ export class ShareTotals {
     return Math.max(0, this.leased - this.returned - level - (this.#known ? spentOf(this.#known) : 0));
   }
 
-  /** Has anything left the share since the last report? */
+  /** Has the share been spent from, returned or refunded since the last report? */
   hasNews(level: number): boolean {
     const last = this.#last;
     return (
@@ -55,13 +55,13 @@ export class ShareTotals {
     );
   }
 
-  /** A call that was allowed at `sinceMs` did not use so many units. */
+  /** Counts units that a call allowed at `sinceMs` did not use. */
   refund(units: number, sinceMs: number): void {
     this.#refunded += units;
     this.#refundSinceMs = Math.min(this.#refundSinceMs, sinceMs);
   }
 
-  /** What the next report says of them. */
+  /** The totals for the next report. */
   toReport(level: number, nowMs: number) {
     const sinceMs = this.#sent.reduce(
       (first, sent) => Math.min(first, sent.refundSinceMs),
@@ -80,7 +80,7 @@ export class ShareTotals {
     } satisfies Partial<ShareReport>;
   }
 
-  /** This report leaves now. */
+  /** Records that this report is sent. */
   sent(report: ShareReport): void {
     const dropped = this.#sent.length < MAX_SENT ? undefined : this.#sent.pop();
     this.#sent.push({

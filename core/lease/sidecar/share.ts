@@ -1,5 +1,7 @@
-// What a sidecar holds of one bucket. The units are in the sidecar's own bucket, so the engine charges them in one step with all other
-// limits of a call. Cut off, that bucket refills by the sidecar's part of the limit.
+// A sidecar's share of one bucket. The units are in the sidecar's own bucket, so the engine charges them atomically
+// with the call's other limits.
+//
+// While the owner is unavailable, that bucket refills at the fallback allowance: see `#fallBackIfExpired`.
 
 import type { Slot } from '../../bucket/bucket-shape.ts';
 import type { BucketTable } from '../../bucket/bucket-table.ts';
@@ -18,56 +20,59 @@ import { aheadOf, bucketOf, isTooLittle, isTooMuch, type KeptShare, type ShareSt
 import { ShareTotals } from './share-totals.ts';
 import { Turn } from './turn.ts';
 
-/** What was spent is reported at the latest after this time. */
+/** Spent units are reported after this time at the latest. */
 const REPORT_MS = 1_000;
-/** A share that is nearly spent is filled up so often. */
+/** How often a top-up is requested for a share that is more than half spent. */
 const TOP_UP_MS = 200;
-/** A part begins empty. For so long calls under a lightly used limit wait for it, as they would for their owner. */
+/**
+ * An allowance starts empty. Under a lightly used limit, calls wait this long for it to fill, as they would for the
+ * owner.
+ */
 const FILLING_MS = 15_000;
 
 const NEVER = Number.POSITIVE_INFINITY;
 
-/** What the shares of one sidecar from one owner have in common. */
+/** What all shares of one sidecar in one shard have in common. */
 export type ShareContext = {
   readonly buckets: BucketTable;
   readonly standings: Standings;
   readonly nextSession: () => number;
-  /** Is anything kept for the next start? */
+  /** Is state saved for the next start? */
   persists(): boolean;
-  /** A report must be sent now. */
+  /** Makes a report due at once. */
   hurry(): void;
-  /** What persists across restarts must be written before anything else happens. */
+  /** Saves the state for the next start, synchronously. */
   keepNow(nowMs: number): void;
 };
 
-/** Which bucket, and the sidecar's number for its share of it. */
+/** Identifies a share: its bucket, and the sidecar's number for it. */
 export type ShareName = {
   readonly number: number;
   readonly slot: Slot;
   readonly of: BucketOfCall;
-  /** There was no room for it in reports, nor in what is kept. */
+  /** The share did not fit into reports or into the saved state. */
   readonly isExtra: boolean;
 };
 
-/** A time without the owner: since when, by how much the bucket refills and up to what, and what calls have reserved. */
+/** A period without the owner: its start, the bucket's allowance and capacity, and what calls have reserved since. */
 type CutOff = {
   readonly sinceMs: number;
   readonly part: number;
   burst: number;
   spent: number;
-  /** What the bucket held when it began. */
+  /** The bucket's level at the start. */
   readonly level: number;
 };
 
-/** Time is whole monotonic milliseconds. */
+/** Times are whole monotonic milliseconds. */
 export class Share {
   readonly name: ShareName;
   readonly equal: EqualPart;
-  /** The part that goes by use. */
+  /** The allowance by use, which adds to the equal allowance. */
   readonly held: HeldPart;
   calledAtMs: number;
   readonly #context: ShareContext;
-  /** The bucket holds this share. Before, it is only a picture of that of the owner. */
+  /** True once the local bucket holds this share. Before that it only mirrors the owner's bucket. */
   #hasBucket = false;
   #answer: ShareAnswer | undefined;
   #answeredMs = Number.NEGATIVE_INFINITY;
@@ -77,9 +82,12 @@ export class Share {
   #typical = 0;
   #largest = 0;
   #hasOwed = false;
-  /** Units of calls that did not fit. Up to so many go back with their questions, so that the owner can grant them. */
+  /**
+   * Units of calls that did not fit. Up to this many are returned with their requests, so that the owner can grant
+   * them.
+   */
   #short = 0;
-  /** Until then calls of so many units are denied here. */
+  /** Until `untilMs`, calls of at least `units` are denied locally. */
   #denied = { units: 0, untilMs: 0 };
   readonly #turn = new Turn();
   #kept: ShareState | undefined;
@@ -94,17 +102,17 @@ export class Share {
     this.calledAtMs = nowMs;
   }
 
-  /** Has it taken something by itself that no owner knows? */
+  /** Has it refilled units that no owner has acknowledged? */
   get isUnsettled(): boolean {
     return this.#totals.refilledUnknown > 0;
   }
 
-  /** A new call of so many units has come. */
+  /** Records a new call and its size. */
   count(units: number, nowMs: number): void {
     const wasIdle = nowMs - this.calledAtMs >= IDLE_MS;
     this.calledAtMs = nowMs;
     if (this.equal.called(nowMs) || wasIdle) this.#hurry();
-    // Larger ones are denied for good.
+    // Larger calls can never fit.
     if (units > this.equal.limit.burst) return;
     this.#typical = this.#typical === 0 ? units : 0.9 * this.#typical + 0.1 * units;
     if (units <= this.#largest) return;
@@ -112,7 +120,7 @@ export class Share {
     if (this.#cutOff !== undefined) this.#shape(this.#cutOff, nowMs);
   }
 
-  /** Is a call of so many units decided here? Otherwise its owner is to be asked. */
+  /** Is a call of this size decided locally? Otherwise it must be reserved at the owner. */
   isHere(units: number, nowMs: number): boolean {
     if (nowMs >= this.held.goodUntilMs) this.#live(nowMs);
     if (this.#cutOff !== undefined) this.#owe(units, nowMs);
@@ -126,7 +134,7 @@ export class Share {
     return true;
   }
 
-  /** No owner answers a call of so many units: from when on it is decided here; Infinity where it should not wait for that. */
+  /** While the owner is unavailable: when the call can be decided locally. Infinity if it should not wait for that. */
   hereAtMs(units: number, nowMs: number): number {
     this.#live(nowMs);
     this.#owe(units, nowMs);
@@ -138,7 +146,7 @@ export class Share {
       : fillsAtMs;
   }
 
-  /** What it may spend; below 0 it owes. */
+  /** Units that may be spent. Negative if the share is in debt. */
   levelAt(nowMs: number): number {
     if (!this.#hasBucket) return 0;
     this.#context.buckets.refill(this.name.slot, nowMs);
@@ -146,8 +154,9 @@ export class Share {
   }
 
   /**
-   * A call that was allowed at `sinceMs` has given so many units back to the bucket. They go to the owner, who knows how much of them the
-   * limit would still have. They stay where nothing was said to it or by it since: then the call might as well have cost less at once.
+   * Handles units that a call allowed at `sinceMs` has refunded to the bucket. They go to the owner, which knows how
+   * many of them the limit would still have. They stay here if no message was exchanged since the call began: the
+   * effect is then the same as if it had reserved less.
    */
   refund(units: number, sinceMs: number): void {
     if (this.#cutOff !== undefined || sinceMs > Math.max(this.held.reportedMs, this.#answeredMs)) return;
@@ -168,9 +177,9 @@ export class Share {
     return this.#totals.hasNews(level) && (sinceMs >= REPORT_MS || (isLow && mayGet));
   }
 
-  /** What the owner is told now. `mayReturn`: it is the one that answered last. */
+  /** Builds the report to send now. `mayReturn`: it goes to the owner that answered last, so units can be returned. */
   report(mayReturn: boolean, nowMs: number): ShareReport {
-    // A lease may have come since. If all of it went back, the next calls would be short again, and so on.
+    // A lease may have arrived since. Returning all of it would leave the next calls short again.
     if (this.#short > 0 && mayReturn && this.held.acked > 0)
       this.#giveBack(Math.max(0, this.levelAt(nowMs) - this.#short), nowMs);
     this.#short = 0;
@@ -195,13 +204,13 @@ export class Share {
     if (answer.deniedUnits > 0) this.#denied = { units: answer.deniedUnits, untilMs: nowMs + answer.denyMs };
     this.#turn.follow(answer, nowMs);
     const returned = this.levelAt(nowMs) > SLACK * answer.share ? this.#giveBack(answer.share, nowMs) : 0;
-    // A call waits for it, or it would be lost with the owner for long.
+    // Report at once: a call is waiting for these units, or they would be lost for long if the owner died.
     if (returned > 0 && (answer.share === 0 || this.equal.limit.isSlow)) this.#hurry();
     this.#context.standings.setElsewhere(this.name.slot, answer.elsewhere + this.#totals.backUnknown);
     this.#expect();
   }
 
-  /** An owner has answered: the bucket refills by itself no longer. */
+  /** Ends the fallback, because an owner has answered. The bucket stops refilling by itself. */
   reconnect(nowMs: number): void {
     this.#answeredMs = nowMs;
     if (this.#cutOff === undefined) return;
@@ -216,7 +225,7 @@ export class Share {
     this.#borrow(0, this.equal.limit.burst, nowMs);
   }
 
-  /** The limit has other numbers. */
+  /** Applies the limit's new numbers. */
   reshape(nowMs: number): void {
     if (this.#cutOff === undefined) this.#giveBack(this.equal.limit.burst, nowMs);
     if (this.#cutOff !== undefined) this.#shape(this.#cutOff, nowMs);
@@ -225,31 +234,31 @@ export class Share {
     this.#turn.end();
   }
 
-  /** Another owner, or another session: it knows nothing of this share. */
+  /** Switches to a new owner or session, which does not know this share. */
   adopt(): void {
     this.#denied.untilMs = 0;
     this.#turn.end();
     this.held.beginSession();
   }
 
-  /** Gives up all that it holds: calls ask their owner from now on. */
+  /** Returns all units. Calls are reserved at the owner from now on. */
   drain(nowMs: number): void {
     this.reconnect(nowMs);
-    // An owner that never knew the share takes nothing back, and charges what was refilled.
+    // An owner that never knew the share takes nothing back, and charges all refilled units. So undo the unused refill.
     const unused = Math.max(0, Math.min(this.levelAt(nowMs), this.#totals.refilledUnreported));
     this.#add(-unused);
     this.#totals.refilled -= unused;
     this.#giveBack(0, nowMs);
   }
 
-  /** Would a new one be the same? So it is once it has refilled for as long as the whole bucket takes, and is full. */
+  /** Is it the same as a new share? It is if it is full and has been unused for the fill time of the whole bucket. */
   isAsNew(nowMs: number): boolean {
     return (
       nowMs - this.calledAtMs >= this.equal.limit.fillMs && this.levelAt(nowMs) >= (this.#cutOff?.burst ?? 0)
     );
   }
 
-  /** Ends it. Returns the last report. */
+  /** Closes the share and returns its last report. */
   close(nowMs: number): ShareReport {
     this.drain(nowMs);
     const report = { ...this.#toReport(nowMs), of: this.name.of, isOver: true };
@@ -258,10 +267,10 @@ export class Share {
     return report;
   }
 
-  /** Takes over what an earlier process has kept. */
+  /** Restores the state that an earlier process saved. */
   resume(kept: ShareState, nowMs: number): void {
     const { isBudget, burst } = this.equal.limit;
-    // No owner takes back what a sidecar has kept of a budget.
+    // The owner never takes back a saved share of a budget, so it can be spent at once.
     this.held.resume(isBudget ? { ...kept, goodMs: 0 } : kept, nowMs);
     this.#kept = kept;
     this.#periodEndMs = kept.periodEndMs;
@@ -272,7 +281,10 @@ export class Share {
     this.#expect();
   }
 
-  /** Under `Open`: no owner answers, and the sidecar enforces the whole limit alone. A bucket without a share is that already. */
+  /**
+   * Under `Open`, enforces the whole limit locally while the owner is unavailable. A bucket without a share already
+   * does.
+   */
   takeOver(nowMs: number): void {
     if (this.#cutOff !== undefined || !this.#hasBucket) return;
     const level = this.levelAt(nowMs);
@@ -281,17 +293,17 @@ export class Share {
     this.#shape(this.#cutOff, nowMs);
   }
 
-  /** Would a restart take more than this sidecar has? */
+  /** Would a restart from the saved state take more than this sidecar has? */
   mustKeep(nowMs: number): boolean {
     return isTooMuch(this.#kept, this.#stateAt(nowMs));
   }
 
-  /** Would it take much less? */
+  /** Would a restart from the saved state take much less? */
   mayKeep(nowMs: number): boolean {
     return isTooLittle(this.#kept, aheadOf(this.#stateAt(nowMs), this.equal.limit));
   }
 
-  /** What is kept from now on; undefined for nothing. */
+  /** Returns the state to save now, and remembers it; undefined if there is nothing to save. */
   keep(nowMs: number): KeptShare | undefined {
     const ahead = aheadOf(this.#stateAt(nowMs), this.equal.limit);
     this.#kept = ahead.part + ahead.level + ahead.spent > 0 ? ahead : undefined;
@@ -327,7 +339,7 @@ export class Share {
     const { isBudget, isSlow } = this.equal.limit;
     if (isBudget) return this.#cutOff === undefined ? 0 : this.#totals.spentUnknown(level);
     const { spent = 0, burst = 0, level: before = level } = this.#cutOff ?? {};
-    // What has refilled and is kept will be spent by the next process.
+    // Refilled units that are saved count as spent, because the next process will spend them.
     const saved = this.name.isExtra ? 0 : Math.max(0, level - before);
     return isSlow ? this.#totals.refilledUnknown + Math.min(spent + saved, burst) : 0;
   }
@@ -343,7 +355,7 @@ export class Share {
   }
 
   #isShortHere(units: number, nowMs: number): boolean {
-    // Of a budget there may be more elsewhere: nobody is told that it is used up.
+    // More of a budget may be left elsewhere, so never report it as used up.
     if (this.#cutOff !== undefined)
       return !this.equal.limit.isBudget && this.#fillsAtMs(units, nowMs) === NEVER;
     if (nowMs < this.#denied.untilMs && units >= this.#denied.units) return true;
@@ -354,7 +366,7 @@ export class Share {
     return false;
   }
 
-  /** Of a budget only so much is spent before the owner knows of it. */
+  /** Bounds how much of a budget is spent before the owner acknowledges it. */
   #maySpend(units: number, level: number): boolean {
     if (!this.equal.limit.isBudget || this.#cutOff !== undefined || units === 0) return true;
     const largest = this.#totals.largestKnown;
@@ -364,7 +376,9 @@ export class Share {
     );
   }
 
-  /** When the part of a lightly used limit has so many units, if that is soon after it begins. */
+  /**
+   * When the allowance of a lightly used limit will have refilled `units`. NEVER unless that is soon after it starts.
+   */
   #fillsAtMs(units: number, nowMs: number): number {
     const perMs = this.#part * this.equal.limit.perMs;
     const atMs = Math.max(nowMs, this.#cutOffAtMs) + (units - this.levelAt(nowMs)) / perMs;
@@ -372,7 +386,7 @@ export class Share {
     return isWorthIt && atMs <= this.#cutOffAtMs + FILLING_MS ? atMs : NEVER;
   }
 
-  /** Without an owner it may owe for one call, once, where little of the limit was in use. */
+  /** Without an owner, lets the share go into debt for one call, once, if the limit was lightly used. */
   #owe(units: number, nowMs: number): void {
     const { limit, isAnswered } = this.equal;
     const mayOwe = limit.failureMode === 'Share' && isAnswered && this.#isCalm && !this.#hasOwed;
@@ -384,7 +398,7 @@ export class Share {
     this.#add(units - level);
   }
 
-  /** Once the owner has set all of its part aside, it lives on it. */
+  /** Starts using the fallback allowance once both answers have expired. By then the owner has set it aside. */
   #live(nowMs: number): void {
     this.held.expire(nowMs);
     const sinceMs = this.#cutOffAtMs;
@@ -397,7 +411,7 @@ export class Share {
     this.#shape(this.#cutOff, sinceMs);
   }
 
-  /** Cut off, it saves its part of the burst, or one call. */
+  /** Sizes the bucket for the fallback: the allowance's fraction of the burst, but at least the largest call. */
   #shape(cutOff: CutOff, fromMs: number): void {
     const { burst, isBudget, failureMode } = this.equal.limit;
     if (isBudget) return;
@@ -414,7 +428,7 @@ export class Share {
     standings.setElsewhere(this.name.slot, 'unknown');
   }
 
-  /** Calls that do not fit are told to wait by its part. One that has none yet will. */
+  /** Sets the rate from which waits are estimated: the allowance, or the whole rate until there is one. */
   #expect(): void {
     const milliPerS = 1e6 * (this.#part || 1) * this.equal.limit.perMs;
     this.#context.buckets.expect(this.name.slot, { milliPerS, periodEndMs: this.#periodEndMs });
@@ -424,7 +438,7 @@ export class Share {
     this.#context.buckets.chargeMore(this.name.slot, -units);
   }
 
-  /** All but so many units. Returns how many that were. */
+  /** Returns all but `keeps` units to the owner. The result is the number of units returned. */
   #giveBack(keeps: number, nowMs: number): number {
     const units = Math.max(0, this.levelAt(nowMs) - keeps);
     this.#add(-units);

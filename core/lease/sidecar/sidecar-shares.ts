@@ -1,4 +1,5 @@
-// The shares that this sidecar has of limits: whether a call may be decided here, or must be asked for.
+// All shares of this sidecar. The decider uses them to check whether a call is decided locally or reserved at the
+// owner.
 
 import type { Slot } from '../../bucket/bucket-shape.ts';
 import type { LimitTables, SharedBuckets, SharedDemand } from '../../decide/shared-buckets.ts';
@@ -7,20 +8,20 @@ import { shardOf } from '../protocol/shard.ts';
 import { isSpreadable } from '../protocol/shared-limit.ts';
 import { type HolderTables, ShareHolder, unitsOf } from './share-holder.ts';
 
-/** Of all shards. Time is whole monotonic milliseconds. */
+/** The shares of all shards. Times are whole monotonic milliseconds. */
 export class SidecarShares implements SharedBuckets {
   readonly #tables: HolderTables;
   readonly #holders = new Map<number, ShareHolder>();
-  /** By active rule that spreads out. */
+  /** By active rule that can be leased. */
   readonly #byRule = new Map<LimitRule, ShareHolder>();
-  /** Of the buckets of a call that ends. */
+  /** The levels of a call's buckets before it is settled. */
   readonly #levels: number[] = [];
 
   constructor(tables: LimitTables) {
     this.#tables = { ...tables, shares: [] };
   }
 
-  /** What the owner of this shard leases. */
+  /** The holder of the shares in this shard. */
   of(shard: number): ShareHolder {
     const holder = this.#holders.get(shard) ?? new ShareHolder(this.#tables);
     this.#holders.set(shard, holder);

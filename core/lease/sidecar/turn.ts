@@ -1,42 +1,42 @@
-// A sidecar's place among those that take turns at a full bucket: see core/lease/owner/turns.ts.
+// A sidecar's next turn at a crowded bucket. The owner's side is core/lease/owner/turns.ts.
 
 import type { ShareAnswer } from '../protocol/share-messages.ts';
 
-/** Once it has taken its turn, other calls wait for the answer, at most so long. */
+/** After the sidecar takes its turn, other calls wait at most this long for the answer. */
 const ANSWER_MS = 2_000;
 
-/** Of one share. Time is whole monotonic milliseconds. */
+/** The turn of one share. Times are whole monotonic milliseconds. */
 export class Turn {
-  /** Undefined while it may ask when it likes. */
+  /** Undefined while the sidecar may send requests at any time. */
   #atMs: number | undefined;
-  /** What a turn brings. */
+  /** The units that a turn brings. */
   #share = 0;
   #hasAskedAhead = false;
 
-  /** Must it ask for nothing yet? */
+  /** Must the sidecar still wait for its turn? */
   isAhead(nowMs: number): boolean {
     return this.#atMs !== undefined && nowMs < this.#atMs;
   }
 
-  /** The owner has answered. */
+  /** Applies the owner's answer. */
   follow({ turnMs, share }: Pick<ShareAnswer, 'turnMs' | 'share'>, nowMs: number): void {
     this.#atMs = turnMs > 0 ? nowMs + turnMs : undefined;
     this.#share = share;
   }
 
-  /** It may ask when it likes. */
+  /** Lets the sidecar send requests at any time. */
   end(): void {
     this.#atMs = undefined;
   }
 
-  /** The owner hears of the share now. If its turn has come, this is it. */
+  /** Call this when the share is reported. If the turn has come, that report uses it. */
   take(nowMs: number): void {
     if (this.#atMs === undefined || nowMs < this.#atMs) return;
     this.#atMs = nowMs + ANSWER_MS;
     this.#hasAskedAhead = false;
   }
 
-  /** May a call of so many units ask ahead of the turn? Once a turn, where no turn would bring enough for it. */
+  /** May a call be reserved before the turn? Once per turn, if the call is larger than what a turn brings. */
   asksAhead(units: number): boolean {
     if (this.#hasAskedAhead || this.#share === 0 || units <= this.#share) return false;
     this.#hasAskedAhead = true;
