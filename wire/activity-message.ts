@@ -1,4 +1,5 @@
-// What agents do at the moment, on its way from a sidecar to the replicas: `Activity` of control_service.proto.
+// Encodes and validates the current activity of agents, which a sidecar sends to the replicas: `Activity` in
+// control_service.proto.
 
 import * as z from 'zod/mini';
 import { KEY_PARTS, MAX_ID_LENGTH } from '../core/call/call.ts';
@@ -12,12 +13,12 @@ import { readJsonList } from './field.ts';
 
 const MOST = { entries: 1_000, bytes: 2 ** 18 };
 
-/** Of one agent. */
+/** The most decisions of one agent. */
 export const MAX_DECISIONS = 50;
 
 /**
- * `Activity.agents`. The agents share `decisions`, and each keeps its newest. Where they are too many, those are left out that have been
- * quiet for the longest.
+ * Encodes `Activity.agents`. The total of `decisions` is divided among the agents, and each keeps its newest. If there
+ * are too many agents, those that have been idle longest are left out.
  */
 export function toActivityText(all: readonly AgentActivity[], decisions: number): string {
   const lastMs = (each: AgentActivity): number => Math.max(each.lastAllowedMs, each.decisions[0]?.atMs ?? 0);
@@ -42,7 +43,7 @@ const printable = (most: number) =>
   );
 const NAME = printable(MAX_ID_LENGTH);
 const AMOUNT = z.number().check(z.gte(0), z.lte(Number.MAX_SAFE_INTEGER));
-/** Far enough from the end of what dates can be. */
+/** Well below the largest time that a Date can hold. */
 const TIME = z.number().check(z.gte(0), z.lte(10 ** 14));
 
 const VIOLATION = z.object({
@@ -67,8 +68,8 @@ const AGENT = z.object({
 });
 
 /**
- * The agents of a sidecar of this namespace. Decisions are left out that this version cannot read, or that name a policy of another
- * namespace. Throws a Problem (INVALID, TOO_LARGE).
+ * Parses the agents of a sidecar in `namespace`. Skips decisions that this version cannot read, or that name a policy
+ * of another namespace. Throws a Problem (INVALID, TOO_LARGE).
  */
 export function readActivity(text: string, namespace: string): AgentActivity[] {
   let left = MOST.entries + MAX_DECISIONS;

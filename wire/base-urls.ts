@@ -1,27 +1,32 @@
-// The variables that lead an agent to its sidecar, and where calls go from there.
+// The base URL variables that point an agent to its sidecar, and the provider addresses behind them.
 
-/** What leads the calls of SDKs to the sidecar, and from there to a provider. */
+/** A provider whose base URL the sidecar overrides. */
 export type ProviderAddress = {
-  /** In paths, policies and records. */
+  /** The name in paths, policies and records. */
   readonly name: string;
-  /** Where calls go unless the environment says otherwise: a base URL. */
+  /** The base URL that calls are forwarded to, unless the environment sets another one. */
   readonly url: URL;
-  /** Variables that SDKs read a base URL from, the one that wins first. */
+  /** Variables that SDKs read a base URL from, in order of precedence. */
   readonly baseUrlVariables: readonly string[];
   /** The variable that SDKs read the key from. */
   readonly keyVariable: string;
-  /** What its paths begin with, such as `/v1`. */
+  /** The prefix of its paths, such as `/v1`. */
   readonly version: string;
   /** Whether base URLs end in the version. Otherwise SDKs append it. */
   readonly isVersionInBaseUrl: boolean;
-  /** Upstreams at its host are read like it under any name. Otherwise they must have its own. */
+  /**
+   * If true, an upstream at this host counts as the provider under any name. Otherwise it must have the provider's
+   * name.
+   */
   readonly isKnownByHost?: boolean;
 };
 
-/** Hosts that a proxy of the environment must not be asked for. */
+/** Hosts that must not go through the proxy in the environment. */
 const LOOPBACK = ['127.0.0.1', 'localhost', '::1'];
 
-/** By provider, to which of its addresses the calls of an agent go. A provider without one is left as it is. */
+/**
+ * By provider, the name of the address that an agent's calls go to. Providers that are not listed are not overridden.
+ */
 export type ChosenAddresses = Readonly<Record<string, string>>;
 
 /** The usual address of each provider. */
@@ -29,19 +34,19 @@ export function usualAddresses(providers: readonly ProviderAddress[]): ChosenAdd
   return Object.fromEntries(providers.map(({ name }) => [name, name]));
 }
 
-/** In a base URL it stands before the id of a run. */
+/** Precedes the id of a run in a base URL. */
 export const RUN_PREFIX = '/run/';
 
-/** Such an id. Names of pods are among them. */
+/** Matches the id of a run. Every pod name is a valid id. */
 export const RUN_ID = /^[A-Za-z0-9][\w.:-]{0,255}$/;
 
-/** FLYBALL_URL of an agent at the sidecar at `origin`. Its calls that name no session have `run` as theirs. */
+/** The FLYBALL_URL of an agent whose sidecar is at `origin`. `run` is the session of calls that name none. */
 export function agentUrl(origin: string, agent: string, run?: string): string {
-  // The agent comes last: programs put another one in its place.
+  // The agent comes last, because programs replace it with another name.
   return `${origin}${run === undefined ? '' : RUN_PREFIX + run}/@${agent}`;
 }
 
-/** Where SDKs find the sidecar, below this `agentUrl`: the value of each variable. */
+/** The variables that point SDKs to the sidecar. `base` is an `agentUrl`. */
 export function baseUrls(
   providers: readonly ProviderAddress[],
   base: string,
@@ -56,18 +61,18 @@ export function baseUrls(
   return { ...Object.fromEntries(urls), FLYBALL_URL: base };
 }
 
-/** A list of hosts that need no proxy, with those of this machine. */
+/** Adds the loopback hosts to a NO_PROXY list. */
 export function withLoopback(list: string | undefined): string {
   const hosts = (list ?? '').split(',').filter((host) => host.trim() !== '');
   return [...hosts, ...LOOPBACK.filter((host) => !hosts.includes(host))].join(',');
 }
 
-/** The name of a further address of a provider, which a container of a pod had. */
+/** The name of an additional address of a provider, taken from a container of the pod. */
 export function addressOf(provider: string, container: number): string {
   return `${provider}.${container}`;
 }
 
-/** The provider that a name is an address of; undefined when it is none. */
+/** The provider that an address name belongs to; undefined if there is none. */
 export function providerOf<Provider extends ProviderAddress>(
   providers: readonly Provider[],
   name: string,
@@ -76,7 +81,7 @@ export function providerOf<Provider extends ProviderAddress>(
   return providers.find((each) => each.name === provider);
 }
 
-/** What is wrong with the name of an upstream: a provider under another one would be a plain HTTP service, whose tokens nobody counts. */
+/** Returns a problem if an upstream is a provider under another name. Its tokens would then not be counted. */
 export function disguiseProblem(
   providers: readonly ProviderAddress[],
   name: string,

@@ -1,9 +1,9 @@
-// Settings of a sidecar that a pod may choose, too: none of them lets a call past a limit.
+// The sidecar settings that a pod may also choose for itself. None of them lets a call bypass a limit.
 
 import { bytes, duration, oneOf } from '../runtime/setting-parsers.ts';
 import type { SettingsTable } from '../runtime/settings.ts';
 
-/** What happens to a call whose cap does not fit under a strict limit: it goes out with a lower one, or is denied. */
+/** What happens to a call whose output cap does not fit a strict limit: the cap is lowered, or the call is denied. */
 const STRICT_CAPS = ['lower', 'keep'] as const;
 export type StrictCaps = (typeof STRICT_CAPS)[number];
 
@@ -64,5 +64,5 @@ export const CALL_SETTINGS = {
   },
 } as const satisfies SettingsTable;
 
-/** As a decision log: the standard output of the sidecar, which `kubectl logs` shows. */
+/** The path that sends the decision log to the sidecar's standard output, which `kubectl logs` shows. */
 export const STANDARD_OUTPUT = '/dev/stdout';

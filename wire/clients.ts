@@ -1,5 +1,5 @@
-// The table of clients: programs and SDKs that people run agents with, where they differ from the default. Any other finds its sidecar
-// through the base URL variables of its provider, is held as its limits say, and is denied in the words of its provider.
+// The agent programs and SDKs that need special handling. Any other client finds its sidecar through the base URL
+// variables, is held as its limits allow, and gets denials in its provider's format.
 
 import { rememberLast } from '../core/common/remember-last.ts';
 import type { DenyClass } from '../core/denial/denial.ts';
@@ -7,39 +7,42 @@ import type { DenyClass } from '../core/denial/denial.ts';
 /** One program or SDK. */
 export type Client = {
   readonly name: string;
-  /** Names of the command that starts it, its package among them; none where it is a library. */
+  /** The commands and package names that start it. Empty for a library. */
   readonly commands: readonly string[];
-  /** What its calls have in `User-Agent`; left out where that does not matter. */
+  /** Matches the `User-Agent` of its calls. Left out if its calls need no special handling. */
   readonly userAgent?: RegExp;
-  /** What leads it to the sidecar where variables do not; for a user whose command made no governed call. */
+  /** How to point it to the sidecar if variables do not work. Shown to a user whose command made no governed call. */
   readonly lead?: string;
-  /** For how long its calls may be held where they announce no deadline, in milliseconds. Left out: a client like any other. */
+  /** How long its calls may be held if they announce no deadline. Left out: the default applies. */
   readonly holdMs?: number;
-  /** A denied call is lost, or the client sleeps without a word: it is held as long for whatever it waits for, not for open calls alone. */
+  /**
+   * The client drops a denied call, or sleeps without a message. So `holdMs` applies to every wait, not only to one for
+   * open calls.
+   */
   readonly isHeldFirst?: true;
-  /** The provider to which it connects directly for other things than models, whatever its base URL is. */
+  /** A provider that it also connects to directly, for other things than models, regardless of its base URL. */
   readonly alsoConnectsTo?: string;
-  /** Denials whose usual form loses our text. */
+  /** Overrides for denials whose text the client would otherwise not show. */
   readonly denials?: Readonly<Partial<Record<DenyClass, DenialForm>>>;
 };
 
-/** What a denial has in place of, or beside, its usual form. */
+/** Replaces or adds to the usual form of a denial. */
 export type DenialForm = {
   readonly status?: number;
-  /** `type` of the error. */
+  /** The `type` of the error. */
   readonly type?: string;
-  /** Further headers. */
+  /** Additional headers. */
   readonly headers?: Readonly<Record<string, string>>;
-  /** A field of the error that says when the call fits again, in Unix seconds. */
+  /** The field of the error that gives the time when the call fits again, in Unix seconds. */
   readonly resetField?: string;
-  /** The header whose text the client shows, within a sentence of its own. */
+  /** The header whose text the client shows inside its own message. */
   readonly textHeader?: string;
 };
 
-/** Every client in the table has waited longer for an answer, as it comes. */
+/** With its default settings, every client in the table waits longer than this for a response. */
 const LONG_HOLD_MS = 60_000;
 
-/** For libraries: programs may set a shorter deadline, which is not announced. */
+/** Shorter for libraries, because a program may set a shorter deadline without announcing it. */
 const LIBRARY_HOLD_MS = 20_000;
 
 const USAGE_LIMIT: DenialForm = {
@@ -48,7 +51,7 @@ const USAGE_LIMIT: DenialForm = {
   textHeader: 'x-codex-promo-message',
 };
 
-/** What Claude Code reads behind a gateway; without them it says there that a limit is not the user's. */
+/** Headers that Claude Code reads behind a gateway. Without them it shows that the limit is not the user's. */
 const OWN_LIMIT: DenialForm = {
   headers: {
     'anthropic-ratelimit-unified-status': 'rejected',
@@ -58,7 +61,7 @@ const OWN_LIMIT: DenialForm = {
 
 const STOPS: DenialForm = { status: 403, type: 'insufficient_quota' };
 
-/** Codex reads its address from a configuration key alone, which arguments can set. */
+/** Codex reads its base URL only from a configuration key, which arguments can set. */
 export const CODEX = {
   name: 'Codex',
   commands: ['codex', '@openai/codex'],
@@ -66,11 +69,14 @@ export const CODEX = {
   key: 'openai_base_url',
   lead: 'Codex reads its address from its own configuration: start it with -c openai_base_url=$OPENAI_BASE_URL',
   holdMs: LONG_HOLD_MS,
-  // It shows "Quota exceeded" for `insufficient_quota`, and nothing of the error.
+  // For `insufficient_quota` it shows "Quota exceeded" and drops the error's text.
   denials: { DEFERRED: USAGE_LIMIT, EXHAUSTED: USAGE_LIMIT },
 } as const satisfies Client & { readonly key: string };
 
-/** Without a sign-in in its settings it takes a base URL for one of a kind that it does not know, and ends at once (seen with 0.72). */
+/**
+ * If its settings choose no sign-in method, a base URL selects one that it does not know, and it exits (seen with
+ * 0.72).
+ */
 export const GEMINI_CLI = {
   name: 'Gemini CLI',
   commands: ['gemini', '@google/gemini-cli'],
@@ -86,9 +92,9 @@ export const CLIENTS: readonly Client[] = [
     name: 'Claude Code, Claude Agent SDK',
     commands: ['claude', '@anthropic-ai/claude-code'],
     userAgent: /^claude-cli\//,
-    // For feature flags, telemetry and checks of WebFetch, says "Enterprise network configuration" in its manual.
+    // For feature flags, telemetry and WebFetch checks: see "Enterprise network configuration" in its manual.
     alsoConnectsTo: 'anthropic',
-    // It replaces the text of a 413 by one about images.
+    // It replaces the text of a 413 with a message about images.
     denials: {
       TOO_LARGE: { status: 429, type: 'billing_error', ...OWN_LIMIT },
       DEFERRED: OWN_LIMIT,
@@ -108,7 +114,7 @@ export const CLIENTS: readonly Client[] = [
     userAgent: /^opencode\//,
     holdMs: LONG_HOLD_MS,
     isHeldFirst: true,
-    // It sleeps through any wait of a 429, and says nothing.
+    // After a 429 it sleeps for the whole wait, however long, and shows nothing.
     denials: { DEFERRED: STOPS, EXHAUSTED: STOPS },
   },
   {
@@ -134,7 +140,7 @@ export const CLIENTS: readonly Client[] = [
   },
 ];
 
-/** Who is started by a word of a command: `/usr/bin/codex`, `@openai/codex@latest`; undefined where the table does not say. */
+/** The client that a command word starts, such as `/usr/bin/codex` or `@openai/codex@latest`; undefined if unknown. */
 export function clientOfWord(word: string): Client | undefined {
   if (/[=:]/.test(word)) return undefined; // An option or a URL, whatever it ends with.
   const name = word.replace(/(?<=.)@[^@/]*$/, '');
@@ -143,15 +149,15 @@ export function clientOfWord(word: string): Client | undefined {
   );
 }
 
-/** What the user of a command must do to lead its agent to the sidecar; undefined where variables do it, as far as its words show. */
+/** The hint on how to point a command's agent to the sidecar; undefined if its words name no client that needs one. */
 export function leadOfCommand(words: readonly string[]): string | undefined {
   const parts = words.flatMap((word) => word.split(/[\s;&|()'"]+/));
-  // Providers and back ends have the same names: `--provider gemini`.
+  // Skip the values of options, because providers have the same names: `--provider gemini`.
   const programs = parts.filter((_, at) => !/^--\w/.test(parts[at - 1] ?? ''));
   return programs.map(clientOfWord).find((client) => client?.lead !== undefined)?.lead;
 }
 
-/** Who makes a call, by its `User-Agent`; undefined where the table does not say. */
+/** The client that makes a call, by its `User-Agent`; undefined if unknown. */
 export const clientOfCall = rememberLast((userAgent: string | undefined): Client | undefined =>
   userAgent === undefined ? undefined : CLIENTS.find((client) => client.userAgent?.test(userAgent)),
 );

@@ -1,8 +1,8 @@
-// How policies and audit entries are named: by what they say.
+// The content digest that identifies policies and audit entries.
 
 import { createHash } from 'node:crypto';
 
-/** SHA-256 of these lines in hexadecimal, each with a line feed behind it: what `sha256sum` says of a file of them. */
+/** The SHA-256 of these lines in hexadecimal, each followed by a line feed. It equals `sha256sum` of a file of them. */
 export function digestOf(lines: readonly string[]): string {
   const hash = createHash('sha256');
   for (const line of lines) hash.update(line).update('\n');

@@ -1,4 +1,4 @@
-// Fields of messages as the core takes them. Whoever sends something else hears which field it was.
+// Validates the fields of received messages. Every error names the invalid field.
 
 import { CLEAN_ID } from '../core/call/call.ts';
 import { toAmount } from '../core/call/cost.ts';
@@ -18,19 +18,19 @@ export function readAmount(field: string, value: number): number {
   throw new Problem('INVALID', `${field} is negative or no number`);
 }
 
-/** Part of a key. Throws a Problem (INVALID). */
+/** A value that can go into a bucket key. Throws a Problem (INVALID). */
 export function readId(field: string, text: string): string {
   if (CLEAN_ID.test(text)) return text;
   throw new Problem('INVALID', `${field} is empty, has control characters or more than 256`);
 }
 
-/** A list that is not too long. Throws a Problem (TOO_LARGE). */
+/** A list of at most `most` entries. Throws a Problem (TOO_LARGE). */
 export function readList<T>(field: string, list: readonly T[], most: number): readonly T[] {
   if (list.length <= most) return list;
   throw new Problem('TOO_LARGE', `${field} has ${list.length} entries; send at most ${most} in one message`);
 }
 
-/** A list in JSON that is not too long. Throws a Problem (INVALID, TOO_LARGE). */
+/** Parses a JSON list within these bounds. Throws a Problem (INVALID, TOO_LARGE). */
 export function readJsonList(
   field: string,
   text: string,

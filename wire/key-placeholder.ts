@@ -1,4 +1,4 @@
-// What an agent holds in place of the key of a provider.
+// The placeholder that an agent gets instead of a provider's API key.
 
-/** The sidecar replaces it by the key. No provider accepts it. */
+/** The sidecar replaces it with the real key. No provider accepts it. */
 export const KEY_PLACEHOLDER = 'flyball-placeholder';

@@ -1,4 +1,4 @@
-// What a sidecar sees of the traffic of its pod, as plain data and as a message.
+// The traffic that a sidecar sees in its pod, as plain data and as a protobuf message.
 
 import type { MessageInitShape } from '@bufbuild/protobuf';
 import type {
@@ -8,29 +8,29 @@ import type {
 import { toPrintable } from '../runtime/printable.ts';
 import { readWhole } from './field.ts';
 
-/** A sighting is reported until its connections have not been seen for so long. */
+/** A sighting is reported until its connections have not been seen for this long. */
 export const PAST_MEMORY_MS = 600_000;
 
-/** A connection to an upstream that is not the sidecar's. */
+/** A connection to an upstream that bypasses the sidecar. */
 export type Sighting = {
   readonly upstream: string;
-  /** With its port. */
+  /** Includes the port. */
   readonly address: string;
 };
 
 /** Times are in milliseconds since 1970, by the clock of the sidecar. */
 export type PodTraffic = {
-  /** Larger with every change. */
+  /** Increases with every change. */
   readonly changedAtMs: number;
-  /** Nobody but the upstream is at that address. */
+  /** A certain bypass: only the upstream is at that address. */
   readonly past?: Sighting;
-  /** Other sites may be at that address too. */
+  /** A possible bypass: other sites may share that address. */
   readonly mayGoPast?: Sighting;
-  /** When the sidecar first started in the pod; left out once a call has come to it. */
+  /** When the sidecar first started in the pod. Left out once it has received a call. */
   readonly unusedSinceMs?: number;
 };
 
-/** Characters of a name or an address: they are stored in etcd for every sidecar. */
+/** The most characters in a name or an address. Both are stored in etcd for every sidecar. */
 const MAX_TEXT = 64;
 
 export function toTrafficMessage({

@@ -1,8 +1,8 @@
-// The usual ports of a sidecar, on which programs beside it and the kubelet find it.
+// The default ports of a sidecar, which the programs beside it and the kubelet use.
 
 /** Calls over HTTP. */
 export const CALL_PORT = 15_580;
-/** The gRPC API, where it is served. */
+/** The gRPC API, if it is enabled. */
 export const GRPC_PORT = 15_581;
 /** Probes and metrics. */
 export const HEALTH_PORT = 15_582;

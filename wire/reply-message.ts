@@ -1,4 +1,4 @@
-// Replies of owners on the wire.
+// Converts an owner's reply to and from its protobuf message.
 
 import { create, type MessageInitShape } from '@bufbuild/protobuf';
 import { DENY_CLASSES, type DenyClass, REASONS, type Reason } from '../core/denial/denial.ts';
@@ -12,7 +12,7 @@ import {
 import { readAmount, readWhole } from './field.ts';
 import { readEqualPart, readShare, toEqualPartMessage, toShareMessage } from './share-message.ts';
 
-/** The message for a reply. */
+/** Encodes a reply. */
 export function toReplyMessage(reply: Reply): ShardReply {
   return create(ShardReplySchema, {
     shard: reply.shard,
@@ -44,14 +44,14 @@ function toAnswerMessage(answer: Answer): MessageInitShape<typeof AskAnswerSchem
     ...given,
     refusedClass: answer.class,
     reason: answer.reason,
-    // Waits are computed from averages in several places, and a fraction here would end the process.
+    // Some waits are computed from averages. BigInt would throw on a fraction and end the process.
     waitMs: BigInt(Math.ceil(answer.waitMs)),
     limits: [...answer.shorts],
     overflow: answer.isOverflow,
   };
 }
 
-/** The reply of a message. Throws a Problem (INVALID) that names the first wrong field. */
+/** Decodes a reply. Throws a Problem (INVALID) that names the first invalid field. */
 export function readReply(message: ShardReply): Reply {
   return {
     shard: message.shard,
@@ -95,7 +95,7 @@ function readAnswer({
   };
 }
 
-/** An owner of a later version may have words that are not known here: then all that is known is that it refuses. */
+/** An owner of a later version may send an unknown class or reason. The call is then denied with a generic cause. */
 function readCause(refusedClass: string, reason: string): { class: DenyClass; reason: Reason } {
   const knownClass = DENY_CLASSES.find((known) => known === refusedClass);
   const knownReason = REASONS.find((known) => known === reason);

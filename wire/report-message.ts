@@ -1,5 +1,5 @@
-// Reports of sidecars on the wire. A sidecar may be buggy or hostile: what is read here is bounded and well-formed, or refused
-// with the name of the field.
+// Converts a sidecar's report to and from its protobuf message. A sidecar may be buggy or hostile, so every field is
+// bounded and validated. Errors name the field.
 
 import { create, type MessageInitShape } from '@bufbuild/protobuf';
 import { BinaryReader, WireType } from '@bufbuild/protobuf/wire';
@@ -56,16 +56,16 @@ import {
   toShareReportMessage,
 } from './share-message.ts';
 
-/** Bytes of the largest message from a sidecar: no report within its bounds is larger. */
+/** The largest message from a sidecar. Every report within REPORT_BOUNDS fits. */
 export const MAX_REQUEST_BYTES = 2 ** 19;
 
-/** Fields of one message from a sidecar: every part of a full report, and then some. */
+/** The most fields in one message from a sidecar: all entries of a full report, plus a margin. */
 const MAX_FIELDS = 4_096;
 
-/** Where costs stand on the wire: `unit + COST_BLOCK * strength`, so that a new unit moves no other. */
+/** The index of a cost on the wire is `unit + COST_BLOCK * strength`, so that adding a unit moves no other. */
 const COST_BLOCK = 32;
 
-/** The message for a report. */
+/** Encodes a report. */
 export function toReportMessage(report: Report): ShardReport {
   return create(ShardReportSchema, {
     shard: report.shard,
@@ -152,8 +152,8 @@ function toLeaseMessage(lease: LeaseReport): MessageInitShape<typeof LeaseReport
 }
 
 /**
- * Counts the fields of a message from a sidecar before it is read: to read an empty ask costs a thousand times more than to send
- * its two bytes. Throws a Problem (TOO_LARGE) when there are more than in any report within its bounds.
+ * Counts the fields of a sidecar's message before it is decoded. Decoding an empty reserve request costs a thousand
+ * times more than sending its two bytes. Throws a Problem (TOO_LARGE) if there are more than a valid report can have.
  */
 export function checkFields(request: Uint8Array): void {
   const reader = new BinaryReader(request);
@@ -177,7 +177,7 @@ export function checkFields(request: Uint8Array): void {
 const REPORT_FIELD = ConnectRequestSchema.field.report.number;
 const ASKS_FIELD = ShardReportSchema.field.asks.number;
 
-/** The report of a message. Throws a Problem (INVALID, TOO_LARGE) that names the first wrong field. */
+/** Decodes a report. Throws a Problem (INVALID, TOO_LARGE) that names the first invalid field. */
 export function readReport(message: ShardReport): Report {
   if (message.shard >= SHARDS) throw new Problem('INVALID', `shard is not below ${SHARDS}`);
   return {
@@ -209,7 +209,7 @@ export function readReport(message: ShardReport): Report {
   };
 }
 
-/** A later version may know others. */
+/** An unknown priority, which a later version may send, counts as Normal. */
 function readPriority(word: string): Priority {
   return isPriority(word) ? word : 'Normal';
 }
@@ -232,8 +232,8 @@ function readAsk(message: AskMessage): Ask {
 }
 
 /**
- * Units of later versions are left out: no limit that is known here counts them. Earlier ones do not say what is typical: it is
- * what they expect.
+ * Skips units of later versions, because no limit of this version counts them. Earlier versions send no typical cost,
+ * so their learned cost is used instead.
  */
 function readCost({ costAt, costAmounts }: AskMessage): CallCost {
   if (costAt.length !== costAmounts.length)
@@ -272,7 +272,7 @@ function readOutput(message: OutputCapMessage): OutputCap {
 
 const METERINGS: ReadonlySet<string> = new Set<Metering>(['complete', 'without-price', 'unreadable']);
 
-/** What a later version calls otherwise cannot be read by this one. */
+/** An unknown metering, which a later version may send, counts as unreadable. */
 function readMetering(word: string): Metering {
   return METERINGS.has(word) ? (word as Metering) : 'unreadable';
 }
@@ -298,7 +298,7 @@ function readVector(field: string, amounts: readonly number[]): CostVector {
   return vector;
 }
 
-/** Earlier sidecars do not say what was read from caches: it is at least what they say of the rest. */
+/** Earlier sidecars do not report cache reads. The total with them is at least the total without. */
 function countInput(cost: number[], block: number): void {
   for (const unit of ['InputTokens', 'TotalTokens'] as const) {
     const whole = block + WITH_CACHE_READS[unit];

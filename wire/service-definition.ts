@@ -1,4 +1,4 @@
-// A service of the contracts as grpc-js serves it: messages of protobuf-es on one side, bytes on the other.
+// Adapts protobuf-es services to grpc-js, which works with bytes.
 
 import {
   create,
@@ -18,10 +18,10 @@ import type {
   UntypedServiceImplementation,
 } from '@grpc/grpc-js';
 
-/** A request; `message` is undefined for bytes that are no such message. It is read when it is asked for the first time. */
+/** A request. `message` is decoded on first access, and is undefined if the bytes are invalid. */
 export type Received<Message extends DescMessage> = {
   readonly message: MessageShape<Message> | undefined;
-  /** As it came; absent where it was made here. */
+  /** The bytes as received. Absent for a message that was created locally. */
   readonly bytes?: Uint8Array;
 };
 
@@ -49,11 +49,11 @@ export function addService<Service extends DescService>(
   handlers: Handlers<Service>,
 ): void {
   const methods = service.methods.map((method) => [method.localName, toDefinition(method)] as const);
-  // grpc-js takes handlers by name, whatever their messages are; here the types have seen that they fit.
+  // grpc-js takes untyped handlers by name. `Handlers` has already checked their types.
   server.addService(Object.fromEntries(methods), handlers as unknown as UntypedServiceImplementation);
 }
 
-/** A method of the contracts. */
+/** A method of a protobuf service. */
 export type ServiceMethod<Input extends DescMessage, Output extends DescMessage> = {
   readonly parent: { readonly typeName: string };
   readonly name: string;
@@ -62,7 +62,7 @@ export type ServiceMethod<Input extends DescMessage, Output extends DescMessage>
   readonly output: Output;
 };
 
-/** A method as grpc-js knows it: its path, and how its messages become bytes and come from them. */
+/** The grpc-js definition of a method: its path, and its serializers and deserializers. */
 export function toDefinition<Input extends DescMessage, Output extends DescMessage>({
   parent,
   name,
@@ -81,10 +81,10 @@ export function toDefinition<Input extends DescMessage, Output extends DescMessa
   };
 }
 
-/** Bytes of messages that are sent to many. */
+/** Caches the bytes of messages that go to many peers. */
 const encodedOnce = new WeakMap<object, Buffer>();
 
-/** The same message, turned into bytes now and never again, however often it is sent. It must not change. */
+/** Encodes the message now and caches the bytes for every later send. The message must not change afterwards. */
 export function encodeOnce<Schema extends DescMessage>(
   schema: Schema,
   message: MessageShape<Schema>,
@@ -100,7 +100,7 @@ function encode(schema: DescMessage, message: MessageShape<DescMessage>): Buffer
   return Buffer.from(buffer, byteOffset, byteLength);
 }
 
-/** Whoever serves the method says when: reading may take long. */
+/** Decodes lazily, so that the handler chooses when to spend the time. */
 function decode<Schema extends DescMessage>(schema: Schema, bytes: Buffer): Received<Schema> {
   let read: { readonly message: MessageShape<Schema> | undefined } | undefined;
   return {
@@ -112,7 +112,10 @@ function decode<Schema extends DescMessage>(schema: Schema, bytes: Buffer): Rece
   };
 }
 
-/** grpc-js would answer INTERNAL where this throws, and UNIMPLEMENTED where it is undefined; it is the caller's mistake. */
+/**
+ * An invalid message is the caller's error. grpc-js would answer INTERNAL if a deserializer threw, and UNIMPLEMENTED if
+ * it returned undefined.
+ */
 function tryRead<Schema extends DescMessage>(
   schema: Schema,
   bytes: Buffer,

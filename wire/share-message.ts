@@ -1,4 +1,4 @@
-// Shares of limits on the wire.
+// Converts the reports and answers about shares and allowances to and from their protobuf messages.
 
 import type { MessageInitShape } from '@bufbuild/protobuf';
 import type {
@@ -21,7 +21,7 @@ import { Problem } from '../runtime/problem.ts';
 import { readCall, readRules } from './call-message.ts';
 import { readAmount, readWhole } from './field.ts';
 
-/** The message for what a sidecar says of one share. */
+/** Encodes a sidecar's report of one share. */
 export function toShareReportMessage(report: ShareReport): MessageInitShape<typeof ShareReportSchema> {
   const { of } = report;
   return {
@@ -78,7 +78,7 @@ export function readShareReport(message: ReportMessage): ShareReport {
   };
 }
 
-/** The message for what an owner says of one share. */
+/** Encodes an owner's answer about one share. */
 export function toShareMessage(share: ShareAnswer): MessageInitShape<typeof ShareSchema> {
   return {
     bucket: BigInt(share.bucket),
@@ -118,7 +118,7 @@ export function readShare(message: Share): ShareAnswer {
   };
 }
 
-/** The message for what a sidecar says of its equal part. */
+/** Encodes a sidecar's report of its equal allowance. */
 export function toEqualPartReportMessage(
   report: EqualPartReport,
 ): MessageInitShape<typeof EqualPartReportSchema> {
@@ -146,7 +146,7 @@ export function readEqualPartReport(message: EqualPartReportMessage): EqualPartR
   };
 }
 
-/** The message for what an owner says of an equal part. */
+/** Encodes an owner's answer about an equal allowance. */
 export function toEqualPartMessage(answer: EqualPartAnswer): MessageInitShape<typeof EqualPartSchema> {
   return {
     rule: answer.rule,

@@ -1,6 +1,6 @@
-// What the sidecar of a pod is told of the environments beside it, so that it reaches providers as their containers did.
+// The variables of a pod's containers that injection passes to the sidecar, so that it reaches providers as they did.
 
-/** Which proxy to use, and for which hosts none. Programs read one spelling or the other. */
+/** The proxy variables. Programs read either the upper-case or the lower-case spelling. */
 export const PROXY_VARIABLES = [
   'HTTPS_PROXY',
   'HTTP_PROXY',
@@ -11,14 +11,17 @@ export const PROXY_VARIABLES = [
 ] as const;
 
 /**
- * The variable that says what `name` was in a container; containers count from 1. It may have come from several sources: the first
- * of them that has it holds.
+ * The sidecar's variable that holds the value of `name` in a container. Containers count from 1. If the value may come
+ * from several sources, the first source that sets it wins.
  */
 export function toldVariable(container: number, name: string, source = 1): string {
   return `FLYBALL_${container}_${name}${source === 1 ? '' : `_${source}`}`;
 }
 
-/** The environment of this process, and by their numbers what those of the containers that it was told of say in `names`. */
+/**
+ * The environment of this process, followed by the values of `names` in each container. The index is the container's
+ * number.
+ */
 export function knownEnvironments(
   env: NodeJS.ProcessEnv,
   containers: number,

@@ -1,4 +1,4 @@
-// Sums per hour on their way from a sidecar to a replica: `UsageReport` of control_service.proto.
+// Encodes and validates the hourly sums that a sidecar sends to a replica: `UsageReport` in control_service.proto.
 
 import { MAX_ID_LENGTH, UNKNOWN } from '../core/call/call.ts';
 import { coarsenInSteps, DAY_MS } from '../core/history/coarse-sums.ts';
@@ -11,13 +11,13 @@ import { readJsonList, readWhole } from './field.ts';
 export const MAX_REPORT_ROWS = 1_000;
 const MAX_REPORT_BYTES = 2 ** 18;
 
-/** Rows between two pauses. */
+/** The rows that are processed between two pauses. */
 const STEP_ROWS = 500;
 
-/** So long may a sidecar be cut off, and its sums keep their hours. */
+/** A sidecar's sums keep their hours if it is disconnected for at most this long. */
 export const MAX_AGE_MS = 7 * DAY_MS;
 
-/** A row on the wire is its hour, these and then those. The namespace is not sent. */
+/** A row on the wire is its hour, then NAMED, then COUNTED. The namespace is not sent. */
 const NAMED = ['agent', 'user', 'session', 'tool', 'model', 'upstream'] as const;
 const COUNTED = [
   'calls',
@@ -31,10 +31,10 @@ const COUNTED = [
 
 export type UsageMessage = { readonly seq: bigint; readonly sums: string };
 
-/** The namespace of its sums is UNKNOWN. */
+/** The namespace of these sums is UNKNOWN. */
 export type UsageReport = { readonly seq: number; readonly sums: readonly HourSum[] };
 
-/** What is older than MAX_AGE_MS, or of the future, counts in the nearest hour that is not. */
+/** Moves sums that are older than MAX_AGE_MS, or in the future, to the nearest valid hour. */
 export function withinReach(sums: readonly HourSum[], wallMs: number): HourSum[] {
   const newestMs = wallMs - (wallMs % HOUR_MS);
   return sums.map((sum) => ({
@@ -43,7 +43,7 @@ export function withinReach(sums: readonly HourSum[], wallMs: number): HourSum[]
   }));
 }
 
-/** All of these amounts in one message, with as many names as it has room for. */
+/** Encodes all amounts in one message. Merges rows, and so drops names, until the message fits. */
 export function* toUsageMessageInSteps(
   seq: number,
   given: readonly HourSum[],
@@ -74,7 +74,7 @@ export function readUsage({ seq, sums }: UsageMessage): UsageReport {
   return { seq: readWhole('usage.seq', seq, 1), sums: rows.map(readRow) };
 }
 
-/** What a later version adds to its end is ignored. */
+/** Ignores values that a later version appends to the row. */
 function readRow(row: unknown): HourSum {
   const values: readonly unknown[] = Array.isArray(row) ? row : [];
   const whole = (at: number, name: string): number =>

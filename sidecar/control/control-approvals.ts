@@ -1,4 +1,4 @@
-// The requests for approval of a sidecar with a control plane: any replica keeps them for it.
+// Sends a sidecar's approval requests to the control plane. Any replica can store them.
 
 import type { Question, Verdict } from '../../core/approval/approval.ts';
 import { MAX_OPEN } from '../../core/approval/approval-book.ts';
@@ -9,7 +9,7 @@ import type { ReplicaStream } from './link/replica-stream.ts';
 
 type Stream = Pick<ReplicaStream, 'isFull' | 'send'>;
 
-/** Longer than a replica waits for etcd. */
+/** Longer than a replica's timeout for etcd. */
 const TIMEOUT_MS = 5_000;
 
 const KINDS: readonly Verdict['kind'][] = ['open', 'yes', 'no', 'full'];
@@ -17,18 +17,18 @@ const KINDS: readonly Verdict['kind'][] = ['open', 'yes', 'no', 'full'];
 export class ControlApprovals implements ApprovalDesk {
   readonly #streams: () => readonly Stream[];
   readonly #sent = new Map<number, (reply: ApprovalReply | undefined) => void>();
-  /** By subject, the newest: claims that got no verdict, and may have taken a yes all the same. */
+  /** By subject, the latest claim that got no verdict. It may still have consumed an approval. */
   readonly #unheard = new Map<string, string>();
   #number = 0;
-  /** Which of the streams is used: the next one after a failure. */
+  /** Selects the stream to use. A failure moves it to the next one. */
   #choice = Math.floor(Math.random() * 1_000);
 
-  /** `streams`: to the replicas that keep requests. */
+  /** `streams` returns the streams to the replicas that store approval requests. */
   constructor(streams: () => readonly Stream[]) {
     this.#streams = streams;
   }
 
-  /** One at a time for each question. A new claim says that no call waits for the verdict on the one before. */
+  /** Call it once at a time per question. A new claim means that no call waits for the previous one any more. */
   async consult(question: Question, claim: string): Promise<Verdict> {
     const subject = subjectOf(question);
     const earlier = this.#unheard.get(subject) ?? claim;
@@ -46,7 +46,7 @@ export class ControlApprovals implements ApprovalDesk {
     await this.#ask('', claim);
   }
 
-  /** A replica has answered. */
+  /** Handles a replica's reply. */
   take(reply: ApprovalReply): void {
     this.#sent.get(reply.number)?.(reply);
   }

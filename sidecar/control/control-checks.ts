@@ -1,4 +1,4 @@
-// What `/readyz` says of the control plane, for the person who reads it.
+// The checks about the control plane that `/readyz` shows. Their texts are written for people.
 
 import { policyLabel } from '../../core/denial/denial.ts';
 import { type LimitRule, policyOf } from '../../core/policy/plan.ts';
@@ -7,12 +7,12 @@ import type { withoutOwner } from './reserve/reserving-call.ts';
 import type { ReplicaCounts } from './link/control-link.ts';
 import type { AppliedPolicies } from './control-policies.ts';
 
-/** Where policies outlive the process, and the revision with which this one began; 0 for none. */
+/** The file in which policies persist across restarts, and the revision that this process started with (0 for none). */
 export type KeptStart = { readonly file: string; readonly revision: number };
 
 /**
- * A sidecar that has lost every replica goes on with its policies. `revision`: of the active ones, 0 before the first. `kept`:
- * undefined where none outlive the process.
+ * Checks the connections to the replicas. `revision` is that of the active policies, or 0 before the first. `kept` is
+ * undefined if policies do not persist across restarts.
  */
 export function checkReplicas(
   { connected, lost, foreign }: ReplicaCounts,
@@ -39,7 +39,7 @@ function effectOf(revision: number, kept: KeptStart | undefined): string {
     : 'policies stay as they are';
 }
 
-/** A sidecar that cannot take the newest policies goes on with those that it has. */
+/** Checks that the newest policies are active. A sidecar that cannot apply them keeps its previous ones. */
 export function checkNewest({ revision, problem }: AppliedPolicies): ReadinessCheck {
   const detail =
     problem === ''
@@ -48,17 +48,19 @@ export function checkNewest({ revision, problem }: AppliedPolicies): ReadinessCh
   return report('newest policies', problem === '', detail);
 }
 
-/** A limit that nobody answers for, and what becomes of its calls. */
+/** A limit whose owner is unavailable, and what happens to its calls. */
 export type OwnerlessLimit = { readonly rule: LimitRule; readonly effect: ReturnType<typeof withoutOwner> };
 
-/** The worst first. */
+/** The worst effect comes first. */
 const EFFECTS: readonly (readonly [OwnerlessLimit['effect'], string])[] = [
   ['refused', 'calls under them are refused'],
   ['unshared', 'this sidecar enforces them alone'],
   ['part', 'this sidecar lives on its part of them'],
 ];
 
-/** `revision`: of the active policies, 0 before the first. `ownerless`: the active limits that nobody answers for. */
+/**
+ * Checks that every active shared limit has an owner. `revision` is that of the active policies, or 0 before the first.
+ */
 export function checkOwners(revision: number, ownerless: readonly OwnerlessLimit[]): ReadinessCheck {
   const name = 'shared limits';
   if (revision === 0)
@@ -67,7 +69,7 @@ export function checkOwners(revision: number, ownerless: readonly OwnerlessLimit
     const rules = ownerless.filter((limit) => limit.effect === effect).map(({ rule }) => rule);
     if (rules.length > 0) return report(name, false, `No owner answers for ${namesOf(rules)}: ${words}.`);
   }
-  // A replica without etcd stays connected, and says nothing.
+  // A replica that has lost etcd stays connected but does not answer.
   return report(
     name,
     true,
@@ -75,7 +77,7 @@ export function checkOwners(revision: number, ownerless: readonly OwnerlessLimit
   );
 }
 
-/** None of this makes a pod unready: its agent may do much without the control plane. */
+/** These checks never make a pod unready, because its agent can do much without the control plane. */
 function report(name: string, ok: boolean, detail: string): ReadinessCheck {
   return { name, ok, detail, advisory: true };
 }

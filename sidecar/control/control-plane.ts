@@ -1,4 +1,4 @@
-// The control plane as a sidecar sees it: its policies come from there, and the limits that it shares are kept there.
+// The sidecar's client of the control plane. Policies come from there, and shared limits are reserved there.
 
 import { randomUUID } from 'node:crypto';
 import { policyLabel } from '../../core/denial/denial.ts';
@@ -44,32 +44,32 @@ export type ControlPlaneOptions = {
   readonly control: ControlAddresses;
   readonly settings: SidecarSettings;
   readonly workload: Workload;
-  /** Of this build. */
+  /** The version of this build. */
   readonly version: string;
   readonly clock: Clock;
   readonly log: Log;
   readonly metrics: Metrics;
-  /** Told of all stops whenever they have changed; the first time before any policies. */
+  /** Called with all stops whenever they change. The first call comes before any policies. */
   stopsChanged(stops: readonly StopAct[]): void;
 };
 
-/** Whom policies are given to. */
+/** What this client needs from the governor. */
 type Follower = Pick<Governor, 'revision' | 'priorities' | 'rules' | 'sharesOf'>;
 
-/** A start waits so long for the first policies, where none were kept. Until they come every call is refused. */
+/** How long a start waits for the first policies if none were saved. Until they arrive, every call is denied. */
 const PATIENCE_MS = 5_000;
 
-/** Nothing is connected before `start`. */
+/** Connects only on `start`. */
 export class ControlPlane {
-  /** Keeps the requests for approval. */
+  /** Stores approval requests in the control plane. */
   readonly approvals = new ControlApprovals(
     () => this.#link?.taskStreams.filter(({ keepsApprovals }) => keepsApprovals) ?? [],
   );
-  /** Reports what was used, for the history and the page. */
+  /** Reports usage, for the history and the page. */
   readonly usage: UsageReporter;
-  /** Reports calls that go past the sidecar. */
+  /** Reports connections that bypass the sidecar. */
   readonly traffic = new TrafficReporter(() => this.#link?.streams ?? []);
-  /** Prices and user keys. To be followed before `start`. */
+  /** Prices and user keys from the control plane. Subscribe before `start`. */
   readonly sent: SentSettings;
   readonly #options: ControlPlaneOptions;
   readonly #asks: OwnerClient;
@@ -78,16 +78,16 @@ export class ControlPlane {
   /** Undefined before `start`. */
   #follower: Follower | undefined;
   #policies: ControlPolicies | undefined;
-  /** Undefined where nothing outlives this process. */
+  /** Undefined if nothing persists across restarts. */
   readonly #kept: KeptPolicies | undefined;
   readonly #keptParts: KeptShareFile | undefined;
   readonly #stops: ControlStops;
-  /** Of the policies with which it has begun; 0 for none. */
+  /** The revision of the saved policies that this process started with; 0 for none. */
   #keptRevision = 0;
   #link: ControlLink | undefined;
   #patience: NodeJS.Timeout | undefined;
   #place: Place | undefined;
-  /** It was logged that limits have no owner. */
+  /** True from logging that owners are unavailable until logging that they are back. */
   #isWithout = false;
 
   constructor(options: ControlPlaneOptions) {
@@ -110,19 +110,19 @@ export class ControlPlane {
     observe(options.metrics, { replicas: () => this.#replicas, ownerless: () => this.#ownerless });
   }
 
-  /** Asks for the limits that are kept there. */
+  /** Reserves shared limits at their owners. */
   get limits(): SharedLimits {
     return this.#asks;
   }
 
-  /** Where tasks are stored. After `start`. */
+  /** The storage for tasks. Use it only after `start`. */
   get tasks(): TaskStorage {
     const instance = this.#instance;
     const place = this.#place?.id ? digestOf([this.#place.id, this.#options.workload.pod]) : instance;
     return { store: this.#tasks, worker: { place, instance }, isDurable: true };
   }
 
-  /** What `/readyz` says of it. */
+  /** The checks for `/readyz`. */
   get checks(): readonly ReadinessCheck[] {
     const newest = this.#policies?.applied ?? { revision: 0, problem: '' };
     const kept = this.#kept && { file: this.#kept.path, revision: this.#keptRevision };
@@ -131,8 +131,8 @@ export class ControlPlane {
   }
 
   /**
-   * Connects, and calls `changed` whenever policies have changed: it puts them into force at the follower before it returns.
-   * Resolves once the first are in force, be they kept or new, or after 5 s without any. Never rejects.
+   * Connects, and calls `changed` whenever the policies change. `changed` must apply them to the governor before it
+   * returns. Resolves once the first policies, saved or new, are active, or after 5 s without any. Never rejects.
    */
   async start(follower: Follower, changed: PolicyListener): Promise<void> {
     this.#follower = follower;
@@ -143,7 +143,8 @@ export class ControlPlane {
       this.#kept?.read(),
     ]);
     this.#place = place;
-    // Without kept policies it may follow another registry, and allows nothing before it has heard the stops of that one.
+    // Without saved policies the sidecar may join another registry. It allows nothing until it has that registry's
+    // stops.
     if (kept !== undefined) await Promise.all([this.#stops.resume(), this.sent.resume()]);
     await new Promise<void>((resolve) => {
       const policies = new ControlPolicies((load, revision) => {
@@ -162,24 +163,27 @@ export class ControlPlane {
       this.#options.log.error('no policies of the control plane are in force: every call is refused');
   }
 
-  /** Asks it to keep this as a stop. Nothing happens while no replica can be reached. */
+  /** Requests that the control plane store this quarantine as a stop. Does nothing while no replica is reachable. */
   quarantine(value: Quarantine): void {
     this.#link?.anyStream?.send({ message: { case: 'quarantine', value } });
   }
 
-  /** For its notices. Nothing happens while no replica can be reached. */
+  /** Reports a runaway for the control plane's notices. Does nothing while no replica is reachable. */
   reportRunaway(value: RunawayReport): void {
     this.#link?.anyStream?.send({ message: { case: 'runaway', value } });
   }
 
-  /** The command that lifts the stop with these flags, on the machine of a replica. `URL` stands for an address that none has told. */
+  /**
+   * The command that lifts the stop with these flags, to run on a replica's machine. `URL` stands for an unknown
+   * address.
+   */
   toResume(flags: string): string {
     const { healthPort = 0, isOnCluster = false } = this.#link?.anyStream?.resumeAt ?? {};
     if (isOnCluster) return `kubectl flyball resume ${flags}`;
     return `flyball resume ${flags} --control ${healthPort === 0 ? 'URL' : `http://127.0.0.1:${healthPort}`}`;
   }
 
-  /** Tells the control plane that this sidecar is gone. Every call must have ended. Never rejects. */
+  /** Notifies the control plane that this sidecar is leaving. Every call must have ended. Never rejects. */
   async close(): Promise<void> {
     clearTimeout(this.#patience);
     this.usage.close();
@@ -192,7 +196,7 @@ export class ControlPlane {
     return this.#link?.counts ?? { connected: 0, lost: 0, foreign: 0 };
   }
 
-  /** The limits in force that nobody answers for. */
+  /** The active limits whose owner is unavailable. */
   get #ownerless(): readonly OwnerlessLimit[] {
     return this.#asks.ownerless(this.#follower?.rules ?? []).map((rule) => {
       const hasParts = this.#sharesOf(shardOf(rule))?.isOn === true;
@@ -212,7 +216,9 @@ export class ControlPlane {
     return shares;
   }
 
-  /** Puts what was kept into force, and returns the registry that it is of; '' where nothing was, or nothing that can be used. */
+  /**
+   * Applies the saved policies and shares. Returns the lineage of their registry, or '' if nothing usable was saved.
+   */
   #resume(policies: ControlPolicies, kept: KeptRevision | undefined): string {
     if (kept === undefined) return '';
     if (!policies.resume(kept)) {
@@ -232,7 +238,7 @@ export class ControlPlane {
       this.#options.log.warn('no control replica can be reached: kept policies are in force', { revision });
   }
 
-  /** Those that are in force are kept. */
+  /** Applies received policies, and saves them if they became active. */
   #take(policies: ControlPolicies, received: PolicyRevision, lineage: string): AppliedPolicies {
     const before = this.#revision;
     const applied = policies.take(received);
@@ -277,7 +283,9 @@ export class ControlPlane {
     return { instance: this.#instance, name: pod, namespace: tenant, agent, version, revision, place };
   }
 
-  /** The log says once that calls go on without owners, and once that they need not any more. */
+  /**
+   * Records the outcome of a reserve request. Logs once when owners become unavailable, and once when they are back.
+   */
   #asked(outcome: ReserveOutcome, tookMs: number): void {
     const { metrics, log } = this.#options;
     metrics.ownerClient.at({ outcome }).record(tookMs / 1_000);

@@ -1,32 +1,34 @@
-// Policies as the control plane sends them: they only ever go forward.
+// Parses and applies the policies that the control plane sends. The revision never goes back.
 
 import { parsePolicies } from '../../core/policy/parse.ts';
 import type { Policy } from '../../core/policy/policy.ts';
 import type { PolicyLoad, SourceProblem } from '../../core/policy/policy-source.ts';
 import type { PolicyRevision } from '../../wire/policies-message.ts';
 
-/** What became of the newest policies that have come. `problem` says why they are not in force, '' where they are. */
+/** The result of applying the newest policies. `problem` explains why they are not active, or is '' if they are. */
 export type AppliedPolicies = { readonly revision: number; readonly problem: string };
 
-/** Puts policies into force before it returns, unless they are broken. */
+/** Must activate the policies before it returns, unless they are broken. */
 export type PolicyListener = (load: PolicyLoad, revision: number) => void;
 
-/** The newest policies that any replica has sent. */
+/** Tracks the newest policies that any replica has sent. */
 export class ControlPolicies {
   readonly #changed: PolicyListener;
   #applied: AppliedPolicies = { revision: 0, problem: '' };
 
-  /** `changed` is called for each newer revision, once. */
+  /** `changed` is called once for each newer revision. */
   constructor(changed: PolicyListener) {
     this.#changed = changed;
   }
 
-  /** What became of the newest. */
+  /** The result of applying the newest policies. */
   get applied(): AppliedPolicies {
     return this.#applied;
   }
 
-  /** Begins with what an earlier process had in force. False where this version cannot use it: nothing has changed then. */
+  /**
+   * Applies the policies that an earlier process saved. Returns false, and changes nothing, if they cannot be parsed.
+   */
   resume(kept: PolicyRevision): boolean {
     const load = toLoad(kept);
     if (load.kind === 'broken') return false;
@@ -35,7 +37,7 @@ export class ControlPolicies {
     return true;
   }
 
-  /** Takes what a replica has sent. Every replica sends the same, some earlier than others. */
+  /** Applies what a replica has sent, if it is newer. All replicas send the same policies, some earlier than others. */
   take(received: PolicyRevision): AppliedPolicies {
     if (received.revision > this.#applied.revision) {
       const load = toLoad(received);
@@ -49,7 +51,7 @@ export class ControlPolicies {
   }
 }
 
-/** Whoever has written a policy has seen its warnings. */
+/** Drops warnings: the author of a policy has already seen them. */
 function toLoad({ revision, documents }: PolicyRevision): PolicyLoad {
   const policies: Policy[] = [];
   const problems: SourceProblem[] = [];
@@ -63,7 +65,7 @@ function toLoad({ revision, documents }: PolicyRevision): PolicyLoad {
     : { kind: 'loaded', policies, documents, warnings: [] };
 }
 
-/** A document that is no JSON is no policy either, and the parser says so. */
+/** Invalid JSON becomes undefined, which the policy parser then rejects. */
 function toPlain(document: string): unknown {
   try {
     return JSON.parse(document);

@@ -1,4 +1,5 @@
-// The stops of a control plane at one sidecar: they only go forward, and persist across its restarts.
+// The stops that the control plane sends to a sidecar. Their revision never goes back, and they persist across
+// restarts.
 
 import { join } from 'node:path';
 import type { StopAct } from '../../core/stop/stop-act.ts';
@@ -9,7 +10,7 @@ import { KeptFile } from '../state-file/kept-file.ts';
 
 export class ControlStops {
   readonly #changed: (stops: readonly StopAct[]) => void;
-  /** Undefined where nothing persists. */
+  /** Undefined if nothing persists across restarts. */
   readonly #file: KeptFile | undefined;
   #revision = -1;
 
@@ -19,12 +20,14 @@ export class ControlStops {
       folder === undefined ? undefined : new KeptFile(join(folder, 'control-stops.json'), 'stops', log);
   }
 
-  /** Begins with what an earlier process had. A file that cannot be used is logged and ignored. Never rejects. */
+  /** Applies the stops that an earlier process saved. An unusable file is logged and ignored. Never rejects. */
   async resume(): Promise<void> {
     await this.#file?.resume((text) => this.#apply(text));
   }
 
-  /** Takes what a replica has sent; every replica sends the same, some earlier than others. Throws a Problem (INVALID) for what is no list. */
+  /**
+   * Applies and saves a replica's list, if it is newer. Throws a Problem (INVALID) if the text is not a list of stops.
+   */
   take(text: string): void {
     if (this.#apply(text)) this.#file?.keep(text);
   }
@@ -34,7 +37,7 @@ export class ControlStops {
     await this.#file?.close();
   }
 
-  /** False where it is not newer. */
+  /** Returns false if the list is not newer. */
   #apply(text: string): boolean {
     const list = parseStopList(text);
     if (list === undefined) throw new Problem('INVALID', 'it is no list of stops');

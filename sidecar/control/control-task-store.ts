@@ -1,4 +1,4 @@
-// The tasks of a sidecar with a control plane: any replica stores them for it.
+// Stores a sidecar's tasks in the control plane. Any replica can serve the requests.
 
 import type { MessageInitShape } from '@bufbuild/protobuf';
 import { parseTask } from '../../core/task/parse-task.ts';
@@ -17,11 +17,11 @@ type Operation = NonNullable<MessageInitShape<typeof TaskStoreRequestSchema>['op
 
 type Request = { readonly operation: Operation; settle(reply: TaskStoreReply | Problem): void };
 
-/** Few enough that reports about shared limits still find room in the stream. */
+/** The most requests in flight. Few enough to leave room in the stream for reports about shared limits. */
 const MAX_SENT = 8;
 const MAX_WAITING = 4_096;
 
-/** Longer than a replica waits for etcd. */
+/** Longer than a replica's timeout for etcd. */
 const TIMEOUT_MS = 5_000;
 
 const NO_REPLICA =
@@ -30,14 +30,14 @@ const NO_ANSWER = 'the control plane does not answer in time about tasks; try ag
 
 export class ControlTaskStore implements TaskStore {
   readonly #streams: () => readonly ReplicaStream[];
-  /** Both by number, the oldest first. */
+  /** Both maps are by request number, oldest first. */
   readonly #waiting = new Map<number, Request>();
   readonly #sent = new Map<number, Request & { readonly stream: ReplicaStream }>();
   #number = 0;
-  /** Which of the streams is used: the next one after a failure. */
+  /** Selects the stream to use. A failure moves it to the next one. */
   #choice = Math.floor(Math.random() * 1_000);
 
-  /** `streams`: to the replicas that store tasks. */
+  /** `streams` returns the streams to the replicas that store tasks. */
   constructor(streams: () => readonly ReplicaStream[]) {
     this.#streams = streams;
   }
@@ -77,7 +77,7 @@ export class ControlTaskStore implements TaskStore {
     return reply.revision !== 0n;
   }
 
-  /** A replica has answered. */
+  /** Handles a replica's reply. */
   take(reply: TaskStoreReply): void {
     const { number, problem, exhausted } = reply;
     this.#sent
@@ -86,7 +86,7 @@ export class ControlTaskStore implements TaskStore {
     this.advance();
   }
 
-  /** Fails what was sent on a stream that has ended, and sends what waits. To be called when streams have changed. */
+  /** Fails the requests on streams that have ended, and sends waiting ones. Call it when the streams change. */
   advance(): void {
     const streams = this.#streams();
     for (const { stream, settle } of this.#sent.values())

@@ -1,4 +1,4 @@
-// Reports to every control replica what the sidecar sees of the traffic of its pod.
+// Reports the traffic that the sidecar sees in its pod to every control replica.
 
 import { type PodTraffic, toTrafficMessage } from '../../wire/pod-traffic.ts';
 import type { ReplicaStream } from './link/replica-stream.ts';
@@ -8,11 +8,11 @@ type Stream = Pick<ReplicaStream, 'isFull' | 'send'>;
 /** Each stream gets each change once. Replicas of earlier versions ignore it. */
 export class TrafficReporter {
   readonly #streams: () => readonly Stream[];
-  /** `changedAtMs` of what each has. */
+  /** For each stream, `changedAtMs` of the last report sent on it. */
   readonly #sent = new WeakMap<Stream, number>();
   #traffic: PodTraffic | undefined;
 
-  /** `streams`: those that are connected now. */
+  /** `streams` returns the streams that are connected now. */
   constructor(streams: () => readonly Stream[]) {
     this.#streams = streams;
   }
@@ -22,7 +22,7 @@ export class TrafficReporter {
     this.connect();
   }
 
-  /** Streams may have changed: a new one gets it at once. */
+  /** Call this when the streams may have changed. A new stream gets the report at once. */
   connect(): void {
     const traffic = this.#traffic;
     if (traffic === undefined) return;

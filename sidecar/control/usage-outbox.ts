@@ -1,4 +1,4 @@
-// The one report of usage that a sidecar has under way. Later sums stay where they are summed, and bounded, until it is stored.
+// Holds the one usage report that is in flight. Until it is stored, later usage stays in its source, which is bounded.
 
 import type { HourSum } from '../../core/history/hour-sum.ts';
 import { atOnce, type Steps } from '../../runtime/slices.ts';
@@ -8,32 +8,32 @@ export class UsageOutbox {
   readonly #take: () => readonly HourSum[];
   #seq = 0;
   #open: UsageMessage | undefined;
-  /** The rest of the work for a report whose sums are taken. */
+  /** The remaining steps of the report that is being built. */
   #making: Steps | undefined;
 
-  /** `take` gives each sum once. */
+  /** `take` returns each sum once. */
   constructor(take: () => readonly HourSum[]) {
     this.#take = take;
   }
 
-  /** What is to be sent: the same until it is stored. Undefined where nothing was used since. */
+  /** The report to send. It stays the same until it is stored. Undefined if there is no new usage. */
   next(wallMs: number): UsageMessage | undefined {
     return atOnce(this.nextInSteps(wallMs));
   }
 
-  /** The same in steps. Whoever asks meanwhile goes on with the same report. */
+  /** Like `next`, in steps. Concurrent callers continue building the same report. */
   *nextInSteps(wallMs: number): Steps<UsageMessage | undefined> {
     if (this.#open === undefined) this.#making ??= this.#make(wallMs);
     while (this.#making?.next().done === false) yield;
     return this.#open;
   }
 
-  /** A replica has stored this report. */
+  /** Records that a replica has stored this report. */
   stored(seq: bigint): void {
     if (this.#open?.seq === seq) this.#open = undefined;
   }
 
-  /** All that may not be stored, to be sent in this order by one stream. Nothing may be sent afterwards. */
+  /** All reports that may not be stored yet. Send them in this order on one stream, and nothing afterwards. */
   last(wallMs: number): UsageMessage[] {
     const open = this.next(wallMs);
     this.#open = undefined;

@@ -1,4 +1,4 @@
-// Tells the control plane what was used, and what the agents do. It runs on a timer: no call waits for it, or wakes it.
+// Reports usage and agent activity to the control plane. It runs on a timer, so it adds no work to a call.
 
 import type { HourSum } from '../../core/history/hour-sum.ts';
 import type { AgentActivity } from '../../core/page/agent-activity.ts';
@@ -10,31 +10,34 @@ import type { UsageMessage } from '../../wire/usage-message.ts';
 import type { ReplicaStream } from './link/replica-stream.ts';
 import { UsageOutbox } from './usage-outbox.ts';
 
-/** What is reported. */
+/** The source of the reports. */
 export type Reported = {
   readonly sums: { take(): readonly HourSum[] };
-  /** Brings the sums up to date, too. */
+  /** Also brings the sums up to date. */
   activity(): readonly AgentActivity[];
 };
 
 export type ReportStream = Pick<ReplicaStream, 'reportEveryMs' | 'isFull' | 'send'>;
 
-/** Whatever a replica asks for. */
+/** Bounds for the report interval that a replica requests. */
 const SHORTEST_MS = 1_000;
 const LONGEST_MS = 60_000;
 
-/** A report without an answer is sent again. */
+/** An unacknowledged report is sent again after this time. */
 const REPEAT_MS = 10_000;
 
-/** Replicas with many sidecars ask seldom, and have room for fewer decisions of each. */
+/**
+ * Decisions per report times the interval. Replicas with many sidecars set a long interval and keep fewer decisions of
+ * each.
+ */
 const DECISIONS_TIMES_MS = 150_000;
 
-/** Nothing is reported before `start`, and nothing to replicas of earlier versions. */
+/** Reports nothing before `start`, and nothing to replicas of earlier versions. */
 export class UsageReporter {
   readonly #streams: () => readonly ReportStream[];
   readonly #clock: Clock;
   readonly #outbox = new UsageOutbox(() => this.#source?.sums.take() ?? []);
-  /** The activity that each has. */
+  /** For each stream, the last activity sent on it. */
   readonly #told = new WeakMap<ReportStream, string>();
   readonly #life = { isOpen: true };
   #source: Reported | undefined;
@@ -42,7 +45,7 @@ export class UsageReporter {
   #everyMs = SHORTEST_MS;
   #timer: NodeJS.Timeout | undefined;
 
-  /** `streams`: those that are connected now. */
+  /** `streams` returns the streams that are connected now. */
   constructor(streams: () => readonly ReportStream[], clock: Clock) {
     this.#streams = () => streams().filter(({ reportEveryMs }) => reportEveryMs > 0);
     this.#clock = clock;
@@ -53,7 +56,7 @@ export class UsageReporter {
     this.#report();
   }
 
-  /** Streams may have changed: a new one hears at once. */
+  /** Call this when the streams may have changed. A new stream gets a report at once. */
   connect(): void {
     if (this.#streams().some((stream) => !this.#told.has(stream))) this.#report();
   }
@@ -63,14 +66,14 @@ export class UsageReporter {
     this.#setPace(reportEveryMs);
   }
 
-  /** Hands over what is left, before the streams are closed. It is lost where none is connected. */
+  /** Sends the remaining usage; call it before closing the streams. The usage is lost if no replica is connected. */
   close(): void {
     clearTimeout(this.#timer);
     this.#source?.activity();
     const last = this.#outbox.last(this.#clock.wallMs());
     this.#source = undefined;
     this.#life.isOpen = false;
-    // To all: one of them may be stopping too.
+    // Send to all replicas, because any one of them may be shutting down too.
     for (const stream of this.#streams())
       for (const value of last) stream.send({ message: { case: 'usage', value } });
   }
@@ -86,7 +89,7 @@ export class UsageReporter {
       );
     }
     clearTimeout(this.#timer);
-    // Sidecars that have connected together drift apart.
+    // Jitter spreads out sidecars that connected together.
     this.#timer = setTimeout(() => this.#report(), this.#everyMs * (0.75 + Math.random() / 2)).unref();
   }
 

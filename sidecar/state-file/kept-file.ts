@@ -1,27 +1,29 @@
-// A file of the state folder that always gets the newest of what it is given.
+// A file in the state folder that is written in the background. If updates come faster, only the newest is written.
 
 import { readFile } from 'node:fs/promises';
 import type { Log } from '../../runtime/log.ts';
 import { isMissing, replaceFile } from './replace-file.ts';
 
-/** In a folder that one process has to itself. */
+/** Only one process may use the file's folder. */
 export class KeptFile {
   readonly path: string;
   readonly #what: string;
   readonly #log: Log;
-  /** The newest that is not written yet. */
+  /** The newest text that is not written yet. */
   #due: string | undefined;
   #writing: Promise<void> | undefined;
   #isFailing = false;
 
-  /** `what`: its content in the plural, for the log. */
+  /** `what` names the content in log messages, as a plural noun. */
   constructor(path: string, what: string, log: Log) {
     this.path = path;
     this.#what = what;
     this.#log = log;
   }
 
-  /** Gives `use` what an earlier process kept. A file that cannot be read, or for which `use` throws, is logged and ignored. Never rejects. */
+  /**
+   * Passes the saved text to `use`. If reading fails or `use` throws, the file is logged and ignored. Never rejects.
+   */
   async resume(use: (text: string) => unknown): Promise<void> {
     try {
       use(await readFile(this.path, 'utf8'));
@@ -31,7 +33,7 @@ export class KeptFile {
     }
   }
 
-  /** Replaces its text, in a moment. Where that fails the log says it once, and what was kept before stays. */
+  /** Replaces the text in the background. A failure is logged once, and the old file stays. */
   keep(text: string): void {
     this.#due = text;
     this.#writing ??= this.#write();

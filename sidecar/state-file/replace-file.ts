@@ -1,15 +1,14 @@
-// A file of the state folder, written whole or not at all: whatever ends the process or the machine, the old text or the new one is
-// there.
+// Replaces a file atomically. After a crash of the process or the machine, the file has either the old or the new text.
 
 import { mkdir, open, rename, rm } from 'node:fs/promises';
 import { dirname } from 'node:path';
 
-/** Replaces the text of a file that its owner alone may read. Its folder is made if need be. One writer at a time. */
+/** Replaces a file that only its owner may read, and creates its folder if needed. Only one writer at a time. */
 export async function replaceFile(path: string, text: string): Promise<void> {
   const written = `${path}.new`;
   await mkdir(dirname(path), { recursive: true, mode: 0o700 });
   try {
-    // What a dead process left there may have another mode.
+    // A file left by a dead process may have other permissions.
     await rm(written, { force: true });
     const file = await open(written, 'wx', 0o600);
     try {
@@ -20,13 +19,15 @@ export async function replaceFile(path: string, text: string): Promise<void> {
     }
     await rename(written, path);
   } catch (error) {
-    // On a full disk it takes the room of others. What went wrong first is what matters.
+    // Free the space in case the disk is full. The first error is the one to report.
     await rm(written, { force: true }).catch(() => undefined);
     throw error;
   }
 }
 
-/** There is no file, or no folder for it: writing says what is wrong with that. */
+/**
+ * Does the error mean that the file or its folder does not exist? A later write reports any problem with the folder.
+ */
 export function isMissing(error: unknown): boolean {
   return error instanceof Error && 'code' in error && (error.code === 'ENOENT' || error.code === 'ENOTDIR');
 }

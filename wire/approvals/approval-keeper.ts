@@ -1,4 +1,5 @@
-// Keeps requests for approval by the laws of `core/approval`: in one process, and at each replica of a control plane.
+// Stores and answers approval requests by the rules in `core/approval`. Used by a standalone sidecar and by each
+// replica.
 
 import { randomBytes } from 'node:crypto';
 import type { Approval, PersonAnswer, Question, Verdict } from '../../core/approval/approval.ts';
@@ -17,7 +18,7 @@ import { namespaceOfRule } from '../../core/policy/plan.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import { digestOf } from '../digest.ts';
 
-/** What a sidecar needs. Both reject with a Problem where the keeper cannot be reached. */
+/** What a sidecar needs for approvals. Both methods reject with a Problem if the keeper is unreachable. */
 export interface ApprovalDesk {
   /** See `consult`. */
   consult(question: Question, claim: string): Promise<Verdict>;
@@ -25,34 +26,37 @@ export interface ApprovalDesk {
   giveBack(namespace: string, claim: string): Promise<void>;
 }
 
-/** Books by name. Methods reject with the Problems of their store. */
+/** Stores lists of approval requests by name. Methods reject with the Problems of the underlying store. */
 export interface BookStore {
-  /** Does a step, maybe several times, and resolves once its book and its answer are stored. */
+  /** Runs `step`, possibly several times, and resolves once the resulting list and its answer are stored. */
   update<Result>(name: string, step: (book: Book) => Step<Result>): Promise<Result>;
-  /** What was stored a moment ago, at no cost. */
+  /** The cached list, which may be slightly out of date. */
   recent(name: string): Book;
   all(): Promise<ReadonlyMap<string, Book>>;
-  /** Every answer, the oldest first. */
+  /** All answers, oldest first. */
   history(): Promise<readonly Approval[]>;
 }
 
 export type KeeperParts = {
   readonly books: BookStore;
   readonly clock: Pick<Clock, 'wallMs'>;
-  /** Takes the amount of a yes. */
+  /** Adds the amount of an approval to its budget. */
   readonly budgets: { act(act: BudgetAct): BudgetResult | Promise<BudgetResult> };
-  /** Told of each answer once it is stored. */
+  /** Called for each answer once it is stored. */
   answered(approval: Approval): void;
 };
 
-/** The same for questions that one answer is for. All that a person is shown counts, so no yes is for anything else. */
+/**
+ * A digest that is equal for questions that one answer covers. It includes all that a person is shown, so an approval
+ * applies to nothing else.
+ */
 export function subjectOf({ budget, namespace, agent, user, what, digest, shown }: Question): string {
   return digestOf([
     JSON.stringify(budget ? [budget.rule, budget.key] : [namespace, agent, user, what, digest, shown]),
   ]);
 }
 
-/** Methods reject as its parts do. */
+/** Methods reject if their dependencies do. */
 export class ApprovalKeeper implements ApprovalDesk {
   readonly #parts: KeeperParts;
 
@@ -63,9 +67,9 @@ export class ApprovalKeeper implements ApprovalDesk {
   async consult(asked: Question, claim: string): Promise<Verdict> {
     const { books } = this.#parts;
     const { budget } = asked;
-    // A person reads which budget a yes raises from that budget itself, whatever a sidecar says of it.
+    // Describe the budget from its own name. The sidecar's description is unverified.
     const question = budget === undefined ? asked : { ...asked, ...describeBudget(budget) };
-    // All namespaces may wait for one budget of the cluster.
+    // All namespaces may wait for the same cluster-wide budget.
     const name = budget === undefined ? question.namespace : (namespaceOfRule(budget.rule) ?? '');
     const consultation = {
       question,
@@ -86,7 +90,7 @@ export class ApprovalKeeper implements ApprovalDesk {
     }));
   }
 
-  /** `isOnlyFirst`: a request that has an answer keeps it. */
+  /** Records a person's answer. With `isOnlyFirst`, an earlier answer is not replaced. */
   async answer(said: PersonAnswer, isOnlyFirst = false): Promise<AnswerOutcome> {
     const { books, budgets, answered } = this.#parts;
     const [name] = [...(await books.all())].find(([, book]) => book.some(({ id }) => id === said.id)) ?? [];
@@ -99,7 +103,8 @@ export class ApprovalKeeper implements ApprovalDesk {
     });
     if (result.outcome !== 'done') return result;
     answered(result.approval);
-    // After the answer is stored, so that a no cannot overtake it. Where it fails, the calls open a new request.
+    // Add the amount only after the answer is stored, so that a denial cannot overtake it. If adding fails, the calls
+    // open a new request.
     const extra = toExtraAmount(result.approval);
     const added = extra && (await budgets.act(extra));
     if (added === undefined || isDone(added)) return result;

@@ -1,4 +1,5 @@
-// The API for people, on the port of `run` and `serve` and on the health port of a replica.
+// The HTTP routes with which people list and answer approvals. `run` and `serve` have them, and a replica's health
+// port.
 
 import type { PersonAnswer } from '../../core/approval/approval.ts';
 import type { AnswerOutcome } from '../../core/approval/approval-book.ts';
@@ -8,7 +9,7 @@ import type { ApprovalKeeper } from './approval-keeper.ts';
 
 const MAX_NAME = 128;
 
-/** Who answers, as it is recorded. */
+/** Sanitizes the name of the person who answers, for the record. */
 export function toAnswerer(name: unknown): string {
   return (typeof name === 'string' && toPrintable(name, MAX_NAME)) || 'unknown';
 }
@@ -19,7 +20,7 @@ export function toAnswerPath({ id, isYes, by, amount }: PersonAnswer): string {
   return `/v1/approvals/${isYes ? 'approve' : 'deny'}?${query}`;
 }
 
-/** The views are lists of `Approval`; the actions answer an `AnswerOutcome`. */
+/** The views return lists of `Approval`. The actions return an `AnswerOutcome`. */
 export function approvalRoutes(keeper: ApprovalKeeper): PrivateRoutes {
   const answer =
     (isYes: boolean) =>

@@ -1,5 +1,5 @@
-// Notices as alerts, by API v2 of Alertmanager. It keeps no alert across its restarts and drops repeats itself, so all that are active
-// are sent again and again, by every process that sees them.
+// Sends notices as alerts to API v2 of Alertmanager. Alertmanager deduplicates alerts and loses them on a restart. So
+// every process sends all its active alerts periodically.
 
 import { NOTICE_KINDS, type Notice, subjectOf } from '../../core/notice/notice.ts';
 import type { NoticeChanges } from '../../core/notice/notice-board.ts';
@@ -11,14 +11,14 @@ import type { Receiver } from './receiver.ts';
 
 export type AlertmanagerParts = Origin & { readonly clock: Clock };
 
-/** As Prometheus does it: an alert that nobody has sent for four of these ends by itself. */
+/** The resend interval, as in Prometheus. An alert resolves itself after four intervals without a resend. */
 export const RESEND_MS = 60_000;
 const LIFE_MS = 4 * RESEND_MS;
 
 const MAX_LABEL = 256;
 const MAX_TEXT = 1_000;
 
-/** Where an Alertmanager at this address takes alerts. */
+/** The alerts endpoint of the Alertmanager at this address. */
 export function toAlertsUrl(base: URL): URL {
   const path = base.pathname.replace(/(\/api\/v2\/alerts)?\/*$/, '');
   return Object.assign(new URL(base), { pathname: `${path}/api/v2/alerts` });
@@ -28,7 +28,7 @@ export class AlertmanagerChannel implements Channel {
   readonly #receiver: Receiver;
   readonly #parts: AlertmanagerParts;
   #active: readonly Notice[] = [];
-  /** Those whose end it has not got yet, by subject. */
+  /** Ended notices that Alertmanager has not received yet, by subject. */
   readonly #ended = new Map<string, Notice>();
   #dueMs = 0;
 
@@ -54,10 +54,10 @@ export class AlertmanagerChannel implements Channel {
     const ended = [...this.#ended];
     const notices = [...this.#active, ...this.#ended.values()];
     if (notices.length === 0) return;
-    // First: what changes meanwhile is due at once.
+    // Set before sending, so that a change during the request is due at once.
     this.#dueMs = clock.nowMs() + RESEND_MS;
     const alerts = notices.map((notice) => toAlert(notice, this.#parts));
-    // A receiver that drops what it has had must not drop the repeats that keep alerts alive.
+    // Each resend gets a new id, so that a receiver that deduplicates does not drop it.
     const id = `alerts_${digestOf([JSON.stringify(alerts)]).slice(0, 32)}`;
     if (!(await this.#receiver.post(id, alerts)).isDelivered) this.#dueMs = 0;
     else
@@ -79,7 +79,7 @@ function toAlert(notice: Notice, parts: AlertmanagerParts): object {
       runbook_url: runbookOf(notice, parts),
       notice_id: idOf(notice, parts),
     },
-    // Without it Alertmanager takes the end for the start. It keeps the earliest one of an alert.
+    // Without `startsAt`, Alertmanager uses the end as the start. It keeps the earliest start of an alert.
     startsAt: new Date(Math.min(untilMs, parts.clock.wallMs())).toISOString(),
     endsAt: new Date(Math.min(untilMs, parts.clock.wallMs() + LIFE_MS)).toISOString(),
   };

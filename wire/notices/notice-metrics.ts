@@ -1,4 +1,4 @@
-// The metrics of notices, and of how full limits are: rows of the tables of sidecars and of replicas.
+// The metrics for notices and for the usage of limits. Both sidecars and replicas export them.
 
 import { isEnforcedBudget } from '../../core/notice/budget-keys.ts';
 import { type RuleUse, readUse } from '../../core/notice/budget-use.ts';
@@ -33,7 +33,7 @@ export const NOTICE_METRICS = {
 
 export type NoticeMetrics = Instruments<typeof NOTICE_METRICS>;
 
-/** `isKept`: false for limits that another process keeps, and reports. */
+/** Registers the usage gauges. `isKept` is false for limits that another process keeps and reports. */
 export function observeBudgetUse(
   { budgetUse, limitUse }: Pick<NoticeMetrics, 'budgetUse' | 'limitUse'>,
   source: LimitsSource,
@@ -43,7 +43,7 @@ export function observeBudgetUse(
   budgetUse.observe((set) => {
     for (const { rule, policy, share } of budgets()) set({ policy, limit: rule.limit }, share);
   });
-  // A limit of 0 forbids something, and would always be full.
+  // Skip limits of 0: they forbid something and would always be full.
   const others = createReading(
     source,
     (rule) => isKept(rule) && !isEnforcedBudget(rule) && rule.shape.capacity > 0,
@@ -56,7 +56,9 @@ export function observeBudgetUse(
   });
 }
 
-/** Each call begins a reading. Where that takes more than one step, the call gets the reading before. */
+/**
+ * Returns a function that starts a new reading. If that takes several steps, the function returns the previous reading.
+ */
 function createReading(
   source: LimitsSource,
   isWanted: (rule: LimitRule) => boolean,
@@ -72,7 +74,7 @@ function createReading(
     }
   }
   return () => {
-    // No series rather than one that stands still.
+    // After a failure, export no series rather than a stale one.
     if (!isReading)
       inSteps(renew()).catch(() => {
         uses = [];

@@ -1,4 +1,4 @@
-// Reads the notices of a process again and again, and takes what has changed to every receiver. No call waits for it.
+// Polls the notices of a process and sends the changes to every receiver. No call waits for it.
 
 import { once } from 'node:events';
 import { type BudgetContext, toBudgetNotices } from '../../core/notice/budget-notices.ts';
@@ -19,17 +19,17 @@ import { SlackChannel } from './slack-channel.ts';
 
 export type SenderParts = Pick<ReceiverParts, 'clock' | 'log' | 'metrics'> &
   Pick<BudgetContext, 'keeper' | 'toCommand'> & {
-    /** Where the settings name none. */
+    /** The default for the setting `noticeSource`. */
     readonly source: string;
     readonly sent: SentNotices;
-    /** Those that this process keeps. */
+    /** The limits that this process keeps. */
     readonly limits: LimitsSource;
     /** Ids of the budgets that other processes keep. */
     elsewhere(): ReadonlySet<string>;
     stops(): readonly StopAct[];
   };
 
-/** `dueMs`: when they are read again. */
+/** `dueMs` is when the budgets are read again. */
 type BudgetReading = {
   readonly notices: readonly Notice[];
   readonly elsewhere: ReadonlySet<string>;
@@ -39,11 +39,11 @@ type BudgetReading = {
 const TICK_MS = 250;
 const LOOK_MS = 1_000;
 
-/** After reading budgets, for each key: reading takes the processor from calls. */
+/** The pause after reading budgets, per key. Reading takes CPU time from calls. */
 const REST_MS = 0.3;
 const MAX_REST_MS = 30_000;
 
-/** For the last attempts of a process that stops. */
+/** The time for the last attempts when the process shuts down. */
 export const CLOSE_MS = 2_000;
 
 export class NoticeSender {
@@ -74,7 +74,7 @@ export class NoticeSender {
     ];
   }
 
-  /** Goes on by itself until the lifecycle stops. */
+  /** Runs on a timer until the lifecycle stops. */
   start(lifecycle: Lifecycle): void {
     const timer = setInterval(() => void this.tick(), TICK_MS).unref();
     const stop = (): Promise<void> => {
@@ -88,7 +88,7 @@ export class NoticeSender {
     this.#runaways.add(namespace, report, this.#parts.clock.wallMs());
   }
 
-  /** Reads and sends what is due. Resolves when the attempts under way have ended; never rejects. */
+  /** Reads and sends what is due. Resolves when the running attempts have ended. Never rejects. */
   async tick(): Promise<void> {
     if (this.#parts.clock.nowMs() >= this.#lookMs) await this.#look();
     for (const channel of this.#channels) {
@@ -122,7 +122,7 @@ export class NoticeSender {
     await this.#look();
   }
 
-  /** One at a time. Never rejects. */
+  /** Concurrent callers share one reading. Never rejects. */
   #look(): Promise<void> {
     this.#looking ??= this.#read()
       .catch((error: unknown) => this.#parts.log.error('notices cannot be read', { error }))
@@ -139,7 +139,7 @@ export class NoticeSender {
       toBudgetNotices(limits, { ...this.#parts, wallMs: clock.wallMs() }),
     );
     const dueMs = nowMs + Math.min(MAX_REST_MS, REST_MS * keys);
-    // A budget that has come or gone meanwhile was not read.
+    // A budget that moved to or from this process during the reading was not read.
     this.#budgets = { notices, elsewhere: new Set([...before, ...elsewhere()]), dueMs };
   }
 

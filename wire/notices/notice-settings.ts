@@ -1,10 +1,10 @@
-// The settings of notices, the same for a sidecar without a control plane and for a replica.
+// The settings for notices. They are the same for a standalone sidecar and for a replica.
 
 import { type SettingParser, secret, string, url } from '../../runtime/setting-parsers.ts';
 import type { SettingsOf, SettingsTable } from '../../runtime/settings.ts';
 import { webhookKeys } from '../../runtime/webhook-keys.ts';
 
-/** As `urls`, but a user and a password are welcome: the setting is secret. */
+/** Like `urls`, but allows a user and password, because the setting is secret. */
 function receivers(example: string): SettingParser<readonly URL[]> {
   const hint = `an http or https URL such as ${example}, with USER:PASSWORD@ where it needs them; several with commas`;
   return {
@@ -19,7 +19,7 @@ function receivers(example: string): SettingParser<readonly URL[]> {
   };
 }
 
-/** Secrets have no flags: everybody on a machine can read those. */
+/** Secrets have no flags, because every user of a machine can read a command line. */
 export const NOTICE_SETTINGS = {
   noticeSlack: {
     env: 'FLYBALL_NOTICE_SLACK',
@@ -50,7 +50,7 @@ export const NOTICE_SETTINGS = {
 
 export type NoticeSettings = Partial<SettingsOf<typeof NOTICE_SETTINGS>>;
 
-/** There is somebody to send notices to. */
+/** Is any receiver of notices configured? */
 export function hasReceivers({ noticeSlack, noticeAlertmanager }: NoticeSettings): boolean {
   return noticeSlack !== undefined || noticeAlertmanager !== undefined;
 }

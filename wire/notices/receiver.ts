@@ -1,4 +1,4 @@
-// One address that notices go to, and when it may be tried again. Of its URL only the host is ever logged.
+// Posts notices to one URL, with backoff after failures. Only the host of the URL is ever logged.
 
 import { unescape as decode } from 'node:querystring';
 import type { Clock } from '../../runtime/clock.ts';
@@ -13,19 +13,19 @@ export type ReceiverParts = {
   readonly clock: Clock;
   readonly log: Log;
   readonly metrics: Pick<NoticeMetrics, 'notices'>;
-  /** Ends what is under way. */
+  /** Aborts running requests. */
   readonly signal: AbortSignal;
 };
 
 const TIMEOUT_MS = 10_000;
 
-/** After a failure; it doubles with each one. */
+/** The backoff after a failure. It doubles with each further one. */
 const FIRST_PAUSE_MS = 1_000;
 const MAX_PAUSE_MS = 60_000;
 const MAX_RETRY_AFTER_MS = 3_600_000;
 
 export class Receiver {
-  /** Stands for its URL where that must not be stored. */
+  /** Identifies the receiver in places where its URL must not be stored. */
   readonly digest: string;
   readonly #kind: 'slack' | 'alertmanager';
   readonly #url: URL;
@@ -46,12 +46,12 @@ export class Receiver {
       parts.metrics.notices.at({ receiver: kind, outcome }).add(0);
   }
 
-  /** False during the pause after a failure. */
+  /** False during the backoff after a failure. */
   get isReady(): boolean {
     return this.#parts.clock.nowMs() >= this.#readyAtMs && !this.#parts.signal.aborted;
   }
 
-  /** One attempt. Never rejects. */
+  /** Makes one attempt. Never rejects. */
   async post(id: string, message: object): Promise<WebhookResult> {
     const { keys, clock, log, metrics, signal } = this.#parts;
     const body = JSON.stringify(message);
@@ -63,7 +63,7 @@ export class Receiver {
     const result = await postWebhook(this.#url, { headers, body, timeoutMs: TIMEOUT_MS, signal });
     const { isDelivered, status, error, retryAfter } = result;
     metrics.notices.at({ receiver: this.#kind, outcome: isDelivered ? 'delivered' : 'failed' }).add(1);
-    // Once for each outage: on a laptop the log is the terminal.
+    // Log once per outage: on a laptop the log goes to the terminal.
     if (!isDelivered && this.#pauseMs === 0)
       log.warn('a notice was not delivered', { name: this.#kind, address: this.#url.host, status, error });
     this.#pauseMs = isDelivered ? 0 : Math.min(MAX_PAUSE_MS, 2 * this.#pauseMs || FIRST_PAUSE_MS);
@@ -72,7 +72,7 @@ export class Receiver {
     return result;
   }
 
-  /** Counts a notice that is given up. */
+  /** Counts a notice that was dropped. */
   dropped(): void {
     this.#parts.metrics.notices.at({ receiver: this.#kind, outcome: 'dropped' }).add(1);
   }

@@ -1,18 +1,18 @@
-// Which notices have been sent, by whichever process: the port, and the one that a process has for itself.
+// Records which notices any process has sent: the interface, and an in-memory implementation for a single process.
 
-/** claimed: the caller is to send it. busy: another process is sending it. */
+/** `claimed`: the caller must send the notice. `busy`: another process is sending it. */
 export type Claim = 'claimed' | 'busy' | 'sent';
 
-/** Longer than an attempt. After it, the claim of a process that died is free. */
+/** Longer than an attempt. After this time, the claim of a dead process expires. */
 export const CLAIM_MS = 30_000;
 
-/** The newest ones are remembered. */
+/** The number of most recent notices that are remembered. */
 export const MAX_SENT = 10_000;
 
-/** Keys are hexadecimal digits. Methods reject where what keeps them is unavailable. */
+/** Keys are hexadecimal digits. Methods reject if the store is unavailable. */
 export interface SentNotices {
   claim(key: string): Promise<Claim>;
-  /** Ends a claim. */
+  /** Releases a claim, and records whether the notice was sent. */
   settle(key: string, isSent: boolean): Promise<void>;
 }
 

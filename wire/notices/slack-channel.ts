@@ -1,4 +1,4 @@
-// Notices as messages to a Slack-compatible webhook: each once, in their order, one a second.
+// Sends notices to a Slack-compatible webhook: each once, in order, one per second.
 
 import type { Notice } from '../../core/notice/notice.ts';
 import type { NoticeChanges } from '../../core/notice/notice-board.ts';
@@ -11,15 +11,15 @@ import type { SentNotices } from './sent-notices.ts';
 
 export type SlackParts = Origin & { readonly sent: SentNotices; readonly clock: Clock };
 
-/** Beyond it the oldest is dropped. */
+/** Above this number of waiting notices, the oldest is dropped. */
 export const MAX_WAITING = 1_000;
 
-/** Slack takes one message a second. */
+/** Slack accepts one message per second. */
 const GAP_MS = 1_000;
 
 const MAX_LINE = 1_000;
 
-/** Slack says with these that a message or its webhook is wrong: a repeat does not help. */
+/** With these statuses Slack rejects the message or the webhook, so a retry does not help. */
 const REJECTIONS: ReadonlySet<number> = new Set([400, 403, 404, 410]);
 
 const ENTITIES: Readonly<Record<string, string>> = { '&': '&amp;', '<': '&lt;', '>': '&gt;' };
@@ -27,7 +27,7 @@ const ENTITIES: Readonly<Record<string, string>> = { '&': '&amp;', '<': '&lt;', 
 export class SlackChannel implements Channel {
   readonly #receiver: Receiver;
   readonly #parts: SlackParts;
-  /** The lines of each, by id. */
+  /** The lines of each waiting message, by id. */
   readonly #waiting = new Map<string, readonly string[]>();
   #nextMs = 0;
 
@@ -50,7 +50,7 @@ export class SlackChannel implements Channel {
     for (const [id, lines] of this.#waiting) {
       if (!this.#receiver.isReady || (!isLast && clock.nowMs() < this.#nextMs)) return;
       const key = digestOf([this.#receiver.digest, id]).slice(0, 32);
-      // Better late than once from every process.
+      // If the store is unavailable, wait. A late message is better than one from every process.
       const claim = await sent.claim(key).catch(() => 'busy');
       if (claim === 'sent') {
         this.#waiting.delete(id);
@@ -72,7 +72,7 @@ export class SlackChannel implements Channel {
     const { isDelivered, status } = await this.#receiver.post(id, message);
     if (REJECTIONS.has(status)) this.#receiver.dropped();
     if (isDelivered || REJECTIONS.has(status)) this.#waiting.delete(id);
-    // Where this fails, another process may send it again, with the same id.
+    // If this fails, another process may send the message again, with the same id.
     await this.#parts.sent.settle(key, isDelivered).catch(() => undefined);
   }
 
@@ -90,8 +90,8 @@ function toLines(from: string, notice: Notice, origin: Origin): string[] {
 }
 
 /**
- * A line that mentions nobody and hides no link. Slack needs the three entities. Mattermost and Discord take `@here` and `[a](b)` from
- * any text: a space without width parts those.
+ * Escapes a line so that it has no mentions or hidden links. Slack needs the three entities. Mattermost and Discord
+ * interpret `@here` and `[a](b)` in any text, so a zero-width space breaks those up.
  */
 function toText(line: string): string {
   return toPrintable(line, MAX_LINE)

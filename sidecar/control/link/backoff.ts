@@ -1,14 +1,16 @@
-// When to try again what has failed.
+// The backoff between attempts to connect to a replica.
 
 const FIRST_MS = 1_000;
 
-/** A replica that was there before is awaited by all who knew it: they should be back soon. */
+/**
+ * The longest backoff. It is shorter for a replica that was connected before, because that one waits for its sidecars.
+ */
 const LONGEST_MS = { known: 5_000, unknown: 15_000 };
 
 /**
- * Milliseconds before the next attempt after `failures` in a row. `chance` is random in [0, 1): thousands of sidecars that lost one
- * replica must not come back together. At first every wait up to a growing bound is as likely ("full jitter", Brooker 2015); by then
- * they are spread, and an even pace keeps them so.
+ * The milliseconds before the next attempt after `failures` in a row. `chance` is random in [0, 1), so that thousands
+ * of sidecars do not reconnect together. The first waits are uniform up to a growing bound ("full jitter", Brooker
+ * 2015). After that the sidecars are spread out, and a fixed interval keeps them so.
  */
 export function backoffMs(failures: number, chance: number, replica: keyof typeof LONGEST_MS): number {
   const boundMs = FIRST_MS * 2 ** (failures - 1);

@@ -1,4 +1,4 @@
-// How a sidecar proves to the control plane who it is, and the control plane to the sidecar.
+// Reads the credentials with which a sidecar and the control plane authenticate each other.
 
 import { readFile } from 'node:fs/promises';
 import { isIP } from 'node:net';
@@ -19,9 +19,8 @@ export type ControlAccess = {
 type AccessFiles = Pick<SidecarSettings, 'controlCa' | 'controlCert' | 'controlKey' | 'controlToken'>;
 
 /**
- * Reads the files that the settings name: anew for each stream, because certificates and tokens are replaced while a sidecar
- * runs. `address` is HOST:PORT. Throws a Problem (INVALID) for a file that cannot be used, and (FORBIDDEN) for an address that must
- * not be spoken to in plain text.
+ * Reads the files named in the settings. Call it for each stream, because certificates and tokens are rotated.
+ * `address` is HOST:PORT. Throws a Problem: INVALID for an unusable file, FORBIDDEN for plain text to another machine.
  */
 export async function readAccess(
   files: AccessFiles,
@@ -46,8 +45,8 @@ async function readCertificates(
     read(files.controlCert),
     read(files.controlKey),
   ]);
-  // Node refuses to name an address to the server, as grpc-js does (RFC 6066 allows only names). The certificate must still be
-  // for the address.
+  // grpc-js sends an IP address as the server name, which Node rejects (RFC 6066 allows only host names). The
+  // certificate is still checked against the address.
   const options = isIP(host) === 0 ? {} : { 'grpc.ssl_target_name_override': 'localhost' };
   const verify = {
     checkServerIdentity: (_: string, peer: PeerCertificate) => checkServerIdentity(host, peer),

@@ -1,5 +1,5 @@
-// The streams of one sidecar to all control replicas: first to the addresses that it was given, then to those that the replicas
-// know of each other.
+// The streams from one sidecar to all control replicas. It connects to the configured addresses first, and then to
+// those that the replicas announce.
 
 import type { Reply } from '../../../core/lease/protocol/reserve-messages.ts';
 import type { ApprovalReply } from '../../../proto/gen/flyball/v1/approval_pb.ts';
@@ -15,51 +15,51 @@ import type { AppliedPolicies } from '../control-policies.ts';
 import { type Connection, type LinkContext, ReplicaLink, type Verdict } from './replica-link.ts';
 import type { ControlMessage, Hello, ReplicaStream } from './replica-stream.ts';
 
-/** Who hears of the control plane. */
+/** Receives the messages of the control plane. */
 export type ControlListener = {
-  /** `lineage`: of the registry that they are of. */
+  /** `lineage` identifies the registry that the policies come from. */
   policies(received: PolicyRevision, lineage: string): AppliedPolicies;
-  /** As `Stops.list` of the contract. A Problem that it throws ends the stream. */
+  /** `list` is `Stops.list` of control_service.proto. Throwing a Problem ends the stream. */
   stops(list: string): void;
   reply(reply: Reply): void;
   taskReply(reply: TaskStoreReply): void;
   approvalReply?(reply: ApprovalReply): void;
   usageStored?(stored: UsageStored): void;
-  /** Owners have changed, or the streams to them. */
+  /** Called when the owners, or the streams to them, have changed. */
   changed(): void;
-  /** Shards that were ever asked for anything. */
+  /** The shards that this sidecar has ever used. */
   asked(): readonly number[];
 };
 
 export type ControlLinkOptions = {
-  /** HOST:PORT, each. */
+  /** Each is HOST:PORT. */
   readonly addresses: readonly string[];
-  /** What a stream to this address is opened with. Rejects with a Problem where there must be none. */
+  /** The credentials for a stream to this address. Rejects with a Problem if no stream may be opened. */
   readonly access: (address: string) => Promise<ControlAccess>;
-  /** All but the lineage, which is known here. */
+  /** The hello message without the lineage, which the link adds. */
   readonly hello: () => Hello;
-  /** The registry that an earlier process followed; '' for none. */
+  /** The lineage of the registry that an earlier process used; '' for none. */
   readonly lineage: string;
-  /** The file by which the next process will follow the same; undefined where it follows any. */
+  /** The file that binds the next process to the same registry; undefined if it will accept any. */
   readonly keptIn: string | undefined;
   readonly listener: ControlListener;
   readonly clock: Clock;
   readonly log: Log;
 };
 
-/** Replicas by how they are linked. foreign: they follow another registry. */
+/** The number of replicas in each state. A `foreign` replica uses another registry. */
 export type ReplicaCounts = { readonly connected: number; readonly lost: number; readonly foreign: number };
 
-/** What replicas have said of themselves. */
+/** The replicas and shard owners, as last announced. */
 type OwnerTable = {
   readonly revision: bigint;
-  /** Names by address. */
+  /** Replica names by address. */
   readonly replicas: ReadonlyMap<string, string>;
-  /** Names of owners. */
+  /** Owner names by shard. */
   readonly shards: ReadonlyMap<number, string>;
 };
 
-/** Many sidecars hear of a new replica at the same time. They connect to it within this time. */
+/** Many sidecars learn of a new replica at once. They spread their connections over this time. */
 const SPREAD_MS = 1_000;
 
 const FOREIGN =
@@ -67,15 +67,15 @@ const FOREIGN =
 const FOREIGN_TO_KEPT =
   'control replica follows another registry and is not obeyed: to follow it, delete the file of kept policies and restart this sidecar, or replace its pod';
 
-/** Connects at once. */
+/** Starts connecting when it is constructed. */
 export class ControlLink {
   readonly #options: ControlLinkOptions;
   readonly #context: LinkContext;
   readonly #links = new Map<string, ReplicaLink>();
   #owners: OwnerTable = { revision: -1n, replicas: new Map(), shards: new Map() };
-  /** What is wrong with links, by address, as it was logged. */
+  /** The last logged problem of each link, by address. */
   readonly #troubles = new Map<string, 'lost' | 'foreign'>();
-  /** The registry that is followed; '' before the first welcome. */
+  /** The lineage of the registry in use; '' before the first welcome. */
   #lineage: string;
 
   constructor(options: ControlLinkOptions) {
@@ -92,7 +92,7 @@ export class ControlLink {
     for (const address of options.addresses) this.#add(address, 0);
   }
 
-  /** The stream to the owner of a shard; undefined while it has none, or none that can be reached. */
+  /** The stream to the owner of a shard; undefined while the shard has no reachable owner. */
   streamOf(shard: number): ReplicaStream | undefined {
     const owner = this.#owners.shards.get(shard);
     return owner === undefined ? undefined : this.#connectionTo(owner)?.stream;
@@ -105,18 +105,18 @@ export class ControlLink {
     );
   }
 
-  /** One to each replica that is connected. */
+  /** One stream to each connected replica. */
   get streams(): readonly ReplicaStream[] {
     return [...this.#links.values()].flatMap(({ connection }) => connection?.stream ?? []);
   }
 
-  /** A stream to some replica that reads; undefined while there is none. */
+  /** A stream to any replica that is not backed up; undefined while there is none. */
   get anyStream(): ReplicaStream | undefined {
     return [...this.#links.values()].find(({ connection }) => connection?.stream.isFull === false)?.connection
       ?.stream;
   }
 
-  /** How many replicas there are. */
+  /** The number of replicas in each state. */
   get counts(): ReplicaCounts {
     const links = [...this.#links.values()].filter(({ spareFor }) => spareFor === undefined);
     const connected = links.filter(({ connection }) => connection !== undefined).length;
@@ -124,7 +124,7 @@ export class ControlLink {
     return { connected, foreign, lost: links.length - connected - foreign };
   }
 
-  /** Ends every stream once its replica has taken what was sent. Never rejects. */
+  /** Closes every stream once its replica has received what was sent. Never rejects. */
   async close(): Promise<void> {
     await Promise.all([...this.#links.values()].map((link) => link.close()));
   }
@@ -187,13 +187,13 @@ export class ControlLink {
       shards: new Map(shards.map(({ shard, replica }) => [shard, replica])),
     };
     this.#connectAll();
-    // One that has come back owns shards soon.
+    // Skip the backoff: a replica that has rejoined will soon own shards.
     for (const address of this.#owners.replicas.keys())
       this.#links.get(address)?.hurry(Math.random() * SPREAD_MS);
     this.#options.listener.changed();
   }
 
-  /** One stream to each replica, whatever address it was found by. */
+  /** Keeps exactly one stream to each replica, even if several addresses lead to it. */
   #connectAll(): void {
     for (const [address, name] of this.#owners.replicas) {
       if (!this.#links.has(address) && this.#connectionTo(name) === undefined)
@@ -218,7 +218,7 @@ export class ControlLink {
     this.#options.listener.changed();
   }
 
-  /** Each change once, however many attempts fail in between. */
+  /** Logs each change once, however many attempts fail in between. */
   #logChange(link: ReplicaLink, problem: Problem | undefined): void {
     const { log, keptIn } = this.#options;
     const { address } = link;
@@ -236,7 +236,7 @@ export class ControlLink {
   }
 }
 
-/** Where the network is the reason, its message says all; the trace of a stream says nothing. */
+/** For a network problem the message is enough. The stack trace of a stream adds nothing. */
 function toFields(problem: Problem | undefined): LogFields {
   return problem?.cause === undefined ? { problem: problem?.message ?? '' } : { error: problem };
 }

@@ -1,5 +1,5 @@
-// Proof that a sidecar has outlived every earlier one of its name: while it runs it holds a socket that Linux gives to one process
-// of a machine, or of a pod, and takes back when that is dead (unix(7), "abstract").
+// Proves that every earlier sidecar of the same name is dead. The sidecar holds an abstract socket (unix(7)). Linux
+// gives that to only one process per machine or pod, and frees it when the process dies.
 
 import { hash } from 'node:crypto';
 import { appendFile, readFile, readlink, stat, writeFile } from 'node:fs/promises';
@@ -9,15 +9,15 @@ import { join } from 'node:path';
 
 const FILE = 'control-place';
 
-/** A name that this process alone has here, for as long as it is open. */
+/** A name that only this process holds on its machine or pod, until `close`. */
 export type Place = {
-  /** The machine or pod; '' where somebody else has the name, or nothing can be proven. */
+  /** Identifies the machine or pod. '' if another process holds the name, or if the lock is not available. */
   readonly id: string;
   close(): void;
 };
 
 /**
- * Takes the name NAMESPACE/NAME. With a `folder` that this process has to itself, the place stays the same when the machine starts again.
+ * Locks the name NAMESPACE/NAME. With a `folder` that only this process uses, the id stays the same across reboots.
  * Never rejects.
  */
 export async function takePlace(name: string, folder?: string): Promise<Place> {
@@ -38,7 +38,10 @@ export async function takePlace(name: string, folder?: string): Promise<Place> {
   }
 }
 
-/** The first place that had this file. A copy of the file is another one, and so is the same disk image on another host. */
+/**
+ * Returns the id that was first stored in this file. A copy of the file, or the same image on another host, gets a new
+ * id.
+ */
 async function keepPlace(id: string, path: string): Promise<string> {
   await appendFile(path, '', { mode: 0o600 });
   const { ino, birthtimeMs } = await stat(path);
@@ -49,7 +52,7 @@ async function keepPlace(id: string, path: string): Promise<string> {
   return id;
 }
 
-/** Names of sockets are short. */
+/** Hashes the name, because socket names must be short. */
 function hold(server: Server, name: string): Promise<void> {
   return new Promise((resolve, reject) => {
     server.once('error', reject);

@@ -1,4 +1,4 @@
-// One address of the control plane: connected, and connected again whenever the stream has ended.
+// The connection to one address of the control plane. Reconnects with backoff whenever the stream ends.
 
 import type { Welcome } from '../../../proto/gen/flyball/v1/control_service_pb.ts';
 import type { Clock } from '../../../runtime/clock.ts';
@@ -8,8 +8,10 @@ import type { ControlAccess } from './control-access.ts';
 import { type ControlMessage, type Hello, ReplicaStream } from './replica-stream.ts';
 
 /**
- * What becomes of a link whose replica has answered. spare: another one leads to the same replica, so this one rests until it is
- * connected anew. foreign: the replica follows another registry, and nothing that it says counts.
+ * What happens to a link after its replica's welcome.
+ * - `taken`: the link is used.
+ * - `spare`: another link leads to the same replica, so this one rests until `connect` is called again.
+ * - `foreign`: the replica uses another registry, so its messages are ignored.
  */
 export type Verdict = 'taken' | 'spare' | 'foreign';
 
@@ -20,7 +22,7 @@ export type LinkContext = {
   readonly hello: () => Hello;
   readonly welcomed: (welcome: Welcome) => Verdict;
   readonly received: (message: ControlMessage, stream: ReplicaStream) => void;
-  /** The link is in another state, or its stream may be written to again. `problem`: why it is not connected any more. */
+  /** Called when the link changes state, or its stream is writable again. `problem` is why it disconnected. */
   readonly changed: (link: ReplicaLink, problem?: Problem) => void;
 };
 
@@ -32,27 +34,27 @@ type LinkState =
       readonly untilMs: number;
       readonly isForeign: boolean;
     }
-  /** `stream` is undefined while files are read. */
+  /** `stream` is undefined while the credentials are read. */
   | { readonly kind: 'connecting'; readonly stream: ReplicaStream | undefined }
   | ({ readonly kind: 'connected'; readonly sinceMs: number } & Connection);
 
-/** A stream to a replica that has said its name. */
+/** A stream to a replica that has sent its name. */
 export type Connection = { readonly stream: ReplicaStream; readonly replica: string };
 
-/** A stream that lasted so long was not refused: its end is a first failure. */
+/** A stream that lasted this long was healthy, so its end resets the backoff. */
 const STEADY_MS = 10_000;
 
-/** A replica that follows another registry is asked again as seldom as one that was never there. */
+/** A replica of another registry is retried with the longest backoff. */
 const FOREIGN_FAILURES = 10;
 
-/** Keeps one stream, if it can. */
+/** Tries to keep one stream open. */
 export class ReplicaLink {
   /** HOST:PORT. */
   readonly address: string;
   readonly #context: LinkContext;
   #state: LinkState = { kind: 'resting', replica: undefined };
   #failures = 0;
-  /** It was connected for long before. */
+  /** True once a stream to this address has lasted STEADY_MS. */
   #isKnown = false;
 
   /** Rests until `connect`. */
@@ -61,27 +63,27 @@ export class ReplicaLink {
     this.#context = context;
   }
 
-  /** Undefined while there is none. */
+  /** Undefined while disconnected. */
   get connection(): Connection | undefined {
     return this.#state.kind === 'connected' ? this.#state : undefined;
   }
 
-  /** Does the replica follow another registry, as far as is known? */
+  /** Is the replica known to use another registry? */
   get isForeign(): boolean {
     return this.#state.kind === 'waiting' && this.#state.isForeign;
   }
 
-  /** The replica to which another link leads too; undefined where this one does not rest for that. */
+  /** The replica's name if this link rests because another one leads to it. Otherwise undefined. */
   get spareFor(): string | undefined {
     return this.#state.kind === 'resting' ? this.#state.replica : undefined;
   }
 
-  /** Connects after so many milliseconds, and from then on by itself. Only while it rests. */
+  /** Connects after the delay, and reconnects from then on. Call it only while the link rests. */
   connect(delayMs: number): void {
     this.#wait(delayMs, false);
   }
 
-  /** Others say that the replica is there: where it waits for longer, it connects after so many milliseconds. */
+  /** Shortens the backoff to `delayMs`, because other replicas have announced this one. */
   hurry(delayMs: number): void {
     const state = this.#state;
     if (state.kind !== 'waiting' || state.isForeign) return;
@@ -90,7 +92,7 @@ export class ReplicaLink {
     this.#wait(delayMs, false);
   }
 
-  /** Ends the stream once the replica has taken what was sent, and rests. Never rejects. */
+  /** Closes the stream once the replica has received what was sent, and rests. Never rejects. */
   close(): Promise<void> {
     return this.#rest(undefined);
   }
@@ -113,7 +115,7 @@ export class ReplicaLink {
     this.#state = opening;
     try {
       const read = await access(this.address);
-      // It may have been closed meanwhile.
+      // The link may have been closed meanwhile.
       if (this.#state !== opening) return;
       const stream = new ReplicaStream(this.address, read, hello(), {
         welcomed: (welcome) => this.#welcomed(stream, welcome),

@@ -15,49 +15,49 @@ import { MAX_RESPONSE_BYTES } from '../../../wire/policies-message.ts';
 import { type Received, toDefinition } from '../../../wire/service-definition.ts';
 import type { ControlAccess } from './control-access.ts';
 
-/** Who a sidecar says it is. */
+/** The sidecar's first message, in which it identifies itself. */
 export type Hello = MessageInitShape<typeof HelloSchema>;
 
-/** What a replica says after its welcome. */
+/** Any message that a replica sends after its welcome. */
 export type ControlMessage = Exclude<ConnectResponse['message'], { case: 'welcome' } | { case: undefined }>;
 
-/** Who hears of a stream. Nobody does after `close`. */
+/** Receives the events of a stream, until `close`. */
 export type StreamListener = {
-  /** First, and once. */
+  /** Called once, before any message. */
   welcomed(welcome: Welcome): void;
-  /** A Problem that it throws ends the stream. */
+  /** Throwing a Problem ends the stream. */
   received(message: ControlMessage): void;
-  /** The replica reads again: see `isFull`. */
+  /** Called when the stream is writable again: see `isFull`. */
   drained(): void;
-  /** Last, and once. */
+  /** Called once, last. */
   ended(problem: Problem): void;
 };
 
-/** From the attempt to connect to the welcome. */
+/** The timeout from the attempt to connect until the welcome. */
 const WELCOME_TIMEOUT_MS = 5_000;
 
-/** From the last message to the end. */
+/** The timeout from `close` until the stream has ended. */
 const CLOSE_TIMEOUT_MS = 1_000;
 
 const CHANNEL_OPTIONS = {
-  // A replica that is silent on the wire for both is gone.
+  // A replica that sends nothing for the sum of these two times counts as unavailable.
   'grpc.keepalive_time_ms': 10_000,
   'grpc.keepalive_timeout_ms': 5_000,
   'grpc.max_receive_message_length': MAX_RESPONSE_BYTES,
-  // The proxy of the environment is for the calls of agents.
+  // The proxy in the environment is only for the calls of agents.
   'grpc.enable_http_proxy': 0,
   'grpc.service_config_disable_resolution': 1,
   'grpc.enable_retries': 0,
-  // A connection for each stream: when to try again is decided in `replica-link.ts`, and files are read anew.
+  // Each stream gets its own connection, so that `replica-link.ts` controls retries and credentials are read again.
   'grpc.use_local_subchannel_pool': 1,
   'grpc.enable_channelz': 0,
 };
 
 const CONNECT = toDefinition(ControlService.method.connect);
 
-/** A stream that has said hello. */
+/** Connects and sends the hello when it is constructed. */
 export class ReplicaStream {
-  /** By its welcome. */
+  /** These fields come from the replica's welcome. */
   storesTasks = false;
   sidecarSettings = '';
   resumeAt: Pick<Welcome, 'healthPort' | 'isOnCluster'> | undefined;
@@ -66,11 +66,11 @@ export class ReplicaStream {
   readonly #listener: StreamListener;
   readonly #call: ClientDuplexStream<Received<typeof ConnectRequestSchema>, ConnectResponse>;
   readonly #ended: Promise<void>;
-  /** Cancels the call when the replica lets it wait. */
+  /** Cancels the call if the replica takes too long. */
   #patience: NodeJS.Timeout | undefined;
   #isWelcome = false;
   #isClosed = false;
-  /** Why it was cancelled from here. */
+  /** Why the sidecar cancelled the call. */
   #problem: Problem | undefined;
 
   /** `target` is HOST:PORT. */
@@ -82,7 +82,7 @@ export class ReplicaStream {
     this.#call = call;
     call.on('data', (response: ConnectResponse) => this.#receive(response));
     call.on('drain', () => listener.drained());
-    // The status says the same.
+    // The `status` event carries the same error.
     call.on('error', () => undefined);
     this.#ended = new Promise((resolve) => {
       call.on('status', (status: StatusObject) => {
@@ -95,7 +95,7 @@ export class ReplicaStream {
     this.send({ message: { case: 'hello', value: hello } });
   }
 
-  /** The replica does not read: whatever is sent now only waits in memory. */
+  /** True while the replica is not reading. Anything sent now would only be buffered in memory. */
   get isFull(): boolean {
     return this.#call.writableNeedDrain;
   }
@@ -105,7 +105,7 @@ export class ReplicaStream {
     if (this.#call.writable) this.#call.write({ message: create(ConnectRequestSchema, request) });
   }
 
-  /** Ends it once the replica has taken what was sent, or after a second. Never rejects. */
+  /** Closes the stream once the replica has received what was sent, or after a second. Never rejects. */
   close(): Promise<void> {
     this.#isClosed = true;
     this.#call.end();
@@ -124,7 +124,7 @@ export class ReplicaStream {
   }
 
   #receive({ message }: ConnectResponse): void {
-    // What had arrived before the end is still delivered.
+    // gRPC still delivers messages that arrived before the end.
     if (this.#isClosed || this.#problem !== undefined) return;
     try {
       if (message.case === 'welcome' && !this.#isWelcome) {
@@ -137,7 +137,7 @@ export class ReplicaStream {
         clearTimeout(this.#patience);
         this.#listener.welcomed(message.value);
       } else if (this.#isWelcome && message.case !== 'welcome') {
-        // A replica of a later version may say what is not known here.
+        // A replica of a later version may send unknown kinds of message.
         if (message.case !== undefined) this.#listener.received(message);
       } else throw new Problem('INVALID', 'the replica does not begin with one welcome');
     } catch (error) {
@@ -152,13 +152,13 @@ export class ReplicaStream {
   }
 }
 
-/** What Node says of a server that answers, but not in HTTP/2. */
+/** Node's error for a server that answers, but not in HTTP/2. */
 const NOT_HTTP2 = 'Protocol error';
 
 const WRONG_PORT =
   "what answers there does not speak gRPC: give --control the address of a replica's --listen (port 15590 by default), not that of its --health";
 
-/** The details are those of the library or of the replica, and hold nothing of the calls of agents. */
+/** The details come from the gRPC library or the replica. They contain nothing from the calls of agents. */
 function toProblemOf({ code, details }: StatusObject): Problem {
   const reason = toReason(details);
   if (reason === NOT_HTTP2) return new Problem('UNAVAILABLE', WRONG_PORT);

@@ -1,4 +1,5 @@
-// Asks the owners of shared limits for all calls of this process. What is said in one turn of the event loop travels together.
+// Reserves shared limits at their owners, for all calls of this process. Messages from one turn of the event loop are
+// batched.
 
 import type { DecideRequest } from '../../../core/chain/decide-request.ts';
 import type { Reply } from '../../../core/lease/protocol/reserve-messages.ts';
@@ -15,24 +16,24 @@ import { ShardClient } from './shard-client.ts';
 
 export type OwnerClientOptions = {
   readonly clock: Clock;
-  /** Of the policies in force. */
+  /** The revision of the active policies. */
   readonly revision: () => number;
   readonly priorities: () => Priorities;
-  /** What the owner of a shard gives to this process. */
+  /** This sidecar's shares in a shard. */
   readonly sharesOf: (shard: number) => ShareHolder | undefined;
   /** The stream to the owner of a shard; undefined while there is none. */
   readonly streamOf: (shard: number) => ReplicaStream | undefined;
-  /** Told how each call's asking ended. */
+  /** Called with the outcome of each call's reserve requests. */
   readonly ended: (outcome: ReserveOutcome, tookMs: number) => void;
 };
 
-/** How often calls are looked at that may wait for an owner in vain. */
+/** How often waiting calls are checked for a timeout. */
 const LOOK_MS = 100;
 
-/** A timer that is so late says that the whole process stood still. */
+/** A timer that is this late means that the whole process was frozen. */
 const STANDSTILL_MS = 1_000;
 
-/** The desks of all shards that limits of this process are in. */
+/** Has a `ShardClient` for each shard that this process has limits in. */
 export class OwnerClient implements SharedLimits {
   readonly #options: OwnerClientOptions;
   readonly #desks = new Map<number, ShardClient>();
@@ -71,36 +72,36 @@ export class OwnerClient implements SharedLimits {
     return () => call.giveUp();
   }
 
-  /** These rules are in force: who owns the shared ones of them is watched from now on. */
+  /** Starts watching the owners of the shared limits among these active rules. */
   expect(rules: readonly LimitRule[]): void {
     for (const rule of rules) if (rule.shared) this.#deskOf(shardOf(rule));
   }
 
-  /** The shared ones of these rules that nobody answers for. */
+  /** The shared limits among these rules whose owner is unavailable. */
   ownerless(rules: readonly LimitRule[]): readonly LimitRule[] {
     const nowMs = this.#options.clock.nowMs();
     return rules.filter((rule) => rule.shared && this.#deskOf(shardOf(rule)).isLost(nowMs));
   }
 
-  /** Those whose owners hear of this process. */
+  /** The shards whose owners get reports from this process. */
   get shards(): readonly number[] {
     return [...this.#desks.keys()];
   }
 
-  /** An owner has answered. */
+  /** Handles an owner's reply. */
   take(reply: Reply): void {
     this.#desks.get(reply.shard)?.take(reply, this.#options.clock.nowMs());
     this.#sendSoon();
   }
 
-  /** Owners or the streams to them have changed. */
+  /** Call this when the owners, or the streams to them, have changed. */
   connect(): void {
     const nowMs = this.#options.clock.nowMs();
     for (const [shard, desk] of this.#desks) desk.connect(this.#options.streamOf(shard), nowMs);
     this.#sendSoon();
   }
 
-  /** Tells every owner that this sidecar is gone, also those that it never asked. Every call must have ended. */
+  /** Notifies every owner, even unused ones, that this sidecar is leaving. Every call must have ended. */
   leave(): void {
     const told = new Set([undefined, ...this.shards.map(this.#options.streamOf)]);
     for (let shard = 0; shard < SHARDS; shard++) {
@@ -109,7 +110,7 @@ export class OwnerClient implements SharedLimits {
       told.add(stream);
     }
     const desks = [...this.#desks.values()];
-    // Once any replica hears of it, all owners give its parts to others. Otherwise the next start goes on with them.
+    // Once any replica is notified, all owners give the allowances to others. Otherwise the next start can resume them.
     if (desks.some(({ isConnected }) => isConnected))
       for (const desk of desks) desk.leave(this.#options.clock.nowMs());
     this.#send();
@@ -176,7 +177,7 @@ export class OwnerClient implements SharedLimits {
 
   #look(dueMs: number): void {
     const nowMs = this.#options.clock.nowMs();
-    // After a standstill of this process, answers that have arrived are still to be read.
+    // After a freeze of this process, first let it read the replies that have arrived.
     if (nowMs < dueMs + STANDSTILL_MS) for (const call of this.#waiting) call.look(nowMs);
     this.#looker = undefined;
     if (this.#waiting.size > 0) this.#lookLater();

@@ -1,4 +1,4 @@
-// How it ended that a call asked for shared limits.
+// The ways in which a call's reserve requests can end.
 
 import type { RESERVE_OUTCOMES } from '../../outcomes.ts';
 

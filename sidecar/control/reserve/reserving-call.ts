@@ -1,4 +1,5 @@
-// One call that asks for shared limits: its parts go to several owners at once, and all of them grant it or none does.
+// One call that reserves shared limits. Its requests go to several owners at once. If one denies the call, the grants
+// of the others are returned.
 
 import type { CostVector } from '../../../core/call/unit.ts';
 import { type DecideRequest, patientWaitMs } from '../../../core/chain/decide-request.ts';
@@ -24,30 +25,30 @@ export type ReservingCallOptions = {
   readonly clock: Clock;
   readonly request: DecideRequest;
   readonly parts: readonly AskedPart[];
-  /** Called once, later. */
+  /** Called once, asynchronously. */
   readonly answered: (answer: SharedAnswer) => void;
-  /** Told once, before `answered`. */
+  /** Called once, before `answered`. */
   readonly ended: (outcome: ReserveOutcome, tookMs: number) => void;
 };
 
 type Part = AskedPart & {
-  /** Of the ask; 0 where nobody is asked. */
+  /** The id of the reserve request; 0 if none was sent. */
   id: number;
-  /** alone: no owner answers, and this process decides: by its shares, or by the whole limit where it may. */
+  /** `alone`: the owner is unavailable. This process decides from its shares or, if allowed, from the whole limit. */
   state: 'asked' | 'granted' | 'alone';
   grantedMs: number;
 };
 
-/** Asks at once. */
+/** Sends the requests when it is constructed. */
 export class ReservingCall implements Grant {
   readonly #clock: Clock;
-  /** Until the call is granted: its request holds a body, and what is granted may run for hours. */
+  /** Dropped once the call is granted: its request holds a body, and the call may run for hours. */
   #undecided: ReservingCallOptions | undefined;
   readonly #sinceMs: number;
   readonly #holdMs: number;
   readonly #parts: readonly Part[];
   readonly #remaining = new Map<string, number>();
-  /** The least cap that any owner has left it. */
+  /** The lowest output cap that any owner has set. */
   #outputCap = Number.POSITIVE_INFINITY;
   /** The longest hold of any owner. */
   #heldMs = 0;
@@ -63,7 +64,7 @@ export class ReservingCall implements Grant {
     );
     this.#holdMs = Math.min(request.maxHoldMs, Math.max(...maxWaitMs));
     this.#parts = parts.map((part) => this.#ask(part));
-    // Nobody may be told before this returns.
+    // The callbacks must not run before the constructor returns.
     if (this.#parts.every(({ state }) => state === 'alone')) queueMicrotask(() => this.#grantIfWhole());
   }
 
@@ -80,12 +81,12 @@ export class ReservingCall implements Grant {
     for (const { desk, id, state } of this.#parts) if (state === 'granted') desk.topUp(id, usedSoFar, held);
   }
 
-  /** The caller is gone. */
+  /** Abandons the requests because the caller is gone. */
   giveUp(): void {
     if (!this.#isOver) this.#end('abandoned');
   }
 
-  /** Goes on without the owners for which the call has waited long enough. To be called now and then. */
+  /** Continues without the owners that have timed out. Call it periodically. */
   look(nowMs: number): void {
     for (const part of this.#parts) {
       if (this.#isOver) return;
@@ -100,7 +101,7 @@ export class ReservingCall implements Grant {
     if (nowMs < Math.min(desk.heldUntilMs, lastMs)) return;
     const isLate = nowMs >= desk.patientUntilMs(this.#sinceMs, this.#holdMs);
     if (!isLate && !desk.isLost(nowMs)) return;
-    // An owner that has announced a hold is not missing, though this call cannot wait for it.
+    // An owner that has announced a hold is not unavailable, even though this call cannot wait for it.
     if (isLate && nowMs >= desk.heldUntilMs) desk.gaveUp();
     const hereAtMs = Math.max(
       ...rules.map((rule) => (mayBeAlone(rule) ? nowMs : desk.hereAtMs(rule, request, nowMs))),
@@ -134,7 +135,7 @@ export class ReservingCall implements Grant {
     part.id = part.desk.ask(wanted, (answer) => this.#take(part, answer), this.#clock.nowMs());
   }
 
-  /** While one owner held the call, what another one granted came back to its bucket: it is asked once more. */
+  /** Reserves again at owners whose grants expired while another owner held the call. */
   #renew(nowMs: number): void {
     const old = this.#parts.filter(
       ({ state, grantedMs }) => state === 'granted' && nowMs >= grantedMs + GRANT_MS,
@@ -149,7 +150,7 @@ export class ReservingCall implements Grant {
     this.#heldMs = Math.max(this.#heldMs, answer.heldMs);
     if (answer.kind === 'refused') {
       const isGone = answer.reason === 'OWNER_MISSING';
-      // This sidecar does not follow: to keep alone what has no owner any more would be a way around the limits of today.
+      // This sidecar has outdated policies. Enforcing a removed limit locally would bypass the current ones.
       if (isGone)
         this.#goOnWithout(
           part,
@@ -201,7 +202,7 @@ export class ReservingCall implements Grant {
     this.#options.answered({ kind: 'refused', heldMs: this.#heldMs, denial });
   }
 
-  /** Nothing will be sent: whatever was set aside, or is yet to be, is given back. */
+  /** Ends a call that will not be sent. Returns its grants and cancels its open requests. */
   #end(outcome: ReserveOutcome): void {
     this.#isOver = true;
     const { ended } = this.#options;
@@ -211,15 +212,21 @@ export class ReservingCall implements Grant {
 }
 
 /**
- * What becomes of calls under a shared limit while it has no owner. part: this process lives on its part of the limit. unshared: it enforces
- * the limit alone. `hasParts`: owners give parts.
+ * What happens to calls under a shared limit while its owner is unavailable.
+ * - `part`: this process uses its fallback allowance.
+ * - `unshared`: this process enforces the whole limit by itself.
+ * - `refused`: the calls are denied.
+ *
+ * `hasShares` is true if the owner leases shares.
  */
 export function withoutOwner(rule: LimitRule, hasParts: boolean): 'part' | 'unshared' | 'refused' {
   if (mayBeAlone(rule)) return 'unshared';
   return hasParts && isSpreadable(rule) ? 'part' : 'refused';
 }
 
-/** Without an owner, may the process that asks enforce the limit by itself? What is in Shadow refuses nobody. */
+/**
+ * May this process enforce the whole limit by itself while the owner is unavailable? A limit in Shadow denies nothing.
+ */
 export function mayBeAlone({ failureMode, shadow }: LimitRule): boolean {
   return failureMode === 'Open' || shadow;
 }

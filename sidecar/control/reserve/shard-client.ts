@@ -1,4 +1,4 @@
-// What this sidecar asks of one shard, whoever owns it: the borrower, a stream to the owner, and who waits for which answer.
+// Connects the `ReserveClient` of one shard to the stream to its owner, and detects when that owner is unavailable.
 
 import type { CostVector } from '../../../core/call/unit.ts';
 import type { DecideRequest } from '../../../core/chain/decide-request.ts';
@@ -10,28 +10,28 @@ import { NORMAL } from '../../../core/policy/priority.ts';
 import { toReportMessage } from '../../../wire/report-message.ts';
 import type { ReplicaStream } from '../link/replica-stream.ts';
 
-/** The longest wait for an owner that is not there, or does not answer in time. */
+/** The longest wait for an owner that is disconnected or does not reply in time. */
 const PARK_MS = 2_000;
 
-/** The way to an owner. */
+/** The stream to an owner. */
 type OwnerStream = Pick<ReplicaStream, 'isFull' | 'send'>;
 
 /** Times are whole monotonic milliseconds. */
 export class ShardClient {
   readonly #borrower: ReserveClient;
-  /** What the owner gives to this process; undefined where nothing spreads. */
+  /** This sidecar's shares in the shard; undefined if it uses no shares. */
   readonly shares: ShareHolder | undefined;
   readonly #said: () => void;
   readonly #waiting = new Map<number, (answer: Answer) => void>();
   #stream: OwnerStream | undefined;
   /** Undefined while there is a stream to an owner. */
   #missingSinceMs: number | undefined;
-  /** There is one, and it left a call without an answer. */
+  /** There is a stream, but a request on it has timed out. */
   #isSilent = false;
   #heardMs = Number.NEGATIVE_INFINITY;
   #heldUntilMs = Number.NEGATIVE_INFINITY;
 
-  /** `shares`: what the owner gives. `said` is told whenever there is something to `send`. */
+  /** `notify` is called whenever there is something to `send`. */
   constructor(shard: number, shares: ShareHolder | undefined, said: () => void, nowMs: number) {
     this.#borrower = new ReserveClient(shard, shares);
     this.shares = shares;
@@ -44,24 +44,24 @@ export class ShardClient {
     return this.#stream !== undefined;
   }
 
-  /** Does nobody answer, and has nobody for longer than a call would wait? */
+  /** Is the owner unavailable: has a request timed out, or has there been no stream for longer than the timeout? */
   isLost(nowMs: number): boolean {
     return this.#isSilent || (this.#missingSinceMs !== undefined && nowMs >= this.#missingSinceMs + PARK_MS);
   }
 
-  /** Until when a call waits that asked at `sinceMs` and that the owner may hold for `holdMs`. */
+  /** The deadline of a request that was sent at `sinceMs` and that the owner may hold for `holdMs`. */
   patientUntilMs(sinceMs: number, holdMs: number): number {
     const fromMs =
       this.#missingSinceMs === undefined ? sinceMs + holdMs : Math.max(sinceMs, this.#missingSinceMs);
     return fromMs + PARK_MS;
   }
 
-  /** Until when the owner has said that it holds asks, whatever their limits allow. */
+  /** The end of a hold that the owner has announced, beyond what the limits allow. */
   get heldUntilMs(): number {
     return this.#heldUntilMs;
   }
 
-  /** See `ShareHolder.hereAtMs`. An owner that says anything is not missing, though it may leave a call waiting. */
+  /** See `ShareHolder.localAtMs`. An owner that replied recently is available, even if it leaves a call waiting. */
   hereAtMs(rule: LimitRule, request: DecideRequest, nowMs: number): number {
     if (this.shares === undefined || nowMs < this.#heardMs + PARK_MS / 2) return Number.POSITIVE_INFINITY;
     return this.shares.hereAtMs(rule, request, nowMs);
@@ -72,7 +72,7 @@ export class ShardClient {
     return this.#stream === undefined ? Number.POSITIVE_INFINITY : this.#borrower.nextReportMs;
   }
 
-  /** One call asks. `answered` is called at most once, and not after `end`. */
+  /** Queues a reserve request. `answered` is called at most once, and not after `end`. */
   ask(wanted: Wanted, answered: (answer: Answer) => void, nowMs: number): number {
     const id = this.#borrower.ask(wanted, nowMs);
     this.#waiting.set(id, answered);
@@ -92,12 +92,12 @@ export class ShardClient {
     this.#said();
   }
 
-  /** A call has waited in vain. */
+  /** Records that a request has timed out. */
   gaveUp(): void {
     this.#isSilent = this.#stream !== undefined;
   }
 
-  /** Takes in what an owner says. */
+  /** Handles a message from the owner. */
   take(reply: Reply, nowMs: number): void {
     this.#isSilent = false;
     this.#heardMs = nowMs;
@@ -109,7 +109,10 @@ export class ShardClient {
     }
   }
 
-  /** The stream to the owner; undefined while there is none. What was not acknowledged is said again on another one. */
+  /**
+   * Sets the stream to the owner; undefined while there is none. Unacknowledged messages are sent again on a new
+   * stream.
+   */
   connect(stream: OwnerStream | undefined, nowMs: number): void {
     if (stream === this.#stream) return;
     this.#stream = stream;
@@ -119,7 +122,7 @@ export class ShardClient {
     if (stream !== undefined) this.#borrower.repeat();
   }
 
-  /** Sends what there is to say, unless the owner does not read. */
+  /** Sends the reports that are due, unless the stream is full. */
   send(revision: number, nowMs: number, priorities = NORMAL): void {
     while (this.#stream !== undefined && !this.#stream.isFull) {
       const report = this.#borrower.takeReport(revision, nowMs);
@@ -128,18 +131,18 @@ export class ShardClient {
     }
   }
 
-  /** Time passes for what is lent. To be called every TICK_MS. */
+  /** Advances the shares. Call it every TICK_MS. */
   tick(nowMs: number): void {
     this.shares?.tick(nowMs);
     if (this.isConnected && this.shares?.isReportDue) this.#said();
   }
 
-  /** The machine slept, and the monotonic clock with it. */
+  /** Call this after the machine was suspended, which also stopped the monotonic clock. */
   slept(): void {
     this.#borrower.slept();
   }
 
-  /** The sidecar stops, and every call has ended. */
+  /** Announces that the sidecar is shutting down. Every call must have ended. */
   leave(nowMs: number): void {
     this.shares?.leave(nowMs);
     this.#borrower.leave();

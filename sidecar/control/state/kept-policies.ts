@@ -1,4 +1,4 @@
-// The policies of a control plane, as they outlive the process: with them a sidecar starts while no replica can be reached.
+// Saves the control plane's policies across restarts, so that a sidecar can start while no replica is reachable.
 
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -12,13 +12,13 @@ import type { PolicyRevision } from '../../../wire/policies-message.ts';
 import { KeptFile } from '../../state-file/kept-file.ts';
 import { isMissing } from '../../state-file/replace-file.ts';
 
-/** Policies that were in force, and the registry that they are of. */
+/** Policies that were active, and the lineage of their registry. */
 export type KeptRevision = PolicyRevision & { readonly lineage: string };
 
 const FILE = 'control-policies.jsonl';
 const FORMAT = 1;
 
-/** The file in a folder that one process has to itself. */
+/** The file of saved policies. Only one process may use its folder. */
 export class KeptPolicies {
   readonly path: string;
   readonly #log: Log;
@@ -30,7 +30,10 @@ export class KeptPolicies {
     this.#file = new KeptFile(this.path, 'policies', log);
   }
 
-  /** What was kept last; undefined where there is nothing, or nothing that can be used: then the log says why. Never rejects. */
+  /**
+   * The policies that were last saved; undefined if there are none. An unusable file is logged and ignored. Never
+   * rejects.
+   */
   async read(): Promise<KeptRevision | undefined> {
     try {
       return parse(await readFile(this.path, 'utf8'));
@@ -40,12 +43,12 @@ export class KeptPolicies {
     }
   }
 
-  /** Says that the file is of no use. The next policies replace it. */
+  /** Logs that the file is unusable. The next policies replace it. */
   reportUnusable(error: unknown): void {
     this.#log.warn('kept policies cannot be used and are ignored', { file: this.path, error });
   }
 
-  /** Keeps these in place of all others, in a moment. Where that fails the log says it once, and what was kept before stays. */
+  /** Replaces the saved policies in the background. A failure is logged once, and the old file stays. */
   keep(policies: KeptRevision): void {
     this.#file.keep(format(policies));
   }
@@ -56,7 +59,7 @@ export class KeptPolicies {
   }
 }
 
-/** A line that says what it is, and then each document as it came. */
+/** Writes a header line, and then each document as it was received. */
 function format({ lineage, revision, documents }: KeptRevision): string {
   const head = { format: FORMAT, lineage, revision, digest: digestOf(documents) };
   return [JSON.stringify(head), ...documents, ''].join('\n');
@@ -68,7 +71,7 @@ function parse(text: string): KeptRevision {
   const head = parseHead(first);
   if (head?.format !== FORMAT) throw new Problem('INVALID', `it is no file of format ${FORMAT}`);
   const { lineage, revision, digest } = head;
-  // Behind the last line feed there is nothing.
+  // The text must end with a line feed.
   if (documents.pop() !== '' || digest !== digestOf(documents)) throw new Problem('INVALID', 'it is damaged');
   if (typeof lineage !== 'string' || !CLEAN_ID.test(lineage))
     throw new Problem('INVALID', 'it names no registry');

@@ -1,4 +1,4 @@
-// The parts and shares that this sidecar has of shared limits, as they persist across restarts: without an owner it goes on with them.
+// Saves the sidecar's allowances and shares across restarts, so that it can use them if it starts without an owner.
 
 import {
   closeSync,
@@ -21,7 +21,7 @@ import { isMissing } from '../../state-file/replace-file.ts';
 const FILE = 'control-parts.json';
 const FORMAT = 2;
 
-/** The file in a folder that one process has to itself. */
+/** The file of saved shares. Only one process may use its folder. */
 export class KeptShareFile {
   readonly #folder: string;
   readonly #log: Log;
@@ -32,12 +32,12 @@ export class KeptShareFile {
     this.#log = log;
   }
 
-  /** What was kept last, by shard; nothing where there is nothing that can be used. */
+  /** The state that was last saved, by shard. Empty if the file is missing or unusable. */
   read(): ReadonlyMap<number, KeptShares> {
     try {
       this.#shards = readShards(JSON.parse(readFileSync(join(this.#folder, FILE), 'utf8')));
     } catch (error) {
-      // The error may quote the file, which names users.
+      // Do not log the error: it may quote the file, which contains user names.
       if (!isMissing(error))
         this.#log.warn('kept parts of shared limits cannot be used and are ignored', {
           file: join(this.#folder, FILE),
@@ -46,7 +46,9 @@ export class KeptShareFile {
     return new Map(this.#shards);
   }
 
-  /** Keeps this of a shard before it returns. What is spent of a budget is on the disk by then: rates refill while a machine restarts. */
+  /**
+   * Saves a shard's state synchronously. Only spending from a budget is flushed to disk: rates refill during a reboot.
+   */
   write(shard: number, kept: KeptShares): void {
     const flush = hasLessOfBudget(this.#shards.get(shard), kept);
     this.#shards.set(shard, kept);
@@ -61,17 +63,17 @@ export class KeptShareFile {
       if (flush) flushFolder(this.#folder);
     } catch (error) {
       this.#remove(path);
-      // The policies beside them cannot be kept either, which is a warning.
+      // Only a debug message: saving the policies in the same folder fails too, and logs a warning.
       this.#log.debug('parts of shared limits cannot be kept for the next start', { file: path, error });
     }
   }
 
-  /** Others may have what it says by now. */
+  /** Removes an outdated file, because other sidecars may have its units by now. */
   #remove(path: string): void {
     try {
       rmSync(path, { force: true });
     } catch {
-      // What can be neither written nor removed was said already.
+      // The caller logs the failed write.
     }
   }
 }
@@ -84,7 +86,7 @@ function hasLessOfBudget(before: KeptShares | undefined, now: KeptShares): boole
 }
 
 function flushFolder(folder: string): void {
-  // Windows cannot open one.
+  // Windows cannot open a folder.
   if (process.platform === 'win32') return;
   const descriptor = openSync(folder, 'r');
   try {
@@ -94,7 +96,7 @@ function flushFolder(folder: string): void {
   }
 }
 
-/** Throws where the file has another shape than its format says. */
+/** Throws if the file does not match its format. */
 function readShards(file: unknown): Map<number, KeptShares> {
   if (!isMap(file) || (file.format !== 1 && file.format !== FORMAT) || !Array.isArray(file.shards))
     throw new Error('unknown format');
@@ -107,7 +109,7 @@ function readShards(file: unknown): Map<number, KeptShares> {
   );
 }
 
-/** It had the part of each bucket alone, to be used after 2 s. */
+/** Format 1 stored only each bucket's allowance, to be used after 2 s. */
 function fromFormat1([name, part]: readonly [string, unknown]): unknown {
   return { bucket: JSON.parse(name), part, goodMs: 2_000, isCalm: false, level: 0, spent: 0, periodEndMs: 0 };
 }

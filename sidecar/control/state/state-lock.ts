@@ -1,5 +1,7 @@
-// Keeps a state folder to one sidecar: two that began with the same kept parts would each live on them. Node has no file locks, so SQLite
-// takes one. The system releases it however the process ends, and it holds across containers that share the folder.
+// Locks a state folder for one sidecar. Two sidecars that started from the same saved allowances would both use them.
+//
+// Node has no file locks, so SQLite takes one. The system releases it however the process ends, and it works across
+// containers that share the folder.
 
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
@@ -8,15 +10,15 @@ import { Problem } from '../../../runtime/problem.ts';
 import { LOCK_WAIT_MS, toStateProblem } from '../../usage-store/use-database.ts';
 
 /**
- * Locks the folder, and returns how to unlock it. Throws a Problem (CONFLICT) while another sidecar has it. A folder that cannot be
- * written is not locked: nothing is kept there, which the log says.
+ * Locks the folder and returns the function that unlocks it. Throws a Problem (CONFLICT) if another sidecar has it. A
+ * folder that cannot be written is not locked: nothing is saved there, and the log shows that.
  */
 export function lockState(folder: string): () => void {
   const file = join(folder, 'control.lock');
   let lock: DatabaseSync | undefined;
   try {
     mkdirSync(folder, { recursive: true, mode: 0o700 });
-    // The module takes memory, so only who has a folder loads it.
+    // Loaded on demand, because the module takes memory.
     const sqlite = process.getBuiltinModule('node:sqlite');
     lock = new sqlite.DatabaseSync(file, { timeout: LOCK_WAIT_MS });
     // The file stays empty, so this works on a full disk.
