@@ -3,9 +3,9 @@
 import { policyLabel } from '../../core/denial/denial.ts';
 import { type LimitRule, policyOf } from '../../core/policy/plan.ts';
 import type { ReadinessCheck } from '../../runtime/health-server.ts';
-import type { withoutOwner } from './reserve/reserving-call.ts';
-import type { ReplicaCounts } from './link/control-link.ts';
 import type { AppliedPolicies } from './control-policies.ts';
+import type { ReplicaCounts } from './link/control-link.ts';
+import type { withoutOwner } from './reserve/owner-unavailable.ts';
 
 /** The file in which policies persist across restarts, and the revision that this process started with (0 for none). */
 export type KeptStart = { readonly file: string; readonly revision: number };

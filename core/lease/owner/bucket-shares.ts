@@ -1,8 +1,6 @@
 // The owner's accounts of one shared bucket: what each sidecar holds, has spent and has returned.
-//
-// While the bucket is nearly full, sidecars hold most of it. As it empties, the units gather at the owner.
+// `LeaseGranter` decides how much each sidecar gets.
 
-import type { Call } from '../../call/call.ts';
 import type { BucketPart } from '../protocol/old-lease-messages.ts';
 import { type ShareAnswer, type ShareReport, spentOf, UNREPORTED_PART } from '../protocol/share-messages.ts';
 import { refilledIn, type SharedLimit } from '../protocol/shared-limit.ts';
@@ -10,14 +8,19 @@ import { FallbackParts, NO_FALLBACK_PARTS } from './fallback-parts.ts';
 import { type FreeUnits, NOTHING_ELSEWHERE } from './free-units.ts';
 import { Headroom } from './headroom.ts';
 import { Inheritance } from './inheritance.ts';
+import {
+  type AskedUnits,
+  type BucketStatus,
+  type Holder,
+  LeaseGranter,
+  NOT_DENIED,
+} from './lease-granter.ts';
 import { FEW_SIDECARS, type LimitShares } from './limit-shares.ts';
 import { OldLeases } from './old-leases.ts';
-import { type Had, Parties, type PartySources } from './parties.ts';
-import { HALF, RateParts } from './rate-parts.ts';
-import { Recall, recalledUpTo } from './recall.ts';
+import type { PartySources } from './parties.ts';
+import { RateParts } from './rate-parts.ts';
 import { memoryMsOf, RecentUse } from './recent-use.ts';
-import { deniedMs, heldBeside, keptForOthers, leasable } from './share-size.ts';
-import { leasableInTurns, Turns } from './turns.ts';
+import { heldBeside } from './share-size.ts';
 
 /** A call can get a refund for at least this long after it was allowed. */
 const REFUND_MS = 60_000;
@@ -27,52 +30,21 @@ const REFUND_MS = 60_000;
  */
 const BUDGET_MARGIN_MS = 1_900;
 
-/** No sidecar waits for a turn while the bucket is fuller than this. */
-const NEARLY_FULL = 0.9;
-
-const NOT_DENIED = { deniedUnits: 0, denyMs: 0 };
-
-/** What a reserve request can expect from one bucket. */
-export type AskedUnits = {
-  /** Units that the request must leave for sidecars that have had less. */
-  readonly kept: number;
-  /** Until this time, other sidecars may return the units that are missing. */
-  readonly comesByMs: number;
-  /** The sidecars that must be notified now to return their shares. */
-  readonly recalled: readonly string[];
-};
-
 /** What one sidecar may use of the bucket without the owner, and the demand of its calls. */
 export type Holding = { readonly part: BucketPart; readonly demandMilliPerS: number };
 
 /** `process`: a new process may resume the sidecar's saved state. `for good`: its pod or machine is gone. */
 export type Death = 'process' | 'for good';
 
-type Holder = {
-  readonly id: string;
-  readonly use: RecentUse;
-  /** The sidecar's last report. */
-  report: ShareReport;
-  /** All units ever leased to the sidecar, and those that it may still spend. */
-  leasedTotal: number;
-  leased: number;
-  /** Goes into the sidecar's next answer. */
-  denied: typeof NOT_DENIED;
-};
-
 /** Sidecar ids are any strings that the owner chooses. Times are whole monotonic milliseconds. */
-export class BucketShares {
+export class BucketShares implements BucketStatus {
   readonly free: FreeUnits;
   readonly of: LimitShares;
+  readonly granter: LeaseGranter;
   readonly #holders = new Map<string, Holder>();
   /** The allowances by use. For a budget all are 0, and only show which sidecars are disconnected. */
-  readonly #parts = new RateParts();
+  readonly parts = new RateParts();
   readonly #leases = new OldLeases();
-  readonly #recall = new Recall();
-  readonly #use = new RecentUse();
-  readonly #parties: Parties;
-  /** Undefined unless sidecars take turns. */
-  #turns: Turns | undefined;
   #headroom: Headroom;
   /** Units that all sidecars together may still spend. */
   #leased = 0;
@@ -86,7 +58,7 @@ export class BucketShares {
   #period: { readonly endMs: number; readonly sinceMs: number };
 
   constructor(of: LimitShares, free: FreeUnits, weightOf: PartySources['weightOf'], nowMs: number) {
-    this.#parties = new Parties({ weightOf, hadBy: (id, atMs) => this.#hadBy(id, atMs) });
+    this.granter = new LeaseGranter(this, weightOf);
     this.of = of;
     this.free = free;
     this.#begunMs = nowMs;
@@ -98,16 +70,35 @@ export class BucketShares {
     this.#update(0, nowMs);
   }
 
+  /** The accounts of the sidecars that have a share. */
+  get holders(): ReadonlyMap<string, Holder> {
+    return this.#holders;
+  }
+
+  get leased(): number {
+    return this.#leased;
+  }
+
+  get unheardByUse(): number {
+    return this.of.unheardByUse(this.#heardPart);
+  }
+
+  get left(): number {
+    return Math.max(0, Math.min(this.#limit.burst, this.free.level + this.free.aside + this.#leased));
+  }
+
+  partOf(id: string): number {
+    return this.of.parts.partOf(id) + this.parts.partOf(id);
+  }
+
+  isSilent(id: string): boolean {
+    return this.parts.silentPartOf(id) !== undefined;
+  }
+
   /** Is less than half of the limit in use, both of its rate and of its burst? */
   isCalm(nowMs: number): boolean {
     this.free.refill(nowMs);
-    return this.isLight(nowMs) && 2 * this.#left > this.#limit.burst;
-  }
-
-  /** Have recent calls used less than half of the rate, as far as this owner knows? */
-  isLight(nowMs: number): boolean {
-    const limit = this.#limit;
-    return limit.isBudget || 2 * this.#use.units(limit, nowMs) < limit.perMs * memoryMsOf(limit);
+    return this.granter.isLight(nowMs) && 2 * this.left > this.#limit.burst;
   }
 
   /** What a sidecar holds and uses; undefined if it has no share. */
@@ -115,14 +106,14 @@ export class BucketShares {
     const holder = this.#holders.get(id);
     if (holder === undefined) return undefined;
     const limit = this.#limit;
-    const part = { milliPerS: Math.floor(1e6 * this.#partOf(id) * limit.perMs), burst: holder.leased };
+    const part = { milliPerS: Math.floor(1e6 * this.partOf(id) * limit.perMs), burst: holder.leased };
     return { part, demandMilliPerS: Math.round((1e6 * holder.use.units(limit, nowMs)) / memoryMsOf(limit)) };
   }
 
   /** Call this after the limit's numbers have changed. */
   reshape(nowMs: number): void {
     this.#headroom = this.#createHeadroom(nowMs);
-    this.#turns = undefined;
+    this.granter.endTurns();
     this.#update(0, nowMs);
   }
 
@@ -139,15 +130,8 @@ export class BucketShares {
     const holder = this.#holders.get(id) ?? this.#join(id, report, nowMs);
     if (report.session < holder.report.session) return 0;
     this.of.countReport(nowMs);
-    this.#beginOrEndTurns(nowMs);
-    // The sidecar may have been given a long wait, behind others that no longer want anything.
-    if (this.free.level > NEARLY_FULL * (this.free.level + this.free.room)) this.#turns?.forget(id);
+    this.granter.reported(id, nowMs);
     return this.#count(holder, report, nowMs);
-  }
-
-  /** See `Parties.note`. */
-  note(id: string, call: Call, isAsked: boolean): void {
-    if (this.#holders.has(id)) this.#parties.note(id, call, isAsked);
   }
 
   /** Tops up the sidecar's share with the units that `LeaseGranter` grants. */
@@ -155,13 +139,9 @@ export class BucketShares {
     const holder = this.#holders.get(id);
     if (holder === undefined) return;
     this.#refill(nowMs);
-    if (this.#recall.isOn(this.#limit, nowMs) || this.free.isAwaited || this.#isSilent(id)) return;
-    if ((this.#turns?.waitMs(id, nowMs) ?? 0) > 0) return;
-    const spare = this.free.level - this.#keptFrom(holder, holder.report.typical, nowMs);
-    const units = Math.min(this.#shareOf(holder, nowMs) - holder.leased, spare);
-    if (units <= 0) return;
+    const units = this.granter.grantLease(holder, nowMs);
+    if (units === 0) return;
     this.free.take(units);
-    this.#turns?.took(id, units);
     holder.leasedTotal += units;
     this.#setLeased(holder, holder.leased + units);
     this.#update(0, nowMs);
@@ -174,10 +154,8 @@ export class BucketShares {
     this.#refill(nowMs);
     const { report, denied } = holder;
     holder.denied = NOT_DENIED;
-    const isRecalled =
-      this.#recall.isOn(this.#limit, nowMs) && this.#recall.reaches(this.#parties.weightOf(id));
     const goodMs = this.of.goodMs(report.isIdle);
-    const { session, number, part } = this.#parts.answer(id, this.#grow(holder, nowMs), goodMs, nowMs);
+    const { session, number, part } = this.parts.answer(id, this.granter.grow(holder, nowMs), goodMs, nowMs);
     return {
       bucket: report.bucket,
       session,
@@ -186,75 +164,21 @@ export class BucketShares {
       goodMs,
       asOf: report.seq,
       leasedTotal: holder.leasedTotal,
-      share: isRecalled ? 0 : this.#shareOf(holder, nowMs),
+      share: this.granter.targetShare(holder, nowMs),
       isCalm: this.isCalm(nowMs),
       periodEndMs: this.#period.endMs,
-      elsewhere: Math.max(0, this.#left - holder.leased),
+      elsewhere: Math.max(0, this.left - holder.leased),
       deniedUnits: denied.deniedUnits,
       denyMs: denied.denyMs,
-      turnMs: this.#turnMs(holder, nowMs),
+      turnMs: this.granter.turnMs(holder, nowMs),
     };
   }
 
-  /** Call this before a reserve request of the sidecar is decided. Recalls shares if the bucket lacks the units. */
+  /** Call this before a reserve request of the sidecar is decided. See `LeaseGranter.asked`. */
   asked(id: string, units: number, nowMs: number): AskedUnits {
     this.#refill(nowMs);
     this.of.countReport(nowMs);
-    const holder = this.#holders.get(id);
-    // The sidecar itself may hold units, if a lease crossed the request on the way.
-    const kept = holder === undefined ? 0 : Math.max(0, this.#keptFrom(holder, units, nowMs) - holder.leased);
-    const missing = units - this.free.level;
-    if (this.#turns !== undefined) {
-      if (holder !== undefined && missing + kept > 0) this.#turns.lacked(id);
-      return { kept, comesByMs: nowMs, recalled: [] };
-    }
-    // The rest of a budget may be enough even for a call that requests more.
-    const helps = missing > 0 && this.#leased >= (this.#limit.isBudget ? 1 : missing);
-    const comesByMs = helps ? this.#recall.comesByMs(id, this.#limit, nowMs) : nowMs;
-    if (comesByMs !== undefined) return { kept, comesByMs, recalled: [] };
-    const holding = [...this.#holders.values()]
-      .filter((other) => other.leased > 0 && !this.#isSilent(other.id))
-      .map((other) => ({ id: other.id, leased: other.leased, weight: this.#parties.weightOf(other.id) }));
-    const upTo = recalledUpTo(this.#limit, holding, missing + kept);
-    const recalled = holding
-      .filter(({ weight }) => weight <= upTo)
-      .slice(0, this.#limit.isSlow ? undefined : 4 * FEW_SIDECARS)
-      .map((other) => other.id);
-    return {
-      kept,
-      comesByMs: recalled.length === 0 ? nowMs : this.#recall.begin(id, this.#limit, upTo, nowMs),
-      recalled,
-    };
-  }
-
-  /** Recalls all shares. Returns false if no connected sidecar holds any units. */
-  recallAll(nowMs: number): boolean {
-    const isHeld = [...this.#holders.values()].some(({ id, leased }) => leased > 0 && !this.#isSilent(id));
-    if (isHeld) this.#recall.begin('', this.#limit, Number.POSITIVE_INFINITY, nowMs);
-    return isHeld;
-  }
-
-  /** The sidecars that have a share. */
-  get holders(): Iterable<string> {
-    return this.#holders.keys();
-  }
-
-  /** Counts the units of a granted reserve request. */
-  granted(id: string, units: number, nowMs: number): void {
-    if (this.#holders.has(id)) this.#turns?.took(id, units);
-    this.#countUse(id, units, nowMs);
-  }
-
-  /** After a denial caused by this bucket, lets the sidecar deny such calls by itself until its share has refilled. */
-  denied(id: string, units: number, nowMs: number): void {
-    const holder = this.#holders.get(id);
-    const limit = this.#limit;
-    if (holder === undefined || limit.queues || limit.perMs === 0 || this.#turns !== undefined) return;
-    const missing = units - Math.max(0, this.free.level);
-    if (units === 0 || missing + this.#keptFrom(holder, units, nowMs) <= 0) return;
-    const part = Math.max(this.#partOf(id), this.#toPart(this.#hadBy(id, nowMs).units));
-    const share = Math.max(units, this.#shareOf(holder, nowMs));
-    holder.denied = { deniedUnits: units, denyMs: deniedMs(limit, { missing, share, part }) };
+    return this.granter.asked(id, units, nowMs);
   }
 
   /** Counts a timed lease that a sidecar of an earlier version still has from an earlier owner. */
@@ -271,7 +195,7 @@ export class BucketShares {
 
   /** Sets aside the allowances of sidecars that are now disconnected. Call it several times a second. */
   sweep(nowMs: number): void {
-    this.#parts.sweep(nowMs);
+    this.parts.sweep(nowMs);
     if (this.#leases.sweep(nowMs)) this.#update(0, nowMs);
     // There are thousands of buckets, and nearly all of them are unchanged.
     const isTurn = this.#limit.isBudget && this.free.periodEndMs !== this.#period.endMs;
@@ -293,7 +217,7 @@ export class BucketShares {
     const holder = this.#holders.get(id);
     if (holder === undefined) return;
     this.#refill(nowMs);
-    const silent = this.#parts.silentPartOf(id);
+    const silent = this.parts.silentPartOf(id);
     if (silent !== undefined)
       this.free.take(Math.round(silent.part * refilledIn(this.#limit, nowMs - silent.sinceMs)));
     const unsaid = Math.ceil(Math.max(holder.report.largest, holder.leased * UNREPORTED_PART));
@@ -311,25 +235,12 @@ export class BucketShares {
     return this.of.limit;
   }
 
-  /** Units not known to be spent. Sidecars may hold more if the limit was lowered or calls have overrun it. */
-  get #left(): number {
-    return Math.max(0, Math.min(this.#limit.burst, this.free.level + this.free.aside + this.#leased));
-  }
-
   get #unheardPart(): number {
-    return this.of.unheardEqual + this.of.unheardByUse(this.#heardPart);
+    return this.of.unheardEqual + this.unheardByUse;
   }
 
   get #silentPart(): number {
-    return this.of.parts.silent.part + this.#parts.silent.part + this.#unheardPart;
-  }
-
-  #partOf(id: string): number {
-    return this.of.parts.partOf(id) + this.#parts.partOf(id);
-  }
-
-  #isSilent(id: string): boolean {
-    return this.#parts.silentPartOf(id) !== undefined;
+    return this.of.parts.silent.part + this.parts.silent.part + this.#unheardPart;
   }
 
   #createHeadroom(nowMs: number): Headroom {
@@ -338,7 +249,7 @@ export class BucketShares {
 
   #refill(nowMs: number): void {
     this.of.parts.sweep(nowMs);
-    this.#parts.sweep(nowMs);
+    this.parts.sweep(nowMs);
     this.free.refill(nowMs);
     if (this.#asidePart + this.#silentPart > 0) this.#update(0, nowMs);
     if (this.free.periodEndMs !== this.#period.endMs) {
@@ -357,7 +268,7 @@ export class BucketShares {
     this.#asidePart = this.#silentPart;
     const elsewhere = {
       leased: this.#leased - this.#countedTwice(nowMs),
-      silent: [this.of.parts.silent, this.#parts.silent, unheard],
+      silent: [this.of.parts.silent, this.parts.silent, unheard],
       unheard: {
         held: heldAt(nowMs),
         surplus: Math.max(0, heldAt(this.#begunMs) - this.#inheritance.roomLeft),
@@ -373,13 +284,13 @@ export class BucketShares {
    */
   #countedTwice(nowMs: number): number {
     let units = 0;
-    if (this.#parts.silentIds.size > FEW_SIDECARS) return units;
-    for (const id of this.#parts.silentIds.keys()) {
+    if (this.parts.silentIds.size > FEW_SIDECARS) return units;
+    for (const id of this.parts.silentIds.keys()) {
       const silent = new FallbackParts(
-        [this.#parts.silentPartOf(id) ?? [], this.of.parts.silentPartOf(id) ?? []].flat(),
+        [this.parts.silentPartOf(id) ?? [], this.of.parts.silentPartOf(id) ?? []].flat(),
       );
       const refilled = silent.refilled(this.#limit, nowMs);
-      const room = this.#partOf(id) * this.#limit.burst - (this.#holders.get(id)?.leased ?? 0);
+      const room = this.partOf(id) * this.#limit.burst - (this.#holders.get(id)?.leased ?? 0);
       units += Math.max(0, refilled - Math.max(0, room));
     }
     return Math.floor(units);
@@ -399,7 +310,7 @@ export class BucketShares {
     };
     this.#holders.set(id, holder);
     const sinceMs = this.of.parts.silentPartOf(id)?.sinceMs ?? this.of.unheardSinceMs(nowMs);
-    this.#parts.report(id, report, report.part + held > 0 ? sinceMs : undefined, nowMs);
+    this.parts.report(id, report, report.part + held > 0 ? sinceMs : undefined, nowMs);
     this.#heardPart += report.part;
     this.#setLeased(holder, held);
     if (!this.#limit.isBudget) this.free.take(this.#inheritance.join(id, held + spentUnknown));
@@ -419,53 +330,23 @@ export class BucketShares {
     const back = Math.max(0, report.returned - before.returned + refunded + unreceived);
     const refilled = this.#chargeable(id, report.refilled - before.refilled, nowMs);
     if (refilled > 0 || report.acked > 0)
-      this.free.take(this.#inheritance.settle(id, refilled, Math.ceil(this.#partOf(id) * this.#limit.burst)));
-    this.#parts.report(id, report, nowMs, nowMs);
+      this.free.take(this.#inheritance.settle(id, refilled, Math.ceil(this.partOf(id) * this.#limit.burst)));
+    this.parts.report(id, report, nowMs, nowMs);
     const spent = Math.max(0, spentOf(report) - spentOf(before));
-    this.#countUse(id, spent, nowMs);
-    this.#turns?.took(id, -back);
+    this.granter.countUse(id, spent, nowMs);
+    this.granter.returned(id, back, nowMs);
     holder.report = report;
     this.#setLeased(holder, holder.leasedTotal - report.leasedTotal + report.level);
     if (report.isOver) this.#remove(holder, nowMs);
     this.#update(back, nowMs);
-    if (back > 0) this.#recall.cameBack(nowMs);
     return spent;
-  }
-
-  #countUse(id: string, units: number, nowMs: number): void {
-    this.#holders.get(id)?.use.add(units, this.#limit, nowMs);
-    this.#use.add(units, this.#limit, nowMs);
-  }
-
-  /**
-   * Turns begin when a crowded bucket is more than half empty. They end when no sidecar has had to wait for a while.
-   */
-  #beginOrEndTurns(nowMs: number): void {
-    const isCrowded = this.of.isCrowded && this.#holders.size > FEW_SIDECARS && this.#limit.perMs > 0;
-    if (isCrowded && this.free.level < this.free.room) this.#turns ??= new Turns(nowMs);
-    else if (this.#turns?.isOver(nowMs)) this.#turns = undefined;
-  }
-
-  #turnMs(holder: Holder, nowMs: number): number {
-    const { id, report, use } = holder;
-    const waitMs = this.#turns?.waitMs(id, nowMs) ?? 0;
-    if (this.#turns === undefined || waitMs > 0) return waitMs;
-    const limit = this.#limit;
-    const much = Math.max(1.5 * report.typical, this.#use.units(limit, nowMs) / this.#holders.size / 2);
-    const units = Math.ceil(Math.max(1, report.typical, this.#shareOf(holder, nowMs)));
-    const level = this.free.level - this.#keptFrom(holder, units, nowMs);
-    const slowness = this.#parties.slownessOf(id, nowMs);
-    const isBusy = use.units(limit, nowMs) >= much;
-    return this.#turns.next(id, { units, isBusy, level, room: this.free.room, slowness }, limit, nowMs);
   }
 
   #remove(holder: Holder, nowMs: number): void {
     this.#inheritance.leave(holder.id, holder.leased);
     this.#setLeased(holder, 0);
-    this.#parts.remove(holder.id);
-    this.#parties.forget(holder.id);
-    this.#turns?.forget(holder.id);
-    this.#use.add(-holder.use.units(this.#limit, nowMs), this.#limit, nowMs);
+    this.parts.remove(holder.id);
+    this.granter.forget(holder, nowMs);
     this.#holders.delete(holder.id);
   }
 
@@ -474,7 +355,7 @@ export class BucketShares {
     const ms = nowMs - this.of.emptyAtMs;
     return ms >= this.#limit.fillMs
       ? units
-      : Math.min(units, Math.ceil(this.#partOf(id) * refilledIn(this.#limit, ms)));
+      : Math.min(units, Math.ceil(this.partOf(id) * refilledIn(this.#limit, ms)));
   }
 
   /** How many refunded units the bucket would still have if the call had never reserved them. */
@@ -483,52 +364,6 @@ export class BucketShares {
     if (units <= 0) return 0;
     if (this.#limit.isBudget) return sinceMs >= this.#period.sinceMs ? units : 0;
     return Math.floor(this.#headroom.refund(units, sinceMs));
-  }
-
-  #hadBy(id: string, nowMs: number): Had {
-    const { use, leased, report } = this.#holders.get(id) as Holder;
-    return { units: use.units(this.#limit, nowMs) + leased, typical: report.typical };
-  }
-
-  /** Units as a fraction of what the limit refills in the time over which use is averaged. */
-  #toPart(units: number): number {
-    return Math.min(1, units / Math.max(1, this.#limit.perMs * memoryMsOf(this.#limit)));
-  }
-
-  #keptFrom(holder: Holder, units: number, nowMs: number): number {
-    const takesTurns = this.#turns !== undefined;
-    if (this.#holders.size < 2 || (this.#limit.queues && !takesTurns)) return 0;
-    const usedPart = this.#toPart(this.#parties.countedUnits(holder.id, nowMs));
-    const refilledMs = nowMs - this.of.emptyAtMs;
-    const othersHold = takesTurns ? 0 : this.#leased - holder.leased;
-    const kept = keptForOthers(this.#limit, { units, usedPart, othersHold, refilledMs });
-    // During turns, the busiest sidecars hold most of the bucket. So scale by the fraction that is not leased.
-    return takesTurns ? Math.floor(kept * Math.max(0, 1 - this.#leased / this.#limit.burst)) : kept;
-  }
-
-  /** The allowance by use that the sidecar's recent use entitles it to. */
-  #wantedPart({ use }: Holder, nowMs: number): number {
-    const all = this.#use.units(this.#limit, nowMs);
-    return HALF * (all > 0 ? Math.min(1, use.units(this.#limit, nowMs) / all) : 1 / this.#holders.size);
-  }
-
-  /** Grows the sidecar's allowance by use as far as the rate is free, and returns it. */
-  #grow(holder: Holder, nowMs: number): number {
-    if (this.#limit.isBudget || this.of.lacksPart(holder.id)) return 0;
-    return this.#parts.grow(
-      holder.id,
-      this.#wantedPart(holder, nowMs),
-      this.of.unheardByUse(this.#heardPart),
-    );
-  }
-
-  /** The units that a sidecar should hold: its fraction of the leasable units, or 0 if that is less than one call. */
-  #shareOf(holder: Holder, nowMs: number): number {
-    const part = this.#limit.isBudget
-      ? HALF / this.#holders.size + this.#wantedPart(holder, nowMs)
-      : this.of.parts.partOf(holder.id) + this.#grow(holder, nowMs);
-    const share = part * (this.#turns ? leasableInTurns(this.#limit) : leasable(this.#limit, this.#left));
-    return share >= Math.max(1, holder.report.typical) ? Math.floor(share) : 0;
   }
 
   /** A negative `leased` means that the sidecar overspent. The owner's bucket pays the debt. */

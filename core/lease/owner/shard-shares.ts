@@ -148,7 +148,7 @@ export class ShardShares {
     let comesByMs = nowMs;
     let isUnknown = false;
     for (const { book, units } of this.#booksOf(asking, nowMs)) {
-      book.note(asking.sidecar, asking.call, true);
+      book.granter.note(asking.sidecar, asking.call, true);
       const asked = book.asked(asking.sidecar, units, nowMs);
       if (asked.kept > 0) kept.set(book.free.slot, asked.kept);
       comesByMs = Math.max(comesByMs, asked.comesByMs, this.#releasedByMs(book, units + asked.kept, nowMs));
@@ -158,9 +158,9 @@ export class ShardShares {
     return { kept, comesByMs, isUnknown };
   }
 
-  /** See `BucketShares.recallAll`. */
+  /** See `LeaseGranter.recallAll`. */
   recallAll(slot: Slot, nowMs: number): boolean {
-    const isRecalled = this.#books.get(slot)?.recallAll(nowMs) === true;
+    const isRecalled = this.#books.get(slot)?.granter.recallAll(nowMs) === true;
     if (isRecalled) this.tellHolders(slot);
     return isRecalled;
   }
@@ -168,18 +168,20 @@ export class ShardShares {
   /** Sends the status of this bucket to every sidecar that has a share of it. */
   tellHolders(slot: Slot): void {
     const book = this.#books.get(slot);
-    if (book !== undefined) for (const sidecar of book.holders) this.#notify(sidecar).dueBooks.add(book);
+    if (book !== undefined)
+      for (const sidecar of book.holders.keys()) this.#notify(sidecar).dueBooks.add(book);
   }
 
   /** Counts a granted reserve request. */
   granted(asking: AskingCall, nowMs: number): void {
-    for (const { book, units } of this.#booksOf(asking, nowMs)) book.granted(asking.sidecar, units, nowMs);
+    for (const { book, units } of this.#booksOf(asking, nowMs))
+      book.granter.granted(asking.sidecar, units, nowMs);
   }
 
   /** Handles a reserve request that was denied because it did not fit. */
   denied(asking: AskingCall, nowMs: number): void {
     for (const { book, units } of this.#booksOf(asking, nowMs)) {
-      book.denied(asking.sidecar, units, nowMs);
+      book.granter.denied(asking.sidecar, units, nowMs);
       this.#notify(asking.sidecar).dueBooks.add(book);
     }
   }
@@ -323,7 +325,7 @@ export class ShardShares {
       return;
     }
     this.#buckets.countUse(book.free.slot, book.report(sidecar, report, nowMs), nowMs);
-    if (of !== undefined) book.note(sidecar, toWholeCall(of.call), false);
+    if (of !== undefined) book.granter.note(sidecar, toWholeCall(of.call), false);
     dueBooks.add(book);
   }
 
@@ -340,7 +342,7 @@ export class ShardShares {
     const { of } = book;
     if (nowMs >= this.#takeover.startedAtMs + UNHEARD_MS || !of.isNewAmongOld(sidecar)) return false;
     // Under `Open`, a sidecar that stops waiting allows the call by itself.
-    if (of.limit.isSlow || of.rule.shadow || of.rule.failureMode === 'Open' || !book.isLight(nowMs))
+    if (of.limit.isSlow || of.rule.shadow || of.rule.failureMode === 'Open' || !book.granter.isLight(nowMs))
       return false;
     const knownMs = Math.max(this.#cameBackMs + SLOW_RECALL_MS, of.emptyAtMs + of.limit.fillMs);
     return of.unheardEqual > 0 || nowMs < knownMs;

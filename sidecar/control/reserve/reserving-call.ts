@@ -11,10 +11,10 @@ import { GRANT_MS } from '../../../core/lease/protocol/clocks.ts';
 import type { Answer } from '../../../core/lease/protocol/reserve-messages.ts';
 import { toSharedCall } from '../../../core/lease/protocol/shared-call.ts';
 import { toWholeDenial } from '../../../core/lease/protocol/shared-denial.ts';
-import { isSpreadable } from '../../../core/lease/protocol/shared-limit.ts';
 import type { LimitRule } from '../../../core/policy/plan.ts';
 import type { Clock } from '../../../runtime/clock.ts';
 import type { Grant, SharedAnswer } from '../../call/shared-limits.ts';
+import { mayBeAlone } from './owner-unavailable.ts';
 import type { ReserveOutcome } from './reserve-outcome.ts';
 import type { ShardClient } from './shard-client.ts';
 
@@ -209,24 +209,4 @@ export class ReservingCall implements Grant {
     for (const { desk, id, state } of this.#parts) if (state !== 'alone') desk.end(id, UNSENT);
     ended(outcome, this.#clock.nowMs() - this.#sinceMs);
   }
-}
-
-/**
- * What happens to calls under a shared limit while its owner is unavailable.
- * - `part`: this process uses its fallback allowance.
- * - `unshared`: this process enforces the whole limit by itself.
- * - `refused`: the calls are denied.
- *
- * `hasShares` is true if the owner leases shares.
- */
-export function withoutOwner(rule: LimitRule, hasParts: boolean): 'part' | 'unshared' | 'refused' {
-  if (mayBeAlone(rule)) return 'unshared';
-  return hasParts && isSpreadable(rule) ? 'part' : 'refused';
-}
-
-/**
- * May this process enforce the whole limit by itself while the owner is unavailable? A limit in Shadow denies nothing.
- */
-export function mayBeAlone({ failureMode, shadow }: LimitRule): boolean {
-  return failureMode === 'Open' || shadow;
 }

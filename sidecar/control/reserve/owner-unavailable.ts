@@ -1,0 +1,27 @@
+// What happens to calls under a shared limit while its owner is unavailable.
+//
+// `ShardClient` detects the outage, and `ReservingCall` stops waiting for the owner. core/lease/sidecar/share.ts then
+// refills the sidecar's bucket from its fallback allowance.
+
+import { isSpreadable } from '../../../core/lease/protocol/shared-limit.ts';
+import type { LimitRule } from '../../../core/policy/plan.ts';
+
+/**
+ * The effect of an unavailable owner on the calls under `rule`.
+ * - `part`: this process uses its fallback allowance.
+ * - `unshared`: this process enforces the whole limit by itself.
+ * - `refused`: the calls are denied.
+ *
+ * `hasShares` is true if the owner leases shares.
+ */
+export function withoutOwner(rule: LimitRule, hasParts: boolean): 'part' | 'unshared' | 'refused' {
+  if (mayBeAlone(rule)) return 'unshared';
+  return hasParts && isSpreadable(rule) ? 'part' : 'refused';
+}
+
+/**
+ * May this process enforce the whole limit by itself while the owner is unavailable? A limit in Shadow denies nothing.
+ */
+export function mayBeAlone({ failureMode, shadow }: LimitRule): boolean {
+  return failureMode === 'Open' || shadow;
+}
