@@ -17,6 +17,7 @@ import {
   type SharedLimit,
   toSharedLimit,
 } from '../protocol/shared-limit.ts';
+import { FadingSum } from './fading-sum.ts';
 import { HALF, RateParts, ROUNDING } from './rate-parts.ts';
 
 /** Work that costs a message or a step per sidecar is done for at most this many sidecars. */
@@ -55,7 +56,7 @@ export class LimitShares {
   #lost = { units: 0, atMs: 0 };
   #isChanged = false;
   /** Share reports and reserve requests in about the last second. */
-  #reports = { count: 0, atMs: 0 };
+  readonly #reports = new FadingSum();
 
   /** `hasMissing`: an earlier owner may have given allowances to sidecars that have not reported to this one. */
   constructor(rule: LimitRule, beginning: Beginning, hasUnheard: boolean) {
@@ -104,13 +105,12 @@ export class LimitShares {
 
   /** Does the limit cause too many messages at its owner? As of the last `countReport`. */
   get isCrowded(): boolean {
-    return this.#reports.count > CROWDED_PER_S;
+    return this.#reports.lastValue > CROWDED_PER_S;
   }
 
   /** Counts a share report or a reserve request for any bucket of the limit. */
   countReport(nowMs: number): void {
-    const { count, atMs } = this.#reports;
-    this.#reports = { count: 1 + count * Math.exp((atMs - nowMs) / 1_000), atMs: nowMs };
+    this.#reports.increase(1, 1_000, nowMs);
   }
 
   /**

@@ -1,6 +1,7 @@
 // The recent use of a bucket: a sum that fades over four times the bucket's fill time.
 
 import type { SharedLimit } from '../protocol/shared-limit.ts';
+import { FadingSum } from './fading-sum.ts';
 
 const MEMORY_FILLS = 4;
 
@@ -10,17 +11,12 @@ export function memoryMsOf({ fillMs }: SharedLimit): number {
 }
 
 /** The use of one sidecar, or of all. Times are whole monotonic milliseconds. */
-export class RecentUse {
-  #units = 0;
-  #atMs = 0;
-
+export class RecentUse extends FadingSum {
   units(limit: SharedLimit, nowMs: number): number {
-    if (nowMs > this.#atMs) this.#units *= Math.exp((this.#atMs - nowMs) / memoryMsOf(limit));
-    this.#atMs = nowMs;
-    return this.#units;
+    return this.valueAt(memoryMsOf(limit), nowMs);
   }
 
   add(units: number, limit: SharedLimit, nowMs: number): void {
-    this.#units = Math.max(0, this.units(limit, nowMs) + units);
+    this.increase(units, memoryMsOf(limit), nowMs);
   }
 }
