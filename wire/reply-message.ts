@@ -10,7 +10,7 @@ import {
   ShardReplySchema,
 } from '../proto/gen/flyball/v1/control_service_pb.ts';
 import { readAmount, readWhole } from './field.ts';
-import { readEqualPart, readShare, toEqualPartMessage, toShareMessage } from './share-message.ts';
+import { readEqualAllowance, readShare, toEqualAllowanceMessage, toShareMessage } from './share-message.ts';
 
 /** Encodes a reply. */
 export function toReplyMessage(reply: Reply): ShardReply {
@@ -22,7 +22,7 @@ export function toReplyMessage(reply: Reply): ShardReply {
     answers: reply.answers.map(toAnswerMessage),
     ended: reply.ended.map(BigInt),
     shares: reply.shares.map(toShareMessage),
-    equalParts: reply.equalParts.map(toEqualPartMessage),
+    equalParts: reply.equalParts.map(toEqualAllowanceMessage),
     closed: reply.closed.map(BigInt),
     spreads: reply.spreads,
     holdsMs: reply.holdsMs ?? 0,
@@ -61,7 +61,7 @@ export function readReply(message: ShardReply): Reply {
     answers: message.answers.map(readAnswer),
     ended: message.ended.map((id) => readWhole('ended', id)),
     shares: message.shares.map(readShare),
-    equalParts: message.equalParts.map(readEqualPart),
+    equalParts: message.equalParts.map(readEqualAllowance),
     closed: message.closed.map((number) => readWhole('closed', number)),
     spreads: message.spreads,
     ...(message.holdsMs > 0 && { holdsMs: message.holdsMs }),

@@ -22,11 +22,11 @@ import {
 import type { Sums } from '../core/chain/decide-request.ts';
 import type { HeldLease, LeaseReport } from '../core/lease/protocol/old-lease-messages.ts';
 import {
-  type Ask,
-  type End,
   REPORT_BOUNDS,
   type Report,
-  type TopUp,
+  type ReserveEnd,
+  type ReserveRequest,
+  type ReserveTopUp,
 } from '../core/lease/protocol/reserve-messages.ts';
 import { SHARDS } from '../core/lease/protocol/shard.ts';
 import type { Priority } from '../core/policy/policy.ts';
@@ -50,9 +50,9 @@ import { readCall, readRules } from './call-message.ts';
 import { readAmount, readList, readWhole } from './field.ts';
 import { readPart, toPartMessage } from './part-message.ts';
 import {
-  readEqualPartReport,
+  readEqualAllowanceReport,
   readShareReport,
-  toEqualPartReportMessage,
+  toEqualAllowanceReportMessage,
   toShareReportMessage,
 } from './share-message.ts';
 
@@ -79,7 +79,7 @@ export function toReportMessage(report: Report): ShardReport {
     topUps: report.topUps.map(({ id, usedSoFar, held = [] }) => ({ id: BigInt(id), usedSoFar, held })),
     leases: report.leases.map(toLeaseMessage),
     shares: report.shares.map(toShareReportMessage),
-    equalParts: report.equalParts.map(toEqualPartReportMessage),
+    equalParts: report.equalParts.map(toEqualAllowanceReportMessage),
     leaving: report.leaving,
     toldRunning: report.toldRunning,
     revision: BigInt(report.revision),
@@ -103,7 +103,7 @@ function toAskMessage({
   isPatient = false,
   isHeldFirst = false,
   ...rest
-}: Ask): AskMessage {
+}: ReserveRequest): AskMessage {
   const costAt: number[] = [];
   const costAmounts: number[] = [];
   for (let at = 0; at < NOTHING; at++) {
@@ -195,7 +195,7 @@ export function readReport(message: ShardReport): Report {
     leases: readList('leases', message.leases, REPORT_BOUNDS.shares).map(readLease),
     shares: readList('shares', message.shares, REPORT_BOUNDS.shares).map(readShareReport),
     equalParts: readList('equal_parts', message.equalParts, REPORT_BOUNDS.equalParts).map(
-      readEqualPartReport,
+      readEqualAllowanceReport,
     ),
     leaving: message.leaving,
     toldRunning: message.toldRunning,
@@ -214,7 +214,7 @@ function readPriority(word: string): Priority {
   return isPriority(word) ? word : 'Normal';
 }
 
-function readAsk(message: AskMessage): Ask {
+function readAsk(message: AskMessage): ReserveRequest {
   return {
     id: readWhole('asks.id', message.id, 1),
     rules: readRules('asks.rules', message.rules),
@@ -277,14 +277,14 @@ function readMetering(word: string): Metering {
   return METERINGS.has(word) ? (word as Metering) : 'unreadable';
 }
 
-function readEnd({ id, used }: AskEnd): End {
+function readEnd({ id, used }: AskEnd): ReserveEnd {
   return {
     id: readWhole('ends.id', id, 1),
     used: used.length === 0 ? undefined : readVector('ends.used', used),
   };
 }
 
-function readTopUp({ id, usedSoFar, held }: AskTopUp): TopUp {
+function readTopUp({ id, usedSoFar, held }: AskTopUp): ReserveTopUp {
   return {
     id: readWhole('top_ups.id', id, 1),
     usedSoFar: readVector('top_ups.used_so_far', usedSoFar),

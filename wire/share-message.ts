@@ -2,8 +2,8 @@
 
 import type { MessageInitShape } from '@bufbuild/protobuf';
 import type {
-  EqualPartAnswer,
-  EqualPartReport,
+  EqualAllowanceAnswer,
+  EqualAllowanceReport,
   ShareAnswer,
   ShareReport,
 } from '../core/lease/protocol/share-messages.ts';
@@ -64,7 +64,7 @@ export function readShareReport(message: ReportMessage): ShareReport {
     level: readWhole('shares.level', message.level, Number.MIN_SAFE_INTEGER),
     refunded: readWhole('shares.refunded', message.refunded),
     refundAgeMs: readWhole('shares.refund_age_ms', message.refundAgeMs),
-    part: readPartOfAll('shares.part', message.part),
+    part: readAllowance('shares.part', message.part),
     seq: readWhole('shares.seq', message.seq),
     refilled: readWhole('shares.refilled', message.refilled),
     refilledKnown: readWhole('shares.refilled_known', message.refilledKnown),
@@ -106,7 +106,7 @@ export function readShare(message: Share): ShareAnswer {
     number: readWhole('shares.number', message.number),
     asOf: readWhole('shares.as_of', message.asOf),
     leasedTotal: readWhole('shares.leased_total', message.leasedTotal),
-    part: readPartOfAll('shares.part', message.part),
+    part: readAllowance('shares.part', message.part),
     share: readWhole('shares.share', message.share),
     isCalm: message.calm,
     goodMs: readWhole('shares.good_ms', message.goodMs),
@@ -119,8 +119,8 @@ export function readShare(message: Share): ShareAnswer {
 }
 
 /** Encodes a sidecar's report of its equal allowance. */
-export function toEqualPartReportMessage(
-  report: EqualPartReport,
+export function toEqualAllowanceReportMessage(
+  report: EqualAllowanceReport,
 ): MessageInitShape<typeof EqualPartReportSchema> {
   return {
     rule: report.rule,
@@ -134,12 +134,12 @@ export function toEqualPartReportMessage(
 }
 
 /** Throws a Problem (INVALID) that names the first wrong field. */
-export function readEqualPartReport(message: EqualPartReportMessage): EqualPartReport {
+export function readEqualAllowanceReport(message: EqualPartReportMessage): EqualAllowanceReport {
   return {
     rule: readRules('equal_parts.rule', [message.rule])[0] ?? '',
     session: readWhole('equal_parts.session', message.session),
     acked: readWhole('equal_parts.acked', message.acked),
-    part: readPartOfAll('equal_parts.part', message.part),
+    part: readAllowance('equal_parts.part', message.part),
     isIdle: message.idle,
     silentMs: readWhole('equal_parts.silent_ms', message.silentMs),
     spentBefore: readWhole('equal_parts.spent_before', message.spentBefore),
@@ -147,7 +147,9 @@ export function readEqualPartReport(message: EqualPartReportMessage): EqualPartR
 }
 
 /** Encodes an owner's answer about an equal allowance. */
-export function toEqualPartMessage(answer: EqualPartAnswer): MessageInitShape<typeof EqualPartSchema> {
+export function toEqualAllowanceMessage(
+  answer: EqualAllowanceAnswer,
+): MessageInitShape<typeof EqualPartSchema> {
   return {
     rule: answer.rule,
     session: BigInt(answer.session),
@@ -160,19 +162,19 @@ export function toEqualPartMessage(answer: EqualPartAnswer): MessageInitShape<ty
 }
 
 /** Throws a Problem (INVALID) that names the first wrong field. */
-export function readEqualPart(message: EqualPart): EqualPartAnswer {
+export function readEqualAllowance(message: EqualPart): EqualAllowanceAnswer {
   return {
     rule: message.rule,
     session: readWhole('equal_parts.session', message.session),
     number: readWhole('equal_parts.number', message.number),
-    part: readPartOfAll('equal_parts.part', message.part),
+    part: readAllowance('equal_parts.part', message.part),
     goodMs: readWhole('equal_parts.good_ms', message.goodMs),
     isCalm: message.calm,
     silentMs: readWhole('equal_parts.silent_ms', message.silentMs),
   };
 }
 
-function readPartOfAll(field: string, part: number): number {
+function readAllowance(field: string, part: number): number {
   if (part >= 0 && part <= 1) return part;
   throw new Problem('INVALID', `${field} is not from 0 to 1`);
 }

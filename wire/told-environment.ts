@@ -27,18 +27,21 @@ export function knownEnvironments(
   containers: number,
   names: readonly string[],
 ): NodeJS.ProcessEnv[] {
-  return [env, ...Array.from({ length: containers }, (_, index) => toldEnvironment(env, index + 1, names))];
+  return [
+    env,
+    ...Array.from({ length: containers }, (_, index) => containerEnvironment(env, index + 1, names)),
+  ];
 }
 
-function toldEnvironment(
+function containerEnvironment(
   env: NodeJS.ProcessEnv,
   container: number,
   names: readonly string[],
 ): NodeJS.ProcessEnv {
   return Object.fromEntries(
     names.map((name) => {
-      const told = Object.keys(env).filter((key) => key.startsWith(toldVariable(container, name)));
-      const [first = ''] = told.sort((a, b) => a.length - b.length || (a < b ? -1 : 1));
+      const matching = Object.keys(env).filter((key) => key.startsWith(toldVariable(container, name)));
+      const [first = ''] = matching.sort((a, b) => a.length - b.length || (a < b ? -1 : 1));
       return [name, env[first]];
     }),
   );

@@ -18,7 +18,7 @@ export class ControlApprovals implements ApprovalDesk {
   readonly #streams: () => readonly Stream[];
   readonly #sent = new Map<number, (reply: ApprovalReply | undefined) => void>();
   /** By subject, the latest claim that got no verdict. It may still have consumed an approval. */
-  readonly #unheard = new Map<string, string>();
+  readonly #unanswered = new Map<string, string>();
   #number = 0;
   /** Selects the stream to use. A failure moves it to the next one. */
   #choice = Math.floor(Math.random() * 1_000);
@@ -31,19 +31,19 @@ export class ControlApprovals implements ApprovalDesk {
   /** Call it once at a time per question. A new claim means that no call waits for the previous one any more. */
   async consult(question: Question, claim: string): Promise<Verdict> {
     const subject = subjectOf(question);
-    const earlier = this.#unheard.get(subject) ?? claim;
+    const earlier = this.#unanswered.get(subject) ?? claim;
     if (earlier !== claim) await this.giveBack(question.namespace, earlier);
-    const [oldest = ''] = this.#unheard.set(subject, claim).keys();
-    if (this.#unheard.size > 2 * MAX_OPEN) this.#unheard.delete(oldest);
-    const { verdict, id, by } = await this.#ask(JSON.stringify(question), claim);
+    const [oldest = ''] = this.#unanswered.set(subject, claim).keys();
+    if (this.#unanswered.size > 2 * MAX_OPEN) this.#unanswered.delete(oldest);
+    const { verdict, id, by } = await this.#request(JSON.stringify(question), claim);
     const kind = KINDS.find((known) => known === verdict);
     if (kind === undefined) throw new Problem('UNAVAILABLE', 'the verdict of the replica is not known here');
-    this.#unheard.delete(subject);
+    this.#unanswered.delete(subject);
     return { kind, id, by };
   }
 
   async giveBack(_namespace: string, claim: string): Promise<void> {
-    await this.#ask('', claim);
+    await this.#request('', claim);
   }
 
   /** Handles a replica's reply. */
@@ -51,7 +51,7 @@ export class ControlApprovals implements ApprovalDesk {
     this.#sent.get(reply.number)?.(reply);
   }
 
-  async #ask(question: string, claim: string): Promise<ApprovalReply> {
+  async #request(question: string, claim: string): Promise<ApprovalReply> {
     const streams = this.#streams();
     const choice = this.#choice;
     const stream = streams[choice % streams.length];

@@ -5,7 +5,7 @@ import { type LimitRule, policyOf } from '../../core/policy/plan.ts';
 import type { ReadinessCheck } from '../../runtime/health-server.ts';
 import type { AppliedPolicies } from './control-policies.ts';
 import type { ReplicaCounts } from './link/control-link.ts';
-import type { withoutOwner } from './reserve/owner-unavailable.ts';
+import type { effectWithoutOwner } from './reserve/owner-unavailable.ts';
 
 /** The file in which policies persist across restarts, and the revision that this process started with (0 for none). */
 export type KeptStart = { readonly file: string; readonly revision: number };
@@ -49,7 +49,10 @@ export function checkNewest({ revision, problem }: AppliedPolicies): ReadinessCh
 }
 
 /** A limit whose owner is unavailable, and what happens to its calls. */
-export type OwnerlessLimit = { readonly rule: LimitRule; readonly effect: ReturnType<typeof withoutOwner> };
+export type OwnerlessLimit = {
+  readonly rule: LimitRule;
+  readonly effect: ReturnType<typeof effectWithoutOwner>;
+};
 
 /** The worst effect comes first. */
 const EFFECTS: readonly (readonly [OwnerlessLimit['effect'], string])[] = [

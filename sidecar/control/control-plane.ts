@@ -30,10 +30,10 @@ import { ControlStops } from './control-stops.ts';
 import { ControlTaskStore } from './control-task-store.ts';
 import { readAccess } from './link/control-access.ts';
 import { ControlLink, type ReplicaCounts } from './link/control-link.ts';
-import { type Place, takePlace } from './link/instance-lock.ts';
+import { type InstanceLock, lockInstance } from './link/instance-lock.ts';
 import type { Hello } from './link/replica-stream.ts';
 import { OwnerClient } from './reserve/owner-client.ts';
-import { withoutOwner } from './reserve/owner-unavailable.ts';
+import { effectWithoutOwner } from './reserve/owner-unavailable.ts';
 import type { ReserveOutcome } from './reserve/reserve-outcome.ts';
 import { KeptPolicies, type KeptRevision } from './state/kept-policies.ts';
 import { KeptShareFile } from './state/kept-shares.ts';
@@ -54,10 +54,10 @@ export type ControlPlaneOptions = {
 };
 
 /** What this client needs from the governor. */
-type Follower = Pick<Governor, 'revision' | 'priorities' | 'rules' | 'sharesOf'>;
+type PolicyConsumer = Pick<Governor, 'revision' | 'priorities' | 'rules' | 'sharesOf'>;
 
 /** How long a start waits for the first policies if none were saved. Until they arrive, every call is denied. */
-const PATIENCE_MS = 5_000;
+const START_TIMEOUT_MS = 5_000;
 
 /** Connects only on `start`. */
 export class ControlPlane {
@@ -72,53 +72,53 @@ export class ControlPlane {
   /** Prices and user keys from the control plane. Subscribe before `start`. */
   readonly sent: SentSettings;
   readonly #options: ControlPlaneOptions;
-  readonly #asks: OwnerClient;
+  readonly #owners: OwnerClient;
   readonly #instance = randomUUID();
   readonly #tasks = new ControlTaskStore(() => this.#link?.taskStreams ?? []);
   /** Undefined before `start`. */
-  #follower: Follower | undefined;
+  #governor: PolicyConsumer | undefined;
   #policies: ControlPolicies | undefined;
   /** Undefined if nothing persists across restarts. */
   readonly #kept: KeptPolicies | undefined;
-  readonly #keptParts: KeptShareFile | undefined;
+  readonly #keptShares: KeptShareFile | undefined;
   readonly #stops: ControlStops;
   /** The revision of the saved policies that this process started with; 0 for none. */
   #keptRevision = 0;
   #link: ControlLink | undefined;
-  #patience: NodeJS.Timeout | undefined;
-  #place: Place | undefined;
+  #startTimer: NodeJS.Timeout | undefined;
+  #lock: InstanceLock | undefined;
   /** True from logging that owners are unavailable until logging that they are back. */
-  #isWithout = false;
+  #isWithoutOwners = false;
 
   constructor(options: ControlPlaneOptions) {
     this.#options = options;
     const { podState, state } = options.settings;
     const folder = podState ?? state;
     this.#kept = folder === undefined ? undefined : new KeptPolicies(folder, options.log);
-    this.#keptParts = folder === undefined ? undefined : new KeptShareFile(folder, options.log);
+    this.#keptShares = folder === undefined ? undefined : new KeptShareFile(folder, options.log);
     this.#stops = new ControlStops(folder, options.log, options.stopsChanged);
     this.sent = new SentSettings(folder, options.log);
     this.usage = new UsageReporter(() => this.#link?.streams ?? [], options.clock);
-    this.#asks = new OwnerClient({
+    this.#owners = new OwnerClient({
       clock: options.clock,
       revision: () => this.#revision,
-      priorities: () => this.#follower?.priorities ?? NORMAL,
+      priorities: () => this.#governor?.priorities ?? NORMAL,
       sharesOf: (shard) => this.#sharesOf(shard),
       streamOf: (shard) => this.#link?.streamOf(shard),
-      ended: (outcome, tookMs) => this.#asked(outcome, tookMs),
+      ended: (outcome, tookMs) => this.#recordOutcome(outcome, tookMs),
     });
     observe(options.metrics, { replicas: () => this.#replicas, ownerless: () => this.#ownerless });
   }
 
   /** Reserves shared limits at their owners. */
   get limits(): SharedLimits {
-    return this.#asks;
+    return this.#owners;
   }
 
   /** The storage for tasks. Use it only after `start`. */
   get tasks(): TaskStorage {
     const instance = this.#instance;
-    const place = this.#place?.id ? digestOf([this.#place.id, this.#options.workload.pod]) : instance;
+    const place = this.#lock?.id ? digestOf([this.#lock.id, this.#options.workload.pod]) : instance;
     return { store: this.#tasks, worker: { place, instance }, isDurable: true };
   }
 
@@ -134,32 +134,32 @@ export class ControlPlane {
    * Connects, and calls `changed` whenever the policies change. `changed` must apply them to the governor before it
    * returns. Resolves once the first policies, saved or new, are active, or after 5 s without any. Never rejects.
    */
-  async start(follower: Follower, changed: PolicyListener): Promise<void> {
-    this.#follower = follower;
+  async start(governor: PolicyConsumer, changed: PolicyListener): Promise<void> {
+    this.#governor = governor;
     const { tenant, pod } = this.#options.workload;
     const { podState, state } = this.#options.settings;
-    const [place, kept] = await Promise.all([
-      takePlace(`${tenant}/${pod}`, podState ?? state),
+    const [lock, kept] = await Promise.all([
+      lockInstance(`${tenant}/${pod}`, podState ?? state),
       this.#kept?.read(),
     ]);
-    this.#place = place;
+    this.#lock = lock;
     // Without saved policies the sidecar may join another registry. It allows nothing until it has that registry's
     // stops.
     if (kept !== undefined) await Promise.all([this.#stops.resume(), this.sent.resume()]);
     await new Promise<void>((resolve) => {
       const policies = new ControlPolicies((load, revision) => {
         changed(load, revision);
-        this.#asks.expect(follower.rules);
+        this.#owners.expect(governor.rules);
         resolve();
       });
       this.#policies = policies;
       this.#connect(policies, this.#resume(policies, kept));
-      this.#patience = setTimeout(() => {
+      this.#startTimer = setTimeout(() => {
         this.#reportAbsence();
         resolve();
-      }, PATIENCE_MS).unref();
+      }, START_TIMEOUT_MS).unref();
     });
-    if (follower.revision === 0)
+    if (governor.revision === 0)
       this.#options.log.error('no policies of the control plane are in force: every call is refused');
   }
 
@@ -185,11 +185,11 @@ export class ControlPlane {
 
   /** Notifies the control plane that this sidecar is leaving. Every call must have ended. Never rejects. */
   async close(): Promise<void> {
-    clearTimeout(this.#patience);
+    clearTimeout(this.#startTimer);
     this.usage.close();
-    this.#asks.leave();
+    this.#owners.leave();
     await Promise.all([this.#link?.close(), this.#kept?.close(), this.#stops.close(), this.sent.close()]);
-    this.#place?.close();
+    this.#lock?.close();
   }
 
   get #replicas(): ReplicaCounts {
@@ -198,21 +198,21 @@ export class ControlPlane {
 
   /** The active limits whose owner is unavailable. */
   get #ownerless(): readonly OwnerlessLimit[] {
-    return this.#asks.ownerless(this.#follower?.rules ?? []).map((rule) => {
-      const hasParts = this.#sharesOf(shardOf(rule))?.isOn === true;
-      return { rule, effect: withoutOwner(rule, hasParts) };
+    return this.#owners.ownerless(this.#governor?.rules ?? []).map((rule) => {
+      const hasShares = this.#sharesOf(shardOf(rule))?.isOn === true;
+      return { rule, effect: effectWithoutOwner(rule, hasShares) };
     });
   }
 
   get #revision(): number {
-    return this.#follower?.revision ?? 0;
+    return this.#governor?.revision ?? 0;
   }
 
   #sharesOf(shard: number): ShareHolder | undefined {
-    if (this.#follower === undefined) throw new Error('nothing is shared before there are policies');
-    const shares = this.#follower.sharesOf(shard);
-    const parts = this.#keptParts;
-    if (parts !== undefined) shares?.keepWith((kept) => parts.write(shard, kept));
+    if (this.#governor === undefined) throw new Error('nothing is shared before there are policies');
+    const shares = this.#governor.sharesOf(shard);
+    const file = this.#keptShares;
+    if (file !== undefined) shares?.keepWith((kept) => file.write(shard, kept));
     return shares;
   }
 
@@ -226,8 +226,8 @@ export class ControlPlane {
       return '';
     }
     this.#keptRevision = kept.revision;
-    for (const [shard, parts] of this.#keptParts?.read() ?? [])
-      this.#sharesOf(shard)?.resume(parts, this.#options.workload, this.#options.clock.nowMs());
+    for (const [shard, shareState] of this.#keptShares?.read() ?? [])
+      this.#sharesOf(shard)?.resume(shareState, this.#options.workload, this.#options.clock.nowMs());
     return kept.lineage;
   }
 
@@ -257,18 +257,18 @@ export class ControlPlane {
       listener: {
         policies: (received, of) => this.#take(policies, received, of),
         stops: (list) => this.#stops.take(list),
-        reply: (reply) => this.#asks.take(reply),
+        reply: (reply) => this.#owners.take(reply),
         taskReply: (reply) => this.#tasks.take(reply),
         approvalReply: (reply) => this.approvals.take(reply),
         usageStored: (stored) => this.usage.stored(stored),
         changed: () => {
           this.sent.take(this.#link?.streams.map(({ sidecarSettings }) => sidecarSettings) ?? []);
-          this.#asks.connect();
+          this.#owners.connect();
           this.#tasks.advance();
           this.usage.connect();
           this.traffic.connect();
         },
-        asked: () => this.#asks.shards,
+        asked: () => this.#owners.shards,
       },
       clock,
       log,
@@ -279,23 +279,23 @@ export class ControlPlane {
     const { workload, version } = this.#options;
     const { pod, tenant, agent } = workload;
     const revision = BigInt(this.#revision);
-    const place = this.#place?.id ?? '';
+    const place = this.#lock?.id ?? '';
     return { instance: this.#instance, name: pod, namespace: tenant, agent, version, revision, place };
   }
 
   /**
    * Records the outcome of a reserve request. Logs once when owners become unavailable, and once when they are back.
    */
-  #asked(outcome: ReserveOutcome, tookMs: number): void {
+  #recordOutcome(outcome: ReserveOutcome, tookMs: number): void {
     const { metrics, log } = this.#options;
     metrics.ownerClient.at({ outcome }).record(tookMs / 1_000);
-    const isWithout = outcome === 'unavailable' || outcome === 'alone';
-    if (isWithout === this.#isWithout) return;
-    if (isWithout)
+    const isWithoutOwners = outcome === 'unavailable' || outcome === 'alone';
+    if (isWithoutOwners === this.#isWithoutOwners) return;
+    if (isWithoutOwners)
       log.error('shared limits have no owner that answers: failureMode decides about their calls');
     else if (this.#ownerless.length > 0) return;
     else log.warn('shared limits have owners again');
-    this.#isWithout = isWithout;
+    this.#isWithoutOwners = isWithoutOwners;
   }
 }
 

@@ -43,26 +43,26 @@ export class ControlTaskStore implements TaskStore {
   }
 
   async get({ caller, id }: TaskKey): Promise<StoredTask | undefined> {
-    return toTasks(await this.#ask({ case: 'get', value: { caller, id } }))[0];
+    return toTasks(await this.#request({ case: 'get', value: { caller, id } }))[0];
   }
 
   async body({ caller, id }: TaskKey): Promise<Uint8Array | undefined> {
-    const { body } = await this.#ask({ case: 'body', value: { caller, id } });
+    const { body } = await this.#request({ case: 'body', value: { caller, id } });
     return body.length === 0 ? undefined : body;
   }
 
   async list(caller: string): Promise<readonly StoredTask[]> {
-    return toTasks(await this.#ask({ case: 'list', value: caller }));
+    return toTasks(await this.#request({ case: 'list', value: caller }));
   }
 
   async due({ worker: { place }, callbacks }: DueQuery): Promise<readonly StoredTask[]> {
-    return toTasks(await this.#ask({ case: 'due', value: { place, callbacks: callbacks.join('\n') } }));
+    return toTasks(await this.#request({ case: 'due', value: { place, callbacks: callbacks.join('\n') } }));
   }
 
   async put(task: Task, revision: number, body: Uint8Array = new Uint8Array()): Promise<number | undefined> {
     if (body.length > MAX_SHARED_BODY_BYTES)
       throw new Problem('EXHAUSTED', 'the result is too large for the control plane');
-    const reply = await this.#ask({
+    const reply = await this.#request({
       case: 'put',
       value: { json: JSON.stringify(task), revision: BigInt(revision), body },
     });
@@ -70,7 +70,7 @@ export class ControlTaskStore implements TaskStore {
   }
 
   async remove({ caller, id }: TaskKey, revision: number): Promise<boolean> {
-    const reply = await this.#ask({
+    const reply = await this.#request({
       case: 'remove',
       value: { key: { caller, id }, revision: BigInt(revision) },
     });
@@ -104,7 +104,7 @@ export class ControlTaskStore implements TaskStore {
     }
   }
 
-  #ask(operation: Operation): Promise<TaskStoreReply> {
+  #request(operation: Operation): Promise<TaskStoreReply> {
     if (this.#waiting.size >= MAX_WAITING) throw new Problem('UNAVAILABLE', NO_ANSWER);
     this.#number = (this.#number + 1) >>> 0;
     const number = this.#number;

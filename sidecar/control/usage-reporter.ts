@@ -11,7 +11,7 @@ import type { ReplicaStream } from './link/replica-stream.ts';
 import { UsageOutbox } from './usage-outbox.ts';
 
 /** The source of the reports. */
-export type Reported = {
+export type UsageSource = {
   readonly sums: { take(): readonly HourSum[] };
   /** Also brings the sums up to date. */
   activity(): readonly AgentActivity[];
@@ -38,9 +38,9 @@ export class UsageReporter {
   readonly #clock: Clock;
   readonly #outbox = new UsageOutbox(() => this.#source?.sums.take() ?? []);
   /** For each stream, the last activity sent on it. */
-  readonly #told = new WeakMap<ReportStream, string>();
+  readonly #sentActivity = new WeakMap<ReportStream, string>();
   readonly #life = { isOpen: true };
-  #source: Reported | undefined;
+  #source: UsageSource | undefined;
   #sent: { readonly message: UsageMessage; readonly by: ReportStream; readonly atMs: number } | undefined;
   #everyMs = SHORTEST_MS;
   #timer: NodeJS.Timeout | undefined;
@@ -51,14 +51,14 @@ export class UsageReporter {
     this.#clock = clock;
   }
 
-  start(source: Reported): void {
+  start(source: UsageSource): void {
     this.#source = source;
     this.#report();
   }
 
   /** Call this when the streams may have changed. A new stream gets a report at once. */
   connect(): void {
-    if (this.#streams().some((stream) => !this.#told.has(stream))) this.#report();
+    if (this.#streams().some((stream) => !this.#sentActivity.has(stream))) this.#report();
   }
 
   stored({ seq, reportEveryMs }: Pick<UsageStored, 'seq' | 'reportEveryMs'>): void {
@@ -83,9 +83,9 @@ export class UsageReporter {
     if (source === undefined) return;
     const streams = this.#streamsWithRoom();
     if (streams.length > 0) {
-      this.#tellActivity(source.activity(), streams);
+      this.#sendActivity(source.activity(), streams);
       inSlices(this.#outbox.nextInSteps(this.#clock.wallMs()), this.#life, (message) =>
-        this.#tellUsage(message),
+        this.#sendUsage(message),
       );
     }
     clearTimeout(this.#timer);
@@ -93,13 +93,13 @@ export class UsageReporter {
     this.#timer = setTimeout(() => this.#report(), this.#everyMs * (0.75 + Math.random() / 2)).unref();
   }
 
-  #tellActivity(activity: readonly AgentActivity[], streams: readonly ReportStream[]): void {
-    for (const stream of streams) if (!this.#told.has(stream)) this.#setPace(stream.reportEveryMs);
+  #sendActivity(activity: readonly AgentActivity[], streams: readonly ReportStream[]): void {
+    for (const stream of streams) if (!this.#sentActivity.has(stream)) this.#setPace(stream.reportEveryMs);
     const agents = toActivityText(activity, Math.min(MAX_DECISIONS, DECISIONS_TIMES_MS / this.#everyMs));
     for (const stream of streams) {
-      if (this.#told.get(stream) !== agents)
+      if (this.#sentActivity.get(stream) !== agents)
         stream.send({ message: { case: 'activity', value: { agents } } });
-      this.#told.set(stream, agents);
+      this.#sentActivity.set(stream, agents);
     }
   }
 
@@ -107,7 +107,7 @@ export class UsageReporter {
     return this.#streams().filter(({ isFull }) => !isFull);
   }
 
-  #tellUsage(message: UsageMessage | undefined): void {
+  #sendUsage(message: UsageMessage | undefined): void {
     const [streams, atMs] = [this.#streamsWithRoom(), this.#clock.nowMs()];
     const sent = this.#sent;
     const by = streams[Math.floor(Math.random() * streams.length)];

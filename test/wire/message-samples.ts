@@ -4,7 +4,7 @@ import fc from 'fast-check';
 import { createModelCost, createRequestCost } from '../../core/call/cost.ts';
 import { VECTOR_LENGTH } from '../../core/call/unit.ts';
 import { DENY_CLASSES, REASONS } from '../../core/denial/denial.ts';
-import type { Answer, Ask, Reply, Report } from '../../core/lease/protocol/reserve-messages.ts';
+import type { Answer, Reply, Report, ReserveRequest } from '../../core/lease/protocol/reserve-messages.ts';
 
 const whole = fc.maxSafeNat();
 const from1 = fc.integer({ min: 1, max: Number.MAX_SAFE_INTEGER });
@@ -42,7 +42,7 @@ const output = fc.record({
   price: fc.record({ inputMicros: amount, outputMicrosPerMTok: amount }),
 });
 
-const ask: fc.Arbitrary<Ask> = fc.record({
+const ask: fc.Arbitrary<ReserveRequest> = fc.record({
   id: from1,
   rules: fc.array(id, { minLength: 1, maxLength: 5 }),
   call,

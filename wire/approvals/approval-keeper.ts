@@ -64,11 +64,11 @@ export class ApprovalKeeper implements ApprovalDesk {
     this.#parts = parts;
   }
 
-  async consult(asked: Question, claim: string): Promise<Verdict> {
+  async consult(received: Question, claim: string): Promise<Verdict> {
     const { books } = this.#parts;
-    const { budget } = asked;
+    const { budget } = received;
     // Describe the budget from its own name. The sidecar's description is unverified.
-    const question = budget === undefined ? asked : { ...asked, ...describeBudget(budget) };
+    const question = budget === undefined ? received : { ...received, ...describeBudget(budget) };
     // All namespaces may wait for the same cluster-wide budget.
     const name = budget === undefined ? question.namespace : (namespaceOfRule(budget.rule) ?? '');
     const consultation = {
@@ -91,15 +91,15 @@ export class ApprovalKeeper implements ApprovalDesk {
   }
 
   /** Records a person's answer. With `isOnlyFirst`, an earlier answer is not replaced. */
-  async answer(said: PersonAnswer, isOnlyFirst = false): Promise<AnswerOutcome> {
+  async answer(given: PersonAnswer, isOnlyFirst = false): Promise<AnswerOutcome> {
     const { books, budgets, answered } = this.#parts;
-    const [name] = [...(await books.all())].find(([, book]) => book.some(({ id }) => id === said.id)) ?? [];
+    const [name] = [...(await books.all())].find(([, book]) => book.some(({ id }) => id === given.id)) ?? [];
     if (name === undefined) return { outcome: 'unknown' };
     const result = await books.update(name, (book): Step<AnswerOutcome> => {
-      const approval = book.find(({ id, state }) => id === said.id && state !== 'open');
+      const approval = book.find(({ id, state }) => id === given.id && state !== 'open');
       return isOnlyFirst && approval
         ? { book, result: { outcome: 'unchanged', approval } }
-        : answer(book, said, this.#wallMs);
+        : answer(book, given, this.#wallMs);
     });
     if (result.outcome !== 'done') return result;
     answered(result.approval);

@@ -37,7 +37,7 @@ type BudgetReading = {
 };
 
 const TICK_MS = 250;
-const LOOK_MS = 1_000;
+const POLL_MS = 1_000;
 
 /** The pause after reading budgets, per key. Reading takes CPU time from calls. */
 const REST_MS = 0.3;
@@ -54,8 +54,8 @@ export class NoticeSender {
   readonly #sending = new Map<Channel, Promise<void>>();
   readonly #closed = new AbortController();
   #budgets: BudgetReading = { notices: [], elsewhere: new Set(), dueMs: 0 };
-  #lookMs = 0;
-  #looking: Promise<void> | undefined;
+  #nextPollMs = 0;
+  #polling: Promise<void> | undefined;
 
   constructor(settings: NoticeSettings, parts: SenderParts) {
     const shared = {
@@ -90,7 +90,7 @@ export class NoticeSender {
 
   /** Reads and sends what is due. Resolves when the running attempts have ended. Never rejects. */
   async tick(): Promise<void> {
-    if (this.#parts.clock.nowMs() >= this.#lookMs) await this.#look();
+    if (this.#parts.clock.nowMs() >= this.#nextPollMs) await this.#poll();
     for (const channel of this.#channels) {
       if (this.#sending.has(channel)) continue;
       this.#sending.set(
@@ -105,9 +105,9 @@ export class NoticeSender {
   async close(): Promise<void> {
     const timer = setTimeout(() => this.#closed.abort(), CLOSE_MS);
     const timeUp = once(this.#closed.signal, 'abort');
-    const looked = this.#lookLast();
+    const polled = this.#pollLast();
     const sendLast = async (channel: Channel): Promise<void> => {
-      await looked;
+      await polled;
       await this.#sending.get(channel);
       await channel.send(true);
     };
@@ -116,20 +116,20 @@ export class NoticeSender {
     this.#closed.abort();
   }
 
-  async #lookLast(): Promise<void> {
-    await this.#looking;
+  async #pollLast(): Promise<void> {
+    await this.#polling;
     this.#budgets.dueMs = 0;
-    await this.#look();
+    await this.#poll();
   }
 
   /** Concurrent callers share one reading. Never rejects. */
-  #look(): Promise<void> {
-    this.#looking ??= this.#read()
+  #poll(): Promise<void> {
+    this.#polling ??= this.#read()
       .catch((error: unknown) => this.#parts.log.error('notices cannot be read', { error }))
       .finally(() => {
-        this.#looking = undefined;
+        this.#polling = undefined;
       });
-    return this.#looking;
+    return this.#polling;
   }
 
   async #readBudgets(nowMs: number): Promise<void> {
@@ -146,7 +146,7 @@ export class NoticeSender {
   async #read(): Promise<void> {
     const { clock, stops, toCommand } = this.#parts;
     const nowMs = clock.nowMs();
-    this.#lookMs = nowMs + LOOK_MS;
+    this.#nextPollMs = nowMs + POLL_MS;
     if (nowMs >= this.#budgets.dueMs) await this.#readBudgets(nowMs);
     const wallMs = clock.wallMs();
     const all = [

@@ -2,23 +2,28 @@
 // `LeaseGranter` decides how much each sidecar gets.
 
 import type { BucketPart } from '../protocol/old-lease-messages.ts';
-import { type ShareAnswer, type ShareReport, spentOf, UNREPORTED_PART } from '../protocol/share-messages.ts';
+import {
+  type ShareAnswer,
+  type ShareReport,
+  spentOf,
+  UNREPORTED_FRACTION,
+} from '../protocol/share-messages.ts';
 import { refilledIn, type SharedLimit } from '../protocol/shared-limit.ts';
-import { FallbackParts, NO_FALLBACK_PARTS } from './fallback-parts.ts';
+import { AllowancesInUse, NO_ALLOWANCES_IN_USE } from './fallback-parts.ts';
 import { type FreeUnits, NOTHING_ELSEWHERE } from './free-units.ts';
 import { Headroom } from './headroom.ts';
 import { Inheritance } from './inheritance.ts';
 import {
-  type AskedUnits,
+  type BucketOutlook,
   type BucketStatus,
-  type Holder,
   LeaseGranter,
   NOT_DENIED,
+  type ShareAccount,
 } from './lease-granter.ts';
 import { FEW_SIDECARS, type LimitShares } from './limit-shares.ts';
 import { OldLeases } from './old-leases.ts';
 import type { PartySources } from './parties.ts';
-import { RateParts } from './rate-parts.ts';
+import { AllowanceTable } from './rate-parts.ts';
 import { memoryMsOf, RecentUse } from './recent-use.ts';
 import { heldBeside } from './share-size.ts';
 
@@ -41,9 +46,9 @@ export class BucketShares implements BucketStatus {
   readonly free: FreeUnits;
   readonly of: LimitShares;
   readonly granter: LeaseGranter;
-  readonly #holders = new Map<string, Holder>();
+  readonly #accounts = new Map<string, ShareAccount>();
   /** The allowances by use. For a budget all are 0, and only show which sidecars are disconnected. */
-  readonly parts = new RateParts();
+  readonly allowances = new AllowanceTable();
   readonly #leases = new OldLeases();
   #headroom: Headroom;
   /** Units that all sidecars together may still spend. */
@@ -51,9 +56,9 @@ export class BucketShares implements BucketStatus {
   readonly #begunMs: number;
   readonly #inheritance: Inheritance;
   /** The sum of the allowances by use that sidecars have reported from earlier owners. */
-  #heardPart = 0;
+  #inheritedByUse = 0;
   /** The sum of the allowances that may be in use, as last set aside. */
-  #asidePart = 0;
+  #allowancesAside = 0;
   /** The current period of a budget. */
   #period: { readonly endMs: number; readonly sinceMs: number };
 
@@ -71,28 +76,28 @@ export class BucketShares implements BucketStatus {
   }
 
   /** The accounts of the sidecars that have a share. */
-  get holders(): ReadonlyMap<string, Holder> {
-    return this.#holders;
+  get accounts(): ReadonlyMap<string, ShareAccount> {
+    return this.#accounts;
   }
 
   get leased(): number {
     return this.#leased;
   }
 
-  get unheardByUse(): number {
-    return this.of.unheardByUse(this.#heardPart);
+  get missingByUse(): number {
+    return this.of.missingByUse(this.#inheritedByUse);
   }
 
   get left(): number {
     return Math.max(0, Math.min(this.#limit.burst, this.free.level + this.free.aside + this.#leased));
   }
 
-  partOf(id: string): number {
-    return this.of.parts.partOf(id) + this.parts.partOf(id);
+  allowanceOf(id: string): number {
+    return this.of.allowances.allowanceOf(id) + this.allowances.allowanceOf(id);
   }
 
-  isSilent(id: string): boolean {
-    return this.parts.silentPartOf(id) !== undefined;
+  isDisconnected(id: string): boolean {
+    return this.allowances.inUseOf(id) !== undefined;
   }
 
   /** Is less than half of the limit in use, both of its rate and of its burst? */
@@ -103,11 +108,11 @@ export class BucketShares implements BucketStatus {
 
   /** What a sidecar holds and uses; undefined if it has no share. */
   holdingOf(id: string, nowMs: number): Holding | undefined {
-    const holder = this.#holders.get(id);
-    if (holder === undefined) return undefined;
+    const account = this.#accounts.get(id);
+    if (account === undefined) return undefined;
     const limit = this.#limit;
-    const part = { milliPerS: Math.floor(1e6 * this.partOf(id) * limit.perMs), burst: holder.leased };
-    return { part, demandMilliPerS: Math.round((1e6 * holder.use.units(limit, nowMs)) / memoryMsOf(limit)) };
+    const part = { milliPerS: Math.floor(1e6 * this.allowanceOf(id) * limit.perMs), burst: account.leased };
+    return { part, demandMilliPerS: Math.round((1e6 * account.use.units(limit, nowMs)) / memoryMsOf(limit)) };
   }
 
   /** Call this after the limit's numbers have changed. */
@@ -119,7 +124,7 @@ export class BucketShares implements BucketStatus {
 
   /** Applies a sidecar's report. Returns the units that its calls have used since the last one. */
   report(id: string, report: ShareReport, nowMs: number): number {
-    const number = this.#holders.get(id)?.report.bucket ?? report.bucket;
+    const number = this.#accounts.get(id)?.report.bucket ?? report.bucket;
     // The last report of a closed share has arrived after the first report of the next share.
     if (report.bucket < number) {
       this.charge(report.refilled - report.refilledKnown - report.level, nowMs);
@@ -127,35 +132,40 @@ export class BucketShares implements BucketStatus {
     }
     if (report.bucket > number) this.gone(id, 'for good', nowMs);
     this.#refill(nowMs);
-    const holder = this.#holders.get(id) ?? this.#join(id, report, nowMs);
-    if (report.session < holder.report.session) return 0;
+    const account = this.#accounts.get(id) ?? this.#join(id, report, nowMs);
+    if (report.session < account.report.session) return 0;
     this.of.countReport(nowMs);
     this.granter.reported(id, nowMs);
-    return this.#count(holder, report, nowMs);
+    return this.#count(account, report, nowMs);
   }
 
   /** Tops up the sidecar's share with the units that `LeaseGranter` grants. */
-  lease(id: string, nowMs: number): void {
-    const holder = this.#holders.get(id);
-    if (holder === undefined) return;
+  grantLease(id: string, nowMs: number): void {
+    const account = this.#accounts.get(id);
+    if (account === undefined) return;
     this.#refill(nowMs);
-    const units = this.granter.grantLease(holder, nowMs);
+    const units = this.granter.grantLease(account, nowMs);
     if (units === 0) return;
     this.free.take(units);
-    holder.leasedTotal += units;
-    this.#setLeased(holder, holder.leased + units);
+    account.leasedTotal += units;
+    this.#setLeased(account, account.leased + units);
     this.#update(0, nowMs);
   }
 
   /** Builds the next answer to the sidecar; undefined if it has no share. */
   answer(id: string, nowMs: number): ShareAnswer | undefined {
-    const holder = this.#holders.get(id);
-    if (holder === undefined) return undefined;
+    const account = this.#accounts.get(id);
+    if (account === undefined) return undefined;
     this.#refill(nowMs);
-    const { report, denied } = holder;
-    holder.denied = NOT_DENIED;
+    const { report, denied } = account;
+    account.denied = NOT_DENIED;
     const goodMs = this.of.goodMs(report.isIdle);
-    const { session, number, part } = this.parts.answer(id, this.granter.grow(holder, nowMs), goodMs, nowMs);
+    const { session, number, part } = this.allowances.answer(
+      id,
+      this.granter.grow(account, nowMs),
+      goodMs,
+      nowMs,
+    );
     return {
       bucket: report.bucket,
       session,
@@ -163,27 +173,27 @@ export class BucketShares implements BucketStatus {
       part,
       goodMs,
       asOf: report.seq,
-      leasedTotal: holder.leasedTotal,
-      share: this.granter.targetShare(holder, nowMs),
+      leasedTotal: account.leasedTotal,
+      share: this.granter.targetShare(account, nowMs),
       isCalm: this.isCalm(nowMs),
       periodEndMs: this.#period.endMs,
-      elsewhere: Math.max(0, this.left - holder.leased),
+      elsewhere: Math.max(0, this.left - account.leased),
       deniedUnits: denied.deniedUnits,
       denyMs: denied.denyMs,
-      turnMs: this.granter.turnMs(holder, nowMs),
+      turnMs: this.granter.turnMs(account, nowMs),
     };
   }
 
   /** Call this before a reserve request of the sidecar is decided. See `LeaseGranter.asked`. */
-  asked(id: string, units: number, nowMs: number): AskedUnits {
+  beforeRequest(id: string, units: number, nowMs: number): BucketOutlook {
     this.#refill(nowMs);
     this.of.countReport(nowMs);
-    return this.granter.asked(id, units, nowMs);
+    return this.granter.beforeRequest(id, units, nowMs);
   }
 
   /** Counts a timed lease that a sidecar of an earlier version still has from an earlier owner. */
-  keep(id: string, part: BucketPart, nowMs: number): void {
-    this.#leases.keep(id, part, nowMs);
+  addOldLease(id: string, part: BucketPart, nowMs: number): void {
+    this.#leases.add(id, part, nowMs);
     this.#update(0, nowMs);
   }
 
@@ -195,39 +205,43 @@ export class BucketShares implements BucketStatus {
 
   /** Sets aside the allowances of sidecars that are now disconnected. Call it several times a second. */
   sweep(nowMs: number): void {
-    this.parts.sweep(nowMs);
+    this.allowances.sweep(nowMs);
     if (this.#leases.sweep(nowMs)) this.#update(0, nowMs);
     // There are thousands of buckets, and nearly all of them are unchanged.
-    const isTurn = this.#limit.isBudget && this.free.periodEndMs !== this.#period.endMs;
-    if (isTurn || this.#silentPart !== this.#asidePart || (this.#asidePart > 0 && this.free.isAwaited))
+    const isNewPeriod = this.#limit.isBudget && this.free.periodEndMs !== this.#period.endMs;
+    if (
+      isNewPeriod ||
+      this.#allowancesInUse !== this.#allowancesAside ||
+      (this.#allowancesAside > 0 && this.free.isAwaited)
+    )
       this.#refill(nowMs);
   }
 
   /** Closes these accounts if they hold nothing that new ones would lack. Returns whether it did. */
   close(nowMs: number): boolean {
-    if (this.#holders.size > 0 || !this.#leases.isEmpty) return false;
+    if (this.#accounts.size > 0 || !this.#leases.isEmpty) return false;
     this.#refill(nowMs);
-    if (this.#asidePart > 0 && this.free.room > 0) return false;
+    if (this.#allowancesAside > 0 && this.free.room > 0) return false;
     this.free.update(NOTHING_ELSEWHERE, 0, nowMs);
     return true;
   }
 
   /** Settles the share of a sidecar that is certainly dead. */
   gone(id: string, death: Death, nowMs: number): void {
-    const holder = this.#holders.get(id);
-    if (holder === undefined) return;
+    const account = this.#accounts.get(id);
+    if (account === undefined) return;
     this.#refill(nowMs);
-    const silent = this.parts.silentPartOf(id);
-    if (silent !== undefined)
-      this.free.take(Math.round(silent.part * refilledIn(this.#limit, nowMs - silent.sinceMs)));
-    const unsaid = Math.ceil(Math.max(holder.report.largest, holder.leased * UNREPORTED_PART));
+    const inUse = this.allowances.inUseOf(id);
+    if (inUse !== undefined)
+      this.free.take(Math.round(inUse.allowance * refilledIn(this.#limit, nowMs - inUse.sinceMs)));
+    const unreported = Math.ceil(Math.max(account.report.largest, account.leased * UNREPORTED_FRACTION));
     const mayBeCutOff =
-      silent !== undefined && (holder.report.acked === 0 || nowMs >= silent.sinceMs + BUDGET_MARGIN_MS);
-    const mayGoOn = holder.report.persists && death !== 'for good';
+      inUse !== undefined && (account.report.acked === 0 || nowMs >= inUse.sinceMs + BUDGET_MARGIN_MS);
+    const mayGoOn = account.report.persists && death !== 'for good';
     // Only a budget gets units back. A rate refills by itself.
     const returned =
-      this.#limit.isBudget && !mayBeCutOff && !mayGoOn ? Math.max(0, holder.leased - unsaid) : 0;
-    this.#remove(holder, nowMs);
+      this.#limit.isBudget && !mayBeCutOff && !mayGoOn ? Math.max(0, account.leased - unreported) : 0;
+    this.#remove(account, nowMs);
     this.#update(returned, nowMs);
   }
 
@@ -235,12 +249,12 @@ export class BucketShares implements BucketStatus {
     return this.of.limit;
   }
 
-  get #unheardPart(): number {
-    return this.of.unheardEqual + this.unheardByUse;
+  get #missingAllowances(): number {
+    return this.of.missingEqual + this.missingByUse;
   }
 
-  get #silentPart(): number {
-    return this.of.parts.silent.part + this.parts.silent.part + this.#unheardPart;
+  get #allowancesInUse(): number {
+    return this.of.allowances.inUse.allowance + this.allowances.inUse.allowance + this.#missingAllowances;
   }
 
   #createHeadroom(nowMs: number): Headroom {
@@ -248,10 +262,10 @@ export class BucketShares implements BucketStatus {
   }
 
   #refill(nowMs: number): void {
-    this.of.parts.sweep(nowMs);
-    this.parts.sweep(nowMs);
+    this.of.allowances.sweep(nowMs);
+    this.allowances.sweep(nowMs);
     this.free.refill(nowMs);
-    if (this.#asidePart + this.#silentPart > 0) this.#update(0, nowMs);
+    if (this.#allowancesAside + this.#allowancesInUse > 0) this.#update(0, nowMs);
     if (this.free.periodEndMs !== this.#period.endMs) {
       // Sidecars may spend their shares of a budget in the new period, so charge them again.
       this.#period = { endMs: this.free.periodEndMs, sinceMs: nowMs };
@@ -261,15 +275,15 @@ export class BucketShares implements BucketStatus {
   }
 
   #update(returned: number, nowMs: number): void {
-    const part = this.#unheardPart;
-    const sinceMs = this.of.unheardSinceMs(nowMs);
-    const unheard = part === 0 ? NO_FALLBACK_PARTS : new FallbackParts([{ part, sinceMs }]);
-    const heldAt = (atMs: number): number => Math.floor(part * heldBeside(this.#limit, atMs - sinceMs));
-    this.#asidePart = this.#silentPart;
+    const allowance = this.#missingAllowances;
+    const sinceMs = this.of.missingSinceMs(nowMs);
+    const missing = allowance === 0 ? NO_ALLOWANCES_IN_USE : new AllowancesInUse([{ allowance, sinceMs }]);
+    const heldAt = (atMs: number): number => Math.floor(allowance * heldBeside(this.#limit, atMs - sinceMs));
+    this.#allowancesAside = this.#allowancesInUse;
     const elsewhere = {
       leased: this.#leased - this.#countedTwice(nowMs),
-      silent: [this.of.parts.silent, this.parts.silent, unheard],
-      unheard: {
+      inUse: [this.of.allowances.inUse, this.allowances.inUse, missing],
+      missing: {
         held: heldAt(nowMs),
         surplus: Math.max(0, heldAt(this.#begunMs) - this.#inheritance.roomLeft),
       },
@@ -284,23 +298,23 @@ export class BucketShares implements BucketStatus {
    */
   #countedTwice(nowMs: number): number {
     let units = 0;
-    if (this.parts.silentIds.size > FEW_SIDECARS) return units;
-    for (const id of this.parts.silentIds.keys()) {
-      const silent = new FallbackParts(
-        [this.parts.silentPartOf(id) ?? [], this.of.parts.silentPartOf(id) ?? []].flat(),
+    if (this.allowances.disconnectedIds.size > FEW_SIDECARS) return units;
+    for (const id of this.allowances.disconnectedIds.keys()) {
+      const inUse = new AllowancesInUse(
+        [this.allowances.inUseOf(id) ?? [], this.of.allowances.inUseOf(id) ?? []].flat(),
       );
-      const refilled = silent.refilled(this.#limit, nowMs);
-      const room = this.partOf(id) * this.#limit.burst - (this.#holders.get(id)?.leased ?? 0);
+      const refilled = inUse.refilled(this.#limit, nowMs);
+      const room = this.allowanceOf(id) * this.#limit.burst - (this.#accounts.get(id)?.leased ?? 0);
       units += Math.max(0, refilled - Math.max(0, room));
     }
     return Math.floor(units);
   }
 
   /** Handles the first report of a share to this owner. The share may hold units from an earlier owner. */
-  #join(id: string, report: ShareReport, nowMs: number): Holder {
+  #join(id: string, report: ShareReport, nowMs: number): ShareAccount {
     const { leasedTotal, refilledKnown, spentUnknown } = report;
     const held = Math.max(0, report.level);
-    const holder = {
+    const account = {
       id,
       use: new RecentUse(),
       report: { ...report, refilled: refilledKnown },
@@ -308,46 +322,48 @@ export class BucketShares implements BucketStatus {
       leased: 0,
       denied: NOT_DENIED,
     };
-    this.#holders.set(id, holder);
-    const sinceMs = this.of.parts.silentPartOf(id)?.sinceMs ?? this.of.unheardSinceMs(nowMs);
-    this.parts.report(id, report, report.part + held > 0 ? sinceMs : undefined, nowMs);
-    this.#heardPart += report.part;
-    this.#setLeased(holder, held);
+    this.#accounts.set(id, account);
+    const sinceMs = this.of.allowances.inUseOf(id)?.sinceMs ?? this.of.missingSinceMs(nowMs);
+    this.allowances.report(id, report, report.part + held > 0 ? sinceMs : undefined, nowMs);
+    this.#inheritedByUse += report.part;
+    this.#setLeased(account, held);
     if (!this.#limit.isBudget) this.free.take(this.#inheritance.join(id, held + spentUnknown));
     // Units that an earlier owner leased in this period are already saved as used.
     else if (report.periodEndMs !== this.#period.endMs) this.free.take(held + spentUnknown);
     if (held + spentUnknown > 0 && this.#inheritance.roomLeft === 0) this.free.roundDown();
-    return holder;
+    return account;
   }
 
-  #count(holder: Holder, report: ShareReport, nowMs: number): number {
-    const { id, report: before } = holder;
+  #count(account: ShareAccount, report: ShareReport, nowMs: number): number {
+    const { id, report: before } = account;
     // A lease that was in flight to an earlier session never takes effect.
     const isVoid = report.session > before.session || report.isOver;
-    const unreceived = isVoid ? holder.leasedTotal - report.leasedTotal : 0;
-    holder.leasedTotal -= unreceived;
+    const unreceived = isVoid ? account.leasedTotal - report.leasedTotal : 0;
+    account.leasedTotal -= unreceived;
     const refunded = this.#refundable(report.refunded - before.refunded, report, nowMs);
     const back = Math.max(0, report.returned - before.returned + refunded + unreceived);
     const refilled = this.#chargeable(id, report.refilled - before.refilled, nowMs);
     if (refilled > 0 || report.acked > 0)
-      this.free.take(this.#inheritance.settle(id, refilled, Math.ceil(this.partOf(id) * this.#limit.burst)));
-    this.parts.report(id, report, nowMs, nowMs);
+      this.free.take(
+        this.#inheritance.settle(id, refilled, Math.ceil(this.allowanceOf(id) * this.#limit.burst)),
+      );
+    this.allowances.report(id, report, nowMs, nowMs);
     const spent = Math.max(0, spentOf(report) - spentOf(before));
     this.granter.countUse(id, spent, nowMs);
     this.granter.returned(id, back, nowMs);
-    holder.report = report;
-    this.#setLeased(holder, holder.leasedTotal - report.leasedTotal + report.level);
-    if (report.isOver) this.#remove(holder, nowMs);
+    account.report = report;
+    this.#setLeased(account, account.leasedTotal - report.leasedTotal + report.level);
+    if (report.isOver) this.#remove(account, nowMs);
     this.#update(back, nowMs);
     return spent;
   }
 
-  #remove(holder: Holder, nowMs: number): void {
-    this.#inheritance.leave(holder.id, holder.leased);
-    this.#setLeased(holder, 0);
-    this.parts.remove(holder.id);
-    this.granter.forget(holder, nowMs);
-    this.#holders.delete(holder.id);
+  #remove(account: ShareAccount, nowMs: number): void {
+    this.#inheritance.leave(account.id, account.leased);
+    this.#setLeased(account, 0);
+    this.allowances.remove(account.id);
+    this.granter.forget(account, nowMs);
+    this.#accounts.delete(account.id);
   }
 
   /** How many of a sidecar's refilled units to charge. A bucket that started empty has paid for all earlier ones. */
@@ -355,7 +371,7 @@ export class BucketShares implements BucketStatus {
     const ms = nowMs - this.of.emptyAtMs;
     return ms >= this.#limit.fillMs
       ? units
-      : Math.min(units, Math.ceil(this.partOf(id) * refilledIn(this.#limit, ms)));
+      : Math.min(units, Math.ceil(this.allowanceOf(id) * refilledIn(this.#limit, ms)));
   }
 
   /** How many refunded units the bucket would still have if the call had never reserved them. */
@@ -367,10 +383,10 @@ export class BucketShares implements BucketStatus {
   }
 
   /** A negative `leased` means that the sidecar overspent. The owner's bucket pays the debt. */
-  #setLeased(holder: Holder, leased: number): void {
-    holder.leasedTotal += Math.max(0, -leased);
+  #setLeased(account: ShareAccount, leased: number): void {
+    account.leasedTotal += Math.max(0, -leased);
     this.free.take(-leased);
-    this.#leased += Math.max(0, leased) - holder.leased;
-    holder.leased = Math.max(0, leased);
+    this.#leased += Math.max(0, leased) - account.leased;
+    account.leased = Math.max(0, leased);
   }
 }

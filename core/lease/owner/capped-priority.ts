@@ -15,9 +15,9 @@ export class CappedPriority {
   }
 
   /** The weight under `limit` of a sidecar in `namespace`. */
-  weightOf(said: Priorities, namespace: string, limit: LimitRule): number {
+  weightOf(reported: Priorities, namespace: string, limit: LimitRule): number {
     const highest = this.#highest.get(namespace) ?? highestIn(namespace, this.#rules);
     this.#highest.set(namespace, highest);
-    return Math.min(weightUnder(said, limit), weightUnder(highest, limit));
+    return Math.min(weightUnder(reported, limit), weightUnder(highest, limit));
   }
 }

@@ -3,22 +3,22 @@
 import { refilledIn, type SharedLimit } from '../protocol/shared-limit.ts';
 
 /** An allowance, from 0 to 1, and the time since which its sidecar may be using it. */
-export type FallbackPart = { readonly part: number; readonly sinceMs: number };
+export type AllowanceInUse = { readonly allowance: number; readonly sinceMs: number };
 
 /** An immutable set of such allowances. */
-export class FallbackParts {
+export class AllowancesInUse {
   /** The sum of the allowances. */
-  readonly part: number;
+  readonly allowance: number;
   /** The earliest `sinceMs`; Infinity if there are none. */
   readonly sinceMs: number;
-  readonly #parts: readonly FallbackPart[];
+  readonly #allowances: readonly AllowanceInUse[];
   /** Caches the last result, because every bucket of a rule needs the same one. */
   #last: { readonly limit: SharedLimit; readonly atMs: number; readonly units: number } | undefined;
 
-  constructor(parts: readonly FallbackPart[]) {
-    this.#parts = parts.filter(({ part }) => part > 0);
-    this.part = this.#parts.reduce((sum, { part }) => sum + part, 0);
-    this.sinceMs = this.#parts.reduce(
+  constructor(allowances: readonly AllowanceInUse[]) {
+    this.#allowances = allowances.filter(({ allowance }) => allowance > 0);
+    this.allowance = this.#allowances.reduce((sum, { allowance }) => sum + allowance, 0);
+    this.sinceMs = this.#allowances.reduce(
       (first, { sinceMs }) => Math.min(first, sinceMs),
       Number.POSITIVE_INFINITY,
     );
@@ -26,14 +26,15 @@ export class FallbackParts {
 
   /** The units that the allowances may have refilled in one bucket. Not rounded. */
   refilled(limit: SharedLimit, nowMs: number): number {
-    if (this.part === 0) return 0;
+    if (this.allowance === 0) return 0;
     if (this.#last?.limit === limit && this.#last.atMs === nowMs) return this.#last.units;
     let units = 0;
-    for (const { part, sinceMs } of this.#parts) units += part * refilledIn(limit, nowMs - sinceMs);
+    for (const { allowance, sinceMs } of this.#allowances)
+      units += allowance * refilledIn(limit, nowMs - sinceMs);
     this.#last = { limit, atMs: nowMs, units };
     return units;
   }
 }
 
 /** For when every sidecar is connected. */
-export const NO_FALLBACK_PARTS = new FallbackParts([]);
+export const NO_ALLOWANCES_IN_USE = new AllowancesInUse([]);

@@ -8,7 +8,7 @@ import type { Slot } from '../../bucket/bucket-shape.ts';
 import type { DeciderTables } from '../../decide/owner-buckets.ts';
 import type { BucketPart } from '../protocol/old-lease-messages.ts';
 import type { SharedLimit } from '../protocol/shared-limit.ts';
-import type { FallbackParts } from './fallback-parts.ts';
+import type { AllowancesInUse } from './fallback-parts.ts';
 import type { LimitShares } from './limit-shares.ts';
 import { ROUNDING } from './rate-parts.ts';
 
@@ -16,12 +16,12 @@ import { ROUNDING } from './rate-parts.ts';
 export type Elsewhere = {
   /** Units that sidecars hold. */
   readonly leased: number;
-  readonly silent: readonly FallbackParts[];
+  readonly inUse: readonly AllowancesInUse[];
   /**
    * Further units that missing sidecars may hold. `surplus` of them were still in the bucket when its accounts were
    * opened.
    */
-  readonly unheard: { readonly held: number; readonly surplus: number };
+  readonly missing: { readonly held: number; readonly surplus: number };
   /** The timed leases of sidecars of earlier versions. */
   readonly leases: BucketPart;
 };
@@ -29,8 +29,8 @@ export type Elsewhere = {
 /** For a bucket that is entirely at the owner. */
 export const NOTHING_ELSEWHERE: Elsewhere = {
   leased: 0,
-  silent: [],
-  unheard: { held: 0, surplus: 0 },
+  inUse: [],
+  missing: { held: 0, surplus: 0 },
   leases: { milliPerS: 0, burst: 0 },
 };
 
@@ -40,7 +40,7 @@ export class FreeUnits {
   readonly #tables: DeciderTables;
   readonly #of: Pick<LimitShares, 'rule' | 'limit'>;
   /** The allowances that were last set aside, and the limit's numbers at that time. */
-  #silent: readonly FallbackParts[] = [];
+  #inUse: readonly AllowancesInUse[] = [];
   #limit: SharedLimit;
   #atMs = 0;
   #aside = 0;
@@ -115,47 +115,51 @@ export class FreeUnits {
     standings.setElsewhere(this.slot, elsewhere.leased + this.#aside);
   }
 
-  #setAside({ leased, silent, unheard, leases }: Elsewhere, returned: number, nowMs: number): void {
+  #setAside({ leased, inUse, missing, leases }: Elsewhere, returned: number, nowMs: number): void {
     const { buckets } = this.#tables;
     const { rule, limit } = this.#of;
-    const part = silent.reduce((sum, parts) => sum + parts.part, 0);
-    const exact = Math.max(0, (1 - part) * rule.shape.limit - (leases.milliPerS * rule.shape.windowMs) / 1e6);
+    const allowance = inUse.reduce((sum, each) => sum + each.allowance, 0);
+    const exact = Math.max(
+      0,
+      (1 - allowance) * rule.shape.limit - (leases.milliPerS * rule.shape.windowMs) / 1e6,
+    );
     const own = { limit: Math.floor(exact), wholeLimit: rule.shape.limit };
     const held = leased + leases.burst;
     this.refill(nowMs);
-    const mayHave = refilledBy(silent, limit, nowMs);
+    const mayHave = refilledBy(inUse, limit, nowMs);
     const refilled = Math.floor(mayHave);
     const back = this.#takeAside(nowMs) - (mayHave - refilled);
     const whole = Math.max(0, Math.floor(back + ROUNDING));
     buckets.lend(this.slot, { ...own, held, aside: 0 });
-    buckets.giveBack(this.slot, returned + whole + Math.max(0, this.#surplus - unheard.surplus));
-    buckets.chargeMore(this.slot, Math.max(0, unheard.surplus - this.#surplus));
+    buckets.giveBack(this.slot, returned + whole + Math.max(0, this.#surplus - missing.surplus));
+    buckets.chargeMore(this.slot, Math.max(0, missing.surplus - this.#surplus));
     // This remainder, that of the units set aside, and the bucket's own must fit into the bucket together.
     const isFull = this.room <= (own.limit > 0 ? 1 : 0);
-    this.#rounded = isFull || part === 0 ? Math.min(refilled - mayHave, back - whole) : back - whole;
-    this.#silent = silent;
+    this.#rounded = isFull || allowance === 0 ? Math.min(refilled - mayHave, back - whole) : back - whole;
+    this.#inUse = inUse;
     this.#limit = limit;
     this.#roundedPerMs = (exact - own.limit) / rule.shape.windowMs;
-    this.#surplus = unheard.surplus;
+    this.#surplus = missing.surplus;
     const surplus = Math.max(0, Math.min(this.#surplus, this.room));
     this.#aside = refilled + surplus;
-    if (this.#aside + unheard.held === 0) return;
+    if (this.#aside + missing.held === 0) return;
     buckets.chargeMore(this.slot, refilled);
     // The next owner refills the saved level at the whole rate, and sets aside one full allowance at most. See
     // verify/aside.pml.
-    const mostSaved = part < 1 ? Math.floor(Math.max(0, this.level + surplus) / (1 - part)) : limit.burst;
+    const mostSaved =
+      allowance < 1 ? Math.floor(Math.max(0, this.level + surplus) / (1 - allowance)) : limit.burst;
     const aside = Math.min(this.#aside, mostSaved - this.level);
-    buckets.lend(this.slot, { ...own, held: held + refilled + unheard.held, aside });
+    buckets.lend(this.slot, { ...own, held: held + refilled + missing.held, aside });
   }
 
   /** Units that have refilled by now outside the bucket. */
   #takeAside(nowMs: number): number {
     const rounded = this.#rounded + this.#roundedPerMs * (nowMs - this.#atMs);
     this.#atMs = nowMs;
-    return refilledBy(this.#silent, this.#limit, nowMs) + rounded;
+    return refilledBy(this.#inUse, this.#limit, nowMs) + rounded;
   }
 }
 
-function refilledBy(silent: readonly FallbackParts[], limit: SharedLimit, nowMs: number): number {
-  return silent.reduce((sum, parts) => sum + parts.refilled(limit, nowMs), 0);
+function refilledBy(inUse: readonly AllowancesInUse[], limit: SharedLimit, nowMs: number): number {
+  return inUse.reduce((sum, each) => sum + each.refilled(limit, nowMs), 0);
 }

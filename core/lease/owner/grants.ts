@@ -7,19 +7,19 @@ import type { Decider } from '../../decide/decider.ts';
 import type { FinalDecision } from '../../decide/decision.ts';
 import type { DueUse } from '../../key/durable-use.ts';
 import { GRANT_MEMORY_MS } from '../protocol/clocks.ts';
-import type { Ask } from '../protocol/reserve-messages.ts';
-import { type Grant, heldMsOf, type OpenAsk } from './reserve-requests.ts';
+import type { ReserveRequest } from '../protocol/reserve-messages.ts';
+import { type GrantedReply, heldMsOf, type OpenRequest } from './reserve-requests.ts';
 
 /** While a write of more records than this is running, the due use is not recomputed for each report. */
 const MANY_RECORDS = 1_024;
 
 /** The grants of one shard. Times are whole monotonic milliseconds. */
-export class Grants {
+export class ReserveGrants {
   readonly #decider: Decider;
   /** Grants that have not been sent yet. */
-  readonly #unsaved = new Set<OpenAsk>();
+  readonly #unsaved = new Set<OpenRequest>();
   /** Grants in flight, in the order in which they expire. */
-  readonly #underWay: { readonly open: OpenAsk; readonly untilMs: number }[] = [];
+  readonly #inFlight: { readonly open: OpenRequest; readonly untilMs: number }[] = [];
   #isSaving = false;
   #due: DueUse | undefined;
 
@@ -28,14 +28,14 @@ export class Grants {
   }
 
   /** Records that the decider has allowed a request. */
-  add(open: OpenAsk, decision: Extract<FinalDecision, { kind: 'allow' }>, nowMs: number): void {
+  add(open: OpenRequest, decision: Extract<FinalDecision, { kind: 'allow' }>, nowMs: number): void {
     const { reservation, chain, cap } = decision;
     this.#decider.withhold(reservation, nowMs);
     open.isWithheld = true;
     const limits = this.#decider
       .standings(chain, nowMs)
       .map(({ rule, remaining }) => ({ rule: rule.id, remaining }));
-    const given = { id: open.ask.id, heldMs: heldMsOf(open, nowMs) };
+    const given = { id: open.request.id, heldMs: heldMsOf(open, nowMs) };
     open.state = {
       ...{ kind: 'granted', reservation, chain },
       answer: { kind: 'granted', ...given, asOf: 0, limits, outputCap: cap?.tokens },
@@ -44,51 +44,51 @@ export class Grants {
   }
 
   /** The grant that was already sent for this request, so that it can be sent again; undefined if there is none. */
-  toldOf(open: OpenAsk): Grant | undefined {
+  sentGrantOf(open: OpenRequest): GrantedReply | undefined {
     return open.state.kind === 'granted' && !this.#unsaved.has(open) ? open.state.answer : undefined;
   }
 
   /** Frees the room of a grant that the sidecar has used or never will. */
-  letGo(open: OpenAsk | undefined, nowMs: number): void {
+  release(open: OpenRequest | undefined, nowMs: number): void {
     if (open?.isWithheld !== true || open.state.kind !== 'granted') return;
     open.isWithheld = false;
     this.#decider.release(open.state.reservation, nowMs);
   }
 
   /** Frees the room of grants that have expired. */
-  letGoOld(nowMs: number): void {
-    while (this.#underWay[0] !== undefined && this.#underWay[0].untilMs <= nowMs)
-      this.letGo((this.#underWay.shift() as { open: OpenAsk }).open, nowMs);
+  releaseExpired(nowMs: number): void {
+    while (this.#inFlight[0] !== undefined && this.#inFlight[0].untilMs <= nowMs)
+      this.release((this.#inFlight.shift() as { open: OpenRequest }).open, nowMs);
   }
 
   /** Extends the reservation of a long call, counted from when its sidecar was last seen. */
-  renew({ state }: OpenAsk, heardMs: number, nowMs: number): void {
+  renew({ state }: OpenRequest, lastSeenMs: number, nowMs: number): void {
     if (state.kind === 'granted')
-      this.#decider.renew(state.reservation, heardMs + RESERVATION_DEADLINE_MS - nowMs, nowMs);
+      this.#decider.renew(state.reservation, lastSeenMs + RESERVATION_DEADLINE_MS - nowMs, nowMs);
   }
 
   /** Settles a request that has ended. If `used` is undefined, the call is charged as reserved. */
-  end(open: OpenAsk, used: readonly number[] | undefined, nowMs: number): void {
+  end(open: OpenRequest, used: readonly number[] | undefined, nowMs: number): void {
     this.#unsaved.delete(open);
-    this.letGo(open, nowMs);
-    const { state, ask } = open;
+    this.release(open, nowMs);
+    const { state, request } = open;
     if (state.kind !== 'granted') return;
     this.#decider.settle(state.reservation, used && [...used], nowMs);
-    this.#countUse(state.chain, ask, used, nowMs);
+    this.#countUse(state.chain, request, used, nowMs);
   }
 
   /** Returns the grants whose use is now saved, each once. `seqOf` gives the number of a sidecar's newest report. */
-  takeSaved(seqOf: (sidecar: string) => number, nowMs: number): readonly OpenAsk[] {
+  takeSaved(seqOf: (sidecar: string) => number, nowMs: number): readonly OpenRequest[] {
     const isLongSave = this.#isSaving && (this.#due?.records.length ?? 0) > MANY_RECORDS;
     if (!isLongSave) this.#due = this.#decider.dueUse(nowMs);
-    const saved: OpenAsk[] = [];
+    const saved: OpenRequest[] = [];
     for (const open of this.#unsaved) {
       const { state } = open;
       if (state.kind !== 'granted') throw new Error('only what is granted waits to be saved');
       if (this.#due !== undefined && this.#decider.isUnsaved(state.chain)) continue;
       this.#unsaved.delete(open);
       open.state = { ...state, answer: { ...state.answer, asOf: seqOf(open.sidecar) } };
-      this.#underWay.push({ open, untilMs: nowMs + GRANT_MEMORY_MS });
+      this.#inFlight.push({ open, untilMs: nowMs + GRANT_MEMORY_MS });
       saved.push(open);
     }
     return saved;
@@ -108,14 +108,14 @@ export class Grants {
   }
 
   /** Call this after the write has failed. Returns the waiting grants that must end: all but those of running calls. */
-  useNotSaved(): readonly OpenAsk[] {
+  useNotSaved(): readonly OpenRequest[] {
     this.#isSaving = false;
-    return [...this.#unsaved].filter(({ ask }) => !ask.isRunning);
+    return [...this.#unsaved].filter(({ request }) => !request.isRunning);
   }
 
   #countUse(
     { slots, unitAt, chargeAt }: Chain,
-    { cost }: Ask,
+    { cost }: ReserveRequest,
     used: readonly number[] | undefined,
     nowMs: number,
   ): void {

@@ -1,4 +1,4 @@
-// Where a lease is granted: decides how much of one bucket each sidecar gets, when it gets it, and when it must return it.
+// Grants leases: decides how much of one bucket each sidecar gets, when it gets it, and when it must return it.
 //
 // While the bucket is nearly full, sidecars hold most of it. As it empties, the units gather at the owner.
 
@@ -7,8 +7,8 @@ import type { ShareReport } from '../protocol/share-messages.ts';
 import type { SharedLimit } from '../protocol/shared-limit.ts';
 import type { FreeUnits } from './free-units.ts';
 import { FEW_SIDECARS, type LimitShares } from './limit-shares.ts';
-import { type Had, Parties, type PartySources } from './parties.ts';
-import { HALF, type RateParts } from './rate-parts.ts';
+import { Parties, type PartySources, type RecentUnits } from './parties.ts';
+import { type AllowanceTable, HALF } from './rate-parts.ts';
 import { Recall, recalledUpTo } from './recall.ts';
 import { memoryMsOf, RecentUse } from './recent-use.ts';
 import { deniedMs, keptForOthers, leasable } from './share-size.ts';
@@ -21,7 +21,7 @@ const NEARLY_FULL = 0.9;
 export const NOT_DENIED = { deniedUnits: 0, denyMs: 0 };
 
 /** What a reserve request can expect from one bucket. */
-export type AskedUnits = {
+export type BucketOutlook = {
   /** Units that the request must leave for sidecars that have had less. */
   readonly kept: number;
   /** Until this time, other sidecars may return the units that are missing. */
@@ -31,7 +31,7 @@ export type AskedUnits = {
 };
 
 /** The owner's account of one sidecar's share. */
-export type Holder = {
+export type ShareAccount = {
   readonly id: string;
   readonly use: RecentUse;
   /** The sidecar's last report. */
@@ -47,18 +47,18 @@ export type Holder = {
 export interface BucketStatus {
   readonly free: FreeUnits;
   readonly of: LimitShares;
-  readonly holders: ReadonlyMap<string, Holder>;
+  readonly accounts: ReadonlyMap<string, ShareAccount>;
   /** The allowances by use. */
-  readonly parts: RateParts;
+  readonly allowances: AllowanceTable;
   /** Units that all sidecars together may still spend. */
   readonly leased: number;
   /** Units not known to be spent. Sidecars may hold more if the limit was lowered or calls have overrun it. */
   readonly left: number;
   /** The largest sum of allowances by use that missing sidecars can have. */
-  readonly unheardByUse: number;
+  readonly missingByUse: number;
   /** The sidecar's equal allowance plus its allowance by use. */
-  partOf(id: string): number;
-  isSilent(id: string): boolean;
+  allowanceOf(id: string): number;
+  isDisconnected(id: string): boolean;
 }
 
 /** Times are whole monotonic milliseconds. */
@@ -72,50 +72,54 @@ export class LeaseGranter {
 
   constructor(bucket: BucketStatus, weightOf: PartySources['weightOf']) {
     this.#bucket = bucket;
-    this.#parties = new Parties({ weightOf, hadBy: (id, atMs) => this.#hadBy(id, atMs) });
+    this.#parties = new Parties({ weightOf, recentUnitsOf: (id, atMs) => this.#recentUnitsOf(id, atMs) });
   }
 
   /**
-   * Grants a lease: returns the units to add to the sidecar's share, which the caller must book. Returns 0 while calls
+   * Grants a lease: returns the units to add to the sidecar's share, which the caller must record. Returns 0 while calls
    * wait for the bucket, the sidecar is disconnected, or its turn has not come.
    */
-  grantLease(holder: Holder, nowMs: number): number {
-    const { id } = holder;
-    if (this.#recall.isOn(this.#limit, nowMs) || this.#bucket.free.isAwaited || this.#bucket.isSilent(id))
-      return 0;
+  grantLease(account: ShareAccount, nowMs: number): number {
+    const { id } = account;
+    const { free } = this.#bucket;
+    if (this.#recall.isOn(this.#limit, nowMs) || free.isAwaited || this.#bucket.isDisconnected(id)) return 0;
     if ((this.#turns?.waitMs(id, nowMs) ?? 0) > 0) return 0;
-    const spare = this.#bucket.free.level - this.#keptFrom(holder, holder.report.typical, nowMs);
-    const units = Math.min(this.#shareOf(holder, nowMs) - holder.leased, spare);
+    const spare = free.level - this.#keptFrom(account, account.report.typical, nowMs);
+    const units = Math.min(this.#shareOf(account, nowMs) - account.leased, spare);
     if (units <= 0) return 0;
     this.#turns?.took(id, units);
     return units;
   }
 
   /** The units that the sidecar should hold now; 0 while its share is recalled. */
-  targetShare(holder: Holder, nowMs: number): number {
+  targetShare(account: ShareAccount, nowMs: number): number {
     const isRecalled =
-      this.#recall.isOn(this.#limit, nowMs) && this.#recall.reaches(this.#parties.weightOf(holder.id));
-    return isRecalled ? 0 : this.#shareOf(holder, nowMs);
+      this.#recall.isOn(this.#limit, nowMs) && this.#recall.reaches(this.#parties.weightOf(account.id));
+    return isRecalled ? 0 : this.#shareOf(account, nowMs);
   }
 
   /** Grows the sidecar's allowance by use as far as the rate is free, and returns it. */
-  grow(holder: Holder, nowMs: number): number {
-    if (this.#limit.isBudget || this.#bucket.of.lacksPart(holder.id)) return 0;
-    return this.#bucket.parts.grow(holder.id, this.#wantedPart(holder, nowMs), this.#bucket.unheardByUse);
+  grow(account: ShareAccount, nowMs: number): number {
+    if (this.#limit.isBudget || this.#bucket.of.lacksAllowance(account.id)) return 0;
+    return this.#bucket.allowances.grow(
+      account.id,
+      this.#wantedAllowance(account, nowMs),
+      this.#bucket.missingByUse,
+    );
   }
 
   /** How long the sidecar must wait for its turn; 0 for no wait. Schedules its next turn if it has none. */
-  turnMs(holder: Holder, nowMs: number): number {
-    const { id, report, use } = holder;
+  turnMs(account: ShareAccount, nowMs: number): number {
+    const { id, report, use } = account;
     const waitMs = this.#turns?.waitMs(id, nowMs) ?? 0;
     if (this.#turns === undefined || waitMs > 0) return waitMs;
     const limit = this.#limit;
     const much = Math.max(
       1.5 * report.typical,
-      this.#use.units(limit, nowMs) / this.#bucket.holders.size / 2,
+      this.#use.units(limit, nowMs) / this.#bucket.accounts.size / 2,
     );
-    const units = Math.ceil(Math.max(1, report.typical, this.#shareOf(holder, nowMs)));
-    const level = this.#bucket.free.level - this.#keptFrom(holder, units, nowMs);
+    const units = Math.ceil(Math.max(1, report.typical, this.#shareOf(account, nowMs)));
+    const level = this.#bucket.free.level - this.#keptFrom(account, units, nowMs);
     const slowness = this.#parties.slownessOf(id, nowMs);
     const isBusy = use.units(limit, nowMs) >= much;
     return this.#turns.next(
@@ -127,21 +131,22 @@ export class LeaseGranter {
   }
 
   /** What a reserve request for `units` can expect. Recalls shares if the bucket lacks the units. */
-  asked(id: string, units: number, nowMs: number): AskedUnits {
-    const holder = this.#bucket.holders.get(id);
+  beforeRequest(id: string, units: number, nowMs: number): BucketOutlook {
+    const account = this.#bucket.accounts.get(id);
     // The sidecar itself may hold units, if a lease crossed the request on the way.
-    const kept = holder === undefined ? 0 : Math.max(0, this.#keptFrom(holder, units, nowMs) - holder.leased);
+    const kept =
+      account === undefined ? 0 : Math.max(0, this.#keptFrom(account, units, nowMs) - account.leased);
     const missing = units - this.#bucket.free.level;
     if (this.#turns !== undefined) {
-      if (holder !== undefined && missing + kept > 0) this.#turns.lacked(id);
+      if (account !== undefined && missing + kept > 0) this.#turns.lacked(id);
       return { kept, comesByMs: nowMs, recalled: [] };
     }
     // The rest of a budget may be enough even for a call that requests more.
     const helps = missing > 0 && this.#bucket.leased >= (this.#limit.isBudget ? 1 : missing);
     const comesByMs = helps ? this.#recall.comesByMs(id, this.#limit, nowMs) : nowMs;
     if (comesByMs !== undefined) return { kept, comesByMs, recalled: [] };
-    const holding = [...this.#bucket.holders.values()]
-      .filter((other) => other.leased > 0 && !this.#bucket.isSilent(other.id))
+    const holding = [...this.#bucket.accounts.values()]
+      .filter((other) => other.leased > 0 && !this.#bucket.isDisconnected(other.id))
       .map((other) => ({ id: other.id, leased: other.leased, weight: this.#parties.weightOf(other.id) }));
     const upTo = recalledUpTo(this.#limit, holding, missing + kept);
     const recalled = holding
@@ -157,8 +162,8 @@ export class LeaseGranter {
 
   /** Recalls all shares. Returns false if no connected sidecar holds any units. */
   recallAll(nowMs: number): boolean {
-    const isHeld = [...this.#bucket.holders.values()].some(
-      ({ id, leased }) => leased > 0 && !this.#bucket.isSilent(id),
+    const isHeld = [...this.#bucket.accounts.values()].some(
+      ({ id, leased }) => leased > 0 && !this.#bucket.isDisconnected(id),
     );
     if (isHeld) this.#recall.begin('', this.#limit, Number.POSITIVE_INFINITY, nowMs);
     return isHeld;
@@ -166,25 +171,28 @@ export class LeaseGranter {
 
   /** Counts the units of a granted reserve request. */
   granted(id: string, units: number, nowMs: number): void {
-    if (this.#bucket.holders.has(id)) this.#turns?.took(id, units);
+    if (this.#bucket.accounts.has(id)) this.#turns?.took(id, units);
     this.countUse(id, units, nowMs);
   }
 
   /** After a denial caused by this bucket, lets the sidecar deny such calls by itself until its share has refilled. */
   denied(id: string, units: number, nowMs: number): void {
-    const holder = this.#bucket.holders.get(id);
+    const account = this.#bucket.accounts.get(id);
     const limit = this.#limit;
-    if (holder === undefined || limit.queues || limit.perMs === 0 || this.#turns !== undefined) return;
+    if (account === undefined || limit.queues || limit.perMs === 0 || this.#turns !== undefined) return;
     const missing = units - Math.max(0, this.#bucket.free.level);
-    if (units === 0 || missing + this.#keptFrom(holder, units, nowMs) <= 0) return;
-    const part = Math.max(this.#bucket.partOf(id), this.#toPart(this.#hadBy(id, nowMs).units));
-    const share = Math.max(units, this.#shareOf(holder, nowMs));
-    holder.denied = { deniedUnits: units, denyMs: deniedMs(limit, { missing, share, part }) };
+    if (units === 0 || missing + this.#keptFrom(account, units, nowMs) <= 0) return;
+    const fraction = Math.max(
+      this.#bucket.allowanceOf(id),
+      this.#toFraction(this.#recentUnitsOf(id, nowMs).units),
+    );
+    const share = Math.max(units, this.#shareOf(account, nowMs));
+    account.denied = { deniedUnits: units, denyMs: deniedMs(limit, { missing, share, fraction }) };
   }
 
   /** See `Parties.note`. */
-  note(id: string, call: Call, isAsked: boolean): void {
-    if (this.#bucket.holders.has(id)) this.#parties.note(id, call, isAsked);
+  note(id: string, call: Call, isRequested: boolean): void {
+    if (this.#bucket.accounts.has(id)) this.#parties.note(id, call, isRequested);
   }
 
   /** Have recent calls used less than half of the rate, as far as this owner knows? */
@@ -193,17 +201,17 @@ export class LeaseGranter {
     return limit.isBudget || 2 * this.#use.units(limit, nowMs) < limit.perMs * memoryMsOf(limit);
   }
 
-  /** Call this for each share report, before it is booked. */
+  /** Call this for each share report, before it is applied. */
   reported(id: string, nowMs: number): void {
     this.#beginOrEndTurns(nowMs);
+    const { level, room } = this.#bucket.free;
     // The sidecar may have been given a long wait, behind others that no longer want anything.
-    if (this.#bucket.free.level > NEARLY_FULL * (this.#bucket.free.level + this.#bucket.free.room))
-      this.#turns?.forget(id);
+    if (level > NEARLY_FULL * (level + room)) this.#turns?.forget(id);
   }
 
   /** Adds units to the recent use of the sidecar and of the bucket. */
   countUse(id: string, units: number, nowMs: number): void {
-    this.#bucket.holders.get(id)?.use.add(units, this.#limit, nowMs);
+    this.#bucket.accounts.get(id)?.use.add(units, this.#limit, nowMs);
     this.#use.add(units, this.#limit, nowMs);
   }
 
@@ -214,10 +222,10 @@ export class LeaseGranter {
   }
 
   /** Forgets a sidecar whose share has ended. */
-  forget(holder: Holder, nowMs: number): void {
-    this.#parties.forget(holder.id);
-    this.#turns?.forget(holder.id);
-    this.#use.add(-holder.use.units(this.#limit, nowMs), this.#limit, nowMs);
+  forget(account: ShareAccount, nowMs: number): void {
+    this.#parties.forget(account.id);
+    this.#turns?.forget(account.id);
+    this.#use.add(-account.use.units(this.#limit, nowMs), this.#limit, nowMs);
   }
 
   /** Cancels all turns, because the limit has changed. */
@@ -230,31 +238,31 @@ export class LeaseGranter {
   }
 
   /** The units that a sidecar should hold: its fraction of the leasable units, or 0 if that is less than one call. */
-  #shareOf(holder: Holder, nowMs: number): number {
-    const part = this.#limit.isBudget
-      ? HALF / this.#bucket.holders.size + this.#wantedPart(holder, nowMs)
-      : this.#bucket.of.parts.partOf(holder.id) + this.grow(holder, nowMs);
+  #shareOf(account: ShareAccount, nowMs: number): number {
+    const fraction = this.#limit.isBudget
+      ? HALF / this.#bucket.accounts.size + this.#wantedAllowance(account, nowMs)
+      : this.#bucket.of.allowances.allowanceOf(account.id) + this.grow(account, nowMs);
     const share =
-      part * (this.#turns ? leasableInTurns(this.#limit) : leasable(this.#limit, this.#bucket.left));
-    return share >= Math.max(1, holder.report.typical) ? Math.floor(share) : 0;
+      fraction * (this.#turns ? leasableInTurns(this.#limit) : leasable(this.#limit, this.#bucket.left));
+    return share >= Math.max(1, account.report.typical) ? Math.floor(share) : 0;
   }
 
-  #keptFrom(holder: Holder, units: number, nowMs: number): number {
+  #keptFrom(account: ShareAccount, units: number, nowMs: number): number {
     const takesTurns = this.#turns !== undefined;
-    if (this.#bucket.holders.size < 2 || (this.#limit.queues && !takesTurns)) return 0;
-    const usedPart = this.#toPart(this.#parties.countedUnits(holder.id, nowMs));
+    if (this.#bucket.accounts.size < 2 || (this.#limit.queues && !takesTurns)) return 0;
+    const usedFraction = this.#toFraction(this.#parties.countedUnits(account.id, nowMs));
     const refilledMs = nowMs - this.#bucket.of.emptyAtMs;
-    const othersHold = takesTurns ? 0 : this.#bucket.leased - holder.leased;
-    const kept = keptForOthers(this.#limit, { units, usedPart, othersHold, refilledMs });
+    const othersHold = takesTurns ? 0 : this.#bucket.leased - account.leased;
+    const kept = keptForOthers(this.#limit, { units, usedFraction, othersHold, refilledMs });
     // During turns, the busiest sidecars hold most of the bucket. So scale by the fraction that is not leased.
     return takesTurns ? Math.floor(kept * Math.max(0, 1 - this.#bucket.leased / this.#limit.burst)) : kept;
   }
 
   /** The allowance by use that the sidecar's recent use entitles it to. */
-  #wantedPart({ use }: Holder, nowMs: number): number {
+  #wantedAllowance({ use }: ShareAccount, nowMs: number): number {
     const all = this.#use.units(this.#limit, nowMs);
     return (
-      HALF * (all > 0 ? Math.min(1, use.units(this.#limit, nowMs) / all) : 1 / this.#bucket.holders.size)
+      HALF * (all > 0 ? Math.min(1, use.units(this.#limit, nowMs) / all) : 1 / this.#bucket.accounts.size)
     );
   }
 
@@ -262,19 +270,19 @@ export class LeaseGranter {
    * Turns begin when a crowded bucket is more than half empty. They end when no sidecar has had to wait for a while.
    */
   #beginOrEndTurns(nowMs: number): void {
-    const isCrowded =
-      this.#bucket.of.isCrowded && this.#bucket.holders.size > FEW_SIDECARS && this.#limit.perMs > 0;
-    if (isCrowded && this.#bucket.free.level < this.#bucket.free.room) this.#turns ??= new Turns(nowMs);
+    const { of, accounts, free } = this.#bucket;
+    const isCrowded = of.isCrowded && accounts.size > FEW_SIDECARS && this.#limit.perMs > 0;
+    if (isCrowded && free.level < free.room) this.#turns ??= new Turns(nowMs);
     else if (this.#turns?.isOver(nowMs)) this.#turns = undefined;
   }
 
-  #hadBy(id: string, nowMs: number): Had {
-    const { use, leased, report } = this.#bucket.holders.get(id) as Holder;
+  #recentUnitsOf(id: string, nowMs: number): RecentUnits {
+    const { use, leased, report } = this.#bucket.accounts.get(id) as ShareAccount;
     return { units: use.units(this.#limit, nowMs) + leased, typical: report.typical };
   }
 
   /** Units as a fraction of what the limit refills in the time over which use is averaged. */
-  #toPart(units: number): number {
+  #toFraction(units: number): number {
     return Math.min(1, units / Math.max(1, this.#limit.perMs * memoryMsOf(this.#limit)));
   }
 }

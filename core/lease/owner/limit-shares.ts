@@ -5,9 +5,9 @@
 
 import type { LimitRule } from '../../policy/plan.ts';
 import {
-  type EqualPartAnswer,
-  type EqualPartReport,
-  LONGEST_SILENCE_MS,
+  type EqualAllowanceAnswer,
+  type EqualAllowanceReport,
+  LONGEST_OUTAGE_MS,
 } from '../protocol/share-messages.ts';
 import {
   IDLE_GOOD_MS,
@@ -18,7 +18,7 @@ import {
   toSharedLimit,
 } from '../protocol/shared-limit.ts';
 import { FadingSum } from './fading-sum.ts';
-import { HALF, RateParts, ROUNDING } from './rate-parts.ts';
+import { AllowanceTable, HALF, ROUNDING } from './rate-parts.ts';
 
 /** Work that costs a message or a step per sidecar is done for at most this many sidecars. */
 export const FEW_SIDECARS = 32;
@@ -35,12 +35,12 @@ export type Beginning = {
 };
 
 /** `lastSent` is the allowance in the last answer. For `isNewAmongOld` see the method. */
-type Member = { isIdle: boolean; told: number; readonly isNewAmongOld: boolean };
+type Member = { isIdle: boolean; lastSent: number; readonly isNewAmongOld: boolean };
 
 /** Times are whole monotonic milliseconds. */
 export class LimitShares {
   /** The equal allowances. A budget has none. */
-  readonly parts = new RateParts();
+  readonly allowances = new AllowanceTable();
   readonly #members = new Map<string, Member>();
   readonly #beginning: Beginning;
   #rule: LimitRule;
@@ -48,10 +48,10 @@ export class LimitShares {
   /** The fraction of the limit assumed for missing sidecars until any allowance is reported; 0 if none is missing. */
   #assumed: number;
   /** Sums of equal allowances: those reported from earlier owners, and those of dead sidecars, which may restart. */
-  #heard = 0;
+  #inherited = 0;
   #gone = 0;
-  #silentSinceMs: number;
-  #isSilenceKnown = false;
+  #outageSinceMs: number;
+  #isOutageKnown = false;
   /** Units that dead sidecars may have spent from any bucket, less the refill until `atMs`. */
   #lost = { units: 0, atMs: 0 };
   #isChanged = false;
@@ -59,12 +59,12 @@ export class LimitShares {
   readonly #reports = new FadingSum();
 
   /** `hasMissing`: an earlier owner may have given allowances to sidecars that have not reported to this one. */
-  constructor(rule: LimitRule, beginning: Beginning, hasUnheard: boolean) {
+  constructor(rule: LimitRule, beginning: Beginning, hasMissing: boolean) {
     this.#rule = rule;
     this.#limit = toSharedLimit(rule);
     this.#beginning = beginning;
-    this.#assumed = hasUnheard && !this.#limit.isBudget ? 1 : 0;
-    this.#silentSinceMs = beginning.startedAtMs - LONGEST_SILENCE_MS;
+    this.#assumed = hasMissing && !this.#limit.isBudget ? 1 : 0;
+    this.#outageSinceMs = beginning.startedAtMs - LONGEST_OUTAGE_MS;
   }
 
   get rule(): LimitRule {
@@ -81,20 +81,20 @@ export class LimitShares {
   }
 
   /** The largest sum of equal allowances that missing sidecars can have. */
-  get unheardEqual(): number {
-    if (this.#assumed === 0 || this.#heard === 0) return HALF * this.#assumed;
-    return this.#heard < HALF - ROUNDING ? HALF - this.#heard : 0;
+  get missingEqual(): number {
+    if (this.#assumed === 0 || this.#inherited === 0) return HALF * this.#assumed;
+    return this.#inherited < HALF - ROUNDING ? HALF - this.#inherited : 0;
   }
 
   /** The same for the allowances by use of one bucket. Other sidecars have `reported` this much of those. */
-  unheardByUse(heard: number): number {
-    if (this.unheardEqual === 0) return 0;
-    return Math.max(0, Math.min(HALF - heard, this.#heard === 0 ? HALF * this.#assumed : HALF));
+  missingByUse(reported: number): number {
+    if (this.missingEqual === 0) return 0;
+    return Math.max(0, Math.min(HALF - reported, this.#inherited === 0 ? HALF * this.#assumed : HALF));
   }
 
   /** Since when a missing sidecar may have used its allowance without the buckets accounting for it. */
-  unheardSinceMs(nowMs: number): number {
-    return this.#assumed === 0 ? nowMs : Math.min(nowMs, Math.max(this.#silentSinceMs, this.emptyAtMs));
+  missingSinceMs(nowMs: number): number {
+    return this.#assumed === 0 ? nowMs : Math.min(nowMs, Math.max(this.#outageSinceMs, this.emptyAtMs));
   }
 
   /** How long an answer is valid. */
@@ -116,8 +116,8 @@ export class LimitShares {
   /**
    * Does the sidecar report an equal allowance of 0? Then it must get none by use: the next owner would not miss it.
    */
-  lacksPart(id: string): boolean {
-    return this.#members.has(id) && this.parts.partOf(id) <= ROUNDING;
+  lacksAllowance(id: string): boolean {
+    return this.#members.has(id) && this.allowances.allowanceOf(id) <= ROUNDING;
   }
 
   /** Did the sidecar join without an allowance, while others have allowances from an earlier owner? */
@@ -135,13 +135,14 @@ export class LimitShares {
   }
 
   /** Applies a report. Returns units that may have been spent from every bucket. */
-  report(id: string, report: EqualPartReport, nowMs: number): number {
+  report(id: string, report: EqualAllowanceReport, nowMs: number): number {
     const known = this.#members.get(id);
-    if (known === undefined && report.part > 0) this.#hear(report, nowMs);
-    const isNewAmongOld = known?.isNewAmongOld ?? (report.part === 0 && this.unheardEqual + this.#heard > 0);
-    this.#members.set(id, { isIdle: report.isIdle, told: known?.told ?? report.part, isNewAmongOld });
-    const sinceMs = known === undefined ? this.unheardSinceMs(nowMs) : nowMs;
-    this.parts.report(id, report, report.part > 0 ? sinceMs : undefined, nowMs);
+    if (known === undefined && report.part > 0) this.#inherit(report, nowMs);
+    const isNewAmongOld =
+      known?.isNewAmongOld ?? (report.part === 0 && this.missingEqual + this.#inherited > 0);
+    this.#members.set(id, { isIdle: report.isIdle, lastSent: known?.lastSent ?? report.part, isNewAmongOld });
+    const sinceMs = known === undefined ? this.missingSinceMs(nowMs) : nowMs;
+    this.allowances.report(id, report, report.part > 0 ? sinceMs : undefined, nowMs);
     this.#isChanged = true;
     return known === undefined
       ? Math.min(report.spentBefore, refilledIn(this.#limit, nowMs - this.emptyAtMs))
@@ -149,17 +150,17 @@ export class LimitShares {
   }
 
   /** Builds the answer with a sidecar's equal allowance; undefined if the sidecar has not reported. */
-  answer(id: string, isCalm: boolean, nowMs: number): EqualPartAnswer | undefined {
+  answer(id: string, isCalm: boolean, nowMs: number): EqualAllowanceAnswer | undefined {
     const member = this.#members.get(id);
     if (member === undefined) return undefined;
-    member.told = this.#grow(id);
+    member.lastSent = this.#grow(id);
     const goodMs =
       member.isIdle && this.#members.size <= FEW_SIDECARS ? MOST_GOOD_MS : this.goodMs(member.isIdle);
     const sinceMs = Math.min(
-      this.parts.silent.sinceMs,
-      this.unheardEqual > 0 ? this.unheardSinceMs(nowMs) : nowMs,
+      this.allowances.inUse.sinceMs,
+      this.missingEqual > 0 ? this.missingSinceMs(nowMs) : nowMs,
     );
-    const answer = this.parts.answer(id, member.told, goodMs, nowMs);
+    const answer = this.allowances.answer(id, member.lastSent, goodMs, nowMs);
     return { ...answer, rule: this.#rule.id, isCalm, silentMs: nowMs - sinceMs };
   }
 
@@ -170,7 +171,7 @@ export class LimitShares {
     if (!this.#isChanged || this.#members.size > FEW_SIDECARS) return [];
     this.#isChanged = false;
     return [...this.#members]
-      .filter(([id, { told }]) => Math.abs(this.#grow(id) - told) > ROUNDING)
+      .filter(([id, { lastSent }]) => Math.abs(this.#grow(id) - lastSent) > ROUNDING)
       .map(([id]) => id);
   }
 
@@ -181,10 +182,10 @@ export class LimitShares {
   }
 
   /** Call this when no sidecar is missing any more. Returns units that dead ones may have spent from every bucket. */
-  allHeard(nowMs: number): number {
+  allReported(nowMs: number): number {
     // Without this condition, a restart of all processes would be charged a day's refill.
-    const missing = this.#isSilenceKnown ? this.unheardEqual + this.unheardByUse(0) : 0;
-    const units = missing * refilledIn(this.#limit, nowMs - this.unheardSinceMs(nowMs));
+    const unaccounted = this.#isOutageKnown ? this.missingEqual + this.missingByUse(0) : 0;
+    const units = unaccounted * refilledIn(this.#limit, nowMs - this.missingSinceMs(nowMs));
     this.#assumed = 0;
     this.#isChanged = true;
     return units;
@@ -193,12 +194,12 @@ export class LimitShares {
   /** Removes a sidecar that died or left. Returns units that it may have spent from every bucket. */
   gone(id: string, nowMs: number): number {
     if (!this.#members.delete(id)) return 0;
-    this.parts.sweep(nowMs);
-    const silent = this.parts.silentPartOf(id);
-    this.#gone += this.parts.partOf(id);
-    this.parts.remove(id);
+    this.allowances.sweep(nowMs);
+    const inUse = this.allowances.inUseOf(id);
+    this.#gone += this.allowances.allowanceOf(id);
+    this.allowances.remove(id);
     this.#isChanged = true;
-    return silent === undefined ? 0 : silent.part * refilledIn(this.#limit, nowMs - silent.sinceMs);
+    return inUse === undefined ? 0 : inUse.allowance * refilledIn(this.#limit, nowMs - inUse.sinceMs);
   }
 
   /** Records units that may have been spent from buckets that the owner has never seen. */
@@ -212,16 +213,16 @@ export class LimitShares {
   }
 
   #grow(id: string): number {
-    return this.parts.grow(id, HALF / this.#members.size, this.unheardEqual);
+    return this.allowances.grow(id, HALF / this.#members.size, this.missingEqual);
   }
 
-  #hear({ part, silentMs }: EqualPartReport, nowMs: number): void {
+  #inherit({ part, silentMs }: EqualAllowanceReport, nowMs: number): void {
     const again = Math.min(part, this.#gone);
     this.#gone -= again;
-    this.#heard += part - again;
-    if (silentMs >= LONGEST_SILENCE_MS) return;
-    this.#isSilenceKnown = true;
+    this.#inherited += part - again;
+    if (silentMs >= LONGEST_OUTAGE_MS) return;
+    this.#isOutageKnown = true;
     // Allow for the report's time in flight, and for shares that expired a little earlier.
-    this.#silentSinceMs = Math.max(this.#silentSinceMs, nowMs - silentMs - this.#limit.goodMs);
+    this.#outageSinceMs = Math.max(this.#outageSinceMs, nowMs - silentMs - this.#limit.goodMs);
   }
 }

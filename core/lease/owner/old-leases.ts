@@ -22,7 +22,7 @@ export class OldLeases {
   }
 
   /** Counts the lease until the sidecar reports another one, or until it has certainly expired. */
-  keep(id: string, part: BucketPart, nowMs: number): void {
+  add(id: string, part: BucketPart, nowMs: number): void {
     this.#leases.set(id, { ...part, untilMs: nowMs + LENT_MEMORY_MS });
   }
 

@@ -16,17 +16,17 @@ export class OwnerSession {
   readonly sidecar: string;
   /** The owner's number for this session. The sidecar adopts it and sends it in its reports. */
   readonly number: number;
-  readonly asks = new ReserveRequests();
+  readonly requests = new ReserveRequests();
   /** The newest report that was accepted; 0 for none. */
   seq = 0;
   /** The revision of the sidecar's policies. */
   revision = 0;
   /** As the sidecar reports them; unverified. */
   priorities = NORMAL;
-  heardMs: number;
+  lastSeenMs: number;
   readonly #listeners: Listeners;
   #mustAdopt = false;
-  #mustLease = false;
+  #mustSendShares = false;
   /** The end of the latest announced hold, and the length of a hold that is still to be announced. */
   #holdsUntilMs = Number.NEGATIVE_INFINITY;
   #holdsMs = 0;
@@ -38,7 +38,7 @@ export class OwnerSession {
   constructor(sidecar: string, number: number, listeners: Listeners, nowMs: number) {
     this.sidecar = sidecar;
     this.number = number;
-    this.heardMs = nowMs;
+    this.lastSeenMs = nowMs;
     this.#listeners = listeners;
   }
 
@@ -49,8 +49,8 @@ export class OwnerSession {
   }
 
   /** Queues a reply with the sidecar's shares. */
-  lease(): void {
-    this.#mustLease = true;
+  sendShares(): void {
+    this.#mustSendShares = true;
     this.#listeners.add(this);
   }
 
@@ -59,7 +59,7 @@ export class OwnerSession {
     if (untilMs <= this.#holdsUntilMs) return;
     this.#holdsUntilMs = untilMs;
     this.#holdsMs = Math.ceil(untilMs - nowMs);
-    this.lease();
+    this.sendShares();
   }
 
   answer(answer: Answer): void {
@@ -92,23 +92,23 @@ export class OwnerSession {
     findShares: (sidecar: string) => ShareAnswers | undefined,
   ): Reply | undefined {
     if (this.#unsavedEnds.size === 0) this.#listeners.delete(this);
-    const [mustAdopt, mustLease, answers, ended] = [
+    const [mustAdopt, mustSendShares, answers, ended] = [
       this.#mustAdopt,
-      this.#mustLease,
+      this.#mustSendShares,
       this.#answers,
       this.#ended,
     ];
-    if (!mustAdopt && !mustLease && answers.length + ended.length === 0) return undefined;
-    const shares = mustLease && !mustAdopt ? findShares(this.sidecar) : NO_SHARE_ANSWERS;
+    if (!mustAdopt && !mustSendShares && answers.length + ended.length === 0) return undefined;
+    const shares = mustSendShares && !mustAdopt ? findShares(this.sidecar) : NO_SHARE_ANSWERS;
     if (shares === undefined) this.#listeners.add(this);
     if (shares === undefined && answers.length + ended.length === 0) return undefined;
     this.#mustAdopt = false;
-    this.#mustLease = shares === undefined;
+    this.#mustSendShares = shares === undefined;
     this.#answers = [];
     this.#ended = [];
     const inReplyTo = mustAdopt ? 0 : this.seq;
-    const told = { ...(shares ?? NO_SHARE_ANSWERS), ...this.#takeHold() };
-    return { ...from, session: this.number, inReplyTo, answers, ended, ...told };
+    const extra = { ...(shares ?? NO_SHARE_ANSWERS), ...this.#takeHold() };
+    return { ...from, session: this.number, inReplyTo, answers, ended, ...extra };
   }
 
   #takeHold(): Pick<Reply, 'holdsMs'> {

@@ -17,18 +17,18 @@ const STEEPNESS = 12;
 const FREQUENT = 0.25;
 
 /** A sidecar's recent use plus the units that it holds, and the usual cost of its calls. */
-export type Had = { readonly units: number; readonly typical: number };
+export type RecentUnits = { readonly units: number; readonly typical: number };
 
 /** What the owner knows of sidecars. */
 export type PartySources = {
   weightOf(id: string, namespace: string): number;
-  hadBy(id: string, nowMs: number): Had;
+  recentUnitsOf(id: string, nowMs: number): RecentUnits;
 };
 
 /** Sums over the sidecars of a party. `squares / units` is the use of each busy sidecar. */
 type Sums = { readonly weight: number; units: number; squares: number };
 
-type Member = { readonly first: Call; party: string; sums: Sums | undefined; isAsked: boolean };
+type Member = { readonly first: Call; party: string; sums: Sums | undefined; isRequested: boolean };
 
 /** The parties of one bucket. Times are whole monotonic milliseconds. */
 export class Parties {
@@ -52,11 +52,12 @@ export class Parties {
    * then on. A call that only names a bucket (`isRequested` false) counts until the first reserve request: after a
    * restart it is a synthetic call.
    */
-  note(id: string, call: Call, isAsked = true): void {
+  note(id: string, call: Call, isRequested = true): void {
     const member = this.#members.get(id);
     const party = partyOf(call);
-    if (member?.isAsked !== true) this.#members.set(id, { first: call, party, sums: member?.sums, isAsked });
-    else if (isAsked && member.party !== party) member.party = agentPartyOf(member.first);
+    if (member?.isRequested !== true)
+      this.#members.set(id, { first: call, party, sums: member?.sums, isRequested });
+    else if (isRequested && member.party !== party) member.party = agentPartyOf(member.first);
   }
 
   forget(id: string): void {
@@ -70,7 +71,7 @@ export class Parties {
 
   /** The use that counts against a sidecar when the remaining units are divided. */
   countedUnits(id: string, nowMs: number): number {
-    const { units, typical } = this.#sources.hadBy(id, nowMs);
+    const { units, typical } = this.#sources.recentUnitsOf(id, nowMs);
     const sums = this.#sumsOf(id, nowMs);
     if (sums === undefined) return units;
     const busy = sums.squares / sums.units;
@@ -106,7 +107,7 @@ export class Parties {
     for (const [id, member] of this.#members) {
       const weight = this.weightOf(id);
       const name = `${weight}\n${member.party}`;
-      const { units } = this.#sources.hadBy(id, nowMs);
+      const { units } = this.#sources.recentUnitsOf(id, nowMs);
       member.sums = byParty.get(name) ?? { weight, units: 0, squares: 0 };
       member.sums.units += units;
       member.sums.squares += units ** 2;

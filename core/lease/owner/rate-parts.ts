@@ -1,8 +1,8 @@
 // Divides one half of a rate into fallback allowances, and tracks which sidecars are disconnected and may be using
 // theirs. An allowance grows only by what is free. A reduction frees nothing until the sidecar acknowledges it.
 
-import type { PartAnswer, PartReport } from '../protocol/share-messages.ts';
-import { type FallbackPart, FallbackParts, NO_FALLBACK_PARTS } from './fallback-parts.ts';
+import type { AllowanceAnswer, AllowanceReport } from '../protocol/share-messages.ts';
+import { type AllowanceInUse, AllowancesInUse, NO_ALLOWANCES_IN_USE } from './fallback-parts.ts';
 
 /** One half of a rate is divided equally among the sidecars, and the other half by their use. */
 export const HALF = 0.5;
@@ -19,83 +19,92 @@ const MAX_SENT = 32;
 const STEP_MS = 50;
 
 /** An answer that the sidecar may have. It does not use the allowance before `untilMs`. */
-type SentAnswer = { readonly number: number; readonly part: number; readonly untilMs: number };
+type SentAnswer = { readonly number: number; readonly allowance: number; readonly untilMs: number };
 
 type Entry = {
   session: number;
   /** The number of the last answer. */
   answered: number;
   /** The largest allowance that the sidecar may have. */
-  part: number;
+  allowance: number;
   /** Any of these may be the last answer that the sidecar applied. */
   sent: SentAnswer[];
 };
 
 /** Sidecar ids are any strings that the owner chooses. Times are whole monotonic milliseconds. */
-export class RateParts {
+export class AllowanceTable {
   readonly #entries = new Map<string, Entry>();
-  readonly #silentSinceMs = new Map<string, number>();
+  readonly #disconnectedSinceMs = new Map<string, number>();
   /** The allowances of disconnected sidecars, summed by the time of disconnection. */
-  readonly #silentSums = new Map<number, FallbackPart>();
+  readonly #inUseSums = new Map<number, AllowanceInUse>();
   /** A cache; undefined after a change. */
-  #silent: FallbackParts | undefined = NO_FALLBACK_PARTS;
+  #inUse: AllowancesInUse | undefined = NO_ALLOWANCES_IN_USE;
   #sum = 0;
   /** No answer expires before this time. */
   #nextSweepMs = Number.POSITIVE_INFINITY;
 
   /** The allowances of disconnected sidecars, as of the last `sweep`. The same object until something changes. */
-  get silent(): FallbackParts {
-    this.#silent ??= new FallbackParts([...this.#silentSums.values()]);
-    return this.#silent;
+  get inUse(): AllowancesInUse {
+    this.#inUse ??= new AllowancesInUse([...this.#inUseSums.values()]);
+    return this.#inUse;
   }
 
   /** The sidecars that count as disconnected. */
-  get silentIds(): Pick<ReadonlyMap<string, number>, 'size' | 'keys'> {
-    return this.#silentSinceMs;
+  get disconnectedIds(): Pick<ReadonlyMap<string, number>, 'size' | 'keys'> {
+    return this.#disconnectedSinceMs;
   }
 
   /** The largest allowance that the sidecar may have. */
-  partOf(id: string): number {
-    return this.#entries.get(id)?.part ?? 0;
+  allowanceOf(id: string): number {
+    return this.#entries.get(id)?.allowance ?? 0;
   }
 
   /** The sidecar's allowance if it may be using it, as of the last `sweep`. Otherwise undefined. */
-  silentPartOf(id: string): FallbackPart | undefined {
-    const sinceMs = this.#silentSinceMs.get(id);
-    return sinceMs === undefined ? undefined : { part: this.partOf(id), sinceMs };
+  inUseOf(id: string): AllowanceInUse | undefined {
+    const sinceMs = this.#disconnectedSinceMs.get(id);
+    return sinceMs === undefined ? undefined : { allowance: this.allowanceOf(id), sinceMs };
   }
 
   /**
    * Applies a report. A sidecar that begins a session counts as using its allowance from `sinceMs` until it
    * acknowledges an answer. `sinceMs` is undefined if it has nothing to fall back to.
    */
-  report(id: string, { session, acked, part }: PartReport, sinceMs: number | undefined, nowMs: number): void {
-    const entry = this.#entries.get(id) ?? { session: -1, answered: acked, part: 0, sent: [] };
+  report(
+    id: string,
+    { session, acked, part: allowance }: AllowanceReport,
+    sinceMs: number | undefined,
+    nowMs: number,
+  ): void {
+    const entry = this.#entries.get(id) ?? { session: -1, answered: acked, allowance: 0, sent: [] };
     this.#entries.set(id, entry);
     if (session < entry.session) return;
     if (session > entry.session) {
       entry.session = session;
-      entry.sent = sinceMs === undefined ? [] : [{ number: entry.answered, part, untilMs: sinceMs }];
+      entry.sent = sinceMs === undefined ? [] : [{ number: entry.answered, allowance, untilMs: sinceMs }];
     }
     entry.sent = entry.sent.filter(({ number }) => number >= acked);
-    const largest = entry.sent.reduce((most, sent) => Math.max(most, sent.part), 0);
-    const isSilent = this.#check(id, entry, nowMs);
-    if (!isSilent || largest > entry.part) this.#setPart(id, entry, largest);
+    const largest = entry.sent.reduce((most, sent) => Math.max(most, sent.allowance), 0);
+    const isDisconnected = this.#check(id, entry, nowMs);
+    if (!isDisconnected || largest > entry.allowance) this.#setAllowance(id, entry, largest);
   }
 
   /**
    * Grows an allowance towards `wanted`, as far as other sidecars and `missing` leave room. Returns the allowance to
    * send.
    */
-  grow(id: string, wanted: number, unheard: number): number {
+  grow(id: string, wanted: number, missing: number): number {
     const entry = this.#entryOf(id);
-    if (wanted > entry.part && !this.#silentSinceMs.has(id))
-      this.#setPart(id, entry, Math.min(wanted, entry.part + Math.max(0, HALF - this.#sum - unheard)));
-    return Math.min(wanted, entry.part);
+    if (wanted > entry.allowance && !this.#disconnectedSinceMs.has(id))
+      this.#setAllowance(
+        id,
+        entry,
+        Math.min(wanted, entry.allowance + Math.max(0, HALF - this.#sum - missing)),
+      );
+    return Math.min(wanted, entry.allowance);
   }
 
   /** Records and returns an answer with the allowance that `grow` has just returned. */
-  answer(id: string, part: number, goodMs: number, nowMs: number): Omit<PartAnswer, 'isCalm'> {
+  answer(id: string, allowance: number, goodMs: number, nowMs: number): Omit<AllowanceAnswer, 'isCalm'> {
     const entry = this.#entryOf(id);
     entry.answered += 1;
     const joined = entry.sent.length < MAX_SENT ? undefined : entry.sent.pop();
@@ -103,9 +112,13 @@ export class RateParts {
       nowMs + Math.floor(EARLIER * goodMs),
       joined?.untilMs ?? Number.POSITIVE_INFINITY,
     );
-    entry.sent.push({ number: entry.answered, part: Math.max(part, joined?.part ?? 0), untilMs });
+    entry.sent.push({
+      number: entry.answered,
+      allowance: Math.max(allowance, joined?.allowance ?? 0),
+      untilMs,
+    });
     this.#nextSweepMs = Math.min(this.#nextSweepMs, untilMs);
-    return { session: entry.session, number: entry.answered, part, goodMs };
+    return { session: entry.session, number: entry.answered, part: allowance, goodMs };
   }
 
   /** Marks the sidecars whose answers have expired as disconnected. */
@@ -118,43 +131,43 @@ export class RateParts {
 
   /** Frees the sidecar's allowance. */
   remove(id: string): void {
-    this.#sum -= this.partOf(id);
-    this.#addSilent(id, -this.partOf(id));
+    this.#sum -= this.allowanceOf(id);
+    this.#addInUse(id, -this.allowanceOf(id));
     this.#entries.delete(id);
-    this.#silentSinceMs.delete(id);
+    this.#disconnectedSinceMs.delete(id);
   }
 
   #entryOf(id: string): Entry {
     const entry = this.#entries.get(id);
-    if (entry === undefined) throw new Error('a sidecar that has not reported has no part');
+    if (entry === undefined) throw new Error('a sidecar that has not reported has no allowance');
     return entry;
   }
 
   /** Updates whether the sidecar counts as disconnected, and returns that. */
-  #check(id: string, { sent, part }: Entry, nowMs: number): boolean {
+  #check(id: string, { sent, allowance }: Entry, nowMs: number): boolean {
     const untilMs = sent.reduce((first, each) => Math.min(first, each.untilMs), Number.POSITIVE_INFINITY);
-    const isSilent = untilMs <= nowMs;
-    if (!isSilent) this.#nextSweepMs = Math.min(this.#nextSweepMs, untilMs);
-    if (isSilent === this.#silentSinceMs.has(id)) return isSilent;
-    if (isSilent) this.#silentSinceMs.set(id, STEP_MS * Math.floor(untilMs / STEP_MS));
-    this.#addSilent(id, isSilent ? part : -part);
-    if (!isSilent) this.#silentSinceMs.delete(id);
-    return isSilent;
+    const isDisconnected = untilMs <= nowMs;
+    if (!isDisconnected) this.#nextSweepMs = Math.min(this.#nextSweepMs, untilMs);
+    if (isDisconnected === this.#disconnectedSinceMs.has(id)) return isDisconnected;
+    if (isDisconnected) this.#disconnectedSinceMs.set(id, STEP_MS * Math.floor(untilMs / STEP_MS));
+    this.#addInUse(id, isDisconnected ? allowance : -allowance);
+    if (!isDisconnected) this.#disconnectedSinceMs.delete(id);
+    return isDisconnected;
   }
 
-  #setPart(id: string, entry: Entry, part: number): void {
-    this.#sum += part - entry.part;
-    this.#addSilent(id, part - entry.part);
-    entry.part = part;
+  #setAllowance(id: string, entry: Entry, allowance: number): void {
+    this.#sum += allowance - entry.allowance;
+    this.#addInUse(id, allowance - entry.allowance);
+    entry.allowance = allowance;
   }
 
   /** Does nothing if the sidecar is connected. */
-  #addSilent(id: string, more: number): void {
-    const sinceMs = this.#silentSinceMs.get(id);
+  #addInUse(id: string, more: number): void {
+    const sinceMs = this.#disconnectedSinceMs.get(id);
     if (sinceMs === undefined || more === 0) return;
-    const part = (this.#silentSums.get(sinceMs)?.part ?? 0) + more;
-    if (part > ROUNDING) this.#silentSums.set(sinceMs, { part, sinceMs });
-    else this.#silentSums.delete(sinceMs);
-    this.#silent = undefined;
+    const allowance = (this.#inUseSums.get(sinceMs)?.allowance ?? 0) + more;
+    if (allowance > ROUNDING) this.#inUseSums.set(sinceMs, { allowance, sinceMs });
+    else this.#inUseSums.delete(sinceMs);
+    this.#inUse = undefined;
   }
 }

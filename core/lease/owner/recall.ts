@@ -12,7 +12,7 @@ const PAUSE_MS = 250;
 /** The recalls of one bucket. Times are whole monotonic milliseconds. */
 export class Recall {
   #atMs = Number.NEGATIVE_INFINITY;
-  #askedBy = '';
+  #requestedBy = '';
   #upTo = 0;
   #cameBackAtMs = Number.NEGATIVE_INFINITY;
 
@@ -20,7 +20,7 @@ export class Recall {
   begin(id: string, limit: SharedLimit, upTo: number, nowMs: number): number {
     this.#atMs = nowMs;
     this.#upTo = upTo;
-    this.#askedBy = id;
+    this.#requestedBy = id;
     return nowMs + waitMsOf(limit);
   }
 
@@ -49,7 +49,7 @@ export class Recall {
     }
     if (nowMs >= nextMs) return undefined;
     // The returned units may have gone to other calls. Then this call may start the next recall, once.
-    const isNext = waitMs > 0 && !this.isOn(limit, nowMs) && id !== this.#askedBy;
+    const isNext = waitMs > 0 && !this.isOn(limit, nowMs) && id !== this.#requestedBy;
     return isNext ? nextMs : this.#atMs + waitMs;
   }
 

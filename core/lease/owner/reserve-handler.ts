@@ -1,4 +1,4 @@
-// Where an owner grants or denies reserve requests. The decider makes the decisions. This file ensures that each request
+// Grants or denies reserve requests at the owner. The decider makes the decisions. This file ensures that each request
 // is decided once, and not before the owner knows enough.
 
 import type { DecideRequest } from '../../chain/decide-request.ts';
@@ -9,17 +9,17 @@ import { UNSENT } from '../../decide/settlement.ts';
 import type { Denial } from '../../denial/denial.ts';
 import type { LimitRule } from '../../policy/plan.ts';
 import type { HeldCall } from '../../queue/hold-queue.ts';
-import { type Ask, afterWait, type Report } from '../protocol/reserve-messages.ts';
+import { afterWait, type Report, type ReserveRequest } from '../protocol/reserve-messages.ts';
 import { toWholeCall } from '../protocol/shared-call.ts';
 import { toSharedDenial } from '../protocol/shared-denial.ts';
-import type { Grants } from './grants.ts';
+import type { ReserveGrants } from './grants.ts';
 import type { OwnerSession } from './owner-session.ts';
-import { heldMsOf, type OpenAsk } from './reserve-requests.ts';
-import type { AskingCall, ShardShares, Sidecars } from './shard-shares.ts';
+import { heldMsOf, type OpenRequest } from './reserve-requests.ts';
+import type { RequestedCall, ShardShares, Sidecars } from './shard-shares.ts';
 import type { Takeover } from './takeover.ts';
 
 /** The time that sidecars get to apply changed policies. It is shorter than their timeout for an owner. */
-const FOLLOWING_MS = 1_500;
+const APPLY_TIMEOUT_MS = 1_500;
 
 /**
  * The longest that a request waits for a new owner to learn what is left. A call waits as long for its allowance to
@@ -28,12 +28,12 @@ const FOLLOWING_MS = 1_500;
 const UNKNOWN_HOLD_MS = 15_000;
 /** The most requests that wait for that, and how often each is checked. There may be thousands of reports a second. */
 const MAX_UNKNOWN_HOLDS = 1_024;
-const UNKNOWN_LOOK_MS = 100;
+const UNKNOWN_RETRY_MS = 100;
 
 /** The state of the `ShardOwner` that the handler works on. */
 export type ReserveContext = {
   readonly decider: Decider;
-  readonly grants: Grants;
+  readonly grants: ReserveGrants;
   readonly shares: ShardShares;
   readonly takeover: Takeover;
   readonly sessions: ReadonlyMap<string, OwnerSession>;
@@ -43,17 +43,17 @@ export type ReserveContext = {
 /** The reserve requests of all sidecars to one shard. Times are whole monotonic milliseconds. */
 export class ReserveHandler {
   readonly #decider: Decider;
-  readonly #grants: Grants;
+  readonly #grants: ReserveGrants;
   readonly #shares: ShardShares;
   readonly #takeover: Takeover;
   readonly #sessions: ReserveContext['sessions'];
   readonly #weightOf: ReserveContext['weightOf'];
   /** Requests that wait in the decider's queue. */
-  readonly #held = new Map<HeldCall, OpenAsk>();
+  readonly #held = new Map<HeldCall, OpenRequest>();
   /** Requests that the owner cannot decide yet. */
-  readonly #early = new Set<OpenAsk>();
+  readonly #early = new Set<OpenRequest>();
   /** By this time sidecars should have applied the active policies. */
-  #followedAtMs = Number.NEGATIVE_INFINITY;
+  #appliedByMs = Number.NEGATIVE_INFINITY;
   /** By this time requests need no longer wait for recalled units. */
   #comesByMs = Number.NEGATIVE_INFINITY;
   /** The revision of the active policies; -1 before the first. */
@@ -69,8 +69,8 @@ export class ReserveHandler {
   }
 
   /**
-   * Applies the requests, top-ups and ends in a report. Running calls go first, because they may end in the same report.
-   * Ends go before new requests, which can use the freed slots.
+   * Applies the requests, top-ups and ends in a report. Running calls go first, because they may end in the same
+   * report. Ends go before new requests, which can use the freed slots.
    */
   take(
     sidecar: string,
@@ -79,22 +79,22 @@ export class ReserveHandler {
     nowMs: number,
   ): void {
     for (const id of decided) {
-      session.asks.forgetDenial(id);
-      this.#grants.letGo(session.asks.find(id), nowMs);
+      session.requests.forgetDenial(id);
+      this.#grants.release(session.requests.find(id), nowMs);
     }
-    session.asks.forgetBelow(endedBelow);
-    for (const ask of asks) if (ask.isRunning) this.#ask(sidecar, session, ask, nowMs);
+    session.requests.forgetBelow(endedBelow);
+    for (const request of asks) if (request.isRunning) this.#receive(sidecar, session, request, nowMs);
     for (const { id, usedSoFar, held } of topUps) {
-      const state = session.asks.find(id)?.state;
+      const state = session.requests.find(id)?.state;
       if (state?.kind === 'granted') this.#decider.topUp(state.reservation, usedSoFar, nowMs, held);
     }
     for (const { id, used } of ends) this.#end(session, id, used, nowMs);
-    for (const ask of asks) if (!ask.isRunning) this.#ask(sidecar, session, ask, nowMs);
+    for (const request of asks) if (!request.isRunning) this.#receive(sidecar, session, request, nowMs);
   }
 
   /** Decides the waiting requests that can be decided now. */
   decideWaiting(nowMs: number): void {
-    this.#grants.letGoOld(nowMs);
+    this.#grants.releaseExpired(nowMs);
     // Iterate over a copy: requests that must keep waiting are added again.
     for (const open of [...this.#early]) {
       if (!this.#canDecide(open, nowMs)) continue;
@@ -104,14 +104,14 @@ export class ReserveHandler {
     for (const { held, decision } of this.#decider.wake(nowMs)) {
       const open = this.#held.get(held);
       this.#held.delete(held);
-      if (open === undefined) throw new Error('a held ask was decided that nobody waits for');
+      if (open === undefined) throw new Error('the decider woke a held call that has no reserve request');
       if (this.#isOutdated(open)) this.#undo(open, decision, nowMs);
       else this.#decided(open, decision, nowMs);
     }
   }
 
   /** Cleans up after a request that has ended, in any state. */
-  close(open: OpenAsk, used: readonly number[] | undefined, nowMs: number): void {
+  close(open: OpenRequest, used: readonly number[] | undefined, nowMs: number): void {
     this.#early.delete(open);
     this.#grants.end(open, used, nowMs);
     const { state } = open;
@@ -125,20 +125,20 @@ export class ReserveHandler {
   useNotSaved(nowMs: number): void {
     for (const open of this.#grants.useNotSaved()) {
       this.close(open, UNSENT, nowMs);
-      this.#refuse(open, denyUnsaved(open.ask.callerHash), nowMs);
+      this.#deny(open, denyUnsaved(open.request.callerHash), nowMs);
     }
   }
 
   /** Call this when new policies become active. Sidecars then get some time to apply them. */
   policiesChanged(revision: number, nowMs: number): void {
     this.#revision = revision;
-    this.#followedAtMs = nowMs + FOLLOWING_MS;
+    this.#appliedByMs = nowMs + APPLY_TIMEOUT_MS;
   }
 
   /** The first time after `afterMs` at which a waiting request may become decidable; Infinity for none. */
   nextRetryMs(afterMs: number): number {
     if (this.#early.size === 0) return Number.POSITIVE_INFINITY;
-    const times = [this.#takeover.grantsFromMs, this.#followedAtMs, this.#comesByMs];
+    const times = [this.#takeover.grantsFromMs, this.#appliedByMs, this.#comesByMs];
     return Math.min(...times.filter((atMs) => atMs > afterMs));
   }
 
@@ -146,22 +146,28 @@ export class ReserveHandler {
     return this.#decider.policySet?.rules ?? [];
   }
 
-  #ask(sidecar: string, session: OwnerSession, ask: Ask, nowMs: number): void {
+  #receive(sidecar: string, session: OwnerSession, request: ReserveRequest, nowMs: number): void {
     // The reply may have been lost, so send it again.
-    const denial = session.asks.denialOf(ask.id);
+    const denial = session.requests.denialOf(request.id);
     if (denial !== undefined) {
       session.answer(denial);
       return;
     }
-    const known = session.asks.find(ask.id);
+    const known = session.requests.find(request.id);
     if (known !== undefined) {
-      const told = this.#grants.toldOf(known);
-      if (told !== undefined) session.answer(told);
+      const sent = this.#grants.sentGrantOf(known);
+      if (sent !== undefined) session.answer(sent);
       return;
     }
-    if (session.asks.isFull) return;
-    const open: OpenAsk = { sidecar, ask, sinceMs: nowMs, state: { kind: 'early' }, isWithheld: false };
-    session.asks.add(open);
+    if (session.requests.isFull) return;
+    const open: OpenRequest = {
+      sidecar,
+      request,
+      sinceMs: nowMs,
+      state: { kind: 'early' },
+      isWithheld: false,
+    };
+    session.requests.add(open);
     if (this.#canDecide(open, nowMs)) this.#decide(open, nowMs);
     else this.#early.add(open);
   }
@@ -170,38 +176,42 @@ export class ReserveHandler {
    * Can the request be decided now? The owner needs the sidecar's policies, or the sidecar must have had time to apply
    * newer ones. A new owner must also know what is still in use.
    */
-  #canDecide(open: OpenAsk, nowMs: number): boolean {
-    const { sidecar, ask, state } = open;
+  #canDecide(open: OpenRequest, nowMs: number): boolean {
+    const { sidecar, request, state } = open;
     if (state.kind === 'early' && nowMs < (state.notBeforeMs ?? nowMs)) return false;
     if (this.#revision < (this.#sessions.get(sidecar)?.revision ?? 0)) return false;
-    if (ask.isRunning) return true;
+    if (request.isRunning) return true;
     if (nowMs < this.#takeover.grantsFromMs) return false;
-    if (this.#isOutdated(open)) return nowMs >= this.#followedAtMs;
-    if (!this.#takeover.hasStrangers) return true;
-    return !this.#rules.some((rule) => ask.rules.includes(rule.id) && this.#takeover.isInDoubt(rule, nowMs));
+    if (this.#isOutdated(open)) return nowMs >= this.#appliedByMs;
+    if (!this.#takeover.hasMissing) return true;
+    return !this.#rules.some(
+      (rule) => request.rules.includes(rule.id) && this.#takeover.isInDoubt(rule, nowMs),
+    );
   }
 
   /**
    * Does the request name a removed limit because the sidecar has older policies? A current sidecar decides again by
    * itself.
    */
-  #isOutdated({ sidecar, ask }: OpenAsk): boolean {
+  #isOutdated({ sidecar, request }: OpenRequest): boolean {
     if (this.#sessions.get(sidecar)?.revision === this.#revision) return false;
-    return ask.rules.some((id) => !this.#rules.some((rule) => rule.id === id));
+    return request.rules.some((id) => !this.#rules.some((rule) => rule.id === id));
   }
 
-  #decide(open: OpenAsk, nowMs: number): void {
-    const ask = afterWait(open.ask, nowMs - open.sinceMs);
-    const request = toRequest(ask, (rule) => this.#weightOf(open.sidecar, ask.call.tenant, rule));
-    if (open.ask.isRunning) {
-      this.#decided(open, this.#decider.resume(request, nowMs), nowMs);
+  #decide(open: OpenRequest, nowMs: number): void {
+    const request = afterWait(open.request, nowMs - open.sinceMs);
+    const decideRequest = toDecideRequest(request, (rule) =>
+      this.#weightOf(open.sidecar, request.call.tenant, rule),
+    );
+    if (open.request.isRunning) {
+      this.#decided(open, this.#decider.resume(decideRequest, nowMs), nowMs);
       return;
     }
     if (this.#isOutdated(open)) {
-      this.#refuse(open, denyOwnerless([], open.ask.callerHash), nowMs);
+      this.#deny(open, denyOwnerless([], open.request.callerHash), nowMs);
       return;
     }
-    const decision = this.#decideAsked(open, request, nowMs);
+    const decision = this.#decideWithShares(open, decideRequest, nowMs);
     if (decision === undefined) return;
     if (decision.kind === 'hold') {
       open.state = { kind: 'held', held: decision.held };
@@ -210,31 +220,33 @@ export class ReserveHandler {
   }
 
   /** Returns undefined if the request must wait: for recalled units, or for missing sidecars to report. */
-  #decideAsked(open: OpenAsk, request: DecideRequest, nowMs: number): Decision | undefined {
-    const asking = toAskingCall(open);
-    const { kept, comesByMs, isUnknown } = this.#shares.asked(asking, nowMs);
+  #decideWithShares(open: OpenRequest, decideRequest: DecideRequest, nowMs: number): Decision | undefined {
+    const requested = toRequestedCall(open);
+    const { kept, comesByMs, isUnknown } = this.#shares.beforeRequest(requested, nowMs);
     const mayHold = isUnknown && this.#early.size < MAX_UNKNOWN_HOLDS;
     const heldUntilMs = mayHold ? open.sinceMs + UNKNOWN_HOLD_MS : nowMs;
     if (heldUntilMs > nowMs) this.#sessions.get(open.sidecar)?.hold(heldUntilMs, nowMs);
     if (comesByMs > nowMs)
       this.#comesByMs = this.#comesByMs > nowMs ? Math.min(this.#comesByMs, comesByMs) : comesByMs;
     if (Math.max(comesByMs, heldUntilMs) > nowMs) {
-      open.state = { kind: 'early', notBeforeMs: comesByMs > nowMs ? nowMs : nowMs + UNKNOWN_LOOK_MS };
+      open.state = { kind: 'early', notBeforeMs: comesByMs > nowMs ? nowMs : nowMs + UNKNOWN_RETRY_MS };
       this.#early.add(open);
       return undefined;
     }
-    const decision = this.#decider.ownerBuckets.keeping(kept, () => this.#decider.decide(request, nowMs));
-    if (decision.kind === 'deny' && decision.denial.waitMs > 0) this.#shares.denied(asking, nowMs);
+    const decision = this.#decider.ownerBuckets.keeping(kept, () =>
+      this.#decider.decide(decideRequest, nowMs),
+    );
+    if (decision.kind === 'deny' && decision.denial.waitMs > 0) this.#shares.denied(requested, nowMs);
     return decision;
   }
 
-  #decided(open: OpenAsk, decision: Exclude<Decision, { kind: 'hold' }>, nowMs: number): void {
+  #decided(open: OpenRequest, decision: Exclude<Decision, { kind: 'hold' }>, nowMs: number): void {
     const final = toFinal(decision);
     if (final.kind === 'deny') {
-      this.#refuse(open, final.denial, nowMs);
+      this.#deny(open, final.denial, nowMs);
       return;
     }
-    this.#shares.granted(toAskingCall(open), nowMs);
+    this.#shares.granted(toRequestedCall(open), nowMs);
     this.#grants.add(open, final, nowMs);
   }
 
@@ -242,36 +254,47 @@ export class ReserveHandler {
    * Undoes the decision on a held request whose limit was removed. It then waits for its sidecar to apply the new
    * policies.
    */
-  #undo(open: OpenAsk, decision: Woken['decision'], nowMs: number): void {
+  #undo(open: OpenRequest, decision: Woken['decision'], nowMs: number): void {
     if (decision.kind === 'allow') this.#decider.settle(decision.reservation, UNSENT, nowMs);
     open.state = { kind: 'early' };
     this.#early.add(open);
   }
 
-  #refuse(open: OpenAsk, denial: Denial, nowMs: number): void {
-    const { sidecar, ask } = open;
+  #deny(open: OpenRequest, denial: Denial, nowMs: number): void {
+    const { sidecar, request } = open;
     const session = this.#sessions.get(sidecar);
     const answer = {
       kind: 'refused',
-      id: ask.id,
+      id: request.id,
       heldMs: heldMsOf(open, nowMs),
       ...toSharedDenial(denial, this.#rules),
     } as const;
-    session?.asks.refuse(answer);
+    session?.requests.deny(answer);
     session?.answer(answer);
   }
 
   #end(session: OwnerSession, id: number, used: readonly number[] | undefined, nowMs: number): void {
-    const open = session.asks.find(id);
-    session.asks.end(id);
+    const open = session.requests.find(id);
+    session.requests.end(id);
     if (open !== undefined) this.close(open, used, nowMs);
     session.end(id, open?.state.kind === 'granted' ? open.state.chain : undefined);
   }
 }
 
 /** The request names its rules. The sidecar has already matched them to the call. */
-function toRequest(
-  { call, rules, cost, sums, output, metering, maxHoldMs, isPatient, isHeldFirst, callerHash }: Ask,
+function toDecideRequest(
+  {
+    call,
+    rules,
+    cost,
+    sums,
+    output,
+    metering,
+    maxHoldMs,
+    isPatient,
+    isHeldFirst,
+    callerHash,
+  }: ReserveRequest,
   weightUnder: DecideRequest['weightUnder'],
 ): DecideRequest {
   return {
@@ -288,11 +311,11 @@ function toRequest(
   };
 }
 
-function toAskingCall({ sidecar, ask: { rules, call, cost } }: OpenAsk): AskingCall {
+function toRequestedCall({ sidecar, request: { rules, call, cost } }: OpenRequest): RequestedCall {
   return { sidecar, rules, call: toWholeCall(call), cost };
 }
 
 function toFinal(decision: Exclude<Decision, { kind: 'hold' }>): FinalDecision {
-  if (decision.kind === 'ask') throw new Error('an owner was told to ask another one');
+  if (decision.kind === 'ask') throw new Error('the decider of an owner tried to reserve at another owner');
   return decision;
 }

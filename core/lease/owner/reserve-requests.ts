@@ -5,15 +5,15 @@
 import type { Chain } from '../../chain/chain.ts';
 import type { ReservationId } from '../../chain/engine.ts';
 import { type HeldCall, MAX_HELD } from '../../queue/hold-queue.ts';
-import type { Answer, Ask } from '../protocol/reserve-messages.ts';
+import type { Answer, ReserveRequest } from '../protocol/reserve-messages.ts';
 
-export type Grant = Extract<Answer, { kind: 'granted' }>;
-type Refused = Extract<Answer, { kind: 'refused' }>;
+export type GrantedReply = Extract<Answer, { kind: 'granted' }>;
+type DeniedReply = Extract<Answer, { kind: 'refused' }>;
 
 /** A reserve request that has not ended. */
-export type OpenAsk = {
+export type OpenRequest = {
   readonly sidecar: string;
-  readonly ask: Ask;
+  readonly request: ReserveRequest;
   /** When the owner first received it. */
   readonly sinceMs: number;
   state: /** The owner cannot decide yet. */
@@ -25,44 +25,44 @@ export type OpenAsk = {
         readonly kind: 'granted';
         readonly reservation: ReservationId;
         readonly chain: Chain;
-        readonly answer: Grant;
+        readonly answer: GrantedReply;
       };
   /** The grant still takes room in its buckets, because the sidecar may not have used it yet. */
   isWithheld: boolean;
 };
 
 /** How long the request has been held because it did not fit. */
-export function heldMsOf({ state }: OpenAsk, nowMs: number): number {
+export function heldMsOf({ state }: OpenRequest, nowMs: number): number {
   return state.kind === 'held' ? nowMs - state.held.joinedAtMs : 0;
 }
 
 /** The numbers of running and waiting calls that a sidecar has under one rule. */
-export type AskCount = { readonly running: number; readonly waiting: number };
+export type RequestCount = { readonly running: number; readonly waiting: number };
 
 /** The most open requests and unacknowledged denials of one sidecar: enough for a full queue and the running calls. */
-export const MAX_ASKS = 2 * MAX_HELD + 16_384;
+export const MAX_OPEN_REQUESTS = 2 * MAX_HELD + 16_384;
 
 /** The reserve requests of one sidecar. */
 export class ReserveRequests {
-  readonly #open = new Map<number, OpenAsk>();
+  readonly #open = new Map<number, OpenRequest>();
   /** Denials that the sidecar may not have received. */
-  readonly #refused = new Map<number, Refused>();
+  readonly #denied = new Map<number, DeniedReply>();
 
   /** The requests that have not ended. */
-  get open(): Iterable<OpenAsk> {
+  get open(): Iterable<OpenRequest> {
     return this.#open.values();
   }
 
   /** True if the sidecar has so many requests that it must be broken. Further ones are then ignored. */
   get isFull(): boolean {
-    return this.#open.size + this.#refused.size >= MAX_ASKS;
+    return this.#open.size + this.#denied.size >= MAX_OPEN_REQUESTS;
   }
 
   /** Granted and waiting requests, by rule. */
-  get counts(): ReadonlyMap<string, AskCount> {
-    const counts = new Map<string, AskCount>();
-    for (const { ask, state } of this.#open.values()) {
-      for (const rule of ask.rules) {
+  get counts(): ReadonlyMap<string, RequestCount> {
+    const counts = new Map<string, RequestCount>();
+    for (const { request, state } of this.#open.values()) {
+      for (const rule of request.rules) {
         const { running, waiting } = counts.get(rule) ?? { running: 0, waiting: 0 };
         const isRunning = state.kind === 'granted';
         counts.set(rule, { running: running + (isRunning ? 1 : 0), waiting: waiting + (isRunning ? 0 : 1) });
@@ -71,38 +71,38 @@ export class ReserveRequests {
     return counts;
   }
 
-  find(id: number): OpenAsk | undefined {
+  find(id: number): OpenRequest | undefined {
     return this.#open.get(id);
   }
 
   /** The denial of this request; undefined if there is none, or if the sidecar has acknowledged it. */
-  denialOf(id: number): Refused | undefined {
-    return this.#refused.get(id);
+  denialOf(id: number): DeniedReply | undefined {
+    return this.#denied.get(id);
   }
 
   /** Drops the denial of this request, if any, because the sidecar has received it. */
   forgetDenial(id: number): void {
-    this.#refused.delete(id);
+    this.#denied.delete(id);
   }
 
-  add(open: OpenAsk): void {
-    this.#open.set(open.ask.id, open);
+  add(open: OpenRequest): void {
+    this.#open.set(open.request.id, open);
   }
 
   /** Ends the request, and keeps the denial until the sidecar acknowledges it. */
-  refuse(answer: Refused): void {
+  deny(answer: DeniedReply): void {
     this.#open.delete(answer.id);
-    this.#refused.set(answer.id, answer);
+    this.#denied.set(answer.id, answer);
   }
 
   /** Forgets the request. The sidecar will not send it again. */
   end(id: number): void {
     this.#open.delete(id);
-    this.#refused.delete(id);
+    this.#denied.delete(id);
   }
 
   /** Drops the denials of all requests below `id`. The sidecar knows that those have ended. */
   forgetBelow(id: number): void {
-    for (const refused of this.#refused.keys()) if (refused < id) this.#refused.delete(refused);
+    for (const denied of this.#denied.keys()) if (denied < id) this.#denied.delete(denied);
   }
 }

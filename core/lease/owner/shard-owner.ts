@@ -12,10 +12,10 @@ import type { KeyStanding } from '../../view/standing.ts';
 import type { Reply, Report } from '../protocol/reserve-messages.ts';
 import type { Death } from './bucket-shares.ts';
 import { CappedPriority } from './capped-priority.ts';
-import { Grants } from './grants.ts';
+import { ReserveGrants } from './grants.ts';
 import { type Listeners, OwnerSession } from './owner-session.ts';
 import { ReserveHandler } from './reserve-handler.ts';
-import type { AskCount } from './reserve-requests.ts';
+import type { RequestCount } from './reserve-requests.ts';
 import { type LeasedPart, ShardShares } from './shard-shares.ts';
 import { type OwnerStart, Takeover } from './takeover.ts';
 
@@ -24,7 +24,7 @@ export type Holder = {
   readonly sidecar: string;
   readonly silentMs: number;
   /** By rule. */
-  readonly counts: ReadonlyMap<string, AskCount>;
+  readonly counts: ReadonlyMap<string, RequestCount>;
 };
 
 /** How often reservations of long calls are renewed and full buckets are evicted. */
@@ -42,9 +42,9 @@ export class ShardOwner {
   readonly #shard: number;
   readonly #epoch: number;
   readonly #decider: Decider;
-  readonly #grants: Grants;
+  readonly #grants: ReserveGrants;
   readonly #shares: ShardShares;
-  readonly #requests: ReserveHandler;
+  readonly #handler: ReserveHandler;
   /** True if this owner leases shares. Otherwise it only counts the leases of earlier owners. */
   readonly #spreads: boolean;
   readonly #sessions = new Map<string, OwnerSession>();
@@ -52,7 +52,7 @@ export class ShardOwner {
   readonly #takeover: Takeover;
   #wokenAtMs: number;
   #revision = -1;
-  #believed = new CappedPriority();
+  #priority = new CappedPriority();
   #sessionNumbers = 0;
   #nextSweepMs: number;
   #nextChargeMs: number;
@@ -64,19 +64,19 @@ export class ShardOwner {
     this.#takeover = new Takeover(start, nowMs);
     this.#decider = new Decider({ ...BOUNDS, bucketsElsewhere: start.bucketsElsewhere }, this.#takeover.past);
     this.#decider.setWallClock(nowMs, wallMs);
-    this.#decider.idle.isInDoubt = this.#takeover.hasStrangers;
-    this.#grants = new Grants(this.#decider);
+    this.#decider.idle.isInDoubt = this.#takeover.hasMissing;
+    this.#grants = new ReserveGrants(this.#decider);
     this.#spreads = start.spreads === true;
     this.#shares = new ShardShares(
       this.#decider.ownerBuckets,
       this.#takeover,
       {
-        tell: (sidecar) => this.#sessions.get(sidecar)?.lease(),
+        notify: (sidecar) => this.#sessions.get(sidecar)?.sendShares(),
         weightOf: (sidecar, namespace, rule) => this.#weightOf(sidecar, namespace, rule),
       },
       nowMs,
     );
-    this.#requests = new ReserveHandler({
+    this.#handler = new ReserveHandler({
       decider: this.#decider,
       grants: this.#grants,
       shares: this.#shares,
@@ -106,16 +106,16 @@ export class ShardOwner {
 
   /** The open requests of each sidecar, and the time since it was last seen. */
   holders(nowMs: number): readonly Holder[] {
-    return [...this.#sessions].map(([sidecar, { asks, heardMs }]) => ({
+    return [...this.#sessions].map(([sidecar, { requests, lastSeenMs }]) => ({
       sidecar,
-      silentMs: nowMs - heardMs,
-      counts: asks.counts,
+      silentMs: nowMs - lastSeenMs,
+      counts: requests.counts,
     }));
   }
 
   /** The shares of all sidecars. */
   leasedParts(nowMs: number): readonly LeasedPart[] {
-    const silentMs = (sidecar: string): number => nowMs - (this.#sessions.get(sidecar)?.heardMs ?? nowMs);
+    const silentMs = (sidecar: string): number => nowMs - (this.#sessions.get(sidecar)?.lastSeenMs ?? nowMs);
     return this.#shares.holdings(silentMs, nowMs);
   }
 
@@ -127,8 +127,8 @@ export class ShardOwner {
   /** Activates the rules of the shard. */
   apply(policySet: PolicySet, nowMs: number): void {
     this.#revision = policySet.revision;
-    this.#requests.policiesChanged(policySet.revision, nowMs);
-    this.#believed = new CappedPriority(policySet.priorityRules);
+    this.#handler.policiesChanged(policySet.revision, nowMs);
+    this.#priority = new CappedPriority(policySet.priorityRules);
     this.#decider.apply(policySet, nowMs);
     this.#takeover.claim(this.rules);
     this.#shares.apply(policySet.rules, nowMs);
@@ -148,20 +148,20 @@ export class ShardOwner {
     session.seq = report.seq;
     session.revision = report.revision;
     session.priorities = report.priorities ?? NORMAL;
-    session.heardMs = nowMs;
+    session.lastSeenMs = nowMs;
     // The timer may be late, so that reports are read first.
     if (nowMs >= this.#shares.nextSweepMs) this.#sweepShares(nowMs);
-    this.#shares.keep(sidecar, report.leases, nowMs);
+    this.#shares.addOldLeases(sidecar, report.leases, nowMs);
     // The sidecar may have shares of limits that this owner does not know yet. Those would not be counted.
     const isCounted =
       this.#revision >= report.revision || report.equalParts.length + report.shares.length === 0;
     if (this.#spreads && this.#revision >= 0) this.#shares.report(sidecar, report, nowMs);
-    if (report.toldRunning && isCounted) this.#heard(sidecar, nowMs);
-    this.#requests.take(sidecar, session, report, nowMs);
+    if (report.toldRunning && isCounted) this.#markReported(sidecar, nowMs);
+    this.#handler.take(sidecar, session, report, nowMs);
     if (report.leaving) this.gone(sidecar, nowMs);
     // Returned units go to waiting calls first.
-    this.#requests.decideWaiting(nowMs);
-    this.#shares.lease(sidecar, nowMs);
+    this.#handler.decideWaiting(nowMs);
+    this.#shares.grantLeases(sidecar, nowMs);
     this.#answer(nowMs);
   }
 
@@ -170,7 +170,7 @@ export class ShardOwner {
    * once.
    */
   hasNothing(sidecar: string, nowMs: number): boolean {
-    if (!this.#heard(sidecar, nowMs)) return false;
+    if (!this.#markReported(sidecar, nowMs)) return false;
     this.#goOn(nowMs);
     return true;
   }
@@ -178,12 +178,12 @@ export class ShardOwner {
   /** Removes a sidecar that died or left. Its open calls are charged as reserved, and their slots are freed. */
   gone(sidecar: string, nowMs: number, death: Death = 'process'): void {
     this.#shares.gone(sidecar, death, nowMs);
-    this.#heard(sidecar, nowMs);
+    this.#markReported(sidecar, nowMs);
     const session = this.#sessions.get(sidecar);
     if (session === undefined) return;
     this.#sessions.delete(sidecar);
     this.#listeners.delete(session);
-    for (const open of session.asks.open) this.#requests.close(open, undefined, nowMs);
+    for (const open of session.requests.open) this.#handler.close(open, undefined, nowMs);
     this.#goOn(nowMs);
   }
 
@@ -200,7 +200,7 @@ export class ShardOwner {
     if (mayWait && budgets.wantsLeased(slot, act, nowMs) && this.#shares.recallAll(slot, nowMs))
       return { outcome: 'pending' };
     const result = budgets.change(act, nowMs);
-    this.#shares.tellHolders(slot);
+    this.#shares.notifyHolders(slot);
     // Requests that wait for recalled units may fit now.
     this.#goOn(nowMs);
     return result;
@@ -213,10 +213,10 @@ export class ShardOwner {
 
   /** Does the work that is due. Call it at `nextWakeMs`. */
   wake(nowMs: number, wallMs: number): void {
-    const isTurn = wallMs >= this.#decider.nextResetWallMs;
+    const isNewPeriod = wallMs >= this.#decider.nextResetWallMs;
     this.#decider.setWallClock(nowMs, wallMs);
     this.#wokenAtMs = nowMs;
-    if (isTurn) this.#sweepShares(nowMs);
+    if (isNewPeriod) this.#sweepShares(nowMs);
     if (nowMs >= this.#nextChargeMs) {
       this.#nextChargeMs = nowMs + CHARGE_INTERVAL_MS;
       this.#decider.chargeRunning(nowMs);
@@ -225,7 +225,7 @@ export class ShardOwner {
       this.#nextSweepMs = nowMs + SWEEP_INTERVAL_MS;
       this.#renew(nowMs);
       // After a long freeze, the sweep would end reservations that still take room in their buckets.
-      this.#grants.letGoOld(nowMs);
+      this.#grants.releaseExpired(nowMs);
       this.#decider.sweep(nowMs);
     }
     if (nowMs >= this.#shares.nextSweepMs) this.#sweepShares(nowMs);
@@ -236,7 +236,7 @@ export class ShardOwner {
   get nextWakeMs(): number {
     return Math.min(
       ...[this.#nextChargeMs, this.#nextSweepMs, this.#shares.nextSweepMs, this.#decider.nextWakeMs()],
-      this.#requests.nextRetryMs(this.#wokenAtMs),
+      this.#handler.nextRetryMs(this.#wokenAtMs),
     );
   }
 
@@ -271,7 +271,7 @@ export class ShardOwner {
    * running.
    */
   useNotSaved(nowMs: number): void {
-    this.#requests.useNotSaved(nowMs);
+    this.#handler.useNotSaved(nowMs);
     this.#goOn(nowMs);
   }
 
@@ -297,13 +297,13 @@ export class ShardOwner {
   }
 
   #weightOf(sidecar: string, namespace: string, rule: LimitRule): number {
-    return this.#believed.weightOf(this.#sessions.get(sidecar)?.priorities ?? NORMAL, namespace, rule);
+    return this.#priority.weightOf(this.#sessions.get(sidecar)?.priorities ?? NORMAL, namespace, rule);
   }
 
   /** Extends the reservations of long calls whose sidecars still report. */
   #renew(nowMs: number): void {
-    for (const { heardMs, asks } of this.#sessions.values()) {
-      for (const open of asks.open) this.#grants.renew(open, heardMs, nowMs);
+    for (const { lastSeenMs, requests } of this.#sessions.values()) {
+      for (const open of requests.open) this.#grants.renew(open, lastSeenMs, nowMs);
     }
   }
 
@@ -313,16 +313,16 @@ export class ShardOwner {
 
   /** Decides the waiting requests and queues the replies that are ready. */
   #goOn(nowMs: number): void {
-    this.#requests.decideWaiting(nowMs);
+    this.#handler.decideWaiting(nowMs);
     this.#answer(nowMs);
   }
 
   /**
    * Marks the sidecar as no longer missing. If it was the last, releases what was set aside for them and returns true.
    */
-  #heard(sidecar: string, nowMs: number): boolean {
-    const isLast = this.#takeover.heard(sidecar);
-    if (isLast) this.#shares.allHeard(nowMs);
+  #markReported(sidecar: string, nowMs: number): boolean {
+    const isLast = this.#takeover.markReported(sidecar);
+    if (isLast) this.#shares.allReported(nowMs);
     if (isLast) this.#decider.idle.isInDoubt = false;
     return isLast;
   }

@@ -7,10 +7,10 @@ import { chargeAtOf } from '../../chain/chain.ts';
 import type { OwnerBuckets } from '../../decide/owner-buckets.ts';
 import type { LimitRule } from '../../policy/plan.ts';
 import type { LeaseReport } from '../protocol/old-lease-messages.ts';
-import type { Ask } from '../protocol/reserve-messages.ts';
+import type { ReserveRequest } from '../protocol/reserve-messages.ts';
 import type {
-  EqualPartAnswer,
-  EqualPartReport,
+  EqualAllowanceAnswer,
+  EqualAllowanceReport,
   ShareAnswer,
   ShareAnswers,
   ShareReport,
@@ -30,11 +30,11 @@ const SWEEP_MS = 150;
 /** How often unused accounts of buckets are closed. */
 const CLOSE_MS = 2_000;
 /** Accounts take more memory than their bucket. Above this number, none are opened only to record a charge. */
-const MANY_BOOKS = 4_096;
+const MANY_BUCKETS = 4_096;
 /**
  * A new owner stops waiting for a missing sidecar after this time. The kubelet may need 90 s to deliver a new CA to it.
  */
-const UNHEARD_MS = 120_000;
+const MISSING_TIMEOUT_MS = 120_000;
 
 /** One sidecar's share of one bucket, for views. `silentMs` is the time since the sidecar was last seen. */
 export type LeasedPart = Holding & {
@@ -46,10 +46,13 @@ export type LeasedPart = Holding & {
 };
 
 /** The fields of a reserve request that shares depend on. */
-export type AskingCall = Pick<Ask, 'rules' | 'cost'> & { readonly sidecar: string; readonly call: Call };
+export type RequestedCall = Pick<ReserveRequest, 'rules' | 'cost'> & {
+  readonly sidecar: string;
+  readonly call: Call;
+};
 
 /** What a reserve request can expect from the buckets that are leased as shares. */
-export type AskedShares = {
+export type SharesOutlook = {
   /** By slot: units that the request must leave for other sidecars. */
   readonly kept: ReadonlyMap<Slot, number>;
   /** Until this time, other sidecars may return the units that are missing. */
@@ -64,47 +67,47 @@ export type AskedShares = {
 /** What `ShardShares` needs from the owner's sessions. */
 export type Sidecars = {
   /** Schedules a reply with the sidecar's shares. */
-  tell(sidecar: string): void;
+  notify(sidecar: string): void;
   /** The weight of the sidecar's priority under this limit. */
   weightOf(sidecar: string, namespace: string, rule: LimitRule): number;
 };
 
 /** The shares of one sidecar, and the answers that are due to it. */
-type Account = {
+type SidecarAccount = {
   /** By the sidecar's number for the share. */
-  readonly books: Map<number, BucketShares>;
+  readonly buckets: Map<number, BucketShares>;
   readonly oldLeases: Set<BucketShares>;
-  readonly dueBooks: Set<BucketShares>;
+  readonly dueBuckets: Set<BucketShares>;
   readonly dueLimits: Set<LimitShares>;
   /** From its last report: closed shares, and allowances of limits that do not exist here. */
   closed: readonly number[];
-  unknown: readonly EqualPartReport[];
+  unknown: readonly EqualAllowanceReport[];
   /** Answers for keys that have no bucket of their own here. */
   overflowed: ShareAnswer[];
 };
 
 /** Times are whole monotonic milliseconds. */
 export class ShardShares {
-  readonly #buckets: OwnerBuckets;
+  readonly #ownerBuckets: OwnerBuckets;
   readonly #takeover: Takeover;
   readonly #sidecars: Sidecars;
   /** By rule; undefined before the first policies. */
   #limits: ReadonlyMap<string, LimitShares> | undefined;
   /** Removed rules, for as long as a sidecar has a share of them. A rule may be added again. */
   readonly #retired = new Map<string, LimitShares>();
-  readonly #books = new Map<Slot, BucketShares>();
+  readonly #buckets = new Map<Slot, BucketShares>();
   /** The one bucket of each limit that has no keys. */
-  readonly #onlyBooks = new WeakMap<LimitShares, BucketShares>();
+  readonly #onlyBuckets = new WeakMap<LimitShares, BucketShares>();
   /** When a share of an overflow bucket was last reported. */
   readonly #overflowedMs = new WeakMap<BucketShares, number>();
-  readonly #accounts = new Map<string, Account>();
+  readonly #accounts = new Map<string, SidecarAccount>();
   #sweptMs: number;
   #closedMs: number;
   /** When a sidecar last reconnected. The units set aside for it are released a moment later. */
   #cameBackMs = Number.NEGATIVE_INFINITY;
 
   constructor(buckets: OwnerBuckets, takeover: Takeover, sidecars: Sidecars, nowMs: number) {
-    this.#buckets = buckets;
+    this.#ownerBuckets = buckets;
     this.#takeover = takeover;
     this.#sidecars = sidecars;
     this.#sweptMs = nowMs;
@@ -113,22 +116,22 @@ export class ShardShares {
 
   /** The shares of all sidecars. `silentMs` gives the time since a sidecar's last report. */
   holdings(silentMs: (sidecar: string) => number, nowMs: number): LeasedPart[] {
-    const rules = new Set(Array.from(this.#books.values(), ({ of }) => of.rule));
-    const keys = new Map([...rules].flatMap((rule) => [...this.#buckets.keysOf(rule)]));
-    return [...this.#accounts].flatMap(([sidecar, { books }]) =>
-      [...new Set(books.values())].flatMap((book) => {
-        const holding = book.holdingOf(sidecar, nowMs);
-        const key = keys.get(book.free.slot) ?? [];
+    const rules = new Set(Array.from(this.#buckets.values(), ({ of }) => of.rule));
+    const keys = new Map([...rules].flatMap((rule) => [...this.#ownerBuckets.keysOf(rule)]));
+    return [...this.#accounts].flatMap(([sidecar, { buckets }]) =>
+      [...new Set(buckets.values())].flatMap((bucket) => {
+        const holding = bucket.holdingOf(sidecar, nowMs);
+        const key = keys.get(bucket.free.slot) ?? [];
         return holding === undefined
           ? []
-          : { ...holding, sidecar, rule: book.of.rule, key, silentMs: silentMs(sidecar) };
+          : { ...holding, sidecar, rule: bucket.of.rule, key, silentMs: silentMs(sidecar) };
       }),
     );
   }
 
   /** When `sweep` is due. */
   get nextSweepMs(): number {
-    return this.#sweptMs + (this.#books.size === 0 ? CLOSE_MS : SWEEP_MS);
+    return this.#sweptMs + (this.#buckets.size === 0 ? CLOSE_MS : SWEEP_MS);
   }
 
   /** Applies new rules. Sidecars are notified at once of changed limits; their share of a removed one becomes 0. */
@@ -137,52 +140,58 @@ export class ShardShares {
     this.#replaceLimits(rules);
     const isChanged = ({ of }: BucketShares): boolean =>
       before.get(of)?.burst !== of.limit.burst || before.get(of)?.perMs !== of.limit.perMs;
-    for (const book of this.#books.values()) if (isChanged(book)) book.reshape(nowMs);
-    for (const [sidecar, { books }] of this.#accounts)
-      for (const book of books.values()) if (isChanged(book)) this.#notify(sidecar).dueBooks.add(book);
+    for (const bucket of this.#buckets.values()) if (isChanged(bucket)) bucket.reshape(nowMs);
+    for (const [sidecar, { buckets }] of this.#accounts)
+      for (const bucket of buckets.values())
+        if (isChanged(bucket)) this.#notify(sidecar).dueBuckets.add(bucket);
   }
 
   /** Call this before a reserve request is decided. Recalls shares from other sidecars if units are missing. */
-  asked(asking: AskingCall, nowMs: number): AskedShares {
+  beforeRequest(requested: RequestedCall, nowMs: number): SharesOutlook {
     const kept = new Map<Slot, number>();
     let comesByMs = nowMs;
     let isUnknown = false;
-    for (const { book, units } of this.#booksOf(asking, nowMs)) {
-      book.granter.note(asking.sidecar, asking.call, true);
-      const asked = book.asked(asking.sidecar, units, nowMs);
-      if (asked.kept > 0) kept.set(book.free.slot, asked.kept);
-      comesByMs = Math.max(comesByMs, asked.comesByMs, this.#releasedByMs(book, units + asked.kept, nowMs));
-      isUnknown ||= book.free.level < units + asked.kept && this.#isUnknown(book, asking.sidecar, nowMs);
-      for (const other of asked.recalled) this.#notify(other).dueBooks.add(book);
+    for (const { bucket, units } of this.#bucketsOf(requested, nowMs)) {
+      bucket.granter.note(requested.sidecar, requested.call, true);
+      const outlook = bucket.beforeRequest(requested.sidecar, units, nowMs);
+      if (outlook.kept > 0) kept.set(bucket.free.slot, outlook.kept);
+      comesByMs = Math.max(
+        comesByMs,
+        outlook.comesByMs,
+        this.#releasedByMs(bucket, units + outlook.kept, nowMs),
+      );
+      isUnknown ||=
+        bucket.free.level < units + outlook.kept && this.#isUnknown(bucket, requested.sidecar, nowMs);
+      for (const other of outlook.recalled) this.#notify(other).dueBuckets.add(bucket);
     }
     return { kept, comesByMs, isUnknown };
   }
 
   /** See `LeaseGranter.recallAll`. */
   recallAll(slot: Slot, nowMs: number): boolean {
-    const isRecalled = this.#books.get(slot)?.granter.recallAll(nowMs) === true;
-    if (isRecalled) this.tellHolders(slot);
+    const isRecalled = this.#buckets.get(slot)?.granter.recallAll(nowMs) === true;
+    if (isRecalled) this.notifyHolders(slot);
     return isRecalled;
   }
 
   /** Sends the status of this bucket to every sidecar that has a share of it. */
-  tellHolders(slot: Slot): void {
-    const book = this.#books.get(slot);
-    if (book !== undefined)
-      for (const sidecar of book.holders.keys()) this.#notify(sidecar).dueBooks.add(book);
+  notifyHolders(slot: Slot): void {
+    const bucket = this.#buckets.get(slot);
+    if (bucket !== undefined)
+      for (const sidecar of bucket.accounts.keys()) this.#notify(sidecar).dueBuckets.add(bucket);
   }
 
   /** Counts a granted reserve request. */
-  granted(asking: AskingCall, nowMs: number): void {
-    for (const { book, units } of this.#booksOf(asking, nowMs))
-      book.granter.granted(asking.sidecar, units, nowMs);
+  granted(requested: RequestedCall, nowMs: number): void {
+    for (const { bucket, units } of this.#bucketsOf(requested, nowMs))
+      bucket.granter.granted(requested.sidecar, units, nowMs);
   }
 
   /** Handles a reserve request that was denied because it did not fit. */
-  denied(asking: AskingCall, nowMs: number): void {
-    for (const { book, units } of this.#booksOf(asking, nowMs)) {
-      book.granter.denied(asking.sidecar, units, nowMs);
-      this.#notify(asking.sidecar).dueBooks.add(book);
+  denied(requested: RequestedCall, nowMs: number): void {
+    for (const { bucket, units } of this.#bucketsOf(requested, nowMs)) {
+      bucket.granter.denied(requested.sidecar, units, nowMs);
+      this.#notify(requested.sidecar).dueBuckets.add(bucket);
     }
   }
 
@@ -205,41 +214,41 @@ export class ShardShares {
   }
 
   /** Tops up the shares that are due to this sidecar. Call it after the requests in its report are decided. */
-  lease(sidecar: string, nowMs: number): void {
-    for (const book of this.#accounts.get(sidecar)?.dueBooks ?? []) book.lease(sidecar, nowMs);
+  grantLeases(sidecar: string, nowMs: number): void {
+    for (const bucket of this.#accounts.get(sidecar)?.dueBuckets ?? []) bucket.grantLease(sidecar, nowMs);
   }
 
   /** Counts the timed leases that a sidecar of an earlier version has from an earlier owner, until they expire. */
-  keep(sidecar: string, leases: readonly LeaseReport[], nowMs: number): void {
+  addOldLeases(sidecar: string, leases: readonly LeaseReport[], nowMs: number): void {
     for (const { before } of leases) {
-      const book = before && this.#find(before.rule, toWholeCall(before.call), nowMs);
-      if (before === undefined || book === undefined) continue;
-      book.keep(sidecar, before.part, nowMs);
-      this.#accountOf(sidecar).oldLeases.add(book);
+      const bucket = before && this.#find(before.rule, toWholeCall(before.call), nowMs);
+      if (before === undefined || bucket === undefined) continue;
+      bucket.addOldLease(sidecar, before.part, nowMs);
+      this.#accountOf(sidecar).oldLeases.add(bucket);
     }
   }
 
   /** Takes the answers that are due to this sidecar. Undefined while any of its leases is not saved. */
   takeAnswers(sidecar: string, nowMs: number): ShareAnswers | undefined {
     const account = this.#accountOf(sidecar);
-    const { dueBooks, dueLimits, closed, unknown } = account;
-    const books = [...dueBooks];
-    if (books.some(({ free }) => free.isUnsaved)) return undefined;
+    const { dueBuckets, dueLimits, closed, unknown } = account;
+    const buckets = [...dueBuckets];
+    if (buckets.some(({ free }) => free.isUnsaved)) return undefined;
     const equalParts = [...dueLimits].flatMap(
-      (of) => of.answer(sidecar, this.#onlyBooks.get(of)?.isCalm(nowMs) ?? true, nowMs) ?? [],
+      (of) => of.answer(sidecar, this.#onlyBuckets.get(of)?.isCalm(nowMs) ?? true, nowMs) ?? [],
     );
-    const shares = books.flatMap((book) => book.answer(sidecar, nowMs) ?? []);
+    const shares = buckets.flatMap((bucket) => bucket.answer(sidecar, nowMs) ?? []);
     shares.push(...account.overflowed.splice(0));
-    dueBooks.clear();
+    dueBuckets.clear();
     dueLimits.clear();
     account.closed = [];
     account.unknown = [];
-    return { equalParts: [...equalParts, ...unknown.map(toNoPart)], shares, closed };
+    return { equalParts: [...equalParts, ...unknown.map(toNoAllowance)], shares, closed };
   }
 
   /** Call this once every sidecar that may have an allowance from an earlier owner has reported or is dead. */
-  allHeard(nowMs: number): void {
-    for (const of of this.#limits?.values() ?? []) this.#chargeAll(of, of.allHeard(nowMs), nowMs);
+  allReported(nowMs: number): void {
+    for (const of of this.#limits?.values() ?? []) this.#chargeAll(of, of.allReported(nowMs), nowMs);
     this.#sweptMs = Number.NEGATIVE_INFINITY;
   }
 
@@ -248,9 +257,10 @@ export class ShardShares {
     const account = this.#accounts.get(sidecar);
     if (account === undefined) return;
     this.#accounts.delete(sidecar);
-    for (const book of account.books.values()) book.gone(sidecar, death, nowMs);
-    for (const book of account.oldLeases)
-      if (this.#books.get(book.free.slot) === book) book.keep(sidecar, NOTHING_ELSEWHERE.leases, nowMs);
+    for (const bucket of account.buckets.values()) bucket.gone(sidecar, death, nowMs);
+    for (const bucket of account.oldLeases)
+      if (this.#buckets.get(bucket.free.slot) === bucket)
+        bucket.addOldLease(sidecar, NOTHING_ELSEWHERE.leases, nowMs);
     for (const of of [...(this.#limits?.values() ?? []), ...this.#retired.values()]) {
       this.#chargeAll(of, of.gone(sidecar, nowMs), nowMs);
       this.#notifyChanged(of);
@@ -260,24 +270,24 @@ export class ShardShares {
   /**
    * Detects disconnected sidecars and closes unused accounts. `reported` is the number of sidecars that have reported.
    */
-  sweep(heard: number, nowMs: number): void {
+  sweep(reported: number, nowMs: number): void {
     this.#sweptMs = nowMs;
     for (const of of this.#limits?.values() ?? []) {
-      of.parts.sweep(nowMs);
-      if (this.#takeover.hasStrangers) of.assume(this.#takeover.strangePart(of.rule, heard, nowMs));
+      of.allowances.sweep(nowMs);
+      if (this.#takeover.hasMissing) of.assume(this.#takeover.missingFraction(of.rule, reported, nowMs));
       this.#notifyChanged(of);
     }
-    for (const book of this.#books.values()) book.sweep(nowMs);
+    for (const bucket of this.#buckets.values()) bucket.sweep(nowMs);
     if (nowMs >= this.#closedMs + CLOSE_MS) this.#close(nowMs);
   }
 
   #replaceLimits(rules: readonly LimitRule[]): void {
     // Only the first rules can have allowances from an earlier owner.
-    const hasUnheard = this.#limits === undefined && this.#takeover.hasStrangers;
+    const hasMissing = this.#limits === undefined && this.#takeover.hasMissing;
     for (const [id, of] of this.#limits ?? []) this.#retired.set(id, of);
     const limits = new Map<string, LimitShares>();
     for (const rule of rules.filter(isSpreadable)) {
-      const of = this.#retired.get(rule.id) ?? new LimitShares(rule, this.#takeover, hasUnheard);
+      const of = this.#retired.get(rule.id) ?? new LimitShares(rule, this.#takeover, hasMissing);
       this.#retired.delete(rule.id);
       of.reshape(rule);
       limits.set(rule.id, of);
@@ -288,45 +298,45 @@ export class ShardShares {
 
   #close(nowMs: number): void {
     this.#closedMs = nowMs;
-    for (const [slot, book] of this.#books) {
-      if (this.#isOverflowing(book) || !book.close(nowMs)) continue;
-      this.#books.delete(slot);
-      this.#onlyBooks.delete(book.of);
-      this.#buckets.unpin(slot);
+    for (const [slot, bucket] of this.#buckets) {
+      if (this.#isOverflowing(bucket) || !bucket.close(nowMs)) continue;
+      this.#buckets.delete(slot);
+      this.#onlyBuckets.delete(bucket.of);
+      this.#ownerBuckets.unpin(slot);
     }
     if (this.#retired.size === 0) return;
-    const used = new Set(Array.from(this.#books.values(), ({ of }) => of));
+    const used = new Set(Array.from(this.#buckets.values(), ({ of }) => of));
     for (const [id, of] of this.#retired) if (!used.has(of)) this.#retired.delete(id);
   }
 
   /** Do sidecars report shares of this overflow bucket? Its accounts do not track those. */
-  #isOverflowing(book: BucketShares): boolean {
-    return this.#sweptMs < (this.#overflowedMs.get(book) ?? Number.NEGATIVE_INFINITY) + IDLE_GOOD_MS;
+  #isOverflowing(bucket: BucketShares): boolean {
+    return this.#sweptMs < (this.#overflowedMs.get(bucket) ?? Number.NEGATIVE_INFINITY) + IDLE_GOOD_MS;
   }
 
   #reportShare(
     sidecar: string,
-    { books, dueBooks, overflowed }: Account,
+    { buckets, dueBuckets, overflowed }: SidecarAccount,
     report: ShareReport,
     nowMs: number,
   ): void {
     const { of, bucket: number } = report;
-    const known = books.get(number);
-    const isOpen = known !== undefined && this.#books.get(known.free.slot) === known;
-    const book = isOpen ? known : of && this.#find(of.rule, toWholeCall(of.call), nowMs);
-    if (book === undefined) return;
-    if (report.isOver) books.delete(number);
-    else books.set(number, book);
+    const known = buckets.get(number);
+    const isOpen = known !== undefined && this.#buckets.get(known.free.slot) === known;
+    const bucket = isOpen ? known : of && this.#find(of.rule, toWholeCall(of.call), nowMs);
+    if (bucket === undefined) return;
+    if (report.isOver) buckets.delete(number);
+    else buckets.set(number, bucket);
     // Several shares of one sidecar may map to the same overflow bucket.
-    if (this.#buckets.tables.keys.isOverflow(book.free.slot)) {
-      book.charge(report.refilled - report.refilledKnown + Math.max(0, -report.level), nowMs);
-      this.#overflowedMs.set(book, nowMs);
-      overflowed.push(toNoShare(report, book.free));
+    if (this.#ownerBuckets.tables.keys.isOverflow(bucket.free.slot)) {
+      bucket.charge(report.refilled - report.refilledKnown + Math.max(0, -report.level), nowMs);
+      this.#overflowedMs.set(bucket, nowMs);
+      overflowed.push(toNoShare(report, bucket.free));
       return;
     }
-    this.#buckets.countUse(book.free.slot, book.report(sidecar, report, nowMs), nowMs);
-    if (of !== undefined) book.granter.note(sidecar, toWholeCall(of.call), false);
-    dueBooks.add(book);
+    this.#ownerBuckets.countUse(bucket.free.slot, bucket.report(sidecar, report, nowMs), nowMs);
+    if (of !== undefined) bucket.granter.note(sidecar, toWholeCall(of.call), false);
+    dueBuckets.add(bucket);
   }
 
   /** Under a slow limit: until when a call waits for units that are set aside for sidecars that should report soon. */
@@ -334,41 +344,41 @@ export class ShardShares {
     if (!of.limit.isSlow || free.level >= units || free.level + free.aside < units)
       return Number.NEGATIVE_INFINITY;
     // While the whole limit is set aside, any wait that a denial announced would be wrong.
-    if (of.unheardEqual === HALF) return nowMs + SWEEP_MS;
-    return Math.max(this.#cameBackMs + SLOW_RECALL_MS, this.#takeover.heardByMs);
+    if (of.missingEqual === HALF) return nowMs + SWEEP_MS;
+    return Math.max(this.#cameBackMs + SLOW_RECALL_MS, this.#takeover.reportedByMs);
   }
 
-  #isUnknown(book: BucketShares, sidecar: string, nowMs: number): boolean {
-    const { of } = book;
-    if (nowMs >= this.#takeover.startedAtMs + UNHEARD_MS || !of.isNewAmongOld(sidecar)) return false;
+  #isUnknown(bucket: BucketShares, sidecar: string, nowMs: number): boolean {
+    const { of } = bucket;
+    if (nowMs >= this.#takeover.startedAtMs + MISSING_TIMEOUT_MS || !of.isNewAmongOld(sidecar)) return false;
     // Under `Open`, a sidecar that stops waiting allows the call by itself.
-    if (of.limit.isSlow || of.rule.shadow || of.rule.failureMode === 'Open' || !book.granter.isLight(nowMs))
+    if (of.limit.isSlow || of.rule.shadow || of.rule.failureMode === 'Open' || !bucket.granter.isLight(nowMs))
       return false;
     const knownMs = Math.max(this.#cameBackMs + SLOW_RECALL_MS, of.emptyAtMs + of.limit.fillMs);
-    return of.unheardEqual > 0 || nowMs < knownMs;
+    return of.missingEqual > 0 || nowMs < knownMs;
   }
 
   /** Charges every bucket of the limit, because it is unknown which bucket the units were spent from. */
   #chargeAll(of: LimitShares, spent: number, nowMs: number): void {
     const units = Math.floor(spent);
     if (units === 0) return;
-    for (const slot of this.#buckets.keysOf(of.rule).keys()) {
-      if (this.#books.size < MANY_BOOKS || this.#books.has(slot) || of.rule.per.length === 0) {
-        this.#bookAt(of, slot, nowMs).charge(units, nowMs);
+    for (const slot of this.#ownerBuckets.keysOf(of.rule).keys()) {
+      if (this.#buckets.size < MANY_BUCKETS || this.#buckets.has(slot) || of.rule.per.length === 0) {
+        this.#bucketAt(of, slot, nowMs).charge(units, nowMs);
         continue;
       }
       // Saved with the key's next call. Writing all keys now would delay every grant of the shard.
-      this.#buckets.tables.buckets.refill(slot, nowMs);
-      this.#buckets.tables.buckets.chargeMore(slot, units);
+      this.#ownerBuckets.tables.buckets.refill(slot, nowMs);
+      this.#ownerBuckets.tables.buckets.chargeMore(slot, units);
     }
     of.lose(units, nowMs);
   }
 
-  #accountOf(sidecar: string): Account {
-    const account: Account = this.#accounts.get(sidecar) ?? {
-      books: new Map(),
+  #accountOf(sidecar: string): SidecarAccount {
+    const account: SidecarAccount = this.#accounts.get(sidecar) ?? {
+      buckets: new Map(),
       oldLeases: new Set(),
-      dueBooks: new Set(),
+      dueBuckets: new Set(),
       dueLimits: new Set(),
       closed: [],
       unknown: [],
@@ -378,8 +388,8 @@ export class ShardShares {
     return account;
   }
 
-  #notify(sidecar: string): Account {
-    this.#sidecars.tell(sidecar);
+  #notify(sidecar: string): SidecarAccount {
+    this.#sidecars.notify(sidecar);
     return this.#accountOf(sidecar);
   }
 
@@ -388,33 +398,33 @@ export class ShardShares {
   }
 
   /** The request's buckets that are leased as shares, with the call's cost in each. */
-  #booksOf(
-    { rules, call, cost }: AskingCall,
+  #bucketsOf(
+    { rules, call, cost }: RequestedCall,
     nowMs: number,
-  ): { readonly book: BucketShares; readonly units: number }[] {
+  ): { readonly bucket: BucketShares; readonly units: number }[] {
     return rules.flatMap((ruleId) => {
-      const book = this.#find(ruleId, call, nowMs);
-      return book === undefined
+      const bucket = this.#find(ruleId, call, nowMs);
+      return bucket === undefined
         ? []
-        : { book, units: Math.min(cost[chargeAtOf(book.of.rule)] ?? 0, book.of.limit.burst) };
+        : { bucket, units: Math.min(cost[chargeAtOf(bucket.of.rule)] ?? 0, bucket.of.limit.burst) };
     });
   }
 
   #find(ruleId: string, call: Call, nowMs: number): BucketShares | undefined {
     const of = this.#limits?.get(ruleId);
-    return of && this.#bookAt(of, this.#buckets.tables.keys.slotOf(of.rule, call, nowMs), nowMs);
+    return of && this.#bucketAt(of, this.#ownerBuckets.tables.keys.slotOf(of.rule, call, nowMs), nowMs);
   }
 
-  #bookAt(of: LimitShares, slot: Slot, nowMs: number): BucketShares {
-    const known = this.#books.get(slot);
+  #bucketAt(of: LimitShares, slot: Slot, nowMs: number): BucketShares {
+    const known = this.#buckets.get(slot);
     if (known !== undefined) return known;
     const weightOf = (id: string, namespace: string): number =>
       this.#sidecars.weightOf(id, namespace, of.rule);
-    const book = new BucketShares(of, new FreeUnits(this.#buckets.tables, slot, of), weightOf, nowMs);
-    this.#buckets.pin(slot);
-    this.#books.set(slot, book);
-    if (of.rule.per.length === 0) this.#onlyBooks.set(of, book);
-    return book;
+    const bucket = new BucketShares(of, new FreeUnits(this.#ownerBuckets.tables, slot, of), weightOf, nowMs);
+    this.#ownerBuckets.pin(slot);
+    this.#buckets.set(slot, bucket);
+    if (of.rule.per.length === 0) this.#onlyBuckets.set(of, bucket);
+    return bucket;
   }
 }
 
@@ -431,6 +441,6 @@ function toNoShare(
 }
 
 /** An allowance of 0, so that a sidecar with outdated policies cannot fall back on a removed limit. */
-function toNoPart({ rule, session, acked }: EqualPartReport): EqualPartAnswer {
+function toNoAllowance({ rule, session, acked }: EqualAllowanceReport): EqualAllowanceAnswer {
   return { rule, session, number: acked + 1, part: 0, goodMs: IDLE_GOOD_MS, isCalm: false, silentMs: 0 };
 }

@@ -1,6 +1,6 @@
 // Formulas for how much of a bucket sidecars hold, and how much a sidecar must leave for others.
 
-import { SLACK, UNREPORTED_PART } from '../protocol/share-messages.ts';
+import { SLACK, UNREPORTED_FRACTION } from '../protocol/share-messages.ts';
 import { refilledIn, type SharedLimit } from '../protocol/shared-limit.ts';
 
 /** The leased fraction of the unspent units, and the least leased fraction of the whole bucket. */
@@ -20,21 +20,21 @@ export function leasable(limit: SharedLimit, left: number): number {
   if (limit.isBudget) return LEAST_LEASED * left;
   const quarter = LEAST_LEASED * limit.burst;
   if (!limit.isSlow) return Math.max(LEASED * left, quarter);
-  return Math.min(quarter, Math.max(limit.burst * UNREPORTED_PART, refilledIn(limit, LEASED_REFILL_MS)));
+  return Math.min(quarter, Math.max(limit.burst * UNREPORTED_FRACTION, refilledIn(limit, LEASED_REFILL_MS)));
 }
 
 /**
  * The most leased units that all sidecars can hold in addition to what they refilled while disconnected for this long.
  */
-export function heldBeside(limit: SharedLimit, silentMs: number): number {
-  return Math.min(limit.burst - refilledIn(limit, silentMs), SLACK * leasable(limit, limit.burst));
+export function heldBeside(limit: SharedLimit, disconnectedMs: number): number {
+  return Math.min(limit.burst - refilledIn(limit, disconnectedMs), SLACK * leasable(limit, limit.burst));
 }
 
 /** A call that competes with the calls of other sidecars. */
 export type Contest = {
   readonly units: number;
   /** The sidecar's recent use plus its share, as a fraction of what the limit refills in that time. */
-  readonly usedPart: number;
+  readonly usedFraction: number;
   /** Units that the other sidecars hold. */
   readonly othersHold: number;
   /** The time since the bucket counted as empty for a new owner. */
@@ -48,10 +48,10 @@ export type Contest = {
  */
 export function keptForOthers(
   limit: SharedLimit,
-  { units, usedPart, othersHold, refilledMs }: Contest,
+  { units, usedFraction, othersHold, refilledMs }: Contest,
 ): number {
   const most = Math.min(Math.max(0, (limit.burst - units) / 2), refilledIn(limit, KEPT_MS));
-  const kept = Math.min(0.4 * refilledIn(limit, refilledMs) * usedPart ** 0.25, most);
+  const kept = Math.min(0.4 * refilledIn(limit, refilledMs) * usedFraction ** 0.25, most);
   return Math.max(0, Math.floor(kept - Math.max(0, othersHold - limit.burst / 5)));
 }
 
@@ -61,7 +61,11 @@ export function keptForOthers(
  */
 export function deniedMs(
   { perMs, fillMs }: SharedLimit,
-  { missing, share, part }: { readonly missing: number; readonly share: number; readonly part: number },
+  {
+    missing,
+    share,
+    fraction,
+  }: { readonly missing: number; readonly share: number; readonly fraction: number },
 ): number {
-  return Math.floor(Math.min(Math.max(missing, share / part) / perMs, fillMs / 4, MOST_DENIED_MS));
+  return Math.floor(Math.min(Math.max(missing, share / fraction) / perMs, fillMs / 4, MOST_DENIED_MS));
 }

@@ -32,7 +32,7 @@ export type OwnerStart = {
 const LEARNING_MS = atOwnerMs(10_000);
 
 /** After this time, the reservations of a disconnected sidecar have expired at every owner. */
-const OUTLIVED_MS = atOwnerMs(RESERVATION_DEADLINE_MS);
+const RESERVATIONS_EXPIRE_MS = atOwnerMs(RESERVATION_DEADLINE_MS);
 
 /**
  * Tracks the missing sidecars: those that are expected and have not reported. Times are whole monotonic milliseconds.
@@ -46,7 +46,7 @@ export class Takeover {
   readonly knowsAllFromMs: number;
   readonly startedAtMs: number;
   /** Sidecars that may hold something from an earlier owner and have not reported. */
-  readonly #strangers: Set<string>;
+  readonly #missing: Set<string>;
 
   /** Handed-over use of limits that have not been active here yet. */
   #unclaimed: readonly UseRecord[];
@@ -58,7 +58,7 @@ export class Takeover {
     this.past = { saved, handedOver, emptyAtMs: knowsAll ? undefined : this.grantsFromMs };
     this.#unclaimed = handedOver ?? [];
     this.startedAtMs = nowMs;
-    this.#strangers = new Set(isFirst ? [] : expected);
+    this.#missing = new Set(isFirst ? [] : expected);
   }
 
   /** The time at which unsaved buckets count as empty. -Infinity if their levels are known. */
@@ -67,19 +67,19 @@ export class Takeover {
   }
 
   /** By this time every sidecar that can reach the owner has reported. -Infinity once none is missing. */
-  get heardByMs(): number {
-    return this.hasStrangers ? this.startedAtMs + LEARNING_MS : Number.NEGATIVE_INFINITY;
+  get reportedByMs(): number {
+    return this.hasMissing ? this.startedAtMs + LEARNING_MS : Number.NEGATIVE_INFINITY;
   }
 
-  get hasStrangers(): boolean {
-    return this.#strangers.size > 0;
+  get hasMissing(): boolean {
+    return this.#missing.size > 0;
   }
 
   /**
    * Records that the sidecar has reported all it has from earlier owners. Returns whether it was the last one missing.
    */
-  heard(sidecar: string): boolean {
-    return this.#strangers.delete(sidecar) && this.#strangers.size === 0;
+  markReported(sidecar: string): boolean {
+    return this.#missing.delete(sidecar) && this.#missing.size === 0;
   }
 
   /** Records that these limits are active, so their buckets have taken the handed-over use. */
@@ -96,15 +96,15 @@ export class Takeover {
    * The fraction of a limit, from 0 to 1, to assume for missing sidecars. At first it is the whole limit. Later it is
    * their proportion of all sidecars, of which `reported` have reported.
    */
-  strangePart({ failureMode }: Pick<LimitRule, 'failureMode'>, heard: number, nowMs: number): number {
-    const untilMs = this.startedAtMs + (failureMode === 'Closed' ? OUTLIVED_MS : LEARNING_MS);
-    const { size } = this.#strangers;
-    return nowMs < untilMs && size > 0 ? 1 : size / Math.max(1, size + heard);
+  missingFraction({ failureMode }: Pick<LimitRule, 'failureMode'>, reported: number, nowMs: number): number {
+    const untilMs = this.startedAtMs + (failureMode === 'Closed' ? RESERVATIONS_EXPIRE_MS : LEARNING_MS);
+    const { size } = this.#missing;
+    return nowMs < untilMs && size > 0 ? 1 : size / Math.max(1, size + reported);
   }
 
   /** Could a missing sidecar still hold concurrency slots of this limit? Call it only while sidecars are missing. */
   isInDoubt({ shape, failureMode }: LimitRule, nowMs: number): boolean {
     if (shape.windowMs !== 0) return false;
-    return nowMs < this.startedAtMs + (failureMode === 'Closed' ? OUTLIVED_MS : LEARNING_MS);
+    return nowMs < this.startedAtMs + (failureMode === 'Closed' ? RESERVATIONS_EXPIRE_MS : LEARNING_MS);
   }
 }

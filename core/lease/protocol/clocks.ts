@@ -13,7 +13,7 @@ export const LEASE_MS = 10_000;
  * A disconnected sidecar of an earlier version uses its fallback allowance (`floor`) for this long after its lease
  * expires, under `failureMode: Share`. The allowance of a dead sidecar is blocked as long.
  */
-export const FLOOR_MS = 600_000;
+export const OLD_ALLOWANCE_MS = 600_000;
 
 /**
  * The largest relative drift between two clocks: each may be off by 0.1 %. Crystals drift by a tenth of that, and NTP
@@ -33,7 +33,7 @@ export function atOwnerMs(ms: number): number {
 export const GRANT_MEMORY_MS = atOwnerMs(GRANT_MS);
 
 /** A fallback allowance may still be in use this long after its lease expired at the owner. */
-const FLOOR_MEMORY_MS = atOwnerMs(FLOOR_MS);
+const OLD_ALLOWANCE_MEMORY_MS = atOwnerMs(OLD_ALLOWANCE_MS);
 
 /** This long after a sidecar was last seen, both its timed leases and their fallback allowances have expired. */
-export const LENT_MEMORY_MS = atOwnerMs(LEASE_MS) + FLOOR_MEMORY_MS;
+export const LENT_MEMORY_MS = atOwnerMs(LEASE_MS) + OLD_ALLOWANCE_MEMORY_MS;

@@ -13,7 +13,7 @@ import type { ShareAnswers, ShareReports } from './share-messages.ts';
 import type { SharedCall } from './shared-call.ts';
 
 /** A request to reserve the cost of one call under some limits of one shard. */
-export type Ask = {
+export type ReserveRequest = {
   /** Ascends from 1 over the sidecar's requests to this shard. A retry has the same id. */
   readonly id: number;
   /** Ids of the rules that the sidecar has matched to the call. */
@@ -40,10 +40,10 @@ export type Ask = {
 };
 
 /** Ends a reserve request, even one without a reply. `used` is what the call used; undefined means as reserved. */
-export type End = { readonly id: number; readonly used: CostVector | undefined };
+export type ReserveEnd = { readonly id: number; readonly used: CostVector | undefined };
 
 /** Totals of a running call. `held` is what to keep reserved under learned limits; undefined means `usedSoFar`. */
-export type TopUp = {
+export type ReserveTopUp = {
   readonly id: number;
   readonly usedSoFar: CostVector;
   readonly held?: CostVector | undefined;
@@ -64,7 +64,7 @@ export const REPORT_BOUNDS = {
 export const SENT_TOP_UPS = 500;
 
 /** The number of characters in a reserve request. */
-export function textLengthOf({ rules, call }: Pick<Ask, 'rules' | 'call'>): number {
+export function textLengthOf({ rules, call }: Pick<ReserveRequest, 'rules' | 'call'>): number {
   const { tenant, agent, user, session, tool, model, upstream, pod } = call;
   return [...rules, tenant, agent, user, session, tool, model, upstream, pod].reduce(
     (sum, text) => sum + text.length,
@@ -91,9 +91,9 @@ export type Report = ShareReports & {
   readonly decided: readonly number[];
   /** All requests with a lower id have ended, and the owner has acknowledged that. */
   readonly endedBelow: number;
-  readonly asks: readonly Ask[];
-  readonly ends: readonly End[];
-  readonly topUps: readonly TopUp[];
+  readonly asks: readonly ReserveRequest[];
+  readonly ends: readonly ReserveEnd[];
+  readonly topUps: readonly ReserveTopUp[];
   /** Only sidecars of earlier versions send these. */
   readonly leases: readonly LeaseReport[];
   /**
@@ -106,10 +106,10 @@ export type Report = ShareReports & {
 };
 
 /** Units left under a limit. An estimate for views and response headers. */
-export type Remaining = { readonly rule: string; readonly remaining: number };
+export type RemainingUnits = { readonly rule: string; readonly remaining: number };
 
 /** A limit that a call did not fit. The sidecar looks up the other details by `rule`. */
-export type Short = { readonly rule: string; readonly remaining: number; readonly requested: number };
+export type Shortfall = { readonly rule: string; readonly remaining: number; readonly requested: number };
 
 /** The owner's reply to one reserve request. A denial (`refused`) charges nothing and ends the request. */
 export type Answer = {
@@ -124,7 +124,7 @@ export type Answer = {
        * the sidecar *sent* that report, even if the reply is repeated.
        */
       readonly asOf: number;
-      readonly limits: readonly Remaining[];
+      readonly limits: readonly RemainingUnits[];
       /** The cap on output tokens that the call must be sent with; undefined if the call may go out unchanged. */
       readonly outputCap?: number | undefined;
     }
@@ -135,7 +135,7 @@ export type Answer = {
       /** As in `Denial`. */
       readonly waitMs: number;
       /** The limits that the call did not fit, the binding one first. */
-      readonly shorts: readonly Short[];
+      readonly shorts: readonly Shortfall[];
       /** The binding bucket is an overflow bucket, shared by the keys that did not fit into the key table. */
       readonly isOverflow: boolean;
     }
@@ -164,6 +164,6 @@ export type Reply = ShareAnswers & {
 };
 
 /** Returns the request with `waitedMs` deducted from its longest hold. */
-export function afterWait(ask: Ask, waitedMs: number): Ask {
-  return { ...ask, maxHoldMs: Math.max(0, ask.maxHoldMs - waitedMs) };
+export function afterWait(request: ReserveRequest, waitedMs: number): ReserveRequest {
+  return { ...request, maxHoldMs: Math.max(0, request.maxHoldMs - waitedMs) };
 }

@@ -11,19 +11,19 @@ import type { HeldLease } from './old-lease-messages.ts';
  * A sidecar spends at most this fraction of its share of a budget, or one call, before the owner knows of it. If the
  * sidecar dies, that much counts as spent, and the rest returns to the budget.
  */
-export const UNREPORTED_PART = 1 / 64;
+export const UNREPORTED_FRACTION = 1 / 64;
 
 /** A sidecar may hold this multiple of its share. That is still within its fraction of the burst. */
 export const SLACK = 1.1;
 
-/** The longest disconnection that owners account for. A sidecar reports it as `silentMs` until its first answer. */
-export const LONGEST_SILENCE_MS = 86_400_000;
+/** A disconnected sidecar is forgotten after this time. Until its first answer, a sidecar reports it as `silentMs`. */
+export const LONGEST_OUTAGE_MS = 86_400_000;
 
 /** Identifies a bucket by a rule and a call that uses the bucket. */
 export type BucketOfCall = Pick<HeldLease, 'rule' | 'call'>;
 
 /** A sidecar's report of one fallback allowance. */
-export type PartReport = {
+export type AllowanceReport = {
   /** The sidecar begins a new session with each owner, and whenever an answer expires. */
   readonly session: number;
   /** The number of the last answer that the sidecar applied in this session; 0 for none. */
@@ -35,7 +35,7 @@ export type PartReport = {
 };
 
 /** The owner's answer about one fallback allowance. */
-export type PartAnswer = {
+export type AllowanceAnswer = {
   readonly session: number;
   /** Ascends with each answer. */
   readonly number: number;
@@ -49,7 +49,7 @@ export type PartAnswer = {
 /**
  * A report of the equal allowance. It applies to every bucket of a rate, even those that the sidecar has never used.
  */
-export type EqualPartReport = PartReport & {
+export type EqualAllowanceReport = AllowanceReport & {
   readonly rule: string;
   /** `silentMs` of the last answer, plus the time since then. */
   readonly silentMs: number;
@@ -57,14 +57,14 @@ export type EqualPartReport = PartReport & {
   readonly spentBefore: number;
 };
 
-export type EqualPartAnswer = PartAnswer & {
+export type EqualAllowanceAnswer = AllowanceAnswer & {
   readonly rule: string;
   /** No sidecar has been using its allowance for longer than this. */
   readonly silentMs: number;
 };
 
 /** A sidecar's report of its share of one bucket. `part` is the allowance by use, which adds to the equal allowance. */
-export type ShareReport = PartReport & {
+export type ShareReport = AllowanceReport & {
   /** The sidecar's number for the share. It ascends: a share that is opened again gets a new number. */
   readonly bucket: number;
   /** Identifies the bucket. Sent until the sidecar has applied an answer of this session. */
@@ -96,7 +96,7 @@ export type ShareReport = PartReport & {
 };
 
 /** The owner's answer about the share of one bucket. */
-export type ShareAnswer = PartAnswer & {
+export type ShareAnswer = AllowanceAnswer & {
   /** As in ShareReport. */
   readonly bucket: number;
   /** The last report of this share that the owner has counted. */
@@ -117,13 +117,13 @@ export type ShareAnswer = PartAnswer & {
 
 /** The fields of a report that are about shares. */
 export type ShareReports = {
-  readonly equalParts: readonly EqualPartReport[];
+  readonly equalParts: readonly EqualAllowanceReport[];
   readonly shares: readonly ShareReport[];
 };
 
 /** The fields of a reply that are about shares. */
 export type ShareAnswers = {
-  readonly equalParts: readonly EqualPartAnswer[];
+  readonly equalParts: readonly EqualAllowanceAnswer[];
   readonly shares: readonly ShareAnswer[];
   /** Numbers of the shares whose closing the owner acknowledges. */
   readonly closed: readonly number[];

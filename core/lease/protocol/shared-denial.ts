@@ -27,7 +27,7 @@ export function toSharedDenial(denial: Denial, rules: readonly LimitRule[]): Sha
 export function toWholeDenial(shared: SharedDenial, rules: readonly LimitRule[]): Denial {
   const { class: denyClass, reason, waitMs, shorts } = shared;
   const violations = shorts.flatMap(({ rule: id, remaining, requested }) => {
-    const rule = rules.find((asked) => asked.id === id);
+    const rule = rules.find((each) => each.id === id);
     return rule === undefined ? [] : [toViolation(rule, remaining, requested)];
   });
   return { class: denyClass, reason, waitMs, violations, detail: shared.isOverflow ? OVERFLOW_DETAIL : '' };

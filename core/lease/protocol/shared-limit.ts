@@ -35,8 +35,8 @@ export type SharedLimit = {
  * budgets with a pace and limits in Shadow mode are always reserved at the owner.
  */
 export function isSpreadable({ shape, shadow, unit, headStartPercent }: LimitRule): boolean {
-  const isAsked = unit === 'ArgumentSum' || headStartPercent !== undefined;
-  return !shadow && !isAsked && shape.side === undefined && shape.windowMs > 0;
+  const isAtOwner = unit === 'ArgumentSum' || headStartPercent !== undefined;
+  return !shadow && !isAtOwner && shape.side === undefined && shape.windowMs > 0;
 }
 
 /** Derives the numbers of a rule that can be leased. */

@@ -3,12 +3,12 @@
 
 import type { LimitRule } from '../../policy/plan.ts';
 import {
-  type EqualPartAnswer,
-  type EqualPartReport,
-  LONGEST_SILENCE_MS,
+  type EqualAllowanceAnswer,
+  type EqualAllowanceReport,
+  LONGEST_OUTAGE_MS,
 } from '../protocol/share-messages.ts';
 import { type SharedLimit, toSharedLimit } from '../protocol/shared-limit.ts';
-import { HeldPart, IDLE_MS, type KeptPart } from './held-part.ts';
+import { FallbackAllowance, IDLE_MS, type KeptAllowance } from './held-part.ts';
 import { spentAhead } from './kept-share.ts';
 
 /**
@@ -17,15 +17,15 @@ import { spentAhead } from './kept-share.ts';
 const SHRUNK = 0.0005;
 
 /** The state of an equal allowance that persists across restarts. */
-export type KeptEqualPart = KeptPart & {
+export type KeptEqualAllowance = KeptAllowance & {
   readonly rule: string;
   /** An upper bound on what the disconnected sidecar spent from any bucket whose share is not saved. */
   readonly spent: number;
 };
 
 /** For a budget the allowance stays 0 and is not reported. Times are whole monotonic milliseconds. */
-export class EqualPart {
-  readonly held: HeldPart;
+export class EqualAllowance {
+  readonly held: FallbackAllowance;
   rule: LimitRule;
   limit: SharedLimit;
   /** The time of the last call under the limit. */
@@ -38,17 +38,17 @@ export class EqualPart {
    * Answers are not acknowledged until the owner knows what was spent without it. So it keeps the allowance set aside.
    */
   #isSettling = false;
-  #silentSinceMs: number;
+  #outageSinceMs: number;
   /** The most spent from one bucket while disconnected: by earlier processes, and by this one (rounded up). */
   #spentBefore = 0;
   #spent = 0;
-  #kept: KeptEqualPart | undefined;
+  #kept: KeptEqualAllowance | undefined;
 
   constructor(rule: LimitRule, nextSession: () => number, nowMs: number) {
-    this.held = new HeldPart(nextSession);
+    this.held = new FallbackAllowance(nextSession);
     this.rule = rule;
     this.limit = toSharedLimit(rule);
-    this.#silentSinceMs = nowMs - LONGEST_SILENCE_MS;
+    this.#outageSinceMs = nowMs - LONGEST_OUTAGE_MS;
   }
 
   get isSettling(): boolean {
@@ -74,8 +74,8 @@ export class EqualPart {
     if (units > this.#spent && this.limit.isSlow) this.#spent = spentAhead(units);
   }
 
-  report(nowMs: number): EqualPartReport {
-    const { session, acked, part } = this.held;
+  report(nowMs: number): EqualAllowanceReport {
+    const { session, acked, allowance: part } = this.held;
     this.held.reported(nowMs);
     return {
       rule: this.rule.id,
@@ -83,19 +83,19 @@ export class EqualPart {
       acked: this.#isSettling ? 0 : acked,
       part,
       isIdle: nowMs - this.calledAtMs >= IDLE_MS,
-      silentMs: nowMs - this.#silentSinceMs,
+      silentMs: nowMs - this.#outageSinceMs,
       spentBefore: this.#spentBefore,
     };
   }
 
   /** Applies an answer. Returns false if it is stale. */
-  take(answer: EqualPartAnswer, nowMs: number): boolean {
+  take(answer: EqualAllowanceAnswer, nowMs: number): boolean {
     this.held.expire(nowMs);
-    const { part, acked } = this.held;
+    const { allowance: part, acked } = this.held;
     if (!this.held.take(answer, nowMs)) return false;
     if (answer.part < part - SHRUNK) this.held.hurry();
     this.#isSettling ||= acked === 0 && part > 0;
-    this.#silentSinceMs = nowMs - answer.silentMs;
+    this.#outageSinceMs = nowMs - answer.silentMs;
     this.#spentBefore = 0;
     this.isAnswered = true;
     return true;
@@ -109,7 +109,7 @@ export class EqualPart {
   }
 
   /** Restores the state that an earlier process saved. */
-  resume(kept: KeptEqualPart, nowMs: number): void {
+  resume(kept: KeptEqualAllowance, nowMs: number): void {
     this.held.resume(kept, nowMs);
     this.#spentBefore = kept.spent;
     this.#kept = kept;
@@ -118,7 +118,7 @@ export class EqualPart {
   /** Would a restart from the saved state take more than this sidecar has? */
   get mustKeep(): boolean {
     const kept = this.#kept;
-    const { part, goodMs } = this.held;
+    const { allowance: part, goodMs } = this.held;
     return (
       kept !== undefined &&
       (part < kept.part || goodMs > kept.goodMs || this.#spentBefore + this.#spent > kept.spent)
@@ -127,7 +127,7 @@ export class EqualPart {
 
   /** Would a restart from the saved state take less? */
   get mayKeep(): boolean {
-    const { part, goodMs, isCalm } = this.held;
+    const { allowance: part, goodMs, isCalm } = this.held;
     const kept = this.#kept;
     if (kept === undefined) return part > 0;
     return (
@@ -139,8 +139,8 @@ export class EqualPart {
   }
 
   /** Returns the state to save now, and remembers it; undefined if there is nothing to save. */
-  keep(): KeptEqualPart | undefined {
-    const { part, goodMs, isCalm } = this.held;
+  keep(): KeptEqualAllowance | undefined {
+    const { allowance: part, goodMs, isCalm } = this.held;
     this.#kept =
       part === 0
         ? undefined

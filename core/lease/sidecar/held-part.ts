@@ -1,7 +1,7 @@
 // A sidecar's fallback allowance: the fraction of a rate that it may use while the owner is unavailable. This file
 // tracks the owner's last answer, when it expires and when to renew it. `Share` spends the allowance.
 
-import type { PartAnswer } from '../protocol/share-messages.ts';
+import type { AllowanceAnswer } from '../protocol/share-messages.ts';
 
 /** An answer is renewed this many times during its validity. */
 const BEATS = 3;
@@ -13,7 +13,7 @@ const EXPIRED_REPEAT_MS = 1_000;
 export const IDLE_MS = 60_000;
 
 /** The state of an allowance that persists across restarts. `part` is the allowance. */
-export type KeptPart = {
+export type KeptAllowance = {
   readonly part: number;
   /** For this long after a start, the owner may not have set the allowance aside yet. */
   readonly goodMs: number;
@@ -21,11 +21,11 @@ export type KeptPart = {
 };
 
 /** Times are whole monotonic milliseconds. */
-export class HeldPart {
+export class FallbackAllowance {
   session: number;
   /** The number of the last answer applied in this session; 0 for none. */
   acked = 0;
-  part = 0;
+  allowance = 0;
   isCalm = false;
   /** The validity of the last answer; 0 once it has expired. */
   goodMs = 0;
@@ -46,8 +46,8 @@ export class HeldPart {
   }
 
   /** Restores the state that an earlier process saved. */
-  resume({ part, goodMs, isCalm }: KeptPart, nowMs: number): void {
-    this.part = part;
+  resume({ part, goodMs, isCalm }: KeptAllowance, nowMs: number): void {
+    this.allowance = part;
     this.isCalm = isCalm;
     this.goodMs = goodMs;
     this.goodUntilMs = nowMs + goodMs;
@@ -68,7 +68,7 @@ export class HeldPart {
   }
 
   /** Applies an answer. Returns false if it is stale. */
-  take(answer: PartAnswer, nowMs: number): boolean {
+  take(answer: AllowanceAnswer, nowMs: number): boolean {
     this.expire(nowMs);
     if (answer.session !== this.session || answer.number <= this.acked) return false;
     // The owner relies on the previous answer until this one is acknowledged.
@@ -76,7 +76,7 @@ export class HeldPart {
     if (wasSetAside || (this.acked > 0 && answer.goodMs > this.goodMs)) this.hurry();
     this.#isAnswered = true;
     this.acked = answer.number;
-    this.part = answer.part;
+    this.allowance = answer.part;
     this.isCalm = answer.isCalm;
     this.goodMs = answer.goodMs;
     this.goodUntilMs = nowMs + answer.goodMs;
@@ -95,7 +95,7 @@ export class HeldPart {
     if (this.#isUrgent) return true;
     const sinceMs = nowMs - this.reportedMs;
     // A new owner assumes that the first report lists everything that the sidecar has.
-    if (isLeaving && this.acked === 0 && this.part > 0) return true;
+    if (isLeaving && this.acked === 0 && this.allowance > 0) return true;
     if (!this.#isAnswered)
       return sinceMs >= (this.goodMs === 0 ? EXPIRED_REPEAT_MS : Math.max(REPEAT_MS, this.goodMs / 10));
     return sinceMs * (isLeaving ? 2 * BEATS : BEATS) >= this.goodMs;

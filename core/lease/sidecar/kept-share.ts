@@ -6,17 +6,17 @@ import { keyOf } from '../../key/key.ts';
 import type { LimitRule } from '../../policy/plan.ts';
 import { type SharedCall, toWholeCall } from '../protocol/shared-call.ts';
 import type { SharedLimit } from '../protocol/shared-limit.ts';
-import type { KeptPart } from './held-part.ts';
+import type { KeptAllowance } from './held-part.ts';
 
 /** The fractions that are saved: of an allowance, of a slow limit's units, and of a lightly used fast limit's units. */
-const KEPT_PART = 0.8;
+const KEPT_FRACTION = 0.8;
 const KEPT_SLOW = 15 / 16;
 const KEPT_FAST = 0.5;
 /** No units are saved for a limit that fills faster than this. */
 const LEAST_FILL_MS = 10_000;
 
 /** What a sidecar has of one bucket. */
-export type ShareState = KeptPart & {
+export type ShareState = KeptAllowance & {
   readonly level: number;
   /** For a slow limit: units spent or refilled while disconnected that no owner has acknowledged. */
   readonly spent: number;
@@ -36,7 +36,7 @@ export type Self = Pick<SharedCall, 'tenant' | 'agent' | 'pod'>;
 export function aheadOf(state: ShareState, { isSlow, fillMs }: SharedLimit): ShareState {
   const ofFast = state.isCalm && fillMs >= LEAST_FILL_MS ? KEPT_FAST : 0;
   const level = Math.floor(Math.max(0, state.level) * (isSlow ? KEPT_SLOW : ofFast));
-  return { ...state, part: KEPT_PART * state.part, level, spent: spentAhead(state.spent) };
+  return { ...state, part: KEPT_FRACTION * state.part, level, spent: spentAhead(state.spent) };
 }
 
 /** The amount to save for spent units, with a safety margin. */
@@ -56,7 +56,7 @@ export function isTooLittle(kept: ShareState | undefined, ahead: ShareState): bo
   if (kept === undefined) return ahead.part + ahead.level > 0;
   const isOther =
     kept.spent > 2 * ahead.spent || kept.goodMs > ahead.goodMs || kept.periodEndMs !== ahead.periodEndMs;
-  return isOther || 2 * kept.part < ahead.part || kept.level < KEPT_PART * ahead.level;
+  return isOther || 2 * kept.part < ahead.part || kept.level < KEPT_FRACTION * ahead.level;
 }
 
 /** The name under which a call's bucket is saved. */

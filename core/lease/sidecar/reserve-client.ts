@@ -6,21 +6,21 @@ import { type CostVector, createCostVector, UNIT_INDEX, VECTOR_LENGTH } from '..
 import { GRANT_MS, LEASE_MS } from '../protocol/clocks.ts';
 import {
   type Answer,
-  type Ask,
   afterWait,
-  type End,
   REPORT_BOUNDS,
   type Reply,
   type Report,
+  type ReserveEnd,
+  type ReserveRequest,
+  type ReserveTopUp,
   SENT_TOP_UPS,
-  type TopUp,
   textLengthOf,
 } from '../protocol/reserve-messages.ts';
 import { ReportPace } from './report-pace.ts';
 import type { ShareHolder } from './share-holder.ts';
 
 /** What a call wants to reserve. */
-export type Wanted = Omit<Ask, 'id' | 'isRunning'>;
+export type Wanted = Omit<ReserveRequest, 'id' | 'isRunning'>;
 
 /** The retry interval for requests without a reply and ends without an acknowledgement. */
 const REPEAT_MS = 1_000;
@@ -39,32 +39,32 @@ const DECIDED_MS = 100;
 /** The same for a grant that takes little room. */
 const LITTLE_DECIDED_MS = 300;
 
-type OpenAsk = {
+type SentRequest = {
   /** The id that the caller knows. It stays the same when the request is sent under a new number. */
   readonly id: number;
   readonly wanted: Wanted;
   /** When the call first requested. Its hold counts from then, across retries and owners. */
   readonly sinceMs: number;
   /** The request as it is sent. A new owner gets a new one. */
-  ask: Ask;
+  request: ReserveRequest;
   isGranted: boolean;
   /** When it was last sent. */
   sentMs: number;
   /** What earlier owners have charged. That cannot be refunded. */
   charged: CostVector | undefined;
   /** Set if the call has ended before the new owner acknowledged it as running. */
-  over: Over | undefined;
+  over: FinalUse | undefined;
 };
 
 /** What a call used in total; undefined means as reserved. */
-type Over = { readonly used: CostVector | undefined };
+type FinalUse = { readonly used: CostVector | undefined };
 
 /** `isUrgent`: the end frees or costs units. Other ends wait for the next report. */
 type OpenEnd = {
-  readonly open: OpenAsk;
+  readonly open: SentRequest;
   readonly isUrgent: boolean;
-  readonly over: Over;
-  readonly end: End;
+  readonly over: FinalUse;
+  readonly end: ReserveEnd;
   sentMs: number;
 };
 
@@ -82,13 +82,13 @@ export class ReserveClient {
   #nextNumber = 1;
   /** No request with a higher number has been sent. */
   #lastSent = 0;
-  readonly #open = new Map<number, OpenAsk>();
+  readonly #open = new Map<number, SentRequest>();
   /** The same requests by the number that the owner knows, ascending. */
-  readonly #byNumber = new Map<number, OpenAsk>();
+  readonly #byNumber = new Map<number, SentRequest>();
   /** The requests that have no reply yet, ascending. */
-  readonly #waiting = new Map<number, OpenAsk>();
+  readonly #waiting = new Map<number, SentRequest>();
   readonly #ends = new Map<number, OpenEnd>();
-  readonly #topUps = new Map<number, TopUp>();
+  readonly #topUps = new Map<number, ReserveTopUp>();
   /** When each report was sent, for as long as a reply to it could be valid. */
   readonly #sentMs = new Map<number, number>();
   #lastReportMs = DUE;
@@ -110,7 +110,7 @@ export class ReserveClient {
   }
 
   /** Queues a reserve request and returns its id. */
-  ask(wanted: Wanted, nowMs: number): number {
+  reserve(wanted: Wanted, nowMs: number): number {
     const id = this.#nextId++;
     this.#add({ id, wanted, sinceMs: nowMs, charged: undefined, over: undefined }, false);
     return id;
@@ -123,15 +123,15 @@ export class ReserveClient {
   end(id: number, used: CostVector | undefined): void {
     const open = this.#open.get(id);
     if (open === undefined) return;
-    if (open.ask.isRunning && !open.isGranted) {
+    if (open.request.isRunning && !open.isGranted) {
       open.over = { used };
       return;
     }
     this.#drop(open);
     // No owner knows this request. While the owner is unavailable, such ends would pile up.
-    if (open.ask.id > this.#lastSent) return;
+    if (open.request.id > this.#lastSent) return;
     const isUrgent = !open.isGranted || this.#shares?.canWait(open.wanted, used) !== true;
-    const end = { id: open.ask.id, used: beyond(used, open.charged) };
+    const end = { id: open.request.id, used: beyond(used, open.charged) };
     this.#ends.set(end.id, { open, over: { used }, end, sentMs: DUE, isUrgent });
   }
 
@@ -139,8 +139,8 @@ export class ReserveClient {
   topUp(id: number, usedSoFar: CostVector, held: CostVector): void {
     const open = this.#open.get(id);
     if (open?.isGranted !== true) return;
-    this.#topUps.set(open.ask.id, {
-      id: open.ask.id,
+    this.#topUps.set(open.request.id, {
+      id: open.request.id,
       usedSoFar: beyond(usedSoFar, open.charged) ?? usedSoFar,
       held: beyond(held, open.charged),
     });
@@ -154,7 +154,7 @@ export class ReserveClient {
     const isOlder = reply.epoch === this.#epoch ? reply.session < this.#session : reply.epoch < this.#epoch;
     if (isOlder) return [];
     this.#pace.answered(reply.inReplyTo, nowMs);
-    this.#shares?.follow(reply.spreads, nowMs);
+    this.#shares?.setOwnerLeases(reply.spreads, nowMs);
     if (reply.epoch !== this.#epoch || reply.session !== this.#session) {
       this.#pace.adopted(nowMs);
       this.#adopt(reply);
@@ -180,8 +180,8 @@ export class ReserveClient {
     // Before the first reply it is unknown whether the owner leases shares.
     const isFirst = this.#epoch === 0 && this.#shares !== undefined;
     this.#pace.sent(this.#seq, shares.length > 0 || isFirst, nowMs);
-    const asks = takeDue(this.#dueAsks(nowMs), REPORT_BOUNDS.asks, nowMs).map(({ ask, sinceMs }) =>
-      afterWait(ask, nowMs - sinceMs),
+    const asks = takeDue(this.#dueRequests(nowMs), REPORT_BOUNDS.asks, nowMs).map(({ request, sinceMs }) =>
+      afterWait(request, nowMs - sinceMs),
     );
     this.#lastSent = Math.max(this.#lastSent, asks.at(-1)?.id ?? 0);
     return {
@@ -191,7 +191,7 @@ export class ReserveClient {
       seq: this.#seq,
       revision,
       decided,
-      endedBelow: Math.min(firstOf(this.#byNumber)?.ask.id ?? this.#nextNumber, ...this.#ends.keys()),
+      endedBelow: Math.min(firstOf(this.#byNumber)?.request.id ?? this.#nextNumber, ...this.#ends.keys()),
       asks,
       ends: takeDue(this.#ends.values(), REPORT_BOUNDS.ends, nowMs).map(({ end }) => end),
       topUps,
@@ -199,13 +199,13 @@ export class ReserveClient {
       equalParts,
       shares,
       // Requests for calls that were already running are sent first.
-      toldRunning: firstOf(this.#waiting)?.ask.isRunning !== true,
+      toldRunning: firstOf(this.#waiting)?.request.isRunning !== true,
       leaving: this.#isLeaving,
     };
   }
 
   /** The requests that are due, as far as their texts fit one report. */
-  *#dueAsks(nowMs: number): Iterable<OpenAsk> {
+  *#dueRequests(nowMs: number): Iterable<SentRequest> {
     let length = 0;
     for (const open of this.#waiting.values()) {
       if (open.sentMs + REPEAT_MS > nowMs) continue;
@@ -251,52 +251,52 @@ export class ReserveClient {
     this.#decidedDueMs = DUE;
   }
 
-  #add(known: Pick<OpenAsk, 'id' | 'wanted' | 'sinceMs' | 'charged' | 'over'>, isRunning: boolean): void {
+  #add(known: Pick<SentRequest, 'id' | 'wanted' | 'sinceMs' | 'charged' | 'over'>, isRunning: boolean): void {
     const { id, wanted } = known;
     const cost = isRunning ? slotsOf(wanted.cost) : wanted.cost;
-    const ask = {
+    const request = {
       ...wanted,
       cost,
       sums: isRunning ? undefined : wanted.sums,
       isRunning,
       id: this.#nextNumber++,
     };
-    const open: OpenAsk = { ...known, ask, isGranted: false, sentMs: DUE };
+    const open: SentRequest = { ...known, request, isGranted: false, sentMs: DUE };
     this.#open.set(id, open);
-    this.#byNumber.set(ask.id, open);
-    this.#waiting.set(ask.id, open);
+    this.#byNumber.set(request.id, open);
+    this.#waiting.set(request.id, open);
   }
 
-  #drop({ id, ask }: OpenAsk): void {
+  #drop({ id, request }: SentRequest): void {
     this.#open.delete(id);
-    this.#byNumber.delete(ask.id);
-    this.#waiting.delete(ask.id);
-    this.#topUps.delete(ask.id);
+    this.#byNumber.delete(request.id);
+    this.#waiting.delete(request.id);
+    this.#topUps.delete(request.id);
   }
 
   #answered(answer: Answer, nowMs: number): Answer | undefined {
     const open = this.#waiting.get(answer.id);
     if (open === undefined) return undefined;
-    const { id, wanted, sinceMs, ask } = open;
+    const { id, wanted, sinceMs, request } = open;
     if (answer.kind === 'refused') {
       this.#drop(open);
-      this.#decided.push(ask.id);
+      this.#decided.push(request.id);
       // A call that is already running continues without being counted.
-      return ask.isRunning ? undefined : { ...answer, id };
+      return request.isRunning ? undefined : { ...answer, id };
     }
     const isGood = nowMs < (this.#sentMs.get(answer.asOf) ?? DUE) + GRANT_MS;
-    if (!isGood && !ask.isRunning) {
+    if (!isGood && !request.isRunning) {
       this.end(id, createCostVector());
       this.#add({ id, wanted, sinceMs, charged: undefined, over: undefined }, false);
       return undefined;
     }
     const waitMs = this.#shares?.canWait(wanted, undefined) ? LITTLE_DECIDED_MS : DECIDED_MS;
     this.#decidedDueMs = Math.min(this.#decidedDueMs, nowMs + waitMs);
-    this.#decided.push(ask.id);
-    this.#waiting.delete(ask.id);
+    this.#decided.push(request.id);
+    this.#waiting.delete(request.id);
     open.isGranted = true;
     if (open.over !== undefined) this.end(id, open.over.used);
-    return ask.isRunning ? undefined : { ...answer, id };
+    return request.isRunning ? undefined : { ...answer, id };
   }
 
   /**
@@ -322,12 +322,12 @@ export class ReserveClient {
 }
 
 /** Has any owner granted the call? */
-function isRunning({ isGranted, ask }: OpenAsk): boolean {
-  return isGranted || ask.isRunning;
+function isRunning({ isGranted, request }: SentRequest): boolean {
+  return isGranted || request.isRunning;
 }
 
 /** What owners have charged for a call so far. */
-function chargedOf(open: OpenAsk): CostVector | undefined {
+function chargedOf(open: SentRequest): CostVector | undefined {
   return isRunning(open)
     ? (open.charged ?? createCostVector().map((_, at) => open.wanted.cost[at] as number))
     : undefined;
@@ -341,7 +341,7 @@ function slotsOf(cost: CallCost): CallCost {
 }
 
 /** Did a finished call use more than earlier owners charged? False for a call that never ran. */
-function hasMore({ used }: Over, charged: CostVector | undefined): boolean {
+function hasMore({ used }: FinalUse, charged: CostVector | undefined): boolean {
   return charged !== undefined && beyond(used, charged)?.some((amount) => amount > 0) === true;
 }
 
@@ -352,8 +352,8 @@ function beyond(used: CostVector | undefined, charged: CostVector | undefined): 
     : charged.map((amount, unit) => Math.max(0, (used?.[unit] ?? 0) - amount));
 }
 
-function firstOf<Item>(asks: ReadonlyMap<number, Item>): Item | undefined {
-  const [first] = asks.values();
+function firstOf<Item>(items: ReadonlyMap<number, Item>): Item | undefined {
+  const [first] = items.values();
   return first;
 }
 

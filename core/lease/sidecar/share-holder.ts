@@ -8,10 +8,10 @@ import { chargeAtOf, knownAtOf } from '../../chain/chain.ts';
 import type { DecideRequest } from '../../chain/decide-request.ts';
 import type { KeyTable } from '../../key/key-table.ts';
 import type { LimitRule } from '../../policy/plan.ts';
-import { type Ask, REPORT_BOUNDS, textLengthOf } from '../protocol/reserve-messages.ts';
+import { REPORT_BOUNDS, type ReserveRequest, textLengthOf } from '../protocol/reserve-messages.ts';
 import type { BucketOfCall, ShareAnswers, ShareReport, ShareReports } from '../protocol/share-messages.ts';
 import { toSharedCall } from '../protocol/shared-call.ts';
-import { EqualPart, type KeptEqualPart } from './equal-part.ts';
+import { EqualAllowance, type KeptEqualAllowance } from './equal-part.ts';
 import { callFor, type KeptShare, type Self } from './kept-share.ts';
 import { Share, type ShareContext } from './share.ts';
 
@@ -29,7 +29,7 @@ const KEEP_MS = 500;
 
 /** What persists across restarts. */
 export type KeptShares = {
-  readonly equalParts: readonly KeptEqualPart[];
+  readonly equalParts: readonly KeptEqualAllowance[];
   readonly shares: readonly KeptShare[];
 };
 
@@ -48,9 +48,9 @@ export class ShareHolder {
   readonly #tables: HolderTables;
   readonly #context: ShareContext;
   /** By rule. */
-  #limits = new Map<string, EqualPart>();
+  #limits = new Map<string, EqualAllowance>();
   /** The allowances that are reported: those of rates. */
-  #equalParts: readonly EqualPart[] = [];
+  #equalAllowances: readonly EqualAllowance[] = [];
   /** By number. All of them fit one report. */
   readonly #shares = new Map<number, Share>();
   /** Shares that do not fit a report, opened while the owner was unavailable. Each is reported only when it closes. */
@@ -100,7 +100,9 @@ export class ShareHolder {
     const before = new Map(Array.from(this.#limits.values(), (equal) => [equal, equal.limit]));
     for (const rule of rules) this.#limits.get(rule.id)?.reshape(rule);
     this.#setLimits(
-      rules.map((rule) => this.#limits.get(rule.id) ?? new EqualPart(rule, this.#context.nextSession, nowMs)),
+      rules.map(
+        (rule) => this.#limits.get(rule.id) ?? new EqualAllowance(rule, this.#context.nextSession, nowMs),
+      ),
     );
     for (const share of this.#all) {
       const { rule, limit } = share.equal;
@@ -117,8 +119,8 @@ export class ShareHolder {
     const of = { rule: rule.id, call: toSharedCall(call) };
     const hasRoom =
       this.#shares.size < REPORT_BOUNDS.shares && this.#textLength + lengthOf(of) <= REPORT_BOUNDS.shareText;
-    const livesOnPart = equal.held.part > 0 && (isAlone || nowMs >= equal.held.goodUntilMs);
-    if (!hasRoom && !livesOnPart) {
+    const usesAllowance = equal.held.allowance > 0 && (isAlone || nowMs >= equal.held.goodUntilMs);
+    if (!hasRoom && !usesAllowance) {
       equal.called(nowMs);
       return undefined;
     }
@@ -134,21 +136,21 @@ export class ShareHolder {
   }
 
   /** While the owner is unavailable: when the call can be decided locally. Infinity if it should not wait for that. */
-  hereAtMs(rule: LimitRule, { call, cost }: Pick<DecideRequest, 'call' | 'cost'>, nowMs: number): number {
+  localAtMs(rule: LimitRule, { call, cost }: Pick<DecideRequest, 'call' | 'cost'>, nowMs: number): number {
     if (!this.#limits.has(rule.id)) return Number.POSITIVE_INFINITY;
     const slot = this.#tables.keys.slotOf(rule, call, nowMs);
     const known = this.#tables.shares[slot];
     const share = known ?? this.open({ rule, slot, call }, true, nowMs);
     const units = unitsOf(rule, cost);
     if (known === undefined) share?.count(units, nowMs);
-    return share?.hereAtMs(units, nowMs) ?? Number.POSITIVE_INFINITY;
+    return share?.localAtMs(units, nowMs) ?? Number.POSITIVE_INFINITY;
   }
 
   /**
    * Can the acknowledgement or end of a granted call wait for the next report? It can if the call took few units, only
    * of rates, and used what it reserved. An undefined `used` means as reserved.
    */
-  canWait({ rules, cost }: Pick<Ask, 'rules' | 'cost'>, used: CostVector | undefined): boolean {
+  canWait({ rules, cost }: Pick<ReserveRequest, 'rules' | 'cost'>, used: CostVector | undefined): boolean {
     return rules.every((id) => {
       const equal = this.#limits.get(id);
       if (equal === undefined || equal.limit.isBudget || equal.rule.unit === 'ComputeSeconds') return false;
@@ -161,12 +163,12 @@ export class ShareHolder {
   /** Call this every TICK_MS. */
   tick(nowMs: number): void {
     if (!this.#isOn) return;
-    this.#lookForNews(nowMs);
+    this.#checkDue(nowMs);
     if (nowMs >= this.#sweptMs + SWEEP_MS) this.#sweep(nowMs);
     if (this.#keep === undefined || nowMs < this.#keptMs + KEEP_MS) return;
     this.#keptMs = nowMs;
     const mayKeep =
-      this.#equalParts.some((equal) => equal.mayKeep) ||
+      this.#equalAllowances.some((equal) => equal.mayKeep) ||
       [...this.#shares.values()].some((share) => share.mayKeep(nowMs));
     if (mayKeep || this.#mustKeep(nowMs)) this.#write(nowMs);
   }
@@ -176,7 +178,7 @@ export class ShareHolder {
     const shares: ShareReport[] = [];
     for (const share of this.#shares.values())
       if (share.isDue(true, nowMs)) shares.push(share.report(!this.#isInDoubt, nowMs));
-    const due = this.#isOn ? this.#equalParts.filter(({ held }) => held.isDue(true, nowMs)) : [];
+    const due = this.#isOn ? this.#equalAllowances.filter(({ held }) => held.isDue(true, nowMs)) : [];
     const reports = {
       equalParts: due.map((equal) => equal.report(nowMs)),
       shares: [...this.#takeClosing(shares, nowMs), ...shares],
@@ -195,8 +197,9 @@ export class ShareHolder {
       if (equal?.take(answer, nowMs)) this.#reconnect(equal, nowMs);
     }
     for (const { bucket } of shares) this.#forget(this.#shares.get(bucket), nowMs);
-    for (const equal of this.#equalParts) if (equal.isSettling && this.#isSettled(equal)) equal.settled();
-    this.#lookForNews(nowMs);
+    for (const equal of this.#equalAllowances)
+      if (equal.isSettling && this.#isSettled(equal)) equal.settled();
+    this.#checkDue(nowMs);
   }
 
   /**
@@ -208,14 +211,14 @@ export class ShareHolder {
 
   /** Switches to a new owner or session, which knows none of these shares. */
   adopt(): void {
-    for (const { held } of this.#equalParts) held.beginSession();
+    for (const { held } of this.#equalAllowances) held.beginSession();
     for (const share of this.#shares.values()) share.adopt();
   }
 
   /**
    * Records whether the owner leases shares. If not, it grants the whole limit to requests, so all shares are dropped.
    */
-  follow(spreads: boolean, nowMs: number): void {
+  setOwnerLeases(spreads: boolean, nowMs: number): void {
     this.#isInDoubt = false;
     if (this.#isOn && !spreads) {
       this.leave(nowMs);
@@ -228,7 +231,10 @@ export class ShareHolder {
   leave(nowMs: number): void {
     for (const share of this.#all) this.#close(share, nowMs);
     this.#setLimits(
-      Array.from(this.#limits.values(), ({ rule }) => new EqualPart(rule, this.#context.nextSession, nowMs)),
+      Array.from(
+        this.#limits.values(),
+        ({ rule }) => new EqualAllowance(rule, this.#context.nextSession, nowMs),
+      ),
     );
     this.#isOn = false;
     this.#write(nowMs);
@@ -257,15 +263,15 @@ export class ShareHolder {
     return [...this.#shares.values(), ...this.#extra];
   }
 
-  #setLimits(limits: readonly EqualPart[]): void {
-    this.#isStale ||= this.#equalParts.some((equal) => !limits.includes(equal));
+  #setLimits(limits: readonly EqualAllowance[]): void {
+    this.#isStale ||= this.#equalAllowances.some((equal) => !limits.includes(equal));
     this.#limits = new Map(limits.map((equal) => [equal.rule.id, equal]));
-    this.#equalParts = limits.filter(({ limit }) => !limit.isBudget).slice(0, REPORT_BOUNDS.equalParts);
+    this.#equalAllowances = limits.filter(({ limit }) => !limit.isBudget).slice(0, REPORT_BOUNDS.equalParts);
   }
 
-  #lookForNews(nowMs: number): void {
+  #checkDue(nowMs: number): void {
     if (!this.#isOn) return;
-    for (const { held } of this.#equalParts) {
+    for (const { held } of this.#equalAllowances) {
       held.expire(nowMs);
       if (held.isDue(false, nowMs)) this.#isReportDue = true;
     }
@@ -290,7 +296,7 @@ export class ShareHolder {
     return reports;
   }
 
-  #reconnect(equal: EqualPart, nowMs: number): void {
+  #reconnect(equal: EqualAllowance, nowMs: number): void {
     for (const share of this.#all) {
       if (share.equal !== equal) continue;
       share.reconnect(nowMs);
@@ -310,7 +316,7 @@ export class ShareHolder {
     }
   }
 
-  #isSettled(equal: EqualPart): boolean {
+  #isSettled(equal: EqualAllowance): boolean {
     if (equal.held.acked === 0 || this.#closing.size > 0) return false;
     return !this.#all.some((share) => share.equal === equal && share.isUnsettled);
   }
@@ -342,14 +348,14 @@ export class ShareHolder {
   }
 
   #mustKeep(nowMs: number): boolean {
-    if (this.#isStale || this.#equalParts.some((equal) => equal.mustKeep)) return true;
+    if (this.#isStale || this.#equalAllowances.some((equal) => equal.mustKeep)) return true;
     return [...this.#shares.values()].some((share) => share.mustKeep(nowMs));
   }
 
   #write(nowMs: number): void {
     this.#isStale = false;
     this.#keep?.({
-      equalParts: this.#equalParts.flatMap((equal) => equal.keep() ?? []),
+      equalParts: this.#equalAllowances.flatMap((equal) => equal.keep() ?? []),
       shares: [...this.#shares.values()].flatMap((share) => share.keep(nowMs) ?? []),
     });
   }

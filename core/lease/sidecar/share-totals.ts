@@ -46,7 +46,7 @@ export class ShareTotals {
   }
 
   /** Has the share been spent from, returned or refunded since the last report? */
-  hasNews(level: number): boolean {
+  hasChanged(level: number): boolean {
     const last = this.#last;
     return (
       last === undefined ||

@@ -11,14 +11,14 @@ import {
   type ShareAnswer,
   type ShareReport,
   SLACK,
-  UNREPORTED_PART,
+  UNREPORTED_FRACTION,
 } from '../protocol/share-messages.ts';
 import { toWholeCall } from '../protocol/shared-call.ts';
-import type { EqualPart } from './equal-part.ts';
-import { HeldPart, IDLE_MS } from './held-part.ts';
+import type { EqualAllowance } from './equal-part.ts';
+import { FallbackAllowance, IDLE_MS } from './held-part.ts';
 import { aheadOf, bucketOf, isTooLittle, isTooMuch, type KeptShare, type ShareState } from './kept-share.ts';
 import { ShareTotals } from './share-totals.ts';
-import { Turn } from './turn.ts';
+import { SidecarTurn } from './turn.ts';
 
 /** Spent units are reported after this time at the latest. */
 const REPORT_MS = 1_000;
@@ -55,9 +55,9 @@ export type ShareName = {
 };
 
 /** A period without the owner: its start, the bucket's allowance and capacity, and what calls have reserved since. */
-type CutOff = {
+type Fallback = {
   readonly sinceMs: number;
-  readonly part: number;
+  readonly allowance: number;
   burst: number;
   spent: number;
   /** The bucket's level at the start. */
@@ -67,16 +67,16 @@ type CutOff = {
 /** Times are whole monotonic milliseconds. */
 export class Share {
   readonly name: ShareName;
-  readonly equal: EqualPart;
+  readonly equal: EqualAllowance;
   /** The allowance by use, which adds to the equal allowance. */
-  readonly held: HeldPart;
+  readonly held: FallbackAllowance;
   calledAtMs: number;
   readonly #context: ShareContext;
   /** True once the local bucket holds this share. Before that it only mirrors the owner's bucket. */
   #hasBucket = false;
   #answer: ShareAnswer | undefined;
   #answeredMs = Number.NEGATIVE_INFINITY;
-  #cutOff: CutOff | undefined;
+  #fallback: Fallback | undefined;
   readonly #totals = new ShareTotals();
   #periodEndMs = 0;
   #typical = 0;
@@ -89,14 +89,14 @@ export class Share {
   #short = 0;
   /** Until `untilMs`, calls of at least `units` are denied locally. */
   #denied = { units: 0, untilMs: 0 };
-  readonly #turn = new Turn();
+  readonly #turn = new SidecarTurn();
   #kept: ShareState | undefined;
   /** Units of the call that is about to be charged. */
   #charging = 0;
 
-  constructor(context: ShareContext, equal: EqualPart, name: ShareName, nowMs: number) {
+  constructor(context: ShareContext, equal: EqualAllowance, name: ShareName, nowMs: number) {
     this.#context = context;
-    this.held = new HeldPart(context.nextSession);
+    this.held = new FallbackAllowance(context.nextSession);
     this.equal = equal;
     this.name = name;
     this.calledAtMs = nowMs;
@@ -117,31 +117,31 @@ export class Share {
     this.#typical = this.#typical === 0 ? units : 0.9 * this.#typical + 0.1 * units;
     if (units <= this.#largest) return;
     this.#largest = units;
-    if (this.#cutOff !== undefined) this.#shape(this.#cutOff, nowMs);
+    if (this.#fallback !== undefined) this.#shape(this.#fallback, nowMs);
   }
 
   /** Is a call of this size decided locally? Otherwise it must be reserved at the owner. */
-  isHere(units: number, nowMs: number): boolean {
-    if (nowMs >= this.held.goodUntilMs) this.#live(nowMs);
-    if (this.#cutOff !== undefined) this.#owe(units, nowMs);
+  isLocal(units: number, nowMs: number): boolean {
+    if (nowMs >= this.held.goodUntilMs) this.#fallBackIfExpired(nowMs);
+    if (this.#fallback !== undefined) this.#owe(units, nowMs);
     const level = this.levelAt(nowMs);
-    if (level < units) return this.#isShortHere(units, nowMs);
+    if (level < units) return this.#isShortLocally(units, nowMs);
     if (!this.#maySpend(units, level)) {
       this.#hurry();
       return false;
     }
-    if (this.#kept !== undefined || this.#cutOff !== undefined) this.#writeAhead(units, level, nowMs);
+    if (this.#kept !== undefined || this.#fallback !== undefined) this.#writeAhead(units, level, nowMs);
     return true;
   }
 
   /** While the owner is unavailable: when the call can be decided locally. Infinity if it should not wait for that. */
-  hereAtMs(units: number, nowMs: number): number {
-    this.#live(nowMs);
+  localAtMs(units: number, nowMs: number): number {
+    this.#fallBackIfExpired(nowMs);
     this.#owe(units, nowMs);
     const level = this.levelAt(nowMs);
     if (level >= units) return this.#maySpend(units, level) ? nowMs : this.held.goodUntilMs;
     const fillsAtMs = this.#fillsAtMs(units, nowMs);
-    return fillsAtMs === NEVER && this.#cutOff !== undefined && !this.equal.limit.isBudget
+    return fillsAtMs === NEVER && this.#fallback !== undefined && !this.equal.limit.isBudget
       ? nowMs
       : fillsAtMs;
   }
@@ -159,22 +159,22 @@ export class Share {
    * effect is then the same as if it had reserved less.
    */
   refund(units: number, sinceMs: number): void {
-    if (this.#cutOff !== undefined || sinceMs > Math.max(this.held.reportedMs, this.#answeredMs)) return;
+    if (this.#fallback !== undefined || sinceMs > Math.max(this.held.reportedMs, this.#answeredMs)) return;
     this.#add(-units);
     this.#totals.refund(units, sinceMs);
     this.#context.standings.addElsewhere(this.name.slot, units);
   }
 
-  /** See `HeldPart.isDue`. */
+  /** See `FallbackAllowance.isDue`. */
   isDue(isLeaving: boolean, nowMs: number): boolean {
-    this.#live(nowMs);
+    this.#fallBackIfExpired(nowMs);
     if (this.held.isDue(isLeaving, nowMs)) return true;
     const sinceMs = nowMs - this.held.reportedMs;
     if (sinceMs < TOP_UP_MS) return false;
     const level = this.levelAt(nowMs);
     const isLow = 2 * level < (this.#answer?.share ?? 0);
     const mayGet = nowMs >= this.#denied.untilMs && !this.#turn.isAhead(nowMs);
-    return this.#totals.hasNews(level) && (sinceMs >= REPORT_MS || (isLow && mayGet));
+    return this.#totals.hasChanged(level) && (sinceMs >= REPORT_MS || (isLow && mayGet));
   }
 
   /** Builds the report to send now. `mayReturn`: it goes to the owner that answered last, so units can be returned. */
@@ -191,10 +191,10 @@ export class Share {
   }
 
   take(answer: ShareAnswer, nowMs: number): void {
-    this.#live(nowMs);
+    this.#fallBackIfExpired(nowMs);
     if (!this.held.take(answer, nowMs)) return;
     this.reconnect(nowMs);
-    if (!this.#hasBucket) this.#borrow(0, this.equal.limit.burst, nowMs);
+    if (!this.#hasBucket) this.#setBucket(0, this.equal.limit.burst, nowMs);
     this.#add(answer.leasedTotal - this.#totals.leased);
     this.#answer = answer;
     this.#totals.leased = answer.leasedTotal;
@@ -202,7 +202,7 @@ export class Share {
     this.#hasOwed = false;
     this.#totals.acknowledge(answer.asOf);
     if (answer.deniedUnits > 0) this.#denied = { units: answer.deniedUnits, untilMs: nowMs + answer.denyMs };
-    this.#turn.follow(answer, nowMs);
+    this.#turn.apply(answer, nowMs);
     const returned = this.levelAt(nowMs) > SLACK * answer.share ? this.#giveBack(answer.share, nowMs) : 0;
     // Report at once: a call is waiting for these units, or they would be lost for long if the owner died.
     if (returned > 0 && (answer.share === 0 || this.equal.limit.isSlow)) this.#hurry();
@@ -213,23 +213,23 @@ export class Share {
   /** Ends the fallback, because an owner has answered. The bucket stops refilling by itself. */
   reconnect(nowMs: number): void {
     this.#answeredMs = nowMs;
-    if (this.#cutOff === undefined) return;
-    const { sinceMs, part, burst, level } = this.#cutOff;
-    this.#cutOff = undefined;
+    if (this.#fallback === undefined) return;
+    const { sinceMs, allowance, burst, level } = this.#fallback;
+    this.#fallback = undefined;
     this.#hurry();
     if (this.equal.limit.isBudget) return;
-    const refilled = Math.floor(Math.min(burst, part * this.equal.limit.perMs * (nowMs - sinceMs)));
+    const refilled = Math.floor(Math.min(burst, allowance * this.equal.limit.perMs * (nowMs - sinceMs)));
     this.#totals.refilled += refilled;
     if (this.equal.limit.failureMode === 'Open')
       this.#add(Math.min(0, level + refilled - this.levelAt(nowMs)));
-    this.#borrow(0, this.equal.limit.burst, nowMs);
+    this.#setBucket(0, this.equal.limit.burst, nowMs);
   }
 
   /** Applies the limit's new numbers. */
   reshape(nowMs: number): void {
-    if (this.#cutOff === undefined) this.#giveBack(this.equal.limit.burst, nowMs);
-    if (this.#cutOff !== undefined) this.#shape(this.#cutOff, nowMs);
-    else if (this.#hasBucket) this.#borrow(0, this.equal.limit.burst, nowMs);
+    if (this.#fallback === undefined) this.#giveBack(this.equal.limit.burst, nowMs);
+    if (this.#fallback !== undefined) this.#shape(this.#fallback, nowMs);
+    else if (this.#hasBucket) this.#setBucket(0, this.equal.limit.burst, nowMs);
     this.#denied.untilMs = 0;
     this.#turn.end();
   }
@@ -254,7 +254,8 @@ export class Share {
   /** Is it the same as a new share? It is if it is full and has been unused for the fill time of the whole bucket. */
   isAsNew(nowMs: number): boolean {
     return (
-      nowMs - this.calledAtMs >= this.equal.limit.fillMs && this.levelAt(nowMs) >= (this.#cutOff?.burst ?? 0)
+      nowMs - this.calledAtMs >= this.equal.limit.fillMs &&
+      this.levelAt(nowMs) >= (this.#fallback?.burst ?? 0)
     );
   }
 
@@ -276,7 +277,7 @@ export class Share {
     this.#periodEndMs = kept.periodEndMs;
     this.#totals.leased = kept.level + (isBudget ? kept.spent : 0);
     this.#totals.refilled = isBudget ? 0 : kept.spent;
-    this.#borrow(0, burst, nowMs);
+    this.#setBucket(0, burst, nowMs);
     this.#add(Math.min(kept.level, burst));
     this.#expect();
   }
@@ -286,11 +287,11 @@ export class Share {
    * does.
    */
   takeOver(nowMs: number): void {
-    if (this.#cutOff !== undefined || !this.#hasBucket) return;
+    if (this.#fallback !== undefined || !this.#hasBucket) return;
     const level = this.levelAt(nowMs);
-    this.#cutOff = { sinceMs: nowMs, part: this.#part, burst: 0, spent: 0, level };
+    this.#fallback = { sinceMs: nowMs, allowance: this.#allowance, burst: 0, spent: 0, level };
     this.#add(this.#answer?.elsewhere ?? this.equal.limit.burst);
-    this.#shape(this.#cutOff, nowMs);
+    this.#shape(this.#fallback, nowMs);
   }
 
   /** Would a restart from the saved state take more than this sidecar has? */
@@ -310,11 +311,11 @@ export class Share {
     return this.#kept && { ...ahead, bucket: bucketOf(this.equal.rule, toWholeCall(this.name.of.call)) };
   }
 
-  get #part(): number {
-    return this.held.part + this.equal.held.part;
+  get #allowance(): number {
+    return this.held.allowance + this.equal.held.allowance;
   }
 
-  get #cutOffAtMs(): number {
+  get #fallbackAtMs(): number {
     return Math.max(this.held.goodUntilMs, this.equal.held.goodUntilMs);
   }
 
@@ -323,7 +324,7 @@ export class Share {
   }
 
   #stateAt(nowMs: number): ShareState {
-    const { part, goodMs } = this.held;
+    const { allowance: part, goodMs } = this.held;
     const level = this.levelAt(nowMs) - this.#charging;
     return {
       part,
@@ -337,15 +338,15 @@ export class Share {
 
   #spentAlone(level: number): number {
     const { isBudget, isSlow } = this.equal.limit;
-    if (isBudget) return this.#cutOff === undefined ? 0 : this.#totals.spentUnknown(level);
-    const { spent = 0, burst = 0, level: before = level } = this.#cutOff ?? {};
+    if (isBudget) return this.#fallback === undefined ? 0 : this.#totals.spentUnknown(level);
+    const { spent = 0, burst = 0, level: before = level } = this.#fallback ?? {};
     // Refilled units that are saved count as spent, because the next process will spend them.
     const saved = this.name.isExtra ? 0 : Math.max(0, level - before);
     return isSlow ? this.#totals.refilledUnknown + Math.min(spent + saved, burst) : 0;
   }
 
   #writeAhead(units: number, level: number, nowMs: number): void {
-    if (this.#cutOff !== undefined) this.#cutOff.spent += units;
+    if (this.#fallback !== undefined) this.#fallback.spent += units;
     else if (level - units >= (this.#kept?.level ?? 0)) return;
     if (!this.#context.persists()) return;
     this.#charging = units;
@@ -354,12 +355,12 @@ export class Share {
     this.#charging = 0;
   }
 
-  #isShortHere(units: number, nowMs: number): boolean {
+  #isShortLocally(units: number, nowMs: number): boolean {
     // More of a budget may be left elsewhere, so never report it as used up.
-    if (this.#cutOff !== undefined)
+    if (this.#fallback !== undefined)
       return !this.equal.limit.isBudget && this.#fillsAtMs(units, nowMs) === NEVER;
     if (nowMs < this.#denied.untilMs && units >= this.#denied.units) return true;
-    if (this.#turn.isAhead(nowMs)) return !this.#turn.asksAhead(units);
+    if (this.#turn.isAhead(nowMs)) return !this.#turn.reservesAhead(units);
     this.#turn.take(nowMs);
     this.#short += units;
     this.#hurry();
@@ -368,11 +369,11 @@ export class Share {
 
   /** Bounds how much of a budget is spent before the owner acknowledges it. */
   #maySpend(units: number, level: number): boolean {
-    if (!this.equal.limit.isBudget || this.#cutOff !== undefined || units === 0) return true;
+    if (!this.equal.limit.isBudget || this.#fallback !== undefined || units === 0) return true;
     const largest = this.#totals.largestKnown;
     return (
       largest !== undefined &&
-      this.#totals.spentUnknown(level) + units <= Math.max(largest, level * UNREPORTED_PART)
+      this.#totals.spentUnknown(level) + units <= Math.max(largest, level * UNREPORTED_FRACTION)
     );
   }
 
@@ -380,10 +381,10 @@ export class Share {
    * When the allowance of a lightly used limit will have refilled `units`. NEVER unless that is soon after it starts.
    */
   #fillsAtMs(units: number, nowMs: number): number {
-    const perMs = this.#part * this.equal.limit.perMs;
-    const atMs = Math.max(nowMs, this.#cutOffAtMs) + (units - this.levelAt(nowMs)) / perMs;
+    const perMs = this.#allowance * this.equal.limit.perMs;
+    const atMs = Math.max(nowMs, this.#fallbackAtMs) + (units - this.levelAt(nowMs)) / perMs;
     const isWorthIt = this.#isCalm && units <= this.#largest && this.equal.limit.failureMode !== 'Open';
-    return isWorthIt && atMs <= this.#cutOffAtMs + FILLING_MS ? atMs : NEVER;
+    return isWorthIt && atMs <= this.#fallbackAtMs + FILLING_MS ? atMs : NEVER;
   }
 
   /** Without an owner, lets the share go into debt for one call, once, if the limit was lightly used. */
@@ -392,45 +393,45 @@ export class Share {
     const mayOwe = limit.failureMode === 'Share' && isAnswered && this.#isCalm && !this.#hasOwed;
     const level = this.levelAt(nowMs);
     if (!mayOwe || level >= units || level < 0 || units > this.#largest) return;
-    if (!this.#hasBucket) this.#borrow(0, limit.burst, nowMs);
+    if (!this.#hasBucket) this.#setBucket(0, limit.burst, nowMs);
     this.#hasOwed = true;
     this.#totals.refilled += units - level;
     this.#add(units - level);
   }
 
   /** Starts using the fallback allowance once both answers have expired. By then the owner has set it aside. */
-  #live(nowMs: number): void {
+  #fallBackIfExpired(nowMs: number): void {
     this.held.expire(nowMs);
-    const sinceMs = this.#cutOffAtMs;
-    if (this.#cutOff !== undefined || nowMs < sinceMs || sinceMs === Number.NEGATIVE_INFINITY) return;
+    const sinceMs = this.#fallbackAtMs;
+    if (this.#fallback !== undefined || nowMs < sinceMs || sinceMs === Number.NEGATIVE_INFINITY) return;
     const { isBudget, failureMode } = this.equal.limit;
-    const part = this.#part;
+    const allowance = this.#allowance;
     if (failureMode === 'Open') this.takeOver(nowMs);
-    if (failureMode === 'Open' || (part === 0 && !isBudget)) return;
-    this.#cutOff = { sinceMs, part, burst: 0, spent: 0, level: this.levelAt(sinceMs) };
-    this.#shape(this.#cutOff, sinceMs);
+    if (failureMode === 'Open' || (allowance === 0 && !isBudget)) return;
+    this.#fallback = { sinceMs, allowance, burst: 0, spent: 0, level: this.levelAt(sinceMs) };
+    this.#shape(this.#fallback, sinceMs);
   }
 
   /** Sizes the bucket for the fallback: the allowance's fraction of the burst, but at least the largest call. */
-  #shape(cutOff: CutOff, fromMs: number): void {
+  #shape(fallback: Fallback, fromMs: number): void {
     const { burst, isBudget, failureMode } = this.equal.limit;
     if (isBudget) return;
-    cutOff.burst = Math.min(burst, Math.max(Math.floor(cutOff.part * burst), this.#largest));
-    if (failureMode === 'Open') this.#borrow(1, burst, fromMs);
-    else this.#borrow(cutOff.part, cutOff.burst, fromMs);
+    fallback.burst = Math.min(burst, Math.max(Math.floor(fallback.allowance * burst), this.#largest));
+    if (failureMode === 'Open') this.#setBucket(1, burst, fromMs);
+    else this.#setBucket(fallback.allowance, fallback.burst, fromMs);
     this.#expect();
   }
 
-  #borrow(part: number, burst: number, fromMs: number): void {
+  #setBucket(fraction: number, burst: number, fromMs: number): void {
     const { buckets, standings } = this.#context;
     this.#hasBucket = true;
-    buckets.borrow(this.name.slot, { milliPerS: 1e6 * part * this.equal.limit.perMs, burst }, fromMs);
+    buckets.borrow(this.name.slot, { milliPerS: 1e6 * fraction * this.equal.limit.perMs, burst }, fromMs);
     standings.setElsewhere(this.name.slot, 'unknown');
   }
 
   /** Sets the rate from which waits are estimated: the allowance, or the whole rate until there is one. */
   #expect(): void {
-    const milliPerS = 1e6 * (this.#part || 1) * this.equal.limit.perMs;
+    const milliPerS = 1e6 * (this.#allowance || 1) * this.equal.limit.perMs;
     this.#context.buckets.expect(this.name.slot, { milliPerS, periodEndMs: this.#periodEndMs });
   }
 
@@ -453,7 +454,7 @@ export class Share {
   }
 
   #toReport(nowMs: number): ShareReport {
-    const { session, acked, part } = this.held;
+    const { session, acked, allowance: part } = this.held;
     return {
       bucket: this.name.number,
       of: acked === 0 ? this.name.of : undefined,

@@ -46,7 +46,7 @@ export class SidecarShares implements SharedBuckets {
     if (share === undefined) return false;
     const units = unitsOf(rule, cost);
     if (isNew) share.count(units, nowMs);
-    return share.isHere(units, nowMs);
+    return share.isLocal(units, nowMs);
   }
 
   takeOver(slot: Slot, nowMs: number): void {

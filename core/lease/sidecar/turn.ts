@@ -6,12 +6,12 @@ import type { ShareAnswer } from '../protocol/share-messages.ts';
 const ANSWER_MS = 2_000;
 
 /** The turn of one share. Times are whole monotonic milliseconds. */
-export class Turn {
+export class SidecarTurn {
   /** Undefined while the sidecar may send requests at any time. */
   #atMs: number | undefined;
   /** The units that a turn brings. */
   #share = 0;
-  #hasAskedAhead = false;
+  #hasReservedAhead = false;
 
   /** Must the sidecar still wait for its turn? */
   isAhead(nowMs: number): boolean {
@@ -19,7 +19,7 @@ export class Turn {
   }
 
   /** Applies the owner's answer. */
-  follow({ turnMs, share }: Pick<ShareAnswer, 'turnMs' | 'share'>, nowMs: number): void {
+  apply({ turnMs, share }: Pick<ShareAnswer, 'turnMs' | 'share'>, nowMs: number): void {
     this.#atMs = turnMs > 0 ? nowMs + turnMs : undefined;
     this.#share = share;
   }
@@ -33,13 +33,13 @@ export class Turn {
   take(nowMs: number): void {
     if (this.#atMs === undefined || nowMs < this.#atMs) return;
     this.#atMs = nowMs + ANSWER_MS;
-    this.#hasAskedAhead = false;
+    this.#hasReservedAhead = false;
   }
 
   /** May a call be reserved before the turn? Once per turn, if the call is larger than what a turn brings. */
-  asksAhead(units: number): boolean {
-    if (this.#hasAskedAhead || this.#share === 0 || units <= this.#share) return false;
-    this.#hasAskedAhead = true;
+  reservesAhead(units: number): boolean {
+    if (this.#hasReservedAhead || this.#share === 0 || units <= this.#share) return false;
+    this.#hasReservedAhead = true;
     return true;
   }
 }

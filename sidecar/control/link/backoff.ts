@@ -2,9 +2,7 @@
 
 const FIRST_MS = 1_000;
 
-/**
- * The longest backoff. It is shorter for a replica that was connected before, because that one waits for its sidecars.
- */
+/** The longest backoff. It is shorter for a replica that was connected before, so that its sidecars return soon. */
 const LONGEST_MS = { known: 5_000, unknown: 15_000 };
 
 /**

@@ -6,11 +6,11 @@ import { checkServerIdentity, type PeerCertificate } from 'node:tls';
 import { type ChannelCredentials, type ChannelOptions, credentials, Metadata } from '@grpc/grpc-js';
 import { isLoopback } from '../../../runtime/loopback.ts';
 import { Problem } from '../../../runtime/problem.ts';
-import type { SidecarSettings } from '../../settings/settings.ts';
 import { hostOf } from '../../settings/control-addresses.ts';
+import type { SidecarSettings } from '../../settings/settings.ts';
 
 /** What a stream is opened with. */
-export type ControlAccess = {
+export type StreamAccess = {
   readonly credentials: ChannelCredentials;
   readonly metadata: Metadata;
   readonly options: ChannelOptions;
@@ -26,7 +26,7 @@ export async function readAccess(
   files: AccessFiles,
   address: string,
   isEncrypted: boolean,
-): Promise<ControlAccess> {
+): Promise<StreamAccess> {
   if (!isEncrypted && !isLoopback(hostOf(address)))
     throw new Problem('FORBIDDEN', 'a replica on another machine is reached by https:// alone');
   const metadata = new Metadata();
@@ -39,7 +39,7 @@ export async function readAccess(
 async function readCertificates(
   files: AccessFiles,
   host: string,
-): Promise<Pick<ControlAccess, 'credentials' | 'options'>> {
+): Promise<Pick<StreamAccess, 'credentials' | 'options'>> {
   const [ca, cert, key] = await Promise.all([
     read(files.controlCa),
     read(files.controlCert),

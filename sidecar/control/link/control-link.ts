@@ -10,9 +10,9 @@ import type { Log, LogFields } from '../../../runtime/log.ts';
 import type { Problem } from '../../../runtime/problem.ts';
 import { type PolicyRevision, readPolicies } from '../../../wire/policies-message.ts';
 import { readReply } from '../../../wire/reply-message.ts';
-import type { ControlAccess } from './control-access.ts';
 import type { AppliedPolicies } from '../control-policies.ts';
-import { type Connection, type LinkContext, ReplicaLink, type Verdict } from './replica-link.ts';
+import type { StreamAccess } from './control-access.ts';
+import { type LinkContext, type LinkVerdict, type ReplicaConnection, ReplicaLink } from './replica-link.ts';
 import type { ControlMessage, Hello, ReplicaStream } from './replica-stream.ts';
 
 /** Receives the messages of the control plane. */
@@ -35,7 +35,7 @@ export type ControlLinkOptions = {
   /** Each is HOST:PORT. */
   readonly addresses: readonly string[];
   /** The credentials for a stream to this address. Rejects with a Problem if no stream may be opened. */
-  readonly access: (address: string) => Promise<ControlAccess>;
+  readonly access: (address: string) => Promise<StreamAccess>;
   /** The hello message without the lineage, which the link adds. */
   readonly hello: () => Hello;
   /** The lineage of the registry that an earlier process used; '' for none. */
@@ -135,12 +135,12 @@ export class ControlLink {
     link.connect(delayMs);
   }
 
-  #connectionTo(replica: string): Connection | undefined {
+  #connectionTo(replica: string): ReplicaConnection | undefined {
     for (const { connection } of this.#links.values()) if (connection?.replica === replica) return connection;
     return undefined;
   }
 
-  #judge({ replica, lineage }: Welcome): Verdict {
+  #judge({ replica, lineage }: Welcome): LinkVerdict {
     if (this.#lineage !== '' && lineage !== this.#lineage) return 'foreign';
     this.#lineage = lineage;
     return this.#connectionTo(replica) === undefined ? 'taken' : 'spare';

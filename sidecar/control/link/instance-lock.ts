@@ -10,7 +10,7 @@ import { join } from 'node:path';
 const FILE = 'control-place';
 
 /** A name that only this process holds on its machine or pod, until `close`. */
-export type Place = {
+export type InstanceLock = {
   /** Identifies the machine or pod. '' if another process holds the name, or if the lock is not available. */
   readonly id: string;
   close(): void;
@@ -20,7 +20,7 @@ export type Place = {
  * Locks the name NAMESPACE/NAME. With a `folder` that only this process uses, the id stays the same across reboots.
  * Never rejects.
  */
-export async function takePlace(name: string, folder?: string): Promise<Place> {
+export async function lockInstance(name: string, folder?: string): Promise<InstanceLock> {
   const server = createServer((socket) => socket.destroy());
   try {
     const [boot, network] = await Promise.all([
@@ -30,7 +30,7 @@ export async function takePlace(name: string, folder?: string): Promise<Place> {
     await hold(server, name);
     const id = `${boot.trim()} ${network}`;
     return {
-      id: folder === undefined ? id : await keepPlace(id, join(folder, FILE)).catch(() => id),
+      id: folder === undefined ? id : await keepId(id, join(folder, FILE)).catch(() => id),
       close: () => void server.close(),
     };
   } catch {
@@ -42,7 +42,7 @@ export async function takePlace(name: string, folder?: string): Promise<Place> {
  * Returns the id that was first stored in this file. A copy of the file, or the same image on another host, gets a new
  * id.
  */
-async function keepPlace(id: string, path: string): Promise<string> {
+async function keepId(id: string, path: string): Promise<string> {
   await appendFile(path, '', { mode: 0o600 });
   const { ino, birthtimeMs } = await stat(path);
   const file = `${hostname()} ${ino} ${birthtimeMs}`;

@@ -4,7 +4,7 @@ import type { Welcome } from '../../../proto/gen/flyball/v1/control_service_pb.t
 import type { Clock } from '../../../runtime/clock.ts';
 import { type Problem, toProblem } from '../../../runtime/problem.ts';
 import { backoffMs } from './backoff.ts';
-import type { ControlAccess } from './control-access.ts';
+import type { StreamAccess } from './control-access.ts';
 import { type ControlMessage, type Hello, ReplicaStream } from './replica-stream.ts';
 
 /**
@@ -13,14 +13,14 @@ import { type ControlMessage, type Hello, ReplicaStream } from './replica-stream
  * - `spare`: another link leads to the same replica, so this one rests until `connect` is called again.
  * - `foreign`: the replica uses another registry, so its messages are ignored.
  */
-export type Verdict = 'taken' | 'spare' | 'foreign';
+export type LinkVerdict = 'taken' | 'spare' | 'foreign';
 
 /** What the links of a sidecar share. */
 export type LinkContext = {
   readonly clock: Clock;
-  readonly access: (address: string) => Promise<ControlAccess>;
+  readonly access: (address: string) => Promise<StreamAccess>;
   readonly hello: () => Hello;
-  readonly welcomed: (welcome: Welcome) => Verdict;
+  readonly welcomed: (welcome: Welcome) => LinkVerdict;
   readonly received: (message: ControlMessage, stream: ReplicaStream) => void;
   /** Called when the link changes state, or its stream is writable again. `problem` is why it disconnected. */
   readonly changed: (link: ReplicaLink, problem?: Problem) => void;
@@ -36,10 +36,10 @@ type LinkState =
     }
   /** `stream` is undefined while the credentials are read. */
   | { readonly kind: 'connecting'; readonly stream: ReplicaStream | undefined }
-  | ({ readonly kind: 'connected'; readonly sinceMs: number } & Connection);
+  | ({ readonly kind: 'connected'; readonly sinceMs: number } & ReplicaConnection);
 
 /** A stream to a replica that has sent its name. */
-export type Connection = { readonly stream: ReplicaStream; readonly replica: string };
+export type ReplicaConnection = { readonly stream: ReplicaStream; readonly replica: string };
 
 /** A stream that lasted this long was healthy, so its end resets the backoff. */
 const STEADY_MS = 10_000;
@@ -64,7 +64,7 @@ export class ReplicaLink {
   }
 
   /** Undefined while disconnected. */
-  get connection(): Connection | undefined {
+  get connection(): ReplicaConnection | undefined {
     return this.#state.kind === 'connected' ? this.#state : undefined;
   }
 

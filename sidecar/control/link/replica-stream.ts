@@ -13,7 +13,7 @@ import { toReason } from '../../../runtime/grpc-words.ts';
 import { Problem, toProblem } from '../../../runtime/problem.ts';
 import { MAX_RESPONSE_BYTES } from '../../../wire/policies-message.ts';
 import { type Received, toDefinition } from '../../../wire/service-definition.ts';
-import type { ControlAccess } from './control-access.ts';
+import type { StreamAccess } from './control-access.ts';
 
 /** The sidecar's first message, in which it identifies itself. */
 export type Hello = MessageInitShape<typeof HelloSchema>;
@@ -22,7 +22,7 @@ export type Hello = MessageInitShape<typeof HelloSchema>;
 export type ControlMessage = Exclude<ConnectResponse['message'], { case: 'welcome' } | { case: undefined }>;
 
 /** Receives the events of a stream, until `close`. */
-export type StreamListener = {
+export type ReplicaStreamListener = {
   /** Called once, before any message. */
   welcomed(welcome: Welcome): void;
   /** Throwing a Problem ends the stream. */
@@ -63,18 +63,18 @@ export class ReplicaStream {
   resumeAt: Pick<Welcome, 'healthPort' | 'isOnCluster'> | undefined;
   keepsApprovals = false;
   reportEveryMs = 0;
-  readonly #listener: StreamListener;
+  readonly #listener: ReplicaStreamListener;
   readonly #call: ClientDuplexStream<Received<typeof ConnectRequestSchema>, ConnectResponse>;
   readonly #ended: Promise<void>;
   /** Cancels the call if the replica takes too long. */
-  #patience: NodeJS.Timeout | undefined;
+  #timeout: NodeJS.Timeout | undefined;
   #isWelcome = false;
   #isClosed = false;
   /** Why the sidecar cancelled the call. */
   #problem: Problem | undefined;
 
   /** `target` is HOST:PORT. */
-  constructor(target: string, access: ControlAccess, hello: Hello, listener: StreamListener) {
+  constructor(target: string, access: StreamAccess, hello: Hello, listener: ReplicaStreamListener) {
     const client = new Client(target, access.credentials, { ...CHANNEL_OPTIONS, ...access.options });
     const { path, requestSerialize, responseDeserialize } = CONNECT;
     const call = client.makeBidiStreamRequest(path, requestSerialize, responseDeserialize, access.metadata);
@@ -113,9 +113,9 @@ export class ReplicaStream {
     return this.#ended;
   }
 
-  #cancelAfter(patienceMs: number, problem?: Problem): void {
-    clearTimeout(this.#patience);
-    this.#patience = setTimeout(() => this.#cancel(problem), patienceMs);
+  #cancelAfter(timeoutMs: number, problem?: Problem): void {
+    clearTimeout(this.#timeout);
+    this.#timeout = setTimeout(() => this.#cancel(problem), timeoutMs);
   }
 
   #cancel(problem: Problem | undefined): void {
@@ -134,7 +134,7 @@ export class ReplicaStream {
         this.resumeAt = message.value;
         this.keepsApprovals = message.value.keepsApprovals;
         this.reportEveryMs = message.value.reportEveryMs;
-        clearTimeout(this.#patience);
+        clearTimeout(this.#timeout);
         this.#listener.welcomed(message.value);
       } else if (this.#isWelcome && message.case !== 'welcome') {
         // A replica of a later version may send unknown kinds of message.
@@ -146,7 +146,7 @@ export class ReplicaStream {
   }
 
   #end(status: StatusObject): void {
-    clearTimeout(this.#patience);
+    clearTimeout(this.#timeout);
     if (!this.#isClosed) this.#listener.ended(this.#problem ?? toProblemOf(status));
     this.#isClosed = true;
   }

@@ -11,7 +11,7 @@ import { type Clock, type ClockReading, readClock, wasSuspended } from '../../..
 import type { SharedAnswer, SharedLimits } from '../../call/shared-limits.ts';
 import type { ReplicaStream } from '../link/replica-stream.ts';
 import type { ReserveOutcome } from './reserve-outcome.ts';
-import { type AskedPart, ReservingCall } from './reserving-call.ts';
+import { ReservingCall, type ShardRules } from './reserving-call.ts';
 import { ShardClient } from './shard-client.ts';
 
 export type OwnerClientOptions = {
@@ -28,7 +28,7 @@ export type OwnerClientOptions = {
 };
 
 /** How often waiting calls are checked for a timeout. */
-const LOOK_MS = 100;
+const CHECK_MS = 100;
 
 /** A timer that is this late means that the whole process was frozen. */
 const STANDSTILL_MS = 1_000;
@@ -36,12 +36,12 @@ const STANDSTILL_MS = 1_000;
 /** Has a `ShardClient` for each shard that this process has limits in. */
 export class OwnerClient implements SharedLimits {
   readonly #options: OwnerClientOptions;
-  readonly #desks = new Map<number, ShardClient>();
+  readonly #shardClients = new Map<number, ShardClient>();
   readonly #waiting = new Set<ReservingCall>();
   #hasLeft = false;
   #sending: NodeJS.Immediate | undefined;
   #reporter: NodeJS.Timeout | undefined;
-  #looker: NodeJS.Timeout | undefined;
+  #checker: NodeJS.Timeout | undefined;
   readonly #ticker: NodeJS.Timeout;
   #ticked: ClockReading;
 
@@ -68,60 +68,61 @@ export class OwnerClient implements SharedLimits {
       },
     });
     this.#waiting.add(call);
-    if (this.#looker === undefined) this.#lookLater();
+    if (this.#checker === undefined) this.#checkLater();
     return () => call.giveUp();
   }
 
   /** Starts watching the owners of the shared limits among these active rules. */
   expect(rules: readonly LimitRule[]): void {
-    for (const rule of rules) if (rule.shared) this.#deskOf(shardOf(rule));
+    for (const rule of rules) if (rule.shared) this.#clientOf(shardOf(rule));
   }
 
   /** The shared limits among these rules whose owner is unavailable. */
   ownerless(rules: readonly LimitRule[]): readonly LimitRule[] {
     const nowMs = this.#options.clock.nowMs();
-    return rules.filter((rule) => rule.shared && this.#deskOf(shardOf(rule)).isLost(nowMs));
+    return rules.filter((rule) => rule.shared && this.#clientOf(shardOf(rule)).isLost(nowMs));
   }
 
   /** The shards whose owners get reports from this process. */
   get shards(): readonly number[] {
-    return [...this.#desks.keys()];
+    return [...this.#shardClients.keys()];
   }
 
   /** Handles an owner's reply. */
   take(reply: Reply): void {
-    this.#desks.get(reply.shard)?.take(reply, this.#options.clock.nowMs());
+    this.#shardClients.get(reply.shard)?.take(reply, this.#options.clock.nowMs());
     this.#sendSoon();
   }
 
   /** Call this when the owners, or the streams to them, have changed. */
   connect(): void {
     const nowMs = this.#options.clock.nowMs();
-    for (const [shard, desk] of this.#desks) desk.connect(this.#options.streamOf(shard), nowMs);
+    for (const [shard, shardClient] of this.#shardClients)
+      shardClient.connect(this.#options.streamOf(shard), nowMs);
     this.#sendSoon();
   }
 
   /** Notifies every owner, even unused ones, that this sidecar is leaving. Every call must have ended. */
   leave(): void {
-    const told = new Set([undefined, ...this.shards.map(this.#options.streamOf)]);
+    const notified = new Set([undefined, ...this.shards.map(this.#options.streamOf)]);
     for (let shard = 0; shard < SHARDS; shard++) {
       const stream = this.#options.streamOf(shard);
-      if (!told.has(stream)) this.#deskOf(shard);
-      told.add(stream);
+      if (!notified.has(stream)) this.#clientOf(shard);
+      notified.add(stream);
     }
-    const desks = [...this.#desks.values()];
+    const shardClients = [...this.#shardClients.values()];
     // Once any replica is notified, all owners give the allowances to others. Otherwise the next start can resume them.
-    if (desks.some(({ isConnected }) => isConnected))
-      for (const desk of desks) desk.leave(this.#options.clock.nowMs());
+    if (shardClients.some(({ isConnected }) => isConnected))
+      for (const shardClient of shardClients) shardClient.leave(this.#options.clock.nowMs());
     this.#send();
     this.#hasLeft = true;
     clearImmediate(this.#sending);
     clearTimeout(this.#reporter);
-    clearTimeout(this.#looker);
+    clearTimeout(this.#checker);
     clearInterval(this.#ticker);
   }
 
-  #partsOf(rules: readonly LimitRule[]): AskedPart[] {
+  #partsOf(rules: readonly LimitRule[]): ShardRules[] {
     const byShard = new Map<number, LimitRule[]>();
     for (const rule of rules) {
       const shard = shardOf(rule);
@@ -129,26 +130,26 @@ export class OwnerClient implements SharedLimits {
       if (known === undefined) byShard.set(shard, [rule]);
       else known.push(rule);
     }
-    return [...byShard].map(([shard, own]) => ({ desk: this.#deskOf(shard), rules: own }));
+    return [...byShard].map(([shard, own]) => ({ shardClient: this.#clientOf(shard), rules: own }));
   }
 
-  #deskOf(shard: number): ShardClient {
-    const known = this.#desks.get(shard);
+  #clientOf(shard: number): ShardClient {
+    const known = this.#shardClients.get(shard);
     if (known !== undefined) return known;
     const { clock, streamOf, sharesOf } = this.#options;
-    const desk = new ShardClient(shard, sharesOf(shard), () => this.#sendSoon(), clock.nowMs());
-    desk.connect(streamOf(shard), clock.nowMs());
-    this.#desks.set(shard, desk);
-    return desk;
+    const shardClient = new ShardClient(shard, sharesOf(shard), () => this.#sendSoon(), clock.nowMs());
+    shardClient.connect(streamOf(shard), clock.nowMs());
+    this.#shardClients.set(shard, shardClient);
+    return shardClient;
   }
 
   #tick(): void {
     const now = readClock(this.#options.clock);
     const hasSlept = wasSuspended(this.#ticked, now);
     this.#ticked = now;
-    for (const desk of this.#desks.values()) {
-      if (hasSlept) desk.slept();
-      desk.tick(now.nowMs);
+    for (const shardClient of this.#shardClients.values()) {
+      if (hasSlept) shardClient.slept();
+      shardClient.tick(now.nowMs);
     }
   }
 
@@ -161,25 +162,25 @@ export class OwnerClient implements SharedLimits {
     if (this.#hasLeft) return;
     const nowMs = this.#options.clock.nowMs();
     let nextMs = Number.POSITIVE_INFINITY;
-    for (const desk of this.#desks.values()) {
-      desk.send(this.#options.revision(), nowMs, this.#options.priorities());
-      nextMs = Math.min(nextMs, desk.nextReportMs);
+    for (const shardClient of this.#shardClients.values()) {
+      shardClient.send(this.#options.revision(), nowMs, this.#options.priorities());
+      nextMs = Math.min(nextMs, shardClient.nextReportMs);
     }
     clearTimeout(this.#reporter);
     if (nextMs < Number.POSITIVE_INFINITY)
       this.#reporter = setTimeout(() => this.#send(), Math.max(1, nextMs - nowMs));
   }
 
-  #lookLater(): void {
-    const dueMs = this.#options.clock.nowMs() + LOOK_MS;
-    this.#looker = setTimeout(() => this.#look(dueMs), LOOK_MS);
+  #checkLater(): void {
+    const dueMs = this.#options.clock.nowMs() + CHECK_MS;
+    this.#checker = setTimeout(() => this.#checkTimeouts(dueMs), CHECK_MS);
   }
 
-  #look(dueMs: number): void {
+  #checkTimeouts(dueMs: number): void {
     const nowMs = this.#options.clock.nowMs();
     // After a freeze of this process, first let it read the replies that have arrived.
-    if (nowMs < dueMs + STANDSTILL_MS) for (const call of this.#waiting) call.look(nowMs);
-    this.#looker = undefined;
-    if (this.#waiting.size > 0) this.#lookLater();
+    if (nowMs < dueMs + STANDSTILL_MS) for (const call of this.#waiting) call.checkTimeouts(nowMs);
+    this.#checker = undefined;
+    if (this.#waiting.size > 0) this.#checkLater();
   }
 }

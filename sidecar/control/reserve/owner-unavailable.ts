@@ -14,9 +14,9 @@ import type { LimitRule } from '../../../core/policy/plan.ts';
  *
  * `hasShares` is true if the owner leases shares.
  */
-export function withoutOwner(rule: LimitRule, hasParts: boolean): 'part' | 'unshared' | 'refused' {
+export function effectWithoutOwner(rule: LimitRule, hasShares: boolean): 'part' | 'unshared' | 'refused' {
   if (mayBeAlone(rule)) return 'unshared';
-  return hasParts && isSpreadable(rule) ? 'part' : 'refused';
+  return hasShares && isSpreadable(rule) ? 'part' : 'refused';
 }
 
 /**

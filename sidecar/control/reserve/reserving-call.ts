@@ -19,23 +19,23 @@ import type { ReserveOutcome } from './reserve-outcome.ts';
 import type { ShardClient } from './shard-client.ts';
 
 /** The limits of a call that are in one shard. */
-export type AskedPart = { readonly desk: ShardClient; readonly rules: readonly LimitRule[] };
+export type ShardRules = { readonly shardClient: ShardClient; readonly rules: readonly LimitRule[] };
 
 export type ReservingCallOptions = {
   readonly clock: Clock;
   readonly request: DecideRequest;
-  readonly parts: readonly AskedPart[];
+  readonly parts: readonly ShardRules[];
   /** Called once, asynchronously. */
   readonly answered: (answer: SharedAnswer) => void;
   /** Called once, before `answered`. */
   readonly ended: (outcome: ReserveOutcome, tookMs: number) => void;
 };
 
-type Part = AskedPart & {
+type ShardRequest = ShardRules & {
   /** The id of the reserve request; 0 if none was sent. */
   id: number;
   /** `alone`: the owner is unavailable. This process decides from its shares or, if allowed, from the whole limit. */
-  state: 'asked' | 'granted' | 'alone';
+  state: 'pending' | 'granted' | 'alone';
   grantedMs: number;
 };
 
@@ -46,7 +46,7 @@ export class ReservingCall implements Grant {
   #undecided: ReservingCallOptions | undefined;
   readonly #sinceMs: number;
   readonly #holdMs: number;
-  readonly #parts: readonly Part[];
+  readonly #parts: readonly ShardRequest[];
   readonly #remaining = new Map<string, number>();
   /** The lowest output cap that any owner has set. */
   #outputCap = Number.POSITIVE_INFINITY;
@@ -63,7 +63,7 @@ export class ReservingCall implements Grant {
       rules.map((rule) => (request.isPatient ? patientWaitMs(rule, request) : rule.maxWaitMs)),
     );
     this.#holdMs = Math.min(request.maxHoldMs, Math.max(...maxWaitMs));
-    this.#parts = parts.map((part) => this.#ask(part));
+    this.#parts = parts.map((part) => this.#start(part));
     // The callbacks must not run before the constructor returns.
     if (this.#parts.every(({ state }) => state === 'alone')) queueMicrotask(() => this.#grantIfWhole());
   }
@@ -74,11 +74,13 @@ export class ReservingCall implements Grant {
   }
 
   settle(actual: CostVector | undefined): void {
-    for (const { desk, id, state } of this.#parts) if (state === 'granted') desk.end(id, actual);
+    for (const { shardClient, id, state } of this.#parts)
+      if (state === 'granted') shardClient.end(id, actual);
   }
 
   topUp(usedSoFar: CostVector, held: CostVector): void {
-    for (const { desk, id, state } of this.#parts) if (state === 'granted') desk.topUp(id, usedSoFar, held);
+    for (const { shardClient, id, state } of this.#parts)
+      if (state === 'granted') shardClient.topUp(id, usedSoFar, held);
   }
 
   /** Abandons the requests because the caller is gone. */
@@ -87,37 +89,43 @@ export class ReservingCall implements Grant {
   }
 
   /** Continues without the owners that have timed out. Call it periodically. */
-  look(nowMs: number): void {
+  checkTimeouts(nowMs: number): void {
     for (const part of this.#parts) {
       if (this.#isOver) return;
-      if (part.state === 'asked') this.#lookAt(part, nowMs);
+      if (part.state === 'pending') this.#checkTimeout(part, nowMs);
     }
   }
 
-  #lookAt(part: Part, nowMs: number): void {
-    const { desk, rules } = part;
+  #checkTimeout(part: ShardRequest, nowMs: number): void {
+    const { shardClient, rules } = part;
     const { request } = this.#options;
     const lastMs = this.#sinceMs + Math.min(request.maxHoldMs, request.patienceMs ?? request.maxHoldMs);
-    if (nowMs < Math.min(desk.heldUntilMs, lastMs)) return;
-    const isLate = nowMs >= desk.patientUntilMs(this.#sinceMs, this.#holdMs);
-    if (!isLate && !desk.isLost(nowMs)) return;
+    if (nowMs < Math.min(shardClient.heldUntilMs, lastMs)) return;
+    const isLate = nowMs >= shardClient.deadlineMs(this.#sinceMs, this.#holdMs);
+    if (!isLate && !shardClient.isLost(nowMs)) return;
     // An owner that has announced a hold is not unavailable, even though this call cannot wait for it.
-    if (isLate && nowMs >= desk.heldUntilMs) desk.gaveUp();
-    const hereAtMs = Math.max(
-      ...rules.map((rule) => (mayBeAlone(rule) ? nowMs : desk.hereAtMs(rule, request, nowMs))),
+    if (isLate && nowMs >= shardClient.heldUntilMs) shardClient.gaveUp();
+    const localAtMs = Math.max(
+      ...rules.map((rule) => (mayBeAlone(rule) ? nowMs : shardClient.localAtMs(rule, request, nowMs))),
     );
-    if (hereAtMs <= nowMs) this.#goOnWithout(part, true);
-    else if (isLate && hereAtMs > lastMs) this.#goOnWithout(part, false);
+    if (localAtMs <= nowMs) this.#goOnWithout(part, true);
+    else if (isLate && localAtMs > lastMs) this.#goOnWithout(part, false);
   }
 
-  #ask({ desk, rules }: AskedPart): Part {
-    const isAlone = rules.every(mayBeAlone) && desk.isLost(this.#sinceMs);
-    const part: Part = { desk, rules, id: 0, state: isAlone ? 'alone' : 'asked', grantedMs: 0 };
-    if (!isAlone) this.#askOwner(part, this.#holdMs);
+  #start({ shardClient, rules }: ShardRules): ShardRequest {
+    const isAlone = rules.every(mayBeAlone) && shardClient.isLost(this.#sinceMs);
+    const part: ShardRequest = {
+      shardClient,
+      rules,
+      id: 0,
+      state: isAlone ? 'alone' : 'pending',
+      grantedMs: 0,
+    };
+    if (!isAlone) this.#sendRequest(part, this.#holdMs);
     return part;
   }
 
-  #askOwner(part: Part, maxHoldMs: number): void {
+  #sendRequest(part: ShardRequest, maxHoldMs: number): void {
     const { call, cost, output, metering, isPatient, isHeldFirst, callerHash } = this.#options.request;
     const wanted = {
       rules: part.rules.map(({ id }) => id),
@@ -131,8 +139,8 @@ export class ReservingCall implements Grant {
       isHeldFirst,
       callerHash: callerHash(),
     };
-    part.state = 'asked';
-    part.id = part.desk.ask(wanted, (answer) => this.#take(part, answer), this.#clock.nowMs());
+    part.state = 'pending';
+    part.id = part.shardClient.reserve(wanted, (answer) => this.#take(part, answer), this.#clock.nowMs());
   }
 
   /** Reserves again at owners whose grants expired while another owner held the call. */
@@ -141,12 +149,12 @@ export class ReservingCall implements Grant {
       ({ state, grantedMs }) => state === 'granted' && nowMs >= grantedMs + GRANT_MS,
     );
     for (const part of old) {
-      part.desk.end(part.id, UNSENT);
-      this.#askOwner(part, Math.max(0, this.#holdMs - (nowMs - this.#sinceMs)));
+      part.shardClient.end(part.id, UNSENT);
+      this.#sendRequest(part, Math.max(0, this.#holdMs - (nowMs - this.#sinceMs)));
     }
   }
 
-  #take(part: Part, answer: Answer): void {
+  #take(part: ShardRequest, answer: Answer): void {
     this.#heldMs = Math.max(this.#heldMs, answer.heldMs);
     if (answer.kind === 'refused') {
       const isGone = answer.reason === 'OWNER_MISSING';
@@ -156,7 +164,7 @@ export class ReservingCall implements Grant {
           part,
           part.rules.every(({ shadow }) => shadow),
         );
-      else this.#refuse('refused', toWholeDenial(answer, part.rules));
+      else this.#deny('refused', toWholeDenial(answer, part.rules));
       return;
     }
     part.state = 'granted';
@@ -166,22 +174,22 @@ export class ReservingCall implements Grant {
     this.#grantIfWhole();
   }
 
-  #goOnWithout(part: Part, isAllowed: boolean): void {
-    const { desk, id, rules } = part;
+  #goOnWithout(part: ShardRequest, isAllowed: boolean): void {
+    const { shardClient, id, rules } = part;
     if (!isAllowed) {
-      this.#refuse('unavailable', denyOwnerless(rules, this.#options.request.callerHash()));
+      this.#deny('unavailable', denyOwnerless(rules, this.#options.request.callerHash()));
       return;
     }
-    desk.end(id, UNSENT);
+    shardClient.end(id, UNSENT);
     part.state = 'alone';
     this.#grantIfWhole();
   }
 
   #grantIfWhole(): void {
-    const isAsking = (): boolean => this.#parts.some(({ state }) => state === 'asked');
-    if (this.#isOver || isAsking()) return;
+    const isPending = (): boolean => this.#parts.some(({ state }) => state === 'pending');
+    if (this.#isOver || isPending()) return;
     this.#renew(this.#clock.nowMs());
-    if (isAsking()) return;
+    if (isPending()) return;
     const alone = this.#parts.flatMap(({ state, rules }) => (state === 'alone' ? rules : []));
     this.#isOver = true;
     const { ended, answered } = this.#options;
@@ -197,7 +205,7 @@ export class ReservingCall implements Grant {
     answered({ kind: 'granted', heldMs: this.#heldMs, ...granted });
   }
 
-  #refuse(outcome: ReserveOutcome, denial: Denial): void {
+  #deny(outcome: ReserveOutcome, denial: Denial): void {
     this.#end(outcome);
     this.#options.answered({ kind: 'refused', heldMs: this.#heldMs, denial });
   }
@@ -206,7 +214,7 @@ export class ReservingCall implements Grant {
   #end(outcome: ReserveOutcome): void {
     this.#isOver = true;
     const { ended } = this.#options;
-    for (const { desk, id, state } of this.#parts) if (state !== 'alone') desk.end(id, UNSENT);
+    for (const { shardClient, id, state } of this.#parts) if (state !== 'alone') shardClient.end(id, UNSENT);
     ended(outcome, this.#clock.nowMs() - this.#sinceMs);
   }
 }

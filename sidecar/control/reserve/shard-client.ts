@@ -11,31 +11,31 @@ import { toReportMessage } from '../../../wire/report-message.ts';
 import type { ReplicaStream } from '../link/replica-stream.ts';
 
 /** The longest wait for an owner that is disconnected or does not reply in time. */
-const PARK_MS = 2_000;
+const OWNER_TIMEOUT_MS = 2_000;
 
 /** The stream to an owner. */
 type OwnerStream = Pick<ReplicaStream, 'isFull' | 'send'>;
 
 /** Times are whole monotonic milliseconds. */
 export class ShardClient {
-  readonly #borrower: ReserveClient;
+  readonly #client: ReserveClient;
   /** This sidecar's shares in the shard; undefined if it uses no shares. */
   readonly shares: ShareHolder | undefined;
-  readonly #said: () => void;
+  readonly #notify: () => void;
   readonly #waiting = new Map<number, (answer: Answer) => void>();
   #stream: OwnerStream | undefined;
   /** Undefined while there is a stream to an owner. */
   #missingSinceMs: number | undefined;
   /** There is a stream, but a request on it has timed out. */
-  #isSilent = false;
-  #heardMs = Number.NEGATIVE_INFINITY;
+  #hasTimedOut = false;
+  #lastSeenMs = Number.NEGATIVE_INFINITY;
   #heldUntilMs = Number.NEGATIVE_INFINITY;
 
   /** `notify` is called whenever there is something to `send`. */
-  constructor(shard: number, shares: ShareHolder | undefined, said: () => void, nowMs: number) {
-    this.#borrower = new ReserveClient(shard, shares);
+  constructor(shard: number, shares: ShareHolder | undefined, notify: () => void, nowMs: number) {
+    this.#client = new ReserveClient(shard, shares);
     this.shares = shares;
-    this.#said = said;
+    this.#notify = notify;
     this.#missingSinceMs = nowMs;
   }
 
@@ -46,14 +46,17 @@ export class ShardClient {
 
   /** Is the owner unavailable: has a request timed out, or has there been no stream for longer than the timeout? */
   isLost(nowMs: number): boolean {
-    return this.#isSilent || (this.#missingSinceMs !== undefined && nowMs >= this.#missingSinceMs + PARK_MS);
+    return (
+      this.#hasTimedOut ||
+      (this.#missingSinceMs !== undefined && nowMs >= this.#missingSinceMs + OWNER_TIMEOUT_MS)
+    );
   }
 
   /** The deadline of a request that was sent at `sinceMs` and that the owner may hold for `holdMs`. */
-  patientUntilMs(sinceMs: number, holdMs: number): number {
+  deadlineMs(sinceMs: number, holdMs: number): number {
     const fromMs =
       this.#missingSinceMs === undefined ? sinceMs + holdMs : Math.max(sinceMs, this.#missingSinceMs);
-    return fromMs + PARK_MS;
+    return fromMs + OWNER_TIMEOUT_MS;
   }
 
   /** The end of a hold that the owner has announced, beyond what the limits allow. */
@@ -62,47 +65,48 @@ export class ShardClient {
   }
 
   /** See `ShareHolder.localAtMs`. An owner that replied recently is available, even if it leaves a call waiting. */
-  hereAtMs(rule: LimitRule, request: DecideRequest, nowMs: number): number {
-    if (this.shares === undefined || nowMs < this.#heardMs + PARK_MS / 2) return Number.POSITIVE_INFINITY;
-    return this.shares.hereAtMs(rule, request, nowMs);
+  localAtMs(rule: LimitRule, request: DecideRequest, nowMs: number): number {
+    if (this.shares === undefined || nowMs < this.#lastSeenMs + OWNER_TIMEOUT_MS / 2)
+      return Number.POSITIVE_INFINITY;
+    return this.shares.localAtMs(rule, request, nowMs);
   }
 
   /** When `send` must be called at the latest. */
   get nextReportMs(): number {
-    return this.#stream === undefined ? Number.POSITIVE_INFINITY : this.#borrower.nextReportMs;
+    return this.#stream === undefined ? Number.POSITIVE_INFINITY : this.#client.nextReportMs;
   }
 
   /** Queues a reserve request. `answered` is called at most once, and not after `end`. */
-  ask(wanted: Wanted, answered: (answer: Answer) => void, nowMs: number): number {
-    const id = this.#borrower.ask(wanted, nowMs);
+  reserve(wanted: Wanted, answered: (answer: Answer) => void, nowMs: number): number {
+    const id = this.#client.reserve(wanted, nowMs);
     this.#waiting.set(id, answered);
-    this.#said();
+    this.#notify();
     return id;
   }
 
   /** See `ReserveClient.end`. */
   end(id: number, used: CostVector | undefined): void {
     this.#waiting.delete(id);
-    this.#borrower.end(id, used);
-    this.#said();
+    this.#client.end(id, used);
+    this.#notify();
   }
 
   topUp(id: number, usedSoFar: CostVector, held: CostVector): void {
-    this.#borrower.topUp(id, usedSoFar, held);
-    this.#said();
+    this.#client.topUp(id, usedSoFar, held);
+    this.#notify();
   }
 
   /** Records that a request has timed out. */
   gaveUp(): void {
-    this.#isSilent = this.#stream !== undefined;
+    this.#hasTimedOut = this.#stream !== undefined;
   }
 
   /** Handles a message from the owner. */
   take(reply: Reply, nowMs: number): void {
-    this.#isSilent = false;
-    this.#heardMs = nowMs;
-    if (reply.holdsMs !== undefined) this.#heldUntilMs = nowMs + reply.holdsMs + PARK_MS;
-    for (const answer of this.#borrower.take(reply, nowMs)) {
+    this.#hasTimedOut = false;
+    this.#lastSeenMs = nowMs;
+    if (reply.holdsMs !== undefined) this.#heldUntilMs = nowMs + reply.holdsMs + OWNER_TIMEOUT_MS;
+    for (const answer of this.#client.take(reply, nowMs)) {
       const answered = this.#waiting.get(answer.id);
       this.#waiting.delete(answer.id);
       answered?.(answer);
@@ -117,15 +121,15 @@ export class ShardClient {
     if (stream === this.#stream) return;
     this.#stream = stream;
     this.#heldUntilMs = Number.NEGATIVE_INFINITY;
-    this.#isSilent = false;
+    this.#hasTimedOut = false;
     this.#missingSinceMs = stream === undefined ? nowMs : undefined;
-    if (stream !== undefined) this.#borrower.repeat();
+    if (stream !== undefined) this.#client.repeat();
   }
 
   /** Sends the reports that are due, unless the stream is full. */
   send(revision: number, nowMs: number, priorities = NORMAL): void {
     while (this.#stream !== undefined && !this.#stream.isFull) {
-      const report = this.#borrower.takeReport(revision, nowMs);
+      const report = this.#client.takeReport(revision, nowMs);
       if (report === undefined) return;
       this.#stream.send({ message: { case: 'report', value: toReportMessage({ ...report, priorities }) } });
     }
@@ -134,17 +138,17 @@ export class ShardClient {
   /** Advances the shares. Call it every TICK_MS. */
   tick(nowMs: number): void {
     this.shares?.tick(nowMs);
-    if (this.isConnected && this.shares?.isReportDue) this.#said();
+    if (this.isConnected && this.shares?.isReportDue) this.#notify();
   }
 
   /** Call this after the machine was suspended, which also stopped the monotonic clock. */
   slept(): void {
-    this.#borrower.slept();
+    this.#client.slept();
   }
 
   /** Announces that the sidecar is shutting down. Every call must have ended. */
   leave(nowMs: number): void {
     this.shares?.leave(nowMs);
-    this.#borrower.leave();
+    this.#client.leave();
   }
 }

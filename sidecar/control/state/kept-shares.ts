@@ -12,7 +12,7 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { isMap } from '../../../core/common/plain-value.ts';
-import type { KeptEqualPart } from '../../../core/lease/sidecar/equal-part.ts';
+import type { KeptEqualAllowance } from '../../../core/lease/sidecar/equal-part.ts';
 import type { KeptShare } from '../../../core/lease/sidecar/kept-share.ts';
 import type { KeptShares } from '../../../core/lease/sidecar/share-holder.ts';
 import type { Log } from '../../../runtime/log.ts';
@@ -104,7 +104,10 @@ function readShards(file: unknown): Map<number, KeptShares> {
     file.shards.map(([shard, kept]) => {
       const { equalParts, shares } =
         file.format === 1 ? { equalParts: [], shares: kept.map(fromFormat1) } : kept;
-      return [Number(shard), { equalParts: equalParts.filter(isEqualPart), shares: shares.filter(isShare) }];
+      return [
+        Number(shard),
+        { equalParts: equalParts.filter(isEqualAllowance), shares: shares.filter(isShare) },
+      ];
     }),
   );
 }
@@ -114,16 +117,16 @@ function fromFormat1([name, part]: readonly [string, unknown]): unknown {
   return { bucket: JSON.parse(name), part, goodMs: 2_000, isCalm: false, level: 0, spent: 0, periodEndMs: 0 };
 }
 
-function isEqualPart(kept: unknown): kept is KeptEqualPart {
-  return isMap(kept) && hasPart(kept) && typeof kept.rule === 'string';
+function isEqualAllowance(kept: unknown): kept is KeptEqualAllowance {
+  return isMap(kept) && hasAllowance(kept) && typeof kept.rule === 'string';
 }
 
 function isShare(kept: unknown): kept is KeptShare {
-  if (!isMap(kept) || !hasPart(kept) || !isWhole(kept.level) || !isWhole(kept.periodEndMs)) return false;
+  if (!isMap(kept) || !hasAllowance(kept) || !isWhole(kept.level) || !isWhole(kept.periodEndMs)) return false;
   return Array.isArray(kept.bucket) && kept.bucket.every((value) => typeof value === 'string');
 }
 
-function hasPart({ part, goodMs, isCalm, spent }: Readonly<Record<string, unknown>>): boolean {
+function hasAllowance({ part, goodMs, isCalm, spent }: Readonly<Record<string, unknown>>): boolean {
   return (
     typeof part === 'number' &&
     part >= 0 &&

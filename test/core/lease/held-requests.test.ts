@@ -1,7 +1,7 @@
 // Asks that their owner holds for long, and in great numbers.
 
 import { expect, it } from 'vitest';
-import { type OpenAsk, ReserveRequests } from '../../../core/lease/owner/reserve-requests.ts';
+import { type OpenRequest, ReserveRequests } from '../../../core/lease/owner/reserve-requests.ts';
 import { MAX_HELD } from '../../../core/queue/hold-queue.ts';
 import { createRule } from '../sample-rules.ts';
 import { OneSidecar } from './one-sidecar.ts';
@@ -26,6 +26,6 @@ it.each([
 
 it('an owner takes as many asks of one sidecar as a line holds, beside calls that run', () => {
   const book = new ReserveRequests();
-  for (let id = 0; id < 2 * MAX_HELD + 10_000; id += 1) book.add({ ask: { id } } as OpenAsk);
+  for (let id = 0; id < 2 * MAX_HELD + 10_000; id += 1) book.add({ ask: { id } } as OpenRequest);
   expect(book.isFull).toBe(false);
 });

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { BUDGET_WINDOW_MS } from '../../../core/bucket/bucket-shape.ts';
-import { MAX_ASKS } from '../../../core/lease/owner/reserve-requests.ts';
+import { MAX_OPEN_REQUESTS } from '../../../core/lease/owner/reserve-requests.ts';
 import { amounts, createRule } from '../sample-rules.ts';
 import { OneSidecar } from './one-sidecar.ts';
 
@@ -42,10 +42,10 @@ it('says a refusal again until the sidecar has heard it', () => {
 it('lets a call run for long while many others come and go', () => {
   const world = new OneSidecar([rate, slot]);
   world.ask(slot, { Concurrency: 1 });
-  for (let i = 0; i < MAX_ASKS + 100; i += 5) {
+  for (let i = 0; i < MAX_OPEN_REQUESTS + 100; i += 5) {
     const ids = Array.from({ length: 5 }, () => world.ask(rate, { Requests: 1 }));
     world.pass(10);
-    for (const id of ids) world.borrower.end(id, undefined);
+    for (const id of ids) world.client.end(id, undefined);
   }
   expect(world.sessions).toBe(1);
 });
@@ -54,7 +54,7 @@ it('forgets nothing of a call that used more than it reserved, however many owne
   const world = new OneSidecar([budget]);
   const id = world.ask(budget, { TotalTokens: 100 });
   world.pass(50);
-  world.borrower.end(id, amounts({ TotalTokens: 50_000 }));
+  world.client.end(id, amounts({ TotalTokens: 50_000 }));
   world.replaceOwner();
   world.isStoreAway = true;
   world.pass(100);
@@ -70,7 +70,7 @@ it('acknowledges the end of a call once what it used is saved', () => {
   const id = world.ask(budget, { TotalTokens: 100 });
   world.pass(50);
   world.isStoreAway = true;
-  world.borrower.end(id, amounts({ TotalTokens: 50_000 }));
+  world.client.end(id, amounts({ TotalTokens: 50_000 }));
   world.pass(SECONDS);
   world.isStoreAway = false;
   world.replaceOwner();
@@ -87,7 +87,7 @@ it('forgets no call that runs when an owner has just begun and nothing can be sa
   world.pass(500);
   world.isStoreAway = true;
   world.replaceOwner();
-  world.borrower.end(first, amounts({ TotalTokens: 50_000 }));
+  world.client.end(first, amounts({ TotalTokens: 50_000 }));
   world.pass(500);
   world.isStoreAway = false;
   world.pass(SECONDS);

@@ -23,21 +23,21 @@ function createOwner(rules: readonly LimitRule[], elsewhere = 0) {
   const start = { shard: 0, epoch: 1, isFirst: true, saved: [], expected: new Set<string>(), spreads: true };
   const owner = new ShardOwner({ ...start, bucketsElsewhere: () => elsewhere }, { nowMs: 0, wallMs: 0 });
   owner.apply({ revision: 1, rules, tools: [] }, 0);
-  const borrower = new ReserveClient(0);
+  const client = new ReserveClient(0);
   const wanted = { rules: rules.map(({ id }) => id), cost: COST, maxHoldMs: 0, callerHash: 1 };
   let nowMs = 0;
   const talk = (more = {}): Answer[] => {
     nowMs += 100;
-    const report = borrower.takeReport(1, nowMs);
+    const report = client.takeReport(1, nowMs);
     if (report !== undefined) owner.take('s', { ...report, ...more }, nowMs);
     const due = owner.takeDueUse();
     if (due !== undefined) owner.useSaved(due, nowMs);
-    return [...owner.takeReplies(nowMs).values()].flatMap((reply) => borrower.take(reply, nowMs));
+    return [...owner.takeReplies(nowMs).values()].flatMap((reply) => client.take(reply, nowMs));
   };
   /** One call of each of these users; `more` goes with the reports. Returns the refusals, as callers read them. */
   const call = (first: number, count: number, more = {}): string[] => {
     for (let user = first; user < first + count; user++)
-      borrower.ask(
+      client.reserve(
         {
           ...wanted,
           metering: 'complete',
@@ -47,7 +47,7 @@ function createOwner(rules: readonly LimitRule[], elsewhere = 0) {
       );
     const answers: Answer[] = [];
     while (answers.length < count) answers.push(...talk(more));
-    for (const { id } of answers) borrower.end(id, undefined);
+    for (const { id } of answers) client.end(id, undefined);
     return answers.flatMap((each) => (each.kind === 'refused' ? toMessage(toWholeDenial(each, rules)) : []));
   };
   /** Calls of so many users, with a pause after each hundred. */

@@ -14,19 +14,19 @@ const SETTLED_MS = 2_000;
 
 /** Begins with an owner that grants. */
 export class OneSidecar {
-  readonly borrower = new ReserveClient(0);
+  readonly client = new ReserveClient(0);
   readonly disk = new Disk();
   /** Nothing that the owner says arrives. */
   isDeaf = false;
   /** Nothing is saved. */
   isStoreAway = false;
   /** The sidecar has the newest policies. */
-  isFollowing = true;
+  appliesPolicies = true;
   /** How often the sidecar was told to begin anew. */
   sessions = 0;
   #rules: readonly LimitRule[];
   #revision = 1;
-  #followed = 1;
+  #appliedRevision = 1;
   #owner: ShardOwner;
   #epoch = 1;
   #session = '';
@@ -45,7 +45,7 @@ export class OneSidecar {
     maxHoldMs = 0,
     isHeldFirst = false,
   ): number {
-    return this.borrower.ask(
+    return this.client.reserve(
       {
         ...{
           rules: [rules].flat().map(({ id }) => id),
@@ -72,7 +72,7 @@ export class OneSidecar {
   replaceOwner(): void {
     this.#epoch += 1;
     this.#owner = this.#takeOver(['s'], undefined);
-    this.borrower.repeat();
+    this.client.repeat();
   }
 
   /** The owner stops in order, once its grants are over. The next one has these rules. Returns what is handed over. */
@@ -81,7 +81,7 @@ export class OneSidecar {
     const handedOver = this.#owner.handover(this.#nowMs);
     this.#rules = rules;
     this.#owner = this.#takeOver(['s'], handedOver);
-    this.borrower.repeat();
+    this.client.repeat();
     return handedOver;
   }
 
@@ -112,8 +112,8 @@ export class OneSidecar {
   }
 
   #talk(): Answer[] {
-    if (this.isFollowing) this.#followed = this.#revision;
-    const report = this.borrower.takeReport(this.#followed, this.#nowMs);
+    if (this.appliesPolicies) this.#appliedRevision = this.#revision;
+    const report = this.client.takeReport(this.#appliedRevision, this.#nowMs);
     if (report !== undefined) this.#owner.take('s', report, this.#nowMs);
     this.#owner.wake(this.#nowMs, this.#nowMs);
     const due = this.#owner.takeDueUse();
@@ -126,7 +126,7 @@ export class OneSidecar {
       const session = `${reply.epoch} ${reply.session}`;
       if (session !== this.#session) this.sessions += 1;
       this.#session = session;
-      return this.isDeaf ? [] : this.borrower.take(reply, this.#nowMs);
+      return this.isDeaf ? [] : this.client.take(reply, this.#nowMs);
     });
   }
 }

@@ -76,7 +76,7 @@ describe('a sidecar counts', () => {
   const countedOf = (...sidecars: readonly (readonly [units: number, ...users: string[]])[]): number[] => {
     const parties = new Parties({
       weightOf: () => 4,
-      hadBy: (id) => ({ units: sidecars[Number(id)]?.[0] ?? 0, typical: 1 }),
+      recentUnitsOf: (id) => ({ units: sidecars[Number(id)]?.[0] ?? 0, typical: 1 }),
     });
     for (const [at, [, ...users]] of sidecars.entries())
       for (const user of users) parties.note(`${at}`, createCall({ user, userVerified: true }));

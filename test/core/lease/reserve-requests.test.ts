@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { BUDGET_WINDOW_MS } from '../../../core/bucket/bucket-shape.ts';
 import { chunkOf } from '../../../core/key/durable-use.ts';
 import { createRule } from '../sample-rules.ts';
-import { AskWorld, type MeteredCall, type WorldOptions } from './reserve-world.ts';
+import { type MeteredCall, ReserveWorld, type WorldOptions } from './reserve-world.ts';
 
 const BAD = { lost: 50, doubled: 50, late: 20 };
 
@@ -23,8 +23,8 @@ const budget = createRule({
   },
 });
 
-function run(given: Partial<WorldOptions>, ms: number): AskWorld {
-  const world = new AskWorld({
+function run(given: Partial<WorldOptions>, ms: number): ReserveWorld {
+  const world = new ReserveWorld({
     seed: 1,
     rules: [calls],
     sidecars: 4,

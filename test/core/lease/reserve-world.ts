@@ -40,7 +40,7 @@ const STEP_MS = 5;
 const TAKEOVER_MS = 5_000;
 
 type SimulatedSidecar = {
-  borrower: ReserveClient;
+  client: ReserveClient;
   /** Its clock: not that of others, and not as fast. */
   readonly offsetMs: number;
   readonly rate: number;
@@ -49,7 +49,7 @@ type SimulatedSidecar = {
 };
 
 /** One run. */
-export class AskWorld {
+export class ReserveWorld {
   readonly calls: MeteredCall[] = [];
   refused = 0;
   /** Of calls that were open when an owner died: what they had reserved. */
@@ -72,7 +72,7 @@ export class AskWorld {
     this.#choices = createChoices(options.seed);
     this.#network = new LossyNetwork(this.#choices, options.faults);
     this.#sidecars = Array.from({ length: options.sidecars }, () => ({
-      borrower: new ReserveClient(0),
+      client: new ReserveClient(0),
       offsetMs: this.#choices.between(0, 1e6),
       rate: 1 + this.#choices.between(-800, 800) / 1e6,
       waiting: new Map(),
@@ -109,15 +109,15 @@ export class AskWorld {
     const start = { shard: 0, epoch: this.#epoch, isFirst: false, saved: this.#disk.records, expected };
     this.#owner = new ShardOwner(start, { nowMs: this.#nowMs, wallMs: 7 * HOUR_MS + this.#nowMs });
     this.#owner.apply({ revision: 1, rules: this.#options.rules, tools: [] }, this.#nowMs);
-    for (const { borrower } of this.#sidecars) borrower.repeat();
+    for (const { client } of this.#sidecars) client.repeat();
   }
 
   #act(sidecar: SimulatedSidecar): void {
-    const { borrower, waiting, running } = sidecar;
+    const { client, waiting, running } = sidecar;
     const perStep = (this.#options.callsPerS * STEP_MS) / 1_000 / this.#options.sidecars;
     if (this.#choices.between(1, 1e6) <= perStep * 1e6) {
       const tokens = this.#choices.between(1, this.#options.maxTokens);
-      const id = borrower.ask(
+      const id = client.reserve(
         {
           rules: this.#options.rules.map((rule) => rule.id),
           call: createCall(),
@@ -137,9 +137,9 @@ export class AskWorld {
       const used = createCostVector();
       used[UNIT_INDEX.Requests] = 1;
       used[UNIT_INDEX.TotalTokens] = ended.call.used;
-      borrower.end(ended.id, used);
+      client.end(ended.id, used);
     }
-    const report = borrower.takeReport(1, this.#localMs(sidecar));
+    const report = client.takeReport(1, this.#localMs(sidecar));
     if (report === undefined) return;
     this.messages += 1;
     const at = this.#sidecars.indexOf(sidecar);
@@ -162,7 +162,7 @@ export class AskWorld {
       this.messages += 1;
       const sidecar = this.#sidecars[Number(name)] as SimulatedSidecar;
       this.#network.send(this.#nowMs, () => {
-        for (const answer of sidecar.borrower.take(reply, this.#localMs(sidecar)))
+        for (const answer of sidecar.client.take(reply, this.#localMs(sidecar)))
           this.#answered(sidecar, answer.id, answer.kind === 'granted');
       });
     }

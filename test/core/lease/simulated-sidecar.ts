@@ -61,7 +61,7 @@ export class SimulatedSidecar {
   readonly #start: SidecarStart;
   readonly #decider: Decider<SidecarShares>;
   readonly #shares: ShareHolder;
-  readonly #desk: ShardClient;
+  readonly #shardClient: ShardClient;
   readonly #asked = new Set<ReservingCall>();
   readonly #held = new Map<HeldCall, OpenCall>();
   readonly #wakeAt: (atMs: number) => void;
@@ -82,7 +82,7 @@ export class SimulatedSidecar {
       this.writes += 1;
     });
     this.#wakeAt = agenda.createTimer(() => this.#wake());
-    this.#desk = new ShardClient(0, this.#shares, () => this.#wakeAt(agenda.nowMs), this.#nowMs);
+    this.#shardClient = new ShardClient(0, this.#shares, () => this.#wakeAt(agenda.nowMs), this.#nowMs);
     this.#wakeAt(agenda.nowMs);
   }
 
@@ -95,19 +95,19 @@ export class SimulatedSidecar {
 
   /** It has a new stream to an owner. */
   connect(): void {
-    this.#desk.connect(
+    this.#shardClient.connect(
       { isFull: false, send: ({ message }) => this.#start.send(readReport(message?.value as ShardReport)) },
       this.#nowMs,
     );
   }
 
   disconnect(): void {
-    this.#desk.connect(undefined, this.#nowMs);
+    this.#shardClient.connect(undefined, this.#nowMs);
   }
 
   take(reply: Reply): void {
     if (this.isDead) return;
-    this.#desk.take(reply, this.#nowMs);
+    this.#shardClient.take(reply, this.#nowMs);
     this.#wakeAt(this.#start.agenda.nowMs);
   }
 
@@ -147,7 +147,7 @@ export class SimulatedSidecar {
     const asked: ReservingCall = new ReservingCall({
       clock: { nowMs: () => this.#nowMs, wallMs: () => this.#nowMs },
       request: waiting.request,
-      parts: [{ desk: this.#desk, rules }],
+      parts: [{ shardClient: this.#shardClient, rules }],
       ended: () => this.#asked.delete(asked),
       answered: (answer) => {
         waiting.answered(answer, rules, this.#nowMs);
@@ -161,15 +161,15 @@ export class SimulatedSidecar {
   #wake(): void {
     if (this.isDead) return;
     const nowMs = this.#nowMs;
-    for (const asked of [...this.#asked]) asked.look(nowMs);
+    for (const asked of [...this.#asked]) asked.checkTimeouts(nowMs);
     for (const { held, decision } of this.#decider.wake(nowMs)) {
       this.#goOn(this.#held.get(held) as OpenCall, decision);
       this.#held.delete(held);
     }
     this.#shares.tick(nowMs);
-    this.#desk.send(this.#decider.policySet?.revision ?? 0, nowMs, this.#start.priorities);
+    this.#shardClient.send(this.#decider.policySet?.revision ?? 0, nowMs, this.#start.priorities);
     const { agenda } = this.#start;
     const tickMs = agenda.nowMs < this.#calledMs + QUIET_MS ? TICK_MS : QUIET_TICK_MS;
-    this.#wakeAt(agenda.nowMs + Math.max(1, Math.min(tickMs, this.#desk.nextReportMs - nowMs)));
+    this.#wakeAt(agenda.nowMs + Math.max(1, Math.min(tickMs, this.#shardClient.nextReportMs - nowMs)));
   }
 }

@@ -105,7 +105,7 @@ export class ScriptedControl {
     this.#revision += 1;
     for (const [shard, owner] of this.#owners)
       owner.apply(planShard(this.#policies, shard, this.#revision), this.#now());
-    for (const { stream } of this.#sessions) this.#tellPolicies(stream);
+    for (const { stream } of this.#sessions) this.#sendPolicies(stream);
   }
 
   /** Every shard gets an owner that knows nothing of the one before. */
@@ -169,12 +169,12 @@ export class ScriptedControl {
     this.#sessions.add(session);
     this.hellos.push(hello);
     say(stream, { case: 'welcome', value: { replica: this.#name, lineage: this.lineage } });
-    if (this.#revision > 0) this.#tellPolicies(stream);
+    if (this.#revision > 0) this.#sendPolicies(stream);
     say(stream, { case: 'owners', value: this.#ownership() });
     return session;
   }
 
-  #tellPolicies(stream: Stream): void {
+  #sendPolicies(stream: Stream): void {
     const value = toPoliciesMessage({ revision: this.#revision, documents: this.#documents });
     say(stream, { case: 'policies', value });
   }
@@ -226,8 +226,8 @@ export class ScriptedControl {
   }
 }
 
-type Said = Exclude<MessageInitShape<typeof ConnectResponseSchema>['message'], undefined>;
+type SentMessage = Exclude<MessageInitShape<typeof ConnectResponseSchema>['message'], undefined>;
 
-function say(stream: Stream, message: Said): void {
+function say(stream: Stream, message: SentMessage): void {
   stream.write(create(ConnectResponseSchema, { message }));
 }

@@ -35,7 +35,7 @@ describe('a sidecar that asks for a limit that is gone', () => {
 
   function begin(): OneSidecar {
     const world = new OneSidecar([rate]);
-    world.isFollowing = false;
+    world.appliesPolicies = false;
     world.change([renamed]);
     world.ask(rate, { Requests: 1 });
     return world;
@@ -44,7 +44,7 @@ describe('a sidecar that asks for a limit that is gone', () => {
   it('gets an answer as soon as it has the newest policies, by which it decides anew', () => {
     const world = begin();
     expect(world.pass(1_000)).toEqual([]);
-    world.isFollowing = true;
+    world.appliesPolicies = true;
     expect(world.pass(300)).toMatchObject([{ kind: 'granted', limits: [] }]);
   });
 
@@ -59,7 +59,7 @@ describe('a sidecar that asks for a limit that is gone', () => {
     world.pass(50);
     world.ask(held, { Concurrency: 1 }, 9_000);
     world.pass(50);
-    world.isFollowing = false;
+    world.appliesPolicies = false;
     world.change([renamed]);
     expect(world.pass(1_400)).toEqual([]);
     expect(world.pass(300)).toMatchObject([{ kind: 'refused', reason: 'OWNER_MISSING' }]);
@@ -106,7 +106,7 @@ describe('what was handed over', () => {
   function grantsOf(calls: number): number {
     for (let i = 0; i < calls; i++) world.ask(minute, { Requests: 1 });
     const granted = world.pass(100).filter(({ kind }) => kind === 'granted');
-    for (const { id } of granted) world.borrower.end(id, undefined);
+    for (const { id } of granted) world.client.end(id, undefined);
     return granted.length;
   }
 

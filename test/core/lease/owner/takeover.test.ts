@@ -59,7 +59,7 @@ function ask(name: string, rule: LimitRule, calls = 1): number[] {
     ...{ rules: [rule.id], call: createCall(), metering: 'complete', maxHoldMs: 0, callerHash: 1 },
     cost: Array.from(costOf({ Concurrency: 1 })),
   };
-  return Array.from({ length: calls }, () => (sidecars.get(name) as ReserveClient).ask(wanted, nowMs));
+  return Array.from({ length: calls }, () => (sidecars.get(name) as ReserveClient).reserve(wanted, nowMs));
 }
 
 describe('a new owner', () => {

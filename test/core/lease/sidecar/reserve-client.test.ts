@@ -10,20 +10,20 @@ const WANTED: Wanted = {
 };
 
 it('says in several reports at once what is too much for one', () => {
-  const borrower = new ReserveClient(0);
-  const ids = Array.from({ length: 2.5 * REPORT_BOUNDS.asks }, () => borrower.ask(WANTED, 0));
-  const reports = [0, 0, 0].map((nowMs) => borrower.takeReport(1, nowMs));
+  const client = new ReserveClient(0);
+  const ids = Array.from({ length: 2.5 * REPORT_BOUNDS.asks }, () => client.reserve(WANTED, 0));
+  const reports = [0, 0, 0].map((nowMs) => client.takeReport(1, nowMs));
   expect(reports.map((report) => report?.asks.length)).toEqual([100, 100, 50]);
   expect(reports.flatMap((report) => report?.asks.map(({ id }) => id))).toEqual(ids);
-  expect(borrower.takeReport(1, 0)).toBeUndefined();
+  expect(client.takeReport(1, 0)).toBeUndefined();
 });
 
 it('says of long asks as many as fit one report, and one at least', () => {
-  const borrower = new ReserveClient(0);
+  const client = new ReserveClient(0);
   const rules = Array(40).fill('r'.repeat(500));
-  for (let i = 0; i < 7; i++) borrower.ask({ ...WANTED, rules }, 0);
-  borrower.ask({ ...WANTED, rules: Array(200).fill('r'.repeat(500)) }, 0);
-  const reports = [0, 0, 0, 0].map((nowMs) => borrower.takeReport(1, nowMs));
+  for (let i = 0; i < 7; i++) client.reserve({ ...WANTED, rules }, 0);
+  client.reserve({ ...WANTED, rules: Array(200).fill('r'.repeat(500)) }, 0);
+  const reports = [0, 0, 0, 0].map((nowMs) => client.takeReport(1, nowMs));
   expect(reports.map((report) => report?.asks.length)).toEqual([3, 3, 1, 1]);
-  expect(borrower.takeReport(1, 0)).toBeUndefined();
+  expect(client.takeReport(1, 0)).toBeUndefined();
 });

@@ -2,20 +2,20 @@ import { randomUUID } from 'node:crypto';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import { takePlace } from '../../../../sidecar/control/link/instance-lock.ts';
+import { lockInstance } from '../../../../sidecar/control/link/instance-lock.ts';
 import { createFolder, type Folder } from '../../../folder.ts';
 import { until } from '../../until.ts';
 
 it.runIf(process.platform === 'linux')('one process has a name at a time, until it ends', async () => {
   const name = `default/${process.pid}`;
-  const first = await takePlace(name);
+  const first = await lockInstance(name);
   expect(first.id).not.toBe('');
-  expect((await takePlace(name)).id).toBe('');
-  const other = await takePlace(`${name}-other`);
+  expect((await lockInstance(name)).id).toBe('');
+  const other = await lockInstance(`${name}-other`);
   expect(other.id).toBe(first.id);
   first.close();
   const next = await until(
-    () => takePlace(name),
+    () => lockInstance(name),
     ({ id }) => id !== '',
   );
   expect(next.id).toBe(first.id);
@@ -28,7 +28,7 @@ it('a state folder keeps its place when the machine starts again, and a copy of 
   onTestFinished(() => folder.remove());
   onTestFinished(() => copy.remove());
   const placeOf = async ({ path }: Folder): Promise<string> => {
-    const place = await takePlace(randomUUID(), path);
+    const place = await lockInstance(randomUUID(), path);
     place.close();
     return place.id;
   };

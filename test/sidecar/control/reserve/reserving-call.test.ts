@@ -18,7 +18,7 @@ class Owner {
   readonly ended: unknown[] = [];
   #answer: (answer: Answer) => void = () => undefined;
 
-  get desk(): ShardClient {
+  get shardClient(): ShardClient {
     const ask = ({ maxHoldMs }: { readonly maxHoldMs: number }, answer: (answer: Answer) => void): number => {
       this.#answer = answer;
       return this.asked.push(maxHoldMs);
@@ -42,7 +42,7 @@ it('asks an owner once more whose grant has waited for that of another one', () 
       ...{ call: createCall(), cost: costOf({ Requests: 1 }), metering: 'complete', maxHoldMs: 30_000 },
       callerHash: () => 1,
     },
-    parts: [quick, slow].map(({ desk }) => ({ desk, rules: [rule] })),
+    parts: [quick, slow].map(({ shardClient }) => ({ shardClient, rules: [rule] })),
     answered: ({ kind }) => answers.push(kind),
     ended: () => undefined,
   });
@@ -56,7 +56,10 @@ it('asks an owner once more whose grant has waited for that of another one', () 
 
 it('tells the owner that a denied call of its client is lost', () => {
   const wanted: unknown[] = [];
-  const desk = { ask: (ask: unknown) => wanted.push(ask), isLost: () => false } as unknown as ShardClient;
+  const shardClient = {
+    ask: (ask: unknown) => wanted.push(ask),
+    isLost: () => false,
+  } as unknown as ShardClient;
   new ReservingCall({
     clock: createFakeClock(),
     request: {
@@ -64,7 +67,7 @@ it('tells the owner that a denied call of its client is lost', () => {
       isHeldFirst: true,
       callerHash: () => 1,
     },
-    parts: [{ desk, rules: [rule] }],
+    parts: [{ shardClient, rules: [rule] }],
     answered: () => undefined,
     ended: () => undefined,
   });
