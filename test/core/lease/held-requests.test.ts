@@ -25,7 +25,7 @@ it.each([
 });
 
 it('an owner takes as many asks of one sidecar as a line holds, beside calls that run', () => {
-  const book = new ReserveRequests();
-  for (let id = 0; id < 2 * MAX_HELD + 10_000; id += 1) book.add({ ask: { id } } as OpenRequest);
-  expect(book.isFull).toBe(false);
+  const requests = new ReserveRequests();
+  for (let id = 0; id < 2 * MAX_HELD + 10_000; id += 1) requests.add({ request: { id } } as OpenRequest);
+  expect(requests.isFull).toBe(false);
 });
