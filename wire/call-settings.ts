@@ -20,19 +20,19 @@ export const CALL_SETTINGS = {
     env: 'FLYBALL_MAX_BODY',
     parser: bytes(1_024, 2 ** 30),
     default: '32MiB',
-    doc: 'Largest body of a model call under a limit that counts tokens or dollars; where none does, any size passes. Held requests keep at most four times as much together, or 128 MiB if that is more.',
+    doc: 'Largest body of a model call under a limit that counts tokens or dollars; without such a limit, any size passes. All held requests together may take four times as much, or 128 MiB if that is more.',
   },
   upstreamTimeout: {
     flag: '--upstream-timeout',
     env: 'FLYBALL_UPSTREAM_TIMEOUT',
     parser: duration(1),
-    doc: 'Longest wait for the head of an answer; by default as long as the client says that it waits, and at least 20 minutes.',
+    doc: 'Longest wait for the headers of a response; by default the timeout that the client announces, and at least 20 minutes.',
   },
   streamTimeout: {
     flag: '--stream-timeout',
     env: 'FLYBALL_STREAM_TIMEOUT',
     parser: duration(1),
-    doc: 'Longest silence inside an answer; by default the same.',
+    doc: 'Longest pause within a response; by default the same as the upstream timeout.',
   },
   connectTimeout: {
     flag: '--connect-timeout',

@@ -22,9 +22,9 @@ export function checkReplicas(
   if (foreign > 0) {
     const way =
       kept === undefined
-        ? 'restart the sidecar to follow it'
-        : `to follow it, delete ${kept.file} and restart the sidecar, or replace its pod`;
-    const detail = `${foreign} of ${connected + lost + foreign} control replicas follow another registry and are not obeyed: ${way}.`;
+        ? 'restart the sidecar to switch to it'
+        : `to switch to it, delete ${kept.file} and restart the sidecar, or replace its pod`;
+    const detail = `${foreign} of ${connected + lost + foreign} control replicas use another registry and are ignored: ${way}.`;
     return report('control', false, detail);
   }
   if (connected > 0)
@@ -35,7 +35,7 @@ export function checkReplicas(
 function effectOf(revision: number, kept: KeptStart | undefined): string {
   if (revision === 0) return 'the log says why';
   return revision === kept?.revision
-    ? 'the policies that were kept from an earlier start are in force'
+    ? 'the policies that were kept from an earlier start are active'
     : 'policies stay as they are';
 }
 
@@ -43,8 +43,8 @@ function effectOf(revision: number, kept: KeptStart | undefined): string {
 export function checkNewest({ revision, problem }: AppliedPolicies): ReadinessCheck {
   const detail =
     problem === ''
-      ? 'They are in force.'
-      : `Revision ${revision} is not in force here, and calls under limits that it has removed or renamed are refused. Is this flyball older than the control plane? ${problem}`;
+      ? 'They are active.'
+      : `Revision ${revision} is not active here, and calls under limits that it has removed or renamed are denied. Is this flyball older than the control plane? ${problem}`;
   return report('newest policies', problem === '', detail);
 }
 
@@ -56,9 +56,9 @@ export type OwnerlessLimit = {
 
 /** The worst effect comes first. */
 const EFFECTS: readonly (readonly [OwnerlessLimit['effect'], string])[] = [
-  ['refused', 'calls under them are refused'],
+  ['refused', 'calls under them are denied'],
   ['unshared', 'this sidecar enforces them alone'],
-  ['part', 'this sidecar lives on its part of them'],
+  ['part', 'this sidecar uses its fallback allowance'],
 ];
 
 /**
@@ -76,7 +76,7 @@ export function checkOwners(revision: number, ownerless: readonly OwnerlessLimit
   return report(
     name,
     true,
-    'No shared limit is known to lack an owner: one that falls silent is noticed only when a call waits for it in vain.',
+    'No shared limit is known to lack an owner: an owner that stops answering is noticed only when a request to it times out.',
   );
 }
 

@@ -160,7 +160,7 @@ export class ControlPlane {
       }, START_TIMEOUT_MS).unref();
     });
     if (governor.revision === 0)
-      this.#options.log.error('no policies of the control plane are in force: every call is refused');
+      this.#options.log.error('no policies of the control plane are active: every call is denied');
   }
 
   /** Requests that the control plane store this quarantine as a stop. Does nothing while no replica is reachable. */
@@ -235,7 +235,7 @@ export class ControlPlane {
     const revision = this.#revision;
     const { connected, foreign } = this.#replicas;
     if (revision > 0 && revision === this.#keptRevision && connected + foreign === 0)
-      this.#options.log.warn('no control replica can be reached: kept policies are in force', { revision });
+      this.#options.log.warn('no control replica can be reached: kept policies are active', { revision });
   }
 
   /** Applies received policies, and saves them if they became active. */

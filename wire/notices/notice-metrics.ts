@@ -13,14 +13,14 @@ export const NOTICE_METRICS = {
     type: 'gauge',
     unit: '',
     labels: { policy: 'open', limit: 'open' },
-    doc: 'Used share of the fullest key of each enforced budget that this process keeps; at least 1 where one is used up',
+    doc: 'Used fraction of the fullest key of each enforced budget that this process keeps; at least 1 if a key is used up',
   },
   limitUse: {
     name: 'flyball_limit_used_ratio',
     type: 'gauge',
     unit: '',
     labels: { policy: 'open', limit: 'open', mode: ['Enforce', 'Shadow'] },
-    doc: 'Used share of the fullest key and rate of each other limit that this process keeps: rates, concurrency, and budgets in mode Shadow',
+    doc: 'Used fraction of the fullest key and rate of each other limit that this process keeps: rates, concurrency, and budgets in mode Shadow',
   },
   notices: {
     name: 'flyball_notices_total',

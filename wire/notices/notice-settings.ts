@@ -29,7 +29,7 @@ export const NOTICE_SETTINGS = {
   noticeAlertmanager: {
     env: 'FLYBALL_NOTICE_ALERTMANAGER',
     parser: secret(receivers('http://alertmanager:9093')),
-    doc: 'Alertmanagers that get the same as alerts; name each member of a cluster.',
+    doc: 'Alertmanagers that receive the notices as alerts; list every member of a cluster.',
   },
   noticeKeys: {
     env: 'FLYBALL_NOTICE_KEYS',
@@ -39,12 +39,12 @@ export const NOTICE_SETTINGS = {
   noticeSource: {
     env: 'FLYBALL_NOTICE_SOURCE',
     parser: string('NAME'),
-    doc: 'Where notices say that they come from; by default the host name, and for a control plane flyball.',
+    doc: 'The sender name in notices; by default the host name, or flyball for a control plane.',
   },
   noticeRunbook: {
     env: 'FLYBALL_NOTICE_RUNBOOK',
     parser: url('https://wiki.example.com/flyball/notices'),
-    doc: 'Where people read docs/notices.md, or your own version of it. Notices link to its sections.',
+    doc: 'The URL of docs/notices.md, or of your own version of it. Notices link to its sections.',
   },
 } as const satisfies SettingsTable;
 

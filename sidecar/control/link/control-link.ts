@@ -62,10 +62,9 @@ type OwnerTable = {
 /** Many sidecars learn of a new replica at once. They spread their connections over this time. */
 const SPREAD_MS = 1_000;
 
-const FOREIGN =
-  'control replica follows another registry and is not obeyed: restart this sidecar to follow it';
+const FOREIGN = 'control replica uses another registry and is ignored: restart this sidecar to switch to it';
 const FOREIGN_TO_KEPT =
-  'control replica follows another registry and is not obeyed: to follow it, delete the file of kept policies and restart this sidecar, or replace its pod';
+  'control replica uses another registry and is ignored: to switch to it, delete the file of kept policies and restart this sidecar, or replace its pod';
 
 /** Starts connecting when it is constructed. */
 export class ControlLink {

@@ -39,7 +39,7 @@ export class KeptShareFile {
     } catch (error) {
       // Do not log the error: it may quote the file, which contains user names.
       if (!isMissing(error))
-        this.#log.warn('kept parts of shared limits cannot be used and are ignored', {
+        this.#log.warn('kept shares and allowances cannot be used and are ignored', {
           file: join(this.#folder, FILE),
         });
     }
@@ -64,7 +64,7 @@ export class KeptShareFile {
     } catch (error) {
       this.#remove(path);
       // Only a debug message: saving the policies in the same folder fails too, and logs a warning.
-      this.#log.debug('parts of shared limits cannot be kept for the next start', { file: path, error });
+      this.#log.debug('shares and allowances cannot be kept for the next start', { file: path, error });
     }
   }
 

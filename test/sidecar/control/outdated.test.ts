@@ -40,7 +40,7 @@ it.each([
   const refused = await call(sidecar);
   expect([refused.status, refused.headers.get('flyball-reason')]).toEqual([503, 'OWNER_MISSING']);
   const { details } = await readiness(sidecar);
-  expect(details['newest policies']).toMatch(/^Revision 2 is not in force here.*document 1/);
+  expect(details['newest policies']).toMatch(/^Revision 2 is not active here.*document 1/);
 });
 
 it('what is in Shadow refuses nobody at a sidecar that cannot follow', async () => {

@@ -67,12 +67,12 @@ describe('a sidecar that is started again', () => {
       details: {
         policies: 'Revision 1 is in force.',
         control:
-          'No control replica is connected: the policies that were kept from an earlier start are in force.',
+          'No control replica is connected: the policies that were kept from an earlier start are active.',
       },
     });
     await until(
       () => warnings,
-      (said) => said.includes('no control replica can be reached: kept policies are in force'),
+      (said) => said.includes('no control replica can be reached: kept policies are active'),
     );
   });
 
@@ -105,7 +105,9 @@ describe('a sidecar that is started again', () => {
       () => readiness(sidecar),
       (ready) => ready.details.control?.includes('another registry') === true,
     );
-    expect(details.control).toContain(`to follow it, delete ${folder.pathOf(FILE)} and restart the sidecar`);
+    expect(details.control).toContain(
+      `to switch to it, delete ${folder.pathOf(FILE)} and restart the sidecar`,
+    );
     expect((await call(sidecar)).status).toBe(200);
   });
 });
