@@ -19,12 +19,12 @@ class Owner {
   #answer: (answer: Answer) => void = () => undefined;
 
   get shardClient(): ShardClient {
-    const ask = ({ maxHoldMs }: { readonly maxHoldMs: number }, answer: (answer: Answer) => void): number => {
+    const reserve = ({ maxHoldMs }: { readonly maxHoldMs: number }, answer: (answer: Answer) => void): number => {
       this.#answer = answer;
       return this.asked.push(maxHoldMs);
     };
     const end = (id: number, used: unknown): unknown => this.ended.push([id, used]);
-    return { ask, end, isLost: () => false } as unknown as ShardClient;
+    return { reserve, end, isLost: () => false } as unknown as ShardClient;
   }
 
   grant(): void {
@@ -57,7 +57,7 @@ it('asks an owner once more whose grant has waited for that of another one', () 
 it('tells the owner that a denied call of its client is lost', () => {
   const wanted: unknown[] = [];
   const shardClient = {
-    ask: (ask: unknown) => wanted.push(ask),
+    reserve: (reserve: unknown) => wanted.push(ask),
     isLost: () => false,
   } as unknown as ShardClient;
   new ReservingCall({
