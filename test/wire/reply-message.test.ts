@@ -6,7 +6,7 @@ import { readReply, toReplyMessage } from '../../wire/reply-message.ts';
 import { replies } from './message-samples.ts';
 
 describe('a reply', () => {
-  it('says behind the wire what it said before', () => {
+  it('is the same after encoding and decoding', () => {
     fc.assert(
       fc.property(replies, (reply) => {
         const bytes = toBinary(ShardReplySchema, toReplyMessage(reply));
@@ -15,13 +15,13 @@ describe('a reply', () => {
     );
   });
 
-  it('refuses where a later version refuses for a reason that is not known here', () => {
+  it('is a denial if a later version denies for a reason that is not known here', () => {
     const answers = [{ id: 1n, refusedClass: 'THROTTLED', reason: 'NEW_REASON', waitMs: 5n }];
     const read = readReply(create(ShardReplySchema, { answers }));
     expect(read.answers).toMatchObject([{ kind: 'refused', id: 1, class: 'UNAVAILABLE', waitMs: 5 }]);
   });
 
-  it('that gives less than nothing is refused', () => {
+  it('that gives less than nothing is rejected', () => {
     const message = create(ShardReplySchema, { shares: [{ bucket: 1n, number: 1n, share: -1n }] });
     expect(() => readReply(message)).toThrow(/^shares.share /);
   });

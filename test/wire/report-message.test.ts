@@ -22,7 +22,7 @@ const [sample] = fc.sample(
 ) as [Report];
 
 describe('a report', () => {
-  it('says behind the wire what it said before', () => {
+  it('is the same after encoding and decoding', () => {
     fc.assert(
       fc.property(reports, (report) => {
         expect(overWire(report)).toEqual(report);
@@ -47,7 +47,7 @@ describe('a report', () => {
     expect(readReport(message).asks[0]?.cost).toEqual(cost);
   });
 
-  it('of a sidecar that does not tell what caches gave counts the rest where that is counted', () => {
+  it('of a sidecar that does not report cache reads counts the rest where that is counted', () => {
     const used = [1, 0, 500, 20, 520, 0, 1, 1, 9];
     const { ends } = readReport({
       ...toReportMessage(sample),
@@ -148,7 +148,7 @@ describe('a report', () => {
     ['leases.demand_milli_per_s', { leases: [{ demandMilliPerS: -1n }] }],
     ['leases.before.call', { leases: [{ before: { part: { burst: 1n } } }] }],
     ['leases.before.call.user', { leases: [{ before: { call: { ...ask, user: '' } } }] }],
-  ])('is refused where %s is wrong', (field, change) => {
+  ])('is rejected if %s is wrong', (field, change) => {
     const wrong = create(ShardReportSchema, { ...good, ...change });
     expect(() => readReport(wrong)).toThrow(new RegExp(`^${field} `));
   });

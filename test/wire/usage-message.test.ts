@@ -42,7 +42,7 @@ describe('a report of usage', () => {
     [[ROW.with(7, '1')], 'calls is no whole number'],
     [Array(1_001).fill(ROW), 'send at most 1000'],
     [[ROW.with(1, 'x'.repeat(2 ** 18))], 'send less'],
-  ])('is refused with its wrong field (%#)', (rows, problem) => {
+  ])('is rejected with its wrong field (%#)', (rows, problem) => {
     expect(() => read(rows)).toThrow(problem);
   });
 });

@@ -184,7 +184,7 @@ export class BucketShares implements BucketStatus {
     };
   }
 
-  /** Call this before a reserve request of the sidecar is decided. See `LeaseGranter.asked`. */
+  /** Call this before a reserve request of the sidecar is decided. See `LeaseGranter.beforeRequest`. */
   beforeRequest(id: string, units: number, nowMs: number): BucketOutlook {
     this.#refill(nowMs);
     this.of.countReport(nowMs);

@@ -76,8 +76,8 @@ export class LeaseGranter {
   }
 
   /**
-   * Grants a lease: returns the units to add to the sidecar's share, which the caller must record. Returns 0 while calls
-   * wait for the bucket, the sidecar is disconnected, or its turn has not come.
+   * Grants a lease: returns the units to add to the sidecar's share, which the caller must record. Returns 0 while
+   * calls wait for the bucket, the sidecar is disconnected, or its turn has not come.
    */
   grantLease(account: ShareAccount, nowMs: number): number {
     const { id } = account;

@@ -1,6 +1,6 @@
 // Makes sidecars take turns at a crowded bucket. See docs/adr/0028-turns.md.
 //
-// The owner tells each sidecar when the bucket will have refilled for it, and the sidecar requests nothing until then.
+// The owner sends each sidecar the time when the bucket will have refilled for it. Until then it requests nothing.
 // So the owner gets one or two reports a second from each sidecar, instead of one per call.
 
 import { refilledIn, type SharedLimit } from '../protocol/shared-limit.ts';

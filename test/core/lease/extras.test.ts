@@ -19,7 +19,7 @@ const actOn = (user: string, change: BudgetChange) =>
 
 const USERS = ['ann', 'ben', 'cem'];
 
-/** Acts at random, repeats its last acts, and adds up what it was told. */
+/** Acts at random, repeats its last acts, and adds up the results. */
 class Person {
   readonly #choices: Choices;
   readonly #acts: { readonly act: BudgetAct; readonly user: string; units: number }[] = [];

@@ -8,7 +8,7 @@ const ONCE_OVER: [number][] = [[62], [314], [366], [815], [895], [1_054], [2_035
 
 it.each(
   Object.entries(FAULTY_LIMITS),
-)('%s is never exceeded, whatever is lost, late, cut off, restarted or dead, and serves again afterwards', (_, limit) => {
+)('%s is never exceeded, whatever is lost, late, disconnected, restarted or dead, and serves again afterwards', (_, limit) => {
   fc.assert(
     fc.property(fc.noShrink(fc.nat()), (seed) => {
       const { world, rule, story } = runFaultyWorld(limit, seed);

@@ -9,7 +9,7 @@ const NETWORKS = [undefined, { lost: 20, doubled: 20, late: 20 }, { lost: 100, d
 const USERS = ['ann', 'ben', 'cem'];
 const STEPS = 16;
 
-/** Each sidecar's part of them saves a call at least, so nothing may be over. */
+/** Each sidecar's allowance holds at least one call, so these limits must never be exceeded. */
 export const FAULTY_LIMITS = {
   'a rate a second': createRate(20, 1_000),
   'a rate a minute': createRate(300, MINUTE_MS),
@@ -45,7 +45,7 @@ export function runFaultyWorld(limit: LimitRule, seed: number, meddle?: (world: 
     'owner stopped, or back': () => changeOwner(() => world.stopOwner()),
     restarted: (at) => world.restart(at),
     replaced: (at) => {
-      // What it has spent of a slow rate that no owner has heard of dies with it: docs/distributed.md.
+      // What it has spent of a slow rate and not reported is lost with it: docs/distributed.md.
       if (limit === FAULTY_LIMITS['a rate whose use is saved'] && (!hasOwner || world.deaf.has(at))) return;
       world.kill(at);
       world.bury(at);

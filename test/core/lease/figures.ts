@@ -68,7 +68,7 @@ function meanCostOf({ cost }: Limit): number {
   return Array.from({ length: 20_000 }, () => cost(choices) / 20_000).reduce((sum, each) => sum + each);
 }
 
-/** `demand`: what calls want at each sidecar, as parts of the limit. */
+/** `demand`: what calls want at each sidecar, as fractions of the limit. */
 function createBusyWorld(limit: Limit, demand: readonly number[], seed: number): SharedWorld {
   const { rule, cost, reportMs } = limit;
   const world = new SharedWorld({ seed, rule, reportMs, sidecars: demand.length });
@@ -82,7 +82,7 @@ function aloneOf(calls: readonly DecidedCall[]): number {
   return calls.filter(({ hasAsked }) => !hasAsked).length / calls.length;
 }
 
-/** A rate with its owner, over twenty windows. `used`: of what one bucket allows. `alone`: decided without asking. */
+/** A rate with its owner, over twenty windows. `used`: of what one bucket allows. `alone`: decided locally. */
 export function measureConnected(limit: Limit, demand: readonly number[], seed: number) {
   const { windowMs } = limit.rule.shape;
   const world = createBusyWorld(limit, demand, seed);

@@ -1,4 +1,4 @@
-// Asks that their owner holds for long, and in great numbers.
+// Reserve requests that their owner holds for a long time, and in large numbers.
 
 import { expect, it } from 'vitest';
 import { type OpenRequest, ReserveRequests } from '../../../core/lease/owner/reserve-requests.ts';
@@ -14,7 +14,7 @@ const slot = createRule({
 
 it.each([
   5_000, 29_000,
-])('an ask is answered at the end of its hold, although another owner takes over after %d ms', (afterMs) => {
+])('a reserve request is answered at the end of its hold, although another owner takes over after %d ms', (afterMs) => {
   const world = new OneSidecar([slot]);
   world.ask(slot, { Concurrency: 1 });
   world.pass(50);
@@ -24,7 +24,7 @@ it.each([
   expect(world.pass(30_100 - afterMs)).toMatchObject([{ id, kind: 'refused' }]);
 });
 
-it('an owner takes as many asks of one sidecar as a line holds, beside calls that run', () => {
+it('an owner takes as many requests of one sidecar as a queue holds, beside calls that run', () => {
   const requests = new ReserveRequests();
   for (let id = 0; id < 2 * MAX_HELD + 10_000; id += 1) requests.add({ request: { id } } as OpenRequest);
   expect(requests.isFull).toBe(false);

@@ -28,7 +28,7 @@ function savedOf({ disk }: OneSidecar): number {
   return disk.records.reduce((sum, { used }) => sum + used, 0);
 }
 
-it('says a refusal again until the sidecar has heard it', () => {
+it('repeats a denial until the sidecar has received it', () => {
   const world = new OneSidecar([slot]);
   world.ask(slot, { Concurrency: 1 });
   world.pass(50);
@@ -82,7 +82,7 @@ it('forgets no call that runs when an owner has just begun and nothing can be sa
   const slots = createRule({ ...slot, shape: { ...slot.shape, capacity: 101 } });
   const world = new OneSidecar([slots, budget]);
   const cost = { Concurrency: 1, TotalTokens: 100 };
-  // More than one report tells the next owner.
+  // The next owner needs more than one report.
   const [first = 0] = Array.from({ length: 101 }, () => world.ask([slots, budget], cost));
   world.pass(500);
   world.isStoreAway = true;

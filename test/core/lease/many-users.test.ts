@@ -18,7 +18,7 @@ const HOUR = createRate(1, HOUR_MS, { ...PER_USER, id: 'hour', limit: 'hour' });
 const DAY = createBudget(1, { ...PER_USER, id: 'day', limit: 'day' });
 const COST = Array.from(costOf({ Requests: 1 }));
 
-/** An owner, and a sidecar that asks for each call. `elsewhere`: buckets of the replica's other shards. */
+/** An owner, and a sidecar that reserves each call. `elsewhere`: buckets of the replica's other shards. */
 function createOwner(rules: readonly LimitRule[], elsewhere = 0) {
   const start = { shard: 0, epoch: 1, isFirst: true, saved: [], expected: new Set<string>(), spreads: true };
   const owner = new ShardOwner({ ...start, bucketsElsewhere: () => elsewhere }, { nowMs: 0, wallMs: 0 });
@@ -34,7 +34,7 @@ function createOwner(rules: readonly LimitRule[], elsewhere = 0) {
     if (due !== undefined) owner.useSaved(due, nowMs);
     return [...owner.takeReplies(nowMs).values()].flatMap((reply) => client.take(reply, nowMs));
   };
-  /** One call of each of these users; `more` goes with the reports. Returns the refusals, as callers read them. */
+  /** One call of each of these users; `more` goes with the reports. Returns the denials, as callers read them. */
   const call = (first: number, count: number, more = {}): string[] => {
     for (let user = first; user < first + count; user++)
       client.reserve(
@@ -73,7 +73,7 @@ it(`${USERS} users a day each have their own limit per hour and budget per day`,
   expect(call(0, 1)).toEqual([expect.not.stringContaining('Others share')]);
 });
 
-it('where other shards have taken all room, 1,000 users are still counted apart, and the next are told that they share', () => {
+it('where other shards have taken all room, 1,000 users are still counted apart, and the denials of the next say that they share', () => {
   const { call, callAll } = createOwner([HOUR, DAY], Number.POSITIVE_INFINITY);
   callAll(1_000, 0);
   expect(call(1_000, 2)).toEqual([expect.stringContaining('Others share this limit')]);
@@ -93,7 +93,7 @@ it('what a sidecar may have spent of any bucket is charged to all, with little m
 it('a bucket that is forgotten while a write is under way is deleted by the next one', () => {
   const { owner, call, callAll } = createOwner([HOUR]);
   callAll(200, HOUR_MS / 3);
-  // With it the owner hears that the last calls are over.
+  // This reports the end of the last calls.
   call(199, 1);
   owner.wake(1.5 * HOUR_MS, 1.5 * HOUR_MS);
   const due = owner.takeDueUse();

@@ -1,4 +1,4 @@
-// What came of calls, by a meter that believes neither sidecars nor owners.
+// What came of calls, by a meter that is independent of sidecars and owners.
 
 import type { LimitRule } from '../../../core/policy/plan.ts';
 import type { DecidedCall } from './shared-world.ts';
@@ -13,7 +13,7 @@ export function unitsOf(calls: Calls): number {
   return calls.reduce((sum, { used }) => sum + used, 0);
 }
 
-/** One bucket for each user, which is charged the calls that `takes` says so of. `left`: what it would hold then. */
+/** One bucket for each user, which is charged the calls that `takes` selects. `left`: what it would hold then. */
 function replay(
   { shape }: LimitRule,
   calls: Calls,
@@ -38,7 +38,7 @@ export function excessOf(rule: LimitRule, calls: Calls): number {
   return excess;
 }
 
-/** Units that one bucket would have allowed from then on, had it heard of every call at once. */
+/** Units that one bucket would have allowed from then on, had it seen every call at once. */
 export function idealOf(rule: LimitRule, calls: Calls, fromMs: number): number {
   let units = 0;
   const arrivals = calls.map((call) => ({ ...call, atMs: call.cameMs })).sort((a, b) => a.atMs - b.atMs);
@@ -49,7 +49,7 @@ export function idealOf(rule: LimitRule, calls: Calls, fromMs: number): number {
   return units;
 }
 
-/** Half of all differences from max-min shares, as a part of what was allowed. */
+/** Half of all differences from max-min shares, as a fraction of what was allowed. */
 export function unfairnessOf(calls: Calls): number {
   const sidecars = [...new Set(calls.map(({ sidecar }) => sidecar))]
     .map((at) => calls.filter(({ sidecar }) => sidecar === at))

@@ -16,13 +16,13 @@ const SETTLED_MS = 2_000;
 export class OneSidecar {
   readonly client = new ReserveClient(0);
   readonly disk = new Disk();
-  /** Nothing that the owner says arrives. */
+  /** The owner's replies are lost. */
   isDeaf = false;
   /** Nothing is saved. */
   isStoreAway = false;
   /** The sidecar has the newest policies. */
   appliesPolicies = true;
-  /** How often the sidecar was told to begin anew. */
+  /** How often the sidecar had to adopt a new session. */
   sessions = 0;
   #rules: readonly LimitRule[];
   #revision = 1;
@@ -38,7 +38,7 @@ export class OneSidecar {
     this.pass(SETTLED_MS);
   }
 
-  /** A call asks for one rule, or for several. */
+  /** Reserves a call under one rule, or under several. */
   ask(
     rules: LimitRule | readonly LimitRule[],
     cost: Partial<Record<Unit, number>>,
@@ -75,7 +75,7 @@ export class OneSidecar {
     this.client.repeat();
   }
 
-  /** The owner stops in order, once its grants are over. The next one has these rules. Returns what is handed over. */
+  /** Shuts the owner down gracefully once its grants expire. The next one has these rules. Returns the handover. */
   moveOwner(rules = this.#rules): readonly UseRecord[] | undefined {
     this.#epoch += 1;
     const handedOver = this.#owner.handover(this.#nowMs);

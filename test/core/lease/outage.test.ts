@@ -85,7 +85,7 @@ describe('without an owner', () => {
     expect(burst(world, 0, 5)).toBe(0);
   });
 
-  it('a call waits for the part to refill, at most for its maxWait', () => {
+  it('a call waits for the allowance to refill, at most for its maxWait', () => {
     const world = connect(createRate(4, 1_000, { maxWaitMs: 2_500, failureMode: 'Closed' }));
     world.killOwner();
     world.run(MINUTE_MS);
@@ -107,7 +107,7 @@ describe('without an owner', () => {
     expect(burst(world, 0, 500)).toBe(399);
   });
 
-  it('nobody is warned that a limit is nearly used up because a part of it is small', () => {
+  it('a small allowance causes no warning that the limit is nearly used up', () => {
     const world = connect(createRate(600, MINUTE_MS, { warnAt: [50] }));
     world.killOwner();
     world.run(MINUTE_MS);
@@ -136,7 +136,7 @@ describe('without an owner', () => {
 });
 
 describe('the owner', () => {
-  it('sets the equal part of a silent sidecar aside, also of a key that it has never seen', () => {
+  it('sets the equal allowance of a disconnected sidecar aside, also of a key that it has never seen', () => {
     const world = connect(createRate(400, HOUR_MS, { per: ['user'], failureMode: 'Closed' }));
     world.cutOff(0);
     world.run(2 * HOUR_MS);
@@ -153,7 +153,7 @@ describe('the owner', () => {
     expect(['u0', 'u349', 'other'].map((user) => burst(world, 1, 40, { user }))).toEqual([30, 30, 40]);
   });
 
-  it('gets a part back from a sidecar whose 101st user always has a call open', () => {
+  it('gets an allowance back from a sidecar whose 101st user always has a call open', () => {
     const world = connect(createRate(400, MINUTE_MS, { per: ['user'] }));
     world.killOwner();
     world.run(2 * MINUTE_MS);
@@ -165,7 +165,7 @@ describe('the owner', () => {
     expect(burst(world, 1, 400, { user: 'other' })).toBeGreaterThanOrEqual(400);
   });
 
-  it('hands over the use of a rate of which a part is set aside', () => {
+  it('hands over the use of a rate of which an allowance is set aside', () => {
     const rule = createRate(300, MINUTE_MS);
     const world = connect(rule);
     world.cutOff(0);
@@ -178,21 +178,21 @@ describe('the owner', () => {
     expect(excessOf(rule, world.calls)).toBe(0);
   });
 
-  it('goes on refilling a limit of one call a window while a sidecar is silent', () => {
+  it('goes on refilling a limit of one call a window while a sidecar is disconnected', () => {
     const world = connect(createRate(1, 1_000), 5);
     world.cutOff(0);
     world.keepCalling(1, 20);
     expect(allowedOf(world.run(100_000)).length).toBeGreaterThan(70);
   });
 
-  it('sets aside no more of a slow limit than a silent sidecar can have refilled', () => {
+  it('sets aside no more of a slow limit than a disconnected sidecar can have refilled', () => {
     const world = connect(createRate(300, 30 * DAY_MS));
     world.cutOff(0);
     world.run(MINUTE_MS);
     expect(burst(world, 1, 400)).toBe(300);
   });
 
-  it('gives the part of a sidecar to others as soon as its death is known', () => {
+  it('gives the allowance of a sidecar to others as soon as its death is known', () => {
     const world = connect(createRate(40, 1_000));
     world.keepCalling(0, 100);
     world.run(10_000);
@@ -206,7 +206,7 @@ describe('the owner', () => {
 });
 
 describe('a new owner', () => {
-  it('leaves a sidecar that it has not heard all of its part, for however long', () => {
+  it('leaves a sidecar that has not reported all of its allowance, for however long', () => {
     const rule = createRate(40, 1_000);
     const world = connect(rule, 5);
     world.keepCalling(0, 60);
@@ -220,7 +220,7 @@ describe('a new owner', () => {
     expect(others.length).toBeGreaterThan(1_400);
   });
 
-  it('sets nothing aside for a missing sidecar that had no part of the limit', () => {
+  it('sets nothing aside for a missing sidecar that had no allowance', () => {
     const world = connect(createRate(40, 1_000));
     world.start(2, undefined);
     world.kill(2);
@@ -301,7 +301,7 @@ describe('a sidecar that is killed and starts again without an owner', () => {
     expect(burst(world, 0, 5)).toBe(0);
   });
 
-  it('tells the next owner what it had refilled and not spent', () => {
+  it('reports to the next owner what it had refilled and not spent', () => {
     const rule = createRate(100, HOUR_MS, { failureMode: 'Closed' });
     const world = connect(rule, 1);
     expect(burst(world, 0, 100)).toBe(100);
@@ -314,7 +314,7 @@ describe('a sidecar that is killed and starts again without an owner', () => {
     expect(excessOf(rule, world.calls)).toBe(0);
   });
 
-  it('tells the next owner what it had spent', () => {
+  it('reports to the next owner what it had spent', () => {
     const rule = createRate(100, HOUR_MS, { per: ['user'], failureMode: 'Closed' });
     const world = connect(rule, 1);
     world.killOwner();
@@ -344,7 +344,7 @@ it.each([
 });
 
 describe('a change of policies', () => {
-  it('that removes a limit for a moment leaves sidecars their parts', () => {
+  it('that removes a limit for a moment leaves sidecars their allowances', () => {
     const rule = createRate(600, MINUTE_MS);
     const world = connect(rule);
     useOnce(world, 0);

@@ -109,7 +109,7 @@ describe('shares are called back', () => {
   });
 });
 
-it('an owner believes no priority that its policies give to nobody in the namespace, and any lower one', () => {
+it('an owner caps a priority at the highest that its policies give in the namespace, and accepts any lower one', () => {
   const believed = new CappedPriority([
     { namespace: 'team', selector: [], namespaceSelector: [], priority: 'High' },
   ]);

@@ -43,7 +43,7 @@ function reinstall({ end = 'killOwner', backMs, perS = 1, rule = RULE }: Reinsta
 const waitsOf = (calls: readonly DecidedCall[]): number[] =>
   calls.filter(({ sidecar }) => sidecar === NEW).map(({ atMs, cameMs }) => atMs - cameMs);
 
-describe('a new sidecar at a new owner that has not heard the old ones', () => {
+describe('a new sidecar at a new owner to which the old ones have not reported', () => {
   it.each<Reinstall>([
     { backMs: 600 },
     { backMs: 5_000 },

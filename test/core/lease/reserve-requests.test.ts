@@ -39,7 +39,7 @@ function run(given: Partial<WorldOptions>, ms: number): ReserveWorld {
   return world;
 }
 
-/** The most that was admitted beyond one bucket with these numbers. */
+/** The most that was allowed beyond one bucket with these numbers. */
 function excessOf(
   { capacity, limit, windowMs }: typeof calls.shape,
   admitted: readonly MeteredCall[],
@@ -57,7 +57,7 @@ function excessOf(
 
 const seeds = [...Array.from({ length: 12 }, (_, at) => at + 1), 15, 21, 27];
 
-describe('a rate that sidecars ask for', () => {
+describe('a rate that sidecars reserve', () => {
   it.each(seeds)('is never exceeded and well used, whatever the network does (seed %i)', (seed) => {
     const world = run({ seed }, 30_000);
     expect(excessOf(calls.shape, world.calls)).toBeLessThan(1e-6);
@@ -82,7 +82,7 @@ describe('a rate that sidecars ask for', () => {
   });
 });
 
-describe('slots that sidecars ask for', () => {
+describe('slots that sidecars reserve', () => {
   it.each(seeds)('are never more than there are, when owners die too (seed %i)', (seed) => {
     const world = run({ seed, rules: [slots], crashEveryMs: 15_000, callsPerS: 60 }, 60_000);
     const changes = world.calls.flatMap(({ atMs, endedMs = Number.POSITIVE_INFINITY }) => [
@@ -104,7 +104,7 @@ describe('slots that sidecars ask for', () => {
 describe('a slot', () => {
   it.each(
     seeds,
-  )('is free again once its call has ended, however often that call was heard of (seed %i)', (seed) => {
+  )('is free again once its call has ended, however often its request arrived (seed %i)', (seed) => {
     const faults = { lost: 100, doubled: 500, late: 300 };
     const { calls: admitted } = run({ seed, rules: [slots], faults, callsPerS: 60 }, 80_000);
     const between = (fromMs: number, toMs: number) =>
@@ -113,7 +113,7 @@ describe('a slot', () => {
   });
 });
 
-describe('a budget that sidecars ask for', () => {
+describe('a budget that sidecars reserve', () => {
   it.each(seeds)('is never overspent, and a death costs a chunk and what was open (seed %i)', (seed) => {
     const world = run({ seed, rules: [budget], crashEveryMs: 12_000, callsPerS: 150 }, 60_000);
     const used = world.calls.reduce((sum, call) => sum + call.used, 0);

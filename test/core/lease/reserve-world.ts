@@ -26,7 +26,7 @@ export type WorldOptions = {
   readonly rules: readonly LimitRule[];
   readonly sidecars: number;
   readonly faults: Faults;
-  /** Calls a second of all sidecars together, and what one asks for at the most. */
+  /** Calls a second of all sidecars together, and the most that one reserves. */
   readonly callsPerS: number;
   readonly maxTokens: number;
   readonly maxHoldMs: number;
@@ -152,7 +152,7 @@ export class ReserveWorld {
     owner.wake(this.#nowMs, 7 * HOUR_MS + this.#nowMs);
     const due = owner.takeDueUse();
     if (due !== undefined) {
-      // A write that nobody hears of any more may have happened.
+      // A write whose result is lost may have happened.
       this.#network.send(this.#nowMs, () => this.#disk.save(due));
       this.#network.send(this.#nowMs + 25, () => {
         if (this.#owner === owner) this.#saved(owner, due);

@@ -27,7 +27,7 @@ export type WorldOptions = {
   readonly owner?: Partial<OwnerStart>;
   /** The owner reads one report after the other, and takes so long for each. Left out: no time. */
   readonly reportMs?: number | undefined;
-  /** What each sidecar says; the policies give every priority to somebody. Left out: Normal. */
+  /** The priority that each sidecar reports; the policies allow all of them. Left out: Normal. */
   readonly priorityOf?: (at: number) => Priority;
 };
 
@@ -173,7 +173,7 @@ export class SharedWorld {
     this.start(at, this.#sidecar(at).kept);
   }
 
-  /** A new process runs there. An owner that hears it knows that all before it are dead. */
+  /** A new process runs there. Once it reports, the owner knows that all earlier ones are dead. */
   start(at: number, kept: KeptShares | undefined): void {
     const instance = `${this.#processes++}`;
     const clockRate = 1 + this.choices.between(-800, 800) / 1e6;

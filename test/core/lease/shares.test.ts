@@ -56,7 +56,7 @@ it('many sidecars without calls report once in 10 s, also under a limit a second
   expect(world.reports - before).toBeLessThanOrEqual(2 * 50);
 });
 
-it('nobody is denied under a budget before its last calls', () => {
+it('no call is denied under a budget before it is nearly used up', () => {
   const { over, left, leftAtDenial } = measureBudget(dollars(50), 3, 1);
   expect(over).toBe(0);
   expect(left).toBeLessThan(0.3);
@@ -98,7 +98,7 @@ describe('settling', () => {
 describe.each([
   ['a rate', (limit: number) => createRate(limit, HOUR_MS)],
   ['a budget', createBudget],
-])('a sidecar that holds much of %s and does not follow the policies', (_, create) => {
+])('a sidecar that holds much of %s and does not apply the new policies', (_, create) => {
   it.each([
     ['lowered', create(10), 10],
     ['removed', undefined, 0],
@@ -138,7 +138,7 @@ it.each([
 it.each([
   ['was lowered', (world: SharedWorld) => world.edit(createBudget(4_000), [1, 2])],
   ['was overrun by a call', (world: SharedWorld) => world.call(2, { used: 20_000 })],
-])('what a silent sidecar holds of a budget that %s is no share for others', (_, useUp) => {
+])('what a disconnected sidecar holds of a budget that %s is no share for others', (_, useUp) => {
   const world = new SharedWorld({ seed: 1, rule: createBudget(10_000), sidecars: 3 });
   world.run(1_000);
   for (const at of [0, 1, 2]) world.call(at, { used: 1_500 });

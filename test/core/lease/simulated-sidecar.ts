@@ -1,4 +1,5 @@
-// One process of a sidecar in virtual time: its real decider, desk and waiting calls, with a clock that is a little wrong.
+// One process of a sidecar in virtual time: its real decider, shard client and waiting calls, with a
+// clock that is a little wrong.
 
 import type { CostVector } from '../../../core/call/unit.ts';
 import type { DecideRequest } from '../../../core/chain/decide-request.ts';

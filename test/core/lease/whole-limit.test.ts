@@ -1,4 +1,5 @@
-// A share is small, and units travel between it and the owner. Neither shows in what agents are told, or makes them ask.
+// A share is small, and units travel between it and the owner. Neither shows in responses to agents, or
+// causes reserve requests.
 
 import { describe, expect, it } from 'vitest';
 import { createRate, MINUTE_MS } from './figures.ts';
@@ -13,7 +14,7 @@ function connect(seed: number): SharedWorld {
   return world;
 }
 
-describe('nobody is warned of a limit that is hardly used', () => {
+describe('there is no warning for a limit that is hardly used', () => {
   it.each(SEEDS)('while calls cross the first lease (seed %i)', (seed) => {
     const world = connect(seed);
     world.keepCalling(0, 500, () => ({ lastsMs: 30 }));
@@ -43,7 +44,9 @@ describe('nobody is warned of a limit that is hardly used', () => {
   });
 });
 
-it.each(SEEDS)('a busy sidecar keeps its first lease, though calls asked meanwhile (seed %i)', (seed) => {
+it.each(
+  SEEDS,
+)('a busy sidecar keeps its first lease, though calls were reserved meanwhile (seed %i)', (seed) => {
   const world = connect(seed);
   world.keepCalling(0, 500);
   const asked = world.run(3_000).filter(({ hasAsked }) => hasAsked);

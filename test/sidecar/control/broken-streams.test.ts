@@ -16,7 +16,7 @@ describe('a stream that breaks in the middle of calls', () => {
     const control = await startScripted(policyOf([HUNDRED]));
     const sidecar = await startControlled([control.address]);
     const statuses: number[] = [];
-    // Calls that find no way for 2 s are refused and charged nowhere: others come after them.
+    // Calls that reach no owner for 2 s are denied and charged nowhere: others come after them.
     do {
       const calls = callMany(sidecar, 30);
       if (statuses.length < 90) {

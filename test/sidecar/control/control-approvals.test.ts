@@ -1,4 +1,4 @@
-// Approvals of a sidecar whose control plane stores a step and cannot say so.
+// Approvals of a sidecar whose control plane stores a step and cannot acknowledge it.
 
 import { create } from '@bufbuild/protobuf';
 import { expect, it } from 'vitest';

@@ -32,7 +32,7 @@ describe('policies of a control plane', () => {
   it.each([
     ['no JSON', '{', 'revision 2, document 2: '],
     ['no policy', '{"kind": "Pod"}', 'revision 2, document 2: '],
-  ])('are not taken, and the control plane hears why, where a document is %s', (_, broken, why) => {
+  ])('are not taken, and the control plane is notified why, where a document is %s', (_, broken, why) => {
     const { policies, taken } = follow();
     policies.take({ revision: 1, documents: [GOOD] });
     const { revision, problem } = policies.take({ revision: 2, documents: [GOOD, broken] });
@@ -41,8 +41,8 @@ describe('policies of a control plane', () => {
   });
 });
 
-describe('a sidecar that follows a control plane', () => {
-  it('refuses every call until policies come, and says so', async () => {
+describe('a sidecar with a control plane', () => {
+  it('denies every call until policies come, and says so', async () => {
     const control = await startScripted('');
     const sidecar = await startControlled([control.address]);
     const { status, headers } = await call(sidecar);
@@ -59,7 +59,7 @@ describe('a sidecar that follows a control plane', () => {
     expect((await readiness(sidecar)).status).toBe(200);
   });
 
-  it('acknowledges what is in force, and what it cannot use', async () => {
+  it('acknowledges what is active, and what it cannot use', async () => {
     const control = await startScripted(OPEN);
     const sidecar = await startControlled([control.address]);
     control.send(['{}']);
@@ -85,7 +85,7 @@ describe('a sidecar that follows a control plane', () => {
       ({ status, details }) => status === 200 && details.control?.includes('another registry') === true,
     );
     await control.publish(SHUT);
-    // Nobody keeps the limit of the policy that is still in force.
+    // The limit of the policy that is still active has no owner.
     expect((await call(sidecar)).headers.get('flyball-reason')).toBe('OWNER_MISSING');
     expect(await sidecar.metrics()).toContain('flyball_control_replicas{state="foreign"} 1');
   });

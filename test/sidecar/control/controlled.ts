@@ -1,4 +1,4 @@
-// Sidecars that follow a control plane, and calls through them. What a test starts here ends with the test.
+// Sidecars with a control plane, and calls through them. What a test starts here ends with the test.
 
 import { onTestFinished } from 'vitest';
 import { type Governed, type GovernedOptions, startGoverned } from '../governed.ts';

@@ -1,4 +1,4 @@
-// What becomes of calls while nobody keeps the limits that they share.
+// What happens to calls while the owners of their shared limits are unavailable.
 
 import { describe, expect, it } from 'vitest';
 import { parsePrometheusText } from '../../runtime/prometheus-text.ts';
@@ -17,7 +17,7 @@ const LOSSES: readonly (readonly [string, (control: ScriptedControl) => unknown]
   ['owns nothing any more', (control) => control.disown()],
 ];
 
-/** Limits that nobody answers for, as the metrics have them. */
+/** Limits without an owner, as the metrics have them. */
 async function ownerless(sidecar: Governed): Promise<readonly (readonly unknown[])[]> {
   const family = parsePrometheusText(await sidecar.metrics()).get('flyball_ownerless_limits');
   return (family?.samples ?? []).map(({ labels, value }) => [labels.limit, labels.calls, value]);
@@ -27,7 +27,7 @@ describe.each(LOSSES)('while the owner %s', (_loss, lose) => {
   it.each([
     'Closed',
     'Share',
-  ])('failureMode %s refuses after 2 s, says when to come again, and leaves the pod ready', async (mode) => {
+  ])('failureMode %s denies after 2 s, says when to come again, and leaves the pod ready', async (mode) => {
     const control = await startScripted(policyOf([THREE], `  failureMode: ${mode}\n`));
     const sidecar = await startControlled([control.address]);
     expect((await call(sidecar)).status).toBe(200);
@@ -75,7 +75,7 @@ describe('without an owner', () => {
     expect((await call(sidecar)).status).toBe(503);
   });
 
-  it('what is in Shadow refuses nobody', async () => {
+  it('a limit in Shadow denies nothing', async () => {
     const control = await startScripted(policyOf([THREE, BUDGET], '  mode: Shadow\n'));
     const sidecar = await startControlled([control.address]);
     await control.close();
@@ -109,7 +109,7 @@ describe('without an owner', () => {
 });
 
 describe('an owner that comes back', () => {
-  it('is asked again, and counts what it has granted', async () => {
+  it('gets requests again, and counts what it has granted', async () => {
     const control = await startScripted(policyOf([THREE], '  failureMode: Open\n'));
     const sidecar = await startControlled([control.address]);
     expect(await callMany(sidecar, 2)).toEqual([200, 200]);

@@ -13,7 +13,7 @@ const limitOf = (name: string, rest = '') =>
 
 const FROM_THE_FUTURE = ['{"kind": "FromTheFuture"}'];
 
-it('calls at a sidecar that follows a moment later are all counted under the new name', async () => {
+it('calls at a sidecar that applies the policies a moment later are all counted under the new name', async () => {
   const control = await startScripted(limitOf('old'));
   const sidecar = await startControlled([control.address]);
   await control.publish(limitOf('new'), FROM_THE_FUTURE);
@@ -30,12 +30,12 @@ it('calls at a sidecar that follows a moment later are all counted under the new
 it.each([
   'Open',
   'Share',
-])('a sidecar that cannot follow has no limit of its own (failureMode %s), and says so', async (mode) => {
+])('a sidecar that cannot apply the policies has no limit of its own (failureMode %s), and says so', async (mode) => {
   const control = await startScripted(limitOf('old', `  failureMode: ${mode}\n`));
   const sidecar = await startControlled([control.address]);
   expect((await call(sidecar)).status).toBe(200);
   await control.publish(limitOf('new'), FROM_THE_FUTURE);
-  // Its owner does not wait any more for it to follow.
+  // Its owner no longer waits for it to apply them.
   control.advance(1_500);
   const refused = await call(sidecar);
   expect([refused.status, refused.headers.get('flyball-reason')]).toEqual([503, 'OWNER_MISSING']);
@@ -43,7 +43,7 @@ it.each([
   expect(details['newest policies']).toMatch(/^Revision 2 is not active here.*document 1/);
 });
 
-it('what is in Shadow refuses nobody at a sidecar that cannot follow', async () => {
+it('a limit in Shadow denies nothing at a sidecar that cannot apply the policies', async () => {
   const control = await startScripted(limitOf('old', '  mode: Shadow\n'));
   const sidecar = await startControlled([control.address]);
   await control.publish(limitOf('new'), FROM_THE_FUTURE);

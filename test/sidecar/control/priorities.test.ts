@@ -33,7 +33,7 @@ it('an owner holds calls of a Critical sidecar that would come too late for a No
     () => control.asks.size,
     (asks) => asks >= 7,
   );
-  // Beside an equal agent the fourth would be the eighth in line.
+  // Beside an equal agent the fourth would be the eighth in the queue.
   const statuses = send(fraud, 4);
   await until(
     () => control.asks.size,

@@ -35,15 +35,15 @@ const TICK_MS = 10;
 
 /** One replica that owns every shard. */
 export class ScriptedControl {
-  /** Who has said hello, oldest first. */
+  /** The sidecars that have connected, oldest first. */
   readonly hellos: Hello[] = [];
   /** What was acknowledged, oldest first. */
   readonly applied: PoliciesApplied[] = [];
   /** Reports that came so far. */
   reports = 0;
-  /** Asks that came so far, each once. */
+  /** Reserve requests received so far, each once. */
   readonly asks = new Set<string>();
-  /** While true, nothing that comes is looked at, and nothing is said. */
+  /** While true, messages are neither read nor sent. */
   isFrozen = false;
   lineage = 'registry';
   readonly #name: string;
@@ -114,7 +114,7 @@ export class ScriptedControl {
     this.#owners.clear();
   }
 
-  /** Nobody owns any shard from now on, and all sidecars are told so. */
+  /** Removes all owners, and notifies the sidecars. */
   disown(): void {
     this.#epoch += 1;
     this.#owners.clear();
@@ -213,7 +213,7 @@ export class ScriptedControl {
     this.#answer();
   }
 
-  /** Whatever owners have to say, once their use is saved, which it is at once. */
+  /** Saves the use of the owners at once, and sends their replies. */
   #answer(): void {
     for (const owner of this.#owners.values()) {
       const due = owner.takeDueUse();

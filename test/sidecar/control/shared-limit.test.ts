@@ -18,7 +18,7 @@ beforeEach(() => {
 afterEach(() => world.close());
 
 /**
- * Goes on until calls are refused for the limit alone. On a machine that stands still for seconds some wait in vain: they were charged
+ * Goes on until calls are denied for the limit alone. On a machine that stands still for seconds some wait in vain: they were charged
  * nowhere, and others may come.
  */
 async function useUp(sidecar: Governed, statuses: number[]): Promise<void> {
@@ -39,7 +39,7 @@ async function startPair(addresses: readonly string[]): Promise<[Governed, Gover
 }
 
 describe('a limit of 100 that two sidecars share', () => {
-  it('admits exactly 100 of 400 calls that come at once', async () => {
+  it('allows exactly 100 of 400 calls that come at once', async () => {
     const { address } = await world.start(HUNDRED);
     const pair = await startPair([address]);
     const statuses = (await Promise.all(pair.map((sidecar) => callMany(sidecar, 200)))).flat();
@@ -48,7 +48,7 @@ describe('a limit of 100 that two sidecars share', () => {
     expect(arrived(...pair)).toBe(100);
   });
 
-  it('is counted on by its next owner, who takes over in order', async () => {
+  it('is counted on by its next owner, which takes over gracefully', async () => {
     const first = await world.start(HUNDRED);
     const pair = await startPair([first.address]);
     expect(await callMany(pair[0], 40)).toEqual(Array(40).fill(200));
@@ -98,7 +98,7 @@ describe('a strict budget of 5,000 tokens that two sidecars share', () => {
 });
 
 describe('a changed policy', () => {
-  it('is in force at every sidecar, and the control plane knows it', async () => {
+  it('is active at every sidecar, and the control plane knows it', async () => {
     const replica = await world.start(HUNDRED);
     const pair = await startPair([replica.address]);
     replica.edit(policyOf(['{name: none, unit: Requests, rates: [{limit: 0, window: 1s}]}']));
@@ -107,7 +107,7 @@ describe('a changed policy', () => {
         () => call(sidecar),
         ({ status }) => status === 403,
       );
-    // What a sidecar says of it arrives a little later.
+    // A sidecar's acknowledgement arrives a little later.
     const { sidecars } = await until(
       () => replica.view(),
       (view) => view.sidecars.every(({ revision }) => revision === view.policies?.revision),

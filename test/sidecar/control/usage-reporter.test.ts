@@ -37,7 +37,7 @@ function connect(stream = streamOf()): Stream {
 }
 
 describe('a sidecar', () => {
-  it('tells a replica of an earlier version nothing, and keeps its sums for a later one', () => {
+  it('sends nothing to a replica of an earlier version, and keeps its sums for a later one', () => {
     const old = connect(streamOf(0));
     vi.advanceTimersByTime(60_000);
     expect([old.heard, sums.length]).toEqual([[], 1]);
@@ -57,7 +57,7 @@ describe('a sidecar', () => {
     expect(second.heard).toEqual(['activity', 'usage 1', 'usage 2']);
   });
 
-  it('reports as seldom as its replica asks', () => {
+  it('reports as seldom as its replica requests', () => {
     const stream = connect();
     reporter.stored({ seq: 1n, reportEveryMs: 30_000 });
     vi.advanceTimersByTime(3_000);

@@ -3,10 +3,10 @@ import { atOwnerMs, GRANT_MS } from '../../../../core/lease/protocol/clocks.ts';
 import { createRule } from '../../sample-rules.ts';
 import { OneSidecar } from '../one-sidecar.ts';
 
-/** Earns one in 100 ms. */
+/** Refills one in 100 ms. */
 const rate = createRule({ shape: { capacity: 10, limit: 10, windowMs: 1_000 } });
 
-it('lets a new owner begin with nothing, and earn only once earlier grants are over', () => {
+it('lets a new owner begin with nothing, and refill only once earlier grants are over', () => {
   const world = new OneSidecar([rate]);
   world.replaceOwner();
   world.ask(rate, { Requests: 1 });
@@ -30,7 +30,7 @@ it('holds a call for any wait whose client loses what is denied, and others for 
   expect(world.pass(30_000)).toMatchObject([{ kind: 'granted' }]);
 });
 
-describe('a sidecar that asks for a limit that is gone', () => {
+describe('a sidecar that reserves under a limit that is gone', () => {
   const renamed = createRule({ limit: 'renamed', shape: rate.shape });
 
   function begin(): OneSidecar {
@@ -41,7 +41,7 @@ describe('a sidecar that asks for a limit that is gone', () => {
     return world;
   }
 
-  it('gets an answer as soon as it has the newest policies, by which it decides anew', () => {
+  it('gets an answer as soon as it has the newest policies, by which it decides again', () => {
     const world = begin();
     expect(world.pass(1_000)).toEqual([]);
     world.appliesPolicies = true;
@@ -65,7 +65,7 @@ describe('a sidecar that asks for a limit that is gone', () => {
     expect(world.pass(300)).toMatchObject([{ kind: 'refused', reason: 'OWNER_MISSING' }]);
   });
 
-  it('is refused when it does not follow, from then on at once, and only that limit', () => {
+  it('is denied if it does not apply the new policies, from then on at once, and only that limit', () => {
     const world = begin();
     const refused = { kind: 'refused', class: 'UNAVAILABLE', reason: 'OWNER_MISSING' };
     expect(world.pass(1_600)).toMatchObject([refused]);
@@ -76,7 +76,7 @@ describe('a sidecar that asks for a limit that is gone', () => {
   });
 });
 
-it('goes on from what the owner before has handed over, and earns from then', () => {
+it('goes on from what the owner before has handed over, and refills from then', () => {
   const minute = createRule({ shape: { capacity: 10, limit: 10, windowMs: 60_000 } });
   const world = new OneSidecar([minute]);
   expect(world.moveOwner()).toBeUndefined();
@@ -118,7 +118,7 @@ describe('what was handed over', () => {
     expect(grantsOf(10)).toBeLessThan(2);
   });
 
-  it('outlives an owner that must save it by the new numbers of the limit', () => {
+  it('persists across an owner that must save it by the new numbers of the limit', () => {
     world.moveOwner([{ ...minute, shape: { ...minute.shape, capacity: 20 } }]);
     world.pass(1_000);
     world.replaceOwner();

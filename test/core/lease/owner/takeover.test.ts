@@ -37,13 +37,13 @@ function report(name: string, sidecar: ReserveClient): void {
   if (said !== undefined) owner.take(name, said, nowMs);
 }
 
-/** How many calls this sidecar hears to be granted. */
+/** How many calls are granted to this sidecar. */
 function hear(name: string, reply: Reply): number {
   const answers = sidecars.get(name)?.take(reply, nowMs) ?? [];
   return answers.filter(({ kind }) => kind === 'granted').length;
 }
 
-/** Calls that sidecars hear to be granted in so much time; `silent`: those that are cut off. */
+/** Calls that are granted to sidecars in this time; `silent`: those that are disconnected. */
 function pass(ms: number, silent: readonly string[] = []): number {
   let granted = 0;
   for (const endMs = nowMs + ms; nowMs < endMs; nowMs += 10) {
@@ -75,7 +75,7 @@ describe('a new owner', () => {
     expect(pass(3_000)).toBe(0);
   });
 
-  it('hears at once of sidecars that have nothing running', () => {
+  it('learns at once of sidecars that have nothing running', () => {
     const rule = slotsOf(1);
     begin(rule, 1);
     ask('one', rule).forEach((id) => {
@@ -126,7 +126,7 @@ describe('a new owner', () => {
     expect(pass(atOwnerMs(waitMs) - waitMs + 1_500, ['one'])).toBe(1);
   });
 
-  it('waits for nobody who is known to be dead, or never asked for anything', () => {
+  it('waits for no sidecar that is known to be dead, or never reserved anything', () => {
     const rule = slotsOf(1, 'Closed');
     begin(rule, 2, { expected: new Set(['dead', 'idle']) });
     owner.gone('dead', nowMs);

@@ -10,7 +10,7 @@ function ownersOf(members: readonly string[]): (string | undefined)[] {
 }
 
 describe('the preferred owner of a shard', () => {
-  it('is nobody where there is no member', () => {
+  it('is undefined if there is no member', () => {
     expect(preferredOwner(0, [])).toBeUndefined();
   });
 

@@ -9,7 +9,7 @@ const WANTED: Wanted = {
   ...{ maxHoldMs: 0, callerHash: 1 },
 };
 
-it('says in several reports at once what is too much for one', () => {
+it('sends in several reports at once what is too much for one', () => {
   const client = new ReserveClient(0);
   const ids = Array.from({ length: 2.5 * REPORT_BOUNDS.asks }, () => client.reserve(WANTED, 0));
   const reports = [0, 0, 0].map((nowMs) => client.takeReport(1, nowMs));
@@ -18,7 +18,7 @@ it('says in several reports at once what is too much for one', () => {
   expect(client.takeReport(1, 0)).toBeUndefined();
 });
 
-it('says of long asks as many as fit one report, and one at least', () => {
+it('sends as many long requests as fit one report, and one at least', () => {
   const client = new ReserveClient(0);
   const rules = Array(40).fill('r'.repeat(500));
   for (let i = 0; i < 7; i++) client.reserve({ ...WANTED, rules }, 0);

@@ -38,7 +38,7 @@ afterEach(async () => {
   folder.remove();
 });
 
-/** A sidecar that follows a replica with these settings. */
+/** A sidecar that connects to a replica with these settings. */
 async function startSidecar(
   replica: StartOptions['settings'],
   settings: Partial<SidecarSettings>,

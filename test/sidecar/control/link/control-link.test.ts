@@ -10,7 +10,7 @@ import { readiness, startControlled, startScripted } from '../controlled.ts';
 const POLICY = policyOf(['{name: l, unit: Requests, rates: [{limit: 9, window: 1s}]}']);
 
 describe('a sidecar', () => {
-  it('finds every replica through the one that it was told of', async () => {
+  it('finds every replica through the one that is configured', async () => {
     const world = new ControlWorld();
     onTestFinished(() => world.close());
     const { address } = await world.start(POLICY);
@@ -94,7 +94,7 @@ describe('--control', () => {
     ['http://10.0.0.1:15590', 'is not on this machine; write https://'],
     ['http://127.0.0.1.example:15590', 'is not on this machine'],
     ['http://127.0.0.1:15590,https://a.example:15590', 'mixes http:// and https://'],
-  ])('refuses %s: %s', (text, problem) => {
+  ])('rejects %s: %s', (text, problem) => {
     expect(parse(text)).toMatchObject({ kind: 'invalid', problem: expect.stringContaining(problem) });
   });
 });

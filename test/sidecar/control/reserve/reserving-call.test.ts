@@ -19,7 +19,10 @@ class Owner {
   #answer: (answer: Answer) => void = () => undefined;
 
   get shardClient(): ShardClient {
-    const reserve = ({ maxHoldMs }: { readonly maxHoldMs: number }, answer: (answer: Answer) => void): number => {
+    const reserve = (
+      { maxHoldMs }: { readonly maxHoldMs: number },
+      answer: (answer: Answer) => void,
+    ): number => {
       this.#answer = answer;
       return this.asked.push(maxHoldMs);
     };
@@ -32,7 +35,7 @@ class Owner {
   }
 }
 
-it('asks an owner once more whose grant has waited for that of another one', () => {
+it('reserves again at an owner whose grant has waited for that of another one', () => {
   const clock = createFakeClock();
   const [quick, slow] = [new Owner(), new Owner()];
   const answers: string[] = [];
@@ -54,10 +57,10 @@ it('asks an owner once more whose grant has waited for that of another one', () 
   expect([answers, slow.asked]).toEqual([['granted'], [30_000]]);
 });
 
-it('tells the owner that a denied call of its client is lost', () => {
+it('reports to the owner that a denied call of its client is lost', () => {
   const wanted: unknown[] = [];
   const shardClient = {
-    reserve: (reserve: unknown) => wanted.push(ask),
+    reserve: (request: unknown) => wanted.push(request),
     isLost: () => false,
   } as unknown as ShardClient;
   new ReservingCall({

@@ -11,7 +11,7 @@ import { call, readiness, startControlled, startScripted } from '../controlled.t
 
 const FILE = 'control-policies.jsonl';
 
-/** One call, and no owner is asked: a pod is limited by its own sidecar. */
+/** One call, and no reserve request: a pod is limited by its own sidecar. */
 const ONE = policyOf([
   '{name: l, unit: Requests, per: [pod], rates: [{limit: 1, window: 744h}], onLimit: {action: Deny}}',
 ]);
@@ -45,7 +45,7 @@ function listen(): { readonly log: Log; readonly warnings: string[] } {
   return { log: { ...SILENT, warn: (message) => warnings.push(message) }, warnings };
 }
 
-/** The folder of a sidecar that followed this control plane until it was stopped. */
+/** The folder of a sidecar that used this control plane until it was stopped. */
 async function followed(address: string): Promise<Folder> {
   const folder = stateFolder();
   const sidecar = await startControlled([address], { settings: { state: folder.path } });
@@ -95,7 +95,7 @@ describe('a sidecar that is started again', () => {
     );
   });
 
-  it('goes on without a registry that took the place of its own, and says how to follow that', async () => {
+  it('goes on without a registry that took the place of its own, and says how to switch to it', async () => {
     const control = await startScripted(ONE);
     const folder = await followed(control.address);
     control.lineage = 'restored';
@@ -140,7 +140,7 @@ it('a sidecar that is killed has kept its policies', async () => {
   expect((await call(sidecar)).status).toBe(200);
 });
 
-it('policies for which a disk has no room are in force, and those before stay kept', async () => {
+it('policies for which a disk has no room are active, and those before stay kept', async () => {
   const control = await startScripted(ONE);
   const folder = stateFolder();
   const settings = {
@@ -192,7 +192,7 @@ describe('a file that cannot be used is ignored with one line in the log, and re
   });
 });
 
-it('a folder that cannot be written is said once, and nothing else changes', async () => {
+it('a folder that cannot be written is logged once, and nothing else changes', async () => {
   const folder = stateFolder({ file: '' });
   const control = await startScripted(ONE);
   const { log, warnings } = listen();

@@ -33,7 +33,7 @@ it('the next start reads what was written last of each shard', () => {
   expect(said).toEqual([]);
 });
 
-it('a sidecar lives on a part that was kept in format 1', () => {
+it('a sidecar uses an allowance that was kept in format 1', () => {
   const rule = createRate(600, MINUTE_MS, { per: ['user'] });
   folder.write(
     'control-parts.json',
