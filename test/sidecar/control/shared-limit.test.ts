@@ -18,8 +18,8 @@ beforeEach(() => {
 afterEach(() => world.close());
 
 /**
- * Goes on until calls are denied for the limit alone. On a machine that stands still for seconds some wait in vain: they were charged
- * nowhere, and others may come.
+ * Continues until the limit is the only reason for denials. If the machine freezes for seconds, some calls time out.
+ * Those are not charged, so further calls may pass.
  */
 async function useUp(sidecar: Governed, statuses: number[]): Promise<void> {
   do statuses.push(...(await callMany(sidecar, 10)));
