@@ -1,9 +1,9 @@
-// Settings of a sidecar that a pod may choose, too: none of them lets a call past a limit.
+// The sidecar settings that a pod may also choose for itself. None of them lets a call bypass a limit.
 
 import { bytes, duration, oneOf } from '../runtime/setting-parsers.ts';
 import type { SettingsTable } from '../runtime/settings.ts';
 
-/** What happens to a call whose cap does not fit under a strict limit: it goes out with a lower one, or is denied. */
+/** What happens to a call whose output cap does not fit a strict limit: the cap is lowered, or the call is denied. */
 const STRICT_CAPS = ['lower', 'keep'] as const;
 export type StrictCaps = (typeof STRICT_CAPS)[number];
 
@@ -20,19 +20,19 @@ export const CALL_SETTINGS = {
     env: 'FLYBALL_MAX_BODY',
     parser: bytes(1_024, 2 ** 30),
     default: '32MiB',
-    doc: 'Largest body of a model call under a limit that counts tokens or dollars; where none does, any size passes. Held requests keep at most four times as much together, or 128 MiB if that is more.',
+    doc: 'Largest body of a model call under a limit that counts tokens or dollars; without such a limit, any size passes. All held requests together may take four times as much, or 128 MiB if that is more.',
   },
   upstreamTimeout: {
     flag: '--upstream-timeout',
     env: 'FLYBALL_UPSTREAM_TIMEOUT',
     parser: duration(1),
-    doc: 'Longest wait for the head of an answer; by default as long as the client says that it waits, and at least 20 minutes.',
+    doc: 'Longest wait for the headers of a response; by default the timeout that the client announces, and at least 20 minutes.',
   },
   streamTimeout: {
     flag: '--stream-timeout',
     env: 'FLYBALL_STREAM_TIMEOUT',
     parser: duration(1),
-    doc: 'Longest silence inside an answer; by default the same.',
+    doc: 'Longest pause within a response; by default the same as the upstream timeout.',
   },
   connectTimeout: {
     flag: '--connect-timeout',
@@ -64,5 +64,5 @@ export const CALL_SETTINGS = {
   },
 } as const satisfies SettingsTable;
 
-/** As a decision log: the standard output of the sidecar, which `kubectl logs` shows. */
+/** The path that sends the decision log to the sidecar's standard output, which `kubectl logs` shows. */
 export const STANDARD_OUTPUT = '/dev/stdout';

@@ -1,9 +1,9 @@
-// Shares of limits on the wire.
+// Converts the reports and answers about shares and allowances to and from their protobuf messages.
 
 import type { MessageInitShape } from '@bufbuild/protobuf';
 import type {
-  EqualPartAnswer,
-  EqualPartReport,
+  EqualAllowanceAnswer,
+  EqualAllowanceReport,
   ShareAnswer,
   ShareReport,
 } from '../core/lease/protocol/share-messages.ts';
@@ -21,7 +21,7 @@ import { Problem } from '../runtime/problem.ts';
 import { readCall, readRules } from './call-message.ts';
 import { readAmount, readWhole } from './field.ts';
 
-/** The message for what a sidecar says of one share. */
+/** Encodes a sidecar's report of one share. */
 export function toShareReportMessage(report: ShareReport): MessageInitShape<typeof ShareReportSchema> {
   const { of } = report;
   return {
@@ -64,7 +64,7 @@ export function readShareReport(message: ReportMessage): ShareReport {
     level: readWhole('shares.level', message.level, Number.MIN_SAFE_INTEGER),
     refunded: readWhole('shares.refunded', message.refunded),
     refundAgeMs: readWhole('shares.refund_age_ms', message.refundAgeMs),
-    part: readPartOfAll('shares.part', message.part),
+    part: readAllowance('shares.part', message.part),
     seq: readWhole('shares.seq', message.seq),
     refilled: readWhole('shares.refilled', message.refilled),
     refilledKnown: readWhole('shares.refilled_known', message.refilledKnown),
@@ -78,7 +78,7 @@ export function readShareReport(message: ReportMessage): ShareReport {
   };
 }
 
-/** The message for what an owner says of one share. */
+/** Encodes an owner's answer about one share. */
 export function toShareMessage(share: ShareAnswer): MessageInitShape<typeof ShareSchema> {
   return {
     bucket: BigInt(share.bucket),
@@ -106,7 +106,7 @@ export function readShare(message: Share): ShareAnswer {
     number: readWhole('shares.number', message.number),
     asOf: readWhole('shares.as_of', message.asOf),
     leasedTotal: readWhole('shares.leased_total', message.leasedTotal),
-    part: readPartOfAll('shares.part', message.part),
+    part: readAllowance('shares.part', message.part),
     share: readWhole('shares.share', message.share),
     isCalm: message.calm,
     goodMs: readWhole('shares.good_ms', message.goodMs),
@@ -118,9 +118,9 @@ export function readShare(message: Share): ShareAnswer {
   };
 }
 
-/** The message for what a sidecar says of its equal part. */
-export function toEqualPartReportMessage(
-  report: EqualPartReport,
+/** Encodes a sidecar's report of its equal allowance. */
+export function toEqualAllowanceReportMessage(
+  report: EqualAllowanceReport,
 ): MessageInitShape<typeof EqualPartReportSchema> {
   return {
     rule: report.rule,
@@ -134,20 +134,22 @@ export function toEqualPartReportMessage(
 }
 
 /** Throws a Problem (INVALID) that names the first wrong field. */
-export function readEqualPartReport(message: EqualPartReportMessage): EqualPartReport {
+export function readEqualAllowanceReport(message: EqualPartReportMessage): EqualAllowanceReport {
   return {
     rule: readRules('equal_parts.rule', [message.rule])[0] ?? '',
     session: readWhole('equal_parts.session', message.session),
     acked: readWhole('equal_parts.acked', message.acked),
-    part: readPartOfAll('equal_parts.part', message.part),
+    part: readAllowance('equal_parts.part', message.part),
     isIdle: message.idle,
     silentMs: readWhole('equal_parts.silent_ms', message.silentMs),
     spentBefore: readWhole('equal_parts.spent_before', message.spentBefore),
   };
 }
 
-/** The message for what an owner says of an equal part. */
-export function toEqualPartMessage(answer: EqualPartAnswer): MessageInitShape<typeof EqualPartSchema> {
+/** Encodes an owner's answer about an equal allowance. */
+export function toEqualAllowanceMessage(
+  answer: EqualAllowanceAnswer,
+): MessageInitShape<typeof EqualPartSchema> {
   return {
     rule: answer.rule,
     session: BigInt(answer.session),
@@ -160,19 +162,19 @@ export function toEqualPartMessage(answer: EqualPartAnswer): MessageInitShape<ty
 }
 
 /** Throws a Problem (INVALID) that names the first wrong field. */
-export function readEqualPart(message: EqualPart): EqualPartAnswer {
+export function readEqualAllowance(message: EqualPart): EqualAllowanceAnswer {
   return {
     rule: message.rule,
     session: readWhole('equal_parts.session', message.session),
     number: readWhole('equal_parts.number', message.number),
-    part: readPartOfAll('equal_parts.part', message.part),
+    part: readAllowance('equal_parts.part', message.part),
     goodMs: readWhole('equal_parts.good_ms', message.goodMs),
     isCalm: message.calm,
     silentMs: readWhole('equal_parts.silent_ms', message.silentMs),
   };
 }
 
-function readPartOfAll(field: string, part: number): number {
+function readAllowance(field: string, part: number): number {
   if (part >= 0 && part <= 1) return part;
   throw new Problem('INVALID', `${field} is not from 0 to 1`);
 }

@@ -1,18 +1,18 @@
-// What `/readyz` says of the control plane, for the person who reads it.
+// The checks about the control plane that `/readyz` shows. Their texts are written for people.
 
 import { policyLabel } from '../../core/denial/denial.ts';
 import { type LimitRule, policyOf } from '../../core/policy/plan.ts';
 import type { ReadinessCheck } from '../../runtime/health-server.ts';
-import type { withoutOwner } from './reserve/reserving-call.ts';
-import type { ReplicaCounts } from './link/control-link.ts';
 import type { AppliedPolicies } from './control-policies.ts';
+import type { ReplicaCounts } from './link/control-link.ts';
+import type { effectWithoutOwner } from './reserve/owner-unavailable.ts';
 
-/** Where policies outlive the process, and the revision with which this one began; 0 for none. */
+/** The file in which policies persist across restarts, and the revision that this process started with (0 for none). */
 export type KeptStart = { readonly file: string; readonly revision: number };
 
 /**
- * A sidecar that has lost every replica goes on with its policies. `revision`: of the active ones, 0 before the first. `kept`:
- * undefined where none outlive the process.
+ * Checks the connections to the replicas. `revision` is that of the active policies, or 0 before the first. `kept` is
+ * undefined if policies do not persist across restarts.
  */
 export function checkReplicas(
   { connected, lost, foreign }: ReplicaCounts,
@@ -22,9 +22,9 @@ export function checkReplicas(
   if (foreign > 0) {
     const way =
       kept === undefined
-        ? 'restart the sidecar to follow it'
-        : `to follow it, delete ${kept.file} and restart the sidecar, or replace its pod`;
-    const detail = `${foreign} of ${connected + lost + foreign} control replicas follow another registry and are not obeyed: ${way}.`;
+        ? 'restart the sidecar to switch to it'
+        : `to switch to it, delete ${kept.file} and restart the sidecar, or replace its pod`;
+    const detail = `${foreign} of ${connected + lost + foreign} control replicas use another registry and are ignored: ${way}.`;
     return report('control', false, detail);
   }
   if (connected > 0)
@@ -35,30 +35,35 @@ export function checkReplicas(
 function effectOf(revision: number, kept: KeptStart | undefined): string {
   if (revision === 0) return 'the log says why';
   return revision === kept?.revision
-    ? 'the policies that were kept from an earlier start are in force'
+    ? 'the policies that were kept from an earlier start are active'
     : 'policies stay as they are';
 }
 
-/** A sidecar that cannot take the newest policies goes on with those that it has. */
+/** Checks that the newest policies are active. A sidecar that cannot apply them keeps its previous ones. */
 export function checkNewest({ revision, problem }: AppliedPolicies): ReadinessCheck {
   const detail =
     problem === ''
-      ? 'They are in force.'
-      : `Revision ${revision} is not in force here, and calls under limits that it has removed or renamed are refused. Is this flyball older than the control plane? ${problem}`;
+      ? 'They are active.'
+      : `Revision ${revision} is not active here, and calls under limits that it has removed or renamed are denied. Is this flyball older than the control plane? ${problem}`;
   return report('newest policies', problem === '', detail);
 }
 
-/** A limit that nobody answers for, and what becomes of its calls. */
-export type OwnerlessLimit = { readonly rule: LimitRule; readonly effect: ReturnType<typeof withoutOwner> };
+/** A limit whose owner is unavailable, and what happens to its calls. */
+export type OwnerlessLimit = {
+  readonly rule: LimitRule;
+  readonly effect: ReturnType<typeof effectWithoutOwner>;
+};
 
-/** The worst first. */
+/** The worst effect comes first. */
 const EFFECTS: readonly (readonly [OwnerlessLimit['effect'], string])[] = [
-  ['refused', 'calls under them are refused'],
+  ['refused', 'calls under them are denied'],
   ['unshared', 'this sidecar enforces them alone'],
-  ['part', 'this sidecar lives on its part of them'],
+  ['part', 'this sidecar uses its fallback allowance'],
 ];
 
-/** `revision`: of the active policies, 0 before the first. `ownerless`: the active limits that nobody answers for. */
+/**
+ * Checks that every active shared limit has an owner. `revision` is that of the active policies, or 0 before the first.
+ */
 export function checkOwners(revision: number, ownerless: readonly OwnerlessLimit[]): ReadinessCheck {
   const name = 'shared limits';
   if (revision === 0)
@@ -67,15 +72,15 @@ export function checkOwners(revision: number, ownerless: readonly OwnerlessLimit
     const rules = ownerless.filter((limit) => limit.effect === effect).map(({ rule }) => rule);
     if (rules.length > 0) return report(name, false, `No owner answers for ${namesOf(rules)}: ${words}.`);
   }
-  // A replica without etcd stays connected, and says nothing.
+  // A replica that has lost etcd stays connected but does not answer.
   return report(
     name,
     true,
-    'No shared limit is known to lack an owner: one that falls silent is noticed only when a call waits for it in vain.',
+    'No shared limit is known to lack an owner: an owner that stops answering is noticed only when a request to it times out.',
   );
 }
 
-/** None of this makes a pod unready: its agent may do much without the control plane. */
+/** These checks never make a pod unready, because its agent can do much without the control plane. */
 function report(name: string, ok: boolean, detail: string): ReadinessCheck {
   return { name, ok, detail, advisory: true };
 }

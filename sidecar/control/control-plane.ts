@@ -1,4 +1,4 @@
-// The control plane as a sidecar sees it: its policies come from there, and the limits that it shares are kept there.
+// The sidecar's client of the control plane. Policies come from there, and shared limits are reserved there.
 
 import { randomUUID } from 'node:crypto';
 import { policyLabel } from '../../core/denial/denial.ts';
@@ -30,11 +30,11 @@ import { ControlStops } from './control-stops.ts';
 import { ControlTaskStore } from './control-task-store.ts';
 import { readAccess } from './link/control-access.ts';
 import { ControlLink, type ReplicaCounts } from './link/control-link.ts';
-import { type Place, takePlace } from './link/instance-lock.ts';
+import { type InstanceLock, lockInstance } from './link/instance-lock.ts';
 import type { Hello } from './link/replica-stream.ts';
 import { OwnerClient } from './reserve/owner-client.ts';
+import { effectWithoutOwner } from './reserve/owner-unavailable.ts';
 import type { ReserveOutcome } from './reserve/reserve-outcome.ts';
-import { withoutOwner } from './reserve/reserving-call.ts';
 import { KeptPolicies, type KeptRevision } from './state/kept-policies.ts';
 import { KeptShareFile } from './state/kept-shares.ts';
 import { TrafficReporter } from './traffic-reporter.ts';
@@ -44,85 +44,85 @@ export type ControlPlaneOptions = {
   readonly control: ControlAddresses;
   readonly settings: SidecarSettings;
   readonly workload: Workload;
-  /** Of this build. */
+  /** The version of this build. */
   readonly version: string;
   readonly clock: Clock;
   readonly log: Log;
   readonly metrics: Metrics;
-  /** Told of all stops whenever they have changed; the first time before any policies. */
+  /** Called with all stops whenever they change. The first call comes before any policies. */
   stopsChanged(stops: readonly StopAct[]): void;
 };
 
-/** Whom policies are given to. */
-type Follower = Pick<Governor, 'revision' | 'priorities' | 'rules' | 'sharesOf'>;
+/** What this client needs from the governor. */
+type PolicyConsumer = Pick<Governor, 'revision' | 'priorities' | 'rules' | 'sharesOf'>;
 
-/** A start waits so long for the first policies, where none were kept. Until they come every call is refused. */
-const PATIENCE_MS = 5_000;
+/** How long a start waits for the first policies if none were saved. Until they arrive, every call is denied. */
+const START_TIMEOUT_MS = 5_000;
 
-/** Nothing is connected before `start`. */
+/** Connects only on `start`. */
 export class ControlPlane {
-  /** Keeps the requests for approval. */
+  /** Stores approval requests in the control plane. */
   readonly approvals = new ControlApprovals(
     () => this.#link?.taskStreams.filter(({ keepsApprovals }) => keepsApprovals) ?? [],
   );
-  /** Reports what was used, for the history and the page. */
+  /** Reports usage, for the history and the page. */
   readonly usage: UsageReporter;
-  /** Reports calls that go past the sidecar. */
+  /** Reports connections that bypass the sidecar. */
   readonly traffic = new TrafficReporter(() => this.#link?.streams ?? []);
-  /** Prices and user keys. To be followed before `start`. */
+  /** Prices and user keys from the control plane. Subscribe before `start`. */
   readonly sent: SentSettings;
   readonly #options: ControlPlaneOptions;
-  readonly #asks: OwnerClient;
+  readonly #owners: OwnerClient;
   readonly #instance = randomUUID();
   readonly #tasks = new ControlTaskStore(() => this.#link?.taskStreams ?? []);
   /** Undefined before `start`. */
-  #follower: Follower | undefined;
+  #governor: PolicyConsumer | undefined;
   #policies: ControlPolicies | undefined;
-  /** Undefined where nothing outlives this process. */
+  /** Undefined if nothing persists across restarts. */
   readonly #kept: KeptPolicies | undefined;
-  readonly #keptParts: KeptShareFile | undefined;
+  readonly #keptShares: KeptShareFile | undefined;
   readonly #stops: ControlStops;
-  /** Of the policies with which it has begun; 0 for none. */
+  /** The revision of the saved policies that this process started with; 0 for none. */
   #keptRevision = 0;
   #link: ControlLink | undefined;
-  #patience: NodeJS.Timeout | undefined;
-  #place: Place | undefined;
-  /** It was logged that limits have no owner. */
-  #isWithout = false;
+  #startTimer: NodeJS.Timeout | undefined;
+  #lock: InstanceLock | undefined;
+  /** True from logging that owners are unavailable until logging that they are back. */
+  #isWithoutOwners = false;
 
   constructor(options: ControlPlaneOptions) {
     this.#options = options;
     const { podState, state } = options.settings;
     const folder = podState ?? state;
     this.#kept = folder === undefined ? undefined : new KeptPolicies(folder, options.log);
-    this.#keptParts = folder === undefined ? undefined : new KeptShareFile(folder, options.log);
+    this.#keptShares = folder === undefined ? undefined : new KeptShareFile(folder, options.log);
     this.#stops = new ControlStops(folder, options.log, options.stopsChanged);
     this.sent = new SentSettings(folder, options.log);
     this.usage = new UsageReporter(() => this.#link?.streams ?? [], options.clock);
-    this.#asks = new OwnerClient({
+    this.#owners = new OwnerClient({
       clock: options.clock,
       revision: () => this.#revision,
-      priorities: () => this.#follower?.priorities ?? NORMAL,
+      priorities: () => this.#governor?.priorities ?? NORMAL,
       sharesOf: (shard) => this.#sharesOf(shard),
       streamOf: (shard) => this.#link?.streamOf(shard),
-      ended: (outcome, tookMs) => this.#asked(outcome, tookMs),
+      ended: (outcome, tookMs) => this.#recordOutcome(outcome, tookMs),
     });
     observe(options.metrics, { replicas: () => this.#replicas, ownerless: () => this.#ownerless });
   }
 
-  /** Asks for the limits that are kept there. */
+  /** Reserves shared limits at their owners. */
   get limits(): SharedLimits {
-    return this.#asks;
+    return this.#owners;
   }
 
-  /** Where tasks are stored. After `start`. */
+  /** The storage for tasks. Use it only after `start`. */
   get tasks(): TaskStorage {
     const instance = this.#instance;
-    const place = this.#place?.id ? digestOf([this.#place.id, this.#options.workload.pod]) : instance;
+    const place = this.#lock?.id ? digestOf([this.#lock.id, this.#options.workload.pod]) : instance;
     return { store: this.#tasks, worker: { place, instance }, isDurable: true };
   }
 
-  /** What `/readyz` says of it. */
+  /** The checks for `/readyz`. */
   get checks(): readonly ReadinessCheck[] {
     const newest = this.#policies?.applied ?? { revision: 0, problem: '' };
     const kept = this.#kept && { file: this.#kept.path, revision: this.#keptRevision };
@@ -131,88 +131,94 @@ export class ControlPlane {
   }
 
   /**
-   * Connects, and calls `changed` whenever policies have changed: it puts them into force at the follower before it returns.
-   * Resolves once the first are in force, be they kept or new, or after 5 s without any. Never rejects.
+   * Connects, and calls `changed` whenever the policies change. `changed` must apply them to the governor before it
+   * returns. Resolves once the first policies, saved or new, are active, or after 5 s without any. Never rejects.
    */
-  async start(follower: Follower, changed: PolicyListener): Promise<void> {
-    this.#follower = follower;
+  async start(governor: PolicyConsumer, changed: PolicyListener): Promise<void> {
+    this.#governor = governor;
     const { tenant, pod } = this.#options.workload;
     const { podState, state } = this.#options.settings;
-    const [place, kept] = await Promise.all([
-      takePlace(`${tenant}/${pod}`, podState ?? state),
+    const [lock, kept] = await Promise.all([
+      lockInstance(`${tenant}/${pod}`, podState ?? state),
       this.#kept?.read(),
     ]);
-    this.#place = place;
-    // Without kept policies it may follow another registry, and allows nothing before it has heard the stops of that one.
+    this.#lock = lock;
+    // Without saved policies the sidecar may join another registry. It allows nothing until it has that registry's
+    // stops.
     if (kept !== undefined) await Promise.all([this.#stops.resume(), this.sent.resume()]);
     await new Promise<void>((resolve) => {
       const policies = new ControlPolicies((load, revision) => {
         changed(load, revision);
-        this.#asks.expect(follower.rules);
+        this.#owners.expect(governor.rules);
         resolve();
       });
       this.#policies = policies;
       this.#connect(policies, this.#resume(policies, kept));
-      this.#patience = setTimeout(() => {
+      this.#startTimer = setTimeout(() => {
         this.#reportAbsence();
         resolve();
-      }, PATIENCE_MS).unref();
+      }, START_TIMEOUT_MS).unref();
     });
-    if (follower.revision === 0)
-      this.#options.log.error('no policies of the control plane are in force: every call is refused');
+    if (governor.revision === 0)
+      this.#options.log.error('no policies of the control plane are active: every call is denied');
   }
 
-  /** Asks it to keep this as a stop. Nothing happens while no replica can be reached. */
+  /** Requests that the control plane store this quarantine as a stop. Does nothing while no replica is reachable. */
   quarantine(value: Quarantine): void {
     this.#link?.anyStream?.send({ message: { case: 'quarantine', value } });
   }
 
-  /** For its notices. Nothing happens while no replica can be reached. */
+  /** Reports a runaway for the control plane's notices. Does nothing while no replica is reachable. */
   reportRunaway(value: RunawayReport): void {
     this.#link?.anyStream?.send({ message: { case: 'runaway', value } });
   }
 
-  /** The command that lifts the stop with these flags, on the machine of a replica. `URL` stands for an address that none has told. */
+  /**
+   * The command that lifts the stop with these flags, to run on a replica's machine. `URL` stands for an unknown
+   * address.
+   */
   toResume(flags: string): string {
     const { healthPort = 0, isOnCluster = false } = this.#link?.anyStream?.resumeAt ?? {};
     if (isOnCluster) return `kubectl flyball resume ${flags}`;
     return `flyball resume ${flags} --control ${healthPort === 0 ? 'URL' : `http://127.0.0.1:${healthPort}`}`;
   }
 
-  /** Tells the control plane that this sidecar is gone. Every call must have ended. Never rejects. */
+  /** Notifies the control plane that this sidecar is leaving. Every call must have ended. Never rejects. */
   async close(): Promise<void> {
-    clearTimeout(this.#patience);
+    clearTimeout(this.#startTimer);
     this.usage.close();
-    this.#asks.leave();
+    this.#owners.leave();
     await Promise.all([this.#link?.close(), this.#kept?.close(), this.#stops.close(), this.sent.close()]);
-    this.#place?.close();
+    this.#lock?.close();
   }
 
   get #replicas(): ReplicaCounts {
     return this.#link?.counts ?? { connected: 0, lost: 0, foreign: 0 };
   }
 
-  /** The limits in force that nobody answers for. */
+  /** The active limits whose owner is unavailable. */
   get #ownerless(): readonly OwnerlessLimit[] {
-    return this.#asks.ownerless(this.#follower?.rules ?? []).map((rule) => {
-      const hasParts = this.#sharesOf(shardOf(rule))?.isOn === true;
-      return { rule, effect: withoutOwner(rule, hasParts) };
+    return this.#owners.ownerless(this.#governor?.rules ?? []).map((rule) => {
+      const hasShares = this.#sharesOf(shardOf(rule))?.isOn === true;
+      return { rule, effect: effectWithoutOwner(rule, hasShares) };
     });
   }
 
   get #revision(): number {
-    return this.#follower?.revision ?? 0;
+    return this.#governor?.revision ?? 0;
   }
 
   #sharesOf(shard: number): ShareHolder | undefined {
-    if (this.#follower === undefined) throw new Error('nothing is shared before there are policies');
-    const shares = this.#follower.sharesOf(shard);
-    const parts = this.#keptParts;
-    if (parts !== undefined) shares?.keepWith((kept) => parts.write(shard, kept));
+    if (this.#governor === undefined) throw new Error('nothing is shared before there are policies');
+    const shares = this.#governor.sharesOf(shard);
+    const file = this.#keptShares;
+    if (file !== undefined) shares?.keepWith((kept) => file.write(shard, kept));
     return shares;
   }
 
-  /** Puts what was kept into force, and returns the registry that it is of; '' where nothing was, or nothing that can be used. */
+  /**
+   * Applies the saved policies and shares. Returns the lineage of their registry, or '' if nothing usable was saved.
+   */
   #resume(policies: ControlPolicies, kept: KeptRevision | undefined): string {
     if (kept === undefined) return '';
     if (!policies.resume(kept)) {
@@ -220,8 +226,8 @@ export class ControlPlane {
       return '';
     }
     this.#keptRevision = kept.revision;
-    for (const [shard, parts] of this.#keptParts?.read() ?? [])
-      this.#sharesOf(shard)?.resume(parts, this.#options.workload, this.#options.clock.nowMs());
+    for (const [shard, shareState] of this.#keptShares?.read() ?? [])
+      this.#sharesOf(shard)?.resume(shareState, this.#options.workload, this.#options.clock.nowMs());
     return kept.lineage;
   }
 
@@ -229,10 +235,10 @@ export class ControlPlane {
     const revision = this.#revision;
     const { connected, foreign } = this.#replicas;
     if (revision > 0 && revision === this.#keptRevision && connected + foreign === 0)
-      this.#options.log.warn('no control replica can be reached: kept policies are in force', { revision });
+      this.#options.log.warn('no control replica can be reached: kept policies are active', { revision });
   }
 
-  /** Those that are in force are kept. */
+  /** Applies received policies, and saves them if they became active. */
   #take(policies: ControlPolicies, received: PolicyRevision, lineage: string): AppliedPolicies {
     const before = this.#revision;
     const applied = policies.take(received);
@@ -251,18 +257,18 @@ export class ControlPlane {
       listener: {
         policies: (received, of) => this.#take(policies, received, of),
         stops: (list) => this.#stops.take(list),
-        reply: (reply) => this.#asks.take(reply),
+        reply: (reply) => this.#owners.take(reply),
         taskReply: (reply) => this.#tasks.take(reply),
         approvalReply: (reply) => this.approvals.take(reply),
         usageStored: (stored) => this.usage.stored(stored),
         changed: () => {
           this.sent.take(this.#link?.streams.map(({ sidecarSettings }) => sidecarSettings) ?? []);
-          this.#asks.connect();
+          this.#owners.connect();
           this.#tasks.advance();
           this.usage.connect();
           this.traffic.connect();
         },
-        asked: () => this.#asks.shards,
+        asked: () => this.#owners.shards,
       },
       clock,
       log,
@@ -273,21 +279,23 @@ export class ControlPlane {
     const { workload, version } = this.#options;
     const { pod, tenant, agent } = workload;
     const revision = BigInt(this.#revision);
-    const place = this.#place?.id ?? '';
+    const place = this.#lock?.id ?? '';
     return { instance: this.#instance, name: pod, namespace: tenant, agent, version, revision, place };
   }
 
-  /** The log says once that calls go on without owners, and once that they need not any more. */
-  #asked(outcome: ReserveOutcome, tookMs: number): void {
+  /**
+   * Records the outcome of a reserve request. Logs once when owners become unavailable, and once when they are back.
+   */
+  #recordOutcome(outcome: ReserveOutcome, tookMs: number): void {
     const { metrics, log } = this.#options;
     metrics.ownerClient.at({ outcome }).record(tookMs / 1_000);
-    const isWithout = outcome === 'unavailable' || outcome === 'alone';
-    if (isWithout === this.#isWithout) return;
-    if (isWithout)
+    const isWithoutOwners = outcome === 'unavailable' || outcome === 'alone';
+    if (isWithoutOwners === this.#isWithoutOwners) return;
+    if (isWithoutOwners)
       log.error('shared limits have no owner that answers: failureMode decides about their calls');
     else if (this.#ownerless.length > 0) return;
     else log.warn('shared limits have owners again');
-    this.#isWithout = isWithout;
+    this.#isWithoutOwners = isWithoutOwners;
   }
 }
 

@@ -1,10 +1,10 @@
-// The settings of notices, the same for a sidecar without a control plane and for a replica.
+// The settings for notices. They are the same for a standalone sidecar and for a replica.
 
 import { type SettingParser, secret, string, url } from '../../runtime/setting-parsers.ts';
 import type { SettingsOf, SettingsTable } from '../../runtime/settings.ts';
 import { webhookKeys } from '../../runtime/webhook-keys.ts';
 
-/** As `urls`, but a user and a password are welcome: the setting is secret. */
+/** Like `urls`, but allows a user and password, because the setting is secret. */
 function receivers(example: string): SettingParser<readonly URL[]> {
   const hint = `an http or https URL such as ${example}, with USER:PASSWORD@ where it needs them; several with commas`;
   return {
@@ -19,7 +19,7 @@ function receivers(example: string): SettingParser<readonly URL[]> {
   };
 }
 
-/** Secrets have no flags: everybody on a machine can read those. */
+/** Secrets have no flags, because every user of a machine can read a command line. */
 export const NOTICE_SETTINGS = {
   noticeSlack: {
     env: 'FLYBALL_NOTICE_SLACK',
@@ -29,7 +29,7 @@ export const NOTICE_SETTINGS = {
   noticeAlertmanager: {
     env: 'FLYBALL_NOTICE_ALERTMANAGER',
     parser: secret(receivers('http://alertmanager:9093')),
-    doc: 'Alertmanagers that get the same as alerts; name each member of a cluster.',
+    doc: 'Alertmanagers that receive the notices as alerts; list every member of a cluster.',
   },
   noticeKeys: {
     env: 'FLYBALL_NOTICE_KEYS',
@@ -39,18 +39,18 @@ export const NOTICE_SETTINGS = {
   noticeSource: {
     env: 'FLYBALL_NOTICE_SOURCE',
     parser: string('NAME'),
-    doc: 'Where notices say that they come from; by default the host name, and for a control plane flyball.',
+    doc: 'The sender name in notices; by default the host name, or flyball for a control plane.',
   },
   noticeRunbook: {
     env: 'FLYBALL_NOTICE_RUNBOOK',
     parser: url('https://wiki.example.com/flyball/notices'),
-    doc: 'Where people read docs/notices.md, or your own version of it. Notices link to its sections.',
+    doc: 'The URL of docs/notices.md, or of your own version of it. Notices link to its sections.',
   },
 } as const satisfies SettingsTable;
 
 export type NoticeSettings = Partial<SettingsOf<typeof NOTICE_SETTINGS>>;
 
-/** There is somebody to send notices to. */
+/** Is any receiver of notices configured? */
 export function hasReceivers({ noticeSlack, noticeAlertmanager }: NoticeSettings): boolean {
   return noticeSlack !== undefined || noticeAlertmanager !== undefined;
 }

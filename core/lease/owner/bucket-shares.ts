@@ -1,89 +1,69 @@
-// One bucket that sidecars share, at its owner: what each of them holds. So a limit spreads out while it is loose, and gathers here as it
-// gets tight.
+// The owner's accounts of one shared bucket: what each sidecar holds, has spent and has returned.
+// `LeaseGranter` decides how much each sidecar gets.
 
-import type { Call } from '../../call/call.ts';
 import type { BucketPart } from '../protocol/old-lease-messages.ts';
-import { type ShareAnswer, type ShareReport, spentOf, UNREPORTED_PART } from '../protocol/share-messages.ts';
+import {
+  type ShareAnswer,
+  type ShareReport,
+  spentOf,
+  UNREPORTED_FRACTION,
+} from '../protocol/share-messages.ts';
 import { refilledIn, type SharedLimit } from '../protocol/shared-limit.ts';
-import { FallbackParts, NO_FALLBACK_PARTS } from './fallback-parts.ts';
+import { AllowancesInUse, NO_ALLOWANCES_IN_USE } from './fallback-parts.ts';
 import { type FreeUnits, NOTHING_ELSEWHERE } from './free-units.ts';
 import { Headroom } from './headroom.ts';
 import { Inheritance } from './inheritance.ts';
+import {
+  type BucketOutlook,
+  type BucketStatus,
+  LeaseGranter,
+  NOT_DENIED,
+  type ShareAccount,
+} from './lease-granter.ts';
 import { FEW_SIDECARS, type LimitShares } from './limit-shares.ts';
 import { OldLeases } from './old-leases.ts';
-import { type Had, Parties, type PartySources } from './parties.ts';
-import { HALF, RateParts } from './rate-parts.ts';
-import { Recall, recalledUpTo } from './recall.ts';
+import type { PartySources } from './parties.ts';
+import { AllowanceTable } from './rate-parts.ts';
 import { memoryMsOf, RecentUse } from './recent-use.ts';
-import { deniedMs, heldBeside, keptForOthers, leasable } from './share-size.ts';
-import { leasableInTurns, Turns } from './turns.ts';
+import { heldBeside } from './share-size.ts';
 
-/** A call gives something back for at least so long after it was allowed. */
+/** A call can get a refund for at least this long after it was allowed. */
 const REFUND_MS = 60_000;
 
-/** A sidecar spends a budget unreported only 2 s after it counts as silent, less what clocks differ. */
+/**
+ * A sidecar spends a budget without reporting only 2 s after it counts as disconnected. This is that, less clock drift.
+ */
 const BUDGET_MARGIN_MS = 1_900;
 
-/** Nobody waits for a turn at a bucket that is so full. */
-const NEARLY_FULL = 0.9;
-
-const NOT_DENIED = { deniedUnits: 0, denyMs: 0 };
-
-/** What a call finds that asks for units of the owner's bucket. */
-export type AskedUnits = {
-  /** Units that it must leave to sidecars that had less. */
-  readonly kept: number;
-  /** Until then others may give back what it lacks. */
-  readonly comesByMs: number;
-  /** These are to be told so now. */
-  readonly recalled: readonly string[];
-};
-
-/** What one sidecar may use of the bucket alone, and what its calls want. */
+/** What one sidecar may use of the bucket without the owner, and the demand of its calls. */
 export type Holding = { readonly part: BucketPart; readonly demandMilliPerS: number };
 
-/** process: another one may start in its place, with what it has kept. for good: its pod or machine is gone. */
+/** `process`: a new process may resume the sidecar's saved state. `for good`: its pod or machine is gone. */
 export type Death = 'process' | 'for good';
 
-type Holder = {
-  readonly id: string;
-  readonly use: RecentUse;
-  /** Its last one. */
-  report: ShareReport;
-  /** All that was leased to it, ever, and what of that it may still spend. */
-  leasedTotal: number;
-  leased: number;
-  /** For its next answer. */
-  denied: typeof NOT_DENIED;
-};
-
-/** Sidecars are named as the owner likes. Time is whole monotonic milliseconds. */
-export class BucketShares {
+/** Sidecar ids are any strings that the owner chooses. Times are whole monotonic milliseconds. */
+export class BucketShares implements BucketStatus {
   readonly free: FreeUnits;
   readonly of: LimitShares;
-  readonly #holders = new Map<string, Holder>();
-  /** Those that go by use. Of a budget all are 0, and say only who is silent. */
-  readonly #parts = new RateParts();
+  readonly granter: LeaseGranter;
+  readonly #accounts = new Map<string, ShareAccount>();
+  /** The allowances by use. For a budget all are 0, and only show which sidecars are disconnected. */
+  readonly allowances = new AllowanceTable();
   readonly #leases = new OldLeases();
-  readonly #recall = new Recall();
-  readonly #use = new RecentUse();
-  readonly #parties: Parties;
-  /** Undefined unless sidecars take turns. */
-  #turns: Turns | undefined;
   #headroom: Headroom;
-  /** What all sidecars may still spend. */
+  /** Units that all sidecars together may still spend. */
   #leased = 0;
   readonly #begunMs: number;
   readonly #inheritance: Inheritance;
-  /** The parts by use that sidecars had of earlier owners. */
-  #heardPart = 0;
-  /** All parts on which sidecars may be living, as they were set aside last. */
-  #asidePart = 0;
-  /** Of a budget. */
+  /** The sum of the allowances by use that sidecars have reported from earlier owners. */
+  #inheritedByUse = 0;
+  /** The sum of the allowances that may be in use, as last set aside. */
+  #allowancesAside = 0;
+  /** The current period of a budget. */
   #period: { readonly endMs: number; readonly sinceMs: number };
 
   constructor(of: LimitShares, free: FreeUnits, weightOf: PartySources['weightOf'], nowMs: number) {
-    this.#parties = new Parties({ weightOf, hadBy: (id, atMs) => this.#hadBy(id, atMs) });
+    this.granter = new LeaseGranter(this, weightOf);
     this.of = of;
     this.free = free;
     this.#begunMs = nowMs;
@@ -95,86 +75,97 @@ export class BucketShares {
     this.#update(0, nowMs);
   }
 
-  /** Is less than half of it in use? */
+  /** The accounts of the sidecars that have a share. */
+  get accounts(): ReadonlyMap<string, ShareAccount> {
+    return this.#accounts;
+  }
+
+  get leased(): number {
+    return this.#leased;
+  }
+
+  get missingByUse(): number {
+    return this.of.missingByUse(this.#inheritedByUse);
+  }
+
+  get left(): number {
+    return Math.max(0, Math.min(this.#limit.burst, this.free.level + this.free.aside + this.#leased));
+  }
+
+  allowanceOf(id: string): number {
+    return this.of.allowances.allowanceOf(id) + this.allowances.allowanceOf(id);
+  }
+
+  isDisconnected(id: string): boolean {
+    return this.allowances.inUseOf(id) !== undefined;
+  }
+
+  /** Is less than half of the limit in use, both of its rate and of its burst? */
   isCalm(nowMs: number): boolean {
     this.free.refill(nowMs);
-    return this.isLight(nowMs) && 2 * this.#left > this.#limit.burst;
+    return this.granter.isLight(nowMs) && 2 * this.left > this.#limit.burst;
   }
 
-  /** Have calls lately used less than half of its rate, as far as this owner has seen? */
-  isLight(nowMs: number): boolean {
-    const limit = this.#limit;
-    return limit.isBudget || 2 * this.#use.units(limit, nowMs) < limit.perMs * memoryMsOf(limit);
-  }
-
-  /** What a sidecar holds, and what it uses; undefined for one that is not known. */
+  /** What a sidecar holds and uses; undefined if it has no share. */
   holdingOf(id: string, nowMs: number): Holding | undefined {
-    const holder = this.#holders.get(id);
-    if (holder === undefined) return undefined;
+    const account = this.#accounts.get(id);
+    if (account === undefined) return undefined;
     const limit = this.#limit;
-    const part = { milliPerS: Math.floor(1e6 * this.#partOf(id) * limit.perMs), burst: holder.leased };
-    return { part, demandMilliPerS: Math.round((1e6 * holder.use.units(limit, nowMs)) / memoryMsOf(limit)) };
+    const part = { milliPerS: Math.floor(1e6 * this.allowanceOf(id) * limit.perMs), burst: account.leased };
+    return { part, demandMilliPerS: Math.round((1e6 * account.use.units(limit, nowMs)) / memoryMsOf(limit)) };
   }
 
-  /** The limit may have other numbers. */
+  /** Call this after the limit's numbers have changed. */
   reshape(nowMs: number): void {
     this.#headroom = this.#createHeadroom(nowMs);
-    this.#turns = undefined;
+    this.granter.endTurns();
     this.#update(0, nowMs);
   }
 
-  /** Returns the units that calls have used there since the last report. */
+  /** Applies a sidecar's report. Returns the units that its calls have used since the last one. */
   report(id: string, report: ShareReport, nowMs: number): number {
-    const number = this.#holders.get(id)?.report.bucket ?? report.bucket;
-    // The end of a share was overtaken by the next one.
+    const number = this.#accounts.get(id)?.report.bucket ?? report.bucket;
+    // The last report of a closed share has arrived after the first report of the next share.
     if (report.bucket < number) {
       this.charge(report.refilled - report.refilledKnown - report.level, nowMs);
       return 0;
     }
     if (report.bucket > number) this.gone(id, 'for good', nowMs);
     this.#refill(nowMs);
-    const holder = this.#holders.get(id) ?? this.#join(id, report, nowMs);
-    if (report.session < holder.report.session) return 0;
+    const account = this.#accounts.get(id) ?? this.#join(id, report, nowMs);
+    if (report.session < account.report.session) return 0;
     this.of.countReport(nowMs);
-    this.#beginOrEndTurns(nowMs);
-    // One that had much may have been told to wait for long, behind others that want nothing any more.
-    if (this.free.level > NEARLY_FULL * (this.free.level + this.free.room)) this.#turns?.forget(id);
-    return this.#count(holder, report, nowMs);
+    this.granter.reported(id, nowMs);
+    return this.#count(account, report, nowMs);
   }
 
-  /** See `Parties.note`. */
-  note(id: string, call: Call, isAsked: boolean): void {
-    if (this.#holders.has(id)) this.#parties.note(id, call, isAsked);
-  }
-
-  /** Leases to the sidecar what it should hold, as far as it is there and no call waits for it. Nothing to one that is silent. */
-  lease(id: string, nowMs: number): void {
-    const holder = this.#holders.get(id);
-    if (holder === undefined) return;
+  /** Tops up the sidecar's share with the units that `LeaseGranter` grants. */
+  grantLease(id: string, nowMs: number): void {
+    const account = this.#accounts.get(id);
+    if (account === undefined) return;
     this.#refill(nowMs);
-    if (this.#recall.isOn(this.#limit, nowMs) || this.free.isAwaited || this.#isSilent(id)) return;
-    if ((this.#turns?.waitMs(id, nowMs) ?? 0) > 0) return;
-    const spare = this.free.level - this.#keptFrom(holder, holder.report.typical, nowMs);
-    const units = Math.min(this.#shareOf(holder, nowMs) - holder.leased, spare);
-    if (units <= 0) return;
+    const units = this.granter.grantLease(account, nowMs);
+    if (units === 0) return;
     this.free.take(units);
-    this.#turns?.took(id, units);
-    holder.leasedTotal += units;
-    this.#setLeased(holder, holder.leased + units);
+    account.leasedTotal += units;
+    this.#setLeased(account, account.leased + units);
     this.#update(0, nowMs);
   }
 
-  /** What the sidecar is to hold; undefined for one that is not known. */
+  /** Builds the next answer to the sidecar; undefined if it has no share. */
   answer(id: string, nowMs: number): ShareAnswer | undefined {
-    const holder = this.#holders.get(id);
-    if (holder === undefined) return undefined;
+    const account = this.#accounts.get(id);
+    if (account === undefined) return undefined;
     this.#refill(nowMs);
-    const { report, denied } = holder;
-    holder.denied = NOT_DENIED;
-    const isRecalled =
-      this.#recall.isOn(this.#limit, nowMs) && this.#recall.reaches(this.#parties.weightOf(id));
+    const { report, denied } = account;
+    account.denied = NOT_DENIED;
     const goodMs = this.of.goodMs(report.isIdle);
-    const { session, number, part } = this.#parts.answer(id, this.#grow(holder, nowMs), goodMs, nowMs);
+    const { session, number, part } = this.allowances.answer(
+      id,
+      this.granter.grow(account, nowMs),
+      goodMs,
+      nowMs,
+    );
     return {
       bucket: report.bucket,
       session,
@@ -182,125 +173,75 @@ export class BucketShares {
       part,
       goodMs,
       asOf: report.seq,
-      leasedTotal: holder.leasedTotal,
-      share: isRecalled ? 0 : this.#shareOf(holder, nowMs),
+      leasedTotal: account.leasedTotal,
+      share: this.granter.targetShare(account, nowMs),
       isCalm: this.isCalm(nowMs),
       periodEndMs: this.#period.endMs,
-      elsewhere: Math.max(0, this.#left - holder.leased),
+      elsewhere: Math.max(0, this.left - account.leased),
       deniedUnits: denied.deniedUnits,
       denyMs: denied.denyMs,
-      turnMs: this.#turnMs(holder, nowMs),
+      turnMs: this.granter.turnMs(account, nowMs),
     };
   }
 
-  /** A call of this sidecar is about to ask for units of the owner's bucket. */
-  asked(id: string, units: number, nowMs: number): AskedUnits {
+  /** Call this before a reserve request of the sidecar is decided. See `LeaseGranter.beforeRequest`. */
+  beforeRequest(id: string, units: number, nowMs: number): BucketOutlook {
     this.#refill(nowMs);
     this.of.countReport(nowMs);
-    const holder = this.#holders.get(id);
-    // Its own sidecar holds something where a lease and the question have crossed.
-    const kept = holder === undefined ? 0 : Math.max(0, this.#keptFrom(holder, units, nowMs) - holder.leased);
-    const missing = units - this.free.level;
-    if (this.#turns !== undefined) {
-      if (holder !== undefined && missing + kept > 0) this.#turns.lacked(id);
-      return { kept, comesByMs: nowMs, recalled: [] };
-    }
-    // The end of a budget may be enough for a call that asks for more.
-    const helps = missing > 0 && this.#leased >= (this.#limit.isBudget ? 1 : missing);
-    const comesByMs = helps ? this.#recall.comesByMs(id, this.#limit, nowMs) : nowMs;
-    if (comesByMs !== undefined) return { kept, comesByMs, recalled: [] };
-    const holding = [...this.#holders.values()]
-      .filter((other) => other.leased > 0 && !this.#isSilent(other.id))
-      .map((other) => ({ id: other.id, leased: other.leased, weight: this.#parties.weightOf(other.id) }));
-    const upTo = recalledUpTo(this.#limit, holding, missing + kept);
-    const recalled = holding
-      .filter(({ weight }) => weight <= upTo)
-      .slice(0, this.#limit.isSlow ? undefined : 4 * FEW_SIDECARS)
-      .map((other) => other.id);
-    return {
-      kept,
-      comesByMs: recalled.length === 0 ? nowMs : this.#recall.begin(id, this.#limit, upTo, nowMs),
-      recalled,
-    };
+    return this.granter.beforeRequest(id, units, nowMs);
   }
 
-  /** All that sidecars hold is called back. False where none that can hear it holds anything. */
-  recallAll(nowMs: number): boolean {
-    const isHeld = [...this.#holders.values()].some(({ id, leased }) => leased > 0 && !this.#isSilent(id));
-    if (isHeld) this.#recall.begin('', this.#limit, Number.POSITIVE_INFINITY, nowMs);
-    return isHeld;
-  }
-
-  /** The sidecars that have a share. */
-  get holders(): Iterable<string> {
-    return this.#holders.keys();
-  }
-
-  /** It was granted so many. */
-  granted(id: string, units: number, nowMs: number): void {
-    if (this.#holders.has(id)) this.#turns?.took(id, units);
-    this.#countUse(id, units, nowMs);
-  }
-
-  /** It was denied. Where this bucket is the reason, it need not ask again until its share has come in. */
-  denied(id: string, units: number, nowMs: number): void {
-    const holder = this.#holders.get(id);
-    const limit = this.#limit;
-    if (holder === undefined || limit.queues || limit.perMs === 0 || this.#turns !== undefined) return;
-    const missing = units - Math.max(0, this.free.level);
-    if (units === 0 || missing + this.#keptFrom(holder, units, nowMs) <= 0) return;
-    const part = Math.max(this.#partOf(id), this.#toPart(this.#hadBy(id, nowMs).units));
-    const share = Math.max(units, this.#shareOf(holder, nowMs));
-    holder.denied = { deniedUnits: units, denyMs: deniedMs(limit, { missing, share, part }) };
-  }
-
-  /** A sidecar of an earlier version uses this part of the bucket, which an earlier owner leased to it. */
-  keep(id: string, part: BucketPart, nowMs: number): void {
-    this.#leases.keep(id, part, nowMs);
+  /** Counts a timed lease that a sidecar of an earlier version still has from an earlier owner. */
+  addOldLease(id: string, part: BucketPart, nowMs: number): void {
+    this.#leases.add(id, part, nowMs);
     this.#update(0, nowMs);
   }
 
-  /** So many units may have been spent of it that nobody will report. */
+  /** Charges units that may have been spent and will never be reported. */
   charge(units: number, nowMs: number): void {
     this.free.refill(nowMs);
     this.free.take(units);
   }
 
-  /** A sidecar that is silent may live on its part, and the others do without it. To be called several times a second. */
+  /** Sets aside the allowances of sidecars that are now disconnected. Call it several times a second. */
   sweep(nowMs: number): void {
-    this.#parts.sweep(nowMs);
+    this.allowances.sweep(nowMs);
     if (this.#leases.sweep(nowMs)) this.#update(0, nowMs);
-    // There are thousands of buckets, and of nearly all there is nothing new.
-    const isTurn = this.#limit.isBudget && this.free.periodEndMs !== this.#period.endMs;
-    if (isTurn || this.#silentPart !== this.#asidePart || (this.#asidePart > 0 && this.free.isAwaited))
+    // There are thousands of buckets, and nearly all of them are unchanged.
+    const isNewPeriod = this.#limit.isBudget && this.free.periodEndMs !== this.#period.endMs;
+    if (
+      isNewPeriod ||
+      this.#allowancesInUse !== this.#allowancesAside ||
+      (this.#allowancesAside > 0 && this.free.isAwaited)
+    )
       this.#refill(nowMs);
   }
 
-  /** Ends the book where a new one would be the same, and returns whether it has. */
+  /** Closes these accounts if they hold nothing that new ones would lack. Returns whether it did. */
   close(nowMs: number): boolean {
-    if (this.#holders.size > 0 || !this.#leases.isEmpty) return false;
+    if (this.#accounts.size > 0 || !this.#leases.isEmpty) return false;
     this.#refill(nowMs);
-    if (this.#asidePart > 0 && this.free.room > 0) return false;
+    if (this.#allowancesAside > 0 && this.free.room > 0) return false;
     this.free.update(NOTHING_ELSEWHERE, 0, nowMs);
     return true;
   }
 
-  /** The sidecar is dead for certain. */
+  /** Settles the share of a sidecar that is certainly dead. */
   gone(id: string, death: Death, nowMs: number): void {
-    const holder = this.#holders.get(id);
-    if (holder === undefined) return;
+    const account = this.#accounts.get(id);
+    if (account === undefined) return;
     this.#refill(nowMs);
-    const silent = this.#parts.silentPartOf(id);
-    if (silent !== undefined)
-      this.free.take(Math.round(silent.part * refilledIn(this.#limit, nowMs - silent.sinceMs)));
-    const unsaid = Math.ceil(Math.max(holder.report.largest, holder.leased * UNREPORTED_PART));
+    const inUse = this.allowances.inUseOf(id);
+    if (inUse !== undefined)
+      this.free.take(Math.round(inUse.allowance * refilledIn(this.#limit, nowMs - inUse.sinceMs)));
+    const unreported = Math.ceil(Math.max(account.report.largest, account.leased * UNREPORTED_FRACTION));
     const mayBeCutOff =
-      silent !== undefined && (holder.report.acked === 0 || nowMs >= silent.sinceMs + BUDGET_MARGIN_MS);
-    const mayGoOn = holder.report.persists && death !== 'for good';
-    // A bucket that refills does so by itself.
+      inUse !== undefined && (account.report.acked === 0 || nowMs >= inUse.sinceMs + BUDGET_MARGIN_MS);
+    const mayGoOn = account.report.persists && death !== 'for good';
+    // Only a budget gets units back. A rate refills by itself.
     const returned =
-      this.#limit.isBudget && !mayBeCutOff && !mayGoOn ? Math.max(0, holder.leased - unsaid) : 0;
-    this.#remove(holder, nowMs);
+      this.#limit.isBudget && !mayBeCutOff && !mayGoOn ? Math.max(0, account.leased - unreported) : 0;
+    this.#remove(account, nowMs);
     this.#update(returned, nowMs);
   }
 
@@ -308,25 +249,12 @@ export class BucketShares {
     return this.of.limit;
   }
 
-  /** All that is not known to be spent. Sidecars may hold more: of a limit that was lowered, or that calls have overrun. */
-  get #left(): number {
-    return Math.max(0, Math.min(this.#limit.burst, this.free.level + this.free.aside + this.#leased));
+  get #missingAllowances(): number {
+    return this.of.missingEqual + this.missingByUse;
   }
 
-  get #unheardPart(): number {
-    return this.of.unheardEqual + this.of.unheardByUse(this.#heardPart);
-  }
-
-  get #silentPart(): number {
-    return this.of.parts.silent.part + this.#parts.silent.part + this.#unheardPart;
-  }
-
-  #partOf(id: string): number {
-    return this.of.parts.partOf(id) + this.#parts.partOf(id);
-  }
-
-  #isSilent(id: string): boolean {
-    return this.#parts.silentPartOf(id) !== undefined;
+  get #allowancesInUse(): number {
+    return this.of.allowances.inUse.allowance + this.allowances.inUse.allowance + this.#missingAllowances;
   }
 
   #createHeadroom(nowMs: number): Headroom {
@@ -334,12 +262,12 @@ export class BucketShares {
   }
 
   #refill(nowMs: number): void {
-    this.of.parts.sweep(nowMs);
-    this.#parts.sweep(nowMs);
+    this.of.allowances.sweep(nowMs);
+    this.allowances.sweep(nowMs);
     this.free.refill(nowMs);
-    if (this.#asidePart + this.#silentPart > 0) this.#update(0, nowMs);
+    if (this.#allowancesAside + this.#allowancesInUse > 0) this.#update(0, nowMs);
     if (this.free.periodEndMs !== this.#period.endMs) {
-      // What sidecars hold of a budget may be spent in its new period.
+      // Sidecars may spend their shares of a budget in the new period, so charge them again.
       this.#period = { endMs: this.free.periodEndMs, sinceMs: nowMs };
       this.free.take(this.#leased);
     }
@@ -347,15 +275,15 @@ export class BucketShares {
   }
 
   #update(returned: number, nowMs: number): void {
-    const part = this.#unheardPart;
-    const sinceMs = this.of.unheardSinceMs(nowMs);
-    const unheard = part === 0 ? NO_FALLBACK_PARTS : new FallbackParts([{ part, sinceMs }]);
-    const heldAt = (atMs: number): number => Math.floor(part * heldBeside(this.#limit, atMs - sinceMs));
-    this.#asidePart = this.#silentPart;
+    const allowance = this.#missingAllowances;
+    const sinceMs = this.of.missingSinceMs(nowMs);
+    const missing = allowance === 0 ? NO_ALLOWANCES_IN_USE : new AllowancesInUse([{ allowance, sinceMs }]);
+    const heldAt = (atMs: number): number => Math.floor(allowance * heldBeside(this.#limit, atMs - sinceMs));
+    this.#allowancesAside = this.#allowancesInUse;
     const elsewhere = {
       leased: this.#leased - this.#countedTwice(nowMs),
-      silent: [this.of.parts.silent, this.#parts.silent, unheard],
-      unheard: {
+      inUse: [this.of.allowances.inUse, this.allowances.inUse, missing],
+      missing: {
         held: heldAt(nowMs),
         surplus: Math.max(0, heldAt(this.#begunMs) - this.#inheritance.roomLeft),
       },
@@ -364,26 +292,29 @@ export class BucketShares {
     this.free.update(elsewhere, returned, nowMs);
   }
 
-  /** What a silent sidecar holds and what it refills are in one bucket, which has the size of its part. */
+  /**
+   * Units counted both as leased and as refilled. A disconnected sidecar keeps both in one bucket, sized by its
+   * allowance.
+   */
   #countedTwice(nowMs: number): number {
     let units = 0;
-    if (this.#parts.silentIds.size > FEW_SIDECARS) return units;
-    for (const id of this.#parts.silentIds.keys()) {
-      const silent = new FallbackParts(
-        [this.#parts.silentPartOf(id) ?? [], this.of.parts.silentPartOf(id) ?? []].flat(),
+    if (this.allowances.disconnectedIds.size > FEW_SIDECARS) return units;
+    for (const id of this.allowances.disconnectedIds.keys()) {
+      const inUse = new AllowancesInUse(
+        [this.allowances.inUseOf(id) ?? [], this.of.allowances.inUseOf(id) ?? []].flat(),
       );
-      const refilled = silent.refilled(this.#limit, nowMs);
-      const room = this.#partOf(id) * this.#limit.burst - (this.#holders.get(id)?.leased ?? 0);
+      const refilled = inUse.refilled(this.#limit, nowMs);
+      const room = this.allowanceOf(id) * this.#limit.burst - (this.#accounts.get(id)?.leased ?? 0);
       units += Math.max(0, refilled - Math.max(0, room));
     }
     return Math.floor(units);
   }
 
-  /** The first report of a share to this owner. It may have something of an earlier one. */
-  #join(id: string, report: ShareReport, nowMs: number): Holder {
+  /** Handles the first report of a share to this owner. The share may hold units from an earlier owner. */
+  #join(id: string, report: ShareReport, nowMs: number): ShareAccount {
     const { leasedTotal, refilledKnown, spentUnknown } = report;
     const held = Math.max(0, report.level);
-    const holder = {
+    const account = {
       id,
       use: new RecentUse(),
       report: { ...report, refilled: refilledKnown },
@@ -391,85 +322,59 @@ export class BucketShares {
       leased: 0,
       denied: NOT_DENIED,
     };
-    this.#holders.set(id, holder);
-    const sinceMs = this.of.parts.silentPartOf(id)?.sinceMs ?? this.of.unheardSinceMs(nowMs);
-    this.#parts.report(id, report, report.part + held > 0 ? sinceMs : undefined, nowMs);
-    this.#heardPart += report.part;
-    this.#setLeased(holder, held);
+    this.#accounts.set(id, account);
+    const sinceMs = this.of.allowances.inUseOf(id)?.sinceMs ?? this.of.missingSinceMs(nowMs);
+    this.allowances.report(id, report, report.part + held > 0 ? sinceMs : undefined, nowMs);
+    this.#inheritedByUse += report.part;
+    this.#setLeased(account, held);
     if (!this.#limit.isBudget) this.free.take(this.#inheritance.join(id, held + spentUnknown));
-    // What an earlier owner leased in this period is saved as used.
+    // Units that an earlier owner leased in this period are already saved as used.
     else if (report.periodEndMs !== this.#period.endMs) this.free.take(held + spentUnknown);
     if (held + spentUnknown > 0 && this.#inheritance.roomLeft === 0) this.free.roundDown();
-    return holder;
+    return account;
   }
 
-  #count(holder: Holder, report: ShareReport, nowMs: number): number {
-    const { id, report: before } = holder;
-    // What was on its way to an earlier session is void.
+  #count(account: ShareAccount, report: ShareReport, nowMs: number): number {
+    const { id, report: before } = account;
+    // A lease that was in flight to an earlier session never takes effect.
     const isVoid = report.session > before.session || report.isOver;
-    const unreceived = isVoid ? holder.leasedTotal - report.leasedTotal : 0;
-    holder.leasedTotal -= unreceived;
+    const unreceived = isVoid ? account.leasedTotal - report.leasedTotal : 0;
+    account.leasedTotal -= unreceived;
     const refunded = this.#refundable(report.refunded - before.refunded, report, nowMs);
     const back = Math.max(0, report.returned - before.returned + refunded + unreceived);
     const refilled = this.#chargeable(id, report.refilled - before.refilled, nowMs);
     if (refilled > 0 || report.acked > 0)
-      this.free.take(this.#inheritance.settle(id, refilled, Math.ceil(this.#partOf(id) * this.#limit.burst)));
-    this.#parts.report(id, report, nowMs, nowMs);
+      this.free.take(
+        this.#inheritance.settle(id, refilled, Math.ceil(this.allowanceOf(id) * this.#limit.burst)),
+      );
+    this.allowances.report(id, report, nowMs, nowMs);
     const spent = Math.max(0, spentOf(report) - spentOf(before));
-    this.#countUse(id, spent, nowMs);
-    this.#turns?.took(id, -back);
-    holder.report = report;
-    this.#setLeased(holder, holder.leasedTotal - report.leasedTotal + report.level);
-    if (report.isOver) this.#remove(holder, nowMs);
+    this.granter.countUse(id, spent, nowMs);
+    this.granter.returned(id, back, nowMs);
+    account.report = report;
+    this.#setLeased(account, account.leasedTotal - report.leasedTotal + report.level);
+    if (report.isOver) this.#remove(account, nowMs);
     this.#update(back, nowMs);
-    if (back > 0) this.#recall.cameBack(nowMs);
     return spent;
   }
 
-  #countUse(id: string, units: number, nowMs: number): void {
-    this.#holders.get(id)?.use.add(units, this.#limit, nowMs);
-    this.#use.add(units, this.#limit, nowMs);
+  #remove(account: ShareAccount, nowMs: number): void {
+    this.#inheritance.leave(account.id, account.leased);
+    this.#setLeased(account, 0);
+    this.allowances.remove(account.id);
+    this.granter.forget(account, nowMs);
+    this.#accounts.delete(account.id);
   }
 
-  /** They begin where the owner hears too much of a bucket that is nearly empty, and end when nobody waits any more. */
-  #beginOrEndTurns(nowMs: number): void {
-    const isCrowded = this.of.isCrowded && this.#holders.size > FEW_SIDECARS && this.#limit.perMs > 0;
-    if (isCrowded && this.free.level < this.free.room) this.#turns ??= new Turns(nowMs);
-    else if (this.#turns?.isOver(nowMs)) this.#turns = undefined;
-  }
-
-  #turnMs(holder: Holder, nowMs: number): number {
-    const { id, report, use } = holder;
-    const waitMs = this.#turns?.waitMs(id, nowMs) ?? 0;
-    if (this.#turns === undefined || waitMs > 0) return waitMs;
-    const limit = this.#limit;
-    const much = Math.max(1.5 * report.typical, this.#use.units(limit, nowMs) / this.#holders.size / 2);
-    const units = Math.ceil(Math.max(1, report.typical, this.#shareOf(holder, nowMs)));
-    const level = this.free.level - this.#keptFrom(holder, units, nowMs);
-    const slowness = this.#parties.slownessOf(id, nowMs);
-    const isBusy = use.units(limit, nowMs) >= much;
-    return this.#turns.next(id, { units, isBusy, level, room: this.free.room, slowness }, limit, nowMs);
-  }
-
-  #remove(holder: Holder, nowMs: number): void {
-    this.#inheritance.leave(holder.id, holder.leased);
-    this.#setLeased(holder, 0);
-    this.#parts.remove(holder.id);
-    this.#parties.forget(holder.id);
-    this.#turns?.forget(holder.id);
-    this.#use.add(-holder.use.units(this.#limit, nowMs), this.#limit, nowMs);
-    this.#holders.delete(holder.id);
-  }
-
-  /** What a sidecar has refilled by itself. A bucket that began empty has paid for all before. */
+  /** How many of a sidecar's refilled units to charge. A bucket that started empty has paid for all earlier ones. */
   #chargeable(id: string, units: number, nowMs: number): number {
     const ms = nowMs - this.of.emptyAtMs;
     return ms >= this.#limit.fillMs
       ? units
-      : Math.min(units, Math.ceil(this.#partOf(id) * refilledIn(this.#limit, ms)));
+      : Math.min(units, Math.ceil(this.allowanceOf(id) * refilledIn(this.#limit, ms)));
   }
 
-  /** What the limit would still have of units that a call had set aside. */
+  /** How many refunded units the bucket would still have if the call had never reserved them. */
   #refundable(units: number, { refundAgeMs }: ShareReport, nowMs: number): number {
     const sinceMs = nowMs - refundAgeMs;
     if (units <= 0) return 0;
@@ -477,57 +382,11 @@ export class BucketShares {
     return Math.floor(this.#headroom.refund(units, sinceMs));
   }
 
-  #hadBy(id: string, nowMs: number): Had {
-    const { use, leased, report } = this.#holders.get(id) as Holder;
-    return { units: use.units(this.#limit, nowMs) + leased, typical: report.typical };
-  }
-
-  /** Of all that the limit gives in the time over which use is averaged. */
-  #toPart(units: number): number {
-    return Math.min(1, units / Math.max(1, this.#limit.perMs * memoryMsOf(this.#limit)));
-  }
-
-  #keptFrom(holder: Holder, units: number, nowMs: number): number {
-    const takesTurns = this.#turns !== undefined;
-    if (this.#holders.size < 2 || (this.#limit.queues && !takesTurns)) return 0;
-    const usedPart = this.#toPart(this.#parties.countedUnits(holder.id, nowMs));
-    const refilledMs = nowMs - this.of.emptyAtMs;
-    const othersHold = takesTurns ? 0 : this.#leased - holder.leased;
-    const kept = keptForOthers(this.#limit, { units, usedPart, othersHold, refilledMs });
-    // In turns those hold most of the bucket who had much: a part of the rest is kept.
-    return takesTurns ? Math.floor(kept * Math.max(0, 1 - this.#leased / this.#limit.burst)) : kept;
-  }
-
-  /** What it would have of the half that goes by use. */
-  #wantedPart({ use }: Holder, nowMs: number): number {
-    const all = this.#use.units(this.#limit, nowMs);
-    return HALF * (all > 0 ? Math.min(1, use.units(this.#limit, nowMs) / all) : 1 / this.#holders.size);
-  }
-
-  /** What it can have of that. */
-  #grow(holder: Holder, nowMs: number): number {
-    if (this.#limit.isBudget || this.of.lacksPart(holder.id)) return 0;
-    return this.#parts.grow(
-      holder.id,
-      this.#wantedPart(holder, nowMs),
-      this.of.unheardByUse(this.#heardPart),
-    );
-  }
-
-  /** What a sidecar should hold: its part of what is left, if that is enough for a call. */
-  #shareOf(holder: Holder, nowMs: number): number {
-    const part = this.#limit.isBudget
-      ? HALF / this.#holders.size + this.#wantedPart(holder, nowMs)
-      : this.of.parts.partOf(holder.id) + this.#grow(holder, nowMs);
-    const share = part * (this.#turns ? leasableInTurns(this.#limit) : leasable(this.#limit, this.#left));
-    return share >= Math.max(1, holder.report.typical) ? Math.floor(share) : 0;
-  }
-
-  /** Below 0 it has spent more than it had: the bucket pays for that. */
-  #setLeased(holder: Holder, leased: number): void {
-    holder.leasedTotal += Math.max(0, -leased);
+  /** A negative `leased` means that the sidecar overspent. The owner's bucket pays the debt. */
+  #setLeased(account: ShareAccount, leased: number): void {
+    account.leasedTotal += Math.max(0, -leased);
     this.free.take(-leased);
-    this.#leased += Math.max(0, leased) - holder.leased;
-    holder.leased = Math.max(0, leased);
+    this.#leased += Math.max(0, leased) - account.leased;
+    account.leased = Math.max(0, leased);
   }
 }

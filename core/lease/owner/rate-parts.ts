@@ -1,98 +1,110 @@
-// Who has which part of one half of a rate, and who may be living on it. A part grows only by what is free, and a smaller one frees
-// nothing until its sidecar has acknowledged it.
+// Divides one half of a rate into fallback allowances, and tracks which sidecars are disconnected and may be using
+// theirs. An allowance grows only by what is free. A reduction frees nothing until the sidecar acknowledges it.
 
-import type { PartAnswer, PartReport } from '../protocol/share-messages.ts';
-import { type FallbackPart, FallbackParts, NO_FALLBACK_PARTS } from './fallback-parts.ts';
+import type { AllowanceAnswer, AllowanceReport } from '../protocol/share-messages.ts';
+import { type AllowanceInUse, AllowancesInUse, NO_ALLOWANCES_IN_USE } from './fallback-parts.ts';
 
-/** One half of a rate is alike for all sidecars, the other goes by their use. */
+/** One half of a rate is divided equally among the sidecars, and the other half by their use. */
 export const HALF = 0.5;
 
-/** Sums of parts are not exact. */
+/** The tolerance for floating-point sums of allowances. */
 export const ROUNDING = 1e-9;
 
-/** The owner sets a part aside after so much of the time after which its sidecar lives on it. */
+/** The owner sets an allowance aside after this fraction of the answer's validity, so before the sidecar uses it. */
 const EARLIER = 0.8;
-/** Answers that are told apart, for a sidecar that acknowledges none. */
+/** The most unacknowledged answers that are tracked separately. Further ones are merged. */
 const MAX_SENT = 32;
 
-/** Silence is looked for, and counted, in steps of this time: thousands of sidecars may fall silent at once. */
+/** Disconnections are detected and grouped in steps of this length: thousands of sidecars may disconnect at once. */
 const STEP_MS = 50;
 
-/** An answer that the sidecar may have, and until when it does not live on the part in it. */
-type SentAnswer = { readonly number: number; readonly part: number; readonly untilMs: number };
+/** An answer that the sidecar may have. It does not use the allowance before `untilMs`. */
+type SentAnswer = { readonly number: number; readonly allowance: number; readonly untilMs: number };
 
 type Entry = {
   session: number;
   /** The number of the last answer. */
   answered: number;
-  /** The largest that it may have. */
-  part: number;
-  /** Any of them may be the last that it took. */
+  /** The largest allowance that the sidecar may have. */
+  allowance: number;
+  /** Any of these may be the last answer that the sidecar applied. */
   sent: SentAnswer[];
 };
 
-/** Sidecars are named as the owner likes. Time is whole monotonic milliseconds. */
-export class RateParts {
+/** Sidecar ids are any strings that the owner chooses. Times are whole monotonic milliseconds. */
+export class AllowanceTable {
   readonly #entries = new Map<string, Entry>();
-  readonly #silentSinceMs = new Map<string, number>();
-  /** Their parts, added up by that time. */
-  readonly #silentSums = new Map<number, FallbackPart>();
-  /** Undefined after a change. */
-  #silent: FallbackParts | undefined = NO_FALLBACK_PARTS;
+  readonly #disconnectedSinceMs = new Map<string, number>();
+  /** The allowances of disconnected sidecars, summed by the time of disconnection. */
+  readonly #inUseSums = new Map<number, AllowanceInUse>();
+  /** A cache; undefined after a change. */
+  #inUse: AllowancesInUse | undefined = NO_ALLOWANCES_IN_USE;
   #sum = 0;
-  /** No answer expires before. */
+  /** No answer expires before this time. */
   #nextSweepMs = Number.POSITIVE_INFINITY;
 
-  /** As of the last `sweep`. The same object for as long as nothing changes. */
-  get silent(): FallbackParts {
-    this.#silent ??= new FallbackParts([...this.#silentSums.values()]);
-    return this.#silent;
+  /** The allowances of disconnected sidecars, as of the last `sweep`. The same object until something changes. */
+  get inUse(): AllowancesInUse {
+    this.#inUse ??= new AllowancesInUse([...this.#inUseSums.values()]);
+    return this.#inUse;
   }
 
-  /** Whose parts these are. */
-  get silentIds(): Pick<ReadonlyMap<string, number>, 'size' | 'keys'> {
-    return this.#silentSinceMs;
+  /** The sidecars that count as disconnected. */
+  get disconnectedIds(): Pick<ReadonlyMap<string, number>, 'size' | 'keys'> {
+    return this.#disconnectedSinceMs;
   }
 
-  /** The largest part that the sidecar may have. */
-  partOf(id: string): number {
-    return this.#entries.get(id)?.part ?? 0;
+  /** The largest allowance that the sidecar may have. */
+  allowanceOf(id: string): number {
+    return this.#entries.get(id)?.allowance ?? 0;
   }
 
-  /** Undefined unless the sidecar may be living on its part, as of the last `sweep`. */
-  silentPartOf(id: string): FallbackPart | undefined {
-    const sinceMs = this.#silentSinceMs.get(id);
-    return sinceMs === undefined ? undefined : { part: this.partOf(id), sinceMs };
+  /** The sidecar's allowance if it may be using it, as of the last `sweep`. Otherwise undefined. */
+  inUseOf(id: string): AllowanceInUse | undefined {
+    const sinceMs = this.#disconnectedSinceMs.get(id);
+    return sinceMs === undefined ? undefined : { allowance: this.allowanceOf(id), sinceMs };
   }
 
   /**
-   * Takes a report. One that begins a session may have lived on its part since `sinceMs`, and does until it acknowledges an answer;
-   * undefined: it has nothing to live on.
+   * Applies a report. A sidecar that begins a session counts as using its allowance from `sinceMs` until it
+   * acknowledges an answer. `sinceMs` is undefined if it has nothing to fall back to.
    */
-  report(id: string, { session, acked, part }: PartReport, sinceMs: number | undefined, nowMs: number): void {
-    const entry = this.#entries.get(id) ?? { session: -1, answered: acked, part: 0, sent: [] };
+  report(
+    id: string,
+    { session, acked, part: allowance }: AllowanceReport,
+    sinceMs: number | undefined,
+    nowMs: number,
+  ): void {
+    const entry = this.#entries.get(id) ?? { session: -1, answered: acked, allowance: 0, sent: [] };
     this.#entries.set(id, entry);
     if (session < entry.session) return;
     if (session > entry.session) {
       entry.session = session;
-      entry.sent = sinceMs === undefined ? [] : [{ number: entry.answered, part, untilMs: sinceMs }];
+      entry.sent = sinceMs === undefined ? [] : [{ number: entry.answered, allowance, untilMs: sinceMs }];
     }
     entry.sent = entry.sent.filter(({ number }) => number >= acked);
-    const largest = entry.sent.reduce((most, sent) => Math.max(most, sent.part), 0);
-    const isSilent = this.#check(id, entry, nowMs);
-    if (!isSilent || largest > entry.part) this.#setPart(id, entry, largest);
+    const largest = entry.sent.reduce((most, sent) => Math.max(most, sent.allowance), 0);
+    const isDisconnected = this.#check(id, entry, nowMs);
+    if (!isDisconnected || largest > entry.allowance) this.#setAllowance(id, entry, largest);
   }
 
-  /** Enlarges a part towards `wanted`, as far as neither others nor those with `unheard` have it. Returns what its sidecar is to have. */
-  grow(id: string, wanted: number, unheard: number): number {
+  /**
+   * Grows an allowance towards `wanted`, as far as other sidecars and `missing` leave room. Returns the allowance to
+   * send.
+   */
+  grow(id: string, wanted: number, missing: number): number {
     const entry = this.#entryOf(id);
-    if (wanted > entry.part && !this.#silentSinceMs.has(id))
-      this.#setPart(id, entry, Math.min(wanted, entry.part + Math.max(0, HALF - this.#sum - unheard)));
-    return Math.min(wanted, entry.part);
+    if (wanted > entry.allowance && !this.#disconnectedSinceMs.has(id))
+      this.#setAllowance(
+        id,
+        entry,
+        Math.min(wanted, entry.allowance + Math.max(0, HALF - this.#sum - missing)),
+      );
+    return Math.min(wanted, entry.allowance);
   }
 
-  /** The sidecar is told of a part that `grow` has just returned. */
-  answer(id: string, part: number, goodMs: number, nowMs: number): Omit<PartAnswer, 'isCalm'> {
+  /** Records and returns an answer with the allowance that `grow` has just returned. */
+  answer(id: string, allowance: number, goodMs: number, nowMs: number): Omit<AllowanceAnswer, 'isCalm'> {
     const entry = this.#entryOf(id);
     entry.answered += 1;
     const joined = entry.sent.length < MAX_SENT ? undefined : entry.sent.pop();
@@ -100,12 +112,16 @@ export class RateParts {
       nowMs + Math.floor(EARLIER * goodMs),
       joined?.untilMs ?? Number.POSITIVE_INFINITY,
     );
-    entry.sent.push({ number: entry.answered, part: Math.max(part, joined?.part ?? 0), untilMs });
+    entry.sent.push({
+      number: entry.answered,
+      allowance: Math.max(allowance, joined?.allowance ?? 0),
+      untilMs,
+    });
     this.#nextSweepMs = Math.min(this.#nextSweepMs, untilMs);
-    return { session: entry.session, number: entry.answered, part, goodMs };
+    return { session: entry.session, number: entry.answered, part: allowance, goodMs };
   }
 
-  /** Finds out who may be living on its part by now. */
+  /** Marks the sidecars whose answers have expired as disconnected. */
   sweep(nowMs: number): void {
     if (nowMs < this.#nextSweepMs) return;
     this.#nextSweepMs = Number.POSITIVE_INFINITY;
@@ -113,45 +129,45 @@ export class RateParts {
     this.#nextSweepMs = Math.max(this.#nextSweepMs, nowMs + STEP_MS);
   }
 
-  /** Its part is free. */
+  /** Frees the sidecar's allowance. */
   remove(id: string): void {
-    this.#sum -= this.partOf(id);
-    this.#addSilent(id, -this.partOf(id));
+    this.#sum -= this.allowanceOf(id);
+    this.#addInUse(id, -this.allowanceOf(id));
     this.#entries.delete(id);
-    this.#silentSinceMs.delete(id);
+    this.#disconnectedSinceMs.delete(id);
   }
 
   #entryOf(id: string): Entry {
     const entry = this.#entries.get(id);
-    if (entry === undefined) throw new Error('a sidecar that has not reported has no part');
+    if (entry === undefined) throw new Error('a sidecar that has not reported has no allowance');
     return entry;
   }
 
-  /** Returns whether it is silent. */
-  #check(id: string, { sent, part }: Entry, nowMs: number): boolean {
+  /** Updates whether the sidecar counts as disconnected, and returns that. */
+  #check(id: string, { sent, allowance }: Entry, nowMs: number): boolean {
     const untilMs = sent.reduce((first, each) => Math.min(first, each.untilMs), Number.POSITIVE_INFINITY);
-    const isSilent = untilMs <= nowMs;
-    if (!isSilent) this.#nextSweepMs = Math.min(this.#nextSweepMs, untilMs);
-    if (isSilent === this.#silentSinceMs.has(id)) return isSilent;
-    if (isSilent) this.#silentSinceMs.set(id, STEP_MS * Math.floor(untilMs / STEP_MS));
-    this.#addSilent(id, isSilent ? part : -part);
-    if (!isSilent) this.#silentSinceMs.delete(id);
-    return isSilent;
+    const isDisconnected = untilMs <= nowMs;
+    if (!isDisconnected) this.#nextSweepMs = Math.min(this.#nextSweepMs, untilMs);
+    if (isDisconnected === this.#disconnectedSinceMs.has(id)) return isDisconnected;
+    if (isDisconnected) this.#disconnectedSinceMs.set(id, STEP_MS * Math.floor(untilMs / STEP_MS));
+    this.#addInUse(id, isDisconnected ? allowance : -allowance);
+    if (!isDisconnected) this.#disconnectedSinceMs.delete(id);
+    return isDisconnected;
   }
 
-  #setPart(id: string, entry: Entry, part: number): void {
-    this.#sum += part - entry.part;
-    this.#addSilent(id, part - entry.part);
-    entry.part = part;
+  #setAllowance(id: string, entry: Entry, allowance: number): void {
+    this.#sum += allowance - entry.allowance;
+    this.#addInUse(id, allowance - entry.allowance);
+    entry.allowance = allowance;
   }
 
-  /** Does nothing unless the sidecar is silent. */
-  #addSilent(id: string, more: number): void {
-    const sinceMs = this.#silentSinceMs.get(id);
+  /** Does nothing if the sidecar is connected. */
+  #addInUse(id: string, more: number): void {
+    const sinceMs = this.#disconnectedSinceMs.get(id);
     if (sinceMs === undefined || more === 0) return;
-    const part = (this.#silentSums.get(sinceMs)?.part ?? 0) + more;
-    if (part > ROUNDING) this.#silentSums.set(sinceMs, { part, sinceMs });
-    else this.#silentSums.delete(sinceMs);
-    this.#silent = undefined;
+    const allowance = (this.#inUseSums.get(sinceMs)?.allowance ?? 0) + more;
+    if (allowance > ROUNDING) this.#inUseSums.set(sinceMs, { allowance, sinceMs });
+    else this.#inUseSums.delete(sinceMs);
+    this.#inUse = undefined;
   }
 }

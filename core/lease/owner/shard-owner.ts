@@ -1,79 +1,61 @@
-// The shared limits of one shard at their owner: reports of sidecars in, replies out. Decisions are those of the decider;
-// this file sees that each ask is decided once, and not before the owner knows enough.
+// The owner of one shard: it takes the reports of sidecars and produces the replies. Start reading here.
+//
+// It passes reserve requests to `ReserveHandler`, and reports about shares to `ShardShares`.
 
-import type { DecideRequest } from '../../chain/decide-request.ts';
 import { Decider } from '../../decide/decider.ts';
-import type { Decision, FinalDecision, Woken } from '../../decide/decision.ts';
-import { denyOwnerless, denyUnsaved } from '../../decide/deny.ts';
-import { UNSENT } from '../../decide/settlement.ts';
-import type { Denial } from '../../denial/denial.ts';
 import type { BudgetAct, BudgetResult } from '../../extra/budget-act.ts';
 import type { BucketName, DueUse, UseRecord } from '../../key/durable-use.ts';
 import type { Trust } from '../../key/key.ts';
 import type { LimitRule, PolicySet } from '../../policy/plan.ts';
 import { NORMAL } from '../../policy/priority.ts';
-import type { HeldCall } from '../../queue/hold-queue.ts';
 import type { KeyStanding } from '../../view/standing.ts';
-import { type Ask, afterWait, type Reply, type Report } from '../protocol/reserve-messages.ts';
-import { toWholeCall } from '../protocol/shared-call.ts';
-import { toSharedDenial } from '../protocol/shared-denial.ts';
+import type { Reply, Report } from '../protocol/reserve-messages.ts';
 import type { Death } from './bucket-shares.ts';
 import { CappedPriority } from './capped-priority.ts';
-import { Grants } from './grants.ts';
+import { ReserveGrants } from './grants.ts';
 import { type Listeners, OwnerSession } from './owner-session.ts';
-import { type AskCount, heldMsOf, type OpenAsk } from './reserve-requests.ts';
-import { type AskingCall, type LeasedPart, ShardShares } from './shard-shares.ts';
+import { ReserveHandler } from './reserve-handler.ts';
+import type { RequestCount } from './reserve-requests.ts';
+import { type LeasedPart, ShardShares } from './shard-shares.ts';
 import { type OwnerStart, Takeover } from './takeover.ts';
 
-/** A sidecar as its owner knows it. */
+/** The status of a sidecar at its owner. `silentMs` is the time since it was last seen. */
 export type Holder = {
   readonly sidecar: string;
   readonly silentMs: number;
   /** By rule. */
-  readonly counts: ReadonlyMap<string, AskCount>;
+  readonly counts: ReadonlyMap<string, RequestCount>;
 };
 
-/** Sidecars have this time to take over changed policies. It is shorter than they wait for an owner. */
-const FOLLOWING_MS = 1_500;
-
-/** An ask waits so long at most for a new owner to learn what is left: as long as a call waits for its sidecar's part to begin. */
-const UNKNOWN_HOLD_MS = 15_000;
-/** So many wait for that at most, and each is looked at so often: there may be thousands of reports a second. */
-const MAX_UNKNOWN_HOLDS = 1_024;
-const UNKNOWN_LOOK_MS = 100;
-
-/** Calls that run for long are renewed, full buckets forgotten. */
+/** How often reservations of long calls are renewed and full buckets are evicted. */
 const SWEEP_INTERVAL_MS = 5_000;
 
 const CHARGE_INTERVAL_MS = 1_000;
 
-/** Of all shards of a replica together. docs/threat-model.md says what these come to in memory. */
+/** Bounds for all shards of a replica together. docs/threat-model.md lists the memory that they need. */
 const BOUNDS = { maxBuckets: 163_840, maxKeysPerAgent: 131_072, maxChains: 0 };
 
-/** All shared limits of one shard. Time is an argument: whole monotonic milliseconds, and the wall clock for budgets. */
+/**
+ * All shared limits of one shard. Callers pass the time: whole monotonic milliseconds, and the wall clock for budgets.
+ */
 export class ShardOwner {
   readonly #shard: number;
   readonly #epoch: number;
   readonly #decider: Decider;
-  readonly #grants: Grants;
+  readonly #grants: ReserveGrants;
   readonly #shares: ShardShares;
-  /** It gives shares. Otherwise it only counts what earlier owners gave. */
+  readonly #handler: ReserveHandler;
+  /** True if this owner leases shares. Otherwise it only counts the leases of earlier owners. */
   readonly #spreads: boolean;
   readonly #sessions = new Map<string, OwnerSession>();
   readonly #listeners: Listeners = new Set();
-  readonly #held = new Map<HeldCall, OpenAsk>();
-  readonly #early = new Set<OpenAsk>();
   readonly #takeover: Takeover;
-  /** By then sidecars should have the policies in force. */
-  #followedAtMs = Number.NEGATIVE_INFINITY;
   #wokenAtMs: number;
   #revision = -1;
-  #believed = new CappedPriority();
+  #priority = new CappedPriority();
   #sessionNumbers = 0;
   #nextSweepMs: number;
   #nextChargeMs: number;
-  /** By then asks need not wait any longer for what other sidecars give back. */
-  #comesByMs = Number.NEGATIVE_INFINITY;
 
   constructor(start: OwnerStart, now: { readonly nowMs: number; readonly wallMs: number }) {
     const { nowMs, wallMs } = now;
@@ -82,70 +64,80 @@ export class ShardOwner {
     this.#takeover = new Takeover(start, nowMs);
     this.#decider = new Decider({ ...BOUNDS, bucketsElsewhere: start.bucketsElsewhere }, this.#takeover.past);
     this.#decider.setWallClock(nowMs, wallMs);
-    this.#decider.idle.isInDoubt = this.#takeover.hasStrangers;
-    this.#grants = new Grants(this.#decider);
+    this.#decider.idle.isInDoubt = this.#takeover.hasMissing;
+    this.#grants = new ReserveGrants(this.#decider);
     this.#spreads = start.spreads === true;
     this.#shares = new ShardShares(
       this.#decider.ownerBuckets,
       this.#takeover,
       {
-        tell: (sidecar) => this.#sessions.get(sidecar)?.lease(),
+        notify: (sidecar) => this.#sessions.get(sidecar)?.sendShares(),
         weightOf: (sidecar, namespace, rule) => this.#weightOf(sidecar, namespace, rule),
       },
       nowMs,
     );
+    this.#handler = new ReserveHandler({
+      decider: this.#decider,
+      grants: this.#grants,
+      shares: this.#shares,
+      takeover: this.#takeover,
+      sessions: this.#sessions,
+      weightOf: (sidecar, namespace, rule) => this.#weightOf(sidecar, namespace, rule),
+    });
     this.#wokenAtMs = nowMs;
     this.#nextSweepMs = nowMs + SWEEP_INTERVAL_MS;
     this.#nextChargeMs = nowMs + CHARGE_INTERVAL_MS;
   }
 
-  /** The rules in force. */
+  /** The active rules. */
   get rules(): readonly LimitRule[] {
     return this.#decider.policySet?.rules ?? [];
   }
 
-  /** Keys of this trust that have a bucket of their own. */
+  /** The number of keys with this level of trust that have their own bucket. */
   bucketsOf(trust: Trust): number {
     return this.#decider.ownerBuckets.tables.keys.sizeOf(trust);
   }
 
-  /** How every bucket of a rule stands. Charges nothing. */
+  /** The status of every bucket of a rule. Charges nothing. */
   standingsByKey(rule: LimitRule, nowMs: number): Iterable<KeyStanding> {
     return this.#decider.standingsByKey(rule, nowMs);
   }
 
-  /** What each sidecar holds, and for how long it has been silent. */
+  /** The open requests of each sidecar, and the time since it was last seen. */
   holders(nowMs: number): readonly Holder[] {
-    return [...this.#sessions].map(([sidecar, { asks, heardMs }]) => ({
+    return [...this.#sessions].map(([sidecar, { requests, lastSeenMs }]) => ({
       sidecar,
-      silentMs: nowMs - heardMs,
-      counts: asks.counts,
+      silentMs: nowMs - lastSeenMs,
+      counts: requests.counts,
     }));
   }
 
-  /** What sidecars have been lent. */
+  /** The shares of all sidecars. */
   leasedParts(nowMs: number): readonly LeasedPart[] {
-    const silentMs = (sidecar: string): number => nowMs - (this.#sessions.get(sidecar)?.heardMs ?? nowMs);
+    const silentMs = (sidecar: string): number => nowMs - (this.#sessions.get(sidecar)?.lastSeenMs ?? nowMs);
     return this.#shares.holdings(silentMs, nowMs);
   }
 
-  /** Revision of the policies in force; -1 before the first. */
+  /** The revision of the active policies; -1 before the first. */
   get revision(): number {
     return this.#revision;
   }
 
-  /** Puts the rules of the shard into force. */
+  /** Activates the rules of the shard. */
   apply(policySet: PolicySet, nowMs: number): void {
     this.#revision = policySet.revision;
-    this.#followedAtMs = nowMs + FOLLOWING_MS;
-    this.#believed = new CappedPriority(policySet.priorityRules);
+    this.#handler.policiesChanged(policySet.revision, nowMs);
+    this.#priority = new CappedPriority(policySet.priorityRules);
     this.#decider.apply(policySet, nowMs);
     this.#takeover.claim(this.rules);
     this.#shares.apply(policySet.rules, nowMs);
     this.#goOn(nowMs);
   }
 
-  /** Takes in what a sidecar reports. One that cannot be believed is told what to adopt. */
+  /**
+   * Applies a sidecar's report. If its epoch or session is wrong, the sidecar only gets a reply with the right ones.
+   */
   take(sidecar: string, report: Report, nowMs: number): void {
     const session = this.#sessionOf(sidecar, nowMs);
     if (report.epoch !== this.#epoch || report.session !== session.number) {
@@ -156,45 +148,49 @@ export class ShardOwner {
     session.seq = report.seq;
     session.revision = report.revision;
     session.priorities = report.priorities ?? NORMAL;
-    session.heardMs = nowMs;
-    // Reports may be read before a timer that is late.
+    session.lastSeenMs = nowMs;
+    // The timer may be late, so that reports are read first.
     if (nowMs >= this.#shares.nextSweepMs) this.#sweepShares(nowMs);
-    this.#shares.keep(sidecar, report.leases, nowMs);
-    // What a sidecar has of limits that are not known here yet would not be counted.
+    this.#shares.addOldLeases(sidecar, report.leases, nowMs);
+    // The sidecar may have shares of limits that this owner does not know yet. Those would not be counted.
     const isCounted =
       this.#revision >= report.revision || report.equalParts.length + report.shares.length === 0;
     if (this.#spreads && this.#revision >= 0) this.#shares.report(sidecar, report, nowMs);
-    if (report.toldRunning && isCounted) this.#heard(sidecar, nowMs);
-    this.#takeIn(sidecar, session, report, nowMs);
+    if (report.toldRunning && isCounted) this.#markReported(sidecar, nowMs);
+    this.#handler.take(sidecar, session, report, nowMs);
     if (report.leaving) this.gone(sidecar, nowMs);
-    // What came back is for calls that wait first.
-    this.#decideWaiting(nowMs);
-    this.#shares.lease(sidecar, nowMs);
+    // Returned units go to waiting calls first.
+    this.#handler.decideWaiting(nowMs);
+    this.#shares.grantLeases(sidecar, nowMs);
     this.#answer(nowMs);
   }
 
-  /** The sidecar has never asked for anything here. Returns whether that changes anything: thousands say so at once. */
+  /**
+   * Records that the sidecar has never used this shard. Returns whether that changes anything; thousands report it at
+   * once.
+   */
   hasNothing(sidecar: string, nowMs: number): boolean {
-    if (!this.#heard(sidecar, nowMs)) return false;
+    if (!this.#markReported(sidecar, nowMs)) return false;
     this.#goOn(nowMs);
     return true;
   }
 
-  /** The sidecar is known to be dead, or has left: what it has open is charged as reserved, its slots are free. */
+  /** Removes a sidecar that died or left. Its open calls are charged as reserved, and their slots are freed. */
   gone(sidecar: string, nowMs: number, death: Death = 'process'): void {
     this.#shares.gone(sidecar, death, nowMs);
-    this.#heard(sidecar, nowMs);
+    this.#markReported(sidecar, nowMs);
     const session = this.#sessions.get(sidecar);
     if (session === undefined) return;
     this.#sessions.delete(sidecar);
     this.#listeners.delete(session);
-    for (const open of session.asks.open) this.#close(open, undefined, nowMs);
+    for (const open of session.requests.open) this.#handler.close(open, undefined, nowMs);
     this.#goOn(nowMs);
   }
 
   /**
-   * Does it now; see `isBudgetSaved`. `pending`: nothing has changed yet, ask again in a moment. So it is before the first policies, and
-   * with `mayWait` while sidecars return what an undo would take back.
+   * Changes a budget at once; `isBudgetSaved` shows when the change is durable. The outcome `pending` means that
+   * nothing has changed: retry in a moment. That happens before the first policies, and with `mayWait` while sidecars
+   * return the units that an undo takes back.
    */
   changeBudget(act: BudgetAct, mayWait: boolean, nowMs: number): BudgetResult {
     if (this.#revision < 0) return { outcome: 'pending' };
@@ -204,23 +200,23 @@ export class ShardOwner {
     if (mayWait && budgets.wantsLeased(slot, act, nowMs) && this.#shares.recallAll(slot, nowMs))
       return { outcome: 'pending' };
     const result = budgets.change(act, nowMs);
-    this.#shares.tellHolders(slot);
-    // Who waits for what others give back need not any longer.
+    this.#shares.notifyHolders(slot);
+    // Requests that wait for recalled units may fit now.
     this.#goOn(nowMs);
     return result;
   }
 
-  /** Will the next owner know of all acts on this budget? */
+  /** Are all changes to this budget saved for the next owner? */
   isBudgetSaved(name: BucketName, nowMs: number): boolean {
     return this.#decider.budgets.isSaved(name, nowMs);
   }
 
-  /** Does what is due by now. Call it at `nextWakeMs`. */
+  /** Does the work that is due. Call it at `nextWakeMs`. */
   wake(nowMs: number, wallMs: number): void {
-    const isTurn = wallMs >= this.#decider.nextResetWallMs;
+    const isNewPeriod = wallMs >= this.#decider.nextResetWallMs;
     this.#decider.setWallClock(nowMs, wallMs);
     this.#wokenAtMs = nowMs;
-    if (isTurn) this.#sweepShares(nowMs);
+    if (isNewPeriod) this.#sweepShares(nowMs);
     if (nowMs >= this.#nextChargeMs) {
       this.#nextChargeMs = nowMs + CHARGE_INTERVAL_MS;
       this.#decider.chargeRunning(nowMs);
@@ -228,33 +224,27 @@ export class ShardOwner {
     if (nowMs >= this.#nextSweepMs) {
       this.#nextSweepMs = nowMs + SWEEP_INTERVAL_MS;
       this.#renew(nowMs);
-      // After a long freeze the sweep ends reservations that still withhold something.
-      this.#grants.letGoOld(nowMs);
+      // After a long freeze, the sweep would end reservations that still take room in their buckets.
+      this.#grants.releaseExpired(nowMs);
       this.#decider.sweep(nowMs);
     }
     if (nowMs >= this.#shares.nextSweepMs) this.#sweepShares(nowMs);
     this.#goOn(nowMs);
   }
 
-  /** When `wake` has something to do at the latest. */
+  /** The latest time at which `wake` must be called. */
   get nextWakeMs(): number {
-    const opensMs =
-      this.#early.size === 0
-        ? []
-        : [this.#takeover.grantsFromMs, this.#followedAtMs, this.#comesByMs].filter(
-            (atMs) => atMs > this.#wokenAtMs,
-          );
     return Math.min(
       ...[this.#nextChargeMs, this.#nextSweepMs, this.#shares.nextSweepMs, this.#decider.nextWakeMs()],
-      ...opensMs,
+      this.#handler.nextRetryMs(this.#wokenAtMs),
     );
   }
 
-  /** What is to be sent now, by sidecar; each once. */
+  /** Takes the replies to send now, by sidecar. Each is returned once. */
   takeReplies(nowMs: number): ReadonlyMap<string, Reply> {
     const replies = new Map<string, Reply>();
     const from = { shard: this.#shard, epoch: this.#epoch, spreads: this.#spreads };
-    // Some have to wait on.
+    // Iterate over a copy: sessions that must keep waiting add themselves again.
     for (const session of [...this.#listeners]) {
       const reply = session.takeReply(from, (sidecar) => this.#shares.takeAnswers(sidecar, nowMs));
       if (reply !== undefined) replies.set(session.sidecar, reply);
@@ -263,34 +253,34 @@ export class ShardOwner {
   }
 
   /**
-   * Use to be written in one step before the answers that wait for it can go out; undefined when that is nothing, or a write is
-   * under way. Then call `useSaved` or `useNotSaved`.
+   * The use to write atomically before the replies that depend on it can be sent. Undefined if there is none, or if a
+   * write is running. After the write, call `useSaved` or `useNotSaved`.
    */
   takeDueUse(): DueUse | undefined {
     return this.#grants.takeDueUse();
   }
 
-  /** It is written. */
+  /** Call this after the write has succeeded. */
   useSaved(due: DueUse, nowMs: number): void {
     this.#grants.useSaved(due);
     this.#goOn(nowMs);
   }
 
-  /** It could not be written: whoever waits for it is refused, and charged nothing, unless the call runs already. */
+  /**
+   * Call this after the write has failed. Requests that waited for it are denied and not charged, unless already
+   * running.
+   */
   useNotSaved(nowMs: number): void {
-    for (const open of this.#grants.useNotSaved()) {
-      this.#close(open, UNSENT, nowMs);
-      this.#refuse(open, denyUnsaved(open.ask.callerHash), nowMs);
-    }
+    this.#handler.useNotSaved(nowMs);
     this.#goOn(nowMs);
   }
 
-  /** All use as it is, to be saved when the ownership ends in order. */
+  /** The exact use of slow limits and budgets, to save when the ownership ends gracefully. */
   exactUse(nowMs: number): DueUse | undefined {
     return this.#decider.exactUse(nowMs);
   }
 
-  /** The rest of it, for the next owner alone; undefined while buckets fill of which this one does not know what was used. */
+  /** The use of all other buckets, for the next owner only. Undefined while this owner does not know all of it. */
   handover(nowMs: number): readonly UseRecord[] | undefined {
     return nowMs < this.#takeover.knowsAllFromMs
       ? undefined
@@ -307,161 +297,13 @@ export class ShardOwner {
   }
 
   #weightOf(sidecar: string, namespace: string, rule: LimitRule): number {
-    return this.#believed.weightOf(this.#sessions.get(sidecar)?.priorities ?? NORMAL, namespace, rule);
+    return this.#priority.weightOf(this.#sessions.get(sidecar)?.priorities ?? NORMAL, namespace, rule);
   }
 
-  /** Calls that run come first, for they may end in the same report; slots that are free now serve those who ask after. */
-  #takeIn(
-    sidecar: string,
-    session: OwnerSession,
-    { asks, decided, endedBelow, ends, topUps }: Report,
-    nowMs: number,
-  ): void {
-    for (const id of decided) {
-      session.asks.forgetDenial(id);
-      this.#grants.letGo(session.asks.find(id), nowMs);
-    }
-    session.asks.forgetBelow(endedBelow);
-    for (const ask of asks) if (ask.isRunning) this.#ask(sidecar, session, ask, nowMs);
-    for (const { id, usedSoFar, held } of topUps) {
-      const state = session.asks.find(id)?.state;
-      if (state?.kind === 'granted') this.#decider.topUp(state.reservation, usedSoFar, nowMs, held);
-    }
-    for (const { id, used } of ends) this.#end(session, id, used, nowMs);
-    for (const ask of asks) if (!ask.isRunning) this.#ask(sidecar, session, ask, nowMs);
-  }
-
-  #ask(sidecar: string, session: OwnerSession, ask: Ask, nowMs: number): void {
-    // Answers may have been lost.
-    const denial = session.asks.denialOf(ask.id);
-    if (denial !== undefined) {
-      session.answer(denial);
-      return;
-    }
-    const known = session.asks.find(ask.id);
-    if (known !== undefined) {
-      const told = this.#grants.toldOf(known);
-      if (told !== undefined) session.answer(told);
-      return;
-    }
-    if (session.asks.isFull) return;
-    const open: OpenAsk = { sidecar, ask, sinceMs: nowMs, state: { kind: 'early' }, isWithheld: false };
-    session.asks.add(open);
-    if (this.#canDecide(open, nowMs)) this.#decide(open, nowMs);
-    else this.#early.add(open);
-  }
-
-  /**
-   * Has the owner the policies that the sidecar goes by, or the sidecar had time to follow, and does the owner know what is still in
-   * use?
-   */
-  #canDecide(open: OpenAsk, nowMs: number): boolean {
-    const { sidecar, ask, state } = open;
-    if (state.kind === 'early' && nowMs < (state.notBeforeMs ?? nowMs)) return false;
-    if (this.#revision < (this.#sessions.get(sidecar)?.revision ?? 0)) return false;
-    if (ask.isRunning) return true;
-    if (nowMs < this.#takeover.grantsFromMs) return false;
-    if (this.#isOutdated(open)) return nowMs >= this.#followedAtMs;
-    if (!this.#takeover.hasStrangers) return true;
-    return !this.rules.some((rule) => ask.rules.includes(rule.id) && this.#takeover.isInDoubt(rule, nowMs));
-  }
-
-  /** Does it ask for a limit that is gone, because the sidecar has older policies? One with the newest decides anew by itself. */
-  #isOutdated({ sidecar, ask }: OpenAsk): boolean {
-    if (this.#sessions.get(sidecar)?.revision === this.#revision) return false;
-    return ask.rules.some((id) => !this.rules.some((rule) => rule.id === id));
-  }
-
-  #decide(open: OpenAsk, nowMs: number): void {
-    const ask = afterWait(open.ask, nowMs - open.sinceMs);
-    const request = toRequest(ask, (rule) => this.#weightOf(open.sidecar, ask.call.tenant, rule));
-    if (open.ask.isRunning) {
-      this.#decided(open, this.#decider.resume(request, nowMs), nowMs);
-      return;
-    }
-    if (this.#isOutdated(open)) {
-      this.#refuse(open, denyOwnerless([], open.ask.callerHash), nowMs);
-      return;
-    }
-    const decision = this.#decideAsked(open, request, nowMs);
-    if (decision === undefined) return;
-    if (decision.kind === 'hold') {
-      open.state = { kind: 'held', held: decision.held };
-      this.#held.set(decision.held, open);
-    } else this.#decided(open, decision, nowMs);
-  }
-
-  /** Undefined while others may give back what it lacks, or turn out not to have it. */
-  #decideAsked(open: OpenAsk, request: DecideRequest, nowMs: number): Decision | undefined {
-    const asking = toAskingCall(open);
-    const { kept, comesByMs, isUnknown } = this.#shares.asked(asking, nowMs);
-    const mayHold = isUnknown && this.#early.size < MAX_UNKNOWN_HOLDS;
-    const heldUntilMs = mayHold ? open.sinceMs + UNKNOWN_HOLD_MS : nowMs;
-    if (heldUntilMs > nowMs) this.#sessions.get(open.sidecar)?.hold(heldUntilMs, nowMs);
-    if (comesByMs > nowMs)
-      this.#comesByMs = this.#comesByMs > nowMs ? Math.min(this.#comesByMs, comesByMs) : comesByMs;
-    if (Math.max(comesByMs, heldUntilMs) > nowMs) {
-      open.state = { kind: 'early', notBeforeMs: comesByMs > nowMs ? nowMs : nowMs + UNKNOWN_LOOK_MS };
-      this.#early.add(open);
-      return undefined;
-    }
-    const decision = this.#decider.ownerBuckets.keeping(kept, () => this.#decider.decide(request, nowMs));
-    if (decision.kind === 'deny' && decision.denial.waitMs > 0) this.#shares.denied(asking, nowMs);
-    return decision;
-  }
-
-  #decided(open: OpenAsk, decision: Exclude<Decision, { kind: 'hold' }>, nowMs: number): void {
-    const final = toFinal(decision);
-    if (final.kind === 'deny') {
-      this.#refuse(open, final.denial, nowMs);
-      return;
-    }
-    this.#shares.granted(toAskingCall(open), nowMs);
-    this.#grants.add(open, final, nowMs);
-  }
-
-  /** What an ask was held for is gone: it waits until its sidecar follows. */
-  #undo(open: OpenAsk, decision: Woken['decision'], nowMs: number): void {
-    if (decision.kind === 'allow') this.#decider.settle(decision.reservation, UNSENT, nowMs);
-    open.state = { kind: 'early' };
-    this.#early.add(open);
-  }
-
-  #refuse(open: OpenAsk, denial: Denial, nowMs: number): void {
-    const { sidecar, ask } = open;
-    const session = this.#sessions.get(sidecar);
-    const answer = {
-      kind: 'refused',
-      id: ask.id,
-      heldMs: heldMsOf(open, nowMs),
-      ...toSharedDenial(denial, this.rules),
-    } as const;
-    session?.asks.refuse(answer);
-    session?.answer(answer);
-  }
-
-  #end(session: OwnerSession, id: number, used: readonly number[] | undefined, nowMs: number): void {
-    const open = session.asks.find(id);
-    session.asks.end(id);
-    if (open !== undefined) this.#close(open, used, nowMs);
-    session.end(id, open?.state.kind === 'granted' ? open.state.chain : undefined);
-  }
-
-  /** An ask is over, whatever became of it. */
-  #close(open: OpenAsk, used: readonly number[] | undefined, nowMs: number): void {
-    this.#early.delete(open);
-    this.#grants.end(open, used, nowMs);
-    const { state } = open;
-    if (state.kind === 'held') {
-      this.#held.delete(state.held);
-      this.#decider.giveUp(state.held);
-    }
-  }
-
-  /** Long calls of sidecars that are heard of go on. */
+  /** Extends the reservations of long calls whose sidecars still report. */
   #renew(nowMs: number): void {
-    for (const { heardMs, asks } of this.#sessions.values()) {
-      for (const open of asks.open) this.#grants.renew(open, heardMs, nowMs);
+    for (const { lastSeenMs, requests } of this.#sessions.values()) {
+      for (const open of requests.open) this.#grants.renew(open, lastSeenMs, nowMs);
     }
   }
 
@@ -469,38 +311,23 @@ export class ShardOwner {
     this.#shares.sweep(this.#sessions.size, nowMs);
   }
 
-  /** Everything that may have become possible. */
+  /** Decides the waiting requests and queues the replies that are ready. */
   #goOn(nowMs: number): void {
-    this.#decideWaiting(nowMs);
+    this.#handler.decideWaiting(nowMs);
     this.#answer(nowMs);
   }
 
-  #decideWaiting(nowMs: number): void {
-    this.#grants.letGoOld(nowMs);
-    // Some may have to wait on.
-    for (const open of [...this.#early]) {
-      if (!this.#canDecide(open, nowMs)) continue;
-      this.#early.delete(open);
-      this.#decide(open, nowMs);
-    }
-    for (const { held, decision } of this.#decider.wake(nowMs)) {
-      const open = this.#held.get(held);
-      this.#held.delete(held);
-      if (open === undefined) throw new Error('a held ask was decided that nobody waits for');
-      if (this.#isOutdated(open)) this.#undo(open, decision, nowMs);
-      else this.#decided(open, decision, nowMs);
-    }
-  }
-
-  /** Once nobody is missing who may hold something of an earlier owner, nothing is kept for them. Returns whether that is now. */
-  #heard(sidecar: string, nowMs: number): boolean {
-    const isLast = this.#takeover.heard(sidecar);
-    if (isLast) this.#shares.allHeard(nowMs);
+  /**
+   * Marks the sidecar as no longer missing. If it was the last, releases what was set aside for them and returns true.
+   */
+  #markReported(sidecar: string, nowMs: number): boolean {
+    const isLast = this.#takeover.markReported(sidecar);
+    if (isLast) this.#shares.allReported(nowMs);
     if (isLast) this.#decider.idle.isInDoubt = false;
     return isLast;
   }
 
-  /** Answers go out as soon as what they spend is saved. */
+  /** Queues the grants and acknowledgements whose use is saved. */
   #answer(nowMs: number): void {
     const seqOf = (sidecar: string): number => this.#sessions.get(sidecar)?.seq ?? 0;
     const saved = this.#grants.takeSaved(seqOf, nowMs);
@@ -508,32 +335,4 @@ export class ShardOwner {
     for (const { sidecar, state } of saved)
       if (state.kind === 'granted') this.#sessions.get(sidecar)?.answer(state.answer);
   }
-}
-
-/** An owner is asked for rules; whom they match the sidecar has found out. */
-function toRequest(
-  { call, rules, cost, sums, output, metering, maxHoldMs, isPatient, isHeldFirst, callerHash }: Ask,
-  weightUnder: DecideRequest['weightUnder'],
-): DecideRequest {
-  return {
-    call: toWholeCall(call),
-    cost,
-    output,
-    metering,
-    maxHoldMs,
-    isPatient,
-    isHeldFirst,
-    callerHash: () => callerHash,
-    terms: { kind: 'asked', rules, sums },
-    weightUnder,
-  };
-}
-
-function toAskingCall({ sidecar, ask: { rules, call, cost } }: OpenAsk): AskingCall {
-  return { sidecar, rules, call: toWholeCall(call), cost };
-}
-
-function toFinal(decision: Exclude<Decision, { kind: 'hold' }>): FinalDecision {
-  if (decision.kind === 'ask') throw new Error('an owner was told to ask another one');
-  return decision;
 }

@@ -1,4 +1,5 @@
-// All shares that the owner of a shard gives out: a book for each limit and each bucket, and what each sidecar is yet to hear of them.
+// All shares of one shard at its owner. Routes reports to the accounts of each limit and bucket, and collects the
+// answers for each sidecar.
 
 import type { Slot } from '../../bucket/bucket-shape.ts';
 import type { Call } from '../../call/call.ts';
@@ -6,10 +7,10 @@ import { chargeAtOf } from '../../chain/chain.ts';
 import type { OwnerBuckets } from '../../decide/owner-buckets.ts';
 import type { LimitRule } from '../../policy/plan.ts';
 import type { LeaseReport } from '../protocol/old-lease-messages.ts';
-import type { Ask } from '../protocol/reserve-messages.ts';
+import type { ReserveRequest } from '../protocol/reserve-messages.ts';
 import type {
-  EqualPartAnswer,
-  EqualPartReport,
+  EqualAllowanceAnswer,
+  EqualAllowanceReport,
   ShareAnswer,
   ShareAnswers,
   ShareReport,
@@ -26,14 +27,16 @@ import type { Takeover } from './takeover.ts';
 
 /** `sweep` should be called this often. */
 const SWEEP_MS = 150;
-/** Books that nobody needs are looked for so often. */
+/** How often unused accounts of buckets are closed. */
 const CLOSE_MS = 2_000;
-/** A book takes more memory than its bucket: beyond so many, none is opened only to be charged. */
-const MANY_BOOKS = 4_096;
-/** A sidecar that a new owner has not heard after this time is not waited for. Kubelet may need 90 s to bring it a new CA. */
-const UNHEARD_MS = 120_000;
+/** Accounts take more memory than their bucket. Above this number, none are opened only to record a charge. */
+const MANY_BUCKETS = 4_096;
+/**
+ * A new owner stops waiting for a missing sidecar after this time. The kubelet may need 90 s to deliver a new CA to it.
+ */
+const MISSING_TIMEOUT_MS = 120_000;
 
-/** What one sidecar has of one bucket. */
+/** One sidecar's share of one bucket, for views. `silentMs` is the time since the sidecar was last seen. */
 export type LeasedPart = Holding & {
   readonly sidecar: string;
   readonly rule: LimitRule;
@@ -42,146 +45,157 @@ export type LeasedPart = Holding & {
   readonly silentMs: number;
 };
 
-/** A call that asks for limits. */
-export type AskingCall = Pick<Ask, 'rules' | 'cost'> & { readonly sidecar: string; readonly call: Call };
+/** The fields of a reserve request that shares depend on. */
+export type RequestedCall = Pick<ReserveRequest, 'rules' | 'cost'> & {
+  readonly sidecar: string;
+  readonly call: Call;
+};
 
-/** What an ask finds in the buckets that are shared out. */
-export type AskedShares = {
-  /** By slot: units that it must leave to others. */
+/** What a reserve request can expect from the buckets that are leased as shares. */
+export type SharesOutlook = {
+  /** By slot: units that the request must leave for other sidecars. */
   readonly kept: ReadonlyMap<Slot, number>;
-  /** Until then others may give back what it lacks. */
+  /** Until this time, other sidecars may return the units that are missing. */
   readonly comesByMs: number;
   /**
-   * It is of a new sidecar, and lacks units of a lightly used rate of which a new owner does not know yet what is left. Older sidecars
-   * have their parts meanwhile; to deny this one would be for use that may never have been.
+   * A new sidecar's request lacks units of a lightly used rate, and a new owner does not know yet what is left. Older
+   * sidecars can use their allowances meanwhile. A denial could be for use that never happened.
    */
   readonly isUnknown: boolean;
 };
 
-/** The sidecars as their owner knows them. */
+/** What `ShardShares` needs from the owner's sessions. */
 export type Sidecars = {
-  /** This one is to hear of its shares. */
-  tell(sidecar: string): void;
-  /** Of its priority under this limit. */
+  /** Schedules a reply with the sidecar's shares. */
+  notify(sidecar: string): void;
+  /** The weight of the sidecar's priority under this limit. */
   weightOf(sidecar: string, namespace: string, rule: LimitRule): number;
 };
 
-/** What one sidecar has, and is yet to hear of. */
-type Account = {
-  /** By its number for the share. */
-  readonly books: Map<number, BucketShares>;
+/** The shares of one sidecar, and the answers that are due to it. */
+type SidecarAccount = {
+  /** By the sidecar's number for the share. */
+  readonly buckets: Map<number, BucketShares>;
   readonly oldLeases: Set<BucketShares>;
-  readonly dueBooks: Set<BucketShares>;
+  readonly dueBuckets: Set<BucketShares>;
   readonly dueLimits: Set<LimitShares>;
-  /** Of its last report: shares that are over, and parts of limits that there are not. */
+  /** From its last report: closed shares, and allowances of limits that do not exist here. */
   closed: readonly number[];
-  unknown: readonly EqualPartReport[];
+  unknown: readonly EqualAllowanceReport[];
   /** Answers for keys that have no bucket of their own here. */
   overflowed: ShareAnswer[];
 };
 
 /** Times are whole monotonic milliseconds. */
 export class ShardShares {
-  readonly #buckets: OwnerBuckets;
+  readonly #ownerBuckets: OwnerBuckets;
   readonly #takeover: Takeover;
   readonly #sidecars: Sidecars;
   /** By rule; undefined before the first policies. */
   #limits: ReadonlyMap<string, LimitShares> | undefined;
-  /** Those of rules that are gone, for as long as a sidecar has something of them: a rule may come back. */
+  /** Removed rules, for as long as a sidecar has a share of them. A rule may be added again. */
   readonly #retired = new Map<string, LimitShares>();
-  readonly #books = new Map<Slot, BucketShares>();
+  readonly #buckets = new Map<Slot, BucketShares>();
   /** The one bucket of each limit that has no keys. */
-  readonly #onlyBooks = new WeakMap<LimitShares, BucketShares>();
-  /** When a share of an overflow bucket was reported last. */
+  readonly #onlyBuckets = new WeakMap<LimitShares, BucketShares>();
+  /** When a share of an overflow bucket was last reported. */
   readonly #overflowedMs = new WeakMap<BucketShares, number>();
-  readonly #accounts = new Map<string, Account>();
+  readonly #accounts = new Map<string, SidecarAccount>();
   #sweptMs: number;
   #closedMs: number;
-  /** A sidecar came back then. What is set aside for it is free a moment later. */
+  /** When a sidecar last reconnected. The units set aside for it are released a moment later. */
   #cameBackMs = Number.NEGATIVE_INFINITY;
 
   constructor(buckets: OwnerBuckets, takeover: Takeover, sidecars: Sidecars, nowMs: number) {
-    this.#buckets = buckets;
+    this.#ownerBuckets = buckets;
     this.#takeover = takeover;
     this.#sidecars = sidecars;
     this.#sweptMs = nowMs;
     this.#closedMs = nowMs;
   }
 
-  /** What each sidecar holds. `silentMs`: since its last report. */
+  /** The shares of all sidecars. `silentMs` gives the time since a sidecar's last report. */
   holdings(silentMs: (sidecar: string) => number, nowMs: number): LeasedPart[] {
-    const rules = new Set(Array.from(this.#books.values(), ({ of }) => of.rule));
-    const keys = new Map([...rules].flatMap((rule) => [...this.#buckets.keysOf(rule)]));
-    return [...this.#accounts].flatMap(([sidecar, { books }]) =>
-      [...new Set(books.values())].flatMap((book) => {
-        const holding = book.holdingOf(sidecar, nowMs);
-        const key = keys.get(book.free.slot) ?? [];
+    const rules = new Set(Array.from(this.#buckets.values(), ({ of }) => of.rule));
+    const keys = new Map([...rules].flatMap((rule) => [...this.#ownerBuckets.keysOf(rule)]));
+    return [...this.#accounts].flatMap(([sidecar, { buckets }]) =>
+      [...new Set(buckets.values())].flatMap((bucket) => {
+        const holding = bucket.holdingOf(sidecar, nowMs);
+        const key = keys.get(bucket.free.slot) ?? [];
         return holding === undefined
           ? []
-          : { ...holding, sidecar, rule: book.of.rule, key, silentMs: silentMs(sidecar) };
+          : { ...holding, sidecar, rule: bucket.of.rule, key, silentMs: silentMs(sidecar) };
       }),
     );
   }
 
-  /** When `sweep` has something to do. */
+  /** When `sweep` is due. */
   get nextSweepMs(): number {
-    return this.#sweptMs + (this.#books.size === 0 ? CLOSE_MS : SWEEP_MS);
+    return this.#sweptMs + (this.#buckets.size === 0 ? CLOSE_MS : SWEEP_MS);
   }
 
-  /** The rules have changed. Sidecars hear at once what they are to hold of those with other numbers: of one that is gone, nothing. */
+  /** Applies new rules. Sidecars are notified at once of changed limits; their share of a removed one becomes 0. */
   apply(rules: readonly LimitRule[], nowMs: number): void {
     const before = new Map(Array.from(this.#limits?.values() ?? [], (of) => [of, of.limit]));
     this.#replaceLimits(rules);
     const isChanged = ({ of }: BucketShares): boolean =>
       before.get(of)?.burst !== of.limit.burst || before.get(of)?.perMs !== of.limit.perMs;
-    for (const book of this.#books.values()) if (isChanged(book)) book.reshape(nowMs);
-    for (const [sidecar, { books }] of this.#accounts)
-      for (const book of books.values()) if (isChanged(book)) this.#notify(sidecar).dueBooks.add(book);
+    for (const bucket of this.#buckets.values()) if (isChanged(bucket)) bucket.reshape(nowMs);
+    for (const [sidecar, { buckets }] of this.#accounts)
+      for (const bucket of buckets.values())
+        if (isChanged(bucket)) this.#notify(sidecar).dueBuckets.add(bucket);
   }
 
-  /** A call is about to be decided. Sidecars that hold what it lacks are told to give it back. */
-  asked(asking: AskingCall, nowMs: number): AskedShares {
+  /** Call this before a reserve request is decided. Recalls shares from other sidecars if units are missing. */
+  beforeRequest(requested: RequestedCall, nowMs: number): SharesOutlook {
     const kept = new Map<Slot, number>();
     let comesByMs = nowMs;
     let isUnknown = false;
-    for (const { book, units } of this.#booksOf(asking, nowMs)) {
-      book.note(asking.sidecar, asking.call, true);
-      const asked = book.asked(asking.sidecar, units, nowMs);
-      if (asked.kept > 0) kept.set(book.free.slot, asked.kept);
-      comesByMs = Math.max(comesByMs, asked.comesByMs, this.#releasedByMs(book, units + asked.kept, nowMs));
-      isUnknown ||= book.free.level < units + asked.kept && this.#isUnknown(book, asking.sidecar, nowMs);
-      for (const other of asked.recalled) this.#notify(other).dueBooks.add(book);
+    for (const { bucket, units } of this.#bucketsOf(requested, nowMs)) {
+      bucket.granter.note(requested.sidecar, requested.call, true);
+      const outlook = bucket.beforeRequest(requested.sidecar, units, nowMs);
+      if (outlook.kept > 0) kept.set(bucket.free.slot, outlook.kept);
+      comesByMs = Math.max(
+        comesByMs,
+        outlook.comesByMs,
+        this.#releasedByMs(bucket, units + outlook.kept, nowMs),
+      );
+      isUnknown ||=
+        bucket.free.level < units + outlook.kept && this.#isUnknown(bucket, requested.sidecar, nowMs);
+      for (const other of outlook.recalled) this.#notify(other).dueBuckets.add(bucket);
     }
     return { kept, comesByMs, isUnknown };
   }
 
-  /** See `BucketShares.recallAll`. */
+  /** See `LeaseGranter.recallAll`. */
   recallAll(slot: Slot, nowMs: number): boolean {
-    const isRecalled = this.#books.get(slot)?.recallAll(nowMs) === true;
-    if (isRecalled) this.tellHolders(slot);
+    const isRecalled = this.#buckets.get(slot)?.granter.recallAll(nowMs) === true;
+    if (isRecalled) this.notifyHolders(slot);
     return isRecalled;
   }
 
-  /** Every sidecar with a share of this bucket hears how it stands. */
-  tellHolders(slot: Slot): void {
-    const book = this.#books.get(slot);
-    if (book !== undefined) for (const sidecar of book.holders) this.#notify(sidecar).dueBooks.add(book);
+  /** Sends the status of this bucket to every sidecar that has a share of it. */
+  notifyHolders(slot: Slot): void {
+    const bucket = this.#buckets.get(slot);
+    if (bucket !== undefined)
+      for (const sidecar of bucket.accounts.keys()) this.#notify(sidecar).dueBuckets.add(bucket);
   }
 
-  /** It was granted what it asked for. */
-  granted(asking: AskingCall, nowMs: number): void {
-    for (const { book, units } of this.#booksOf(asking, nowMs)) book.granted(asking.sidecar, units, nowMs);
+  /** Counts a granted reserve request. */
+  granted(requested: RequestedCall, nowMs: number): void {
+    for (const { bucket, units } of this.#bucketsOf(requested, nowMs))
+      bucket.granter.granted(requested.sidecar, units, nowMs);
   }
 
-  /** It does not fit, and is denied. */
-  denied(asking: AskingCall, nowMs: number): void {
-    for (const { book, units } of this.#booksOf(asking, nowMs)) {
-      book.denied(asking.sidecar, units, nowMs);
-      this.#notify(asking.sidecar).dueBooks.add(book);
+  /** Handles a reserve request that was denied because it did not fit. */
+  denied(requested: RequestedCall, nowMs: number): void {
+    for (const { bucket, units } of this.#bucketsOf(requested, nowMs)) {
+      bucket.granter.denied(requested.sidecar, units, nowMs);
+      this.#notify(requested.sidecar).dueBuckets.add(bucket);
     }
   }
 
-  /** A sidecar says what it holds. */
+  /** Applies a sidecar's report of its allowances and shares. */
   report(sidecar: string, { equalParts, shares }: ShareReports, nowMs: number): void {
     if (equalParts.length + shares.length === 0) return;
     const account = this.#notify(sidecar);
@@ -199,78 +213,81 @@ export class ShardShares {
     for (const report of shares) this.#reportShare(sidecar, account, report, nowMs);
   }
 
-  /** Leases to this sidecar what it should hold. After it was decided about the calls in its report. */
-  lease(sidecar: string, nowMs: number): void {
-    for (const book of this.#accounts.get(sidecar)?.dueBooks ?? []) book.lease(sidecar, nowMs);
+  /** Tops up the shares that are due to this sidecar. Call it after the requests in its report are decided. */
+  grantLeases(sidecar: string, nowMs: number): void {
+    for (const bucket of this.#accounts.get(sidecar)?.dueBuckets ?? []) bucket.grantLease(sidecar, nowMs);
   }
 
-  /** A sidecar of an earlier version goes on with what an earlier owner leased to it, until that is over. */
-  keep(sidecar: string, leases: readonly LeaseReport[], nowMs: number): void {
+  /** Counts the timed leases that a sidecar of an earlier version has from an earlier owner, until they expire. */
+  addOldLeases(sidecar: string, leases: readonly LeaseReport[], nowMs: number): void {
     for (const { before } of leases) {
-      const book = before && this.#find(before.rule, toWholeCall(before.call), nowMs);
-      if (before === undefined || book === undefined) continue;
-      book.keep(sidecar, before.part, nowMs);
-      this.#accountOf(sidecar).oldLeases.add(book);
+      const bucket = before && this.#find(before.rule, toWholeCall(before.call), nowMs);
+      if (before === undefined || bucket === undefined) continue;
+      bucket.addOldLease(sidecar, before.part, nowMs);
+      this.#accountOf(sidecar).oldLeases.add(bucket);
     }
   }
 
-  /** What this sidecar is yet to hear, once; undefined while some of it is to be saved. */
+  /** Takes the answers that are due to this sidecar. Undefined while any of its leases is not saved. */
   takeAnswers(sidecar: string, nowMs: number): ShareAnswers | undefined {
     const account = this.#accountOf(sidecar);
-    const { dueBooks, dueLimits, closed, unknown } = account;
-    const books = [...dueBooks];
-    if (books.some(({ free }) => free.isUnsaved)) return undefined;
+    const { dueBuckets, dueLimits, closed, unknown } = account;
+    const buckets = [...dueBuckets];
+    if (buckets.some(({ free }) => free.isUnsaved)) return undefined;
     const equalParts = [...dueLimits].flatMap(
-      (of) => of.answer(sidecar, this.#onlyBooks.get(of)?.isCalm(nowMs) ?? true, nowMs) ?? [],
+      (of) => of.answer(sidecar, this.#onlyBuckets.get(of)?.isCalm(nowMs) ?? true, nowMs) ?? [],
     );
-    const shares = books.flatMap((book) => book.answer(sidecar, nowMs) ?? []);
+    const shares = buckets.flatMap((bucket) => bucket.answer(sidecar, nowMs) ?? []);
     shares.push(...account.overflowed.splice(0));
-    dueBooks.clear();
+    dueBuckets.clear();
     dueLimits.clear();
     account.closed = [];
     account.unknown = [];
-    return { equalParts: [...equalParts, ...unknown.map(toNoPart)], shares, closed };
+    return { equalParts: [...equalParts, ...unknown.map(toNoAllowance)], shares, closed };
   }
 
-  /** Every sidecar to which an earlier owner may have given a part was heard, or is dead. */
-  allHeard(nowMs: number): void {
-    for (const of of this.#limits?.values() ?? []) this.#chargeAll(of, of.allHeard(nowMs), nowMs);
+  /** Call this once every sidecar that may have an allowance from an earlier owner has reported or is dead. */
+  allReported(nowMs: number): void {
+    for (const of of this.#limits?.values() ?? []) this.#chargeAll(of, of.allReported(nowMs), nowMs);
     this.#sweptMs = Number.NEGATIVE_INFINITY;
   }
 
-  /** The sidecar is dead, or holds nothing any more. */
+  /** Removes a sidecar that died or holds nothing any more. */
   gone(sidecar: string, death: Death, nowMs: number): void {
     const account = this.#accounts.get(sidecar);
     if (account === undefined) return;
     this.#accounts.delete(sidecar);
-    for (const book of account.books.values()) book.gone(sidecar, death, nowMs);
-    for (const book of account.oldLeases)
-      if (this.#books.get(book.free.slot) === book) book.keep(sidecar, NOTHING_ELSEWHERE.leases, nowMs);
+    for (const bucket of account.buckets.values()) bucket.gone(sidecar, death, nowMs);
+    for (const bucket of account.oldLeases)
+      if (this.#buckets.get(bucket.free.slot) === bucket)
+        bucket.addOldLease(sidecar, NOTHING_ELSEWHERE.leases, nowMs);
     for (const of of [...(this.#limits?.values() ?? []), ...this.#retired.values()]) {
       this.#chargeAll(of, of.gone(sidecar, nowMs), nowMs);
       this.#notifyChanged(of);
     }
   }
 
-  /** Finds out who is silent, and forgets what nobody holds. `heard`: sidecars that have reported. */
-  sweep(heard: number, nowMs: number): void {
+  /**
+   * Detects disconnected sidecars and closes unused accounts. `reported` is the number of sidecars that have reported.
+   */
+  sweep(reported: number, nowMs: number): void {
     this.#sweptMs = nowMs;
     for (const of of this.#limits?.values() ?? []) {
-      of.parts.sweep(nowMs);
-      if (this.#takeover.hasStrangers) of.assume(this.#takeover.strangePart(of.rule, heard, nowMs));
+      of.allowances.sweep(nowMs);
+      if (this.#takeover.hasMissing) of.assume(this.#takeover.missingFraction(of.rule, reported, nowMs));
       this.#notifyChanged(of);
     }
-    for (const book of this.#books.values()) book.sweep(nowMs);
+    for (const bucket of this.#buckets.values()) bucket.sweep(nowMs);
     if (nowMs >= this.#closedMs + CLOSE_MS) this.#close(nowMs);
   }
 
   #replaceLimits(rules: readonly LimitRule[]): void {
-    // Nobody has a part of a rule that came after the first ones.
-    const hasUnheard = this.#limits === undefined && this.#takeover.hasStrangers;
+    // Only the first rules can have allowances from an earlier owner.
+    const hasMissing = this.#limits === undefined && this.#takeover.hasMissing;
     for (const [id, of] of this.#limits ?? []) this.#retired.set(id, of);
     const limits = new Map<string, LimitShares>();
     for (const rule of rules.filter(isSpreadable)) {
-      const of = this.#retired.get(rule.id) ?? new LimitShares(rule, this.#takeover, hasUnheard);
+      const of = this.#retired.get(rule.id) ?? new LimitShares(rule, this.#takeover, hasMissing);
       this.#retired.delete(rule.id);
       of.reshape(rule);
       limits.set(rule.id, of);
@@ -281,87 +298,87 @@ export class ShardShares {
 
   #close(nowMs: number): void {
     this.#closedMs = nowMs;
-    for (const [slot, book] of this.#books) {
-      if (this.#isOverflowing(book) || !book.close(nowMs)) continue;
-      this.#books.delete(slot);
-      this.#onlyBooks.delete(book.of);
-      this.#buckets.unpin(slot);
+    for (const [slot, bucket] of this.#buckets) {
+      if (this.#isOverflowing(bucket) || !bucket.close(nowMs)) continue;
+      this.#buckets.delete(slot);
+      this.#onlyBuckets.delete(bucket.of);
+      this.#ownerBuckets.unpin(slot);
     }
     if (this.#retired.size === 0) return;
-    const used = new Set(Array.from(this.#books.values(), ({ of }) => of));
+    const used = new Set(Array.from(this.#buckets.values(), ({ of }) => of));
     for (const [id, of] of this.#retired) if (!used.has(of)) this.#retired.delete(id);
   }
 
-  /** Do sidecars report shares of an overflow bucket? Its book knows none of them. */
-  #isOverflowing(book: BucketShares): boolean {
-    return this.#sweptMs < (this.#overflowedMs.get(book) ?? Number.NEGATIVE_INFINITY) + IDLE_GOOD_MS;
+  /** Do sidecars report shares of this overflow bucket? Its accounts do not track those. */
+  #isOverflowing(bucket: BucketShares): boolean {
+    return this.#sweptMs < (this.#overflowedMs.get(bucket) ?? Number.NEGATIVE_INFINITY) + IDLE_GOOD_MS;
   }
 
   #reportShare(
     sidecar: string,
-    { books, dueBooks, overflowed }: Account,
+    { buckets, dueBuckets, overflowed }: SidecarAccount,
     report: ShareReport,
     nowMs: number,
   ): void {
     const { of, bucket: number } = report;
-    const known = books.get(number);
-    const isOpen = known !== undefined && this.#books.get(known.free.slot) === known;
-    const book = isOpen ? known : of && this.#find(of.rule, toWholeCall(of.call), nowMs);
-    if (book === undefined) return;
-    if (report.isOver) books.delete(number);
-    else books.set(number, book);
-    // Many shares of one sidecar may meet in it.
-    if (this.#buckets.tables.keys.isOverflow(book.free.slot)) {
-      book.charge(report.refilled - report.refilledKnown + Math.max(0, -report.level), nowMs);
-      this.#overflowedMs.set(book, nowMs);
-      overflowed.push(toNoShare(report, book.free));
+    const known = buckets.get(number);
+    const isOpen = known !== undefined && this.#buckets.get(known.free.slot) === known;
+    const bucket = isOpen ? known : of && this.#find(of.rule, toWholeCall(of.call), nowMs);
+    if (bucket === undefined) return;
+    if (report.isOver) buckets.delete(number);
+    else buckets.set(number, bucket);
+    // Several shares of one sidecar may map to the same overflow bucket.
+    if (this.#ownerBuckets.tables.keys.isOverflow(bucket.free.slot)) {
+      bucket.charge(report.refilled - report.refilledKnown + Math.max(0, -report.level), nowMs);
+      this.#overflowedMs.set(bucket, nowMs);
+      overflowed.push(toNoShare(report, bucket.free));
       return;
     }
-    this.#buckets.countUse(book.free.slot, book.report(sidecar, report, nowMs), nowMs);
-    if (of !== undefined) book.note(sidecar, toWholeCall(of.call), false);
-    dueBooks.add(book);
+    this.#ownerBuckets.countUse(bucket.free.slot, bucket.report(sidecar, report, nowMs), nowMs);
+    if (of !== undefined) bucket.granter.note(sidecar, toWholeCall(of.call), false);
+    dueBuckets.add(bucket);
   }
 
-  /** Until when a call that would be denied for long waits for units that are set aside for sidecars that are about to be heard. */
+  /** Under a slow limit: until when a call waits for units that are set aside for sidecars that should report soon. */
   #releasedByMs({ of, free }: BucketShares, units: number, nowMs: number): number {
     if (!of.limit.isSlow || free.level >= units || free.level + free.aside < units)
       return Number.NEGATIVE_INFINITY;
-    // While all of the limit is set aside, no wait that could be announced is true.
-    if (of.unheardEqual === HALF) return nowMs + SWEEP_MS;
-    return Math.max(this.#cameBackMs + SLOW_RECALL_MS, this.#takeover.heardByMs);
+    // While the whole limit is set aside, any wait that a denial announced would be wrong.
+    if (of.missingEqual === HALF) return nowMs + SWEEP_MS;
+    return Math.max(this.#cameBackMs + SLOW_RECALL_MS, this.#takeover.reportedByMs);
   }
 
-  #isUnknown(book: BucketShares, sidecar: string, nowMs: number): boolean {
-    const { of } = book;
-    if (nowMs >= this.#takeover.startedAtMs + UNHEARD_MS || !of.isNewAmongOld(sidecar)) return false;
-    // Under `Open` a sidecar that gives up waiting allows the call alone.
-    if (of.limit.isSlow || of.rule.shadow || of.rule.failureMode === 'Open' || !book.isLight(nowMs))
+  #isUnknown(bucket: BucketShares, sidecar: string, nowMs: number): boolean {
+    const { of } = bucket;
+    if (nowMs >= this.#takeover.startedAtMs + MISSING_TIMEOUT_MS || !of.isNewAmongOld(sidecar)) return false;
+    // Under `Open`, a sidecar that stops waiting allows the call by itself.
+    if (of.limit.isSlow || of.rule.shadow || of.rule.failureMode === 'Open' || !bucket.granter.isLight(nowMs))
       return false;
     const knownMs = Math.max(this.#cameBackMs + SLOW_RECALL_MS, of.emptyAtMs + of.limit.fillMs);
-    return of.unheardEqual > 0 || nowMs < knownMs;
+    return of.missingEqual > 0 || nowMs < knownMs;
   }
 
-  /** So many units may have been spent of any bucket of the limit, and nobody will say of which. */
+  /** Charges every bucket of the limit, because it is unknown which bucket the units were spent from. */
   #chargeAll(of: LimitShares, spent: number, nowMs: number): void {
     const units = Math.floor(spent);
     if (units === 0) return;
-    for (const slot of this.#buckets.keysOf(of.rule).keys()) {
-      if (this.#books.size < MANY_BOOKS || this.#books.has(slot) || of.rule.per.length === 0) {
-        this.#bookAt(of, slot, nowMs).charge(units, nowMs);
+    for (const slot of this.#ownerBuckets.keysOf(of.rule).keys()) {
+      if (this.#buckets.size < MANY_BUCKETS || this.#buckets.has(slot) || of.rule.per.length === 0) {
+        this.#bucketAt(of, slot, nowMs).charge(units, nowMs);
         continue;
       }
-      // Saved with the key's next call: to write all of them now would hold up every grant of the shard.
-      this.#buckets.tables.buckets.refill(slot, nowMs);
-      this.#buckets.tables.buckets.chargeMore(slot, units);
+      // Saved with the key's next call. Writing all keys now would delay every grant of the shard.
+      this.#ownerBuckets.tables.buckets.refill(slot, nowMs);
+      this.#ownerBuckets.tables.buckets.chargeMore(slot, units);
     }
     of.lose(units, nowMs);
   }
 
-  #accountOf(sidecar: string): Account {
-    const account: Account = this.#accounts.get(sidecar) ?? {
-      books: new Map(),
+  #accountOf(sidecar: string): SidecarAccount {
+    const account: SidecarAccount = this.#accounts.get(sidecar) ?? {
+      buckets: new Map(),
       oldLeases: new Set(),
-      dueBooks: new Set(),
+      dueBuckets: new Set(),
       dueLimits: new Set(),
       closed: [],
       unknown: [],
@@ -371,8 +388,8 @@ export class ShardShares {
     return account;
   }
 
-  #notify(sidecar: string): Account {
-    this.#sidecars.tell(sidecar);
+  #notify(sidecar: string): SidecarAccount {
+    this.#sidecars.notify(sidecar);
     return this.#accountOf(sidecar);
   }
 
@@ -380,38 +397,38 @@ export class ShardShares {
     for (const sidecar of of.takeChanged()) this.#notify(sidecar).dueLimits.add(of);
   }
 
-  /** Those that are shared out, with the units that the call costs there. */
-  #booksOf(
-    { rules, call, cost }: AskingCall,
+  /** The request's buckets that are leased as shares, with the call's cost in each. */
+  #bucketsOf(
+    { rules, call, cost }: RequestedCall,
     nowMs: number,
-  ): { readonly book: BucketShares; readonly units: number }[] {
+  ): { readonly bucket: BucketShares; readonly units: number }[] {
     return rules.flatMap((ruleId) => {
-      const book = this.#find(ruleId, call, nowMs);
-      return book === undefined
+      const bucket = this.#find(ruleId, call, nowMs);
+      return bucket === undefined
         ? []
-        : { book, units: Math.min(cost[chargeAtOf(book.of.rule)] ?? 0, book.of.limit.burst) };
+        : { bucket, units: Math.min(cost[chargeAtOf(bucket.of.rule)] ?? 0, bucket.of.limit.burst) };
     });
   }
 
   #find(ruleId: string, call: Call, nowMs: number): BucketShares | undefined {
     const of = this.#limits?.get(ruleId);
-    return of && this.#bookAt(of, this.#buckets.tables.keys.slotOf(of.rule, call, nowMs), nowMs);
+    return of && this.#bucketAt(of, this.#ownerBuckets.tables.keys.slotOf(of.rule, call, nowMs), nowMs);
   }
 
-  #bookAt(of: LimitShares, slot: Slot, nowMs: number): BucketShares {
-    const known = this.#books.get(slot);
+  #bucketAt(of: LimitShares, slot: Slot, nowMs: number): BucketShares {
+    const known = this.#buckets.get(slot);
     if (known !== undefined) return known;
     const weightOf = (id: string, namespace: string): number =>
       this.#sidecars.weightOf(id, namespace, of.rule);
-    const book = new BucketShares(of, new FreeUnits(this.#buckets.tables, slot, of), weightOf, nowMs);
-    this.#buckets.pin(slot);
-    this.#books.set(slot, book);
-    if (of.rule.per.length === 0) this.#onlyBooks.set(of, book);
-    return book;
+    const bucket = new BucketShares(of, new FreeUnits(this.#ownerBuckets.tables, slot, of), weightOf, nowMs);
+    this.#ownerBuckets.pin(slot);
+    this.#buckets.set(slot, bucket);
+    if (of.rule.per.length === 0) this.#onlyBuckets.set(of, bucket);
+    return bucket;
   }
 }
 
-/** Each call asks. What the sidecar owed is paid. */
+/** An answer without a share, so that every call is reserved at the owner. It also clears the sidecar's debt. */
 function toNoShare(
   { bucket, session, acked, seq, leasedTotal, level }: ShareReport,
   free: FreeUnits,
@@ -423,7 +440,7 @@ function toNoShare(
   };
 }
 
-/** A sidecar that does not follow the policies must not live on a limit that is gone. */
-function toNoPart({ rule, session, acked }: EqualPartReport): EqualPartAnswer {
+/** An allowance of 0, so that a sidecar with outdated policies cannot fall back on a removed limit. */
+function toNoAllowance({ rule, session, acked }: EqualAllowanceReport): EqualAllowanceAnswer {
   return { rule, session, number: acked + 1, part: 0, goodMs: IDLE_GOOD_MS, isCalm: false, silentMs: 0 };
 }

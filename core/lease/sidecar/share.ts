@@ -1,5 +1,7 @@
-// What a sidecar holds of one bucket. The units are in the sidecar's own bucket, so the engine charges them in one step with all other
-// limits of a call. Cut off, that bucket refills by the sidecar's part of the limit.
+// A sidecar's share of one bucket. The units are in the sidecar's own bucket, so the engine charges them atomically
+// with the call's other limits.
+//
+// While the owner is unavailable, that bucket refills at the fallback allowance: see `#fallBackIfExpired`.
 
 import type { Slot } from '../../bucket/bucket-shape.ts';
 import type { BucketTable } from '../../bucket/bucket-table.ts';
@@ -9,136 +11,142 @@ import {
   type ShareAnswer,
   type ShareReport,
   SLACK,
-  UNREPORTED_PART,
+  UNREPORTED_FRACTION,
 } from '../protocol/share-messages.ts';
 import { toWholeCall } from '../protocol/shared-call.ts';
-import type { EqualPart } from './equal-part.ts';
-import { HeldPart, IDLE_MS } from './held-part.ts';
+import type { EqualAllowance } from './equal-part.ts';
+import { FallbackAllowance, IDLE_MS } from './held-part.ts';
 import { aheadOf, bucketOf, isTooLittle, isTooMuch, type KeptShare, type ShareState } from './kept-share.ts';
 import { ShareTotals } from './share-totals.ts';
-import { Turn } from './turn.ts';
+import { SidecarTurn } from './turn.ts';
 
-/** What was spent is reported at the latest after this time. */
+/** Spent units are reported after this time at the latest. */
 const REPORT_MS = 1_000;
-/** A share that is nearly spent is filled up so often. */
+/** How often a top-up is requested for a share that is more than half spent. */
 const TOP_UP_MS = 200;
-/** A part begins empty. For so long calls under a lightly used limit wait for it, as they would for their owner. */
+/**
+ * An allowance starts empty. Under a lightly used limit, calls wait this long for it to fill, as they would for the
+ * owner.
+ */
 const FILLING_MS = 15_000;
 
 const NEVER = Number.POSITIVE_INFINITY;
 
-/** What the shares of one sidecar from one owner have in common. */
+/** What all shares of one sidecar in one shard have in common. */
 export type ShareContext = {
   readonly buckets: BucketTable;
   readonly standings: Standings;
   readonly nextSession: () => number;
-  /** Is anything kept for the next start? */
+  /** Is state saved for the next start? */
   persists(): boolean;
-  /** A report must be sent now. */
+  /** Makes a report due at once. */
   hurry(): void;
-  /** What persists across restarts must be written before anything else happens. */
+  /** Saves the state for the next start, synchronously. */
   keepNow(nowMs: number): void;
 };
 
-/** Which bucket, and the sidecar's number for its share of it. */
+/** Identifies a share: its bucket, and the sidecar's number for it. */
 export type ShareName = {
   readonly number: number;
   readonly slot: Slot;
   readonly of: BucketOfCall;
-  /** There was no room for it in reports, nor in what is kept. */
+  /** The share did not fit into reports or into the saved state. */
   readonly isExtra: boolean;
 };
 
-/** A time without the owner: since when, by how much the bucket refills and up to what, and what calls have reserved. */
-type CutOff = {
+/** A period without the owner: its start, the bucket's allowance and capacity, and what calls have reserved since. */
+type Fallback = {
   readonly sinceMs: number;
-  readonly part: number;
+  readonly allowance: number;
   burst: number;
   spent: number;
-  /** What the bucket held when it began. */
+  /** The bucket's level at the start. */
   readonly level: number;
 };
 
-/** Time is whole monotonic milliseconds. */
+/** Times are whole monotonic milliseconds. */
 export class Share {
   readonly name: ShareName;
-  readonly equal: EqualPart;
-  /** The part that goes by use. */
-  readonly held: HeldPart;
+  readonly equal: EqualAllowance;
+  /** The allowance by use, which adds to the equal allowance. */
+  readonly held: FallbackAllowance;
   calledAtMs: number;
   readonly #context: ShareContext;
-  /** The bucket holds this share. Before, it is only a picture of that of the owner. */
+  /** True once the local bucket holds this share. Before that it only mirrors the owner's bucket. */
   #hasBucket = false;
   #answer: ShareAnswer | undefined;
   #answeredMs = Number.NEGATIVE_INFINITY;
-  #cutOff: CutOff | undefined;
+  #fallback: Fallback | undefined;
   readonly #totals = new ShareTotals();
   #periodEndMs = 0;
   #typical = 0;
   #largest = 0;
   #hasOwed = false;
-  /** Units of calls that did not fit. Up to so many go back with their questions, so that the owner can grant them. */
+  /**
+   * Units of calls that did not fit. Up to this many are returned with their requests, so that the owner can grant
+   * them.
+   */
   #short = 0;
-  /** Until then calls of so many units are denied here. */
+  /** Until `untilMs`, calls of at least `units` are denied locally. */
   #denied = { units: 0, untilMs: 0 };
-  readonly #turn = new Turn();
+  readonly #turn = new SidecarTurn();
   #kept: ShareState | undefined;
   /** Units of the call that is about to be charged. */
   #charging = 0;
 
-  constructor(context: ShareContext, equal: EqualPart, name: ShareName, nowMs: number) {
+  constructor(context: ShareContext, equal: EqualAllowance, name: ShareName, nowMs: number) {
     this.#context = context;
-    this.held = new HeldPart(context.nextSession);
+    this.held = new FallbackAllowance(context.nextSession);
     this.equal = equal;
     this.name = name;
     this.calledAtMs = nowMs;
   }
 
-  /** Has it taken something by itself that no owner knows? */
+  /** Has it refilled units that no owner has acknowledged? */
   get isUnsettled(): boolean {
     return this.#totals.refilledUnknown > 0;
   }
 
-  /** A new call of so many units has come. */
+  /** Records a new call and its size. */
   count(units: number, nowMs: number): void {
     const wasIdle = nowMs - this.calledAtMs >= IDLE_MS;
     this.calledAtMs = nowMs;
     if (this.equal.called(nowMs) || wasIdle) this.#hurry();
-    // Larger ones are denied for good.
+    // Larger calls can never fit.
     if (units > this.equal.limit.burst) return;
     this.#typical = this.#typical === 0 ? units : 0.9 * this.#typical + 0.1 * units;
     if (units <= this.#largest) return;
     this.#largest = units;
-    if (this.#cutOff !== undefined) this.#shape(this.#cutOff, nowMs);
+    if (this.#fallback !== undefined) this.#shape(this.#fallback, nowMs);
   }
 
-  /** Is a call of so many units decided here? Otherwise its owner is to be asked. */
-  isHere(units: number, nowMs: number): boolean {
-    if (nowMs >= this.held.goodUntilMs) this.#live(nowMs);
-    if (this.#cutOff !== undefined) this.#owe(units, nowMs);
+  /** Is a call of this size decided locally? Otherwise it must be reserved at the owner. */
+  isLocal(units: number, nowMs: number): boolean {
+    if (nowMs >= this.held.goodUntilMs) this.#fallBackIfExpired(nowMs);
+    if (this.#fallback !== undefined) this.#owe(units, nowMs);
     const level = this.levelAt(nowMs);
-    if (level < units) return this.#isShortHere(units, nowMs);
+    if (level < units) return this.#isShortLocally(units, nowMs);
     if (!this.#maySpend(units, level)) {
       this.#hurry();
       return false;
     }
-    if (this.#kept !== undefined || this.#cutOff !== undefined) this.#writeAhead(units, level, nowMs);
+    if (this.#kept !== undefined || this.#fallback !== undefined) this.#writeAhead(units, level, nowMs);
     return true;
   }
 
-  /** No owner answers a call of so many units: from when on it is decided here; Infinity where it should not wait for that. */
-  hereAtMs(units: number, nowMs: number): number {
-    this.#live(nowMs);
+  /** While the owner is unavailable: when the call can be decided locally. Infinity if it should not wait for that. */
+  localAtMs(units: number, nowMs: number): number {
+    this.#fallBackIfExpired(nowMs);
     this.#owe(units, nowMs);
     const level = this.levelAt(nowMs);
     if (level >= units) return this.#maySpend(units, level) ? nowMs : this.held.goodUntilMs;
     const fillsAtMs = this.#fillsAtMs(units, nowMs);
-    return fillsAtMs === NEVER && this.#cutOff !== undefined && !this.equal.limit.isBudget
+    return fillsAtMs === NEVER && this.#fallback !== undefined && !this.equal.limit.isBudget
       ? nowMs
       : fillsAtMs;
   }
 
-  /** What it may spend; below 0 it owes. */
+  /** Units that may be spent. Negative if the share is in debt. */
   levelAt(nowMs: number): number {
     if (!this.#hasBucket) return 0;
     this.#context.buckets.refill(this.name.slot, nowMs);
@@ -146,31 +154,32 @@ export class Share {
   }
 
   /**
-   * A call that was allowed at `sinceMs` has given so many units back to the bucket. They go to the owner, who knows how much of them the
-   * limit would still have. They stay where nothing was said to it or by it since: then the call might as well have cost less at once.
+   * Handles units that a call allowed at `sinceMs` has refunded to the bucket. They go to the owner, which knows how
+   * many of them the limit would still have. They stay here if no message was exchanged since the call began: the
+   * effect is then the same as if it had reserved less.
    */
   refund(units: number, sinceMs: number): void {
-    if (this.#cutOff !== undefined || sinceMs > Math.max(this.held.reportedMs, this.#answeredMs)) return;
+    if (this.#fallback !== undefined || sinceMs > Math.max(this.held.reportedMs, this.#answeredMs)) return;
     this.#add(-units);
     this.#totals.refund(units, sinceMs);
     this.#context.standings.addElsewhere(this.name.slot, units);
   }
 
-  /** See `HeldPart.isDue`. */
+  /** See `FallbackAllowance.isDue`. */
   isDue(isLeaving: boolean, nowMs: number): boolean {
-    this.#live(nowMs);
+    this.#fallBackIfExpired(nowMs);
     if (this.held.isDue(isLeaving, nowMs)) return true;
     const sinceMs = nowMs - this.held.reportedMs;
     if (sinceMs < TOP_UP_MS) return false;
     const level = this.levelAt(nowMs);
     const isLow = 2 * level < (this.#answer?.share ?? 0);
     const mayGet = nowMs >= this.#denied.untilMs && !this.#turn.isAhead(nowMs);
-    return this.#totals.hasNews(level) && (sinceMs >= REPORT_MS || (isLow && mayGet));
+    return this.#totals.hasChanged(level) && (sinceMs >= REPORT_MS || (isLow && mayGet));
   }
 
-  /** What the owner is told now. `mayReturn`: it is the one that answered last. */
+  /** Builds the report to send now. `mayReturn`: it goes to the owner that answered last, so units can be returned. */
   report(mayReturn: boolean, nowMs: number): ShareReport {
-    // A lease may have come since. If all of it went back, the next calls would be short again, and so on.
+    // A lease may have arrived since. Returning all of it would leave the next calls short again.
     if (this.#short > 0 && mayReturn && this.held.acked > 0)
       this.#giveBack(Math.max(0, this.levelAt(nowMs) - this.#short), nowMs);
     this.#short = 0;
@@ -182,10 +191,10 @@ export class Share {
   }
 
   take(answer: ShareAnswer, nowMs: number): void {
-    this.#live(nowMs);
+    this.#fallBackIfExpired(nowMs);
     if (!this.held.take(answer, nowMs)) return;
     this.reconnect(nowMs);
-    if (!this.#hasBucket) this.#borrow(0, this.equal.limit.burst, nowMs);
+    if (!this.#hasBucket) this.#setBucket(0, this.equal.limit.burst, nowMs);
     this.#add(answer.leasedTotal - this.#totals.leased);
     this.#answer = answer;
     this.#totals.leased = answer.leasedTotal;
@@ -193,63 +202,64 @@ export class Share {
     this.#hasOwed = false;
     this.#totals.acknowledge(answer.asOf);
     if (answer.deniedUnits > 0) this.#denied = { units: answer.deniedUnits, untilMs: nowMs + answer.denyMs };
-    this.#turn.follow(answer, nowMs);
+    this.#turn.apply(answer, nowMs);
     const returned = this.levelAt(nowMs) > SLACK * answer.share ? this.#giveBack(answer.share, nowMs) : 0;
-    // A call waits for it, or it would be lost with the owner for long.
+    // Report at once: a call is waiting for these units, or they would be lost for long if the owner died.
     if (returned > 0 && (answer.share === 0 || this.equal.limit.isSlow)) this.#hurry();
     this.#context.standings.setElsewhere(this.name.slot, answer.elsewhere + this.#totals.backUnknown);
     this.#expect();
   }
 
-  /** An owner has answered: the bucket refills by itself no longer. */
+  /** Ends the fallback, because an owner has answered. The bucket stops refilling by itself. */
   reconnect(nowMs: number): void {
     this.#answeredMs = nowMs;
-    if (this.#cutOff === undefined) return;
-    const { sinceMs, part, burst, level } = this.#cutOff;
-    this.#cutOff = undefined;
+    if (this.#fallback === undefined) return;
+    const { sinceMs, allowance, burst, level } = this.#fallback;
+    this.#fallback = undefined;
     this.#hurry();
     if (this.equal.limit.isBudget) return;
-    const refilled = Math.floor(Math.min(burst, part * this.equal.limit.perMs * (nowMs - sinceMs)));
+    const refilled = Math.floor(Math.min(burst, allowance * this.equal.limit.perMs * (nowMs - sinceMs)));
     this.#totals.refilled += refilled;
     if (this.equal.limit.failureMode === 'Open')
       this.#add(Math.min(0, level + refilled - this.levelAt(nowMs)));
-    this.#borrow(0, this.equal.limit.burst, nowMs);
+    this.#setBucket(0, this.equal.limit.burst, nowMs);
   }
 
-  /** The limit has other numbers. */
+  /** Applies the limit's new numbers. */
   reshape(nowMs: number): void {
-    if (this.#cutOff === undefined) this.#giveBack(this.equal.limit.burst, nowMs);
-    if (this.#cutOff !== undefined) this.#shape(this.#cutOff, nowMs);
-    else if (this.#hasBucket) this.#borrow(0, this.equal.limit.burst, nowMs);
+    if (this.#fallback === undefined) this.#giveBack(this.equal.limit.burst, nowMs);
+    if (this.#fallback !== undefined) this.#shape(this.#fallback, nowMs);
+    else if (this.#hasBucket) this.#setBucket(0, this.equal.limit.burst, nowMs);
     this.#denied.untilMs = 0;
     this.#turn.end();
   }
 
-  /** Another owner, or another session: it knows nothing of this share. */
+  /** Switches to a new owner or session, which does not know this share. */
   adopt(): void {
     this.#denied.untilMs = 0;
     this.#turn.end();
     this.held.beginSession();
   }
 
-  /** Gives up all that it holds: calls ask their owner from now on. */
+  /** Returns all units. Calls are reserved at the owner from now on. */
   drain(nowMs: number): void {
     this.reconnect(nowMs);
-    // An owner that never knew the share takes nothing back, and charges what was refilled.
+    // An owner that never knew the share takes nothing back, and charges all refilled units. So undo the unused refill.
     const unused = Math.max(0, Math.min(this.levelAt(nowMs), this.#totals.refilledUnreported));
     this.#add(-unused);
     this.#totals.refilled -= unused;
     this.#giveBack(0, nowMs);
   }
 
-  /** Would a new one be the same? So it is once it has refilled for as long as the whole bucket takes, and is full. */
+  /** Is it the same as a new share? It is if it is full and has been unused for the fill time of the whole bucket. */
   isAsNew(nowMs: number): boolean {
     return (
-      nowMs - this.calledAtMs >= this.equal.limit.fillMs && this.levelAt(nowMs) >= (this.#cutOff?.burst ?? 0)
+      nowMs - this.calledAtMs >= this.equal.limit.fillMs &&
+      this.levelAt(nowMs) >= (this.#fallback?.burst ?? 0)
     );
   }
 
-  /** Ends it. Returns the last report. */
+  /** Closes the share and returns its last report. */
   close(nowMs: number): ShareReport {
     this.drain(nowMs);
     const report = { ...this.#toReport(nowMs), of: this.name.of, isOver: true };
@@ -258,51 +268,54 @@ export class Share {
     return report;
   }
 
-  /** Takes over what an earlier process has kept. */
+  /** Restores the state that an earlier process saved. */
   resume(kept: ShareState, nowMs: number): void {
     const { isBudget, burst } = this.equal.limit;
-    // No owner takes back what a sidecar has kept of a budget.
+    // The owner never takes back a saved share of a budget, so it can be spent at once.
     this.held.resume(isBudget ? { ...kept, goodMs: 0 } : kept, nowMs);
     this.#kept = kept;
     this.#periodEndMs = kept.periodEndMs;
     this.#totals.leased = kept.level + (isBudget ? kept.spent : 0);
     this.#totals.refilled = isBudget ? 0 : kept.spent;
-    this.#borrow(0, burst, nowMs);
+    this.#setBucket(0, burst, nowMs);
     this.#add(Math.min(kept.level, burst));
     this.#expect();
   }
 
-  /** Under `Open`: no owner answers, and the sidecar enforces the whole limit alone. A bucket without a share is that already. */
+  /**
+   * Under `Open`, enforces the whole limit locally while the owner is unavailable. A bucket without a share already
+   * does.
+   */
   takeOver(nowMs: number): void {
-    if (this.#cutOff !== undefined || !this.#hasBucket) return;
+    if (this.#fallback !== undefined || !this.#hasBucket) return;
     const level = this.levelAt(nowMs);
-    this.#cutOff = { sinceMs: nowMs, part: this.#part, burst: 0, spent: 0, level };
+    this.#fallback = { sinceMs: nowMs, allowance: this.#allowance, burst: 0, spent: 0, level };
     this.#add(this.#answer?.elsewhere ?? this.equal.limit.burst);
-    this.#shape(this.#cutOff, nowMs);
+    this.#shape(this.#fallback, nowMs);
   }
 
-  /** Would a restart take more than this sidecar has? */
+  /** Would a restart from the saved state take more than this sidecar has? */
   mustKeep(nowMs: number): boolean {
     return isTooMuch(this.#kept, this.#stateAt(nowMs));
   }
 
-  /** Would it take much less? */
+  /** Would a restart from the saved state take much less? */
   mayKeep(nowMs: number): boolean {
     return isTooLittle(this.#kept, aheadOf(this.#stateAt(nowMs), this.equal.limit));
   }
 
-  /** What is kept from now on; undefined for nothing. */
+  /** Returns the state to save now, and remembers it; undefined if there is nothing to save. */
   keep(nowMs: number): KeptShare | undefined {
     const ahead = aheadOf(this.#stateAt(nowMs), this.equal.limit);
     this.#kept = ahead.part + ahead.level + ahead.spent > 0 ? ahead : undefined;
     return this.#kept && { ...ahead, bucket: bucketOf(this.equal.rule, toWholeCall(this.name.of.call)) };
   }
 
-  get #part(): number {
-    return this.held.part + this.equal.held.part;
+  get #allowance(): number {
+    return this.held.allowance + this.equal.held.allowance;
   }
 
-  get #cutOffAtMs(): number {
+  get #fallbackAtMs(): number {
     return Math.max(this.held.goodUntilMs, this.equal.held.goodUntilMs);
   }
 
@@ -311,7 +324,7 @@ export class Share {
   }
 
   #stateAt(nowMs: number): ShareState {
-    const { part, goodMs } = this.held;
+    const { allowance: part, goodMs } = this.held;
     const level = this.levelAt(nowMs) - this.#charging;
     return {
       part,
@@ -325,15 +338,15 @@ export class Share {
 
   #spentAlone(level: number): number {
     const { isBudget, isSlow } = this.equal.limit;
-    if (isBudget) return this.#cutOff === undefined ? 0 : this.#totals.spentUnknown(level);
-    const { spent = 0, burst = 0, level: before = level } = this.#cutOff ?? {};
-    // What has refilled and is kept will be spent by the next process.
+    if (isBudget) return this.#fallback === undefined ? 0 : this.#totals.spentUnknown(level);
+    const { spent = 0, burst = 0, level: before = level } = this.#fallback ?? {};
+    // Refilled units that are saved count as spent, because the next process will spend them.
     const saved = this.name.isExtra ? 0 : Math.max(0, level - before);
     return isSlow ? this.#totals.refilledUnknown + Math.min(spent + saved, burst) : 0;
   }
 
   #writeAhead(units: number, level: number, nowMs: number): void {
-    if (this.#cutOff !== undefined) this.#cutOff.spent += units;
+    if (this.#fallback !== undefined) this.#fallback.spent += units;
     else if (level - units >= (this.#kept?.level ?? 0)) return;
     if (!this.#context.persists()) return;
     this.#charging = units;
@@ -342,81 +355,83 @@ export class Share {
     this.#charging = 0;
   }
 
-  #isShortHere(units: number, nowMs: number): boolean {
-    // Of a budget there may be more elsewhere: nobody is told that it is used up.
-    if (this.#cutOff !== undefined)
+  #isShortLocally(units: number, nowMs: number): boolean {
+    // More of a budget may be left elsewhere, so never report it as used up.
+    if (this.#fallback !== undefined)
       return !this.equal.limit.isBudget && this.#fillsAtMs(units, nowMs) === NEVER;
     if (nowMs < this.#denied.untilMs && units >= this.#denied.units) return true;
-    if (this.#turn.isAhead(nowMs)) return !this.#turn.asksAhead(units);
+    if (this.#turn.isAhead(nowMs)) return !this.#turn.reservesAhead(units);
     this.#turn.take(nowMs);
     this.#short += units;
     this.#hurry();
     return false;
   }
 
-  /** Of a budget only so much is spent before the owner knows of it. */
+  /** Bounds how much of a budget is spent before the owner acknowledges it. */
   #maySpend(units: number, level: number): boolean {
-    if (!this.equal.limit.isBudget || this.#cutOff !== undefined || units === 0) return true;
+    if (!this.equal.limit.isBudget || this.#fallback !== undefined || units === 0) return true;
     const largest = this.#totals.largestKnown;
     return (
       largest !== undefined &&
-      this.#totals.spentUnknown(level) + units <= Math.max(largest, level * UNREPORTED_PART)
+      this.#totals.spentUnknown(level) + units <= Math.max(largest, level * UNREPORTED_FRACTION)
     );
   }
 
-  /** When the part of a lightly used limit has so many units, if that is soon after it begins. */
+  /**
+   * When the allowance of a lightly used limit will have refilled `units`. NEVER unless that is soon after it starts.
+   */
   #fillsAtMs(units: number, nowMs: number): number {
-    const perMs = this.#part * this.equal.limit.perMs;
-    const atMs = Math.max(nowMs, this.#cutOffAtMs) + (units - this.levelAt(nowMs)) / perMs;
+    const perMs = this.#allowance * this.equal.limit.perMs;
+    const atMs = Math.max(nowMs, this.#fallbackAtMs) + (units - this.levelAt(nowMs)) / perMs;
     const isWorthIt = this.#isCalm && units <= this.#largest && this.equal.limit.failureMode !== 'Open';
-    return isWorthIt && atMs <= this.#cutOffAtMs + FILLING_MS ? atMs : NEVER;
+    return isWorthIt && atMs <= this.#fallbackAtMs + FILLING_MS ? atMs : NEVER;
   }
 
-  /** Without an owner it may owe for one call, once, where little of the limit was in use. */
+  /** Without an owner, lets the share go into debt for one call, once, if the limit was lightly used. */
   #owe(units: number, nowMs: number): void {
     const { limit, isAnswered } = this.equal;
     const mayOwe = limit.failureMode === 'Share' && isAnswered && this.#isCalm && !this.#hasOwed;
     const level = this.levelAt(nowMs);
     if (!mayOwe || level >= units || level < 0 || units > this.#largest) return;
-    if (!this.#hasBucket) this.#borrow(0, limit.burst, nowMs);
+    if (!this.#hasBucket) this.#setBucket(0, limit.burst, nowMs);
     this.#hasOwed = true;
     this.#totals.refilled += units - level;
     this.#add(units - level);
   }
 
-  /** Once the owner has set all of its part aside, it lives on it. */
-  #live(nowMs: number): void {
+  /** Starts using the fallback allowance once both answers have expired. By then the owner has set it aside. */
+  #fallBackIfExpired(nowMs: number): void {
     this.held.expire(nowMs);
-    const sinceMs = this.#cutOffAtMs;
-    if (this.#cutOff !== undefined || nowMs < sinceMs || sinceMs === Number.NEGATIVE_INFINITY) return;
+    const sinceMs = this.#fallbackAtMs;
+    if (this.#fallback !== undefined || nowMs < sinceMs || sinceMs === Number.NEGATIVE_INFINITY) return;
     const { isBudget, failureMode } = this.equal.limit;
-    const part = this.#part;
+    const allowance = this.#allowance;
     if (failureMode === 'Open') this.takeOver(nowMs);
-    if (failureMode === 'Open' || (part === 0 && !isBudget)) return;
-    this.#cutOff = { sinceMs, part, burst: 0, spent: 0, level: this.levelAt(sinceMs) };
-    this.#shape(this.#cutOff, sinceMs);
+    if (failureMode === 'Open' || (allowance === 0 && !isBudget)) return;
+    this.#fallback = { sinceMs, allowance, burst: 0, spent: 0, level: this.levelAt(sinceMs) };
+    this.#shape(this.#fallback, sinceMs);
   }
 
-  /** Cut off, it saves its part of the burst, or one call. */
-  #shape(cutOff: CutOff, fromMs: number): void {
+  /** Sizes the bucket for the fallback: the allowance's fraction of the burst, but at least the largest call. */
+  #shape(fallback: Fallback, fromMs: number): void {
     const { burst, isBudget, failureMode } = this.equal.limit;
     if (isBudget) return;
-    cutOff.burst = Math.min(burst, Math.max(Math.floor(cutOff.part * burst), this.#largest));
-    if (failureMode === 'Open') this.#borrow(1, burst, fromMs);
-    else this.#borrow(cutOff.part, cutOff.burst, fromMs);
+    fallback.burst = Math.min(burst, Math.max(Math.floor(fallback.allowance * burst), this.#largest));
+    if (failureMode === 'Open') this.#setBucket(1, burst, fromMs);
+    else this.#setBucket(fallback.allowance, fallback.burst, fromMs);
     this.#expect();
   }
 
-  #borrow(part: number, burst: number, fromMs: number): void {
+  #setBucket(fraction: number, burst: number, fromMs: number): void {
     const { buckets, standings } = this.#context;
     this.#hasBucket = true;
-    buckets.borrow(this.name.slot, { milliPerS: 1e6 * part * this.equal.limit.perMs, burst }, fromMs);
+    buckets.borrow(this.name.slot, { milliPerS: 1e6 * fraction * this.equal.limit.perMs, burst }, fromMs);
     standings.setElsewhere(this.name.slot, 'unknown');
   }
 
-  /** Calls that do not fit are told to wait by its part. One that has none yet will. */
+  /** Sets the rate from which waits are estimated: the allowance, or the whole rate until there is one. */
   #expect(): void {
-    const milliPerS = 1e6 * (this.#part || 1) * this.equal.limit.perMs;
+    const milliPerS = 1e6 * (this.#allowance || 1) * this.equal.limit.perMs;
     this.#context.buckets.expect(this.name.slot, { milliPerS, periodEndMs: this.#periodEndMs });
   }
 
@@ -424,7 +439,7 @@ export class Share {
     this.#context.buckets.chargeMore(this.name.slot, -units);
   }
 
-  /** All but so many units. Returns how many that were. */
+  /** Returns all but `keeps` units to the owner. The result is the number of units returned. */
   #giveBack(keeps: number, nowMs: number): number {
     const units = Math.max(0, this.levelAt(nowMs) - keeps);
     this.#add(-units);
@@ -439,7 +454,7 @@ export class Share {
   }
 
   #toReport(nowMs: number): ShareReport {
-    const { session, acked, part } = this.held;
+    const { session, acked, allowance: part } = this.held;
     return {
       bucket: this.name.number,
       of: acked === 0 ? this.name.of : undefined,

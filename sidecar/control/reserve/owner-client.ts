@@ -1,4 +1,5 @@
-// Asks the owners of shared limits for all calls of this process. What is said in one turn of the event loop travels together.
+// Reserves shared limits at their owners, for all calls of this process. Messages from one turn of the event loop are
+// batched.
 
 import type { DecideRequest } from '../../../core/chain/decide-request.ts';
 import type { Reply } from '../../../core/lease/protocol/reserve-messages.ts';
@@ -10,37 +11,37 @@ import { type Clock, type ClockReading, readClock, wasSuspended } from '../../..
 import type { SharedAnswer, SharedLimits } from '../../call/shared-limits.ts';
 import type { ReplicaStream } from '../link/replica-stream.ts';
 import type { ReserveOutcome } from './reserve-outcome.ts';
-import { type AskedPart, ReservingCall } from './reserving-call.ts';
+import { ReservingCall, type ShardRules } from './reserving-call.ts';
 import { ShardClient } from './shard-client.ts';
 
 export type OwnerClientOptions = {
   readonly clock: Clock;
-  /** Of the policies in force. */
+  /** The revision of the active policies. */
   readonly revision: () => number;
   readonly priorities: () => Priorities;
-  /** What the owner of a shard gives to this process. */
+  /** This sidecar's shares in a shard. */
   readonly sharesOf: (shard: number) => ShareHolder | undefined;
   /** The stream to the owner of a shard; undefined while there is none. */
   readonly streamOf: (shard: number) => ReplicaStream | undefined;
-  /** Told how each call's asking ended. */
+  /** Called with the outcome of each call's reserve requests. */
   readonly ended: (outcome: ReserveOutcome, tookMs: number) => void;
 };
 
-/** How often calls are looked at that may wait for an owner in vain. */
-const LOOK_MS = 100;
+/** How often waiting calls are checked for a timeout. */
+const CHECK_MS = 100;
 
-/** A timer that is so late says that the whole process stood still. */
+/** A timer that is this late means that the whole process was frozen. */
 const STANDSTILL_MS = 1_000;
 
-/** The desks of all shards that limits of this process are in. */
+/** Has a `ShardClient` for each shard that this process has limits in. */
 export class OwnerClient implements SharedLimits {
   readonly #options: OwnerClientOptions;
-  readonly #desks = new Map<number, ShardClient>();
+  readonly #shardClients = new Map<number, ShardClient>();
   readonly #waiting = new Set<ReservingCall>();
   #hasLeft = false;
   #sending: NodeJS.Immediate | undefined;
   #reporter: NodeJS.Timeout | undefined;
-  #looker: NodeJS.Timeout | undefined;
+  #checker: NodeJS.Timeout | undefined;
   readonly #ticker: NodeJS.Timeout;
   #ticked: ClockReading;
 
@@ -67,60 +68,61 @@ export class OwnerClient implements SharedLimits {
       },
     });
     this.#waiting.add(call);
-    if (this.#looker === undefined) this.#lookLater();
+    if (this.#checker === undefined) this.#checkLater();
     return () => call.giveUp();
   }
 
-  /** These rules are in force: who owns the shared ones of them is watched from now on. */
+  /** Starts watching the owners of the shared limits among these active rules. */
   expect(rules: readonly LimitRule[]): void {
-    for (const rule of rules) if (rule.shared) this.#deskOf(shardOf(rule));
+    for (const rule of rules) if (rule.shared) this.#clientOf(shardOf(rule));
   }
 
-  /** The shared ones of these rules that nobody answers for. */
+  /** The shared limits among these rules whose owner is unavailable. */
   ownerless(rules: readonly LimitRule[]): readonly LimitRule[] {
     const nowMs = this.#options.clock.nowMs();
-    return rules.filter((rule) => rule.shared && this.#deskOf(shardOf(rule)).isLost(nowMs));
+    return rules.filter((rule) => rule.shared && this.#clientOf(shardOf(rule)).isLost(nowMs));
   }
 
-  /** Those whose owners hear of this process. */
+  /** The shards whose owners get reports from this process. */
   get shards(): readonly number[] {
-    return [...this.#desks.keys()];
+    return [...this.#shardClients.keys()];
   }
 
-  /** An owner has answered. */
+  /** Handles an owner's reply. */
   take(reply: Reply): void {
-    this.#desks.get(reply.shard)?.take(reply, this.#options.clock.nowMs());
+    this.#shardClients.get(reply.shard)?.take(reply, this.#options.clock.nowMs());
     this.#sendSoon();
   }
 
-  /** Owners or the streams to them have changed. */
+  /** Call this when the owners, or the streams to them, have changed. */
   connect(): void {
     const nowMs = this.#options.clock.nowMs();
-    for (const [shard, desk] of this.#desks) desk.connect(this.#options.streamOf(shard), nowMs);
+    for (const [shard, shardClient] of this.#shardClients)
+      shardClient.connect(this.#options.streamOf(shard), nowMs);
     this.#sendSoon();
   }
 
-  /** Tells every owner that this sidecar is gone, also those that it never asked. Every call must have ended. */
+  /** Notifies every owner, even unused ones, that this sidecar is leaving. Every call must have ended. */
   leave(): void {
-    const told = new Set([undefined, ...this.shards.map(this.#options.streamOf)]);
+    const notified = new Set([undefined, ...this.shards.map(this.#options.streamOf)]);
     for (let shard = 0; shard < SHARDS; shard++) {
       const stream = this.#options.streamOf(shard);
-      if (!told.has(stream)) this.#deskOf(shard);
-      told.add(stream);
+      if (!notified.has(stream)) this.#clientOf(shard);
+      notified.add(stream);
     }
-    const desks = [...this.#desks.values()];
-    // Once any replica hears of it, all owners give its parts to others. Otherwise the next start goes on with them.
-    if (desks.some(({ isConnected }) => isConnected))
-      for (const desk of desks) desk.leave(this.#options.clock.nowMs());
+    const shardClients = [...this.#shardClients.values()];
+    // Once any replica is notified, all owners give the allowances to others. Otherwise the next start can resume them.
+    if (shardClients.some(({ isConnected }) => isConnected))
+      for (const shardClient of shardClients) shardClient.leave(this.#options.clock.nowMs());
     this.#send();
     this.#hasLeft = true;
     clearImmediate(this.#sending);
     clearTimeout(this.#reporter);
-    clearTimeout(this.#looker);
+    clearTimeout(this.#checker);
     clearInterval(this.#ticker);
   }
 
-  #partsOf(rules: readonly LimitRule[]): AskedPart[] {
+  #partsOf(rules: readonly LimitRule[]): ShardRules[] {
     const byShard = new Map<number, LimitRule[]>();
     for (const rule of rules) {
       const shard = shardOf(rule);
@@ -128,26 +130,26 @@ export class OwnerClient implements SharedLimits {
       if (known === undefined) byShard.set(shard, [rule]);
       else known.push(rule);
     }
-    return [...byShard].map(([shard, own]) => ({ desk: this.#deskOf(shard), rules: own }));
+    return [...byShard].map(([shard, own]) => ({ shardClient: this.#clientOf(shard), rules: own }));
   }
 
-  #deskOf(shard: number): ShardClient {
-    const known = this.#desks.get(shard);
+  #clientOf(shard: number): ShardClient {
+    const known = this.#shardClients.get(shard);
     if (known !== undefined) return known;
     const { clock, streamOf, sharesOf } = this.#options;
-    const desk = new ShardClient(shard, sharesOf(shard), () => this.#sendSoon(), clock.nowMs());
-    desk.connect(streamOf(shard), clock.nowMs());
-    this.#desks.set(shard, desk);
-    return desk;
+    const shardClient = new ShardClient(shard, sharesOf(shard), () => this.#sendSoon(), clock.nowMs());
+    shardClient.connect(streamOf(shard), clock.nowMs());
+    this.#shardClients.set(shard, shardClient);
+    return shardClient;
   }
 
   #tick(): void {
     const now = readClock(this.#options.clock);
     const hasSlept = wasSuspended(this.#ticked, now);
     this.#ticked = now;
-    for (const desk of this.#desks.values()) {
-      if (hasSlept) desk.slept();
-      desk.tick(now.nowMs);
+    for (const shardClient of this.#shardClients.values()) {
+      if (hasSlept) shardClient.slept();
+      shardClient.tick(now.nowMs);
     }
   }
 
@@ -160,25 +162,25 @@ export class OwnerClient implements SharedLimits {
     if (this.#hasLeft) return;
     const nowMs = this.#options.clock.nowMs();
     let nextMs = Number.POSITIVE_INFINITY;
-    for (const desk of this.#desks.values()) {
-      desk.send(this.#options.revision(), nowMs, this.#options.priorities());
-      nextMs = Math.min(nextMs, desk.nextReportMs);
+    for (const shardClient of this.#shardClients.values()) {
+      shardClient.send(this.#options.revision(), nowMs, this.#options.priorities());
+      nextMs = Math.min(nextMs, shardClient.nextReportMs);
     }
     clearTimeout(this.#reporter);
     if (nextMs < Number.POSITIVE_INFINITY)
       this.#reporter = setTimeout(() => this.#send(), Math.max(1, nextMs - nowMs));
   }
 
-  #lookLater(): void {
-    const dueMs = this.#options.clock.nowMs() + LOOK_MS;
-    this.#looker = setTimeout(() => this.#look(dueMs), LOOK_MS);
+  #checkLater(): void {
+    const dueMs = this.#options.clock.nowMs() + CHECK_MS;
+    this.#checker = setTimeout(() => this.#checkTimeouts(dueMs), CHECK_MS);
   }
 
-  #look(dueMs: number): void {
+  #checkTimeouts(dueMs: number): void {
     const nowMs = this.#options.clock.nowMs();
-    // After a standstill of this process, answers that have arrived are still to be read.
-    if (nowMs < dueMs + STANDSTILL_MS) for (const call of this.#waiting) call.look(nowMs);
-    this.#looker = undefined;
-    if (this.#waiting.size > 0) this.#lookLater();
+    // After a freeze of this process, first let it read the replies that have arrived.
+    if (nowMs < dueMs + STANDSTILL_MS) for (const call of this.#waiting) call.checkTimeouts(nowMs);
+    this.#checker = undefined;
+    if (this.#waiting.size > 0) this.#checkLater();
   }
 }

@@ -1,4 +1,4 @@
-// What this sidecar asks of one shard, whoever owns it: the borrower, a stream to the owner, and who waits for which answer.
+// Connects the `ReserveClient` of one shard to the stream to its owner, and detects when that owner is unavailable.
 
 import type { CostVector } from '../../../core/call/unit.ts';
 import type { DecideRequest } from '../../../core/chain/decide-request.ts';
@@ -10,32 +10,32 @@ import { NORMAL } from '../../../core/policy/priority.ts';
 import { toReportMessage } from '../../../wire/report-message.ts';
 import type { ReplicaStream } from '../link/replica-stream.ts';
 
-/** The longest wait for an owner that is not there, or does not answer in time. */
-const PARK_MS = 2_000;
+/** The longest wait for an owner that is disconnected or does not reply in time. */
+const OWNER_TIMEOUT_MS = 2_000;
 
-/** The way to an owner. */
+/** The stream to an owner. */
 type OwnerStream = Pick<ReplicaStream, 'isFull' | 'send'>;
 
 /** Times are whole monotonic milliseconds. */
 export class ShardClient {
-  readonly #borrower: ReserveClient;
-  /** What the owner gives to this process; undefined where nothing spreads. */
+  readonly #client: ReserveClient;
+  /** This sidecar's shares in the shard; undefined if it uses no shares. */
   readonly shares: ShareHolder | undefined;
-  readonly #said: () => void;
+  readonly #notify: () => void;
   readonly #waiting = new Map<number, (answer: Answer) => void>();
   #stream: OwnerStream | undefined;
   /** Undefined while there is a stream to an owner. */
   #missingSinceMs: number | undefined;
-  /** There is one, and it left a call without an answer. */
-  #isSilent = false;
-  #heardMs = Number.NEGATIVE_INFINITY;
+  /** There is a stream, but a request on it has timed out. */
+  #hasTimedOut = false;
+  #lastSeenMs = Number.NEGATIVE_INFINITY;
   #heldUntilMs = Number.NEGATIVE_INFINITY;
 
-  /** `shares`: what the owner gives. `said` is told whenever there is something to `send`. */
-  constructor(shard: number, shares: ShareHolder | undefined, said: () => void, nowMs: number) {
-    this.#borrower = new ReserveClient(shard, shares);
+  /** `notify` is called whenever there is something to `send`. */
+  constructor(shard: number, shares: ShareHolder | undefined, notify: () => void, nowMs: number) {
+    this.#client = new ReserveClient(shard, shares);
     this.shares = shares;
-    this.#said = said;
+    this.#notify = notify;
     this.#missingSinceMs = nowMs;
   }
 
@@ -44,104 +44,111 @@ export class ShardClient {
     return this.#stream !== undefined;
   }
 
-  /** Does nobody answer, and has nobody for longer than a call would wait? */
+  /** Is the owner unavailable: has a request timed out, or has there been no stream for longer than the timeout? */
   isLost(nowMs: number): boolean {
-    return this.#isSilent || (this.#missingSinceMs !== undefined && nowMs >= this.#missingSinceMs + PARK_MS);
+    return (
+      this.#hasTimedOut ||
+      (this.#missingSinceMs !== undefined && nowMs >= this.#missingSinceMs + OWNER_TIMEOUT_MS)
+    );
   }
 
-  /** Until when a call waits that asked at `sinceMs` and that the owner may hold for `holdMs`. */
-  patientUntilMs(sinceMs: number, holdMs: number): number {
+  /** The deadline of a request that was sent at `sinceMs` and that the owner may hold for `holdMs`. */
+  deadlineMs(sinceMs: number, holdMs: number): number {
     const fromMs =
       this.#missingSinceMs === undefined ? sinceMs + holdMs : Math.max(sinceMs, this.#missingSinceMs);
-    return fromMs + PARK_MS;
+    return fromMs + OWNER_TIMEOUT_MS;
   }
 
-  /** Until when the owner has said that it holds asks, whatever their limits allow. */
+  /** The end of a hold that the owner has announced, beyond what the limits allow. */
   get heldUntilMs(): number {
     return this.#heldUntilMs;
   }
 
-  /** See `ShareHolder.hereAtMs`. An owner that says anything is not missing, though it may leave a call waiting. */
-  hereAtMs(rule: LimitRule, request: DecideRequest, nowMs: number): number {
-    if (this.shares === undefined || nowMs < this.#heardMs + PARK_MS / 2) return Number.POSITIVE_INFINITY;
-    return this.shares.hereAtMs(rule, request, nowMs);
+  /** See `ShareHolder.localAtMs`. An owner that replied recently is available, even if it leaves a call waiting. */
+  localAtMs(rule: LimitRule, request: DecideRequest, nowMs: number): number {
+    if (this.shares === undefined || nowMs < this.#lastSeenMs + OWNER_TIMEOUT_MS / 2)
+      return Number.POSITIVE_INFINITY;
+    return this.shares.localAtMs(rule, request, nowMs);
   }
 
   /** When `send` must be called at the latest. */
   get nextReportMs(): number {
-    return this.#stream === undefined ? Number.POSITIVE_INFINITY : this.#borrower.nextReportMs;
+    return this.#stream === undefined ? Number.POSITIVE_INFINITY : this.#client.nextReportMs;
   }
 
-  /** One call asks. `answered` is called at most once, and not after `end`. */
-  ask(wanted: Wanted, answered: (answer: Answer) => void, nowMs: number): number {
-    const id = this.#borrower.ask(wanted, nowMs);
+  /** Queues a reserve request. `answered` is called at most once, and not after `end`. */
+  reserve(wanted: Wanted, answered: (answer: Answer) => void, nowMs: number): number {
+    const id = this.#client.reserve(wanted, nowMs);
     this.#waiting.set(id, answered);
-    this.#said();
+    this.#notify();
     return id;
   }
 
   /** See `ReserveClient.end`. */
   end(id: number, used: CostVector | undefined): void {
     this.#waiting.delete(id);
-    this.#borrower.end(id, used);
-    this.#said();
+    this.#client.end(id, used);
+    this.#notify();
   }
 
   topUp(id: number, usedSoFar: CostVector, held: CostVector): void {
-    this.#borrower.topUp(id, usedSoFar, held);
-    this.#said();
+    this.#client.topUp(id, usedSoFar, held);
+    this.#notify();
   }
 
-  /** A call has waited in vain. */
+  /** Records that a request has timed out. */
   gaveUp(): void {
-    this.#isSilent = this.#stream !== undefined;
+    this.#hasTimedOut = this.#stream !== undefined;
   }
 
-  /** Takes in what an owner says. */
+  /** Handles a message from the owner. */
   take(reply: Reply, nowMs: number): void {
-    this.#isSilent = false;
-    this.#heardMs = nowMs;
-    if (reply.holdsMs !== undefined) this.#heldUntilMs = nowMs + reply.holdsMs + PARK_MS;
-    for (const answer of this.#borrower.take(reply, nowMs)) {
+    this.#hasTimedOut = false;
+    this.#lastSeenMs = nowMs;
+    if (reply.holdsMs !== undefined) this.#heldUntilMs = nowMs + reply.holdsMs + OWNER_TIMEOUT_MS;
+    for (const answer of this.#client.take(reply, nowMs)) {
       const answered = this.#waiting.get(answer.id);
       this.#waiting.delete(answer.id);
       answered?.(answer);
     }
   }
 
-  /** The stream to the owner; undefined while there is none. What was not acknowledged is said again on another one. */
+  /**
+   * Sets the stream to the owner; undefined while there is none. Unacknowledged messages are sent again on a new
+   * stream.
+   */
   connect(stream: OwnerStream | undefined, nowMs: number): void {
     if (stream === this.#stream) return;
     this.#stream = stream;
     this.#heldUntilMs = Number.NEGATIVE_INFINITY;
-    this.#isSilent = false;
+    this.#hasTimedOut = false;
     this.#missingSinceMs = stream === undefined ? nowMs : undefined;
-    if (stream !== undefined) this.#borrower.repeat();
+    if (stream !== undefined) this.#client.repeat();
   }
 
-  /** Sends what there is to say, unless the owner does not read. */
+  /** Sends the reports that are due, unless the stream is full. */
   send(revision: number, nowMs: number, priorities = NORMAL): void {
     while (this.#stream !== undefined && !this.#stream.isFull) {
-      const report = this.#borrower.takeReport(revision, nowMs);
+      const report = this.#client.takeReport(revision, nowMs);
       if (report === undefined) return;
       this.#stream.send({ message: { case: 'report', value: toReportMessage({ ...report, priorities }) } });
     }
   }
 
-  /** Time passes for what is lent. To be called every TICK_MS. */
+  /** Advances the shares. Call it every TICK_MS. */
   tick(nowMs: number): void {
     this.shares?.tick(nowMs);
-    if (this.isConnected && this.shares?.isReportDue) this.#said();
+    if (this.isConnected && this.shares?.isReportDue) this.#notify();
   }
 
-  /** The machine slept, and the monotonic clock with it. */
+  /** Call this after the machine was suspended, which also stopped the monotonic clock. */
   slept(): void {
-    this.#borrower.slept();
+    this.#client.slept();
   }
 
-  /** The sidecar stops, and every call has ended. */
+  /** Announces that the sidecar is shutting down. Every call must have ended. */
   leave(nowMs: number): void {
     this.shares?.leave(nowMs);
-    this.#borrower.leave();
+    this.#client.leave();
   }
 }

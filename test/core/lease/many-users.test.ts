@@ -18,26 +18,26 @@ const HOUR = createRate(1, HOUR_MS, { ...PER_USER, id: 'hour', limit: 'hour' });
 const DAY = createBudget(1, { ...PER_USER, id: 'day', limit: 'day' });
 const COST = Array.from(costOf({ Requests: 1 }));
 
-/** An owner, and a sidecar that asks for each call. `elsewhere`: buckets of the replica's other shards. */
+/** An owner, and a sidecar that reserves each call. `elsewhere`: buckets of the replica's other shards. */
 function createOwner(rules: readonly LimitRule[], elsewhere = 0) {
   const start = { shard: 0, epoch: 1, isFirst: true, saved: [], expected: new Set<string>(), spreads: true };
   const owner = new ShardOwner({ ...start, bucketsElsewhere: () => elsewhere }, { nowMs: 0, wallMs: 0 });
   owner.apply({ revision: 1, rules, tools: [] }, 0);
-  const borrower = new ReserveClient(0);
+  const client = new ReserveClient(0);
   const wanted = { rules: rules.map(({ id }) => id), cost: COST, maxHoldMs: 0, callerHash: 1 };
   let nowMs = 0;
   const talk = (more = {}): Answer[] => {
     nowMs += 100;
-    const report = borrower.takeReport(1, nowMs);
+    const report = client.takeReport(1, nowMs);
     if (report !== undefined) owner.take('s', { ...report, ...more }, nowMs);
     const due = owner.takeDueUse();
     if (due !== undefined) owner.useSaved(due, nowMs);
-    return [...owner.takeReplies(nowMs).values()].flatMap((reply) => borrower.take(reply, nowMs));
+    return [...owner.takeReplies(nowMs).values()].flatMap((reply) => client.take(reply, nowMs));
   };
-  /** One call of each of these users; `more` goes with the reports. Returns the refusals, as callers read them. */
+  /** One call of each of these users; `more` goes with the reports. Returns the denials, as callers read them. */
   const call = (first: number, count: number, more = {}): string[] => {
     for (let user = first; user < first + count; user++)
-      borrower.ask(
+      client.reserve(
         {
           ...wanted,
           metering: 'complete',
@@ -47,7 +47,7 @@ function createOwner(rules: readonly LimitRule[], elsewhere = 0) {
       );
     const answers: Answer[] = [];
     while (answers.length < count) answers.push(...talk(more));
-    for (const { id } of answers) borrower.end(id, undefined);
+    for (const { id } of answers) client.end(id, undefined);
     return answers.flatMap((each) => (each.kind === 'refused' ? toMessage(toWholeDenial(each, rules)) : []));
   };
   /** Calls of so many users, with a pause after each hundred. */
@@ -73,7 +73,7 @@ it(`${USERS} users a day each have their own limit per hour and budget per day`,
   expect(call(0, 1)).toEqual([expect.not.stringContaining('Others share')]);
 });
 
-it('where other shards have taken all room, 1,000 users are still counted apart, and the next are told that they share', () => {
+it('where other shards have taken all room, 1,000 users are still counted apart, and the denials of the next say that they share', () => {
   const { call, callAll } = createOwner([HOUR, DAY], Number.POSITIVE_INFINITY);
   callAll(1_000, 0);
   expect(call(1_000, 2)).toEqual([expect.stringContaining('Others share this limit')]);
@@ -93,7 +93,7 @@ it('what a sidecar may have spent of any bucket is charged to all, with little m
 it('a bucket that is forgotten while a write is under way is deleted by the next one', () => {
   const { owner, call, callAll } = createOwner([HOUR]);
   callAll(200, HOUR_MS / 3);
-  // With it the owner hears that the last calls are over.
+  // This reports the end of the last calls.
   call(199, 1);
   owner.wake(1.5 * HOUR_MS, 1.5 * HOUR_MS);
   const due = owner.takeDueUse();

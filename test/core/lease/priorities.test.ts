@@ -76,7 +76,7 @@ describe('a sidecar counts', () => {
   const countedOf = (...sidecars: readonly (readonly [units: number, ...users: string[]])[]): number[] => {
     const parties = new Parties({
       weightOf: () => 4,
-      hadBy: (id) => ({ units: sidecars[Number(id)]?.[0] ?? 0, typical: 1 }),
+      recentUnitsOf: (id) => ({ units: sidecars[Number(id)]?.[0] ?? 0, typical: 1 }),
     });
     for (const [at, [, ...users]] of sidecars.entries())
       for (const user of users) parties.note(`${at}`, createCall({ user, userVerified: true }));
@@ -109,7 +109,7 @@ describe('shares are called back', () => {
   });
 });
 
-it('an owner believes no priority that its policies give to nobody in the namespace, and any lower one', () => {
+it('an owner caps a priority at the highest that its policies give in the namespace, and accepts any lower one', () => {
   const believed = new CappedPriority([
     { namespace: 'team', selector: [], namespaceSelector: [], priority: 'High' },
   ]);

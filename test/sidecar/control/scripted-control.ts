@@ -35,15 +35,15 @@ const TICK_MS = 10;
 
 /** One replica that owns every shard. */
 export class ScriptedControl {
-  /** Who has said hello, oldest first. */
+  /** The sidecars that have connected, oldest first. */
   readonly hellos: Hello[] = [];
   /** What was acknowledged, oldest first. */
   readonly applied: PoliciesApplied[] = [];
   /** Reports that came so far. */
   reports = 0;
-  /** Asks that came so far, each once. */
+  /** Reserve requests received so far, each once. */
   readonly asks = new Set<string>();
-  /** While true, nothing that comes is looked at, and nothing is said. */
+  /** While true, messages are neither read nor sent. */
   isFrozen = false;
   lineage = 'registry';
   readonly #name: string;
@@ -105,7 +105,7 @@ export class ScriptedControl {
     this.#revision += 1;
     for (const [shard, owner] of this.#owners)
       owner.apply(planShard(this.#policies, shard, this.#revision), this.#now());
-    for (const { stream } of this.#sessions) this.#tellPolicies(stream);
+    for (const { stream } of this.#sessions) this.#sendPolicies(stream);
   }
 
   /** Every shard gets an owner that knows nothing of the one before. */
@@ -114,7 +114,7 @@ export class ScriptedControl {
     this.#owners.clear();
   }
 
-  /** Nobody owns any shard from now on, and all sidecars are told so. */
+  /** Removes all owners, and notifies the sidecars. */
   disown(): void {
     this.#epoch += 1;
     this.#owners.clear();
@@ -169,12 +169,12 @@ export class ScriptedControl {
     this.#sessions.add(session);
     this.hellos.push(hello);
     say(stream, { case: 'welcome', value: { replica: this.#name, lineage: this.lineage } });
-    if (this.#revision > 0) this.#tellPolicies(stream);
+    if (this.#revision > 0) this.#sendPolicies(stream);
     say(stream, { case: 'owners', value: this.#ownership() });
     return session;
   }
 
-  #tellPolicies(stream: Stream): void {
+  #sendPolicies(stream: Stream): void {
     const value = toPoliciesMessage({ revision: this.#revision, documents: this.#documents });
     say(stream, { case: 'policies', value });
   }
@@ -213,7 +213,7 @@ export class ScriptedControl {
     this.#answer();
   }
 
-  /** Whatever owners have to say, once their use is saved, which it is at once. */
+  /** Saves the use of the owners at once, and sends their replies. */
   #answer(): void {
     for (const owner of this.#owners.values()) {
       const due = owner.takeDueUse();
@@ -226,8 +226,8 @@ export class ScriptedControl {
   }
 }
 
-type Said = Exclude<MessageInitShape<typeof ConnectResponseSchema>['message'], undefined>;
+type SentMessage = Exclude<MessageInitShape<typeof ConnectResponseSchema>['message'], undefined>;
 
-function say(stream: Stream, message: Said): void {
+function say(stream: Stream, message: SentMessage): void {
   stream.write(create(ConnectResponseSchema, { message }));
 }

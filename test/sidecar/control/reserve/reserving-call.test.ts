@@ -18,13 +18,16 @@ class Owner {
   readonly ended: unknown[] = [];
   #answer: (answer: Answer) => void = () => undefined;
 
-  get desk(): ShardClient {
-    const ask = ({ maxHoldMs }: { readonly maxHoldMs: number }, answer: (answer: Answer) => void): number => {
+  get shardClient(): ShardClient {
+    const reserve = (
+      { maxHoldMs }: { readonly maxHoldMs: number },
+      answer: (answer: Answer) => void,
+    ): number => {
       this.#answer = answer;
       return this.asked.push(maxHoldMs);
     };
     const end = (id: number, used: unknown): unknown => this.ended.push([id, used]);
-    return { ask, end, isLost: () => false } as unknown as ShardClient;
+    return { reserve, end, isLost: () => false } as unknown as ShardClient;
   }
 
   grant(): void {
@@ -32,7 +35,7 @@ class Owner {
   }
 }
 
-it('asks an owner once more whose grant has waited for that of another one', () => {
+it('reserves again at an owner whose grant has waited for that of another one', () => {
   const clock = createFakeClock();
   const [quick, slow] = [new Owner(), new Owner()];
   const answers: string[] = [];
@@ -42,7 +45,7 @@ it('asks an owner once more whose grant has waited for that of another one', () 
       ...{ call: createCall(), cost: costOf({ Requests: 1 }), metering: 'complete', maxHoldMs: 30_000 },
       callerHash: () => 1,
     },
-    parts: [quick, slow].map(({ desk }) => ({ desk, rules: [rule] })),
+    parts: [quick, slow].map(({ shardClient }) => ({ shardClient, rules: [rule] })),
     answered: ({ kind }) => answers.push(kind),
     ended: () => undefined,
   });
@@ -54,9 +57,12 @@ it('asks an owner once more whose grant has waited for that of another one', () 
   expect([answers, slow.asked]).toEqual([['granted'], [30_000]]);
 });
 
-it('tells the owner that a denied call of its client is lost', () => {
+it('reports to the owner that a denied call of its client is lost', () => {
   const wanted: unknown[] = [];
-  const desk = { ask: (ask: unknown) => wanted.push(ask), isLost: () => false } as unknown as ShardClient;
+  const shardClient = {
+    reserve: (request: unknown) => wanted.push(request),
+    isLost: () => false,
+  } as unknown as ShardClient;
   new ReservingCall({
     clock: createFakeClock(),
     request: {
@@ -64,7 +70,7 @@ it('tells the owner that a denied call of its client is lost', () => {
       isHeldFirst: true,
       callerHash: () => 1,
     },
-    parts: [{ desk, rules: [rule] }],
+    parts: [{ shardClient, rules: [rule] }],
     answered: () => undefined,
     ended: () => undefined,
   });

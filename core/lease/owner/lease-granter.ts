@@ -1,0 +1,288 @@
+// Grants leases: decides how much of one bucket each sidecar gets, when it gets it, and when it must return it.
+//
+// While the bucket is nearly full, sidecars hold most of it. As it empties, the units gather at the owner.
+
+import type { Call } from '../../call/call.ts';
+import type { ShareReport } from '../protocol/share-messages.ts';
+import type { SharedLimit } from '../protocol/shared-limit.ts';
+import type { FreeUnits } from './free-units.ts';
+import { FEW_SIDECARS, type LimitShares } from './limit-shares.ts';
+import { Parties, type PartySources, type RecentUnits } from './parties.ts';
+import { type AllowanceTable, HALF } from './rate-parts.ts';
+import { Recall, recalledUpTo } from './recall.ts';
+import { memoryMsOf, RecentUse } from './recent-use.ts';
+import { deniedMs, keptForOthers, leasable } from './share-size.ts';
+import { leasableInTurns, Turns } from './turns.ts';
+
+/** No sidecar waits for a turn while the bucket is fuller than this. */
+const NEARLY_FULL = 0.9;
+
+/** For an answer that denies no calls in advance. */
+export const NOT_DENIED = { deniedUnits: 0, denyMs: 0 };
+
+/** What a reserve request can expect from one bucket. */
+export type BucketOutlook = {
+  /** Units that the request must leave for sidecars that have had less. */
+  readonly kept: number;
+  /** Until this time, other sidecars may return the units that are missing. */
+  readonly comesByMs: number;
+  /** The sidecars that must be notified now to return their shares. */
+  readonly recalled: readonly string[];
+};
+
+/** The owner's account of one sidecar's share. */
+export type ShareAccount = {
+  readonly id: string;
+  readonly use: RecentUse;
+  /** The sidecar's last report. */
+  report: ShareReport;
+  /** All units ever leased to the sidecar, and those that it may still spend. */
+  leasedTotal: number;
+  leased: number;
+  /** Goes into the sidecar's next answer. */
+  denied: typeof NOT_DENIED;
+};
+
+/** What the granter needs to know of its bucket. `BucketShares` keeps it up to date. */
+export interface BucketStatus {
+  readonly free: FreeUnits;
+  readonly of: LimitShares;
+  readonly accounts: ReadonlyMap<string, ShareAccount>;
+  /** The allowances by use. */
+  readonly allowances: AllowanceTable;
+  /** Units that all sidecars together may still spend. */
+  readonly leased: number;
+  /** Units not known to be spent. Sidecars may hold more if the limit was lowered or calls have overrun it. */
+  readonly left: number;
+  /** The largest sum of allowances by use that missing sidecars can have. */
+  readonly missingByUse: number;
+  /** The sidecar's equal allowance plus its allowance by use. */
+  allowanceOf(id: string): number;
+  isDisconnected(id: string): boolean;
+}
+
+/** Times are whole monotonic milliseconds. */
+export class LeaseGranter {
+  readonly #bucket: BucketStatus;
+  readonly #recall = new Recall();
+  readonly #use = new RecentUse();
+  readonly #parties: Parties;
+  /** Undefined unless sidecars take turns. */
+  #turns: Turns | undefined;
+
+  constructor(bucket: BucketStatus, weightOf: PartySources['weightOf']) {
+    this.#bucket = bucket;
+    this.#parties = new Parties({ weightOf, recentUnitsOf: (id, atMs) => this.#recentUnitsOf(id, atMs) });
+  }
+
+  /**
+   * Grants a lease: returns the units to add to the sidecar's share, which the caller must record. Returns 0 while
+   * calls wait for the bucket, the sidecar is disconnected, or its turn has not come.
+   */
+  grantLease(account: ShareAccount, nowMs: number): number {
+    const { id } = account;
+    const { free } = this.#bucket;
+    if (this.#recall.isOn(this.#limit, nowMs) || free.isAwaited || this.#bucket.isDisconnected(id)) return 0;
+    if ((this.#turns?.waitMs(id, nowMs) ?? 0) > 0) return 0;
+    const spare = free.level - this.#keptFrom(account, account.report.typical, nowMs);
+    const units = Math.min(this.#shareOf(account, nowMs) - account.leased, spare);
+    if (units <= 0) return 0;
+    this.#turns?.took(id, units);
+    return units;
+  }
+
+  /** The units that the sidecar should hold now; 0 while its share is recalled. */
+  targetShare(account: ShareAccount, nowMs: number): number {
+    const isRecalled =
+      this.#recall.isOn(this.#limit, nowMs) && this.#recall.reaches(this.#parties.weightOf(account.id));
+    return isRecalled ? 0 : this.#shareOf(account, nowMs);
+  }
+
+  /** Grows the sidecar's allowance by use as far as the rate is free, and returns it. */
+  grow(account: ShareAccount, nowMs: number): number {
+    if (this.#limit.isBudget || this.#bucket.of.lacksAllowance(account.id)) return 0;
+    return this.#bucket.allowances.grow(
+      account.id,
+      this.#wantedAllowance(account, nowMs),
+      this.#bucket.missingByUse,
+    );
+  }
+
+  /** How long the sidecar must wait for its turn; 0 for no wait. Schedules its next turn if it has none. */
+  turnMs(account: ShareAccount, nowMs: number): number {
+    const { id, report, use } = account;
+    const waitMs = this.#turns?.waitMs(id, nowMs) ?? 0;
+    if (this.#turns === undefined || waitMs > 0) return waitMs;
+    const limit = this.#limit;
+    const much = Math.max(
+      1.5 * report.typical,
+      this.#use.units(limit, nowMs) / this.#bucket.accounts.size / 2,
+    );
+    const units = Math.ceil(Math.max(1, report.typical, this.#shareOf(account, nowMs)));
+    const level = this.#bucket.free.level - this.#keptFrom(account, units, nowMs);
+    const slowness = this.#parties.slownessOf(id, nowMs);
+    const isBusy = use.units(limit, nowMs) >= much;
+    return this.#turns.next(
+      id,
+      { units, isBusy, level, room: this.#bucket.free.room, slowness },
+      limit,
+      nowMs,
+    );
+  }
+
+  /** What a reserve request for `units` can expect. Recalls shares if the bucket lacks the units. */
+  beforeRequest(id: string, units: number, nowMs: number): BucketOutlook {
+    const account = this.#bucket.accounts.get(id);
+    // The sidecar itself may hold units, if a lease crossed the request on the way.
+    const kept =
+      account === undefined ? 0 : Math.max(0, this.#keptFrom(account, units, nowMs) - account.leased);
+    const missing = units - this.#bucket.free.level;
+    if (this.#turns !== undefined) {
+      if (account !== undefined && missing + kept > 0) this.#turns.lacked(id);
+      return { kept, comesByMs: nowMs, recalled: [] };
+    }
+    // The rest of a budget may be enough even for a call that requests more.
+    const helps = missing > 0 && this.#bucket.leased >= (this.#limit.isBudget ? 1 : missing);
+    const comesByMs = helps ? this.#recall.comesByMs(id, this.#limit, nowMs) : nowMs;
+    if (comesByMs !== undefined) return { kept, comesByMs, recalled: [] };
+    const holding = [...this.#bucket.accounts.values()]
+      .filter((other) => other.leased > 0 && !this.#bucket.isDisconnected(other.id))
+      .map((other) => ({ id: other.id, leased: other.leased, weight: this.#parties.weightOf(other.id) }));
+    const upTo = recalledUpTo(this.#limit, holding, missing + kept);
+    const recalled = holding
+      .filter(({ weight }) => weight <= upTo)
+      .slice(0, this.#limit.isSlow ? undefined : 4 * FEW_SIDECARS)
+      .map((other) => other.id);
+    return {
+      kept,
+      comesByMs: recalled.length === 0 ? nowMs : this.#recall.begin(id, this.#limit, upTo, nowMs),
+      recalled,
+    };
+  }
+
+  /** Recalls all shares. Returns false if no connected sidecar holds any units. */
+  recallAll(nowMs: number): boolean {
+    const isHeld = [...this.#bucket.accounts.values()].some(
+      ({ id, leased }) => leased > 0 && !this.#bucket.isDisconnected(id),
+    );
+    if (isHeld) this.#recall.begin('', this.#limit, Number.POSITIVE_INFINITY, nowMs);
+    return isHeld;
+  }
+
+  /** Counts the units of a granted reserve request. */
+  granted(id: string, units: number, nowMs: number): void {
+    if (this.#bucket.accounts.has(id)) this.#turns?.took(id, units);
+    this.countUse(id, units, nowMs);
+  }
+
+  /** After a denial caused by this bucket, lets the sidecar deny such calls by itself until its share has refilled. */
+  denied(id: string, units: number, nowMs: number): void {
+    const account = this.#bucket.accounts.get(id);
+    const limit = this.#limit;
+    if (account === undefined || limit.queues || limit.perMs === 0 || this.#turns !== undefined) return;
+    const missing = units - Math.max(0, this.#bucket.free.level);
+    if (units === 0 || missing + this.#keptFrom(account, units, nowMs) <= 0) return;
+    const fraction = Math.max(
+      this.#bucket.allowanceOf(id),
+      this.#toFraction(this.#recentUnitsOf(id, nowMs).units),
+    );
+    const share = Math.max(units, this.#shareOf(account, nowMs));
+    account.denied = { deniedUnits: units, denyMs: deniedMs(limit, { missing, share, fraction }) };
+  }
+
+  /** See `Parties.note`. */
+  note(id: string, call: Call, isRequested: boolean): void {
+    if (this.#bucket.accounts.has(id)) this.#parties.note(id, call, isRequested);
+  }
+
+  /** Have recent calls used less than half of the rate, as far as this owner knows? */
+  isLight(nowMs: number): boolean {
+    const limit = this.#limit;
+    return limit.isBudget || 2 * this.#use.units(limit, nowMs) < limit.perMs * memoryMsOf(limit);
+  }
+
+  /** Call this for each share report, before it is applied. */
+  reported(id: string, nowMs: number): void {
+    this.#beginOrEndTurns(nowMs);
+    const { level, room } = this.#bucket.free;
+    // The sidecar may have been given a long wait, behind others that no longer want anything.
+    if (level > NEARLY_FULL * (level + room)) this.#turns?.forget(id);
+  }
+
+  /** Adds units to the recent use of the sidecar and of the bucket. */
+  countUse(id: string, units: number, nowMs: number): void {
+    this.#bucket.accounts.get(id)?.use.add(units, this.#limit, nowMs);
+    this.#use.add(units, this.#limit, nowMs);
+  }
+
+  /** Counts units that the sidecar has returned. */
+  returned(id: string, units: number, nowMs: number): void {
+    this.#turns?.took(id, -units);
+    if (units > 0) this.#recall.cameBack(nowMs);
+  }
+
+  /** Forgets a sidecar whose share has ended. */
+  forget(account: ShareAccount, nowMs: number): void {
+    this.#parties.forget(account.id);
+    this.#turns?.forget(account.id);
+    this.#use.add(-account.use.units(this.#limit, nowMs), this.#limit, nowMs);
+  }
+
+  /** Cancels all turns, because the limit has changed. */
+  endTurns(): void {
+    this.#turns = undefined;
+  }
+
+  get #limit(): SharedLimit {
+    return this.#bucket.of.limit;
+  }
+
+  /** The units that a sidecar should hold: its fraction of the leasable units, or 0 if that is less than one call. */
+  #shareOf(account: ShareAccount, nowMs: number): number {
+    const fraction = this.#limit.isBudget
+      ? HALF / this.#bucket.accounts.size + this.#wantedAllowance(account, nowMs)
+      : this.#bucket.of.allowances.allowanceOf(account.id) + this.grow(account, nowMs);
+    const share =
+      fraction * (this.#turns ? leasableInTurns(this.#limit) : leasable(this.#limit, this.#bucket.left));
+    return share >= Math.max(1, account.report.typical) ? Math.floor(share) : 0;
+  }
+
+  #keptFrom(account: ShareAccount, units: number, nowMs: number): number {
+    const takesTurns = this.#turns !== undefined;
+    if (this.#bucket.accounts.size < 2 || (this.#limit.queues && !takesTurns)) return 0;
+    const usedFraction = this.#toFraction(this.#parties.countedUnits(account.id, nowMs));
+    const refilledMs = nowMs - this.#bucket.of.emptyAtMs;
+    const othersHold = takesTurns ? 0 : this.#bucket.leased - account.leased;
+    const kept = keptForOthers(this.#limit, { units, usedFraction, othersHold, refilledMs });
+    // During turns, the busiest sidecars hold most of the bucket. So scale by the fraction that is not leased.
+    return takesTurns ? Math.floor(kept * Math.max(0, 1 - this.#bucket.leased / this.#limit.burst)) : kept;
+  }
+
+  /** The allowance by use that the sidecar's recent use entitles it to. */
+  #wantedAllowance({ use }: ShareAccount, nowMs: number): number {
+    const all = this.#use.units(this.#limit, nowMs);
+    return (
+      HALF * (all > 0 ? Math.min(1, use.units(this.#limit, nowMs) / all) : 1 / this.#bucket.accounts.size)
+    );
+  }
+
+  /**
+   * Turns begin when a crowded bucket is more than half empty. They end when no sidecar has had to wait for a while.
+   */
+  #beginOrEndTurns(nowMs: number): void {
+    const { of, accounts, free } = this.#bucket;
+    const isCrowded = of.isCrowded && accounts.size > FEW_SIDECARS && this.#limit.perMs > 0;
+    if (isCrowded && free.level < free.room) this.#turns ??= new Turns(nowMs);
+    else if (this.#turns?.isOver(nowMs)) this.#turns = undefined;
+  }
+
+  #recentUnitsOf(id: string, nowMs: number): RecentUnits {
+    const { use, leased, report } = this.#bucket.accounts.get(id) as ShareAccount;
+    return { units: use.units(this.#limit, nowMs) + leased, typical: report.typical };
+  }
+
+  /** Units as a fraction of what the limit refills in the time over which use is averaged. */
+  #toFraction(units: number): number {
+    return Math.min(1, units / Math.max(1, this.#limit.perMs * memoryMsOf(this.#limit)));
+  }
+}

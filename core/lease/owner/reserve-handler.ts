@@ -1,0 +1,321 @@
+// Grants or denies reserve requests at the owner. The decider makes the decisions. This file ensures that each request
+// is decided once, and not before the owner knows enough.
+
+import type { DecideRequest } from '../../chain/decide-request.ts';
+import type { Decider } from '../../decide/decider.ts';
+import type { Decision, FinalDecision, Woken } from '../../decide/decision.ts';
+import { denyOwnerless, denyUnsaved } from '../../decide/deny.ts';
+import { UNSENT } from '../../decide/settlement.ts';
+import type { Denial } from '../../denial/denial.ts';
+import type { LimitRule } from '../../policy/plan.ts';
+import type { HeldCall } from '../../queue/hold-queue.ts';
+import { afterWait, type Report, type ReserveRequest } from '../protocol/reserve-messages.ts';
+import { toWholeCall } from '../protocol/shared-call.ts';
+import { toSharedDenial } from '../protocol/shared-denial.ts';
+import type { ReserveGrants } from './grants.ts';
+import type { OwnerSession } from './owner-session.ts';
+import { heldMsOf, type OpenRequest } from './reserve-requests.ts';
+import type { RequestedCall, ShardShares, Sidecars } from './shard-shares.ts';
+import type { Takeover } from './takeover.ts';
+
+/** The time that sidecars get to apply changed policies. It is shorter than their timeout for an owner. */
+const APPLY_TIMEOUT_MS = 1_500;
+
+/**
+ * The longest that a request waits for a new owner to learn what is left. A call waits as long for its allowance to
+ * fill.
+ */
+const UNKNOWN_HOLD_MS = 15_000;
+/** The most requests that wait for that, and how often each is checked. There may be thousands of reports a second. */
+const MAX_UNKNOWN_HOLDS = 1_024;
+const UNKNOWN_RETRY_MS = 100;
+
+/** The state of the `ShardOwner` that the handler works on. */
+export type ReserveContext = {
+  readonly decider: Decider;
+  readonly grants: ReserveGrants;
+  readonly shares: ShardShares;
+  readonly takeover: Takeover;
+  readonly sessions: ReadonlyMap<string, OwnerSession>;
+  readonly weightOf: Sidecars['weightOf'];
+};
+
+/** The reserve requests of all sidecars to one shard. Times are whole monotonic milliseconds. */
+export class ReserveHandler {
+  readonly #decider: Decider;
+  readonly #grants: ReserveGrants;
+  readonly #shares: ShardShares;
+  readonly #takeover: Takeover;
+  readonly #sessions: ReserveContext['sessions'];
+  readonly #weightOf: ReserveContext['weightOf'];
+  /** Requests that wait in the decider's queue. */
+  readonly #held = new Map<HeldCall, OpenRequest>();
+  /** Requests that the owner cannot decide yet. */
+  readonly #early = new Set<OpenRequest>();
+  /** By this time sidecars should have applied the active policies. */
+  #appliedByMs = Number.NEGATIVE_INFINITY;
+  /** By this time requests need no longer wait for recalled units. */
+  #comesByMs = Number.NEGATIVE_INFINITY;
+  /** The revision of the active policies; -1 before the first. */
+  #revision = -1;
+
+  constructor({ decider, grants, shares, takeover, sessions, weightOf }: ReserveContext) {
+    this.#decider = decider;
+    this.#grants = grants;
+    this.#shares = shares;
+    this.#takeover = takeover;
+    this.#sessions = sessions;
+    this.#weightOf = weightOf;
+  }
+
+  /**
+   * Applies the requests, top-ups and ends in a report. Running calls go first, because they may end in the same
+   * report. Ends go before new requests, which can use the freed slots.
+   */
+  take(
+    sidecar: string,
+    session: OwnerSession,
+    { asks, decided, endedBelow, ends, topUps }: Report,
+    nowMs: number,
+  ): void {
+    for (const id of decided) {
+      session.requests.forgetDenial(id);
+      this.#grants.release(session.requests.find(id), nowMs);
+    }
+    session.requests.forgetBelow(endedBelow);
+    for (const request of asks) if (request.isRunning) this.#receive(sidecar, session, request, nowMs);
+    for (const { id, usedSoFar, held } of topUps) {
+      const state = session.requests.find(id)?.state;
+      if (state?.kind === 'granted') this.#decider.topUp(state.reservation, usedSoFar, nowMs, held);
+    }
+    for (const { id, used } of ends) this.#end(session, id, used, nowMs);
+    for (const request of asks) if (!request.isRunning) this.#receive(sidecar, session, request, nowMs);
+  }
+
+  /** Decides the waiting requests that can be decided now. */
+  decideWaiting(nowMs: number): void {
+    this.#grants.releaseExpired(nowMs);
+    // Iterate over a copy: requests that must keep waiting are added again.
+    for (const open of [...this.#early]) {
+      if (!this.#canDecide(open, nowMs)) continue;
+      this.#early.delete(open);
+      this.#decide(open, nowMs);
+    }
+    for (const { held, decision } of this.#decider.wake(nowMs)) {
+      const open = this.#held.get(held);
+      this.#held.delete(held);
+      if (open === undefined) throw new Error('the decider woke a held call that has no reserve request');
+      if (this.#isOutdated(open)) this.#undo(open, decision, nowMs);
+      else this.#decided(open, decision, nowMs);
+    }
+  }
+
+  /** Cleans up after a request that has ended, in any state. */
+  close(open: OpenRequest, used: readonly number[] | undefined, nowMs: number): void {
+    this.#early.delete(open);
+    this.#grants.end(open, used, nowMs);
+    const { state } = open;
+    if (state.kind === 'held') {
+      this.#held.delete(state.held);
+      this.#decider.giveUp(state.held);
+    }
+  }
+
+  /** Denies the grants that waited for a write that failed. */
+  useNotSaved(nowMs: number): void {
+    for (const open of this.#grants.useNotSaved()) {
+      this.close(open, UNSENT, nowMs);
+      this.#deny(open, denyUnsaved(open.request.callerHash), nowMs);
+    }
+  }
+
+  /** Call this when new policies become active. Sidecars then get some time to apply them. */
+  policiesChanged(revision: number, nowMs: number): void {
+    this.#revision = revision;
+    this.#appliedByMs = nowMs + APPLY_TIMEOUT_MS;
+  }
+
+  /** The first time after `afterMs` at which a waiting request may become decidable; Infinity for none. */
+  nextRetryMs(afterMs: number): number {
+    if (this.#early.size === 0) return Number.POSITIVE_INFINITY;
+    const times = [this.#takeover.grantsFromMs, this.#appliedByMs, this.#comesByMs];
+    return Math.min(...times.filter((atMs) => atMs > afterMs));
+  }
+
+  get #rules(): readonly LimitRule[] {
+    return this.#decider.policySet?.rules ?? [];
+  }
+
+  #receive(sidecar: string, session: OwnerSession, request: ReserveRequest, nowMs: number): void {
+    // The reply may have been lost, so send it again.
+    const denial = session.requests.denialOf(request.id);
+    if (denial !== undefined) {
+      session.answer(denial);
+      return;
+    }
+    const known = session.requests.find(request.id);
+    if (known !== undefined) {
+      const sent = this.#grants.sentGrantOf(known);
+      if (sent !== undefined) session.answer(sent);
+      return;
+    }
+    if (session.requests.isFull) return;
+    const open: OpenRequest = {
+      sidecar,
+      request,
+      sinceMs: nowMs,
+      state: { kind: 'early' },
+      isWithheld: false,
+    };
+    session.requests.add(open);
+    if (this.#canDecide(open, nowMs)) this.#decide(open, nowMs);
+    else this.#early.add(open);
+  }
+
+  /**
+   * Can the request be decided now? The owner needs the sidecar's policies, or the sidecar must have had time to apply
+   * newer ones. A new owner must also know what is still in use.
+   */
+  #canDecide(open: OpenRequest, nowMs: number): boolean {
+    const { sidecar, request, state } = open;
+    if (state.kind === 'early' && nowMs < (state.notBeforeMs ?? nowMs)) return false;
+    if (this.#revision < (this.#sessions.get(sidecar)?.revision ?? 0)) return false;
+    if (request.isRunning) return true;
+    if (nowMs < this.#takeover.grantsFromMs) return false;
+    if (this.#isOutdated(open)) return nowMs >= this.#appliedByMs;
+    if (!this.#takeover.hasMissing) return true;
+    return !this.#rules.some(
+      (rule) => request.rules.includes(rule.id) && this.#takeover.isInDoubt(rule, nowMs),
+    );
+  }
+
+  /**
+   * Does the request name a removed limit because the sidecar has older policies? A current sidecar decides again by
+   * itself.
+   */
+  #isOutdated({ sidecar, request }: OpenRequest): boolean {
+    if (this.#sessions.get(sidecar)?.revision === this.#revision) return false;
+    return request.rules.some((id) => !this.#rules.some((rule) => rule.id === id));
+  }
+
+  #decide(open: OpenRequest, nowMs: number): void {
+    const request = afterWait(open.request, nowMs - open.sinceMs);
+    const decideRequest = toDecideRequest(request, (rule) =>
+      this.#weightOf(open.sidecar, request.call.tenant, rule),
+    );
+    if (open.request.isRunning) {
+      this.#decided(open, this.#decider.resume(decideRequest, nowMs), nowMs);
+      return;
+    }
+    if (this.#isOutdated(open)) {
+      this.#deny(open, denyOwnerless([], open.request.callerHash), nowMs);
+      return;
+    }
+    const decision = this.#decideWithShares(open, decideRequest, nowMs);
+    if (decision === undefined) return;
+    if (decision.kind === 'hold') {
+      open.state = { kind: 'held', held: decision.held };
+      this.#held.set(decision.held, open);
+    } else this.#decided(open, decision, nowMs);
+  }
+
+  /** Returns undefined if the request must wait: for recalled units, or for missing sidecars to report. */
+  #decideWithShares(open: OpenRequest, decideRequest: DecideRequest, nowMs: number): Decision | undefined {
+    const requested = toRequestedCall(open);
+    const { kept, comesByMs, isUnknown } = this.#shares.beforeRequest(requested, nowMs);
+    const mayHold = isUnknown && this.#early.size < MAX_UNKNOWN_HOLDS;
+    const heldUntilMs = mayHold ? open.sinceMs + UNKNOWN_HOLD_MS : nowMs;
+    if (heldUntilMs > nowMs) this.#sessions.get(open.sidecar)?.hold(heldUntilMs, nowMs);
+    if (comesByMs > nowMs)
+      this.#comesByMs = this.#comesByMs > nowMs ? Math.min(this.#comesByMs, comesByMs) : comesByMs;
+    if (Math.max(comesByMs, heldUntilMs) > nowMs) {
+      open.state = { kind: 'early', notBeforeMs: comesByMs > nowMs ? nowMs : nowMs + UNKNOWN_RETRY_MS };
+      this.#early.add(open);
+      return undefined;
+    }
+    const decision = this.#decider.ownerBuckets.keeping(kept, () =>
+      this.#decider.decide(decideRequest, nowMs),
+    );
+    if (decision.kind === 'deny' && decision.denial.waitMs > 0) this.#shares.denied(requested, nowMs);
+    return decision;
+  }
+
+  #decided(open: OpenRequest, decision: Exclude<Decision, { kind: 'hold' }>, nowMs: number): void {
+    const final = toFinal(decision);
+    if (final.kind === 'deny') {
+      this.#deny(open, final.denial, nowMs);
+      return;
+    }
+    this.#shares.granted(toRequestedCall(open), nowMs);
+    this.#grants.add(open, final, nowMs);
+  }
+
+  /**
+   * Undoes the decision on a held request whose limit was removed. It then waits for its sidecar to apply the new
+   * policies.
+   */
+  #undo(open: OpenRequest, decision: Woken['decision'], nowMs: number): void {
+    if (decision.kind === 'allow') this.#decider.settle(decision.reservation, UNSENT, nowMs);
+    open.state = { kind: 'early' };
+    this.#early.add(open);
+  }
+
+  #deny(open: OpenRequest, denial: Denial, nowMs: number): void {
+    const { sidecar, request } = open;
+    const session = this.#sessions.get(sidecar);
+    const answer = {
+      kind: 'refused',
+      id: request.id,
+      heldMs: heldMsOf(open, nowMs),
+      ...toSharedDenial(denial, this.#rules),
+    } as const;
+    session?.requests.deny(answer);
+    session?.answer(answer);
+  }
+
+  #end(session: OwnerSession, id: number, used: readonly number[] | undefined, nowMs: number): void {
+    const open = session.requests.find(id);
+    session.requests.end(id);
+    if (open !== undefined) this.close(open, used, nowMs);
+    session.end(id, open?.state.kind === 'granted' ? open.state.chain : undefined);
+  }
+}
+
+/** The request names its rules. The sidecar has already matched them to the call. */
+function toDecideRequest(
+  {
+    call,
+    rules,
+    cost,
+    sums,
+    output,
+    metering,
+    maxHoldMs,
+    isPatient,
+    isHeldFirst,
+    callerHash,
+  }: ReserveRequest,
+  weightUnder: DecideRequest['weightUnder'],
+): DecideRequest {
+  return {
+    call: toWholeCall(call),
+    cost,
+    output,
+    metering,
+    maxHoldMs,
+    isPatient,
+    isHeldFirst,
+    callerHash: () => callerHash,
+    terms: { kind: 'asked', rules, sums },
+    weightUnder,
+  };
+}
+
+function toRequestedCall({ sidecar, request: { rules, call, cost } }: OpenRequest): RequestedCall {
+  return { sidecar, rules, call: toWholeCall(call), cost };
+}
+
+function toFinal(decision: Exclude<Decision, { kind: 'hold' }>): FinalDecision {
+  if (decision.kind === 'ask') throw new Error('the decider of an owner tried to reserve at another owner');
+  return decision;
+}
