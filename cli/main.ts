@@ -2,8 +2,8 @@
 
 import { readFileSync } from 'node:fs';
 import type { Command, Program, Terminal } from './command/command.ts';
-import { createProcessTerminal } from './terminal/process-terminal.ts';
 import { runProgram } from './command/run-program.ts';
+import { createProcessTerminal } from './terminal/process-terminal.ts';
 
 /** In the order of the help. Each is loaded when it is needed: the others would take memory for as long as a sidecar runs. */
 const COMMANDS = {
@@ -36,7 +36,7 @@ const COMMANDS = {
 const FLYBALL: Omit<Program, 'commands'> = {
   name: 'flyball',
   purpose:
-    'It stands beside an agent and admits, holds or refuses every model and tool call, by policies that you write.\n' +
+    'It runs beside an agent and allows, holds or denies every model and tool call, by policies that you write.\n' +
     '`kubectl flyball` is for people who operate it in a cluster.',
   start: 'flyball run --policies policies/ -- python agent.py',
 };

@@ -42,14 +42,14 @@ export const HELP = {
     summary: 'allow a tool call, or more of a budget',
     description:
       'A tool call passes once, with the arguments that were shown. A budget gets an extra amount for its current period. It also\n' +
-      'replaces a no. The exit code is 1 where the request has ended or is used.',
+      'replaces a denial. The exit code is 1 if the request has ended or is used.',
   },
   deny: {
     name: 'deny',
     summary: 'deny a tool call, or more of a budget',
     description:
-      'The call and its repeats are denied until the request ends. It also replaces a yes that no call has used. The exit code is 1\n' +
-      'where the request has ended or is used.',
+      'The call and its repeats are denied until the request ends. It also replaces an approval that no call has used. The exit code is 1\n' +
+      'if the request has ended or is used.',
   },
 } as const;
 
@@ -64,7 +64,10 @@ export function readId(words: readonly string[]): string {
 /** Throws a Problem unless there are none. */
 export function denyWords([word]: readonly string[]): void {
   if (word !== undefined)
-    throw new Problem('INVALID', `what is "${word}"? To answer a request: approve ID, or deny ID`);
+    throw new Problem(
+      'INVALID',
+      `unexpected argument "${word}". To answer a request: approve ID, or deny ID`,
+    );
 }
 
 /** Resolves to the exit code; rejects with the Problems of the place. */
@@ -91,7 +94,9 @@ export async function answerApproval(
   if (outcome === 'failed') throw new Problem('UNAVAILABLE', String(problem));
   const [approval] = parseApprovals([written]);
   if (approval === undefined || outcome === 'used') {
-    terminal.err(`no request ${said.id} can be answered ${place.name}: it has ended, or its yes was used\n`);
+    terminal.err(
+      `no request ${said.id} can be answered ${place.name}: it has ended, or its approval was used\n`,
+    );
     return EXIT.problems;
   }
   terminal.out(`${describeAnswer(approval)}\n`);

@@ -61,7 +61,7 @@ export const deny = sayingProblems('flyball', {
   ...HELP.deny,
   description: HELP.deny.description + CODE,
   usage: ['deny ID [--control URL]'],
-  examples: [['flyball deny 3f9a1c2e07', 'the agent is told that a person said no']],
+  examples: [['flyball deny 3f9a1c2e07', 'the agent is notified that a person denied the request']],
   table: PLACE,
   run: async (invocation) => answer(invocation, false),
 });

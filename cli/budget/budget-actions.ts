@@ -56,8 +56,8 @@ export function toUsage(place: string): string[] {
 
 export const BUDGET_DESCRIPTION =
   'Changes one key of one budget until its period ends, without editing the policy. add gives AMOUNT more, in the unit of the limit;\n' +
-  'reset gives what it takes for the whole limit to be left; undo takes back what is unspent of either. LIMIT is POLICY/LIMIT or\n' +
-  'NAMESPACE/POLICY/LIMIT. KEY is --agent, --user, --session and so on, as far as it takes to name one key. More: docs/budgets.md.';
+  'reset makes the whole limit available again; undo takes back the unspent part of an add or a reset. LIMIT is POLICY/LIMIT or\n' +
+  'NAMESPACE/POLICY/LIMIT. KEY is --agent, --user, --session and so on, as many as are needed to name one key. More: docs/budgets.md.';
 
 /** What was typed. `value`: the amount or the id. */
 export type BudgetWish = {
@@ -126,7 +126,7 @@ async function listHistory({ keeper, terminal }: BudgetActor, { json }: Flags): 
   const lines = json
     ? records.map((record) => JSON.stringify(record))
     : tableLines({ head: HISTORY_HEAD, words: HISTORY_HEAD.length }, records.map(toHistoryRow));
-  if (records.length === 0) terminal.err('nobody has changed a budget\n');
+  if (records.length === 0) terminal.err('no budget has been changed\n');
   else terminal.out(`${lines.join('\n')}\n`);
   return EXIT.ok;
 }

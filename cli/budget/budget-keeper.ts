@@ -75,5 +75,8 @@ export function toFound(body: unknown): FoundBudgets {
 export function toResult(body: unknown): BudgetResult {
   const result = parseBudgetResult(body);
   if (result !== undefined) return result;
-  throw new Problem('UNAVAILABLE', 'this was not understood there: use the flyball of the same version');
+  throw new Problem(
+    'UNAVAILABLE',
+    'the request was not understood: use the same version of flyball on both sides',
+  );
 }

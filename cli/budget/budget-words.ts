@@ -22,7 +22,7 @@ const FAILURES: Readonly<Record<BudgetFailure, string>> = {
   forbidden: 'its limit is 0, which forbids every call: edit the policy',
   overflow:
     'there are more keys than are counted apart, and this one shares its bucket with others: edit the policy',
-  'too-large': 'so much cannot be counted exactly: give less',
+  'too-large': 'the amount is too large to count exactly: give a smaller one',
   expired: 'its period has ended meanwhile',
   'no-such-act': 'nothing with this id is known of this key in its period: see the command budget history',
   spent: 'all of it is spent, held by open calls, or taken back already',

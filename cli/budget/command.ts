@@ -25,7 +25,7 @@ const PLACE = {
 
 export const budget = sayingProblems('flyball', {
   name: 'budget',
-  summary: 'give a budget more for once, or reset it',
+  summary: 'add a one-time amount to a budget, or reset it',
   usage: toUsage('[--control URL]'),
   description: `${BUDGET_DESCRIPTION}\nA flyball run or serve that has the budget needs the code that its terminal showed. It is read from standard input.`,
   examples: [

@@ -9,7 +9,7 @@ export const CONFIRMATION = {
   env: 'FLYBALL_CONFIRMATION',
   parser: oneOf(['code', 'none']),
   default: 'code',
-  doc: 'What lifts a stop or allows more here: a person who types the code that the terminal shows at the start (code), or any program on this machine (none).',
+  doc: 'Who may lift a stop or allow more: a person who types the code that the terminal shows at the start (code), or any program on this machine (none).',
 } as const;
 
 export type ConfirmationSetting = 'code' | 'none';

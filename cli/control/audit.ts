@@ -29,11 +29,11 @@ const TABLE = {
 /** Reads the record of the registry. */
 export const audit: Command<typeof TABLE> = {
   name: 'audit',
-  summary: 'who changed which policy when, and proof that the record is whole',
+  summary: 'who changed which policy when, and proof that the record is intact',
   usage: ['audit list (--etcd URL | --from FILE) [--json]', 'audit verify (--etcd URL | --from FILE)'],
   description:
     'Every change of the policies in etcd is an entry: who, when, and which policies were added, changed or deleted. Each entry\n' +
-    'bears the digest of the one before. `verify` walks this chain and names the first link that does not hold: an entry or a\n' +
+    'has the digest of the one before. `verify` walks this chain and names the first broken link: an entry or a\n' +
     'policy that was edited, taken out or moved. Its exit code is 1 then. What that proves and what not: docs/audit.md.',
   examples: [
     ['flyball audit list --etcd http://127.0.0.1:2379', 'the changes, newest last'],
@@ -45,7 +45,9 @@ export const audit: Command<typeof TABLE> = {
     const { words, terminal } = invocation;
     const [verb] = words;
     if ((verb !== 'list' && verb !== 'verify') || words.length > 1) {
-      terminal.err('flyball audit: what to do? `flyball audit list` or `flyball audit verify`\n');
+      terminal.err(
+        'flyball audit: missing subcommand: write `flyball audit list` or `flyball audit verify`\n',
+      );
       return EXIT.usage;
     }
     try {
@@ -72,7 +74,10 @@ async function readLines(settings: Invocation<typeof TABLE>['settings']): Promis
   const address = toEtcdAddress(settings);
   if (settings.from !== undefined) return readExport(settings.from);
   if (address === undefined) {
-    throw new Problem('INVALID', 'where is the record? Give --etcd URL, or --from FILE for an export');
+    throw new Problem(
+      'INVALID',
+      'missing source of the record: give --etcd URL, or --from FILE for an export',
+    );
   }
   // A client of etcd takes more memory than a sidecar, which is started by the same program.
   const { createEtcdStore } = await import('../../operator/store/etcd-store.ts');

@@ -20,7 +20,7 @@ const TIME: SettingParser<number> = {
   parse: (text) => {
     const value = /^\d{4}-.*T.*(Z|[+-]\d\d:\d\d)$/.test(text) ? Date.parse(text) : Number.NaN;
     return Number.isNaN(value)
-      ? { kind: 'invalid', problem: `is no time; write ${TIME_HINT}` }
+      ? { kind: 'invalid', problem: `is not a time; write ${TIME_HINT}` }
       : { kind: 'valid', value };
   },
 };
@@ -30,7 +30,7 @@ export const BACKUP_SETTINGS = {
   spentPercent: {
     flag: '--spent-percent',
     parser: count(0, 100),
-    doc: 'restore: so much of each budget counts as spent since the backup, beside what sidecars may hold. With 100 they are used up.',
+    doc: 'restore: the percentage of each budget that counts as spent since the backup, in addition to what sidecars may hold. 100 exhausts all budgets.',
   },
   snapshotTime: {
     flag: '--snapshot-time',
@@ -71,7 +71,7 @@ export const backup: Command<typeof TABLE> = sayingProblems('flyball', {
   run: async (invocation) => {
     const task = await toBackupTask(invocation);
     const address = toEtcdAddress(invocation.settings);
-    if (address === undefined) throw new Problem('INVALID', 'where is etcd? Give --etcd URL');
+    if (address === undefined) throw new Problem('INVALID', 'missing address of etcd: give --etcd URL');
     return runBackupTask(task, address, systemUser(), invocation.terminal);
   },
 });

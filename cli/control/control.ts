@@ -11,13 +11,13 @@ import { createLog } from '../../runtime/log.ts';
 import { Problem } from '../../runtime/problem.ts';
 import { writeHostPort } from '../../runtime/setting-parsers.ts';
 import type { Confirmation } from '../../sidecar/identity/confirmation.ts';
-import { describeProblems } from '../policy/check.ts';
 import { type Command, EXIT, type Invocation } from '../command/command.ts';
+import { untilStopped } from '../command/stop-signal.ts';
 import { chooseConfirmation } from '../confirm/shown-code.ts';
-import { CONTROL_PAGE_SETTINGS, describePage, toControlPage } from './control-page.ts';
+import { describeProblems } from '../policy/check.ts';
 import { createPolicyDirectory } from '../policy/policy-directory.ts';
 import { systemUser } from '../stop/stop-actions.ts';
-import { untilStopped } from '../command/stop-signal.ts';
+import { CONTROL_PAGE_SETTINGS, describePage, toControlPage } from './control-page.ts';
 
 const TABLE = { ...CONTROL_SETTINGS, ...CONTROL_PAGE_SETTINGS, ...ETCD_SETTINGS } as const;
 
@@ -29,13 +29,13 @@ export const control: Command<typeof TABLE> = {
   description:
     'Starts a replica of the control plane in the foreground. Any number of them divide the work among themselves, and each takes\n' +
     'over from one that stops. One of them publishes the policies of its directory; the directories of all should be alike, and\n' +
-    '/readyz says where they are not. Sidecars follow with `flyball serve --control`.\n' +
-    'SIGTERM and SIGINT end it in order: the others own at once what it owned.',
+    '/readyz says where they are not. Sidecars connect with `flyball serve --control`.\n' +
+    'SIGTERM and SIGINT shut it down gracefully: the other replicas take over its shards at once.',
   examples: [
     ['flyball control --policies policies/ --etcd http://127.0.0.1:2379', 'for sidecars on this machine'],
     [
       'flyball control --policies policies/ --etcd https://etcd:2379 --listen 0.0.0.0:15590 --tls-cert tls.crt --tls-key tls.key --tls-ca ca.crt',
-      'for sidecars on others',
+      'for sidecars on other machines',
     ],
   ],
   table: TABLE,
@@ -69,16 +69,17 @@ export const control: Command<typeof TABLE> = {
 type Control = Invocation<typeof TABLE>;
 
 function missingOf({ policies, etcd }: Control['settings'], words: readonly string[]): string | undefined {
-  if (words.length > 0) return `what is "${words[0]}"? It takes settings alone; see flyball control --help`;
-  if (policies === undefined) return 'which policies? Give --policies PATH, a file or a directory';
-  if (etcd === undefined) return 'where is etcd? Give --etcd URL, such as http://127.0.0.1:2379';
+  if (words.length > 0)
+    return `unexpected argument "${words[0]}". This command takes only flags; see flyball control --help`;
+  if (policies === undefined) return 'missing policies: give --policies PATH, a file or a directory';
+  if (etcd === undefined) return 'missing address of etcd: give --etcd URL, such as http://127.0.0.1:2379';
   return undefined;
 }
 
 async function start({ settings, terminal }: Control, confirmation: Confirmation) {
   const { policies = '' } = settings;
   const address = toEtcdAddress(settings);
-  if (address === undefined) throw new Problem('INVALID', 'where is etcd? Give --etcd URL');
+  if (address === undefined) throw new Problem('INVALID', 'missing address of etcd: give --etcd URL');
   // One that vanishes later changes nothing, so a wrong name must show now.
   await access(policies, constants.R_OK).catch((error: NodeJS.ErrnoException) => {
     throw new Problem(
@@ -115,7 +116,7 @@ async function start({ settings, terminal }: Control, confirmation: Confirmation
 
 function describeLoad(load: PolicyLoad): string {
   return load.kind === 'broken'
-    ? `flyball: the policies are not valid; those in force stay so:\n${describeProblems(load.problems)}`
+    ? `flyball: the policies are not valid; the previous ones stay active:\n${describeProblems(load.problems)}`
     : load.warnings.map((warning) => `flyball: warning: ${warning}\n`).join('');
 }
 

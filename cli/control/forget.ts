@@ -28,15 +28,15 @@ const TABLE = {
 /** Tells the control plane that a sidecar is dead. */
 export const forget: Command<typeof TABLE> = {
   name: 'forget',
-  summary: 'a sidecar is dead: free what it held of shared limits',
+  summary: 'free the shares of limits that a dead sidecar held',
   usage: ['forget NAMESPACE/NAME --control URL [--instance ID]'],
   description:
-    'What a sidecar holds of shared limits stays set aside when it is gone without a word, because it may only be cut off. When\n' +
-    'you know that it is dead, this frees it at once, at all replicas. One that is connected is not forgotten.\n' +
+    'If a sidecar disappears without shutting down, its shares of limits stay reserved, because it may only be disconnected. If\n' +
+    'you know that it is dead, this frees them at once, at all replicas. A connected sidecar is not forgotten.\n' +
     'Be sure: a sidecar that still runs can go on with what it held, and limits can be exceeded by as much. When it connects again, it\n' +
     'counts as before.',
   examples: [
-    ['flyball top --control http://127.0.0.1:15592', 'who is cut off, and for how long'],
+    ['flyball top --control http://127.0.0.1:15592', 'which sidecars are disconnected, and for how long'],
     ['flyball forget default/worker-7 --control http://127.0.0.1:15592', 'its machine is gone for good'],
   ],
   table: TABLE,
@@ -65,10 +65,10 @@ export async function forgetAt(control: URL, asked: Asked, terminal: Terminal): 
 function problemOf(words: readonly string[], control: URL | undefined): string | undefined {
   const [sidecar = '', more] = words;
   if (!/^[^/]+\/./.test(sidecar))
-    return 'which sidecar? Write NAMESPACE/NAME, as flyball top --control URL shows it';
-  if (more !== undefined) return `what is "${more}"? One sidecar at a time`;
+    return 'missing argument NAMESPACE/NAME: name the sidecar, as flyball top --control URL shows it';
+  if (more !== undefined) return `unexpected argument "${more}". Give one sidecar at a time`;
   if (control === undefined)
-    return 'where is the control plane? Give --control URL, such as http://127.0.0.1:15592';
+    return 'missing address of the control plane: give --control URL, such as http://127.0.0.1:15592';
   return undefined;
 }
 
@@ -77,7 +77,7 @@ async function tell(control: URL, sidecar: string, instance: string | undefined)
   const asked = await askToDo(control, `/v1/forget?${query}`);
   if (asked.kind === 'answered' && isForgetReply(asked.body)) return asked.body;
   if (asked.kind === 'refused' && asked.status === 500)
-    throw new Problem('UNAVAILABLE', 'the replica could not tell the others: does etcd answer? Try again');
+    throw new Problem('UNAVAILABLE', 'the replica could not notify the others: does etcd answer? Try again');
   throw new Problem(
     'UNAVAILABLE',
     `no control replica that knows this command answers at ${control.origin}; is it running? Give the address of its --health, not that for sidecars`,
@@ -97,7 +97,7 @@ function show({ outcome, sidecars }: ForgetReply, { sidecar, instance }: Asked, 
     case 'forgotten':
       terminal.out(`${sidecar} is forgotten: what it held of shared limits is free.\n`);
       terminal.err(
-        'flyball forget: warning: if it still runs and is only cut off, it can go on with what it held, and limits can be exceeded by as much: stop it\n',
+        'flyball forget: warning: if it still runs and is only disconnected, it can go on with what it held, and limits can be exceeded by as much: stop it\n',
       );
       return EXIT.ok;
     case 'connected':
@@ -107,14 +107,14 @@ function show({ outcome, sidecars }: ForgetReply, { sidecar, instance }: Asked, 
       return EXIT.problems;
     case 'several':
       terminal.err(
-        `flyball forget: ${sidecars.length} sidecars have the name ${sidecar}. Which one? Give --instance ID\n`,
+        `flyball forget: ${sidecars.length} sidecars have the name ${sidecar}. Choose one with --instance ID\n`,
       );
       terminal.out(listOf(sidecars));
       return EXIT.problems;
     case 'unknown':
       terminal.err(
         sidecars.length === 0
-          ? `flyball forget: nobody knows a sidecar ${sidecar}: it holds nothing, or the name is another one; flyball top --control URL shows who is cut off\n`
+          ? `flyball forget: no replica knows a sidecar ${sidecar}: it holds nothing, or the name is another one; flyball top --control URL lists disconnected sidecars\n`
           : `flyball forget: no sidecar ${sidecar} has the instance ${instance}; these are known\n`,
       );
       terminal.out(sidecars.length === 0 ? '' : listOf(sidecars));

@@ -8,8 +8,8 @@ import { ETCD_SETTINGS, toEtcdAddress } from '../../operator/store/etcd-settings
 import { createLineWriter } from '../../runtime/line-writer.ts';
 import { createLog } from '../../runtime/log.ts';
 import { Problem } from '../../runtime/problem.ts';
-import { parseClusterSettings } from '../../sidecar/settings/cluster-settings.ts';
 import { PROVIDERS } from '../../sidecar/protocol/providers.ts';
+import { parseClusterSettings } from '../../sidecar/settings/cluster-settings.ts';
 import { type Command, EXIT, type Invocation } from '../command/command.ts';
 import { untilStopped } from '../command/stop-signal.ts';
 
@@ -22,7 +22,7 @@ export const operator: Command<typeof TABLE> = {
   usage: ['operator --etcd URL[,URL] --sidecar-image IMAGE --sidecar-control URL [settings]'],
   description:
     'Starts a replica of the control plane in a pod. As flyball control, with the policies that `kubectl apply` brings, and the\n' +
-    'pods of the cluster as its sidecars: it puts them in, knows them by their service accounts, and says in the status of each\n' +
+    'pods of the cluster as its sidecars: it injects them, identifies them by their service accounts, and reports in the status of each\n' +
     'policy whether it is enforced. The chart in helm/flyball gives it all of its settings. With --kubeconfig it runs outside the\n' +
     'cluster: docs/outside-cluster.md.',
   examples: [
@@ -48,7 +48,7 @@ export const operator: Command<typeof TABLE> = {
 
 async function start({ settings, given }: Invocation<typeof TABLE>) {
   const address = toEtcdAddress(settings);
-  if (address === undefined) throw new Problem('INVALID', 'where is etcd? Give --etcd URL');
+  if (address === undefined) throw new Problem('INVALID', 'missing address of etcd: give --etcd URL');
   // A replica with prices that no sidecar could use must not replace one that runs.
   parseClusterSettings(settings.sidecarSettings ?? '');
   const injection = toInjectionSettings(settings, PROVIDERS);

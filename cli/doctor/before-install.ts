@@ -55,7 +55,7 @@ const tooOld: Check<InstallSnapshot> = {
 
 const rights: Check<InstallSnapshot> = {
   name: 'rights-missing',
-  title: 'You may not create all that the chart has. Nothing below is checked then.',
+  title: 'You lack the rights to create all resources of the chart. The checks below are then skipped.',
   severity: 'mistake',
   find: ({ user, missingRights }) =>
     missingRights.length === 0
@@ -156,7 +156,7 @@ const denied: Check<ReadCluster> = {
 
 const volumeLeft: Check<ReadCluster> = {
   name: 'volume-left',
-  title: 'A volume of an earlier etcd is there: the new one goes on with its budgets and its record.',
+  title: 'A volume of an earlier etcd exists: the new etcd continues with its budgets and its record.',
   severity: 'risk',
   find: (cluster) =>
     (operatorsIn(cluster).length > 0 ? [] : ownClaims(cluster)).map(({ metadata: { name, namespace } }) => ({

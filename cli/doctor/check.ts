@@ -67,6 +67,9 @@ export type Check<Seen = Snapshot> = {
   find(cluster: Seen): readonly Finding[];
 };
 
+/** How text output names each severity. JSON output has the keys. */
+export const SEVERITY_LABELS = { mistake: 'error', risk: 'warning' } as const;
+
 /** What a check found, with its name. */
 export type Diagnosis = Finding & {
   readonly check: string;

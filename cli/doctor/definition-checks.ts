@@ -27,7 +27,8 @@ const missing: Check = {
 
 const old: Check = {
   name: 'crd-old',
-  title: 'A CustomResourceDefinition is older than Flyball: newer fields of policies are refused or dropped.',
+  title:
+    'A CustomResourceDefinition is older than Flyball: newer fields of policies are rejected or dropped.',
   severity: 'mistake',
   find: (cluster) =>
     POLICY_KINDS.flatMap((kind) => {

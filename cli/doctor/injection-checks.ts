@@ -48,7 +48,7 @@ const misspelt: Check = {
 const notLabelled: Check = {
   name: 'namespace-not-labelled',
   title:
-    'A policy selects pods that have no sidecar, and nothing asks for one: the policy does not hold for them.',
+    'A policy selects pods that have no sidecar, and no label requests one: the policy does not apply to them.',
   severity: 'mistake',
   find: (cluster) => {
     const selected = new Set(

@@ -30,7 +30,7 @@ const missing: Check = {
 
 const twice: Check = {
   name: 'installed-twice',
-  title: 'There are two installations: each has books of its own, so agents can have a limit twice.',
+  title: 'There are two installations: each counts separately, so agents can use a limit twice.',
   severity: 'mistake',
   find: (cluster) =>
     operatorsOf(cluster)
@@ -72,7 +72,7 @@ function whyDown(operator: WorkloadResource, pods: readonly PodResource[]): Omit
 
 const alone: Check = {
   name: 'one-replica',
-  title: 'There is one operator alone: while it restarts, sidecars live on their parts of shared limits.',
+  title: 'There is only one operator: while it restarts, sidecars use their fallback allowances.',
   severity: 'risk',
   find: (cluster) =>
     operatorsOf(cluster)
@@ -143,7 +143,7 @@ function findUnscheduled({ metadata: { name, namespace }, status }: PodResource)
 const etcdForgets: Check = {
   name: 'etcd-forgets',
   title:
-    'etcd has no volume that lasts: when its pod goes, what was used of budgets is forgotten, and the record of changes.',
+    'etcd has no persistent volume: when its pod is deleted, budget usage and the record of changes are lost.',
   severity: 'risk',
   find: ({ statefulSets }) =>
     statefulSets
@@ -171,7 +171,7 @@ const MAX_SKEW_MS = 10_000;
 const clock: Check = {
   name: 'clock-off',
   title:
-    'The clock of a node is off: budgets there begin and end at the wrong time, and certificates are refused.',
+    'The clock of a node is off: budgets there begin and end at the wrong time, and certificates are rejected.',
   severity: 'mistake',
   find: ({ nodeLeases }) =>
     nodeLeases.flatMap(({ metadata, spec }): Finding[] => {

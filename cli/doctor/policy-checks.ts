@@ -14,7 +14,8 @@ import { whereOf, wordsOf } from './policy-words.ts';
 
 const refused: Check = {
   name: 'policy-not-accepted',
-  title: 'A policy is not valid, and was stored while no operator answered: what was active before stays so.',
+  title:
+    'A policy is not valid, and was stored while no operator answered: the previous version stays active.',
   severity: 'mistake',
   find: ({ policies }) =>
     policies.flatMap((resource) => {
@@ -34,7 +35,7 @@ const refused: Check = {
 
 const idle: Check = {
   name: 'policy-selects-nothing',
-  title: 'A policy selects no pod, perhaps because of a letter.',
+  title: 'A policy selects no pod, perhaps because of a typo.',
   severity: 'mistake',
   find: (cluster) =>
     selectingPolicies(cluster)

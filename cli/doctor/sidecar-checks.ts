@@ -45,7 +45,7 @@ const notPulled: Check = {
 
 const outOfMemory: Check = {
   name: 'sidecar-out-of-memory',
-  title: 'Sidecars are ended because they use more memory than they may.',
+  title: 'Sidecars are killed because they exceed their memory limit.',
   severity: 'mistake',
   find: (cluster) => {
     const [operator] = operatorsOf(cluster);
@@ -78,7 +78,7 @@ const notReady: Check = {
 const notConnected: Check = {
   name: 'sidecar-not-connected',
   title:
-    'Sidecars run and are connected to no operator: they get no changes of policies, and live on their parts of shared limits.',
+    'Sidecars run and are connected to no operator: they get no changes of policies, and use their fallback allowances.',
   severity: 'mistake',
   find: (cluster) => {
     const views = cluster.replicas.flatMap(({ control }) => control ?? []);
@@ -103,7 +103,7 @@ const notConnected: Check = {
 const missing: Check = {
   name: 'sidecar-missing',
   title:
-    'No operator has seen a sidecar for a minute or more, and it is not known to be dead: its part of shared limits stays set aside, for a day at most.',
+    'No operator has seen a sidecar for a minute or more, and it is not known to be dead: its shares of limits stay reserved, for a day at most.',
   severity: 'risk',
   find: ({ replicas }) =>
     [...longMissing(replicas.flatMap(({ control }) => control ?? []))].map(([sidecar, missingMs]) => ({
@@ -116,7 +116,7 @@ const missing: Check = {
 
 const outdated: Check = {
   name: 'sidecar-outdated',
-  title: 'Sidecars are of another version than new ones would be.',
+  title: 'Running sidecars have a different version than newly injected ones.',
   severity: 'risk',
   find: (cluster) => {
     const images = operatorsOf(cluster).map((operator) => variableOf(operator, 'FLYBALL_SIDECAR_IMAGE'));

@@ -9,7 +9,7 @@ const MIN_LEFT_MS = 86_400_000;
 
 const missing: Check = {
   name: 'webhook-missing',
-  title: 'The API server does not ask about new pods: nobody gets a sidecar.',
+  title: 'The webhook configuration is missing: no new pod gets a sidecar.',
   severity: 'mistake',
   find: (cluster) =>
     operatorsOf(cluster)
@@ -58,7 +58,7 @@ const unreachable: Check = {
 const distrusted: Check = {
   name: 'webhook-distrusted',
   title:
-    'The caBundle of the webhook does not match the certificate of an operator: the API server hangs up, and pods get no sidecar.',
+    'The caBundle of the webhook does not match the certificate of an operator: the API server rejects the connection, and pods get no sidecar.',
   severity: 'mistake',
   find: ({ replicas }) =>
     replicas.flatMap(({ pod, certificate }) => {
@@ -76,7 +76,7 @@ const distrusted: Check = {
 
 const ending: Check = {
   name: 'certificate-ends',
-  title: 'The certificate of an operator ends within a day, or is over: it could not be renewed.',
+  title: 'The certificate of an operator expires within a day, or has expired: it could not be renewed.',
   severity: 'mistake',
   find: ({ replicas, wallMs }) =>
     replicas.flatMap(({ pod, certificate }) => {

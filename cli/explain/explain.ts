@@ -36,10 +36,10 @@ const TABLE = {
 /** Resolves a decision id to policy, limit, revision, key and numbers. */
 export const explain: Command<typeof TABLE> = {
   name: 'explain',
-  summary: 'why was a call admitted, held or refused',
+  summary: 'why a call was allowed, held or denied',
   usage: ['explain ID [--from FILE | --url URL]'],
   description:
-    'Every answer carries the header flyball-decision. Its value is the id of one decision: this command says which policy,\n' +
+    'Every response has the header flyball-decision with the id of its decision. This command shows which policy,\n' +
     'limit and revision decided it, for which key, with which numbers, and what the call used in the end.',
   examples: [
     ['flyball explain 01JD8ZK3Q6V7N2M5R8T0W4X1Y3', 'ask the sidecar that is running now'],
@@ -49,7 +49,7 @@ export const explain: Command<typeof TABLE> = {
   run: async ({ settings, given, words, terminal }) => {
     const [id] = words;
     if (id === undefined || words.length > 1) {
-      terminal.err('flyball explain: which ID? It is the value of the header flyball-decision\n');
+      terminal.err('flyball explain: missing argument ID: give the value of the header flyball-decision\n');
       return EXIT.usage;
     }
     try {
@@ -86,7 +86,7 @@ async function findAnywhere(base: URL, id: string, env: NodeJS.ProcessEnv): Prom
     const { code, message } = toProblem(error);
     throw new Problem(
       code,
-      `${message}; of calls of a run that has ended only those are kept that a limit held or denied, all with run --decision-log FILE`,
+      `${message}; after a run has ended, only its held and denied calls are kept; run --decision-log FILE keeps all`,
     );
   }
 }
@@ -101,10 +101,10 @@ export async function askFor(base: URL, id: string): Promise<LogEntry | undefine
 }
 
 const VERBS = {
-  allow: 'admitted at once',
-  hold: 'held, then admitted',
-  deny: 'refused',
-  shadow: 'admitted, but a Shadow policy would have refused it',
+  allow: 'allowed at once',
+  hold: 'held, then allowed',
+  deny: 'denied',
+  shadow: 'allowed, but a Shadow policy would have denied it',
   aborted: 'held until its caller left',
 } as const;
 
@@ -123,9 +123,9 @@ export function describeDecision(entry: LogEntry): string {
     lines.push(`waited ${decision.askedMs} ms for the control plane to answer about shared limits`);
   if (decision.outputCap > 0)
     lines.push(
-      `at most ${decision.outputCap} output tokens were free under a limit with reserve: Strict, and sent as its cap`,
+      `at most ${decision.outputCap} output tokens were left under a limit with reserve: Strict; that was sent as the output cap`,
     );
-  if (decision.waitMs > 0) lines.push(`told to wait ${toDuration(decision.waitMs)}`);
+  if (decision.waitMs > 0) lines.push(`retry after ${toDuration(decision.waitMs)}`);
   if (decision.reason === 'STOPPED')
     lines.push(
       decision.policy === ''
@@ -156,7 +156,7 @@ function describePriorities({ priorities }: DecisionLine): string[] {
   const inCluster =
     cluster === namespace ? '' : `; under limits of the cluster ${cluster}, weight ${WEIGHTS[cluster]}`;
   return [
-    `priority ${namespace}: weight ${WEIGHTS[namespace]} where a shared limit is full, against ${WEIGHTS.Normal} of Normal${inCluster}`,
+    `priority ${namespace}: weight ${WEIGHTS[namespace]} when a shared limit is full, against ${WEIGHTS.Normal} of Normal${inCluster}`,
   ];
 }
 
@@ -167,7 +167,7 @@ function describeCall({ kind, upstream, model, tool, fromModel }: DecisionLine):
 }
 
 function describeTrouble({ limits, upstream }: DecisionLine): string[] {
-  const line = `${upstream} was in trouble, so adaptive had shrunk or paused a limit: the log of the sidecar says why`;
+  const line = `${upstream} was unhealthy, so adaptive had lowered or paused a limit: the log of the sidecar says why`;
   return limits.some(({ limit }) => isAdded(limit)) ? [line] : [];
 }
 
@@ -187,7 +187,7 @@ function describeLimit(limit: LimitLine): string {
   // It counts something that is not known of the call: then nobody looked at what is left.
   return limit.requested === 0 && limit.remaining === 0
     ? bound
-    : `${bound}, left ${amount(limit.remaining)}, asked ${amount(limit.requested)}`;
+    : `${bound}, left ${amount(limit.remaining)}, requested ${amount(limit.requested)}`;
 }
 
 function windowWords({ windowSeconds, period }: LimitLine): string {
@@ -205,5 +205,7 @@ function describeSettle(settle: SettleLine): string {
 }
 
 function notSettled(outcome: keyof typeof VERBS): string {
-  return outcome === 'deny' || outcome === 'aborted' ? 'not executed, charged nowhere' : 'not ended yet';
+  return outcome === 'deny' || outcome === 'aborted'
+    ? 'not executed, and not charged to any limit'
+    : 'not ended yet';
 }

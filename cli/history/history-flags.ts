@@ -33,7 +33,7 @@ export const HISTORY_FLAGS = {
     parser: string('TIME'),
     doc: `Who spent what from the start of this time until now: ${SPAN_HINT}. By default 7d.`,
   },
-  period: { flag: '--period', parser: string('TIME'), doc: 'Or within this time alone.' },
+  period: { flag: '--period', parser: string('TIME'), doc: 'Or only within this period.' },
   by: { flag: '--by', parser: groupList(), doc: `One row for each: ${GROUPS.join(', ')}. By default agent.` },
   json: { flag: '--json', ...FLAG, doc: 'Print it as JSON.' },
   csv: { flag: '--csv', ...FLAG, doc: 'Print it as CSV.' },
@@ -69,7 +69,7 @@ export function readHistoryFlags(flags: HistoryFlags, now: Now): HistoryWish {
 function readSpan(flag: string, text: string, now: Now): Span {
   const span = parseSpan(text, now);
   if (span === undefined)
-    throw new Problem('INVALID', `${flag} ${JSON.stringify(text)} is no time: write ${SPAN_HINT}`);
+    throw new Problem('INVALID', `${flag} ${JSON.stringify(text)} is not a time: write ${SPAN_HINT}`);
   if (span.fromMs > now.wallMs) throw new Problem('INVALID', `${flag} ${text} has not begun yet`);
   return { fromMs: span.fromMs, toMs: span.toMs };
 }

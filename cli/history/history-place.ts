@@ -88,5 +88,5 @@ async function askRows(
   const isTime = (ms: unknown): boolean =>
     Number.isInteger(ms) && Number(ms) >= query.fromMs && Number(ms) < query.toMs;
   if (Array.isArray(body) && body.every(isRow)) return body;
-  throw new Problem('UNAVAILABLE', `${base.origin} answers with something else than usage: is it flyball?`);
+  throw new Problem('UNAVAILABLE', `${base.origin} did not answer with usage data: is it flyball?`);
 }

@@ -1,4 +1,4 @@
-// `flyball usage`: who spent what, and what is used of budgets. Both persist across restarts.
+// `flyball usage`: who spent what, and how much of each budget is used. Both persist across restarts.
 
 import { existsSync } from 'node:fs';
 import { isDone } from '../../core/extra/budget-act.ts';
@@ -15,12 +15,12 @@ import { createActId } from '../budget/budget-actions.ts';
 import { describeFailure } from '../budget/budget-words.ts';
 import { actOnFolder } from '../budget/machine-budgets.ts';
 import { type Command, EXIT, type Terminal } from '../command/command.ts';
-import { HISTORY_FLAGS, type HistoryFlags, readHistoryFlags } from './history-flags.ts';
-import { controlHistory, folderHistory, type HistoryPlace, sidecarHistory } from './history-place.ts';
-import { readNow, showHistory } from './show-history.ts';
 import { userStateFolder } from '../command/state-folder.ts';
 import { systemUser } from '../stop/stop-actions.ts';
 import { tableLines } from '../terminal/table.ts';
+import { HISTORY_FLAGS, type HistoryFlags, readHistoryFlags } from './history-flags.ts';
+import { controlHistory, folderHistory, type HistoryPlace, sidecarHistory } from './history-place.ts';
+import { readNow, showHistory } from './show-history.ts';
 
 const TABLE = {
   ...HISTORY_FLAGS,
@@ -28,12 +28,12 @@ const TABLE = {
     flag: '--state',
     env: 'FLYBALL_STATE',
     parser: string('DIR'),
-    doc: 'The directory that run or serve was given; by default that of the user.',
+    doc: 'The state directory that run or serve was given. By default the state directory of this user.',
   },
   url: {
     flag: '--url',
     parser: url(DEFAULT_ORIGIN),
-    doc: 'Or ask this flyball serve who spent what; without --state it knows that only while it runs.',
+    doc: 'Or query this flyball serve. If it was started without --state, its history begins at its last start.',
   },
   control: {
     flag: '--control',
@@ -43,7 +43,7 @@ const TABLE = {
   reset: {
     flag: '--reset',
     parser: string('LIMIT'),
-    doc: 'Reset every key of this limit, as the first column names it, or of all of them (all).',
+    doc: 'Reset every key of this limit, named as in the first column. `all` resets every limit.',
   },
 } as const;
 
@@ -52,26 +52,27 @@ type Settings = SettingsOf<typeof TABLE>;
 /** Shows the usage history; without any of its flags it lists the budgets of one state folder, and resets them. */
 export const usage: Command<typeof TABLE> = {
   name: 'usage',
-  summary: 'who spent what, and what is used of budgets',
+  summary: 'who spent what, and how much of each budget is used',
   usage: [
     'usage --since TIME [--by NAME,...] [--json | --csv | --focus] [--state DIR | --url URL | --control URL]',
     'usage [--state DIR] [--reset LIMIT|all]',
   ],
   description:
     'With --since, --period or --by it shows who spent what, by the days of this machine (TZ). Without them it lists budgets.\n' +
-    'What flyball run uses of a budget is kept in $XDG_STATE_HOME/flyball, or ~/.local/state/flyball, and counts for every\n' +
-    'later run of this user; flyball serve keeps it only with --state DIR. A reset holds at once, also for runs that go on:\n' +
+    'The budget usage of flyball run is kept in $XDG_STATE_HOME/flyball, or ~/.local/state/flyball, and counts for every\n' +
+    'later run of this user; flyball serve keeps it only with --state DIR. A reset applies at once, also to running processes:\n' +
     'they need the code that their terminal showed. For one key, or an extra amount, see flyball budget.',
   examples: [
     ['flyball usage --since 7d --by agent,model,user', 'who spent what, today and in the six days before'],
     ['flyball usage --period last-quarter --focus', 'cost data for a FinOps tool'],
     ['flyball usage', 'how much is used of each budget, and until when'],
-    ['flyball usage --reset default/budget/day', 'this budget begins anew'],
+    ['flyball usage --reset default/budget/day', 'reset this budget'],
   ],
   table: TABLE,
   run: async ({ settings, words, terminal }) => {
     const folder = settings.state ?? userStateFolder(terminal.env) ?? '';
-    const problem = words.length > 0 ? `what is "${words[0]}"?` : settingsProblem(settings, folder);
+    const problem =
+      words.length > 0 ? `unexpected argument "${words[0]}"` : settingsProblem(settings, folder);
     if (problem !== undefined) {
       terminal.err(`flyball usage: ${problem}\n`);
       return EXIT.usage;
@@ -81,7 +82,7 @@ export const usage: Command<typeof TABLE> = {
       return await showHistory(placeOf(settings, folder), settings, terminal);
     } catch (error) {
       if (!(error instanceof Problem)) throw error;
-      const inUse = `a running flyball has ${folder} to itself: flyball top shows its budgets, and flyball budget changes them`;
+      const inUse = `a running flyball has locked ${folder}: flyball top shows its budgets, and flyball budget changes them`;
       terminal.err(`flyball usage: ${error.code === 'CONFLICT' ? inUse : error.message}\n`);
       return EXIT.failed;
     }
@@ -164,7 +165,7 @@ function render(budgets: readonly UseRecord[]): string {
     const amountOf = (steps: number): string => String(unit === undefined ? steps : toAmountOf(unit, steps));
     const { used, mostAllowed, periodEndMs, extras, idleEnd } = record;
     const endMs = idleEnd?.atMs ?? periodEndMs;
-    const until = Number.isFinite(endMs) ? new Date(endMs).toISOString() : 'for good';
+    const until = Number.isFinite(endMs) ? new Date(endMs).toISOString() : 'forever';
     const amounts = [used, mostAllowed, ...(hasExtras ? [extras?.units ?? 0] : [])];
     return [name, keyOf(record), ...amounts.map(amountOf), unit ?? '', until];
   });

@@ -47,9 +47,9 @@ export const inject: Command<typeof TABLE> = {
   usage: ['inject -f FILE|- --sidecar-image IMAGE --sidecar-control URL [settings]'],
   description:
     'Reads workloads and writes them with the sidecar in their pods, as the webhook does it in a namespace with the label\n' +
-    `${POD_KEYS.injectLabel.key}=enabled. Everything else is written as it was read. What was done is said on standard error.\n` +
+    `${POD_KEYS.injectLabel.key}=enabled. Everything else is written as it was read. A report goes to standard error.\n` +
     '`kubectl flyball inject` does the same with the settings of the cluster.\n' +
-    'A pod says more in labels and annotations:\n' +
+    'These labels and annotations of a pod configure it:\n' +
     Object.values(POD_KEYS)
       .map(({ key, kind, parser, doc }) => `  ${kind} ${key}: ${parser.form}\n    ${doc}`)
       .join('\n'),
@@ -61,7 +61,7 @@ export const inject: Command<typeof TABLE> = {
   run: async ({ settings, words, terminal }) => {
     const { file } = settings;
     if (file === undefined || words.length > 0) {
-      terminal.err('flyball inject: which workloads? For example: flyball inject -f agent.yaml\n');
+      terminal.err('flyball inject: missing -f FILE. For example: flyball inject -f agent.yaml\n');
       return EXIT.usage;
     }
     if (settings.image === undefined || settings.control === undefined) {
@@ -128,6 +128,6 @@ function describe({ found: { resource }, injection }: InjectedPod): string[] {
     case 'skipped':
       return [`${resource}: left as it is: ${injection.reason}`];
     case 'refused':
-      return [`${resource}: refused: ${injection.problem}`];
+      return [`${resource}: rejected: ${injection.problem}`];
   }
 }

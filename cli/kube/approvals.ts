@@ -57,7 +57,7 @@ export const clusterApprove = clusterCommand({
 export const clusterDeny = clusterCommand({
   ...HELP.deny,
   usage: ['deny ID'],
-  examples: [['kubectl flyball deny 3f9a1c2e07', 'the agent is told that a person said no']],
+  examples: [['kubectl flyball deny 3f9a1c2e07', 'the agent is notified that a person denied the request']],
   table: KUBECTL_SETTINGS,
   run: (invocation) => answer(invocation, false),
 });

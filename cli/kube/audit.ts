@@ -9,11 +9,11 @@ import { withReadyOperator } from './ready-operator.ts';
 
 export const clusterAudit = clusterCommand({
   name: 'audit',
-  summary: 'who changed which policy when, and proof that the record is whole',
+  summary: 'who changed which policy when, and proof that the record is intact',
   usage: ['audit list [--json]', 'audit verify [--from FILE]'],
   description:
-    'Every change of the policies is an entry: who, when, and which policies were added, changed or deleted. Each bears the\n' +
-    'digest of the one before, and `verify` names the first link that does not hold; its exit code is 1 then. An operator reads\n' +
+    'Every change of the policies is an entry: who, when, and which policies were added, changed or deleted. Each has the\n' +
+    'digest of the one before, and `verify` names the first broken link; its exit code is 1 then. An operator reads\n' +
     'the record from etcd, and it is verified here; an export needs no cluster.',
   examples: [
     ['kubectl flyball audit list', 'the changes, newest last'],
@@ -25,7 +25,7 @@ export const clusterAudit = clusterCommand({
     const { settings, words } = invocation;
     const [verb] = words;
     if ((verb !== 'list' && verb !== 'verify') || words.length > 1)
-      throw new Problem('INVALID', 'what to do? audit list, or audit verify');
+      throw new Problem('INVALID', 'missing subcommand: write audit list or audit verify');
     const lines =
       settings.from === undefined ? await readRecord(new Kubectl(settings)) : await readExport(settings.from);
     return showRecord(verb, invocation, lines);
@@ -36,6 +36,6 @@ function readRecord(kubectl: Kubectl): Promise<readonly string[]> {
   return withReadyOperator(kubectl, async (health, pod) => {
     const asked = await askRaw(health, '/v1/audit');
     if (asked.kind === 'answered' && Array.isArray(asked.body)) return asked.body.map(String);
-    throw new Problem('UNAVAILABLE', `${pod} does not tell the record: its log says why`);
+    throw new Problem('UNAVAILABLE', `${pod} did not return the record: its log says why`);
   });
 }

@@ -9,7 +9,7 @@ import { withReadyOperator } from './ready-operator.ts';
 
 export const clusterBudget = clusterCommand({
   name: 'budget',
-  summary: 'give a budget more for once, or reset it',
+  summary: 'add a one-time amount to a budget, or reset it',
   usage: toUsage('[-n NAMESPACE]'),
   description: `${BUDGET_DESCRIPTION}\nOf a ClusterRateLimitPolicy LIMIT is /POLICY/LIMIT. It needs the right to forward ports to an operator.`,
   examples: [

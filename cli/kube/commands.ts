@@ -19,7 +19,7 @@ import { clusterUsage } from './usage.ts';
 
 export const KUBECTL_FLYBALL: Program = {
   name: 'kubectl flyball',
-  purpose: 'Flyball in the cluster that kubectl speaks to: the same contexts, credentials and proxies.',
+  purpose: 'Flyball in the cluster that kubectl uses: the same contexts, credentials and proxies.',
   start: 'kubectl flyball doctor',
   commands: [
     ...[clusterDoctor, clusterTop, clusterExplain, clusterForget],

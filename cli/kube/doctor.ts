@@ -5,6 +5,7 @@ import { Problem } from '../../runtime/problem.ts';
 import { boolean, string } from '../../runtime/setting-parsers.ts';
 import { EXIT, type Terminal } from '../command/command.ts';
 import { BEFORE_INSTALL_CHECKS } from '../doctor/before-install.ts';
+import { SEVERITY_LABELS } from '../doctor/check.ts';
 import { CHECKS, type Diagnosis, diagnose, runChecks } from '../doctor/checks.ts';
 import { clusterCommand } from './cluster-command.ts';
 import { readInstallSnapshot } from './install-snapshot.ts';
@@ -19,9 +20,9 @@ export const clusterDoctor = clusterCommand({
   summary: 'what is wrong with Flyball in this cluster, and the fix',
   usage: ['doctor [--json]', 'doctor --before-install [-n NAMESPACE] [--release NAME] [--json]'],
   description:
-    `Looks for ${CHECKS.length} mistakes that people make, and changes nothing. Each line says what is wrong, where, and the fix. What\n` +
-    'only follows from another finding is left out. The exit code is 1 when there is a mistake; a risk, such as one replica\n' +
-    'alone, is said and is none. docs/kubectl.md lists them.',
+    `Runs ${CHECKS.length} checks and changes nothing. Each line says what is wrong, where, and how to fix it. A finding that\n` +
+    'is only caused by another one is left out. The exit code is 1 if there is an error. A warning, such as for a single\n' +
+    'replica, does not change the exit code. docs/kubectl.md lists the checks.',
   examples: [
     ['kubectl flyball doctor', 'the current cluster'],
     ['kubectl flyball doctor --before-install', 'would helm install work here?'],
@@ -56,7 +57,7 @@ export const clusterDoctor = clusterCommand({
   run: async ({ settings, given, words, terminal }) => {
     const { json, beforeInstall, namespace, release } = settings;
     if (words.length > 0)
-      throw new Problem('INVALID', `what is "${words[0]}"? It looks at the whole cluster`);
+      throw new Problem('INVALID', `unexpected argument "${words[0]}". The doctor checks the whole cluster`);
     const flag = given.get('namespace') ?? given.get('release');
     if (flag !== undefined && !beforeInstall)
       throw new Problem(
@@ -70,7 +71,7 @@ export const clusterDoctor = clusterCommand({
     if (json) terminal.out(found.map((each) => `${JSON.stringify(each)}\n`).join(''));
     else printCauses(found, terminal);
     if (found.some(({ severity }) => severity === 'mistake')) return EXIT.problems;
-    terminal.err(`${(beforeInstall ? BEFORE_INSTALL_CHECKS : CHECKS).length} checks found no mistake\n`);
+    terminal.err(`${(beforeInstall ? BEFORE_INSTALL_CHECKS : CHECKS).length} checks found no error\n`);
     return EXIT.ok;
   },
 });
@@ -86,5 +87,8 @@ function printCauses(found: readonly Diagnosis[], terminal: Terminal): void {
 /** The fix ends the line, so that it can be copied. */
 function describe({ check, severity, where, problem, note, fix }: Diagnosis): string {
   const before = note === undefined ? '' : ` Note: ${note}.`;
-  return toPrintable(`${severity} ${check}: ${where}: ${problem}.${before} Fix: ${fix}`, MAX_LINE);
+  return toPrintable(
+    `${SEVERITY_LABELS[severity]} ${check}: ${where}: ${problem}.${before} Fix: ${fix}`,
+    MAX_LINE,
+  );
 }

@@ -11,21 +11,24 @@ import { withPortForward } from './port-forward.ts';
 
 export const clusterExplain = clusterCommand({
   name: 'explain',
-  summary: 'the limits of a pod, or why one of its calls was admitted, held or refused',
+  summary: 'the limits of a pod, or why one of its calls was allowed, held or denied',
   usage: ['explain POD [-n NAMESPACE]', 'explain POD ID [-n NAMESPACE]'],
   description:
-    'Asks the sidecar of a pod. Without an ID it shows who calls there and how the limits stand that hold for it. ID is the\n' +
+    'Queries the sidecar of a pod. Without an ID it shows the agents of the pod and the usage of its limits. ID is the\n' +
     'header flyball-decision of an answer: the sidecar remembers its last 10,000 decisions, and says which policy, limit and\n' +
     'revision decided, for which key, with which numbers. POD may be deployment/NAME: kubectl takes one of its pods.',
   examples: [
-    ['kubectl flyball explain deployment/code-review -n agents', 'the limits that hold for it'],
+    ['kubectl flyball explain deployment/code-review -n agents', 'the limits that apply to it'],
     ['kubectl flyball explain code-review-7d9f8 01JD8ZK3Q6V7N2M5R8T0W4X1Y3 -n agents', 'one decision'],
   ],
   table: { namespace: NAMESPACE_SETTING, ...KUBECTL_SETTINGS },
   run: ({ settings, words, terminal }) => {
     const [name, id] = words;
     if (name === undefined || words.length > 2)
-      throw new Problem('INVALID', 'which pod? For example: explain deployment/code-review -n agents');
+      throw new Problem(
+        'INVALID',
+        'missing argument POD. For example: explain deployment/code-review -n agents',
+      );
     const forwarding = { namespace: settings.namespace, name, ports: [CALL_PORT] };
     return withPortForward(new Kubectl(settings), forwarding, async (forward) => {
       const sidecar = forward.addressOf(CALL_PORT);

@@ -24,7 +24,7 @@ export const clusterInject = clusterCommand({
   run: async ({ settings, words, terminal }) => {
     const { file } = settings;
     if (file === undefined || words.length > 0)
-      throw new Problem('INVALID', 'which workloads? For example: inject -f agent.yaml');
+      throw new Problem('INVALID', 'missing -f FILE. For example: inject -f agent.yaml');
     const kubectl = new Kubectl(settings);
     const [installation, namespaces, bounds, current] = await Promise.all([
       findInstallation(kubectl),

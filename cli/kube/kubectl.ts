@@ -57,9 +57,7 @@ export class Kubectl {
       const child = execFile('kubectl', [...this.select, ...words], options, (error, out, complaint) => {
         if (error === null) return resolve(out);
         const isMissing = 'code' in error && error.code === 'ENOENT';
-        const said = isMissing
-          ? 'it is not there: install it, and put it on the PATH'
-          : withoutLog(complaint);
+        const said = isMissing ? 'not found: install it, and put it on the PATH' : withoutLog(complaint);
         reject(new Problem('UNAVAILABLE', `kubectl: ${toPrintable(said, MAX_MESSAGE)}`, error));
       });
       // It may end before it has read everything.

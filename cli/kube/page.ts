@@ -36,7 +36,11 @@ const LINK_FLAGS = {
     default: '8h',
     doc: 'It expires after this time; at most 168h.',
   },
-  to: { flag: '--to', parser: string('NAME'), doc: 'Whom it is for. Activity names them beside you.' },
+  to: {
+    flag: '--to',
+    parser: string('NAME'),
+    doc: 'The person that the link is for. The Activity view shows this name beside yours.',
+  },
   forward: { ...SWITCH, flag: '--forward', doc: 'Forward a port even where the page has an address.' },
 } as const;
 
@@ -50,11 +54,11 @@ type Page = Invocation<typeof TABLE>;
 
 export const clusterPage = clusterCommand({
   name: 'page',
-  summary: 'a link to the page that expires, for people without kubectl too',
+  summary: 'an expiring link to the page, also for people without kubectl',
   usage: ['page [-n NAMESPACE | -A] [--act] [--for DURATION] [--to NAME] [--forward]', 'page --revoke-all'],
   description:
-    'Prints a link that signs in whoever opens it. It only reads unless you say --act, and never has more rights than you have.\n' +
-    'Where the chart has no page.url, it forwards a port and runs until you end it. It needs the right to forward ports to an\n' +
+    'Prints a link that signs in anyone who opens it. It is read-only unless you give --act, and never has more rights than you have.\n' +
+    'If the chart has no page.url, it forwards a port and runs until you end it. It needs the right to forward ports to an\n' +
     'operator; others sign in with a token. More: docs/page-access.md.',
   examples: [
     ['kubectl flyball page -A --act', 'for yourself'],
@@ -64,7 +68,7 @@ export const clusterPage = clusterCommand({
   run: async (invocation) => {
     const [word] = [...invocation.words, ...invocation.rest];
     if (word !== undefined)
-      throw new Problem('INVALID', `what is "${word}"? For a namespace write -n ${word}`);
+      throw new Problem('INVALID', `unexpected argument "${word}". For a namespace write -n ${word}`);
     const kubectl = new Kubectl(invocation.settings);
     return invocation.settings.revokeAll ? revokeAll(kubectl, invocation) : showLink(kubectl, invocation);
   },
@@ -135,5 +139,5 @@ function describe({ namespaces, mayAct }: LinkRequest, { name, untilMs }: Link):
   const where = namespaces?.join(', ') ?? 'every namespace that you may see';
   const until = new Date(untilMs).toISOString().replace(/\.\d+/, '');
   const acts = mayAct ? `, and act there as "${name}",` : '';
-  return `Whoever has this link can read ${where}${acts} until ${until}.`;
+  return `Anyone with this link can read ${where}${acts} until ${until}.`;
 }

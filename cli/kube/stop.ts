@@ -62,7 +62,7 @@ export const clusterStop = clusterCommand({
   summary: 'stop an agent, user, session, tool or namespace now',
   usage: ['stop TARGET [-n NAMESPACE | -A] [--for DURATION | --until TIME] [--reason TEXT]'],
   description:
-    'Within a second of the operator hearing of it, open answers end, and held and new calls are denied with the reason. TARGET is\n' +
+    'Within a second after the operator receives the stop, open responses end, and held and new calls are denied with the reason. TARGET is\n' +
     '--everything, or one or more of --agent, --user, --session, --tool and -n. It needs the right to forward ports to an operator;\n' +
     'others write the field `stops` of a policy. More: docs/stops.md.',
   examples: [
@@ -84,7 +84,7 @@ export const clusterResume = clusterCommand({
   summary: 'lift a stop',
   usage: ['resume TARGET [-n NAMESPACE | -A]'],
   description:
-    'Lifts the stop that was made with the same TARGET, and no other. The exit code is 1 where there is no such stop. A stop in a\n' +
+    'Lifts the stop that was made with the same TARGET, and no other. The exit code is 1 if there is no such stop. A stop in a\n' +
     'policy is lifted by editing the policy.',
   examples: [['kubectl flyball resume --agent researcher -n team-a', 'its next call passes']],
   table: TARGET,
@@ -96,12 +96,15 @@ export const clusterStops = clusterCommand({
   summary: 'what is stopped, and who stopped or resumed what',
   usage: ['stops [--history] [--json]'],
   description:
-    'Lists the stops that commands have made, in all namespaces. Those of policies stand in their field `stops`.',
-  examples: [['kubectl flyball stops --history', 'every act, newest last']],
+    'Lists the stops that commands have made, in all namespaces. Stops of a policy are in its field `stops`.',
+  examples: [['kubectl flyball stops --history', 'every stop and resume, newest last']],
   table: { ...LIST_FLAGS, ...KUBECTL_SETTINGS },
   run: async ({ settings, words, terminal }) => {
     if (words.length > 0)
-      throw new Problem('INVALID', `what is "${words[0]}"? To stop an agent: kubectl flyball stop`);
+      throw new Problem(
+        'INVALID',
+        `unexpected argument "${words[0]}". To stop an agent: kubectl flyball stop`,
+      );
     return withReadyOperator(new Kubectl(settings), (health) =>
       listStops(controlKeeper(health), settings, terminal),
     );

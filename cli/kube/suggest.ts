@@ -45,7 +45,10 @@ export const clusterSuggest = clusterCommand({
   },
   run: async ({ settings, words, terminal }) => {
     if (words.length > 0)
-      throw new Problem('INVALID', `what is "${words[0]}"? For a file: flyball suggest ${words[0]}`);
+      throw new Problem(
+        'INVALID',
+        `unexpected argument "${words[0]}". For a file: flyball suggest ${words[0]}`,
+      );
     const kubectl = new Kubectl(settings);
     const namespace = settings.namespace ?? (await kubectl.currentNamespace());
     const pods = await findLoggingPods(kubectl, { namespace, selector: settings.selector }, terminal);

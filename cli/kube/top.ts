@@ -22,11 +22,11 @@ const TABLE = {
 
 export const clusterTop = clusterCommand({
   name: 'top',
-  summary: 'live use: shared limits, and which sidecar has what of them',
+  summary: 'live use: shared limits, and the share of each sidecar',
   usage: ['top [-n NAMESPACE] [--once] [--json]'],
   description:
-    'Shows the limits that the pods of the cluster share, the most used first: how they stand, who has what of them, and who\n' +
-    'is missing; each second anew, until Ctrl-C. It asks every operator, by ports that kubectl forwards.\n' +
+    'Shows the limits that the pods of the cluster share, the most used first: their usage, the share of each sidecar, and\n' +
+    'the disconnected sidecars. It refreshes every second until Ctrl-C. It queries every operator through ports that kubectl forwards.\n' +
     'With -n it shows the agents and limits of one namespace. It asks up to 20 sidecars there, and needs no right elsewhere.',
   examples: [
     ['kubectl flyball top', 'the current cluster'],
@@ -35,7 +35,8 @@ export const clusterTop = clusterCommand({
   ],
   table: TABLE,
   run: async ({ settings, words, terminal }) => {
-    if (words.length > 0) throw new Problem('INVALID', `what is "${words[0]}"? For one pod: explain POD`);
+    if (words.length > 0)
+      throw new Problem('INVALID', `unexpected argument "${words[0]}". For one pod: explain POD`);
     if (settings.namespace !== undefined) return showNamespace(settings.namespace, { settings, terminal });
     const operators = new Operators(new Kubectl(settings));
     try {

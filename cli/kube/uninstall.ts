@@ -26,7 +26,7 @@ export const clusterUninstall = clusterCommand({
     ['kubectl flyball uninstall --yes', 'in a script'],
   ],
   table: {
-    dryRun: { ...SWITCH, flag: '--dry-run', doc: 'Only say what would be done.' },
+    dryRun: { ...SWITCH, flag: '--dry-run', doc: 'Only print what would be done.' },
     yes: { ...SWITCH, flag: '--yes', doc: 'Do not ask.' },
     timeout: {
       flag: '--timeout',
@@ -38,7 +38,10 @@ export const clusterUninstall = clusterCommand({
   },
   run: async ({ settings, words, terminal }) => {
     if (words.length > 0)
-      throw new Problem('INVALID', `what is "${words[0]}"? It finds the installation by itself`);
+      throw new Problem(
+        'INVALID',
+        `unexpected argument "${words[0]}". The command finds the installation by itself`,
+      );
     const kubectl = new Kubectl(settings);
     const plan = planRemoval(await surveyCluster(kubectl));
     const { installation } = plan;

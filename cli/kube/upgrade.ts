@@ -20,7 +20,7 @@ export const clusterUpgrade = clusterCommand({
   description:
     'Pods keep the sidecar that they started with. This changes its image in the running pods of a namespace, one after the\n' +
     'other: Kubernetes restarts that container alone, and until it is up, for some seconds, connections of the agent are\n' +
-    'refused, which SDKs try again. It stops at the first sidecar whose image cannot be pulled or that does not\n' +
+    'refused, and SDKs retry them. It stops at the first sidecar whose image cannot be pulled or that does not\n' +
     'become ready, and gives that one its old image back.',
   examples: [
     ['kubectl flyball upgrade -A --dry-run', 'which sidecars are of another version'],
@@ -35,12 +35,13 @@ export const clusterUpgrade = clusterCommand({
       default: 'false',
       doc: 'In all namespaces.',
     },
-    dryRun: { flag: '--dry-run', parser: boolean(), default: 'false', doc: 'Only say what would be done.' },
+    dryRun: { flag: '--dry-run', parser: boolean(), default: 'false', doc: 'Only print what would be done.' },
     pause: { flag: '--pause', parser: duration(), default: '5s', doc: 'Between two pods.' },
     ...KUBECTL_SETTINGS,
   },
   run: async ({ settings, words, terminal }) => {
-    if (words.length > 0) throw new Problem('INVALID', `what is "${words[0]}"? A namespace is given with -n`);
+    if (words.length > 0)
+      throw new Problem('INVALID', `unexpected argument "${words[0]}". Give a namespace with -n`);
     const kubectl = new Kubectl(settings);
     const namespace = settings.all ? undefined : (settings.namespace ?? (await kubectl.currentNamespace()));
     const [installation, pods] = await Promise.all([

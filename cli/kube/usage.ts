@@ -36,7 +36,8 @@ export const clusterUsage = clusterCommand({
   },
   run: async ({ settings, words, terminal }) => {
     const { allNamespaces, by, focus } = settings;
-    if (words.length > 0) throw new Problem('INVALID', `what is "${words[0]}"? For a namespace: -n NAME`);
+    if (words.length > 0)
+      throw new Problem('INVALID', `unexpected argument "${words[0]}". For a namespace: -n NAME`);
     if (allNamespaces && settings.namespace !== undefined)
       throw new Problem('INVALID', '-n does not go with -A: give one of them');
     const flags =

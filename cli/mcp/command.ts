@@ -1,8 +1,8 @@
 // `flyball mcp`: governs an MCP server that speaks over stdio, and puts itself before the servers in a client's configuration.
 
 import { withoutNoticeSecrets } from '../../wire/notices/notice-settings.ts';
-import { exitCodeOf, runChild } from '../run/child.ts';
 import { type Command, EXIT } from '../command/command.ts';
+import { exitCodeOf, runChild } from '../run/child.ts';
 import { findSidecars } from './find-sidecar.ts';
 import { Relay } from './relay.ts';
 import { MCP_SETTINGS, type McpInvocation, OWN_STATE } from './settings.ts';
@@ -61,7 +61,7 @@ function wordsProblem({ words: [action, ...files], rest }: McpInvocation): strin
       ? undefined
       : 'missing argument COMMAND, for example: flyball mcp --policies p.yaml -- ./server';
   if (action !== 'wrap' && action !== 'unwrap')
-    return `"${action}" is neither wrap nor unwrap; the command of a server stands behind --`;
+    return `"${action}" is neither wrap nor unwrap; put the command of a server after --`;
   if (rest.length > 0) return `${action} takes files and no command; remove --`;
   return files.length > 0 ? undefined : `missing argument FILE, for example: flyball mcp ${action} .mcp.json`;
 }

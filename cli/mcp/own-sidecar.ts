@@ -66,7 +66,7 @@ async function placeBudgets(rules: readonly LimitRule[], ofAgent: URL): Promise<
   if (asked.kind !== 'answered' || !isMap(asked.body) || !Array.isArray(asked.body.limits))
     return {
       kind: 'none',
-      problems: [`the sidecar at ${ofAgent.origin} does not say its limits; try again`],
+      problems: [`the sidecar at ${ofAgent.origin} did not return its limits; try again`],
     };
   const there: readonly Partial<LimitView>[] = asked.body.limits.filter(isMap);
   if (budgets.every((own) => there.some((other) => isSameBudget(own, other))))

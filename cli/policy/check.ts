@@ -14,11 +14,11 @@ const MAX_LINE = 4_096;
 /** Says every problem of every file at once; exit code 1 when there is one. */
 export const check: Command<typeof TABLE> = {
   name: 'check',
-  summary: 'are these policies valid: every problem at once',
+  summary: 'validate policies and list every problem',
   usage: ['check PATH...'],
   description:
     'Reads policy files, or directories of them, as `run` does, and says everything that is wrong with them:\n' +
-    'file and line, path, value, and what to write instead. What is valid but not enforced by this version is refused too,\n' +
+    'file and line, path, value, and what to write instead. A valid field that this version does not enforce is rejected too,\n' +
     'because a limit that is accepted and ignored is worse than none.',
   examples: [
     ['flyball check policies/', 'all files of a directory'],
@@ -27,7 +27,7 @@ export const check: Command<typeof TABLE> = {
   table: TABLE,
   run: async ({ words, terminal }) => {
     if (words.length === 0) {
-      terminal.err('flyball check: which PATH? For example: flyball check policies/\n');
+      terminal.err('flyball check: missing argument PATH. For example: flyball check policies/\n');
       return EXIT.usage;
     }
     let failed = false;

@@ -58,7 +58,9 @@ export const prices: Command<typeof TABLE> = {
       return EXIT.problems;
     }
     if (similar !== undefined)
-      terminal.out(`not in the table: counts as ${similar.model}, the dearest of its family\n\n`);
+      terminal.out(
+        `not in the table: counts as ${similar.model}, the most expensive model of its family\n\n`,
+      );
     terminal.out(detailsOf(model, price));
     return EXIT.ok;
   },

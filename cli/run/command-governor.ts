@@ -9,13 +9,13 @@ import type { BudgetFolder } from '../../sidecar/usage-store/kept-use.ts';
 import { agentUrl, RUN_ID } from '../../wire/base-urls.ts';
 import { CALL_PORT, HEALTH_PORT } from '../../wire/ports.ts';
 import type { Terminal } from '../command/command.ts';
-import { join } from './join.ts';
+import { NO_STATE, userStateFolder } from '../command/state-folder.ts';
 import { KeptDecisions } from '../serve/kept-decisions.ts';
 import { LimitNotes } from '../serve/limit-notes.ts';
 import { publishRunAddress } from '../serve/run-address.ts';
 import { podName, type Standalone, startStandalone } from '../serve/standalone.ts';
-import { NO_STATE, userStateFolder } from '../command/state-folder.ts';
 import type { SummaryForm } from '../serve/summary.ts';
+import { join } from './join.ts';
 
 /** Who governs the command. */
 export type CommandGovernor =
@@ -123,7 +123,7 @@ function budgetFolder({ settings, terminal }: GovernorWish): BudgetFolder | unde
     path: userStateFolder(terminal.env),
     forgotten: ({ message }) => {
       // A second start on other ports meets the same.
-      if (!isTold) terminal.err(`flyball: warning: budgets begin anew with each run: ${message}\n`);
+      if (!isTold) terminal.err(`flyball: warning: budgets are reset at each run: ${message}\n`);
       isTold = true;
     },
   };

@@ -28,7 +28,7 @@ export function loopbackUrl(): SettingParser<URL> {
     if (parsed.kind === 'invalid') return parsed;
     const { protocol, hostname, pathname, search, hash } = parsed.value;
     if (protocol !== 'http:' || ![LOOPBACK, 'localhost'].includes(hostname)) {
-      const problem = `is not on this machine; prompts and keys go to no other: write ${hint}`;
+      const problem = `is not on this machine; prompts and keys must stay on it: write ${hint}`;
       return { kind: 'invalid', problem };
     }
     // What is left of FLYBALL_URL without the agent.
@@ -74,14 +74,12 @@ export async function join(
   }
   if (about.flyball !== version) {
     return refused(
-      `the sidecar at ${base.origin} is flyball ${about.flyball}, this is ${version}: start it anew with this version`,
+      `the sidecar at ${base.origin} is flyball ${about.flyball}, this is ${version}: restart it with this version`,
     );
   }
   // Builds between two releases have one version.
   if ((await ask(new URL(agentUrl(base.origin, agent, 'any')), '/v1/about')).kind === 'refused')
-    return refused(
-      `the sidecar at ${base.origin} is an earlier build of flyball: start it anew with this one`,
-    );
+    return refused(`the sidecar at ${base.origin} is an earlier build of flyball: restart it with this one`);
   const problems = PROVIDERS.flatMap((provider) =>
     divertedTo(about.upstreams[provider.name], provider, own.urls.get(provider.name) ?? provider.url),
   );

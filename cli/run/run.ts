@@ -5,20 +5,20 @@ import { boolean } from '../../runtime/setting-parsers.ts';
 import type { SettingsOf } from '../../runtime/settings.ts';
 import type { UsageRow } from '../../sidecar/records/usage-totals.ts';
 import { SIDECAR_SETTINGS } from '../../sidecar/settings/settings.ts';
-import { type ChildEnd, exitCodeOf, runChild } from './child.ts';
-import { leadClients } from './client-command.ts';
-import { clientLimitsEnvironment, clientLimitsProblem } from './client-limits.ts';
 import { type Command, EXIT, type Invocation } from '../command/command.ts';
-import { findGovernor } from './command-governor.ts';
 import { CONFIRMATION } from '../confirm/shown-code.ts';
-import { DrawnTerminal } from '../terminal/drawn-terminal.ts';
 import { governedEnvironment, grpcEnvironment } from '../serve/environment.ts';
-import { geminiEnvironment } from './gemini-cli.ts';
-import { describeIdleToolRules } from './idle-tool-rules.ts';
-import { loopbackUrl } from './join.ts';
 import { OPEN, openPage, pageProblem } from '../serve/local-page.ts';
 import { settingsProblem } from '../serve/settings-problem.ts';
 import { renderSummary, SUMMARY } from '../serve/summary.ts';
+import { DrawnTerminal } from '../terminal/drawn-terminal.ts';
+import { type ChildEnd, exitCodeOf, runChild } from './child.ts';
+import { leadClients } from './client-command.ts';
+import { clientLimitsEnvironment, clientLimitsProblem } from './client-limits.ts';
+import { findGovernor } from './command-governor.ts';
+import { geminiEnvironment } from './gemini-cli.ts';
+import { describeIdleToolRules } from './idle-tool-rules.ts';
+import { loopbackUrl } from './join.ts';
 import { describeUngoverned } from './ungoverned.ts';
 
 const TABLE = {
@@ -34,7 +34,7 @@ const TABLE = {
     env: 'FLYBALL_CLIENT_LIMITS',
     parser: boolean(),
     default: 'false',
-    doc: 'Claude Code shows how the limits stand. It then works as behind a gateway: docs/signals.md#clients.',
+    doc: 'Let Claude Code show the usage of limits. It then behaves as it does behind a gateway: docs/signals.md#clients.',
   },
   open: OPEN,
   confirmation: CONFIRMATION,
@@ -65,11 +65,11 @@ export const run: Command<typeof TABLE> = {
     'GOOGLE_GEMINI_BASE_URL), runs COMMAND, says which limit holds or denies a call, and prints at the end who spent what.\n' +
     'COMMAND needs no change; its exit code and its signals pass through. A base URL that is already set stays the\n' +
     'upstream. Tools that are called over HTTP are reached at $FLYBALL_URL/upstream/NAME/... once --upstream NAME=URL is\n' +
-    'given; programs that are not HTTP ask by gRPC at $FLYBALL_GRPC once --grpc-port or --grpc-socket is given. Policies\n' +
+    'given; programs that do not use HTTP call the gRPC API at $FLYBALL_GRPC once --grpc-port or --grpc-socket is given. Policies\n' +
     'are read again when their files change.\n' +
     'With --join no sidecar is started: the one of a flyball serve on this machine is used, so that several commands share\n' +
     'its limits. It must forward to where the calls of COMMAND went before.\n' +
-    'What is used of budgets counts for later runs too: flyball usage.',
+    'Budget usage carries over to later runs: see flyball usage.',
   examples: [
     [
       'flyball run --policies policies/ -- python agent.py',
@@ -125,15 +125,15 @@ export const run: Command<typeof TABLE> = {
 };
 
 function usageProblem({ settings, given, words, rest }: RunInvocation): string | undefined {
-  if (words.length > 0) return `what is "${words[0]}"? The command to run stands behind --`;
+  if (words.length > 0) return `unexpected argument "${words[0]}". Put the command to run after --`;
   if (rest.length === 0)
-    return 'which command? For example: flyball run --policies policies/ -- python agent.py';
+    return 'missing argument COMMAND. For example: flyball run --policies policies/ -- python agent.py';
   if (settings.join === undefined)
     return settingsProblem(given) ?? pageProblem(settings.open ? '--open' : undefined, given);
   const foreign = [...given].filter(([name]) => !(JOIN_SETTINGS as ReadonlySet<string>).has(name));
   if (foreign.length === 0) return undefined;
   const names = foreign.map(([, origin]) => origin).join(', ');
-  return `${names}: with --join only the sidecar can obey; give it to flyball serve, and unset it here`;
+  return `${names}: with --join this is a setting of the joined sidecar; give it to flyball serve, and unset it here`;
 }
 
 /** The command's name without path and ending, made fit for a path segment. */

@@ -40,7 +40,7 @@ export function announcePolicies({
     if (revision === 1 && isFirstTold) return;
     isFirstTold = true;
     terminal.err(describeLoaded(load, { settings, budgets }));
-    if (revision > 1) terminal.err(`flyball: policies changed, revision ${revision} is in force\n`);
+    if (revision > 1) terminal.err(`flyball: policies changed, revision ${revision} is active\n`);
   };
 }
 
@@ -48,12 +48,12 @@ function describeBroken(load: Extract<PolicyLoad, { kind: 'broken' }>, revision:
   const what =
     revision === 0
       ? 'the policies are not valid'
-      : `the changed policies are not valid; revision ${revision} stays in force`;
+      : `the changed policies are not valid; revision ${revision} stays active`;
   return `flyball: ${what}:\n${describeProblems(load.problems)}`;
 }
 
 const FORGETFUL =
-  'flyball: warning: budgets begin anew with each start: give --state DIR, and they outlive it\n';
+  'flyball: warning: budgets are reset at each start: give --state DIR to keep them across restarts\n';
 
 function hasBudget({ limits }: Policy): boolean {
   return limits.some(({ bound }) => bound.kind === 'budget');
@@ -67,7 +67,7 @@ function describeFollowed(
 ): string {
   const agent = agentLabels(settings);
   const own = policies.filter((policy) => selects(policy, agent, 'cluster')).length;
-  return `flyball: revision ${revision} is in force: ${own} of ${policies.length} policies are for this sidecar\n`;
+  return `flyball: revision ${revision} is active: ${own} of ${policies.length} policies are for this sidecar\n`;
 }
 
 function describeLoaded(

@@ -8,12 +8,12 @@ import { SIDECAR_SETTINGS } from '../../sidecar/settings/settings.ts';
 import type { Sidecar } from '../../sidecar/sidecar.ts';
 import { agentUrl, baseUrls } from '../../wire/base-urls.ts';
 import { type Command, EXIT, type Terminal } from '../command/command.ts';
+import { untilStopped } from '../command/stop-signal.ts';
 import { CONFIRMATION } from '../confirm/shown-code.ts';
 import { grpcEnvironment } from './environment.ts';
 import { PAGE_PORT, pageProblem, servePage } from './local-page.ts';
 import { settingsProblem } from './settings-problem.ts';
 import { podName, startStandalone } from './standalone.ts';
-import { untilStopped } from '../command/stop-signal.ts';
 import { renderSummary, SUMMARY } from './summary.ts';
 
 const TABLE = {
@@ -26,28 +26,30 @@ const TABLE = {
 /** Governs every agent that calls. */
 export const serve: Command<typeof TABLE> = {
   name: 'serve',
-  summary: 'a sidecar alone: one set of limits for many agents',
+  summary: 'a standalone sidecar: one set of limits for many agents',
   usage: ['serve --policies PATH [settings]', 'serve --control URL[,URL] [settings]'],
   description:
     'Starts a sidecar on this machine, in the foreground, for every agent that calls it: each has its name in the path of\n' +
     'its base URL, /@NAME/openai/v1, and limits that are not per agent are shared by all. `flyball run --join URL` points a\n' +
     'command at it. SIGTERM and SIGINT end it: open calls may finish, and who spent what is printed.\n' +
-    'Labels and the namespace are those of the whole process. A name that comes without being listed in --agents is\n' +
+    'Labels and the namespace are those of the whole process. A name that is not listed in --agents is\n' +
     'served too, up to 256 of them. Calls without a name in their path belong to the agent of --agent.\n' +
     'With --control the policies are those of a control plane (flyball control), and so are the limits: every sidecar that\n' +
-    'follows it shares them.',
+    'connects to it shares them.',
   examples: [
     [
       'flyball serve --policies policies/',
       'then: flyball run --join http://127.0.0.1:15580 -- python agent.py',
     ],
-    ['flyball serve --policies p.yaml --agents coder,reviewer', 'other names are refused'],
+    ['flyball serve --policies p.yaml --agents coder,reviewer', 'other names are rejected'],
   ],
   table: TABLE,
   run: async ({ settings, given, words, rest, version, terminal }) => {
     if (words.length + rest.length > 0) {
       const word = words[0] ?? rest[0];
-      terminal.err(`flyball serve: what is "${word}"? To govern one command: flyball run -- ${word}\n`);
+      terminal.err(
+        `flyball serve: unexpected argument "${word}". To govern one command: flyball run -- ${word}\n`,
+      );
       return EXIT.usage;
     }
     const problem =

@@ -22,10 +22,10 @@ export function settingsProblem(given: ReadonlyMap<string, string>): string | un
 function sourceProblem(given: ReadonlyMap<string, string>): string | undefined {
   if (given.has('control')) return controlProblem(given);
   const vain = originsOf(given, FOR_CONTROL);
-  if (vain !== '') return `${vain}: a control plane is followed only with --control URL; give it too`;
+  if (vain !== '') return `${vain}: this has no effect without --control URL; give it too`;
   return given.has('policies')
     ? undefined
-    : 'which policies? Give --policies PATH, a file or a directory, or --control URL';
+    : 'missing policies: give --policies PATH, a file or a directory, or --control URL';
 }
 
 function controlProblem(given: ReadonlyMap<string, string>): string | undefined {

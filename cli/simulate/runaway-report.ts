@@ -34,7 +34,7 @@ export function toRunawayReport(played: PlayedRunaway): Report {
   const tokens = `${toCount(inputTokens)} input and ${toCount(outputTokens)} output tokens`;
   const text =
     `The agent calls ${quoted(model)} without end, one call at a time: ${tokens}, ${toDuration(callMs)} and ${toDollars(callMicros)} each.\n` +
-    'When it is denied, it waits as long as it is told and tries again.';
+    'When it is denied, it waits for the announced time and retries.';
   return {
     headline: `A runaway agent ${toVerdict(worst)}`,
     blocks: [
@@ -106,7 +106,7 @@ function tableOf(course: RunawayCourse, { runaway, callMicros }: PlayedRunaway):
     words: 2,
     isOwnText: true,
     rows: [
-      ...(course.noticed ? [row('people are told', course.noticed)] : []),
+      ...(course.noticed ? [row('alert is sent', course.noticed)] : []),
       row('first held', course.held),
       ...(course.changed ? [row('cheaper model or cut answer', course.changed)] : []),
       row('first denied', course.denied),

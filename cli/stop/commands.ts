@@ -35,7 +35,7 @@ export const stop = sayingProblems('flyball', {
   summary: 'stop an agent, user, session, tool or namespace now',
   usage: ['stop TARGET [--for DURATION | --until TIME] [--reason TEXT] [--control URL]'],
   description:
-    'Within a second open answers end, and held and new calls are denied with the reason. The stop persists across restarts until\n' +
+    'Within a second open responses end, and held and new calls are denied with the reason. The stop persists across restarts until\n' +
     'its end, or until flyball resume. TARGET is --everything, or one or more of --agent, --user, --session, --tool and --namespace,\n' +
     'which must all match. Without --control it holds for every flyball run, serve and mcp of this user on this machine.\n' +
     'More: docs/stops.md.',
@@ -58,7 +58,7 @@ export const resume = sayingProblems('flyball', {
   usage: ['resume TARGET [--control URL]'],
   description:
     'Lifts the stop that was made with the same TARGET, and no other: after resume --everything an agent that was stopped by its\n' +
-    'name stays stopped. The exit code is 1 where there is no such stop. A stop in a policy is lifted by editing the policy.\n' +
+    'name stays stopped. The exit code is 1 if there is no such stop. A stop in a policy is lifted by editing the policy.\n' +
     'A flyball run or serve that has the stop needs the code that its terminal showed at its start. It is read from standard input.',
   examples: [['flyball resume --agent claude', 'its next call passes']],
   table: { ...TARGET_FLAGS, ...PLACE },
@@ -72,13 +72,13 @@ export const stops = sayingProblems('flyball', {
   name: 'stops',
   summary: 'what is stopped, and who stopped or resumed what',
   usage: ['stops [--history] [--json] [--control URL]'],
-  description: 'Lists the stops that flyball stop has made. Those of policies stand in their field `stops`.',
-  examples: [['flyball stops --history', 'every act, newest last']],
+  description: 'Lists the stops that flyball stop has made. Stops of a policy are in its field `stops`.',
+  examples: [['flyball stops --history', 'every stop and resume, newest last']],
   table: { ...LIST_FLAGS, ...PLACE },
   run: async (invocation) => {
     const { settings, words, terminal } = invocation;
     if (words.length > 0)
-      throw new Problem('INVALID', `what is "${words[0]}"? To stop an agent: flyball stop`);
+      throw new Problem('INVALID', `unexpected argument "${words[0]}". To stop an agent: flyball stop`);
     return listStops(actorOf(invocation).keeper, settings, terminal);
   },
 });

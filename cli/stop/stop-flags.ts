@@ -17,7 +17,7 @@ export const TARGET_FLAGS = {
     parser: string('GLOB'),
     doc: 'The agent, by its name: that of `flyball run -- ./coder.py` is coder.',
   },
-  user: { flag: '--user', parser: string('GLOB'), doc: 'The user, verified or only named by the caller.' },
+  user: { flag: '--user', parser: string('GLOB'), doc: 'The user, verified or client-supplied.' },
   session: { flag: '--session', parser: string('GLOB'), doc: 'The session, as `flyball explain` shows it.' },
   tool: { flag: '--tool', parser: string('GLOB'), doc: 'Only calls of this tool, wherever it runs.' },
   runaway: {
@@ -44,7 +44,7 @@ export const END_FLAGS = {
   reason: {
     flag: '--reason',
     parser: string('TEXT'),
-    doc: `Told to the agent, and kept in the history; at most ${MAX_REASON_LENGTH} characters.`,
+    doc: `Sent to the agent, and kept in the history; at most ${MAX_REASON_LENGTH} characters.`,
   },
 } as const;
 
@@ -56,7 +56,7 @@ export function readTarget(flags: SettingsOf<typeof TARGET_FLAGS>, words: readon
       flags.agent === undefined && !flags.everything
         ? `For an agent write --agent ${words[0]}`
         : 'Put a value with spaces or * in quotes';
-    throw new Problem('INVALID', `what is "${words[0]}"? ${fix}`);
+    throw new Problem('INVALID', `unexpected argument "${words[0]}". ${fix}`);
   }
   if (flags.everything && named.length > 0)
     throw new Problem('INVALID', `--everything does not go with --${named[0]}: give one of them`);
@@ -81,7 +81,7 @@ function checkGlob(part: string, glob: string): void {
   if (part === 'runaway' && !RUNAWAY_ID.test(glob))
     throw new Problem(
       'INVALID',
-      `--runaway "${glob}" is no id: give the 8 characters that flyball stops shows`,
+      `--runaway "${glob}" is not an id: give the 8 characters that flyball stops shows`,
     );
   if (part === 'agent' && !NAME.test(glob.replaceAll(/[*?]/g, 'a')))
     throw new Problem(
@@ -108,7 +108,7 @@ export function readEnd(
   if (untilMs === undefined)
     throw new Problem(
       'INVALID',
-      `--until "${until}" is no time with its zone: write 2027-01-31T18:00:00Z, or use --for`,
+      `--until "${until}" is not a time with a time zone: write 2027-01-31T18:00:00Z, or use --for`,
     );
   if (untilMs <= wallMs) throw new Problem('INVALID', `--until "${until}" is in the past: give a later time`);
   return { untilMs, reason };

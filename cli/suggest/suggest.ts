@@ -28,7 +28,7 @@ export const SUGGEST_SETTINGS = {
     flag: '--headroom',
     parser: factor(),
     default: '1.5',
-    doc: 'Factor on what was seen.',
+    doc: 'Multiply the observed usage by this factor.',
   },
   units: {
     flag: '--units',
@@ -51,9 +51,9 @@ export const suggest: Command<typeof SUGGEST_SETTINGS> = {
   usage: ['suggest FILE... [--headroom FACTOR] [--units UNIT,...] [--markdown]'],
   description:
     'Reads decision logs (--decision-log of run and serve; parts of one log, or several, in any order) and prints a\n' +
-    'policy that would have refused about one window in a hundred: for each agent, and each user, tool and model of an agent\n' +
+    'policy that would have denied about one window in a hundred: for each agent, and each user, tool and model of an agent\n' +
     'where there are several, the 99th percentile of what was used in a minute, an hour and a day, times --headroom. Begin\n' +
-    'with a policy of mode Shadow, which refuses nothing; a log of enforced limits shows no more than they let through.\n' +
+    'with a policy of mode Shadow, which denies nothing; a log of enforced limits shows no more than they let through.\n' +
     'Comments at the end say what the policy would have held and denied of the log, as flyball simulate finds it.',
   examples: [
     [
@@ -65,11 +65,13 @@ export const suggest: Command<typeof SUGGEST_SETTINGS> = {
   table: SUGGEST_SETTINGS,
   run: async ({ settings, words, terminal }) => {
     if (words.length === 0) {
-      terminal.err('flyball suggest: which FILE? One that run or serve wrote with --decision-log\n');
+      terminal.err(
+        'flyball suggest: missing argument FILE: give a file that run or serve wrote with --decision-log\n',
+      );
       return EXIT.usage;
     }
     try {
-      const empty = `there is no admitted call in ${words.join(', ')}; give a file that --decision-log wrote while an agent worked`;
+      const empty = `there is no allowed call in ${words.join(', ')}; give a file that --decision-log wrote while an agent worked`;
       return await suggestFrom({ paths: words, command: 'flyball suggest', empty }, settings, terminal);
     } catch (error) {
       if (!(error instanceof Problem)) throw error;
@@ -143,12 +145,12 @@ function metersDoubts({ unreadable, unpriced }: ProfileCounts, leftOut: Readonly
   const doubts: string[] = [];
   if (unreadable > 0) {
     doubts.push(
-      `limits in tokens and dollars are ${fate('TotalTokens')}: they refuse calls to paid routes that cannot be read, of which there were ${unreadable}`,
+      `limits in tokens and dollars are ${fate('TotalTokens')}: they deny calls to paid routes that cannot be read, of which there were ${unreadable}`,
     );
   }
   if (unpriced > 0) {
     doubts.push(
-      `limits in dollars are ${fate('USD')}: they refuse models without a price, to which there were ${unpriced} calls; give prices with --prices`,
+      `limits in dollars are ${fate('USD')}: they deny models without a price, to which there were ${unpriced} calls; give prices with --prices`,
     );
   }
   return doubts;
@@ -158,7 +160,7 @@ function lossDoubts({ unsettled, keysLeftOut }: ProfileCounts): string[] {
   return [
     ...(unsettled === 0
       ? []
-      : [`the log does not tell what ${unsettled} calls used; they count as requests only`]),
+      : [`the log does not record what ${unsettled} calls used; they count as requests only`]),
     ...(keysLeftOut === 0
       ? []
       : [`windows had more than 10000 keys; ${keysLeftOut} times a call was left out of one`]),
@@ -172,7 +174,7 @@ function logDoubts({ refused, profiles, tenantsLeftOut }: ObservedLog): string[]
   return [
     ...(refused === 0
       ? []
-      : [`${refused} calls (${share} %) were refused; the numbers are no larger than what was let through`]),
+      : [`${refused} calls (${share} %) were denied; the numbers are no larger than what was let through`]),
     ...(tenantsLeftOut === 0
       ? []
       : [`there are more than 16 namespaces; ${tenantsLeftOut} calls were left out`]),

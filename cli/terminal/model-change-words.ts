@@ -9,6 +9,6 @@ export function describeModelChange(change: ModelChange): string {
   const why =
     spentPercent >= fromSpentPercent
       ? `${spentPercent} % of ${budget} is spent (cheaperModels, from ${fromSpentPercent} %)`
-      : `${budget} has no room for a dearer model (cheaperModels)`;
+      : `${budget} has no room for a more expensive model (cheaperModels)`;
   return `${isShadow ? 'without Shadow would get' : 'gets'} ${to} in place of ${from}: ${why}`;
 }

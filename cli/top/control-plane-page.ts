@@ -2,9 +2,9 @@
 
 import { SHARDS } from '../../core/lease/protocol/shard.ts';
 import type { KeyView } from '../../core/view/limit-view.ts';
+import { type TableShape, tableLines } from '../terminal/table.ts';
 import type { ControlPlaneView, ReplicaRow } from './control-plane-view.ts';
 import { forgetCommand } from './missing-sidecars.ts';
-import { type TableShape, tableLines } from '../terminal/table.ts';
 import { boundOf, keyOf, limitCells } from './top-page.ts';
 
 const REPLICAS: TableShape = { head: ['replica', 'address', 'shards', 'sidecars'], words: 2 };
@@ -21,10 +21,10 @@ const HOLDERS: TableShape = {
     'key',
     'open',
     'waiting',
-    'lent/s',
+    'leased/s',
     'burst',
     'wanted/s',
-    'silent',
+    'last seen',
   ],
   words: 5,
 };
@@ -67,11 +67,11 @@ function limitLines(view: ControlPlaneView): string[] {
   return [
     '',
     ...(limits.length === 0
-      ? ['No shared limit is in force here.']
+      ? ['No shared limit is active here.']
       : table(LIMITS, limits.map(sharedLimitCells), omittedKeys, 'less used keys')),
     '',
     ...(holders.length === 0
-      ? ['No call is open under them now, and nothing of them is lent to sidecars.']
+      ? ['No call is open under these limits, and no share is leased to a sidecar.']
       : table(HOLDERS, holders, omittedHolders, 'smaller shares')),
   ];
 }
@@ -97,14 +97,16 @@ function troublesOf({ replicas, ownerless, missing }: ControlPlaneView, control:
     ),
     ...(ownerless === 0
       ? []
-      : [`${ownerless} of ${SHARDS} shards have no owner: sidecars live on their parts of these limits`]),
+      : [
+          `${ownerless} of ${SHARDS} shards have no owner: sidecars use their fallback allowances for these limits`,
+        ]),
     ...missing.slice(0, MAX_ROWS).map(({ sidecar, replicas: missers, missingMs, isHolding }) => {
-      const line = `${sidecar} is cut off from ${missers.join(', ')} for ${toSeconds(missingMs)}`;
+      const line = `${sidecar} is disconnected from ${missers.join(', ')} for ${toSeconds(missingMs)}`;
       const fix =
         control === undefined
           ? 'kubectl flyball doctor says how to free that'
           : forgetCommand(sidecar, control.origin);
-      return isHolding ? `${line}, and holds a part of limits. If it is dead: ${fix}` : line;
+      return isHolding ? `${line}, and holds shares of limits. If it is dead: ${fix}` : line;
     }),
   ];
 }

@@ -9,7 +9,7 @@ import { type TableShape, tableLines } from '../terminal/table.ts';
 import type { UseRate } from './use-rates.ts';
 
 const AGENTS: TableShape = {
-  head: ['agent', 'calls/s', 'open', 'held now', 'refused', 'tokens/min', 'USD'],
+  head: ['agent', 'calls/s', 'open', 'held now', 'denied', 'tokens/min', 'USD'],
   words: 1,
 };
 const LIMITS: TableShape = {
@@ -40,9 +40,7 @@ export function topPage(view: TopView, rateOf: (agent: string) => UseRate): stri
 
 /** A sidecar that follows a control plane may wait for its first policies. */
 function nothingOf({ revision }: TopView): string {
-  return revision === 0
-    ? 'No policies have been received yet: every call is refused.'
-    : 'No limit is in force.';
+  return revision === 0 ? 'No policies have been received yet: every call is denied.' : 'No limit is active.';
 }
 
 function agentCells(agent: AgentView, rate: UseRate): string[] {

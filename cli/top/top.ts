@@ -26,18 +26,18 @@ const TABLE = {
     env: 'FLYBALL_URL',
     parser: url(DEFAULT_ORIGIN),
     default: DEFAULT_ORIGIN,
-    doc: 'The running sidecar to ask; the name of an agent in it is left out.',
+    doc: 'The running sidecar to query. An agent name in the URL is ignored.',
   },
   control: {
     flag: '--control',
     parser: urls('http://127.0.0.1:15592'),
-    doc: 'Show the control plane instead: the health addresses of replicas. Others on this machine are found by themselves.',
+    doc: 'Show the control plane instead: the health addresses of replicas. Other replicas on this machine are found automatically.',
   },
   once: {
     flag: '--once',
     parser: boolean(),
     default: 'false',
-    doc: 'Print once, after a second of watching, and exit; so it is where the output is no screen, too.',
+    doc: 'Measure for one second, print once, and exit. This is the default if the output is not a terminal.',
   },
   json: {
     flag: '--json',
@@ -55,9 +55,9 @@ export const top: Command<typeof TABLE> = {
   summary: 'live use: limits, keys and agents',
   usage: ['top [--url URL] [--once] [--json]', 'top --control URL[,URL] [--once] [--json]'],
   description:
-    'Shows who calls through a running sidecar and how its limits stand, the most used first, each second anew; Ctrl-C\n' +
+    'Shows the agents of a running sidecar and the usage of its limits, the most used first. It refreshes every second; Ctrl-C\n' +
     'ends it. Rates are those of the last minute, or of the time since the command was started.\n' +
-    'With --control it shows the limits that sidecars share: how they stand, who has what of them, and who is missing.',
+    'With --control it shows the shared limits: their usage, the share of each sidecar, and the disconnected sidecars.',
   examples: [
     ['flyball top', 'the sidecar on this machine'],
     ['flyball top --once --json | jq .agents', 'for a script'],
@@ -66,7 +66,7 @@ export const top: Command<typeof TABLE> = {
   table: TABLE,
   run: async ({ settings, words, terminal }) => {
     if (words.length > 0) {
-      terminal.err(`flyball top: what is "${words[0]}"? An address is given with --url\n`);
+      terminal.err(`flyball top: unexpected argument "${words[0]}". Give an address with --url\n`);
       return EXIT.usage;
     }
     const { control, url: sidecar, json } = settings;
@@ -191,4 +191,4 @@ async function repeat(
   }
 }
 
-const AWAY = 'Nobody answers; waiting.';
+const AWAY = 'No response; retrying.';

@@ -36,7 +36,9 @@ describe('the bundle', () => {
     const env = preloading(`process.stdout.write = () => { throw new Error('broken'); };`);
     const { code, err } = await flyball(['--version'], { env });
     const [, line = ''] = /runProgram \(cli\/run-program\.ts:(\d+):\d+\)/.exec(err) ?? [];
-    const source = readFileSync(new URL('../../cli/command/run-program.ts', import.meta.url), 'utf8').split('\n');
+    const source = readFileSync(new URL('../../cli/command/run-program.ts', import.meta.url), 'utf8').split(
+      '\n',
+    );
     expect([code, source[Number(line) - 1]], err).toEqual([1, expect.stringContaining('terminal.out(')]);
   });
 
@@ -92,7 +94,7 @@ describe('a sidecar at rest', () => {
     const policies = createFolder({ 'policy.yaml': limitOf('models: [a]') });
     const running = await startRun(policies);
     policies.write('policy.yaml', limitOf('models: [b]'));
-    await running.said('revision 2 is in force');
+    await running.said('revision 2 is active');
     const { packages, ofNode } = await loadedBy(running);
     expect(packages).toEqual([]);
     expect(ofNode).toContain('net');

@@ -125,7 +125,7 @@ describe('a budget of flyball run', () => {
     );
     await first.printed('ready');
     const seen = await flyball(['usage'], { env });
-    expect(seen.out).toMatch(/^default\/test\/day +coder +20 +20 +Requests +for good$/m);
+    expect(seen.out).toMatch(/^default\/test\/day +coder +20 +20 +Requests +forever$/m);
     const reset = await flyball(['usage', '--reset', 'default/test/day'], { env });
     expect([reset.code, reset.out]).toEqual([0, expect.stringContaining('Nothing is used of any budget')]);
     first.process.kill('SIGUSR2');
@@ -148,7 +148,7 @@ describe('a budget of flyball run', () => {
     [
       'a home that cannot be written',
       [],
-      /warning: budgets begin anew with each run: .*is no directory.*--state DIR/,
+      /warning: budgets are reset at each run: .*is no directory.*--state DIR/,
     ],
   ])('begins anew with each start with %s', async (_, flags, warning) => {
     folder = createFolder({ file: '' });
@@ -166,9 +166,7 @@ describe('a budget of flyball run', () => {
     const env = { XDG_STATE_HOME: '', HOME: '' };
     const end = await start(BUDGET, spend(1), [], env).finished;
     expect(allowed(end)).toBe(1);
-    expect(end.err).toContain(
-      'warning: budgets begin anew with each run: neither HOME nor XDG_STATE_HOME says',
-    );
+    expect(end.err).toContain('warning: budgets are reset at each run: neither HOME nor XDG_STATE_HOME says');
   });
 });
 
@@ -182,9 +180,7 @@ it.each([
   running.push(serving);
   serving.process.kill('SIGTERM');
   const { err } = await serving.finished;
-  expect(err.match(/warning: budgets begin anew with each start: give --state DIR/g) ?? []).toHaveLength(
-    times,
-  );
+  expect(err.match(/warning: budgets are reset at each start: give --state DIR/g) ?? []).toHaveLength(times);
 });
 
 it('of policies without budgets only the usage history is kept', async () => {

@@ -119,9 +119,9 @@ describe('kubectl flyball', () => {
   });
 
   it.each([
-    [['explain'], 2, 'which pod?'],
-    [['audit', 'show'], 2, 'audit list, or audit verify'],
-    [['doctor', 'agents'], 2, 'what is "agents"?'],
+    [['explain'], 2, 'missing argument POD'],
+    [['audit', 'show'], 2, 'audit list or audit verify'],
+    [['doctor', 'agents'], 2, 'unexpected argument "agents"'],
     [['usage', '-A', '-n', 'x'], 2, '-n does not go with -A'],
     [['docter'], 2, 'did you mean doctor?'],
     [['upgrade', '--namspace', 'x'], 2, 'did you mean --namespace?'],

@@ -51,7 +51,7 @@ describe('the file of the plugin', { timeout: 600_000 }, () => {
       };
       await expect(run('kubectl', ['flyball', 'doctor'], { cwd: folder.path, env })).rejects.toMatchObject({
         code: 1,
-        stdout: expect.stringMatching(/^mistake not-installed: [^\n]* Fix: helm install [^\n]*\n$/),
+        stdout: expect.stringMatching(/^error not-installed: [^\n]* Fix: helm install [^\n]*\n$/),
         stderr: expect.stringContaining('follow from these: 2 more'),
       });
     },

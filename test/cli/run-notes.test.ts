@@ -92,7 +92,7 @@ describe('a command whose call is denied', () => {
     const id = /flyball explain ([0-9A-Z]{26})/.exec(err)?.[1] ?? '';
     const explained = await flyball(['explain', id], { env });
     expect([explained.code, explained.err]).toEqual([0, '']);
-    expect(explained.out).toContain('refused (DEFERRED, REQUEST_RATE_EXCEEDED)\n');
+    expect(explained.out).toContain('denied (DEFERRED, REQUEST_RATE_EXCEEDED)\n');
   });
 
   it('reads the line on its terminal when it prints lines', async () => {
@@ -121,7 +121,7 @@ it('calls that a Shadow policy would deny have a column, and no line', async () 
   const words = runWords(folder.pathOf('shadow.yaml'), ['--agent', 'coder'], nodeCommand(call(3)));
   const { err }: Finished = await flyball(words, { env });
   expect(err).not.toContain('flyball explain 0');
-  expect(err).toMatch(/refused +would deny/);
+  expect(err).toMatch(/denied +would deny/);
   expect(err).toMatch(/coder .* 3 +0 +0 +2 .* REQUEST_RATE_EXCEEDED +[0-9A-Z]{26}\n/);
 });
 

@@ -116,10 +116,10 @@ it.each([
   [['coder'], 'write --agent coder'],
   [['--agent', 'a', '--reason', 'it', 'loops'], 'in quotes'],
   [['--agent', './bin/coder'], 'can match no agent'],
-  [['--runaway', 'coder'], 'is no id'],
+  [['--runaway', 'coder'], 'is not an id'],
   [['--agent', 'a', '--agent', 'b'], 'one name or glob at a time'],
   [['--everything', '--agent', 'a'], 'does not go with --agent'],
-  [['--everything', '--until', '18:00'], 'no time with its zone'],
+  [['--everything', '--until', '18:00'], 'not a time with a time zone'],
   [['--everything', '--until', '2020-01-01T00:00:00Z'], 'in the past'],
 ])('stop %j names the fix, and stops nothing', async (words, says) => {
   expect(await type('stop', ...words)).toMatchObject({ code: 2, err: expect.stringContaining(says) });

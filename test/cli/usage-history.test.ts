@@ -194,7 +194,7 @@ it('before any call it says so and where else to look, and makes no file', async
 });
 
 it.each([
-  ['--since lately', '--since "lately" is no time: write 24h, 7d'],
+  ['--since lately', '--since "lately" is not a time: write 24h, 7d'],
   ['--period 2999', '--period 2999 has not begun yet'],
   ['--by agent,team', 'is unknown; write some of namespace, agent'],
   ['--csv --json', '--json does not go with --csv'],

@@ -16,7 +16,7 @@ export async function restartAgents(kubectl: Kubectl, restart: Restart, timeoutM
     await (way === 'rollout' ? rollOut : deleteInTurn)(kubectl, restart, timeoutMs);
   } catch (error) {
     const fix =
-      'Flyball stays installed for the sidecars that run. Mend it or scale it to 0, and run this again';
+      'Flyball stays installed for the sidecars that run. Fix it or scale it to 0, and run this again';
     const message = `${workload} in ${namespace} did not become ready without a sidecar (${toProblem(error).message}). ${fix}`;
     throw new Problem('UNAVAILABLE', message, error);
   }

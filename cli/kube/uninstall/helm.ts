@@ -14,7 +14,7 @@ export function runHelm({ select }: Kubectl, ...words: readonly string[]): Promi
     execFile('helm', [...where, ...words], (error, printed, complaint) => {
       if (error === null) return resolve(printed);
       const said =
-        error.code === 'ENOENT' ? 'it is not there: install it, and put it on the PATH' : complaint.trim();
+        error.code === 'ENOENT' ? 'not found: install it, and put it on the PATH' : complaint.trim();
       reject(new Problem('UNAVAILABLE', `helm: ${toPrintable(said, MAX_MESSAGE)}`, error));
     });
   });

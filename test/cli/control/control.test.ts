@@ -164,9 +164,9 @@ it.each([
 });
 
 it.each([
-  [['control'], 'which policies?'],
-  [['control', '--policies', 'x'], 'where is etcd?'],
-  [['control', 'policies/'], 'what is "policies/"?'],
+  [['control'], 'missing policies'],
+  [['control', '--policies', 'x'], 'missing address of etcd'],
+  [['control', 'policies/'], 'unexpected argument "policies/"'],
   [['control', '--policies', '.', '--etcd', 'http://127.0.0.1:1', '--listen', '0.0.0.0:0'], '--tls-cert'],
   [
     ['control', '--policies', 'no-folder', '--etcd', 'http://127.0.0.1:1'],

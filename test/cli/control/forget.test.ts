@@ -47,7 +47,7 @@ describe('flyball forget', () => {
       (end) => end.code === 0,
     );
     expect([code, out]).toEqual([0, 'default/worker is forgotten: what it held of shared limits is free.\n']);
-    expect(err).toContain('if it still runs and is only cut off, it can go on with what it held');
+    expect(err).toContain('if it still runs and is only disconnected, it can go on with what it held');
     expect((await replica.view()).missing).toEqual([]);
   });
 
@@ -60,7 +60,7 @@ describe('flyball forget', () => {
     );
     expect([code, err]).toEqual([
       1,
-      'flyball forget: 2 sidecars have the name default/twin. Which one? Give --instance ID\n',
+      'flyball forget: 2 sidecars have the name default/twin. Choose one with --instance ID\n',
     ]);
     expect(out).toMatch(/^instance +agent +last seen +boot id and network\n/);
     expect(out).toMatch(/^run-2 +coder +\d+ s ago +boot-7 net:\[1\]$/m);
@@ -72,12 +72,12 @@ describe('flyball forget', () => {
   it('says so when nobody knows the sidecar', async () => {
     const { code, out, err } = await forget('default/nobody');
     expect([code, out]).toEqual([1, '']);
-    expect(err).toContain('nobody knows a sidecar default/nobody');
+    expect(err).toContain('no replica knows a sidecar default/nobody');
   });
 
   it.each([
-    [['worker', '--control', 'http://127.0.0.1:1'], 2, 'which sidecar? Write NAMESPACE/NAME'],
-    [['default/a', 'default/b', '--control', 'http://127.0.0.1:1'], 2, 'what is "default/b"?'],
+    [['worker', '--control', 'http://127.0.0.1:1'], 2, 'missing argument NAMESPACE/NAME: name the sidecar'],
+    [['default/a', 'default/b', '--control', 'http://127.0.0.1:1'], 2, 'unexpected argument "default/b"'],
     [['default/a'], 2, 'Give --control URL, such as http://127.0.0.1:15592'],
   ])('says what is wrong with %j', async (words, code, sentence) => {
     const end = await flyball(['forget', ...words]);

@@ -33,9 +33,9 @@ describe('flyball explain', () => {
     const end = await flyball(['explain', ids.admitted, '--url', governed.url]);
     const { inputTokens, outputTokens } = governed.provider.meter.total();
     expect(end.code).toBe(0);
-    expect(end.out).toContain('LLM call to openai gpt-5-mini: admitted at once\n');
+    expect(end.out).toContain('LLM call to openai gpt-5-mini: allowed at once\n');
     expect(end.out).toContain(
-      'limit default/test calls: 1 Requests per 3600 s (per agent), left 0 Requests, asked 1 Requests\n',
+      'limit default/test calls: 1 Requests per 3600 s (per agent), left 0 Requests, requested 1 Requests\n',
     );
     expect(end.out).toContain(`ended ok with status 200`);
     expect(end.out).toContain(`${inputTokens} input and ${outputTokens} output tokens`);
@@ -58,9 +58,9 @@ describe('flyball explain', () => {
 
   it('resolves a refused call, and says that it was not executed', async () => {
     const end = await flyball(['explain', ids.refused, '--url', governed.url]);
-    expect(end.out).toContain('refused (DEFERRED, REQUEST_RATE_EXCEEDED)\n');
-    expect(end.out).toMatch(/told to wait \d+ (s|min|h)\n/);
-    expect(end.out).toContain('not executed, charged nowhere\n');
+    expect(end.out).toContain('denied (DEFERRED, REQUEST_RATE_EXCEEDED)\n');
+    expect(end.out).toMatch(/retry after \d+ (s|min|h)\n/);
+    expect(end.out).toContain('not executed, and not charged to any limit\n');
   });
 
   it('says nothing of what is left where nobody knows what the call costs', async () => {
@@ -77,7 +77,7 @@ describe('flyball explain', () => {
   it('reads the decision log when the sidecar is gone', async () => {
     await governed.close();
     const end = await flyball(['explain', ids.refused, '--from', folder.pathOf('decisions.jsonl')]);
-    expect([end.code, end.out.includes('refused (DEFERRED')]).toEqual([0, true]);
+    expect([end.code, end.out.includes('denied (DEFERRED')]).toEqual([0, true]);
     const gone = await flyball(['explain', ids.refused, '--url', 'http://127.0.0.1:1']);
     expect([gone.code, gone.err.includes('no sidecar answers')]).toEqual([125, true]);
   });

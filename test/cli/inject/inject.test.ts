@@ -27,7 +27,7 @@ describe('flyball inject', () => {
   it.each([
     {
       what: 'an annotation that is not valid',
-      ends: [1, 'Pod coder: refused'],
+      ends: [1, 'Pod coder: rejected'],
       words: [...IMAGE, ...CONTROL],
       input: pod('flyball.dev/agent: "a b"'),
     },

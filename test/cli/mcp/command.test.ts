@@ -212,7 +212,7 @@ describe('flyball mcp', () => {
   });
 
   it.each([
-    [['npx'], 'stands behind --'],
+    [['npx'], 'after --'],
     [['--join', 'http://127.0.0.1:1', '--', ''], 'missing argument COMMAND'],
     [['wrap', '--user', 'a', 'a.json'], 'wrap does not take --user'],
     [['wrap', '--state', 'a', 'a.json'], 'add "--state", "DIR" to the args of each'],

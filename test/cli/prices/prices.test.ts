@@ -41,7 +41,9 @@ describe('flyball prices', () => {
   it('says of a model what else changes its price, and from which one an unknown one has its own', async () => {
     const { code, out } = await flyball(['prices', 'gpt-99-sol']);
     expect(code).toBe(0);
-    expect(out).toMatch(/^not in the table: counts as gpt-[\d.]+-sol, the dearest of its family\n/);
+    expect(out).toMatch(
+      /^not in the table: counts as gpt-[\d.]+-sol, the most expensive model of its family\n/,
+    );
     expect(out).toMatch(/^input of calls with more than 272000 +\d/m);
     expect(out).toMatch(/^a web search +0\.01$/m);
     expect(out).toMatch(/^a file search +0\.0025$/m);

@@ -79,7 +79,7 @@ describe('joining', () => {
     const { port } = earlier.address() as AddressInfo; // It listens on a port.
     expect(await join(new URL(`http://127.0.0.1:${port}`), 'coder', { env: {}, version: VERSION })).toEqual({
       kind: 'refused',
-      problems: [expect.stringMatching(/is an earlier build .* start it anew/)],
+      problems: [expect.stringMatching(/is an earlier build .* restart it/)],
     });
   });
 

@@ -278,10 +278,10 @@ describe('a policy that selects nothing here', () => {
 
 describe('a mistake on the command line', () => {
   it.each([
-    [['run'], 2, 'which command?'],
-    [['run', '--', 'true'], 2, 'which policies?'],
+    [['run'], 2, 'missing argument COMMAND'],
+    [['run', '--', 'true'], 2, 'missing policies'],
     [['run', '--polices', 'x', '--', 'true'], 2, 'did you mean --policies?'],
-    [['run', 'agent.py', '--policies', 'x'], 2, 'stands behind --'],
+    [['run', 'agent.py', '--policies', 'x'], 2, 'after --'],
     [['run', '--policies', 'x', '--port', 'eighty', '--', 'true'], 2, '--port'],
     [['run', '--policies', '/does/not/exist', '--', 'true'], 125, 'cannot be read'],
     [['run', '--policy', 'x', '--', 'true'], 2, 'did you mean --policies?'],
@@ -294,8 +294,8 @@ describe('a mistake on the command line', () => {
     ],
     [['run', '--join', '127.0.0.1:15580', '--', 'true'], 2, 'such as http://127.0.0.1:15580'],
     [['rnu'], 2, 'did you mean run?'],
-    [['explain'], 2, 'which ID?'],
-    [['check'], 2, 'which PATH?'],
+    [['explain'], 2, 'missing argument ID'],
+    [['check'], 2, 'missing argument PATH'],
   ])('%j gives code %d and says how it is done', async (words, code, text) => {
     const end = await flyball(words);
     expect([end.code, end.out]).toEqual([code, '']);

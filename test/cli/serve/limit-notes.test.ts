@@ -48,7 +48,7 @@ it('each cheaper model of a budget is named once', () => {
     });
   expect(lines).toEqual([
     'flyball: node gets sonnet in place of opus: 71 % of the budget default/cost day is spent (cheaperModels, from 70 %); flyball explain ID\n',
-    'flyball: node gets haiku in place of opus: the budget default/cost day has no room for a dearer model (cheaperModels); flyball explain ID\n',
+    'flyball: node gets haiku in place of opus: the budget default/cost day has no room for a more expensive model (cheaperModels); flyball explain ID\n',
   ]);
 });
 

@@ -148,9 +148,9 @@ describe('flyball serve', () => {
     const started = await startServe(['--policies', changing.path], env);
     running.push(started);
     changing.write('p.yaml', LIMITS.replace('limit: 3', 'limit: 2'));
-    await started.said('policies changed, revision 2 is in force');
+    await started.said('policies changed, revision 2 is active');
     changing.write('p.yaml', 'kind: [broken');
-    await started.said('the changed policies are not valid; revision 2 stays in force');
+    await started.said('the changed policies are not valid; revision 2 stays active');
     changing.remove();
   });
 
@@ -166,7 +166,7 @@ describe('flyball serve', () => {
   });
 
   it.each([
-    [['serve'], 2, 'which policies?'],
+    [['serve'], 2, 'missing policies'],
     [
       ['serve', '--policies', 'x', '--user-audience', 'y'],
       2,
@@ -272,7 +272,7 @@ describe('flyball run --join', () => {
     const { code, err } = await joinedRun('http://127.0.0.1:1', 'coder', ['true'], { flags, more }).finished;
     expect(code).toBe(2);
     expect(err).toBe(
-      'flyball run: --policies, FLYBALL_NAMESPACE, --user: with --join only the sidecar can obey; give it to flyball serve, and unset it here\n',
+      'flyball run: --policies, FLYBALL_NAMESPACE, --user: with --join this is a setting of the joined sidecar; give it to flyball serve, and unset it here\n',
     );
   });
 

@@ -8,11 +8,11 @@ function given(...names: readonly string[]): ReadonlyMap<string, string> {
 
 describe('settings that do not go together', () => {
   it.each([
-    [[], 'which policies? Give --policies PATH, a file or a directory, or --control URL'],
+    [[], 'missing policies: give --policies PATH, a file or a directory, or --control URL'],
     [['policies', 'control'], '--policies: with --control the policies are those of the control plane'],
     [
       ['policies', 'controlToken', 'controlCa'],
-      '--controlToken, --controlCa: a control plane is followed only',
+      '--controlToken, --controlCa: this has no effect without --control',
     ],
     [['control', 'controlCert'], '--control-cert and --control-key belong together'],
     [['policies', 'userIssuer', 'userClaim'], '--userIssuer, --userClaim: users are verified only with'],

@@ -199,7 +199,7 @@ describe('a log that tells too little', () => {
       true,
       false,
     ]);
-    expect(err).toMatch(/the log does not tell what \d+ calls used; they count as requests only\n/);
+    expect(err).toMatch(/the log does not record what \d+ calls used; they count as requests only\n/);
   });
 
   it('gives a warning where limits have refused calls', async () => {
@@ -210,7 +210,7 @@ describe('a log that tells too little', () => {
     );
     const { err } = await suggest(enforced);
     expect(err).toMatch(
-      /warning: \d+ calls \(2\d %\) were refused; the numbers are no larger than what was let through\n/,
+      /warning: \d+ calls \(2\d %\) were denied; the numbers are no larger than what was let through\n/,
     );
   });
 
@@ -219,7 +219,7 @@ describe('a log that tells too little', () => {
       logOf(createTraffic(1, 1)).replaceAll(/"costMicros":\d+/g, '"costMicros":0'),
     );
     expect(out).not.toContain('unit: USD');
-    expect(err).toContain('limits in dollars are left out: they refuse models without a price');
+    expect(err).toContain('limits in dollars are left out: they deny models without a price');
   });
 
   it('gives a warning, and no limit in tokens or dollars, where paid routes cannot be read', async () => {
@@ -229,17 +229,17 @@ describe('a log that tells too little', () => {
     );
     const { out, err } = await suggest(unreadable.replaceAll('"model":"unknown"', '"model":"unreadable"'));
     expect(out).not.toMatch(/unit: (?:USD|TotalTokens)/);
-    expect(err).toContain('limits in tokens and dollars are left out: they refuse calls to paid routes');
+    expect(err).toContain('limits in tokens and dollars are left out: they deny calls to paid routes');
   });
 
   it('says that it holds no admitted call', async () => {
     const end = await suggest('no log at all\n');
     expect([end.code, end.out]).toEqual([1, '']);
-    expect(end.err).toContain('there is no admitted call in');
+    expect(end.err).toContain('there is no allowed call in');
   });
 
   it.each([
-    [['suggest'], 2, 'which FILE?'],
+    [['suggest'], 2, 'missing argument FILE'],
     [['suggest', '/does/not/exist'], 125, 'cannot read the decision log /does/not/exist'],
     [['suggest', 'x', '--headroom', '0.5'], 2, '--headroom'],
     [

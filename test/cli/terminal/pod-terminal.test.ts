@@ -72,7 +72,7 @@ it('a port that is taken is an error with a fix for pods', async () => {
 
 it.each([
   ['sidecar', 'serve', { ...IN_POD, FLYBALL_PORT: 'many' }, 'FLYBALL_PORT'],
-  ['operator', 'operator', { KUBERNETES_SERVICE_HOST: '127.0.0.1' }, 'where is etcd?'],
+  ['operator', 'operator', { KUBERNETES_SERVICE_HOST: '127.0.0.1' }, 'missing address of etcd'],
 ])('a %s that cannot start says why in an error', async (process, command, env, cause) => {
   const [first] = logLines((await flyball([command], { env })).err);
   expect(first).toMatchObject({ level: 'error', process, msg: expect.stringContaining(cause) });

@@ -20,9 +20,9 @@ describe('the usage table', () => {
   it('has a column for every figure, words to the left and numbers to the right', () => {
     expect(renderUsageTable([ROW])).toBe(
       [
-        'agent  upstream  model or tool  calls  held  refused  input tokens  output tokens   USD',
-        '-----  --------  -------------  -----  ----  -------  ------------  -------------  ----',
-        'coder  openai    gpt-5-mini        12     3        7          1234             56  0.421',
+        'agent  upstream  model or tool  calls  held  denied  input tokens  output tokens   USD',
+        '-----  --------  -------------  -----  ----  ------  ------------  -------------  ----',
+        'coder  openai    gpt-5-mini        12     3       7          1234             56  0.421',
         '',
       ]
         .join('\n')
@@ -41,7 +41,7 @@ describe('the usage table', () => {
   it('says what a Shadow policy would have denied, and how the last denial is explained', () => {
     const lastRefusal = { reason: 'TOKEN_RATE_EXCEEDED', id: '01JD8ZK3Q6V7N2M5R8T0W4X1Y3' } as const;
     const [head, , row, other] = renderUsageTable([{ ...ROW, wouldRefuse: 4, lastRefusal }, ROW]).split('\n');
-    expect(head).toContain('  refused  would deny  input tokens  ');
+    expect(head).toContain('  denied  would deny  input tokens  ');
     expect(head).toMatch(/USD {2}last reason {10}flyball explain$/);
     expect(row).toMatch(/ 7 {11}4 .* 0\.421 {2}TOKEN_RATE_EXCEEDED {2}01JD8ZK3Q6V7N2M5R8T0W4X1Y3$/);
     expect(other).toMatch(/ 7 {11}0 .* 0\.421$/);

@@ -68,10 +68,10 @@ describe('the page of the control plane', () => {
       'default/p  slow   Requests/1s  -         a       1 %    40     1 s    87.5',
       'and 2 less used keys',
       '',
-      'sidecar      policy     limit  unit  key       open  waiting  lent/s  burst  wanted/s  silent',
-      '-----------  ---------  -----  ----  --------  ----  -------  ------  -----  --------  ------',
-      'default/two  default/p  calls        user=ann                   50.0     40      80.3    12 s',
-      'default/one  default/p  calls                     3        1                                -',
+      'sidecar      policy     limit  unit  key       open  waiting  leased/s  burst  wanted/s  last seen',
+      '-----------  ---------  -----  ----  --------  ----  -------  --------  -----  --------  ---------',
+      'default/two  default/p  calls        user=ann                     50.0     40      80.3       12 s',
+      'default/one  default/p  calls                     3        1                                     -',
     ]);
   });
 
@@ -99,12 +99,12 @@ describe('the page of the control plane', () => {
     const missing = [{ ...IDENTITY, name: 'three', missingMs: 9_000 }];
     const shards = answer('a', {}).control.shards.filter(({ shard }) => shard !== 0 && shard !== 1);
     const cutOff = controlPlanePage(toControlPlaneView([answer('a', { missing }), answer('b', { missing })]));
-    expect(cutOff.slice(1, 3)).toEqual(['default/three is cut off from a, b for 9 s', '']);
+    expect(cutOff.slice(1, 3)).toEqual(['default/three is disconnected from a, b for 9 s', '']);
     const lines = controlPlanePage(toControlPlaneView([answer('a', { missing, shards })]));
     expect(lines.slice(1, 4)).toEqual([
       'b does not answer: its limits are not shown. If it is on another machine, forward its port 15593 and name that in --control',
-      '2 of 64 shards have no owner: sidecars live on their parts of these limits',
-      'default/three is cut off from a for 9 s',
+      '2 of 64 shards have no owner: sidecars use their fallback allowances for these limits',
+      'default/three is disconnected from a for 9 s',
     ]);
     expect(lines).toContain('b        b:15590      31         ?');
   });
@@ -124,7 +124,7 @@ describe('the page of the control plane', () => {
       expect(controlPlanePage(view)).toEqual([
         'etcd has not answered for 40 s: shared limits have no owner until it does',
         'flyball control plane, revision 4',
-        '64 of 64 shards have no owner: sidecars live on their parts of these limits',
+        '64 of 64 shards have no owner: sidecars use their fallback allowances for these limits',
         '',
         'replica  address  shards  sidecars',
         '-------  -------  ------  --------',
@@ -161,10 +161,10 @@ describe('the page of the control plane', () => {
       return controlPlanePage(view, new URL('http://127.0.0.1:15592/')).slice(1, -1);
     };
     expect(linesOf('three', 60_000)).toContain(
-      'default/three is cut off from a for 60 s, and holds a part of limits. If it is dead: flyball forget default/three --control http://127.0.0.1:15592',
+      'default/three is disconnected from a for 60 s, and holds shares of limits. If it is dead: flyball forget default/three --control http://127.0.0.1:15592',
     );
-    expect(linesOf('three', 59_999)).toContain('default/three is cut off from a for 60 s');
-    expect(linesOf('three', 60_000, 0)).toContain('default/three is cut off from a for 60 s');
+    expect(linesOf('three', 59_999)).toContain('default/three is disconnected from a for 60 s');
+    expect(linesOf('three', 60_000, 0)).toContain('default/three is disconnected from a for 60 s');
     expect(linesOf("$(x)'", 60_000)[0]).toContain("flyball forget 'default/$(x)'\\''' --control");
   });
 
@@ -175,7 +175,7 @@ describe('the page of the control plane', () => {
       'flyball forget default/s60000',
     );
     expect(controlPlanePage(view)[1]).toBe(
-      'default/s60000 is cut off from a, b for 60 s, and holds a part of limits. If it is dead: kubectl flyball doctor says how to free that',
+      'default/s60000 is disconnected from a, b for 60 s, and holds shares of limits. If it is dead: kubectl flyball doctor says how to free that',
     );
   });
 

@@ -38,7 +38,7 @@ describe('the page of top', () => {
       '',
       'No agent has called yet.',
       '',
-      'No limit is in force.',
+      'No limit is active.',
     ]);
   });
 

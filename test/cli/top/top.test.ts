@@ -79,7 +79,7 @@ describe('flyball top --once', () => {
 
   it.each([
     [['top', '--url', 'http://127.0.0.1:1'], 125, 'no sidecar answers at http://127.0.0.1:1'],
-    [['top', 'http://127.0.0.1:1'], 2, 'An address is given with --url'],
+    [['top', 'http://127.0.0.1:1'], 2, 'Give an address with --url'],
   ])('%j gives code %d and says how it is done', async (words, code, text) => {
     const end = await flyball(words);
     expect([end.code, end.out, end.err.includes(text)]).toEqual([code, '', true]);
