@@ -1,11 +1,13 @@
-// The `flyball` command, and `kubectl flyball` in a checkout.
+// Entry point of the `flyball` command, and of `kubectl flyball` in a checkout.
 
 import { readFileSync } from 'node:fs';
 import type { Command, Program, Terminal } from './command/command.ts';
 import { runProgram } from './command/run-program.ts';
 import { createProcessTerminal } from './terminal/process-terminal.ts';
 
-/** In the order of the help. Each is loaded when it is needed: the others would take memory for as long as a sidecar runs. */
+/**
+ * The commands, in the order of the help. They are loaded lazily, so that a sidecar keeps no other command in memory.
+ */
 const COMMANDS = {
   run: async () => (await import('./run/run.ts')).run,
   serve: async () => (await import('./serve/serve.ts')).serve,
@@ -41,10 +43,12 @@ const FLYBALL: Omit<Program, 'commands'> = {
   start: 'flyball run --policies policies/ -- python agent.py',
 };
 
-/** The first word when we were started as kubectl-flyball. */
+/** The first argument if the program was started as kubectl-flyball. */
 const KUBE = 'kube';
 
-/** Injection sets the variable of a sidecar, Kubernetes that of an operator. */
+/**
+ * In a pod, messages go to the JSON log. Injection sets the variable of a sidecar; Kubernetes sets that of an operator.
+ */
 async function openTerminal(command: string | undefined): Promise<Terminal> {
   const { FLYBALL_POD_STATE, KUBERNETES_SERVICE_HOST } = process.env;
   const isInPod = command === 'serve' ? FLYBALL_POD_STATE : command === 'operator' && KUBERNETES_SERVICE_HOST;
@@ -56,12 +60,12 @@ async function openTerminal(command: string | undefined): Promise<Terminal> {
 async function main(args: readonly string[]): Promise<number> {
   const host = { terminal: await openTerminal(args[0]), version: version() };
   if (args[0] !== KUBE) return runProgram({ ...FLYBALL, commands: await loadCommands(args[0]) }, args, host);
-  // A sidecar needs none of this, and it takes memory.
+  // Loaded lazily, to save memory in a sidecar.
   const { KUBECTL_FLYBALL } = await import('./kube/commands.ts');
   return runProgram(KUBECTL_FLYBALL, args.slice(1), host);
 }
 
-/** The command of this name; all of them where it names none. */
+/** Loads the command with this name, or all commands if there is no such command. */
 async function loadCommands(word: string | undefined): Promise<readonly Command[]> {
   const all = Object.entries(COMMANDS);
   const named = all.filter(([name]) => name === word);
@@ -69,7 +73,7 @@ async function loadCommands(word: string | undefined): Promise<readonly Command[
   return commands as unknown as readonly Command[]; // Each reads only the settings of its own table.
 }
 
-/** From the package's manifest, two folders above the bundle. */
+/** Reads the version from package.json, two folders above the bundle. */
 function version(): string {
   const manifest: unknown = JSON.parse(readFileSync(new URL('../../package.json', import.meta.url), 'utf8'));
   return typeof manifest === 'object' && manifest !== null && 'version' in manifest
@@ -77,7 +81,7 @@ function version(): string {
     : 'unknown';
 }
 
-// The exit code of a command that neither ends nor has anything to wait for, as Node has it for a module.
+// The exit code if the event loop drains before the command finishes. Node uses 13 for an unsettled top-level await.
 process.exitCode = 13;
 void main(process.argv.slice(2)).then((code) => {
   process.exitCode = code;

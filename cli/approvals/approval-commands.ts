@@ -1,4 +1,4 @@
-// `approvals`, `approve` and `deny`, for a machine, a control plane and a cluster alike.
+// The logic and output of `approvals`, `approve` and `deny`, shared by `flyball` and `kubectl flyball`.
 
 import type { PersonAnswer } from '../../core/approval/approval.ts';
 import { parseApprovals } from '../../core/approval/parse-approval.ts';
@@ -28,7 +28,7 @@ export const AMOUNT_FLAG = {
   },
 } as const;
 
-/** What the help of both programs says. */
+/** The help texts that both programs share. */
 export const HELP = {
   approvals: {
     name: 'approvals',
@@ -61,7 +61,7 @@ export function readId(words: readonly string[]): string {
   return id;
 }
 
-/** Throws a Problem unless there are none. */
+/** Throws a Problem if there is any positional argument. */
 export function denyWords([word]: readonly string[]): void {
   if (word !== undefined)
     throw new Problem(
@@ -70,7 +70,7 @@ export function denyWords([word]: readonly string[]): void {
     );
 }
 
-/** Resolves to the exit code; rejects with the Problems of the place. */
+/** Prints the requests or the history. Resolves to the exit code; rejects with the Problems of the source. */
 export async function listApprovals(
   place: ApprovalPlace,
   { history, json }: SettingsOf<typeof LIST_FLAGS>,
@@ -83,7 +83,10 @@ export async function listApprovals(
   return EXIT.ok;
 }
 
-/** Resolves to the exit code; rejects with the Problems of the place, and with one about the amount. */
+/**
+ * Approves or denies a request. Resolves to the exit code; rejects with the Problems of the source, or for an invalid
+ * amount.
+ */
 export async function answerApproval(
   place: ApprovalPlace,
   said: PersonAnswer,

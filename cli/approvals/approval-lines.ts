@@ -1,4 +1,4 @@
-// Requests for approval in words, for the terminal of a sidecar and for the commands.
+// Formats approval requests, for the terminal of a sidecar and for the commands.
 
 import type { Approval, Question } from '../../core/approval/approval.ts';
 import { toTimestamp } from '../../core/common/timestamp.ts';
@@ -12,7 +12,7 @@ const MAX_LINE = 1_200;
 const NOBODY =
   'nobody can answer here: start flyball run or serve on a terminal, or with --confirmation none (docs/approvals.md)';
 
-/** Who waits for what, and how to answer. Without arguments: this may go to a log. */
+/** Says which agent waits for what, and how to answer. Tool arguments are omitted, because this text may be logged. */
 export function describeWaiting(
   asked: Question & { readonly id: string },
   { control, podState }: Pick<SidecarSettings, 'control' | 'podState'>,
@@ -27,7 +27,7 @@ export function describeWaiting(
   return `${waits}\n  ${see}to answer: ${program} approve ${id}${budget ? ' [--amount N]' : ''}${flags}, or ${program} deny ${id}${flags}`;
 }
 
-/** What became of it. */
+/** Says who approved or denied the request. */
 export function describeAnswer(approval: Approval): string {
   const { id, by, state, agent } = approval;
   return toLine(
@@ -35,7 +35,7 @@ export function describeAnswer(approval: Approval): string {
   );
 }
 
-/** All that is known of it, in a few lines. */
+/** All details of a request, in a few lines. */
 export function describeApproval(approval: Approval): string {
   const { id, state, namespace, agent, user, shown, by, askedMs, answeredMs, untilMs } = approval;
   const answer = state === 'open' ? '' : `, answered ${toTimestamp(answeredMs)} by ${by}`;

@@ -1,4 +1,4 @@
-// Where the commands find requests for approval: at the processes of this user, or at a control plane.
+// The sources of approval requests: the running processes of this user, or a control plane.
 
 import type { Approval, PersonAnswer } from '../../core/approval/approval.ts';
 import { parseApprovals } from '../../core/approval/parse-approval.ts';
@@ -15,15 +15,15 @@ import { describeApproval } from './approval-lines.ts';
 
 /** Every method rejects with a Problem that says what to do. */
 export interface ApprovalPlace {
-  /** For people. */
+  /** The source in messages. */
   readonly name: string;
   list(): Promise<readonly Approval[]>;
   history(): Promise<readonly Approval[]>;
-  /** Resolves to an `AnswerOutcome`, as far as the other side can be believed. */
+  /** Resolves to the response, which should be an `AnswerOutcome` but is not validated. */
   answer(said: PersonAnswer): Promise<unknown>;
 }
 
-/** Every `flyball run` and `serve` of this user that follows no control plane. */
+/** Every `flyball run` and `serve` of this user that has no control plane. */
 export function machinePlace(terminal: Terminal): ApprovalPlace {
   const listAll = async () => {
     const lists = findLocalSidecars(terminal.env).map(async (sidecar) => {

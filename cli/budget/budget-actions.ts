@@ -1,4 +1,5 @@
-// What `budget add`, `reset`, `undo` and `history` read, do and print, for a machine, a control plane and a cluster alike.
+// The arguments, logic and output of `budget add`, `reset`, `undo` and `history`, shared by `flyball` and `kubectl
+// flyball`.
 
 import { randomBytes } from 'node:crypto';
 import { KEY_PARTS } from '../../core/call/call.ts';
@@ -49,7 +50,7 @@ type Flags = SettingsOf<typeof BUDGET_FLAGS>;
 
 const FORMS = { add: 'add LIMIT AMOUNT', reset: 'reset LIMIT', undo: 'undo LIMIT ID', history: 'history' };
 
-/** The forms of the command, each followed by the flags of its `place`. */
+/** The usage lines of the command, each followed by the flags in `place`. */
 export function toUsage(place: string): string[] {
   return Object.values(FORMS).map((form) => `budget ${form}${form === 'history' ? '' : ' [KEY]'} ${place}`);
 }
@@ -59,23 +60,23 @@ export const BUDGET_DESCRIPTION =
   'reset makes the whole limit available again; undo takes back the unspent part of an add or a reset. LIMIT is POLICY/LIMIT or\n' +
   'NAMESPACE/POLICY/LIMIT. KEY is --agent, --user, --session and so on, as many as are needed to name one key. More: docs/budgets.md.';
 
-/** What was typed. `value`: the amount or the id. */
+/** The parsed arguments. `value` is the amount for `add`, and the id for `undo`. */
 export type BudgetWish = {
   readonly verb: keyof typeof FORMS;
   readonly limit: string;
   readonly value: string;
 };
 
-/** Who acts, where, and who is told. */
+/** The user who runs the command, the store of the budgets, and the terminal for messages. */
 export type BudgetActor = {
   readonly by: string;
   readonly keeper: BudgetKeeper;
   readonly terminal: Terminal;
-  /** The whole command line with these words. */
+  /** Builds the whole command line for these arguments. */
   toCommand(words: string): string;
 };
 
-/** Throws a Problem (INVALID) for anything but one of the forms. */
+/** Parses the arguments. Throws a Problem (INVALID) unless they match one of the usage lines. */
 export function readWish(words: readonly string[], { id, reason = '' }: Flags): BudgetWish {
   const [word, limit = '', value = ''] = words;
   const verb = (Object.keys(FORMS) as BudgetWish['verb'][]).find((known) => known === word);
@@ -92,7 +93,7 @@ export function readWish(words: readonly string[], { id, reason = '' }: Flags): 
   return { verb, limit, value };
 }
 
-/** For an act that nobody has given an id. */
+/** A random id, for a change without --id. */
 export function createActId(): string {
   return randomBytes(6).toString('hex');
 }
@@ -131,7 +132,10 @@ async function listHistory({ keeper, terminal }: BudgetActor, { json }: Flags): 
   return EXIT.ok;
 }
 
-/** Where a caller only claims the values of a key that is known or proven, it is not the one that is meant. */
+/**
+ * Selects the one bucket that the search names. If a verified and an unverified key have the same values, the verified
+ * one is meant.
+ */
 function chooseBucket({ rules, buckets, place }: Kept, { limit }: BudgetSearch): BucketName {
   const isDouble = (bucket: BucketName): boolean =>
     bucket.key[0] === 'claimed' &&

@@ -1,4 +1,4 @@
-// Who keeps the budgets that `flyball budget` changes: the port, and a control plane.
+// The interface through which `flyball budget` finds and changes budgets, and its implementation for a control plane.
 
 import { listOf, mapOf } from '../../core/common/plain-value.ts';
 import {
@@ -16,15 +16,15 @@ import { askRaw, askToDo } from '../command/view-client.ts';
 
 /** Budgets that were found, and how to change them. */
 export type Kept = FoundBudgets & {
-  /** For people: `at the control plane`. */
+  /** Where the budgets are, for messages: `at the control plane`. */
   readonly place: string;
   act(acts: readonly BudgetAct[]): Promise<readonly BudgetRecord[]>;
 };
 
-/** Every method, and `Kept.act`, rejects with a Problem that says what to do. */
+/** Every method, and `act` of the search result, rejects with a Problem that says what to do. */
 export interface BudgetKeeper {
   find(search: BudgetSearch): Promise<Kept>;
-  /** Every act that was done, the oldest first. */
+  /** Every change that was applied, the oldest first. */
   history(): Promise<readonly BudgetRecord[]>;
 }
 
@@ -32,7 +32,7 @@ export interface BudgetKeeper {
 export function controlBudgets(control: URL): BudgetKeeper {
   const actOn = async (act: BudgetAct): Promise<BudgetRecord> => {
     const asked = await askToDo(control, actPath(act));
-    // The replica may have stored it before it failed.
+    // The replica may have stored the change before it failed.
     const isUnsure = asked.kind === 'silent' || (asked.kind === 'refused' && asked.status === 500);
     return {
       act,
@@ -52,17 +52,17 @@ export function controlBudgets(control: URL): BudgetKeeper {
   };
 }
 
-/** Where a replica or a running process answers a search. */
+/** The path for a search, at a replica or at a running sidecar. */
 export function searchPath({ limit, key }: BudgetSearch): string {
   return `/v1/budgets?${new URLSearchParams({ limit, ...key })}`;
 }
 
-/** And where it takes an act. */
+/** The path for a change, at a replica or at a running sidecar. */
 export function actPath(act: BudgetAct): string {
   return `/v1/budget?${new URLSearchParams({ act: JSON.stringify(act) })}`;
 }
 
-/** What can be read of the answer to a search. */
+/** Parses the response to a search. Invalid entries are skipped. */
 export function toFound(body: unknown): FoundBudgets {
   const { rules, buckets } = mapOf(body);
   return {
@@ -71,7 +71,7 @@ export function toFound(body: unknown): FoundBudgets {
   };
 }
 
-/** Throws a Problem where the answer to an act cannot be read. */
+/** Parses the response to a change. Throws a Problem if it is invalid. */
 export function toResult(body: unknown): BudgetResult {
   const result = parseBudgetResult(body);
   if (result !== undefined) return result;

@@ -1,4 +1,4 @@
-// Extra amounts and resets in words for people.
+// Formats extra amounts and resets of budgets for messages.
 
 import { toTimestamp } from '../../core/common/timestamp.ts';
 import {
@@ -29,13 +29,13 @@ const FAILURES: Readonly<Record<BudgetFailure, string>> = {
   pending: 'it is not saved yet, and may still happen',
 };
 
-/** Why an act has changed nothing, and what to do. */
+/** Why a change had no effect, and what to do. */
 export function describeFailure({ bucket, id }: BudgetAct, failure: BudgetFailure): string {
   const again = failure === 'pending' ? `: repeat the command with --id ${id}` : '';
   return `${describeBucket(bucket)}: ${FAILURES[failure]}${again}`;
 }
 
-/** What has changed, and how the budget stands. */
+/** Two lines: what has changed, and the status of the budget. */
 export function describeDone({ bucket, kind, id }: BudgetAct, done: BudgetDone): string {
   const [units, spent, limit, extra, left] = [done.units, done.spent, done.limit, done.extra, done.left].map(
     (steps) => amountOf(bucket, steps),
@@ -48,7 +48,7 @@ export function describeDone({ bucket, kind, id }: BudgetAct, done: BudgetDone):
   return `${first}\n${partsOfRule(bucket.ruleId).unit}: limit ${limit}, extra ${extra}, spent ${spent}, left ${left}`;
 }
 
-/** The same in one line, with who did it. */
+/** Like `describeDone`, in one line and with the user who made the change. */
 export function describeChange(act: BudgetAct, done: BudgetDone): string {
   return toPrintable(`by ${act.by}: ${describeDone(act, done).replace('\n', '; ')}`, MAX_LINE);
 }
@@ -62,7 +62,7 @@ export function describeBucket({ ruleId, kind, key }: BucketName): string {
 
 export const HISTORY_HEAD = ['at', 'by', 'act', 'budget', 'amount', 'id', 'reason'];
 
-/** A line of the history, by HISTORY_HEAD. */
+/** A row of the history, with the columns of HISTORY_HEAD. */
 export function toHistoryRow({ act, result }: BudgetRecord): string[] {
   const { atMs, by, bucket, id, reason } = act;
   const amount = `${amountOf(bucket, isDone(result) ? result.units : 0)} ${partsOfRule(bucket.ruleId).unit}`;

@@ -1,5 +1,5 @@
-// The budgets of this user on this machine. A running process changes those that it enforces, for its confirmation code; all others are
-// changed in their state folder.
+// The budgets of this user on this machine. A budget that a running process enforces is changed by that process, which
+// requires its confirmation code. All other budgets are changed in their state folder.
 
 import { realpathSync } from 'node:fs';
 import { mapOf } from '../../core/common/plain-value.ts';
@@ -21,13 +21,13 @@ import { postConfirmed } from '../confirm/confirmed-action.ts';
 import { checkAnswered, findLocalSidecars, type LocalSidecar } from '../confirm/local-sidecars.ts';
 import { actPath, type BudgetKeeper, type Kept, searchPath, toFound, toResult } from './budget-keeper.ts';
 
-/** Which budgets are meant where several have the same name: those of this directory, or of this process. */
+/** Selects among budgets with the same name, by state directory or by process. */
 export type MachinePlace = { readonly state?: string | undefined; readonly pid?: string | undefined };
 
-/** `folder`: where it saves its budgets; '' for nowhere. */
+/** A running process with its budgets. `folder` is where it saves them; '' if it does not save them. */
 type Running = FoundBudgets & { readonly sidecar: LocalSidecar; readonly folder: string };
 
-/** Running processes come before the folder of the user. */
+/** Searches the running processes first, and then the state folder. */
 export function machineBudgets(terminal: Terminal, { state, pid }: MachinePlace): BudgetKeeper {
   const home = userStateFolder(terminal.env);
   return {
@@ -49,7 +49,10 @@ export function machineBudgets(terminal: Terminal, { state, pid }: MachinePlace)
   };
 }
 
-/** Does these acts on budgets that are saved in this folder, each where it must be done. Rejects with a Problem. */
+/**
+ * Changes budgets that are saved in this folder: through the process that enforces each, or else in the file. Rejects
+ * with a Problem.
+ */
 export async function actOnFolder(
   folder: string,
   acts: readonly BudgetAct[],
@@ -106,7 +109,7 @@ function atProcesses(named: readonly Running[], terminal: Terminal): Kept {
   return { rules, buckets, place, act: (acts) => actAt(having, acts, terminal) };
 }
 
-/** They share their budgets, so the code of any one will do. It is asked for once. */
+/** The processes share their budgets, so the code of any one is enough. The user is prompted only once. */
 async function actAt(
   running: readonly Running[],
   acts: readonly BudgetAct[],

@@ -1,4 +1,4 @@
-// Splits a command line by a command's settings table.
+// Parses a command line according to the settings table of a command.
 
 import { didYouMean } from '../../core/policy/did-you-mean.ts';
 import { boolean } from '../../runtime/setting-parsers.ts';
@@ -17,8 +17,9 @@ export type ParsedArguments =
 const BOOLEAN_FORM = boolean().form;
 
 /**
- * Reads `--flag value`, `--flag=value`, words, and everything behind `--`. A repeated flag is joined with a comma. A value
- * that begins with two dashes needs the second form, so that a forgotten value does not swallow the next flag.
+ * Parses `--flag value`, `--flag=value`, positional words, and everything after `--`. The values of a repeated flag are
+ * joined with commas. A value that begins with two dashes needs the second form, so that a flag without its value does
+ * not consume the next flag.
  */
 export function parseArguments(table: SettingsTable, args: readonly string[]): ParsedArguments {
   const separator = args.indexOf('--');
@@ -71,13 +72,13 @@ function readFlag(table: SettingsTable, argument: string, next: string | undefin
   return { kind: 'read', name, value: next, tookNext: true };
 }
 
-/** ` (did you mean X?)`, or nothing. */
+/** Returns ` (did you mean X?)`, or '' if no candidate is close. */
 export function suggestion(word: string, candidates: readonly string[]): string {
   const nearest = didYouMean(word, candidates) ?? otherEnding(word, candidates);
   return nearest === undefined ? '' : ` (did you mean ${nearest}?)`;
 }
 
-/** The only candidate that begins like the word up to its last letter: `--policies` for `--policy`. */
+/** The only candidate that matches the word up to its last letter: `--policies` for `--policy`. */
 function otherEnding(word: string, candidates: readonly string[]): string | undefined {
   const stem = word.slice(0, -1);
   const alike = stem.length < 5 ? [] : candidates.filter((candidate) => candidate.startsWith(stem));

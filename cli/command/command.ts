@@ -1,4 +1,4 @@
-// What a command is: its words, its settings, and what it does.
+// The types of a command, its invocation and its terminal, and the exit codes.
 
 import type { LogLevel } from '../../runtime/log.ts';
 import type { SettingsOf, SettingsTable } from '../../runtime/settings.ts';
@@ -6,31 +6,31 @@ import type { SettingsOf, SettingsTable } from '../../runtime/settings.ts';
 /** Where a command reads from and writes to. */
 export type Terminal = {
   readonly env: NodeJS.ProcessEnv;
-  /** Results: what a pipe would want. */
+  /** Writes results to standard output. */
   out(text: string): void;
-  /** Everything said to a person beside the result. In a pod it is a line of the log, by default of the level `info`. */
+  /** Writes a message for the user. In a pod it becomes a log line, with the level `info` by default. */
   err(text: string, level?: LogLevel): void;
-  /** In place of `err` for whole lines of the log, where `err` would make a line of each. */
+  /** Writes finished log lines unchanged. Set if `err` would wrap each text in a log line. */
   writeLog?(lines: string): void;
-  /** In place of `err` for what waits for the person, where `err` may keep a text for later. */
+  /** Like `err`, for a message that needs the user's attention. Set if `err` may delay messages. */
   alert?(text: string, level?: LogLevel): void;
-  /** Whether what is said to a person goes to a screen, and not into a file or a pipe. */
+  /** Whether standard error is a terminal, and not a file or a pipe. */
   isErrOnScreen(): boolean;
-  /** The next line of standard input; '' at its end. The question is shown where somebody types. */
+  /** Reads the next line of standard input; '' at its end. The question is shown only if the input is a terminal. */
   readLine(question: string): Promise<string>;
-  /** The size of the screen that results go to, now; undefined where they go to no screen. */
+  /** The current size of the terminal of standard output; undefined if it is not a terminal. */
   size(): { readonly columns: number; readonly rows: number } | undefined;
 };
 
-/** What stands on the command line behind the command's name. */
+/** The parsed command line after the name of the command. */
 export type Invocation<Table extends SettingsTable> = {
   readonly settings: SettingsOf<Table>;
-  /** Words that are no flags, before `--`. */
+  /** The positional arguments before `--`. */
   readonly words: readonly string[];
-  /** Everything behind `--`. */
+  /** Everything after `--`. */
   readonly rest: readonly string[];
   readonly terminal: Terminal;
-  /** The settings that somebody gave, by name, with the flag or variable that did. */
+  /** The settings that the user set, by name, each with the flag or variable that set it. */
   readonly given: ReadonlyMap<string, string>;
   /** Version of this package. */
   readonly version: string;
@@ -41,36 +41,36 @@ export type Command<Table extends SettingsTable = SettingsTable> = {
   readonly name: string;
   /** One line for the list of commands. */
   readonly summary: string;
-  /** The forms in which it is typed, without the program's name. */
+  /** The usage lines, without the name of the program. */
   readonly usage: readonly string[];
-  /** What a person should know before using it. */
+  /** The main text of the help. */
   readonly description: string;
-  /** Lines to copy, each with what it does. */
+  /** Example command lines, each with what it does. */
   readonly examples: readonly (readonly [line: string, meaning: string])[];
   readonly table: Table;
   /** Resolves to the exit code. */
   run(invocation: Invocation<Table>): Promise<number>;
 };
 
-/** A name to type, and what it can do. */
+/** A program with its commands: `flyball` or `kubectl flyball`. */
 export type Program = {
   readonly name: string;
-  /** One sentence or two. */
+  /** What the program is for, in one or two sentences. */
   readonly purpose: string;
-  /** A line to begin with. */
+  /** The command line that help suggests to a new user. */
   readonly start: string;
   /** In the order in which help lists them. */
   readonly commands: readonly Command[];
 };
 
-/** Exit codes of our own failures, as env(1), timeout(1) and docker use them. */
+/** Exit codes. Those from 125 on follow env(1), timeout(1) and docker. */
 export const EXIT = {
   ok: 0,
-  /** The thing examined has problems: `check`. */
+  /** The command ran and found problems, as `check` does. */
   problems: 1,
   /** The command line is wrong. */
   usage: 2,
-  /** We failed before the command was started. */
+  /** Flyball itself failed. For `run`, the governed command was not started. */
   failed: 125,
   notExecutable: 126,
   notFound: 127,

@@ -1,4 +1,4 @@
-// Help that teaches: what a command is for, how it is typed, what to copy.
+// Renders the help of a program and of its commands.
 
 import { renderSettingsHelp } from '../../runtime/settings-reference.ts';
 import type { Command, Program } from './command.ts';

@@ -1,10 +1,10 @@
-// A command that fails by throwing.
+// Error handling for commands that fail by throwing a Problem.
 
 import { Problem } from '../../runtime/problem.ts';
 import type { SettingsTable } from '../../runtime/settings.ts';
 import { type Command, EXIT } from './command.ts';
 
-/** Says Problems to the person in the name of this program, and ends with their exit code. */
+/** Wraps a command: a thrown Problem is printed with the names of program and command, and sets the exit code. */
 export function sayingProblems<Table extends SettingsTable>(
   program: string,
   command: Command<Table>,

@@ -1,11 +1,14 @@
-// What the health address of a control replica has answered a command.
+// Reads the result of a request to the health address of a control replica.
 
 import { Problem } from '../../runtime/problem.ts';
 import type { Asked } from './view-client.ts';
 
 const SILENT = 'gives no answer: do the replica and its etcd run, and is this the address of its --health?';
 
-/** Throws a Problem that says what to do where there is no body. `topic`: what was asked for, such as `stops`. */
+/**
+ * Returns the response body, or throws a Problem that says what to do. `topic` names what was requested, such as
+ * `stops`.
+ */
 export function replicaBody(asked: Asked, { origin }: URL, topic: string): unknown {
   if (asked.kind === 'answered') return asked.body;
   const causes: Readonly<Record<number, string>> = {

@@ -1,4 +1,4 @@
-// A command line: finds the command, reads its settings, runs it.
+// Runs a command line: finds the command, parses its settings and calls it.
 
 import { isGiven, readSettings } from '../../runtime/settings.ts';
 import { parseArguments, suggestion } from './arguments.ts';

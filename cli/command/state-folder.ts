@@ -1,13 +1,13 @@
-// Where the flyballs of one user keep what outlives them, when they are told no other place.
+// The default folder for state that persists across the restarts of one user's Flyball processes.
 
 import { isAbsolute, join } from 'node:path';
 
-/** Stands for no place in `--state`. A directory of that name is `./none`. */
+/** The value of `--state` that turns saving off. For a directory of that name, write `./none`. */
 export const NO_STATE = 'none';
 
 /**
- * `$XDG_STATE_HOME/flyball`, or `~/.local/state/flyball` (XDG Base Directory Specification); undefined where neither
- * variable names a place.
+ * `$XDG_STATE_HOME/flyball`, or `~/.local/state/flyball` (XDG Base Directory Specification). Undefined if neither
+ * variable is an absolute path.
  */
 export function userStateFolder(env: NodeJS.ProcessEnv): string | undefined {
   const { XDG_STATE_HOME: state = '', HOME: home = '' } = env;

@@ -1,8 +1,8 @@
-// How a command that runs until it is told to stop hears of it.
+// Waits for the signal that ends a long-running command.
 
 const STOP_SIGNALS: readonly NodeJS.Signals[] = ['SIGTERM', 'SIGINT'];
 
-/** Resolves when we are asked to end. Who asks twice means at once: the second signal is not caught. */
+/** Resolves on SIGTERM or SIGINT. A second signal is not caught, so it ends the process at once. */
 export function untilStopped(): Promise<void> {
   return new Promise((resolve) => {
     const stop = (): void => {

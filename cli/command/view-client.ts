@@ -1,4 +1,5 @@
-// Asks a running sidecar, or a control replica, for one of its views. Whoever has taken its port answers in its place, so what comes is printable.
+// HTTP client for the views and actions of a running sidecar or control replica. Another program may be listening on
+// the port, so the strings of a response are made printable.
 
 import { request as httpRequest, type IncomingMessage, type RequestOptions } from 'node:http';
 import { request as httpsRequest } from 'node:https';
@@ -10,15 +11,15 @@ const TIMEOUT_MS = 5_000;
 
 const THIS_MACHINE = /^(?:localhost|127(?:\.\d+){3}|\[::1])$/;
 
-/** Longest text of an answer. */
+/** Maximum length of a string in a response. */
 const MAX_TEXT = 1_024;
 
-/** What came of asking. */
+/** The result of a request. */
 export type Asked =
   | { readonly kind: 'answered'; readonly body: unknown }
-  /** Somebody answers, but not this: the status. */
+  /** The server responded with a status other than 200. */
   | { readonly kind: 'refused'; readonly status: number }
-  /** `isLate`: it was not turned away, and no answer came in time. */
+  /** There was no readable response. `isLate`: the request timed out. */
   | { readonly kind: 'silent'; readonly isLate?: true };
 
 type Sent = {
@@ -27,22 +28,25 @@ type Sent = {
   readonly timeoutMs?: number;
 };
 
-/** `path` is appended to the path of `base`, which may name an agent. All texts of the answer are printable. Never rejects. */
+/**
+ * Sends a GET. `path` is appended to the path of `base`, which may name an agent. All strings of the response are made
+ * printable. Never rejects.
+ */
 export function ask(base: URL, path: string, timeoutMs = TIMEOUT_MS): Promise<Asked> {
   return askFor(base, path, printable, { timeoutMs });
 }
 
-/** The same for what changes something there. */
+/** Like `ask`, but sends a POST. */
 export function askToDo(base: URL, path: string, headers: Sent['headers'] = {}): Promise<Asked> {
   return askFor(base, path, printable, { method: 'POST', headers });
 }
 
-/** The same with texts as they are, for those that are proved by their digests. */
+/** Like `ask`, but leaves strings unchanged, as is needed to verify their digests or to send them back. */
 export function askRaw(base: URL, path: string): Promise<Asked> {
   return askFor(base, path, (_, value) => value);
 }
 
-/** The same for what changes something there. */
+/** Like `askRaw`, but sends a POST. */
 export function askRawToDo(base: URL, path: string): Promise<Asked> {
   return askFor(base, path, (_, value) => value, { method: 'POST' });
 }
@@ -67,7 +71,7 @@ async function askFor(
 
 function send(url: URL, sent: RequestOptions): Promise<IncomingMessage> {
   const request = url.protocol === 'https:' ? httpsRequest : httpRequest;
-  // The global agent may use the proxy of the environment, to which this address is another machine.
+  // The global agent may use the proxy of the environment, and a proxy cannot reach this machine's loopback.
   const agent = THIS_MACHINE.test(url.hostname) ? false : undefined;
   return new Promise((resolve, reject) => {
     request(url, { ...sent, agent }, resolve)
@@ -76,7 +80,7 @@ function send(url: URL, sent: RequestOptions): Promise<IncomingMessage> {
   });
 }
 
-/** For JSON.parse. */
+/** A reviver for JSON.parse that makes keys and strings printable. */
 function printable(_: string, value: unknown): unknown {
   if (typeof value === 'string') return toPrintable(value, MAX_TEXT);
   if (!isMap(value)) return value;

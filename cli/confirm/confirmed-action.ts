@@ -1,17 +1,24 @@
-// Has running sidecars do what only a person may ask for. Codes are read from standard input: an argument would stand in `ps` and in the shell's history.
+// Sends running sidecars a request that needs a confirmation code. The code is read from standard input, because an
+// argument would show in `ps` and in the shell history.
 
 import { CODE_HEADER } from '../../sidecar/identity/confirmation.ts';
 import { type Asked, askToDo } from '../command/view-client.ts';
 import type { Terminal } from '../command/command.ts';
 import type { LocalSidecar } from './local-sidecars.ts';
 
-/** `answers`: of those that did it. `problems`: one sentence for each that did not, with what to do. */
+/**
+ * `answers` has the responses of the sidecars that accepted. `problems` has one sentence with a fix for each of the
+ * others.
+ */
 export type Confirmed = { readonly answers: readonly unknown[]; readonly problems: readonly string[] };
 
 const NO_TERMINAL =
   'had no terminal to show a code on. End it first; with --confirmation none it needs no code';
 
-/** Posts `path` to each. It asks for codes until so many have done it as are `needed`, or an empty line comes. */
+/**
+ * Posts `path` to each sidecar. Prompts for codes until `needed` sidecars have accepted, or the user enters an empty
+ * line.
+ */
 export async function postConfirmed(
   sidecars: readonly LocalSidecar[],
   path: string,

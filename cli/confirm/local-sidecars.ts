@@ -1,4 +1,5 @@
-// Which `run` and `serve` this user has on this machine: each leaves a file in the state folder while it lasts.
+// A registry of this user's `run` and `serve` processes on this machine. Each keeps a file in the state folder while it
+// runs.
 
 import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -7,13 +8,13 @@ import { Problem } from '../../runtime/problem.ts';
 import type { Asked } from '../command/view-client.ts';
 import { userStateFolder } from '../command/state-folder.ts';
 
-/** `name` is for people: `flyball run of coder (pid 412)`. */
+/** `name` is for messages: `flyball run of coder (pid 412)`. */
 export type LocalSidecar = { readonly origin: URL; readonly name: string; readonly pid: number };
 
 const FILE_NAME = /^(?<pid>[1-9]\d{0,9})-(?<port>[1-9]\d{0,4})$/;
 const MAX_NAME = 128;
 
-/** Lists this process, where that is possible. Returns what takes it off the list. */
+/** Registers this process, if possible. Returns a function that unregisters it. */
 export function listThisProcess(env: NodeJS.ProcessEnv, port: number, name: string): () => void {
   const folder = folderOf(userStateFolder(env));
   if (folder === undefined) return () => undefined;
@@ -23,18 +24,23 @@ export function listThisProcess(env: NodeJS.ProcessEnv, port: number, name: stri
     writeFileSync(file, name, { mode: 0o600 });
     return () => rmSync(file, { force: true });
   } catch {
-    // Where this cannot be written, no stop can be either.
+    // If this file cannot be written, a stop cannot be written either.
     return () => undefined;
   }
 }
 
-/** Those whose process is there. `other`: a folder that may be the state folder of some, whatever the variables say here. */
+/**
+ * The registered sidecars whose process is alive. `other` is one more state folder to search, beside the default one.
+ */
 export function findLocalSidecars(env: NodeJS.ProcessEnv, other?: string): LocalSidecar[] {
   const listed = [userStateFolder(env), other].flatMap((state) => listedIn(folderOf(state)));
   return [...new Map(listed.map((sidecar) => [sidecar.origin.port + sidecar.name, sidecar])).values()];
 }
 
-/** Throws a Problem where it is there and does not answer: it keeps its stops and budgets, whatever is done without it. */
+/**
+ * Throws a Problem if the request timed out. The process would keep its stops and budgets, whatever is changed in the
+ * files.
+ */
 export function checkAnswered({ name }: LocalSidecar, asked: Asked): void {
   if (asked.kind === 'silent' && asked.isLate)
     throw new Problem(
@@ -49,7 +55,7 @@ function listedIn(folder: string | undefined): LocalSidecar[] {
     orNone(() => {
       const { pid, port } = FILE_NAME.exec(file)?.groups ?? {};
       if (pid === undefined) return [];
-      // Throws where it was killed and left its file.
+      // Throws if the process was killed and left its file behind.
       process.kill(Number(pid), 0);
       const name = toPrintable(readFileSync(join(folder, file), 'utf8'), MAX_NAME);
       return [

@@ -14,13 +14,13 @@ export const CONFIRMATION = {
 
 export type ConfirmationSetting = 'code' | 'none';
 
-/** What this process will demand. A code is made only where it can be shown. */
+/** The confirmation that this process will require. A code is created only if a terminal can show it. */
 export function chooseConfirmation(setting: ConfirmationSetting, terminal: Terminal): Confirmation {
   if (setting === 'none') return { kind: 'none' };
   return terminal.isErrOnScreen() ? { kind: 'code', code: createCode() } : { kind: 'unseen' };
 }
 
-/** The line that shows it; '' where there is no code. */
+/** The line that shows the code; '' if there is no code. */
 export function describeCode(confirmation: Confirmation): string {
   return confirmation.kind === 'code'
     ? `flyball: to resume or allow more you will need the code ${confirmation.code}\n`

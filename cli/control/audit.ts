@@ -1,4 +1,4 @@
-// `flyball audit list|verify`: who changed which policy when, and whether the record is whole.
+// `flyball audit list|verify`: shows who changed which policy when, and verifies that the record is intact.
 
 import { readFile } from 'node:fs/promises';
 import { entriesOf, readAuditLog, verifyAuditLog } from '../../operator/registry/audit-log.ts';
@@ -60,12 +60,12 @@ export const audit: Command<typeof TABLE> = {
   },
 };
 
-/** Settings of a record, wherever it comes from. */
+/** The settings that `flyball audit` and `kubectl flyball audit` have in common. */
 export const RECORD_SETTINGS = { from: TABLE.from, json: TABLE.json } as const;
 
 type Audit = Pick<Invocation<typeof RECORD_SETTINGS>, 'settings' | 'terminal'>;
 
-/** Prints the record, or what it proves. Returns the exit code. */
+/** Prints the record, or the result of verifying it. Returns the exit code. */
 export function showRecord(verb: 'list' | 'verify', audit: Audit, lines: readonly string[]): number {
   return verb === 'list' ? list(audit, lines) : verify(audit, lines);
 }
@@ -79,7 +79,7 @@ async function readLines(settings: Invocation<typeof TABLE>['settings']): Promis
       'missing source of the record: give --etcd URL, or --from FILE for an export',
     );
   }
-  // A client of etcd takes more memory than a sidecar, which is started by the same program.
+  // Loaded lazily: the etcd client takes more memory than a sidecar, which the same program starts.
   const { createEtcdStore } = await import('../../operator/store/etcd-store.ts');
   const store = createEtcdStore({ address, clock: createClock() });
   try {

@@ -1,4 +1,4 @@
-// `flyball backup save|restore`: a copy of what the control plane keeps in etcd, and how to go on from one.
+// `flyball backup save|restore`: saves the control plane's data in etcd to a file, and restores it.
 
 import { readFile } from 'node:fs/promises';
 import type { Backup } from '../../operator/backup/backup.ts';
@@ -25,7 +25,7 @@ const TIME: SettingParser<number> = {
   },
 };
 
-/** Settings of a restore, whichever way leads to etcd. */
+/** The settings that `flyball backup` and `kubectl flyball backup` have in common. */
 export const BACKUP_SETTINGS = {
   spentPercent: {
     flag: '--spent-percent',
@@ -39,7 +39,7 @@ export const BACKUP_SETTINGS = {
   },
 } as const;
 
-/** What both commands say of themselves. */
+/** The help texts that both programs share. */
 export const BACKUP_HELP = {
   name: 'backup',
   summary: 'save budgets, audit record and usage from etcd, and restore them',
@@ -49,7 +49,7 @@ export const BACKUP_HELP = {
     'the backup is not in it: say how much to count. The steps are in docs/backup.md.',
 } as const;
 
-/** What is to be done with etcd; `by` names the user. Resolves to what to print. */
+/** A save or a restore. `by` names the user. Resolves to the text to print. */
 type Task = (store: Store, by: string) => Promise<string>;
 
 const TABLE = { ...BACKUP_SETTINGS, ...ETCD_SETTINGS } as const;
@@ -76,7 +76,7 @@ export const backup: Command<typeof TABLE> = sayingProblems('flyball', {
   },
 });
 
-/** What a command line asks for. Rejects with a Problem (INVALID) when it, or the file to restore, is wrong. */
+/** Parses a command line into a task. Rejects with a Problem (INVALID) if it, or the file to restore, is invalid. */
 export async function toBackupTask({
   words: [verb, file, more],
   settings: { spentPercent, snapshotTime },
@@ -111,7 +111,7 @@ export async function runBackupTask(
   by: string,
   terminal: Terminal,
 ): Promise<number> {
-  // A client of etcd takes memory that other commands do not need.
+  // Loaded lazily, to save memory in other commands.
   const { createEtcdStore } = await import('../../operator/store/etcd-store.ts');
   const store = createEtcdStore({ address, clock: createClock() });
   try {
@@ -125,7 +125,7 @@ export async function runBackupTask(
 async function save(store: Store, file: string): Promise<string> {
   const { formatBackup, lineageOf, takeBackup } = await import('../../operator/backup/backup.ts');
   const taken = await takeBackup(store, createClock().wallMs());
-  // A schedule goes on after etcd has lost its volume, and would replace the only good copy.
+  // A scheduled backup still runs after etcd has lost its volume, and would overwrite the only good copy.
   const before = await readBackup(file).catch(() => undefined);
   if (before !== undefined && lineageOf(before) !== lineageOf(taken))
     throw new Problem(

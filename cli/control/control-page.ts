@@ -1,4 +1,4 @@
-// The page of `flyball control`: on loopback, and with the code of its terminal, as that of `serve`.
+// The web page of `flyball control`. Like that of `serve`, it listens on loopback and requires the confirmation code.
 
 import { PAGE_PORT as USUAL_PORT } from '../../operator/kube/page/page-settings.ts';
 import type { ReplicaPage } from '../../operator/page/replica-page.ts';
@@ -21,7 +21,7 @@ export const CONTROL_PAGE_SETTINGS = {
   },
 } as const;
 
-/** `port`: undefined where nobody has named one. */
+/** `port` is undefined if the user has not set one. */
 export function toControlPage(
   port: number | 'off' | undefined,
   confirmation: Confirmation,

@@ -80,14 +80,14 @@ async function start({ settings, terminal }: Control, confirmation: Confirmation
   const { policies = '' } = settings;
   const address = toEtcdAddress(settings);
   if (address === undefined) throw new Problem('INVALID', 'missing address of etcd: give --etcd URL');
-  // One that vanishes later changes nothing, so a wrong name must show now.
+  // Fail now on a wrong path. Later, a missing path only leaves the active policies unchanged.
   await access(policies, constants.R_OK).catch((error: NodeJS.ErrnoException) => {
     throw new Problem(
       'INVALID',
       `--policies ${policies} cannot be read (${error.code}): name a file or a directory`,
     );
   });
-  // Other commands need none of this, and it takes memory.
+  // Loaded lazily, to save memory in other commands.
   const { createEtcdStore } = await import('../../operator/store/etcd-store.ts');
   const { startReplica } = await import('../../operator/start-replica.ts');
   const { ControlAccess } = await import('../../operator/sidecars/control-access.ts');

@@ -9,7 +9,7 @@ import { type Command, EXIT } from '../command/command.ts';
 import { sayingProblems } from '../command/problem-command.ts';
 import { untilStopped } from '../command/stop-signal.ts';
 
-/** Runs in a pod that the chart makes. */
+/** Runs in a pod that the chart creates. */
 export const etcdMember: Command<Record<never, never>> = sayingProblems('flyball', {
   name: 'etcd-member',
   summary: "prepares a member of the chart's etcd for its start: `helm install` runs it",
@@ -22,7 +22,7 @@ export const etcdMember: Command<Record<never, never>> = sayingProblems('flyball
   run: async ({ words: [file], rest }) => {
     if (file === undefined) throw new Problem('INVALID', 'missing argument FILE');
     const flags = readMemberFlags(rest);
-    // Other commands need none of this, and it takes memory.
+    // Loaded lazily, to save memory in other commands.
     const { prepareMember } = await import('../../operator/etcd-member/prepare-member.ts');
     const writer = createLineWriter({ to: 2, bufferBytes: 0, flushMs: 0 });
     // Process 1 of a container ignores the signals that it does not handle.

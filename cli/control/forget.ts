@@ -1,4 +1,4 @@
-// `flyball forget NAMESPACE/NAME --control URL`: a sidecar is dead, so what it held of shared limits is free at once.
+// `flyball forget NAMESPACE/NAME --control URL`: declares a sidecar dead, which frees its shares of limits at once.
 
 import { isMap } from '../../core/common/plain-value.ts';
 import type { ForgetReply, SidecarRun } from '../../operator/sidecars/forget-sidecar.ts';
@@ -9,7 +9,7 @@ import { askToDo } from '../command/view-client.ts';
 import { toDuration } from '../terminal/duration.ts';
 import { tableLines } from '../terminal/table.ts';
 
-/** Of `flyball forget` and `kubectl flyball forget`. */
+/** A setting of both `flyball forget` and `kubectl flyball forget`. */
 export const INSTANCE_SETTING = {
   flag: '--instance',
   parser: string('ID'),
@@ -25,7 +25,7 @@ const TABLE = {
   instance: INSTANCE_SETTING,
 } as const;
 
-/** Tells the control plane that a sidecar is dead. */
+/** Reports a dead sidecar to the control plane. */
 export const forget: Command<typeof TABLE> = {
   name: 'forget',
   summary: 'free the shares of limits that a dead sidecar held',
@@ -57,7 +57,10 @@ export const forget: Command<typeof TABLE> = {
   },
 };
 
-/** Asks the replica with this health address, and prints its answer. Resolves to the exit code; rejects with a Problem (UNAVAILABLE). */
+/**
+ * Sends the request to the replica at this health address, and prints the result. Resolves to the exit code; rejects
+ * with a Problem (UNAVAILABLE).
+ */
 export async function forgetAt(control: URL, asked: Asked, terminal: Terminal): Promise<number> {
   return show(await tell(control, asked.sidecar, asked.instance), asked, terminal);
 }
@@ -84,7 +87,7 @@ async function tell(control: URL, sidecar: string, instance: string | undefined)
   );
 }
 
-/** Only a replica answers so; of its version the rest follows. */
+/** Recognizes the response of a replica. The other fields are not validated. */
 function isForgetReply(body: unknown): body is ForgetReply {
   return isMap(body) && typeof body.outcome === 'string' && Array.isArray(body.sidecars);
 }

@@ -15,7 +15,7 @@ import { untilStopped } from '../command/stop-signal.ts';
 
 const TABLE = { ...OPERATOR_SETTINGS, ...INJECTION_SETTINGS, ...API_SETTINGS, ...ETCD_SETTINGS } as const;
 
-/** Runs in a pod that the chart makes. */
+/** Runs in a pod that the chart creates. */
 export const operator: Command<typeof TABLE> = {
   name: 'operator',
   summary: 'the control plane of a Kubernetes cluster: `helm install` runs it',
@@ -49,11 +49,11 @@ export const operator: Command<typeof TABLE> = {
 async function start({ settings, given }: Invocation<typeof TABLE>) {
   const address = toEtcdAddress(settings);
   if (address === undefined) throw new Problem('INVALID', 'missing address of etcd: give --etcd URL');
-  // A replica with prices that no sidecar could use must not replace one that runs.
+  // Fail early: a replica with invalid sidecar settings, such as prices, must not replace a running one.
   parseClusterSettings(settings.sidecarSettings ?? '');
   const injection = toInjectionSettings(settings, PROVIDERS);
   const api = toApiAddress(settings, given);
-  // Other commands need none of this, and it takes memory.
+  // Loaded lazily, to save memory in other commands.
   const { startOperator } = await import('../../operator/kube/start-operator.ts');
   return startOperator({
     settings: { ...settings, ...api, name: settings.name ?? hostname() },

@@ -1,4 +1,4 @@
-// What would make `helm install` with the default values fail, or wait for ever.
+// The checks of `doctor --before-install`: problems that make `helm install` with default values fail or hang.
 
 import type { Labels } from '../../core/policy/value/selector.ts';
 import { quoted } from '../../core/stop/target-words.ts';
@@ -7,7 +7,7 @@ import { type CountedQuota, INSTALL_QUOTA_CHECKS } from './install-quota-checks.
 import { isOurs, isPart, releaseOf } from './parts.ts';
 import type { Labelled, LimitRange, WebhookConfiguration } from './resources.ts';
 
-/** The oldest Kubernetes that the chart takes is 1.MIN_MINOR. */
+/** The oldest Kubernetes that the chart supports is 1.MIN_MINOR. */
 export const MIN_MINOR = 34;
 
 /** Any resource, with the few fields that these checks read. */
@@ -17,7 +17,7 @@ export type Present = Labelled & {
   readonly status?: { readonly phase?: string };
 };
 
-/** The names that are given to helm. */
+/** The release name and namespace that helm will be given. */
 export type Target = { readonly release: string; readonly namespace: string };
 
 /** A cluster before an installation. */
@@ -25,17 +25,17 @@ export type InstallSnapshot = Target & {
   /** Such as v1.36.3. */
   readonly version: string;
   readonly user: string;
-  /** What the user may not do, such as `create clusterroles`. Where there is any, nothing below was read. */
+  /** The rights that the user lacks, such as `create clusterroles`. If there are any, `found` is not read. */
   readonly missingRights: readonly string[];
   readonly found?: {
-    /** Of the whole cluster: what has no namespace, and Deployments of operators. */
+    /** Cluster-scoped resources, and the Deployments of operators in all namespaces. */
     readonly resources: readonly Present[];
-    /** Of the namespace: claims, NetworkPolicies, quotas and LimitRanges. */
+    /** This field and the next three hold resources of the target namespace. */
     readonly claims: readonly Present[];
     readonly networkPolicies: readonly Labelled[];
     readonly quotas: readonly CountedQuota[];
     readonly limitRanges: readonly LimitRange[];
-    /** What the API server says against a pod like ours there, but for quotas. */
+    /** Why the API server denies a pod like an operator's in that namespace. Denials by quotas are ignored. */
     readonly podDenial: string | undefined;
   };
 };
@@ -193,7 +193,7 @@ export const BEFORE_INSTALL_CHECKS: readonly Check<InstallSnapshot>[] = [
   ),
 ];
 
-/** By kind, the names of what the chart creates outside of its namespace. */
+/** The names of the cluster-scoped resources that the chart creates, by kind. */
 export function clusterNamesOf(release: string): Readonly<Record<string, readonly string[]>> {
   return {
     CustomResourceDefinition: ['clusterratelimitpolicies.flyball.dev', 'ratelimitpolicies.flyball.dev'],

@@ -1,18 +1,18 @@
-// Which findings follow from others. People fix the cause, and what follows from it would only hide it.
+// Finds the findings that are only effects of other findings. Users must fix the cause, and its effects would hide it.
 
 import type { Diagnosis } from './check.ts';
 
-/** While a finding of `cause` is there, findings of the checks in `effects` follow from it, or their fixes cannot work. */
+/** While `cause` has a finding, the findings of the checks in `effects` follow from it, or their fixes cannot work. */
 type Consequence = {
   readonly cause: string;
   readonly effects: readonly string[];
-  /** Without it: all of them, anywhere in the cluster. */
+  /** Restricts the rule to some pairs. By default it applies to all findings in the cluster. */
   readonly when?: (cause: Diagnosis, effect: Diagnosis) => boolean;
 };
 
 const NO_CONTROL_PLANE = ['sidecar-not-ready', 'sidecar-not-connected', 'sidecar-missing'];
 
-/** A pod that is started again gets no sidecar either. */
+/** Restarting these pods would not give them a sidecar either. */
 const NO_INJECTION = ['pods-not-restarted', 'namespace-not-labelled'];
 
 const OF_AN_INSTALLATION = [
@@ -46,13 +46,13 @@ export const CONSEQUENCES: readonly Consequence[] = [
 ];
 
 /**
- * The same findings: mistakes, then risks, then those that follow from another one, which have its check as `cause`. Whatever has a
- * cause leads to a mistake that has none.
+ * Sorts findings: errors, then warnings, then effects of other findings. An effect gets the check of its cause as
+ * `cause`. Every chain of causes ends in an error that has no cause.
  */
 export function causesFirst(found: readonly Diagnosis[]): readonly Diagnosis[] {
   const causes = new Map<Diagnosis, string>();
   for (const { cause: check, effects, when = () => true } of CONSEQUENCES) {
-    // What is wrong with a second installation says nothing about the agents of the first.
+    // Problems of a second installation do not explain problems of the agents of the first.
     const given = found.filter((each) => each.check === check && causes.get(each) !== 'installed-twice');
     for (const effect of found.filter((each) => effects.includes(each.check) && !causes.has(each)))
       if (given.some((cause) => when(cause, effect))) causes.set(effect, check);
@@ -73,7 +73,7 @@ function inOneNamespace(cause: Diagnosis, effect: Diagnosis): boolean {
   return namespaceOf(cause) === namespaceOf(effect);
 }
 
-/** Of `TYPE/NAME in NAMESPACE` and `KIND NAMESPACE/NAME`. */
+/** Parses `TYPE/NAME in NAMESPACE` and `KIND NAMESPACE/NAME`. */
 function namespaceOf({ where }: Diagnosis): string | undefined {
   return (/ in (\S+)$/.exec(where) ?? /^\S+ ([^/]+)\//.exec(where))?.[1];
 }

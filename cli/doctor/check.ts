@@ -1,4 +1,4 @@
-// What a check is: a mistake that people make, and how it is seen in a cluster.
+// The types of the doctor: a check, the cluster snapshot that it reads, and its findings.
 
 import type { ControlView } from '../../operator/control-view.ts';
 import type { Resource } from '../../operator/kube/api/resource.ts';
@@ -13,20 +13,20 @@ import type {
   WorkloadResource,
 } from './resources.ts';
 
-/** What a replica of the control plane says when it is asked; undefined where it does not answer. */
+/** What a control replica reported. A field is undefined if the replica did not answer. */
 export type ReplicaAnswer = {
   readonly pod: string;
   readonly control: ControlView | undefined;
   readonly certificate:
     | {
         readonly endsMs: number;
-        /** Why the API server does not believe it; undefined where it does. */
+        /** Why the API server would reject the certificate; undefined if it is valid. */
         readonly distrust: string | undefined;
       }
     | undefined;
 };
 
-/** The cluster at one moment, as far as any check looks at it. */
+/** The state of the cluster at one moment, limited to what the checks read. */
 export type Snapshot = {
   readonly wallMs: number;
   readonly namespaces: readonly Labelled[];
@@ -41,20 +41,22 @@ export type Snapshot = {
   readonly nodeLeases: readonly NodeLease[];
   /** CustomResourceDefinitions of our group. */
   readonly definitions: readonly Resource[];
-  /** Of both kinds. */
+  /** Policies of both kinds. */
   readonly policies: readonly Resource[];
   readonly replicas: readonly ReplicaAnswer[];
 };
 
-/** One mistake that is there. */
+/** One problem that a check found. */
 export type Finding = {
   /** KIND NAMESPACE/NAME, TYPE/NAME in NAMESPACE, KIND NAME, or a name that people know. */
   readonly where: string;
   /** One clause. */
   readonly problem: string;
-  /** A line for a shell in the checkout, where a word in capitals stands for something of the reader's. Else what to do. */
+  /**
+   * A shell command to run in the checkout, with placeholders in capitals. If there is no such command, an instruction.
+   */
   readonly fix: string;
-  /** What to know before the fix is run, or another way. One clause or a few. */
+  /** What to know before running the fix, or an alternative. One or a few clauses. */
   readonly note?: string;
 };
 
@@ -62,7 +64,7 @@ export type Check<Seen = Snapshot> = {
   readonly name: string;
   /** What is wrong, for the list of all checks. */
   readonly title: string;
-  /** A risk is no mistake yet: what is wrong now does not come from it. */
+  /** Printed as error (`mistake`) or warning (`risk`). A warning is never the cause of a current failure. */
   readonly severity: 'mistake' | 'risk';
   find(cluster: Seen): readonly Finding[];
 };
@@ -70,7 +72,7 @@ export type Check<Seen = Snapshot> = {
 /** How text output names each severity. JSON output has the keys. */
 export const SEVERITY_LABELS = { mistake: 'error', risk: 'warning' } as const;
 
-/** What a check found, with its name. */
+/** A finding with the name and severity of its check. */
 export type Diagnosis = Finding & {
   readonly check: string;
   readonly severity: Check['severity'];

@@ -1,4 +1,4 @@
-// Every mistake that `kubectl flyball doctor` knows.
+// Lists and runs all checks of `kubectl flyball doctor`.
 
 import { causesFirst } from './causes.ts';
 import type { Check, Diagnosis, Snapshot } from './check.ts';
@@ -24,12 +24,12 @@ export const CHECKS: readonly Check[] = [
 
 export type { Diagnosis };
 
-/** What is wrong with an installation, in the order of `causesFirst`. */
+/** Runs all checks of an installation. The findings are sorted by `causesFirst`. */
 export function diagnose(cluster: Snapshot): readonly Diagnosis[] {
   return runChecks(CHECKS, cluster);
 }
 
-/** All that these checks find, in the order of `causesFirst`. */
+/** Runs these checks. The findings are sorted by `causesFirst`. */
 export function runChecks<Seen>(checks: readonly Check<Seen>[], cluster: Seen): readonly Diagnosis[] {
   return causesFirst(
     checks.flatMap(({ name, severity, find }) =>

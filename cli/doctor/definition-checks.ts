@@ -1,4 +1,4 @@
-// Does the API server know our policies, whole?
+// Checks that the CustomResourceDefinitions exist and have all policy fields.
 
 import { mapOf } from '../../core/common/plain-value.ts';
 import { crdOf } from '../../core/policy/crd/crd.ts';
@@ -20,7 +20,7 @@ const missing: Check = {
     POLICY_KINDS.filter((kind) => schemaOf(cluster, kind) === undefined).map((kind) => ({
       where: `crd ${POLICY_PLURALS[kind]}.flyball.dev`,
       problem: 'it is not there',
-      // Helm takes over none that others made.
+      // Helm does not adopt a definition that another tool created.
       fix: operatorsOf(cluster).length === 0 ? INSTALL : APPLY,
     })),
 };
@@ -78,7 +78,7 @@ function schemaOf({ definitions }: Snapshot, kind: string): FieldSchema | undefi
   return definition && specSchemaOf(definition);
 }
 
-/** People may have edited it. */
+/** The annotation may have been edited by hand, so it may not be JSON. */
 function readJson(text: unknown): unknown {
   try {
     return JSON.parse(String(text));

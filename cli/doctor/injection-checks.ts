@@ -1,4 +1,4 @@
-// Do the pods that should have a sidecar have one?
+// Checks that the pods which should have a sidecar have one.
 
 import { didYouMean } from '../../core/policy/did-you-mean.ts';
 import type { Labels } from '../../core/policy/value/selector.ts';
@@ -24,7 +24,7 @@ const LABEL = POD_KEYS.injectLabel.key;
 
 const REPLACES_PODS = 'only new pods get a sidecar, so the fix ends these; a Job counts that as a failure';
 
-/** Keys that are further from ours mean something else. */
+/** A label key with a larger edit distance from ours is not a typo. */
 const MAX_EDITS = 4;
 
 const misspelt: Check = {
@@ -131,7 +131,7 @@ function misspeltLabel(labels: Labels): string | undefined {
   return Object.keys(labels).find((key) => didYouMean(key, [LABEL], MAX_EDITS) !== undefined);
 }
 
-/** Agents without a sidecar. What Flyball itself runs needs none, nor does a database. */
+/** The live pods without a sidecar, except Flyball's own pods and databases, which need none. */
 function ungoverned(cluster: Snapshot): readonly PodResource[] {
   const governed = new Set(governedPods(cluster).map(({ pod }) => pod));
   const own = new Set(operatorsOf(cluster).map(({ metadata }) => metadata.namespace));
@@ -140,7 +140,7 @@ function ungoverned(cluster: Snapshot): readonly PodResource[] {
   );
 }
 
-/** What the webhook would do with the pod now. The settings change nothing of that. */
+/** What the webhook would do with the pod now. The injection settings do not affect the result. */
 export function decide(cluster: Snapshot, pod: PodResource): Injection {
   const { namespace = '' } = pod.metadata;
   return injectSidecar(pod, { namespace, namespaceLabels: labelsOf(cluster, namespace) }, SETTINGS);

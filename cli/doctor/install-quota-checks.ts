@@ -1,4 +1,4 @@
-// Do the quotas of a namespace have room for the chart with its default values?
+// Checks that the quotas of a namespace have room for the chart with its default values.
 
 import { readAmount } from '../../operator/inject/quantity.ts';
 import type { Check } from './check.ts';
@@ -10,13 +10,13 @@ export type CountedQuota = ResourceQuota & {
 
 type Quotas = { readonly quotas: readonly CountedQuota[]; readonly limitRanges: readonly LimitRange[] };
 
-/** Of an operator, as in the values of the chart: a test compares them. */
+/** The resources of an operator. A test compares them with the values of the chart. */
 export const OPERATOR_RESOURCES = {
   requests: { cpu: '100m', memory: '288Mi' },
   limits: { memory: '2Gi' },
 } as const;
 
-/** Of two operators and etcd, by the names that quotas have for it: a test compares it with the chart. */
+/** What two operators and etcd need, by quota resource name. A test compares it with the chart. */
 export const CHART_NEEDS: Readonly<Record<string, string>> = {
   ...{
     'requests.cpu': '300m',
@@ -24,7 +24,7 @@ export const CHART_NEEDS: Readonly<Record<string, string>> = {
     'limits.memory': '5Gi',
     'requests.storage': '8Gi',
   },
-  // The Secrets: the authority, the certificates of etcd, and the release of helm.
+  // The Secrets hold the CA, the certificates of etcd, and the helm release.
   ...{ pods: '3', services: '2', persistentvolumeclaims: '1', secrets: '3' },
 };
 
@@ -83,7 +83,7 @@ const cpuLimit: Check<Quotas> = {
 
 export const INSTALL_QUOTA_CHECKS: readonly Check<Quotas>[] = [tooSmall, cpuLimit];
 
-/** Our pods have requests, no deadline and no priority class. */
+/** Whether the quota's scopes match Flyball's pods, which have requests, no deadline and no priority class. */
 function countsOurPods({ spec: { scopes = [], scopeSelector } }: CountedQuota): boolean {
   return (
     scopes.every(isOurScope) &&
@@ -97,7 +97,7 @@ function isOurScope(scope: string): boolean {
   return scope === 'NotTerminating' || scope === 'NotBestEffort';
 }
 
-/** In millicores, bytes or pieces, by the name that a quota has for it. */
+/** Parses an amount of the quota resource `key`, into millicores, bytes or a count. */
 export function amountOf(key: string, text: string | number): number {
   return readAmount(key.endsWith('cpu') ? 'cpu' : 'memory', text) ?? Number.NaN;
 }

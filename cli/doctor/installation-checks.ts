@@ -1,4 +1,4 @@
-// Is Flyball there, once, and well?
+// Checks that Flyball is installed exactly once, and that its operators, etcd and node clocks are healthy.
 
 import type { Check, Finding, Snapshot } from './check.ts';
 import {
@@ -124,7 +124,7 @@ function whyUnavailable(cluster: Snapshot, asking: string): Omit<Finding, 'where
   };
 }
 
-/** A pod that no node can take yet, mostly because nobody gives it a volume. */
+/** Reports a pod that cannot be scheduled, usually because its volume claim is unbound. */
 function findUnscheduled({ metadata: { name, namespace }, status }: PodResource): readonly Finding[] {
   const scheduled = status?.conditions?.find(({ type }) => type === 'PodScheduled');
   if (scheduled?.status !== 'False') return [];
@@ -155,8 +155,8 @@ const etcdForgets: Check = {
         where: `statefulset ${nameOf(etcd)}`,
         problem: 'its data lies in an emptyDir',
         note: 'the fix begins with an empty etcd: the use of budgets and the record of changes are lost, and agents must start again, unless you save before and restore after it (docs/backup.md)',
-        // A StatefulSet cannot be given a volume later, and operators that knew the old etcd do not follow an empty one.
-        // A rollout would wait for ever where an old one stays the publisher.
+        // A volume cannot be added to an existing StatefulSet, and running operators reject an etcd that is suddenly
+        // empty. Their pods are deleted, because a rollout would hang while an old operator stays the publisher.
         fix: [
           `kubectl delete statefulset ${etcd.metadata.name} -n ${etcd.metadata.namespace} --cascade=foreground`,
           helmUpgrade(etcd, 'etcd.persistence.enabled=true'),
@@ -165,7 +165,7 @@ const etcdForgets: Check = {
       })),
 };
 
-/** By how much a clock may be wrong. Leases are timed to the second by the API server. */
+/** The tolerated clock skew. The API server records the time of a Lease update in whole seconds. */
 const MAX_SKEW_MS = 10_000;
 
 const clock: Check = {

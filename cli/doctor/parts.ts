@@ -1,4 +1,4 @@
-// Where Flyball is in a cluster: its own pods, and those of agents.
+// Finds Flyball's components and the governed pods in a cluster, and builds commands that change them.
 
 import { SIDECAR } from '../../operator/inject/sidecar-container.ts';
 import type { Snapshot } from './check.ts';
@@ -10,17 +10,18 @@ import type {
   WorkloadResource,
 } from './resources.ts';
 
-/** Where operators listen, by the chart. */
+/** The ports of an operator, as the chart sets them. */
 export const OPERATOR_PORTS = { health: 15_592, webhook: 15_594 } as const;
 
-/** Labels that the chart gives to everything. */
+/** Labels that the chart puts on every resource. */
 const NAME_LABEL = 'app.kubernetes.io/name';
 export const INSTANCE_LABEL = 'app.kubernetes.io/instance';
 export const COMPONENT_LABEL = 'app.kubernetes.io/component';
 
 /**
- * The Deployments of operators: one for each installation, the oldest first. Whoever may create a Deployment can give it our labels, and would
- * have people uninstall the real one or believe what it says; so those count that the API server asks, where there are any.
+ * The operator Deployments, one for each installation, the oldest first. Any user who may create a Deployment can give
+ * it Flyball's labels, and so pose as an installation. Therefore only Deployments in a namespace that a webhook
+ * configuration points to count, if there are any.
  */
 export function operatorsOf({
   deployments,
@@ -35,7 +36,7 @@ export function operatorsOf({
   return real.length > 0 ? real : found;
 }
 
-/** Does it ask an operator? */
+/** Whether the configuration has a webhook of Flyball. */
 export function isOurs({ webhooks = [] }: WebhookConfiguration): boolean {
   return webhooks.some(({ name }) => name.endsWith('.flyball.dev'));
 }
@@ -44,7 +45,7 @@ function placesOf({ webhooks = [] }: WebhookConfiguration): readonly (string | u
   return webhooks.map(({ clientConfig }) => clientConfig.service?.namespace);
 }
 
-/** Is this a part of Flyball of that sort? */
+/** Whether the resource has the labels of this Flyball component. */
 export function isPart({ metadata }: Labelled, component: 'operator' | 'etcd'): boolean {
   const { labels = {} } = metadata;
   return labels[NAME_LABEL] === 'flyball' && labels[COMPONENT_LABEL] === component;
@@ -55,23 +56,23 @@ export function variableOf({ spec }: WorkloadResource, name: string): string | u
   return spec.template.spec.containers[0]?.env?.find((variable) => variable.name === name)?.value;
 }
 
-/** How helm changes an installation, with a value or as it is. */
+/** The `helm upgrade` command for an installation, optionally with one changed value. */
 export function helmUpgrade(part: WorkloadResource, value?: string): string {
   const change = value === undefined ? '' : ` --set ${value}`;
   return `helm upgrade ${releaseOf(part)} helm/flyball -n ${part.metadata.namespace} --reuse-values${change}`;
 }
 
-/** The release of helm that a part of Flyball belongs to. */
+/** The helm release that a component belongs to. */
 export function releaseOf({ metadata }: Labelled): string {
   return metadata.labels?.[INSTANCE_LABEL] ?? metadata.name;
 }
 
-/** How Flyball is installed, as docs/kubernetes.md says it. */
+/** The install command of docs/kubernetes.md. */
 export const INSTALL =
   'helm install flyball helm/flyball --namespace flyball --create-namespace --wait ' +
   '--set image.repository=REGISTRY/flyball,etcd.image.repository=REGISTRY/etcd';
 
-/** Pods that run or will run, and do not end. */
+/** The pods that are running or pending, and are not being deleted. */
 export function livePods({ pods }: Pick<Snapshot, 'pods'>): readonly PodResource[] {
   return pods.filter(
     ({ metadata, status }) =>
@@ -108,7 +109,7 @@ export function governedPods(cluster: Pick<Snapshot, 'pods'>): readonly Governed
   });
 }
 
-/** The workload that a pod is of, as kubectl names it: TYPE/NAME. */
+/** The workload that owns a pod, as kubectl names it: TYPE/NAME. */
 export function workloadOf({ metadata }: PodResource): string {
   const owner = metadata.ownerReferences?.find(({ controller }) => controller === true);
   if (owner === undefined) return `pod/${metadata.name}`;
@@ -140,7 +141,10 @@ export function byWorkload(pods: readonly PodResource[]): readonly PodGroup[] {
   return [...groups.values()];
 }
 
-/** How kubectl starts the pods of a workload again. A pod without an owner is deleted and created; other owners replace theirs. */
+/**
+ * The kubectl command that restarts the pods of a workload. A pod without an owner is deleted and created again. Pods
+ * of workloads without `rollout restart` are deleted, and their owner replaces them.
+ */
 export function restartOf({ namespace, workload, pods }: PodGroup): string {
   if (/^(?:deployment|statefulset|daemonset)\//.test(workload))
     return `kubectl rollout restart ${workload} -n ${namespace}`;
@@ -150,8 +154,8 @@ export function restartOf({ namespace, workload, pods }: PodGroup): string {
 }
 
 /**
- * What to add to a note where something is not reached between these namespaces: that a NetworkPolicy may be the cause. Empty where
- * they have none.
+ * A hint that a NetworkPolicy may block traffic between these namespaces, to append to a note. Empty if they have no
+ * NetworkPolicy.
  */
 export function orNetworkPolicy(
   { networkPolicies }: Pick<Snapshot, 'networkPolicies'>,

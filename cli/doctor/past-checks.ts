@@ -1,4 +1,4 @@
-// Do the calls of agents go through their sidecars? By what the sidecars have reported.
+// Checks that agents do not bypass their sidecars, using the sidecars' reports.
 
 import { newestTraffic } from '../../operator/kube/pods/calls-past.ts';
 import { PROVIDERS } from '../../sidecar/protocol/providers.ts';
@@ -7,7 +7,7 @@ import { toDuration } from '../terminal/duration.ts';
 import type { Check, Finding, Snapshot } from './check.ts';
 import { byWorkload, countPods, governedPods } from './parts.ts';
 
-/** A pod may take so long for its first call. */
+/** The time that a pod may take before its first call. */
 const FIRST_CALL_MS = 600_000;
 
 const past: Check = {
@@ -58,7 +58,10 @@ function toFix({ upstream }: Sighting): string {
   return `let the agent take its base URL from ${base}: docs/past-sidecar.md#fix-it`;
 }
 
-/** Undefined where a sighting says more. */
+/**
+ * How long the sidecar has been unused. Undefined if that is short, or if a bypass was seen, which is the better
+ * finding.
+ */
 function toUnusedMs({ unusedSinceMs, past }: PodTraffic, wallMs: number): number | undefined {
   const unusedMs = wallMs - (unusedSinceMs ?? wallMs);
   return past === undefined && unusedMs >= FIRST_CALL_MS ? unusedMs : undefined;
@@ -66,7 +69,7 @@ function toUnusedMs({ unusedSinceMs, past }: PodTraffic, wallMs: number): number
 
 type Found<Seen> = Pick<Finding, 'where'> & { readonly pods: string; readonly seen: Seen };
 
-/** By workload, the pods in whose reports `see` finds something, with what it finds in the first. */
+/** Groups by workload the pods for whose reports `see` returns a value. Each group has the value of its first pod. */
 function findPods<Seen>(
   cluster: Snapshot,
   see: (traffic: PodTraffic) => Seen | undefined,

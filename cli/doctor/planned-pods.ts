@@ -1,4 +1,4 @@
-// The pods that a namespace has once all its workloads have started again, with the resources of their sidecars and without.
+// Predicts the pods of a namespace after all its workloads have restarted, with and without their sidecars' resources.
 
 import { boundsIn } from '../../operator/inject/namespace-bounds.ts';
 import { POD_KEYS } from '../../operator/inject/pod-keys.ts';
@@ -15,7 +15,7 @@ export type PlannedPods = {
   /** TYPE/NAME. */
   readonly workload: string;
   readonly count: number;
-  /** Does an update start a pod before it ends one? */
+  /** Whether a rolling update starts a new pod before it ends an old one. */
   readonly surges: boolean;
   readonly withoutSidecar: PodResource['spec'];
   /** The same as `withoutSidecar` for pods that get none. */
@@ -25,7 +25,7 @@ export type PlannedPods = {
 
 type Workload = Pick<PlannedPods, 'workload' | 'count' | 'surges'> & { readonly pod: PodResource };
 
-/** Deployments and StatefulSets count by their templates, all others by the pods that they have now. */
+/** Deployments and StatefulSets are counted by their templates, other workloads by their current pods. */
 export function plannedPods(cluster: Snapshot, namespace: string, wanted: WantedResources): PlannedPods[] {
   const isHere = ({ metadata }: PodResource | WorkloadResource): boolean => metadata.namespace === namespace;
   const declared = [

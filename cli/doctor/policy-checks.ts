@@ -1,4 +1,4 @@
-// Do policies do what their authors meant?
+// Checks for policies that are invalid, select no pod, or probably do not do what their authors meant.
 
 import { listOf, mapOf } from '../../core/common/plain-value.ts';
 import { didYouMean } from '../../core/policy/did-you-mean.ts';
@@ -112,7 +112,7 @@ function findIdleRules({ resource, policy, pods }: SelectingPolicy, cluster: Sna
 
 type Typo = { readonly key: string; readonly meant: readonly [key: string, value: string] };
 
-/** The first requirement that no pod meets, with the label that pods have and that is nearest. */
+/** Finds the first requirement that no pod meets and that is close to a label which pods have. */
 function findTypo(selector: Selector, pods: readonly Labels[]): Typo | undefined {
   for (const requirement of selector) {
     if (

@@ -1,4 +1,4 @@
-// Which pods the policies of a cluster are for.
+// Finds the pods that each policy of a cluster selects.
 
 import type { PolicyKind } from '../../core/policy/description.ts';
 import type { Policy } from '../../core/policy/policy.ts';
@@ -8,13 +8,13 @@ import { readPolicyResource } from '../../operator/kube/policies/policy-resource
 import { type PodSelection, selectPods } from '../../operator/kube/status/pod-selection.ts';
 import type { Snapshot } from './check.ts';
 
-/** A policy that this version understands. */
+/** A valid policy with its resource and the pods that it selects. */
 export type SelectingPolicy = PodSelection<AgentPod> & {
   readonly resource: Resource;
   readonly policy: Policy;
 };
 
-/** Valid policies with the pods that each selects, those that start or have ended too: an agent may run once an hour. */
+/** The valid policies with their pods. Pending and ended pods count too, because an agent may run only once an hour. */
 export function selectingPolicies({ policies, pods, namespaces }: Snapshot): readonly SelectingPolicy[] {
   const view = {
     pods: byNamespace(pods.map(readAgentPod)),

@@ -1,4 +1,4 @@
-// Policies in the words of kubectl.
+// Names a policy resource in findings and in kubectl commands.
 
 import { mapOf } from '../../core/common/plain-value.ts';
 import type { PolicyKind } from '../../core/policy/description.ts';
@@ -12,7 +12,10 @@ export function whereOf({ kind, metadata }: Resource): string {
   return `${String(kind).toLowerCase()} ${words}`;
 }
 
-/** The policy behind `kubectl edit` or `kubectl patch`; the kind's full name, because others have one like it. */
+/**
+ * The arguments that name the policy for `kubectl edit` or `patch`. The kind is qualified, because other projects use
+ * the same name.
+ */
 export function wordsOf({ kind, metadata }: Resource): string {
   const { namespace, name } = mapOf(metadata);
   const place = namespace === undefined ? '' : ` -n ${namespace}`;

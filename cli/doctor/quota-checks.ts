@@ -1,4 +1,4 @@
-// Do LimitRanges and ResourceQuotas have room for sidecars? Said before a pod is denied.
+// Checks that LimitRanges and ResourceQuotas have room for sidecars, before a pod is denied.
 
 import { INJECTION_SETTINGS } from '../../operator/inject/injection-settings.ts';
 import {
@@ -50,7 +50,7 @@ const quotaWithoutRoom: Check = {
 
 export const QUOTA_CHECKS: readonly Check[] = [rangeWithoutRoom, quotaWithoutRoom];
 
-/** In the namespaces that have one of these objects. None without an installation. */
+/** The planned pods of the namespaces that have one of these objects. Empty if Flyball is not installed. */
 function plannedIn(
   cluster: Snapshot,
   objects: Snapshot['limitRanges' | 'resourceQuotas'],
@@ -78,7 +78,7 @@ function findShortage(
         : 0;
     const before = demandOf(planned, ({ withoutSidecar }) => countOf(withoutSidecar));
     const after = demandOf(planned, ({ withSidecar }) => countOf(withSidecar));
-    // A quota that had no room for a rolling update before is not blamed for that.
+    // Require room for a rolling update only if the quota had that room without sidecars.
     const needed = before.rolling <= hard ? after.rolling : after.steady;
     if (before.steady > hard || needed <= hard) return [];
     return [{ name, hard: writeAmount(resource, hard), needed: writeAmount(resource, needed) }];
@@ -96,7 +96,7 @@ function findShortage(
   ];
 }
 
-/** Of all pods, and of these with one more, which a rolling update starts before it ends an old one. */
+/** The total demand of all pods: in the steady state, and with the one extra pod of a rolling update. */
 function demandOf(planned: readonly PlannedPods[], amountOf: (pods: PlannedPods) => number) {
   const steady = planned.reduce((sum, pods) => sum + pods.count * amountOf(pods), 0);
   return { steady, rolling: steady + Math.max(0, ...planned.filter(({ surges }) => surges).map(amountOf)) };

@@ -1,4 +1,5 @@
-// Resources of a cluster as the checks read them: raw JSON of the API server, of which only these fields are looked at.
+// Types of the Kubernetes resources that the checks read. They are raw JSON of the API server, and only the fields in
+// use are declared.
 
 import type { Labels } from '../../core/policy/value/selector.ts';
 import type { Container, Pod, PodSpec } from '../../operator/inject/pod.ts';
@@ -86,7 +87,7 @@ export type WebhookConfiguration = Labelled & {
 
 export type { LimitRange, ResourceQuota } from '../../operator/inject/namespace-bounds.ts';
 
-/** By which a node says that it is alive, twelve times in two minutes. */
+/** The heartbeat of a node, which it renews every 10 seconds. */
 export type NodeLease = Named & {
   readonly metadata: { readonly managedFields?: readonly { readonly time?: string }[] };
   readonly spec: { readonly renewTime?: string };

@@ -1,12 +1,12 @@
-// Fields of policies that the API server does not know: it drops them without a word.
+// Compares policies and CRD schemas, to find the fields that the API server drops without an error.
 
 import { isMap, listOf, mapOf } from '../../core/common/plain-value.ts';
 import { API_VERSION } from '../../core/policy/description.ts';
 
-/** OpenAPI, as a CustomResourceDefinition has it. */
+/** An OpenAPI schema from a CustomResourceDefinition. */
 export type FieldSchema = Readonly<Record<string, unknown>>;
 
-/** The schema of `spec` in a definition; undefined where it has none for our version. */
+/** The schema of `spec` in a definition; undefined if it has none for our API version. */
 export function specSchemaOf(definition: Readonly<Record<string, unknown>>): FieldSchema | undefined {
   const version = listOf(mapOf(definition.spec).versions)
     .map(mapOf)
@@ -15,7 +15,7 @@ export function specSchemaOf(definition: Readonly<Record<string, unknown>>): Fie
   return isMap(spec) ? spec : undefined;
 }
 
-/** A field that is written and dropped, with the names that are known in its place. */
+/** A field that the schema lacks, with the field names that are valid at its position. */
 export type UnknownField = {
   readonly path: string;
   readonly name: string;
@@ -35,7 +35,7 @@ export function unknownFields(value: unknown, schema: FieldSchema, path: string)
   );
 }
 
-/** Paths of fields that `expected` has and `actual` has not. */
+/** The paths of the fields that are in `expected` but not in `actual`. */
 export function missingFields(expected: FieldSchema, actual: FieldSchema, path: string): readonly string[] {
   const items = isMap(expected.items) ? missingFields(expected.items, mapOf(actual.items), path) : [];
   const known = mapOf(actual.properties);

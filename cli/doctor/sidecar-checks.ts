@@ -1,4 +1,4 @@
-// Do the sidecars run, and are they of the version of the control plane?
+// Checks that sidecars run, are connected, and have the version of the control plane.
 
 import { quoted } from '../../core/stop/target-words.ts';
 import { INJECTION_SETTINGS } from '../../operator/inject/injection-settings.ts';
@@ -55,7 +55,7 @@ const outOfMemory: Check = {
     return toFindings(
       governedPods(cluster).filter(({ status }) => status?.lastState?.terminated?.reason === 'OOMKilled'),
       (pods) => `the sidecars of ${countPods(pods)} ran out of memory`,
-      // Until the last old operator has ended, it gives new pods the old limit.
+      // An old operator still injects the old memory limit, so wait until all have ended.
       (group) => ({ fix: `${upgrade} && ${untilReplaced(cluster, operator)} && ${restartOf(group)}` }),
     );
   },
@@ -83,7 +83,7 @@ const notConnected: Check = {
   find: (cluster) => {
     const views = cluster.replicas.flatMap(({ control }) => control ?? []);
     const answering = new Set(views.map(({ replica }) => replica));
-    // A replica that does not answer may have them.
+    // The sidecars may be connected to a replica that did not answer.
     if (views.length === 0 || views.some(({ replicas }) => replicas.some(({ name }) => !answering.has(name))))
       return [];
     const connected = new Set(
@@ -135,7 +135,7 @@ export const SIDECAR_CHECKS: readonly Check[] = [
 
 type Fix = Pick<Finding, 'fix' | 'note'>;
 
-/** Waits until the present pods of an operator have ended. */
+/** The command that waits until the current pods of an operator have ended. */
 function untilReplaced(cluster: Snapshot, operator: WorkloadResource): string {
   const { name, namespace } = operator.metadata;
   const pods = operatorPods(cluster, operator).map(({ metadata }) => `pod/${metadata.name}`);
@@ -144,7 +144,7 @@ function untilReplaced(cluster: Snapshot, operator: WorkloadResource): string {
     : `kubectl wait --for=delete ${pods.join(' ')} -n ${namespace} --timeout=5m`;
 }
 
-/** Where it stands why a sidecar has no control plane. */
+/** The fix that shows the log of a sidecar, which says why it has no control plane. */
 function lookAtLog(cluster: Snapshot, { metadata: { name, namespace } }: PodResource): Fix {
   const between = orNetworkPolicy(cluster, namespace, operatorsOf(cluster)[0]?.metadata.namespace);
   return {
@@ -153,7 +153,7 @@ function lookAtLog(cluster: Snapshot, { metadata: { name, namespace } }: PodReso
   };
 }
 
-/** One for each workload. */
+/** One finding for each workload. */
 function toFindings(
   governed: readonly Governed[],
   problemOf: (pods: readonly PodResource[]) => string,
@@ -166,7 +166,7 @@ function toFindings(
   }));
 }
 
-/** A container of ours whose image does not come. */
+/** The status of a Flyball container in this pod whose image cannot be pulled. */
 function unpulled(pod: PodResource): ContainerStatus | undefined {
   const { initContainerStatuses = [], containerStatuses = [] } = pod.status ?? {};
   const own = pod.metadata.labels?.['app.kubernetes.io/name'] === 'flyball' ? containerStatuses : [];

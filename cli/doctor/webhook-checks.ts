@@ -1,10 +1,10 @@
-// Does the API server reach the operator when a pod is created, and believe it?
+// Checks that the API server can reach the webhook and accepts its certificate.
 
 import type { Check, Finding, Snapshot } from './check.ts';
 import { helmUpgrade, isOurs, operatorsOf, variableOf } from './parts.ts';
 import type { WebhookConfiguration, WorkloadResource } from './resources.ts';
 
-/** Operators renew their certificates a day and more before they end. */
+/** Operators renew their certificates more than a day before they expire. */
 const MIN_LEFT_MS = 86_400_000;
 
 const missing: Check = {
@@ -94,7 +94,7 @@ const ending: Check = {
 
 export const WEBHOOK_CHECKS: readonly Check[] = [missing, unreachable, distrusted, ending];
 
-/** The Service of an operator is named as its webhook configuration. */
+/** The Service of an operator has the same name as its webhook configuration. */
 function serviceOf(operator: WorkloadResource): string {
   return variableOf(operator, 'FLYBALL_SERVICE') ?? operator.metadata.name;
 }
@@ -106,7 +106,7 @@ export function configurationOf(
   return webhookConfigurations.find(({ metadata }) => metadata.name === serviceOf(operator));
 }
 
-/** NAMESPACE/NAME as words of kubectl. */
+/** Converts NAMESPACE/NAME to arguments of kubectl. */
 function nameOf(pod: string): string {
   const [namespace, name] = pod.split('/');
   return `${name} -n ${namespace}`;

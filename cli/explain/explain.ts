@@ -1,4 +1,4 @@
-// `flyball explain ID`: why was this call decided as it was?
+// `flyball explain ID`: shows why a call was allowed, held or denied.
 
 import { isAdded } from '../../core/adaptive/added-rules.ts';
 import { UNKNOWN } from '../../core/call/call.ts';
@@ -74,7 +74,10 @@ export const explain: Command<typeof TABLE> = {
   },
 };
 
-/** Of the sidecar that is running, or of a run that has ended. Rejects with a Problem when neither is there. */
+/**
+ * Looks up a decision in the saved decisions of ended runs and at the running sidecar. Rejects with a Problem if it is
+ * not saved and no sidecar answers.
+ */
 async function findAnywhere(base: URL, id: string, env: NodeJS.ProcessEnv): Promise<LogEntry | undefined> {
   const kept = await findKeptDecision(userStateFolder(env), id);
   const isOver = kept?.decision.outcome === 'deny' || kept?.settle !== undefined;
@@ -91,7 +94,10 @@ async function findAnywhere(base: URL, id: string, env: NodeJS.ProcessEnv): Prom
   }
 }
 
-/** What a sidecar remembers of a decision; undefined when it does not. Rejects with a Problem when none answers. */
+/**
+ * Fetches a decision from a sidecar; undefined if the sidecar does not have it. Rejects with a Problem if no sidecar
+ * answers.
+ */
 export async function askFor(base: URL, id: string): Promise<LogEntry | undefined> {
   const asked = await ask(base, `/v1/decisions/${encodeURIComponent(id)}`);
   if (asked.kind === 'silent') {
@@ -108,7 +114,7 @@ const VERBS = {
   aborted: 'held until its caller left',
 } as const;
 
-/** A decision in lines for people. */
+/** Renders a decision as lines of text. */
 export function describeDecision(entry: LogEntry): string {
   const { decision } = entry;
   const lines = [
@@ -184,7 +190,7 @@ function describeLimit(limit: LimitLine): string {
   const policy = policyLabel({ namespace: limit.namespace, name: limit.policy });
   const bound = `limit ${policy} ${limit.limit}: ${amount(limit.quota)} ${windowWords(limit)} (${key})`;
   if (unit === 'ArgumentSum') return `${bound}; arguments and their sums are not recorded`;
-  // It counts something that is not known of the call: then nobody looked at what is left.
+  // The limit counts a unit that is unknown for this call, so its remaining amount was not read.
   return limit.requested === 0 && limit.remaining === 0
     ? bound
     : `${bound}, left ${amount(limit.remaining)}, requested ${amount(limit.requested)}`;

@@ -1,8 +1,9 @@
-// CSV by RFC 4180. Callers choose the names in it, so no cell is a formula to a spreadsheet, or a command to a terminal.
+// Writes CSV (RFC 4180). Names are client-supplied, so cells are escaped against spreadsheet formulas and terminal
+// control sequences.
 
 import { toPrintable } from '../../runtime/printable.ts';
 
-/** More than the names of one row together. */
+/** Longer than all names of one row together. */
 const MAX_CELL = 4_096;
 
 /** Each row ends with CRLF. */

@@ -7,7 +7,7 @@ import { type Now, parseSpan } from '../../core/history/time-span.ts';
 import type { Group, ReportRow } from '../../core/history/usage-report.ts';
 import { toCsv } from './csv.ts';
 
-/** One charge for each of these. */
+/** There is one charge for each combination of these groups. */
 export const FOCUS_GROUPS: readonly Group[] = [
   'day',
   'namespace',
@@ -20,7 +20,7 @@ export const FOCUS_GROUPS: readonly Group[] = [
 
 const NOTHING = { calls: 0, inputTokens: 0, outputTokens: 0, spendMicros: 0 };
 
-/** `rows` are grouped by FOCUS_GROUPS. Those in which nothing was allowed are no charges. */
+/** `rows` must be grouped by FOCUS_GROUPS. Rows without allowed calls, tokens or cost are omitted. */
 export function toFocusCsv(rows: readonly ReportRow[], now: Now): string {
   const known = new Map<string, readonly string[]>();
   const boundsOf = (label: string): readonly string[] => {

@@ -1,4 +1,4 @@
-// The flags that ask who spent what, the same for this machine and for a cluster.
+// The flags of a usage query, which `flyball usage` and `kubectl flyball usage` share.
 
 import { DIMENSIONS } from '../../core/history/hour-sum.ts';
 import { type Now, parseSpan, SPAN_HINT, spanAt, TIME_STEPS } from '../../core/history/time-span.ts';

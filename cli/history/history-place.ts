@@ -1,4 +1,4 @@
-// Where commands read the usage history: in a state folder, or at a process that keeps it.
+// The sources of usage history: a state folder, a running sidecar or a control plane.
 
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
@@ -11,21 +11,21 @@ import { Problem } from '../../runtime/problem.ts';
 import { replicaBody } from '../command/replica-answer.ts';
 import { type Asked, ask } from '../command/view-client.ts';
 
-/** The sums of a large cluster take longer than any other view. */
+/** Summing the usage of a large cluster takes longer than any other view. */
 const TIMEOUT_MS = 60_000;
 
 const ASK_FOR_LESS = 'group by less, or ask for less time';
 
 export type HistoryPlace = {
-  /** For people: `in DIR`, `at URL`. */
+  /** The source in messages: `in DIR`, `at URL`. */
   readonly name: string;
-  /** For people who find no call here: where theirs may be. */
+  /** A hint about other sources, shown if this one has no calls. */
   readonly elsewhere?: string;
   /** Rejects with a Problem that says what to do. */
   query(query: HistoryQuery): Promise<readonly HistoryRow[]>;
 };
 
-/** It makes no file. */
+/** The history in a state folder. A missing file is not created. */
 export function folderHistory(folder: string): HistoryPlace {
   const file = join(folder, HISTORY_FILE);
   return {
@@ -39,7 +39,7 @@ export function folderHistory(folder: string): HistoryPlace {
   };
 }
 
-/** By the health address of a replica. */
+/** The history of a control plane, at the health address of a replica. */
 export function controlHistory(control: URL, timeoutMs = TIMEOUT_MS): HistoryPlace {
   const bodyOf = (asked: Asked): unknown => {
     if (asked.kind !== 'refused' || asked.status !== 500) return replicaBody(asked, control, 'usage history');
@@ -52,7 +52,7 @@ export function controlHistory(control: URL, timeoutMs = TIMEOUT_MS): HistoryPla
   return { name: 'at the control plane', query: (query) => askRows(control, query, bodyOf, timeoutMs) };
 }
 
-/** Of a `flyball serve` or `run`. */
+/** The history of a running `flyball serve` or `flyball run`. */
 export function sidecarHistory(sidecar: URL, timeoutMs = TIMEOUT_MS): HistoryPlace {
   const bodyOf = (asked: Asked): unknown => {
     if (asked.kind === 'answered') return asked.body;

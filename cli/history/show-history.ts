@@ -14,22 +14,22 @@ import { toFocusCsv } from './focus.ts';
 import { type HistoryFlags, type HistoryWish, readHistoryFlags } from './history-flags.ts';
 import type { HistoryPlace } from './history-place.ts';
 
-/** By their names in JSON and CSV. */
+/** Column heads, keyed by the field names of JSON and CSV. */
 const TITLES = {
   ...{ calls: 'calls', held: 'held', denied: 'denied', askedTools: 'tools asked by model' },
   ...{ inputTokens: 'input tokens', outputTokens: 'output tokens', usd: 'USD' },
 } as const;
 
-/** Rows of a table; a screen has fewer, and a file is CSV. */
+/** Maximum rows of a table. CSV has no maximum. */
 const MAX_TABLE_ROWS = 1_000;
 
-/** In the time zone of this machine, which `TZ` sets. */
+/** The current time and the time zone of this machine, which `TZ` sets. */
 export function readNow(): Now {
   const { timeZone = 'UTC' } = Intl.DateTimeFormat().resolvedOptions();
   return { wallMs: Date.now(), timeZone: isTimeZone(timeZone) ? timeZone : 'UTC' };
 }
 
-/** Resolves to the exit code. Rejects with a Problem: INVALID for the flags, others as the place does. */
+/** Queries the history and prints it. Resolves to the exit code. Rejects with the Problems of the source. */
 export async function showHistory(
   place: HistoryPlace,
   flags: HistoryFlags,
@@ -51,7 +51,7 @@ export async function showHistory(
   return EXIT.ok;
 }
 
-/** Dollars as an exact decimal string. */
+/** `usd` is an exact decimal string. */
 function toFigures({ calls, held, denied, askedTools, inputTokens, outputTokens, spendMicros }: Amounts) {
   return { calls, held, denied, askedTools, inputTokens, outputTokens, usd: toUsd(spendMicros) };
 }
@@ -74,7 +74,7 @@ function toJson(rows: readonly ReportRow[], { span, groups }: HistoryWish, { tim
     })),
     total: toData(totalOf(rows)),
   };
-  // JSON leaves the controls of C1 as they are, which a terminal obeys.
+  // JSON.stringify does not escape C1 control characters, and a terminal would interpret them.
   const text = JSON.stringify(report).replace(/\p{Cc}/gu, (c) => `\\u00${c.charCodeAt(0).toString(16)}`);
   return `${text}\n`;
 }

@@ -1,4 +1,4 @@
-// What `top` shows of the usage history: today, restarts included.
+// Today's spend for `top`. It comes from the usage history, so it includes calls from before a restart.
 
 import { sumAmounts } from '../../core/history/hour-sum.ts';
 import { spanAt } from '../../core/history/time-span.ts';
@@ -11,7 +11,7 @@ import { readNow } from './show-history.ts';
 export type SpentToday = {
   readonly calls: number;
   readonly spendMicros: number;
-  /** Those that spent most. */
+  /** The agents that spent the most. */
   readonly agents: readonly {
     readonly namespace: string;
     readonly agent: string;
@@ -22,7 +22,7 @@ export type SpentToday = {
 const MAX_AGENTS = 3;
 const MAX_NAME = 40;
 
-/** Undefined where the place has no history. */
+/** Undefined if the source has no history, or the query fails. */
 export async function askSpentToday(place: HistoryPlace): Promise<SpentToday | undefined> {
   const now = readNow();
   const [{ fromMs, toMs }, by] = [spanAt('day', now), ['namespace', 'agent'] as const];
@@ -39,7 +39,7 @@ export async function askSpentToday(place: HistoryPlace): Promise<SpentToday | u
   return { calls, spendMicros, agents };
 }
 
-/** The lines of a page, with one more in its head where something was spent. */
+/** Adds a line with today's spend to the head of a page, unless nothing was spent. */
 export function withSpentToday(lines: readonly string[], today: SpentToday | undefined): readonly string[] {
   if (today === undefined || today.spendMicros === 0) return lines;
   const most = today.agents.map(

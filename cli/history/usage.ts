@@ -49,7 +49,7 @@ const TABLE = {
 
 type Settings = SettingsOf<typeof TABLE>;
 
-/** Shows the usage history; without any of its flags it lists the budgets of one state folder, and resets them. */
+/** Shows the usage history. Without a history flag, it lists or resets the budgets of one state folder. */
 export const usage: Command<typeof TABLE> = {
   name: 'usage',
   summary: 'who spent what, and how much of each budget is used',
@@ -123,7 +123,7 @@ async function showBudgets(folder: string, settings: Settings, terminal: Termina
   return EXIT.ok;
 }
 
-/** Those that are not as new. */
+/** The budgets of the current period that have usage or an extra amount since their last reset. */
 function budgetsIn(folder: string): UseRecord[] {
   return listUse(folder).filter((record) => {
     const { units = 0, resetUnits = 0 } = record.extras ?? {};
@@ -131,7 +131,9 @@ function budgetsIn(folder: string): UseRecord[] {
   });
 }
 
-/** Resets every key of this limit, as `flyball budget reset` does one. False where it has said why not. */
+/**
+ * Resets every key of this limit, as `flyball budget reset` does for one key. On failure, prints why and returns false.
+ */
 async function reset(folder: string, limit: string, terminal: Terminal): Promise<boolean> {
   const chosen = budgetsIn(folder).filter(({ ruleId }) => limit === 'all' || isNamed(ruleId, limit));
   if (chosen.length === 0) {
@@ -150,13 +152,13 @@ async function reset(folder: string, limit: string, terminal: Terminal): Promise
   return records.every(({ result }) => isDone(result));
 }
 
-/** The folder of the user may not be there yet, one that was `given` must. */
+/** The default folder may not exist yet. A folder that the user has `given` must exist. */
 function folderProblem(folder: string, given: string | undefined): string | undefined {
   if (folder === '') return 'neither HOME nor XDG_STATE_HOME is set: give --state DIR';
   return given === undefined || existsSync(given) ? undefined : `${given} does not exist`;
 }
 
-/** What was really used stays visible beside what people have given. */
+/** Extra amounts have their own column, so that the real usage stays visible. */
 function render(budgets: readonly UseRecord[]): string {
   const hasExtras = budgets.some(({ extras }) => extras !== undefined);
   const head = ['limit', 'key', 'used', 'of', ...(hasExtras ? ['extra'] : []), 'unit', 'until'];
@@ -172,7 +174,7 @@ function render(budgets: readonly UseRecord[]): string {
   return `${tableLines({ head, words: 2, lastWords: 2 }, rows).join('\n')}\n`;
 }
 
-/** The first two values say who vouches for the others. */
+/** The first two values of a key record how it was verified, and are not shown. */
 function keyOf({ kind, key }: UseRecord): string {
   return kind === 'key' ? key.slice(2).join(', ') || 'all' : 'others';
 }

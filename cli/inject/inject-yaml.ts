@@ -1,4 +1,4 @@
-// Sidecars for the workloads of a YAML text. What gets none stays as it is written, to the byte.
+// Injects sidecars into the workloads of a YAML text. Documents without an injection stay unchanged, byte for byte.
 
 import { type Document, isSeq, parseAllDocuments, visit } from 'yaml';
 import type { Injection } from '../../operator/inject/injection.ts';
@@ -11,7 +11,7 @@ export type InjectedPod = { readonly found: FoundPod; readonly injection: Inject
 
 export type InjectedYaml =
   | { readonly kind: 'read'; readonly text: string; readonly pods: readonly InjectedPod[] }
-  /** It is no YAML; each one sentence. */
+  /** The text is not valid YAML. Each problem is one sentence. */
   | { readonly kind: 'invalid'; readonly problems: readonly string[] };
 
 /** Puts sidecars into all pods of the text for which `inject` gives a patch. Comments stay. */
@@ -39,7 +39,7 @@ function injectDocument(document: Document, written: string, pods: readonly Inje
   if (changes.length === 0) return written;
   const changed = hasAlias(document) ? withoutAliases(document) : document;
   for (const { path, change } of changes) apply(changed, path, change);
-  // What stands before the document's own marker is no part of it.
+  // White space before the document's marker is not part of the document, so it is copied.
   const before = /^\s*/.exec(written)?.[0] ?? '';
   return (
     before + changed.toString({ lineWidth: 0, flowCollectionPadding: false, indentSeq: !isFlush(written) })
@@ -73,7 +73,7 @@ function hasAlias(document: Document): boolean {
   return found;
 }
 
-/** A change in one place must not be one in others: each gets its own copy, and comments are lost. */
+/** Expands aliases, so that a change in one place does not affect others. Comments are lost. */
 function withoutAliases(document: Document): Document {
   const copy = document.clone();
   copy.contents = copy.createNode(document.toJS(), { aliasDuplicateObjects: false });

@@ -1,4 +1,4 @@
-// `flyball inject -f FILE`: the sidecar put into workloads before they are applied, by the code of the webhook.
+// `flyball inject -f FILE`: adds the sidecar to workloads before they are applied, using the code of the webhook.
 
 import { readFile } from 'node:fs/promises';
 import { text } from 'node:stream/consumers';
@@ -37,7 +37,7 @@ const TABLE = {
   namespaceLabels: SIDECAR_SETTINGS.namespaceLabels,
 } as const;
 
-/** Longest line that is said. */
+/** Maximum length of a message line. */
 const MAX_LINE = 4_096;
 
 /** Writes the same workloads with sidecars. */
@@ -84,14 +84,17 @@ export const inject: Command<typeof TABLE> = {
   },
 };
 
-/** What is known where the workloads will run. */
+/** What is known about the cluster in which the workloads will run. */
 export type InjectionTarget = {
   readonly settings: InjectionSettings;
-  /** Of a workload that may name no namespace. */
+  /** Describes the namespace of a workload, which may name none. */
   placeOf(namespace: string | undefined): InjectionPlace;
 };
 
-/** Writes the workloads of a file with sidecars, as in a labelled namespace. Returns the exit code; rejects with a Problem (INVALID) when it cannot be read. */
+/**
+ * Prints the workloads of a file with sidecars, as in a labelled namespace. Returns the exit code. Rejects with a
+ * Problem (INVALID) if the file cannot be read.
+ */
 export async function injectFile(
   file: string,
   terminal: Terminal,

@@ -1,19 +1,19 @@
-// Finds the pods in resources of Kubernetes: those that are there, and those that controllers will make.
+// Finds the pods and pod templates in Kubernetes resources.
 
 import { isMap } from '../../core/common/plain-value.ts';
 import type { Pod } from '../../operator/inject/pod.ts';
 
-/** A pod, or the template of pods, and where it stands. */
+/** A pod or a pod template, with its path in the resource. */
 export type FoundPod = {
   readonly path: readonly (string | number)[];
-  /** With the owner that its pods will have. */
+  /** A template has the owner reference that its pods will have. */
   readonly pod: Pod;
   /** `Deployment coder`. */
   readonly resource: string;
   readonly namespace: string | undefined;
 };
 
-/** Where each kind has its pod. */
+/** The path of the pod in each kind of resource. */
 const POD_PATHS: Readonly<Record<string, readonly string[]>> = {
   'v1 Pod': [],
   'v1 ReplicationController': ['spec', 'template'],
@@ -25,7 +25,7 @@ const POD_PATHS: Readonly<Record<string, readonly string[]>> = {
   'batch/v1 CronJob': ['spec', 'jobTemplate', 'spec', 'template'],
 };
 
-/** Every pod of a resource, or of a list of them. What has no pod, or no containers in it, is passed over. */
+/** Every pod of a resource or of a List. Resources without a pod or without containers are skipped. */
 export function findPods(resource: unknown): FoundPod[] {
   if (!isMap(resource)) return [];
   const { apiVersion, kind, items } = resource;
@@ -43,7 +43,7 @@ export function findPods(resource: unknown): FoundPod[] {
   return [{ path, pod, resource: `${kind} ${name}`, namespace }];
 }
 
-/** The rest is the API server's to judge. */
+/** The API server validates the rest. */
 function isPod(value: unknown): value is Pod {
   return isMap(value) && isMap(value.spec) && Array.isArray(value.spec.containers);
 }

@@ -53,7 +53,7 @@ async function findMember(kubectl: Kubectl, namespace: string): Promise<string> 
   return member.metadata.name;
 }
 
-/** Members are clients of each other, so their certificate lets us in. */
+/** The members are clients of each other, so etcd accepts their certificate from this command too. */
 async function readTls(kubectl: Kubectl, namespace: string, secret: string): Promise<TlsFiles> {
   const text = await kubectl.run('get', 'secret', secret, '--namespace', namespace, '-o', 'json');
   const { data = {} } = JSON.parse(text) as { readonly data?: Readonly<Record<string, string>> }; // The API server's form.

@@ -3,7 +3,7 @@
 import type { LimitRange, NamespaceBounds, ResourceQuota } from '../../operator/inject/namespace-bounds.ts';
 import type { Kubectl } from './kubectl.ts';
 
-/** Of all namespaces. None where the user may not read them. */
+/** Reads them from all namespaces. A list is empty if the user may not read it. */
 export async function readBounds(kubectl: Kubectl): Promise<NamespaceBounds> {
   const [limitRanges, resourceQuotas] = await Promise.all([
     kubectl.list<LimitRange>(['limitranges']).catch(() => []),

@@ -1,10 +1,10 @@
-// A command of `kubectl flyball`.
+// Error handling for the commands of `kubectl flyball`.
 
 import type { SettingsTable } from '../../runtime/settings.ts';
 import type { Command } from '../command/command.ts';
 import { sayingProblems } from '../command/problem-command.ts';
 
-/** Says Problems to the person, and ends with their exit code. */
+/** Wraps a command: a thrown Problem is printed, and sets the exit code. */
 export function clusterCommand<Table extends SettingsTable>(command: Command<Table>): Command<Table> {
   return sayingProblems('kubectl flyball', command);
 }

@@ -1,4 +1,5 @@
-// `kubectl flyball doctor`: what is wrong with an installation, or would keep one from working, and the fix.
+// `kubectl flyball doctor`: finds the problems of an installation, or those that would prevent one, and prints their
+// fixes.
 
 import { toPrintable } from '../../runtime/printable.ts';
 import { Problem } from '../../runtime/problem.ts';
@@ -12,7 +13,7 @@ import { readInstallSnapshot } from './install-snapshot.ts';
 import { KUBECTL_SETTINGS, Kubectl, NAMESPACE_SETTING } from './kubectl.ts';
 import { readSnapshot } from './snapshot.ts';
 
-/** Longest line that is said. */
+/** Maximum length of an output line. */
 const MAX_LINE = 4_096;
 
 export const clusterDoctor = clusterCommand({

@@ -1,4 +1,4 @@
-// `kubectl flyball explain POD [ID]`: how the limits of a pod stand, or why one of its calls was decided as it was.
+// `kubectl flyball explain POD [ID]`: shows the usage of a pod's limits, or the reason for one of its decisions.
 
 import { Problem } from '../../runtime/problem.ts';
 import { CALL_PORT } from '../../wire/ports.ts';

@@ -1,4 +1,4 @@
-// `kubectl flyball inject -f FILE`: the sidecar put into workloads, as the cluster's own installation would do it.
+// `kubectl flyball inject -f FILE`: adds the sidecar to workloads, with the settings of the cluster's installation.
 
 import type { Labels } from '../../core/policy/value/selector.ts';
 import { boundsIn } from '../../operator/inject/namespace-bounds.ts';

@@ -1,4 +1,4 @@
-// Reads what `doctor --before-install` looks at. It stores nothing: reviews of rights and dry runs are only answered.
+// Reads the cluster for `doctor --before-install`. It changes nothing: access reviews and dry runs are not stored.
 
 import { Problem } from '../../runtime/problem.ts';
 import type { InstallSnapshot, Present, Target } from '../doctor/before-install.ts';
@@ -9,7 +9,7 @@ import type { Kubectl } from './kubectl.ts';
 const RBAC = 'rbac.authorization.k8s.io';
 const ADMISSION = 'admissionregistration.k8s.io';
 
-/** What the chart creates, as RESOURCE.GROUP: a test compares them. */
+/** The resource types that the chart creates, as RESOURCE.GROUP. A test compares them with the chart. */
 export const CHART_TYPES = {
   cluster: [
     ...[
@@ -67,7 +67,7 @@ async function readResources(
     kubectl.run('get', NAMESPACED_TYPES.join(','), '--namespace', namespace, '-o', 'json'),
   ]);
   const { items } = JSON.parse(printed) as { readonly items: readonly Present[] };
-  // The API server says what they are.
+  // The cast is safe: the API server sets `kind`.
   const ofKind = <Item>(kind: string) =>
     items.filter((each) => each.kind === kind) as readonly unknown[] as readonly Item[];
   const isOpen = ofCluster.some(
@@ -89,7 +89,7 @@ async function findMissingRights(kubectl: Kubectl, { namespace }: Target): Promi
     ...CHART_TYPES.cluster.map((type) => toRight('create', type)),
     // Helm keeps its release in a Secret.
     ...[...CHART_TYPES.namespaced, 'secrets'].map((type) => toRight('create', type, namespace)),
-    // Else nobody may hand out rights that they do not have, and nobody has those on our policies yet.
+    // Without these verbs a user can grant only rights that they have, and no user has rights on our policies yet.
     ...['escalate', 'bind'].map((verb) => toRight(verb, `clusterroles.${RBAC}`)),
   ];
   const items = rights.map((resourceAttributes) => ({
@@ -111,15 +111,18 @@ function toRight(verb: string, type: string, namespace?: string) {
   return { verb, resource, group: group.join('.'), namespace };
 }
 
-/** The image is not known yet. */
+/** A placeholder, because the real image is not known yet. */
 const ANY_IMAGE = 'image-of-flyball';
 
-/** Quotas are judged for all pods together. Rights, the image and the account are not those of the real pods. */
+/**
+ * Denials to ignore. Quotas are checked for all pods together. The rights, image and service account differ from the
+ * real pods'.
+ */
 const SAYS_NOTHING = new RegExp(
   `quota: |cannot create resource|${ANY_IMAGE}|serviceaccount "default" not found`,
 );
 
-/** Resolves to why a pod like that of an operator is denied; undefined where it is not. */
+/** Creates a pod like an operator's in a dry run. Resolves to the reason if it is denied; otherwise undefined. */
 async function tryPod(kubectl: Kubectl, namespace: string): Promise<string | undefined> {
   const labels = { 'app.kubernetes.io/name': 'flyball', 'flyball.dev/inject': 'disabled' };
   const pod = {
@@ -135,7 +138,7 @@ async function tryPod(kubectl: Kubectl, namespace: string): Promise<string | und
   }
 }
 
-/** What admission judges of the container of an operator: a test compares it with the chart. */
+/** The fields of an operator's container that admission checks. A test compares them with the chart. */
 export const OPERATOR_CONTAINER = {
   resources: OPERATOR_RESOURCES,
   securityContext: {
@@ -145,6 +148,6 @@ export const OPERATOR_CONTAINER = {
 } as const;
 
 function create(kubectl: Kubectl, resource: object, ...words: readonly string[]): Promise<string> {
-  // To validate, kubectl would list CustomResourceDefinitions, which not everybody may.
+  // To validate, kubectl would list CustomResourceDefinitions, and the user may lack that right.
   return kubectl.runWith(JSON.stringify(resource), ['create', '--validate=false', '-f', '-', ...words]);
 }

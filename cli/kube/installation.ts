@@ -1,4 +1,4 @@
-// The installation of Flyball that the cluster has.
+// Finds the installation of Flyball in a cluster.
 
 import {
   INJECTION_SETTINGS,
@@ -20,7 +20,7 @@ export type Installation = {
   readonly pods: readonly PodResource[];
 };
 
-/** Rejects with a Problem when there is none, or more than one, and with those of kubectl. */
+/** Rejects with a Problem if there is no installation or more than one, or if kubectl fails. */
 export async function findInstallation(kubectl: Kubectl): Promise<Installation> {
   const found = await kubectl.list<WorkloadResource & PodResource>(
     ['deployments.apps', 'pods'],
@@ -30,7 +30,7 @@ export async function findInstallation(kubectl: Kubectl): Promise<Installation> 
     deployments: found.filter(({ kind }) => kind === 'Deployment'),
     pods: found.filter(({ kind }) => kind === 'Pod'),
   };
-  // Who may not see them has to believe the labels.
+  // If the user may not list webhook configurations, only the labels identify the operator.
   const webhookConfigurations = await kubectl.list<WebhookConfiguration>([WEBHOOKS]).catch(() => []);
   const [operator, another] = operatorsOf({ deployments, webhookConfigurations });
   if (operator === undefined || another !== undefined) {
@@ -41,7 +41,7 @@ export async function findInstallation(kubectl: Kubectl): Promise<Installation> 
   return { operator, pods: operatorPods({ pods }, operator) };
 }
 
-/** What it gives to injected sidecars. Throws a Problem (INVALID) when something is missing. */
+/** The settings with which the installation injects sidecars. Throws a Problem (INVALID) if one is missing. */
 export function injectionOf({ operator }: Installation): InjectionSettings {
   const env = { get: (name: string) => variableOf(operator, name) };
   const read = readSettings(INJECTION_SETTINGS, { flag: { get: () => undefined }, env });

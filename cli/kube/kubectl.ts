@@ -1,4 +1,4 @@
-// The cluster, by way of the user's own kubectl: its contexts, its credentials and its proxies are theirs.
+// Accesses the cluster by running the user's kubectl, so that their contexts, credentials and proxies apply.
 
 import { execFile } from 'node:child_process';
 import { toPrintable } from '../../runtime/printable.ts';
@@ -7,7 +7,7 @@ import { string } from '../../runtime/setting-parsers.ts';
 import type { SettingsOf, SettingsTable } from '../../runtime/settings.ts';
 import { systemUser } from '../stop/stop-actions.ts';
 
-/** Which cluster, in the words of kubectl. */
+/** The flags that select the cluster, as in kubectl. */
 export const KUBECTL_SETTINGS = {
   context: {
     flag: '--context',
@@ -21,7 +21,7 @@ export const KUBECTL_SETTINGS = {
   },
 } as const satisfies SettingsTable;
 
-/** Of commands that are about one namespace. */
+/** The flag of commands that work on one namespace. */
 export const NAMESPACE_SETTING = {
   flag: '--namespace',
   short: '-n',
@@ -29,13 +29,13 @@ export const NAMESPACE_SETTING = {
   doc: 'The namespace; by default that of the context.',
 } as const;
 
-/** Big clusters have much to say. */
+/** Lists of a big cluster can be this large. */
 const MAX_OUTPUT_BYTES = 2 ** 29;
 
 const MAX_MESSAGE = 1_024;
 
 export class Kubectl {
-  /** Words that every call of kubectl begins with. */
+  /** The flags that select the cluster. Every call of kubectl begins with them. */
   readonly select: readonly string[];
 
   constructor({ context, kubeconfig }: SettingsOf<typeof KUBECTL_SETTINGS>) {
@@ -45,12 +45,12 @@ export class Kubectl {
     );
   }
 
-  /** Resolves to what kubectl prints. Rejects with a Problem (UNAVAILABLE) that says what it complains of. */
+  /** Resolves to the output of kubectl. Rejects with a Problem (UNAVAILABLE) that has its error message. */
   run(...words: readonly string[]): Promise<string> {
     return this.runWith('', words);
   }
 
-  /** The same, with this standard input. */
+  /** Like `run`, with this standard input. */
   runWith(input: string, words: readonly string[]): Promise<string> {
     return new Promise((resolve, reject) => {
       const options = { maxBuffer: MAX_OUTPUT_BYTES };
@@ -60,7 +60,7 @@ export class Kubectl {
         const said = isMissing ? 'not found: install it, and put it on the PATH' : withoutLog(complaint);
         reject(new Problem('UNAVAILABLE', `kubectl: ${toPrintable(said, MAX_MESSAGE)}`, error));
       });
-      // It may end before it has read everything.
+      // kubectl may exit before it has read all input.
       child.stdin?.on('error', () => undefined).end(input);
     });
   }
@@ -71,13 +71,13 @@ export class Kubectl {
     return (JSON.parse(text) as { readonly items: readonly Item[] }).items; // The API server's form.
   }
 
-  /** Those of one type in one namespace: that needs rights there alone. */
+  /** Resources of one type in one namespace. It needs rights only in that namespace. */
   async listIn<Item>(namespace: string, type: string): Promise<readonly Item[]> {
     const text = await this.run('get', type, '--namespace', namespace, '-o', 'json');
     return (JSON.parse(text) as { readonly items: readonly Item[] }).items; // The API server's form.
   }
 
-  /** The user as the cluster knows them, or else as this machine does. Never rejects. */
+  /** The user's name in the cluster, or else on this machine. Never rejects. */
   currentUser(): Promise<string> {
     return this.run('auth', 'whoami', '-o', 'jsonpath={.status.userInfo.username}').catch(systemUser);
   }
@@ -89,7 +89,7 @@ export class Kubectl {
   }
 }
 
-/** Kubectl complains to people, and logs beside that: `E1217 19:30:24.871374 ...`. */
+/** Removes log lines, such as `E1217 19:30:24.871374 ...`, from the error output of kubectl. */
 function withoutLog(complaint: string): string {
   const lines = complaint.split('\n').filter((line) => line !== '' && !/^[EWI]\d{4} /.test(line));
   return lines.join('; ');

@@ -1,4 +1,4 @@
-// `kubectl flyball` as a file of its own: scripts/build-plugin.ts puts this and the version into a copy of Node.
+// Entry point of the single-file plugin. scripts/build-plugin.ts embeds it and the version in a copy of Node.
 
 import { getAsset } from 'node:sea';
 import { createProcessTerminal } from '../terminal/process-terminal.ts';

@@ -1,4 +1,5 @@
-// The sidecars of one namespace, reached with rights in that namespace alone: to list its pods, and to forward their ports.
+// Polls the sidecars of one namespace. It needs only the rights to list that namespace's pods and to forward their
+// ports.
 
 import { Problem } from '../../runtime/problem.ts';
 import { CALL_PORT } from '../../wire/ports.ts';
@@ -10,10 +11,10 @@ import type { Kubectl } from './kubectl.ts';
 import { type NamespaceView, type SidecarView, toNamespaceView } from './namespace-view.ts';
 import { PortForward } from './port-forward.ts';
 
-/** Each takes a process of kubectl. */
+/** Each sidecar needs its own kubectl process. */
 const MAX_SIDECARS = 20;
 
-/** Between two searches for new pods. */
+/** The interval between two searches for new pods. */
 const SEARCH_MS = 10_000;
 
 type Reached = { readonly forward: PortForward; readonly rates: UseRates };
@@ -31,10 +32,13 @@ export class NamespaceSidecars {
     this.#namespace = namespace;
   }
 
-  /** Undefined where none answers. The first call rejects with a Problem where there is none, or none can be reached. */
+  /**
+   * Undefined if no sidecar answers. The first call rejects with a Problem if there is no sidecar, or none can be
+   * reached.
+   */
   async look(): Promise<NamespaceView | undefined> {
     if (this.#searchedMs === undefined) await this.#search();
-    // Whoever has seen the namespace waits until it is back.
+    // After the first search, errors are ignored and a later poll retries.
     else if (performance.now() - this.#searchedMs > SEARCH_MS) await this.#search().catch(() => undefined);
     const views = (await Promise.all([...this.#reached.values()].map(read))).flatMap((view) => view ?? []);
     return views.length === 0 ? undefined : toNamespaceView(this.#namespace, views, this.#running);
@@ -70,7 +74,7 @@ export class NamespaceSidecars {
   }
 }
 
-/** Their names: first one of each workload, then the second of each. */
+/** The names of pods with a running sidecar: the first pod of each workload, then the second of each, and so on. */
 function toRunning(pods: readonly PodResource[]): readonly string[] {
   const running = governedPods({ pods }).filter(({ status }) => status?.state?.running !== undefined);
   return byWorkload(running.map(({ pod }) => pod))

@@ -1,22 +1,25 @@
-// The sidecars of one namespace as one: what `kubectl flyball top -n` shows.
+// Merges the views of a namespace's sidecars for `kubectl flyball top -n`.
 
 import type { KeyView } from '../../core/view/limit-view.ts';
 import type { AgentView, TopView } from '../../sidecar/views/top-view.ts';
 import { topPage } from '../top/top-page.ts';
 import type { UseRate } from '../top/use-rates.ts';
 
-/** What one sidecar says, with the rates of its agents. */
+/** The view of one sidecar, with the rates of its agents. */
 export type SidecarView = Pick<TopView, 'flyball' | 'revision' | 'limits' | 'omittedKeys'> & {
   readonly agents: readonly (AgentView & UseRate)[];
 };
 
 export type NamespaceView = SidecarView & {
   readonly namespace: string;
-  /** Sidecars that run there, and those of them whose figures these are. */
+  /** How many sidecars run in the namespace, and how many of them are in these figures. */
   readonly sidecars: { readonly running: number; readonly read: number };
 };
 
-/** Agents of one name are added up. Of a key that several sidecars know the fullest counts; version and revision are the oldest. */
+/**
+ * Sums agents with the same name. For a key that several sidecars have, takes the highest usage. Version and revision
+ * come from the sidecar with the oldest revision.
+ */
 export function toNamespaceView(
   namespace: string,
   views: readonly SidecarView[],
@@ -28,7 +31,7 @@ export function toNamespaceView(
   );
   const fullestLast = views.flatMap(({ limits }) => limits).sort((a, b) => a.usedPercent - b.usedPercent);
   const keys = [...new Map(fullestLast.map((limit) => [idOf(limit, limit.key), limit])).values()];
-  // A sidecar shows a limit without a key until it has met one.
+  // A sidecar shows a limit without a key until it has seen a key for it.
   const met = new Set(keys.filter(hasKey).map((limit) => idOf(limit, {})));
   const [oldest] = views.toSorted((a, b) => a.revision - b.revision);
   return {
@@ -42,7 +45,7 @@ export function toNamespaceView(
   };
 }
 
-/** As that of one sidecar, with a line that says of how many it is. */
+/** The page of a single sidecar, plus a line that says how many sidecars were read. */
 export function namespacePage(view: NamespaceView): readonly string[] {
   const { running, read } = view.sidecars;
   const rates = new Map(view.agents.map((each) => [each.agent, each]));

@@ -1,4 +1,4 @@
-// `kubectl flyball page`: a link to the page that expires.
+// `kubectl flyball page`: prints an expiring link to the web page.
 
 import { mapOf } from '../../core/common/plain-value.ts';
 import {

@@ -1,5 +1,5 @@
-// Ports of pods on this machine, by `kubectl port-forward`. So views that only programs of the pod may read can be read by whoever
-// the cluster lets in.
+// Forwards pod ports to this machine with `kubectl port-forward`. A user with that right can then read the views that
+// are served only inside the pod.
 
 import { type ChildProcess, spawn } from 'node:child_process';
 import { constants } from 'node:os';
@@ -7,7 +7,7 @@ import { toPrintable } from '../../runtime/printable.ts';
 import { Problem } from '../../runtime/problem.ts';
 import type { Kubectl } from './kubectl.ts';
 
-/** A pod, or TYPE/NAME of a workload that has one, and the ports. Without a namespace it is that of the context. */
+/** A pod, or TYPE/NAME of a workload, and its ports. The namespace defaults to that of the context. */
 export type Forwarding = {
   readonly namespace: string | undefined;
   readonly name: string;
@@ -23,7 +23,7 @@ export class PortForward {
   /** Resolves when kubectl has ended. */
   readonly ended: Promise<unknown>;
   readonly #child: ChildProcess;
-  /** By port of the pod. */
+  /** Maps each port of the pod to its local port. */
   readonly #local: ReadonlyMap<number, number>;
 
   private constructor(child: ChildProcess, local: ReadonlyMap<number, number>) {
@@ -32,7 +32,7 @@ export class PortForward {
     this.#local = local;
   }
 
-  /** Resolves when all ports are open. Rejects with a Problem (UNAVAILABLE) that says what kubectl complains of. */
+  /** Resolves when all ports are open. Rejects with a Problem (UNAVAILABLE) that has the error message of kubectl. */
   static async open(kubectl: Kubectl, { namespace, name, ports }: Forwarding): Promise<PortForward> {
     const place = namespace === undefined ? [] : ['--namespace', namespace];
     const words = ['port-forward', name, ...place, '--address', '127.0.0.1'];
@@ -48,12 +48,12 @@ export class PortForward {
     throw new Problem('UNAVAILABLE', `${name} cannot be reached: ${opened.complaint}`);
   }
 
-  /** Does it still lead there? Kubectl gives up when the pod goes. */
+  /** Whether kubectl still runs. It exits when the pod is gone. */
   get isOpen(): boolean {
     return this.#child.exitCode === null && this.#child.signalCode === null;
   }
 
-  /** Where a port of the pod is found here. */
+  /** The local address of a port of the pod. */
   addressOf(port: number): URL {
     return new URL(`http://127.0.0.1:${this.#local.get(port)}`);
   }
@@ -63,7 +63,7 @@ export class PortForward {
   }
 }
 
-/** Opens it for as long as `use` takes. */
+/** Forwards the ports while `use` runs. */
 export async function withPortForward<Result>(
   kubectl: Kubectl,
   forwarding: Forwarding,
@@ -87,7 +87,7 @@ function untilOpen(child: ChildProcess, count: number): Promise<Opened> {
   return new Promise((resolve) => {
     let printed = '';
     let complaint = '';
-    // It says a line for each connection, later too: somebody must take them.
+    // kubectl prints a line for each later connection too, so its output must be drained.
     child.stdout?.on('data', (chunk: Buffer) => {
       if (printed.length > MAX_COMPLAINT) return;
       printed += chunk;
@@ -108,10 +108,10 @@ function untilOpen(child: ChildProcess, count: number): Promise<Opened> {
 
 const SIGNALS: readonly NodeJS.Signals[] = ['SIGINT', 'SIGTERM', 'SIGHUP'];
 
-/** Those that run. Undefined before the first. */
+/** The running kubectl processes. Undefined until the first one starts. */
 let children: Set<ChildProcess> | undefined;
 
-/** No kubectl is left behind, however we end: we listen for signals before it starts. */
+/** Spawns a child that is killed when this process exits. The signal listeners are added before the child starts. */
 function spawnToEndWithUs(file: string, words: readonly string[]): ChildProcess {
   children ??= watchOurEnd();
   const child = spawn(file, words, { stdio: ['ignore', 'pipe', 'pipe'] });
@@ -125,7 +125,7 @@ function watchOurEnd(): Set<ChildProcess> {
   process.on('exit', () => {
     for (const child of running) child.kill();
   });
-  // Node says no exit when a signal ends it. A command that listens for signals ends by itself.
+  // Node emits no `exit` event if a signal ends it. A command with its own signal listener exits by itself.
   for (const signal of SIGNALS)
     process.on(signal, () => {
       if (process.listenerCount(signal) === 1) process.exit(128 + constants.signals[signal]);

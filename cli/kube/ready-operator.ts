@@ -1,4 +1,4 @@
-// One operator that is ready, reached from this machine.
+// Forwards the health port of one ready operator to this machine.
 
 import { Problem } from '../../runtime/problem.ts';
 import { OPERATOR_PORTS } from '../doctor/parts.ts';
@@ -6,7 +6,10 @@ import { findInstallation } from './installation.ts';
 import type { Kubectl } from './kubectl.ts';
 import { withPortForward } from './port-forward.ts';
 
-/** Calls `use` with its health address and its NAMESPACE/NAME. Rejects with a Problem (UNAVAILABLE) where none is ready. */
+/**
+ * Calls `use` with the operator's health address and NAMESPACE/NAME. Rejects with a Problem (UNAVAILABLE) if none is
+ * ready.
+ */
 export async function withReadyOperator<T>(
   kubectl: Kubectl,
   use: (health: URL, pod: string) => Promise<T>,

@@ -1,4 +1,4 @@
-// Reads what the checks of the doctor look at, and changes nothing.
+// Reads the cluster snapshot for the checks of the doctor. It changes nothing.
 
 import { connect } from 'node:tls';
 import type { ControlView } from '../../operator/control-view.ts';
@@ -27,23 +27,23 @@ const TYPES = [
   'customresourcedefinitions.apiextensions.k8s.io',
 ];
 
-/** Whoever may not read these is told of all else. */
+/** If the user may not read these types, the other checks still run. */
 const OPTIONAL_TYPES = ['resourcequotas', 'limitranges'];
 
 const LEASES = '/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases';
 
 const GROUP = '.flyball.dev';
 
-/** Rejects with the Problems of kubectl: whoever asks must be allowed to read all of it but OPTIONAL_TYPES. */
+/** Rejects with the Problems of kubectl. The user must be allowed to read all types except OPTIONAL_TYPES. */
 export async function readSnapshot(kubectl: Kubectl): Promise<Snapshot> {
   const [required, optional, leases] = await Promise.all([
     kubectl.list<Resource & Labelled>(TYPES),
     kubectl.list<Resource & Labelled>(OPTIONAL_TYPES).catch(() => []),
-    // Only so are the times there that the API server notes.
+    // Only the raw response has `managedFields`, with the API server's times.
     kubectl.run('get', '--raw', LEASES),
   ]);
   const found = [...required, ...optional];
-  // The API server says what they are.
+  // The cast is safe: the API server sets `kind`.
   const ofKind = <Item>(kind: string) =>
     found.filter((each) => each.kind === kind) as readonly unknown[] as readonly Item[];
   const definitions = ofKind<Resource & Labelled>('CustomResourceDefinition').filter(({ metadata }) =>
@@ -72,7 +72,7 @@ export async function readSnapshot(kubectl: Kubectl): Promise<Snapshot> {
 
 type Readable = Omit<Snapshot, 'replicas'>;
 
-/** Those that can be reached. */
+/** Queries each operator. Those that cannot be reached are omitted. */
 async function askReplicas(kubectl: Kubectl, cluster: Readable): Promise<readonly ReplicaAnswer[]> {
   const asked = operatorsOf(cluster).flatMap((operator) => {
     const { webhooks = [] } = configurationOf(cluster, operator) ?? {};
@@ -107,7 +107,7 @@ type Trust = { readonly ca: string; readonly servername: string };
 
 const TIMEOUT_MS = 5_000;
 
-/** Shakes hands as the API server does for each webhook; without any it asks nobody, and there is none to distrust. */
+/** Does a TLS handshake for each webhook, as the API server does. Without a webhook, only the expiry is read. */
 async function judgeCertificate(
   forwarded: URL,
   trusts: readonly Trust[],

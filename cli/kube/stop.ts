@@ -28,7 +28,7 @@ const TARGET = {
   ...KUBECTL_SETTINGS,
 } as const;
 
-/** Does something to the target that the flags name, as the user whom the cluster knows. */
+/** Runs `act` on the target that the flags name, under the user's name in the cluster. */
 async function actOn(
   {
     settings,

@@ -63,7 +63,7 @@ export const clusterSuggest = clusterCommand({
   },
 });
 
-/** Their names. Rejects with a Problem (NOT_FOUND) where there are none. */
+/** The names of the pods that log their decisions. Rejects with a Problem (NOT_FOUND) if there are none. */
 async function findLoggingPods(
   kubectl: Kubectl,
   { namespace, selector }: { readonly namespace: string; readonly selector: string | undefined },
@@ -90,7 +90,9 @@ async function findLoggingPods(
   return pods;
 }
 
-/** A file for each pod whose log can be read. Rejects with the Problem of kubectl where none can. */
+/**
+ * Writes each pod's log to a file, and returns the paths. Rejects with the Problem of kubectl if no log can be read.
+ */
 async function fetchLogs(
   kubectl: Kubectl,
   { namespace, pods, folder }: { namespace: string; pods: readonly string[]; folder: string },

@@ -1,4 +1,4 @@
-// `kubectl flyball top`: how the limits stand that the pods of a cluster share, or those of one namespace.
+// `kubectl flyball top`: shows the usage of the cluster's shared limits, or of the limits of one namespace.
 
 import { Problem } from '../../runtime/problem.ts';
 import { EXIT, type Invocation } from '../command/command.ts';
@@ -67,7 +67,7 @@ async function showNamespace(
   }
 }
 
-/** The health ports of all operators, on this machine. */
+/** Forwards the health ports of all operators to this machine. */
 class Operators {
   readonly #kubectl: Kubectl;
   /** By pod. */
@@ -78,12 +78,12 @@ class Operators {
     this.#kubectl = kubectl;
   }
 
-  /** Those that can be reached now. Pods that are new are looked for when one is missing. */
+  /** The addresses that can be reached now. If an operator is missing, searches for new pods first. */
   async addresses(): Promise<readonly URL[]> {
     this.#forwards = new Map([...this.#forwards].filter(([, { isOpen }]) => isOpen));
     if (this.#forwards.size === 0 || this.#forwards.size < this.#expected)
       await this.#findOthers().catch((error: unknown) => {
-        // Whoever has seen the cluster waits until it is back.
+        // After the first search, errors are ignored and the next poll retries.
         if (this.#expected === 0) throw error;
       });
     return [...this.#forwards.values()].map((forward) => forward.addressOf(OPERATOR_PORTS.health));
@@ -101,7 +101,7 @@ class Operators {
       const forwarding = { namespace, name, ports: [OPERATOR_PORTS.health] };
       this.#forwards.set(name, await PortForward.open(this.#kubectl, forwarding));
     };
-    // One that cannot be reached is shown as silent by the others.
+    // The other operators report an unreachable one as unavailable.
     await Promise.allSettled(others.map(open));
   }
 }

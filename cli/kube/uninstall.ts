@@ -1,4 +1,4 @@
-// `kubectl flyball uninstall`: takes Flyball out of a cluster, in an order in which agents go on.
+// `kubectl flyball uninstall`: removes Flyball from a cluster, in an order that keeps agents working.
 
 import { Problem } from '../../runtime/problem.ts';
 import { boolean, duration } from '../../runtime/setting-parsers.ts';
@@ -60,7 +60,7 @@ export const clusterUninstall = clusterCommand({
   },
 });
 
-/** Without helm, or without its record, the uninstall would fail only after every agent was restarted. */
+/** Checks helm and its release first. Otherwise the uninstall would fail only after every agent was restarted. */
 async function checkRelease(kubectl: Kubectl, release: string, namespace: string): Promise<void> {
   const printed = await runHelm(kubectl, 'get', 'metadata', release, '--namespace', namespace, '-o', 'json');
   const { chart } = JSON.parse(printed) as { readonly chart: string };

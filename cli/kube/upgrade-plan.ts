@@ -1,21 +1,21 @@
-// Which sidecars get another image, and whether the control plane is ready for them.
+// Plans an upgrade: which sidecars get a new image, and whether the control plane is ready for them.
 
 import type { Governed } from '../doctor/parts.ts';
 
 export type UpgradePlan =
   | { readonly kind: 'upgrade'; readonly image: string; readonly due: readonly Governed[] }
-  /** Nothing is to be done yet: why, and the fix. */
+  /** The upgrade cannot start yet. `problem` has the reason and the fix. */
   | { readonly kind: 'refused'; readonly problem: string };
 
 export type UpgradeRequest = {
-  /** What new sidecars would be. */
+  /** The image that newly injected sidecars get. */
   readonly image: string;
-  /** Of the operators that run. */
+  /** The images of the running operators. */
   readonly operatorImages: readonly string[];
   readonly governed: readonly Governed[];
 };
 
-/** A sidecar is never newer than any operator: an older one may not know what it says. */
+/** A sidecar must never be newer than any operator, because an older operator may not understand its messages. */
 export function planUpgrade({ image, operatorImages, governed }: UpgradeRequest): UpgradePlan {
   const older = operatorImages.find((running) => isOlder(running, image));
   if (older !== undefined)
@@ -33,7 +33,7 @@ export function planUpgrade({ image, operatorImages, governed }: UpgradeRequest)
   };
 }
 
-/** By the versions in their tags; images without one are compared by nobody. */
+/** Compares the versions in the image tags. Returns false if a tag has no version. */
 function isOlder(image: string, other: string): boolean {
   const [own, others] = [versionOf(image), versionOf(other)];
   if (own === undefined || others === undefined) return false;

@@ -1,4 +1,4 @@
-// Gives the sidecar of one running pod another image, or else leaves it with the one that it had.
+// Changes the sidecar image of one running pod, and rolls back if that fails.
 
 import { setTimeout as pause } from 'node:timers/promises';
 import { SIDECAR } from '../../operator/inject/sidecar-container.ts';
@@ -8,11 +8,11 @@ import type { Governed } from '../doctor/parts.ts';
 import type { ContainerStatus, PodResource } from '../doctor/resources.ts';
 import type { Kubectl } from './kubectl.ts';
 
-/** For the image to be pulled and the sidecar to be ready. */
+/** Maximum polls until the image is pulled and the sidecar is ready. */
 const MAX_LOOKS = 120;
 const LOOK_MS = 1_000;
 
-/** Longest name of an image that is shown: whoever made the pod wrote it. */
+/** Maximum length of an image name in messages. The creator of the pod chose that name. */
 export const MAX_IMAGE = 256;
 
 /** Why a container waits, in the words of kubelet, when it cannot get its image. */
@@ -22,8 +22,9 @@ const UNPULLED = new Set([
 ]);
 
 /**
- * Resolves once the sidecar is ready with `image`. Where it cannot be pulled or does not become ready, puts the old image back and rejects
- * with a Problem (UNAVAILABLE) that says how the pod stands. Rejects with the Problems of kubectl too. `lookMs`: between two reads of the pod.
+ * Resolves once the sidecar is ready with `image`. If the image cannot be pulled or does not become ready, restores the
+ * old image and rejects with a Problem (UNAVAILABLE) that describes the pod's state. Also rejects with the Problems of
+ * kubectl. `pollMs` is the interval between two reads of the pod.
  */
 export async function upgradePod(
   kubectl: Pick<Kubectl, 'run'>,
@@ -33,17 +34,18 @@ export async function upgradePod(
 ): Promise<void> {
   const sidecar = new PodSidecar(kubectl, pod, lookMs);
   const reasonOf = (now: ContainerStatus | undefined): string => now?.state?.waiting?.reason ?? '';
-  // The first start of a container is no restart.
+  // The first start of a container does not count as a restart.
   const isUpgraded = (now: ContainerStatus): boolean =>
     now.ready &&
     (status === undefined || UNPULLED.has(reasonOf(status)) || now.restartCount > status.restartCount);
   const warnedBefore = await sidecar.warningsAbout(image);
   await sidecar.setImage(image);
   const isUnpulled = async (now: ContainerStatus): Promise<boolean> => {
-    // Kubelet goes on showing an init container that has ended with 0 as completed, whatever keeps it from starting again.
+    // An init container that exited with 0 stays "completed" even if its new image cannot be pulled. So check the
+    // events.
     if (now.state?.terminated !== undefined)
       return (await sidecar.warningsAbout(image)).some((warning) => !warnedBefore.includes(warning));
-    // One that could not pull its old image says so until kubelet has tried the new one.
+    // If the old image could not be pulled either, that status remains until the kubelet has tried the new image.
     return UNPULLED.has(reasonOf(now)) && (!UNPULLED.has(reasonOf(status)) || now.image === image);
   };
   const seen = await sidecar.until((now) => isUpgraded(now) || isUnpulled(now));
@@ -58,7 +60,7 @@ export async function upgradePod(
   );
 }
 
-/** Resolves to how the pod stands then. */
+/** Restores the old image. Resolves to a clause that describes the pod's state. */
 async function putBack(sidecar: PodSidecar, image: string): Promise<string> {
   const shown = toPrintable(image, MAX_IMAGE);
   try {
@@ -72,7 +74,7 @@ async function putBack(sidecar: PodSidecar, image: string): Promise<string> {
 
 class PodSidecar {
   readonly #kubectl: Pick<Kubectl, 'run'>;
-  /** The pod in the words of kubectl. */
+  /** The kubectl arguments that name the pod. */
   readonly #pod: readonly string[];
   readonly #lookMs: number;
 
@@ -87,7 +89,10 @@ class PodSidecar {
     await this.#kubectl.run('patch', ...this.#pod, '--type=strategic', '-p', JSON.stringify(patch));
   }
 
-  /** The warning events of the pod that name this image, each by a text that changes when it is repeated. None without the right to list events. */
+  /**
+   * The pod's warning events that name this image. The text of each changes if the event repeats. Empty if the user may
+   * not list events.
+   */
   async warningsAbout(image: string): Promise<readonly string[]> {
     const [, name, ...namespace] = this.#pod;
     const fields = `--field-selector=involvedObject.name=${name},type=Warning`;
@@ -98,7 +103,7 @@ class PodSidecar {
     return printed.split('\n').filter((line) => line.includes(`"${image}"`));
   }
 
-  /** The first status that is wanted; undefined where none comes in time. */
+  /** Polls until a status matches, and resolves to it; undefined after a timeout. */
   async until(
     isWanted: (status: ContainerStatus) => boolean | Promise<boolean>,
   ): Promise<ContainerStatus | undefined> {

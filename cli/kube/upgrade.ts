@@ -1,4 +1,4 @@
-// `kubectl flyball upgrade`: running sidecars get the image of the installation, and their agents go on.
+// `kubectl flyball upgrade`: gives running sidecars the image of the installation, without restarting their agents.
 
 import { setTimeout as pause } from 'node:timers/promises';
 import { toPrintable } from '../../runtime/printable.ts';

@@ -42,7 +42,7 @@ export const clusterUsage = clusterCommand({
       throw new Problem('INVALID', '-n does not go with -A: give one of them');
     const flags =
       allNamespaces && !focus ? { ...settings, by: by ?? (['namespace', 'agent'] as const) } : settings;
-    // Wrong flags are told without a cluster.
+    // Validate the flags before the cluster is contacted.
     readHistoryFlags(flags, readNow());
     const kubectl = new Kubectl(settings);
     const namespace = allNamespaces ? undefined : (settings.namespace ?? (await kubectl.currentNamespace()));

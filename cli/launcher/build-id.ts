@@ -1,4 +1,5 @@
-// Which build a bundle is. Its files fit only each other, and an upgrade may replace them under a process that has not loaded all yet.
+// Identifies the build of a bundle. Files of different builds are incompatible, and an upgrade may replace them before
+// a running process has loaded them all.
 
 import { readFileSync } from 'node:fs';
 

@@ -1,15 +1,18 @@
-// Loads the files of the bundle with the code that V8 compiled for them in the build. Node's own cache has only what a file compiles
-// before it runs, and so none of its functions.
+// Loads the files of the bundle with the V8 code cache from the build. Node's own cache holds only the code that is
+// compiled before a file runs, and so none of its functions.
 
 import { closeSync, fstatSync, openSync, readSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { Script } from 'node:vm';
 import { pinBuild } from './build-id.ts';
 
-/** Each file is a CommonJS module between these. */
+/** Each file is a CommonJS module inside this wrapper. */
 export const WRAPPER = { start: '(function (exports, require, module, __filename, __dirname) {', end: '})' };
 
-/** Below the bundle. Another Node or processor finds none, and compiles for itself. */
+/**
+ * The folder of the code cache, inside the bundle. Another Node version or processor finds none, and compiles the files
+ * itself.
+ */
 export const COMPILED_FOLDER = `compiled-${process.version}-${process.platform}-${process.arch}`;
 
 const OTHER_BUILD = "Flyball's own files have changed since this process started: restart it";
@@ -17,8 +20,9 @@ const OTHER_BUILD = "Flyball's own files have changed since this process started
 type Module = { exports: unknown };
 
 /**
- * A `require` for the bundle in `folder`: `./NAME` is a file of it, all else is left to Node. Where COMPILED_FOLDER is there and lacks
- * the code of a file, this process saves it at its end. It throws at a file of another build than the first.
+ * Returns a `require` for the bundle in `folder`. `./NAME` is a file of the bundle, and Node resolves all other ids. If
+ * COMPILED_FOLDER exists but lacks the code of a file, this process saves that code at exit. The function throws if the
+ * build has changed since the start.
  */
 export function createBundleLoader(folder: string): (id: string) => unknown {
   const ofNode = createRequire(`${folder}/`);
@@ -34,7 +38,7 @@ export function createBundleLoader(folder: string): (id: string) => unknown {
     const module: Module = { exports: {} };
     const name = id.slice('./'.length);
     const run = compile(folder, name, unsaved).runInThisContext();
-    // Before it runs: files may require each other.
+    // Register the module before it runs, because files may require each other.
     modules.set(id, module);
     run(module.exports, load, module, `${folder}/${name}`, folder);
     return module.exports;
@@ -47,7 +51,7 @@ function createBuildCheck(folder: string): () => void {
   let isTold = false;
   return () => {
     if (isSameBuild()) return;
-    // Logs leave out the messages of errors.
+    // Print it here, because logs omit the messages of errors.
     if (!isTold) process.stderr.write(`flyball: ${OTHER_BUILD}\n`);
     isTold = true;
     throw new Error(OTHER_BUILD);
@@ -56,7 +60,7 @@ function createBuildCheck(folder: string): () => void {
 
 function compile(folder: string, name: string, unsaved: Map<string, Script>): Script {
   const [filename, codeFile] = [`${folder}/${name}`, `${folder}/${COMPILED_FOLDER}/${name}.code`];
-  // The build leaves no character beyond ASCII.
+  // The build emits only ASCII.
   const source = withBytesOf(filename, (bytes) => bytes.toString('latin1'));
   try {
     return withBytesOf(codeFile, (cachedData) => new Script(source, { filename, cachedData }));
@@ -67,7 +71,10 @@ function compile(folder: string, name: string, unsaved: Map<string, Script>): Sc
   }
 }
 
-/** The bytes are gone when `use` returns. A resizable buffer gives its pages back to the system, where malloc would keep them. */
+/**
+ * The bytes are freed when `use` returns. A resizable buffer returns its pages to the system, whereas malloc would keep
+ * them.
+ */
 function withBytesOf<T>(file: string, use: (bytes: Buffer) => T): T {
   const descriptor = openSync(file, 'r');
   const { size } = fstatSync(descriptor);
@@ -86,6 +93,6 @@ function save(unsaved: ReadonlyMap<string, Script>): void {
   try {
     for (const [file, script] of unsaved) writeFileSync(file, script.createCachedData());
   } catch {
-    // Only the build makes the folder.
+    // The folder exists only if the build has created it.
   }
 }

@@ -1,21 +1,27 @@
-// Stacks of bundled code name the source files. Node's own source maps would be in memory from the start: these are read for a stack.
+// Maps stack frames of bundled code to source files. Node's own source maps stay in memory from the start, whereas
+// these tables are read only when a stack needs them.
 
 import { readFileSync } from 'node:fs';
 
 /** The file `NAME.lines.json` beside the bundled file NAME. */
 export type SourceLines = {
-  /** From the root of the repository. */
+  /** Paths relative to the root of the repository. */
   readonly sources: readonly string[];
-  /** Three numbers for each line of the bundled file, of where it begins: index in `sources` or -1, line, column. */
+  /**
+   * Three numbers for each line of the bundled file, which give its origin: the index in `sources` or -1, the line, and
+   * the column.
+   */
   readonly places: readonly number[];
 };
 
-/** What is added to the name of a bundled file. */
+/** The suffix that is appended to the name of a bundled file. */
 export const SOURCE_LINES_ENDING = '.lines.json';
 
 const PLACE = /(?<=^ {4}at (?:.*? \(|async )?)(\/.+):(\d+):\d+(?=\)?$)/gm;
 
-/** From now on, frames in the files of `folder` name source and line. A frame of which that is not known stays as it is. */
+/**
+ * From now on, stack frames in the files of `folder` show their source file and line. Unmapped frames stay unchanged.
+ */
 export function nameSourcesInStacks(folder: string): void {
   const tables = new Map<string, SourceLines | undefined>();
   const toSource = (place: string, file: string, line: string): string => {
@@ -28,7 +34,7 @@ export function nameSourcesInStacks(folder: string): void {
   };
   const format = Error.prepareStackTrace;
   const prepare: typeof format = (error, frames) => {
-    // A message may hold lines that look like frames: only files of real ones are read.
+    // A message may contain lines that look like frames, so read tables only for the files of real frames.
     const files = new Set(frames.map((frame) => frame.getFileName()));
     return String(format(error, frames)).replace(PLACE, (place, file: string, line: string) =>
       files.has(file) && file.startsWith(folder) ? toSource(place, file, line) : place,

@@ -1,4 +1,4 @@
-// `flyball mcp`: governs an MCP server that speaks over stdio, and puts itself before the servers in a client's configuration.
+// `flyball mcp`: governs a stdio MCP server, and wraps the servers in the configuration of a client.
 
 import { withoutNoticeSecrets } from '../../wire/notices/notice-settings.ts';
 import { type Command, EXIT } from '../command/command.ts';
@@ -8,7 +8,7 @@ import { Relay } from './relay.ts';
 import { MCP_SETTINGS, type McpInvocation, OWN_STATE } from './settings.ts';
 import { SidecarClient } from './sidecar-client.ts';
 
-/** Settings that only a sidecar of its own obeys. */
+/** Settings that apply only if the command starts its own sidecar. */
 const WITH_POLICIES = ['user', 'labels', 'namespace', 'state'];
 
 const OF_WRAP: ReadonlySet<string> = new Set(['--policies', '--join', '--agent']);
@@ -41,13 +41,16 @@ export const mcp: Command<typeof MCP_SETTINGS> = {
       return EXIT.usage;
     }
     if (invocation.words.length === 0) return runServer(invocation);
-    // It reads policies, which a server that joins a sidecar has no need to load.
+    // Loaded lazily: it reads policies, which a server that joins a sidecar does not need.
     const { editConfigFiles } = await import('./config-files.ts');
     return editConfigFiles(invocation);
   },
 };
 
-/** Of `--join` and `--policies`, a flag overrides the variable of the other. Of two variables, that of `--join` counts. */
+/**
+ * Chooses between `--join` and `--policies`. A flag overrides the variable of the other. If both are variables,
+ * `--join` wins.
+ */
 function withOneSidecar(invocation: McpInvocation): McpInvocation {
   const { settings, given } = invocation;
   if (settings.join === undefined) return invocation;
@@ -66,7 +69,7 @@ function wordsProblem({ words: [action, ...files], rest }: McpInvocation): strin
   return files.length > 0 ? undefined : `missing argument FILE, for example: flyball mcp ${action} .mcp.json`;
 }
 
-/** Variables are not looked at: they may be meant for the `flyball run` above. */
+/** Checks only flags, because variables may be meant for a parent `flyball run`. */
 function flagsProblem({ words: [action], given }: McpInvocation): string | undefined {
   const flags = new Map([...given].filter(([, origin]) => origin.startsWith('--')));
   if (flags.has('join') && flags.has('policies'))

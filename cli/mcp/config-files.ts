@@ -1,4 +1,4 @@
-// `flyball mcp wrap` and `unwrap` on files.
+// Reads and writes the files for `flyball mcp wrap` and `unwrap`.
 
 import { isUtf8 } from 'node:buffer';
 import { randomUUID } from 'node:crypto';
@@ -22,10 +22,10 @@ import { createPolicyDirectory } from '../policy/policy-directory.ts';
 import { type EditedConfig, unwrapConfig, type Wrapper, wrapConfig } from './config-wrap.ts';
 import { type McpInvocation, OWN_STATE } from './settings.ts';
 
-/** By its whole path, as seen from the bundle: clients with a window do not have the PATH of a shell. */
+/** The absolute path of the command, found relative to the bundle. Desktop clients do not have the PATH of a shell. */
 const FLYBALL = fileURLToPath(new URL('../../bin/flyball', import.meta.url));
 
-/** Edits each file whole or not at all, and says what became of each server. Returns the exit code. */
+/** Edits each file atomically, and prints the outcome for each server. Returns the exit code. */
 export async function editConfigFiles({
   words: [action, ...files],
   settings,
@@ -84,7 +84,7 @@ function editFile(file: string, wrapper: Wrapper | undefined): EditedConfig['ser
   return servers;
 }
 
-/** In one step, with the same owner and mode: these files hold keys. */
+/** Replaces the file atomically. Owner and mode are preserved, because these files hold keys. */
 function replaceText(path: string, text: string): void {
   const { mode, uid, gid } = statSync(path);
   const written = `${path}.${randomUUID()}`;

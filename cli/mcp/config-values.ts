@@ -1,5 +1,5 @@
-// Where the values of a configuration file stand, so that one can be replaced and every other character stays. JSON with comments and
-// TOML differ in their tokens, and in TOML's table headers.
+// Finds the offsets of the values in a configuration file, so that one can be replaced without changing any other
+// character. It parses JSON with comments and TOML, which differ in their tokens and in TOML's table headers.
 
 import { Problem } from '../../runtime/problem.ts';
 
@@ -8,13 +8,13 @@ export type ConfigFormat = 'json' | 'toml';
 export type ConfigValue = {
   /** The keys and list indexes that lead to it. */
   readonly path: readonly string[];
-  /** Offsets in the text: of its key (of itself in a list), of its first character, and behind its last. */
+  /** Offsets in the text: the start of the key (or of the value, in a list), the start of the value, and its end. */
   readonly keyStart: number;
   readonly start: number;
   readonly end: number;
-  /** It stands between braces or brackets, not on a line of a TOML table. */
+  /** Whether the value is inside braces or brackets, and not on a line of a TOML table. */
   readonly isInline: boolean;
-  /** Of a string; undefined for all else. */
+  /** The content of a string; undefined for other values. */
   readonly text: string | undefined;
 };
 
@@ -39,7 +39,10 @@ const TOKENS = {
 
 const MAX_DEPTH = 64;
 
-/** All values, inner ones first. Throws a Problem (INVALID) that names the line, and no text: these files hold keys. */
+/**
+ * All values, inner ones first. Throws a Problem (INVALID) that names the line but quotes no text, because these files
+ * hold keys.
+ */
 export function readConfigValues(text: string, format: ConfigFormat): readonly ConfigValue[] {
   return new ValueReader(text, format).read();
 }
@@ -107,7 +110,7 @@ class ValueReader {
     }
   }
 
-  /** Steps over white space and comments; returns the offset behind them. */
+  /** Skips white space and comments, and returns the offset after them. */
   #next(): number {
     this.#match(TOKENS[this.#format].space);
     return this.#at;
@@ -141,12 +144,15 @@ class ValueReader {
   }
 }
 
-/** Escapes that only TOML has stay as they are: texts are compared, and literals are moved as they stand. */
+/**
+ * TOML-only escapes are not decoded. That is enough, because the text is only compared, and literals are moved
+ * unchanged.
+ */
 function unquote(literal: string): string {
   try {
     if (literal.startsWith('"')) return String(JSON.parse(literal));
   } catch {
-    // A string of several lines, or such an escape.
+    // A multi-line string, or a TOML-only escape.
   }
   return literal.replace(/^("""|'''|"|')(.*)\1$/s, '$2');
 }

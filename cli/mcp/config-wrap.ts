@@ -1,5 +1,5 @@
-// Puts `flyball mcp` before the stdio servers in the text of a client's configuration, and takes it out again. All that is needed to
-// undo it stands in the file itself, so the file may be edited in between.
+// Inserts `flyball mcp` before each stdio server in the text of a client's configuration, and removes it again.
+// Unwrapping needs only the file itself, so the file may be edited in between.
 
 import { basename } from 'node:path';
 import { type ConfigFormat, type ConfigValue, readConfigValues } from './config-values.ts';
@@ -7,7 +7,7 @@ import { type ConfigFormat, type ConfigValue, readConfigValues } from './config-
 /** The command that a client is to start, and its flags beside `--name`. */
 export type Wrapper = { readonly command: string; readonly flags: readonly string[] };
 
-/** The new text, and what became of each server. */
+/** The new text, and the outcome for each server. */
 export type EditedConfig = {
   readonly text: string;
   readonly servers: readonly { readonly name: string; readonly outcome: string }[];
@@ -23,17 +23,25 @@ type Server = {
 type Replacement = { readonly start: number; readonly end: number; readonly text: string };
 type Change = { readonly outcome: string; readonly replacements?: readonly Replacement[] };
 
-/** A field of a server, as the keys that lead to it on one line each. Claude Code also has servers for each project. */
+/**
+ * Matches the path of a server's field, with its keys joined by line breaks. Claude Code also has servers for each
+ * project.
+ */
 const SERVER_FIELD =
   /^(?:(?:projects\n.*\n)?mcpServers|mcp_servers|(?:(?:settings\n|customizations\nvscode\n)?mcp[\n.])?servers)\n.*\n.*$/;
 
-/** In a line that somebody wrote by hand, behind npx or a shell. Wrapped again, each of its calls would count twice. */
+/** Matches a hand-written wrapper behind npx or a shell. Wrapping it again would count each call twice. */
 const WRAPPER_IN_LINE = /(?:^|[\s/"'])flyball(?:@\S+)?["']? mcp(?: .*)? -- /;
 
-/** How `args` begins where we added it. Without the space it was there before, and stays when it is empty again. */
+/**
+ * How an `args` list that `wrap` added begins. A list without the space existed before, and `unwrap` keeps it even if
+ * empty.
+ */
 const ADDED_LIST = '[ ';
 
-/** Servers that are wrapped already stay as they are. Throws a Problem (INVALID) where the text is not of its format. */
+/**
+ * Wraps each stdio server that is not yet wrapped. Throws a Problem (INVALID) if the text is not valid in its format.
+ */
 export function wrapConfig(text: string, format: ConfigFormat, wrapper: Wrapper): EditedConfig {
   return editServers(text, format, (server) => {
     const { name, command, args } = server;
@@ -52,7 +60,7 @@ export function wrapConfig(text: string, format: ConfigFormat, wrapper: Wrapper)
   });
 }
 
-/** Gives back the very text that was wrapped, with whatever else was edited since. Throws as `wrapConfig` does. */
+/** Restores the exact original text, and keeps any later edits. Throws as `wrapConfig` does. */
 export function unwrapConfig(text: string, format: ConfigFormat): EditedConfig {
   return editServers(text, format, (server) => {
     const { command, args, words } = server;
@@ -123,14 +131,14 @@ function obstacleOf(text: string, server: Server): string | undefined {
   return isLine ? 'skipped: move the arguments from command to args' : undefined;
 }
 
-/** The server's own command among the words of a wrapped one; undefined where it is not wrapped. */
+/** The original command among the arguments of a wrapped server; undefined if the server is not wrapped. */
 function originalOf({ command, words }: Server): ConfigValue | undefined {
   const separator = words.findIndex(({ text }) => text === '--');
   const isWrapped = basename(command.text ?? '') === 'flyball' && words[0]?.text === 'mcp' && separator > 0;
   return isWrapped ? words[separator + 1] : undefined;
 }
 
-/** What leads from the value of `command` to that of a new `args`. A TOML key may be dotted. */
+/** The text between the value of `command` and the value of a new `args`. A TOML key may be dotted. */
 function argsKey(text: string, format: ConfigFormat, { keyStart, start, isInline }: ConfigValue): string {
   if (format === 'json') return ', "args": ';
   const lineEnd = text.includes('\r\n') ? '\r\n' : '\n';
@@ -141,7 +149,7 @@ function insertion(at: number, text: string): Replacement {
   return { start: at, end: at, text };
 }
 
-/** As clients write it before the names of tools, and fit for `--name`. */
+/** Converts a server name to the prefix that clients put before its tool names. The result is valid for `--name`. */
 function toName(server: string): string {
   return (
     server

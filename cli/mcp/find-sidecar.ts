@@ -1,4 +1,4 @@
-// Which sidecars decide the calls of a stdio server.
+// Finds the sidecars that decide the calls of a stdio server.
 
 import { isMap } from '../../core/common/plain-value.ts';
 import { DEFAULT_ORIGIN } from '../../sidecar/settings/settings.ts';
@@ -13,8 +13,9 @@ export type FoundSidecars =
   | { readonly kind: 'none'; readonly problems: readonly string[] };
 
 /**
- * That of the agent (its run or pod), and beside it the one that a flag of the server names: a further policy only tightens. Without
- * one of the agent: `--join`, one of its own with `--policies`, or the one at the usual port.
+ * Returns the agent's sidecar (of its run or pod), followed by the sidecar that a flag of the server names. So a
+ * further policy can only tighten. If the agent has none, returns that of `--join`, a new one with `--policies`, or the
+ * one at the default port.
  */
 export async function findSidecars(invocation: McpInvocation): Promise<FoundSidecars> {
   const { settings, given, terminal } = invocation;
@@ -23,7 +24,7 @@ export async function findSidecars(invocation: McpInvocation): Promise<FoundSide
   const ofAgent = await connect(address);
   if (ofAgent.kind === 'none') return ofAgent;
   const [base] = ofAgent.bases;
-  // Variables may be those that the run was started with.
+  // Only flags count, because variables may be inherited from the run.
   const isFlag = (name: 'join' | 'policies' | 'state'): boolean => given.get(name)?.startsWith('--') === true;
   if (!isFlag('policies') && (!isFlag('join') || settings.join?.port === base.port)) {
     const unused = [...given].flatMap(([name, origin]) => (name === 'name' ? [] : [origin]));
@@ -39,7 +40,7 @@ export async function findSidecars(invocation: McpInvocation): Promise<FoundSide
 async function findOfServer(invocation: McpInvocation, ofAgent: URL | undefined): Promise<FoundSidecars> {
   const { policies, join, agent } = invocation.settings;
   if (policies !== undefined) {
-    // A client starts many servers, and those that join need none of this.
+    // Loaded lazily: a client starts many servers, and those that join a sidecar do not need it.
     const { startOwnSidecar } = await import('./own-sidecar.ts');
     const own = await startOwnSidecar(invocation, ofAgent);
     return own.kind === 'none' ? own : { ...own, bases: [new URL(own.origin)] };

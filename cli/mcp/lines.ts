@@ -1,8 +1,11 @@
-// The messages of the stdio transport: one on each line.
+// Splits the stdio transport into its messages, one on each line.
 
 const LINE_FEED = 0x0a;
 
-/** Each line with its line feed, and what follows the last one. A line of more than `maxBytes` is not kept: undefined stands for it. */
+/**
+ * Yields each line with its line feed, and any rest after the last one. Yields undefined for a line longer than
+ * `maxBytes`.
+ */
 export async function* readLines(
   chunks: AsyncIterable<Buffer>,
   maxBytes: number,
@@ -25,7 +28,10 @@ export async function* readLines(
   if (bytes > 0) yield take();
 }
 
-/** Python also ends a line at a carriage return, and would find messages that nobody decided. To JSON it is the same as a space. */
+/**
+ * Replaces carriage returns inside a line with spaces, which JSON treats alike. Python ends a line at a carriage
+ * return, so a server could otherwise read messages that were not decided.
+ */
 export function withoutInnerReturns(line: Buffer): Buffer {
   return line.includes('\r')
     ? Buffer.from(line.toString('latin1').replaceAll(/\r(?!\n)/g, ' '), 'latin1')

@@ -15,7 +15,7 @@ import { createProcessParser } from '../policy-process/own-process.ts';
 import { type CommandGovernor, findGovernor } from '../run/command-governor.ts';
 import type { McpInvocation } from './settings.ts';
 
-/** Where budgets are kept: as `--state` says it. */
+/** Where budgets are kept, as a value of `--state`. */
 type BudgetPlace =
   | { readonly kind: 'chosen'; readonly state: string | undefined }
   | Extract<CommandGovernor, { kind: 'none' }>;
@@ -39,7 +39,7 @@ export async function startOwnSidecar(
       ? { kind: 'chosen', state: given.state }
       : await placeBudgets(rules, ofAgent);
   if (place.kind === 'none') return place;
-  // The base URLs of providers are those of the server, which does not call them through this sidecar.
+  // Drop the providers' base URLs. They belong to the server, which does not call providers through this sidecar.
   const { HOME, XDG_STATE_HOME } = terminal.env;
   return findGovernor(
     {
@@ -51,13 +51,16 @@ export async function startOwnSidecar(
   );
 }
 
-/** None where the policies are not valid: the sidecar says why. */
+/** Empty if the policies are not valid. The sidecar reports the problems when it starts. */
 async function readRules(settings: SidecarSettings): Promise<PolicySet> {
   const load = await createPolicyDirectory(settings.policies ?? '', createProcessParser()).load();
   return planPolicySet(load.kind === 'loaded' ? load.policies : [], agentLabels(settings), 1);
 }
 
-/** All runs of a user keep budgets in one folder, by name. One that both sidecars kept there would be charged twice for each call. */
+/**
+ * Chooses where this sidecar keeps budgets. All runs of a user keep budgets in one folder, by name. If both sidecars
+ * kept the same budget there, each call would be charged twice.
+ */
 async function placeBudgets(rules: readonly LimitRule[], ofAgent: URL): Promise<BudgetPlace> {
   const budgets = rules.flatMap((rule) =>
     rule.shape.calendar === undefined ? [] : [toView(rule, rule.per, undefined)],
@@ -89,7 +92,7 @@ function isSameBudget(own: LimitView, other: Partial<LimitView>): boolean {
     hasSameName(own, other) &&
     fields.every((field) => own[field] === other[field]) &&
     isDeepStrictEqual(Object.keys(own.key), Object.keys(other.key ?? {})) &&
-    // As it came over the wire: without fields that are undefined.
+    // The JSON round trip drops undefined fields, as it did for the other view.
     isDeepStrictEqual(JSON.parse(JSON.stringify(own.match)), other.match)
   );
 }

@@ -1,4 +1,5 @@
-// Stands between an MCP client and a stdio server. Lines pass as they are, once every sidecar has allowed those that count.
+// Relays messages between an MCP client and a stdio server. A counted line is forwarded unchanged once every sidecar
+// allows it.
 
 import type { Readable, Writable } from 'node:stream';
 import { setTimeout as pause } from 'node:timers/promises';
@@ -12,12 +13,12 @@ import type { MessageDecision, SidecarClient } from './sidecar-client.ts';
 
 const MAX_LINE_BYTES = 128 * 1_024 * 1_024;
 
-/** Each has a connection to the sidecar. */
+/** Maximum open calls. Each has its own connection to the sidecar. */
 const MAX_OPEN = 512;
 
 /**
- * Messages keep their order, but for a call that is held: after this time later ones pass it. It is divided by the number of calls
- * that wait, so that all of MAX_OPEN keep a cancellation back for less than two seconds.
+ * Messages keep their order, except that later messages overtake a held call after this time. The time is divided by
+ * the number of waiting calls, so that even MAX_OPEN calls delay a cancellation by less than two seconds.
  */
 const IN_ORDER_MS = 250;
 
@@ -27,12 +28,12 @@ export type Peer = { readonly from: Readable; readonly to: Writable };
 export type RelayParts = {
   readonly client: Peer;
   readonly server: Peer;
-  /** They decide in this order, until one does not allow. */
+  /** The sidecars decide in this order. The first that does not allow a call ends the sequence. */
   readonly sidecars: readonly SidecarClient[];
   warn(problem: string): void;
 };
 
-/** A line that is being decided or runs, with its requests that have no response yet. */
+/** A line that is being decided or executed, with the ids of its requests that have no response yet. */
 type OpenLine = { readonly ids: Set<string | undefined>; readonly ending: AbortController };
 
 export class Relay {
@@ -44,10 +45,10 @@ export class Relay {
     this.#parts = parts;
   }
 
-  /** Resolves when the server's output has ended and the client has all of it. Then no call is open. Never rejects. */
+  /** Resolves when the server's output has ended and is fully relayed. No call is open then. Never rejects. */
   async run(): Promise<void> {
     const { client, server } = this.#parts;
-    // A side that breaks has ended, and the other learns of it by the end of its own input.
+    // A stream error ends that side. The other side notices when its own input ends.
     const ignore = (): void => undefined;
     client.to.on('error', ignore);
     server.to.on('error', ignore);
@@ -130,7 +131,7 @@ export class Relay {
 
   async #fromServer(line: Buffer): Promise<void> {
     const { client, sidecars } = this.#parts;
-    // The server numbers its own requests, so their ids say nothing of the client's.
+    // The server numbers its own requests independently, so only responses are matched with the client's ids.
     const responses = messagesIn(parseJson(line)).filter(({ method }) => method === undefined);
     for (const response of responses) this.#end(keyOf(response));
     const hasList = responses.some(
@@ -141,7 +142,7 @@ export class Relay {
     await send(client, edited);
   }
 
-  /** The oldest request of this id is answered or cancelled. */
+  /** Ends the oldest request with this id, because it was answered or cancelled. */
   #end(id: string | undefined): void {
     for (const open of this.#open) {
       if (!open.ids.delete(id)) continue;
@@ -169,7 +170,7 @@ function requestsIn(value: unknown): ReturnType<typeof messagesIn> {
   return messagesIn(value).filter((message) => 'method' in message && idOf(message) !== undefined);
 }
 
-/** Resolves when the system has the bytes, or the peer has gone. */
+/** Resolves when the bytes are flushed, or the peer has closed. */
 function send({ to }: Peer, bytes: Buffer | string): Promise<void> {
   return new Promise((resolve) => to.write(bytes, () => resolve()));
 }

@@ -28,7 +28,7 @@ export const MCP_SETTINGS = {
   state,
 } as const;
 
-/** How the rates of wrapped servers outlive the client. */
+/** The hint on how to make the rate limits of wrapped servers persist across restarts of the client. */
 export const OWN_STATE =
   'add "--state", "DIR" to the args of each wrapped server, before "--" and with a directory of its own; or wrap with --join URL';
 

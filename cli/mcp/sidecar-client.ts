@@ -1,4 +1,5 @@
-// Has the messages of a stdio server decided by a sidecar. The other side is sidecar/http-proxy/stdio-route.ts.
+// Sends the messages of a stdio server to a sidecar for a decision. The server side is
+// sidecar/http-proxy/stdio-route.ts.
 
 import { type IncomingMessage, request } from 'node:http';
 import { buffer } from 'node:stream/consumers';
@@ -10,9 +11,9 @@ const TIMEOUT_MS = 45_000;
 
 export type MessageDecision =
   | { readonly kind: 'allowed' }
-  /** The server must not get it. `response` is for the client. */
+  /** The message must not reach the server. `response` goes to the client. */
   | { readonly kind: 'answered'; readonly response: Buffer }
-  /** The same without a response: `problem` says why. */
+  /** The message must not reach the server, and there is no response. `problem` says why. */
   | { readonly kind: 'failed'; readonly problem: string };
 
 export class SidecarClient {
@@ -34,13 +35,16 @@ export class SidecarClient {
       if (isMap(problem) && typeof problem.detail === 'string')
         return { kind: 'failed', problem: problem.detail };
     } catch {
-      // As for an answer that is not a sidecar's.
+      // Handled below, like a response that does not come from a sidecar.
     }
     const problem = `The flyball sidecar at ${this.#url.origin} is unavailable. The call was not executed. Stop and report it.`;
     return { kind: 'failed', problem };
   }
 
-  /** A list of the server as the client is to get it. Without a sidecar it is unchanged, and no tool in it can be called. */
+  /**
+   * Has the sidecar filter a list response of the server. If the sidecar is unavailable, the list is unchanged, but no
+   * tool can be called.
+   */
   async edit(message: Buffer): Promise<Buffer> {
     try {
       const response = await this.#post('response', message, undefined);
@@ -57,7 +61,8 @@ export class SidecarClient {
     signal: AbortSignal | undefined,
   ): Promise<IncomingMessage> {
     return new Promise((resolve, reject) => {
-      // Without an agent: no proxy of the environment gets the arguments, and the connection ends with the call.
+      // No HTTP agent: the arguments must not reach a proxy of the environment, and the connection must end with the
+      // call.
       const sent = request(new URL(side, this.#url), { method: 'POST', agent: false, signal }, (response) => {
         clearTimeout(timer);
         resolve(response);

@@ -1,4 +1,5 @@
-// A process that parses policy files and ends: a ParseWish on its standard input, their PolicyLoad on its output.
+// A short-lived process that parses policy files. It reads a ParseRequest from standard input and writes a PolicyLoad
+// to standard output.
 
 import { readFileSync, writeFileSync } from 'node:fs';
 import { serialize } from 'node:v8';
@@ -6,5 +7,5 @@ import { parsePolicyFiles } from '../policy/policy-yaml.ts';
 import type { ParseWish } from './own-process.ts';
 
 const { files, age } = JSON.parse(readFileSync(0, 'utf8')) as ParseWish;
-// JSON has no infinite numbers.
+// V8 serialization is used because JSON cannot represent Infinity.
 writeFileSync(1, serialize(parsePolicyFiles(files, age)));

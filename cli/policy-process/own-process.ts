@@ -1,4 +1,5 @@
-// Policy files are parsed by a process that ends: the libraries for it would stay in a sidecar's memory, and calls would wait meanwhile.
+// Parses policy files in a short-lived child process. In the sidecar itself, the parser's libraries would stay in
+// memory, and parsing would block calls.
 
 import { execFile } from 'node:child_process';
 import { join } from 'node:path';
@@ -9,16 +10,16 @@ import { pinBuild } from '../launcher/build-id.ts';
 import { type PolicyParser, parseInThisProcess } from '../policy/policy-directory.ts';
 import type { PolicyFile } from '../policy/policy-yaml.ts';
 
-/** What the process is asked. */
+/** The input of the child process. */
 export type ParseWish = { readonly files: readonly PolicyFile[]; readonly age: PolicyAge };
 
-/** main.ts of this folder, as seen from the bundle. */
+/** The bundled main.ts of this folder. */
 const PROGRAM = join(import.meta.dirname, 'policy-process.js');
 
 /** A process that takes longer has stalled. */
 const MAX_PARSING_MS = 60_000;
 
-/** Where no process can be started, or it is killed or stalls, this one does the work from then on. */
+/** If the child cannot start, is killed or stalls, this process parses the files itself from then on. */
 export function createProcessParser(): PolicyParser {
   const isSameBuild = pinBuild(import.meta.dirname);
   let hasFailed = false;
@@ -26,7 +27,7 @@ export function createProcessParser(): PolicyParser {
     if (hasFailed) return parseInThisProcess(files, age);
     try {
       const load = await ask({ files, age });
-      // Another version may make policies of another shape.
+      // After an upgrade, the child may return policies of a different shape.
       if (isSameBuild()) return load;
     } catch {
       hasFailed = true;
@@ -38,7 +39,7 @@ export function createProcessParser(): PolicyParser {
 async function ask(wish: ParseWish): Promise<PolicyLoad> {
   const answer = await new Promise<Buffer>((resolve, reject) => {
     const options = {
-      // It gets no key, and no NODE_OPTIONS of the user.
+      // The child gets no API keys and no NODE_OPTIONS of the user.
       ...({ env: {}, encoding: 'buffer', maxBuffer: Number.POSITIVE_INFINITY } as const),
       ...({ timeout: MAX_PARSING_MS, killSignal: 'SIGKILL' } as const),
     };

@@ -1,4 +1,4 @@
-// `flyball check PATH`: are these policies valid?
+// `flyball check PATH`: validates policy files.
 
 import type { PolicyLoad, SourceProblem } from '../../core/policy/policy-source.ts';
 import { describeProblem } from '../../core/policy/problem.ts';
@@ -8,10 +8,10 @@ import { readPolicyFiles } from './policy-directory.ts';
 
 const TABLE = {} as const;
 
-/** Longest line that a problem takes. */
+/** Maximum length of the line for one problem. */
 const MAX_LINE = 4_096;
 
-/** Says every problem of every file at once; exit code 1 when there is one. */
+/** Prints every problem of every file. The exit code is 1 if there is any. */
 export const check: Command<typeof TABLE> = {
   name: 'check',
   summary: 'validate policies and list every problem',
@@ -49,7 +49,7 @@ function describe(path: string, load: PolicyLoad): string {
 
 /** Every problem on a line of its own, and how many there are. */
 export function describeProblems(problems: readonly SourceProblem[]): string {
-  // A policy of somebody else may hold what a terminal obeys, or what turns a line around.
+  // A policy may come from someone else, and contain terminal control sequences or bidirectional overrides.
   const lines = problems.map(
     (problem) => `${toPrintable(`${problem.where}: ${describeProblem(problem)}`, MAX_LINE)}\n`,
   );

@@ -1,17 +1,17 @@
-// YAML as kubectl reads it: numbers of YAML 1.1 and 1.2 (0400 is 256), yes and no, and no dates. It reads with go-yaml 2:
-// https://github.com/yaml/go-yaml/blob/v2/resolve.go
+// A YAML schema that parses as kubectl does: numbers of YAML 1.1 and 1.2 (0400 is 256), yes and no as booleans, and no
+// dates. kubectl uses go-yaml 2: https://github.com/yaml/go-yaml/blob/v2/resolve.go
 
 import { Scalar, type ScalarTag, type Tags } from 'yaml';
 import { mapTag, seqTag, stringifyString, stringTag } from 'yaml/util';
 
-/** Characters that go-yaml refuses, or takes for the end of a line. */
+/** Characters that go-yaml rejects or treats as line breaks. */
 const NOT_PLAIN = /[\x7f-\x9f\u2028\u2029]/g;
 
 const text: ScalarTag = {
   ...stringTag,
   stringify: (item, context, ...rest) => {
     const exact = item.clone() as Scalar;
-    // A folded text with a line of spaces alone would get one more line.
+    // In a folded scalar, a line of only spaces would gain a line break.
     if (exact.type === Scalar.BLOCK_FOLDED && /^[ \t]+$/m.test(String(exact.value)))
       exact.type = Scalar.BLOCK_LITERAL;
     const written = stringifyString(exact, { ...context, actualString: true }, ...rest);
@@ -20,7 +20,7 @@ const text: ScalarTag = {
   },
 };
 
-/** A number, boolean or null that was read is written with the same letters. */
+/** A number, boolean or null is written back exactly as it was spelled in the source. */
 const TAGS: Tags = [
   ...[mapTag, seqTag, text],
   toTag(
@@ -62,7 +62,7 @@ function toTag(
   return { tag: `tag:yaml.org,2002:${name}`, default: true, test, identify, resolve, stringify };
 }
 
-/** Exact, however large. */
+/** Returns a bigint if a number would lose precision. */
 function toWholeNumber(text: string): number | bigint {
   const digits = text.replaceAll(/^[-+]|_/g, '').replace(/^0(?=[0-7]+$)/, '0o');
   const exact = BigInt(digits) * (text.startsWith('-') ? -1n : 1n);

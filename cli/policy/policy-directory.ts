@@ -1,4 +1,4 @@
-// Policies from a file or from the YAML and JSON files of a directory.
+// A source of policies that reads and polls a file, or the YAML and JSON files of a directory.
 
 import { createHash } from 'node:crypto';
 import { readdir, readFile, stat } from 'node:fs/promises';
@@ -9,37 +9,37 @@ import type { PolicyFile } from './policy-yaml.ts';
 
 const EXTENSIONS = new Set(['.yaml', '.yml', '.json']);
 
-/** Bounds that no set of policies written by people comes near. */
+/** These bounds are far above any hand-written set of policies. */
 const MAX_FILES = 1_000;
 const MAX_FILE_BYTES = 1_024 * 1_024;
 
-/** Changes are looked for this often: it works on every file system, and with the link swaps of mounted volumes. */
+/** Changes are polled, which works on every file system and with the symlink swaps of mounted volumes. */
 const POLL_INTERVAL_MS = 250;
 
-/** Does what `parsePolicyFiles` does. */
+/** A function with the contract of `parsePolicyFiles`. */
 export type PolicyParser = (files: readonly PolicyFile[], age: PolicyAge) => Promise<PolicyLoad>;
 
-/** Its libraries stay in memory from then on. */
+/** Parses in this process. The parser's libraries then stay in memory. */
 export const parseInThisProcess: PolicyParser = async (files, age) =>
   (await import('./policy-yaml.ts')).parsePolicyFiles(files, age);
 
 type ReadFiles = { readonly files: readonly PolicyFile[] } | { readonly problem: string };
 
-/** Reads the policies at a path once, as new ones: what only an earlier version accepted is a problem. */
+/** Reads the policies at a path once and validates them as new: what only an earlier version accepted is an error. */
 export async function readPolicyFiles(path: string): Promise<PolicyLoad> {
   return toLoad(path, await readFiles(path), 'new', parseInThisProcess);
 }
 
 /**
- * The policies at a path, and their changes. A change is taken when it has been seen twice: a file that is just being
- * written may read as a valid, shorter one.
+ * The policies at a path, and their changes. A change is applied only after two polls have seen the same content,
+ * because a half-written file may parse as a valid, shorter one.
  */
 export function createPolicyDirectory(path: string, parse = parseInThisProcess): PolicySource {
   let taken = '';
   let seen = '';
   let timer: NodeJS.Timeout | undefined;
   let busy = false;
-  /** The change to take now; undefined when there is none. */
+  /** Returns the change to apply now; undefined if there is none. */
   const poll = async (): Promise<PolicyLoad | undefined> => {
     const files = await readFiles(path);
     const digest = digestOf(files);
@@ -91,7 +91,7 @@ async function readFiles(path: string): Promise<ReadFiles> {
     }
     return { files };
   } catch (error) {
-    // A file that vanished between listing and reading comes back with the next poll.
+    // If a file vanished between listing and reading, the next poll tries again.
     return { problem: `cannot be read: ${error instanceof Error ? error.message : 'unknown error'}` };
   }
 }

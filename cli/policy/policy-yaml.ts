@@ -1,4 +1,4 @@
-// The texts of policy files -> their policies, or every problem with its file and line.
+// Parses the text of policy files into policies, or lists every problem with its file and line.
 
 import { type Document, isNode, isScalar, LineCounter, parseAllDocuments, visit } from 'yaml';
 import { type PolicyAge, parsePolicies } from '../../core/policy/parse.ts';
@@ -7,7 +7,7 @@ import { fileProblem, type PolicyLoad, type SourceProblem } from '../../core/pol
 
 /** Aliases that one YAML document may expand to. */
 const MAX_EXPANSION = 100;
-/** Aliases in one YAML document: the library looks for the value of each among all. */
+/** Maximum aliases in one YAML document. The library resolves each alias with a linear search. */
 const MAX_ALIASES = 1_000;
 const MAX_ALIAS_NAME = 64;
 
@@ -20,7 +20,7 @@ type ReadDocument = {
   readonly lines: LineCounter;
 };
 
-/** All policies of files that are active together; broken where any has a problem. */
+/** Parses files that become active together. The result is `broken` if any file has a problem. */
 export function parsePolicyFiles(files: readonly PolicyFile[], age: PolicyAge): PolicyLoad {
   const read = files.flatMap(documentsOf);
   const written = read.filter(({ document }) => document.errors.length > 0 || document.contents !== null);
@@ -63,7 +63,7 @@ function documentsOf(file: PolicyFile): readonly ReadDocument[] {
   const documents = parseAllDocuments(file.text, {
     lineCounter: lines,
     prettyErrors: true,
-    // It compares each key with all others: see `keyProblems`.
+    // The library's check is quadratic, so `keyProblems` does it instead.
     uniqueKeys: false,
   });
   return Array.isArray(documents) ? documents.map((document) => ({ file, document, lines })) : [];
@@ -76,7 +76,7 @@ function toPlain(document: Document.Parsed): unknown {
 
 function syntaxProblems(source: ReadDocument): SourceProblem[] {
   const { document } = source;
-  // What the parser says of the rest of a text with a tag only misleads.
+  // After an unquoted tag, the parser's other errors would only mislead.
   const tagged = document.errors.length > 0 ? tagProblems(source) : [];
   if (tagged.length > 0) return tagged;
   const errors = document.errors.map((error) => {
@@ -95,7 +95,7 @@ const TAG_MEANWHILE =
 /** The tags that name types of YAML: `!!str` and the like. */
 const TYPE_TAG = /^tag:yaml\.org,2002:(?:str|int|float|bool|null|map|seq)$/;
 
-/** `!a && b` without quotes is YAML for the text `b` with a tag, and `! a` for `a`: a condition would lose its negation. */
+/** Unquoted, `!a && b` is the text `b` with a tag in YAML, and `! a` is `a`. A condition would lose its negation. */
 function tagProblems(source: ReadDocument): SourceProblem[] {
   const problems: SourceProblem[] = [];
   visit(source.document, {
@@ -107,7 +107,7 @@ function tagProblems(source: ReadDocument): SourceProblem[] {
   return problems;
 }
 
-/** Of two values under one key a reader would see one, and the parser take the other. */
+/** Finds duplicate keys. A reviewer might read one value while the parser uses the other. */
 function keyProblems(source: ReadDocument): SourceProblem[] {
   const problems: SourceProblem[] = [];
   visit(source.document, {
@@ -126,7 +126,7 @@ function keyProblems(source: ReadDocument): SourceProblem[] {
 
 const QUOTE_HINT = 'a text that begins with "*" must be quoted:';
 
-/** `*_delete` without quotes is YAML for a value that was named with `&_delete` before. */
+/** Unquoted, `*_delete` is a YAML alias for a value with the anchor `&_delete`. */
 function aliasProblems(source: ReadDocument): SourceProblem[] {
   const { document } = source;
   const problems: SourceProblem[] = [];
@@ -163,7 +163,7 @@ function syntaxProblem({ file, lines }: ReadDocument, at: number, message: strin
   return { where, path: '', value: '', message: `is not valid YAML: ${message}` };
 }
 
-/** A message that counts the documents of a set, with the file and line that a reader can find. */
+/** Replaces "document N of this set" in a message with the file and line of that document. */
 function withFileNames(message: string, documents: readonly ReadDocument[]): string {
   return message.replace(/document (\d+) of this set/, (counted, position: string) => {
     const other = documents[Number(position) - 1];

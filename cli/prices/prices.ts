@@ -1,4 +1,4 @@
-// `flyball prices [MODEL]`: what do calls cost?
+// `flyball prices [MODEL]`: prints the prices of models.
 
 import { toUsd } from '../../core/call/usd.ts';
 import { type Price, type PriceTable, priceOf } from '../../core/price/price-table.ts';

@@ -9,19 +9,19 @@ import { EXIT } from '../command/command.ts';
 export type ChildEnd =
   | { readonly kind: 'exited'; readonly code: number }
   | { readonly kind: 'killed'; readonly signal: NodeJS.Signals }
-  /** It could not be started; one sentence. */
+  /** The command could not be started. `problem` is one sentence. */
   | { readonly kind: 'not-started'; readonly code: number; readonly problem: string };
 
 /** Signals that a user or a supervisor sends to a command. */
 const FORWARDED: readonly NodeJS.Signals[] = ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT', 'SIGUSR1', 'SIGUSR2'];
 
-/** Signals that a terminal sends to the whole foreground group: the command has its own already. */
+/** A terminal sends these signals to the whole foreground group, so the command has already received them. */
 const FROM_TERMINAL: ReadonlySet<NodeJS.Signals> = new Set(['SIGINT', 'SIGQUIT']);
 
 /** Time to read what a command wrote before it ended. */
 const LAST_OUTPUT_MS = 1_000;
 
-/** Starts the command and waits for its end. The terminal is shared with it, unless `attach` takes its input and output. */
+/** Starts the command and waits for its end. It shares the terminal, unless `attach` takes its input and output. */
 export function runChild(
   command: readonly string[],
   env: NodeJS.ProcessEnv,
@@ -33,7 +33,7 @@ export function runChild(
       if (process.stdin.isTTY && FROM_TERMINAL.has(signal)) return;
       child.kill(signal);
     };
-    // Before the command starts: one that comes at once must not end us and leave the command behind.
+    // Listen before the command starts. Otherwise an early signal would end this process and orphan the command.
     for (const signal of FORWARDED) process.on(signal, forward);
     const child = spawn(file, args, { env, stdio: attach ? ['pipe', 'pipe', 'inherit'] : 'inherit' });
     const { stdin, stdout } = child;
@@ -53,7 +53,10 @@ export function runChild(
   });
 }
 
-/** Clients end a server that hangs with SIGKILL, which we cannot pass on. A shell sends it when its input, which is ours, ends. */
+/**
+ * Kills the child if this process is killed. MCP clients end a hanging server with SIGKILL, which cannot be forwarded.
+ * So a shell waits for the end of a pipe from this process, and then sends the signal.
+ */
 function killWithUs(child: ChildProcess): void {
   if (child.pid === undefined) return;
   const watcher = spawn('/bin/sh', ['-c', `read _; kill -9 ${child.pid}`], {
@@ -61,12 +64,12 @@ function killWithUs(child: ChildProcess): void {
     detached: true,
     stdio: ['pipe', 'ignore', 'ignore'],
   });
-  // Without a shell the server runs all the same.
+  // The server also runs if there is no shell.
   watcher.on('error', () => undefined);
   child.once('exit', () => watcher.kill('SIGKILL'));
 }
 
-/** A process that the command left behind may keep its output open for ever. */
+/** Closes the output once it is read. A process that the command left behind could keep it open forever. */
 function closeWhenRead(output: Readable): void {
   const check = (): unknown => (output.readableLength === 0 ? output.destroy() : closeWhenRead(output));
   if (!output.destroyed) setTimeout(check, LAST_OUTPUT_MS).unref();

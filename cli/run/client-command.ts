@@ -1,5 +1,5 @@
-// A governed command that variables alone do not lead to the sidecar: Codex, whose address stands in its own configuration. No file of
-// the user's is changed, and its calls go on to where they went before.
+// Redirects Codex to the sidecar. Codex takes its base URL from its own configuration, so variables are not enough. No
+// file of the user is changed, and the calls still go to the same upstream.
 
 import { spawnSync } from 'node:child_process';
 import { accessSync, constants, readFileSync } from 'node:fs';
@@ -15,25 +15,27 @@ import type { Terminal } from '../command/command.ts';
 import { ownUpstreams } from '../serve/environment.ts';
 import { programAt, withOptions } from './started-program.ts';
 
-/** Holds a `codex` that leads the real one, for shells and programs that start it. */
+/** Contains a `codex` shim that redirects the real Codex when a shell or another program starts it. */
 const SHIMS = fileURLToPath(new URL('../../bin/clients', import.meta.url));
 
 const OPENAI = 'openai';
-/** Under this address the sidecar knows where Codex went, where other programs of the command go elsewhere. */
+/** The sidecar's address for the upstream of Codex, used if that differs from the OpenAI upstream of other programs. */
 const OWN_ADDRESS = addressOf(OPENAI, 1);
 
 /** What a command is started with. */
 export type StartedCommand = { readonly words: readonly string[]; readonly env: NodeJS.ProcessEnv };
 
-/** How Codex is led, as far as the command may start it. */
+/** How to redirect Codex if the command starts it. */
 export type ClientLead = {
-  /** What the sidecar must know for it. */
+  /** The settings that the sidecar needs for it. */
   readonly settings: Pick<SidecarSettings, 'upstreams'>;
-  /** The command, led to the sidecar by this FLYBALL_URL; `env` is governed already. */
+  /**
+   * Rewrites the command to use the sidecar at `base` (FLYBALL_URL). `env` must already be the governed environment.
+   */
   lead(command: StartedCommand, base: string): StartedCommand;
 };
 
-/** `isShared`: the sidecar is not ours to set up. */
+/** Plans the redirect for this command. `isShared`: the sidecar is joined, so its upstreams cannot be changed. */
 export function leadClients(
   words: readonly string[],
   terminal: Terminal,
@@ -63,7 +65,10 @@ export function leadClients(
   };
 }
 
-/** Where Codex stands in a command that names it by path or package; undefined for `codex` itself, which is found in PATH. */
+/**
+ * The position of Codex in a command that names it by path or package. Undefined for plain `codex`, which the shim
+ * handles.
+ */
 function codexWordOf(words: readonly string[]): number | undefined {
   if (words[0] === 'codex') return undefined;
   const at = programAt(words);
@@ -85,17 +90,17 @@ function withAddress(
   return withOptions(words, at, ['-c', `${CODEX.key}="${url}"`]);
 }
 
-/** Longer than Codex takes to say how it is signed in, in milliseconds. Nothing else goes on here meanwhile. */
+/** Timeout of `codex login status`. The call blocks this process. */
 const STATUS_MS = 5_000;
 
 /**
- * Calls of a ChatGPT account go to a service that takes no others, and the API takes none of them. `program` is asked where the files
- * of Codex do not say it.
+ * Whether Codex is signed in with a ChatGPT account. Such calls go to a separate service, and the API rejects them.
+ * Runs `program` if the files of Codex do not show the sign-in.
  */
 function isChatGpt(program = '', env: NodeJS.ProcessEnv): boolean {
   if (env.CODEX_API_KEY) return false;
   const kept = readText(join(codexHome(env), 'auth.json'));
-  // Earlier versions write no mode: there a key counts before an account.
+  // Earlier versions write no `auth_mode`. They prefer an API key to an account.
   if (kept !== '')
     return /"auth_mode"\s*:\s*"chatgpt/.test(kept) || !/"(auth_mode|OPENAI_API_KEY)"\s*:\s*"/.test(kept);
   const options = { env, encoding: 'utf8', timeout: STATUS_MS, killSignal: 'SIGKILL' } as const;
@@ -103,7 +108,7 @@ function isChatGpt(program = '', env: NodeJS.ProcessEnv): boolean {
   return `${stdout}${stderr}`.includes('ChatGPT');
 }
 
-/** Where Codex sends its calls by the user's configuration; undefined where that cannot be read. */
+/** The base URL in the user's Codex configuration, or the default; undefined if it is not valid. */
 function codexUrl(env: NodeJS.ProcessEnv): URL | undefined {
   const [top = ''] = readText(join(codexHome(env), 'config.toml')).split(/^\s*\[/m);
   const text = /^\s*openai_base_url\s*=\s*(["'])(.*?)\1/m.exec(top)?.[2];
@@ -129,7 +134,7 @@ function sameUrl(a: URL, b: URL): boolean {
   return a.href.replace(/\/+$/, '') === b.href.replace(/\/+$/, '');
 }
 
-/** The text of a file; '' where it cannot be read. */
+/** The text of a file; '' if it cannot be read. */
 export function readText(file: string): string {
   try {
     return readFileSync(file, 'utf8');

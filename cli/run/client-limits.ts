@@ -1,15 +1,16 @@
-// `flyball run --client-limits`: Claude Code shows the limits by itself. It is the user's choice, because it changes how Claude Code works.
+// `flyball run --client-limits`: makes Claude Code show the limits itself. It is opt-in, because it changes how Claude
+// Code works.
 
 import { CLIENT_LIMITS } from '../../sidecar/identity/header-roles.ts';
 
-/** What the mode needs and nobody gave; undefined where it can be. */
+/** The error if the mode lacks an API key or token; otherwise undefined. */
 export function clientLimitsProblem(env: NodeJS.ProcessEnv): string | undefined {
   return env.ANTHROPIC_API_KEY || env.ANTHROPIC_AUTH_TOKEN
     ? undefined
     : '--client-limits: Claude Code shows limits only with a key: set ANTHROPIC_API_KEY';
 }
 
-/** The environment in which Claude Code takes the sidecar for a gateway. */
+/** The environment in which Claude Code treats the sidecar as a gateway. */
 export function clientLimitsEnvironment(env: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
   const place = env.ANTHROPIC_AUTH_TOKEN ? 'authorization' : 'x-api-key';
   const headers = [env.ANTHROPIC_CUSTOM_HEADERS, `${CLIENT_LIMITS}: ${place}`];

@@ -1,4 +1,4 @@
-// Who governs the command of `flyball run`: a sidecar of its own, or that of a `flyball serve`.
+// Finds the sidecar for the command of `flyball run`: starts one, or joins that of a `flyball serve`.
 
 import { randomBytes } from 'node:crypto';
 import type { Policy } from '../../core/policy/policy.ts';
@@ -17,26 +17,29 @@ import { podName, type Standalone, startStandalone } from '../serve/standalone.t
 import type { SummaryForm } from '../serve/summary.ts';
 import { join } from './join.ts';
 
-/** Who governs the command. */
+/** The sidecar that governs the command, or the problems that prevent it. */
 export type CommandGovernor =
   | {
       readonly kind: 'found';
       readonly origin: string;
       /** FLYBALL_URL of the command: it names the agent and this run. */
       readonly url: string;
-      /** Where its gRPC API is; undefined where it serves none. */
+      /** The address of its gRPC API; undefined if it serves none. */
       readonly grpcTarget: string | undefined;
       readonly heading: string;
-      /** What this process has read from policy files at its start. */
+      /** The policies that this process read from files at its start. */
       readonly policies: readonly Policy[];
-      /** Where it is this process's own. */
+      /** Set if the sidecar runs in this process. */
       readonly sidecar?: Sidecar;
-      /** After the command: lets go of it, and says who used what; undefined when that cannot be known. */
+      /**
+       * Call it after the command has ended. Closes or leaves the sidecar, and resolves to the usage; undefined if that
+       * is unknown.
+       */
       leave(): Promise<readonly UsageRow[] | undefined>;
     }
   | { readonly kind: 'none'; readonly problems: readonly string[] };
 
-/** What the governor of a command depends on. */
+/** The options of `findGovernor`. */
 export type GovernorWish = {
   readonly settings: Standalone['settings'] & {
     readonly join: URL | undefined;
@@ -46,7 +49,7 @@ export type GovernorWish = {
   readonly version: string;
 };
 
-/** Joins the sidecar that the settings name, or starts one for this command. Until it is left, `flyball mcp` below finds it. */
+/** Joins the sidecar that the settings name, or starts one. Until `leave`, a descendant `flyball mcp` can find it. */
 export async function findGovernor(wish: GovernorWish, agent: string): Promise<CommandGovernor> {
   const governor = await joinOrStart(wish, agent);
   if (governor.kind === 'none') return governor;
@@ -75,7 +78,7 @@ async function joinOrStart(
   const folder = settings.state === NO_STATE ? undefined : userStateFolder(terminal.env);
   let sidecar: Sidecar | undefined;
   const kept = new KeptDecisions(folder, (id) => sidecar?.decision(id));
-  // Whoever asks for JSON reads it by a program.
+  // With a JSON summary a program reads standard error, so no notes are printed.
   const say = settings.summary === 'text' ? terminal.err : () => undefined;
   const notes = new LimitNotes(say, kept);
   const pod = podName({ pod: settings.pod, port: 0 });
@@ -102,7 +105,7 @@ async function joinOrStart(
   return {
     kind: 'found',
     origin,
-    // The name of the pod, so that calls over gRPC are of the same session.
+    // The run id is the pod name, so that calls over gRPC belong to the same session.
     url: agentUrl(origin, agent, RUN_ID.test(pod) ? pod : undefined),
     grpcTarget: own.grpcTarget,
     heading: 'who spent what',
@@ -115,21 +118,23 @@ async function joinOrStart(
   };
 }
 
-/** Where budgets are kept that nobody gave a place; undefined where they are kept elsewhere, or not at all. */
+/** The default folder for budgets. Undefined with --state or --control, which decide where budgets are kept. */
 function budgetFolder({ settings, terminal }: GovernorWish): BudgetFolder | undefined {
   if (settings.state !== undefined || settings.control !== undefined) return undefined;
   let isTold = false;
   return {
     path: userStateFolder(terminal.env),
     forgotten: ({ message }) => {
-      // A second start on other ports meets the same.
+      // A second start attempt on other ports fails in the same way.
       if (!isTold) terminal.err(`flyball: warning: budgets are reset at each run: ${message}\n`);
       isTold = true;
     },
   };
 }
 
-/** The ports asked for; as a second choice any free ones in place of the usual ones, since others may run too. */
+/**
+ * The requested ports first. The second choice replaces default ports with free ones, since other runs may use them.
+ */
 function portChoices({
   port,
   healthPort,

@@ -1,5 +1,5 @@
-// Gemini CLI ends at once where it finds a base URL and no sign-in in its settings, and a key alone was enough before. There it runs as
-// before, and its user is told how to have it governed.
+// Keeps Gemini CLI working under `flyball run`. It exits at once if it finds a base URL but no sign-in in its settings,
+// although an API key alone works without a base URL. In that case it runs ungoverned, and the user gets a hint.
 
 import { delimiter, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -8,15 +8,15 @@ import { isOnPath, readText } from './client-command.ts';
 import type { Terminal } from '../command/command.ts';
 import { programAt } from './started-program.ts';
 
-/** Holds a `gemini` that starts the real one without a base URL, for shells and programs that start it. */
+/** Contains a `gemini` shim that removes the base URL when a shell or another program starts Gemini CLI. */
 const SHIMS = fileURLToPath(new URL('../../bin/gemini-cli', import.meta.url));
 
 const URL_VARIABLE = 'GOOGLE_GEMINI_BASE_URL';
 
-/** Variables that choose a sign-in before the base URL does. */
+/** Variables that select a sign-in method, and take precedence over the base URL. */
 const CHOICES = ['GOOGLE_GENAI_USE_GCA', 'GOOGLE_GENAI_USE_VERTEXAI'] as const;
 
-/** The environment for a command, `governed` already, in which Gemini CLI runs. Its settings are looked for from `folder`. */
+/** Adjusts the `governed` environment so that Gemini CLI can start. Project settings are read from `folder`. */
 export function geminiEnvironment(
   words: readonly string[],
   { env, err }: Terminal,
@@ -41,7 +41,7 @@ function hasSignIn(env: NodeJS.ProcessEnv, folder: string): boolean {
   );
 }
 
-/** They are JSON with comments. */
+/** Uses a pattern, because the settings are JSON with comments. */
 function namesSignIn(file: string): boolean {
   return /"selectedType"\s*:\s*"/.test(readText(file));
 }

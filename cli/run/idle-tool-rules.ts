@@ -1,4 +1,4 @@
-// Rules that apply to nothing with the upstreams of a run.
+// Warns about policy rules that cannot apply to any call, given the upstreams of a run.
 
 import { policyLabel } from '../../core/denial/denial.ts';
 import { selects } from '../../core/policy/plan.ts';
@@ -10,7 +10,7 @@ import { PROVIDERS } from '../../sidecar/protocol/providers.ts';
 import type { SidecarSettings } from '../../sidecar/settings/settings.ts';
 import { providerOf } from '../../wire/base-urls.ts';
 
-/** A line for each such rule of the run's own policy files; '' without any. */
+/** One warning line for each such rule in the policy files of the run; '' if there is none. */
 export function describeIdleToolRules(policies: readonly Policy[], settings: SidecarSettings): string {
   const selected = policies.filter((policy) => selects(policy, agentLabels(settings), 'process'));
   const lines = selected.flatMap((policy) =>
@@ -32,8 +32,8 @@ function warnAboutRun(policy: Policy, { upstreams, grpcPort, grpcSocket }: Sidec
 }
 
 /**
- * Says which fields apply to nothing, where none of the upstreams that were `given` is a tool server. `unless`: how calls of tools could
- * still arrive; undefined where they are expected to. Those never become tasks.
+ * Lists the fields that apply to nothing if none of the `given` upstreams is a tool server. `unless` describes how tool
+ * calls could still arrive, and is undefined if they are expected. Such calls never become tasks.
  */
 export function findIdleFields(
   policy: Policy,
@@ -48,7 +48,7 @@ export function findIdleFields(
   ];
 }
 
-/** Says which upstreams of its limits are neither providers nor `given`. */
+/** Lists the upstreams in the policy's limits that are neither providers nor `given`. */
 export function findUnknownUpstreams(policy: Policy, given: readonly string[]): string[] {
   return warnAboutUpstreams(policy, [...given, ...PROVIDERS.map(({ name }) => name)]);
 }

@@ -1,5 +1,5 @@
-// `flyball run --join URL`: the sidecar of `flyball serve` instead of one of our own. Prompts and keys of the command
-// will go to it, so it must be on this machine, be flyball, and forward to where they went before.
+// `flyball run --join URL`: uses the sidecar of a `flyball serve`. It will receive the command's prompts and keys. So
+// it must be on this machine, must be Flyball, and must forward to the same upstreams as before.
 
 import { setTimeout as pause } from 'node:timers/promises';
 import { isMap } from '../../core/common/plain-value.ts';
@@ -12,14 +12,14 @@ import { agentUrl, type ProviderAddress, RUN_ID, RUN_PREFIX } from '../../wire/b
 import { ask } from '../command/view-client.ts';
 import { ownUpstreams } from '../serve/environment.ts';
 
-/** The only address that a sidecar takes calls at: another one of this machine could be somebody else's. */
+/** The only address that a sidecar listens on. Another program could be listening on any other loopback address. */
 const LOOPBACK = '127.0.0.1';
 
-/** How often the sidecar is asked until a call that the command left open is written down: for 2 s, longer where it is slow. */
+/** Maximum polls until the calls that the command left open are settled: 2 s, or longer if the sidecar is slow. */
 const MAX_POLLS = 100;
 const POLL_MS = 20;
 
-/** The address of a `flyball serve` on this machine. */
+/** Parses the address of a `flyball serve` on this machine. */
 export function loopbackUrl(): SettingParser<URL> {
   const inner = url(DEFAULT_ORIGIN);
   const hint = `the address that flyball serve prints, such as ${DEFAULT_ORIGIN}`;
@@ -31,7 +31,7 @@ export function loopbackUrl(): SettingParser<URL> {
       const problem = `is not on this machine; prompts and keys must stay on it: write ${hint}`;
       return { kind: 'invalid', problem };
     }
-    // What is left of FLYBALL_URL without the agent.
+    // Accept a FLYBALL_URL from which the agent was removed: it still has the run id.
     const isOfRun =
       pathname.startsWith(RUN_PREFIX) && RUN_ID.test(pathname.slice(RUN_PREFIX.length).replace(/\/$/, ''));
     const isBare = (pathname === '/' || isOfRun) && search === '' && hash === '';
@@ -46,13 +46,15 @@ export function loopbackUrl(): SettingParser<URL> {
 
 /** A sidecar that was joined as one agent. */
 export type Joined = {
-  /** What the agent has used since it joined, with other processes of that name; undefined when nobody answers. */
+  /**
+   * The agent's usage since it joined, including other processes of that name. Undefined if the sidecar is unavailable.
+   */
   usage(): Promise<readonly UsageRow[] | undefined>;
 };
 
 export type JoinResult =
   | { readonly kind: 'joined'; readonly joined: Joined }
-  /** Each one sentence. */
+  /** Each problem is one sentence. */
   | { readonly kind: 'refused'; readonly problems: readonly string[] };
 
 /** Joins the sidecar at `base` as this agent, with the upstreams that the environment names. */
@@ -77,7 +79,7 @@ export async function join(
       `the sidecar at ${base.origin} is flyball ${about.flyball}, this is ${version}: restart it with this version`,
     );
   }
-  // Builds between two releases have one version.
+  // All builds between two releases have the same version, so also check that run ids are understood.
   if ((await ask(new URL(agentUrl(base.origin, agent, 'any')), '/v1/about')).kind === 'refused')
     return refused(`the sidecar at ${base.origin} is an earlier build of flyball: restart it with this one`);
   const problems = PROVIDERS.flatMap((provider) =>
@@ -92,13 +94,13 @@ function refused(...problems: readonly string[]): JoinResult {
   return { kind: 'refused', problems };
 }
 
-/** Only a sidecar says its version under this name. */
+/** Recognizes a sidecar by the version in the field `flyball`. */
 function toAbout(body: unknown): AboutView | undefined {
   if (!isMap(body) || typeof body.flyball !== 'string' || !isMap(body.upstreams)) return undefined;
   return body as AboutView; // The rest is read only from a sidecar of the same version.
 }
 
-/** The problem when calls of this provider would go elsewhere than before. */
+/** The problem if the joined sidecar would send this provider's calls to a different upstream. */
 function divertedTo(
   there: string | undefined,
   { name, baseUrlVariables: [variable = ''] }: ProviderAddress,
@@ -122,7 +124,7 @@ async function usageSince(
   before: UsageView | undefined,
 ): Promise<readonly UsageRow[] | undefined> {
   let now = await readUsage(asAgent);
-  // What the command left open is cut and settled once the sidecar sees the connection close.
+  // The sidecar aborts and settles the calls that the command left open once it sees their connections close.
   for (let polls = 0; now !== undefined && now.openCalls > 0 && polls < MAX_POLLS; polls++) {
     await pause(POLL_MS);
     now = await readUsage(asAgent);
@@ -131,7 +133,7 @@ async function usageSince(
   return subtract(now.usage, before.usage);
 }
 
-/** Rows of a total, less those of an earlier one. */
+/** Subtracts earlier totals from the current ones. */
 function subtract(rows: readonly UsageRow[], earlier: readonly UsageRow[]): UsageRow[] {
   return rows.flatMap((row) => {
     const past = earlier.find(

@@ -1,4 +1,4 @@
-// `flyball run -- COMMAND...`: one command, governed by a sidecar of its own or by one that others share.
+// `flyball run -- COMMAND...`: governs one command, with its own sidecar or with a shared one.
 
 import { basename } from 'node:path';
 import { boolean } from '../../runtime/setting-parsers.ts';
@@ -43,7 +43,7 @@ const TABLE = {
 
 type RunInvocation = Invocation<typeof TABLE>;
 
-/** Settings that mean something to a command that joins: all others are the business of the sidecar. */
+/** The settings that are allowed with --join. All others belong to the joined sidecar. */
 const JOIN_SETTINGS: ReadonlySet<keyof SettingsOf<typeof TABLE>> = new Set([
   'join',
   'agent',
@@ -136,7 +136,7 @@ function usageProblem({ settings, given, words, rest }: RunInvocation): string |
   return `${names}: with --join this is a setting of the joined sidecar; give it to flyball serve, and unset it here`;
 }
 
-/** The command's name without path and ending, made fit for a path segment. */
+/** The default agent name: the command without path and extension, made valid as a path segment. */
 function agentName(command: string): string {
   const name = basename(command)
     .replace(/\.[A-Za-z0-9]+$/, '')

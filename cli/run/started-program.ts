@@ -1,8 +1,10 @@
-// Which word of a command names the program that it starts.
+// Finds the program that a command line starts, also behind `npx` and similar runners.
 
 import { basename } from 'node:path';
 
-/** Programs that start one of a package, and the subcommands with which they do; none where they do nothing else. */
+/**
+ * Package runners, each with its subcommands that run a package. The list is empty if the runner needs no subcommand.
+ */
 const RUNNERS: ReadonlyMap<string, readonly string[]> = new Map([
   ['npx', []],
   ['bunx', []],
@@ -13,10 +15,13 @@ const RUNNERS: ReadonlyMap<string, readonly string[]> = new Map([
   ['bun', ['x']],
 ]);
 
-/** Their options whose value is the next word. */
+/** Runner options whose value is the next word. */
 const WITH_VALUE = /^(-p|--package|-c|--call)$/;
 
-/** Its position: behind `npx` and the like that of the package; undefined where such a program starts none, as in `npm install`. */
+/**
+ * The position of the program, or of the package behind a runner. Undefined if the runner starts none, as in `npm
+ * install`.
+ */
 export function programAt(words: readonly string[]): number | undefined {
   const subcommands = RUNNERS.get(basename(words[0] ?? ''));
   if (subcommands === undefined) return 0;
@@ -25,21 +30,21 @@ export function programAt(words: readonly string[]): number | undefined {
   return subcommands.includes(words[at] ?? '') ? plainWordAt(words, at + 1) : undefined;
 }
 
-/** The command with these options for the program at this position. */
+/** Inserts options for the program at position `at`. */
 export function withOptions(
   words: readonly string[],
   at: number,
   options: readonly string[],
 ): readonly string[] {
   const end = words.indexOf('--');
-  // npm takes options for its own up to `--`, behind the package too.
+  // npm consumes all options before `--`, even those after the package.
   const isTaken = basename(words[0] ?? '') === 'npm' && (end < 0 || end > at);
   if (isTaken && end < 0) return [...words, '--', ...options];
   const before = (isTaken ? end : at) + 1;
   return [...words.slice(0, before), ...options, ...words.slice(before)];
 }
 
-/** The first word from there on that is neither an option nor its value. */
+/** The position of the first word at or after `from` that is neither an option nor the value of one. */
 function plainWordAt(words: readonly string[], from: number): number | undefined {
   const at = words.findIndex(
     (word, position) =>

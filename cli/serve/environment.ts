@@ -1,4 +1,5 @@
-// The environment of a governed command: base URLs point at the sidecar, whatever pointed elsewhere becomes upstream.
+// The environment of a governed command. Its base URLs point at the sidecar, and their earlier values become the
+// upstreams.
 
 import { parseUpstreamUrl } from '../../runtime/name-parsers.ts';
 import { PROVIDERS } from '../../sidecar/protocol/providers.ts';
@@ -13,8 +14,8 @@ export type OwnUpstreams =
   | { readonly kind: 'invalid'; readonly problems: readonly string[] };
 
 /**
- * The base URLs that the environment already sets, by provider: they stay the upstreams, so that prompts and keys go
- * to no other host than before.
+ * The base URLs that the environment already sets, by provider. They stay the upstreams, so that prompts and keys go to
+ * the same hosts as before.
  */
 export function ownUpstreams(env: NodeJS.ProcessEnv): OwnUpstreams {
   const urls = new Map<string, URL>();
@@ -45,8 +46,8 @@ function baseUrlOf(env: NodeJS.ProcessEnv, names: readonly string[]): BaseUrl {
 }
 
 /**
- * Where calls go by the environment of this process. `containers`: those of a pod whose environments it was told of. They have an
- * address of their own for each provider (`openai.1`).
+ * The upstreams that the environment of this process sets. `containers` is the number of containers in the pod whose
+ * environments were passed to it. Each of them has its own address for each provider (`openai.1`).
  */
 export function allUpstreams(env: NodeJS.ProcessEnv, containers: number): OwnUpstreams {
   const urls = new Map<string, URL>();
@@ -63,7 +64,10 @@ export function allUpstreams(env: NodeJS.ProcessEnv, containers: number): OwnUps
   return problems.length > 0 ? { kind: 'invalid', problems } : { kind: 'found', urls };
 }
 
-/** The environment for the command: its own without the secrets of notices, with base URLs below `base` and loopback kept from any proxy. */
+/**
+ * The environment for the command. It has base URLs below `base`, has loopback in NO_PROXY, and lacks the secrets for
+ * notices.
+ */
 export function governedEnvironment(env: NodeJS.ProcessEnv, base: string): NodeJS.ProcessEnv {
   return {
     ...withoutNoticeSecrets(env),
@@ -73,7 +77,7 @@ export function governedEnvironment(env: NodeJS.ProcessEnv, base: string): NodeJ
   };
 }
 
-/** Where programs that speak gRPC find the sidecar; nothing where it does not serve them. */
+/** The variable with the gRPC address of the sidecar; empty if it serves no gRPC. */
 export function grpcEnvironment(target: string | undefined): NodeJS.ProcessEnv {
   return target === undefined ? {} : { FLYBALL_GRPC: target };
 }

@@ -1,5 +1,6 @@
-// Decisions of `flyball run` that a person may ask about when it has ended: calls that were held or denied. Two files of bounded
-// size in the state folder of the user, with the lines of a decision log: no prompts, no arguments, no keys.
+// Saves the held and denied decisions of `flyball run`, so that `flyball explain` finds them after the run. They go
+// into two files of bounded size in the user's state folder. The files have the format of a decision log: no prompts,
+// arguments or keys.
 
 import { appendFileSync, existsSync, mkdirSync, renameSync, statSync } from 'node:fs';
 import { join } from 'node:path';
@@ -11,17 +12,17 @@ import type { LogLine } from '../../sidecar/records/log-line.ts';
 const FILES = ['decisions.jsonl', 'decisions.1.jsonl'] as const;
 const MAX_FILE_BYTES = 4 * 2 ** 20;
 
-/** Decisions that are written at once, the newest: a flood of denials is not all kept. */
+/** Maximum decisions for each write. In a flood of denials, only the newest are saved. */
 const MAX_PENDING = 100;
 const WRITE_MS = 500;
 
-/** Calls whose end is written when the command has ended, the newest. */
+/** Maximum number of allowed calls whose settle lines are written when the command ends. The newest are kept. */
 const MAX_OPEN = 1_000;
 
-/** Keeps the decisions of one run. Where nothing can be written, nothing is kept. */
+/** Saves the decisions of one run. Write errors are ignored. */
 export class KeptDecisions {
   readonly #folder: string | undefined;
-  /** A decision that was made lately. */
+  /** Looks up a recent decision. */
   readonly #find: (id: string) => LogEntry | undefined;
   #pending: string[] = [];
   #open: string[] = [];
@@ -38,7 +39,7 @@ export class KeptDecisions {
     this.#timer ??= setTimeout(() => this.#writePending(), WRITE_MS).unref();
   }
 
-  /** The command has ended: adds how its calls ended. */
+  /** Flushes the pending decisions and adds the settle lines. Call it when the command has ended. */
   end(): void {
     this.#writePending();
     this.#write(this.#open.flatMap((id) => this.#find(id)?.settle ?? []));
@@ -62,12 +63,12 @@ export class KeptDecisions {
       if ((statSync(newer, { throwIfNoEntry: false })?.size ?? 0) > MAX_FILE_BYTES) renameSync(newer, older);
       appendFileSync(newer, lines.map((line) => `${JSON.stringify(line)}\n`).join(''), { mode: 0o600 });
     } catch {
-      // Only `flyball explain` misses them, and says so.
+      // Only `flyball explain` needs these lines, and it reports a missing decision.
     }
   }
 }
 
-/** A decision that an earlier run kept. */
+/** Finds a decision that an earlier run saved. */
 export async function findKeptDecision(
   folder: string | undefined,
   id: string,

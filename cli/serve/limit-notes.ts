@@ -1,4 +1,4 @@
-// What is said on the terminal when a limit holds or denies a call: one line a minute for each limit and restricted tool.
+// Terminal messages about held and denied calls: at most one line a minute for each limit and each restricted tool.
 
 import { limitName } from '../../core/denial/violation.ts';
 import { toPlainName } from '../../sidecar/protocol/tool-calls/notice.ts';
@@ -9,24 +9,24 @@ import { describeModelChange } from '../terminal/model-change-words.ts';
 
 const EVERY_MS = 60_000;
 
-/** Named within a minute: callers choose the names. */
+/** Maximum tools that are reported in one minute. Tool names are client-supplied. */
 const MAX_TOOLS = 10;
 
-/** Clients are told not to wait longer. */
+/** Clients are instructed not to retry if the wait is this long or longer. */
 const MOST_WAITED_MS = 60_000;
 
-/** Nobody notices a shorter hold. */
+/** Shorter holds are not reported. */
 const LEAST_HOLD_MS = 1_000;
 
-/** Tells people of the calls of one run that limits held or denied, and keeps them for `flyball explain`. */
+/** Reports the held and denied calls of one run, and saves their decisions for `flyball explain`. */
 export class LimitNotes {
   readonly #say: (text: string) => void;
   readonly #kept: KeptDecisions;
-  /** When each limit was named last. */
+  /** When each limit was last reported. */
   readonly #namedAtMs = new Map<string, number>();
-  /** The same of restricted tools, for a minute. */
+  /** When each restricted tool was last reported. Entries expire after a minute. */
   readonly #toolNamedAtMs = new Map<string, number>();
-  /** Each cheaper model of a budget is named once. */
+  /** Each cheaper model of a budget is reported once. */
   readonly #namedModels = new Set<string>();
 
   constructor(say: (text: string) => void, kept: KeptDecisions) {
@@ -36,7 +36,7 @@ export class LimitNotes {
 
   limited(call: LimitedCall): void {
     this.#kept.keep(call.id);
-    // The request was announced when it was opened.
+    // The approval request was already announced when it was opened.
     if (call.reason === 'APPROVAL_PENDING' && call.outcome === 'deny') return;
     const what = call.reason === 'TOOL_RESTRICTED' ? this.#nameTool(call) : this.#nameLimit(call);
     for (const each of [this.#nameModel(call), what])
@@ -68,7 +68,7 @@ export class LimitNotes {
   }
 }
 
-/** Undefined where it is not worth a line. */
+/** Undefined if the call is not worth reporting. */
 function describe({ outcome, waitMs, heldMs, reason }: LimitedCall, cause: string): string | undefined {
   if (outcome === 'deny') {
     if (waitMs === 0) return `was denied by ${cause} (${reason})`;
@@ -81,7 +81,7 @@ function describe({ outcome, waitMs, heldMs, reason }: LimitedCall, cause: strin
     : undefined;
 }
 
-/** The limit, or the policy that forbids a tool, or flyball itself. */
+/** Names the limit, the policy that forbids a tool, or Flyball itself. */
 function causeOf({ binding }: LimitedCall): string {
   if (binding === undefined) return 'flyball';
   const { policy, limit } = binding;

@@ -1,4 +1,4 @@
-// The page of `serve` and of `run --open`: its settings, its port, and the browser.
+// The web page of `serve` and `run --open`: its settings, its port, and opening the browser.
 
 import { spawn } from 'node:child_process';
 import { Problem, toProblem } from '../../runtime/problem.ts';
@@ -32,7 +32,10 @@ export const OPEN = {
   doc: 'Serve the page while COMMAND runs, and open it with the program in BROWSER, or else with that of the system.',
 } as const;
 
-/** What is wrong with a page beside --control; undefined where nothing is. `origin`: the flag or variable that asks for one. */
+/**
+ * The error if a page is requested together with --control; otherwise undefined. `origin` is the flag or variable that
+ * requests the page.
+ */
 export function pageProblem(
   origin: string | undefined,
   given: ReadonlyMap<string, string>,
@@ -42,7 +45,7 @@ export function pageProblem(
     : undefined;
 }
 
-/** Resolves to its address; to a Problem where the port that was asked for cannot be had. */
+/** Serves the page and resolves to its URL, or to a Problem if the requested port is not available. */
 export function servePage(
   { servePage }: Pick<Sidecar, 'servePage'>,
   wanted?: number,
@@ -54,13 +57,13 @@ export function servePage(
   );
 }
 
-/** Serves it and starts a browser. The command runs whether or not that works. */
+/** Serves the page and starts a browser. A failure is only reported, and the command still runs. */
 export async function openPage(sidecar: Sidecar, { env, err }: Terminal): Promise<void> {
   const url = await servePage(sidecar);
   if (url instanceof Problem) return err(`flyball: ${url.message}\n`);
   err(`flyball: the page is at ${url}\n`);
   const usual = process.platform === 'darwin' ? 'open' : 'xdg-open';
-  // BROWSER is a list, of which the first is the one that is wanted.
+  // BROWSER is a list, and its first entry is the preferred browser.
   const [program = usual, ...words] = env.BROWSER?.split(':')[0]?.match(/\S+/g) ?? [];
   const args = words.includes('%s') ? words.map((word) => (word === '%s' ? url : word)) : [...words, url];
   spawn(program, args, { env, stdio: 'ignore', detached: true })

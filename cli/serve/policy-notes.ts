@@ -1,4 +1,4 @@
-// What is said of policies on the terminal, at the start and when they change.
+// Terminal messages about policies, at the start and after each change.
 
 import { policyLabel } from '../../core/denial/denial.ts';
 import { type Selectable, selects } from '../../core/policy/plan.ts';
@@ -19,7 +19,10 @@ type PolicyAudience = {
   readonly budgets?: BudgetFolder | undefined;
 };
 
-/** Says what is to be said of policies. A second start reads the same first revision again, and says nothing of it. */
+/**
+ * Returns the callback that reports each load of policies. A second start attempt reads revision 1 again, which is
+ * reported only once.
+ */
 export function announcePolicies({
   settings,
   terminal,
@@ -59,7 +62,7 @@ function hasBudget({ limits }: Policy): boolean {
   return limits.some(({ bound }) => bound.kind === 'budget');
 }
 
-/** Most policies of a control plane are for others. */
+/** Prints only counts, because most policies of a control plane are for other sidecars. */
 function describeFollowed(
   { policies }: Extract<PolicyLoad, { kind: 'loaded' }>,
   revision: number,
@@ -87,7 +90,7 @@ function describeLoaded(
   ].join('');
 }
 
-/** What is wanted of the labels that a policy does not hold for, and how to give them. */
+/** The labels that the policy requires and this sidecar lacks, with the flags that set them. */
 function missing(policy: Policy, { labels, namespaceLabels }: Selectable): string[] {
   const wanted = (selector: Selector, given: Labels): string =>
     toSelectorText(selector.filter((requirement) => !holdsFor([requirement], given)));

@@ -1,5 +1,5 @@
-// How a process below `flyball run` finds its sidecar without FLYBALL_URL: MCP clients pass on little more than PATH and HOME. Each run
-// leaves its address in a file that is named after its process id.
+// Lets a descendant of `flyball run` find its sidecar without FLYBALL_URL. MCP clients pass on little more than PATH
+// and HOME, so each run writes its address to a file that is named after its process id.
 
 import { execFileSync } from 'node:child_process';
 import {
@@ -13,16 +13,18 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 
-/** No variable may choose it: the reader would not have that either. */
+/** Not taken from a variable, because the reader would not inherit that variable either. */
 const TEMP = '/tmp';
 
-/** The rest of a folder's name is random: another user could take a fixed name first. */
+/** The rest of the folder name is random, because another user could create a fixed name first. */
 const PREFIX = `flyball-runs-${process.getuid?.()}-`;
 
-/** `started` tells it from an earlier process of the same id, whose run was killed and left its file. */
+/**
+ * `started` distinguishes a process from an earlier one with the same id, which was killed and left its file behind.
+ */
 type ProcessFacts = { readonly parent: number; readonly started: string };
 
-/** Leaves the address of this run, where that is possible. Returns what removes it. */
+/** Writes the address of this run, if possible. Returns a function that removes it. */
 export function publishRunAddress(url: string, temp = TEMP): () => void {
   try {
     const folder = ownFolders(temp)[0] ?? mkdtempSync(join(temp, PREFIX));
@@ -35,7 +37,7 @@ export function publishRunAddress(url: string, temp = TEMP): () => void {
   }
 }
 
-/** FLYBALL_URL of the nearest run, from the process `first` upwards; undefined where there is none. */
+/** The FLYBALL_URL of the nearest run among the process `first` and its ancestors; undefined if there is none. */
 export function findRunAddress(first = process.ppid, temp = TEMP): string | undefined {
   try {
     const folders = ownFolders(temp);
@@ -46,12 +48,12 @@ export function findRunAddress(first = process.ppid, temp = TEMP): string | unde
       pid = facts.parent;
     }
   } catch {
-    // There is no /tmp, or a process above has ended.
+    // There is no /tmp, or an ancestor has ended.
   }
   return undefined;
 }
 
-/** Runs that start at the same time may make one each. */
+/** There may be several folders, because runs that start at the same time each create one. */
 function ownFolders(temp: string): string[] {
   return readdirSync(temp)
     .filter((name) => name.startsWith(PREFIX))

@@ -1,4 +1,4 @@
-// `flyball serve --policies PATH`: a sidecar alone, for as many agents as come.
+// `flyball serve --policies PATH`: a standalone sidecar for any number of agents.
 
 import { UNKNOWN } from '../../core/call/call.ts';
 import { Problem } from '../../runtime/problem.ts';
@@ -95,7 +95,7 @@ async function serveUntilStopped(
     return EXIT.failed;
   }
   const stopped = untilStopped();
-  // In a pod, injection has led the agents here, and the control plane knows who spent what.
+  // In a pod, injection has already set the agents' base URLs, and the control plane keeps the usage.
   const isInPod = podState !== undefined;
   terminal.err(isInPod ? `listening on http://127.0.0.1:${sidecar.port}` : describeServing(sidecar, page));
   await stopped;

@@ -1,6 +1,6 @@
-// Settings of a sidecar that are each valid, and together are not.
+// Finds sidecar settings that are valid one by one, but conflict or are incomplete together.
 
-/** Settings that do nothing until tokens are verified. */
+/** Settings that have no effect without --user-keys. */
 const FOR_TOKENS: ReadonlySet<string> = new Set([
   'userTokenHeader',
   'userClaim',
@@ -8,12 +8,12 @@ const FOR_TOKENS: ReadonlySet<string> = new Set([
   'userAudience',
 ]);
 
-/** Settings that do nothing without a control plane. */
+/** Settings that have no effect without a control plane. */
 const FOR_CONTROL: ReadonlySet<string> = new Set(['controlCa', 'controlCert', 'controlKey', 'controlToken']);
 
 /**
- * What is wrong, in one sentence with the fix; undefined when nothing is. `given`: the names of the settings that somebody gave,
- * and by which flag or variable.
+ * The problem and its fix in one sentence; undefined if there is none. `given` maps each setting that the user set to
+ * its flag or variable.
  */
 export function settingsProblem(given: ReadonlyMap<string, string>): string | undefined {
   return sourceProblem(given) ?? tokenProblem(given);
@@ -37,7 +37,7 @@ function controlProblem(given: ReadonlyMap<string, string>): string | undefined 
     : '--control-cert and --control-key belong together: give both';
 }
 
-/** Who gives one of these settings takes users for verified. */
+/** These settings suggest that users are verified, so it is an error to set them without keys. */
 function tokenProblem(given: ReadonlyMap<string, string>): string | undefined {
   const vain = originsOf(given, FOR_TOKENS);
   return given.has('userKeys') || vain === ''

@@ -1,4 +1,4 @@
-// A sidecar of our own, beside one command or alone: started from settings, its policies announced to a person.
+// Starts a sidecar in this process for `run`, `serve` or `mcp`, and reports its events on the terminal.
 
 import { hostname } from 'node:os';
 import { policyLabel } from '../../core/denial/denial.ts';
@@ -27,35 +27,38 @@ import { NO_STATE, userStateFolder } from '../command/state-folder.ts';
 import { describeStop, describeTarget } from '../stop/stop-words.ts';
 import { writerOf } from '../terminal/terminal-writer.ts';
 
-/** What a sidecar of our own is started with. */
+/** The options of `startStandalone`. */
 export type Standalone = {
-  /** Without `confirmation` no person can act on it: `flyball mcp` has no terminal of its own. */
+  /**
+   * Without `confirmation`, the user cannot resume or allow more here. `flyball mcp` omits it, since it has no
+   * terminal.
+   */
   readonly settings: SidecarSettings & { readonly confirmation?: ConfirmationSetting };
-  /** What people call the process: `flyball serve`. */
+  /** The name of the process in messages, such as `flyball serve`. */
   readonly name: string;
   readonly workload: Workload;
-  /** Tried one after the other while ports are taken. */
+  /** Pairs of ports, tried in order until one is free. */
   readonly ports: readonly Pick<SidecarSettings, 'port' | 'healthPort'>[];
   readonly version: string;
   readonly terminal: Terminal;
   /** See SidecarParts. */
   readonly budgets?: BudgetFolder | undefined;
-  /** The same. */
+  /** See SidecarParts. */
   callLimited?(call: LimitedCall): void;
 };
 
 export type Started =
-  /** `policies`: those of its files; none under a control plane. */
+  /** `policies` are those of the policy files; empty under a control plane. */
   | { readonly kind: 'started'; readonly sidecar: Sidecar; readonly policies: readonly Policy[] }
-  /** One sentence, or several lines, each a problem. */
+  /** One entry for each problem. */
   | { readonly kind: 'failed'; readonly problems: readonly string[] };
 
-/** What a process is called when nobody says. Only where its port is fixed it is the same after a restart. */
+/** The pod name of this process. The default stays the same across restarts only if the port is fixed. */
 export function podName({ pod, port }: Pick<SidecarSettings, 'pod' | 'port'>): string {
   return pod ?? `${hostname()}:${port === 0 ? `pid-${process.pid}` : port}`;
 }
 
-/** Starts it. What is to be said of its policies, then and later, is said on the terminal. */
+/** Starts the sidecar. Messages about its policies go to the terminal, now and after each change. */
 export async function startStandalone(standalone: Standalone): Promise<Started> {
   const upstreams = allUpstreams(standalone.terminal.env, standalone.settings.containers);
   if (upstreams.kind === 'invalid') return { kind: 'failed', problems: upstreams.problems };
@@ -93,13 +96,13 @@ function confirmationOf({
   settings: { confirmation, podState },
   terminal,
 }: Standalone): Confirmation | undefined {
-  // Nobody types commands in the container of a sidecar.
+  // The container of a sidecar has no user who could type a code.
   return confirmation === undefined || podState !== undefined
     ? undefined
     : chooseConfirmation(confirmation, terminal);
 }
 
-/** Shows the code, and lets the commands of this user find the sidecar until it is closed. */
+/** Shows the confirmation code, and registers the sidecar for this user's commands until it is closed. */
 function offer(sidecar: Sidecar, confirmation: Confirmation, { terminal, name }: Standalone): Sidecar {
   terminal.err(describeCode(confirmation));
   const unlist = listThisProcess(terminal.env, sidecar.port, name);
@@ -145,7 +148,7 @@ function toParts(
   };
 }
 
-/** The port that somebody else has; undefined where that is not what went wrong. */
+/** The port that is already in use; undefined if the error has another cause. */
 function takenPortOf(error: unknown): number | undefined {
   if (!(error instanceof Error)) return undefined;
   const { code, port } = error as NodeJS.ErrnoException & { readonly port?: number };

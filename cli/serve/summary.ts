@@ -1,4 +1,4 @@
-// What is said at the end: who spent what, in the form that was asked for.
+// The usage summary that `run` and `serve` print at their end.
 
 import { oneOf } from '../../runtime/setting-parsers.ts';
 import type { UsageRow } from '../../sidecar/records/usage-totals.ts';
@@ -12,10 +12,10 @@ export const SUMMARY = {
   doc: 'What to print to standard error at the end: a table, one line of JSON, or nothing.',
 } as const;
 
-/** In which form it is said. */
+/** The values of `--summary`. */
 export type SummaryForm = 'text' | 'json' | 'none';
 
-/** `heading` stands over the table, `exitCode` in the JSON. */
+/** `heading` is printed above the table. `exitCode` is a field of the JSON. */
 export function renderSummary(
   form: SummaryForm,
   usage: readonly UsageRow[],

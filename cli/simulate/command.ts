@@ -1,4 +1,4 @@
-// `flyball simulate POLICY`: what policies would do to the calls of a log, or to an agent that runs away.
+// `flyball simulate POLICY`: shows what policies would do to the calls of a log, or to a runaway agent.
 
 import type { Policy } from '../../core/policy/policy.ts';
 import { Problem } from '../../runtime/problem.ts';
@@ -74,7 +74,7 @@ type Settings = Invocation<typeof TABLE>['settings'];
 
 type Result = { readonly report: Report; readonly json: object } | { readonly problem: string };
 
-/** Exit code 0 whatever would have been denied; 1 where there is nothing to simulate. */
+/** The exit code is 0 even if calls would be denied, and 1 if there is nothing to simulate. */
 export const simulate: Command<typeof TABLE> = {
   name: 'simulate',
   summary: 'what a policy would have held or denied, and what a runaway would cost',

@@ -1,4 +1,4 @@
-// The calls of decision logs, decided again under other policies. Memory is bounded whatever the size of the logs.
+// Replays the calls of decision logs under other policies. Memory is bounded, whatever the size of the logs.
 
 import { CALL_KINDS, type Call, UNKNOWN } from '../../core/call/call.ts';
 import { toAmount } from '../../core/call/cost.ts';
@@ -24,17 +24,17 @@ export type ReplayOptions = {
   readonly clientTimeoutMs: number;
 };
 
-/** What the logs have beside whole calls. */
+/** Counts of the log entries that are skipped or treated specially. */
 export type LogCounts = {
-  /** Lines that begin like ours and cannot be read. */
+  /** Lines that begin like decision log lines but cannot be parsed. */
   brokenLines: number;
-  /** Calls that were denied, or given up while they were held: nobody knows what they would have used. Left out. */
+  /** Calls that were denied, or aborted while held. They are skipped, because their usage is unknown. */
   neverSent: number;
-  /** Calls that stand far behind later ones. Left out. */
+  /** Calls that are logged long after later calls. They are skipped. */
   outOfOrder: number;
-  /** Calls whose end is missing. They count as requests. */
+  /** Calls without a settle line. They count only as requests. */
   withoutEnd: number;
-  /** Tool calls in the answers of models. */
+  /** Tool calls in the responses of models. */
   fromModels: number;
 };
 
@@ -44,16 +44,18 @@ export type Replay = {
   /** The first and the last arrival, by the wall clock. */
   readonly firstMs: number;
   readonly lastMs: number;
-  /** `process`: the logs have one namespace and no policy is of it, so they were applied as `flyball run` does. */
+  /**
+   * `process` if the logs have one namespace and no policy is in it. The policies then apply as under `flyball run`.
+   */
   readonly reach: Reach;
 };
 
-/** A call that stands so far behind later ones arrives late; beyond that its file is not in order. */
+/** A call that is logged at most this much too late is replayed late. A call beyond that is skipped as out of order. */
 const MAX_LATE_MS = 60_000;
 
 const NO_USE: CallUse = { usage: undefined, costMicros: 0, durationMs: 0, isSent: true };
 
-/** Undefined where the logs have no call that was allowed. Throws a Problem (NOT_FOUND) for a file that cannot be read. */
+/** Undefined if the logs have no allowed call. Throws a Problem (NOT_FOUND) for a file that cannot be read. */
 export async function replayLogs(
   paths: readonly string[],
   options: ReplayOptions,
@@ -87,7 +89,7 @@ class Player {
   readonly #first: Arrival;
   readonly #holdOf: ReturnType<typeof createClientHolds>;
   readonly #ofCluster: Reading;
-  /** While the logs may be those of one process, whose policies hold whatever their namespace is. */
+  /** A second replay, kept while the logs may come from one `flyball run`, where policies apply in any namespace. */
   #ofProcess: Reading | undefined;
   #lastMs: number;
   #callers = 0;
@@ -136,7 +138,7 @@ class Player {
 
 function toCall(line: DecisionLine): Call {
   const { kind, tenant, agent, user, userVerified, session, tool, model, upstream, pod } = line;
-  // Of a tool over HTTP the log does not say whether it was one of MCP: it gets the names of both.
+  // The log does not record whether an HTTP tool call was an MCP call, so the call gets the names of both kinds.
   const server = kind === 'HTTP' ? upstream : undefined;
   return {
     ...{ kind, tenant, agent, user, userVerified, session, tool, model, upstream, pod },

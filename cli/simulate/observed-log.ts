@@ -1,4 +1,4 @@
-// What a decision log tells of calls: from its lines to one profile of use for each tenant.
+// Reads a decision log into one usage profile for each tenant.
 
 import { countedTokens } from '../../core/call/counted-tokens.ts';
 import { CallJoin } from '../../core/suggest/call-join.ts';
@@ -12,18 +12,21 @@ export type ObservedLog = {
   /** Wall clock of the first and the last line; 0 without lines. */
   readonly firstMs: number;
   readonly lastMs: number;
-  /** Calls that were refused: they used nothing, and are not in the profiles. */
+  /** Denied calls. They used nothing, and are not in the profiles. */
   readonly refused: number;
   /** Calls of tenants beyond MAX_TENANTS. */
   readonly tenantsLeftOut: number;
 };
 
-/** Longer than a call may take by default; and calls in progress that are waited for, at about 1 KiB each. */
+/**
+ * Bounds on open calls that wait for their settle line. Each takes about 1 KiB. `maxMs` exceeds the default call
+ * timeout.
+ */
 const JOIN_BOUNDS = { maxCalls: 65_536, maxMs: 30 * 60_000 };
 
 const MAX_TENANTS = 16;
 
-/** False for a damaged line whose time no calendar has. */
+/** False for a damaged line whose timestamp is out of range. */
 export function hasTime({ ts }: LogLine): boolean {
   return ts >= 0 && ts < Date.UTC(9000, 0);
 }
@@ -55,7 +58,7 @@ export async function observeLog(lines: AsyncIterable<LogLine>): Promise<Observe
   return log;
 }
 
-/** Not a tool call in the answer of a model: it is no request, and the limits that are suggested would not count it. */
+/** Excludes tool calls in a model's response. They are not requests, and the suggested limits would not count them. */
 function isAdmitted({ outcome, fromModel }: DecisionLine): boolean {
   return !fromModel && (outcome === 'allow' || outcome === 'hold' || outcome === 'shadow');
 }

@@ -1,4 +1,4 @@
-// What every simulation says of its policies.
+// The notes about policies that both kinds of simulation report.
 
 import { policyLabel } from '../../core/denial/denial.ts';
 import type { Policy } from '../../core/policy/policy.ts';
@@ -6,7 +6,7 @@ import type { Cause } from '../../core/simulate/simulated-call.ts';
 import type { UnjudgedRule } from '../../core/simulate/unjudged-rules.ts';
 import { type Block, quoted } from './report.ts';
 
-/** None where every rule was judged. */
+/** The list of rules that could not be simulated; empty if there are none. */
 export function unjudgedBlocks(rules: readonly UnjudgedRule[]): Block[] {
   const items = rules.map(({ policy, rule, why }) => `${quoted(rule)} of ${quoted(policy)}. ${why}`);
   return items.length === 0 ? [] : [{ kind: 'list', title: 'Not judged', items }];
@@ -19,7 +19,7 @@ export function shadowNotes(policies: readonly Policy[]): string[] {
   return hasShadow ? ['What is in mode Shadow was simulated as if it were enforced.'] : [];
 }
 
-/** The limits of these policies that are not among the used ones, by name. */
+/** The names of the limits of these policies that are not in `used`. */
 export function unusedLimits(policies: readonly Policy[], used: readonly Cause[]): string[] {
   const usedNames = new Set(used.map(({ policy, limit }) => `${policy}\n${limit}`));
   return policies

@@ -1,4 +1,4 @@
-// What a replay has found, for people and for programs.
+// Converts the result of a replay to a report and to JSON.
 
 import { METERED_UNITS } from '../../core/call/unit.ts';
 import { ToolPolicies } from '../../core/decide/tool-policies.ts';
@@ -66,7 +66,7 @@ function toVerdict({ calls, denied, held, changed }: Figures): string {
   return `Of ${counted(calls, 'call')}, ${toCount(denied)} would have been denied${others}`;
 }
 
-/** Each agent, and then each limit that has held, denied or changed calls of one. */
+/** A table of agents, and a table of the limits that held, denied or changed each agent's calls. */
 function tablesOf({ sums: { agents, total } }: Replay): Block[] {
   const isAlone = agents.every(({ namespace }) => namespace === agents[0]?.namespace);
   const nameOf = ({ namespace, agent }: AgentName): string =>
@@ -117,7 +117,7 @@ function tablesOf({ sums: { agents, total } }: Replay): Block[] {
     : [byAgent, { kind: 'table', head: ['agent', 'policy', 'limit', ...head], words: 3, rows: causes }];
 }
 
-/** What the figures rest on. */
+/** The assumptions behind the figures. */
 function notesOf(replay: Replay, { policies, clientTimeoutMs }: ReplayOptions): string[] {
   const clients =
     clientTimeoutMs === 0 ? 'announce no timeout' : `announce a timeout of ${toDuration(clientTimeoutMs)}`;
@@ -149,7 +149,7 @@ function logNotes({ counts }: Replay): string[] {
   return notes.filter(([count]) => count > 0).map(([count, noun, fate]) => `${counted(count, noun)} ${fate}`);
 }
 
-/** Policies and limits that have seen no call. */
+/** Notes on the policies and limits that applied to no call. */
 function reachNotes({ sums: { agents }, reach }: Replay, policies: readonly Policy[]): string[] {
   const namespaces = [...new Set(agents.map(({ namespace }) => namespace))];
   const some = namespaces.slice(0, 3).map(quoted).join(', ') + (namespaces.length > 3 ? ' and others' : '');

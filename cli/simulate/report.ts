@@ -1,4 +1,5 @@
-// A report for people, in a terminal or as a comment on a pull request. Text of others stands only in `quoted` and in the words of a table.
+// Renders a report as terminal text, or as Markdown for a pull request. Client-supplied text may appear only in
+// `quoted` and in the text columns of a table.
 
 import { toPrintable } from '../../runtime/printable.ts';
 import { type TableShape, tableLines } from '../terminal/table.ts';
@@ -12,14 +13,14 @@ export type Block =
       readonly isOwnText?: true;
     });
 
-/** `headline` is the answer in one sentence. */
+/** `headline` is the result in one sentence. */
 export type Report = { readonly headline: string; readonly blocks: readonly Block[] };
 
 /** Rows of a table and items of a list that are shown. With names of MAX_NAME, a report stays below 32,000 characters. */
 const MAX_SHOWN = 25;
 const MAX_NAME = 80;
 
-/** A name that somebody else chose, as a code span: in one, Markdown makes no mention, link or HTML. */
+/** Formats a client-supplied name as a code span, in which Markdown renders no mention, link or HTML. */
 export function quoted(name: string): string {
   // These would end the span or the cell of a table.
   return `\`${
@@ -64,7 +65,7 @@ function rest({ length }: readonly unknown[]): string[] {
     : [];
 }
 
-/** Between two dollar signs GitHub sees a formula. */
+/** Escapes dollar signs, because GitHub renders the text between two of them as a formula. */
 function prose(text: string): string {
   return text.replaceAll(/`[^`]*`|\$/g, (found) => (found === '$' ? '\\$' : found));
 }

@@ -1,4 +1,5 @@
-// An invented agent that never ends: it calls a model again as soon as it has an answer, and retries whenever it is denied.
+// Simulates an agent that never ends. It calls a model again as soon as it has a response, and retries after every
+// denial.
 
 import { type Call, UNKNOWN } from '../../core/call/call.ts';
 import { type PeriodName, periodAt } from '../../core/common/calendar.ts';
@@ -37,7 +38,10 @@ export type Runaway = {
   readonly clientTimeoutMs: number;
 };
 
-/** repeats: each call has the same tool result as the one before, which `anomaly` sees. varies: each has a new one. */
+/**
+ * `repeats`: each call has the same tool result as the one before, which `anomaly` detects. `varies`: each has a new
+ * result.
+ */
 export type Loop = 'repeats' | 'varies';
 
 /** How long the agent has run, and the calls that were allowed by then with their cost. */
@@ -45,17 +49,20 @@ export type Spent = { readonly afterMs: number; readonly calls: number; readonly
 
 export type Moment = Spent & Cause;
 
-/** What never happens within the month is undefined. */
+/** The first time of each event in the simulated month; undefined if the event never happens. */
 export type RunawayCourse = {
   readonly loop: Loop;
-  /** People are told by `anomaly`. */
+  /** `anomaly` sends its first alert. */
   readonly noticed: Moment | undefined;
   readonly held: Moment | undefined;
   readonly changed: Moment | undefined;
   readonly denied: Moment | undefined;
-  /** The denial after which no call is allowed within the month; `resumesAfterMs` where it names a later time. */
+  /**
+   * The denial after which no call is allowed within the month. `resumesAfterMs` is set if the denial names a later
+   * time.
+   */
   readonly stopped: (Moment & { readonly resumesAfterMs: number | undefined }) | undefined;
-  /** Where it is not stopped: the first budget for more than a month that it would use up if it went on as it has. */
+  /** If the agent is not stopped: the first long-term budget that it would exhaust at its rate so far. */
   readonly outlook: (Cause & { readonly afterMs: number }) | undefined;
   /** At each of HORIZONS_MS. */
   readonly spent: readonly Spent[];
@@ -70,16 +77,19 @@ const MONTH_MS = 30 * DAY_MS;
 /** An hour, a day and a month. */
 const HORIZONS_MS = [HOUR_MS, DAY_MS, MONTH_MS] as const;
 
-/** In a year that begins on a Monday, when every stop that has an end is over. Fixed, so that results can be compared. */
+/**
+ * A time in a year that begins on a Monday, and is after the end of every timed stop. Fixed, so that results are
+ * comparable.
+ */
 const IN_THE_YEAR_MS = Date.UTC(2080, 5);
 
-/** A budget of these periods that is used up has stopped the agent; shorter ones let it go on soon. */
+/** An exhausted budget with one of these periods counts as stopping the agent. Shorter periods reset soon. */
 const LONG_PERIODS: readonly (PeriodName | undefined)[] = ['Month', 'Quarter', 'Year', 'Total'];
 
-/** Of the agent, its session and its pod. */
+/** The name of the agent, its session and its pod. */
 const NAME = 'runaway';
 
-/** What one call of the agent is, and uses. */
+/** One call of the agent, with its usage. */
 export function toRunawayCall(
   { model, inputTokens, outputTokens, callMs }: Runaway,
   priceOf: PriceLookup,
@@ -100,14 +110,14 @@ export function toRunawayCall(
   return { call, use: { usage, costMicros: costMicros(price, usage), durationMs: callMs, isSent: true } };
 }
 
-/** The agent begins with a year, and so with every period, in this zone: that of the first budget. */
+/** The time zone of the first calendar budget. The agent starts at New Year in this zone, when every period begins. */
 export function timeZoneOf(policies: readonly Policy[]): string {
   const bounds = policies.flatMap(({ limits }) => limits.map(({ bound }) => bound));
   const calendars = bounds.flatMap((bound) => (bound.kind === 'budget' ? [bound.calendar] : []));
   return calendars.find(({ period }) => period !== 'Total')?.timeZone ?? 'UTC';
 }
 
-/** A month of the agent under all of these policies, for each kind of loop that they tell apart. */
+/** Simulates a month of the agent under these policies, once for each kind of loop that they distinguish. */
 export function playRunaway(
   policies: readonly Policy[],
   runaway: Runaway,
@@ -151,7 +161,7 @@ class RunawayAgent {
   readonly #limits = new Set<LimitRule>();
   #calls = 0;
   #costMicros = 0;
-  /** The first denial since the last call that was allowed, and the latest one. */
+  /** The first denial since the last allowed call, and the latest denial. */
   #denial:
     | { readonly first: Moment; readonly denial: Denial | undefined; readonly untilMs: number }
     | undefined;
@@ -255,7 +265,10 @@ class RunawayAgent {
     sidecar.after(given.use.durationMs, () => this.#call());
   }
 
-  /** `denial`: undefined for a quarantine, which always ends. One that names no wait would deny each retry too, so none is played. */
+  /**
+   * Schedules the retry. `denial` is undefined for a quarantine, which always ends. A denial without a wait would deny
+   * every retry, so none is simulated.
+   */
   #denied(moment: Moment, denial: Denial | undefined, waitMs: number): void {
     this.#firsts.denied ??= moment;
     this.#denial = { first: this.#denial?.first ?? moment, denial, untilMs: this.#nowMs + waitMs };

@@ -1,4 +1,4 @@
-// What became of an invented agent, for people and for programs.
+// Converts the result of a runaway simulation to a report and to JSON.
 
 import { METERED_UNITS } from '../../core/call/unit.ts';
 import type { Policy } from '../../core/policy/policy.ts';
@@ -9,7 +9,7 @@ import { shadowNotes, toName, unjudgedBlocks, unusedLimits } from './policy-note
 import { type Block, counted, quoted, type Report, toCount, toDollars } from './report.ts';
 import { type Loop, type Moment, type Runaway, type RunawayCourse, timeZoneOf } from './runaway-agent.ts';
 
-/** `courses` has one at least. */
+/** `courses` has at least one entry. */
 export type PlayedRunaway = {
   readonly policies: readonly Policy[];
   readonly runaway: Runaway;
@@ -19,7 +19,7 @@ export type PlayedRunaway = {
 
 const DAY_MS = 86_400_000;
 
-/** Of HORIZONS_MS. */
+/** The labels of HORIZONS_MS. */
 const HORIZONS = ['after an hour', 'after a day', 'after 30 days'];
 
 const LOOPS: Readonly<Record<Loop, string>> = {

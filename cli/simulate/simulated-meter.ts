@@ -1,4 +1,5 @@
-// What calls set aside and are charged in a simulation: the meters of a sidecar, which are told of bodies that they never see.
+// Computes what simulated calls reserve and are charged. It feeds the sidecar's real meters with sizes derived from
+// token counts.
 
 import { type Call, UNREADABLE_MODEL } from '../../core/call/call.ts';
 import { createRequestCost, LEARNED, toAmount } from '../../core/call/cost.ts';
@@ -19,18 +20,18 @@ import { ToolMeter } from '../../sidecar/meter/tool-meter.ts';
 
 /** A call before its decision. */
 export type MeteredCall = Pick<DecideRequest, 'call' | 'cost' | 'metering' | 'output'> & {
-  /** What it costs with at most so many output tokens. */
+  /** The cost of the call with at most `cap` output tokens. */
   costMicros(cap: number | undefined): number;
-  /** Of a model call that has run so long and shown nothing yet. */
+  /** The progress of a model call that has run for `ranMs` without any output yet. */
   readonly progress?: (ranMs: number) => MeteredProgress;
-  /** It has ended under this cap: what it is charged. The meter learns from it. */
+  /** Ends the call under this cap and returns its charge. The estimator learns from it. */
   end(cap: number | undefined): CostVector;
 };
 
-/** The body of a call is taken to be prose. The estimator learns the rest, as in a sidecar. */
+/** The request body is assumed to be prose. The estimator learns the difference, as in a sidecar. */
 const BYTES_PER_TOKEN = 4;
 
-/** One answer, whose cap a strict limit may lower. */
+/** A request for one completion, whose output cap a strict limit may lower. */
 const REQUEST: MeteredRequest = {
   stream: false,
   background: false,
@@ -50,7 +51,7 @@ export class SimulatedMeter {
     this.#priceOf = priceOf;
   }
 
-  /** `model`: where it gets another one than it asks for, which then uses the same tokens at its own price. */
+  /** Meters a call. With a different `model`, the call uses the same tokens at the price of that model. */
   open({ call, use }: SimulatedCall, model = call.model): MeteredCall {
     if (call.kind === 'LLM' && model !== UNREADABLE_MODEL) return this.#openModel(call, use, model);
     const { usage, costMicros, durationMs, isSent } = use;
@@ -86,7 +87,7 @@ export class SimulatedMeter {
     return {
       call: { ...call, model, inputTokens: metered.cost[LEARNED + UNIT_INDEX.InputTokens] ?? 0 },
       cost: metered.cost,
-      // Of a call without usage nobody knows whether its model had a price.
+      // For a call without usage, it is unknown whether its model had a price.
       metering: usage === undefined ? 'complete' : metered.metering,
       output: metered.output,
       progress: (ranMs) => metered.progress(0, ranMs),
@@ -105,7 +106,7 @@ function toActual(usage: Usage, spendMicros: number): CostVector {
   return actualOf({ kind: 'used', tokens: countedTokens(usage), spendMicros });
 }
 
-/** A dollar for a million tokens of any kind: only its proportions count. */
+/** A dollar for a million tokens of any kind. It is scaled before use, so only its proportions matter. */
 const FLAT_PRICE: Price = {
   inputMicrosPerMTok: 1e6,
   cachedInputMicrosPerMTok: 1e6,
@@ -121,7 +122,10 @@ const FLAT_PRICE: Price = {
   maxInputTokens: undefined,
 };
 
-/** The price at which a call costs what the log says: its sidecar may have had other prices, or the call another tier. */
+/**
+ * Scales the price so that the call costs what the log says. Its sidecar may have had other prices, or the call another
+ * tier.
+ */
 function priceAsLogged(listed: Price | undefined, { usage, costMicros }: CallUse): Price | undefined {
   if (usage === undefined || costMicros === 0) return listed;
   const listedMicros = listed === undefined ? 0 : priced(listed, usage);

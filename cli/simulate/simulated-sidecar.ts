@@ -1,4 +1,4 @@
-// The decider of a sidecar in virtual time: it does what sidecar/call/governor.ts does with timers.
+// Runs the decider of a sidecar in virtual time. It mirrors what sidecar/call/governor.ts does with timers.
 
 import { wholeInputTokens } from '../../core/call/counted-tokens.ts';
 import type { DecideRequest } from '../../core/chain/decide-request.ts';
@@ -29,7 +29,7 @@ import { CountedCalls } from '../../sidecar/call/counted-calls.ts';
 import type { PriceLookup } from '../../sidecar/meter/price-lookup.ts';
 import { type MeteredCall, SimulatedMeter } from './simulated-meter.ts';
 
-/** Who makes a call: how long it may be held, and by which number it is known when it comes back. */
+/** The client of a call: how long the call may be held, and the hash that identifies the client when it retries. */
 export type Caller = Pick<
   DecideRequest,
   'maxHoldMs' | 'isPatient' | 'isHeldFirst' | 'patienceMs' | 'callerHash'
@@ -48,13 +48,16 @@ type Attempt = {
   changedBy: Cause | undefined;
 };
 
-/** A sweep changes decisions only under `resetAfterIdle`. Else it frees memory, and a week has many. */
+/**
+ * A sweep affects decisions only under `resetAfterIdle`. Otherwise it only frees memory, so it runs less often for
+ * speed.
+ */
 const SWEEP_MS = { withIdle: 5_000, usual: 60_000 };
 
-/** How often calls that run are charged for their time and their tokens. */
+/** How often running calls are charged for their time and tokens. */
 const CHARGE_MS = 1_000;
 
-/** Times are by a wall clock that only `runUntil` moves. */
+/** All times refer to a virtual wall clock, which `runUntil` advances. */
 export class SimulatedSidecar {
   readonly #plan: SimulationPlan;
   readonly #priceOf: PriceLookup;
@@ -86,25 +89,25 @@ export class SimulatedSidecar {
     return this.#startMs + this.#nowMs;
   }
 
-  /** Does something so long after now, behind the calls that end then. */
+  /** Schedules an action after a delay. It runs after the calls that end at the same time. */
   after(delayMs: number, act: () => void): void {
     this.#agenda.add(this.#nowMs + delayMs, act);
   }
 
-  /** Lets all happen that is due until then. Time never goes back. */
+  /** Runs all events that are due until `wallMs`. Time never goes back. */
   runUntil(wallMs: number): void {
     const untilMs = wallMs - this.#startMs;
     while (this.#nextMs() <= untilMs) this.#step();
     this.#moveTo(untilMs);
   }
 
-  /** The largest share of this limit that one key has used, or holds. */
+  /** The largest fraction of this limit that one key has used or reserved. */
   usedShare(rule: LimitRule): number {
     const standings = [...this.#decider.standingsByKey(rule, this.#nowMs)];
     return Math.max(0, ...standings.map(({ standing }) => 1 - standing.remaining / rule.quota));
   }
 
-  /** Goes on until no call is held. */
+  /** Advances time until no call is held. */
   decideHeld(): void {
     while (this.#held.size > 0) this.#step();
   }
@@ -136,7 +139,7 @@ export class SimulatedSidecar {
     return Math.min(this.#agenda.nextMs, this.#wakeMs());
   }
 
-  /** As a timer, never at once: what could be decided now has been. */
+  /** Like a timer, this is never the current time: all calls that can be decided now are already decided. */
   #wakeMs(): number {
     return this.#held.size === 0
       ? Number.POSITIVE_INFINITY
@@ -219,7 +222,7 @@ export class SimulatedSidecar {
     const cutter =
       cap !== undefined && cap < (given.use.usage?.outputTokens ?? 0) ? rules[capped[0] ?? 0] : undefined;
     const changedBy = attempt.changedBy ?? (cutter && causeOfRule(cutter));
-    // Without arguments, a tool call that arrives is known by its name as the one that a model has asked for.
+    // The log has no arguments, so a later tool call is matched with the model's request by its name alone.
     if (given.call.isFromModel) this.#counted.remember({ ...given.call, args: {} }, rules);
     this.#run(attempt, decision);
     decided({ kind: 'allowed', rules, heldMs, heldBy, changedBy, costMicros: metered.costMicros(cap) });
@@ -241,7 +244,10 @@ export class SimulatedSidecar {
     this.#chargeSoon();
   }
 
-  /** A sidecar does this every second. Here it is done for the last whole second, and only when somebody is to be decided. */
+  /**
+   * Charges running calls up to the last whole second. A sidecar does this every second; here it is done only before a
+   * decision.
+   */
   #topUp(): void {
     const atMs = this.#nowMs - (this.#nowMs % CHARGE_MS);
     if (atMs === this.#toppedUpMs) return;
@@ -280,7 +286,10 @@ export class SimulatedSidecar {
     this.#takeOffer(attempt, attempt.offers.filter(isDue));
   }
 
-  /** Gives the call the first of these models that is cheaper than its last, can take it, and is not forbidden. */
+  /**
+   * Switches the call to the first offered model that is cheaper than its current one, fits the call, and is not
+   * forbidden.
+   */
   #takeOffer(attempt: Attempt, offers: readonly ModelOffer[]): boolean {
     const { call, use } = attempt.given;
     for (const offer of offers) {

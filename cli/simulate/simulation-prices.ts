@@ -7,7 +7,7 @@ import { createPriceLookup, type PriceLookup } from '../../sidecar/meter/price-l
 const ignore = (): void => undefined;
 const NO_LOG: Log = { debug: ignore, info: ignore, warn: ignore, error: ignore };
 
-/** As a sidecar with this `--prices` has them. Throws a Problem (INVALID) for a file that is no price table. */
+/** The prices of a sidecar with this `--prices`. Throws a Problem (INVALID) if the file is not a price table. */
 export async function readSimulationPrices(file: string | undefined): Promise<PriceLookup> {
   return createPriceLookup(await readPrices(file), 'family', NO_LOG);
 }

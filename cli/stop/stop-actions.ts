@@ -1,4 +1,4 @@
-// What `stop`, `resume` and `stops` do and print, for a machine, a control plane and a cluster alike.
+// The logic and output of `stop`, `resume` and `stops`, shared by `flyball` and `kubectl flyball`.
 
 import { userInfo } from 'node:os';
 import { toTimestamp } from '../../core/common/timestamp.ts';
@@ -21,7 +21,7 @@ export const LIST_FLAGS = {
   json: { flag: '--json', parser: boolean(), default: 'false', doc: 'A line of JSON for each.' },
 } as const;
 
-/** Who acts, where, and who is told. */
+/** The user who runs the command, the store of the stops, and the terminal for messages. */
 export type Actor = {
   readonly by: string;
   readonly keeper: StopKeeper;
@@ -30,7 +30,7 @@ export type Actor = {
   toResume(target: StopTarget): string;
 };
 
-/** Resolves to the exit code; rejects with the Problems of the keeper. */
+/** Creates a stop and prints how to lift it. Resolves to the exit code; rejects with the Problems of the store. */
 export async function makeStop(
   { by, keeper, terminal, toResume }: Actor,
   stop: Omit<Stop, 'by'>,
@@ -41,7 +41,7 @@ export async function makeStop(
   return EXIT.ok;
 }
 
-/** Resolves to the exit code; rejects with the Problems of the keeper. */
+/** Lifts a stop and lists the remaining ones. Resolves to the exit code; rejects with the Problems of the store. */
 export async function liftStop(
   { by, keeper, terminal, toResume }: Actor,
   target: StopTarget,
@@ -65,7 +65,7 @@ export async function liftStop(
   return isLifted ? EXIT.ok : EXIT.problems;
 }
 
-/** Resolves to the exit code; rejects with the Problems of the keeper. */
+/** Prints the active stops or the history. Resolves to the exit code; rejects with the Problems of the store. */
 export async function listStops(
   keeper: StopKeeper,
   { history, json }: SettingsOf<typeof LIST_FLAGS>,
@@ -89,7 +89,7 @@ function toRow({ atMs, by, kind, target, untilMs, reason }: StopAct): string[] {
   return [toTimestamp(atMs), by, kind, describeTarget(target), until, reason];
 }
 
-/** The name of this user at the system, which a container may not know. */
+/** The login name of this user, or the uid if it has no name, as in some containers. */
 export function systemUser(): string {
   try {
     return userInfo().username;

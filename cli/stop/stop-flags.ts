@@ -1,4 +1,4 @@
-// What is typed to name a stop.
+// The flags that name the target and the end of a stop, and their validation.
 
 import { MAX_ID_LENGTH } from '../../core/call/call.ts';
 import { parseTimestamp } from '../../core/common/timestamp.ts';
@@ -69,7 +69,7 @@ export function readTarget(flags: SettingsOf<typeof TARGET_FLAGS>, words: readon
   return Object.fromEntries(named.map((part) => [part, flags[part]]));
 }
 
-/** Against what would stop nobody. A flag that is given twice arrives with a comma. */
+/** Rejects a glob that cannot match what the user meant. A repeated flag arrives joined with a comma. */
 function checkGlob(part: string, glob: string): void {
   if (glob.length > MAX_ID_LENGTH)
     throw new Problem('INVALID', `--${part} has more than ${MAX_ID_LENGTH} characters`);

@@ -1,4 +1,4 @@
-// Where `flyball stop`, `resume` and `stops` find the stops: in the state folder of this user, or at a control plane.
+// The stores of stops for `stop`, `resume` and `stops`: the user's state folder, or a control plane.
 
 import { mapOf } from '../../core/common/plain-value.ts';
 import { hasEffect, isSameTarget, parseActs, type StopAct, toActData } from '../../core/stop/stop-act.ts';
@@ -14,19 +14,19 @@ import { checkAnswered, findLocalSidecars, type LocalSidecar } from '../confirm/
 
 /** Every method rejects with a Problem that says what to do. */
 export interface StopKeeper {
-  /** For people: where its stops hold. */
+  /** Where its stops apply, for messages. */
   readonly reach: string;
-  /** And where they are kept. */
+  /** Where its stops are stored, for messages. */
   readonly place: string;
-  /** Those that the last act left; some may have ended since. */
+  /** The stops that have not been lifted. Some may have expired. */
   stops(): Promise<readonly StopAct[]>;
-  /** Every act, the oldest first. */
+  /** Every stop and resume, the oldest first. */
   history(): Promise<readonly StopAct[]>;
-  /** False where a resume found nothing to lift. */
+  /** Applies a stop or a resume. Resolves to false if a resume found nothing to lift. */
   act(act: StopAct): Promise<boolean>;
 }
 
-/** The stops of this user on this machine. Throws a Problem where the user has no state folder. */
+/** The stops of this user on this machine. Throws a Problem if the user has no state folder. */
 export function machineKeeper(terminal: Terminal): StopKeeper {
   const folder = userStateFolder(terminal.env);
   if (folder === undefined)
@@ -67,7 +67,9 @@ export function machineKeeper(terminal: Terminal): StopKeeper {
   };
 }
 
-/** The running processes that have a stop which this act would lift or shorten, and that take that from a person alone. */
+/**
+ * The running processes with a stop that this act would lift or shorten. They require the user's confirmation for that.
+ */
 async function findHolders(act: StopAct, { env }: Terminal): Promise<LocalSidecar[]> {
   const isLoosened = ({ target, untilMs }: StopAct): boolean =>
     isSameTarget(target, act.target) && (act.kind === 'resume' || untilMs > act.untilMs + 1_000);

@@ -1,4 +1,4 @@
-// Stops in words for people.
+// Formats stops for messages.
 
 import { toTimestamp } from '../../core/common/timestamp.ts';
 import type { StopTarget } from '../../core/policy/stop-rule.ts';

@@ -12,7 +12,7 @@ import { type ObservedLog, observeLog } from '../simulate/observed-log.ts';
 import { predictSuggested, suggestionMarkdown, withPrediction } from './suggestion-prediction.ts';
 import { isThin, suggestionYaml } from './suggestion-yaml.ts';
 
-/** Units that a log tells the use of. */
+/** The units whose usage a decision log records. */
 const UNITS_TOLD: readonly Unit[] = [
   'Requests',
   'InputTokens',
@@ -22,7 +22,7 @@ const UNITS_TOLD: readonly Unit[] = [
   'USD',
 ];
 
-/** How limits are made of a log. */
+/** The settings that `flyball suggest` and `kubectl flyball suggest` have in common. */
 export const SUGGEST_SETTINGS = {
   headroom: {
     flag: '--headroom',
@@ -81,7 +81,7 @@ export const suggest: Command<typeof SUGGEST_SETTINGS> = {
   },
 };
 
-/** Decision logs, the command that reads them, and what it says when they hold no allowed call. */
+/** The decision logs, the name of the command, and its message if the logs have no allowed call. */
 type SuggestionSource = {
   readonly paths: readonly string[];
   readonly command: string;
@@ -122,7 +122,7 @@ function originOf({ firstMs, lastMs }: ObservedLog, { counts }: UseProfile): str
   return `Suggested by flyball from ${counts.calls} calls between ${at(firstMs)} and ${at(lastMs)} UTC.`;
 }
 
-/** What is to be doubted about the limits of one namespace. */
+/** Warnings about the suggested limits of one namespace. */
 function doubtsOf(profile: UseProfile, limits: readonly SuggestedLimit[]): string[] {
   const { counts } = profile;
   const seen = limits.flatMap(({ bound }) =>
@@ -167,7 +167,7 @@ function lossDoubts({ unsettled, keysLeftOut }: ProfileCounts): string[] {
   ];
 }
 
-/** What is to be doubted about the log as a whole. */
+/** Warnings about the log as a whole. */
 function logDoubts({ refused, profiles, tenantsLeftOut }: ObservedLog): string[] {
   const calls = [...profiles.values()].reduce((sum, { counts }) => sum + counts.calls, 0);
   const share = Math.ceil((100 * refused) / (refused + calls));

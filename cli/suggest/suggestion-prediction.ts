@@ -1,4 +1,4 @@
-// What suggested policies would have done to the log that they come from.
+// Predicts the effect of suggested policies by replaying the log that they come from.
 
 import { stat } from 'node:fs/promises';
 import { parse } from 'yaml';
@@ -10,7 +10,7 @@ import { toReplayReport } from '../simulate/replay-report.ts';
 import { type Report, toMarkdown, toText } from '../simulate/report.ts';
 import { readSimulationPrices } from '../simulate/simulation-prices.ts';
 
-/** With a report, a comment stays below the 65,536 characters of GitHub. */
+/** Keeps the YAML and the report below GitHub's limit of 65,536 characters for a comment. */
 const MAX_YAML = 30_000;
 
 const READ_ONCE = unpredicted('The log could not be read a second time. Give it as a file, not as a pipe.');
@@ -21,7 +21,7 @@ export async function predictSuggested(
   documents: ReadonlyMap<string, string>,
   paths: readonly string[],
 ): Promise<Report> {
-  // To open a named pipe again would wait for ever.
+  // Opening a named pipe a second time would block forever.
   const files = await Promise.all(paths.map((path) => stat(path).catch(() => undefined)));
   if (!files.every((file) => file?.isFile())) return READ_ONCE;
   const policies = [...documents].map(([tenant, yaml]) => toPolicy(tenant, yaml));
@@ -35,13 +35,13 @@ export async function predictSuggested(
   return replay === undefined ? READ_ONCE : toReplayReport(replay, options);
 }
 
-/** The policies with the prediction in comments behind them. */
+/** The policies, followed by the prediction as YAML comments. */
 export function withPrediction(yaml: string, prediction: Report): string {
   const lines = toText(prediction).trimEnd().split('\n');
   return `${yaml}\n${lines.map((line) => `${`# ${line}`.trimEnd()}\n`).join('')}`;
 }
 
-/** `warnings` have no text of others. */
+/** `warnings` must not contain client-supplied text. */
 export function suggestionMarkdown(
   yaml: string,
   { headline, blocks }: Report,
@@ -51,13 +51,13 @@ export function suggestionMarkdown(
   const report = toMarkdown({ headline: `Suggested limits. ${headline}`, blocks: [...blocks, ...doubts] });
   if (yaml.length > MAX_YAML)
     return `${report}\nThe policies are too long for a comment: \`flyball suggest\` prints them.\n`;
-  // Names of agents stand only behind a #, where they cannot end the fence.
+  // Agent names appear only in YAML comments, where they cannot end the code fence.
   return `${report}\n\`\`\`yaml\n${yaml}\`\`\`\n`;
 }
 
 function toPolicy(tenant: string, yaml: string): Policy | undefined {
   const [parsed] = parsePolicies([parse(yaml)]);
-  // Its namespace is that of the log, also where that name cannot stand in a policy.
+  // Use the namespace of the log, even if that name is not valid in a policy.
   return parsed?.kind === 'valid' ? { ...parsed.policy, namespace: tenant } : undefined;
 }
 

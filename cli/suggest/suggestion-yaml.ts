@@ -1,4 +1,4 @@
-// A suggestion as a policy to keep in a file: YAML, with what each number comes from beside it.
+// Renders suggested limits as a YAML policy, with a comment on the origin of each number.
 
 import type { Unit } from '../../core/call/unit.ts';
 import type { KeyKind } from '../../core/suggest/observed-call.ts';
@@ -6,7 +6,7 @@ import { roundUp, writeAmount } from '../../core/suggest/readable-amount.ts';
 import type { SuggestedLimit, SuggestedRate } from '../../core/suggest/suggestion.ts';
 import type { UseSeen } from '../../core/suggest/use-profile.ts';
 
-/** Of fewer windows than this the 99th percentile is simply the largest. */
+/** With fewer windows than this, the 99th percentile equals the maximum. */
 const THIN_WINDOWS = 100;
 
 const WINDOW_NAMES: Readonly<Record<number, string>> = {
@@ -22,10 +22,10 @@ const PER: Readonly<Record<KeyKind, string>> = {
   model: '[agent, model]',
 };
 
-/** Where a namespace cannot stand in a policy, the policy goes without. */
+/** A namespace that does not match is omitted from the policy. */
 const NAMESPACE = /^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$/;
 
-/** One policy. `origin` is what its first comment says of where it comes from. */
+/** Renders one policy. `origin` becomes its first comment. */
 export function suggestionYaml(tenant: string, limits: readonly SuggestedLimit[], origin: string): string {
   const namespace = NAMESPACE.test(tenant) ? `, namespace: ${tenant}` : '';
   return [
@@ -42,7 +42,7 @@ export function suggestionYaml(tenant: string, limits: readonly SuggestedLimit[]
   ].join('\n');
 }
 
-/** Does this rest on so little that the percentile means nothing? */
+/** Whether there are too few windows for a meaningful percentile. */
 export function isThin({ windows }: UseSeen): boolean {
   return windows < THIN_WINDOWS;
 }
@@ -50,7 +50,7 @@ export function isThin({ windows }: UseSeen): boolean {
 function limitLines({ name, kind, kinds, unit, bound }: SuggestedLimit): string[] {
   const lines = [`  - name: ${name}`, `    per: ${PER[kind]}`, `    unit: ${unit}`];
   if (kinds.length > 0) lines.push(`    match: {kinds: [${kinds.join(', ')}]}`);
-  // The log has what calls used, not what their caps would have allowed, which is what Strict sets aside.
+  // The log records what calls used. Strict reserves their output caps, which the log lacks.
   if (unit === 'USD') lines.push('    reserve: Learned');
   if (bound.kind === 'max')
     return [...lines, `    # at once: ${seenText(unit, bound.seen)}`, `    max: ${bound.max}`];
@@ -68,7 +68,7 @@ function rateLines(unit: Unit, { windowMs, limit, burst, seen }: SuggestedRate):
 
 function seenText(unit: Unit, seen: UseSeen): string {
   const write = (steps: number): string => writeAmount(unit, steps).replaceAll('"', '');
-  // A percentile is known to 4 %: more digits would say more than is so.
+  // A percentile is accurate to 4 %, so more digits would mislead.
   const amount = (steps: number): string => write(Math.min(roundUp(steps), seen.max));
   const keys = `${seen.keys}${seen.keys >= 100 ? ' or more' : ''} ${seen.keys === 1 ? 'key' : 'keys'}`;
   const thin = isThin(seen) ? ' (thin)' : '';

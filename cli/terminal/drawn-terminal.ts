@@ -1,17 +1,21 @@
-// A terminal that is shared with a command. What is written while the command draws the whole screen would stand in its picture.
+// A terminal that is shared with a child command. Messages are buffered while the command draws a full-screen UI, which
+// they would corrupt.
 
 import { spawnSync } from 'node:child_process';
 
-/** Kept while the command draws; later texts are dropped and counted. */
+/** Messages that are buffered while the command draws. Later ones are dropped and counted. */
 const MAX_KEPT = 100;
 
-/** Asking the terminal starts a process, so a yes is good for a moment. A no is not: the command may begin to draw at any time. */
+/**
+ * Querying the terminal starts a process, so "is drawing" is cached for this long. "Is not drawing" is never cached:
+ * the command may begin to draw at any time.
+ */
 const REUSE_MS = 200;
 
-/** A notification of the desktop (OSC 9), which terminals that do not know it ignore, and the bell. Neither changes the picture. */
+/** A desktop notification (OSC 9) and the bell. Terminals without OSC 9 ignore it. Neither changes the screen. */
 const RING = '\x1b]9;flyball: a call waits for you. In another terminal: flyball approvals\x07\x07';
 
-/** Writes texts for people at once, or after the command where it draws. */
+/** Writes messages at once, or buffers them while the command draws. */
 export class DrawnTerminal {
   readonly #write: (text: string) => void;
   readonly #isDrawnNow: () => boolean;
@@ -25,7 +29,7 @@ export class DrawnTerminal {
     this.#isDrawnNow = isDrawnNow;
   }
 
-  /** One or more whole lines. */
+  /** Writes one or more whole lines. */
   say(text: string): void {
     if (!this.#isDrawn || performance.now() - this.#askedAtMs > REUSE_MS) {
       this.#isDrawn = this.#isDrawnNow();
@@ -38,13 +42,13 @@ export class DrawnTerminal {
     else this.#dropped += 1;
   }
 
-  /** The same of a call that waits for the person: where the text is kept, the terminal rings. */
+  /** Like `say`, for a call that waits for the user. If the text is buffered, the terminal rings. */
   alert(text: string): void {
     this.say(text);
     if (this.#isDrawn) this.#write(RING);
   }
 
-  /** The command has ended: writes what was kept. */
+  /** Flushes the buffered messages. Call it when the command has ended. */
   end(): void {
     for (const text of this.#kept) this.#write(text);
     if (this.#dropped > 0) this.#write(`flyball: ${this.#dropped} more messages are left out\n`);
@@ -54,8 +58,8 @@ export class DrawnTerminal {
 }
 
 /**
- * Does a program read single keys from the terminal of standard error? Whoever draws the whole screen does, and shells and programs
- * that print lines do not. Where nobody can say, it is taken for so.
+ * Whether the terminal of standard error is in non-canonical mode. Full-screen programs set that mode; shells and
+ * programs that print lines do not. Returns true if the mode cannot be read.
  */
 function readsSingleKeys(): boolean {
   if (!process.stderr.isTTY) return false;

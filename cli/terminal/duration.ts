@@ -1,4 +1,4 @@
-// How long something lasts, for people.
+// Formats durations for people.
 
 /** `12 s`, `5 min`, `3.5 h`: rounded up. */
 export function toDuration(ms: number): string {

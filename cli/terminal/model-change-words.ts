@@ -1,8 +1,8 @@
-// What people are told of a call that got a cheaper model.
+// Describes the switch of a call to a cheaper model.
 
 import type { ModelChange } from '../../core/decide/cheaper-models.ts';
 
-/** A part of a sentence about the caller: `gets B in place of A: why`. */
+/** Returns the rest of a sentence whose subject is the caller: `gets B in place of A: why`. */
 export function describeModelChange(change: ModelChange): string {
   const { from, to, policy, limit, fromSpentPercent, spentPercent = 0, isShadow } = change;
   const budget = `the budget ${policy} ${limit}`;

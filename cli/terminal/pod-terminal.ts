@@ -1,4 +1,4 @@
-// The terminal of a sidecar or an operator in a pod. Programs read it, so every line is one of the log.
+// The terminal of a sidecar or an operator in a pod. Log collectors read it, so every message becomes a JSON log line.
 
 import { Console } from 'node:console';
 import { Writable } from 'node:stream';
@@ -9,12 +9,12 @@ import { writerOf } from './terminal-writer.ts';
 
 const MAX_MESSAGE = 4_096;
 
-/** The line has fields for these. */
+/** Removed from messages, because a log line has fields for the process and the level. */
 const PREFIX = /^flyball(?: \w+)?: (?:warning: )?/;
 
 /**
- * What would be said to a person becomes the `msg` of one line. So does what Node and libraries print, from now on. `name`: `sidecar` or
- * `operator`.
+ * Returns a terminal that writes each message as the `msg` of one log line. From now on, the output of Node and of
+ * libraries is logged in the same way. `name` is `sidecar` or `operator`.
  */
 export function openPodTerminal(terminal: Terminal, name: string): Terminal {
   const log = createLog({ process: name, level: 'info', writer: writerOf(terminal) });

@@ -1,14 +1,15 @@
-// The standard streams of this process as the terminal of a command. A write that fails ends no process: it may govern an agent.
+// The standard streams of this process as a Terminal. A failed write never ends the process, which may be governing an
+// agent.
 
 import { createInterface } from 'node:readline';
 import { EXIT, type Terminal } from '../command/command.ts';
 
-/** What a write to a pipe or socket fails with when its reader has left. */
+/** Error codes of a write to a pipe or socket that its reader has closed. */
 const READER_LEFT: ReadonlySet<string | undefined> = new Set(['EPIPE', 'ECONNRESET']);
 
 /**
- * Texts for a reader that has left are dropped, and a screen that is gone has no size. Results that are lost in another way, as on a
- * full disk, are a failure: it is said, and the process will not exit with 0.
+ * Output to a closed pipe is dropped, and a closed terminal has no size. Any other failure to write results, such as a
+ * full disk, is reported and makes the exit code non-zero.
  */
 export function createProcessTerminal(): Terminal {
   let isOutBroken = false;
@@ -32,7 +33,7 @@ export function createProcessTerminal(): Terminal {
       const { stdin } = process;
       if (stdin.isTTY) err(question);
       lines ??= createInterface({ input: stdin, terminal: false })[Symbol.asyncIterator]();
-      // A terminal or a pipe that stays open would keep the process from ending. A file has neither method.
+      // An open terminal or pipe would keep the process alive. A file stream has neither `ref` nor `unref`.
       stdin.ref?.();
       const { value = '' } = await lines.next();
       stdin.unref?.();
@@ -45,7 +46,10 @@ export function createProcessTerminal(): Terminal {
   };
 }
 
-/** Listens from the first write on: Node opens a standard stream when it is first named, and changes the mode of a pipe that others share. */
+/**
+ * Adds the error listener only at the first write. Node opens a standard stream at its first use, and that changes the
+ * mode of a pipe which other processes share.
+ */
 function write(stream: NodeJS.WriteStream, text: string, failed: (error: Error) => void): void {
   if (stream.listenerCount('error', failed) === 0) stream.on('error', failed);
   stream.write(text);

@@ -1,5 +1,5 @@
-// A page that is drawn anew in place, on a screen that is given back as it was. The sequences are those of xterm
-// (ECMA-48 and DEC private modes), which every terminal of today knows.
+// Redraws a page in place on the alternate screen. It uses the xterm sequences (ECMA-48 and DEC private modes), which
+// all current terminals support.
 
 import type { Terminal } from '../command/command.ts';
 
@@ -13,17 +13,17 @@ const CLEAR_BELOW = '\x1b[J';
 export type Screen = {
   /** Shows these lines, cut to the screen. */
   show(lines: readonly string[]): void;
-  /** Gives the screen back. */
+  /** Restores the previous screen. */
   leave(): void;
 };
 
-/** Takes the screen of this terminal. */
+/** Switches this terminal to its alternate screen. */
 export function takeScreen({ out, size }: Pick<Terminal, 'out' | 'size'>): Screen {
   out(ENTER);
   return {
     show: (lines) => {
       const { columns, rows } = sizeOf(size());
-      // No break behind the last line: it would scroll.
+      // A line break after the last line would scroll the screen.
       const shown = lines.slice(0, rows).map((line) => line.slice(0, columns) + CLEAR_LINE);
       out(HOME + shown.join('\r\n') + CLEAR_BELOW);
     },
@@ -31,7 +31,7 @@ export function takeScreen({ out, size }: Pick<Terminal, 'out' | 'size'>): Scree
   };
 }
 
-/** Terminals that do not know their size say 0. */
+/** A terminal that does not know its size reports 0. */
 function sizeOf(size: ReturnType<Terminal['size']>): { readonly columns: number; readonly rows: number } {
   return size !== undefined && size.columns > 0 && size.rows > 0 ? size : { columns: 80, rows: 24 };
 }

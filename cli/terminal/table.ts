@@ -1,4 +1,4 @@
-// Text in columns, for people. Names that callers made up stand in it, so every cell is made printable.
+// Renders text tables. Cells may contain client-supplied names, so every cell is made printable.
 
 import { toPrintable } from '../../runtime/printable.ts';
 
@@ -6,8 +6,8 @@ import { toPrintable } from '../../runtime/printable.ts';
 const MAX_CELL = 256;
 
 /**
- * A table: its head, and how many of its first and last columns hold words (to the left); the others are numbers (to the
- * right).
+ * The column heads of a table. The first `words` and the last `lastWords` columns hold text and are left-aligned. The
+ * others hold numbers and are right-aligned.
  */
 export type TableShape = {
   readonly head: readonly string[];
@@ -15,7 +15,7 @@ export type TableShape = {
   readonly lastWords?: number;
 };
 
-/** The lines of a table: head, rule and rows, without spaces at their ends. */
+/** The lines of a table: head, rule and rows, without trailing spaces. */
 export function tableLines(
   { head, words, lastWords = 0 }: TableShape,
   written: readonly (readonly string[])[],

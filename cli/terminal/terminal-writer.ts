@@ -1,9 +1,9 @@
-// The log on a terminal.
+// Writes the log to a Terminal.
 
 import type { LineWriter } from '../../runtime/line-writer.ts';
 import type { Terminal } from '../command/command.ts';
 
-/** For the log: what else is said to people may have to wait, and so must it. */
+/** Sends log lines through the terminal, so that they are buffered whenever its other messages are. */
 export function writerOf({ err, writeLog = err }: Terminal): LineWriter {
   return {
     write: (lines) => {

@@ -1,4 +1,4 @@
-// Who spent what, as a table for people.
+// Renders the usage summary (who spent what) as a table.
 
 import { toUsd } from '../../core/call/usd.ts';
 import { sumUsage, type UsageRow, type UsageSum } from '../../sidecar/records/usage-totals.ts';
@@ -17,14 +17,14 @@ const NUMBERS: readonly Column[] = [
 ];
 
 const WORDS = ['agent', 'upstream', 'model or tool'];
-/** Of the last call that was refused, or would have been. */
+/** Columns about the last call that was denied, or that a Shadow policy would have denied. */
 const LAST_WORDS = ['last reason', 'flyball explain'];
 
 const TOTAL_NOTE = 'The total of calls leaves out tools "asked by model"; the other totals include them.\n';
 
 /**
- * The table, with a line of totals when there is more than one row. What Shadow policies would deny, and why the last call was denied,
- * have columns where there is any. Ends with a line break.
+ * Renders the table, with a row of totals if there is more than one row. The columns for Shadow denials and for the
+ * last denial appear only if they have values. Ends with a line break.
  */
 export function renderUsageTable(rows: readonly UsageRow[]): string {
   if (rows.length === 0) return 'No calls were made through flyball.\n';

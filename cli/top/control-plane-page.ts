@@ -1,4 +1,4 @@
-// The control plane as lines of text: what is missing, how the shared limits stand, and who has what of them.
+// Renders the control plane for `top`: its problems, the usage of shared limits, and the share of each sidecar.
 
 import { SHARDS } from '../../core/lease/protocol/shard.ts';
 import type { KeyView } from '../../core/view/limit-view.ts';
@@ -29,13 +29,16 @@ const HOLDERS: TableShape = {
   words: 5,
 };
 
-/** Rows of a table: each is to be seen on one screen. */
+/** Maximum rows of a table, so that each table fits on one screen. */
 const MAX_ROWS = 15;
 
-/** A sidecar with open calls reports each second, one with a share every 10 s. One that is silent for so long is cut off. */
+/**
+ * After this time without a report, a sidecar counts as disconnected. A sidecar with open calls reports every second,
+ * and a sidecar with a share every 10 s.
+ */
 const CUT_OFF_MS = { calls: 3_000, share: 12_000 };
 
-/** The page. `control`: where `flyball forget` can be told who is dead; undefined in Kubernetes. */
+/** Renders the page. `control` is the address to put into `flyball forget` commands; undefined in Kubernetes. */
 export function controlPlanePage(view: ControlPlaneView, control?: URL): string[] {
   const { revision, replicas, ownerless } = view;
   return [
@@ -48,7 +51,7 @@ export function controlPlanePage(view: ControlPlaneView, control?: URL): string[
   ];
 }
 
-/** One line where etcd does not answer, for that explains all else. */
+/** One line if etcd is unavailable. It comes first, because it explains all other problems. */
 function etcdLines({ withoutEtcd, ownerless }: ControlPlaneView): string[] {
   if (withoutEtcd.length === 0) return [];
   const silentMs = Math.min(...withoutEtcd.map((each) => each.silentMs ?? 0));
@@ -59,7 +62,7 @@ function etcdLines({ withoutEtcd, ownerless }: ControlPlaneView): string[] {
   return [`etcd has not answered ${names}${time}: a replica owns no shared limit without it`];
 }
 
-/** What owners say of their limits, and who has what of them. */
+/** The tables of shared limits and of the sidecars' shares, as the owners report them. */
 function limitLines(view: ControlPlaneView): string[] {
   const { limits, omittedKeys } = view;
   const holders = holderRows(view);
@@ -87,7 +90,7 @@ function table(
   return left === 0 ? lines : [...lines, `and ${left} ${what}`];
 }
 
-/** What is missing, a line each. */
+/** One line for each unavailable replica, for shards without an owner, and for each disconnected sidecar. */
 function troublesOf({ replicas, ownerless, missing }: ControlPlaneView, control: URL | undefined): string[] {
   const silent = replicas.filter(({ answers }) => !answers);
   return [
@@ -119,12 +122,12 @@ function sharedLimitCells(limit: ControlPlaneView['limits'][number]): string[] {
   return [...limitCells(limit).toSpliced(4, 0, limit.owner), rateOf(limit)];
 }
 
-/** Slots are not used up. */
+/** A concurrency limit has no rate of use. */
 function rateOf({ windowSeconds, period, usedPerSecond = 0 }: KeyView): string {
   return windowSeconds === 0 && period === undefined ? '-' : String(usedPerSecond);
 }
 
-/** Leases first: they are what others go without. */
+/** Leases come first, because other sidecars cannot use what is leased. */
 function holderRows({ shares, leases }: ControlPlaneView): string[][] {
   return [
     ...leases.map(({ sidecar, policy, limit, bound, key, perSecond, burst, wantedPerSecond, silentMs }) => [

@@ -1,4 +1,4 @@
-// The control plane as a whole: what every replica says of itself, and of the limits that it owns.
+// Queries all control replicas and merges their views into one view of the control plane.
 
 import { isMap } from '../../core/common/plain-value.ts';
 import { SHARDS } from '../../core/lease/protocol/shard.ts';
@@ -10,33 +10,33 @@ import { LONG_MS, longMissing } from './missing-sidecars.ts';
 
 type Answer = { readonly control: ControlView; readonly shares: SharesView };
 
-/** One replica among the others. */
+/** One row of the table of replicas. */
 export type ReplicaRow = ControlView['replicas'][number] & {
-  /** False: nothing is known of the limits that it owns. */
+  /** If false, the limits that the replica owns are unknown. */
   readonly answers: boolean;
-  /** Shards that it serves, or owns where it does not answer. */
+  /** The number of shards that it serves or, if it is unavailable, that it owns. */
   readonly shards: number;
-  /** Connected to it; undefined where it does not answer. */
+  /** The number of connected sidecars; undefined if the replica is unavailable. */
   readonly sidecars: number | undefined;
 };
 
-/** A sidecar that went without a word. */
+/** A sidecar that disconnected without shutting down. */
 export type MissingRow = {
   readonly sidecar: string;
   readonly missingMs: number;
-  /** Those that miss it. */
+  /** The replicas that report it as missing. */
   readonly replicas: readonly string[];
-  /** It has kept others from a part of a limit for a minute or more: `flyball forget` frees that, if it is dead. */
+  /** It has held shares of a limit for a minute or more. If it is dead, `flyball forget` frees them. */
   readonly isHolding: boolean;
 };
 
 export type ControlPlaneView = {
-  /** Of the policies in force; 0 before the first. */
+  /** The revision of the active policies; 0 before the first one. */
   readonly revision: number;
   readonly replicas: readonly ReplicaRow[];
-  /** Replicas that etcd does not answer, and for how long, where they tell. */
+  /** Replicas that cannot reach etcd, and for how long, if they report it. */
   readonly withoutEtcd: readonly { readonly replica: string; readonly silentMs: number | undefined }[];
-  /** Shards that nobody serves. */
+  /** The number of shards that no replica serves. */
   readonly ownerless: number;
   readonly missing: readonly MissingRow[];
   /** The most used first. */
@@ -49,8 +49,8 @@ export type ControlPlaneView = {
 };
 
 /**
- * Asks the replicas at these addresses, and those that they know of and that run on this machine: a replica tells its views to no
- * other. Undefined when none answers. Never rejects.
+ * Queries the replicas at these addresses, and then their peers on this machine. A replica serves its views only on its
+ * own machine. Undefined if no replica answers. Never rejects.
  */
 export async function askControlPlane(given: readonly URL[]): Promise<ControlPlaneView | undefined> {
   const first = await askAll(given);
@@ -61,10 +61,10 @@ export async function askControlPlane(given: readonly URL[]): Promise<ControlPla
   return answers.size === 0 ? undefined : toControlPlaneView([...answers.values()]);
 }
 
-/** Puts the answers of different replicas together. */
+/** Merges the views of several replicas. */
 export function toControlPlaneView(answers: readonly Answer[]): ControlPlaneView {
   const replicas = membersOf(answers).map((member) => toReplica(member, answers));
-  // One that serves nothing takes no reports: what it remembers is old, and every sidecar would seem silent.
+  // A replica that serves no shard receives no reports. Its data is stale, and every sidecar would look disconnected.
   const owners = answers.filter(({ control }) => control.shards.some(({ state }) => state === 'serving'));
   const views = owners.map(({ shares }) => shares);
   const controls = answers.map(({ control }) => control);
@@ -77,7 +77,7 @@ export function toControlPlaneView(answers: readonly Answer[]): ControlPlaneView
       .filter(({ store }) => store === 'silent')
       .map(({ replica, storeSilentMs }) => ({ replica, silentMs: storeSilentMs })),
     ownerless: Math.max(0, SHARDS - replicas.reduce((total, { shards }) => total + shards, 0)),
-    // An owner sets a part aside also for a sidecar that it has never seen.
+    // An owner also reserves a fallback allowance for a sidecar that it has never seen.
     missing: missingAt(controls, new Set([...views.flatMap(silentHolders), ...longMissing(controls).keys()])),
     limits: owners
       .flatMap(({ control, shares }) => shares.limits.map((limit) => ({ ...limit, owner: control.replica })))
@@ -103,7 +103,7 @@ async function askReplica(address: URL): Promise<Answer | undefined> {
   return { control: control.body, shares: shares.body };
 }
 
-/** Only a replica answers so; of its version the rest follows. */
+/** Recognizes the response of a replica. The other fields are not validated. */
 function isControlView(body: unknown): body is ControlView {
   return isMap(body) && typeof body.replica === 'string' && Array.isArray(body.replicas);
 }
@@ -112,13 +112,13 @@ function isSharesView(body: unknown): body is SharesView {
   return isMap(body) && Array.isArray(body.limits) && Array.isArray(body.leases);
 }
 
-/** All replicas that any of them knows. */
+/** All replicas that any of the views lists. */
 function membersOf(answers: readonly Answer[]): ControlView['replicas'] {
   const members = answers.flatMap(({ control }) => control.replicas);
   return [...new Map(members.map((member) => [member.name, member])).values()];
 }
 
-/** What a replica serves it knows best; of one that is silent the others know what it owns. */
+/** Takes the shards from the replica's own view or, if it is unavailable, from the view of another replica. */
 function toReplica(member: ControlView['replicas'][number], answers: readonly Answer[]): ReplicaRow {
   const own = answers.find(({ control }) => control.replica === member.name)?.control;
   const shards = (own ?? answers[0]?.control)?.shards ?? [];
@@ -147,7 +147,7 @@ function missingAt(controls: readonly ControlView[], holders: ReadonlySet<string
   return [...rows.values()].sort((a, b) => b.missingMs - a.missingMs);
 }
 
-/** Sidecars that have something and have not reported for long. A live one may have the same name. */
+/** Sidecars that hold slots or shares and have not reported for LONG_MS. A live sidecar may have the same name. */
 function silentHolders({ shares, leases }: SharesView): string[] {
   const holders = [
     ...shares.filter(({ running }) => running > 0),

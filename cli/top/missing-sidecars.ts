@@ -1,11 +1,14 @@
-// Sidecars that went without a word, as several replicas report them, and how to free what they hold.
+// Finds the sidecars that all replicas report as missing, and builds the command that frees their shares.
 
 import type { ControlView } from '../../operator/control-view.ts';
 
-/** Whoever was last seen so long ago may be dead. */
+/** A sidecar that was last seen this long ago may be dead. */
 export const LONG_MS = 60_000;
 
-/** By NAMESPACE/NAME, those that all of these replicas have missed for LONG_MS or more, with the time since any has seen them. */
+/**
+ * The sidecars that all of these replicas have missed for LONG_MS or more. Maps NAMESPACE/NAME to the time since any
+ * replica last saw the sidecar.
+ */
 export function longMissing(views: readonly Pick<ControlView, 'missing'>[]): ReadonlyMap<string, number> {
   const byReplica = views.map(({ missing }) => {
     const long = missing.filter(({ missingMs }) => missingMs >= LONG_MS);
@@ -18,7 +21,10 @@ export function longMissing(views: readonly Pick<ControlView, 'missing'>[]): Rea
   return new Map(seen.filter(([, missingMs]) => missingMs > 0));
 }
 
-/** The command that frees what a sidecar holds, safe to copy into a shell: sidecars choose their names. */
+/**
+ * The command that frees the shares of a sidecar. The name is quoted for a shell, because sidecars choose their own
+ * names.
+ */
 export function forgetCommand(sidecar: string, origin: string): string {
   const word = /^[\w./:@-]+$/.test(sidecar) ? sidecar : `'${sidecar.replaceAll("'", `'\\''`)}'`;
   return `flyball forget ${word} --control ${origin}`;

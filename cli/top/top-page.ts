@@ -1,4 +1,4 @@
-// A view of a running sidecar as lines of text.
+// Renders the agents and limits of one sidecar for `top`.
 
 import { toUsd } from '../../core/call/usd.ts';
 import type { KeyView, LimitView } from '../../core/view/limit-view.ts';
@@ -17,10 +17,10 @@ const LIMITS: TableShape = {
   words: 4,
 };
 
-/** Longest value of a key shown. */
+/** Maximum length of a key value in a table. */
 const MAX_VALUE = 40;
 
-/** The page: who calls, and how the limits stand. */
+/** Renders the page: a table of agents and a table of limits. */
 export function topPage(view: TopView, rateOf: (agent: string) => UseRate): string[] {
   const { agents, limits, omittedKeys } = view;
   return [
@@ -38,7 +38,7 @@ export function topPage(view: TopView, rateOf: (agent: string) => UseRate): stri
   ];
 }
 
-/** A sidecar that follows a control plane may wait for its first policies. */
+/** A sidecar of a control plane may still be waiting for its first policies. */
 function nothingOf({ revision }: TopView): string {
   return revision === 0 ? 'No policies have been received yet: every call is denied.' : 'No limit is active.';
 }
@@ -55,7 +55,7 @@ function agentCells(agent: AgentView, rate: UseRate): string[] {
   ];
 }
 
-/** As in the table of limits. */
+/** The cells of one row in the table of limits. */
 export function limitCells(limit: KeyView): string[] {
   return [
     limit.policy,
@@ -70,14 +70,14 @@ export function limitCells(limit: KeyView): string[] {
   ];
 }
 
-/** The values of a key, by their parts. */
+/** Formats a key as `part=value` pairs. */
 export function keyOf({ key, verifiedUser }: Pick<KeyView, 'key' | 'verifiedUser'>): string {
   const values = Object.entries(key).map(([part, value]) => `${part}=${toPrintable(value, MAX_VALUE)}`);
   if (verifiedUser !== undefined) values.push(`(verified: ${toPrintable(verifiedUser, MAX_VALUE)})`);
   return values.length === 0 ? '-' : values.join(' ');
 }
 
-/** What is counted, and in which time: a window, a calendar period, or at once. */
+/** The unit of a limit, followed by its window or calendar period if it has one. */
 export function boundOf({ unit, windowSeconds, period }: Bound): string {
   if (period !== undefined) return `${unit}/${period}`;
   return windowSeconds === 0 ? unit : `${unit}/${windowOf(windowSeconds)}`;

@@ -1,4 +1,4 @@
-// `flyball top`: who calls now, and how full the limits are; at one sidecar, or in the whole cluster.
+// `flyball top`: shows the current agents and the usage of limits, for one sidecar or for the control plane.
 
 import { setTimeout as pause } from 'node:timers/promises';
 import { isMap } from '../../core/common/plain-value.ts';
@@ -17,7 +17,7 @@ import { askControlPlane } from './control-plane-view.ts';
 import { topPage } from './top-page.ts';
 import { UseRates } from './use-rates.ts';
 
-/** The screen waits for it, and does without it. */
+/** Timeout of the query for today's spend. The page waits for that query, and omits the line if it fails. */
 const TODAY_TIMEOUT_MS = 5_000;
 
 const TABLE = {
@@ -77,10 +77,10 @@ export const top: Command<typeof TABLE> = {
   },
 };
 
-/** Settings of what is shown, wherever it comes from. */
+/** The settings that `flyball top` and `kubectl flyball top` have in common. */
 export const SHOWN_SETTINGS = { once: TABLE.once, json: TABLE.json } as const;
 
-/** Shows what is seen, once or until we are told to stop. Resolves to false when nobody answers at first. */
+/** Shows the page once, or until a stop signal arrives. Resolves to false if the first poll gets no answer. */
 export async function showTop(
   watch: () => Promise<Seen>,
   { once, json }: SettingsOf<typeof SHOWN_SETTINGS>,
@@ -97,10 +97,10 @@ export async function showTop(
   return true;
 }
 
-/** What came of looking. */
+/** The result of one poll. */
 export type Seen = { readonly kind: 'seen'; readonly lines: readonly string[] } | { readonly kind: 'silent' };
 
-/** Looks once more at each call. */
+/** Returns a function that polls the sidecar once. */
 export function watchSidecar(base: URL, asJson: boolean): () => Promise<Seen> {
   const rates = new UseRates();
   const root = new URL('/', base);
@@ -122,7 +122,7 @@ export function watchSidecar(base: URL, asJson: boolean): () => Promise<Seen> {
   };
 }
 
-/** Undefined where no sidecar answers there. */
+/** Fetches the view of a sidecar; undefined if no sidecar answers. */
 export async function askSidecar(root: URL): Promise<TopView | undefined> {
   const asked = await ask(root, '/v1/top');
   return asked.kind === 'answered' && isTopView(asked.body) ? asked.body : undefined;
@@ -132,7 +132,7 @@ function watchCluster(addresses: readonly URL[], asJson: boolean): () => Promise
   return () => lookAtCluster(addresses, asJson, addresses[0]);
 }
 
-/** Asks the replicas at these addresses. `control` as in `controlPlanePage`. */
+/** Polls the replicas at these addresses once. For `control` see `controlPlanePage`. */
 export async function lookAtCluster(
   addresses: readonly URL[],
   asJson: boolean,
@@ -155,7 +155,7 @@ function noReplica(addresses: readonly URL[]): string {
   return `no control replica answers at ${origins}; is it running? Give the address of its --health, not that for sidecars`;
 }
 
-/** Only a sidecar answers so; of its version the rest follows. */
+/** Recognizes the response of a sidecar. The other fields are not validated. */
 function isTopView(body: unknown): body is TopView {
   return (
     isMap(body) &&
@@ -174,7 +174,9 @@ async function showLive(watch: () => Promise<Seen>, terminal: Terminal): Promise
   }
 }
 
-/** Shows what is seen each second until we are told to stop, or the screen is gone. Who is away may come back. */
+/**
+ * Polls and shows the page every second, until a stop signal arrives or the terminal closes. A failed poll is retried.
+ */
 async function repeat(
   watch: () => Promise<Seen>,
   terminal: Terminal,

@@ -1,18 +1,20 @@
-// How fast agents use things: the difference between two views of a sidecar.
+// Computes the call and token rates of agents from successive views of a sidecar.
 
 import type { AgentView, TopView } from '../../sidecar/views/top-view.ts';
 
-/** What one agent does now. */
+/** The current rates of one agent. */
 export type UseRate = { readonly callsPerSecond: number; readonly tokensPerMinute: number };
 
-/** Rates are taken over this time, or over what has been seen so far. */
+/** Rates are averaged over this time, or over the time since the first view if that is shorter. */
 const SPAN_MS = 60_000;
 
 /** The views of the last minute. */
 export class UseRates {
   readonly #views: TopView[] = [];
 
-  /** The newest view. One of another process, whose clock and totals begin anew, makes the others worthless. */
+  /**
+   * Adds the newest view. If the sidecar has restarted, its clock and totals begin at 0, so older views are discarded.
+   */
   add(view: TopView): void {
     const newest = this.#views.at(-1);
     if (newest !== undefined && view.atMs < newest.atMs) this.#views.length = 0;
@@ -20,7 +22,7 @@ export class UseRates {
     while ((this.#views[0]?.atMs ?? 0) < view.atMs - SPAN_MS) this.#views.shift();
   }
 
-  /** Of this agent, calls that were refused included; zeros as long as there is one view only. */
+  /** The rates of this agent, including denied calls. They are 0 until there are two views. */
   of(agent: string): UseRate {
     const [oldest] = this.#views;
     const newest = this.#views.at(-1);
@@ -35,7 +37,7 @@ export class UseRates {
   }
 }
 
-/** An agent that a view does not have has done nothing yet. */
+/** An agent that is missing from a view has made no call yet. */
 function totalsOf(view: TopView | undefined, agent: string): { calls: number; tokens: number } {
   const row: AgentView | undefined = view?.agents.find((each) => each.agent === agent);
   if (row === undefined) return { calls: 0, tokens: 0 };

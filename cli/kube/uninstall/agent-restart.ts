@@ -9,7 +9,10 @@ import type { Restart } from './removal-plan.ts';
 
 const LOOK_MS = 500;
 
-/** Rejects with a Problem (UNAVAILABLE) that says how to go on. `timeoutMs`: for a rollout, or for each pod that is deleted. */
+/**
+ * Rejects with a Problem (UNAVAILABLE) that says how to continue. `timeoutMs` applies to a rollout, or to each deleted
+ * pod.
+ */
 export async function restartAgents(kubectl: Kubectl, restart: Restart, timeoutMs: number): Promise<void> {
   const { namespace, workload, way } = restart;
   try {

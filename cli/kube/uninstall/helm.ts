@@ -1,4 +1,4 @@
-// The user's own helm, against the cluster that kubectl was told.
+// Runs the user's helm against the same cluster as kubectl.
 
 import { execFile } from 'node:child_process';
 import { toPrintable } from '../../../runtime/printable.ts';
@@ -7,7 +7,7 @@ import type { Kubectl } from '../kubectl.ts';
 
 const MAX_MESSAGE = 1_024;
 
-/** Rejects with a Problem (UNAVAILABLE) that says what it complains of. */
+/** Resolves to the output of helm. Rejects with a Problem (UNAVAILABLE) that has its error message. */
 export function runHelm({ select }: Kubectl, ...words: readonly string[]): Promise<string> {
   const where = select.map((word, at) => (at % 2 === 0 && word === '--context' ? '--kube-context' : word));
   return new Promise((resolve, reject) => {

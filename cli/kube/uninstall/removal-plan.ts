@@ -1,4 +1,4 @@
-// What has to be done to take Flyball out of a cluster, and what cannot be done for people.
+// Plans the removal of Flyball from a cluster, and lists the pods that users must restart themselves.
 
 import type { Labels } from '../../../core/policy/value/selector.ts';
 import { POD_KEYS } from '../../../operator/inject/pod-keys.ts';
@@ -13,7 +13,7 @@ import type {
   WorkloadResource,
 } from '../../doctor/resources.ts';
 
-/** Something that makes pods from a template. */
+/** A workload that creates pods from a template. */
 export type Controller = WorkloadResource & {
   readonly metadata: {
     readonly annotations?: Labels;
@@ -28,7 +28,7 @@ export type Controller = WorkloadResource & {
   };
 };
 
-/** The cluster, as far as its removal goes. Each resource has its `kind`. */
+/** The resources that a removal is planned from. Each has its `kind`. */
 export type RemovalSurvey = {
   readonly namespaces: readonly Labelled[];
   readonly pods: readonly PodResource[];
@@ -37,23 +37,29 @@ export type RemovalSurvey = {
   readonly policies: readonly Resource[];
 };
 
-/** `rollout`: its controller replaces the pods. `delete`: they are deleted one by one, and it makes others. */
+/**
+ * `rollout`: the controller replaces the pods. `delete`: the pods are deleted one by one, and the controller creates
+ * new ones.
+ */
 export type Restart = PodGroup & { readonly way: 'rollout' | 'delete' };
 
 export type RemovalPlan = {
-  /** With the keys of the labels that go. */
+  /** Each namespace with the keys of the labels to remove. */
   readonly namespaces: readonly { readonly name: string; readonly labels: readonly string[] }[];
-  /** Names. They go before the restarts, so that pods which ask for a sidecar themselves get none. */
+  /** Their names. They are deleted before the restarts, so that pods with their own inject label get no sidecar. */
   readonly webhookConfigurations: readonly string[];
   readonly restarts: readonly Restart[];
   /** Pods that keep their sidecar. `why`: the cause, and the fix. */
   readonly kept: readonly (PodGroup & { readonly why: string })[];
   readonly policies: readonly Resource[];
-  /** Undefined where nothing is installed. `release`: undefined where Helm did not install it, or would be made to install it again. */
+  /**
+   * Undefined if nothing is installed. `release` is undefined if Helm did not install it, or if Flux would install it
+   * again.
+   */
   readonly installation: { readonly namespace: string; readonly release: string | undefined } | undefined;
 };
 
-/** The first would deny pods without a sidecar. Labels that opt out stay: they matter again after a new installation. */
+/** The labels to remove. The first would deny pods without a sidecar. Opt-out labels stay, for a later installation. */
 const LABELS: Labels = { 'flyball.dev/enforce': 'true', [POD_KEYS.injectLabel.key]: 'enabled' };
 
 /** Without a sidecar, the containers of a pod with one of these annotations lack a key or an address. */
@@ -61,7 +67,7 @@ const NEEDS_SIDECAR = [POD_KEYS.providerKeys.key, POD_KEYS.upstreams.key];
 
 type Fate = Pick<Restart, 'way'> | { readonly why: string };
 
-/** Throws a Problem (CONFLICT) where there are several installations. */
+/** Throws a Problem (CONFLICT) if there are several installations. */
 export function planRemoval(survey: RemovalSurvey): RemovalPlan {
   const { namespaces, controllers, webhookConfigurations, policies } = survey;
   const byName = new Map(

@@ -1,4 +1,4 @@
-// A plan as steps: what is said of each, and how it is done. So a dry run shows exactly what a run does.
+// Converts a removal plan to steps, each with a description and an action. So a dry run shows exactly what a run does.
 
 import { mapOf } from '../../../core/common/plain-value.ts';
 import type { Resource } from '../../../operator/kube/api/resource.ts';
@@ -11,13 +11,13 @@ import { runHelm } from './helm.ts';
 import type { RemovalPlan } from './removal-plan.ts';
 import { findStalePolicies, WEBHOOK_TYPE } from './removal-survey.ts';
 
-/** `run` rejects with a Problem. A step that was done is in no later plan. */
+/** `run` rejects with a Problem. A completed step does not appear in later plans. */
 export type RemovalStep = { readonly words: string; run(): Promise<unknown> };
 
-/** Processes of kubectl at a time. */
+/** Maximum concurrent kubectl processes. */
 const MAX_PATCHES = 8;
 
-/** In order. The control plane goes last: sidecars need it until their pods are replaced. */
+/** The steps in order. The control plane is removed last, because sidecars need it until their pods are replaced. */
 export function toSteps(plan: RemovalPlan, kubectl: Kubectl, timeoutMs: number): readonly RemovalStep[] {
   const { namespaces, webhookConfigurations, restarts, policies } = plan;
   const status = {
@@ -47,7 +47,7 @@ function toUninstall({ installation }: RemovalPlan, kubectl: Kubectl, timeoutMs:
   const words = ['uninstall', installation.release, '--namespace', installation.namespace];
   const run = async (): Promise<void> => {
     await runHelm(kubectl, ...words, '--wait', `--timeout=${timeoutMs}ms`);
-    // An operator may have written after us: one of an earlier version, or one whose clock is not ours.
+    // An operator may have overwritten the status, if it has an earlier version or a skewed clock.
     await markPolicies(kubectl);
   };
   return [{ words: `helm ${words.join(' ')}`, run }];

@@ -30,7 +30,7 @@ export async function surveyCluster(kubectl: Kubectl): Promise<RemovalSurvey> {
   return { namespaces, pods, controllers, webhookConfigurations, policies };
 }
 
-/** Those whose status does not say yet that Flyball is uninstalled. Their definitions may be gone. */
+/** The policies whose status does not yet say that Flyball is uninstalled. The CRDs may already be deleted. */
 export async function findStalePolicies(kubectl: Kubectl): Promise<readonly Resource[]> {
   const types = Object.values(POLICY_PLURALS).map((plural) => `${plural}.flyball.dev`);
   const defined = await kubectl.run(
