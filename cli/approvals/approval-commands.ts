@@ -8,7 +8,7 @@ import { boolean, string } from '../../runtime/setting-parsers.ts';
 import type { SettingsOf } from '../../runtime/settings.ts';
 import { EXIT, type Terminal } from '../command/command.ts';
 import { describeAnswer, describeApproval } from './approval-lines.ts';
-import type { ApprovalPlace } from './approval-place.ts';
+import type { ApprovalSource } from './approval-place.ts';
 
 export const LIST_FLAGS = {
   history: {
@@ -62,7 +62,7 @@ export function readId(words: readonly string[]): string {
 }
 
 /** Throws a Problem if there is any positional argument. */
-export function denyWords([word]: readonly string[]): void {
+export function rejectWords([word]: readonly string[]): void {
   if (word !== undefined)
     throw new Problem(
       'INVALID',
@@ -72,13 +72,13 @@ export function denyWords([word]: readonly string[]): void {
 
 /** Prints the requests or the history. Resolves to the exit code; rejects with the Problems of the source. */
 export async function listApprovals(
-  place: ApprovalPlace,
+  source: ApprovalSource,
   { history, json }: SettingsOf<typeof LIST_FLAGS>,
   terminal: Terminal,
 ): Promise<number> {
-  const all = history ? await place.history() : await place.list();
+  const all = history ? await source.history() : await source.list();
   if (all.length === 0)
-    terminal.err(`there is no ${history ? 'answer' : 'approval request'} ${place.name}\n`);
+    terminal.err(`there is no ${history ? 'answer' : 'approval request'} ${source.name}\n`);
   for (const each of all) terminal.out(`${json ? JSON.stringify(each) : describeApproval(each)}\n`);
   return EXIT.ok;
 }
@@ -88,17 +88,17 @@ export async function listApprovals(
  * amount.
  */
 export async function answerApproval(
-  place: ApprovalPlace,
-  said: PersonAnswer,
+  source: ApprovalSource,
+  answer: PersonAnswer,
   terminal: Terminal,
 ): Promise<number> {
-  const { outcome, problem, approval: written } = mapOf(await place.answer(said));
+  const { outcome, problem, approval: written } = mapOf(await source.answer(answer));
   if (outcome === 'invalid') throw new Problem('INVALID', `--amount ${problem}`);
   if (outcome === 'failed') throw new Problem('UNAVAILABLE', String(problem));
   const [approval] = parseApprovals([written]);
   if (approval === undefined || outcome === 'used') {
     terminal.err(
-      `no request ${said.id} can be answered ${place.name}: it has ended, or its approval was used\n`,
+      `no request ${answer.id} can be answered ${source.name}: it has ended, or its approval was used\n`,
     );
     return EXIT.problems;
   }

@@ -9,7 +9,7 @@ import type { SidecarSettings } from '../../sidecar/settings/settings.ts';
 
 const MAX_LINE = 1_200;
 
-const NOBODY =
+const CANNOT_ANSWER =
   'nobody can answer here: start flyball run or serve on a terminal, or with --confirmation none (docs/approvals.md)';
 
 /** Says which agent waits for what, and how to answer. Tool arguments are omitted, because this text may be logged. */
@@ -19,7 +19,8 @@ export function describeWaiting(
   confirmation: Confirmation | undefined,
 ): string {
   const waits = toLine(`${asked.agent} waits for approval of ${describeWhat(asked)}`);
-  if (control === undefined && (confirmation?.kind ?? 'unseen') === 'unseen') return `${waits}\n  ${NOBODY}`;
+  if (control === undefined && (confirmation?.kind ?? 'unseen') === 'unseen')
+    return `${waits}\n  ${CANNOT_ANSWER}`;
   const program = podState === undefined ? 'flyball' : 'kubectl flyball';
   const flags = control !== undefined && podState === undefined ? ' --control URL' : '';
   const { id, budget } = asked;

@@ -2,18 +2,18 @@
 
 import { url } from '../../runtime/setting-parsers.ts';
 import type { Invocation } from '../command/command.ts';
-import { sayingProblems } from '../command/problem-command.ts';
-import { systemUser } from '../stop/stop-actions.ts';
+import { reportingProblems } from '../command/problem-command.ts';
+import { systemUser } from '../command/system-user.ts';
 import {
   AMOUNT_FLAG,
   answerApproval,
-  denyWords,
   HELP,
   LIST_FLAGS,
   listApprovals,
   readId,
+  rejectWords,
 } from './approval-commands.ts';
-import { type ApprovalPlace, controlPlace, machinePlace } from './approval-place.ts';
+import { type ApprovalSource, controlApprovals, machineApprovals } from './approval-place.ts';
 
 const PLACE = {
   control: {
@@ -26,29 +26,29 @@ const PLACE = {
 const CODE =
   '\nA flyball run or serve needs the code that its terminal showed at its start. It is read from standard input.';
 
-type Placed = Pick<Invocation<typeof PLACE>, 'settings' | 'terminal' | 'words' | 'rest'>;
+type ApprovalInvocation = Pick<Invocation<typeof PLACE>, 'settings' | 'terminal' | 'words' | 'rest'>;
 
-function placeOf({ settings: { control }, terminal }: Placed): ApprovalPlace {
-  return control === undefined ? machinePlace(terminal) : controlPlace(control);
+function sourceOf({ settings: { control }, terminal }: ApprovalInvocation): ApprovalSource {
+  return control === undefined ? machineApprovals(terminal) : controlApprovals(control);
 }
 
-function answer(invocation: Placed, isYes: boolean, amount?: string): Promise<number> {
+function answer(invocation: ApprovalInvocation, isYes: boolean, amount?: string): Promise<number> {
   const id = readId([...invocation.words, ...invocation.rest]);
-  return answerApproval(placeOf(invocation), { id, isYes, amount, by: systemUser() }, invocation.terminal);
+  return answerApproval(sourceOf(invocation), { id, isYes, amount, by: systemUser() }, invocation.terminal);
 }
 
-export const approvals = sayingProblems('flyball', {
+export const approvals = reportingProblems('flyball', {
   ...HELP.approvals,
   usage: ['approvals [--history] [--json] [--control URL]'],
   examples: [['flyball approvals', 'of every flyball run and serve of this user']],
   table: { ...LIST_FLAGS, ...PLACE },
   run: async (invocation) => {
-    denyWords(invocation.words);
-    return listApprovals(placeOf(invocation), invocation.settings, invocation.terminal);
+    rejectWords(invocation.words);
+    return listApprovals(sourceOf(invocation), invocation.settings, invocation.terminal);
   },
 });
 
-export const approve = sayingProblems('flyball', {
+export const approve = reportingProblems('flyball', {
   ...HELP.approve,
   description: HELP.approve.description + CODE,
   usage: ['approve ID [--amount N] [--control URL]'],
@@ -57,7 +57,7 @@ export const approve = sayingProblems('flyball', {
   run: async (invocation) => answer(invocation, true, invocation.settings.amount),
 });
 
-export const deny = sayingProblems('flyball', {
+export const deny = reportingProblems('flyball', {
   ...HELP.deny,
   description: HELP.deny.description + CODE,
   usage: ['deny ID [--control URL]'],

@@ -15,7 +15,7 @@ import { boolean, string } from '../../runtime/setting-parsers.ts';
 import type { SettingsOf } from '../../runtime/settings.ts';
 import { EXIT, type Terminal } from '../command/command.ts';
 import { tableLines } from '../terminal/table.ts';
-import type { BudgetKeeper, Kept } from './budget-keeper.ts';
+import type { BudgetMatches, BudgetStore } from './budget-keeper.ts';
 import { describeBucket, describeDone, describeFailure, HISTORY_HEAD, toHistoryRow } from './budget-words.ts';
 
 const keyFlag = (part: string) => ({
@@ -61,7 +61,7 @@ export const BUDGET_DESCRIPTION =
   'NAMESPACE/POLICY/LIMIT. KEY is --agent, --user, --session and so on, as many as are needed to name one key. More: docs/budgets.md.';
 
 /** The parsed arguments. `value` is the amount for `add`, and the id for `undo`. */
-export type BudgetWish = {
+export type BudgetArguments = {
   readonly verb: keyof typeof FORMS;
   readonly limit: string;
   readonly value: string;
@@ -70,16 +70,16 @@ export type BudgetWish = {
 /** The user who runs the command, the store of the budgets, and the terminal for messages. */
 export type BudgetActor = {
   readonly by: string;
-  readonly keeper: BudgetKeeper;
+  readonly store: BudgetStore;
   readonly terminal: Terminal;
   /** Builds the whole command line for these arguments. */
   toCommand(words: string): string;
 };
 
 /** Parses the arguments. Throws a Problem (INVALID) unless they match one of the usage lines. */
-export function readWish(words: readonly string[], { id, reason = '' }: Flags): BudgetWish {
+export function readBudgetArguments(words: readonly string[], { id, reason = '' }: Flags): BudgetArguments {
   const [word, limit = '', value = ''] = words;
-  const verb = (Object.keys(FORMS) as BudgetWish['verb'][]).find((known) => known === word);
+  const verb = (Object.keys(FORMS) as BudgetArguments['verb'][]).find((known) => known === word);
   if (verb === undefined) throw new Problem('INVALID', `write one of: ${Object.values(FORMS).join(', ')}`);
   if (words.length !== FORMS[verb].split(' ').length)
     throw new Problem('INVALID', `write: budget ${FORMS[verb]}`);
@@ -99,12 +99,16 @@ export function createActId(): string {
 }
 
 /** Resolves to the exit code; rejects with a Problem that says what to do. */
-export async function doWish(actor: BudgetActor, wish: BudgetWish, flags: Flags): Promise<number> {
+export async function runBudgetCommand(
+  actor: BudgetActor,
+  wish: BudgetArguments,
+  flags: Flags,
+): Promise<number> {
   if (wish.verb === 'history') return listHistory(actor, flags);
-  const { by, keeper, terminal, toCommand } = actor;
+  const { by, store, terminal, toCommand } = actor;
   const given = KEY_PARTS.flatMap((part) => (flags[part] === undefined ? [] : [[part, flags[part]]]));
   const search = { limit: wish.limit, key: Object.fromEntries(given) };
-  const kept = await keeper.find(search);
+  const kept = await store.find(search);
   const bucket = chooseBucket(kept, search);
   const { id = createActId(), reason = '' } = flags;
   const act = { ...toChange(wish, bucket), id, bucket, by, reason, atMs: Date.now() };
@@ -122,8 +126,8 @@ export async function doWish(actor: BudgetActor, wish: BudgetWish, flags: Flags)
   return EXIT.ok;
 }
 
-async function listHistory({ keeper, terminal }: BudgetActor, { json }: Flags): Promise<number> {
-  const records = await keeper.history();
+async function listHistory({ store, terminal }: BudgetActor, { json }: Flags): Promise<number> {
+  const records = await store.history();
   const lines = json
     ? records.map((record) => JSON.stringify(record))
     : tableLines({ head: HISTORY_HEAD, words: HISTORY_HEAD.length }, records.map(toHistoryRow));
@@ -136,7 +140,7 @@ async function listHistory({ keeper, terminal }: BudgetActor, { json }: Flags): 
  * Selects the one bucket that the search names. If a verified and an unverified key have the same values, the verified
  * one is meant.
  */
-function chooseBucket({ rules, buckets, place }: Kept, { limit }: BudgetSearch): BucketName {
+function chooseBucket({ rules, buckets, place }: BudgetMatches, { limit }: BudgetSearch): BucketName {
   const isDouble = (bucket: BucketName): boolean =>
     bucket.key[0] === 'claimed' &&
     buckets.some((other) => other.key[0] === 'trusted' && valuesText(other) === valuesText(bucket));
@@ -160,7 +164,7 @@ function valuesText({ ruleId, key }: BucketName): string {
   return JSON.stringify([ruleId, key.slice(2)]);
 }
 
-function toChange({ verb, value }: BudgetWish, { ruleId }: BucketName): BudgetChange {
+function toChange({ verb, value }: BudgetArguments, { ruleId }: BucketName): BudgetChange {
   if (verb !== 'add') return verb === 'undo' ? { kind: 'undo', of: value } : { kind: 'reset' };
   const amount = parseAmount(partsOfRule(ruleId).unit ?? 'Requests', value);
   if (amount.kind === 'invalid') throw new Problem('INVALID', `the amount ${amount.message}`);

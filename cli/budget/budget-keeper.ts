@@ -12,41 +12,42 @@ import { parseBucketName } from '../../core/extra/budget-name.ts';
 import type { BudgetSearch, FoundBudgets } from '../../core/extra/budget-search.ts';
 import { Problem } from '../../runtime/problem.ts';
 import { replicaBody } from '../command/replica-answer.ts';
-import { askRaw, askToDo } from '../command/view-client.ts';
+import { getRawView, postAction } from '../command/view-client.ts';
 
 /** Budgets that were found, and how to change them. */
-export type Kept = FoundBudgets & {
+export type BudgetMatches = FoundBudgets & {
   /** Where the budgets are, for messages: `at the control plane`. */
   readonly place: string;
   act(acts: readonly BudgetAct[]): Promise<readonly BudgetRecord[]>;
 };
 
 /** Every method, and `act` of the search result, rejects with a Problem that says what to do. */
-export interface BudgetKeeper {
-  find(search: BudgetSearch): Promise<Kept>;
+export interface BudgetStore {
+  find(search: BudgetSearch): Promise<BudgetMatches>;
   /** Every change that was applied, the oldest first. */
   history(): Promise<readonly BudgetRecord[]>;
 }
 
 /** The budgets of a control plane, by the health address of one of its replicas. */
-export function controlBudgets(control: URL): BudgetKeeper {
+export function controlBudgets(control: URL): BudgetStore {
   const actOn = async (act: BudgetAct): Promise<BudgetRecord> => {
-    const asked = await askToDo(control, actPath(act));
+    const fetched = await postAction(control, actPath(act));
     // The replica may have stored the change before it failed.
-    const isUnsure = asked.kind === 'silent' || (asked.kind === 'refused' && asked.status === 500);
+    const isUnsure =
+      fetched.kind === 'unavailable' || (fetched.kind === 'rejected' && fetched.status === 500);
     return {
       act,
-      result: isUnsure ? { outcome: 'pending' } : toResult(replicaBody(asked, control, 'budgets')),
+      result: isUnsure ? { outcome: 'pending' } : toResult(replicaBody(fetched, control, 'budgets')),
     };
   };
   return {
     find: async (search) => ({
-      ...toFound(replicaBody(await askRaw(control, searchPath(search)), control, 'budgets')),
+      ...toFound(replicaBody(await getRawView(control, searchPath(search)), control, 'budgets')),
       place: 'at the control plane',
       act: (acts) => Promise.all(acts.map(actOn)),
     }),
     history: async () => {
-      const body = replicaBody(await askRaw(control, '/v1/budgets/history'), control, 'budgets');
+      const body = replicaBody(await getRawView(control, '/v1/budgets/history'), control, 'budgets');
       return listOf(body).flatMap((data) => parseBudgetRecord(data) ?? []);
     },
   };

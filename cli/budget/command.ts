@@ -3,9 +3,15 @@
 import { quoted } from '../../core/stop/target-words.ts';
 import { Problem } from '../../runtime/problem.ts';
 import { string, url } from '../../runtime/setting-parsers.ts';
-import { sayingProblems } from '../command/problem-command.ts';
-import { systemUser } from '../stop/stop-actions.ts';
-import { BUDGET_DESCRIPTION, BUDGET_FLAGS, doWish, readWish, toUsage } from './budget-actions.ts';
+import { reportingProblems } from '../command/problem-command.ts';
+import { systemUser } from '../command/system-user.ts';
+import {
+  BUDGET_DESCRIPTION,
+  BUDGET_FLAGS,
+  readBudgetArguments,
+  runBudgetCommand,
+  toUsage,
+} from './budget-actions.ts';
 import { controlBudgets } from './budget-keeper.ts';
 import { machineBudgets } from './machine-budgets.ts';
 
@@ -23,7 +29,7 @@ const PLACE = {
   },
 } as const;
 
-export const budget = sayingProblems('flyball', {
+export const budget = reportingProblems('flyball', {
   name: 'budget',
   summary: 'add a one-time amount to a budget, or reset it',
   usage: toUsage('[--control URL]'),
@@ -35,14 +41,14 @@ export const budget = sayingProblems('flyball', {
   ],
   table: { ...BUDGET_FLAGS, ...PLACE },
   run: async ({ settings, words, rest, terminal }) => {
-    const wish = readWish([...words, ...rest], settings);
+    const wish = readBudgetArguments([...words, ...rest], settings);
     const { control, state, pid } = settings;
     const places = Object.entries({ control: control?.origin, state, pid }).flatMap(([flag, value]) =>
       value === undefined ? [] : [` --${flag} ${quoted(String(value))}`],
     );
     if (places.length > 1) throw new Problem('INVALID', 'give only one of --control, --state and --pid');
-    const keeper = control === undefined ? machineBudgets(terminal, settings) : controlBudgets(control);
+    const store = control === undefined ? machineBudgets(terminal, settings) : controlBudgets(control);
     const toCommand = (typed: string): string => `flyball budget ${typed}${places.join('')}`;
-    return doWish({ by: systemUser(), keeper, terminal, toCommand }, wish, settings);
+    return runBudgetCommand({ by: systemUser(), store, terminal, toCommand }, wish, settings);
   },
 });

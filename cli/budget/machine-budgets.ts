@@ -16,19 +16,26 @@ import { appendBudgetHistory, readBudgetHistory } from '../../sidecar/usage-stor
 import { changeSavedUse, isRunning, listUse } from '../../sidecar/usage-store/use-list.ts';
 import type { Terminal } from '../command/command.ts';
 import { userStateFolder } from '../command/state-folder.ts';
-import { askRaw } from '../command/view-client.ts';
+import { getRawView } from '../command/view-client.ts';
 import { postConfirmed } from '../confirm/confirmed-action.ts';
 import { checkAnswered, findLocalSidecars, type LocalSidecar } from '../confirm/local-sidecars.ts';
-import { actPath, type BudgetKeeper, type Kept, searchPath, toFound, toResult } from './budget-keeper.ts';
+import {
+  actPath,
+  type BudgetMatches,
+  type BudgetStore,
+  searchPath,
+  toFound,
+  toResult,
+} from './budget-keeper.ts';
 
 /** Selects among budgets with the same name, by state directory or by process. */
-export type MachinePlace = { readonly state?: string | undefined; readonly pid?: string | undefined };
+export type MachineFilter = { readonly state?: string | undefined; readonly pid?: string | undefined };
 
 /** A running process with its budgets. `folder` is where it saves them; '' if it does not save them. */
-type Running = FoundBudgets & { readonly sidecar: LocalSidecar; readonly folder: string };
+type RunningBudgets = FoundBudgets & { readonly sidecar: LocalSidecar; readonly folder: string };
 
 /** Searches the running processes first, and then the state folder. */
-export function machineBudgets(terminal: Terminal, { state, pid }: MachinePlace): BudgetKeeper {
+export function machineBudgets(terminal: Terminal, { state, pid }: MachineFilter): BudgetStore {
   const home = userStateFolder(terminal.env);
   return {
     find: async (search) => {
@@ -76,13 +83,13 @@ async function findRunning(
   { env }: Terminal,
   search: BudgetSearch,
   state: string | undefined,
-): Promise<Running[]> {
+): Promise<RunningBudgets[]> {
   const found = findLocalSidecars(env, state).map(async (sidecar) => {
-    const asked = await askRaw(sidecar.origin, searchPath(search));
-    checkAnswered(sidecar, asked);
-    if (asked.kind !== 'answered') return [];
-    const folder = String(mapOf(asked.body).folder);
-    return [{ ...toFound(asked.body), sidecar, folder: folder && realPathOf(folder) }];
+    const fetched = await getRawView(sidecar.origin, searchPath(search));
+    checkAnswered(sidecar, fetched);
+    if (fetched.kind !== 'answered') return [];
+    const folder = String(mapOf(fetched.body).folder);
+    return [{ ...toFound(fetched.body), sidecar, folder: folder && realPathOf(folder) }];
   });
   return (await Promise.all(found))
     .flat()
@@ -97,9 +104,9 @@ function realPathOf(folder: string): string {
   }
 }
 
-function atProcesses(named: readonly Running[], terminal: Terminal): Kept {
+function atProcesses(named: readonly RunningBudgets[], terminal: Terminal): BudgetMatches {
   const having = named.filter(({ buckets }) => buckets.length > 0);
-  const [first = named[0] as Running] = having; // There is one.
+  const [first = named[0] as RunningBudgets] = having; // `named` is not empty.
   if (having.some((other) => other !== first && (other.folder === '' || other.folder !== first.folder))) {
     const names = having.map(({ sidecar }) => sidecar.name).join(' and ');
     throw new Problem('INVALID', `${names} each have such a budget: choose one with --pid`);
@@ -111,7 +118,7 @@ function atProcesses(named: readonly Running[], terminal: Terminal): Kept {
 
 /** The processes share their budgets, so the code of any one is enough. The user is prompted only once. */
 async function actAt(
-  running: readonly Running[],
+  running: readonly RunningBudgets[],
   acts: readonly BudgetAct[],
   terminal: Terminal,
 ): Promise<BudgetRecord[]> {
@@ -135,7 +142,7 @@ async function actAt(
   return records;
 }
 
-function inFolder(folder: string | undefined, search: BudgetSearch, terminal: Terminal): Kept {
+function inFolder(folder: string | undefined, search: BudgetSearch, terminal: Terminal): BudgetMatches {
   if (folder === undefined)
     throw new Problem('INVALID', 'there is no state folder: set HOME or XDG_STATE_HOME, or give --state DIR');
   const saved = listUse(folder).filter((record) => isRunning(record, Date.now()));

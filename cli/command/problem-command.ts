@@ -5,7 +5,7 @@ import type { SettingsTable } from '../../runtime/settings.ts';
 import { type Command, EXIT } from './command.ts';
 
 /** Wraps a command: a thrown Problem is printed with the names of program and command, and sets the exit code. */
-export function sayingProblems<Table extends SettingsTable>(
+export function reportingProblems<Table extends SettingsTable>(
   program: string,
   command: Command<Table>,
 ): Command<Table> {

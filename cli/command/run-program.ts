@@ -29,14 +29,14 @@ export async function runProgram(program: Program, args: readonly string[], host
   }
   const called = `${program.name} ${name}`;
   const parsed = parseArguments(command.table, rest);
-  if (parsed.kind === 'invalid') return refuse(called, parsed.problems, terminal);
+  if (parsed.kind === 'invalid') return reportUsageErrors(called, parsed.problems, terminal);
   if (parsed.wantsHelp) return help(program, name, host);
   const env = { get: (variable: string) => process.env[variable] };
   const read = readSettings(command.table, { flag: parsed.flag, env });
-  if (read.kind === 'invalid') return refuse(called, read.problems, terminal);
+  if (read.kind === 'invalid') return reportUsageErrors(called, read.problems, terminal);
   const given = new Map(read.inUse.filter(isGiven).map((setting) => [setting.name, setting.origin]));
-  const { words, rest: behind } = parsed;
-  return command.run({ settings: read.settings, given, words, rest: behind, terminal, version });
+  const { words, rest: afterDashes } = parsed;
+  return command.run({ settings: read.settings, given, words, rest: afterDashes, terminal, version });
 }
 
 function help(program: Program, name: string | undefined, { terminal, version }: Host): number {
@@ -45,7 +45,7 @@ function help(program: Program, name: string | undefined, { terminal, version }:
   return EXIT.ok;
 }
 
-function refuse(called: string, problems: readonly string[], terminal: Terminal): number {
+function reportUsageErrors(called: string, problems: readonly string[], terminal: Terminal): number {
   for (const problem of problems) terminal.err(`${called}: ${problem}\n`, 'error');
   terminal.err(`See ${called} --help\n`);
   return EXIT.usage;

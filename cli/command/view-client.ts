@@ -15,14 +15,14 @@ const THIS_MACHINE = /^(?:localhost|127(?:\.\d+){3}|\[::1])$/;
 const MAX_TEXT = 1_024;
 
 /** The result of a request. */
-export type Asked =
+export type ViewResponse =
   | { readonly kind: 'answered'; readonly body: unknown }
   /** The server responded with a status other than 200. */
-  | { readonly kind: 'refused'; readonly status: number }
+  | { readonly kind: 'rejected'; readonly status: number }
   /** There was no readable response. `isLate`: the request timed out. */
-  | { readonly kind: 'silent'; readonly isLate?: true };
+  | { readonly kind: 'unavailable'; readonly isLate?: true };
 
-type Sent = {
+type SendOptions = {
   readonly method?: 'POST';
   readonly headers?: Readonly<Record<string, string>>;
   readonly timeoutMs?: number;
@@ -32,40 +32,44 @@ type Sent = {
  * Sends a GET. `path` is appended to the path of `base`, which may name an agent. All strings of the response are made
  * printable. Never rejects.
  */
-export function ask(base: URL, path: string, timeoutMs = TIMEOUT_MS): Promise<Asked> {
-  return askFor(base, path, printable, { timeoutMs });
+export function getView(base: URL, path: string, timeoutMs = TIMEOUT_MS): Promise<ViewResponse> {
+  return fetchJson(base, path, printable, { timeoutMs });
 }
 
-/** Like `ask`, but sends a POST. */
-export function askToDo(base: URL, path: string, headers: Sent['headers'] = {}): Promise<Asked> {
-  return askFor(base, path, printable, { method: 'POST', headers });
+/** Like `getView`, but sends a POST. */
+export function postAction(
+  base: URL,
+  path: string,
+  headers: SendOptions['headers'] = {},
+): Promise<ViewResponse> {
+  return fetchJson(base, path, printable, { method: 'POST', headers });
 }
 
-/** Like `ask`, but leaves strings unchanged, as is needed to verify their digests or to send them back. */
-export function askRaw(base: URL, path: string): Promise<Asked> {
-  return askFor(base, path, (_, value) => value);
+/** Like `getView`, but leaves strings unchanged, as is needed to verify their digests or to send them back. */
+export function getRawView(base: URL, path: string): Promise<ViewResponse> {
+  return fetchJson(base, path, (_, value) => value);
 }
 
-/** Like `askRaw`, but sends a POST. */
-export function askRawToDo(base: URL, path: string): Promise<Asked> {
-  return askFor(base, path, (_, value) => value, { method: 'POST' });
+/** Like `getRawView`, but sends a POST. */
+export function postRawAction(base: URL, path: string): Promise<ViewResponse> {
+  return fetchJson(base, path, (_, value) => value, { method: 'POST' });
 }
 
-async function askFor(
+async function fetchJson(
   base: URL,
   path: string,
   revive: (name: string, value: unknown) => unknown,
-  { timeoutMs = TIMEOUT_MS, ...sent }: Sent = {},
-): Promise<Asked> {
+  { timeoutMs = TIMEOUT_MS, ...sent }: SendOptions = {},
+): Promise<ViewResponse> {
   const signal = AbortSignal.timeout(timeoutMs);
   try {
     const response = await send(new URL(base.pathname.replace(/\/+$/, '') + path, base), { ...sent, signal });
     const { statusCode: status = 0 } = response;
     if (status === 200) return { kind: 'answered', body: JSON.parse(await text(response), revive) };
     response.destroy();
-    return { kind: 'refused', status };
+    return { kind: 'rejected', status };
   } catch {
-    return { kind: 'silent', ...(signal.aborted && { isLate: true }) };
+    return { kind: 'unavailable', ...(signal.aborted && { isLate: true }) };
   }
 }
 

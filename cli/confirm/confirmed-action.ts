@@ -2,15 +2,15 @@
 // argument would show in `ps` and in the shell history.
 
 import { CODE_HEADER } from '../../sidecar/identity/confirmation.ts';
-import { type Asked, askToDo } from '../command/view-client.ts';
 import type { Terminal } from '../command/command.ts';
+import { postAction, type ViewResponse } from '../command/view-client.ts';
 import type { LocalSidecar } from './local-sidecars.ts';
 
 /**
  * `answers` has the responses of the sidecars that accepted. `problems` has one sentence with a fix for each of the
  * others.
  */
-export type Confirmed = { readonly answers: readonly unknown[]; readonly problems: readonly string[] };
+export type ConfirmedResults = { readonly answers: readonly unknown[]; readonly problems: readonly string[] };
 
 const NO_TERMINAL =
   'had no terminal to show a code on. End it first; with --confirmation none it needs no code';
@@ -24,13 +24,13 @@ export async function postConfirmed(
   path: string,
   terminal: Terminal,
   needed = sidecars.length,
-): Promise<Confirmed> {
-  const results = new Map<LocalSidecar, Asked>();
+): Promise<ConfirmedResults> {
+  const results = new Map<LocalSidecar, ViewResponse>();
   let open = sidecars;
   for (let code = '-'; code !== '' && open.length > 0; ) {
     const before = open.length;
     for (const sidecar of open)
-      results.set(sidecar, await askToDo(sidecar.origin, path, { [CODE_HEADER]: code }));
+      results.set(sidecar, await postAction(sidecar.origin, path, { [CODE_HEADER]: code }));
     open = open.filter((sidecar) => statusOf(results.get(sidecar)) === 401);
     const done = [...results.values()].filter(({ kind }) => kind === 'answered');
     if (open.length === 0 || done.length >= needed) break;
@@ -41,19 +41,19 @@ export async function postConfirmed(
     code = line.replaceAll(/[^0-9A-Za-z]/g, '').slice(0, 64);
   }
   return {
-    answers: [...results.values()].flatMap((asked) => (asked.kind === 'answered' ? [asked.body] : [])),
-    problems: [...results].flatMap(([{ name }, asked]) =>
-      asked.kind === 'answered' ? [] : [`${name} ${causeOf(asked)}`],
+    answers: [...results.values()].flatMap((fetched) => (fetched.kind === 'answered' ? [fetched.body] : [])),
+    problems: [...results].flatMap(([{ name }, fetched]) =>
+      fetched.kind === 'answered' ? [] : [`${name} ${causeOf(fetched)}`],
     ),
   };
 }
 
-function statusOf(asked: Asked | undefined): number | undefined {
-  return asked?.kind === 'refused' ? asked.status : undefined;
+function statusOf(fetched: ViewResponse | undefined): number | undefined {
+  return fetched?.kind === 'rejected' ? fetched.status : undefined;
 }
 
-function causeOf(asked: Asked): string {
-  const status = statusOf(asked);
+function causeOf(fetched: ViewResponse): string {
+  const status = statusOf(fetched);
   if (status === 401)
     return 'needs the code that its terminal showed at its start. Only a person can do this';
   return status === 403 ? NO_TERMINAL : 'did not do it: see its terminal, and try again';

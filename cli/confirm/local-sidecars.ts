@@ -5,8 +5,8 @@ import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'nod
 import { join } from 'node:path';
 import { toPrintable } from '../../runtime/printable.ts';
 import { Problem } from '../../runtime/problem.ts';
-import type { Asked } from '../command/view-client.ts';
 import { userStateFolder } from '../command/state-folder.ts';
+import type { ViewResponse } from '../command/view-client.ts';
 
 /** `name` is for messages: `flyball run of coder (pid 412)`. */
 export type LocalSidecar = { readonly origin: URL; readonly name: string; readonly pid: number };
@@ -41,8 +41,8 @@ export function findLocalSidecars(env: NodeJS.ProcessEnv, other?: string): Local
  * Throws a Problem if the request timed out. The process would keep its stops and budgets, whatever is changed in the
  * files.
  */
-export function checkAnswered({ name }: LocalSidecar, asked: Asked): void {
-  if (asked.kind === 'silent' && asked.isLate)
+export function checkAnswered({ name }: LocalSidecar, fetched: ViewResponse): void {
+  if (fetched.kind === 'unavailable' && fetched.isLate)
     throw new Problem(
       'UNAVAILABLE',
       `${name} does not answer: if it is suspended, continue it with fg, and try again`,

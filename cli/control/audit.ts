@@ -9,6 +9,7 @@ import { toPrintable } from '../../runtime/printable.ts';
 import { Problem } from '../../runtime/problem.ts';
 import { boolean, string } from '../../runtime/setting-parsers.ts';
 import { type Command, EXIT, type Invocation } from '../command/command.ts';
+import { reportingProblems } from '../command/problem-command.ts';
 import { tableLines } from '../terminal/table.ts';
 
 const TABLE = {
@@ -27,7 +28,7 @@ const TABLE = {
 } as const;
 
 /** Reads the record of the registry. */
-export const audit: Command<typeof TABLE> = {
+export const audit: Command<typeof TABLE> = reportingProblems('flyball', {
   name: 'audit',
   summary: 'who changed which policy when, and proof that the record is intact',
   usage: ['audit list (--etcd URL | --from FILE) [--json]', 'audit verify (--etcd URL | --from FILE)'],
@@ -42,23 +43,16 @@ export const audit: Command<typeof TABLE> = {
   ],
   table: TABLE,
   run: async (invocation) => {
-    const { words, terminal } = invocation;
-    const [verb] = words;
-    if ((verb !== 'list' && verb !== 'verify') || words.length > 1) {
-      terminal.err(
-        'flyball audit: missing subcommand: write `flyball audit list` or `flyball audit verify`\n',
-      );
-      return EXIT.usage;
-    }
-    try {
-      return showRecord(verb, invocation, await readLines(invocation.settings));
-    } catch (error) {
-      if (!(error instanceof Problem)) throw error;
-      terminal.err(`flyball audit: ${error.message}\n`);
-      return error.code === 'INVALID' ? EXIT.usage : EXIT.failed;
-    }
+    const verb = readAuditVerb(invocation.words);
+    return showRecord(verb, invocation, await readLines(invocation.settings));
   },
-};
+});
+
+/** Throws a Problem (INVALID) unless the words are one subcommand. */
+export function readAuditVerb([verb, more]: readonly string[]): 'list' | 'verify' {
+  if ((verb === 'list' || verb === 'verify') && more === undefined) return verb;
+  throw new Problem('INVALID', 'missing subcommand: write audit list or audit verify');
+}
 
 /** The settings that `flyball audit` and `kubectl flyball audit` have in common. */
 export const RECORD_SETTINGS = { from: TABLE.from, json: TABLE.json } as const;

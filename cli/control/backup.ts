@@ -10,8 +10,8 @@ import { Problem } from '../../runtime/problem.ts';
 import { count, type SettingParser } from '../../runtime/setting-parsers.ts';
 import { replaceFile } from '../../sidecar/state-file/replace-file.ts';
 import { type Command, EXIT, type Invocation, type Terminal } from '../command/command.ts';
-import { sayingProblems } from '../command/problem-command.ts';
-import { systemUser } from '../stop/stop-actions.ts';
+import { reportingProblems } from '../command/problem-command.ts';
+import { systemUser } from '../command/system-user.ts';
 
 const TIME_HINT = 'a time with its zone, such as 2026-03-01T04:00:00Z';
 
@@ -54,7 +54,7 @@ type Task = (store: Store, by: string) => Promise<string>;
 
 const TABLE = { ...BACKUP_SETTINGS, ...ETCD_SETTINGS } as const;
 
-export const backup: Command<typeof TABLE> = sayingProblems('flyball', {
+export const backup: Command<typeof TABLE> = reportingProblems('flyball', {
   ...BACKUP_HELP,
   usage: [
     'backup save FILE --etcd URL',

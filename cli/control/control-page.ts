@@ -4,9 +4,9 @@ import { PAGE_PORT as USUAL_PORT } from '../../operator/kube/page/page-settings.
 import type { ReplicaPage } from '../../operator/page/replica-page.ts';
 import type { Confirmation } from '../../sidecar/identity/confirmation.ts';
 import { createLoopbackAccess } from '../../sidecar/identity/loopback-access.ts';
+import { systemUser } from '../command/system-user.ts';
 import { CONFIRMATION, describeCode } from '../confirm/shown-code.ts';
 import { PAGE_PORT } from '../serve/local-page.ts';
-import { systemUser } from '../stop/stop-actions.ts';
 
 const HOST = '127.0.0.1';
 

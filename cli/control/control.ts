@@ -13,10 +13,10 @@ import { writeHostPort } from '../../runtime/setting-parsers.ts';
 import type { Confirmation } from '../../sidecar/identity/confirmation.ts';
 import { type Command, EXIT, type Invocation } from '../command/command.ts';
 import { untilStopped } from '../command/stop-signal.ts';
+import { systemUser } from '../command/system-user.ts';
 import { chooseConfirmation } from '../confirm/shown-code.ts';
 import { describeProblems } from '../policy/check.ts';
 import { createPolicyDirectory } from '../policy/policy-directory.ts';
-import { systemUser } from '../stop/stop-actions.ts';
 import { CONTROL_PAGE_SETTINGS, describePage, toControlPage } from './control-page.ts';
 
 const TABLE = { ...CONTROL_SETTINGS, ...CONTROL_PAGE_SETTINGS, ...ETCD_SETTINGS } as const;

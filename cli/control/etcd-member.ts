@@ -6,11 +6,11 @@ import { createLineWriter } from '../../runtime/line-writer.ts';
 import { createLog } from '../../runtime/log.ts';
 import { Problem } from '../../runtime/problem.ts';
 import { type Command, EXIT } from '../command/command.ts';
-import { sayingProblems } from '../command/problem-command.ts';
+import { reportingProblems } from '../command/problem-command.ts';
 import { untilStopped } from '../command/stop-signal.ts';
 
 /** Runs in a pod that the chart creates. */
-export const etcdMember: Command<Record<never, never>> = sayingProblems('flyball', {
+export const etcdMember: Command<Record<never, never>> = reportingProblems('flyball', {
   name: 'etcd-member',
   summary: "prepares a member of the chart's etcd for its start: `helm install` runs it",
   usage: ['etcd-member FILE -- FLAGS'],

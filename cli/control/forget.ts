@@ -5,7 +5,7 @@ import type { ForgetReply, SidecarRun } from '../../operator/sidecars/forget-sid
 import { Problem } from '../../runtime/problem.ts';
 import { string, url } from '../../runtime/setting-parsers.ts';
 import { type Command, EXIT, type Terminal } from '../command/command.ts';
-import { askToDo } from '../command/view-client.ts';
+import { postAction } from '../command/view-client.ts';
 import { toDuration } from '../terminal/duration.ts';
 import { tableLines } from '../terminal/table.ts';
 
@@ -61,8 +61,8 @@ export const forget: Command<typeof TABLE> = {
  * Sends the request to the replica at this health address, and prints the result. Resolves to the exit code; rejects
  * with a Problem (UNAVAILABLE).
  */
-export async function forgetAt(control: URL, asked: Asked, terminal: Terminal): Promise<number> {
-  return show(await tell(control, asked.sidecar, asked.instance), asked, terminal);
+export async function forgetAt(control: URL, fetched: ForgetTarget, terminal: Terminal): Promise<number> {
+  return show(await postForget(control, fetched.sidecar, fetched.instance), fetched, terminal);
 }
 
 function problemOf(words: readonly string[], control: URL | undefined): string | undefined {
@@ -75,11 +75,11 @@ function problemOf(words: readonly string[], control: URL | undefined): string |
   return undefined;
 }
 
-async function tell(control: URL, sidecar: string, instance: string | undefined): Promise<ForgetReply> {
+async function postForget(control: URL, sidecar: string, instance: string | undefined): Promise<ForgetReply> {
   const query = new URLSearchParams({ sidecar, ...(instance === undefined ? {} : { instance }) });
-  const asked = await askToDo(control, `/v1/forget?${query}`);
-  if (asked.kind === 'answered' && isForgetReply(asked.body)) return asked.body;
-  if (asked.kind === 'refused' && asked.status === 500)
+  const fetched = await postAction(control, `/v1/forget?${query}`);
+  if (fetched.kind === 'answered' && isForgetReply(fetched.body)) return fetched.body;
+  if (fetched.kind === 'rejected' && fetched.status === 500)
     throw new Problem('UNAVAILABLE', 'the replica could not notify the others: does etcd answer? Try again');
   throw new Problem(
     'UNAVAILABLE',
@@ -92,10 +92,14 @@ function isForgetReply(body: unknown): body is ForgetReply {
   return isMap(body) && typeof body.outcome === 'string' && Array.isArray(body.sidecars);
 }
 
-type Asked = { readonly sidecar: string; readonly instance: string | undefined };
+type ForgetTarget = { readonly sidecar: string; readonly instance: string | undefined };
 
 /** Returns the exit code. */
-function show({ outcome, sidecars }: ForgetReply, { sidecar, instance }: Asked, terminal: Terminal): number {
+function show(
+  { outcome, sidecars }: ForgetReply,
+  { sidecar, instance }: ForgetTarget,
+  terminal: Terminal,
+): number {
   switch (outcome) {
     case 'forgotten':
       terminal.out(`${sidecar} is forgotten: what it held of shared limits is free.\n`);

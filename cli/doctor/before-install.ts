@@ -2,26 +2,26 @@
 
 import type { Labels } from '../../core/policy/value/selector.ts';
 import { quoted } from '../../core/stop/target-words.ts';
-import type { Check, Finding } from './check.ts';
+import type { Check, CheckFinding } from './check.ts';
 import { type CountedQuota, INSTALL_QUOTA_CHECKS } from './install-quota-checks.ts';
 import { isOurs, isPart, releaseOf } from './parts.ts';
-import type { Labelled, LimitRange, WebhookConfiguration } from './resources.ts';
+import type { LabelledResource, LimitRange, WebhookConfiguration } from './resources.ts';
 
 /** The oldest Kubernetes that the chart supports is 1.MIN_MINOR. */
 export const MIN_MINOR = 34;
 
 /** Any resource, with the few fields that these checks read. */
-export type Present = Labelled & {
+export type FoundResource = LabelledResource & {
   readonly metadata: { readonly annotations?: Labels; readonly deletionTimestamp?: string };
   readonly spec?: { readonly storageClassName?: string };
   readonly status?: { readonly phase?: string };
 };
 
 /** The release name and namespace that helm will be given. */
-export type Target = { readonly release: string; readonly namespace: string };
+export type HelmTarget = { readonly release: string; readonly namespace: string };
 
 /** A cluster before an installation. */
-export type InstallSnapshot = Target & {
+export type InstallSnapshot = HelmTarget & {
   /** Such as v1.36.3. */
   readonly version: string;
   readonly user: string;
@@ -29,10 +29,10 @@ export type InstallSnapshot = Target & {
   readonly missingRights: readonly string[];
   readonly found?: {
     /** Cluster-scoped resources, and the Deployments of operators in all namespaces. */
-    readonly resources: readonly Present[];
+    readonly resources: readonly FoundResource[];
     /** This field and the next three hold resources of the target namespace. */
-    readonly claims: readonly Present[];
-    readonly networkPolicies: readonly Labelled[];
+    readonly claims: readonly FoundResource[];
+    readonly networkPolicies: readonly LabelledResource[];
     readonly quotas: readonly CountedQuota[];
     readonly limitRanges: readonly LimitRange[];
     /** Why the API server denies a pod like an operator's in that namespace. Denials by quotas are ignored. */
@@ -41,7 +41,7 @@ export type InstallSnapshot = Target & {
 };
 
 /** A cluster that could be read. */
-export type ReadCluster = Target & NonNullable<InstallSnapshot['found']>;
+export type ReadCluster = HelmTarget & NonNullable<InstallSnapshot['found']>;
 
 const tooOld: Check<InstallSnapshot> = {
   name: 'kubernetes-old',
@@ -205,7 +205,7 @@ export function clusterNamesOf(release: string): Readonly<Record<string, readonl
   };
 }
 
-function findLeftover(resource: Present, { release, namespace }: Target): readonly Finding[] {
+function findLeftover(resource: FoundResource, { release, namespace }: HelmTarget): readonly CheckFinding[] {
   const { kind = '', metadata } = resource;
   const where = `${kind.toLowerCase()} ${metadata.name}`;
   if (!clusterNamesOf(release)[kind]?.includes(metadata.name))
@@ -230,14 +230,14 @@ function findLeftover(resource: Present, { release, namespace }: Target): readon
   ];
 }
 
-function ofKind({ resources }: ReadCluster, kind: string): readonly Present[] {
+function ofKind({ resources }: ReadCluster, kind: string): readonly FoundResource[] {
   return resources.filter((each) => each.kind === kind);
 }
 
-function operatorsIn(cluster: ReadCluster): readonly Present[] {
+function operatorsIn(cluster: ReadCluster): readonly FoundResource[] {
   return ofKind(cluster, 'Deployment').filter((each) => isPart(each, 'operator'));
 }
 
-function ownClaims({ claims, release }: ReadCluster): readonly Present[] {
+function ownClaims({ claims, release }: ReadCluster): readonly FoundResource[] {
   return claims.filter(({ metadata }) => metadata.name.replace(/\d+$/, '') === `data-${release}-etcd-`);
 }

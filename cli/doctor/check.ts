@@ -4,7 +4,7 @@ import type { ControlView } from '../../operator/control-view.ts';
 import type { Resource } from '../../operator/kube/api/resource.ts';
 import type {
   EndpointSlice,
-  Labelled,
+  LabelledResource,
   LimitRange,
   NodeLease,
   PodResource,
@@ -14,7 +14,7 @@ import type {
 } from './resources.ts';
 
 /** What a control replica reported. A field is undefined if the replica did not answer. */
-export type ReplicaAnswer = {
+export type ReplicaReport = {
   readonly pod: string;
   readonly control: ControlView | undefined;
   readonly certificate:
@@ -27,15 +27,15 @@ export type ReplicaAnswer = {
 };
 
 /** The state of the cluster at one moment, limited to what the checks read. */
-export type Snapshot = {
+export type ClusterSnapshot = {
   readonly wallMs: number;
-  readonly namespaces: readonly Labelled[];
+  readonly namespaces: readonly LabelledResource[];
   readonly pods: readonly PodResource[];
   readonly deployments: readonly WorkloadResource[];
   readonly statefulSets: readonly WorkloadResource[];
   readonly endpointSlices: readonly EndpointSlice[];
   readonly webhookConfigurations: readonly WebhookConfiguration[];
-  readonly networkPolicies: readonly Labelled[];
+  readonly networkPolicies: readonly LabelledResource[];
   readonly resourceQuotas: readonly ResourceQuota[];
   readonly limitRanges: readonly LimitRange[];
   readonly nodeLeases: readonly NodeLease[];
@@ -43,11 +43,11 @@ export type Snapshot = {
   readonly definitions: readonly Resource[];
   /** Policies of both kinds. */
   readonly policies: readonly Resource[];
-  readonly replicas: readonly ReplicaAnswer[];
+  readonly replicas: readonly ReplicaReport[];
 };
 
 /** One problem that a check found. */
-export type Finding = {
+export type CheckFinding = {
   /** KIND NAMESPACE/NAME, TYPE/NAME in NAMESPACE, KIND NAME, or a name that people know. */
   readonly where: string;
   /** One clause. */
@@ -60,20 +60,20 @@ export type Finding = {
   readonly note?: string;
 };
 
-export type Check<Seen = Snapshot> = {
+export type Check<Cluster = ClusterSnapshot> = {
   readonly name: string;
   /** What is wrong, for the list of all checks. */
   readonly title: string;
   /** Printed as error (`mistake`) or warning (`risk`). A warning is never the cause of a current failure. */
   readonly severity: 'mistake' | 'risk';
-  find(cluster: Seen): readonly Finding[];
+  find(cluster: Cluster): readonly CheckFinding[];
 };
 
 /** How text output names each severity. JSON output has the keys. */
 export const SEVERITY_LABELS = { mistake: 'error', risk: 'warning' } as const;
 
 /** A finding with the name and severity of its check. */
-export type Diagnosis = Finding & {
+export type Diagnosis = CheckFinding & {
   readonly check: string;
   readonly severity: Check['severity'];
   /** The check of another finding that this one follows from. */

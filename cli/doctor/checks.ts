@@ -1,7 +1,7 @@
 // Lists and runs all checks of `kubectl flyball doctor`.
 
 import { causesFirst } from './causes.ts';
-import type { Check, Diagnosis, Snapshot } from './check.ts';
+import type { Check, ClusterSnapshot, Diagnosis } from './check.ts';
 import { DEFINITION_CHECKS } from './definition-checks.ts';
 import { INJECTION_CHECKS } from './injection-checks.ts';
 import { INSTALLATION_CHECKS } from './installation-checks.ts';
@@ -25,12 +25,15 @@ export const CHECKS: readonly Check[] = [
 export type { Diagnosis };
 
 /** Runs all checks of an installation. The findings are sorted by `causesFirst`. */
-export function diagnose(cluster: Snapshot): readonly Diagnosis[] {
+export function diagnose(cluster: ClusterSnapshot): readonly Diagnosis[] {
   return runChecks(CHECKS, cluster);
 }
 
 /** Runs these checks. The findings are sorted by `causesFirst`. */
-export function runChecks<Seen>(checks: readonly Check<Seen>[], cluster: Seen): readonly Diagnosis[] {
+export function runChecks<Cluster>(
+  checks: readonly Check<Cluster>[],
+  cluster: Cluster,
+): readonly Diagnosis[] {
   return causesFirst(
     checks.flatMap(({ name, severity, find }) =>
       find(cluster).map((finding) => ({ check: name, severity, ...finding })),

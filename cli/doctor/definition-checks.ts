@@ -5,7 +5,7 @@ import { crdOf } from '../../core/policy/crd/crd.ts';
 import { POLICY_KINDS } from '../../core/policy/description.ts';
 import { didYouMean } from '../../core/policy/did-you-mean.ts';
 import { POLICY_PLURALS } from '../../operator/kube/policies/policy-resource.ts';
-import type { Check, Snapshot } from './check.ts';
+import type { Check, ClusterSnapshot } from './check.ts';
 import { INSTALL, operatorsOf } from './parts.ts';
 import { whereOf } from './policy-words.ts';
 import { type FieldSchema, missingFields, specSchemaOf, unknownFields } from './schema.ts';
@@ -73,7 +73,7 @@ const dropped: Check = {
 
 export const DEFINITION_CHECKS: readonly Check[] = [missing, old, dropped];
 
-function schemaOf({ definitions }: Snapshot, kind: string): FieldSchema | undefined {
+function schemaOf({ definitions }: ClusterSnapshot, kind: string): FieldSchema | undefined {
   const definition = definitions.find(({ spec }) => mapOf(mapOf(spec).names).kind === kind);
   return definition && specSchemaOf(definition);
 }

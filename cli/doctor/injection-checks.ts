@@ -7,7 +7,7 @@ import type { InjectionSettings } from '../../operator/inject/injection-settings
 import { POD_KEYS, readPodKey } from '../../operator/inject/pod-keys.ts';
 import { readPodRole } from '../../operator/kube/pods/pod-role.ts';
 import { PROVIDERS } from '../../sidecar/protocol/providers.ts';
-import type { Check, Snapshot } from './check.ts';
+import type { Check, ClusterSnapshot } from './check.ts';
 import {
   byWorkload,
   countPods,
@@ -55,8 +55,8 @@ const notLabelled: Check = {
       selectingPolicies(cluster).flatMap(({ pods }) => pods.map((pod) => `${pod.namespace}/${pod.name}`)),
     );
     const pods = ungoverned(cluster).filter(({ metadata: { namespace, name, labels, annotations } }) => {
-      const sayIt = [labels, annotations, labelsOf(cluster, namespace)];
-      return selected.has(`${namespace}/${name}`) && sayIt.every((said) => said?.[LABEL] === undefined);
+      const labelSets = [labels, annotations, labelsOf(cluster, namespace)];
+      return selected.has(`${namespace}/${name}`) && labelSets.every((set) => set?.[LABEL] === undefined);
     });
     return [...new Set(pods.map(({ metadata }) => metadata.namespace))].map((namespace) => {
       const here = pods.filter(({ metadata }) => metadata.namespace === namespace);
@@ -132,7 +132,7 @@ function misspeltLabel(labels: Labels): string | undefined {
 }
 
 /** The live pods without a sidecar, except Flyball's own pods and databases, which need none. */
-function ungoverned(cluster: Snapshot): readonly PodResource[] {
+function ungoverned(cluster: ClusterSnapshot): readonly PodResource[] {
   const governed = new Set(governedPods(cluster).map(({ pod }) => pod));
   const own = new Set(operatorsOf(cluster).map(({ metadata }) => metadata.namespace));
   return livePods(cluster).filter(
@@ -141,12 +141,12 @@ function ungoverned(cluster: Snapshot): readonly PodResource[] {
 }
 
 /** What the webhook would do with the pod now. The injection settings do not affect the result. */
-export function decide(cluster: Snapshot, pod: PodResource): Injection {
+export function decide(cluster: ClusterSnapshot, pod: PodResource): Injection {
   const { namespace = '' } = pod.metadata;
   return injectSidecar(pod, { namespace, namespaceLabels: labelsOf(cluster, namespace) }, SETTINGS);
 }
 
-function labelsOf({ namespaces }: Snapshot, namespace: string | undefined): Labels {
+function labelsOf({ namespaces }: ClusterSnapshot, namespace: string | undefined): Labels {
   return namespaces.find(({ metadata }) => metadata.name === namespace)?.metadata.labels ?? {};
 }
 

@@ -1,6 +1,6 @@
 // Checks that Flyball is installed exactly once, and that its operators, etcd and node clocks are healthy.
 
-import type { Check, Finding, Snapshot } from './check.ts';
+import type { Check, CheckFinding, ClusterSnapshot } from './check.ts';
 import {
   COMPONENT_LABEL,
   helmUpgrade,
@@ -55,7 +55,7 @@ const down: Check = {
     }),
 };
 
-function whyDown(operator: WorkloadResource, pods: readonly PodResource[]): Omit<Finding, 'where'> {
+function whyDown(operator: WorkloadResource, pods: readonly PodResource[]): Omit<CheckFinding, 'where'> {
   const { name, namespace } = operator.metadata;
   if (operator.spec.replicas === 0)
     return { problem: 'it has no pod', fix: `kubectl scale deployment/${name} -n ${namespace} --replicas=2` };
@@ -97,7 +97,7 @@ const etcdUnwell: Check = {
   },
 };
 
-const FULL: Finding = {
+const FULL: CheckFinding = {
   where: 'etcd',
   problem: 'it is full and takes no writes (alarm NOSPACE)',
   note: 'etcdctl needs its address and certificates; if it stays full, see docs/audit.md#when-etcd-is-full',
@@ -105,7 +105,7 @@ const FULL: Finding = {
 };
 
 /** `asking` is the NAMESPACE/NAME of an operator's pod. */
-function whyUnavailable(cluster: Snapshot, asking: string): Omit<Finding, 'where'> {
+function whyUnavailable(cluster: ClusterSnapshot, asking: string): Omit<CheckFinding, 'where'> {
   const isHere = ({ metadata }: WorkloadResource): boolean => asking.startsWith(`${metadata.namespace}/`);
   const problem = `it does not answer ${asking}`;
   const [namespace, pod] = asking.split('/');
@@ -125,7 +125,7 @@ function whyUnavailable(cluster: Snapshot, asking: string): Omit<Finding, 'where
 }
 
 /** Reports a pod that cannot be scheduled, usually because its volume claim is unbound. */
-function findUnscheduled({ metadata: { name, namespace }, status }: PodResource): readonly Finding[] {
+function findUnscheduled({ metadata: { name, namespace }, status }: PodResource): readonly CheckFinding[] {
   const scheduled = status?.conditions?.find(({ type }) => type === 'PodScheduled');
   if (scheduled?.status !== 'False') return [];
   const found = { where: `pod ${namespace}/${name}`, problem: `it does not start: ${scheduled.message}` };
@@ -174,7 +174,7 @@ const clock: Check = {
     'The clock of a node is off: budgets there begin and end at the wrong time, and certificates are rejected.',
   severity: 'mistake',
   find: ({ nodeLeases }) =>
-    nodeLeases.flatMap(({ metadata, spec }): Finding[] => {
+    nodeLeases.flatMap(({ metadata, spec }): CheckFinding[] => {
       const seenMs = Math.max(...(metadata.managedFields ?? []).map(({ time }) => Date.parse(time ?? '')));
       const skewMs = Date.parse(spec.renewTime ?? '') - seenMs;
       if (!(Math.abs(skewMs) > MAX_SKEW_MS)) return [];

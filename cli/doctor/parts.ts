@@ -1,10 +1,10 @@
 // Finds Flyball's components and the governed pods in a cluster, and builds commands that change them.
 
 import { SIDECAR } from '../../operator/inject/sidecar-container.ts';
-import type { Snapshot } from './check.ts';
+import type { ClusterSnapshot } from './check.ts';
 import type {
   ContainerStatus,
-  Labelled,
+  LabelledResource,
   PodResource,
   WebhookConfiguration,
   WorkloadResource,
@@ -26,7 +26,7 @@ export const COMPONENT_LABEL = 'app.kubernetes.io/component';
 export function operatorsOf({
   deployments,
   webhookConfigurations,
-}: Pick<Snapshot, 'deployments' | 'webhookConfigurations'>): readonly WorkloadResource[] {
+}: Pick<ClusterSnapshot, 'deployments' | 'webhookConfigurations'>): readonly WorkloadResource[] {
   const createdOf = ({ metadata }: WorkloadResource): string => metadata.creationTimestamp ?? '';
   const found = deployments
     .filter((each) => isPart(each, 'operator'))
@@ -46,7 +46,7 @@ function placesOf({ webhooks = [] }: WebhookConfiguration): readonly (string | u
 }
 
 /** Whether the resource has the labels of this Flyball component. */
-export function isPart({ metadata }: Labelled, component: 'operator' | 'etcd'): boolean {
+export function isPart({ metadata }: LabelledResource, component: 'operator' | 'etcd'): boolean {
   const { labels = {} } = metadata;
   return labels[NAME_LABEL] === 'flyball' && labels[COMPONENT_LABEL] === component;
 }
@@ -63,7 +63,7 @@ export function helmUpgrade(part: WorkloadResource, value?: string): string {
 }
 
 /** The helm release that a component belongs to. */
-export function releaseOf({ metadata }: Labelled): string {
+export function releaseOf({ metadata }: LabelledResource): string {
   return metadata.labels?.[INSTANCE_LABEL] ?? metadata.name;
 }
 
@@ -73,7 +73,7 @@ export const INSTALL =
   '--set image.repository=REGISTRY/flyball,etcd.image.repository=REGISTRY/etcd';
 
 /** The pods that are running or pending, and are not being deleted. */
-export function livePods({ pods }: Pick<Snapshot, 'pods'>): readonly PodResource[] {
+export function livePods({ pods }: Pick<ClusterSnapshot, 'pods'>): readonly PodResource[] {
   return pods.filter(
     ({ metadata, status }) =>
       metadata.deletionTimestamp === undefined && status?.phase !== 'Succeeded' && status?.phase !== 'Failed',
@@ -82,7 +82,7 @@ export function livePods({ pods }: Pick<Snapshot, 'pods'>): readonly PodResource
 
 /** The pods of an operator's Deployment. */
 export function operatorPods(
-  cluster: Pick<Snapshot, 'pods'>,
+  cluster: Pick<ClusterSnapshot, 'pods'>,
   { metadata }: WorkloadResource,
 ): readonly PodResource[] {
   return livePods(cluster).filter(
@@ -94,13 +94,13 @@ export function operatorPods(
 }
 
 /** A pod with a sidecar. */
-export type Governed = {
+export type GovernedPod = {
   readonly pod: PodResource;
   readonly image: string;
   readonly status: ContainerStatus | undefined;
 };
 
-export function governedPods(cluster: Pick<Snapshot, 'pods'>): readonly Governed[] {
+export function governedPods(cluster: Pick<ClusterSnapshot, 'pods'>): readonly GovernedPod[] {
   return livePods(cluster).flatMap((pod) => {
     const sidecar = pod.spec.initContainers?.find(({ name }) => name === SIDECAR);
     if (sidecar === undefined) return [];
@@ -158,7 +158,7 @@ export function restartOf({ namespace, workload, pods }: PodGroup): string {
  * NetworkPolicy.
  */
 export function orNetworkPolicy(
-  { networkPolicies }: Pick<Snapshot, 'networkPolicies'>,
+  { networkPolicies }: Pick<ClusterSnapshot, 'networkPolicies'>,
   ...namespaces: readonly (string | undefined)[]
 ): string {
   const found = networkPolicies.find(({ metadata }) => namespaces.includes(metadata.namespace));

@@ -4,7 +4,7 @@ import { newestTraffic } from '../../operator/kube/pods/calls-past.ts';
 import { PROVIDERS } from '../../sidecar/protocol/providers.ts';
 import type { PodTraffic, Sighting } from '../../wire/pod-traffic.ts';
 import { toDuration } from '../terminal/duration.ts';
-import type { Check, Finding, Snapshot } from './check.ts';
+import type { Check, CheckFinding, ClusterSnapshot } from './check.ts';
 import { byWorkload, countPods, governedPods } from './parts.ts';
 
 /** The time that a pod may take before its first call. */
@@ -67,13 +67,13 @@ function toUnusedMs({ unusedSinceMs, past }: PodTraffic, wallMs: number): number
   return past === undefined && unusedMs >= FIRST_CALL_MS ? unusedMs : undefined;
 }
 
-type Found<Seen> = Pick<Finding, 'where'> & { readonly pods: string; readonly seen: Seen };
+type WorkloadMatch<Match> = Pick<CheckFinding, 'where'> & { readonly pods: string; readonly seen: Match };
 
 /** Groups by workload the pods for whose reports `see` returns a value. Each group has the value of its first pod. */
-function findPods<Seen>(
-  cluster: Snapshot,
-  see: (traffic: PodTraffic) => Seen | undefined,
-): readonly Found<Seen>[] {
+function findPods<Match>(
+  cluster: ClusterSnapshot,
+  see: (traffic: PodTraffic) => Match | undefined,
+): readonly WorkloadMatch<Match>[] {
   const keyOf = ({ namespace, name }: { namespace?: string; name: string }): string => `${namespace}/${name}`;
   const reports = newestTraffic(
     cluster.replicas.flatMap(({ control }) => control?.sidecars ?? []),

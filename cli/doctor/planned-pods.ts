@@ -4,7 +4,7 @@ import { boundsIn } from '../../operator/inject/namespace-bounds.ts';
 import { POD_KEYS } from '../../operator/inject/pod-keys.ts';
 import { SIDECAR } from '../../operator/inject/sidecar-container.ts';
 import { fitSidecar, type NoRoom, type WantedResources } from '../../operator/inject/sidecar-resources.ts';
-import type { Snapshot } from './check.ts';
+import type { ClusterSnapshot } from './check.ts';
 import { decide } from './injection-checks.ts';
 import { byWorkload, livePods } from './parts.ts';
 import type { PodResource, WorkloadResource } from './resources.ts';
@@ -26,7 +26,11 @@ export type PlannedPods = {
 type Workload = Pick<PlannedPods, 'workload' | 'count' | 'surges'> & { readonly pod: PodResource };
 
 /** Deployments and StatefulSets are counted by their templates, other workloads by their current pods. */
-export function plannedPods(cluster: Snapshot, namespace: string, wanted: WantedResources): PlannedPods[] {
+export function plannedPods(
+  cluster: ClusterSnapshot,
+  namespace: string,
+  wanted: WantedResources,
+): PlannedPods[] {
   const isHere = ({ metadata }: PodResource | WorkloadResource): boolean => metadata.namespace === namespace;
   const declared = [
     ...cluster.deployments.filter(isHere).map((each) => ofTemplate('deployment', each)),
@@ -58,7 +62,7 @@ function ofTemplate(type: 'deployment' | 'statefulset', { metadata, spec }: Work
 }
 
 function specsOf(
-  cluster: Snapshot,
+  cluster: ClusterSnapshot,
   pod: PodResource,
   wanted: WantedResources,
 ): Pick<PlannedPods, 'withoutSidecar' | 'withSidecar' | 'noRoom'> {

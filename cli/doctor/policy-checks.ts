@@ -8,11 +8,11 @@ import { TOOLS_PAGE, warnAboutTools } from '../../core/policy/warnings/tool-warn
 import { POD_KEYS, readPodKey } from '../../operator/inject/pod-keys.ts';
 import type { Resource } from '../../operator/kube/api/resource.ts';
 import { findIdleFields, findUnknownUpstreams } from '../run/idle-tool-rules.ts';
-import type { Check, Finding, Snapshot } from './check.ts';
+import type { Check, CheckFinding, ClusterSnapshot } from './check.ts';
 import { type SelectingPolicy, selectingPolicies } from './policy-pods.ts';
 import { whereOf, wordsOf } from './policy-words.ts';
 
-const refused: Check = {
+const notAccepted: Check = {
   name: 'policy-not-accepted',
   title:
     'A policy is not valid, and was stored while no operator answered: the previous version stays active.',
@@ -88,9 +88,12 @@ const uncoveredTools: Check = {
     ]),
 };
 
-export const POLICY_CHECKS: readonly Check[] = [refused, idle, partitioned, uncoveredTools];
+export const POLICY_CHECKS: readonly Check[] = [notAccepted, idle, partitioned, uncoveredTools];
 
-function findIdleRules({ resource, policy, pods }: SelectingPolicy, cluster: Snapshot): Finding[] {
+function findIdleRules(
+  { resource, policy, pods }: SelectingPolicy,
+  cluster: ClusterSnapshot,
+): CheckFinding[] {
   if (pods.length === 0) return [];
   const { key } = POD_KEYS.upstreams;
   const selected = new Set(pods.map(({ namespace, name }) => `${namespace}/${name}`));

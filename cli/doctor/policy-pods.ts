@@ -6,7 +6,7 @@ import type { Resource } from '../../operator/kube/api/resource.ts';
 import { type AgentPod, byNamespace, readAgentPod } from '../../operator/kube/pods/agent-pod.ts';
 import { readPolicyResource } from '../../operator/kube/policies/policy-resource.ts';
 import { type PodSelection, selectPods } from '../../operator/kube/status/pod-selection.ts';
-import type { Snapshot } from './check.ts';
+import type { ClusterSnapshot } from './check.ts';
 
 /** A valid policy with its resource and the pods that it selects. */
 export type SelectingPolicy = PodSelection<AgentPod> & {
@@ -15,7 +15,11 @@ export type SelectingPolicy = PodSelection<AgentPod> & {
 };
 
 /** The valid policies with their pods. Pending and ended pods count too, because an agent may run only once an hour. */
-export function selectingPolicies({ policies, pods, namespaces }: Snapshot): readonly SelectingPolicy[] {
+export function selectingPolicies({
+  policies,
+  pods,
+  namespaces,
+}: ClusterSnapshot): readonly SelectingPolicy[] {
   const view = {
     pods: byNamespace(pods.map(readAgentPod)),
     namespaceLabels: new Map(namespaces.map(({ metadata: { name, labels = {} } }) => [name, labels])),

@@ -12,7 +12,7 @@ import {
 import { amountsOf, qosClassOf } from '../../operator/inject/pod-resources.ts';
 import { readAmount, writeAmount } from '../../operator/inject/quantity.ts';
 import { readSettings } from '../../runtime/settings.ts';
-import type { Check, Finding, Snapshot } from './check.ts';
+import type { Check, CheckFinding, ClusterSnapshot } from './check.ts';
 import { operatorsOf, variableOf } from './parts.ts';
 import { type PlannedPods, plannedPods } from './planned-pods.ts';
 import type { PodResource } from './resources.ts';
@@ -52,8 +52,8 @@ export const QUOTA_CHECKS: readonly Check[] = [rangeWithoutRoom, quotaWithoutRoo
 
 /** The planned pods of the namespaces that have one of these objects. Empty if Flyball is not installed. */
 function plannedIn(
-  cluster: Snapshot,
-  objects: Snapshot['limitRanges' | 'resourceQuotas'],
+  cluster: ClusterSnapshot,
+  objects: ClusterSnapshot['limitRanges' | 'resourceQuotas'],
 ): readonly PlannedPods[] {
   const [operator] = operatorsOf(cluster);
   if (operator === undefined) return [];
@@ -69,7 +69,7 @@ function findShortage(
   quota: ResourceQuota,
   planned: readonly PlannedPods[],
   bounds: NamespaceBounds,
-): Finding[] {
+): CheckFinding[] {
   const short = Object.entries(QUOTA_NAMES).flatMap(([name, [resource, side]]) => {
     const hard = readAmount(resource, quota.spec.hard?.[name]) ?? Infinity;
     const countOf = (spec: PodResource['spec']): number =>

@@ -4,7 +4,7 @@
 import type { Labels } from '../../core/policy/value/selector.ts';
 import type { Container, Pod, PodSpec } from '../../operator/inject/pod.ts';
 
-export type Named = {
+export type NamedResource = {
   readonly kind?: string;
   readonly metadata: {
     readonly name: string;
@@ -13,9 +13,9 @@ export type Named = {
   };
 };
 
-export type Labelled = Named & { readonly metadata: { readonly labels?: Labels } };
+export type LabelledResource = NamedResource & { readonly metadata: { readonly labels?: Labels } };
 
-export type PodResource = Labelled &
+export type PodResource = LabelledResource &
   Pick<Pod, 'metadata'> & {
     readonly metadata: { readonly deletionTimestamp?: string };
     readonly spec: Omit<PodSpec, 'containers'> & {
@@ -54,8 +54,14 @@ export type ContainerStatus = {
   readonly lastState?: { readonly terminated?: { readonly reason?: string } };
 };
 
+/** The values of `state.waiting.reason` with which the kubelet reports that it cannot get an image. */
+export const PULL_FAILURES: ReadonlySet<string> = new Set([
+  ...['ErrImagePull', 'ImagePullBackOff', 'ErrImageNeverPull', 'InvalidImageName', 'ImageInspectError'],
+  ...['RegistryUnavailable', 'SignatureValidationFailed'],
+]);
+
 /** A Deployment or a StatefulSet. */
-export type WorkloadResource = Labelled & {
+export type WorkloadResource = LabelledResource & {
   readonly spec: {
     readonly replicas?: number;
     readonly strategy?: {
@@ -71,11 +77,11 @@ export type WorkloadResource = Labelled & {
   readonly status?: { readonly conditions?: readonly { readonly type: string; readonly message?: string }[] };
 };
 
-export type EndpointSlice = Labelled & {
+export type EndpointSlice = LabelledResource & {
   readonly endpoints?: readonly { readonly conditions?: { readonly ready?: boolean } }[] | null;
 };
 
-export type WebhookConfiguration = Labelled & {
+export type WebhookConfiguration = LabelledResource & {
   readonly webhooks?: readonly {
     readonly name: string;
     readonly clientConfig: {
@@ -88,7 +94,7 @@ export type WebhookConfiguration = Labelled & {
 export type { LimitRange, ResourceQuota } from '../../operator/inject/namespace-bounds.ts';
 
 /** The heartbeat of a node, which it renews every 10 seconds. */
-export type NodeLease = Named & {
+export type NodeLease = NamedResource & {
   readonly metadata: { readonly managedFields?: readonly { readonly time?: string }[] };
   readonly spec: { readonly renewTime?: string };
 };

@@ -4,11 +4,11 @@ import { quoted } from '../../core/stop/target-words.ts';
 import { INJECTION_SETTINGS } from '../../operator/inject/injection-settings.ts';
 import { toDuration } from '../terminal/duration.ts';
 import { longMissing } from '../top/missing-sidecars.ts';
-import type { Check, Finding, Snapshot } from './check.ts';
+import type { Check, CheckFinding, ClusterSnapshot } from './check.ts';
 import {
   byWorkload,
   countPods,
-  type Governed,
+  type GovernedPod,
   governedPods,
   helmUpgrade,
   livePods,
@@ -19,11 +19,7 @@ import {
   restartOf,
   variableOf,
 } from './parts.ts';
-import type { ContainerStatus, PodResource, WorkloadResource } from './resources.ts';
-
-const PULL_FAILURES: ReadonlySet<string> = new Set([
-  ...['ErrImagePull', 'ImagePullBackOff', 'ErrImageNeverPull', 'InvalidImageName'],
-]);
+import { type ContainerStatus, type PodResource, PULL_FAILURES, type WorkloadResource } from './resources.ts';
 
 const notPulled: Check = {
   name: 'image-not-pulled',
@@ -133,10 +129,10 @@ export const SIDECAR_CHECKS: readonly Check[] = [
   ...[notPulled, outOfMemory, notReady, notConnected, missing, outdated],
 ];
 
-type Fix = Pick<Finding, 'fix' | 'note'>;
+type Fix = Pick<CheckFinding, 'fix' | 'note'>;
 
 /** The command that waits until the current pods of an operator have ended. */
-function untilReplaced(cluster: Snapshot, operator: WorkloadResource): string {
+function untilReplaced(cluster: ClusterSnapshot, operator: WorkloadResource): string {
   const { name, namespace } = operator.metadata;
   const pods = operatorPods(cluster, operator).map(({ metadata }) => `pod/${metadata.name}`);
   return pods.length === 0
@@ -145,7 +141,7 @@ function untilReplaced(cluster: Snapshot, operator: WorkloadResource): string {
 }
 
 /** The fix that shows the log of a sidecar, which says why it has no control plane. */
-function lookAtLog(cluster: Snapshot, { metadata: { name, namespace } }: PodResource): Fix {
+function lookAtLog(cluster: ClusterSnapshot, { metadata: { name, namespace } }: PodResource): Fix {
   const between = orNetworkPolicy(cluster, namespace, operatorsOf(cluster)[0]?.metadata.namespace);
   return {
     note: `the log says why${between}`,
@@ -155,10 +151,10 @@ function lookAtLog(cluster: Snapshot, { metadata: { name, namespace } }: PodReso
 
 /** One finding for each workload. */
 function toFindings(
-  governed: readonly Governed[],
+  governed: readonly GovernedPod[],
   problemOf: (pods: readonly PodResource[]) => string,
   fixOf: (group: PodGroup) => Fix,
-): readonly Finding[] {
+): readonly CheckFinding[] {
   return byWorkload(governed.map(({ pod }) => pod)).map((group) => ({
     where: `${group.workload} in ${group.namespace}`,
     problem: problemOf(group.pods),

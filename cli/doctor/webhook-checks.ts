@@ -1,6 +1,6 @@
 // Checks that the API server can reach the webhook and accepts its certificate.
 
-import type { Check, Finding, Snapshot } from './check.ts';
+import type { Check, CheckFinding, ClusterSnapshot } from './check.ts';
 import { helmUpgrade, isOurs, operatorsOf, variableOf } from './parts.ts';
 import type { WebhookConfiguration, WorkloadResource } from './resources.ts';
 
@@ -27,7 +27,7 @@ const unreachable: Check = {
     'The Service of the webhook leads to no ready operator: new pods start without a sidecar, or not at all.',
   severity: 'mistake',
   find: (cluster) =>
-    cluster.webhookConfigurations.flatMap((configuration): Finding[] => {
+    cluster.webhookConfigurations.flatMap((configuration): CheckFinding[] => {
       const service = configuration.webhooks?.[0]?.clientConfig.service;
       if (!isOurs(configuration) || service === undefined) return [];
       const { namespace, name } = service;
@@ -100,7 +100,7 @@ function serviceOf(operator: WorkloadResource): string {
 }
 
 export function configurationOf(
-  { webhookConfigurations }: Pick<Snapshot, 'webhookConfigurations'>,
+  { webhookConfigurations }: Pick<ClusterSnapshot, 'webhookConfigurations'>,
   operator: WorkloadResource,
 ): WebhookConfiguration | undefined {
   return webhookConfigurations.find(({ metadata }) => metadata.name === serviceOf(operator));

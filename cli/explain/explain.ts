@@ -17,7 +17,7 @@ import type { DecisionLine, LimitLine, SettleLine } from '../../sidecar/records/
 import { DEFAULT_ORIGIN } from '../../sidecar/settings/settings.ts';
 import { type Command, EXIT } from '../command/command.ts';
 import { userStateFolder } from '../command/state-folder.ts';
-import { ask } from '../command/view-client.ts';
+import { getView } from '../command/view-client.ts';
 import { findKeptDecision } from '../serve/kept-decisions.ts';
 import { toDuration } from '../terminal/duration.ts';
 import { describeModelChange } from '../terminal/model-change-words.ts';
@@ -55,7 +55,9 @@ export const explain: Command<typeof TABLE> = {
     try {
       const find = (): Promise<LogEntry | undefined> => {
         if (settings.from !== undefined) return readLogFile(settings.from, id);
-        return given.has('url') ? askFor(settings.url, id) : findAnywhere(settings.url, id, terminal.env);
+        return given.has('url')
+          ? fetchDecision(settings.url, id)
+          : findAnywhere(settings.url, id, terminal.env);
       };
       const entry = await find();
       if (entry !== undefined) {
@@ -83,7 +85,7 @@ async function findAnywhere(base: URL, id: string, env: NodeJS.ProcessEnv): Prom
   const isOver = kept?.decision.outcome === 'deny' || kept?.settle !== undefined;
   if (isOver) return kept;
   try {
-    return (await askFor(base, id)) ?? kept;
+    return (await fetchDecision(base, id)) ?? kept;
   } catch (error) {
     if (kept !== undefined) return kept;
     const { code, message } = toProblem(error);
@@ -98,12 +100,12 @@ async function findAnywhere(base: URL, id: string, env: NodeJS.ProcessEnv): Prom
  * Fetches a decision from a sidecar; undefined if the sidecar does not have it. Rejects with a Problem if no sidecar
  * answers.
  */
-export async function askFor(base: URL, id: string): Promise<LogEntry | undefined> {
-  const asked = await ask(base, `/v1/decisions/${encodeURIComponent(id)}`);
-  if (asked.kind === 'silent') {
+export async function fetchDecision(base: URL, id: string): Promise<LogEntry | undefined> {
+  const fetched = await getView(base, `/v1/decisions/${encodeURIComponent(id)}`);
+  if (fetched.kind === 'unavailable') {
     throw new Problem('UNAVAILABLE', `no sidecar answers at ${base.origin}; give --url or --from`);
   }
-  return asked.kind === 'answered' ? (asked.body as LogEntry) : undefined; // Written by a sidecar of the same version.
+  return fetched.kind === 'answered' ? (fetched.body as LogEntry) : undefined; // Written by a sidecar of the same version.
 }
 
 const VERBS = {

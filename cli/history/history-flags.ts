@@ -48,22 +48,24 @@ export type HistoryFlags = SettingsOf<typeof HISTORY_FLAGS>;
 
 const FORMS = ['json', 'csv', 'focus'] as const;
 
-export type HistoryWish = {
+/** A validated usage query. `now` is the time from which `span` was computed. */
+export type UsageRequest = {
+  readonly now: Now;
   readonly span: Span;
   readonly groups: readonly Group[];
   readonly form: (typeof FORMS)[number] | 'table';
 };
 
 /** Throws a Problem (INVALID) that names the flag and the fix. */
-export function readHistoryFlags(flags: HistoryFlags, now: Now): HistoryWish {
+export function readHistoryFlags(flags: HistoryFlags, now: Now): UsageRequest {
   const [form = 'table', second] = FORMS.filter((name) => flags[name]);
   if (second !== undefined) throw conflict(`--${form}`, `--${second}`);
   if (flags.since !== undefined && flags.period !== undefined) throw conflict('--since', '--period');
   if (form === 'focus' && flags.by !== undefined) throw conflict('--focus', '--by');
   const groups = form === 'focus' ? FOCUS_GROUPS : (flags.by ?? ['agent']);
-  if (flags.period !== undefined) return { form, groups, span: readSpan('--period', flags.period, now) };
+  if (flags.period !== undefined) return { now, form, groups, span: readSpan('--period', flags.period, now) };
   const { fromMs } = readSpan('--since', flags.since ?? '7d', now);
-  return { form, groups, span: { fromMs, toMs: spanAt('day', now).toMs } };
+  return { now, form, groups, span: { fromMs, toMs: spanAt('day', now).toMs } };
 }
 
 function readSpan(flag: string, text: string, now: Now): Span {

@@ -9,14 +9,14 @@ import { toHistoryPath } from '../../history/history-routes.ts';
 import { HISTORY_FILE, openHistory } from '../../history/sqlite-history.ts';
 import { Problem } from '../../runtime/problem.ts';
 import { replicaBody } from '../command/replica-answer.ts';
-import { type Asked, ask } from '../command/view-client.ts';
+import { getView, type ViewResponse } from '../command/view-client.ts';
 
 /** Summing the usage of a large cluster takes longer than any other view. */
 const TIMEOUT_MS = 60_000;
 
 const ASK_FOR_LESS = 'group by less, or ask for less time';
 
-export type HistoryPlace = {
+export type HistorySource = {
   /** The source in messages: `in DIR`, `at URL`. */
   readonly name: string;
   /** A hint about other sources, shown if this one has no calls. */
@@ -26,7 +26,7 @@ export type HistoryPlace = {
 };
 
 /** The history in a state folder. A missing file is not created. */
-export function folderHistory(folder: string): HistoryPlace {
+export function folderHistory(folder: string): HistorySource {
   const file = join(folder, HISTORY_FILE);
   return {
     name: `in ${folder}`,
@@ -40,47 +40,48 @@ export function folderHistory(folder: string): HistoryPlace {
 }
 
 /** The history of a control plane, at the health address of a replica. */
-export function controlHistory(control: URL, timeoutMs = TIMEOUT_MS): HistoryPlace {
-  const bodyOf = (asked: Asked): unknown => {
-    if (asked.kind !== 'refused' || asked.status !== 500) return replicaBody(asked, control, 'usage history');
+export function controlHistory(control: URL, timeoutMs = TIMEOUT_MS): HistorySource {
+  const bodyOf = (fetched: ViewResponse): unknown => {
+    if (fetched.kind !== 'rejected' || fetched.status !== 500)
+      return replicaBody(fetched, control, 'usage history');
     const causes = `either the answer has too many rows (${ASK_FOR_LESS}), or etcd does not answer`;
     throw new Problem(
       'UNAVAILABLE',
       `${control.origin} cannot give this usage: ${causes}. Its log says which`,
     );
   };
-  return { name: 'at the control plane', query: (query) => askRows(control, query, bodyOf, timeoutMs) };
+  return { name: 'at the control plane', query: (query) => fetchRows(control, query, bodyOf, timeoutMs) };
 }
 
 /** The history of a running `flyball serve` or `flyball run`. */
-export function sidecarHistory(sidecar: URL, timeoutMs = TIMEOUT_MS): HistoryPlace {
-  const bodyOf = (asked: Asked): unknown => {
-    if (asked.kind === 'answered') return asked.body;
+export function sidecarHistory(sidecar: URL, timeoutMs = TIMEOUT_MS): HistorySource {
+  const bodyOf = (fetched: ViewResponse): unknown => {
+    if (fetched.kind === 'answered') return fetched.body;
     const cause =
-      asked.kind === 'silent'
+      fetched.kind === 'unavailable'
         ? 'gives no answer: does flyball serve run there?'
         : 'has no usage history to show: see its terminal, and for a sidecar of a control plane give --control URL';
     throw new Problem('UNAVAILABLE', `${sidecar.origin} ${cause}`);
   };
   return {
     name: `at ${sidecar.origin}`,
-    query: (query) => askRows(new URL('/', sidecar), query, bodyOf, timeoutMs),
+    query: (query) => fetchRows(new URL('/', sidecar), query, bodyOf, timeoutMs),
   };
 }
 
-async function askRows(
+async function fetchRows(
   base: URL,
   query: HistoryQuery,
-  bodyOf: (asked: Asked) => unknown,
+  bodyOf: (fetched: ViewResponse) => unknown,
   timeoutMs: number,
 ): Promise<HistoryRow[]> {
-  const asked = await ask(base, toHistoryPath(query), timeoutMs);
-  if (asked.kind === 'silent' && asked.isLate)
+  const fetched = await getView(base, toHistoryPath(query), timeoutMs);
+  if (fetched.kind === 'unavailable' && fetched.isLate)
     throw new Problem(
       'UNAVAILABLE',
       `${base.origin} has not answered within ${timeoutMs / 1_000} s: ${ASK_FOR_LESS}`,
     );
-  const body = bodyOf(asked);
+  const body = bodyOf(fetched);
   const isRow = (row: unknown): row is HistoryRow =>
     isMap(row) &&
     AMOUNTS.every((name) => typeof row[name] === 'number') &&

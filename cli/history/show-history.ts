@@ -11,8 +11,8 @@ import { EXIT, type Terminal } from '../command/command.ts';
 import { tableLines } from '../terminal/table.ts';
 import { toCsv } from './csv.ts';
 import { toFocusCsv } from './focus.ts';
-import { type HistoryFlags, type HistoryWish, readHistoryFlags } from './history-flags.ts';
-import type { HistoryPlace } from './history-place.ts';
+import type { UsageRequest } from './history-flags.ts';
+import type { HistorySource } from './history-place.ts';
 
 /** Column heads, keyed by the field names of JSON and CSV. */
 const TITLES = {
@@ -31,22 +31,21 @@ export function readNow(): Now {
 
 /** Queries the history and prints it. Resolves to the exit code. Rejects with the Problems of the source. */
 export async function showHistory(
-  place: HistoryPlace,
-  flags: HistoryFlags,
+  source: HistorySource,
+  request: UsageRequest,
   terminal: Terminal,
   where?: HistoryQuery['where'],
 ): Promise<number> {
-  const now = readNow();
-  const wish = readHistoryFlags(flags, now);
-  const found = await place.query({ ...wish.span, by: toHistoryGroups(wish.groups), where });
-  const rows = toReport(found, wish.groups, now.timeZone);
-  if (wish.form === 'focus') terminal.out(toFocusCsv(rows, now));
-  else if (wish.form === 'json') terminal.out(toJson(rows, wish, now));
-  else if (wish.form === 'csv')
-    terminal.out(toCsv([[...wish.groups, ...Object.keys(TITLES)], ...rows.map(toCells)]));
+  const { now } = request;
+  const found = await source.query({ ...request.span, by: toHistoryGroups(request.groups), where });
+  const rows = toReport(found, request.groups, now.timeZone);
+  if (request.form === 'focus') terminal.out(toFocusCsv(rows, now));
+  else if (request.form === 'json') terminal.out(toJson(rows, request, now));
+  else if (request.form === 'csv')
+    terminal.out(toCsv([[...request.groups, ...Object.keys(TITLES)], ...rows.map(toCells)]));
   else {
-    const time = describeSpan(wish, now);
-    terminal.out(rows.length === 0 ? toNothing(place, time) : toTable(rows, wish, time));
+    const time = describeSpan(request, now);
+    terminal.out(rows.length === 0 ? toNothing(source, time) : toTable(rows, request, time));
   }
   return EXIT.ok;
 }
@@ -64,7 +63,7 @@ function totalOf(rows: readonly ReportRow[]): Amounts {
   return sumAmounts(rows.map(({ amounts }) => amounts));
 }
 
-function toJson(rows: readonly ReportRow[], { span, groups }: HistoryWish, { timeZone }: Now): string {
+function toJson(rows: readonly ReportRow[], { span, groups }: UsageRequest, { timeZone }: Now): string {
   const toData = (amounts: Amounts) => ({ ...toFigures(amounts), spendMicros: amounts.spendMicros });
   const report = {
     ...{ from: toTimestamp(span.fromMs), to: toTimestamp(span.toMs), timeZone, by: groups },
@@ -79,18 +78,18 @@ function toJson(rows: readonly ReportRow[], { span, groups }: HistoryWish, { tim
   return `${text}\n`;
 }
 
-function describeSpan({ span }: HistoryWish, now: Now): string {
+function describeSpan({ span }: UsageRequest, now: Now): string {
   const isWholeDays = spanAt('day', { ...now, wallMs: span.fromMs }).fromMs === span.fromMs;
   const from = spanAt(isWholeDays ? 'day' : 'hour', { ...now, wallMs: span.fromMs }).label;
   const last = spanAt(isWholeDays ? 'day' : 'hour', { ...now, wallMs: span.toMs - 1 }).label;
   return `from ${from} ${span.toMs > now.wallMs ? 'until now' : `through ${last}`} (${now.timeZone})`;
 }
 
-function toNothing({ name, elsewhere }: HistoryPlace, time: string): string {
+function toNothing({ name, elsewhere }: HistorySource, time: string): string {
   return `No call is recorded ${name} ${time}.\n${elsewhere === undefined ? '' : `${elsewhere}\n`}`;
 }
 
-function toTable(rows: readonly ReportRow[], { groups }: HistoryWish, time: string): string {
+function toTable(rows: readonly ReportRow[], { groups }: UsageRequest, time: string): string {
   const total = { values: groups.map((_, at) => (at === 0 ? 'total' : '')), amounts: totalOf(rows) };
   const head = [...groups, ...Object.values(TITLES)];
   const isShown = (_: string, at: number): boolean =>

@@ -1,11 +1,11 @@
 // Today's spend for `top`. It comes from the usage history, so it includes calls from before a restart.
 
+import { toUsd } from '../../core/call/usd.ts';
 import { sumAmounts } from '../../core/history/hour-sum.ts';
 import { spanAt } from '../../core/history/time-span.ts';
 import { toReport } from '../../core/history/usage-report.ts';
-import { toUsd } from '../../core/call/usd.ts';
 import { toPrintable } from '../../runtime/printable.ts';
-import type { HistoryPlace } from './history-place.ts';
+import type { HistorySource } from './history-place.ts';
 import { readNow } from './show-history.ts';
 
 export type SpentToday = {
@@ -23,10 +23,10 @@ const MAX_AGENTS = 3;
 const MAX_NAME = 40;
 
 /** Undefined if the source has no history, or the query fails. */
-export async function askSpentToday(place: HistoryPlace): Promise<SpentToday | undefined> {
+export async function fetchSpentToday(source: HistorySource): Promise<SpentToday | undefined> {
   const now = readNow();
   const [{ fromMs, toMs }, by] = [spanAt('day', now), ['namespace', 'agent'] as const];
-  const rows = await place.query({ fromMs, toMs, by }).catch(() => undefined);
+  const rows = await source.query({ fromMs, toMs, by }).catch(() => undefined);
   if (rows === undefined) return undefined;
   const { calls, spendMicros } = sumAmounts(rows);
   const agents = toReport(rows, by, now.timeZone)

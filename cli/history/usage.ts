@@ -16,10 +16,10 @@ import { describeFailure } from '../budget/budget-words.ts';
 import { actOnFolder } from '../budget/machine-budgets.ts';
 import { type Command, EXIT, type Terminal } from '../command/command.ts';
 import { userStateFolder } from '../command/state-folder.ts';
-import { systemUser } from '../stop/stop-actions.ts';
+import { systemUser } from '../command/system-user.ts';
 import { tableLines } from '../terminal/table.ts';
-import { HISTORY_FLAGS, type HistoryFlags, readHistoryFlags } from './history-flags.ts';
-import { controlHistory, folderHistory, type HistoryPlace, sidecarHistory } from './history-place.ts';
+import { HISTORY_FLAGS, readHistoryFlags, type UsageRequest } from './history-flags.ts';
+import { controlHistory, folderHistory, type HistorySource, sidecarHistory } from './history-place.ts';
 import { readNow, showHistory } from './show-history.ts';
 
 const TABLE = {
@@ -71,15 +71,16 @@ export const usage: Command<typeof TABLE> = {
   table: TABLE,
   run: async ({ settings, words, terminal }) => {
     const folder = settings.state ?? userStateFolder(terminal.env) ?? '';
-    const problem =
-      words.length > 0 ? `unexpected argument "${words[0]}"` : settingsProblem(settings, folder);
-    if (problem !== undefined) {
-      terminal.err(`flyball usage: ${problem}\n`);
+    let request: UsageRequest | undefined;
+    try {
+      request = readArguments(settings, words, folder);
+    } catch (error) {
+      terminal.err(`flyball usage: ${toProblem(error).message}\n`);
       return EXIT.usage;
     }
     try {
-      if (!asksHistory(settings)) return await showBudgets(folder, settings, terminal);
-      return await showHistory(placeOf(settings, folder), settings, terminal);
+      if (request === undefined) return await showBudgets(folder, settings, terminal);
+      return await showHistory(sourceOf(settings, folder), request, terminal);
     } catch (error) {
       if (!(error instanceof Problem)) throw error;
       const inUse = `a running flyball has locked ${folder}: flyball top shows its budgets, and flyball budget changes them`;
@@ -93,26 +94,26 @@ function asksHistory({ since, period, by, json, csv, focus, url, control }: Sett
   return json || csv || focus || (since ?? period ?? by ?? url ?? control) !== undefined;
 }
 
-function placeOf({ control, url }: Settings, folder: string): HistoryPlace {
+function sourceOf({ control, url }: Settings, folder: string): HistorySource {
   if (control !== undefined) return controlHistory(control);
   return url === undefined ? folderHistory(folder) : sidecarHistory(url);
 }
 
-function settingsProblem(settings: Settings, folder: string): string | undefined {
-  if (!asksHistory(settings)) return folderProblem(folder, settings.state);
-  if (settings.reset !== undefined) return '--reset is for budgets, and goes with --state alone';
-  if (settings.url && settings.control) return '--url does not go with --control: give one of them';
-  const isAsked = (settings.url ?? settings.control) !== undefined;
-  return flagsProblem(settings) ?? (isAsked ? undefined : folderProblem(folder, settings.state));
-}
-
-function flagsProblem(flags: HistoryFlags): string | undefined {
-  try {
-    readHistoryFlags(flags, readNow());
-    return undefined;
-  } catch (error) {
-    return toProblem(error).message;
-  }
+/** Returns the usage query, or undefined if budgets are to be listed. Throws a Problem (INVALID). */
+function readArguments(
+  settings: Settings,
+  [word]: readonly string[],
+  folder: string,
+): UsageRequest | undefined {
+  const { reset, url, control, state } = settings;
+  if (word !== undefined) throw new Problem('INVALID', `unexpected argument "${word}"`);
+  const isHistory = asksHistory(settings);
+  if (isHistory && reset !== undefined)
+    throw new Problem('INVALID', '--reset is for budgets, and goes with --state alone');
+  if (url && control) throw new Problem('INVALID', '--url does not go with --control: give one of them');
+  const request = isHistory ? readHistoryFlags(settings, readNow()) : undefined;
+  if ((url ?? control) === undefined) checkFolder(folder, state);
+  return request;
 }
 
 async function showBudgets(folder: string, settings: Settings, terminal: Terminal): Promise<number> {
@@ -153,9 +154,9 @@ async function reset(folder: string, limit: string, terminal: Terminal): Promise
 }
 
 /** The default folder may not exist yet. A folder that the user has `given` must exist. */
-function folderProblem(folder: string, given: string | undefined): string | undefined {
-  if (folder === '') return 'neither HOME nor XDG_STATE_HOME is set: give --state DIR';
-  return given === undefined || existsSync(given) ? undefined : `${given} does not exist`;
+function checkFolder(folder: string, given: string | undefined): void {
+  if (folder === '') throw new Problem('INVALID', 'neither HOME nor XDG_STATE_HOME is set: give --state DIR');
+  if (given !== undefined && !existsSync(given)) throw new Problem('INVALID', `${given} does not exist`);
 }
 
 /** Extra amounts have their own column, so that the real usage stays visible. */

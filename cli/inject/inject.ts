@@ -105,9 +105,9 @@ export async function injectFile(
     const labels = { [POD_KEYS.injectLabel.key]: 'enabled', ...namespaceLabels };
     return injectSidecar(pod, { ...place, namespaceLabels: labels }, settings);
   });
-  const said = injected.kind === 'invalid' ? injected.problems : injected.pods.flatMap(describe);
-  for (const line of said) terminal.err(`flyball inject: ${toPrintable(line, MAX_LINE)}\n`);
-  if (injected.kind === 'invalid' || injected.pods.some(isRefused)) return EXIT.problems;
+  const messages = injected.kind === 'invalid' ? injected.problems : injected.pods.flatMap(describe);
+  for (const line of messages) terminal.err(`flyball inject: ${toPrintable(line, MAX_LINE)}\n`);
+  if (injected.kind === 'invalid' || injected.pods.some(isRejected)) return EXIT.problems;
   terminal.out(injected.text);
   return EXIT.ok;
 }
@@ -120,7 +120,7 @@ async function read(file: string): Promise<string> {
   }
 }
 
-function isRefused({ injection }: InjectedPod): boolean {
+function isRejected({ injection }: InjectedPod): boolean {
   return injection.kind === 'refused';
 }
 

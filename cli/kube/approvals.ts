@@ -3,13 +3,13 @@
 import {
   AMOUNT_FLAG,
   answerApproval,
-  denyWords,
   HELP,
   LIST_FLAGS,
   listApprovals,
   readId,
+  rejectWords,
 } from '../approvals/approval-commands.ts';
-import { controlPlace } from '../approvals/approval-place.ts';
+import { controlApprovals } from '../approvals/approval-place.ts';
 import type { Invocation } from '../command/command.ts';
 import { clusterCommand } from './cluster-command.ts';
 import { KUBECTL_SETTINGS, Kubectl } from './kubectl.ts';
@@ -29,7 +29,7 @@ async function answer(
   const kubectl = new Kubectl(settings);
   const by = await kubectl.currentUser();
   return withReadyOperator(kubectl, (health) =>
-    answerApproval(controlPlace(health), { id, isYes, amount, by }, terminal),
+    answerApproval(controlApprovals(health), { id, isYes, amount, by }, terminal),
   );
 }
 
@@ -39,9 +39,9 @@ export const clusterApprovals = clusterCommand({
   examples: [['kubectl flyball approvals', 'of all namespaces']],
   table: { ...LIST_FLAGS, ...KUBECTL_SETTINGS },
   run: async ({ settings, words, terminal }) => {
-    denyWords(words);
+    rejectWords(words);
     return withReadyOperator(new Kubectl(settings), (health) =>
-      listApprovals(controlPlace(health), settings, terminal),
+      listApprovals(controlApprovals(health), settings, terminal),
     );
   },
 });

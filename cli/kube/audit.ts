@@ -1,8 +1,8 @@
 // `kubectl flyball audit list|verify`: the record of policies, as an operator reads it from etcd.
 
 import { Problem } from '../../runtime/problem.ts';
-import { askRaw } from '../command/view-client.ts';
-import { RECORD_SETTINGS, readExport, showRecord } from '../control/audit.ts';
+import { getRawView } from '../command/view-client.ts';
+import { RECORD_SETTINGS, readAuditVerb, readExport, showRecord } from '../control/audit.ts';
 import { clusterCommand } from './cluster-command.ts';
 import { KUBECTL_SETTINGS, Kubectl } from './kubectl.ts';
 import { withReadyOperator } from './ready-operator.ts';
@@ -23,9 +23,7 @@ export const clusterAudit = clusterCommand({
   table: { ...RECORD_SETTINGS, ...KUBECTL_SETTINGS },
   run: async (invocation) => {
     const { settings, words } = invocation;
-    const [verb] = words;
-    if ((verb !== 'list' && verb !== 'verify') || words.length > 1)
-      throw new Problem('INVALID', 'missing subcommand: write audit list or audit verify');
+    const verb = readAuditVerb(words);
     const lines =
       settings.from === undefined ? await readRecord(new Kubectl(settings)) : await readExport(settings.from);
     return showRecord(verb, invocation, lines);
@@ -34,8 +32,8 @@ export const clusterAudit = clusterCommand({
 
 function readRecord(kubectl: Kubectl): Promise<readonly string[]> {
   return withReadyOperator(kubectl, async (health, pod) => {
-    const asked = await askRaw(health, '/v1/audit');
-    if (asked.kind === 'answered' && Array.isArray(asked.body)) return asked.body.map(String);
+    const fetched = await getRawView(health, '/v1/audit');
+    if (fetched.kind === 'answered' && Array.isArray(fetched.body)) return fetched.body.map(String);
     throw new Problem('UNAVAILABLE', `${pod} did not return the record: its log says why`);
   });
 }

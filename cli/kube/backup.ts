@@ -56,7 +56,7 @@ async function findMember(kubectl: Kubectl, namespace: string): Promise<string> 
 /** The members are clients of each other, so etcd accepts their certificate from this command too. */
 async function readTls(kubectl: Kubectl, namespace: string, secret: string): Promise<TlsFiles> {
   const text = await kubectl.run('get', 'secret', secret, '--namespace', namespace, '-o', 'json');
-  const { data = {} } = JSON.parse(text) as { readonly data?: Readonly<Record<string, string>> }; // The API server's form.
+  const { data = {} } = JSON.parse(text) as { readonly data?: Readonly<Record<string, string>> }; // The API server returns this shape.
   const read = (name: string): Buffer => Buffer.from(data[name] ?? '', 'base64');
   return { ca: read('ca.crt'), own: { cert: read('tls.crt'), key: read('tls.key') } };
 }

@@ -1,7 +1,13 @@
 // `kubectl flyball budget`.
 
 import { string } from '../../runtime/setting-parsers.ts';
-import { BUDGET_DESCRIPTION, BUDGET_FLAGS, doWish, readWish, toUsage } from '../budget/budget-actions.ts';
+import {
+  BUDGET_DESCRIPTION,
+  BUDGET_FLAGS,
+  readBudgetArguments,
+  runBudgetCommand,
+  toUsage,
+} from '../budget/budget-actions.ts';
 import { controlBudgets } from '../budget/budget-keeper.ts';
 import { clusterCommand } from './cluster-command.ts';
 import { KUBECTL_SETTINGS, Kubectl } from './kubectl.ts';
@@ -27,7 +33,7 @@ export const clusterBudget = clusterCommand({
     ...KUBECTL_SETTINGS,
   },
   run: async ({ settings, words, rest, terminal }) => {
-    const wish = readWish([...words, ...rest], settings);
+    const wish = readBudgetArguments([...words, ...rest], settings);
     const kubectl = new Kubectl(settings);
     const [namespace, by] = await Promise.all([
       settings.namespace ?? kubectl.currentNamespace(),
@@ -36,7 +42,11 @@ export const clusterBudget = clusterCommand({
     const limit = wish.limit.split('/').length === 2 ? `${namespace}/${wish.limit}` : wish.limit;
     const toCommand = (typed: string): string => `kubectl flyball budget ${typed}`;
     return withReadyOperator(kubectl, (health) =>
-      doWish({ by, keeper: controlBudgets(health), terminal, toCommand }, { ...wish, limit }, settings),
+      runBudgetCommand(
+        { by, store: controlBudgets(health), terminal, toCommand },
+        { ...wish, limit },
+        settings,
+      ),
     );
   },
 });

@@ -3,7 +3,7 @@
 import { Problem } from '../../runtime/problem.ts';
 import { CALL_PORT } from '../../wire/ports.ts';
 import { EXIT } from '../command/command.ts';
-import { askFor, describeDecision } from '../explain/explain.ts';
+import { describeDecision, fetchDecision } from '../explain/explain.ts';
 import { showTop, watchSidecar } from '../top/top.ts';
 import { clusterCommand } from './cluster-command.ts';
 import { KUBECTL_SETTINGS, Kubectl, NAMESPACE_SETTING } from './kubectl.ts';
@@ -37,7 +37,7 @@ export const clusterExplain = clusterCommand({
           return EXIT.ok;
         throw new Problem('UNAVAILABLE', `${name} has no sidecar that answers`);
       }
-      const entry = await askFor(sidecar, id);
+      const entry = await fetchDecision(sidecar, id);
       if (entry === undefined)
         throw new Problem(
           'NOT_FOUND',

@@ -3,7 +3,7 @@
 import type { Labels } from '../../core/policy/value/selector.ts';
 import { boundsIn } from '../../operator/inject/namespace-bounds.ts';
 import { Problem } from '../../runtime/problem.ts';
-import type { Labelled } from '../doctor/resources.ts';
+import type { LabelledResource } from '../doctor/resources.ts';
 import { INJECT_FILE, injectFile } from '../inject/inject.ts';
 import { readBounds } from './bounds.ts';
 import { clusterCommand } from './cluster-command.ts';
@@ -28,7 +28,7 @@ export const clusterInject = clusterCommand({
     const kubectl = new Kubectl(settings);
     const [installation, namespaces, bounds, current] = await Promise.all([
       findInstallation(kubectl),
-      kubectl.list<Labelled>(['namespaces']),
+      kubectl.list<LabelledResource>(['namespaces']),
       readBounds(kubectl),
       settings.namespace ?? kubectl.currentNamespace(),
     ]);

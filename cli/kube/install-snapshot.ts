@@ -1,7 +1,7 @@
 // Reads the cluster for `doctor --before-install`. It changes nothing: access reviews and dry runs are not stored.
 
 import { Problem } from '../../runtime/problem.ts';
-import type { InstallSnapshot, Present, Target } from '../doctor/before-install.ts';
+import type { FoundResource, HelmTarget, InstallSnapshot } from '../doctor/before-install.ts';
 import { type CountedQuota, OPERATOR_RESOURCES } from '../doctor/install-quota-checks.ts';
 import type { LimitRange } from '../doctor/resources.ts';
 import type { Kubectl } from './kubectl.ts';
@@ -46,7 +46,7 @@ const NAMESPACED_TYPES = [
 ];
 
 /** Rejects with the Problems of kubectl. */
-export async function readInstallSnapshot(kubectl: Kubectl, target: Target): Promise<InstallSnapshot> {
+export async function readInstallSnapshot(kubectl: Kubectl, target: HelmTarget): Promise<InstallSnapshot> {
   const [version, user, missingRights] = await Promise.all([
     kubectl.run('get', '--raw', '/version'),
     kubectl.currentUser(),
@@ -59,14 +59,14 @@ export async function readInstallSnapshot(kubectl: Kubectl, target: Target): Pro
 
 async function readResources(
   kubectl: Kubectl,
-  { namespace }: Target,
+  { namespace }: HelmTarget,
 ): Promise<NonNullable<InstallSnapshot['found']>> {
   const [ofCluster, deployments, printed] = await Promise.all([
-    kubectl.list<Present>(CLUSTER_TYPES),
-    kubectl.list<Present>(['deployments.apps'], '--selector', 'app.kubernetes.io/name=flyball'),
+    kubectl.list<FoundResource>(CLUSTER_TYPES),
+    kubectl.list<FoundResource>(['deployments.apps'], '--selector', 'app.kubernetes.io/name=flyball'),
     kubectl.run('get', NAMESPACED_TYPES.join(','), '--namespace', namespace, '-o', 'json'),
   ]);
-  const { items } = JSON.parse(printed) as { readonly items: readonly Present[] };
+  const { items } = JSON.parse(printed) as { readonly items: readonly FoundResource[] };
   // The cast is safe: the API server sets `kind`.
   const ofKind = <Item>(kind: string) =>
     items.filter((each) => each.kind === kind) as readonly unknown[] as readonly Item[];
@@ -76,15 +76,15 @@ async function readResources(
   );
   return {
     resources: [...ofCluster, ...deployments],
-    claims: ofKind<Present>('PersistentVolumeClaim'),
-    networkPolicies: ofKind<Present>('NetworkPolicy'),
+    claims: ofKind<FoundResource>('PersistentVolumeClaim'),
+    networkPolicies: ofKind<FoundResource>('NetworkPolicy'),
     quotas: ofKind<CountedQuota>('ResourceQuota'),
     limitRanges: ofKind<LimitRange>('LimitRange'),
     podDenial: isOpen ? await tryPod(kubectl, namespace) : undefined,
   };
 }
 
-async function findMissingRights(kubectl: Kubectl, { namespace }: Target): Promise<readonly string[]> {
+async function findMissingRights(kubectl: Kubectl, { namespace }: HelmTarget): Promise<readonly string[]> {
   const rights = [
     ...CHART_TYPES.cluster.map((type) => toRight('create', type)),
     // Helm keeps its release in a Secret.
@@ -118,7 +118,7 @@ const ANY_IMAGE = 'image-of-flyball';
  * Denials to ignore. Quotas are checked for all pods together. The rights, image and service account differ from the
  * real pods'.
  */
-const SAYS_NOTHING = new RegExp(
+const IGNORED_DENIALS = new RegExp(
   `quota: |cannot create resource|${ANY_IMAGE}|serviceaccount "default" not found`,
 );
 
@@ -134,7 +134,7 @@ async function tryPod(kubectl: Kubectl, namespace: string): Promise<string | und
     return undefined;
   } catch (error) {
     if (!(error instanceof Problem)) throw error;
-    return SAYS_NOTHING.test(error.message) ? undefined : error.message.replace(/^.*?"STDIN": /, '');
+    return IGNORED_DENIALS.test(error.message) ? undefined : error.message.replace(/^.*?"STDIN": /, '');
   }
 }
 

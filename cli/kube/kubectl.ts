@@ -5,7 +5,7 @@ import { toPrintable } from '../../runtime/printable.ts';
 import { Problem } from '../../runtime/problem.ts';
 import { string } from '../../runtime/setting-parsers.ts';
 import type { SettingsOf, SettingsTable } from '../../runtime/settings.ts';
-import { systemUser } from '../stop/stop-actions.ts';
+import { systemUser } from '../command/system-user.ts';
 
 /** The flags that select the cluster, as in kubectl. */
 export const KUBECTL_SETTINGS = {
@@ -57,8 +57,8 @@ export class Kubectl {
       const child = execFile('kubectl', [...this.select, ...words], options, (error, out, complaint) => {
         if (error === null) return resolve(out);
         const isMissing = 'code' in error && error.code === 'ENOENT';
-        const said = isMissing ? 'not found: install it, and put it on the PATH' : withoutLog(complaint);
-        reject(new Problem('UNAVAILABLE', `kubectl: ${toPrintable(said, MAX_MESSAGE)}`, error));
+        const message = isMissing ? 'not found: install it, and put it on the PATH' : withoutLog(complaint);
+        reject(new Problem('UNAVAILABLE', `kubectl: ${toPrintable(message, MAX_MESSAGE)}`, error));
       });
       // kubectl may exit before it has read all input.
       child.stdin?.on('error', () => undefined).end(input);
@@ -68,13 +68,13 @@ export class Kubectl {
   /** Resources of these types in all namespaces, each with its `kind`. */
   async list<Item>(types: readonly string[], ...words: readonly string[]): Promise<readonly Item[]> {
     const text = await this.run('get', types.join(','), '--all-namespaces', '-o', 'json', ...words);
-    return (JSON.parse(text) as { readonly items: readonly Item[] }).items; // The API server's form.
+    return (JSON.parse(text) as { readonly items: readonly Item[] }).items; // The API server returns this shape.
   }
 
   /** Resources of one type in one namespace. It needs rights only in that namespace. */
   async listIn<Item>(namespace: string, type: string): Promise<readonly Item[]> {
     const text = await this.run('get', type, '--namespace', namespace, '-o', 'json');
-    return (JSON.parse(text) as { readonly items: readonly Item[] }).items; // The API server's form.
+    return (JSON.parse(text) as { readonly items: readonly Item[] }).items; // The API server returns this shape.
   }
 
   /** The user's name in the cluster, or else on this machine. Never rejects. */

@@ -5,7 +5,7 @@ import { Problem } from '../../runtime/problem.ts';
 import { CALL_PORT } from '../../wire/ports.ts';
 import { byWorkload, governedPods } from '../doctor/parts.ts';
 import type { PodResource } from '../doctor/resources.ts';
-import { askSidecar } from '../top/top.ts';
+import { fetchTopView } from '../top/top.ts';
 import { UseRates } from '../top/use-rates.ts';
 import type { Kubectl } from './kubectl.ts';
 import { type NamespaceView, type SidecarView, toNamespaceView } from './namespace-view.ts';
@@ -17,13 +17,13 @@ const MAX_SIDECARS = 20;
 /** The interval between two searches for new pods. */
 const SEARCH_MS = 10_000;
 
-type Reached = { readonly forward: PortForward; readonly rates: UseRates };
+type ForwardedSidecar = { readonly forward: PortForward; readonly rates: UseRates };
 
 export class NamespaceSidecars {
   readonly #kubectl: Kubectl;
   readonly #namespace: string;
   /** By pod. */
-  readonly #reached = new Map<string, Reached>();
+  readonly #reached = new Map<string, ForwardedSidecar>();
   #running = 0;
   #searchedMs: number | undefined;
 
@@ -36,7 +36,7 @@ export class NamespaceSidecars {
    * Undefined if no sidecar answers. The first call rejects with a Problem if there is no sidecar, or none can be
    * reached.
    */
-  async look(): Promise<NamespaceView | undefined> {
+  async poll(): Promise<NamespaceView | undefined> {
     if (this.#searchedMs === undefined) await this.#search();
     // After the first search, errors are ignored and a later poll retries.
     else if (performance.now() - this.#searchedMs > SEARCH_MS) await this.#search().catch(() => undefined);
@@ -83,8 +83,8 @@ function toRunning(pods: readonly PodResource[]): readonly string[] {
     .map(({ name }) => name);
 }
 
-async function read({ forward, rates }: Reached): Promise<SidecarView | undefined> {
-  const view = await askSidecar(forward.addressOf(CALL_PORT));
+async function read({ forward, rates }: ForwardedSidecar): Promise<SidecarView | undefined> {
+  const view = await fetchTopView(forward.addressOf(CALL_PORT));
   if (view === undefined) return undefined;
   rates.add(view);
   return { ...view, agents: view.agents.map((agent) => ({ ...agent, ...rates.of(agent.agent) })) };

@@ -3,11 +3,11 @@
 import type { KeyView } from '../../core/view/limit-view.ts';
 import type { AgentView, TopView } from '../../sidecar/views/top-view.ts';
 import { topPage } from '../top/top-page.ts';
-import type { UseRate } from '../top/use-rates.ts';
+import type { AgentRate } from '../top/use-rates.ts';
 
 /** The view of one sidecar, with the rates of its agents. */
 export type SidecarView = Pick<TopView, 'flyball' | 'revision' | 'limits' | 'omittedKeys'> & {
-  readonly agents: readonly (AgentView & UseRate)[];
+  readonly agents: readonly (AgentView & AgentRate)[];
 };
 
 export type NamespaceView = SidecarView & {

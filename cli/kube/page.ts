@@ -15,7 +15,7 @@ import { Problem } from '../../runtime/problem.ts';
 import { boolean, duration, string } from '../../runtime/setting-parsers.ts';
 import { EXIT, type Invocation } from '../command/command.ts';
 import { untilStopped } from '../command/stop-signal.ts';
-import { type Asked, askRawToDo } from '../command/view-client.ts';
+import { postRawAction, type ViewResponse } from '../command/view-client.ts';
 import { clusterCommand } from './cluster-command.ts';
 import { KUBECTL_SETTINGS, Kubectl, NAMESPACE_SETTING } from './kubectl.ts';
 import { withPortForward } from './port-forward.ts';
@@ -80,7 +80,7 @@ async function revokeAll(kubectl: Kubectl, { given, terminal }: Page): Promise<n
     throw new Problem('INVALID', `--revoke-all ends the links of everybody: leave ${given.get(other)} out`);
   const query = new URLSearchParams({ by: await kubectl.currentUser() });
   await withReadyOperator(kubectl, async (health, pod) =>
-    bodyOf(await askRawToDo(health, `${REVOKE_PATH}?${query}`), pod),
+    bodyOf(await postRawAction(health, `${REVOKE_PATH}?${query}`), pod),
   );
   terminal.out('Every link and every sign-in has ended.\n');
   return EXIT.ok;
@@ -90,7 +90,7 @@ async function showLink(kubectl: Kubectl, { settings, terminal }: Page): Promise
   const request = await toRequest(kubectl, settings);
   const query = new URLSearchParams({ request: JSON.stringify(request) });
   const { reply, pod } = await withReadyOperator(kubectl, async (health, pod) => {
-    const reply = bodyOf(await askRawToDo(health, `${LINKS_PATH}?${query}`), pod) as LinkReply; // The operator's form.
+    const reply = bodyOf(await postRawAction(health, `${LINKS_PATH}?${query}`), pod) as LinkReply; // The operator returns this shape.
     return { reply, pod };
   });
   if (reply.kind === 'denied') throw new Problem('FORBIDDEN', toPrintable(reply.detail, MAX_LINE));
@@ -125,13 +125,13 @@ async function toRequest(kubectl: Kubectl, settings: Page['settings']): Promise<
   return { maker, namespaces, mayAct: settings.act, lastsMs: settings.for, holder: settings.to };
 }
 
-function bodyOf(asked: Asked, pod: string): unknown {
-  if (asked.kind === 'answered') return asked.body;
+function bodyOf(fetched: ViewResponse, pod: string): unknown {
+  if (fetched.kind === 'answered') return fetched.body;
   const reasons: Readonly<Record<number, string>> = {
     404: 'has no page: upgrade the chart',
     431: 'cannot put so many groups and namespaces into a link: name fewer, or sign in with a token',
   };
-  const reason = asked.kind === 'refused' ? reasons[asked.status] : 'does not answer in time: try again';
+  const reason = fetched.kind === 'rejected' ? reasons[fetched.status] : 'does not answer in time: try again';
   throw new Problem('UNAVAILABLE', `${pod} ${reason ?? 'could not do it: its log says why'}`);
 }
 

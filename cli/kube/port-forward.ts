@@ -8,7 +8,7 @@ import { Problem } from '../../runtime/problem.ts';
 import type { Kubectl } from './kubectl.ts';
 
 /** A pod, or TYPE/NAME of a workload, and its ports. The namespace defaults to that of the context. */
-export type Forwarding = {
+export type ForwardTarget = {
   readonly namespace: string | undefined;
   readonly name: string;
   readonly ports: readonly number[];
@@ -33,7 +33,7 @@ export class PortForward {
   }
 
   /** Resolves when all ports are open. Rejects with a Problem (UNAVAILABLE) that has the error message of kubectl. */
-  static async open(kubectl: Kubectl, { namespace, name, ports }: Forwarding): Promise<PortForward> {
+  static async open(kubectl: Kubectl, { namespace, name, ports }: ForwardTarget): Promise<PortForward> {
     const place = namespace === undefined ? [] : ['--namespace', namespace];
     const words = ['port-forward', name, ...place, '--address', '127.0.0.1'];
     const child = spawnToEndWithUs('kubectl', [
@@ -66,7 +66,7 @@ export class PortForward {
 /** Forwards the ports while `use` runs. */
 export async function withPortForward<Result>(
   kubectl: Kubectl,
-  forwarding: Forwarding,
+  forwarding: ForwardTarget,
   use: (forward: PortForward) => Promise<Result>,
 ): Promise<Result> {
   const forward = await PortForward.open(kubectl, forwarding);

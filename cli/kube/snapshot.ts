@@ -4,12 +4,12 @@ import { connect } from 'node:tls';
 import type { ControlView } from '../../operator/control-view.ts';
 import type { Resource } from '../../operator/kube/api/resource.ts';
 import { createClock } from '../../runtime/clock.ts';
-import { ask } from '../command/view-client.ts';
-import type { ReplicaAnswer, Snapshot } from '../doctor/check.ts';
+import { getView } from '../command/view-client.ts';
+import type { ClusterSnapshot, ReplicaReport } from '../doctor/check.ts';
 import { OPERATOR_PORTS, operatorPods, operatorsOf } from '../doctor/parts.ts';
 import type {
   EndpointSlice,
-  Labelled,
+  LabelledResource,
   LimitRange,
   NodeLease,
   PodResource,
@@ -35,10 +35,10 @@ const LEASES = '/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases';
 const GROUP = '.flyball.dev';
 
 /** Rejects with the Problems of kubectl. The user must be allowed to read all types except OPTIONAL_TYPES. */
-export async function readSnapshot(kubectl: Kubectl): Promise<Snapshot> {
+export async function readSnapshot(kubectl: Kubectl): Promise<ClusterSnapshot> {
   const [required, optional, leases] = await Promise.all([
-    kubectl.list<Resource & Labelled>(TYPES),
-    kubectl.list<Resource & Labelled>(OPTIONAL_TYPES).catch(() => []),
+    kubectl.list<Resource & LabelledResource>(TYPES),
+    kubectl.list<Resource & LabelledResource>(OPTIONAL_TYPES).catch(() => []),
     // Only the raw response has `managedFields`, with the API server's times.
     kubectl.run('get', '--raw', LEASES),
   ]);
@@ -46,18 +46,18 @@ export async function readSnapshot(kubectl: Kubectl): Promise<Snapshot> {
   // The cast is safe: the API server sets `kind`.
   const ofKind = <Item>(kind: string) =>
     found.filter((each) => each.kind === kind) as readonly unknown[] as readonly Item[];
-  const definitions = ofKind<Resource & Labelled>('CustomResourceDefinition').filter(({ metadata }) =>
+  const definitions = ofKind<Resource & LabelledResource>('CustomResourceDefinition').filter(({ metadata }) =>
     metadata.name.endsWith(GROUP),
   );
   const cluster = {
     wallMs: createClock().wallMs(),
-    namespaces: ofKind<Labelled>('Namespace'),
+    namespaces: ofKind<LabelledResource>('Namespace'),
     pods: ofKind<PodResource>('Pod'),
     deployments: ofKind<WorkloadResource>('Deployment'),
     statefulSets: ofKind<WorkloadResource>('StatefulSet'),
     endpointSlices: ofKind<EndpointSlice>('EndpointSlice'),
     webhookConfigurations: ofKind<WebhookConfiguration>('MutatingWebhookConfiguration'),
-    networkPolicies: ofKind<Labelled>('NetworkPolicy'),
+    networkPolicies: ofKind<LabelledResource>('NetworkPolicy'),
     resourceQuotas: ofKind<ResourceQuota>('ResourceQuota'),
     limitRanges: ofKind<LimitRange>('LimitRange'),
     nodeLeases: (JSON.parse(leases) as { readonly items: readonly NodeLease[] }).items,
@@ -67,14 +67,14 @@ export async function readSnapshot(kubectl: Kubectl): Promise<Snapshot> {
         ? []
         : await kubectl.list<Resource>(definitions.map(({ metadata }) => metadata.name)),
   };
-  return { ...cluster, replicas: await askReplicas(kubectl, cluster) };
+  return { ...cluster, replicas: await fetchReplicas(kubectl, cluster) };
 }
 
-type Readable = Omit<Snapshot, 'replicas'>;
+type Readable = Omit<ClusterSnapshot, 'replicas'>;
 
 /** Queries each operator. Those that cannot be reached are omitted. */
-async function askReplicas(kubectl: Kubectl, cluster: Readable): Promise<readonly ReplicaAnswer[]> {
-  const asked = operatorsOf(cluster).flatMap((operator) => {
+async function fetchReplicas(kubectl: Kubectl, cluster: Readable): Promise<readonly ReplicaReport[]> {
+  const pending = operatorsOf(cluster).flatMap((operator) => {
     const { webhooks = [] } = configurationOf(cluster, operator) ?? {};
     const trusts = webhooks.map(({ clientConfig: { caBundle = '', service } }) => ({
       ca: Buffer.from(caBundle, 'base64').toString(),
@@ -86,21 +86,21 @@ async function askReplicas(kubectl: Kubectl, cluster: Readable): Promise<readonl
       return withPortForward(
         kubectl,
         { namespace, name, ports: [OPERATOR_PORTS.health, webhookPort] },
-        async (forward): Promise<ReplicaAnswer> => ({
+        async (forward): Promise<ReplicaReport> => ({
           pod: `${namespace}/${name}`,
-          control: await askControl(forward),
+          control: await fetchControlView(forward),
           certificate: await judgeCertificate(forward.addressOf(webhookPort), trusts),
         }),
       );
     });
   });
-  const answers = await Promise.allSettled(asked);
+  const answers = await Promise.allSettled(pending);
   return answers.flatMap((answer) => (answer.status === 'fulfilled' ? [answer.value] : []));
 }
 
-async function askControl(forward: PortForward): Promise<ControlView | undefined> {
-  const asked = await ask(forward.addressOf(OPERATOR_PORTS.health), '/v1/control');
-  return asked.kind === 'answered' ? (asked.body as ControlView) : undefined; // Nobody else has that port in the pod.
+async function fetchControlView(forward: PortForward): Promise<ControlView | undefined> {
+  const pending = await getView(forward.addressOf(OPERATOR_PORTS.health), '/v1/control');
+  return pending.kind === 'answered' ? (pending.body as ControlView) : undefined; // Only the operator listens there.
 }
 
 type Trust = { readonly ca: string; readonly servername: string };
@@ -111,21 +111,21 @@ const TIMEOUT_MS = 5_000;
 async function judgeCertificate(
   forwarded: URL,
   trusts: readonly Trust[],
-): Promise<ReplicaAnswer['certificate']> {
+): Promise<ReplicaReport['certificate']> {
   const port = Number(forwarded.port);
   const seen = await Promise.all(
-    (trusts.length === 0 ? [undefined] : trusts).map((trust) => shakeHands(port, trust)),
+    (trusts.length === 0 ? [undefined] : trusts).map((trust) => handshake(port, trust)),
   );
   return seen.find((each) => each?.distrust !== undefined) ?? seen[0];
 }
 
-function shakeHands(port: number, trust: Trust | undefined): Promise<ReplicaAnswer['certificate']> {
+function handshake(port: number, trust: Trust | undefined): Promise<ReplicaReport['certificate']> {
   return new Promise((resolve) => {
     const socket = connect({ host: '127.0.0.1', port, rejectUnauthorized: false, ...trust });
     socket.setTimeout(TIMEOUT_MS, () => socket.destroy());
     socket.once('secureConnect', () => {
       const endsMs = Date.parse(socket.getPeerCertificate().valid_to);
-      const error = socket.authorizationError as unknown; // A code, whatever its type says.
+      const error = socket.authorizationError as unknown; // It is an error code, despite its declared type.
       resolve({ endsMs, distrust: socket.authorized || trust === undefined ? undefined : String(error) });
       socket.destroy();
     });

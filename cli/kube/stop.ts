@@ -4,7 +4,7 @@ import type { StopTarget } from '../../core/policy/stop-rule.ts';
 import { Problem } from '../../runtime/problem.ts';
 import { boolean } from '../../runtime/setting-parsers.ts';
 import type { Invocation } from '../command/command.ts';
-import { type Actor, LIST_FLAGS, liftStop, listStops, makeStop } from '../stop/stop-actions.ts';
+import { LIST_FLAGS, liftStop, listStops, makeStop, type StopActor } from '../stop/stop-actions.ts';
 import { END_FLAGS, readEnd, readTarget, TARGET_FLAGS } from '../stop/stop-flags.ts';
 import { controlKeeper } from '../stop/stop-keeper.ts';
 import { toTargetFlags } from '../stop/stop-words.ts';
@@ -36,7 +36,7 @@ async function actOn(
     rest,
     terminal,
   }: Pick<Invocation<typeof TARGET>, 'settings' | 'words' | 'rest' | 'terminal'>,
-  act: (actor: Actor, target: StopTarget) => Promise<number>,
+  act: (actor: StopActor, target: StopTarget) => Promise<number>,
 ): Promise<number> {
   const named = readTarget(settings, [...words, ...rest]);
   if (settings.allNamespaces && named.namespace !== undefined)
@@ -48,7 +48,7 @@ async function actOn(
     kubectl.currentUser(),
   ]);
   return withReadyOperator(kubectl, (health) =>
-    act({ by, keeper: controlKeeper(health), terminal, toResume }, target),
+    act({ by, store: controlKeeper(health), terminal, toResume }, target),
   );
 }
 

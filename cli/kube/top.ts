@@ -3,7 +3,7 @@
 import { Problem } from '../../runtime/problem.ts';
 import { EXIT, type Invocation } from '../command/command.ts';
 import { OPERATOR_PORTS } from '../doctor/parts.ts';
-import { lookAtCluster, type Seen, SHOWN_SETTINGS, showTop } from '../top/top.ts';
+import { pollControlPlane, SHOWN_SETTINGS, showTop, type TopPoll } from '../top/top.ts';
 import { clusterCommand } from './cluster-command.ts';
 import { findInstallation } from './installation.ts';
 import { KUBECTL_SETTINGS, Kubectl, NAMESPACE_SETTING } from './kubectl.ts';
@@ -40,8 +40,8 @@ export const clusterTop = clusterCommand({
     if (settings.namespace !== undefined) return showNamespace(settings.namespace, { settings, terminal });
     const operators = new Operators(new Kubectl(settings));
     try {
-      const look = async () => lookAtCluster(await operators.addresses(), settings.json);
-      if (await showTop(look, settings, terminal)) return EXIT.ok;
+      const poll = async () => pollControlPlane(await operators.addresses(), settings.json);
+      if (await showTop(poll, settings, terminal)) return EXIT.ok;
       throw new Problem('UNAVAILABLE', 'no operator answers: kubectl flyball doctor says why');
     } finally {
       operators.close();
@@ -54,13 +54,13 @@ async function showNamespace(
   { settings, terminal }: Pick<Invocation<typeof TABLE>, 'settings' | 'terminal'>,
 ): Promise<number> {
   const sidecars = new NamespaceSidecars(new Kubectl(settings), namespace);
-  const look = async (): Promise<Seen> => {
-    const view = await sidecars.look();
-    if (view === undefined) return { kind: 'silent' };
+  const poll = async (): Promise<TopPoll> => {
+    const view = await sidecars.poll();
+    if (view === undefined) return { kind: 'unavailable' };
     return { kind: 'seen', lines: settings.json ? [JSON.stringify(view)] : namespacePage(view) };
   };
   try {
-    if (await showTop(look, settings, terminal)) return EXIT.ok;
+    if (await showTop(poll, settings, terminal)) return EXIT.ok;
     throw new Problem('UNAVAILABLE', `no sidecar in ${namespace} answers: kubectl get pods -n ${namespace}`);
   } finally {
     sidecars.close();

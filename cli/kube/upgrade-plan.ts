@@ -1,18 +1,18 @@
 // Plans an upgrade: which sidecars get a new image, and whether the control plane is ready for them.
 
-import type { Governed } from '../doctor/parts.ts';
+import type { GovernedPod } from '../doctor/parts.ts';
 
 export type UpgradePlan =
-  | { readonly kind: 'upgrade'; readonly image: string; readonly due: readonly Governed[] }
+  | { readonly kind: 'upgrade'; readonly image: string; readonly due: readonly GovernedPod[] }
   /** The upgrade cannot start yet. `problem` has the reason and the fix. */
-  | { readonly kind: 'refused'; readonly problem: string };
+  | { readonly kind: 'rejected'; readonly problem: string };
 
 export type UpgradeRequest = {
   /** The image that newly injected sidecars get. */
   readonly image: string;
   /** The images of the running operators. */
   readonly operatorImages: readonly string[];
-  readonly governed: readonly Governed[];
+  readonly governed: readonly GovernedPod[];
 };
 
 /** A sidecar must never be newer than any operator, because an older operator may not understand its messages. */
@@ -20,7 +20,7 @@ export function planUpgrade({ image, operatorImages, governed }: UpgradeRequest)
   const older = operatorImages.find((running) => isOlder(running, image));
   if (older !== undefined)
     return {
-      kind: 'refused',
+      kind: 'rejected',
       problem: `the control plane is older (${older}) than ${image}: helm upgrade it first, and wait for kubectl rollout status`,
     };
   const due = governed.filter((each) => each.image !== image);
@@ -28,7 +28,7 @@ export function planUpgrade({ image, operatorImages, governed }: UpgradeRequest)
   if (newer === undefined) return { kind: 'upgrade', image, due };
   const { namespace, name } = newer.pod.metadata;
   return {
-    kind: 'refused',
+    kind: 'rejected',
     problem: `the control plane is older (${image}) than the sidecar of ${namespace}/${name} (${newer.image}): helm upgrade it first`,
   };
 }

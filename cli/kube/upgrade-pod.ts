@@ -4,22 +4,16 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { SIDECAR } from '../../operator/inject/sidecar-container.ts';
 import { toPrintable } from '../../runtime/printable.ts';
 import { Problem, toProblem } from '../../runtime/problem.ts';
-import type { Governed } from '../doctor/parts.ts';
-import type { ContainerStatus, PodResource } from '../doctor/resources.ts';
+import type { GovernedPod } from '../doctor/parts.ts';
+import { type ContainerStatus, type PodResource, PULL_FAILURES } from '../doctor/resources.ts';
 import type { Kubectl } from './kubectl.ts';
 
 /** Maximum polls until the image is pulled and the sidecar is ready. */
-const MAX_LOOKS = 120;
-const LOOK_MS = 1_000;
+const MAX_POLLS = 120;
+const POLL_MS = 1_000;
 
 /** Maximum length of an image name in messages. The creator of the pod chose that name. */
 export const MAX_IMAGE = 256;
-
-/** Why a container waits, in the words of kubelet, when it cannot get its image. */
-const UNPULLED = new Set([
-  ...['ErrImagePull', 'ImagePullBackOff', 'ErrImageNeverPull', 'InvalidImageName', 'ImageInspectError'],
-  ...['RegistryUnavailable', 'SignatureValidationFailed'],
-]);
 
 /**
  * Resolves once the sidecar is ready with `image`. If the image cannot be pulled or does not become ready, restores the
@@ -28,16 +22,16 @@ const UNPULLED = new Set([
  */
 export async function upgradePod(
   kubectl: Pick<Kubectl, 'run'>,
-  { pod, status, image: old }: Governed,
+  { pod, status, image: old }: GovernedPod,
   image: string,
-  lookMs = LOOK_MS,
+  pollMs = POLL_MS,
 ): Promise<void> {
-  const sidecar = new PodSidecar(kubectl, pod, lookMs);
+  const sidecar = new PodSidecar(kubectl, pod, pollMs);
   const reasonOf = (now: ContainerStatus | undefined): string => now?.state?.waiting?.reason ?? '';
   // The first start of a container does not count as a restart.
   const isUpgraded = (now: ContainerStatus): boolean =>
     now.ready &&
-    (status === undefined || UNPULLED.has(reasonOf(status)) || now.restartCount > status.restartCount);
+    (status === undefined || PULL_FAILURES.has(reasonOf(status)) || now.restartCount > status.restartCount);
   const warnedBefore = await sidecar.warningsAbout(image);
   await sidecar.setImage(image);
   const isUnpulled = async (now: ContainerStatus): Promise<boolean> => {
@@ -46,14 +40,14 @@ export async function upgradePod(
     if (now.state?.terminated !== undefined)
       return (await sidecar.warningsAbout(image)).some((warning) => !warnedBefore.includes(warning));
     // If the old image could not be pulled either, that status remains until the kubelet has tried the new image.
-    return UNPULLED.has(reasonOf(now)) && (!UNPULLED.has(reasonOf(status)) || now.image === image);
+    return PULL_FAILURES.has(reasonOf(now)) && (!PULL_FAILURES.has(reasonOf(status)) || now.image === image);
   };
   const seen = await sidecar.until((now) => isUpgraded(now) || isUnpulled(now));
   if (seen !== undefined && isUpgraded(seen)) return;
   const { namespace = '', name } = pod.metadata;
   const cause =
     seen === undefined ? 'does not become ready' : `cannot be pulled (${reasonOf(seen) || 'see its events'})`;
-  const outcome = await putBack(sidecar, old);
+  const outcome = await rollBack(sidecar, old);
   throw new Problem(
     'UNAVAILABLE',
     `${image} ${cause} in ${namespace}/${name}, ${outcome}; the remaining pods are unchanged: kubectl describe pod ${name} -n ${namespace}`,
@@ -61,7 +55,7 @@ export async function upgradePod(
 }
 
 /** Restores the old image. Resolves to a clause that describes the pod's state. */
-async function putBack(sidecar: PodSidecar, image: string): Promise<string> {
+async function rollBack(sidecar: PodSidecar, image: string): Promise<string> {
   const shown = toPrintable(image, MAX_IMAGE);
   try {
     await sidecar.setImage(image);
@@ -76,12 +70,12 @@ class PodSidecar {
   readonly #kubectl: Pick<Kubectl, 'run'>;
   /** The kubectl arguments that name the pod. */
   readonly #pod: readonly string[];
-  readonly #lookMs: number;
+  readonly #pollMs: number;
 
-  constructor(kubectl: Pick<Kubectl, 'run'>, { metadata }: PodResource, lookMs: number) {
+  constructor(kubectl: Pick<Kubectl, 'run'>, { metadata }: PodResource, pollMs: number) {
     this.#kubectl = kubectl;
     this.#pod = ['pod', metadata.name, '-n', metadata.namespace ?? ''];
-    this.#lookMs = lookMs;
+    this.#pollMs = pollMs;
   }
 
   async setImage(image: string): Promise<void> {
@@ -107,8 +101,8 @@ class PodSidecar {
   async until(
     isWanted: (status: ContainerStatus) => boolean | Promise<boolean>,
   ): Promise<ContainerStatus | undefined> {
-    for (let look = 0; look < MAX_LOOKS; look++) {
-      await pause(this.#lookMs);
+    for (let poll = 0; poll < MAX_POLLS; poll++) {
+      await pause(this.#pollMs);
       const now = JSON.parse(await this.#kubectl.run('get', ...this.#pod, '-o', 'json')) as PodResource;
       const status = now.status?.initContainerStatuses?.find(({ name }) => name === SIDECAR);
       if (status !== undefined && (await isWanted(status))) return status;

@@ -5,7 +5,7 @@ import { toPrintable } from '../../runtime/printable.ts';
 import { Problem } from '../../runtime/problem.ts';
 import { boolean, duration } from '../../runtime/setting-parsers.ts';
 import { EXIT } from '../command/command.ts';
-import { countPods, type Governed, governedPods } from '../doctor/parts.ts';
+import { countPods, type GovernedPod, governedPods } from '../doctor/parts.ts';
 import type { PodResource } from '../doctor/resources.ts';
 import { clusterCommand } from './cluster-command.ts';
 import { findInstallation, injectionOf } from './installation.ts';
@@ -55,7 +55,7 @@ export const clusterUpgrade = clusterCommand({
         ({ pod }) => namespace === undefined || pod.metadata.namespace === namespace,
       ),
     });
-    if (plan.kind === 'refused') throw new Problem('UNSUPPORTED', plan.problem);
+    if (plan.kind === 'rejected') throw new Problem('UNSUPPORTED', plan.problem);
     const { image, due } = plan;
     for (const [at, governed] of due.entries()) {
       if (at > 0 && !settings.dryRun) await pause(settings.pause);
@@ -69,7 +69,7 @@ export const clusterUpgrade = clusterCommand({
   },
 });
 
-function sumUp(due: readonly Governed[], image: string, isDryRun: boolean): string {
+function sumUp(due: readonly GovernedPod[], image: string, isDryRun: boolean): string {
   if (due.length === 0) return `every sidecar has the image ${image} already`;
   return `${countPods(due)} ${isDryRun ? 'would be' : 'were'} upgraded`;
 }

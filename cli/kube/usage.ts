@@ -43,14 +43,14 @@ export const clusterUsage = clusterCommand({
     const flags =
       allNamespaces && !focus ? { ...settings, by: by ?? (['namespace', 'agent'] as const) } : settings;
     // Validate the flags before the cluster is contacted.
-    readHistoryFlags(flags, readNow());
+    const request = readHistoryFlags(flags, readNow());
     const kubectl = new Kubectl(settings);
     const namespace = allNamespaces ? undefined : (settings.namespace ?? (await kubectl.currentNamespace()));
     const name =
       namespace === undefined ? 'in any namespace' : `in the namespace ${namespace} (-A shows all)`;
     const where = namespace === undefined ? undefined : { namespace: [namespace] };
     return withReadyOperator(kubectl, (health) =>
-      showHistory({ ...controlHistory(health), name }, flags, terminal, where),
+      showHistory({ ...controlHistory(health), name }, request, terminal, where),
     );
   },
 });

@@ -48,12 +48,12 @@ export function createBundleLoader(folder: string): (id: string) => unknown {
 
 function createBuildCheck(folder: string): () => void {
   const isSameBuild = pinBuild(folder);
-  let isTold = false;
+  let isReported = false;
   return () => {
     if (isSameBuild()) return;
     // Print it here, because logs omit the messages of errors.
-    if (!isTold) process.stderr.write(`flyball: ${OTHER_BUILD}\n`);
-    isTold = true;
+    if (!isReported) process.stderr.write(`flyball: ${OTHER_BUILD}\n`);
+    isReported = true;
     throw new Error(OTHER_BUILD);
   };
 }

@@ -2,7 +2,7 @@
 
 import { isMap } from '../../core/common/plain-value.ts';
 import { DEFAULT_ORIGIN } from '../../sidecar/settings/settings.ts';
-import { ask } from '../command/view-client.ts';
+import { getView } from '../command/view-client.ts';
 import { loopbackUrl } from '../run/join.ts';
 import { findRunAddress } from '../serve/run-address.ts';
 import type { McpInvocation } from './settings.ts';
@@ -53,10 +53,10 @@ async function connect(address: string): Promise<FoundSidecars> {
   const base = URL.parse(address);
   if (base === null || loopbackUrl().parse(base.origin).kind === 'invalid')
     return none(`FLYBALL_URL must be an address on this machine, such as ${DEFAULT_ORIGIN}`);
-  const asked = await ask(base, '/v1/about');
-  if (asked.kind === 'answered' && isMap(asked.body) && 'flyball' in asked.body)
+  const fetched = await getView(base, '/v1/about');
+  if (fetched.kind === 'answered' && isMap(fetched.body) && 'flyball' in fetched.body)
     return { kind: 'found', bases: [base], leave: () => Promise.resolve() };
-  return asked.kind === 'refused' && asked.status === 401
+  return fetched.kind === 'rejected' && fetched.status === 401
     ? none(`the sidecar at ${base.origin} does not serve this agent: add it to its --agents`)
     : none(
         `no flyball answers at ${base.origin}; start the client under flyball run, start flyball serve, or give --policies PATH`,

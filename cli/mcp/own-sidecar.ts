@@ -9,7 +9,7 @@ import { readSettings } from '../../runtime/settings.ts';
 import { agentLabels } from '../../sidecar/settings/agent-labels.ts';
 import { SIDECAR_SETTINGS, type SidecarSettings } from '../../sidecar/settings/settings.ts';
 import { NO_STATE } from '../command/state-folder.ts';
-import { askRaw } from '../command/view-client.ts';
+import { getRawView } from '../command/view-client.ts';
 import { createPolicyDirectory } from '../policy/policy-directory.ts';
 import { createProcessParser } from '../policy-process/own-process.ts';
 import { type CommandGovernor, findGovernor } from '../run/command-governor.ts';
@@ -65,13 +65,13 @@ async function placeBudgets(rules: readonly LimitRule[], ofAgent: URL): Promise<
   const budgets = rules.flatMap((rule) =>
     rule.shape.calendar === undefined ? [] : [toView(rule, rule.per, undefined)],
   );
-  const asked = await askRaw(ofAgent, '/v1/limits');
-  if (asked.kind !== 'answered' || !isMap(asked.body) || !Array.isArray(asked.body.limits))
+  const fetched = await getRawView(ofAgent, '/v1/limits');
+  if (fetched.kind !== 'answered' || !isMap(fetched.body) || !Array.isArray(fetched.body.limits))
     return {
       kind: 'none',
       problems: [`the sidecar at ${ofAgent.origin} did not return its limits; try again`],
     };
-  const there: readonly Partial<LimitView>[] = asked.body.limits.filter(isMap);
+  const there: readonly Partial<LimitView>[] = fetched.body.limits.filter(isMap);
   if (budgets.every((own) => there.some((other) => isSameBudget(own, other))))
     return { kind: 'chosen', state: NO_STATE };
   const twice = budgets.find((own) => there.some((other) => hasSameName(own, other)));

@@ -4,8 +4,8 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { serialize } from 'node:v8';
 import { parsePolicyFiles } from '../policy/policy-yaml.ts';
-import type { ParseWish } from './own-process.ts';
+import type { ParseRequest } from './own-process.ts';
 
-const { files, age } = JSON.parse(readFileSync(0, 'utf8')) as ParseWish;
+const { files, age } = JSON.parse(readFileSync(0, 'utf8')) as ParseRequest;
 // V8 serialization is used because JSON cannot represent Infinity.
 writeFileSync(1, serialize(parsePolicyFiles(files, age)));

@@ -11,7 +11,7 @@ import { type PolicyParser, parseInThisProcess } from '../policy/policy-director
 import type { PolicyFile } from '../policy/policy-yaml.ts';
 
 /** The input of the child process. */
-export type ParseWish = { readonly files: readonly PolicyFile[]; readonly age: PolicyAge };
+export type ParseRequest = { readonly files: readonly PolicyFile[]; readonly age: PolicyAge };
 
 /** The bundled main.ts of this folder. */
 const PROGRAM = join(import.meta.dirname, 'policy-process.js');
@@ -26,7 +26,7 @@ export function createProcessParser(): PolicyParser {
   return async (files, age) => {
     if (hasFailed) return parseInThisProcess(files, age);
     try {
-      const load = await ask({ files, age });
+      const load = await parseInChild({ files, age });
       // After an upgrade, the child may return policies of a different shape.
       if (isSameBuild()) return load;
     } catch {
@@ -36,7 +36,7 @@ export function createProcessParser(): PolicyParser {
   };
 }
 
-async function ask(wish: ParseWish): Promise<PolicyLoad> {
+async function parseInChild(request: ParseRequest): Promise<PolicyLoad> {
   const answer = await new Promise<Buffer>((resolve, reject) => {
     const options = {
       // The child gets no API keys and no NODE_OPTIONS of the user.
@@ -46,7 +46,7 @@ async function ask(wish: ParseWish): Promise<PolicyLoad> {
     const { stdin } = execFile(process.execPath, [PROGRAM], options, (error, output) =>
       error === null ? resolve(output) : reject(error),
     );
-    stdin?.on('error', reject).end(JSON.stringify(wish));
+    stdin?.on('error', reject).end(JSON.stringify(request));
   });
   return deserialize(answer) as PolicyLoad;
 }

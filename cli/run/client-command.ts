@@ -26,23 +26,23 @@ const OWN_ADDRESS = addressOf(OPENAI, 1);
 export type StartedCommand = { readonly words: readonly string[]; readonly env: NodeJS.ProcessEnv };
 
 /** How to redirect Codex if the command starts it. */
-export type ClientLead = {
+export type ClientRedirect = {
   /** The settings that the sidecar needs for it. */
   readonly settings: Pick<SidecarSettings, 'upstreams'>;
   /**
    * Rewrites the command to use the sidecar at `base` (FLYBALL_URL). `env` must already be the governed environment.
    */
-  lead(command: StartedCommand, base: string): StartedCommand;
+  redirect(command: StartedCommand, base: string): StartedCommand;
 };
 
 /** Plans the redirect for this command. `isShared`: the sidecar is joined, so its upstreams cannot be changed. */
-export function leadClients(
+export function redirectClients(
   words: readonly string[],
   terminal: Terminal,
   { upstreams, isShared }: Pick<SidecarSettings, 'upstreams'> & { readonly isShared: boolean },
-): ClientLead {
+): ClientRedirect {
   const { env } = terminal;
-  const none: ClientLead = { settings: { upstreams }, lead: (command) => command };
+  const none: ClientRedirect = { settings: { upstreams }, redirect: (command) => command };
   const at = codexWordOf(words);
   const isInstalled = isOnPath('codex', env.PATH);
   const own = at === undefined && !isInstalled ? undefined : codexUrl(env);
@@ -53,7 +53,7 @@ export function leadClients(
   const address = isUsual ? OPENAI : OWN_ADDRESS;
   return {
     settings: { upstreams: isUsual ? upstreams : new Map([...(upstreams ?? []), [OWN_ADDRESS, own]]) },
-    lead: (command, base) => {
+    redirect: (command, base) => {
       const { OPENAI_BASE_URL: url = '' } = baseUrls(PROVIDERS, base, { [OPENAI]: address });
       return {
         words: at === undefined ? words : withAddress(command, { at, url, terminal }),

@@ -13,7 +13,7 @@ import { NO_STATE, userStateFolder } from '../command/state-folder.ts';
 import { KeptDecisions } from '../serve/kept-decisions.ts';
 import { LimitNotes } from '../serve/limit-notes.ts';
 import { publishRunAddress } from '../serve/run-address.ts';
-import { podName, type Standalone, startStandalone } from '../serve/standalone.ts';
+import { podName, type StandaloneOptions, startStandalone } from '../serve/standalone.ts';
 import type { SummaryForm } from '../serve/summary.ts';
 import { join } from './join.ts';
 
@@ -40,8 +40,8 @@ export type CommandGovernor =
   | { readonly kind: 'none'; readonly problems: readonly string[] };
 
 /** The options of `findGovernor`. */
-export type GovernorWish = {
-  readonly settings: Standalone['settings'] & {
+export type GovernorOptions = {
+  readonly settings: StandaloneOptions['settings'] & {
     readonly join: URL | undefined;
     readonly summary: SummaryForm;
   };
@@ -50,7 +50,7 @@ export type GovernorWish = {
 };
 
 /** Joins the sidecar that the settings name, or starts one. Until `leave`, a descendant `flyball mcp` can find it. */
-export async function findGovernor(wish: GovernorWish, agent: string): Promise<CommandGovernor> {
+export async function findGovernor(wish: GovernorOptions, agent: string): Promise<CommandGovernor> {
   const governor = await joinOrStart(wish, agent);
   if (governor.kind === 'none') return governor;
   const removeAddress = publishRunAddress(governor.url);
@@ -58,12 +58,12 @@ export async function findGovernor(wish: GovernorWish, agent: string): Promise<C
 }
 
 async function joinOrStart(
-  { settings, terminal, version }: GovernorWish,
+  { settings, terminal, version }: GovernorOptions,
   agent: string,
 ): Promise<CommandGovernor> {
   if (settings.join !== undefined) {
     const result = await join(settings.join, agent, { env: terminal.env, version });
-    if (result.kind === 'refused') return { kind: 'none', problems: result.problems };
+    if (result.kind === 'rejected') return { kind: 'none', problems: result.problems };
     const { usage } = result.joined;
     return {
       kind: 'found',
@@ -119,15 +119,15 @@ async function joinOrStart(
 }
 
 /** The default folder for budgets. Undefined with --state or --control, which decide where budgets are kept. */
-function budgetFolder({ settings, terminal }: GovernorWish): BudgetFolder | undefined {
+function budgetFolder({ settings, terminal }: GovernorOptions): BudgetFolder | undefined {
   if (settings.state !== undefined || settings.control !== undefined) return undefined;
-  let isTold = false;
+  let isReported = false;
   return {
     path: userStateFolder(terminal.env),
     forgotten: ({ message }) => {
       // A second start attempt on other ports fails in the same way.
-      if (!isTold) terminal.err(`flyball: warning: budgets are reset at each run: ${message}\n`);
-      isTold = true;
+      if (!isReported) terminal.err(`flyball: warning: budgets are reset at each run: ${message}\n`);
+      isReported = true;
     },
   };
 }

@@ -9,7 +9,7 @@ import type { UsageRow } from '../../sidecar/records/usage-totals.ts';
 import { DEFAULT_ORIGIN } from '../../sidecar/settings/settings.ts';
 import type { AboutView, UsageView } from '../../sidecar/views/own-views.ts';
 import { agentUrl, type ProviderAddress, RUN_ID, RUN_PREFIX } from '../../wire/base-urls.ts';
-import { ask } from '../command/view-client.ts';
+import { getView } from '../command/view-client.ts';
 import { ownUpstreams } from '../serve/environment.ts';
 
 /** The only address that a sidecar listens on. Another program could be listening on any other loopback address. */
@@ -45,7 +45,7 @@ export function loopbackUrl(): SettingParser<URL> {
 }
 
 /** A sidecar that was joined as one agent. */
-export type Joined = {
+export type JoinedSidecar = {
   /**
    * The agent's usage since it joined, including other processes of that name. Undefined if the sidecar is unavailable.
    */
@@ -53,9 +53,9 @@ export type Joined = {
 };
 
 export type JoinResult =
-  | { readonly kind: 'joined'; readonly joined: Joined }
+  | { readonly kind: 'joined'; readonly joined: JoinedSidecar }
   /** Each problem is one sentence. */
-  | { readonly kind: 'refused'; readonly problems: readonly string[] };
+  | { readonly kind: 'rejected'; readonly problems: readonly string[] };
 
 /** Joins the sidecar at `base` as this agent, with the upstreams that the environment names. */
 export async function join(
@@ -64,34 +64,36 @@ export async function join(
   { env, version }: { readonly env: NodeJS.ProcessEnv; readonly version: string },
 ): Promise<JoinResult> {
   const own = ownUpstreams(env);
-  if (own.kind === 'invalid') return refused(...own.problems);
+  if (own.kind === 'invalid') return rejected(...own.problems);
   const asAgent = new URL(`/@${agent}`, base);
-  const asked = await ask(asAgent, '/v1/about');
-  if (asked.kind === 'refused' && asked.status === 401) {
-    return refused(`the sidecar at ${base.origin} does not serve the agent ${agent}: add it to its --agents`);
+  const fetched = await getView(asAgent, '/v1/about');
+  if (fetched.kind === 'rejected' && fetched.status === 401) {
+    return rejected(
+      `the sidecar at ${base.origin} does not serve the agent ${agent}: add it to its --agents`,
+    );
   }
-  const about = asked.kind === 'answered' ? toAbout(asked.body) : undefined;
+  const about = fetched.kind === 'answered' ? toAbout(fetched.body) : undefined;
   if (about === undefined) {
-    return refused(`no flyball answers at ${base.origin}; start one with flyball serve --policies PATH`);
+    return rejected(`no flyball answers at ${base.origin}; start one with flyball serve --policies PATH`);
   }
   if (about.flyball !== version) {
-    return refused(
+    return rejected(
       `the sidecar at ${base.origin} is flyball ${about.flyball}, this is ${version}: restart it with this version`,
     );
   }
   // All builds between two releases have the same version, so also check that run ids are understood.
-  if ((await ask(new URL(agentUrl(base.origin, agent, 'any')), '/v1/about')).kind === 'refused')
-    return refused(`the sidecar at ${base.origin} is an earlier build of flyball: restart it with this one`);
+  if ((await getView(new URL(agentUrl(base.origin, agent, 'any')), '/v1/about')).kind === 'rejected')
+    return rejected(`the sidecar at ${base.origin} is an earlier build of flyball: restart it with this one`);
   const problems = PROVIDERS.flatMap((provider) =>
     divertedTo(about.upstreams[provider.name], provider, own.urls.get(provider.name) ?? provider.url),
   );
-  if (problems.length > 0) return refused(...problems);
+  if (problems.length > 0) return rejected(...problems);
   const before = await readUsage(asAgent);
   return { kind: 'joined', joined: { usage: () => usageSince(asAgent, before) } };
 }
 
-function refused(...problems: readonly string[]): JoinResult {
-  return { kind: 'refused', problems };
+function rejected(...problems: readonly string[]): JoinResult {
+  return { kind: 'rejected', problems };
 }
 
 /** Recognizes a sidecar by the version in the field `flyball`. */
@@ -115,8 +117,8 @@ function divertedTo(
 }
 
 async function readUsage(asAgent: URL): Promise<UsageView | undefined> {
-  const asked = await ask(asAgent, '/v1/usage');
-  return asked.kind === 'answered' ? (asked.body as UsageView) : undefined; // Of the same version.
+  const fetched = await getView(asAgent, '/v1/usage');
+  return fetched.kind === 'answered' ? (fetched.body as UsageView) : undefined; // The sidecar has our version.
 }
 
 async function usageSince(
@@ -148,7 +150,7 @@ function subtract(rows: readonly UsageRow[], earlier: readonly UsageRow[]): Usag
       refused: row.refused - past.refused,
       refusals: Object.fromEntries(
         Object.entries(row.refusals).flatMap(([name, count]) => {
-          const more = count - (past.refusals[name as keyof typeof past.refusals] ?? 0); // Names of the same table.
+          const more = count - (past.refusals[name as keyof typeof past.refusals] ?? 0); // Both have the same key type.
           return more > 0 ? [[name, more]] : [];
         }),
       ),

@@ -13,7 +13,7 @@ import { settingsProblem } from '../serve/settings-problem.ts';
 import { renderSummary, SUMMARY } from '../serve/summary.ts';
 import { DrawnTerminal } from '../terminal/drawn-terminal.ts';
 import { type ChildEnd, exitCodeOf, runChild } from './child.ts';
-import { leadClients } from './client-command.ts';
+import { redirectClients } from './client-command.ts';
 import { clientLimitsEnvironment, clientLimitsProblem } from './client-limits.ts';
 import { findGovernor } from './command-governor.ts';
 import { geminiEnvironment } from './gemini-cli.ts';
@@ -94,7 +94,7 @@ export const run: Command<typeof TABLE> = {
     }
     const agent = invocation.settings.agent ?? agentName(invocation.rest[0] ?? '');
     const isShared = invocation.settings.join !== undefined;
-    const client = leadClients(invocation.rest, terminal, { ...invocation.settings, isShared });
+    const client = redirectClients(invocation.rest, terminal, { ...invocation.settings, isShared });
     const settings = { ...invocation.settings, ...client.settings };
     const screen = new DrawnTerminal(terminal.err);
     const beside = {
@@ -115,8 +115,8 @@ export const run: Command<typeof TABLE> = {
       ...grpcEnvironment(governor.grpcTarget),
     });
     const env = invocation.settings.clientLimits ? clientLimitsEnvironment(environment) : environment;
-    const led = client.lead({ words: invocation.rest, env }, governor.url);
-    const end = await runChild(led.words, led.env);
+    const redirected = client.redirect({ words: invocation.rest, env }, governor.url);
+    const end = await runChild(redirected.words, redirected.env);
     const usage = await governor.leave();
     screen.end();
     terminal.err(describeEnd(invocation, end, { heading: governor.heading, usage }));

@@ -50,8 +50,8 @@ export class KeptDecisions {
     this.#timer = undefined;
     const decisions = this.#pending.flatMap((id) => this.#find(id)?.decision ?? []);
     this.#pending = [];
-    const admitted = decisions.filter(({ outcome }) => outcome !== 'deny').map(({ id }) => id);
-    this.#open = [...this.#open, ...admitted].slice(-MAX_OPEN);
+    const allowed = decisions.filter(({ outcome }) => outcome !== 'deny').map(({ id }) => id);
+    this.#open = [...this.#open, ...allowed].slice(-MAX_OPEN);
     this.#write(decisions);
   }
 

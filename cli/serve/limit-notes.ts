@@ -4,8 +4,8 @@ import { limitName } from '../../core/denial/violation.ts';
 import { toPlainName } from '../../sidecar/protocol/tool-calls/notice.ts';
 import type { LimitedCall } from '../../sidecar/records/call-recorder.ts';
 import { toDuration } from '../terminal/duration.ts';
-import type { KeptDecisions } from './kept-decisions.ts';
 import { describeModelChange } from '../terminal/model-change-words.ts';
+import type { KeptDecisions } from './kept-decisions.ts';
 
 const EVERY_MS = 60_000;
 
@@ -13,10 +13,10 @@ const EVERY_MS = 60_000;
 const MAX_TOOLS = 10;
 
 /** Clients are instructed not to retry if the wait is this long or longer. */
-const MOST_WAITED_MS = 60_000;
+const MAX_RETRY_WAIT_MS = 60_000;
 
 /** Shorter holds are not reported. */
-const LEAST_HOLD_MS = 1_000;
+const MIN_HOLD_MS = 1_000;
 
 /** Reports the held and denied calls of one run, and saves their decisions for `flyball explain`. */
 export class LimitNotes {
@@ -72,11 +72,11 @@ export class LimitNotes {
 function describe({ outcome, waitMs, heldMs, reason }: LimitedCall, cause: string): string | undefined {
   if (outcome === 'deny') {
     if (waitMs === 0) return `was denied by ${cause} (${reason})`;
-    return waitMs < MOST_WAITED_MS
+    return waitMs < MAX_RETRY_WAIT_MS
       ? `waits ${toDuration(waitMs)} for ${cause}`
       : `was denied by ${cause} for ${toDuration(waitMs)}`;
   }
-  return outcome === 'hold' && heldMs >= LEAST_HOLD_MS
+  return outcome === 'hold' && heldMs >= MIN_HOLD_MS
     ? `waited ${toDuration(heldMs)} for ${cause}`
     : undefined;
 }

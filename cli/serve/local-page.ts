@@ -5,7 +5,7 @@ import { Problem, toProblem } from '../../runtime/problem.ts';
 import { boolean, port, type SettingParser } from '../../runtime/setting-parsers.ts';
 import type { Sidecar } from '../../sidecar/sidecar.ts';
 import type { Terminal } from '../command/command.ts';
-import { systemUser } from '../stop/stop-actions.ts';
+import { systemUser } from '../command/system-user.ts';
 
 const USUAL_PORT = 15_584;
 

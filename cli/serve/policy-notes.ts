@@ -13,7 +13,7 @@ import type { Terminal } from '../command/command.ts';
 import { describeProblems } from '../policy/check.ts';
 
 /** The sidecar whose policies are announced, and its terminal. */
-type PolicyAudience = {
+type PolicyNotesOptions = {
   readonly settings: SidecarSettings;
   readonly terminal: Terminal;
   readonly budgets?: BudgetFolder | undefined;
@@ -27,21 +27,21 @@ export function announcePolicies({
   settings,
   terminal,
   budgets,
-}: PolicyAudience): SidecarParts['policiesChanged'] {
-  let isFirstTold = false;
-  let followed = 0;
+}: PolicyNotesOptions): SidecarParts['policiesChanged'] {
+  let isFirstReported = false;
+  let reportedRevision = 0;
   return (load, revision) => {
     if (load.kind === 'broken') {
       terminal.err(describeBroken(load, revision), 'error');
       return;
     }
     if (settings.control !== undefined) {
-      if (revision !== followed) terminal.err(describeFollowed(load, revision, settings));
-      followed = revision;
+      if (revision !== reportedRevision) terminal.err(describeReceived(load, revision, settings));
+      reportedRevision = revision;
       return;
     }
-    if (revision === 1 && isFirstTold) return;
-    isFirstTold = true;
+    if (revision === 1 && isFirstReported) return;
+    isFirstReported = true;
     terminal.err(describeLoaded(load, { settings, budgets }));
     if (revision > 1) terminal.err(`flyball: policies changed, revision ${revision} is active\n`);
   };
@@ -55,7 +55,7 @@ function describeBroken(load: Extract<PolicyLoad, { kind: 'broken' }>, revision:
   return `flyball: ${what}:\n${describeProblems(load.problems)}`;
 }
 
-const FORGETFUL =
+const UNSAVED_BUDGETS =
   'flyball: warning: budgets are reset at each start: give --state DIR to keep them across restarts\n';
 
 function hasBudget({ limits }: Policy): boolean {
@@ -63,7 +63,7 @@ function hasBudget({ limits }: Policy): boolean {
 }
 
 /** Prints only counts, because most policies of a control plane are for other sidecars. */
-function describeFollowed(
+function describeReceived(
   { policies }: Extract<PolicyLoad, { kind: 'loaded' }>,
   revision: number,
   settings: SidecarSettings,
@@ -75,14 +75,14 @@ function describeFollowed(
 
 function describeLoaded(
   { policies, warnings }: Extract<PolicyLoad, { kind: 'loaded' }>,
-  { settings, budgets }: Omit<PolicyAudience, 'terminal'>,
+  { settings, budgets }: Omit<PolicyNotesOptions, 'terminal'>,
 ): string {
   const agent = agentLabels(settings);
-  const isForgetful = settings.state === undefined && budgets === undefined;
+  const isUnsaved = settings.state === undefined && budgets === undefined;
   const idle = policies.filter((policy) => !selects(policy, agent, 'process'));
   return [
     ...warnings.map((warning) => `flyball: warning: ${warning}\n`),
-    ...(isForgetful && policies.some(hasBudget) ? [FORGETFUL] : []),
+    ...(isUnsaved && policies.some(hasBudget) ? [UNSAVED_BUDGETS] : []),
     ...idle.map(
       (policy) =>
         `flyball: the policy ${policyLabel(policy)} selects nothing here: ${missing(policy, agent).join('; ')}\n`,

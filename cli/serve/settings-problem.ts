@@ -21,8 +21,8 @@ export function settingsProblem(given: ReadonlyMap<string, string>): string | un
 
 function sourceProblem(given: ReadonlyMap<string, string>): string | undefined {
   if (given.has('control')) return controlProblem(given);
-  const vain = originsOf(given, FOR_CONTROL);
-  if (vain !== '') return `${vain}: this has no effect without --control URL; give it too`;
+  const ineffective = originsOf(given, FOR_CONTROL);
+  if (ineffective !== '') return `${ineffective}: this has no effect without --control URL; give it too`;
   return given.has('policies')
     ? undefined
     : 'missing policies: give --policies PATH, a file or a directory, or --control URL';
@@ -39,10 +39,10 @@ function controlProblem(given: ReadonlyMap<string, string>): string | undefined 
 
 /** These settings suggest that users are verified, so it is an error to set them without keys. */
 function tokenProblem(given: ReadonlyMap<string, string>): string | undefined {
-  const vain = originsOf(given, FOR_TOKENS);
-  return given.has('userKeys') || vain === ''
+  const ineffective = originsOf(given, FOR_TOKENS);
+  return given.has('userKeys') || ineffective === ''
     ? undefined
-    : `${vain}: users are verified only with --user-keys FILE; give it too`;
+    : `${ineffective}: users are verified only with --user-keys FILE; give it too`;
 }
 
 function originsOf(given: ReadonlyMap<string, string>, names: ReadonlySet<string>): string {

@@ -17,18 +17,18 @@ import type { BudgetFolder } from '../../sidecar/usage-store/kept-use.ts';
 import { describeAnswer, describeWaiting } from '../approvals/approval-lines.ts';
 import { describeChange } from '../budget/budget-words.ts';
 import type { Terminal } from '../command/command.ts';
+import { NO_STATE, userStateFolder } from '../command/state-folder.ts';
 import { listThisProcess } from '../confirm/local-sidecars.ts';
 import { type ConfirmationSetting, chooseConfirmation, describeCode } from '../confirm/shown-code.ts';
-import { allUpstreams } from './environment.ts';
 import { createPolicyDirectory } from '../policy/policy-directory.ts';
-import { announcePolicies } from './policy-notes.ts';
 import { createProcessParser } from '../policy-process/own-process.ts';
-import { NO_STATE, userStateFolder } from '../command/state-folder.ts';
 import { describeStop, describeTarget } from '../stop/stop-words.ts';
 import { writerOf } from '../terminal/terminal-writer.ts';
+import { allUpstreams } from './environment.ts';
+import { announcePolicies } from './policy-notes.ts';
 
 /** The options of `startStandalone`. */
-export type Standalone = {
+export type StandaloneOptions = {
   /**
    * Without `confirmation`, the user cannot resume or allow more here. `flyball mcp` omits it, since it has no
    * terminal.
@@ -47,7 +47,7 @@ export type Standalone = {
   callLimited?(call: LimitedCall): void;
 };
 
-export type Started =
+export type StandaloneStart =
   /** `policies` are those of the policy files; empty under a control plane. */
   | { readonly kind: 'started'; readonly sidecar: Sidecar; readonly policies: readonly Policy[] }
   /** One entry for each problem. */
@@ -59,7 +59,7 @@ export function podName({ pod, port }: Pick<SidecarSettings, 'pod' | 'port'>): s
 }
 
 /** Starts the sidecar. Messages about its policies go to the terminal, now and after each change. */
-export async function startStandalone(standalone: Standalone): Promise<Started> {
+export async function startStandalone(standalone: StandaloneOptions): Promise<StandaloneStart> {
   const upstreams = allUpstreams(standalone.terminal.env, standalone.settings.containers);
   if (upstreams.kind === 'invalid') return { kind: 'failed', problems: upstreams.problems };
   const announce = announcePolicies(standalone);
@@ -95,7 +95,7 @@ export async function startStandalone(standalone: Standalone): Promise<Started> 
 function confirmationOf({
   settings: { confirmation, podState },
   terminal,
-}: Standalone): Confirmation | undefined {
+}: StandaloneOptions): Confirmation | undefined {
   // The container of a sidecar has no user who could type a code.
   return confirmation === undefined || podState !== undefined
     ? undefined
@@ -103,7 +103,7 @@ function confirmationOf({
 }
 
 /** Shows the confirmation code, and registers the sidecar for this user's commands until it is closed. */
-function offer(sidecar: Sidecar, confirmation: Confirmation, { terminal, name }: Standalone): Sidecar {
+function offer(sidecar: Sidecar, confirmation: Confirmation, { terminal, name }: StandaloneOptions): Sidecar {
   terminal.err(describeCode(confirmation));
   const unlist = listThisProcess(terminal.env, sidecar.port, name);
   const { close } = sidecar;
@@ -111,7 +111,7 @@ function offer(sidecar: Sidecar, confirmation: Confirmation, { terminal, name }:
 }
 
 function toParts(
-  { settings, workload, version, terminal, callLimited }: Standalone,
+  { settings, workload, version, terminal, callLimited }: StandaloneOptions,
   upstreams: SidecarParts['upstreams'],
   policiesChanged: SidecarParts['policiesChanged'],
 ): SidecarParts {

@@ -7,13 +7,13 @@ import type { Caller } from './simulated-sidecar.ts';
 /** The default timeout that the SDKs of OpenAI and Anthropic announce. */
 export const SDK_TIMEOUT_MS = 600_000;
 
-export type ClientHold = Omit<Caller, 'callerHash'>;
+export type SimulatedHold = Omit<Caller, 'callerHash'>;
 
 /**
  * Returns the hold of each call. Model clients announce `timeoutMs` (0 for none). Tool calls are held as for the MCP
  * SDKs.
  */
-export function createClientHolds(timeoutMs: number): (call: Call) => ClientHold {
+export function createClientHolds(timeoutMs: number): (call: Call) => SimulatedHold {
   const ofModels = holdOf({ timeoutHeaders: ['timeout'] }, new Map([['timeout', String(timeoutMs / 1_000)]]));
   const ofAnswers = { ...ofModels, isPatient: true, isHeldFirst: true };
   return ({ isFromModel, toolNames }) =>

@@ -5,13 +5,13 @@ import { Problem } from '../../runtime/problem.ts';
 import { boolean, count, duration, string } from '../../runtime/setting-parsers.ts';
 import type { PriceLookup } from '../../sidecar/meter/price-lookup.ts';
 import { SIDECAR_SETTINGS } from '../../sidecar/settings/settings.ts';
-import { describeProblems } from '../policy/check.ts';
 import { type Command, EXIT, type Invocation } from '../command/command.ts';
+import { describeProblems } from '../policy/check.ts';
 import { readPolicyFiles } from '../policy/policy-directory.ts';
 import { SDK_TIMEOUT_MS } from './client-holds.ts';
 import { replayLogs } from './log-replay.ts';
 import { toReplayJson, toReplayReport } from './replay-report.ts';
-import { quoted, type Report, toMarkdown, toText } from './report.ts';
+import { quoted, type SimulationReport, toMarkdown, toText } from './report.ts';
 import { playRunaway, toRunawayCall } from './runaway-agent.ts';
 import { toRunawayJson, toRunawayReport } from './runaway-report.ts';
 import { readSimulationPrices } from './simulation-prices.ts';
@@ -72,7 +72,7 @@ const OF_RUNAWAY = ['model', 'inputTokens', 'outputTokens', 'callMs'] as const;
 
 type Settings = Invocation<typeof TABLE>['settings'];
 
-type Result = { readonly report: Report; readonly json: object } | { readonly problem: string };
+type Result = { readonly report: SimulationReport; readonly json: object } | { readonly problem: string };
 
 /** The exit code is 0 even if calls would be denied, and 1 if there is nothing to simulate. */
 export const simulate: Command<typeof TABLE> = {
@@ -99,8 +99,8 @@ export const simulate: Command<typeof TABLE> = {
       terminal.err(`flyball simulate: ${problem}\n`);
       return code;
     };
-    const mistake = mistakeOf(invocation);
-    if (mistake !== undefined) return fail(mistake, EXIT.usage);
+    const problem = usageProblem(invocation);
+    if (problem !== undefined) return fail(problem, EXIT.usage);
     const [path = '', ...moreLogs] = words;
     const load = await readPolicyFiles(path);
     if (load.kind === 'broken') {
@@ -130,7 +130,7 @@ export const simulate: Command<typeof TABLE> = {
   },
 };
 
-function mistakeOf({ settings, words, given }: Invocation<typeof TABLE>): string | undefined {
+function usageProblem({ settings, words, given }: Invocation<typeof TABLE>): string | undefined {
   const { from, runaway, json, markdown } = settings;
   if (words.length === 0)
     return 'missing argument POLICY. For example: flyball simulate policy.yaml --runaway';

@@ -13,7 +13,7 @@ export type ObservedLog = {
   readonly firstMs: number;
   readonly lastMs: number;
   /** Denied calls. They used nothing, and are not in the profiles. */
-  readonly refused: number;
+  readonly denied: number;
   /** Calls of tenants beyond MAX_TENANTS. */
   readonly tenantsLeftOut: number;
 };
@@ -34,7 +34,7 @@ export function hasTime({ ts }: LogLine): boolean {
 /** Reads every line. Memory stays bounded whatever their number. */
 export async function observeLog(lines: AsyncIterable<LogLine>): Promise<ObservedLog> {
   const profiles = new Map<string, UseProfile>();
-  const log = { profiles, firstMs: 0, lastMs: 0, refused: 0, tenantsLeftOut: 0 };
+  const log = { profiles, firstMs: 0, lastMs: 0, denied: 0, tenantsLeftOut: 0 };
   const join = new CallJoin(JOIN_BOUNDS, (joined) => {
     const { tenant } = joined.call;
     const profile = profiles.get(tenant) ?? (profiles.size < MAX_TENANTS ? new UseProfile() : undefined);
@@ -50,8 +50,8 @@ export async function observeLog(lines: AsyncIterable<LogLine>): Promise<Observe
     if (log.firstMs === 0) log.firstMs = line.ts;
     log.lastMs = Math.max(log.lastMs, line.ts);
     if (line.event === 'settle') join.ended(line.id, toUse(line));
-    else if (isAdmitted(line)) join.started(line.id, toCall(line));
-    else if (isDenied(line)) log.refused += 1;
+    else if (isAllowed(line)) join.started(line.id, toCall(line));
+    else if (isDenied(line)) log.denied += 1;
   }
   join.finish();
   for (const profile of profiles.values()) profile.finish();
@@ -59,7 +59,7 @@ export async function observeLog(lines: AsyncIterable<LogLine>): Promise<Observe
 }
 
 /** Excludes tool calls in a model's response. They are not requests, and the suggested limits would not count them. */
-function isAdmitted({ outcome, fromModel }: DecisionLine): boolean {
+function isAllowed({ outcome, fromModel }: DecisionLine): boolean {
   return !fromModel && (outcome === 'allow' || outcome === 'hold' || outcome === 'shadow');
 }
 

@@ -4,10 +4,10 @@ import { policyLabel } from '../../core/denial/denial.ts';
 import type { Policy } from '../../core/policy/policy.ts';
 import type { Cause } from '../../core/simulate/simulated-call.ts';
 import type { UnjudgedRule } from '../../core/simulate/unjudged-rules.ts';
-import { type Block, quoted } from './report.ts';
+import { quoted, type ReportBlock } from './report.ts';
 
 /** The list of rules that could not be simulated; empty if there are none. */
-export function unjudgedBlocks(rules: readonly UnjudgedRule[]): Block[] {
+export function unjudgedBlocks(rules: readonly UnjudgedRule[]): ReportBlock[] {
   const items = rules.map(({ policy, rule, why }) => `${quoted(rule)} of ${quoted(policy)}. ${why}`);
   return items.length === 0 ? [] : [{ kind: 'list', title: 'Not judged', items }];
 }

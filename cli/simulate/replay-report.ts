@@ -11,9 +11,9 @@ import { unjudgedRules } from '../../core/simulate/unjudged-rules.ts';
 import { toDuration } from '../terminal/duration.ts';
 import type { Replay, ReplayOptions } from './log-replay.ts';
 import { shadowNotes, unjudgedBlocks, unusedLimits } from './policy-notes.ts';
-import { type Block, counted, quoted, type Report, toCount, toDollars } from './report.ts';
+import { counted, quoted, type ReportBlock, type SimulationReport, toCount, toDollars } from './report.ts';
 
-export function toReplayReport(replay: Replay, options: ReplayOptions): Report {
+export function toReplayReport(replay: Replay, options: ReplayOptions): SimulationReport {
   const { sums, counts, firstMs, lastMs } = replay;
   const { total, agents } = sums;
   const span = `from ${toTime(firstMs)} to ${toTime(lastMs)} UTC`;
@@ -67,7 +67,7 @@ function toVerdict({ calls, denied, held, changed }: Figures): string {
 }
 
 /** A table of agents, and a table of the limits that held, denied or changed each agent's calls. */
-function tablesOf({ sums: { agents, total } }: Replay): Block[] {
+function tablesOf({ sums: { agents, total } }: Replay): ReportBlock[] {
   const isAlone = agents.every(({ namespace }) => namespace === agents[0]?.namespace);
   const nameOf = ({ namespace, agent }: AgentName): string =>
     isAlone || namespace === '' ? agent : `${namespace}/${agent}`;
@@ -106,7 +106,7 @@ function tablesOf({ sums: { agents, total } }: Replay): Block[] {
     )
     .sort((a, b) => byHarm(a.limit, b.limit))
     .map(({ agent, limit }) => [nameOf(agent), limit.policy, limit.limit, ...cells(limit)]);
-  const byAgent: Block = {
+  const byAgent: ReportBlock = {
     kind: 'table',
     head: ['agent', ...head],
     words: 1,

@@ -4,7 +4,7 @@
 import { toPrintable } from '../../runtime/printable.ts';
 import { type TableShape, tableLines } from '../terminal/table.ts';
 
-export type Block =
+export type ReportBlock =
   | { readonly kind: 'text'; readonly text: string }
   | { readonly kind: 'list'; readonly title: string; readonly items: readonly string[] }
   | (Omit<TableShape, 'lastWords'> & {
@@ -14,9 +14,9 @@ export type Block =
     });
 
 /** `headline` is the result in one sentence. */
-export type Report = { readonly headline: string; readonly blocks: readonly Block[] };
+export type SimulationReport = { readonly headline: string; readonly blocks: readonly ReportBlock[] };
 
-/** Rows of a table and items of a list that are shown. With names of MAX_NAME, a report stays below 32,000 characters. */
+/** Maximum rows of a table and items of a list. With MAX_NAME, it keeps a report below 32,000 characters. */
 const MAX_SHOWN = 25;
 const MAX_NAME = 80;
 
@@ -30,7 +30,7 @@ export function quoted(name: string): string {
   }\``;
 }
 
-export function toText({ headline, blocks }: Report): string {
+export function toText({ headline, blocks }: SimulationReport): string {
   const parts = blocks.map((block) => {
     if (block.kind === 'text') return [block.text];
     if (block.kind === 'list')
@@ -40,7 +40,7 @@ export function toText({ headline, blocks }: Report): string {
   return toParagraphs([[headline], ...parts]);
 }
 
-export function toMarkdown({ headline, blocks }: Report): string {
+export function toMarkdown({ headline, blocks }: SimulationReport): string {
   const parts = blocks.flatMap((block) => {
     if (block.kind === 'text') return [[prose(block.text)]];
     if (block.kind === 'list')

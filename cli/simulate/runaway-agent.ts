@@ -45,27 +45,27 @@ export type Runaway = {
 export type Loop = 'repeats' | 'varies';
 
 /** How long the agent has run, and the calls that were allowed by then with their cost. */
-export type Spent = { readonly afterMs: number; readonly calls: number; readonly costMicros: number };
+export type RunawaySpend = { readonly afterMs: number; readonly calls: number; readonly costMicros: number };
 
-export type Moment = Spent & Cause;
+export type RunawayEvent = RunawaySpend & Cause;
 
 /** The first time of each event in the simulated month; undefined if the event never happens. */
 export type RunawayCourse = {
   readonly loop: Loop;
   /** `anomaly` sends its first alert. */
-  readonly noticed: Moment | undefined;
-  readonly held: Moment | undefined;
-  readonly changed: Moment | undefined;
-  readonly denied: Moment | undefined;
+  readonly noticed: RunawayEvent | undefined;
+  readonly held: RunawayEvent | undefined;
+  readonly changed: RunawayEvent | undefined;
+  readonly denied: RunawayEvent | undefined;
   /**
    * The denial after which no call is allowed within the month. `resumesAfterMs` is set if the denial names a later
    * time.
    */
-  readonly stopped: (Moment & { readonly resumesAfterMs: number | undefined }) | undefined;
+  readonly stopped: (RunawayEvent & { readonly resumesAfterMs: number | undefined }) | undefined;
   /** If the agent is not stopped: the first long-term budget that it would exhaust at its rate so far. */
   readonly outlook: (Cause & { readonly afterMs: number }) | undefined;
   /** At each of HORIZONS_MS. */
-  readonly spent: readonly Spent[];
+  readonly spent: readonly RunawaySpend[];
   /** The limits that count its calls. */
   readonly limits: readonly Cause[];
 };
@@ -163,7 +163,7 @@ class RunawayAgent {
   #costMicros = 0;
   /** The first denial since the last allowed call, and the latest denial. */
   #denial:
-    | { readonly first: Moment; readonly denial: Denial | undefined; readonly untilMs: number }
+    | { readonly first: RunawayEvent; readonly denial: Denial | undefined; readonly untilMs: number }
     | undefined;
 
   constructor(world: World) {
@@ -215,7 +215,7 @@ class RunawayAgent {
     return this.#world.sidecar.wallMs - this.#startMs;
   }
 
-  #moment(cause: Cause, afterMs = this.#nowMs): Moment {
+  #moment(cause: Cause, afterMs = this.#nowMs): RunawayEvent {
     return { ...cause, afterMs, calls: this.#calls, costMicros: this.#costMicros };
   }
 
@@ -269,7 +269,7 @@ class RunawayAgent {
    * Schedules the retry. `denial` is undefined for a quarantine, which always ends. A denial without a wait would deny
    * every retry, so none is simulated.
    */
-  #denied(moment: Moment, denial: Denial | undefined, waitMs: number): void {
+  #denied(moment: RunawayEvent, denial: Denial | undefined, waitMs: number): void {
     this.#firsts.denied ??= moment;
     this.#denial = { first: this.#denial?.first ?? moment, denial, untilMs: this.#nowMs + waitMs };
     if (Number.isFinite(waitMs)) this.#world.sidecar.after(waitMs, () => this.#call());

@@ -6,8 +6,14 @@ import { toJudged } from '../../core/simulate/simulation-plan.ts';
 import { unjudgedRules } from '../../core/simulate/unjudged-rules.ts';
 import { toDuration } from '../terminal/duration.ts';
 import { shadowNotes, toName, unjudgedBlocks, unusedLimits } from './policy-notes.ts';
-import { type Block, counted, quoted, type Report, toCount, toDollars } from './report.ts';
-import { type Loop, type Moment, type Runaway, type RunawayCourse, timeZoneOf } from './runaway-agent.ts';
+import { counted, quoted, type ReportBlock, type SimulationReport, toCount, toDollars } from './report.ts';
+import {
+  type Loop,
+  type Runaway,
+  type RunawayCourse,
+  type RunawayEvent,
+  timeZoneOf,
+} from './runaway-agent.ts';
 
 /** `courses` has at least one entry. */
 export type PlayedRunaway = {
@@ -27,7 +33,7 @@ const LOOPS: Readonly<Record<Loop, string>> = {
   varies: 'If each of its calls brings something new, which `anomaly` does not see',
 };
 
-export function toRunawayReport(played: PlayedRunaway): Report {
+export function toRunawayReport(played: PlayedRunaway): SimulationReport {
   const { policies, runaway, callMicros, courses } = played;
   const { model, inputTokens, outputTokens, callMs } = runaway;
   const worst = courses.reduce((a, b) => (costOf(b) > costOf(a) ? b : a));
@@ -39,7 +45,7 @@ export function toRunawayReport(played: PlayedRunaway): Report {
     headline: `A runaway agent ${toVerdict(worst)}`,
     blocks: [
       { kind: 'text', text },
-      ...courses.flatMap((course): Block[] => [
+      ...courses.flatMap((course): ReportBlock[] => [
         ...(courses.length > 1
           ? [{ kind: 'text', text: `${LOOPS[course.loop]}, it ${toVerdict(course)}.` } as const]
           : []),
@@ -87,8 +93,8 @@ function toFate({ denied, held, changed }: RunawayCourse): string {
   return changed === undefined ? 'is never slowed or stopped' : 'has calls made cheaper but is never stopped';
 }
 
-function tableOf(course: RunawayCourse, { runaway, callMicros }: PlayedRunaway): Block {
-  const row = (what: string, moment: Moment | undefined): string[] =>
+function tableOf(course: RunawayCourse, { runaway, callMicros }: PlayedRunaway): ReportBlock {
+  const row = (what: string, moment: RunawayEvent | undefined): string[] =>
     moment === undefined
       ? [what, '', 'not in 30 days', '', '', '']
       : [

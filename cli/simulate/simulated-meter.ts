@@ -19,7 +19,7 @@ import type { PriceLookup } from '../../sidecar/meter/price-lookup.ts';
 import { ToolMeter } from '../../sidecar/meter/tool-meter.ts';
 
 /** A call before its decision. */
-export type MeteredCall = Pick<DecideRequest, 'call' | 'cost' | 'metering' | 'output'> & {
+export type SimulatedCharge = Pick<DecideRequest, 'call' | 'cost' | 'metering' | 'output'> & {
   /** The cost of the call with at most `cap` output tokens. */
   costMicros(cap: number | undefined): number;
   /** The progress of a model call that has run for `ranMs` without any output yet. */
@@ -52,7 +52,7 @@ export class SimulatedMeter {
   }
 
   /** Meters a call. With a different `model`, the call uses the same tokens at the price of that model. */
-  open({ call, use }: SimulatedCall, model = call.model): MeteredCall {
+  open({ call, use }: SimulatedCall, model = call.model): SimulatedCharge {
     if (call.kind === 'LLM' && model !== UNREADABLE_MODEL) return this.#openModel(call, use, model);
     const { usage, costMicros, durationMs, isSent } = use;
     const tool = call.toolNames.length === 0 ? undefined : this.#tools.open(call.upstream, call.tool);
@@ -70,7 +70,7 @@ export class SimulatedMeter {
     };
   }
 
-  #openModel(call: Call, use: CallUse, model: string): MeteredCall {
+  #openModel(call: Call, use: CallUse, model: string): SimulatedCharge {
     const { usage, isSent } = use;
     const proseBytes = usage === undefined ? 0 : BYTES_PER_TOKEN * wholeInputTokens(usage);
     const features = { proseBytes, codeBytes: 0, nonAsciiBytes: 0, messages: 1, media: 0, tools: 0 };

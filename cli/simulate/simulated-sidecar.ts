@@ -27,7 +27,7 @@ import type { SimulationPlan } from '../../core/simulate/simulation-plan.ts';
 import { DECIDER_BOUNDS } from '../../sidecar/bounds.ts';
 import { CountedCalls } from '../../sidecar/call/counted-calls.ts';
 import type { PriceLookup } from '../../sidecar/meter/price-lookup.ts';
-import { type MeteredCall, SimulatedMeter } from './simulated-meter.ts';
+import { type SimulatedCharge, SimulatedMeter } from './simulated-meter.ts';
 
 /** The client of a call: how long the call may be held, and the hash that identifies the client when it retries. */
 export type Caller = Pick<
@@ -42,7 +42,7 @@ type Attempt = {
   readonly arrivedMs: number;
   readonly countedBy: readonly string[] | undefined;
   readonly decided: (outcome: Outcome) => void;
-  metered: MeteredCall;
+  metered: SimulatedCharge;
   offers: readonly ModelOffer[];
   heldBy: Cause | undefined;
   changedBy: Cause | undefined;
@@ -65,7 +65,10 @@ export class SimulatedSidecar {
   readonly #decider = new Decider(DECIDER_BOUNDS);
   readonly #agenda = new Agenda<() => void>();
   readonly #held = new Map<HeldCall, Attempt>();
-  readonly #running = new Map<ReservationId, { readonly metered: MeteredCall; readonly sinceMs: number }>();
+  readonly #running = new Map<
+    ReservationId,
+    { readonly metered: SimulatedCharge; readonly sinceMs: number }
+  >();
   readonly #counted = new CountedCalls({ nowMs: () => this.#nowMs, wallMs: () => this.wallMs });
   readonly #startMs: number;
   readonly #hasCheaperModels: boolean;
@@ -173,7 +176,7 @@ export class SimulatedSidecar {
 
   #toRequest(
     { caller, countedBy, arrivedMs }: Attempt,
-    { call, cost, metering, output }: MeteredCall,
+    { call, cost, metering, output }: SimulatedCharge,
   ): DecideRequest {
     const { isPatient, isHeldFirst, patienceMs, callerHash } = caller;
     const maxHoldMs = Math.max(0, caller.maxHoldMs - (this.#nowMs - arrivedMs));

@@ -3,10 +3,11 @@
 import { Problem } from '../../runtime/problem.ts';
 import { url } from '../../runtime/setting-parsers.ts';
 import type { Invocation } from '../command/command.ts';
-import { sayingProblems } from '../command/problem-command.ts';
-import { type Actor, LIST_FLAGS, liftStop, listStops, makeStop, systemUser } from './stop-actions.ts';
+import { reportingProblems } from '../command/problem-command.ts';
+import { systemUser } from '../command/system-user.ts';
+import { LIST_FLAGS, liftStop, listStops, makeStop, type StopActor } from './stop-actions.ts';
 import { END_FLAGS, readEnd, readTarget, TARGET_FLAGS } from './stop-flags.ts';
-import { controlKeeper, machineKeeper } from './stop-keeper.ts';
+import { controlKeeper, machineStops } from './stop-keeper.ts';
 import { toTargetFlags } from './stop-words.ts';
 
 const PLACE = {
@@ -20,17 +21,17 @@ const PLACE = {
 function actorOf({
   settings: { control },
   terminal,
-}: Pick<Invocation<typeof PLACE>, 'settings' | 'terminal'>): Actor {
+}: Pick<Invocation<typeof PLACE>, 'settings' | 'terminal'>): StopActor {
   const place = control === undefined ? '' : ` --control ${control.origin}`;
   return {
     by: systemUser(),
-    keeper: control === undefined ? machineKeeper(terminal) : controlKeeper(control),
+    store: control === undefined ? machineStops(terminal) : controlKeeper(control),
     terminal,
     toResume: (target) => `flyball resume ${toTargetFlags(target)}${place}`,
   };
 }
 
-export const stop = sayingProblems('flyball', {
+export const stop = reportingProblems('flyball', {
   name: 'stop',
   summary: 'stop an agent, user, session, tool or namespace now',
   usage: ['stop TARGET [--for DURATION | --until TIME] [--reason TEXT] [--control URL]'],
@@ -52,7 +53,7 @@ export const stop = sayingProblems('flyball', {
   },
 });
 
-export const resume = sayingProblems('flyball', {
+export const resume = reportingProblems('flyball', {
   name: 'resume',
   summary: 'lift a stop',
   usage: ['resume TARGET [--control URL]'],
@@ -68,7 +69,7 @@ export const resume = sayingProblems('flyball', {
   },
 });
 
-export const stops = sayingProblems('flyball', {
+export const stops = reportingProblems('flyball', {
   name: 'stops',
   summary: 'what is stopped, and who stopped or resumed what',
   usage: ['stops [--history] [--json] [--control URL]'],
@@ -79,6 +80,6 @@ export const stops = sayingProblems('flyball', {
     const { settings, words, terminal } = invocation;
     if (words.length > 0)
       throw new Problem('INVALID', `unexpected argument "${words[0]}". To stop an agent: flyball stop`);
-    return listStops(actorOf(invocation).keeper, settings, terminal);
+    return listStops(actorOf(invocation).store, settings, terminal);
   },
 });

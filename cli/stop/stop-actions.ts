@@ -1,6 +1,5 @@
 // The logic and output of `stop`, `resume` and `stops`, shared by `flyball` and `kubectl flyball`.
 
-import { userInfo } from 'node:os';
 import { toTimestamp } from '../../core/common/timestamp.ts';
 import type { Stop, StopTarget } from '../../core/policy/stop-rule.ts';
 import { activeAt, type StopAct, toActData } from '../../core/stop/stop-act.ts';
@@ -8,7 +7,7 @@ import { boolean } from '../../runtime/setting-parsers.ts';
 import type { SettingsOf } from '../../runtime/settings.ts';
 import { EXIT, type Terminal } from '../command/command.ts';
 import { tableLines } from '../terminal/table.ts';
-import type { StopKeeper } from './stop-keeper.ts';
+import type { StopStore } from './stop-keeper.ts';
 import { describeStop, describeTarget } from './stop-words.ts';
 
 export const LIST_FLAGS = {
@@ -22,9 +21,9 @@ export const LIST_FLAGS = {
 } as const;
 
 /** The user who runs the command, the store of the stops, and the terminal for messages. */
-export type Actor = {
+export type StopActor = {
   readonly by: string;
-  readonly keeper: StopKeeper;
+  readonly store: StopStore;
   readonly terminal: Terminal;
   /** The command line that lifts the stop of a target. */
   toResume(target: StopTarget): string;
@@ -32,22 +31,22 @@ export type Actor = {
 
 /** Creates a stop and prints how to lift it. Resolves to the exit code; rejects with the Problems of the store. */
 export async function makeStop(
-  { by, keeper, terminal, toResume }: Actor,
+  { by, store, terminal, toResume }: StopActor,
   stop: Omit<Stop, 'by'>,
 ): Promise<number> {
   const act: StopAct = { ...stop, kind: 'stop', by, atMs: Date.now() };
-  await keeper.act(act);
-  terminal.out(`${describeStop(act)}\nThis holds ${keeper.reach}. To undo it: ${toResume(stop.target)}\n`);
+  await store.act(act);
+  terminal.out(`${describeStop(act)}\nThis holds ${store.reach}. To undo it: ${toResume(stop.target)}\n`);
   return EXIT.ok;
 }
 
 /** Lifts a stop and lists the remaining ones. Resolves to the exit code; rejects with the Problems of the store. */
 export async function liftStop(
-  { by, keeper, terminal, toResume }: Actor,
+  { by, store, terminal, toResume }: StopActor,
   target: StopTarget,
 ): Promise<number> {
   const atMs = Date.now();
-  const isLifted = await keeper.act({
+  const isLifted = await store.act({
     kind: 'resume',
     target,
     by,
@@ -58,22 +57,22 @@ export async function liftStop(
   if (isLifted) terminal.out(`the stop of ${describeTarget(target)} is lifted\n`);
   else
     terminal.err(
-      `there is no stop of ${describeTarget(target)} ${keeper.place}; one in a policy is lifted by editing the policy\n`,
+      `there is no stop of ${describeTarget(target)} ${store.place}; one in a policy is lifted by editing the policy\n`,
     );
-  for (const other of activeAt(await keeper.stops(), atMs))
+  for (const other of activeAt(await store.stops(), atMs))
     terminal.err(`${describeStop(other)}; to lift that: ${toResume(other.target)}\n`);
   return isLifted ? EXIT.ok : EXIT.problems;
 }
 
 /** Prints the active stops or the history. Resolves to the exit code; rejects with the Problems of the store. */
 export async function listStops(
-  keeper: StopKeeper,
+  store: StopStore,
   { history, json }: SettingsOf<typeof LIST_FLAGS>,
   terminal: Terminal,
 ): Promise<number> {
-  const acts = history ? await keeper.history() : activeAt(await keeper.stops(), Date.now());
+  const acts = history ? await store.history() : activeAt(await store.stops(), Date.now());
   if (acts.length === 0)
-    terminal.err(`no command has ${history ? 'made a' : 'left an active'} stop ${keeper.place}\n`);
+    terminal.err(`no command has ${history ? 'made a' : 'left an active'} stop ${store.place}\n`);
   else {
     const head = ['at', 'by', 'act', 'target', 'until', 'reason'];
     const lines = json
@@ -87,13 +86,4 @@ export async function listStops(
 function toRow({ atMs, by, kind, target, untilMs, reason }: StopAct): string[] {
   const until = Number.isFinite(untilMs) ? toTimestamp(untilMs) : '-';
   return [toTimestamp(atMs), by, kind, describeTarget(target), until, reason];
-}
-
-/** The login name of this user, or the uid if it has no name, as in some containers. */
-export function systemUser(): string {
-  try {
-    return userInfo().username;
-  } catch {
-    return `uid ${process.getuid?.() ?? 'unknown'}`;
-  }
 }

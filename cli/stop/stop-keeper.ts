@@ -8,12 +8,12 @@ import { replay, StopFile } from '../../sidecar/stops/stop-file.ts';
 import type { Terminal } from '../command/command.ts';
 import { replicaBody } from '../command/replica-answer.ts';
 import { userStateFolder } from '../command/state-folder.ts';
-import { ask, askToDo } from '../command/view-client.ts';
+import { getView, postAction } from '../command/view-client.ts';
 import { postConfirmed } from '../confirm/confirmed-action.ts';
 import { checkAnswered, findLocalSidecars, type LocalSidecar } from '../confirm/local-sidecars.ts';
 
 /** Every method rejects with a Problem that says what to do. */
-export interface StopKeeper {
+export interface StopStore {
   /** Where its stops apply, for messages. */
   readonly reach: string;
   /** Where its stops are stored, for messages. */
@@ -27,7 +27,7 @@ export interface StopKeeper {
 }
 
 /** The stops of this user on this machine. Throws a Problem if the user has no state folder. */
-export function machineKeeper(terminal: Terminal): StopKeeper {
+export function machineStops(terminal: Terminal): StopStore {
   const folder = userStateFolder(terminal.env);
   if (folder === undefined)
     throw new Problem(
@@ -74,9 +74,9 @@ async function findHolders(act: StopAct, { env }: Terminal): Promise<LocalSideca
   const isLoosened = ({ target, untilMs }: StopAct): boolean =>
     isSameTarget(target, act.target) && (act.kind === 'resume' || untilMs > act.untilMs + 1_000);
   const found = findLocalSidecars(env).map(async (sidecar) => {
-    const asked = await ask(sidecar.origin, '/v1/stops');
-    if (act.kind === 'resume') checkAnswered(sidecar, asked);
-    return asked.kind === 'answered' && parseActs(asked.body).some(isLoosened) ? [sidecar] : [];
+    const fetched = await getView(sidecar.origin, '/v1/stops');
+    if (act.kind === 'resume') checkAnswered(sidecar, fetched);
+    return fetched.kind === 'answered' && parseActs(fetched.body).some(isLoosened) ? [sidecar] : [];
   });
   return (await Promise.all(found)).flat();
 }
@@ -86,9 +86,9 @@ function toQuery(act: StopAct): URLSearchParams {
 }
 
 /** The stops of a control plane, by the health address of one of its replicas. */
-export function controlKeeper(control: URL): StopKeeper {
+export function controlKeeper(control: URL): StopStore {
   const list = async (path: string): Promise<StopAct[]> =>
-    parseActs(replicaBody(await ask(control, path), control, 'stops'));
+    parseActs(replicaBody(await getView(control, path), control, 'stops'));
   return {
     reach: 'for every sidecar of the control plane',
     place: 'at the control plane',
@@ -96,7 +96,7 @@ export function controlKeeper(control: URL): StopKeeper {
     history: () => list('/v1/stops/history'),
     act: async (act) => {
       const { outcome } = mapOf(
-        replicaBody(await askToDo(control, `/v1/stop?${toQuery(act)}`), control, 'stops'),
+        replicaBody(await postAction(control, `/v1/stop?${toQuery(act)}`), control, 'stops'),
       );
       if (outcome === ('full' satisfies ActOutcome))
         throw new Problem('EXHAUSTED', `${MAX_STOPS} stops are active: resume some, or name many by a glob`);

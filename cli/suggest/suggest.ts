@@ -13,7 +13,7 @@ import { predictSuggested, suggestionMarkdown, withPrediction } from './suggesti
 import { isThin, suggestionYaml } from './suggestion-yaml.ts';
 
 /** The units whose usage a decision log records. */
-const UNITS_TOLD: readonly Unit[] = [
+const LOGGED_UNITS: readonly Unit[] = [
   'Requests',
   'InputTokens',
   'OutputTokens',
@@ -101,9 +101,9 @@ export async function suggestFrom(
   for (const [tenant, profile] of log.profiles) {
     const limits = suggestLimits(profile, options);
     if (limits.length > 0) documents.set(tenant, suggestionYaml(tenant, limits, originOf(log, profile)));
-    warnings.push(...doubtsOf(profile, limits));
+    warnings.push(...warningsOf(profile, limits));
   }
-  if (documents.size > 0) warnings.push(...logDoubts(log));
+  if (documents.size > 0) warnings.push(...logWarnings(log));
   for (const warning of warnings) terminal.err(`${command}: warning: ${warning}\n`);
   if (documents.size === 0) {
     terminal.err(`${command}: ${empty}\n`);
@@ -123,15 +123,15 @@ function originOf({ firstMs, lastMs }: ObservedLog, { counts }: UseProfile): str
 }
 
 /** Warnings about the suggested limits of one namespace. */
-function doubtsOf(profile: UseProfile, limits: readonly SuggestedLimit[]): string[] {
+function warningsOf(profile: UseProfile, limits: readonly SuggestedLimit[]): string[] {
   const { counts } = profile;
   const seen = limits.flatMap(({ bound }) =>
     bound.kind === 'max' ? [bound.seen] : bound.rates.map((rate) => rate.seen),
   );
-  return [...thinDoubts(seen), ...metersDoubts(counts, unitsLeftOut(profile)), ...lossDoubts(counts)];
+  return [...thinWarnings(seen), ...meterWarnings(counts, unitsLeftOut(profile)), ...lossWarnings(counts)];
 }
 
-function thinDoubts(seen: readonly UseSeen[]): string[] {
+function thinWarnings(seen: readonly UseSeen[]): string[] {
   const thin = seen.filter(isThin);
   if (thin.length === 0) return [];
   const least = Math.min(...thin.map(({ windows }) => windows));
@@ -140,23 +140,23 @@ function thinDoubts(seen: readonly UseSeen[]): string[] {
   ];
 }
 
-function metersDoubts({ unreadable, unpriced }: ProfileCounts, leftOut: ReadonlySet<Unit>): string[] {
+function meterWarnings({ unreadable, unpriced }: ProfileCounts, leftOut: ReadonlySet<Unit>): string[] {
   const fate = (unit: Unit): string => (leftOut.has(unit) ? 'left out' : 'suggested all the same');
-  const doubts: string[] = [];
+  const warnings: string[] = [];
   if (unreadable > 0) {
-    doubts.push(
+    warnings.push(
       `limits in tokens and dollars are ${fate('TotalTokens')}: they deny calls to paid routes that cannot be read, of which there were ${unreadable}`,
     );
   }
   if (unpriced > 0) {
-    doubts.push(
+    warnings.push(
       `limits in dollars are ${fate('USD')}: they deny models without a price, to which there were ${unpriced} calls; give prices with --prices`,
     );
   }
-  return doubts;
+  return warnings;
 }
 
-function lossDoubts({ unsettled, keysLeftOut }: ProfileCounts): string[] {
+function lossWarnings({ unsettled, keysLeftOut }: ProfileCounts): string[] {
   return [
     ...(unsettled === 0
       ? []
@@ -168,13 +168,13 @@ function lossDoubts({ unsettled, keysLeftOut }: ProfileCounts): string[] {
 }
 
 /** Warnings about the log as a whole. */
-function logDoubts({ refused, profiles, tenantsLeftOut }: ObservedLog): string[] {
+function logWarnings({ denied, profiles, tenantsLeftOut }: ObservedLog): string[] {
   const calls = [...profiles.values()].reduce((sum, { counts }) => sum + counts.calls, 0);
-  const share = Math.ceil((100 * refused) / (refused + calls));
+  const share = Math.ceil((100 * denied) / (denied + calls));
   return [
-    ...(refused === 0
+    ...(denied === 0
       ? []
-      : [`${refused} calls (${share} %) were denied; the numbers are no larger than what was let through`]),
+      : [`${denied} calls (${share} %) were denied; the numbers are no larger than what was let through`]),
     ...(tenantsLeftOut === 0
       ? []
       : [`there are more than 16 namespaces; ${tenantsLeftOut} calls were left out`]),
@@ -199,15 +199,15 @@ function factor(): SettingParser<number> {
 
 /** Units, separated by commas. */
 function units(): SettingParser<readonly Unit[]> {
-  const hint = `one or more of ${UNITS_TOLD.join(', ')}, separated by commas`;
+  const hint = `one or more of ${LOGGED_UNITS.join(', ')}, separated by commas`;
   return {
     form: 'UNIT,...',
     hint,
     secret: false,
     parse: (text) => {
       const words = text.split(',').map((word) => word.trim());
-      const known = UNITS_TOLD.filter((unit) => words.includes(unit));
-      const wrong = words.find((word) => !UNITS_TOLD.some((unit) => unit === word));
+      const known = LOGGED_UNITS.filter((unit) => words.includes(unit));
+      const wrong = words.find((word) => !LOGGED_UNITS.some((unit) => unit === word));
       return wrong === undefined
         ? { kind: 'valid', value: known }
         : { kind: 'invalid', problem: `holds "${wrong}"; write ${hint}` };

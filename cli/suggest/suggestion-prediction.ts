@@ -7,7 +7,7 @@ import type { Policy } from '../../core/policy/policy.ts';
 import { SDK_TIMEOUT_MS } from '../simulate/client-holds.ts';
 import { replayLogs } from '../simulate/log-replay.ts';
 import { toReplayReport } from '../simulate/replay-report.ts';
-import { type Report, toMarkdown, toText } from '../simulate/report.ts';
+import { type SimulationReport, toMarkdown, toText } from '../simulate/report.ts';
 import { readSimulationPrices } from '../simulate/simulation-prices.ts';
 
 /** Keeps the YAML and the report below GitHub's limit of 65,536 characters for a comment. */
@@ -20,7 +20,7 @@ const NOT_VALID = unpredicted('The log has amounts that no policy can have. `fly
 export async function predictSuggested(
   documents: ReadonlyMap<string, string>,
   paths: readonly string[],
-): Promise<Report> {
+): Promise<SimulationReport> {
   // Opening a named pipe a second time would block forever.
   const files = await Promise.all(paths.map((path) => stat(path).catch(() => undefined)));
   if (!files.every((file) => file?.isFile())) return READ_ONCE;
@@ -36,7 +36,7 @@ export async function predictSuggested(
 }
 
 /** The policies, followed by the prediction as YAML comments. */
-export function withPrediction(yaml: string, prediction: Report): string {
+export function withPrediction(yaml: string, prediction: SimulationReport): string {
   const lines = toText(prediction).trimEnd().split('\n');
   return `${yaml}\n${lines.map((line) => `${`# ${line}`.trimEnd()}\n`).join('')}`;
 }
@@ -44,7 +44,7 @@ export function withPrediction(yaml: string, prediction: Report): string {
 /** `warnings` must not contain client-supplied text. */
 export function suggestionMarkdown(
   yaml: string,
-  { headline, blocks }: Report,
+  { headline, blocks }: SimulationReport,
   warnings: readonly string[],
 ): string {
   const doubts = warnings.length === 0 ? [] : [{ kind: 'list', title: 'Warnings', items: warnings } as const];
@@ -61,6 +61,6 @@ function toPolicy(tenant: string, yaml: string): Policy | undefined {
   return parsed?.kind === 'valid' ? { ...parsed.policy, namespace: tenant } : undefined;
 }
 
-function unpredicted(why: string): Report {
+function unpredicted(why: string): SimulationReport {
   return { headline: 'Denials could not be predicted', blocks: [{ kind: 'text', text: why }] };
 }

@@ -36,7 +36,7 @@ const MAX_ROWS = 15;
  * After this time without a report, a sidecar counts as disconnected. A sidecar with open calls reports every second,
  * and a sidecar with a share every 10 s.
  */
-const CUT_OFF_MS = { calls: 3_000, share: 12_000 };
+const DISCONNECTED_MS = { calls: 3_000, share: 12_000 };
 
 /** Renders the page. `control` is the address to put into `flyball forget` commands; undefined in Kubernetes. */
 export function controlPlanePage(view: ControlPlaneView, control?: URL): string[] {
@@ -44,7 +44,7 @@ export function controlPlanePage(view: ControlPlaneView, control?: URL): string[
   return [
     ...etcdLines(view),
     `flyball control plane, revision ${revision}`,
-    ...troublesOf(view, control),
+    ...problemLines(view, control),
     '',
     ...table(REPLICAS, replicas.map(replicaCells), 0, 'replicas'),
     ...(ownerless === SHARDS ? [] : limitLines(view)),
@@ -91,10 +91,13 @@ function table(
 }
 
 /** One line for each unavailable replica, for shards without an owner, and for each disconnected sidecar. */
-function troublesOf({ replicas, ownerless, missing }: ControlPlaneView, control: URL | undefined): string[] {
-  const silent = replicas.filter(({ answers }) => !answers);
+function problemLines(
+  { replicas, ownerless, missing }: ControlPlaneView,
+  control: URL | undefined,
+): string[] {
+  const unavailable = replicas.filter(({ answers }) => !answers);
   return [
-    ...silent.map(
+    ...unavailable.map(
       ({ name, healthPort }) =>
         `${name} does not answer: its limits are not shown. If it is on another machine, forward its port ${healthPort} and name that in --control`,
     ),
@@ -103,8 +106,8 @@ function troublesOf({ replicas, ownerless, missing }: ControlPlaneView, control:
       : [
           `${ownerless} of ${SHARDS} shards have no owner: sidecars use their fallback allowances for these limits`,
         ]),
-    ...missing.slice(0, MAX_ROWS).map(({ sidecar, replicas: missers, missingMs, isHolding }) => {
-      const line = `${sidecar} is disconnected from ${missers.join(', ')} for ${toSeconds(missingMs)}`;
+    ...missing.slice(0, MAX_ROWS).map(({ sidecar, replicas: reporters, missingMs, isHolding }) => {
+      const line = `${sidecar} is disconnected from ${reporters.join(', ')} for ${toSeconds(missingMs)}`;
       const fix =
         control === undefined
           ? 'kubectl flyball doctor says how to free that'
@@ -132,17 +135,17 @@ function holderRows({ shares, leases }: ControlPlaneView): string[][] {
   return [
     ...leases.map(({ sidecar, policy, limit, bound, key, perSecond, burst, wantedPerSecond, silentMs }) => [
       ...[sidecar, policy, limit, bound ? boundOf(bound) : '', keyOf({ key }), '', ''],
-      ...[perSecond.toFixed(1), String(burst), wantedPerSecond.toFixed(1), toSilence(silentMs, 'share')],
+      ...[perSecond.toFixed(1), String(burst), wantedPerSecond.toFixed(1), toLastSeen(silentMs, 'share')],
     ]),
     ...shares.map(({ sidecar, policy, limit, bound, running, waiting, silentMs }) => [
       ...[sidecar, policy, limit, bound ? boundOf(bound) : '', '', String(running), String(waiting)],
-      ...['', '', '', toSilence(silentMs, 'calls')],
+      ...['', '', '', toLastSeen(silentMs, 'calls')],
     ]),
   ];
 }
 
-function toSilence(silentMs: number, has: keyof typeof CUT_OFF_MS): string {
-  return silentMs < CUT_OFF_MS[has] ? '-' : toSeconds(silentMs);
+function toLastSeen(silentMs: number, has: keyof typeof DISCONNECTED_MS): string {
+  return silentMs < DISCONNECTED_MS[has] ? '-' : toSeconds(silentMs);
 }
 
 function toSeconds(ms: number): string {

@@ -5,10 +5,10 @@ import { SHARDS } from '../../core/lease/protocol/shard.ts';
 import type { KeyView } from '../../core/view/limit-view.ts';
 import type { ControlView } from '../../operator/control-view.ts';
 import type { LeaseView, SharesView, ShareView } from '../../operator/shares-view.ts';
-import { ask } from '../command/view-client.ts';
+import { getView } from '../command/view-client.ts';
 import { LONG_MS, longMissing } from './missing-sidecars.ts';
 
-type Answer = { readonly control: ControlView; readonly shares: SharesView };
+type ReplicaViews = { readonly control: ControlView; readonly shares: SharesView };
 
 /** One row of the table of replicas. */
 export type ReplicaRow = ControlView['replicas'][number] & {
@@ -52,17 +52,17 @@ export type ControlPlaneView = {
  * Queries the replicas at these addresses, and then their peers on this machine. A replica serves its views only on its
  * own machine. Undefined if no replica answers. Never rejects.
  */
-export async function askControlPlane(given: readonly URL[]): Promise<ControlPlaneView | undefined> {
-  const first = await askAll(given);
+export async function fetchControlPlane(given: readonly URL[]): Promise<ControlPlaneView | undefined> {
+  const first = await fetchAll(given);
   const known = new Set(first.map(({ control }) => control.replica));
   const others = membersOf(first).filter(({ name }) => !known.has(name));
-  const second = await askAll(others.map(({ healthPort }) => new URL(`http://127.0.0.1:${healthPort}`)));
+  const second = await fetchAll(others.map(({ healthPort }) => new URL(`http://127.0.0.1:${healthPort}`)));
   const answers = new Map([...first, ...second].map((answer) => [answer.control.replica, answer]));
   return answers.size === 0 ? undefined : toControlPlaneView([...answers.values()]);
 }
 
 /** Merges the views of several replicas. */
-export function toControlPlaneView(answers: readonly Answer[]): ControlPlaneView {
+export function toControlPlaneView(answers: readonly ReplicaViews[]): ControlPlaneView {
   const replicas = membersOf(answers).map((member) => toReplica(member, answers));
   // A replica that serves no shard receives no reports. Its data is stale, and every sidecar would look disconnected.
   const owners = answers.filter(({ control }) => control.shards.some(({ state }) => state === 'serving'));
@@ -78,7 +78,7 @@ export function toControlPlaneView(answers: readonly Answer[]): ControlPlaneView
       .map(({ replica, storeSilentMs }) => ({ replica, silentMs: storeSilentMs })),
     ownerless: Math.max(0, SHARDS - replicas.reduce((total, { shards }) => total + shards, 0)),
     // An owner also reserves a fallback allowance for a sidecar that it has never seen.
-    missing: missingAt(controls, new Set([...views.flatMap(silentHolders), ...longMissing(controls).keys()])),
+    missing: missingAt(controls, new Set([...views.flatMap(staleHolders), ...longMissing(controls).keys()])),
     limits: owners
       .flatMap(({ control, shares }) => shares.limits.map((limit) => ({ ...limit, owner: control.replica })))
       .sort((a, b) => b.usedPercent - a.usedPercent),
@@ -92,12 +92,15 @@ export function toControlPlaneView(answers: readonly Answer[]): ControlPlaneView
   };
 }
 
-async function askAll(addresses: readonly URL[]): Promise<Answer[]> {
-  return (await Promise.all(addresses.map(askReplica))).flatMap((answer) => answer ?? []);
+async function fetchAll(addresses: readonly URL[]): Promise<ReplicaViews[]> {
+  return (await Promise.all(addresses.map(fetchReplica))).flatMap((answer) => answer ?? []);
 }
 
-async function askReplica(address: URL): Promise<Answer | undefined> {
-  const [control, shares] = await Promise.all([ask(address, '/v1/control'), ask(address, '/v1/shares')]);
+async function fetchReplica(address: URL): Promise<ReplicaViews | undefined> {
+  const [control, shares] = await Promise.all([
+    getView(address, '/v1/control'),
+    getView(address, '/v1/shares'),
+  ]);
   if (control.kind !== 'answered' || shares.kind !== 'answered') return undefined;
   if (!isControlView(control.body) || !isSharesView(shares.body)) return undefined;
   return { control: control.body, shares: shares.body };
@@ -113,13 +116,13 @@ function isSharesView(body: unknown): body is SharesView {
 }
 
 /** All replicas that any of the views lists. */
-function membersOf(answers: readonly Answer[]): ControlView['replicas'] {
+function membersOf(answers: readonly ReplicaViews[]): ControlView['replicas'] {
   const members = answers.flatMap(({ control }) => control.replicas);
   return [...new Map(members.map((member) => [member.name, member])).values()];
 }
 
 /** Takes the shards from the replica's own view or, if it is unavailable, from the view of another replica. */
-function toReplica(member: ControlView['replicas'][number], answers: readonly Answer[]): ReplicaRow {
+function toReplica(member: ControlView['replicas'][number], answers: readonly ReplicaViews[]): ReplicaRow {
   const own = answers.find(({ control }) => control.replica === member.name)?.control;
   const shards = (own ?? answers[0]?.control)?.shards ?? [];
   const isServed = (state: string | undefined): boolean => own === undefined || state === 'serving';
@@ -148,7 +151,7 @@ function missingAt(controls: readonly ControlView[], holders: ReadonlySet<string
 }
 
 /** Sidecars that hold slots or shares and have not reported for LONG_MS. A live sidecar may have the same name. */
-function silentHolders({ shares, leases }: SharesView): string[] {
+function staleHolders({ shares, leases }: SharesView): string[] {
   const holders = [
     ...shares.filter(({ running }) => running > 0),
     ...leases.filter(({ perSecond, burst }) => perSecond + burst > 0),

@@ -6,7 +6,7 @@ import type { Bound } from '../../operator/shares-view.ts';
 import { toPrintable } from '../../runtime/printable.ts';
 import type { AgentView, TopView } from '../../sidecar/views/top-view.ts';
 import { type TableShape, tableLines } from '../terminal/table.ts';
-import type { UseRate } from './use-rates.ts';
+import type { AgentRate } from './use-rates.ts';
 
 const AGENTS: TableShape = {
   head: ['agent', 'calls/s', 'open', 'held now', 'denied', 'tokens/min', 'USD'],
@@ -21,7 +21,7 @@ const LIMITS: TableShape = {
 const MAX_VALUE = 40;
 
 /** Renders the page: a table of agents and a table of limits. */
-export function topPage(view: TopView, rateOf: (agent: string) => UseRate): string[] {
+export function topPage(view: TopView, rateOf: (agent: string) => AgentRate): string[] {
   const { agents, limits, omittedKeys } = view;
   return [
     `flyball ${view.flyball}, namespace ${view.namespace}, revision ${view.revision}`,
@@ -43,7 +43,7 @@ function nothingOf({ revision }: TopView): string {
   return revision === 0 ? 'No policies have been received yet: every call is denied.' : 'No limit is active.';
 }
 
-function agentCells(agent: AgentView, rate: UseRate): string[] {
+function agentCells(agent: AgentView, rate: AgentRate): string[] {
   return [
     toPrintable(agent.agent, MAX_VALUE),
     rate.callsPerSecond.toFixed(1),

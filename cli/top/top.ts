@@ -8,12 +8,12 @@ import { DEFAULT_ORIGIN } from '../../sidecar/settings/settings.ts';
 import type { TopView } from '../../sidecar/views/top-view.ts';
 import { type Command, EXIT, type Terminal } from '../command/command.ts';
 import { untilStopped } from '../command/stop-signal.ts';
-import { ask } from '../command/view-client.ts';
+import { getView } from '../command/view-client.ts';
 import { controlHistory, sidecarHistory } from '../history/history-place.ts';
-import { askSpentToday, type SpentToday, withSpentToday } from '../history/spent-today.ts';
+import { fetchSpentToday, type SpentToday, withSpentToday } from '../history/spent-today.ts';
 import { takeScreen } from '../terminal/screen.ts';
 import { controlPlanePage } from './control-plane-page.ts';
-import { askControlPlane } from './control-plane-view.ts';
+import { fetchControlPlane } from './control-plane-view.ts';
 import { topPage } from './top-page.ts';
 import { UseRates } from './use-rates.ts';
 
@@ -82,12 +82,12 @@ export const SHOWN_SETTINGS = { once: TABLE.once, json: TABLE.json } as const;
 
 /** Shows the page once, or until a stop signal arrives. Resolves to false if the first poll gets no answer. */
 export async function showTop(
-  watch: () => Promise<Seen>,
+  watch: () => Promise<TopPoll>,
   { once, json }: SettingsOf<typeof SHOWN_SETTINGS>,
   terminal: Terminal,
 ): Promise<boolean> {
   const first = await watch();
-  if (first.kind === 'silent') return false;
+  if (first.kind === 'unavailable') return false;
   if (once || terminal.size() === undefined) {
     await pause(REFRESH_MS);
     const second = await watch();
@@ -98,17 +98,19 @@ export async function showTop(
 }
 
 /** The result of one poll. */
-export type Seen = { readonly kind: 'seen'; readonly lines: readonly string[] } | { readonly kind: 'silent' };
+export type TopPoll =
+  | { readonly kind: 'seen'; readonly lines: readonly string[] }
+  | { readonly kind: 'unavailable' };
 
 /** Returns a function that polls the sidecar once. */
-export function watchSidecar(base: URL, asJson: boolean): () => Promise<Seen> {
+export function watchSidecar(base: URL, asJson: boolean): () => Promise<TopPoll> {
   const rates = new UseRates();
   const root = new URL('/', base);
   return async () => {
-    const view = await askSidecar(root);
-    if (view === undefined) return { kind: 'silent' };
+    const view = await fetchTopView(root);
+    if (view === undefined) return { kind: 'unavailable' };
     rates.add(view);
-    const today = view.hasHistory ? await askSpentToday(sidecarHistory(root, TODAY_TIMEOUT_MS)) : undefined;
+    const today = view.hasHistory ? await fetchSpentToday(sidecarHistory(root, TODAY_TIMEOUT_MS)) : undefined;
     if (!asJson)
       return {
         kind: 'seen',
@@ -123,25 +125,25 @@ export function watchSidecar(base: URL, asJson: boolean): () => Promise<Seen> {
 }
 
 /** Fetches the view of a sidecar; undefined if no sidecar answers. */
-export async function askSidecar(root: URL): Promise<TopView | undefined> {
-  const asked = await ask(root, '/v1/top');
-  return asked.kind === 'answered' && isTopView(asked.body) ? asked.body : undefined;
+export async function fetchTopView(root: URL): Promise<TopView | undefined> {
+  const fetched = await getView(root, '/v1/top');
+  return fetched.kind === 'answered' && isTopView(fetched.body) ? fetched.body : undefined;
 }
 
-function watchCluster(addresses: readonly URL[], asJson: boolean): () => Promise<Seen> {
-  return () => lookAtCluster(addresses, asJson, addresses[0]);
+function watchCluster(addresses: readonly URL[], asJson: boolean): () => Promise<TopPoll> {
+  return () => pollControlPlane(addresses, asJson, addresses[0]);
 }
 
 /** Polls the replicas at these addresses once. For `control` see `controlPlanePage`. */
-export async function lookAtCluster(
+export async function pollControlPlane(
   addresses: readonly URL[],
   asJson: boolean,
   control?: URL,
-): Promise<Seen> {
-  const view = await askControlPlane(addresses);
-  if (view === undefined) return { kind: 'silent' };
+): Promise<TopPoll> {
+  const view = await fetchControlPlane(addresses);
+  if (view === undefined) return { kind: 'unavailable' };
   let today: SpentToday | undefined;
-  for (const address of addresses) today ??= await askSpentToday(controlHistory(address, TODAY_TIMEOUT_MS));
+  for (const address of addresses) today ??= await fetchSpentToday(controlHistory(address, TODAY_TIMEOUT_MS));
   if (asJson) return { kind: 'seen', lines: [JSON.stringify({ ...view, today })] };
   return { kind: 'seen', lines: withSpentToday(controlPlanePage(view, control), today) };
 }
@@ -165,7 +167,7 @@ function isTopView(body: unknown): body is TopView {
   );
 }
 
-async function showLive(watch: () => Promise<Seen>, terminal: Terminal): Promise<void> {
+async function showLive(watch: () => Promise<TopPoll>, terminal: Terminal): Promise<void> {
   const screen = takeScreen(terminal);
   try {
     await repeat(watch, terminal, (lines) => screen.show(lines));
@@ -178,7 +180,7 @@ async function showLive(watch: () => Promise<Seen>, terminal: Terminal): Promise
  * Polls and shows the page every second, until a stop signal arrives or the terminal closes. A failed poll is retried.
  */
 async function repeat(
-  watch: () => Promise<Seen>,
+  watch: () => Promise<TopPoll>,
   terminal: Terminal,
   show: (lines: readonly string[]) => void,
 ): Promise<void> {
@@ -187,10 +189,10 @@ async function repeat(
   while (!stop.signal.aborted && terminal.size() !== undefined) {
     const seen = await watch();
     if (stop.signal.aborted) return;
-    show(seen.kind === 'seen' ? seen.lines : [AWAY]);
+    show(seen.kind === 'seen' ? seen.lines : [NO_RESPONSE]);
     const next = pause(REFRESH_MS, undefined, stop);
     await Promise.race([stopped, next]).catch(() => undefined);
   }
 }
 
-const AWAY = 'No response; retrying.';
+const NO_RESPONSE = 'No response; retrying.';

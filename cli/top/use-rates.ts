@@ -3,7 +3,7 @@
 import type { AgentView, TopView } from '../../sidecar/views/top-view.ts';
 
 /** The current rates of one agent. */
-export type UseRate = { readonly callsPerSecond: number; readonly tokensPerMinute: number };
+export type AgentRate = { readonly callsPerSecond: number; readonly tokensPerMinute: number };
 
 /** Rates are averaged over this time, or over the time since the first view if that is shorter. */
 const SPAN_MS = 60_000;
@@ -23,7 +23,7 @@ export class UseRates {
   }
 
   /** The rates of this agent, including denied calls. They are 0 until there are two views. */
-  of(agent: string): UseRate {
+  of(agent: string): AgentRate {
     const [oldest] = this.#views;
     const newest = this.#views.at(-1);
     const spanMs = (newest?.atMs ?? 0) - (oldest?.atMs ?? 0);

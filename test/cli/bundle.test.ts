@@ -32,7 +32,7 @@ vm.Script = class extends vm.Script {
 process.on('SIGUSR2', () => process.stderr.write('loaded ' + JSON.stringify([...files, ...process.moduleLoadList]) + ' listed'));`;
 
 describe('the bundle', () => {
-  it('names source file and line in the stack of an error that nobody catches', async () => {
+  it('names source file and line in the stack of an uncaught error', async () => {
     const env = preloading(`process.stdout.write = () => { throw new Error('broken'); };`);
     const { code, err } = await flyball(['--version'], { env });
     const [, line = ''] = /runProgram \(cli\/run-program\.ts:(\d+):\d+\)/.exec(err) ?? [];

@@ -1,4 +1,4 @@
-// `flyball serve` and `flyball run` that follow a control plane, as processes.
+// `flyball serve` and `flyball run` connected to a control plane, as processes.
 
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { SHARDS } from '../../core/lease/protocol/shard.ts';

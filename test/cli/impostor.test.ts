@@ -3,7 +3,7 @@ import type { AddressInfo } from 'node:net';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { flyball } from './flyball.ts';
 
-/** Takes the title of the terminal, clears it, and turns what follows around. */
+/** Sets the title of the terminal, clears the screen, and reverses the text after it. */
 const HOSTILE = '\u001b]0;x\u0007\u001b[2J\u009b31m\u202e\nlimit';
 // biome-ignore lint/suspicious/noControlCharactersInRegex: what must not come through.
 const DANGEROUS = /[\u0000-\u0009\u000b-\u001f\u007f-\u009f\u200e\u200f\u202a-\u202e\u2066-\u2069]/;

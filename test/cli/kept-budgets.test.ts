@@ -1,4 +1,4 @@
-// What is used of a budget outlives the command, and commands that run at the same time share it.
+// Budget usage persists across runs, and commands that run at the same time share it.
 
 import { existsSync, readdirSync } from 'node:fs';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
@@ -150,7 +150,7 @@ describe('a budget of flyball run', () => {
       [],
       /warning: budgets are reset at each run: .*is no directory.*--state DIR/,
     ],
-  ])('begins anew with each start with %s', async (_, flags, warning) => {
+  ])('is reset at each start with %s', async (_, flags, warning) => {
     folder = createFolder({ file: '' });
     const env = { XDG_STATE_HOME: folder.pathOf(flags.length === 0 ? 'file' : 'home') };
     const run = (): Promise<Finished> =>
@@ -161,7 +161,7 @@ describe('a budget of flyball run', () => {
     expect(keptFiles()).toEqual([]);
   });
 
-  it('begins anew with each start without a home, and says so', async () => {
+  it('is reset at each start without a home, and says so', async () => {
     folder = createFolder();
     const env = { XDG_STATE_HOME: '', HOME: '' };
     const end = await start(BUDGET, spend(1), [], env).finished;

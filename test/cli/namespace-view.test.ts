@@ -2,7 +2,7 @@
 
 import { expect, it, onTestFinished } from 'vitest';
 import { namespacePage, type SidecarView, toNamespaceView } from '../../cli/kube/namespace-view.ts';
-import { askSidecar } from '../../cli/top/top.ts';
+import { fetchTopView } from '../../cli/top/top.ts';
 import { call } from '../sidecar/control/controlled.ts';
 import { policyOf, startGoverned } from '../sidecar/governed.ts';
 
@@ -13,7 +13,7 @@ async function viewAfter(calls: number): Promise<SidecarView> {
   const governed = await startGoverned({ policies });
   onTestFinished(() => governed.close());
   for (let made = 0; made < calls; made++) await call(governed);
-  const view = await askSidecar(new URL(governed.url));
+  const view = await fetchTopView(new URL(governed.url));
   if (view === undefined) throw new Error('the sidecar does not answer');
   return {
     ...view,

@@ -34,7 +34,7 @@ afterAll(async () => {
   await provider.close();
 });
 
-/** Calls so often, and looks each decision up, by which time it has been told of. */
+/** Calls so often, and looks each decision up, by which time it has been reported. */
 const call = (times: number): string => `
   for (let i = 0; i < ${times}; i++) {
     const response = await fetch(process.env.OPENAI_BASE_URL + '/chat/completions', {
@@ -56,7 +56,7 @@ async function onTerminal(script: string): Promise<string> {
 
 const LINE = /^flyball: coder was denied by test\/calls for \d+ min; flyball explain [0-9A-Z]{26}$/m;
 
-it('a command is told that it gets a cheaper model, for what an earlier run has spent', async () => {
+it('a command is notified that it gets a cheaper model, for what an earlier run has spent', async () => {
   const run = async (): Promise<string> =>
     (
       await flyball(runWords(folder.pathOf('cheaper.yaml'), ['--agent', 'coder'], nodeCommand(call(1))), {
@@ -100,7 +100,7 @@ describe('a command whose call is denied', () => {
     expect(shown.slice(0, shown.indexOf('done'))).toMatch(LINE);
   });
 
-  it('has nothing printed into the screen that it draws; it is told at the end', async () => {
+  it('has nothing printed into the screen that it draws; messages are printed at the end', async () => {
     const shown = await onTerminal(
       `process.stdin.setRawMode(true); process.stdout.write('${ENTER}'); ${call(2)}
        process.stdout.write('${LEAVE}'); process.stdin.setRawMode(false); process.exit();`,

@@ -55,7 +55,7 @@ it('one command stops an agent at every flyball of its user, also at later ones,
   expect(statSync(folder.pathOf('flyball/stops.jsonl')).mode & 0o777).toBe(0o600);
 });
 
-it('a quarantine is listed with its end, and the command that people are told lifts it', async () => {
+it('a quarantine is listed with its end, and the printed command lifts it', async () => {
   const provider = await createProvider({});
   onTestFinished(() => provider.close());
   folder.write('p.yaml', watching('Quarantine'));

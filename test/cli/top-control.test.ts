@@ -1,4 +1,4 @@
-// `flyball top --control` asks real replicas, of which it is told one.
+// `flyball top --control` queries real replicas, given the address of one.
 
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import type { ControlPlaneView } from '../../cli/top/control-plane-view.ts';
@@ -24,7 +24,7 @@ afterAll(() => world.close());
 
 const addressOf = ({ healthPort }: WorldReplica): string => `http://127.0.0.1:${healthPort}`;
 
-/** Calls until it is lent a part of the limit. */
+/** Calls until the sidecar has leased a share of the limit. */
 async function untilLent(sidecar: Governed): Promise<void> {
   await until(
     async () => {
@@ -35,7 +35,7 @@ async function untilLent(sidecar: Governed): Promise<void> {
   );
 }
 
-it('shows the limits of all replicas and who is lent what; a sidecar tells the limit as a whole', async () => {
+it('shows the limits of all replicas and the share of each sidecar; a sidecar reports the limit as a whole', async () => {
   const [first, second] = replicas as [WorldReplica, WorldReplica];
   const sidecar = await startControlled([first.address], { workload: { pod: 'one' } });
   await untilLent(sidecar);
@@ -56,7 +56,7 @@ it('shows the limits of all replicas and who is lent what; a sidecar tells the l
   expect(limits.limits[0]?.remaining).toBeGreaterThan(500);
 });
 
-it('asks whether the replica runs, and says which address it needs, when nobody answers', async () => {
+it('asks whether the replica runs, and says which address it needs, if no replica answers', async () => {
   const [{ address }] = replicas as [WorldReplica];
   const { code, out, err } = await flyball(['top', '--control', `http://${address}`, '--once']);
   expect([code, out]).toEqual([125, '']);

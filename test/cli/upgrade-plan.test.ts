@@ -14,15 +14,15 @@ it('upgrades the sidecars that are of another version', () => {
 it.each([
   ['an operator is older', at('0.10.0'), [at('0.10.0'), at('0.9.0')], at('0.9.0')],
   ['a sidecar is newer', at('0.9.0'), [at('0.9.0')], at('0.10.0')],
-])('refuses while %s', (_, image, operatorImages, sidecar) => {
+])('is rejected while %s', (_, image, operatorImages, sidecar) => {
   const plan = planUpgrade({ image, operatorImages, governed: [running(sidecar)] });
   expect(plan).toMatchObject({
-    kind: 'refused',
+    kind: 'rejected',
     problem: expect.stringContaining('the control plane is older'),
   });
 });
 
-it('upgrades images whose tags are no versions, as it is told', () => {
+it('upgrades images whose tags are not versions', () => {
   const plan = planUpgrade({
     image: at('main'),
     operatorImages: [at('0.1.0')],

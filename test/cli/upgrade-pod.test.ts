@@ -75,7 +75,7 @@ describe('the upgrade of one sidecar', () => {
     expect(images).toEqual(['new']);
   });
 
-  it('says so where the old image is refused, or is not ready either', async () => {
+  it('reports if the old image is rejected, or is not ready either', async () => {
     const unpulled = [waiting('ErrImagePull')];
     await expect(upgrade({ new: unpulled }).ended).rejects.toThrow(
       'old could not be put back (kubectl: denied)',

@@ -7,7 +7,7 @@ import type { PodResource } from '../../doctor/resources.ts';
 import type { Kubectl } from '../kubectl.ts';
 import type { Restart } from './removal-plan.ts';
 
-const LOOK_MS = 500;
+const POLL_MS = 500;
 
 /**
  * Rejects with a Problem (UNAVAILABLE) that says how to continue. `timeoutMs` applies to a rollout, or to each deleted
@@ -46,7 +46,7 @@ async function deleteInTurn(kubectl: Kubectl, restart: Restart, timeoutMs: numbe
     while ((await countReady(kubectl, restart)) < ready) {
       if (performance.now() > endMs)
         throw new Problem('UNAVAILABLE', `no ready pod replaced ${metadata.name}`);
-      await pause(LOOK_MS);
+      await pause(POLL_MS);
     }
   }
 }

@@ -13,9 +13,9 @@ export function runHelm({ select }: Kubectl, ...words: readonly string[]): Promi
   return new Promise((resolve, reject) => {
     execFile('helm', [...where, ...words], (error, printed, complaint) => {
       if (error === null) return resolve(printed);
-      const said =
+      const message =
         error.code === 'ENOENT' ? 'not found: install it, and put it on the PATH' : complaint.trim();
-      reject(new Problem('UNAVAILABLE', `helm: ${toPrintable(said, MAX_MESSAGE)}`, error));
+      reject(new Problem('UNAVAILABLE', `helm: ${toPrintable(message, MAX_MESSAGE)}`, error));
     });
   });
 }

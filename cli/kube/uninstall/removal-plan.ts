@@ -7,7 +7,7 @@ import type { Resource } from '../../../operator/kube/api/resource.ts';
 import { Problem } from '../../../runtime/problem.ts';
 import { byWorkload, governedPods, isOurs, operatorsOf, type PodGroup } from '../../doctor/parts.ts';
 import type {
-  Labelled,
+  LabelledResource,
   PodResource,
   WebhookConfiguration,
   WorkloadResource,
@@ -30,7 +30,7 @@ export type Controller = WorkloadResource & {
 
 /** The resources that a removal is planned from. Each has its `kind`. */
 export type RemovalSurvey = {
-  readonly namespaces: readonly Labelled[];
+  readonly namespaces: readonly LabelledResource[];
   readonly pods: readonly PodResource[];
   readonly controllers: readonly Controller[];
   readonly webhookConfigurations: readonly WebhookConfiguration[];

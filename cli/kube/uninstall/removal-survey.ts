@@ -4,7 +4,7 @@ import { mapOf } from '../../../core/common/plain-value.ts';
 import { conditionOf, type Resource } from '../../../operator/kube/api/resource.ts';
 import { POLICY_PLURALS } from '../../../operator/kube/policies/policy-resource.ts';
 import { UNINSTALLED } from '../../../operator/kube/status/uninstalled-status.ts';
-import type { Labelled, PodResource, WebhookConfiguration } from '../../doctor/resources.ts';
+import type { LabelledResource, PodResource, WebhookConfiguration } from '../../doctor/resources.ts';
 import type { Kubectl } from '../kubectl.ts';
 import type { Controller, RemovalSurvey } from './removal-plan.ts';
 
@@ -21,7 +21,7 @@ const CONTROLLERS = [
 /** Rejects with the Problems of kubectl. */
 export async function surveyCluster(kubectl: Kubectl): Promise<RemovalSurvey> {
   const [namespaces, pods, controllers, webhookConfigurations, policies] = await Promise.all([
-    kubectl.list<Labelled>(['namespaces']),
+    kubectl.list<LabelledResource>(['namespaces']),
     kubectl.list<PodResource>(['pods']),
     kubectl.list<Controller>(CONTROLLERS),
     kubectl.list<WebhookConfiguration>([WEBHOOK_TYPE]),

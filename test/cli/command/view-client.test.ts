@@ -1,9 +1,9 @@
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { expect, it } from 'vitest';
-import { ask } from '../../../cli/command/view-client.ts';
+import { getView } from '../../../cli/command/view-client.ts';
 
-/** Takes the title of the terminal, clears it, and turns what follows around. */
+/** Sets the title of the terminal, clears the screen, and reverses the text after it. */
 const HOSTILE = '\u001b]0;x\u0007\u001b[2J\u009b31m\u202e\nlimit';
 const CLEAN = ']0;x[2J31mlimit';
 
@@ -13,7 +13,7 @@ it('what a sidecar answers comes as printable text, names of fields too', async 
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
   const { port } = server.address() as AddressInfo; // It listens on a port.
   try {
-    expect(await ask(new URL(`http://127.0.0.1:${port}`), '/v1/top')).toMatchObject({
+    expect(await getView(new URL(`http://127.0.0.1:${port}`), '/v1/top')).toMatchObject({
       body: { flyball: CLEAN, limits: [{ policy: CLEAN, key: { [CLEAN]: CLEAN } }] },
     });
   } finally {

@@ -100,7 +100,7 @@ describe('replicas of the control plane', () => {
     expect((await flyball(['audit', 'list', '--etcd', etcd.url.origin])).out).toContain('ann');
   });
 
-  it('stop in order when they are told to', async () => {
+  it('shut down gracefully on a signal', async () => {
     const replica = await start('only');
     await until(
       () => shares(replica),

@@ -1,4 +1,4 @@
-// `flyball forget` tells real replicas.
+// `flyball forget` against real replicas.
 
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { ControlWorld, type WorldReplica } from '../../operator/control-world.ts';
@@ -69,7 +69,7 @@ describe('flyball forget', () => {
     expect((await forget('default/twin', '--instance', 'run-2')).code).toBe(0);
   });
 
-  it('says so when nobody knows the sidecar', async () => {
+  it('reports a sidecar that no replica knows', async () => {
     const { code, out, err } = await forget('default/nobody');
     expect([code, out]).toEqual([1, '']);
     expect(err).toContain('no replica knows a sidecar default/nobody');

@@ -14,7 +14,7 @@ function sorted(...findings: readonly string[]): string[] {
 }
 
 describe('findings of the doctor', () => {
-  it('begin with the deepest cause, then risks, and end with what follows', () => {
+  it('begin with the deepest cause, then warnings, and end with what follows', () => {
     expect(
       sorted(
         'operator-not-ready: deployment flyball/flyball',
@@ -62,7 +62,7 @@ describe('findings of the doctor', () => {
     ).toEqual(['installed-twice', 'sidecar-not-ready', 'operator-not-ready < installed-twice']);
   });
 
-  it('are hidden only by mistakes, and never in a circle, so a line explains exit code 1', () => {
+  it('are hidden only by errors, and never in a circle, so a line explains exit code 1', () => {
     for (const [at, { cause, effects }] of CONSEQUENCES.entries()) {
       expect(severityOf(cause), cause).toBe('mistake');
       expect(

@@ -1,7 +1,7 @@
-// Each row is a mistake in a cluster that is well otherwise: its check finds it, and no other check finds anything.
+// Each row is one fault in an otherwise healthy cluster: its check finds it, and no other check finds anything.
 
 import { describe, expect, it } from 'vitest';
-import type { Snapshot } from '../../../cli/doctor/check.ts';
+import type { ClusterSnapshot } from '../../../cli/doctor/check.ts';
 import { CHECKS, diagnose } from '../../../cli/doctor/checks.ts';
 import { INSTALL } from '../../../cli/doctor/parts.ts';
 import { PAST_CHECKS } from '../../../cli/doctor/past-checks.ts';
@@ -23,7 +23,7 @@ import {
 
 const [OPERATOR, ETCD, AGENT] = [ownPod('operator'), ownPod('etcd'), agentPod()];
 
-function namespaceWith(labels: Readonly<Record<string, string>>): Partial<Snapshot> {
+function namespaceWith(labels: Readonly<Record<string, string>>): Partial<ClusterSnapshot> {
   const metadata = { name: 'agents', labels: { 'kubernetes.io/metadata.name': 'agents', ...labels } };
   return { namespaces: [{ metadata }] };
 }
@@ -33,7 +33,7 @@ function unscheduled(pod: PodResource, message: string): PodResource {
   return { ...pod, status: { phase: 'Pending', conditions } };
 }
 
-function policies(...given: Snapshot['policies']): Partial<Snapshot> {
+function policies(...given: ClusterSnapshot['policies']): Partial<ClusterSnapshot> {
   return { policies: given };
 }
 
@@ -49,7 +49,7 @@ const WITH_PLANNED = [
 ];
 
 /** A replica that has not seen the sidecar agents/lost for so long. */
-function missing(missingMs: number): Snapshot['replicas'][number] {
+function missing(missingMs: number): ClusterSnapshot['replicas'][number] {
   return replicaOf({ store: 'well', missing: [{ namespace: 'agents', name: 'lost', missingMs }] });
 }
 
@@ -57,9 +57,9 @@ const OLD_DEFINITIONS = JSON.parse(
   JSON.stringify(HEALTHY.definitions, (name, value: unknown) =>
     name === 'properties' ? { ...mapOf(value), failureMode: undefined } : value,
   ),
-) as Snapshot['definitions'];
+) as ClusterSnapshot['definitions'];
 
-const MISTAKES: readonly (readonly [check: string, change: Partial<Snapshot>, says: RegExp])[] = [
+const MISTAKES: readonly (readonly [check: string, change: Partial<ClusterSnapshot>, says: RegExp])[] = [
   [
     'installed-twice',
     {
@@ -301,7 +301,7 @@ const MISTAKES: readonly (readonly [check: string, change: Partial<Snapshot>, sa
   ],
 ];
 
-function lines(cluster: Snapshot): string[] {
+function lines(cluster: ClusterSnapshot): string[] {
   return diagnose(cluster).map(
     ({ check, where, problem, note, fix }) => `${check} ${where}: ${problem}. ${note ?? ''}. ${fix}`,
   );
@@ -319,7 +319,9 @@ describe('the doctor', () => {
   });
 
   it('says that Flyball is not installed, and how it is', () => {
-    const empty = Object.fromEntries(Object.keys(HEALTHY).map((key) => [key, []])) as unknown as Snapshot;
+    const empty = Object.fromEntries(
+      Object.keys(HEALTHY).map((key) => [key, []]),
+    ) as unknown as ClusterSnapshot;
     const found = lines({ ...empty, wallMs: NOW_MS, definitions: HEALTHY.definitions });
     expect(found).toEqual([expect.stringMatching(/^not-installed cluster: .*helm install flyball/)]);
   });
@@ -330,7 +332,7 @@ describe('the doctor', () => {
     expect(fixes).toEqual([INSTALL, INSTALL]);
   });
 
-  it.each<[string, string, Partial<Snapshot>]>([
+  it.each<[string, string, Partial<ClusterSnapshot>]>([
     ['sidecar-not-ready', 'agents', { pods: [OPERATOR, ETCD, agentPod({ sidecar: { ready: false } })] }],
     ['sidecar-not-ready', 'flyball', { pods: [OPERATOR, ETCD, agentPod({ sidecar: { ready: false } })] }],
     ['pods-not-restarted', 'flyball', { pods: [OPERATOR, ETCD, barePod()] }],
@@ -351,7 +353,7 @@ describe('the doctor', () => {
       sidecars: [],
       replicas: [{ name: 'flyball-operator' }, { name: 'b' }],
     };
-    const replicas = [{ ...replica, control }] as unknown as Snapshot['replicas'];
+    const replicas = [{ ...replica, control }] as unknown as ClusterSnapshot['replicas'];
     expect(lines({ ...HEALTHY, replicas })).toEqual([]);
   });
 

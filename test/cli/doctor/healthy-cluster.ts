@@ -1,6 +1,6 @@
 // A cluster in which nothing is wrong: one installation, and three agents under one policy.
 
-import type { Snapshot } from '../../../cli/doctor/check.ts';
+import type { ClusterSnapshot } from '../../../cli/doctor/check.ts';
 import type {
   EndpointSlice,
   PodResource,
@@ -117,7 +117,7 @@ const ENDPOINTS: EndpointSlice = {
   endpoints: [{ conditions: { ready: true } }],
 };
 
-export const HEALTHY: Snapshot = {
+export const HEALTHY: ClusterSnapshot = {
   wallMs: NOW_MS,
   namespaces: [
     { metadata: { name: 'flyball', labels: { 'kubernetes.io/metadata.name': 'flyball' } } },
@@ -160,7 +160,7 @@ export function replicaOf({
   readonly distrust?: string;
   readonly missing?: readonly Pick<ControlView['missing'][number], 'namespace' | 'name' | 'missingMs'>[];
   readonly traffic?: PodTraffic;
-}): Snapshot['replicas'][number] {
+}): ClusterSnapshot['replicas'][number] {
   // Of its view only this is read.
   return {
     pod: 'flyball/flyball-operator',

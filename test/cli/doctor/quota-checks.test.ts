@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import type { Snapshot } from '../../../cli/doctor/check.ts';
+import type { ClusterSnapshot } from '../../../cli/doctor/check.ts';
 import { QUOTA_CHECKS } from '../../../cli/doctor/quota-checks.ts';
 import type { ResourceQuota, WorkloadResource } from '../../../cli/doctor/resources.ts';
 import { barePod, HEALTHY, operatorOf } from './healthy-cluster.ts';
@@ -15,7 +15,11 @@ function review(spec: Partial<WorkloadResource['spec']> = {}, annotations = {}):
 const deploying = (workload: WorkloadResource) => ({ deployments: [...HEALTHY.deployments, workload] });
 
 /** The fixes for a quota that allows so much of limits.cpu. */
-function fixes(allowed: string, change: Partial<Snapshot> = {}, spec: ResourceQuota['spec'] = {}): string[] {
+function fixes(
+  allowed: string,
+  change: Partial<ClusterSnapshot> = {},
+  spec: ResourceQuota['spec'] = {},
+): string[] {
   const metadata = { name: 'compute', namespace: 'agents' };
   const resourceQuotas = [{ metadata, spec: { hard: { 'limits.cpu': allowed }, ...spec } }];
   const cluster = { ...HEALTHY, ...deploying(review()), pods: [barePod()], resourceQuotas, ...change };
@@ -25,7 +29,7 @@ function fixes(allowed: string, change: Partial<Snapshot> = {}, spec: ResourceQu
 describe('a quota', () => {
   const job = { metadata: { name: 'once', namespace: 'agents' }, spec: { containers: CONTAINERS } };
 
-  it.each<[string, string, Partial<Snapshot>, string]>([
+  it.each<[string, string, Partial<ClusterSnapshot>, string]>([
     ['with room for a rolling update keeps that', '1500m', {}, '3'],
     ['without such room needs only that of the sidecars', '1', {}, '2'],
     [

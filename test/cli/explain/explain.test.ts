@@ -29,7 +29,7 @@ afterAll(async () => {
 });
 
 describe('flyball explain', () => {
-  it('resolves an admitted call to limit, revision, numbers and what it used', async () => {
+  it('resolves an allowed call to limit, revision, numbers and what it used', async () => {
     const end = await flyball(['explain', ids.admitted, '--url', governed.url]);
     const { inputTokens, outputTokens } = governed.provider.meter.total();
     expect(end.code).toBe(0);
@@ -56,14 +56,14 @@ describe('flyball explain', () => {
     expect(end.out).toContain('limit default/test ever: 1 Requests in total (one bucket for all), left 0');
   });
 
-  it('resolves a refused call, and says that it was not executed', async () => {
+  it('resolves a denied call, and says that it was not executed', async () => {
     const end = await flyball(['explain', ids.refused, '--url', governed.url]);
     expect(end.out).toContain('denied (DEFERRED, REQUEST_RATE_EXCEEDED)\n');
     expect(end.out).toMatch(/retry after \d+ (s|min|h)\n/);
     expect(end.out).toContain('not executed, and not charged to any limit\n');
   });
 
-  it('says nothing of what is left where nobody knows what the call costs', async () => {
+  it('omits the remaining amount if the cost of the call is unknown', async () => {
     const paid = await startGoverned({
       policies: policyOf(['{name: money, unit: USD, rates: [{limit: "1.00", window: 1h}]}']),
     });

@@ -20,7 +20,7 @@ async function serve(query: HistoryReader['query']): Promise<URL> {
   return new URL(`http://127.0.0.1:${server.port}`);
 }
 
-it('who asks a control plane for too many rows is told to ask for less', async () => {
+it('a query for too many rows gets the hint to query less', async () => {
   const url = await serve(() => Promise.reject(new Problem('TOO_LARGE', 'group by less')));
   await expect(controlHistory(url).query(QUERY)).rejects.toThrow(/group by less/);
 });

@@ -13,7 +13,7 @@ import { CONFIGS } from './configs.ts';
 const WRAPPER = { command: '/bin/flyball', flags: [] };
 
 describe('a configuration', () => {
-  it.each(Object.entries(CONFIGS))('like %s is refused, or comes back as it was', (file, sample) => {
+  it.each(Object.entries(CONFIGS))('like %s is rejected, or comes back as it was', (file, sample) => {
     const format = file.endsWith('toml') ? 'toml' : 'json';
     fc.assert(
       fc.property(damaged(fc.constant(sample)), (text) => {

@@ -84,7 +84,7 @@ describe('Codex, which reads its address from its own configuration alone', () =
     expect(own.meter.total({ path: '/v1/responses' }).calls).toBe(1);
   });
 
-  it('goes where its own arguments lead it, and the user is told that nothing was governed', async () => {
+  it('goes where its own arguments lead it, and the user is warned that nothing was governed', async () => {
     const end = await run(['codex', '-c', `openai_base_url=${own.openaiBaseUrl}`]);
     expect(end.out).toBe('200 false \n');
     expect(end.err).toContain('nothing was governed: Codex reads its address from its own configuration');
@@ -124,7 +124,7 @@ describe('a program that starts packages', () => {
 });
 
 describe('a command that makes no governed call', () => {
-  it('is told where agents find the address', async () => {
+  it('gets a hint on where agents find the address', async () => {
     const end = await run(['true']);
     expect(end.err).toContain(
       'an agent must read its address from OPENAI_BASE_URL, ANTHROPIC_BASE_URL or GOOGLE_GEMINI_BASE_URL\n',

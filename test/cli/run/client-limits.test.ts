@@ -18,7 +18,7 @@ it('a token of the user stays where it is', () => {
   });
 });
 
-it('without a key the user is told that the mode needs one', async () => {
+it('without a key the error says that the mode needs one', async () => {
   const env = { ANTHROPIC_API_KEY: '', ANTHROPIC_AUTH_TOKEN: '' };
   const end = await flyball(['run', '--policies', '.', '--client-limits', '--', 'true'], { env });
   expect([end.code, end.err]).toEqual([2, expect.stringContaining('set ANTHROPIC_API_KEY')]);

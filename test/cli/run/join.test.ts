@@ -39,7 +39,7 @@ async function spend(agent: string): Promise<void> {
 }
 
 describe('joining', () => {
-  it('is refused where calls of any provider would go elsewhere than before', async () => {
+  it('is rejected if calls of any provider would go elsewhere than before', async () => {
     const elsewhere = 'https://gateway.example/v1';
     const results = await Promise.all([
       joinAs('coder', { env: { OPENAI_BASE_URL: elsewhere } }),
@@ -49,7 +49,7 @@ describe('joining', () => {
       joinAs('coder', { env: { OPENAI_BASE_URL: `${governed.provider.openaiBaseUrl}/other` } }),
     ]);
     for (const result of results) {
-      expect(result).toMatchObject({ kind: 'refused', problems: [expect.stringContaining('would go to')] });
+      expect(result).toMatchObject({ kind: 'rejected', problems: [expect.stringContaining('would go to')] });
     }
   });
 
@@ -61,14 +61,14 @@ describe('joining', () => {
     expect((await joinAs('coder', { env })).kind).toBe('joined');
   });
 
-  it('is refused by a sidecar of another version', async () => {
+  it('is rejected by a sidecar of another version', async () => {
     expect(await joinAs('coder', { version: '0.0.1' })).toMatchObject({
-      kind: 'refused',
+      kind: 'rejected',
       problems: [expect.stringContaining('is flyball 0.0.0, this is 0.0.1')],
     });
   });
 
-  it('is refused by an earlier build of this version, to which a base URL with a run leads nowhere', async () => {
+  it('is rejected by an earlier build of this version, to which a base URL with a run leads nowhere', async () => {
     const earlier = createServer(({ url }, response) =>
       response
         .writeHead(url === '/@coder/v1/about' ? 200 : 404)
@@ -78,12 +78,12 @@ describe('joining', () => {
     await once(earlier.listen(0, '127.0.0.1'), 'listening');
     const { port } = earlier.address() as AddressInfo; // It listens on a port.
     expect(await join(new URL(`http://127.0.0.1:${port}`), 'coder', { env: {}, version: VERSION })).toEqual({
-      kind: 'refused',
+      kind: 'rejected',
       problems: [expect.stringMatching(/is an earlier build .* restart it/)],
     });
   });
 
-  it('takes no place among the agents that nobody listed: only a call does', async () => {
+  it('does not count as an unlisted agent: only a call does', async () => {
     for (let i = 0; i < 300; i++) await joinAs(`agent-${i}`);
     expect((await joinAs('one-more')).kind).toBe('joined');
   });
@@ -114,7 +114,7 @@ describe('the address to join', () => {
   it.each([
     ['http://127.0.0.1:15580', 'http://127.0.0.1:15580'],
     ['http://localhost:15580/', 'http://127.0.0.1:15580'],
-  ])('%s is %s, which nobody else of this machine listens at', (text, origin) => {
+  ])('%s is %s, which no other program can listen on', (text, origin) => {
     const parsed = loopbackUrl().parse(text);
     expect(parsed.kind === 'valid' && parsed.value.origin).toBe(origin);
   });

@@ -66,7 +66,7 @@ describe('the command', () => {
     expect(before.out).toBe('Google itself\n');
   });
 
-  it('that is Gemini CLI without a sign-in runs as before, and its user is told how to have it governed', async () => {
+  it('that is Gemini CLI without a sign-in runs as before, and its user gets a hint on how to have it governed', async () => {
     const script = '#!/bin/sh\nprintenv GOOGLE_GEMINI_BASE_URL || echo Google itself\n';
     const home = createFolder({ gemini: script });
     chmodSync(home.pathOf('gemini'), 0o755);
@@ -276,7 +276,7 @@ describe('a policy that selects nothing here', () => {
   });
 });
 
-describe('a mistake on the command line', () => {
+describe('an error on the command line', () => {
   it.each([
     [['run'], 2, 'missing argument COMMAND'],
     [['run', '--', 'true'], 2, 'missing policies'],
@@ -302,7 +302,7 @@ describe('a mistake on the command line', () => {
     expect(end.err).toContain(text);
   });
 
-  it('two base URLs that differ are refused: prompts must not go to a host that was not meant', async () => {
+  it('two base URLs that differ are rejected: prompts must not go to a host that was not meant', async () => {
     const end = await flyball(['run', '--policies', policies(), '--', 'true'], {
       env: { OPENAI_BASE_URL: 'http://a.example/v1', OPENAI_API_BASE: 'http://b.example/v1' },
     });

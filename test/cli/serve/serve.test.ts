@@ -181,7 +181,7 @@ describe('flyball serve', () => {
 });
 
 describe('flyball run --join', () => {
-  it('tells the command who it is, and passes its exit code and its signals', async () => {
+  it('gives the command its agent name, and passes its exit code and its signals', async () => {
     const { url } = await serve();
     const script = `process.on('SIGTERM', () => process.exit(7)); setInterval(() => {}, 1000); console.log(process.env.FLYBALL_URL, process.env.NO_PROXY);`;
     const run = joinedRun(url, 'coder', nodeCommand(script));
@@ -266,7 +266,7 @@ describe('flyball run --join', () => {
     expect(err).toContain('--join: the value');
   });
 
-  it('refuses what only the sidecar can obey, whether it was given as flag or as variable', async () => {
+  it('rejects a setting of the joined sidecar, whether it was given as flag or as variable', async () => {
     const flags = ['--policies', 'p.yaml', '--user', 'ann'];
     const more = { FLYBALL_NAMESPACE: 'team' };
     const { code, err } = await joinedRun('http://127.0.0.1:1', 'coder', ['true'], { flags, more }).finished;
@@ -276,7 +276,7 @@ describe('flyball run --join', () => {
     );
   });
 
-  it('does not start its command where nobody listens', async () => {
+  it('does not start its command if nothing listens', async () => {
     const { code, out, err } = await joinedRun('http://127.0.0.1:1', 'coder', ['echo', 'ran']).finished;
     expect([code, out]).toEqual([125, '']);
     expect(err).toContain('no flyball answers at http://127.0.0.1:1; start one with flyball serve');
@@ -302,7 +302,7 @@ describe('flyball run --join', () => {
     expect(err).toContain('calls to anthropic went to https://api.anthropic.com and would go to');
   });
 
-  describe('somebody else at the address', () => {
+  describe('another program at the address', () => {
     let server: Server | undefined;
     afterEach(() => server?.close());
 
@@ -311,7 +311,7 @@ describe('flyball run --join', () => {
       ['one that answers no JSON', 200, 'hello', 'no flyball answers at'],
       ['one that knows no such path', 404, '', 'no flyball answers at'],
       ['another version', 200, '{"flyball":"9.9.9","upstreams":{}}', 'is flyball 9.9.9, this is'],
-    ])('(%s) is told apart, and the command is not started', async (_name, status, body, text) => {
+    ])('(%s) is detected, and the command is not started', async (_name, status, body, text) => {
       const stranger = createServer((_request, response) => response.writeHead(status).end(body));
       server = stranger;
       await new Promise<void>((resolve) => stranger.listen(0, '127.0.0.1', resolve));

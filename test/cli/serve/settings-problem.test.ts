@@ -16,7 +16,7 @@ describe('settings that do not go together', () => {
     ],
     [['control', 'controlCert'], '--control-cert and --control-key belong together'],
     [['policies', 'userIssuer', 'userClaim'], '--userIssuer, --userClaim: users are verified only with'],
-  ])('%j are refused with the fix', (names, problem) => {
+  ])('%j are rejected with the fix', (names, problem) => {
     expect(settingsProblem(given(...names))).toContain(problem);
   });
 

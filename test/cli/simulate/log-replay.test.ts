@@ -102,7 +102,7 @@ describe('a replay', () => {
     expect(await deniedBy(cluster, log)).toEqual({ 'default/reviewer': 2, 'b/reviewer': 0, 'c/reviewer': 5 });
   });
 
-  it('applies policies of another namespace to a log of only one, and says when it has applied one to nobody', async () => {
+  it('applies policies of another namespace to a log of only one, and says when it has applied one to no call', async () => {
     const one = calls(5, { tenant: 'b' });
     expect(await textOf(THREE, one)).toMatch(/^Of 5 calls, 2 would.*as `flyball run` does/s);
     expect(await textOf(THREE, one + calls(1, { tenant: 'c' }, 20_000))).toMatch(

@@ -36,7 +36,7 @@ function policiesOf(yaml: string): Policy[] {
   });
 }
 
-/** Plays the calls at their times. Of each agent: how many minutes it was active in, and in how many a call was refused. */
+/** Plays the calls at their times. Of each agent: how many minutes it was active in, and in how many a call was denied. */
 function replay(
   yaml: string,
   calls: readonly PlayedCall[],
@@ -87,7 +87,7 @@ function replay(
 describe('the suggested policy', () => {
   it.each([
     1, 2, 3,
-  ])('passes `check` as it is, and refuses of the same traffic at most one minute in a hundred (seed %d)', async (seed) => {
+  ])('passes `check` as it is, and denies of the same traffic at most one minute in a hundred (seed %d)', async (seed) => {
     const traffic = createTraffic(seed, 9);
     const { code, out } = await suggest(logOf(traffic));
     expect(code).toBe(0);
@@ -103,7 +103,7 @@ describe('the suggested policy', () => {
     }
   });
 
-  it('bounds what is more: of three times the traffic it refuses the busy minutes of every busy agent', async () => {
+  it('bounds what is more: of three times the traffic it denies the busy minutes of every busy agent', async () => {
     const traffic = createTraffic(4, 9);
     const { out } = await suggest(logOf(traffic));
     const thrice = traffic.flatMap((call) => [call, call, call]);
@@ -190,7 +190,7 @@ describe('the suggested policy', () => {
   });
 });
 
-describe('a log that tells too little', () => {
+describe('a log with too little data', () => {
   it('gives a warning for calls whose end it does not have; they count as requests', async () => {
     const lines = logOf(createTraffic(1, 1)).split('\n');
     const { code, out, err } = await suggest(lines.filter((line) => !line.includes('"settle"')).join('\n'));
@@ -202,7 +202,7 @@ describe('a log that tells too little', () => {
     expect(err).toMatch(/the log does not record what \d+ calls used; they count as requests only\n/);
   });
 
-  it('gives a warning where limits have refused calls', async () => {
+  it('gives a warning if limits have denied calls', async () => {
     const log = logOf(createTraffic(1, 1));
     let at = 0;
     const enforced = log.replaceAll('"outcome":"allow"', (outcome) =>
@@ -232,7 +232,7 @@ describe('a log that tells too little', () => {
     expect(err).toContain('limits in tokens and dollars are left out: they deny calls to paid routes');
   });
 
-  it('says that it holds no admitted call', async () => {
+  it('says that it holds no allowed call', async () => {
     const end = await suggest('no log at all\n');
     expect([end.code, end.out]).toEqual([1, '']);
     expect(end.err).toContain('there is no allowed call in');

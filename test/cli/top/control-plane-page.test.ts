@@ -119,7 +119,7 @@ describe('the page of the control plane', () => {
       return answer(replica, { store: 'silent', storeSilentMs, shards }, STALE);
     };
 
-    it('says that first, and shows no owner and no silent sidecar', () => {
+    it('says that first, and shows no owner and no disconnected sidecar', () => {
       const view = toControlPlaneView([withoutEtcd('a', 41_000), withoutEtcd('b', 40_000)]);
       expect(controlPlanePage(view)).toEqual([
         'etcd has not answered for 40 s: shared limits have no owner until it does',
@@ -147,13 +147,13 @@ describe('the page of the control plane', () => {
       expect([view.ownerless, view.limits.map(({ owner }) => owner), view.shares]).toEqual([0, ['b'], []]);
     });
 
-    it('leaves out for how long where an earlier version does not tell', () => {
+    it('omits the duration if an earlier version does not report it', () => {
       const view = toControlPlaneView([withoutEtcd('a', undefined), withoutEtcd('b', 40_000)]);
       expect(controlPlanePage(view)[0]).toMatch(/^etcd has not answered: /);
     });
   });
 
-  it('says how to free what a sidecar holds that is silent for a minute', () => {
+  it('says how to free the shares of a sidecar that was last seen a minute ago', () => {
     const linesOf = (name: string, silentMs: number, running = 1) => {
       const missing = [{ ...IDENTITY, name, missingMs: silentMs }];
       const shares = [{ sidecar: `default/${name}`, ...NAMED, running, waiting: 1, silentMs }];

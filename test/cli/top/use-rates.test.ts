@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { UseRates } from '../../../cli/top/use-rates.ts';
 import type { TopView } from '../../../sidecar/views/top-view.ts';
 
-/** A view at this time in which agent `a` has made so many calls of 10 tokens, a third of them refused. */
+/** A view at this time in which agent `a` has made so many calls of 10 tokens, a third of them denied. */
 function view(atMs: number, calls: number): TopView {
   const agent = { agent: 'a', openCalls: 0, heldNow: 0, held: 0, wouldRefuse: 0, spendMicros: 0 };
   const third = Math.floor(calls / 3);
@@ -18,7 +18,7 @@ function ratesAfter(...views: readonly TopView[]): ReturnType<UseRates['of']> {
 }
 
 describe('rates', () => {
-  it('are what changed between two views, refused calls included', () => {
+  it('are what changed between two views, denied calls included', () => {
     expect(ratesAfter(view(1_000, 3), view(3_000, 9))).toEqual({ callsPerSecond: 3, tokensPerMinute: 1_800 });
   });
 
@@ -38,7 +38,7 @@ describe('rates', () => {
     expect(ratesAfter(...views).callsPerSecond).toBe(0);
   });
 
-  it('begin anew when another process answers', () => {
+  it('are reset when another process answers', () => {
     expect(ratesAfter(view(90_000, 900), view(500, 1), view(1_500, 2)).callsPerSecond).toBe(1);
   });
 });
