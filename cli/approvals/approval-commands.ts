@@ -48,8 +48,8 @@ export const HELP = {
     name: 'deny',
     summary: 'deny a tool call, or more of a budget',
     description:
-      'The call and its repeats are denied until the request ends. It also replaces an approval that no call has used. The exit code is 1\n' +
-      'if the request has ended or is used.',
+      'The call and its repeats are denied until the request ends. It also replaces an approval that no call has used.\n' +
+      'The exit code is 1 if the request has ended or is used.',
   },
 } as const;
 

@@ -22,9 +22,9 @@ export const operator: Command<typeof TABLE> = {
   usage: ['operator --etcd URL[,URL] --sidecar-image IMAGE --sidecar-control URL [settings]'],
   description:
     'Starts a replica of the control plane in a pod. As flyball control, with the policies that `kubectl apply` brings, and the\n' +
-    'pods of the cluster as its sidecars: it injects them, identifies them by their service accounts, and reports in the status of each\n' +
-    'policy whether it is enforced. The chart in helm/flyball gives it all of its settings. With --kubeconfig it runs outside the\n' +
-    'cluster: docs/outside-cluster.md.',
+    'pods of the cluster as its sidecars: it injects them, identifies them by their service accounts, and reports in the status\n' +
+    'of each policy whether it is enforced. The chart in helm/flyball gives it all of its settings. With --kubeconfig it runs\n' +
+    'outside the cluster: docs/outside-cluster.md.',
   examples: [
     ['helm install flyball helm/flyball --namespace flyball --create-namespace --wait', 'the way to run it'],
   ],

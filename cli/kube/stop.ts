@@ -62,9 +62,9 @@ export const clusterStop = clusterCommand({
   summary: 'stop an agent, user, session, tool or namespace now',
   usage: ['stop TARGET [-n NAMESPACE | -A] [--for DURATION | --until TIME] [--reason TEXT]'],
   description:
-    'Within a second after the operator receives the stop, open responses end, and held and new calls are denied with the reason. TARGET is\n' +
-    '--everything, or one or more of --agent, --user, --session, --tool and -n. It needs the right to forward ports to an operator;\n' +
-    'others write the field `stops` of a policy. More: docs/stops.md.',
+    'Within a second after the operator receives the stop, open responses end, and held and new calls are denied with the reason.\n' +
+    'TARGET is --everything, or one or more of --agent, --user, --session, --tool and -n. It needs the right to forward ports to\n' +
+    'an operator; others write the field `stops` of a policy. More: docs/stops.md.',
   examples: [
     ['kubectl flyball stop --agent researcher -n team-a --reason "it loops"', 'until it is resumed'],
     [

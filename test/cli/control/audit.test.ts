@@ -71,7 +71,7 @@ describe('flyball audit', () => {
   });
 
   it.each([
-    [['list'], 2, 'Give --etcd URL, or --from FILE'],
+    [['list'], 2, 'give --etcd URL, or --from FILE'],
     [['show'], 2, 'write audit list or audit verify'],
     [['verify', '--from', '/none'], 2, 'cannot read /none'],
     [['verify', '--etcd', 'http://127.0.0.1:1'], 125, 'etcd does not answer'],

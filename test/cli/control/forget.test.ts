@@ -78,7 +78,7 @@ describe('flyball forget', () => {
   it.each([
     [['worker', '--control', 'http://127.0.0.1:1'], 2, 'missing argument NAMESPACE/NAME: name the sidecar'],
     [['default/a', 'default/b', '--control', 'http://127.0.0.1:1'], 2, 'unexpected argument "default/b"'],
-    [['default/a'], 2, 'Give --control URL, such as http://127.0.0.1:15592'],
+    [['default/a'], 2, 'give --control URL, such as http://127.0.0.1:15592'],
   ])('says what is wrong with %j', async (words, code, sentence) => {
     const end = await flyball(['forget', ...words]);
     expect([end.code, end.out]).toEqual([code, '']);
