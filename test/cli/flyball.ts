@@ -21,7 +21,7 @@ export type Running = {
   readonly finished: Promise<Finished>;
   /** Resolves to standard output so far once it holds the text; rejects when the process ends before. */
   printed(text: string): Promise<string>;
-  /** The same of standard error. */
+  /** Like `printed`, for standard error. */
   said(text: string): Promise<string>;
 };
 

@@ -103,7 +103,7 @@ describe('kubectl flyball', () => {
   });
 
   it('ends its port-forward when it is ended itself', async () => {
-    // That of an earlier command is none of this one.
+    // Ignore the port-forward of an earlier command.
     rmSync(kubectl.pathOf('forwarding'), { force: true });
     const { process: flyball, finished } = start(['top', '--json']);
     await until(

@@ -1,4 +1,4 @@
-// What `kubectl flyball top -n` makes of what real sidecars say.
+// How `kubectl flyball top -n` merges the views of real sidecars.
 
 import { expect, it, onTestFinished } from 'vitest';
 import { namespacePage, type SidecarView, toNamespaceView } from '../../cli/kube/namespace-view.ts';

@@ -1,4 +1,4 @@
-// What `flyball run` says of limits while its command runs, at its end, and afterwards.
+// The messages of `flyball run` about limits: while its command runs, at its end, and afterwards.
 
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { createProvider, type Provider } from '../../examples/provider/provider.ts';

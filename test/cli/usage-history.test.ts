@@ -1,4 +1,4 @@
-// `flyball usage --since`: who spent what, judged by the books of the mock provider.
+// `flyball usage --since`, compared with what the mock provider has counted.
 
 import { existsSync, mkdirSync, readFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';

@@ -37,7 +37,7 @@ describe('flyball forget', () => {
     const client = await connect('worker', 'run-1');
     const refused = await until(
       () => forget('default/worker'),
-      ({ err }) => !err.includes('nobody knows'),
+      ({ err }) => !err.includes('no replica knows'),
     );
     expect([refused.code, refused.out]).toEqual([1, '']);
     expect(refused.err).toContain('default/worker is connected to replica-1, so it lives');

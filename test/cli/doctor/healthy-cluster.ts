@@ -42,7 +42,7 @@ export function operatorOf(
   };
 }
 
-/** By which the API server asks the operators of a namespace. */
+/** The webhook configuration that points to the operators of a namespace. */
 export function webhooksOf(namespace: string): WebhookConfiguration {
   const clientConfig = { service: { namespace, name: 'flyball' } };
   return { metadata: { name: 'flyball' }, webhooks: [{ name: 'pods.flyball.dev', clientConfig }] };
@@ -82,7 +82,7 @@ export function agentPod({ image = IMAGE, sidecar, ...change }: AgentChange = {}
   };
 }
 
-/** A running agent without one. */
+/** A running agent without a sidecar. */
 export function barePod({
   namespace = 'agents',
   labels,

@@ -1,4 +1,4 @@
-// What a person reads when a process does not give its usage history.
+// The error messages if a process does not return its usage history.
 
 import { expect, it, onTestFinished } from 'vitest';
 import { controlHistory, sidecarHistory } from '../../../cli/history/history-place.ts';

@@ -106,7 +106,7 @@ describe('a problem of policy files', () => {
     ]);
   });
 
-  // Whatever compares each with all others takes minutes, in which the process does nothing else.
+  // A quadratic check would block the process for minutes.
   it.each([
     ['keys', (i: number) => `k${i}: x\n`, 'more than 20000 values'],
     ['aliases', (i: number) => `- &a${i} x\n- *a${i}\n`, 'more than 1000 aliases'],

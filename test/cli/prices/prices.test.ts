@@ -25,7 +25,7 @@ describe('flyball prices', () => {
 
   it('of a file that extends it prints both, and the own price where there are two', async () => {
     const text = JSON.stringify({ extends: 'built-in', date: '2026-12-01', models: MINE });
-    // An editor on Windows writes a mark in front.
+    // An editor on Windows writes a byte order mark.
     const { out } = await flyball(['prices', '--prices', fileOf('more.json', `\uFEFF${text}`)]);
     expect(out).toMatch(/^my-model +1\.50 /m);
     expect(out.match(/^gpt-5 .*$/gm)).toEqual([expect.stringMatching(/^gpt-5 +1\.50 /)]);

@@ -1,4 +1,4 @@
-// Joining a sidecar, without a process: what is asked of it before a command may trust it with prompts and keys.
+// The checks that a sidecar must pass before a command sends it prompts and keys. No process is started.
 
 import { once } from 'node:events';
 import { createServer } from 'node:http';

@@ -1,4 +1,4 @@
-// Logs of every shape, and what is said of them.
+// Replays of decision logs of every shape, and their reports.
 
 import { fileURLToPath } from 'node:url';
 import { describe, expect, it } from 'vitest';

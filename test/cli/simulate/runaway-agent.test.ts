@@ -1,4 +1,4 @@
-// What is said of an invented agent.
+// The reports about a simulated runaway agent.
 
 import { describe, expect, it } from 'vitest';
 import { toText } from '../../../cli/simulate/report.ts';

@@ -36,7 +36,7 @@ function policiesOf(yaml: string): Policy[] {
   });
 }
 
-/** Plays the calls at their times. Of each agent: how many minutes it was active in, and in how many a call was denied. */
+/** Plays the calls at their times. Counts for each agent its active minutes, and the minutes with a denial. */
 function replay(
   yaml: string,
   calls: readonly PlayedCall[],
