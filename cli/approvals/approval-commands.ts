@@ -1,4 +1,4 @@
-// `approvals`, `approve` and `deny`, for a machine, a control plane and a cluster alike.
+// The logic and output of `approvals`, `approve` and `deny`, shared by `flyball` and `kubectl flyball`.
 
 import type { PersonAnswer } from '../../core/approval/approval.ts';
 import { parseApprovals } from '../../core/approval/parse-approval.ts';
@@ -8,7 +8,7 @@ import { boolean, string } from '../../runtime/setting-parsers.ts';
 import type { SettingsOf } from '../../runtime/settings.ts';
 import { EXIT, type Terminal } from '../command/command.ts';
 import { describeAnswer, describeApproval } from './approval-lines.ts';
-import type { ApprovalPlace } from './approval-place.ts';
+import type { ApprovalSource } from './approval-place.ts';
 
 export const LIST_FLAGS = {
   history: {
@@ -28,7 +28,7 @@ export const AMOUNT_FLAG = {
   },
 } as const;
 
-/** What the help of both programs says. */
+/** The help texts that both programs share. */
 export const HELP = {
   approvals: {
     name: 'approvals',
@@ -42,14 +42,14 @@ export const HELP = {
     summary: 'allow a tool call, or more of a budget',
     description:
       'A tool call passes once, with the arguments that were shown. A budget gets an extra amount for its current period. It also\n' +
-      'replaces a no. The exit code is 1 where the request has ended or is used.',
+      'replaces a denial. The exit code is 1 if the request has ended or is used.',
   },
   deny: {
     name: 'deny',
     summary: 'deny a tool call, or more of a budget',
     description:
-      'The call and its repeats are denied until the request ends. It also replaces a yes that no call has used. The exit code is 1\n' +
-      'where the request has ended or is used.',
+      'The call and its repeats are denied until the request ends. It also replaces an approval that no call has used.\n' +
+      'The exit code is 1 if the request has ended or is used.',
   },
 } as const;
 
@@ -61,37 +61,45 @@ export function readId(words: readonly string[]): string {
   return id;
 }
 
-/** Throws a Problem unless there are none. */
-export function denyWords([word]: readonly string[]): void {
+/** Throws a Problem if there is any positional argument. */
+export function rejectWords([word]: readonly string[]): void {
   if (word !== undefined)
-    throw new Problem('INVALID', `what is "${word}"? To answer a request: approve ID, or deny ID`);
+    throw new Problem(
+      'INVALID',
+      `unexpected argument "${word}". To answer a request: approve ID, or deny ID`,
+    );
 }
 
-/** Resolves to the exit code; rejects with the Problems of the place. */
+/** Prints the requests or the history. Resolves to the exit code; rejects with the Problems of the source. */
 export async function listApprovals(
-  place: ApprovalPlace,
+  source: ApprovalSource,
   { history, json }: SettingsOf<typeof LIST_FLAGS>,
   terminal: Terminal,
 ): Promise<number> {
-  const all = history ? await place.history() : await place.list();
+  const all = history ? await source.history() : await source.list();
   if (all.length === 0)
-    terminal.err(`there is no ${history ? 'answer' : 'approval request'} ${place.name}\n`);
+    terminal.err(`there is no ${history ? 'answer' : 'approval request'} ${source.name}\n`);
   for (const each of all) terminal.out(`${json ? JSON.stringify(each) : describeApproval(each)}\n`);
   return EXIT.ok;
 }
 
-/** Resolves to the exit code; rejects with the Problems of the place, and with one about the amount. */
+/**
+ * Approves or denies a request. Resolves to the exit code; rejects with the Problems of the source, or for an invalid
+ * amount.
+ */
 export async function answerApproval(
-  place: ApprovalPlace,
-  said: PersonAnswer,
+  source: ApprovalSource,
+  answer: PersonAnswer,
   terminal: Terminal,
 ): Promise<number> {
-  const { outcome, problem, approval: written } = mapOf(await place.answer(said));
+  const { outcome, problem, approval: written } = mapOf(await source.answer(answer));
   if (outcome === 'invalid') throw new Problem('INVALID', `--amount ${problem}`);
   if (outcome === 'failed') throw new Problem('UNAVAILABLE', String(problem));
   const [approval] = parseApprovals([written]);
   if (approval === undefined || outcome === 'used') {
-    terminal.err(`no request ${said.id} can be answered ${place.name}: it has ended, or its yes was used\n`);
+    terminal.err(
+      `no request ${answer.id} can be answered ${source.name}: it has ended, or its approval was used\n`,
+    );
     return EXIT.problems;
   }
   terminal.out(`${describeAnswer(approval)}\n`);

@@ -1,4 +1,5 @@
-// What `budget add`, `reset`, `undo` and `history` read, do and print, for a machine, a control plane and a cluster alike.
+// The arguments, logic and output of `budget add`, `reset`, `undo` and `history`, shared by `flyball` and `kubectl
+// flyball`.
 
 import { randomBytes } from 'node:crypto';
 import { KEY_PARTS } from '../../core/call/call.ts';
@@ -14,7 +15,7 @@ import { boolean, string } from '../../runtime/setting-parsers.ts';
 import type { SettingsOf } from '../../runtime/settings.ts';
 import { EXIT, type Terminal } from '../command/command.ts';
 import { tableLines } from '../terminal/table.ts';
-import type { BudgetKeeper, Kept } from './budget-keeper.ts';
+import type { BudgetMatches, BudgetStore } from './budget-keeper.ts';
 import { describeBucket, describeDone, describeFailure, HISTORY_HEAD, toHistoryRow } from './budget-words.ts';
 
 const keyFlag = (part: string) => ({
@@ -49,36 +50,36 @@ type Flags = SettingsOf<typeof BUDGET_FLAGS>;
 
 const FORMS = { add: 'add LIMIT AMOUNT', reset: 'reset LIMIT', undo: 'undo LIMIT ID', history: 'history' };
 
-/** The forms of the command, each followed by the flags of its `place`. */
+/** The usage lines of the command, each followed by the flags in `place`. */
 export function toUsage(place: string): string[] {
   return Object.values(FORMS).map((form) => `budget ${form}${form === 'history' ? '' : ' [KEY]'} ${place}`);
 }
 
 export const BUDGET_DESCRIPTION =
   'Changes one key of one budget until its period ends, without editing the policy. add gives AMOUNT more, in the unit of the limit;\n' +
-  'reset gives what it takes for the whole limit to be left; undo takes back what is unspent of either. LIMIT is POLICY/LIMIT or\n' +
-  'NAMESPACE/POLICY/LIMIT. KEY is --agent, --user, --session and so on, as far as it takes to name one key. More: docs/budgets.md.';
+  'reset makes the whole limit available again; undo takes back the unspent part of an add or a reset. LIMIT is POLICY/LIMIT or\n' +
+  'NAMESPACE/POLICY/LIMIT. KEY is --agent, --user, --session and so on, as many as are needed to name one key. More: docs/budgets.md.';
 
-/** What was typed. `value`: the amount or the id. */
-export type BudgetWish = {
+/** The parsed arguments. `value` is the amount for `add`, and the id for `undo`. */
+export type BudgetArguments = {
   readonly verb: keyof typeof FORMS;
   readonly limit: string;
   readonly value: string;
 };
 
-/** Who acts, where, and who is told. */
+/** The user who runs the command, the store of the budgets, and the terminal for messages. */
 export type BudgetActor = {
   readonly by: string;
-  readonly keeper: BudgetKeeper;
+  readonly store: BudgetStore;
   readonly terminal: Terminal;
-  /** The whole command line with these words. */
+  /** Builds the whole command line for these arguments. */
   toCommand(words: string): string;
 };
 
-/** Throws a Problem (INVALID) for anything but one of the forms. */
-export function readWish(words: readonly string[], { id, reason = '' }: Flags): BudgetWish {
+/** Parses the arguments. Throws a Problem (INVALID) unless they match one of the usage lines. */
+export function readBudgetArguments(words: readonly string[], { id, reason = '' }: Flags): BudgetArguments {
   const [word, limit = '', value = ''] = words;
-  const verb = (Object.keys(FORMS) as BudgetWish['verb'][]).find((known) => known === word);
+  const verb = (Object.keys(FORMS) as BudgetArguments['verb'][]).find((known) => known === word);
   if (verb === undefined) throw new Problem('INVALID', `write one of: ${Object.values(FORMS).join(', ')}`);
   if (words.length !== FORMS[verb].split(' ').length)
     throw new Problem('INVALID', `write: budget ${FORMS[verb]}`);
@@ -92,18 +93,22 @@ export function readWish(words: readonly string[], { id, reason = '' }: Flags): 
   return { verb, limit, value };
 }
 
-/** For an act that nobody has given an id. */
+/** A random id, for a change without --id. */
 export function createActId(): string {
   return randomBytes(6).toString('hex');
 }
 
 /** Resolves to the exit code; rejects with a Problem that says what to do. */
-export async function doWish(actor: BudgetActor, wish: BudgetWish, flags: Flags): Promise<number> {
+export async function runBudgetCommand(
+  actor: BudgetActor,
+  wish: BudgetArguments,
+  flags: Flags,
+): Promise<number> {
   if (wish.verb === 'history') return listHistory(actor, flags);
-  const { by, keeper, terminal, toCommand } = actor;
+  const { by, store, terminal, toCommand } = actor;
   const given = KEY_PARTS.flatMap((part) => (flags[part] === undefined ? [] : [[part, flags[part]]]));
   const search = { limit: wish.limit, key: Object.fromEntries(given) };
-  const kept = await keeper.find(search);
+  const kept = await store.find(search);
   const bucket = chooseBucket(kept, search);
   const { id = createActId(), reason = '' } = flags;
   const act = { ...toChange(wish, bucket), id, bucket, by, reason, atMs: Date.now() };
@@ -121,18 +126,21 @@ export async function doWish(actor: BudgetActor, wish: BudgetWish, flags: Flags)
   return EXIT.ok;
 }
 
-async function listHistory({ keeper, terminal }: BudgetActor, { json }: Flags): Promise<number> {
-  const records = await keeper.history();
+async function listHistory({ store, terminal }: BudgetActor, { json }: Flags): Promise<number> {
+  const records = await store.history();
   const lines = json
     ? records.map((record) => JSON.stringify(record))
     : tableLines({ head: HISTORY_HEAD, words: HISTORY_HEAD.length }, records.map(toHistoryRow));
-  if (records.length === 0) terminal.err('nobody has changed a budget\n');
+  if (records.length === 0) terminal.err('no budget has been changed\n');
   else terminal.out(`${lines.join('\n')}\n`);
   return EXIT.ok;
 }
 
-/** Where a caller only claims the values of a key that is known or proven, it is not the one that is meant. */
-function chooseBucket({ rules, buckets, place }: Kept, { limit }: BudgetSearch): BucketName {
+/**
+ * Selects the one bucket that the search names. If a verified and an unverified key have the same values, the verified
+ * one is meant.
+ */
+function chooseBucket({ rules, buckets, place }: BudgetMatches, { limit }: BudgetSearch): BucketName {
   const isDouble = (bucket: BucketName): boolean =>
     bucket.key[0] === 'claimed' &&
     buckets.some((other) => other.key[0] === 'trusted' && valuesText(other) === valuesText(bucket));
@@ -156,7 +164,7 @@ function valuesText({ ruleId, key }: BucketName): string {
   return JSON.stringify([ruleId, key.slice(2)]);
 }
 
-function toChange({ verb, value }: BudgetWish, { ruleId }: BucketName): BudgetChange {
+function toChange({ verb, value }: BudgetArguments, { ruleId }: BucketName): BudgetChange {
   if (verb !== 'add') return verb === 'undo' ? { kind: 'undo', of: value } : { kind: 'reset' };
   const amount = parseAmount(partsOfRule(ruleId).unit ?? 'Requests', value);
   if (amount.kind === 'invalid') throw new Problem('INVALID', `the amount ${amount.message}`);

@@ -1,4 +1,4 @@
-// Who keeps the budgets that `flyball budget` changes: the port, and a control plane.
+// The interface through which `flyball budget` finds and changes budgets, and its implementation for a control plane.
 
 import { listOf, mapOf } from '../../core/common/plain-value.ts';
 import {
@@ -12,57 +12,58 @@ import { parseBucketName } from '../../core/extra/budget-name.ts';
 import type { BudgetSearch, FoundBudgets } from '../../core/extra/budget-search.ts';
 import { Problem } from '../../runtime/problem.ts';
 import { replicaBody } from '../command/replica-answer.ts';
-import { askRaw, askToDo } from '../command/view-client.ts';
+import { getRawView, postAction } from '../command/view-client.ts';
 
 /** Budgets that were found, and how to change them. */
-export type Kept = FoundBudgets & {
-  /** For people: `at the control plane`. */
+export type BudgetMatches = FoundBudgets & {
+  /** Where the budgets are, for messages: `at the control plane`. */
   readonly place: string;
   act(acts: readonly BudgetAct[]): Promise<readonly BudgetRecord[]>;
 };
 
-/** Every method, and `Kept.act`, rejects with a Problem that says what to do. */
-export interface BudgetKeeper {
-  find(search: BudgetSearch): Promise<Kept>;
-  /** Every act that was done, the oldest first. */
+/** Every method, and `act` of the search result, rejects with a Problem that says what to do. */
+export interface BudgetStore {
+  find(search: BudgetSearch): Promise<BudgetMatches>;
+  /** Every change that was applied, the oldest first. */
   history(): Promise<readonly BudgetRecord[]>;
 }
 
 /** The budgets of a control plane, by the health address of one of its replicas. */
-export function controlBudgets(control: URL): BudgetKeeper {
+export function controlBudgets(control: URL): BudgetStore {
   const actOn = async (act: BudgetAct): Promise<BudgetRecord> => {
-    const asked = await askToDo(control, actPath(act));
-    // The replica may have stored it before it failed.
-    const isUnsure = asked.kind === 'silent' || (asked.kind === 'refused' && asked.status === 500);
+    const fetched = await postAction(control, actPath(act));
+    // The replica may have stored the change before it failed.
+    const isUnsure =
+      fetched.kind === 'unavailable' || (fetched.kind === 'rejected' && fetched.status === 500);
     return {
       act,
-      result: isUnsure ? { outcome: 'pending' } : toResult(replicaBody(asked, control, 'budgets')),
+      result: isUnsure ? { outcome: 'pending' } : toResult(replicaBody(fetched, control, 'budgets')),
     };
   };
   return {
     find: async (search) => ({
-      ...toFound(replicaBody(await askRaw(control, searchPath(search)), control, 'budgets')),
+      ...toFound(replicaBody(await getRawView(control, searchPath(search)), control, 'budgets')),
       place: 'at the control plane',
       act: (acts) => Promise.all(acts.map(actOn)),
     }),
     history: async () => {
-      const body = replicaBody(await askRaw(control, '/v1/budgets/history'), control, 'budgets');
+      const body = replicaBody(await getRawView(control, '/v1/budgets/history'), control, 'budgets');
       return listOf(body).flatMap((data) => parseBudgetRecord(data) ?? []);
     },
   };
 }
 
-/** Where a replica or a running process answers a search. */
+/** The path for a search, at a replica or at a running sidecar. */
 export function searchPath({ limit, key }: BudgetSearch): string {
   return `/v1/budgets?${new URLSearchParams({ limit, ...key })}`;
 }
 
-/** And where it takes an act. */
+/** The path for a change, at a replica or at a running sidecar. */
 export function actPath(act: BudgetAct): string {
   return `/v1/budget?${new URLSearchParams({ act: JSON.stringify(act) })}`;
 }
 
-/** What can be read of the answer to a search. */
+/** Parses the response to a search. Invalid entries are skipped. */
 export function toFound(body: unknown): FoundBudgets {
   const { rules, buckets } = mapOf(body);
   return {
@@ -71,9 +72,12 @@ export function toFound(body: unknown): FoundBudgets {
   };
 }
 
-/** Throws a Problem where the answer to an act cannot be read. */
+/** Parses the response to a change. Throws a Problem if it is invalid. */
 export function toResult(body: unknown): BudgetResult {
   const result = parseBudgetResult(body);
   if (result !== undefined) return result;
-  throw new Problem('UNAVAILABLE', 'this was not understood there: use the flyball of the same version');
+  throw new Problem(
+    'UNAVAILABLE',
+    'the request was not understood: use the same version of flyball on both sides',
+  );
 }

@@ -9,18 +9,18 @@ export const CONFIRMATION = {
   env: 'FLYBALL_CONFIRMATION',
   parser: oneOf(['code', 'none']),
   default: 'code',
-  doc: 'What lifts a stop or allows more here: a person who types the code that the terminal shows at the start (code), or any program on this machine (none).',
+  doc: 'Who may lift a stop or allow more: a person who types the code that the terminal shows at the start (code), or any program on this machine (none).',
 } as const;
 
 export type ConfirmationSetting = 'code' | 'none';
 
-/** What this process will demand. A code is made only where it can be shown. */
+/** The confirmation that this process will require. A code is created only if a terminal can show it. */
 export function chooseConfirmation(setting: ConfirmationSetting, terminal: Terminal): Confirmation {
   if (setting === 'none') return { kind: 'none' };
   return terminal.isErrOnScreen() ? { kind: 'code', code: createCode() } : { kind: 'unseen' };
 }
 
-/** The line that shows it; '' where there is no code. */
+/** The line that shows the code; '' if there is no code. */
 export function describeCode(confirmation: Confirmation): string {
   return confirmation.kind === 'code'
     ? `flyball: to resume or allow more you will need the code ${confirmation.code}\n`

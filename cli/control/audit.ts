@@ -1,4 +1,4 @@
-// `flyball audit list|verify`: who changed which policy when, and whether the record is whole.
+// `flyball audit list|verify`: shows who changed which policy when, and verifies that the record is intact.
 
 import { readFile } from 'node:fs/promises';
 import { entriesOf, readAuditLog, verifyAuditLog } from '../../operator/registry/audit-log.ts';
@@ -9,6 +9,7 @@ import { toPrintable } from '../../runtime/printable.ts';
 import { Problem } from '../../runtime/problem.ts';
 import { boolean, string } from '../../runtime/setting-parsers.ts';
 import { type Command, EXIT, type Invocation } from '../command/command.ts';
+import { reportingProblems } from '../command/problem-command.ts';
 import { tableLines } from '../terminal/table.ts';
 
 const TABLE = {
@@ -27,13 +28,13 @@ const TABLE = {
 } as const;
 
 /** Reads the record of the registry. */
-export const audit: Command<typeof TABLE> = {
+export const audit: Command<typeof TABLE> = reportingProblems('flyball', {
   name: 'audit',
-  summary: 'who changed which policy when, and proof that the record is whole',
+  summary: 'who changed which policy when, and proof that the record is intact',
   usage: ['audit list (--etcd URL | --from FILE) [--json]', 'audit verify (--etcd URL | --from FILE)'],
   description:
     'Every change of the policies in etcd is an entry: who, when, and which policies were added, changed or deleted. Each entry\n' +
-    'bears the digest of the one before. `verify` walks this chain and names the first link that does not hold: an entry or a\n' +
+    'has the digest of the one before. `verify` walks this chain and names the first broken link: an entry or a\n' +
     'policy that was edited, taken out or moved. Its exit code is 1 then. What that proves and what not: docs/audit.md.',
   examples: [
     ['flyball audit list --etcd http://127.0.0.1:2379', 'the changes, newest last'],
@@ -42,28 +43,23 @@ export const audit: Command<typeof TABLE> = {
   ],
   table: TABLE,
   run: async (invocation) => {
-    const { words, terminal } = invocation;
-    const [verb] = words;
-    if ((verb !== 'list' && verb !== 'verify') || words.length > 1) {
-      terminal.err('flyball audit: what to do? `flyball audit list` or `flyball audit verify`\n');
-      return EXIT.usage;
-    }
-    try {
-      return showRecord(verb, invocation, await readLines(invocation.settings));
-    } catch (error) {
-      if (!(error instanceof Problem)) throw error;
-      terminal.err(`flyball audit: ${error.message}\n`);
-      return error.code === 'INVALID' ? EXIT.usage : EXIT.failed;
-    }
+    const verb = readAuditVerb(invocation.words);
+    return showRecord(verb, invocation, await readLines(invocation.settings));
   },
-};
+});
 
-/** Settings of a record, wherever it comes from. */
+/** Throws a Problem (INVALID) unless the words are one subcommand. */
+export function readAuditVerb([verb, more]: readonly string[]): 'list' | 'verify' {
+  if ((verb === 'list' || verb === 'verify') && more === undefined) return verb;
+  throw new Problem('INVALID', 'missing subcommand: write audit list or audit verify');
+}
+
+/** The settings that `flyball audit` and `kubectl flyball audit` have in common. */
 export const RECORD_SETTINGS = { from: TABLE.from, json: TABLE.json } as const;
 
 type Audit = Pick<Invocation<typeof RECORD_SETTINGS>, 'settings' | 'terminal'>;
 
-/** Prints the record, or what it proves. Returns the exit code. */
+/** Prints the record, or the result of verifying it. Returns the exit code. */
 export function showRecord(verb: 'list' | 'verify', audit: Audit, lines: readonly string[]): number {
   return verb === 'list' ? list(audit, lines) : verify(audit, lines);
 }
@@ -72,9 +68,12 @@ async function readLines(settings: Invocation<typeof TABLE>['settings']): Promis
   const address = toEtcdAddress(settings);
   if (settings.from !== undefined) return readExport(settings.from);
   if (address === undefined) {
-    throw new Problem('INVALID', 'where is the record? Give --etcd URL, or --from FILE for an export');
+    throw new Problem(
+      'INVALID',
+      'missing source of the record: give --etcd URL, or --from FILE for an export',
+    );
   }
-  // A client of etcd takes more memory than a sidecar, which is started by the same program.
+  // Loaded lazily: the etcd client takes more memory than a sidecar, which the same program starts.
   const { createEtcdStore } = await import('../../operator/store/etcd-store.ts');
   const store = createEtcdStore({ address, clock: createClock() });
   try {

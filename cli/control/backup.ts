@@ -1,4 +1,4 @@
-// `flyball backup save|restore`: a copy of what the control plane keeps in etcd, and how to go on from one.
+// `flyball backup save|restore`: saves the control plane's data in etcd to a file, and restores it.
 
 import { readFile } from 'node:fs/promises';
 import type { Backup } from '../../operator/backup/backup.ts';
@@ -10,8 +10,8 @@ import { Problem } from '../../runtime/problem.ts';
 import { count, type SettingParser } from '../../runtime/setting-parsers.ts';
 import { replaceFile } from '../../sidecar/state-file/replace-file.ts';
 import { type Command, EXIT, type Invocation, type Terminal } from '../command/command.ts';
-import { sayingProblems } from '../command/problem-command.ts';
-import { systemUser } from '../stop/stop-actions.ts';
+import { reportingProblems } from '../command/problem-command.ts';
+import { systemUser } from '../command/system-user.ts';
 
 const TIME_HINT = 'a time with its zone, such as 2026-03-01T04:00:00Z';
 
@@ -20,17 +20,17 @@ const TIME: SettingParser<number> = {
   parse: (text) => {
     const value = /^\d{4}-.*T.*(Z|[+-]\d\d:\d\d)$/.test(text) ? Date.parse(text) : Number.NaN;
     return Number.isNaN(value)
-      ? { kind: 'invalid', problem: `is no time; write ${TIME_HINT}` }
+      ? { kind: 'invalid', problem: `is not a time; write ${TIME_HINT}` }
       : { kind: 'valid', value };
   },
 };
 
-/** Settings of a restore, whichever way leads to etcd. */
+/** The settings that `flyball backup` and `kubectl flyball backup` have in common. */
 export const BACKUP_SETTINGS = {
   spentPercent: {
     flag: '--spent-percent',
     parser: count(0, 100),
-    doc: 'restore: so much of each budget counts as spent since the backup, beside what sidecars may hold. With 100 they are used up.',
+    doc: 'restore: the percentage of each budget that counts as spent since the backup, in addition to what sidecars may hold. 100 exhausts all budgets.',
   },
   snapshotTime: {
     flag: '--snapshot-time',
@@ -39,7 +39,7 @@ export const BACKUP_SETTINGS = {
   },
 } as const;
 
-/** What both commands say of themselves. */
+/** The help texts that both programs share. */
 export const BACKUP_HELP = {
   name: 'backup',
   summary: 'save budgets, audit record and usage from etcd, and restore them',
@@ -49,12 +49,12 @@ export const BACKUP_HELP = {
     'the backup is not in it: say how much to count. The steps are in docs/backup.md.',
 } as const;
 
-/** What is to be done with etcd; `by` names the user. Resolves to what to print. */
+/** A save or a restore. `by` names the user. Resolves to the text to print. */
 type Task = (store: Store, by: string) => Promise<string>;
 
 const TABLE = { ...BACKUP_SETTINGS, ...ETCD_SETTINGS } as const;
 
-export const backup: Command<typeof TABLE> = sayingProblems('flyball', {
+export const backup: Command<typeof TABLE> = reportingProblems('flyball', {
   ...BACKUP_HELP,
   usage: [
     'backup save FILE --etcd URL',
@@ -71,12 +71,12 @@ export const backup: Command<typeof TABLE> = sayingProblems('flyball', {
   run: async (invocation) => {
     const task = await toBackupTask(invocation);
     const address = toEtcdAddress(invocation.settings);
-    if (address === undefined) throw new Problem('INVALID', 'where is etcd? Give --etcd URL');
+    if (address === undefined) throw new Problem('INVALID', 'missing address of etcd: give --etcd URL');
     return runBackupTask(task, address, systemUser(), invocation.terminal);
   },
 });
 
-/** What a command line asks for. Rejects with a Problem (INVALID) when it, or the file to restore, is wrong. */
+/** Parses a command line into a task. Rejects with a Problem (INVALID) if it, or the file to restore, is invalid. */
 export async function toBackupTask({
   words: [verb, file, more],
   settings: { spentPercent, snapshotTime },
@@ -111,7 +111,7 @@ export async function runBackupTask(
   by: string,
   terminal: Terminal,
 ): Promise<number> {
-  // A client of etcd takes memory that other commands do not need.
+  // Loaded lazily, to save memory in other commands.
   const { createEtcdStore } = await import('../../operator/store/etcd-store.ts');
   const store = createEtcdStore({ address, clock: createClock() });
   try {
@@ -125,7 +125,7 @@ export async function runBackupTask(
 async function save(store: Store, file: string): Promise<string> {
   const { formatBackup, lineageOf, takeBackup } = await import('../../operator/backup/backup.ts');
   const taken = await takeBackup(store, createClock().wallMs());
-  // A schedule goes on after etcd has lost its volume, and would replace the only good copy.
+  // A scheduled backup still runs after etcd has lost its volume, and would overwrite the only good copy.
   const before = await readBackup(file).catch(() => undefined);
   if (before !== undefined && lineageOf(before) !== lineageOf(taken))
     throw new Problem(

@@ -8,23 +8,23 @@ import { ETCD_SETTINGS, toEtcdAddress } from '../../operator/store/etcd-settings
 import { createLineWriter } from '../../runtime/line-writer.ts';
 import { createLog } from '../../runtime/log.ts';
 import { Problem } from '../../runtime/problem.ts';
-import { parseClusterSettings } from '../../sidecar/settings/cluster-settings.ts';
 import { PROVIDERS } from '../../sidecar/protocol/providers.ts';
+import { parseClusterSettings } from '../../sidecar/settings/cluster-settings.ts';
 import { type Command, EXIT, type Invocation } from '../command/command.ts';
 import { untilStopped } from '../command/stop-signal.ts';
 
 const TABLE = { ...OPERATOR_SETTINGS, ...INJECTION_SETTINGS, ...API_SETTINGS, ...ETCD_SETTINGS } as const;
 
-/** Runs in a pod that the chart makes. */
+/** Runs in a pod that the chart creates. */
 export const operator: Command<typeof TABLE> = {
   name: 'operator',
   summary: 'the control plane of a Kubernetes cluster: `helm install` runs it',
   usage: ['operator --etcd URL[,URL] --sidecar-image IMAGE --sidecar-control URL [settings]'],
   description:
     'Starts a replica of the control plane in a pod. As flyball control, with the policies that `kubectl apply` brings, and the\n' +
-    'pods of the cluster as its sidecars: it puts them in, knows them by their service accounts, and says in the status of each\n' +
-    'policy whether it is enforced. The chart in helm/flyball gives it all of its settings. With --kubeconfig it runs outside the\n' +
-    'cluster: docs/outside-cluster.md.',
+    'pods of the cluster as its sidecars: it injects them, identifies them by their service accounts, and reports in the status\n' +
+    'of each policy whether it is enforced. The chart in helm/flyball gives it all of its settings. With --kubeconfig it runs\n' +
+    'outside the cluster: docs/outside-cluster.md.',
   examples: [
     ['helm install flyball helm/flyball --namespace flyball --create-namespace --wait', 'the way to run it'],
   ],
@@ -48,12 +48,12 @@ export const operator: Command<typeof TABLE> = {
 
 async function start({ settings, given }: Invocation<typeof TABLE>) {
   const address = toEtcdAddress(settings);
-  if (address === undefined) throw new Problem('INVALID', 'where is etcd? Give --etcd URL');
-  // A replica with prices that no sidecar could use must not replace one that runs.
+  if (address === undefined) throw new Problem('INVALID', 'missing address of etcd: give --etcd URL');
+  // Fail early: a replica with invalid sidecar settings, such as prices, must not replace a running one.
   parseClusterSettings(settings.sidecarSettings ?? '');
   const injection = toInjectionSettings(settings, PROVIDERS);
   const api = toApiAddress(settings, given);
-  // Other commands need none of this, and it takes memory.
+  // Loaded lazily, to save memory in other commands.
   const { startOperator } = await import('../../operator/kube/start-operator.ts');
   return startOperator({
     settings: { ...settings, ...api, name: settings.name ?? hostname() },

@@ -1,47 +1,47 @@
-// What would make `helm install` with the default values fail, or wait for ever.
+// The checks of `doctor --before-install`: problems that make `helm install` with default values fail or hang.
 
 import type { Labels } from '../../core/policy/value/selector.ts';
 import { quoted } from '../../core/stop/target-words.ts';
-import type { Check, Finding } from './check.ts';
+import type { Check, CheckFinding } from './check.ts';
 import { type CountedQuota, INSTALL_QUOTA_CHECKS } from './install-quota-checks.ts';
 import { isOurs, isPart, releaseOf } from './parts.ts';
-import type { Labelled, LimitRange, WebhookConfiguration } from './resources.ts';
+import type { LabelledResource, LimitRange, WebhookConfiguration } from './resources.ts';
 
-/** The oldest Kubernetes that the chart takes is 1.MIN_MINOR. */
+/** The oldest Kubernetes that the chart supports is 1.MIN_MINOR. */
 export const MIN_MINOR = 34;
 
 /** Any resource, with the few fields that these checks read. */
-export type Present = Labelled & {
+export type FoundResource = LabelledResource & {
   readonly metadata: { readonly annotations?: Labels; readonly deletionTimestamp?: string };
   readonly spec?: { readonly storageClassName?: string };
   readonly status?: { readonly phase?: string };
 };
 
-/** The names that are given to helm. */
-export type Target = { readonly release: string; readonly namespace: string };
+/** The release name and namespace that helm will be given. */
+export type HelmTarget = { readonly release: string; readonly namespace: string };
 
 /** A cluster before an installation. */
-export type InstallSnapshot = Target & {
+export type InstallSnapshot = HelmTarget & {
   /** Such as v1.36.3. */
   readonly version: string;
   readonly user: string;
-  /** What the user may not do, such as `create clusterroles`. Where there is any, nothing below was read. */
+  /** The rights that the user lacks, such as `create clusterroles`. If there are any, `found` is not read. */
   readonly missingRights: readonly string[];
   readonly found?: {
-    /** Of the whole cluster: what has no namespace, and Deployments of operators. */
-    readonly resources: readonly Present[];
-    /** Of the namespace: claims, NetworkPolicies, quotas and LimitRanges. */
-    readonly claims: readonly Present[];
-    readonly networkPolicies: readonly Labelled[];
+    /** Cluster-scoped resources, and the Deployments of operators in all namespaces. */
+    readonly resources: readonly FoundResource[];
+    /** This field and the next three hold resources of the target namespace. */
+    readonly claims: readonly FoundResource[];
+    readonly networkPolicies: readonly LabelledResource[];
     readonly quotas: readonly CountedQuota[];
     readonly limitRanges: readonly LimitRange[];
-    /** What the API server says against a pod like ours there, but for quotas. */
+    /** Why the API server denies a pod like an operator's in that namespace. Denials by quotas are ignored. */
     readonly podDenial: string | undefined;
   };
 };
 
 /** A cluster that could be read. */
-export type ReadCluster = Target & NonNullable<InstallSnapshot['found']>;
+export type ReadCluster = HelmTarget & NonNullable<InstallSnapshot['found']>;
 
 const tooOld: Check<InstallSnapshot> = {
   name: 'kubernetes-old',
@@ -55,7 +55,7 @@ const tooOld: Check<InstallSnapshot> = {
 
 const rights: Check<InstallSnapshot> = {
   name: 'rights-missing',
-  title: 'You may not create all that the chart has. Nothing below is checked then.',
+  title: 'You lack the rights to create all resources of the chart. The checks below are then skipped.',
   severity: 'mistake',
   find: ({ user, missingRights }) =>
     missingRights.length === 0
@@ -156,7 +156,7 @@ const denied: Check<ReadCluster> = {
 
 const volumeLeft: Check<ReadCluster> = {
   name: 'volume-left',
-  title: 'A volume of an earlier etcd is there: the new one goes on with its budgets and its record.',
+  title: 'A volume of an earlier etcd exists: the new etcd continues with its budgets and its record.',
   severity: 'risk',
   find: (cluster) =>
     (operatorsIn(cluster).length > 0 ? [] : ownClaims(cluster)).map(({ metadata: { name, namespace } }) => ({
@@ -193,7 +193,7 @@ export const BEFORE_INSTALL_CHECKS: readonly Check<InstallSnapshot>[] = [
   ),
 ];
 
-/** By kind, the names of what the chart creates outside of its namespace. */
+/** The names of the cluster-scoped resources that the chart creates, by kind. */
 export function clusterNamesOf(release: string): Readonly<Record<string, readonly string[]>> {
   return {
     CustomResourceDefinition: ['clusterratelimitpolicies.flyball.dev', 'ratelimitpolicies.flyball.dev'],
@@ -205,7 +205,7 @@ export function clusterNamesOf(release: string): Readonly<Record<string, readonl
   };
 }
 
-function findLeftover(resource: Present, { release, namespace }: Target): readonly Finding[] {
+function findLeftover(resource: FoundResource, { release, namespace }: HelmTarget): readonly CheckFinding[] {
   const { kind = '', metadata } = resource;
   const where = `${kind.toLowerCase()} ${metadata.name}`;
   if (!clusterNamesOf(release)[kind]?.includes(metadata.name))
@@ -230,14 +230,14 @@ function findLeftover(resource: Present, { release, namespace }: Target): readon
   ];
 }
 
-function ofKind({ resources }: ReadCluster, kind: string): readonly Present[] {
+function ofKind({ resources }: ReadCluster, kind: string): readonly FoundResource[] {
   return resources.filter((each) => each.kind === kind);
 }
 
-function operatorsIn(cluster: ReadCluster): readonly Present[] {
+function operatorsIn(cluster: ReadCluster): readonly FoundResource[] {
   return ofKind(cluster, 'Deployment').filter((each) => isPart(each, 'operator'));
 }
 
-function ownClaims({ claims, release }: ReadCluster): readonly Present[] {
+function ownClaims({ claims, release }: ReadCluster): readonly FoundResource[] {
   return claims.filter(({ metadata }) => metadata.name.replace(/\d+$/, '') === `data-${release}-etcd-`);
 }

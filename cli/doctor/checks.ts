@@ -1,7 +1,7 @@
-// Every mistake that `kubectl flyball doctor` knows.
+// Lists and runs all checks of `kubectl flyball doctor`.
 
 import { causesFirst } from './causes.ts';
-import type { Check, Diagnosis, Snapshot } from './check.ts';
+import type { Check, ClusterSnapshot, Diagnosis } from './check.ts';
 import { DEFINITION_CHECKS } from './definition-checks.ts';
 import { INJECTION_CHECKS } from './injection-checks.ts';
 import { INSTALLATION_CHECKS } from './installation-checks.ts';
@@ -24,13 +24,16 @@ export const CHECKS: readonly Check[] = [
 
 export type { Diagnosis };
 
-/** What is wrong with an installation, in the order of `causesFirst`. */
-export function diagnose(cluster: Snapshot): readonly Diagnosis[] {
+/** Runs all checks of an installation. The findings are sorted by `causesFirst`. */
+export function diagnose(cluster: ClusterSnapshot): readonly Diagnosis[] {
   return runChecks(CHECKS, cluster);
 }
 
-/** All that these checks find, in the order of `causesFirst`. */
-export function runChecks<Seen>(checks: readonly Check<Seen>[], cluster: Seen): readonly Diagnosis[] {
+/** Runs these checks. The findings are sorted by `causesFirst`. */
+export function runChecks<Cluster>(
+  checks: readonly Check<Cluster>[],
+  cluster: Cluster,
+): readonly Diagnosis[] {
   return causesFirst(
     checks.flatMap(({ name, severity, find }) =>
       find(cluster).map((finding) => ({ check: name, severity, ...finding })),

@@ -1,11 +1,11 @@
-// Does the API server know our policies, whole?
+// Checks that the CustomResourceDefinitions exist and have all policy fields.
 
 import { mapOf } from '../../core/common/plain-value.ts';
 import { crdOf } from '../../core/policy/crd/crd.ts';
 import { POLICY_KINDS } from '../../core/policy/description.ts';
 import { didYouMean } from '../../core/policy/did-you-mean.ts';
 import { POLICY_PLURALS } from '../../operator/kube/policies/policy-resource.ts';
-import type { Check, Snapshot } from './check.ts';
+import type { Check, ClusterSnapshot } from './check.ts';
 import { INSTALL, operatorsOf } from './parts.ts';
 import { whereOf } from './policy-words.ts';
 import { type FieldSchema, missingFields, specSchemaOf, unknownFields } from './schema.ts';
@@ -20,14 +20,15 @@ const missing: Check = {
     POLICY_KINDS.filter((kind) => schemaOf(cluster, kind) === undefined).map((kind) => ({
       where: `crd ${POLICY_PLURALS[kind]}.flyball.dev`,
       problem: 'it is not there',
-      // Helm takes over none that others made.
+      // Helm does not adopt a definition that another tool created.
       fix: operatorsOf(cluster).length === 0 ? INSTALL : APPLY,
     })),
 };
 
 const old: Check = {
   name: 'crd-old',
-  title: 'A CustomResourceDefinition is older than Flyball: newer fields of policies are refused or dropped.',
+  title:
+    'A CustomResourceDefinition is older than Flyball: newer fields of policies are rejected or dropped.',
   severity: 'mistake',
   find: (cluster) =>
     POLICY_KINDS.flatMap((kind) => {
@@ -72,12 +73,12 @@ const dropped: Check = {
 
 export const DEFINITION_CHECKS: readonly Check[] = [missing, old, dropped];
 
-function schemaOf({ definitions }: Snapshot, kind: string): FieldSchema | undefined {
+function schemaOf({ definitions }: ClusterSnapshot, kind: string): FieldSchema | undefined {
   const definition = definitions.find(({ spec }) => mapOf(mapOf(spec).names).kind === kind);
   return definition && specSchemaOf(definition);
 }
 
-/** People may have edited it. */
+/** The annotation may have been edited by hand, so it may not be JSON. */
 function readJson(text: unknown): unknown {
   try {
     return JSON.parse(String(text));

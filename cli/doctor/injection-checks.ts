@@ -1,4 +1,4 @@
-// Do the pods that should have a sidecar have one?
+// Checks that the pods which should have a sidecar have one.
 
 import { didYouMean } from '../../core/policy/did-you-mean.ts';
 import type { Labels } from '../../core/policy/value/selector.ts';
@@ -7,7 +7,7 @@ import type { InjectionSettings } from '../../operator/inject/injection-settings
 import { POD_KEYS, readPodKey } from '../../operator/inject/pod-keys.ts';
 import { readPodRole } from '../../operator/kube/pods/pod-role.ts';
 import { PROVIDERS } from '../../sidecar/protocol/providers.ts';
-import type { Check, Snapshot } from './check.ts';
+import type { Check, ClusterSnapshot } from './check.ts';
 import {
   byWorkload,
   countPods,
@@ -24,7 +24,7 @@ const LABEL = POD_KEYS.injectLabel.key;
 
 const REPLACES_PODS = 'only new pods get a sidecar, so the fix ends these; a Job counts that as a failure';
 
-/** Keys that are further from ours mean something else. */
+/** A label key with a larger edit distance from ours is not a typo. */
 const MAX_EDITS = 4;
 
 const misspelt: Check = {
@@ -48,15 +48,15 @@ const misspelt: Check = {
 const notLabelled: Check = {
   name: 'namespace-not-labelled',
   title:
-    'A policy selects pods that have no sidecar, and nothing asks for one: the policy does not hold for them.',
+    'A policy selects pods that have no sidecar, and no label requests one: the policy does not apply to them.',
   severity: 'mistake',
   find: (cluster) => {
     const selected = new Set(
       selectingPolicies(cluster).flatMap(({ pods }) => pods.map((pod) => `${pod.namespace}/${pod.name}`)),
     );
     const pods = ungoverned(cluster).filter(({ metadata: { namespace, name, labels, annotations } }) => {
-      const sayIt = [labels, annotations, labelsOf(cluster, namespace)];
-      return selected.has(`${namespace}/${name}`) && sayIt.every((said) => said?.[LABEL] === undefined);
+      const labelSets = [labels, annotations, labelsOf(cluster, namespace)];
+      return selected.has(`${namespace}/${name}`) && labelSets.every((set) => set?.[LABEL] === undefined);
     });
     return [...new Set(pods.map(({ metadata }) => metadata.namespace))].map((namespace) => {
       const here = pods.filter(({ metadata }) => metadata.namespace === namespace);
@@ -131,8 +131,8 @@ function misspeltLabel(labels: Labels): string | undefined {
   return Object.keys(labels).find((key) => didYouMean(key, [LABEL], MAX_EDITS) !== undefined);
 }
 
-/** Agents without a sidecar. What Flyball itself runs needs none, nor does a database. */
-function ungoverned(cluster: Snapshot): readonly PodResource[] {
+/** The live pods without a sidecar, except Flyball's own pods and databases, which need none. */
+function ungoverned(cluster: ClusterSnapshot): readonly PodResource[] {
   const governed = new Set(governedPods(cluster).map(({ pod }) => pod));
   const own = new Set(operatorsOf(cluster).map(({ metadata }) => metadata.namespace));
   return livePods(cluster).filter(
@@ -140,13 +140,13 @@ function ungoverned(cluster: Snapshot): readonly PodResource[] {
   );
 }
 
-/** What the webhook would do with the pod now. The settings change nothing of that. */
-export function decide(cluster: Snapshot, pod: PodResource): Injection {
+/** What the webhook would do with the pod now. The injection settings do not affect the result. */
+export function decide(cluster: ClusterSnapshot, pod: PodResource): Injection {
   const { namespace = '' } = pod.metadata;
   return injectSidecar(pod, { namespace, namespaceLabels: labelsOf(cluster, namespace) }, SETTINGS);
 }
 
-function labelsOf({ namespaces }: Snapshot, namespace: string | undefined): Labels {
+function labelsOf({ namespaces }: ClusterSnapshot, namespace: string | undefined): Labels {
   return namespaces.find(({ metadata }) => metadata.name === namespace)?.metadata.labels ?? {};
 }
 

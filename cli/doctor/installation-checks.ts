@@ -1,6 +1,6 @@
-// Is Flyball there, once, and well?
+// Checks that Flyball is installed exactly once, and that its operators, etcd and node clocks are healthy.
 
-import type { Check, Finding, Snapshot } from './check.ts';
+import type { Check, CheckFinding, ClusterSnapshot } from './check.ts';
 import {
   COMPONENT_LABEL,
   helmUpgrade,
@@ -30,7 +30,7 @@ const missing: Check = {
 
 const twice: Check = {
   name: 'installed-twice',
-  title: 'There are two installations: each has books of its own, so agents can have a limit twice.',
+  title: 'There are two installations: each counts separately, so agents can use a limit twice.',
   severity: 'mistake',
   find: (cluster) =>
     operatorsOf(cluster)
@@ -55,7 +55,7 @@ const down: Check = {
     }),
 };
 
-function whyDown(operator: WorkloadResource, pods: readonly PodResource[]): Omit<Finding, 'where'> {
+function whyDown(operator: WorkloadResource, pods: readonly PodResource[]): Omit<CheckFinding, 'where'> {
   const { name, namespace } = operator.metadata;
   if (operator.spec.replicas === 0)
     return { problem: 'it has no pod', fix: `kubectl scale deployment/${name} -n ${namespace} --replicas=2` };
@@ -72,7 +72,7 @@ function whyDown(operator: WorkloadResource, pods: readonly PodResource[]): Omit
 
 const alone: Check = {
   name: 'one-replica',
-  title: 'There is one operator alone: while it restarts, sidecars live on their parts of shared limits.',
+  title: 'There is only one operator: while it restarts, sidecars use their fallback allowances.',
   severity: 'risk',
   find: (cluster) =>
     operatorsOf(cluster)
@@ -97,7 +97,7 @@ const etcdUnwell: Check = {
   },
 };
 
-const FULL: Finding = {
+const FULL: CheckFinding = {
   where: 'etcd',
   problem: 'it is full and takes no writes (alarm NOSPACE)',
   note: 'etcdctl needs its address and certificates; if it stays full, see docs/audit.md#when-etcd-is-full',
@@ -105,7 +105,7 @@ const FULL: Finding = {
 };
 
 /** `asking` is the NAMESPACE/NAME of an operator's pod. */
-function whyUnavailable(cluster: Snapshot, asking: string): Omit<Finding, 'where'> {
+function whyUnavailable(cluster: ClusterSnapshot, asking: string): Omit<CheckFinding, 'where'> {
   const isHere = ({ metadata }: WorkloadResource): boolean => asking.startsWith(`${metadata.namespace}/`);
   const problem = `it does not answer ${asking}`;
   const [namespace, pod] = asking.split('/');
@@ -124,8 +124,8 @@ function whyUnavailable(cluster: Snapshot, asking: string): Omit<Finding, 'where
   };
 }
 
-/** A pod that no node can take yet, mostly because nobody gives it a volume. */
-function findUnscheduled({ metadata: { name, namespace }, status }: PodResource): readonly Finding[] {
+/** Reports a pod that cannot be scheduled, usually because its volume claim is unbound. */
+function findUnscheduled({ metadata: { name, namespace }, status }: PodResource): readonly CheckFinding[] {
   const scheduled = status?.conditions?.find(({ type }) => type === 'PodScheduled');
   if (scheduled?.status !== 'False') return [];
   const found = { where: `pod ${namespace}/${name}`, problem: `it does not start: ${scheduled.message}` };
@@ -143,7 +143,7 @@ function findUnscheduled({ metadata: { name, namespace }, status }: PodResource)
 const etcdForgets: Check = {
   name: 'etcd-forgets',
   title:
-    'etcd has no volume that lasts: when its pod goes, what was used of budgets is forgotten, and the record of changes.',
+    'etcd has no persistent volume: when its pod is deleted, budget usage and the record of changes are lost.',
   severity: 'risk',
   find: ({ statefulSets }) =>
     statefulSets
@@ -155,8 +155,8 @@ const etcdForgets: Check = {
         where: `statefulset ${nameOf(etcd)}`,
         problem: 'its data lies in an emptyDir',
         note: 'the fix begins with an empty etcd: the use of budgets and the record of changes are lost, and agents must start again, unless you save before and restore after it (docs/backup.md)',
-        // A StatefulSet cannot be given a volume later, and operators that knew the old etcd do not follow an empty one.
-        // A rollout would wait for ever where an old one stays the publisher.
+        // A volume cannot be added to an existing StatefulSet, and running operators reject an etcd that is suddenly
+        // empty. Their pods are deleted, because a rollout would hang while an old operator stays the publisher.
         fix: [
           `kubectl delete statefulset ${etcd.metadata.name} -n ${etcd.metadata.namespace} --cascade=foreground`,
           helmUpgrade(etcd, 'etcd.persistence.enabled=true'),
@@ -165,16 +165,16 @@ const etcdForgets: Check = {
       })),
 };
 
-/** By how much a clock may be wrong. Leases are timed to the second by the API server. */
+/** The tolerated clock skew. The API server records the time of a Lease update in whole seconds. */
 const MAX_SKEW_MS = 10_000;
 
 const clock: Check = {
   name: 'clock-off',
   title:
-    'The clock of a node is off: budgets there begin and end at the wrong time, and certificates are refused.',
+    'The clock of a node is off: budgets there begin and end at the wrong time, and certificates are rejected.',
   severity: 'mistake',
   find: ({ nodeLeases }) =>
-    nodeLeases.flatMap(({ metadata, spec }): Finding[] => {
+    nodeLeases.flatMap(({ metadata, spec }): CheckFinding[] => {
       const seenMs = Math.max(...(metadata.managedFields ?? []).map(({ time }) => Date.parse(time ?? '')));
       const skewMs = Date.parse(spec.renewTime ?? '') - seenMs;
       if (!(Math.abs(skewMs) > MAX_SKEW_MS)) return [];

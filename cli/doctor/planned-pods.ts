@@ -1,10 +1,10 @@
-// The pods that a namespace has once all its workloads have started again, with the resources of their sidecars and without.
+// Predicts the pods of a namespace after all its workloads have restarted, with and without their sidecars' resources.
 
 import { boundsIn } from '../../operator/inject/namespace-bounds.ts';
 import { POD_KEYS } from '../../operator/inject/pod-keys.ts';
 import { SIDECAR } from '../../operator/inject/sidecar-container.ts';
 import { fitSidecar, type NoRoom, type WantedResources } from '../../operator/inject/sidecar-resources.ts';
-import type { Snapshot } from './check.ts';
+import type { ClusterSnapshot } from './check.ts';
 import { decide } from './injection-checks.ts';
 import { byWorkload, livePods } from './parts.ts';
 import type { PodResource, WorkloadResource } from './resources.ts';
@@ -15,7 +15,7 @@ export type PlannedPods = {
   /** TYPE/NAME. */
   readonly workload: string;
   readonly count: number;
-  /** Does an update start a pod before it ends one? */
+  /** Whether a rolling update starts a new pod before it ends an old one. */
   readonly surges: boolean;
   readonly withoutSidecar: PodResource['spec'];
   /** The same as `withoutSidecar` for pods that get none. */
@@ -25,8 +25,12 @@ export type PlannedPods = {
 
 type Workload = Pick<PlannedPods, 'workload' | 'count' | 'surges'> & { readonly pod: PodResource };
 
-/** Deployments and StatefulSets count by their templates, all others by the pods that they have now. */
-export function plannedPods(cluster: Snapshot, namespace: string, wanted: WantedResources): PlannedPods[] {
+/** Deployments and StatefulSets are counted by their templates, other workloads by their current pods. */
+export function plannedPods(
+  cluster: ClusterSnapshot,
+  namespace: string,
+  wanted: WantedResources,
+): PlannedPods[] {
   const isHere = ({ metadata }: PodResource | WorkloadResource): boolean => metadata.namespace === namespace;
   const declared = [
     ...cluster.deployments.filter(isHere).map((each) => ofTemplate('deployment', each)),
@@ -58,7 +62,7 @@ function ofTemplate(type: 'deployment' | 'statefulset', { metadata, spec }: Work
 }
 
 function specsOf(
-  cluster: Snapshot,
+  cluster: ClusterSnapshot,
   pod: PodResource,
   wanted: WantedResources,
 ): Pick<PlannedPods, 'withoutSidecar' | 'withSidecar' | 'noRoom'> {

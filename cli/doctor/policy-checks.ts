@@ -1,4 +1,4 @@
-// Do policies do what their authors meant?
+// Checks for policies that are invalid, select no pod, or probably do not do what their authors meant.
 
 import { listOf, mapOf } from '../../core/common/plain-value.ts';
 import { didYouMean } from '../../core/policy/did-you-mean.ts';
@@ -8,13 +8,14 @@ import { TOOLS_PAGE, warnAboutTools } from '../../core/policy/warnings/tool-warn
 import { POD_KEYS, readPodKey } from '../../operator/inject/pod-keys.ts';
 import type { Resource } from '../../operator/kube/api/resource.ts';
 import { findIdleFields, findUnknownUpstreams } from '../run/idle-tool-rules.ts';
-import type { Check, Finding, Snapshot } from './check.ts';
+import type { Check, CheckFinding, ClusterSnapshot } from './check.ts';
 import { type SelectingPolicy, selectingPolicies } from './policy-pods.ts';
 import { whereOf, wordsOf } from './policy-words.ts';
 
-const refused: Check = {
+const notAccepted: Check = {
   name: 'policy-not-accepted',
-  title: 'A policy is not valid, and was stored while no operator answered: what was active before stays so.',
+  title:
+    'A policy is not valid, and was stored while no operator answered: the previous version stays active.',
   severity: 'mistake',
   find: ({ policies }) =>
     policies.flatMap((resource) => {
@@ -34,7 +35,7 @@ const refused: Check = {
 
 const idle: Check = {
   name: 'policy-selects-nothing',
-  title: 'A policy selects no pod, perhaps because of a letter.',
+  title: 'A policy selects no pod, perhaps because of a typo.',
   severity: 'mistake',
   find: (cluster) =>
     selectingPolicies(cluster)
@@ -87,9 +88,12 @@ const uncoveredTools: Check = {
     ]),
 };
 
-export const POLICY_CHECKS: readonly Check[] = [refused, idle, partitioned, uncoveredTools];
+export const POLICY_CHECKS: readonly Check[] = [notAccepted, idle, partitioned, uncoveredTools];
 
-function findIdleRules({ resource, policy, pods }: SelectingPolicy, cluster: Snapshot): Finding[] {
+function findIdleRules(
+  { resource, policy, pods }: SelectingPolicy,
+  cluster: ClusterSnapshot,
+): CheckFinding[] {
   if (pods.length === 0) return [];
   const { key } = POD_KEYS.upstreams;
   const selected = new Set(pods.map(({ namespace, name }) => `${namespace}/${name}`));
@@ -111,7 +115,7 @@ function findIdleRules({ resource, policy, pods }: SelectingPolicy, cluster: Sna
 
 type Typo = { readonly key: string; readonly meant: readonly [key: string, value: string] };
 
-/** The first requirement that no pod meets, with the label that pods have and that is nearest. */
+/** Finds the first requirement that no pod meets and that is close to a label which pods have. */
 function findTypo(selector: Selector, pods: readonly Labels[]): Typo | undefined {
   for (const requirement of selector) {
     if (

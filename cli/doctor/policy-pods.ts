@@ -1,4 +1,4 @@
-// Which pods the policies of a cluster are for.
+// Finds the pods that each policy of a cluster selects.
 
 import type { PolicyKind } from '../../core/policy/description.ts';
 import type { Policy } from '../../core/policy/policy.ts';
@@ -6,16 +6,20 @@ import type { Resource } from '../../operator/kube/api/resource.ts';
 import { type AgentPod, byNamespace, readAgentPod } from '../../operator/kube/pods/agent-pod.ts';
 import { readPolicyResource } from '../../operator/kube/policies/policy-resource.ts';
 import { type PodSelection, selectPods } from '../../operator/kube/status/pod-selection.ts';
-import type { Snapshot } from './check.ts';
+import type { ClusterSnapshot } from './check.ts';
 
-/** A policy that this version understands. */
+/** A valid policy with its resource and the pods that it selects. */
 export type SelectingPolicy = PodSelection<AgentPod> & {
   readonly resource: Resource;
   readonly policy: Policy;
 };
 
-/** Valid policies with the pods that each selects, those that start or have ended too: an agent may run once an hour. */
-export function selectingPolicies({ policies, pods, namespaces }: Snapshot): readonly SelectingPolicy[] {
+/** The valid policies with their pods. Pending and ended pods count too, because an agent may run only once an hour. */
+export function selectingPolicies({
+  policies,
+  pods,
+  namespaces,
+}: ClusterSnapshot): readonly SelectingPolicy[] {
   const view = {
     pods: byNamespace(pods.map(readAgentPod)),
     namespaceLabels: new Map(namespaces.map(({ metadata: { name, labels = {} } }) => [name, labels])),

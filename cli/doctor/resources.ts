@@ -1,9 +1,10 @@
-// Resources of a cluster as the checks read them: raw JSON of the API server, of which only these fields are looked at.
+// Types of the Kubernetes resources that the checks read. They are raw JSON of the API server, and only the fields in
+// use are declared.
 
 import type { Labels } from '../../core/policy/value/selector.ts';
 import type { Container, Pod, PodSpec } from '../../operator/inject/pod.ts';
 
-export type Named = {
+export type NamedResource = {
   readonly kind?: string;
   readonly metadata: {
     readonly name: string;
@@ -12,9 +13,9 @@ export type Named = {
   };
 };
 
-export type Labelled = Named & { readonly metadata: { readonly labels?: Labels } };
+export type LabelledResource = NamedResource & { readonly metadata: { readonly labels?: Labels } };
 
-export type PodResource = Labelled &
+export type PodResource = LabelledResource &
   Pick<Pod, 'metadata'> & {
     readonly metadata: { readonly deletionTimestamp?: string };
     readonly spec: Omit<PodSpec, 'containers'> & {
@@ -53,8 +54,14 @@ export type ContainerStatus = {
   readonly lastState?: { readonly terminated?: { readonly reason?: string } };
 };
 
+/** The values of `state.waiting.reason` with which the kubelet reports that it cannot get an image. */
+export const PULL_FAILURES: ReadonlySet<string> = new Set([
+  ...['ErrImagePull', 'ImagePullBackOff', 'ErrImageNeverPull', 'InvalidImageName', 'ImageInspectError'],
+  ...['RegistryUnavailable', 'SignatureValidationFailed'],
+]);
+
 /** A Deployment or a StatefulSet. */
-export type WorkloadResource = Labelled & {
+export type WorkloadResource = LabelledResource & {
   readonly spec: {
     readonly replicas?: number;
     readonly strategy?: {
@@ -70,11 +77,11 @@ export type WorkloadResource = Labelled & {
   readonly status?: { readonly conditions?: readonly { readonly type: string; readonly message?: string }[] };
 };
 
-export type EndpointSlice = Labelled & {
+export type EndpointSlice = LabelledResource & {
   readonly endpoints?: readonly { readonly conditions?: { readonly ready?: boolean } }[] | null;
 };
 
-export type WebhookConfiguration = Labelled & {
+export type WebhookConfiguration = LabelledResource & {
   readonly webhooks?: readonly {
     readonly name: string;
     readonly clientConfig: {
@@ -86,8 +93,8 @@ export type WebhookConfiguration = Labelled & {
 
 export type { LimitRange, ResourceQuota } from '../../operator/inject/namespace-bounds.ts';
 
-/** By which a node says that it is alive, twelve times in two minutes. */
-export type NodeLease = Named & {
+/** The heartbeat of a node, which it renews every 10 seconds. */
+export type NodeLease = NamedResource & {
   readonly metadata: { readonly managedFields?: readonly { readonly time?: string }[] };
   readonly spec: { readonly renewTime?: string };
 };

@@ -1,14 +1,14 @@
-// Do the sidecars run, and are they of the version of the control plane?
+// Checks that sidecars run, are connected, and have the version of the control plane.
 
 import { quoted } from '../../core/stop/target-words.ts';
 import { INJECTION_SETTINGS } from '../../operator/inject/injection-settings.ts';
 import { toDuration } from '../terminal/duration.ts';
 import { longMissing } from '../top/missing-sidecars.ts';
-import type { Check, Finding, Snapshot } from './check.ts';
+import type { Check, CheckFinding, ClusterSnapshot } from './check.ts';
 import {
   byWorkload,
   countPods,
-  type Governed,
+  type GovernedPod,
   governedPods,
   helmUpgrade,
   livePods,
@@ -19,11 +19,7 @@ import {
   restartOf,
   variableOf,
 } from './parts.ts';
-import type { ContainerStatus, PodResource, WorkloadResource } from './resources.ts';
-
-const PULL_FAILURES: ReadonlySet<string> = new Set([
-  ...['ErrImagePull', 'ImagePullBackOff', 'ErrImageNeverPull', 'InvalidImageName'],
-]);
+import { type ContainerStatus, type PodResource, PULL_FAILURES, type WorkloadResource } from './resources.ts';
 
 const notPulled: Check = {
   name: 'image-not-pulled',
@@ -45,7 +41,7 @@ const notPulled: Check = {
 
 const outOfMemory: Check = {
   name: 'sidecar-out-of-memory',
-  title: 'Sidecars are ended because they use more memory than they may.',
+  title: 'Sidecars are killed because they exceed their memory limit.',
   severity: 'mistake',
   find: (cluster) => {
     const [operator] = operatorsOf(cluster);
@@ -55,7 +51,7 @@ const outOfMemory: Check = {
     return toFindings(
       governedPods(cluster).filter(({ status }) => status?.lastState?.terminated?.reason === 'OOMKilled'),
       (pods) => `the sidecars of ${countPods(pods)} ran out of memory`,
-      // Until the last old operator has ended, it gives new pods the old limit.
+      // An old operator still injects the old memory limit, so wait until all have ended.
       (group) => ({ fix: `${upgrade} && ${untilReplaced(cluster, operator)} && ${restartOf(group)}` }),
     );
   },
@@ -78,12 +74,12 @@ const notReady: Check = {
 const notConnected: Check = {
   name: 'sidecar-not-connected',
   title:
-    'Sidecars run and are connected to no operator: they get no changes of policies, and live on their parts of shared limits.',
+    'Sidecars run and are connected to no operator: they get no changes of policies, and use their fallback allowances.',
   severity: 'mistake',
   find: (cluster) => {
     const views = cluster.replicas.flatMap(({ control }) => control ?? []);
     const answering = new Set(views.map(({ replica }) => replica));
-    // A replica that does not answer may have them.
+    // The sidecars may be connected to a replica that did not answer.
     if (views.length === 0 || views.some(({ replicas }) => replicas.some(({ name }) => !answering.has(name))))
       return [];
     const connected = new Set(
@@ -103,7 +99,7 @@ const notConnected: Check = {
 const missing: Check = {
   name: 'sidecar-missing',
   title:
-    'No operator has seen a sidecar for a minute or more, and it is not known to be dead: its part of shared limits stays set aside, for a day at most.',
+    'No operator has seen a sidecar for a minute or more, and it is not known to be dead: its shares of limits stay reserved, for a day at most.',
   severity: 'risk',
   find: ({ replicas }) =>
     [...longMissing(replicas.flatMap(({ control }) => control ?? []))].map(([sidecar, missingMs]) => ({
@@ -116,7 +112,7 @@ const missing: Check = {
 
 const outdated: Check = {
   name: 'sidecar-outdated',
-  title: 'Sidecars are of another version than new ones would be.',
+  title: 'Running sidecars have a different version than newly injected ones.',
   severity: 'risk',
   find: (cluster) => {
     const images = operatorsOf(cluster).map((operator) => variableOf(operator, 'FLYBALL_SIDECAR_IMAGE'));
@@ -133,10 +129,10 @@ export const SIDECAR_CHECKS: readonly Check[] = [
   ...[notPulled, outOfMemory, notReady, notConnected, missing, outdated],
 ];
 
-type Fix = Pick<Finding, 'fix' | 'note'>;
+type Fix = Pick<CheckFinding, 'fix' | 'note'>;
 
-/** Waits until the present pods of an operator have ended. */
-function untilReplaced(cluster: Snapshot, operator: WorkloadResource): string {
+/** The command that waits until the current pods of an operator have ended. */
+function untilReplaced(cluster: ClusterSnapshot, operator: WorkloadResource): string {
   const { name, namespace } = operator.metadata;
   const pods = operatorPods(cluster, operator).map(({ metadata }) => `pod/${metadata.name}`);
   return pods.length === 0
@@ -144,8 +140,8 @@ function untilReplaced(cluster: Snapshot, operator: WorkloadResource): string {
     : `kubectl wait --for=delete ${pods.join(' ')} -n ${namespace} --timeout=5m`;
 }
 
-/** Where it stands why a sidecar has no control plane. */
-function lookAtLog(cluster: Snapshot, { metadata: { name, namespace } }: PodResource): Fix {
+/** The fix that shows the log of a sidecar, which says why it has no control plane. */
+function lookAtLog(cluster: ClusterSnapshot, { metadata: { name, namespace } }: PodResource): Fix {
   const between = orNetworkPolicy(cluster, namespace, operatorsOf(cluster)[0]?.metadata.namespace);
   return {
     note: `the log says why${between}`,
@@ -153,12 +149,12 @@ function lookAtLog(cluster: Snapshot, { metadata: { name, namespace } }: PodReso
   };
 }
 
-/** One for each workload. */
+/** One finding for each workload. */
 function toFindings(
-  governed: readonly Governed[],
+  governed: readonly GovernedPod[],
   problemOf: (pods: readonly PodResource[]) => string,
   fixOf: (group: PodGroup) => Fix,
-): readonly Finding[] {
+): readonly CheckFinding[] {
   return byWorkload(governed.map(({ pod }) => pod)).map((group) => ({
     where: `${group.workload} in ${group.namespace}`,
     problem: problemOf(group.pods),
@@ -166,7 +162,7 @@ function toFindings(
   }));
 }
 
-/** A container of ours whose image does not come. */
+/** The status of a Flyball container in this pod whose image cannot be pulled. */
 function unpulled(pod: PodResource): ContainerStatus | undefined {
   const { initContainerStatuses = [], containerStatuses = [] } = pod.status ?? {};
   const own = pod.metadata.labels?.['app.kubernetes.io/name'] === 'flyball' ? containerStatuses : [];

@@ -1,15 +1,15 @@
-// Does the API server reach the operator when a pod is created, and believe it?
+// Checks that the API server can reach the webhook and accepts its certificate.
 
-import type { Check, Finding, Snapshot } from './check.ts';
+import type { Check, CheckFinding, ClusterSnapshot } from './check.ts';
 import { helmUpgrade, isOurs, operatorsOf, variableOf } from './parts.ts';
 import type { WebhookConfiguration, WorkloadResource } from './resources.ts';
 
-/** Operators renew their certificates a day and more before they end. */
+/** Operators renew their certificates more than a day before they expire. */
 const MIN_LEFT_MS = 86_400_000;
 
 const missing: Check = {
   name: 'webhook-missing',
-  title: 'The API server does not ask about new pods: nobody gets a sidecar.',
+  title: 'The webhook configuration is missing: no new pod gets a sidecar.',
   severity: 'mistake',
   find: (cluster) =>
     operatorsOf(cluster)
@@ -27,7 +27,7 @@ const unreachable: Check = {
     'The Service of the webhook leads to no ready operator: new pods start without a sidecar, or not at all.',
   severity: 'mistake',
   find: (cluster) =>
-    cluster.webhookConfigurations.flatMap((configuration): Finding[] => {
+    cluster.webhookConfigurations.flatMap((configuration): CheckFinding[] => {
       const service = configuration.webhooks?.[0]?.clientConfig.service;
       if (!isOurs(configuration) || service === undefined) return [];
       const { namespace, name } = service;
@@ -58,7 +58,7 @@ const unreachable: Check = {
 const distrusted: Check = {
   name: 'webhook-distrusted',
   title:
-    'The caBundle of the webhook does not match the certificate of an operator: the API server hangs up, and pods get no sidecar.',
+    'The caBundle of the webhook does not match the certificate of an operator: the API server rejects the connection, and pods get no sidecar.',
   severity: 'mistake',
   find: ({ replicas }) =>
     replicas.flatMap(({ pod, certificate }) => {
@@ -76,7 +76,7 @@ const distrusted: Check = {
 
 const ending: Check = {
   name: 'certificate-ends',
-  title: 'The certificate of an operator ends within a day, or is over: it could not be renewed.',
+  title: 'The certificate of an operator expires within a day, or has expired: it could not be renewed.',
   severity: 'mistake',
   find: ({ replicas, wallMs }) =>
     replicas.flatMap(({ pod, certificate }) => {
@@ -94,19 +94,19 @@ const ending: Check = {
 
 export const WEBHOOK_CHECKS: readonly Check[] = [missing, unreachable, distrusted, ending];
 
-/** The Service of an operator is named as its webhook configuration. */
+/** The Service of an operator has the same name as its webhook configuration. */
 function serviceOf(operator: WorkloadResource): string {
   return variableOf(operator, 'FLYBALL_SERVICE') ?? operator.metadata.name;
 }
 
 export function configurationOf(
-  { webhookConfigurations }: Pick<Snapshot, 'webhookConfigurations'>,
+  { webhookConfigurations }: Pick<ClusterSnapshot, 'webhookConfigurations'>,
   operator: WorkloadResource,
 ): WebhookConfiguration | undefined {
   return webhookConfigurations.find(({ metadata }) => metadata.name === serviceOf(operator));
 }
 
-/** NAMESPACE/NAME as words of kubectl. */
+/** Converts NAMESPACE/NAME to arguments of kubectl. */
 function nameOf(pod: string): string {
   const [namespace, name] = pod.split('/');
   return `${name} -n ${namespace}`;

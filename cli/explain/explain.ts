@@ -1,4 +1,4 @@
-// `flyball explain ID`: why was this call decided as it was?
+// `flyball explain ID`: shows why a call was allowed, held or denied.
 
 import { isAdded } from '../../core/adaptive/added-rules.ts';
 import { UNKNOWN } from '../../core/call/call.ts';
@@ -17,7 +17,7 @@ import type { DecisionLine, LimitLine, SettleLine } from '../../sidecar/records/
 import { DEFAULT_ORIGIN } from '../../sidecar/settings/settings.ts';
 import { type Command, EXIT } from '../command/command.ts';
 import { userStateFolder } from '../command/state-folder.ts';
-import { ask } from '../command/view-client.ts';
+import { getView } from '../command/view-client.ts';
 import { findKeptDecision } from '../serve/kept-decisions.ts';
 import { toDuration } from '../terminal/duration.ts';
 import { describeModelChange } from '../terminal/model-change-words.ts';
@@ -36,10 +36,10 @@ const TABLE = {
 /** Resolves a decision id to policy, limit, revision, key and numbers. */
 export const explain: Command<typeof TABLE> = {
   name: 'explain',
-  summary: 'why was a call admitted, held or refused',
+  summary: 'why a call was allowed, held or denied',
   usage: ['explain ID [--from FILE | --url URL]'],
   description:
-    'Every answer carries the header flyball-decision. Its value is the id of one decision: this command says which policy,\n' +
+    'Every response has the header flyball-decision with the id of its decision. This command shows which policy,\n' +
     'limit and revision decided it, for which key, with which numbers, and what the call used in the end.',
   examples: [
     ['flyball explain 01JD8ZK3Q6V7N2M5R8T0W4X1Y3', 'ask the sidecar that is running now'],
@@ -49,13 +49,15 @@ export const explain: Command<typeof TABLE> = {
   run: async ({ settings, given, words, terminal }) => {
     const [id] = words;
     if (id === undefined || words.length > 1) {
-      terminal.err('flyball explain: which ID? It is the value of the header flyball-decision\n');
+      terminal.err('flyball explain: missing argument ID: give the value of the header flyball-decision\n');
       return EXIT.usage;
     }
     try {
       const find = (): Promise<LogEntry | undefined> => {
         if (settings.from !== undefined) return readLogFile(settings.from, id);
-        return given.has('url') ? askFor(settings.url, id) : findAnywhere(settings.url, id, terminal.env);
+        return given.has('url')
+          ? fetchDecision(settings.url, id)
+          : findAnywhere(settings.url, id, terminal.env);
       };
       const entry = await find();
       if (entry !== undefined) {
@@ -74,41 +76,47 @@ export const explain: Command<typeof TABLE> = {
   },
 };
 
-/** Of the sidecar that is running, or of a run that has ended. Rejects with a Problem when neither is there. */
+/**
+ * Looks up a decision in the saved decisions of ended runs and at the running sidecar. Rejects with a Problem if it is
+ * not saved and no sidecar answers.
+ */
 async function findAnywhere(base: URL, id: string, env: NodeJS.ProcessEnv): Promise<LogEntry | undefined> {
   const kept = await findKeptDecision(userStateFolder(env), id);
   const isOver = kept?.decision.outcome === 'deny' || kept?.settle !== undefined;
   if (isOver) return kept;
   try {
-    return (await askFor(base, id)) ?? kept;
+    return (await fetchDecision(base, id)) ?? kept;
   } catch (error) {
     if (kept !== undefined) return kept;
     const { code, message } = toProblem(error);
     throw new Problem(
       code,
-      `${message}; of calls of a run that has ended only those are kept that a limit held or denied, all with run --decision-log FILE`,
+      `${message}; after a run has ended, only its held and denied calls are kept; run --decision-log FILE keeps all`,
     );
   }
 }
 
-/** What a sidecar remembers of a decision; undefined when it does not. Rejects with a Problem when none answers. */
-export async function askFor(base: URL, id: string): Promise<LogEntry | undefined> {
-  const asked = await ask(base, `/v1/decisions/${encodeURIComponent(id)}`);
-  if (asked.kind === 'silent') {
+/**
+ * Fetches a decision from a sidecar; undefined if the sidecar does not have it. Rejects with a Problem if no sidecar
+ * answers.
+ */
+export async function fetchDecision(base: URL, id: string): Promise<LogEntry | undefined> {
+  const fetched = await getView(base, `/v1/decisions/${encodeURIComponent(id)}`);
+  if (fetched.kind === 'unavailable') {
     throw new Problem('UNAVAILABLE', `no sidecar answers at ${base.origin}; give --url or --from`);
   }
-  return asked.kind === 'answered' ? (asked.body as LogEntry) : undefined; // Written by a sidecar of the same version.
+  return fetched.kind === 'answered' ? (fetched.body as LogEntry) : undefined; // Written by a sidecar of the same version.
 }
 
 const VERBS = {
-  allow: 'admitted at once',
-  hold: 'held, then admitted',
-  deny: 'refused',
-  shadow: 'admitted, but a Shadow policy would have refused it',
+  allow: 'allowed at once',
+  hold: 'held, then allowed',
+  deny: 'denied',
+  shadow: 'allowed, but a Shadow policy would have denied it',
   aborted: 'held until its caller left',
 } as const;
 
-/** A decision in lines for people. */
+/** Renders a decision as lines of text. */
 export function describeDecision(entry: LogEntry): string {
   const { decision } = entry;
   const lines = [
@@ -123,9 +131,9 @@ export function describeDecision(entry: LogEntry): string {
     lines.push(`waited ${decision.askedMs} ms for the control plane to answer about shared limits`);
   if (decision.outputCap > 0)
     lines.push(
-      `at most ${decision.outputCap} output tokens were free under a limit with reserve: Strict, and sent as its cap`,
+      `at most ${decision.outputCap} output tokens were left under a limit with reserve: Strict; that was sent as the output cap`,
     );
-  if (decision.waitMs > 0) lines.push(`told to wait ${toDuration(decision.waitMs)}`);
+  if (decision.waitMs > 0) lines.push(`retry after ${toDuration(decision.waitMs)}`);
   if (decision.reason === 'STOPPED')
     lines.push(
       decision.policy === ''
@@ -156,7 +164,7 @@ function describePriorities({ priorities }: DecisionLine): string[] {
   const inCluster =
     cluster === namespace ? '' : `; under limits of the cluster ${cluster}, weight ${WEIGHTS[cluster]}`;
   return [
-    `priority ${namespace}: weight ${WEIGHTS[namespace]} where a shared limit is full, against ${WEIGHTS.Normal} of Normal${inCluster}`,
+    `priority ${namespace}: weight ${WEIGHTS[namespace]} when a shared limit is full, against ${WEIGHTS.Normal} of Normal${inCluster}`,
   ];
 }
 
@@ -167,7 +175,7 @@ function describeCall({ kind, upstream, model, tool, fromModel }: DecisionLine):
 }
 
 function describeTrouble({ limits, upstream }: DecisionLine): string[] {
-  const line = `${upstream} was in trouble, so adaptive had shrunk or paused a limit: the log of the sidecar says why`;
+  const line = `${upstream} was unhealthy, so adaptive had lowered or paused a limit: the log of the sidecar says why`;
   return limits.some(({ limit }) => isAdded(limit)) ? [line] : [];
 }
 
@@ -184,10 +192,10 @@ function describeLimit(limit: LimitLine): string {
   const policy = policyLabel({ namespace: limit.namespace, name: limit.policy });
   const bound = `limit ${policy} ${limit.limit}: ${amount(limit.quota)} ${windowWords(limit)} (${key})`;
   if (unit === 'ArgumentSum') return `${bound}; arguments and their sums are not recorded`;
-  // It counts something that is not known of the call: then nobody looked at what is left.
+  // The limit counts a unit that is unknown for this call, so its remaining amount was not read.
   return limit.requested === 0 && limit.remaining === 0
     ? bound
-    : `${bound}, left ${amount(limit.remaining)}, asked ${amount(limit.requested)}`;
+    : `${bound}, left ${amount(limit.remaining)}, requested ${amount(limit.requested)}`;
 }
 
 function windowWords({ windowSeconds, period }: LimitLine): string {
@@ -205,5 +213,7 @@ function describeSettle(settle: SettleLine): string {
 }
 
 function notSettled(outcome: keyof typeof VERBS): string {
-  return outcome === 'deny' || outcome === 'aborted' ? 'not executed, charged nowhere' : 'not ended yet';
+  return outcome === 'deny' || outcome === 'aborted'
+    ? 'not executed, and not charged to any limit'
+    : 'not ended yet';
 }

@@ -1,4 +1,4 @@
-// The flags that ask who spent what, the same for this machine and for a cluster.
+// The flags of a usage query, which `flyball usage` and `kubectl flyball usage` share.
 
 import { DIMENSIONS } from '../../core/history/hour-sum.ts';
 import { type Now, parseSpan, SPAN_HINT, spanAt, TIME_STEPS } from '../../core/history/time-span.ts';
@@ -33,7 +33,7 @@ export const HISTORY_FLAGS = {
     parser: string('TIME'),
     doc: `Who spent what from the start of this time until now: ${SPAN_HINT}. By default 7d.`,
   },
-  period: { flag: '--period', parser: string('TIME'), doc: 'Or within this time alone.' },
+  period: { flag: '--period', parser: string('TIME'), doc: 'Or only within this period.' },
   by: { flag: '--by', parser: groupList(), doc: `One row for each: ${GROUPS.join(', ')}. By default agent.` },
   json: { flag: '--json', ...FLAG, doc: 'Print it as JSON.' },
   csv: { flag: '--csv', ...FLAG, doc: 'Print it as CSV.' },
@@ -48,28 +48,30 @@ export type HistoryFlags = SettingsOf<typeof HISTORY_FLAGS>;
 
 const FORMS = ['json', 'csv', 'focus'] as const;
 
-export type HistoryWish = {
+/** A validated usage query. `now` is the time from which `span` was computed. */
+export type UsageRequest = {
+  readonly now: Now;
   readonly span: Span;
   readonly groups: readonly Group[];
   readonly form: (typeof FORMS)[number] | 'table';
 };
 
 /** Throws a Problem (INVALID) that names the flag and the fix. */
-export function readHistoryFlags(flags: HistoryFlags, now: Now): HistoryWish {
+export function readHistoryFlags(flags: HistoryFlags, now: Now): UsageRequest {
   const [form = 'table', second] = FORMS.filter((name) => flags[name]);
   if (second !== undefined) throw conflict(`--${form}`, `--${second}`);
   if (flags.since !== undefined && flags.period !== undefined) throw conflict('--since', '--period');
   if (form === 'focus' && flags.by !== undefined) throw conflict('--focus', '--by');
   const groups = form === 'focus' ? FOCUS_GROUPS : (flags.by ?? ['agent']);
-  if (flags.period !== undefined) return { form, groups, span: readSpan('--period', flags.period, now) };
+  if (flags.period !== undefined) return { now, form, groups, span: readSpan('--period', flags.period, now) };
   const { fromMs } = readSpan('--since', flags.since ?? '7d', now);
-  return { form, groups, span: { fromMs, toMs: spanAt('day', now).toMs } };
+  return { now, form, groups, span: { fromMs, toMs: spanAt('day', now).toMs } };
 }
 
 function readSpan(flag: string, text: string, now: Now): Span {
   const span = parseSpan(text, now);
   if (span === undefined)
-    throw new Problem('INVALID', `${flag} ${JSON.stringify(text)} is no time: write ${SPAN_HINT}`);
+    throw new Problem('INVALID', `${flag} ${JSON.stringify(text)} is not a time: write ${SPAN_HINT}`);
   if (span.fromMs > now.wallMs) throw new Problem('INVALID', `${flag} ${text} has not begun yet`);
   return { fromMs: span.fromMs, toMs: span.toMs };
 }

@@ -11,47 +11,46 @@ import { EXIT, type Terminal } from '../command/command.ts';
 import { tableLines } from '../terminal/table.ts';
 import { toCsv } from './csv.ts';
 import { toFocusCsv } from './focus.ts';
-import { type HistoryFlags, type HistoryWish, readHistoryFlags } from './history-flags.ts';
-import type { HistoryPlace } from './history-place.ts';
+import type { UsageRequest } from './history-flags.ts';
+import type { HistorySource } from './history-place.ts';
 
-/** By their names in JSON and CSV. */
+/** Column heads, keyed by the field names of JSON and CSV. */
 const TITLES = {
   ...{ calls: 'calls', held: 'held', denied: 'denied', askedTools: 'tools asked by model' },
   ...{ inputTokens: 'input tokens', outputTokens: 'output tokens', usd: 'USD' },
 } as const;
 
-/** Rows of a table; a screen has fewer, and a file is CSV. */
+/** Maximum rows of a table. CSV has no maximum. */
 const MAX_TABLE_ROWS = 1_000;
 
-/** In the time zone of this machine, which `TZ` sets. */
+/** The current time and the time zone of this machine, which `TZ` sets. */
 export function readNow(): Now {
   const { timeZone = 'UTC' } = Intl.DateTimeFormat().resolvedOptions();
   return { wallMs: Date.now(), timeZone: isTimeZone(timeZone) ? timeZone : 'UTC' };
 }
 
-/** Resolves to the exit code. Rejects with a Problem: INVALID for the flags, others as the place does. */
+/** Queries the history and prints it. Resolves to the exit code. Rejects with the Problems of the source. */
 export async function showHistory(
-  place: HistoryPlace,
-  flags: HistoryFlags,
+  source: HistorySource,
+  request: UsageRequest,
   terminal: Terminal,
   where?: HistoryQuery['where'],
 ): Promise<number> {
-  const now = readNow();
-  const wish = readHistoryFlags(flags, now);
-  const found = await place.query({ ...wish.span, by: toHistoryGroups(wish.groups), where });
-  const rows = toReport(found, wish.groups, now.timeZone);
-  if (wish.form === 'focus') terminal.out(toFocusCsv(rows, now));
-  else if (wish.form === 'json') terminal.out(toJson(rows, wish, now));
-  else if (wish.form === 'csv')
-    terminal.out(toCsv([[...wish.groups, ...Object.keys(TITLES)], ...rows.map(toCells)]));
+  const { now } = request;
+  const found = await source.query({ ...request.span, by: toHistoryGroups(request.groups), where });
+  const rows = toReport(found, request.groups, now.timeZone);
+  if (request.form === 'focus') terminal.out(toFocusCsv(rows, now));
+  else if (request.form === 'json') terminal.out(toJson(rows, request, now));
+  else if (request.form === 'csv')
+    terminal.out(toCsv([[...request.groups, ...Object.keys(TITLES)], ...rows.map(toCells)]));
   else {
-    const time = describeSpan(wish, now);
-    terminal.out(rows.length === 0 ? toNothing(place, time) : toTable(rows, wish, time));
+    const time = describeSpan(request, now);
+    terminal.out(rows.length === 0 ? toNothing(source, time) : toTable(rows, request, time));
   }
   return EXIT.ok;
 }
 
-/** Dollars as an exact decimal string. */
+/** `usd` is an exact decimal string. */
 function toFigures({ calls, held, denied, askedTools, inputTokens, outputTokens, spendMicros }: Amounts) {
   return { calls, held, denied, askedTools, inputTokens, outputTokens, usd: toUsd(spendMicros) };
 }
@@ -64,7 +63,7 @@ function totalOf(rows: readonly ReportRow[]): Amounts {
   return sumAmounts(rows.map(({ amounts }) => amounts));
 }
 
-function toJson(rows: readonly ReportRow[], { span, groups }: HistoryWish, { timeZone }: Now): string {
+function toJson(rows: readonly ReportRow[], { span, groups }: UsageRequest, { timeZone }: Now): string {
   const toData = (amounts: Amounts) => ({ ...toFigures(amounts), spendMicros: amounts.spendMicros });
   const report = {
     ...{ from: toTimestamp(span.fromMs), to: toTimestamp(span.toMs), timeZone, by: groups },
@@ -74,23 +73,23 @@ function toJson(rows: readonly ReportRow[], { span, groups }: HistoryWish, { tim
     })),
     total: toData(totalOf(rows)),
   };
-  // JSON leaves the controls of C1 as they are, which a terminal obeys.
+  // JSON.stringify does not escape C1 control characters, and a terminal would interpret them.
   const text = JSON.stringify(report).replace(/\p{Cc}/gu, (c) => `\\u00${c.charCodeAt(0).toString(16)}`);
   return `${text}\n`;
 }
 
-function describeSpan({ span }: HistoryWish, now: Now): string {
+function describeSpan({ span }: UsageRequest, now: Now): string {
   const isWholeDays = spanAt('day', { ...now, wallMs: span.fromMs }).fromMs === span.fromMs;
   const from = spanAt(isWholeDays ? 'day' : 'hour', { ...now, wallMs: span.fromMs }).label;
   const last = spanAt(isWholeDays ? 'day' : 'hour', { ...now, wallMs: span.toMs - 1 }).label;
   return `from ${from} ${span.toMs > now.wallMs ? 'until now' : `through ${last}`} (${now.timeZone})`;
 }
 
-function toNothing({ name, elsewhere }: HistoryPlace, time: string): string {
+function toNothing({ name, elsewhere }: HistorySource, time: string): string {
   return `No call is recorded ${name} ${time}.\n${elsewhere === undefined ? '' : `${elsewhere}\n`}`;
 }
 
-function toTable(rows: readonly ReportRow[], { groups }: HistoryWish, time: string): string {
+function toTable(rows: readonly ReportRow[], { groups }: UsageRequest, time: string): string {
   const total = { values: groups.map((_, at) => (at === 0 ? 'total' : '')), amounts: totalOf(rows) };
   const head = [...groups, ...Object.values(TITLES)];
   const isShown = (_: string, at: number): boolean =>

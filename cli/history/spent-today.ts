@@ -1,17 +1,17 @@
-// What `top` shows of the usage history: today, restarts included.
+// Today's spend for `top`. It comes from the usage history, so it includes calls from before a restart.
 
+import { toUsd } from '../../core/call/usd.ts';
 import { sumAmounts } from '../../core/history/hour-sum.ts';
 import { spanAt } from '../../core/history/time-span.ts';
 import { toReport } from '../../core/history/usage-report.ts';
-import { toUsd } from '../../core/call/usd.ts';
 import { toPrintable } from '../../runtime/printable.ts';
-import type { HistoryPlace } from './history-place.ts';
+import type { HistorySource } from './history-place.ts';
 import { readNow } from './show-history.ts';
 
 export type SpentToday = {
   readonly calls: number;
   readonly spendMicros: number;
-  /** Those that spent most. */
+  /** The agents that spent the most. */
   readonly agents: readonly {
     readonly namespace: string;
     readonly agent: string;
@@ -22,11 +22,11 @@ export type SpentToday = {
 const MAX_AGENTS = 3;
 const MAX_NAME = 40;
 
-/** Undefined where the place has no history. */
-export async function askSpentToday(place: HistoryPlace): Promise<SpentToday | undefined> {
+/** Undefined if the source has no history, or the query fails. */
+export async function fetchSpentToday(source: HistorySource): Promise<SpentToday | undefined> {
   const now = readNow();
   const [{ fromMs, toMs }, by] = [spanAt('day', now), ['namespace', 'agent'] as const];
-  const rows = await place.query({ fromMs, toMs, by }).catch(() => undefined);
+  const rows = await source.query({ fromMs, toMs, by }).catch(() => undefined);
   if (rows === undefined) return undefined;
   const { calls, spendMicros } = sumAmounts(rows);
   const agents = toReport(rows, by, now.timeZone)
@@ -39,7 +39,7 @@ export async function askSpentToday(place: HistoryPlace): Promise<SpentToday | u
   return { calls, spendMicros, agents };
 }
 
-/** The lines of a page, with one more in its head where something was spent. */
+/** Adds a line with today's spend to the head of a page, unless nothing was spent. */
 export function withSpentToday(lines: readonly string[], today: SpentToday | undefined): readonly string[] {
   if (today === undefined || today.spendMicros === 0) return lines;
   const most = today.agents.map(

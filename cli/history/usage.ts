@@ -1,4 +1,4 @@
-// `flyball usage`: who spent what, and what is used of budgets. Both persist across restarts.
+// `flyball usage`: who spent what, and how much of each budget is used. Both persist across restarts.
 
 import { existsSync } from 'node:fs';
 import { isDone } from '../../core/extra/budget-act.ts';
@@ -15,12 +15,12 @@ import { createActId } from '../budget/budget-actions.ts';
 import { describeFailure } from '../budget/budget-words.ts';
 import { actOnFolder } from '../budget/machine-budgets.ts';
 import { type Command, EXIT, type Terminal } from '../command/command.ts';
-import { HISTORY_FLAGS, type HistoryFlags, readHistoryFlags } from './history-flags.ts';
-import { controlHistory, folderHistory, type HistoryPlace, sidecarHistory } from './history-place.ts';
-import { readNow, showHistory } from './show-history.ts';
 import { userStateFolder } from '../command/state-folder.ts';
-import { systemUser } from '../stop/stop-actions.ts';
+import { systemUser } from '../command/system-user.ts';
 import { tableLines } from '../terminal/table.ts';
+import { HISTORY_FLAGS, readHistoryFlags, type UsageRequest } from './history-flags.ts';
+import { controlHistory, folderHistory, type HistorySource, sidecarHistory } from './history-place.ts';
+import { readNow, showHistory } from './show-history.ts';
 
 const TABLE = {
   ...HISTORY_FLAGS,
@@ -28,12 +28,12 @@ const TABLE = {
     flag: '--state',
     env: 'FLYBALL_STATE',
     parser: string('DIR'),
-    doc: 'The directory that run or serve was given; by default that of the user.',
+    doc: 'The state directory that run or serve was given. By default the state directory of this user.',
   },
   url: {
     flag: '--url',
     parser: url(DEFAULT_ORIGIN),
-    doc: 'Or ask this flyball serve who spent what; without --state it knows that only while it runs.',
+    doc: 'Or query this flyball serve. If it was started without --state, its history begins at its last start.',
   },
   control: {
     flag: '--control',
@@ -43,45 +43,47 @@ const TABLE = {
   reset: {
     flag: '--reset',
     parser: string('LIMIT'),
-    doc: 'Reset every key of this limit, as the first column names it, or of all of them (all).',
+    doc: 'Reset every key of this limit, named as in the first column. `all` resets every limit.',
   },
 } as const;
 
 type Settings = SettingsOf<typeof TABLE>;
 
-/** Shows the usage history; without any of its flags it lists the budgets of one state folder, and resets them. */
+/** Shows the usage history. Without a history flag, it lists or resets the budgets of one state folder. */
 export const usage: Command<typeof TABLE> = {
   name: 'usage',
-  summary: 'who spent what, and what is used of budgets',
+  summary: 'who spent what, and how much of each budget is used',
   usage: [
     'usage --since TIME [--by NAME,...] [--json | --csv | --focus] [--state DIR | --url URL | --control URL]',
     'usage [--state DIR] [--reset LIMIT|all]',
   ],
   description:
     'With --since, --period or --by it shows who spent what, by the days of this machine (TZ). Without them it lists budgets.\n' +
-    'What flyball run uses of a budget is kept in $XDG_STATE_HOME/flyball, or ~/.local/state/flyball, and counts for every\n' +
-    'later run of this user; flyball serve keeps it only with --state DIR. A reset holds at once, also for runs that go on:\n' +
+    'The budget usage of flyball run is kept in $XDG_STATE_HOME/flyball, or ~/.local/state/flyball, and counts for every\n' +
+    'later run of this user; flyball serve keeps it only with --state DIR. A reset applies at once, also to running processes:\n' +
     'they need the code that their terminal showed. For one key, or an extra amount, see flyball budget.',
   examples: [
     ['flyball usage --since 7d --by agent,model,user', 'who spent what, today and in the six days before'],
     ['flyball usage --period last-quarter --focus', 'cost data for a FinOps tool'],
     ['flyball usage', 'how much is used of each budget, and until when'],
-    ['flyball usage --reset default/budget/day', 'this budget begins anew'],
+    ['flyball usage --reset default/budget/day', 'reset this budget'],
   ],
   table: TABLE,
   run: async ({ settings, words, terminal }) => {
     const folder = settings.state ?? userStateFolder(terminal.env) ?? '';
-    const problem = words.length > 0 ? `what is "${words[0]}"?` : settingsProblem(settings, folder);
-    if (problem !== undefined) {
-      terminal.err(`flyball usage: ${problem}\n`);
+    let request: UsageRequest | undefined;
+    try {
+      request = readArguments(settings, words, folder);
+    } catch (error) {
+      terminal.err(`flyball usage: ${toProblem(error).message}\n`);
       return EXIT.usage;
     }
     try {
-      if (!asksHistory(settings)) return await showBudgets(folder, settings, terminal);
-      return await showHistory(placeOf(settings, folder), settings, terminal);
+      if (request === undefined) return await showBudgets(folder, settings, terminal);
+      return await showHistory(sourceOf(settings, folder), request, terminal);
     } catch (error) {
       if (!(error instanceof Problem)) throw error;
-      const inUse = `a running flyball has ${folder} to itself: flyball top shows its budgets, and flyball budget changes them`;
+      const inUse = `a running flyball has locked ${folder}: flyball top shows its budgets, and flyball budget changes them`;
       terminal.err(`flyball usage: ${error.code === 'CONFLICT' ? inUse : error.message}\n`);
       return EXIT.failed;
     }
@@ -92,26 +94,26 @@ function asksHistory({ since, period, by, json, csv, focus, url, control }: Sett
   return json || csv || focus || (since ?? period ?? by ?? url ?? control) !== undefined;
 }
 
-function placeOf({ control, url }: Settings, folder: string): HistoryPlace {
+function sourceOf({ control, url }: Settings, folder: string): HistorySource {
   if (control !== undefined) return controlHistory(control);
   return url === undefined ? folderHistory(folder) : sidecarHistory(url);
 }
 
-function settingsProblem(settings: Settings, folder: string): string | undefined {
-  if (!asksHistory(settings)) return folderProblem(folder, settings.state);
-  if (settings.reset !== undefined) return '--reset is for budgets, and goes with --state alone';
-  if (settings.url && settings.control) return '--url does not go with --control: give one of them';
-  const isAsked = (settings.url ?? settings.control) !== undefined;
-  return flagsProblem(settings) ?? (isAsked ? undefined : folderProblem(folder, settings.state));
-}
-
-function flagsProblem(flags: HistoryFlags): string | undefined {
-  try {
-    readHistoryFlags(flags, readNow());
-    return undefined;
-  } catch (error) {
-    return toProblem(error).message;
-  }
+/** Returns the usage query, or undefined if budgets are to be listed. Throws a Problem (INVALID). */
+function readArguments(
+  settings: Settings,
+  [word]: readonly string[],
+  folder: string,
+): UsageRequest | undefined {
+  const { reset, url, control, state } = settings;
+  if (word !== undefined) throw new Problem('INVALID', `unexpected argument "${word}"`);
+  const isHistory = asksHistory(settings);
+  if (isHistory && reset !== undefined)
+    throw new Problem('INVALID', '--reset is for budgets, and goes with --state alone');
+  if (url && control) throw new Problem('INVALID', '--url does not go with --control: give one of them');
+  const request = isHistory ? readHistoryFlags(settings, readNow()) : undefined;
+  if ((url ?? control) === undefined) checkFolder(folder, state);
+  return request;
 }
 
 async function showBudgets(folder: string, settings: Settings, terminal: Terminal): Promise<number> {
@@ -122,7 +124,7 @@ async function showBudgets(folder: string, settings: Settings, terminal: Termina
   return EXIT.ok;
 }
 
-/** Those that are not as new. */
+/** The budgets of the current period that have usage or an extra amount since their last reset. */
 function budgetsIn(folder: string): UseRecord[] {
   return listUse(folder).filter((record) => {
     const { units = 0, resetUnits = 0 } = record.extras ?? {};
@@ -130,7 +132,9 @@ function budgetsIn(folder: string): UseRecord[] {
   });
 }
 
-/** Resets every key of this limit, as `flyball budget reset` does one. False where it has said why not. */
+/**
+ * Resets every key of this limit, as `flyball budget reset` does for one key. On failure, prints why and returns false.
+ */
 async function reset(folder: string, limit: string, terminal: Terminal): Promise<boolean> {
   const chosen = budgetsIn(folder).filter(({ ruleId }) => limit === 'all' || isNamed(ruleId, limit));
   if (chosen.length === 0) {
@@ -149,13 +153,13 @@ async function reset(folder: string, limit: string, terminal: Terminal): Promise
   return records.every(({ result }) => isDone(result));
 }
 
-/** The folder of the user may not be there yet, one that was `given` must. */
-function folderProblem(folder: string, given: string | undefined): string | undefined {
-  if (folder === '') return 'neither HOME nor XDG_STATE_HOME is set: give --state DIR';
-  return given === undefined || existsSync(given) ? undefined : `${given} does not exist`;
+/** The default folder may not exist yet. A folder that the user has `given` must exist. */
+function checkFolder(folder: string, given: string | undefined): void {
+  if (folder === '') throw new Problem('INVALID', 'neither HOME nor XDG_STATE_HOME is set: give --state DIR');
+  if (given !== undefined && !existsSync(given)) throw new Problem('INVALID', `${given} does not exist`);
 }
 
-/** What was really used stays visible beside what people have given. */
+/** Extra amounts have their own column, so that the real usage stays visible. */
 function render(budgets: readonly UseRecord[]): string {
   const hasExtras = budgets.some(({ extras }) => extras !== undefined);
   const head = ['limit', 'key', 'used', 'of', ...(hasExtras ? ['extra'] : []), 'unit', 'until'];
@@ -164,14 +168,14 @@ function render(budgets: readonly UseRecord[]): string {
     const amountOf = (steps: number): string => String(unit === undefined ? steps : toAmountOf(unit, steps));
     const { used, mostAllowed, periodEndMs, extras, idleEnd } = record;
     const endMs = idleEnd?.atMs ?? periodEndMs;
-    const until = Number.isFinite(endMs) ? new Date(endMs).toISOString() : 'for good';
+    const until = Number.isFinite(endMs) ? new Date(endMs).toISOString() : 'forever';
     const amounts = [used, mostAllowed, ...(hasExtras ? [extras?.units ?? 0] : [])];
     return [name, keyOf(record), ...amounts.map(amountOf), unit ?? '', until];
   });
   return `${tableLines({ head, words: 2, lastWords: 2 }, rows).join('\n')}\n`;
 }
 
-/** The first two values say who vouches for the others. */
+/** The first two values of a key record how it was verified, and are not shown. */
 function keyOf({ kind, key }: UseRecord): string {
   return kind === 'key' ? key.slice(2).join(', ') || 'all' : 'others';
 }

@@ -1,4 +1,4 @@
-// `flyball inject -f FILE`: the sidecar put into workloads before they are applied, by the code of the webhook.
+// `flyball inject -f FILE`: adds the sidecar to workloads before they are applied, using the code of the webhook.
 
 import { readFile } from 'node:fs/promises';
 import { text } from 'node:stream/consumers';
@@ -37,7 +37,7 @@ const TABLE = {
   namespaceLabels: SIDECAR_SETTINGS.namespaceLabels,
 } as const;
 
-/** Longest line that is said. */
+/** Maximum length of a message line. */
 const MAX_LINE = 4_096;
 
 /** Writes the same workloads with sidecars. */
@@ -47,9 +47,9 @@ export const inject: Command<typeof TABLE> = {
   usage: ['inject -f FILE|- --sidecar-image IMAGE --sidecar-control URL [settings]'],
   description:
     'Reads workloads and writes them with the sidecar in their pods, as the webhook does it in a namespace with the label\n' +
-    `${POD_KEYS.injectLabel.key}=enabled. Everything else is written as it was read. What was done is said on standard error.\n` +
+    `${POD_KEYS.injectLabel.key}=enabled. Everything else is written as it was read. A report goes to standard error.\n` +
     '`kubectl flyball inject` does the same with the settings of the cluster.\n' +
-    'A pod says more in labels and annotations:\n' +
+    'These labels and annotations of a pod configure it:\n' +
     Object.values(POD_KEYS)
       .map(({ key, kind, parser, doc }) => `  ${kind} ${key}: ${parser.form}\n    ${doc}`)
       .join('\n'),
@@ -61,7 +61,7 @@ export const inject: Command<typeof TABLE> = {
   run: async ({ settings, words, terminal }) => {
     const { file } = settings;
     if (file === undefined || words.length > 0) {
-      terminal.err('flyball inject: which workloads? For example: flyball inject -f agent.yaml\n');
+      terminal.err('flyball inject: missing -f FILE. For example: flyball inject -f agent.yaml\n');
       return EXIT.usage;
     }
     if (settings.image === undefined || settings.control === undefined) {
@@ -84,14 +84,17 @@ export const inject: Command<typeof TABLE> = {
   },
 };
 
-/** What is known where the workloads will run. */
+/** What is known about the cluster in which the workloads will run. */
 export type InjectionTarget = {
   readonly settings: InjectionSettings;
-  /** Of a workload that may name no namespace. */
+  /** Describes the namespace of a workload, which may name none. */
   placeOf(namespace: string | undefined): InjectionPlace;
 };
 
-/** Writes the workloads of a file with sidecars, as in a labelled namespace. Returns the exit code; rejects with a Problem (INVALID) when it cannot be read. */
+/**
+ * Prints the workloads of a file with sidecars, as in a labelled namespace. Returns the exit code. Rejects with a
+ * Problem (INVALID) if the file cannot be read.
+ */
 export async function injectFile(
   file: string,
   terminal: Terminal,
@@ -102,9 +105,9 @@ export async function injectFile(
     const labels = { [POD_KEYS.injectLabel.key]: 'enabled', ...namespaceLabels };
     return injectSidecar(pod, { ...place, namespaceLabels: labels }, settings);
   });
-  const said = injected.kind === 'invalid' ? injected.problems : injected.pods.flatMap(describe);
-  for (const line of said) terminal.err(`flyball inject: ${toPrintable(line, MAX_LINE)}\n`);
-  if (injected.kind === 'invalid' || injected.pods.some(isRefused)) return EXIT.problems;
+  const messages = injected.kind === 'invalid' ? injected.problems : injected.pods.flatMap(describe);
+  for (const line of messages) terminal.err(`flyball inject: ${toPrintable(line, MAX_LINE)}\n`);
+  if (injected.kind === 'invalid' || injected.pods.some(isRejected)) return EXIT.problems;
   terminal.out(injected.text);
   return EXIT.ok;
 }
@@ -117,7 +120,7 @@ async function read(file: string): Promise<string> {
   }
 }
 
-function isRefused({ injection }: InjectedPod): boolean {
+function isRejected({ injection }: InjectedPod): boolean {
   return injection.kind === 'refused';
 }
 
@@ -128,6 +131,6 @@ function describe({ found: { resource }, injection }: InjectedPod): string[] {
     case 'skipped':
       return [`${resource}: left as it is: ${injection.reason}`];
     case 'refused':
-      return [`${resource}: refused: ${injection.problem}`];
+      return [`${resource}: rejected: ${injection.problem}`];
   }
 }

@@ -1,19 +1,19 @@
 // `kubectl flyball audit list|verify`: the record of policies, as an operator reads it from etcd.
 
 import { Problem } from '../../runtime/problem.ts';
-import { askRaw } from '../command/view-client.ts';
-import { RECORD_SETTINGS, readExport, showRecord } from '../control/audit.ts';
+import { getRawView } from '../command/view-client.ts';
+import { RECORD_SETTINGS, readAuditVerb, readExport, showRecord } from '../control/audit.ts';
 import { clusterCommand } from './cluster-command.ts';
 import { KUBECTL_SETTINGS, Kubectl } from './kubectl.ts';
 import { withReadyOperator } from './ready-operator.ts';
 
 export const clusterAudit = clusterCommand({
   name: 'audit',
-  summary: 'who changed which policy when, and proof that the record is whole',
+  summary: 'who changed which policy when, and proof that the record is intact',
   usage: ['audit list [--json]', 'audit verify [--from FILE]'],
   description:
-    'Every change of the policies is an entry: who, when, and which policies were added, changed or deleted. Each bears the\n' +
-    'digest of the one before, and `verify` names the first link that does not hold; its exit code is 1 then. An operator reads\n' +
+    'Every change of the policies is an entry: who, when, and which policies were added, changed or deleted. Each has the\n' +
+    'digest of the one before, and `verify` names the first broken link; its exit code is 1 then. An operator reads\n' +
     'the record from etcd, and it is verified here; an export needs no cluster.',
   examples: [
     ['kubectl flyball audit list', 'the changes, newest last'],
@@ -23,9 +23,7 @@ export const clusterAudit = clusterCommand({
   table: { ...RECORD_SETTINGS, ...KUBECTL_SETTINGS },
   run: async (invocation) => {
     const { settings, words } = invocation;
-    const [verb] = words;
-    if ((verb !== 'list' && verb !== 'verify') || words.length > 1)
-      throw new Problem('INVALID', 'what to do? audit list, or audit verify');
+    const verb = readAuditVerb(words);
     const lines =
       settings.from === undefined ? await readRecord(new Kubectl(settings)) : await readExport(settings.from);
     return showRecord(verb, invocation, lines);
@@ -34,8 +32,8 @@ export const clusterAudit = clusterCommand({
 
 function readRecord(kubectl: Kubectl): Promise<readonly string[]> {
   return withReadyOperator(kubectl, async (health, pod) => {
-    const asked = await askRaw(health, '/v1/audit');
-    if (asked.kind === 'answered' && Array.isArray(asked.body)) return asked.body.map(String);
-    throw new Problem('UNAVAILABLE', `${pod} does not tell the record: its log says why`);
+    const fetched = await getRawView(health, '/v1/audit');
+    if (fetched.kind === 'answered' && Array.isArray(fetched.body)) return fetched.body.map(String);
+    throw new Problem('UNAVAILABLE', `${pod} did not return the record: its log says why`);
   });
 }

@@ -1,9 +1,9 @@
-// `kubectl flyball inject -f FILE`: the sidecar put into workloads, as the cluster's own installation would do it.
+// `kubectl flyball inject -f FILE`: adds the sidecar to workloads, with the settings of the cluster's installation.
 
 import type { Labels } from '../../core/policy/value/selector.ts';
 import { boundsIn } from '../../operator/inject/namespace-bounds.ts';
 import { Problem } from '../../runtime/problem.ts';
-import type { Labelled } from '../doctor/resources.ts';
+import type { LabelledResource } from '../doctor/resources.ts';
 import { INJECT_FILE, injectFile } from '../inject/inject.ts';
 import { readBounds } from './bounds.ts';
 import { clusterCommand } from './cluster-command.ts';
@@ -24,11 +24,11 @@ export const clusterInject = clusterCommand({
   run: async ({ settings, words, terminal }) => {
     const { file } = settings;
     if (file === undefined || words.length > 0)
-      throw new Problem('INVALID', 'which workloads? For example: inject -f agent.yaml');
+      throw new Problem('INVALID', 'missing -f FILE. For example: inject -f agent.yaml');
     const kubectl = new Kubectl(settings);
     const [installation, namespaces, bounds, current] = await Promise.all([
       findInstallation(kubectl),
-      kubectl.list<Labelled>(['namespaces']),
+      kubectl.list<LabelledResource>(['namespaces']),
       readBounds(kubectl),
       settings.namespace ?? kubectl.currentNamespace(),
     ]);

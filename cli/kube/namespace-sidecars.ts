@@ -1,28 +1,29 @@
-// The sidecars of one namespace, reached with rights in that namespace alone: to list its pods, and to forward their ports.
+// Polls the sidecars of one namespace. It needs only the rights to list that namespace's pods and to forward their
+// ports.
 
 import { Problem } from '../../runtime/problem.ts';
 import { CALL_PORT } from '../../wire/ports.ts';
 import { byWorkload, governedPods } from '../doctor/parts.ts';
 import type { PodResource } from '../doctor/resources.ts';
-import { askSidecar } from '../top/top.ts';
+import { fetchTopView } from '../top/top.ts';
 import { UseRates } from '../top/use-rates.ts';
 import type { Kubectl } from './kubectl.ts';
 import { type NamespaceView, type SidecarView, toNamespaceView } from './namespace-view.ts';
 import { PortForward } from './port-forward.ts';
 
-/** Each takes a process of kubectl. */
+/** Each sidecar needs its own kubectl process. */
 const MAX_SIDECARS = 20;
 
-/** Between two searches for new pods. */
+/** The interval between two searches for new pods. */
 const SEARCH_MS = 10_000;
 
-type Reached = { readonly forward: PortForward; readonly rates: UseRates };
+type ForwardedSidecar = { readonly forward: PortForward; readonly rates: UseRates };
 
 export class NamespaceSidecars {
   readonly #kubectl: Kubectl;
   readonly #namespace: string;
   /** By pod. */
-  readonly #reached = new Map<string, Reached>();
+  readonly #reached = new Map<string, ForwardedSidecar>();
   #running = 0;
   #searchedMs: number | undefined;
 
@@ -31,10 +32,13 @@ export class NamespaceSidecars {
     this.#namespace = namespace;
   }
 
-  /** Undefined where none answers. The first call rejects with a Problem where there is none, or none can be reached. */
-  async look(): Promise<NamespaceView | undefined> {
+  /**
+   * Undefined if no sidecar answers. The first call rejects with a Problem if there is no sidecar, or none can be
+   * reached.
+   */
+  async poll(): Promise<NamespaceView | undefined> {
     if (this.#searchedMs === undefined) await this.#search();
-    // Whoever has seen the namespace waits until it is back.
+    // After the first search, errors are ignored and a later poll retries.
     else if (performance.now() - this.#searchedMs > SEARCH_MS) await this.#search().catch(() => undefined);
     const views = (await Promise.all([...this.#reached.values()].map(read))).flatMap((view) => view ?? []);
     return views.length === 0 ? undefined : toNamespaceView(this.#namespace, views, this.#running);
@@ -70,7 +74,7 @@ export class NamespaceSidecars {
   }
 }
 
-/** Their names: first one of each workload, then the second of each. */
+/** The names of pods with a running sidecar: the first pod of each workload, then the second of each, and so on. */
 function toRunning(pods: readonly PodResource[]): readonly string[] {
   const running = governedPods({ pods }).filter(({ status }) => status?.state?.running !== undefined);
   return byWorkload(running.map(({ pod }) => pod))
@@ -79,8 +83,8 @@ function toRunning(pods: readonly PodResource[]): readonly string[] {
     .map(({ name }) => name);
 }
 
-async function read({ forward, rates }: Reached): Promise<SidecarView | undefined> {
-  const view = await askSidecar(forward.addressOf(CALL_PORT));
+async function read({ forward, rates }: ForwardedSidecar): Promise<SidecarView | undefined> {
+  const view = await fetchTopView(forward.addressOf(CALL_PORT));
   if (view === undefined) return undefined;
   rates.add(view);
   return { ...view, agents: view.agents.map((agent) => ({ ...agent, ...rates.of(agent.agent) })) };

@@ -1,4 +1,4 @@
-// `kubectl flyball page`: a link to the page that expires.
+// `kubectl flyball page`: prints an expiring link to the web page.
 
 import { mapOf } from '../../core/common/plain-value.ts';
 import {
@@ -15,7 +15,7 @@ import { Problem } from '../../runtime/problem.ts';
 import { boolean, duration, string } from '../../runtime/setting-parsers.ts';
 import { EXIT, type Invocation } from '../command/command.ts';
 import { untilStopped } from '../command/stop-signal.ts';
-import { type Asked, askRawToDo } from '../command/view-client.ts';
+import { postRawAction, type ViewResponse } from '../command/view-client.ts';
 import { clusterCommand } from './cluster-command.ts';
 import { KUBECTL_SETTINGS, Kubectl, NAMESPACE_SETTING } from './kubectl.ts';
 import { withPortForward } from './port-forward.ts';
@@ -36,7 +36,11 @@ const LINK_FLAGS = {
     default: '8h',
     doc: 'It expires after this time; at most 168h.',
   },
-  to: { flag: '--to', parser: string('NAME'), doc: 'Whom it is for. Activity names them beside you.' },
+  to: {
+    flag: '--to',
+    parser: string('NAME'),
+    doc: 'The person that the link is for. The Activity view shows this name beside yours.',
+  },
   forward: { ...SWITCH, flag: '--forward', doc: 'Forward a port even where the page has an address.' },
 } as const;
 
@@ -50,11 +54,11 @@ type Page = Invocation<typeof TABLE>;
 
 export const clusterPage = clusterCommand({
   name: 'page',
-  summary: 'a link to the page that expires, for people without kubectl too',
+  summary: 'an expiring link to the page, also for people without kubectl',
   usage: ['page [-n NAMESPACE | -A] [--act] [--for DURATION] [--to NAME] [--forward]', 'page --revoke-all'],
   description:
-    'Prints a link that signs in whoever opens it. It only reads unless you say --act, and never has more rights than you have.\n' +
-    'Where the chart has no page.url, it forwards a port and runs until you end it. It needs the right to forward ports to an\n' +
+    'Prints a link that signs in anyone who opens it. It is read-only unless you give --act, and never has more rights than you have.\n' +
+    'If the chart has no page.url, it forwards a port and runs until you end it. It needs the right to forward ports to an\n' +
     'operator; others sign in with a token. More: docs/page-access.md.',
   examples: [
     ['kubectl flyball page -A --act', 'for yourself'],
@@ -64,7 +68,7 @@ export const clusterPage = clusterCommand({
   run: async (invocation) => {
     const [word] = [...invocation.words, ...invocation.rest];
     if (word !== undefined)
-      throw new Problem('INVALID', `what is "${word}"? For a namespace write -n ${word}`);
+      throw new Problem('INVALID', `unexpected argument "${word}". For a namespace write -n ${word}`);
     const kubectl = new Kubectl(invocation.settings);
     return invocation.settings.revokeAll ? revokeAll(kubectl, invocation) : showLink(kubectl, invocation);
   },
@@ -76,7 +80,7 @@ async function revokeAll(kubectl: Kubectl, { given, terminal }: Page): Promise<n
     throw new Problem('INVALID', `--revoke-all ends the links of everybody: leave ${given.get(other)} out`);
   const query = new URLSearchParams({ by: await kubectl.currentUser() });
   await withReadyOperator(kubectl, async (health, pod) =>
-    bodyOf(await askRawToDo(health, `${REVOKE_PATH}?${query}`), pod),
+    bodyOf(await postRawAction(health, `${REVOKE_PATH}?${query}`), pod),
   );
   terminal.out('Every link and every sign-in has ended.\n');
   return EXIT.ok;
@@ -86,7 +90,7 @@ async function showLink(kubectl: Kubectl, { settings, terminal }: Page): Promise
   const request = await toRequest(kubectl, settings);
   const query = new URLSearchParams({ request: JSON.stringify(request) });
   const { reply, pod } = await withReadyOperator(kubectl, async (health, pod) => {
-    const reply = bodyOf(await askRawToDo(health, `${LINKS_PATH}?${query}`), pod) as LinkReply; // The operator's form.
+    const reply = bodyOf(await postRawAction(health, `${LINKS_PATH}?${query}`), pod) as LinkReply; // The operator returns this shape.
     return { reply, pod };
   });
   if (reply.kind === 'denied') throw new Problem('FORBIDDEN', toPrintable(reply.detail, MAX_LINE));
@@ -121,13 +125,13 @@ async function toRequest(kubectl: Kubectl, settings: Page['settings']): Promise<
   return { maker, namespaces, mayAct: settings.act, lastsMs: settings.for, holder: settings.to };
 }
 
-function bodyOf(asked: Asked, pod: string): unknown {
-  if (asked.kind === 'answered') return asked.body;
+function bodyOf(fetched: ViewResponse, pod: string): unknown {
+  if (fetched.kind === 'answered') return fetched.body;
   const reasons: Readonly<Record<number, string>> = {
     404: 'has no page: upgrade the chart',
     431: 'cannot put so many groups and namespaces into a link: name fewer, or sign in with a token',
   };
-  const reason = asked.kind === 'refused' ? reasons[asked.status] : 'does not answer in time: try again';
+  const reason = fetched.kind === 'rejected' ? reasons[fetched.status] : 'does not answer in time: try again';
   throw new Problem('UNAVAILABLE', `${pod} ${reason ?? 'could not do it: its log says why'}`);
 }
 
@@ -135,5 +139,5 @@ function describe({ namespaces, mayAct }: LinkRequest, { name, untilMs }: Link):
   const where = namespaces?.join(', ') ?? 'every namespace that you may see';
   const until = new Date(untilMs).toISOString().replace(/\.\d+/, '');
   const acts = mayAct ? `, and act there as "${name}",` : '';
-  return `Whoever has this link can read ${where}${acts} until ${until}.`;
+  return `Anyone with this link can read ${where}${acts} until ${until}.`;
 }

@@ -4,7 +4,7 @@ import type { StopTarget } from '../../core/policy/stop-rule.ts';
 import { Problem } from '../../runtime/problem.ts';
 import { boolean } from '../../runtime/setting-parsers.ts';
 import type { Invocation } from '../command/command.ts';
-import { type Actor, LIST_FLAGS, liftStop, listStops, makeStop } from '../stop/stop-actions.ts';
+import { LIST_FLAGS, liftStop, listStops, makeStop, type StopActor } from '../stop/stop-actions.ts';
 import { END_FLAGS, readEnd, readTarget, TARGET_FLAGS } from '../stop/stop-flags.ts';
 import { controlKeeper } from '../stop/stop-keeper.ts';
 import { toTargetFlags } from '../stop/stop-words.ts';
@@ -28,7 +28,7 @@ const TARGET = {
   ...KUBECTL_SETTINGS,
 } as const;
 
-/** Does something to the target that the flags name, as the user whom the cluster knows. */
+/** Runs `act` on the target that the flags name, under the user's name in the cluster. */
 async function actOn(
   {
     settings,
@@ -36,7 +36,7 @@ async function actOn(
     rest,
     terminal,
   }: Pick<Invocation<typeof TARGET>, 'settings' | 'words' | 'rest' | 'terminal'>,
-  act: (actor: Actor, target: StopTarget) => Promise<number>,
+  act: (actor: StopActor, target: StopTarget) => Promise<number>,
 ): Promise<number> {
   const named = readTarget(settings, [...words, ...rest]);
   if (settings.allNamespaces && named.namespace !== undefined)
@@ -48,7 +48,7 @@ async function actOn(
     kubectl.currentUser(),
   ]);
   return withReadyOperator(kubectl, (health) =>
-    act({ by, keeper: controlKeeper(health), terminal, toResume }, target),
+    act({ by, store: controlKeeper(health), terminal, toResume }, target),
   );
 }
 
@@ -62,9 +62,9 @@ export const clusterStop = clusterCommand({
   summary: 'stop an agent, user, session, tool or namespace now',
   usage: ['stop TARGET [-n NAMESPACE | -A] [--for DURATION | --until TIME] [--reason TEXT]'],
   description:
-    'Within a second of the operator hearing of it, open answers end, and held and new calls are denied with the reason. TARGET is\n' +
-    '--everything, or one or more of --agent, --user, --session, --tool and -n. It needs the right to forward ports to an operator;\n' +
-    'others write the field `stops` of a policy. More: docs/stops.md.',
+    'Within a second after the operator receives the stop, open responses end, and held and new calls are denied with the reason.\n' +
+    'TARGET is --everything, or one or more of --agent, --user, --session, --tool and -n. It needs the right to forward ports to\n' +
+    'an operator; others write the field `stops` of a policy. More: docs/stops.md.',
   examples: [
     ['kubectl flyball stop --agent researcher -n team-a --reason "it loops"', 'until it is resumed'],
     [
@@ -84,7 +84,7 @@ export const clusterResume = clusterCommand({
   summary: 'lift a stop',
   usage: ['resume TARGET [-n NAMESPACE | -A]'],
   description:
-    'Lifts the stop that was made with the same TARGET, and no other. The exit code is 1 where there is no such stop. A stop in a\n' +
+    'Lifts the stop that was made with the same TARGET, and no other. The exit code is 1 if there is no such stop. A stop in a\n' +
     'policy is lifted by editing the policy.',
   examples: [['kubectl flyball resume --agent researcher -n team-a', 'its next call passes']],
   table: TARGET,
@@ -96,12 +96,15 @@ export const clusterStops = clusterCommand({
   summary: 'what is stopped, and who stopped or resumed what',
   usage: ['stops [--history] [--json]'],
   description:
-    'Lists the stops that commands have made, in all namespaces. Those of policies stand in their field `stops`.',
-  examples: [['kubectl flyball stops --history', 'every act, newest last']],
+    'Lists the stops that commands have made, in all namespaces. Stops of a policy are in its field `stops`.',
+  examples: [['kubectl flyball stops --history', 'every stop and resume, newest last']],
   table: { ...LIST_FLAGS, ...KUBECTL_SETTINGS },
   run: async ({ settings, words, terminal }) => {
     if (words.length > 0)
-      throw new Problem('INVALID', `what is "${words[0]}"? To stop an agent: kubectl flyball stop`);
+      throw new Problem(
+        'INVALID',
+        `unexpected argument "${words[0]}". To stop an agent: kubectl flyball stop`,
+      );
     return withReadyOperator(new Kubectl(settings), (health) =>
       listStops(controlKeeper(health), settings, terminal),
     );

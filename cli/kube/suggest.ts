@@ -45,7 +45,10 @@ export const clusterSuggest = clusterCommand({
   },
   run: async ({ settings, words, terminal }) => {
     if (words.length > 0)
-      throw new Problem('INVALID', `what is "${words[0]}"? For a file: flyball suggest ${words[0]}`);
+      throw new Problem(
+        'INVALID',
+        `unexpected argument "${words[0]}". For a file: flyball suggest ${words[0]}`,
+      );
     const kubectl = new Kubectl(settings);
     const namespace = settings.namespace ?? (await kubectl.currentNamespace());
     const pods = await findLoggingPods(kubectl, { namespace, selector: settings.selector }, terminal);
@@ -60,7 +63,7 @@ export const clusterSuggest = clusterCommand({
   },
 });
 
-/** Their names. Rejects with a Problem (NOT_FOUND) where there are none. */
+/** The names of the pods that log their decisions. Rejects with a Problem (NOT_FOUND) if there are none. */
 async function findLoggingPods(
   kubectl: Kubectl,
   { namespace, selector }: { readonly namespace: string; readonly selector: string | undefined },
@@ -68,7 +71,7 @@ async function findLoggingPods(
 ): Promise<string[]> {
   const chosen = selector === undefined ? [] : [`--selector=${selector}`];
   const printed = await kubectl.run('get', 'pods', `--namespace=${namespace}`, '-o', 'json', ...chosen);
-  const { items } = JSON.parse(printed) as { readonly items: readonly PodResource[] }; // The API server's form.
+  const { items } = JSON.parse(printed) as { readonly items: readonly PodResource[] }; // The API server returns this shape.
   const sidecars = items.flatMap(({ metadata, spec }) => {
     const sidecar = spec.initContainers?.find(({ name }) => name === SIDECAR);
     const logs = sidecar?.env?.some(({ name }) => name === SIDECAR_SETTINGS.decisionLog.env) === true;
@@ -87,7 +90,9 @@ async function findLoggingPods(
   return pods;
 }
 
-/** A file for each pod whose log can be read. Rejects with the Problem of kubectl where none can. */
+/**
+ * Writes each pod's log to a file, and returns the paths. Rejects with the Problem of kubectl if no log can be read.
+ */
 async function fetchLogs(
   kubectl: Kubectl,
   { namespace, pods, folder }: { namespace: string; pods: readonly string[]; folder: string },

@@ -1,9 +1,9 @@
-// `kubectl flyball top`: how the limits stand that the pods of a cluster share, or those of one namespace.
+// `kubectl flyball top`: shows the usage of the cluster's shared limits, or of the limits of one namespace.
 
 import { Problem } from '../../runtime/problem.ts';
 import { EXIT, type Invocation } from '../command/command.ts';
 import { OPERATOR_PORTS } from '../doctor/parts.ts';
-import { lookAtCluster, type Seen, SHOWN_SETTINGS, showTop } from '../top/top.ts';
+import { pollControlPlane, SHOWN_SETTINGS, showTop, type TopPoll } from '../top/top.ts';
 import { clusterCommand } from './cluster-command.ts';
 import { findInstallation } from './installation.ts';
 import { KUBECTL_SETTINGS, Kubectl, NAMESPACE_SETTING } from './kubectl.ts';
@@ -22,11 +22,11 @@ const TABLE = {
 
 export const clusterTop = clusterCommand({
   name: 'top',
-  summary: 'live use: shared limits, and which sidecar has what of them',
+  summary: 'live use: shared limits, and the share of each sidecar',
   usage: ['top [-n NAMESPACE] [--once] [--json]'],
   description:
-    'Shows the limits that the pods of the cluster share, the most used first: how they stand, who has what of them, and who\n' +
-    'is missing; each second anew, until Ctrl-C. It asks every operator, by ports that kubectl forwards.\n' +
+    'Shows the limits that the pods of the cluster share, the most used first: their usage, the share of each sidecar, and\n' +
+    'the disconnected sidecars. It refreshes every second until Ctrl-C. It queries every operator through ports that kubectl forwards.\n' +
     'With -n it shows the agents and limits of one namespace. It asks up to 20 sidecars there, and needs no right elsewhere.',
   examples: [
     ['kubectl flyball top', 'the current cluster'],
@@ -35,12 +35,13 @@ export const clusterTop = clusterCommand({
   ],
   table: TABLE,
   run: async ({ settings, words, terminal }) => {
-    if (words.length > 0) throw new Problem('INVALID', `what is "${words[0]}"? For one pod: explain POD`);
+    if (words.length > 0)
+      throw new Problem('INVALID', `unexpected argument "${words[0]}". For one pod: explain POD`);
     if (settings.namespace !== undefined) return showNamespace(settings.namespace, { settings, terminal });
     const operators = new Operators(new Kubectl(settings));
     try {
-      const look = async () => lookAtCluster(await operators.addresses(), settings.json);
-      if (await showTop(look, settings, terminal)) return EXIT.ok;
+      const poll = async () => pollControlPlane(await operators.addresses(), settings.json);
+      if (await showTop(poll, settings, terminal)) return EXIT.ok;
       throw new Problem('UNAVAILABLE', 'no operator answers: kubectl flyball doctor says why');
     } finally {
       operators.close();
@@ -53,20 +54,20 @@ async function showNamespace(
   { settings, terminal }: Pick<Invocation<typeof TABLE>, 'settings' | 'terminal'>,
 ): Promise<number> {
   const sidecars = new NamespaceSidecars(new Kubectl(settings), namespace);
-  const look = async (): Promise<Seen> => {
-    const view = await sidecars.look();
-    if (view === undefined) return { kind: 'silent' };
+  const poll = async (): Promise<TopPoll> => {
+    const view = await sidecars.poll();
+    if (view === undefined) return { kind: 'unavailable' };
     return { kind: 'seen', lines: settings.json ? [JSON.stringify(view)] : namespacePage(view) };
   };
   try {
-    if (await showTop(look, settings, terminal)) return EXIT.ok;
+    if (await showTop(poll, settings, terminal)) return EXIT.ok;
     throw new Problem('UNAVAILABLE', `no sidecar in ${namespace} answers: kubectl get pods -n ${namespace}`);
   } finally {
     sidecars.close();
   }
 }
 
-/** The health ports of all operators, on this machine. */
+/** Forwards the health ports of all operators to this machine. */
 class Operators {
   readonly #kubectl: Kubectl;
   /** By pod. */
@@ -77,12 +78,12 @@ class Operators {
     this.#kubectl = kubectl;
   }
 
-  /** Those that can be reached now. Pods that are new are looked for when one is missing. */
+  /** The addresses that can be reached now. If an operator is missing, searches for new pods first. */
   async addresses(): Promise<readonly URL[]> {
     this.#forwards = new Map([...this.#forwards].filter(([, { isOpen }]) => isOpen));
     if (this.#forwards.size === 0 || this.#forwards.size < this.#expected)
       await this.#findOthers().catch((error: unknown) => {
-        // Whoever has seen the cluster waits until it is back.
+        // After the first search, errors are ignored and the next poll retries.
         if (this.#expected === 0) throw error;
       });
     return [...this.#forwards.values()].map((forward) => forward.addressOf(OPERATOR_PORTS.health));
@@ -100,7 +101,7 @@ class Operators {
       const forwarding = { namespace, name, ports: [OPERATOR_PORTS.health] };
       this.#forwards.set(name, await PortForward.open(this.#kubectl, forwarding));
     };
-    // One that cannot be reached is shown as silent by the others.
+    // The other operators report an unreachable one as unavailable.
     await Promise.allSettled(others.map(open));
   }
 }

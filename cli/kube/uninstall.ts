@@ -1,4 +1,4 @@
-// `kubectl flyball uninstall`: takes Flyball out of a cluster, in an order in which agents go on.
+// `kubectl flyball uninstall`: removes Flyball from a cluster, in an order that keeps agents working.
 
 import { Problem } from '../../runtime/problem.ts';
 import { boolean, duration } from '../../runtime/setting-parsers.ts';
@@ -26,7 +26,7 @@ export const clusterUninstall = clusterCommand({
     ['kubectl flyball uninstall --yes', 'in a script'],
   ],
   table: {
-    dryRun: { ...SWITCH, flag: '--dry-run', doc: 'Only say what would be done.' },
+    dryRun: { ...SWITCH, flag: '--dry-run', doc: 'Only print what would be done.' },
     yes: { ...SWITCH, flag: '--yes', doc: 'Do not ask.' },
     timeout: {
       flag: '--timeout',
@@ -38,7 +38,10 @@ export const clusterUninstall = clusterCommand({
   },
   run: async ({ settings, words, terminal }) => {
     if (words.length > 0)
-      throw new Problem('INVALID', `what is "${words[0]}"? It finds the installation by itself`);
+      throw new Problem(
+        'INVALID',
+        `unexpected argument "${words[0]}". The command finds the installation by itself`,
+      );
     const kubectl = new Kubectl(settings);
     const plan = planRemoval(await surveyCluster(kubectl));
     const { installation } = plan;
@@ -57,7 +60,7 @@ export const clusterUninstall = clusterCommand({
   },
 });
 
-/** Without helm, or without its record, the uninstall would fail only after every agent was restarted. */
+/** Checks helm and its release first. Otherwise the uninstall would fail only after every agent was restarted. */
 async function checkRelease(kubectl: Kubectl, release: string, namespace: string): Promise<void> {
   const printed = await runHelm(kubectl, 'get', 'metadata', release, '--namespace', namespace, '-o', 'json');
   const { chart } = JSON.parse(printed) as { readonly chart: string };

@@ -1,11 +1,11 @@
-// `kubectl flyball upgrade`: running sidecars get the image of the installation, and their agents go on.
+// `kubectl flyball upgrade`: gives running sidecars the image of the installation, without restarting their agents.
 
 import { setTimeout as pause } from 'node:timers/promises';
 import { toPrintable } from '../../runtime/printable.ts';
 import { Problem } from '../../runtime/problem.ts';
 import { boolean, duration } from '../../runtime/setting-parsers.ts';
 import { EXIT } from '../command/command.ts';
-import { countPods, type Governed, governedPods } from '../doctor/parts.ts';
+import { countPods, type GovernedPod, governedPods } from '../doctor/parts.ts';
 import type { PodResource } from '../doctor/resources.ts';
 import { clusterCommand } from './cluster-command.ts';
 import { findInstallation, injectionOf } from './installation.ts';
@@ -20,7 +20,7 @@ export const clusterUpgrade = clusterCommand({
   description:
     'Pods keep the sidecar that they started with. This changes its image in the running pods of a namespace, one after the\n' +
     'other: Kubernetes restarts that container alone, and until it is up, for some seconds, connections of the agent are\n' +
-    'refused, which SDKs try again. It stops at the first sidecar whose image cannot be pulled or that does not\n' +
+    'refused, and SDKs retry them. It stops at the first sidecar whose image cannot be pulled or that does not\n' +
     'become ready, and gives that one its old image back.',
   examples: [
     ['kubectl flyball upgrade -A --dry-run', 'which sidecars are of another version'],
@@ -35,12 +35,13 @@ export const clusterUpgrade = clusterCommand({
       default: 'false',
       doc: 'In all namespaces.',
     },
-    dryRun: { flag: '--dry-run', parser: boolean(), default: 'false', doc: 'Only say what would be done.' },
+    dryRun: { flag: '--dry-run', parser: boolean(), default: 'false', doc: 'Only print what would be done.' },
     pause: { flag: '--pause', parser: duration(), default: '5s', doc: 'Between two pods.' },
     ...KUBECTL_SETTINGS,
   },
   run: async ({ settings, words, terminal }) => {
-    if (words.length > 0) throw new Problem('INVALID', `what is "${words[0]}"? A namespace is given with -n`);
+    if (words.length > 0)
+      throw new Problem('INVALID', `unexpected argument "${words[0]}". Give a namespace with -n`);
     const kubectl = new Kubectl(settings);
     const namespace = settings.all ? undefined : (settings.namespace ?? (await kubectl.currentNamespace()));
     const [installation, pods] = await Promise.all([
@@ -54,7 +55,7 @@ export const clusterUpgrade = clusterCommand({
         ({ pod }) => namespace === undefined || pod.metadata.namespace === namespace,
       ),
     });
-    if (plan.kind === 'refused') throw new Problem('UNSUPPORTED', plan.problem);
+    if (plan.kind === 'rejected') throw new Problem('UNSUPPORTED', plan.problem);
     const { image, due } = plan;
     for (const [at, governed] of due.entries()) {
       if (at > 0 && !settings.dryRun) await pause(settings.pause);
@@ -68,7 +69,7 @@ export const clusterUpgrade = clusterCommand({
   },
 });
 
-function sumUp(due: readonly Governed[], image: string, isDryRun: boolean): string {
+function sumUp(due: readonly GovernedPod[], image: string, isDryRun: boolean): string {
   if (due.length === 0) return `every sidecar has the image ${image} already`;
   return `${countPods(due)} ${isDryRun ? 'would be' : 'were'} upgraded`;
 }

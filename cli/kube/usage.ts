@@ -36,20 +36,21 @@ export const clusterUsage = clusterCommand({
   },
   run: async ({ settings, words, terminal }) => {
     const { allNamespaces, by, focus } = settings;
-    if (words.length > 0) throw new Problem('INVALID', `what is "${words[0]}"? For a namespace: -n NAME`);
+    if (words.length > 0)
+      throw new Problem('INVALID', `unexpected argument "${words[0]}". For a namespace: -n NAME`);
     if (allNamespaces && settings.namespace !== undefined)
       throw new Problem('INVALID', '-n does not go with -A: give one of them');
     const flags =
       allNamespaces && !focus ? { ...settings, by: by ?? (['namespace', 'agent'] as const) } : settings;
-    // Wrong flags are told without a cluster.
-    readHistoryFlags(flags, readNow());
+    // Validate the flags before the cluster is contacted.
+    const request = readHistoryFlags(flags, readNow());
     const kubectl = new Kubectl(settings);
     const namespace = allNamespaces ? undefined : (settings.namespace ?? (await kubectl.currentNamespace()));
     const name =
       namespace === undefined ? 'in any namespace' : `in the namespace ${namespace} (-A shows all)`;
     const where = namespace === undefined ? undefined : { namespace: [namespace] };
     return withReadyOperator(kubectl, (health) =>
-      showHistory({ ...controlHistory(health), name }, flags, terminal, where),
+      showHistory({ ...controlHistory(health), name }, request, terminal, where),
     );
   },
 });

@@ -1,8 +1,8 @@
-// Which sidecars decide the calls of a stdio server.
+// Finds the sidecars that decide the calls of a stdio server.
 
 import { isMap } from '../../core/common/plain-value.ts';
 import { DEFAULT_ORIGIN } from '../../sidecar/settings/settings.ts';
-import { ask } from '../command/view-client.ts';
+import { getView } from '../command/view-client.ts';
 import { loopbackUrl } from '../run/join.ts';
 import { findRunAddress } from '../serve/run-address.ts';
 import type { McpInvocation } from './settings.ts';
@@ -13,8 +13,9 @@ export type FoundSidecars =
   | { readonly kind: 'none'; readonly problems: readonly string[] };
 
 /**
- * That of the agent (its run or pod), and beside it the one that a flag of the server names: a further policy only tightens. Without
- * one of the agent: `--join`, one of its own with `--policies`, or the one at the usual port.
+ * Returns the agent's sidecar (of its run or pod), followed by the sidecar that a flag of the server names. So a
+ * further policy can only tighten. If the agent has none, returns that of `--join`, a new one with `--policies`, or the
+ * one at the default port.
  */
 export async function findSidecars(invocation: McpInvocation): Promise<FoundSidecars> {
   const { settings, given, terminal } = invocation;
@@ -23,7 +24,7 @@ export async function findSidecars(invocation: McpInvocation): Promise<FoundSide
   const ofAgent = await connect(address);
   if (ofAgent.kind === 'none') return ofAgent;
   const [base] = ofAgent.bases;
-  // Variables may be those that the run was started with.
+  // Only flags count, because variables may be inherited from the run.
   const isFlag = (name: 'join' | 'policies' | 'state'): boolean => given.get(name)?.startsWith('--') === true;
   if (!isFlag('policies') && (!isFlag('join') || settings.join?.port === base.port)) {
     const unused = [...given].flatMap(([name, origin]) => (name === 'name' ? [] : [origin]));
@@ -39,7 +40,7 @@ export async function findSidecars(invocation: McpInvocation): Promise<FoundSide
 async function findOfServer(invocation: McpInvocation, ofAgent: URL | undefined): Promise<FoundSidecars> {
   const { policies, join, agent } = invocation.settings;
   if (policies !== undefined) {
-    // A client starts many servers, and those that join need none of this.
+    // Loaded lazily: a client starts many servers, and those that join a sidecar do not need it.
     const { startOwnSidecar } = await import('./own-sidecar.ts');
     const own = await startOwnSidecar(invocation, ofAgent);
     return own.kind === 'none' ? own : { ...own, bases: [new URL(own.origin)] };
@@ -52,10 +53,10 @@ async function connect(address: string): Promise<FoundSidecars> {
   const base = URL.parse(address);
   if (base === null || loopbackUrl().parse(base.origin).kind === 'invalid')
     return none(`FLYBALL_URL must be an address on this machine, such as ${DEFAULT_ORIGIN}`);
-  const asked = await ask(base, '/v1/about');
-  if (asked.kind === 'answered' && isMap(asked.body) && 'flyball' in asked.body)
+  const fetched = await getView(base, '/v1/about');
+  if (fetched.kind === 'answered' && isMap(fetched.body) && 'flyball' in fetched.body)
     return { kind: 'found', bases: [base], leave: () => Promise.resolve() };
-  return asked.kind === 'refused' && asked.status === 401
+  return fetched.kind === 'rejected' && fetched.status === 401
     ? none(`the sidecar at ${base.origin} does not serve this agent: add it to its --agents`)
     : none(
         `no flyball answers at ${base.origin}; start the client under flyball run, start flyball serve, or give --policies PATH`,

@@ -1,4 +1,4 @@
-// `flyball check PATH`: are these policies valid?
+// `flyball check PATH`: validates policy files.
 
 import type { PolicyLoad, SourceProblem } from '../../core/policy/policy-source.ts';
 import { describeProblem } from '../../core/policy/problem.ts';
@@ -8,17 +8,17 @@ import { readPolicyFiles } from './policy-directory.ts';
 
 const TABLE = {} as const;
 
-/** Longest line that a problem takes. */
+/** Maximum length of the line for one problem. */
 const MAX_LINE = 4_096;
 
-/** Says every problem of every file at once; exit code 1 when there is one. */
+/** Prints every problem of every file. The exit code is 1 if there is any. */
 export const check: Command<typeof TABLE> = {
   name: 'check',
-  summary: 'are these policies valid: every problem at once',
+  summary: 'validate policies and list every problem',
   usage: ['check PATH...'],
   description:
     'Reads policy files, or directories of them, as `run` does, and says everything that is wrong with them:\n' +
-    'file and line, path, value, and what to write instead. What is valid but not enforced by this version is refused too,\n' +
+    'file and line, path, value, and what to write instead. A valid field that this version does not enforce is rejected too,\n' +
     'because a limit that is accepted and ignored is worse than none.',
   examples: [
     ['flyball check policies/', 'all files of a directory'],
@@ -27,7 +27,7 @@ export const check: Command<typeof TABLE> = {
   table: TABLE,
   run: async ({ words, terminal }) => {
     if (words.length === 0) {
-      terminal.err('flyball check: which PATH? For example: flyball check policies/\n');
+      terminal.err('flyball check: missing argument PATH. For example: flyball check policies/\n');
       return EXIT.usage;
     }
     let failed = false;
@@ -49,7 +49,7 @@ function describe(path: string, load: PolicyLoad): string {
 
 /** Every problem on a line of its own, and how many there are. */
 export function describeProblems(problems: readonly SourceProblem[]): string {
-  // A policy of somebody else may hold what a terminal obeys, or what turns a line around.
+  // A policy may come from someone else, and contain terminal control sequences or bidirectional overrides.
   const lines = problems.map(
     (problem) => `${toPrintable(`${problem.where}: ${describeProblem(problem)}`, MAX_LINE)}\n`,
   );

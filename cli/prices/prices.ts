@@ -1,4 +1,4 @@
-// `flyball prices [MODEL]`: what do calls cost?
+// `flyball prices [MODEL]`: prints the prices of models.
 
 import { toUsd } from '../../core/call/usd.ts';
 import { type Price, type PriceTable, priceOf } from '../../core/price/price-table.ts';
@@ -58,7 +58,9 @@ export const prices: Command<typeof TABLE> = {
       return EXIT.problems;
     }
     if (similar !== undefined)
-      terminal.out(`not in the table: counts as ${similar.model}, the dearest of its family\n\n`);
+      terminal.out(
+        `not in the table: counts as ${similar.model}, the most expensive model of its family\n\n`,
+      );
     terminal.out(detailsOf(model, price));
     return EXIT.ok;
   },

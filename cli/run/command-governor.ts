@@ -1,4 +1,4 @@
-// Who governs the command of `flyball run`: a sidecar of its own, or that of a `flyball serve`.
+// Finds the sidecar for the command of `flyball run`: starts one, or joins that of a `flyball serve`.
 
 import { randomBytes } from 'node:crypto';
 import type { Policy } from '../../core/policy/policy.ts';
@@ -9,36 +9,39 @@ import type { BudgetFolder } from '../../sidecar/usage-store/kept-use.ts';
 import { agentUrl, RUN_ID } from '../../wire/base-urls.ts';
 import { CALL_PORT, HEALTH_PORT } from '../../wire/ports.ts';
 import type { Terminal } from '../command/command.ts';
-import { join } from './join.ts';
+import { NO_STATE, userStateFolder } from '../command/state-folder.ts';
 import { KeptDecisions } from '../serve/kept-decisions.ts';
 import { LimitNotes } from '../serve/limit-notes.ts';
 import { publishRunAddress } from '../serve/run-address.ts';
-import { podName, type Standalone, startStandalone } from '../serve/standalone.ts';
-import { NO_STATE, userStateFolder } from '../command/state-folder.ts';
+import { podName, type StandaloneOptions, startStandalone } from '../serve/standalone.ts';
 import type { SummaryForm } from '../serve/summary.ts';
+import { join } from './join.ts';
 
-/** Who governs the command. */
+/** The sidecar that governs the command, or the problems that prevent it. */
 export type CommandGovernor =
   | {
       readonly kind: 'found';
       readonly origin: string;
       /** FLYBALL_URL of the command: it names the agent and this run. */
       readonly url: string;
-      /** Where its gRPC API is; undefined where it serves none. */
+      /** The address of its gRPC API; undefined if it serves none. */
       readonly grpcTarget: string | undefined;
       readonly heading: string;
-      /** What this process has read from policy files at its start. */
+      /** The policies that this process read from files at its start. */
       readonly policies: readonly Policy[];
-      /** Where it is this process's own. */
+      /** Set if the sidecar runs in this process. */
       readonly sidecar?: Sidecar;
-      /** After the command: lets go of it, and says who used what; undefined when that cannot be known. */
+      /**
+       * Call it after the command has ended. Closes or leaves the sidecar, and resolves to the usage; undefined if that
+       * is unknown.
+       */
       leave(): Promise<readonly UsageRow[] | undefined>;
     }
   | { readonly kind: 'none'; readonly problems: readonly string[] };
 
-/** What the governor of a command depends on. */
-export type GovernorWish = {
-  readonly settings: Standalone['settings'] & {
+/** The options of `findGovernor`. */
+export type GovernorOptions = {
+  readonly settings: StandaloneOptions['settings'] & {
     readonly join: URL | undefined;
     readonly summary: SummaryForm;
   };
@@ -46,8 +49,8 @@ export type GovernorWish = {
   readonly version: string;
 };
 
-/** Joins the sidecar that the settings name, or starts one for this command. Until it is left, `flyball mcp` below finds it. */
-export async function findGovernor(wish: GovernorWish, agent: string): Promise<CommandGovernor> {
+/** Joins the sidecar that the settings name, or starts one. Until `leave`, a descendant `flyball mcp` can find it. */
+export async function findGovernor(wish: GovernorOptions, agent: string): Promise<CommandGovernor> {
   const governor = await joinOrStart(wish, agent);
   if (governor.kind === 'none') return governor;
   const removeAddress = publishRunAddress(governor.url);
@@ -55,12 +58,12 @@ export async function findGovernor(wish: GovernorWish, agent: string): Promise<C
 }
 
 async function joinOrStart(
-  { settings, terminal, version }: GovernorWish,
+  { settings, terminal, version }: GovernorOptions,
   agent: string,
 ): Promise<CommandGovernor> {
   if (settings.join !== undefined) {
     const result = await join(settings.join, agent, { env: terminal.env, version });
-    if (result.kind === 'refused') return { kind: 'none', problems: result.problems };
+    if (result.kind === 'rejected') return { kind: 'none', problems: result.problems };
     const { usage } = result.joined;
     return {
       kind: 'found',
@@ -75,7 +78,7 @@ async function joinOrStart(
   const folder = settings.state === NO_STATE ? undefined : userStateFolder(terminal.env);
   let sidecar: Sidecar | undefined;
   const kept = new KeptDecisions(folder, (id) => sidecar?.decision(id));
-  // Whoever asks for JSON reads it by a program.
+  // With a JSON summary a program reads standard error, so no notes are printed.
   const say = settings.summary === 'text' ? terminal.err : () => undefined;
   const notes = new LimitNotes(say, kept);
   const pod = podName({ pod: settings.pod, port: 0 });
@@ -102,7 +105,7 @@ async function joinOrStart(
   return {
     kind: 'found',
     origin,
-    // The name of the pod, so that calls over gRPC are of the same session.
+    // The run id is the pod name, so that calls over gRPC belong to the same session.
     url: agentUrl(origin, agent, RUN_ID.test(pod) ? pod : undefined),
     grpcTarget: own.grpcTarget,
     heading: 'who spent what',
@@ -115,21 +118,23 @@ async function joinOrStart(
   };
 }
 
-/** Where budgets are kept that nobody gave a place; undefined where they are kept elsewhere, or not at all. */
-function budgetFolder({ settings, terminal }: GovernorWish): BudgetFolder | undefined {
+/** The default folder for budgets. Undefined with --state or --control, which decide where budgets are kept. */
+function budgetFolder({ settings, terminal }: GovernorOptions): BudgetFolder | undefined {
   if (settings.state !== undefined || settings.control !== undefined) return undefined;
-  let isTold = false;
+  let isReported = false;
   return {
     path: userStateFolder(terminal.env),
     forgotten: ({ message }) => {
-      // A second start on other ports meets the same.
-      if (!isTold) terminal.err(`flyball: warning: budgets begin anew with each run: ${message}\n`);
-      isTold = true;
+      // A second start attempt on other ports fails in the same way.
+      if (!isReported) terminal.err(`flyball: warning: budgets are reset at each run: ${message}\n`);
+      isReported = true;
     },
   };
 }
 
-/** The ports asked for; as a second choice any free ones in place of the usual ones, since others may run too. */
+/**
+ * The requested ports first. The second choice replaces default ports with free ones, since other runs may use them.
+ */
 function portChoices({
   port,
   healthPort,

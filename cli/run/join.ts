@@ -1,5 +1,5 @@
-// `flyball run --join URL`: the sidecar of `flyball serve` instead of one of our own. Prompts and keys of the command
-// will go to it, so it must be on this machine, be flyball, and forward to where they went before.
+// `flyball run --join URL`: uses the sidecar of a `flyball serve`. It will receive the command's prompts and keys. So
+// it must be on this machine, must be Flyball, and must forward to the same upstreams as before.
 
 import { setTimeout as pause } from 'node:timers/promises';
 import { isMap } from '../../core/common/plain-value.ts';
@@ -9,17 +9,17 @@ import type { UsageRow } from '../../sidecar/records/usage-totals.ts';
 import { DEFAULT_ORIGIN } from '../../sidecar/settings/settings.ts';
 import type { AboutView, UsageView } from '../../sidecar/views/own-views.ts';
 import { agentUrl, type ProviderAddress, RUN_ID, RUN_PREFIX } from '../../wire/base-urls.ts';
-import { ask } from '../command/view-client.ts';
+import { getView } from '../command/view-client.ts';
 import { ownUpstreams } from '../serve/environment.ts';
 
-/** The only address that a sidecar takes calls at: another one of this machine could be somebody else's. */
+/** The only address that a sidecar listens on. Another program could be listening on any other loopback address. */
 const LOOPBACK = '127.0.0.1';
 
-/** How often the sidecar is asked until a call that the command left open is written down: for 2 s, longer where it is slow. */
+/** Maximum polls until the calls that the command left open are settled: 2 s, or longer if the sidecar is slow. */
 const MAX_POLLS = 100;
 const POLL_MS = 20;
 
-/** The address of a `flyball serve` on this machine. */
+/** Parses the address of a `flyball serve` on this machine. */
 export function loopbackUrl(): SettingParser<URL> {
   const inner = url(DEFAULT_ORIGIN);
   const hint = `the address that flyball serve prints, such as ${DEFAULT_ORIGIN}`;
@@ -28,10 +28,10 @@ export function loopbackUrl(): SettingParser<URL> {
     if (parsed.kind === 'invalid') return parsed;
     const { protocol, hostname, pathname, search, hash } = parsed.value;
     if (protocol !== 'http:' || ![LOOPBACK, 'localhost'].includes(hostname)) {
-      const problem = `is not on this machine; prompts and keys go to no other: write ${hint}`;
+      const problem = `is not on this machine; prompts and keys must stay on it: write ${hint}`;
       return { kind: 'invalid', problem };
     }
-    // What is left of FLYBALL_URL without the agent.
+    // Accept a FLYBALL_URL from which the agent was removed: it still has the run id.
     const isOfRun =
       pathname.startsWith(RUN_PREFIX) && RUN_ID.test(pathname.slice(RUN_PREFIX.length).replace(/\/$/, ''));
     const isBare = (pathname === '/' || isOfRun) && search === '' && hash === '';
@@ -45,15 +45,17 @@ export function loopbackUrl(): SettingParser<URL> {
 }
 
 /** A sidecar that was joined as one agent. */
-export type Joined = {
-  /** What the agent has used since it joined, with other processes of that name; undefined when nobody answers. */
+export type JoinedSidecar = {
+  /**
+   * The agent's usage since it joined, including other processes of that name. Undefined if the sidecar is unavailable.
+   */
   usage(): Promise<readonly UsageRow[] | undefined>;
 };
 
 export type JoinResult =
-  | { readonly kind: 'joined'; readonly joined: Joined }
-  /** Each one sentence. */
-  | { readonly kind: 'refused'; readonly problems: readonly string[] };
+  | { readonly kind: 'joined'; readonly joined: JoinedSidecar }
+  /** Each problem is one sentence. */
+  | { readonly kind: 'rejected'; readonly problems: readonly string[] };
 
 /** Joins the sidecar at `base` as this agent, with the upstreams that the environment names. */
 export async function join(
@@ -62,45 +64,45 @@ export async function join(
   { env, version }: { readonly env: NodeJS.ProcessEnv; readonly version: string },
 ): Promise<JoinResult> {
   const own = ownUpstreams(env);
-  if (own.kind === 'invalid') return refused(...own.problems);
+  if (own.kind === 'invalid') return rejected(...own.problems);
   const asAgent = new URL(`/@${agent}`, base);
-  const asked = await ask(asAgent, '/v1/about');
-  if (asked.kind === 'refused' && asked.status === 401) {
-    return refused(`the sidecar at ${base.origin} does not serve the agent ${agent}: add it to its --agents`);
+  const fetched = await getView(asAgent, '/v1/about');
+  if (fetched.kind === 'rejected' && fetched.status === 401) {
+    return rejected(
+      `the sidecar at ${base.origin} does not serve the agent ${agent}: add it to its --agents`,
+    );
   }
-  const about = asked.kind === 'answered' ? toAbout(asked.body) : undefined;
+  const about = fetched.kind === 'answered' ? toAbout(fetched.body) : undefined;
   if (about === undefined) {
-    return refused(`no flyball answers at ${base.origin}; start one with flyball serve --policies PATH`);
+    return rejected(`no flyball answers at ${base.origin}; start one with flyball serve --policies PATH`);
   }
   if (about.flyball !== version) {
-    return refused(
-      `the sidecar at ${base.origin} is flyball ${about.flyball}, this is ${version}: start it anew with this version`,
+    return rejected(
+      `the sidecar at ${base.origin} is flyball ${about.flyball}, this is ${version}: restart it with this version`,
     );
   }
-  // Builds between two releases have one version.
-  if ((await ask(new URL(agentUrl(base.origin, agent, 'any')), '/v1/about')).kind === 'refused')
-    return refused(
-      `the sidecar at ${base.origin} is an earlier build of flyball: start it anew with this one`,
-    );
+  // All builds between two releases have the same version, so also check that run ids are understood.
+  if ((await getView(new URL(agentUrl(base.origin, agent, 'any')), '/v1/about')).kind === 'rejected')
+    return rejected(`the sidecar at ${base.origin} is an earlier build of flyball: restart it with this one`);
   const problems = PROVIDERS.flatMap((provider) =>
     divertedTo(about.upstreams[provider.name], provider, own.urls.get(provider.name) ?? provider.url),
   );
-  if (problems.length > 0) return refused(...problems);
+  if (problems.length > 0) return rejected(...problems);
   const before = await readUsage(asAgent);
   return { kind: 'joined', joined: { usage: () => usageSince(asAgent, before) } };
 }
 
-function refused(...problems: readonly string[]): JoinResult {
-  return { kind: 'refused', problems };
+function rejected(...problems: readonly string[]): JoinResult {
+  return { kind: 'rejected', problems };
 }
 
-/** Only a sidecar says its version under this name. */
+/** Recognizes a sidecar by the version in the field `flyball`. */
 function toAbout(body: unknown): AboutView | undefined {
   if (!isMap(body) || typeof body.flyball !== 'string' || !isMap(body.upstreams)) return undefined;
   return body as AboutView; // The rest is read only from a sidecar of the same version.
 }
 
-/** The problem when calls of this provider would go elsewhere than before. */
+/** The problem if the joined sidecar would send this provider's calls to a different upstream. */
 function divertedTo(
   there: string | undefined,
   { name, baseUrlVariables: [variable = ''] }: ProviderAddress,
@@ -115,8 +117,8 @@ function divertedTo(
 }
 
 async function readUsage(asAgent: URL): Promise<UsageView | undefined> {
-  const asked = await ask(asAgent, '/v1/usage');
-  return asked.kind === 'answered' ? (asked.body as UsageView) : undefined; // Of the same version.
+  const fetched = await getView(asAgent, '/v1/usage');
+  return fetched.kind === 'answered' ? (fetched.body as UsageView) : undefined; // The sidecar has our version.
 }
 
 async function usageSince(
@@ -124,7 +126,7 @@ async function usageSince(
   before: UsageView | undefined,
 ): Promise<readonly UsageRow[] | undefined> {
   let now = await readUsage(asAgent);
-  // What the command left open is cut and settled once the sidecar sees the connection close.
+  // The sidecar aborts and settles the calls that the command left open once it sees their connections close.
   for (let polls = 0; now !== undefined && now.openCalls > 0 && polls < MAX_POLLS; polls++) {
     await pause(POLL_MS);
     now = await readUsage(asAgent);
@@ -133,7 +135,7 @@ async function usageSince(
   return subtract(now.usage, before.usage);
 }
 
-/** Rows of a total, less those of an earlier one. */
+/** Subtracts earlier totals from the current ones. */
 function subtract(rows: readonly UsageRow[], earlier: readonly UsageRow[]): UsageRow[] {
   return rows.flatMap((row) => {
     const past = earlier.find(
@@ -148,7 +150,7 @@ function subtract(rows: readonly UsageRow[], earlier: readonly UsageRow[]): Usag
       refused: row.refused - past.refused,
       refusals: Object.fromEntries(
         Object.entries(row.refusals).flatMap(([name, count]) => {
-          const more = count - (past.refusals[name as keyof typeof past.refusals] ?? 0); // Names of the same table.
+          const more = count - (past.refusals[name as keyof typeof past.refusals] ?? 0); // Both have the same key type.
           return more > 0 ? [[name, more]] : [];
         }),
       ),

@@ -1,32 +1,32 @@
-// What is said on the terminal when a limit holds or denies a call: one line a minute for each limit and restricted tool.
+// Terminal messages about held and denied calls: at most one line a minute for each limit and each restricted tool.
 
 import { limitName } from '../../core/denial/violation.ts';
 import { toPlainName } from '../../sidecar/protocol/tool-calls/notice.ts';
 import type { LimitedCall } from '../../sidecar/records/call-recorder.ts';
 import { toDuration } from '../terminal/duration.ts';
-import type { KeptDecisions } from './kept-decisions.ts';
 import { describeModelChange } from '../terminal/model-change-words.ts';
+import type { KeptDecisions } from './kept-decisions.ts';
 
 const EVERY_MS = 60_000;
 
-/** Named within a minute: callers choose the names. */
+/** Maximum tools that are reported in one minute. Tool names are client-supplied. */
 const MAX_TOOLS = 10;
 
-/** Clients are told not to wait longer. */
-const MOST_WAITED_MS = 60_000;
+/** Clients are instructed not to retry if the wait is this long or longer. */
+const MAX_RETRY_WAIT_MS = 60_000;
 
-/** Nobody notices a shorter hold. */
-const LEAST_HOLD_MS = 1_000;
+/** Shorter holds are not reported. */
+const MIN_HOLD_MS = 1_000;
 
-/** Tells people of the calls of one run that limits held or denied, and keeps them for `flyball explain`. */
+/** Reports the held and denied calls of one run, and saves their decisions for `flyball explain`. */
 export class LimitNotes {
   readonly #say: (text: string) => void;
   readonly #kept: KeptDecisions;
-  /** When each limit was named last. */
+  /** When each limit was last reported. */
   readonly #namedAtMs = new Map<string, number>();
-  /** The same of restricted tools, for a minute. */
+  /** When each restricted tool was last reported. Entries expire after a minute. */
   readonly #toolNamedAtMs = new Map<string, number>();
-  /** Each cheaper model of a budget is named once. */
+  /** Each cheaper model of a budget is reported once. */
   readonly #namedModels = new Set<string>();
 
   constructor(say: (text: string) => void, kept: KeptDecisions) {
@@ -36,7 +36,7 @@ export class LimitNotes {
 
   limited(call: LimitedCall): void {
     this.#kept.keep(call.id);
-    // The request was announced when it was opened.
+    // The approval request was already announced when it was opened.
     if (call.reason === 'APPROVAL_PENDING' && call.outcome === 'deny') return;
     const what = call.reason === 'TOOL_RESTRICTED' ? this.#nameTool(call) : this.#nameLimit(call);
     for (const each of [this.#nameModel(call), what])
@@ -68,20 +68,20 @@ export class LimitNotes {
   }
 }
 
-/** Undefined where it is not worth a line. */
+/** Undefined if the call is not worth reporting. */
 function describe({ outcome, waitMs, heldMs, reason }: LimitedCall, cause: string): string | undefined {
   if (outcome === 'deny') {
     if (waitMs === 0) return `was denied by ${cause} (${reason})`;
-    return waitMs < MOST_WAITED_MS
+    return waitMs < MAX_RETRY_WAIT_MS
       ? `waits ${toDuration(waitMs)} for ${cause}`
       : `was denied by ${cause} for ${toDuration(waitMs)}`;
   }
-  return outcome === 'hold' && heldMs >= LEAST_HOLD_MS
+  return outcome === 'hold' && heldMs >= MIN_HOLD_MS
     ? `waited ${toDuration(heldMs)} for ${cause}`
     : undefined;
 }
 
-/** The limit, or the policy that forbids a tool, or flyball itself. */
+/** Names the limit, the policy that forbids a tool, or Flyball itself. */
 function causeOf({ binding }: LimitedCall): string {
   if (binding === undefined) return 'flyball';
   const { policy, limit } = binding;

@@ -1,4 +1,4 @@
-// What is said of policies on the terminal, at the start and when they change.
+// Terminal messages about policies, at the start and after each change.
 
 import { policyLabel } from '../../core/denial/denial.ts';
 import { type Selectable, selects } from '../../core/policy/plan.ts';
@@ -13,34 +13,37 @@ import type { Terminal } from '../command/command.ts';
 import { describeProblems } from '../policy/check.ts';
 
 /** The sidecar whose policies are announced, and its terminal. */
-type PolicyAudience = {
+type PolicyNotesOptions = {
   readonly settings: SidecarSettings;
   readonly terminal: Terminal;
   readonly budgets?: BudgetFolder | undefined;
 };
 
-/** Says what is to be said of policies. A second start reads the same first revision again, and says nothing of it. */
+/**
+ * Returns the callback that reports each load of policies. A second start attempt reads revision 1 again, which is
+ * reported only once.
+ */
 export function announcePolicies({
   settings,
   terminal,
   budgets,
-}: PolicyAudience): SidecarParts['policiesChanged'] {
-  let isFirstTold = false;
-  let followed = 0;
+}: PolicyNotesOptions): SidecarParts['policiesChanged'] {
+  let isFirstReported = false;
+  let reportedRevision = 0;
   return (load, revision) => {
     if (load.kind === 'broken') {
       terminal.err(describeBroken(load, revision), 'error');
       return;
     }
     if (settings.control !== undefined) {
-      if (revision !== followed) terminal.err(describeFollowed(load, revision, settings));
-      followed = revision;
+      if (revision !== reportedRevision) terminal.err(describeReceived(load, revision, settings));
+      reportedRevision = revision;
       return;
     }
-    if (revision === 1 && isFirstTold) return;
-    isFirstTold = true;
+    if (revision === 1 && isFirstReported) return;
+    isFirstReported = true;
     terminal.err(describeLoaded(load, { settings, budgets }));
-    if (revision > 1) terminal.err(`flyball: policies changed, revision ${revision} is in force\n`);
+    if (revision > 1) terminal.err(`flyball: policies changed, revision ${revision} is active\n`);
   };
 }
 
@@ -48,38 +51,38 @@ function describeBroken(load: Extract<PolicyLoad, { kind: 'broken' }>, revision:
   const what =
     revision === 0
       ? 'the policies are not valid'
-      : `the changed policies are not valid; revision ${revision} stays in force`;
+      : `the changed policies are not valid; revision ${revision} stays active`;
   return `flyball: ${what}:\n${describeProblems(load.problems)}`;
 }
 
-const FORGETFUL =
-  'flyball: warning: budgets begin anew with each start: give --state DIR, and they outlive it\n';
+const UNSAVED_BUDGETS =
+  'flyball: warning: budgets are reset at each start: give --state DIR to keep them across restarts\n';
 
 function hasBudget({ limits }: Policy): boolean {
   return limits.some(({ bound }) => bound.kind === 'budget');
 }
 
-/** Most policies of a control plane are for others. */
-function describeFollowed(
+/** Prints only counts, because most policies of a control plane are for other sidecars. */
+function describeReceived(
   { policies }: Extract<PolicyLoad, { kind: 'loaded' }>,
   revision: number,
   settings: SidecarSettings,
 ): string {
   const agent = agentLabels(settings);
   const own = policies.filter((policy) => selects(policy, agent, 'cluster')).length;
-  return `flyball: revision ${revision} is in force: ${own} of ${policies.length} policies are for this sidecar\n`;
+  return `flyball: revision ${revision} is active: ${own} of ${policies.length} policies are for this sidecar\n`;
 }
 
 function describeLoaded(
   { policies, warnings }: Extract<PolicyLoad, { kind: 'loaded' }>,
-  { settings, budgets }: Omit<PolicyAudience, 'terminal'>,
+  { settings, budgets }: Omit<PolicyNotesOptions, 'terminal'>,
 ): string {
   const agent = agentLabels(settings);
-  const isForgetful = settings.state === undefined && budgets === undefined;
+  const isUnsaved = settings.state === undefined && budgets === undefined;
   const idle = policies.filter((policy) => !selects(policy, agent, 'process'));
   return [
     ...warnings.map((warning) => `flyball: warning: ${warning}\n`),
-    ...(isForgetful && policies.some(hasBudget) ? [FORGETFUL] : []),
+    ...(isUnsaved && policies.some(hasBudget) ? [UNSAVED_BUDGETS] : []),
     ...idle.map(
       (policy) =>
         `flyball: the policy ${policyLabel(policy)} selects nothing here: ${missing(policy, agent).join('; ')}\n`,
@@ -87,7 +90,7 @@ function describeLoaded(
   ].join('');
 }
 
-/** What is wanted of the labels that a policy does not hold for, and how to give them. */
+/** The labels that the policy requires and this sidecar lacks, with the flags that set them. */
 function missing(policy: Policy, { labels, namespaceLabels }: Selectable): string[] {
   const wanted = (selector: Selector, given: Labels): string =>
     toSelectorText(selector.filter((requirement) => !holdsFor([requirement], given)));

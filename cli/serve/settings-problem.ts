@@ -1,6 +1,6 @@
-// Settings of a sidecar that are each valid, and together are not.
+// Finds sidecar settings that are valid one by one, but conflict or are incomplete together.
 
-/** Settings that do nothing until tokens are verified. */
+/** Settings that have no effect without --user-keys. */
 const FOR_TOKENS: ReadonlySet<string> = new Set([
   'userTokenHeader',
   'userClaim',
@@ -8,12 +8,12 @@ const FOR_TOKENS: ReadonlySet<string> = new Set([
   'userAudience',
 ]);
 
-/** Settings that do nothing without a control plane. */
+/** Settings that have no effect without a control plane. */
 const FOR_CONTROL: ReadonlySet<string> = new Set(['controlCa', 'controlCert', 'controlKey', 'controlToken']);
 
 /**
- * What is wrong, in one sentence with the fix; undefined when nothing is. `given`: the names of the settings that somebody gave,
- * and by which flag or variable.
+ * The problem and its fix in one sentence; undefined if there is none. `given` maps each setting that the user set to
+ * its flag or variable.
  */
 export function settingsProblem(given: ReadonlyMap<string, string>): string | undefined {
   return sourceProblem(given) ?? tokenProblem(given);
@@ -21,11 +21,11 @@ export function settingsProblem(given: ReadonlyMap<string, string>): string | un
 
 function sourceProblem(given: ReadonlyMap<string, string>): string | undefined {
   if (given.has('control')) return controlProblem(given);
-  const vain = originsOf(given, FOR_CONTROL);
-  if (vain !== '') return `${vain}: a control plane is followed only with --control URL; give it too`;
+  const ineffective = originsOf(given, FOR_CONTROL);
+  if (ineffective !== '') return `${ineffective}: this has no effect without --control URL; give it too`;
   return given.has('policies')
     ? undefined
-    : 'which policies? Give --policies PATH, a file or a directory, or --control URL';
+    : 'missing policies: give --policies PATH, a file or a directory, or --control URL';
 }
 
 function controlProblem(given: ReadonlyMap<string, string>): string | undefined {
@@ -37,12 +37,12 @@ function controlProblem(given: ReadonlyMap<string, string>): string | undefined 
     : '--control-cert and --control-key belong together: give both';
 }
 
-/** Who gives one of these settings takes users for verified. */
+/** These settings suggest that users are verified, so it is an error to set them without keys. */
 function tokenProblem(given: ReadonlyMap<string, string>): string | undefined {
-  const vain = originsOf(given, FOR_TOKENS);
-  return given.has('userKeys') || vain === ''
+  const ineffective = originsOf(given, FOR_TOKENS);
+  return given.has('userKeys') || ineffective === ''
     ? undefined
-    : `${vain}: users are verified only with --user-keys FILE; give it too`;
+    : `${ineffective}: users are verified only with --user-keys FILE; give it too`;
 }
 
 function originsOf(given: ReadonlyMap<string, string>, names: ReadonlySet<string>): string {

@@ -1,4 +1,4 @@
-// What a decision log tells of calls: from its lines to one profile of use for each tenant.
+// Reads a decision log into one usage profile for each tenant.
 
 import { countedTokens } from '../../core/call/counted-tokens.ts';
 import { CallJoin } from '../../core/suggest/call-join.ts';
@@ -12,18 +12,21 @@ export type ObservedLog = {
   /** Wall clock of the first and the last line; 0 without lines. */
   readonly firstMs: number;
   readonly lastMs: number;
-  /** Calls that were refused: they used nothing, and are not in the profiles. */
-  readonly refused: number;
+  /** Denied calls. They used nothing, and are not in the profiles. */
+  readonly denied: number;
   /** Calls of tenants beyond MAX_TENANTS. */
   readonly tenantsLeftOut: number;
 };
 
-/** Longer than a call may take by default; and calls in progress that are waited for, at about 1 KiB each. */
+/**
+ * Bounds on open calls that wait for their settle line. Each takes about 1 KiB. `maxMs` exceeds the default call
+ * timeout.
+ */
 const JOIN_BOUNDS = { maxCalls: 65_536, maxMs: 30 * 60_000 };
 
 const MAX_TENANTS = 16;
 
-/** False for a damaged line whose time no calendar has. */
+/** False for a damaged line whose timestamp is out of range. */
 export function hasTime({ ts }: LogLine): boolean {
   return ts >= 0 && ts < Date.UTC(9000, 0);
 }
@@ -31,7 +34,7 @@ export function hasTime({ ts }: LogLine): boolean {
 /** Reads every line. Memory stays bounded whatever their number. */
 export async function observeLog(lines: AsyncIterable<LogLine>): Promise<ObservedLog> {
   const profiles = new Map<string, UseProfile>();
-  const log = { profiles, firstMs: 0, lastMs: 0, refused: 0, tenantsLeftOut: 0 };
+  const log = { profiles, firstMs: 0, lastMs: 0, denied: 0, tenantsLeftOut: 0 };
   const join = new CallJoin(JOIN_BOUNDS, (joined) => {
     const { tenant } = joined.call;
     const profile = profiles.get(tenant) ?? (profiles.size < MAX_TENANTS ? new UseProfile() : undefined);
@@ -47,16 +50,16 @@ export async function observeLog(lines: AsyncIterable<LogLine>): Promise<Observe
     if (log.firstMs === 0) log.firstMs = line.ts;
     log.lastMs = Math.max(log.lastMs, line.ts);
     if (line.event === 'settle') join.ended(line.id, toUse(line));
-    else if (isAdmitted(line)) join.started(line.id, toCall(line));
-    else if (isDenied(line)) log.refused += 1;
+    else if (isAllowed(line)) join.started(line.id, toCall(line));
+    else if (isDenied(line)) log.denied += 1;
   }
   join.finish();
   for (const profile of profiles.values()) profile.finish();
   return log;
 }
 
-/** Not a tool call in the answer of a model: it is no request, and the limits that are suggested would not count it. */
-function isAdmitted({ outcome, fromModel }: DecisionLine): boolean {
+/** Excludes tool calls in a model's response. They are not requests, and the suggested limits would not count them. */
+function isAllowed({ outcome, fromModel }: DecisionLine): boolean {
   return !fromModel && (outcome === 'allow' || outcome === 'hold' || outcome === 'shadow');
 }
 

@@ -1,4 +1,4 @@
-// What a replay has found, for people and for programs.
+// Converts the result of a replay to a report and to JSON.
 
 import { METERED_UNITS } from '../../core/call/unit.ts';
 import { ToolPolicies } from '../../core/decide/tool-policies.ts';
@@ -11,9 +11,9 @@ import { unjudgedRules } from '../../core/simulate/unjudged-rules.ts';
 import { toDuration } from '../terminal/duration.ts';
 import type { Replay, ReplayOptions } from './log-replay.ts';
 import { shadowNotes, unjudgedBlocks, unusedLimits } from './policy-notes.ts';
-import { type Block, counted, quoted, type Report, toCount, toDollars } from './report.ts';
+import { counted, quoted, type ReportBlock, type SimulationReport, toCount, toDollars } from './report.ts';
 
-export function toReplayReport(replay: Replay, options: ReplayOptions): Report {
+export function toReplayReport(replay: Replay, options: ReplayOptions): SimulationReport {
   const { sums, counts, firstMs, lastMs } = replay;
   const { total, agents } = sums;
   const span = `from ${toTime(firstMs)} to ${toTime(lastMs)} UTC`;
@@ -66,8 +66,8 @@ function toVerdict({ calls, denied, held, changed }: Figures): string {
   return `Of ${counted(calls, 'call')}, ${toCount(denied)} would have been denied${others}`;
 }
 
-/** Each agent, and then each limit that has held, denied or changed calls of one. */
-function tablesOf({ sums: { agents, total } }: Replay): Block[] {
+/** A table of agents, and a table of the limits that held, denied or changed each agent's calls. */
+function tablesOf({ sums: { agents, total } }: Replay): ReportBlock[] {
   const isAlone = agents.every(({ namespace }) => namespace === agents[0]?.namespace);
   const nameOf = ({ namespace, agent }: AgentName): string =>
     isAlone || namespace === '' ? agent : `${namespace}/${agent}`;
@@ -106,7 +106,7 @@ function tablesOf({ sums: { agents, total } }: Replay): Block[] {
     )
     .sort((a, b) => byHarm(a.limit, b.limit))
     .map(({ agent, limit }) => [nameOf(agent), limit.policy, limit.limit, ...cells(limit)]);
-  const byAgent: Block = {
+  const byAgent: ReportBlock = {
     kind: 'table',
     head: ['agent', ...head],
     words: 1,
@@ -117,7 +117,7 @@ function tablesOf({ sums: { agents, total } }: Replay): Block[] {
     : [byAgent, { kind: 'table', head: ['agent', 'policy', 'limit', ...head], words: 3, rows: causes }];
 }
 
-/** What the figures rest on. */
+/** The assumptions behind the figures. */
 function notesOf(replay: Replay, { policies, clientTimeoutMs }: ReplayOptions): string[] {
   const clients =
     clientTimeoutMs === 0 ? 'announce no timeout' : `announce a timeout of ${toDuration(clientTimeoutMs)}`;
@@ -149,7 +149,7 @@ function logNotes({ counts }: Replay): string[] {
   return notes.filter(([count]) => count > 0).map(([count, noun, fate]) => `${counted(count, noun)} ${fate}`);
 }
 
-/** Policies and limits that have seen no call. */
+/** Notes on the policies and limits that applied to no call. */
 function reachNotes({ sums: { agents }, reach }: Replay, policies: readonly Policy[]): string[] {
   const namespaces = [...new Set(agents.map(({ namespace }) => namespace))];
   const some = namespaces.slice(0, 3).map(quoted).join(', ') + (namespaces.length > 3 ? ' and others' : '');

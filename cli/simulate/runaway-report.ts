@@ -1,4 +1,4 @@
-// What became of an invented agent, for people and for programs.
+// Converts the result of a runaway simulation to a report and to JSON.
 
 import { METERED_UNITS } from '../../core/call/unit.ts';
 import type { Policy } from '../../core/policy/policy.ts';
@@ -6,10 +6,16 @@ import { toJudged } from '../../core/simulate/simulation-plan.ts';
 import { unjudgedRules } from '../../core/simulate/unjudged-rules.ts';
 import { toDuration } from '../terminal/duration.ts';
 import { shadowNotes, toName, unjudgedBlocks, unusedLimits } from './policy-notes.ts';
-import { type Block, counted, quoted, type Report, toCount, toDollars } from './report.ts';
-import { type Loop, type Moment, type Runaway, type RunawayCourse, timeZoneOf } from './runaway-agent.ts';
+import { counted, quoted, type ReportBlock, type SimulationReport, toCount, toDollars } from './report.ts';
+import {
+  type Loop,
+  type Runaway,
+  type RunawayCourse,
+  type RunawayEvent,
+  timeZoneOf,
+} from './runaway-agent.ts';
 
-/** `courses` has one at least. */
+/** `courses` has at least one entry. */
 export type PlayedRunaway = {
   readonly policies: readonly Policy[];
   readonly runaway: Runaway;
@@ -19,7 +25,7 @@ export type PlayedRunaway = {
 
 const DAY_MS = 86_400_000;
 
-/** Of HORIZONS_MS. */
+/** The labels of HORIZONS_MS. */
 const HORIZONS = ['after an hour', 'after a day', 'after 30 days'];
 
 const LOOPS: Readonly<Record<Loop, string>> = {
@@ -27,19 +33,19 @@ const LOOPS: Readonly<Record<Loop, string>> = {
   varies: 'If each of its calls brings something new, which `anomaly` does not see',
 };
 
-export function toRunawayReport(played: PlayedRunaway): Report {
+export function toRunawayReport(played: PlayedRunaway): SimulationReport {
   const { policies, runaway, callMicros, courses } = played;
   const { model, inputTokens, outputTokens, callMs } = runaway;
   const worst = courses.reduce((a, b) => (costOf(b) > costOf(a) ? b : a));
   const tokens = `${toCount(inputTokens)} input and ${toCount(outputTokens)} output tokens`;
   const text =
     `The agent calls ${quoted(model)} without end, one call at a time: ${tokens}, ${toDuration(callMs)} and ${toDollars(callMicros)} each.\n` +
-    'When it is denied, it waits as long as it is told and tries again.';
+    'When it is denied, it waits for the announced time and retries.';
   return {
     headline: `A runaway agent ${toVerdict(worst)}`,
     blocks: [
       { kind: 'text', text },
-      ...courses.flatMap((course): Block[] => [
+      ...courses.flatMap((course): ReportBlock[] => [
         ...(courses.length > 1
           ? [{ kind: 'text', text: `${LOOPS[course.loop]}, it ${toVerdict(course)}.` } as const]
           : []),
@@ -87,8 +93,8 @@ function toFate({ denied, held, changed }: RunawayCourse): string {
   return changed === undefined ? 'is never slowed or stopped' : 'has calls made cheaper but is never stopped';
 }
 
-function tableOf(course: RunawayCourse, { runaway, callMicros }: PlayedRunaway): Block {
-  const row = (what: string, moment: Moment | undefined): string[] =>
+function tableOf(course: RunawayCourse, { runaway, callMicros }: PlayedRunaway): ReportBlock {
+  const row = (what: string, moment: RunawayEvent | undefined): string[] =>
     moment === undefined
       ? [what, '', 'not in 30 days', '', '', '']
       : [
@@ -106,7 +112,7 @@ function tableOf(course: RunawayCourse, { runaway, callMicros }: PlayedRunaway):
     words: 2,
     isOwnText: true,
     rows: [
-      ...(course.noticed ? [row('people are told', course.noticed)] : []),
+      ...(course.noticed ? [row('alert is sent', course.noticed)] : []),
       row('first held', course.held),
       ...(course.changed ? [row('cheaper model or cut answer', course.changed)] : []),
       row('first denied', course.denied),

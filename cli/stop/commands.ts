@@ -3,10 +3,11 @@
 import { Problem } from '../../runtime/problem.ts';
 import { url } from '../../runtime/setting-parsers.ts';
 import type { Invocation } from '../command/command.ts';
-import { sayingProblems } from '../command/problem-command.ts';
-import { type Actor, LIST_FLAGS, liftStop, listStops, makeStop, systemUser } from './stop-actions.ts';
+import { reportingProblems } from '../command/problem-command.ts';
+import { systemUser } from '../command/system-user.ts';
+import { LIST_FLAGS, liftStop, listStops, makeStop, type StopActor } from './stop-actions.ts';
 import { END_FLAGS, readEnd, readTarget, TARGET_FLAGS } from './stop-flags.ts';
-import { controlKeeper, machineKeeper } from './stop-keeper.ts';
+import { controlKeeper, machineStops } from './stop-keeper.ts';
 import { toTargetFlags } from './stop-words.ts';
 
 const PLACE = {
@@ -20,22 +21,22 @@ const PLACE = {
 function actorOf({
   settings: { control },
   terminal,
-}: Pick<Invocation<typeof PLACE>, 'settings' | 'terminal'>): Actor {
+}: Pick<Invocation<typeof PLACE>, 'settings' | 'terminal'>): StopActor {
   const place = control === undefined ? '' : ` --control ${control.origin}`;
   return {
     by: systemUser(),
-    keeper: control === undefined ? machineKeeper(terminal) : controlKeeper(control),
+    store: control === undefined ? machineStops(terminal) : controlKeeper(control),
     terminal,
     toResume: (target) => `flyball resume ${toTargetFlags(target)}${place}`,
   };
 }
 
-export const stop = sayingProblems('flyball', {
+export const stop = reportingProblems('flyball', {
   name: 'stop',
   summary: 'stop an agent, user, session, tool or namespace now',
   usage: ['stop TARGET [--for DURATION | --until TIME] [--reason TEXT] [--control URL]'],
   description:
-    'Within a second open answers end, and held and new calls are denied with the reason. The stop persists across restarts until\n' +
+    'Within a second open responses end, and held and new calls are denied with the reason. The stop persists across restarts until\n' +
     'its end, or until flyball resume. TARGET is --everything, or one or more of --agent, --user, --session, --tool and --namespace,\n' +
     'which must all match. Without --control it holds for every flyball run, serve and mcp of this user on this machine.\n' +
     'More: docs/stops.md.',
@@ -52,13 +53,13 @@ export const stop = sayingProblems('flyball', {
   },
 });
 
-export const resume = sayingProblems('flyball', {
+export const resume = reportingProblems('flyball', {
   name: 'resume',
   summary: 'lift a stop',
   usage: ['resume TARGET [--control URL]'],
   description:
     'Lifts the stop that was made with the same TARGET, and no other: after resume --everything an agent that was stopped by its\n' +
-    'name stays stopped. The exit code is 1 where there is no such stop. A stop in a policy is lifted by editing the policy.\n' +
+    'name stays stopped. The exit code is 1 if there is no such stop. A stop in a policy is lifted by editing the policy.\n' +
     'A flyball run or serve that has the stop needs the code that its terminal showed at its start. It is read from standard input.',
   examples: [['flyball resume --agent claude', 'its next call passes']],
   table: { ...TARGET_FLAGS, ...PLACE },
@@ -68,17 +69,17 @@ export const resume = sayingProblems('flyball', {
   },
 });
 
-export const stops = sayingProblems('flyball', {
+export const stops = reportingProblems('flyball', {
   name: 'stops',
   summary: 'what is stopped, and who stopped or resumed what',
   usage: ['stops [--history] [--json] [--control URL]'],
-  description: 'Lists the stops that flyball stop has made. Those of policies stand in their field `stops`.',
-  examples: [['flyball stops --history', 'every act, newest last']],
+  description: 'Lists the stops that flyball stop has made. Stops of a policy are in its field `stops`.',
+  examples: [['flyball stops --history', 'every stop and resume, newest last']],
   table: { ...LIST_FLAGS, ...PLACE },
   run: async (invocation) => {
     const { settings, words, terminal } = invocation;
     if (words.length > 0)
-      throw new Problem('INVALID', `what is "${words[0]}"? To stop an agent: flyball stop`);
-    return listStops(actorOf(invocation).keeper, settings, terminal);
+      throw new Problem('INVALID', `unexpected argument "${words[0]}". To stop an agent: flyball stop`);
+    return listStops(actorOf(invocation).store, settings, terminal);
   },
 });

@@ -1,4 +1,4 @@
-// Where `flyball stop`, `resume` and `stops` find the stops: in the state folder of this user, or at a control plane.
+// The stores of stops for `stop`, `resume` and `stops`: the user's state folder, or a control plane.
 
 import { mapOf } from '../../core/common/plain-value.ts';
 import { hasEffect, isSameTarget, parseActs, type StopAct, toActData } from '../../core/stop/stop-act.ts';
@@ -8,26 +8,26 @@ import { replay, StopFile } from '../../sidecar/stops/stop-file.ts';
 import type { Terminal } from '../command/command.ts';
 import { replicaBody } from '../command/replica-answer.ts';
 import { userStateFolder } from '../command/state-folder.ts';
-import { ask, askToDo } from '../command/view-client.ts';
+import { getView, postAction } from '../command/view-client.ts';
 import { postConfirmed } from '../confirm/confirmed-action.ts';
 import { checkAnswered, findLocalSidecars, type LocalSidecar } from '../confirm/local-sidecars.ts';
 
 /** Every method rejects with a Problem that says what to do. */
-export interface StopKeeper {
-  /** For people: where its stops hold. */
+export interface StopStore {
+  /** Where its stops apply, for messages. */
   readonly reach: string;
-  /** And where they are kept. */
+  /** Where its stops are stored, for messages. */
   readonly place: string;
-  /** Those that the last act left; some may have ended since. */
+  /** The stops that have not been lifted. Some may have expired. */
   stops(): Promise<readonly StopAct[]>;
-  /** Every act, the oldest first. */
+  /** Every stop and resume, the oldest first. */
   history(): Promise<readonly StopAct[]>;
-  /** False where a resume found nothing to lift. */
+  /** Applies a stop or a resume. Resolves to false if a resume found nothing to lift. */
   act(act: StopAct): Promise<boolean>;
 }
 
-/** The stops of this user on this machine. Throws a Problem where the user has no state folder. */
-export function machineKeeper(terminal: Terminal): StopKeeper {
+/** The stops of this user on this machine. Throws a Problem if the user has no state folder. */
+export function machineStops(terminal: Terminal): StopStore {
   const folder = userStateFolder(terminal.env);
   if (folder === undefined)
     throw new Problem(
@@ -67,14 +67,16 @@ export function machineKeeper(terminal: Terminal): StopKeeper {
   };
 }
 
-/** The running processes that have a stop which this act would lift or shorten, and that take that from a person alone. */
+/**
+ * The running processes with a stop that this act would lift or shorten. They require the user's confirmation for that.
+ */
 async function findHolders(act: StopAct, { env }: Terminal): Promise<LocalSidecar[]> {
   const isLoosened = ({ target, untilMs }: StopAct): boolean =>
     isSameTarget(target, act.target) && (act.kind === 'resume' || untilMs > act.untilMs + 1_000);
   const found = findLocalSidecars(env).map(async (sidecar) => {
-    const asked = await ask(sidecar.origin, '/v1/stops');
-    if (act.kind === 'resume') checkAnswered(sidecar, asked);
-    return asked.kind === 'answered' && parseActs(asked.body).some(isLoosened) ? [sidecar] : [];
+    const fetched = await getView(sidecar.origin, '/v1/stops');
+    if (act.kind === 'resume') checkAnswered(sidecar, fetched);
+    return fetched.kind === 'answered' && parseActs(fetched.body).some(isLoosened) ? [sidecar] : [];
   });
   return (await Promise.all(found)).flat();
 }
@@ -84,9 +86,9 @@ function toQuery(act: StopAct): URLSearchParams {
 }
 
 /** The stops of a control plane, by the health address of one of its replicas. */
-export function controlKeeper(control: URL): StopKeeper {
+export function controlKeeper(control: URL): StopStore {
   const list = async (path: string): Promise<StopAct[]> =>
-    parseActs(replicaBody(await ask(control, path), control, 'stops'));
+    parseActs(replicaBody(await getView(control, path), control, 'stops'));
   return {
     reach: 'for every sidecar of the control plane',
     place: 'at the control plane',
@@ -94,7 +96,7 @@ export function controlKeeper(control: URL): StopKeeper {
     history: () => list('/v1/stops/history'),
     act: async (act) => {
       const { outcome } = mapOf(
-        replicaBody(await askToDo(control, `/v1/stop?${toQuery(act)}`), control, 'stops'),
+        replicaBody(await postAction(control, `/v1/stop?${toQuery(act)}`), control, 'stops'),
       );
       if (outcome === ('full' satisfies ActOutcome))
         throw new Problem('EXHAUSTED', `${MAX_STOPS} stops are active: resume some, or name many by a glob`);

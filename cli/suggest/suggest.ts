@@ -12,8 +12,8 @@ import { type ObservedLog, observeLog } from '../simulate/observed-log.ts';
 import { predictSuggested, suggestionMarkdown, withPrediction } from './suggestion-prediction.ts';
 import { isThin, suggestionYaml } from './suggestion-yaml.ts';
 
-/** Units that a log tells the use of. */
-const UNITS_TOLD: readonly Unit[] = [
+/** The units whose usage a decision log records. */
+const LOGGED_UNITS: readonly Unit[] = [
   'Requests',
   'InputTokens',
   'OutputTokens',
@@ -22,13 +22,13 @@ const UNITS_TOLD: readonly Unit[] = [
   'USD',
 ];
 
-/** How limits are made of a log. */
+/** The settings that `flyball suggest` and `kubectl flyball suggest` have in common. */
 export const SUGGEST_SETTINGS = {
   headroom: {
     flag: '--headroom',
     parser: factor(),
     default: '1.5',
-    doc: 'Factor on what was seen.',
+    doc: 'Multiply the observed usage by this factor.',
   },
   units: {
     flag: '--units',
@@ -51,9 +51,9 @@ export const suggest: Command<typeof SUGGEST_SETTINGS> = {
   usage: ['suggest FILE... [--headroom FACTOR] [--units UNIT,...] [--markdown]'],
   description:
     'Reads decision logs (--decision-log of run and serve; parts of one log, or several, in any order) and prints a\n' +
-    'policy that would have refused about one window in a hundred: for each agent, and each user, tool and model of an agent\n' +
+    'policy that would have denied about one window in a hundred: for each agent, and each user, tool and model of an agent\n' +
     'where there are several, the 99th percentile of what was used in a minute, an hour and a day, times --headroom. Begin\n' +
-    'with a policy of mode Shadow, which refuses nothing; a log of enforced limits shows no more than they let through.\n' +
+    'with a policy of mode Shadow, which denies nothing; a log of enforced limits shows no more than they let through.\n' +
     'Comments at the end say what the policy would have held and denied of the log, as flyball simulate finds it.',
   examples: [
     [
@@ -65,11 +65,13 @@ export const suggest: Command<typeof SUGGEST_SETTINGS> = {
   table: SUGGEST_SETTINGS,
   run: async ({ settings, words, terminal }) => {
     if (words.length === 0) {
-      terminal.err('flyball suggest: which FILE? One that run or serve wrote with --decision-log\n');
+      terminal.err(
+        'flyball suggest: missing argument FILE: give a file that run or serve wrote with --decision-log\n',
+      );
       return EXIT.usage;
     }
     try {
-      const empty = `there is no admitted call in ${words.join(', ')}; give a file that --decision-log wrote while an agent worked`;
+      const empty = `there is no allowed call in ${words.join(', ')}; give a file that --decision-log wrote while an agent worked`;
       return await suggestFrom({ paths: words, command: 'flyball suggest', empty }, settings, terminal);
     } catch (error) {
       if (!(error instanceof Problem)) throw error;
@@ -79,7 +81,7 @@ export const suggest: Command<typeof SUGGEST_SETTINGS> = {
   },
 };
 
-/** Decision logs, the command that reads them, and what it says when they hold no allowed call. */
+/** The decision logs, the name of the command, and its message if the logs have no allowed call. */
 type SuggestionSource = {
   readonly paths: readonly string[];
   readonly command: string;
@@ -99,9 +101,9 @@ export async function suggestFrom(
   for (const [tenant, profile] of log.profiles) {
     const limits = suggestLimits(profile, options);
     if (limits.length > 0) documents.set(tenant, suggestionYaml(tenant, limits, originOf(log, profile)));
-    warnings.push(...doubtsOf(profile, limits));
+    warnings.push(...warningsOf(profile, limits));
   }
-  if (documents.size > 0) warnings.push(...logDoubts(log));
+  if (documents.size > 0) warnings.push(...logWarnings(log));
   for (const warning of warnings) terminal.err(`${command}: warning: ${warning}\n`);
   if (documents.size === 0) {
     terminal.err(`${command}: ${empty}\n`);
@@ -120,16 +122,16 @@ function originOf({ firstMs, lastMs }: ObservedLog, { counts }: UseProfile): str
   return `Suggested by flyball from ${counts.calls} calls between ${at(firstMs)} and ${at(lastMs)} UTC.`;
 }
 
-/** What is to be doubted about the limits of one namespace. */
-function doubtsOf(profile: UseProfile, limits: readonly SuggestedLimit[]): string[] {
+/** Warnings about the suggested limits of one namespace. */
+function warningsOf(profile: UseProfile, limits: readonly SuggestedLimit[]): string[] {
   const { counts } = profile;
   const seen = limits.flatMap(({ bound }) =>
     bound.kind === 'max' ? [bound.seen] : bound.rates.map((rate) => rate.seen),
   );
-  return [...thinDoubts(seen), ...metersDoubts(counts, unitsLeftOut(profile)), ...lossDoubts(counts)];
+  return [...thinWarnings(seen), ...meterWarnings(counts, unitsLeftOut(profile)), ...lossWarnings(counts)];
 }
 
-function thinDoubts(seen: readonly UseSeen[]): string[] {
+function thinWarnings(seen: readonly UseSeen[]): string[] {
   const thin = seen.filter(isThin);
   if (thin.length === 0) return [];
   const least = Math.min(...thin.map(({ windows }) => windows));
@@ -138,41 +140,41 @@ function thinDoubts(seen: readonly UseSeen[]): string[] {
   ];
 }
 
-function metersDoubts({ unreadable, unpriced }: ProfileCounts, leftOut: ReadonlySet<Unit>): string[] {
+function meterWarnings({ unreadable, unpriced }: ProfileCounts, leftOut: ReadonlySet<Unit>): string[] {
   const fate = (unit: Unit): string => (leftOut.has(unit) ? 'left out' : 'suggested all the same');
-  const doubts: string[] = [];
+  const warnings: string[] = [];
   if (unreadable > 0) {
-    doubts.push(
-      `limits in tokens and dollars are ${fate('TotalTokens')}: they refuse calls to paid routes that cannot be read, of which there were ${unreadable}`,
+    warnings.push(
+      `limits in tokens and dollars are ${fate('TotalTokens')}: they deny calls to paid routes that cannot be read, of which there were ${unreadable}`,
     );
   }
   if (unpriced > 0) {
-    doubts.push(
-      `limits in dollars are ${fate('USD')}: they refuse models without a price, to which there were ${unpriced} calls; give prices with --prices`,
+    warnings.push(
+      `limits in dollars are ${fate('USD')}: they deny models without a price, to which there were ${unpriced} calls; give prices with --prices`,
     );
   }
-  return doubts;
+  return warnings;
 }
 
-function lossDoubts({ unsettled, keysLeftOut }: ProfileCounts): string[] {
+function lossWarnings({ unsettled, keysLeftOut }: ProfileCounts): string[] {
   return [
     ...(unsettled === 0
       ? []
-      : [`the log does not tell what ${unsettled} calls used; they count as requests only`]),
+      : [`the log does not record what ${unsettled} calls used; they count as requests only`]),
     ...(keysLeftOut === 0
       ? []
       : [`windows had more than 10000 keys; ${keysLeftOut} times a call was left out of one`]),
   ];
 }
 
-/** What is to be doubted about the log as a whole. */
-function logDoubts({ refused, profiles, tenantsLeftOut }: ObservedLog): string[] {
+/** Warnings about the log as a whole. */
+function logWarnings({ denied, profiles, tenantsLeftOut }: ObservedLog): string[] {
   const calls = [...profiles.values()].reduce((sum, { counts }) => sum + counts.calls, 0);
-  const share = Math.ceil((100 * refused) / (refused + calls));
+  const share = Math.ceil((100 * denied) / (denied + calls));
   return [
-    ...(refused === 0
+    ...(denied === 0
       ? []
-      : [`${refused} calls (${share} %) were refused; the numbers are no larger than what was let through`]),
+      : [`${denied} calls (${share} %) were denied; the numbers are no larger than what was let through`]),
     ...(tenantsLeftOut === 0
       ? []
       : [`there are more than 16 namespaces; ${tenantsLeftOut} calls were left out`]),
@@ -197,15 +199,15 @@ function factor(): SettingParser<number> {
 
 /** Units, separated by commas. */
 function units(): SettingParser<readonly Unit[]> {
-  const hint = `one or more of ${UNITS_TOLD.join(', ')}, separated by commas`;
+  const hint = `one or more of ${LOGGED_UNITS.join(', ')}, separated by commas`;
   return {
     form: 'UNIT,...',
     hint,
     secret: false,
     parse: (text) => {
       const words = text.split(',').map((word) => word.trim());
-      const known = UNITS_TOLD.filter((unit) => words.includes(unit));
-      const wrong = words.find((word) => !UNITS_TOLD.some((unit) => unit === word));
+      const known = LOGGED_UNITS.filter((unit) => words.includes(unit));
+      const wrong = words.find((word) => !LOGGED_UNITS.some((unit) => unit === word));
       return wrong === undefined
         ? { kind: 'valid', value: known }
         : { kind: 'invalid', problem: `holds "${wrong}"; write ${hint}` };

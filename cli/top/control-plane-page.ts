@@ -1,10 +1,10 @@
-// The control plane as lines of text: what is missing, how the shared limits stand, and who has what of them.
+// Renders the control plane for `top`: its problems, the usage of shared limits, and the share of each sidecar.
 
 import { SHARDS } from '../../core/lease/protocol/shard.ts';
 import type { KeyView } from '../../core/view/limit-view.ts';
+import { type TableShape, tableLines } from '../terminal/table.ts';
 import type { ControlPlaneView, ReplicaRow } from './control-plane-view.ts';
 import { forgetCommand } from './missing-sidecars.ts';
-import { type TableShape, tableLines } from '../terminal/table.ts';
 import { boundOf, keyOf, limitCells } from './top-page.ts';
 
 const REPLICAS: TableShape = { head: ['replica', 'address', 'shards', 'sidecars'], words: 2 };
@@ -21,34 +21,37 @@ const HOLDERS: TableShape = {
     'key',
     'open',
     'waiting',
-    'lent/s',
+    'leased/s',
     'burst',
     'wanted/s',
-    'silent',
+    'last seen',
   ],
   words: 5,
 };
 
-/** Rows of a table: each is to be seen on one screen. */
+/** Maximum rows of a table, so that each table fits on one screen. */
 const MAX_ROWS = 15;
 
-/** A sidecar with open calls reports each second, one with a share every 10 s. One that is silent for so long is cut off. */
-const CUT_OFF_MS = { calls: 3_000, share: 12_000 };
+/**
+ * After this time without a report, a sidecar counts as disconnected. A sidecar with open calls reports every second,
+ * and a sidecar with a share every 10 s.
+ */
+const DISCONNECTED_MS = { calls: 3_000, share: 12_000 };
 
-/** The page. `control`: where `flyball forget` can be told who is dead; undefined in Kubernetes. */
+/** Renders the page. `control` is the address to put into `flyball forget` commands; undefined in Kubernetes. */
 export function controlPlanePage(view: ControlPlaneView, control?: URL): string[] {
   const { revision, replicas, ownerless } = view;
   return [
     ...etcdLines(view),
     `flyball control plane, revision ${revision}`,
-    ...troublesOf(view, control),
+    ...problemLines(view, control),
     '',
     ...table(REPLICAS, replicas.map(replicaCells), 0, 'replicas'),
     ...(ownerless === SHARDS ? [] : limitLines(view)),
   ];
 }
 
-/** One line where etcd does not answer, for that explains all else. */
+/** One line if etcd is unavailable. It comes first, because it explains all other problems. */
 function etcdLines({ withoutEtcd, ownerless }: ControlPlaneView): string[] {
   if (withoutEtcd.length === 0) return [];
   const silentMs = Math.min(...withoutEtcd.map((each) => each.silentMs ?? 0));
@@ -59,7 +62,7 @@ function etcdLines({ withoutEtcd, ownerless }: ControlPlaneView): string[] {
   return [`etcd has not answered ${names}${time}: a replica owns no shared limit without it`];
 }
 
-/** What owners say of their limits, and who has what of them. */
+/** The tables of shared limits and of the sidecars' shares, as the owners report them. */
 function limitLines(view: ControlPlaneView): string[] {
   const { limits, omittedKeys } = view;
   const holders = holderRows(view);
@@ -67,11 +70,11 @@ function limitLines(view: ControlPlaneView): string[] {
   return [
     '',
     ...(limits.length === 0
-      ? ['No shared limit is in force here.']
+      ? ['No shared limit is active here.']
       : table(LIMITS, limits.map(sharedLimitCells), omittedKeys, 'less used keys')),
     '',
     ...(holders.length === 0
-      ? ['No call is open under them now, and nothing of them is lent to sidecars.']
+      ? ['No call is open under these limits, and no share is leased to a sidecar.']
       : table(HOLDERS, holders, omittedHolders, 'smaller shares')),
   ];
 }
@@ -87,24 +90,29 @@ function table(
   return left === 0 ? lines : [...lines, `and ${left} ${what}`];
 }
 
-/** What is missing, a line each. */
-function troublesOf({ replicas, ownerless, missing }: ControlPlaneView, control: URL | undefined): string[] {
-  const silent = replicas.filter(({ answers }) => !answers);
+/** One line for each unavailable replica, for shards without an owner, and for each disconnected sidecar. */
+function problemLines(
+  { replicas, ownerless, missing }: ControlPlaneView,
+  control: URL | undefined,
+): string[] {
+  const unavailable = replicas.filter(({ answers }) => !answers);
   return [
-    ...silent.map(
+    ...unavailable.map(
       ({ name, healthPort }) =>
         `${name} does not answer: its limits are not shown. If it is on another machine, forward its port ${healthPort} and name that in --control`,
     ),
     ...(ownerless === 0
       ? []
-      : [`${ownerless} of ${SHARDS} shards have no owner: sidecars live on their parts of these limits`]),
-    ...missing.slice(0, MAX_ROWS).map(({ sidecar, replicas: missers, missingMs, isHolding }) => {
-      const line = `${sidecar} is cut off from ${missers.join(', ')} for ${toSeconds(missingMs)}`;
+      : [
+          `${ownerless} of ${SHARDS} shards have no owner: sidecars use their fallback allowances for these limits`,
+        ]),
+    ...missing.slice(0, MAX_ROWS).map(({ sidecar, replicas: reporters, missingMs, isHolding }) => {
+      const line = `${sidecar} is disconnected from ${reporters.join(', ')} for ${toSeconds(missingMs)}`;
       const fix =
         control === undefined
           ? 'kubectl flyball doctor says how to free that'
           : forgetCommand(sidecar, control.origin);
-      return isHolding ? `${line}, and holds a part of limits. If it is dead: ${fix}` : line;
+      return isHolding ? `${line}, and holds shares of limits. If it is dead: ${fix}` : line;
     }),
   ];
 }
@@ -117,27 +125,27 @@ function sharedLimitCells(limit: ControlPlaneView['limits'][number]): string[] {
   return [...limitCells(limit).toSpliced(4, 0, limit.owner), rateOf(limit)];
 }
 
-/** Slots are not used up. */
+/** A concurrency limit has no rate of use. */
 function rateOf({ windowSeconds, period, usedPerSecond = 0 }: KeyView): string {
   return windowSeconds === 0 && period === undefined ? '-' : String(usedPerSecond);
 }
 
-/** Leases first: they are what others go without. */
+/** Leases come first, because other sidecars cannot use what is leased. */
 function holderRows({ shares, leases }: ControlPlaneView): string[][] {
   return [
     ...leases.map(({ sidecar, policy, limit, bound, key, perSecond, burst, wantedPerSecond, silentMs }) => [
       ...[sidecar, policy, limit, bound ? boundOf(bound) : '', keyOf({ key }), '', ''],
-      ...[perSecond.toFixed(1), String(burst), wantedPerSecond.toFixed(1), toSilence(silentMs, 'share')],
+      ...[perSecond.toFixed(1), String(burst), wantedPerSecond.toFixed(1), toLastSeen(silentMs, 'share')],
     ]),
     ...shares.map(({ sidecar, policy, limit, bound, running, waiting, silentMs }) => [
       ...[sidecar, policy, limit, bound ? boundOf(bound) : '', '', String(running), String(waiting)],
-      ...['', '', '', toSilence(silentMs, 'calls')],
+      ...['', '', '', toLastSeen(silentMs, 'calls')],
     ]),
   ];
 }
 
-function toSilence(silentMs: number, has: keyof typeof CUT_OFF_MS): string {
-  return silentMs < CUT_OFF_MS[has] ? '-' : toSeconds(silentMs);
+function toLastSeen(silentMs: number, has: keyof typeof DISCONNECTED_MS): string {
+  return silentMs < DISCONNECTED_MS[has] ? '-' : toSeconds(silentMs);
 }
 
 function toSeconds(ms: number): string {

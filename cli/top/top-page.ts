@@ -1,4 +1,4 @@
-// A view of a running sidecar as lines of text.
+// Renders the agents and limits of one sidecar for `top`.
 
 import { toUsd } from '../../core/call/usd.ts';
 import type { KeyView, LimitView } from '../../core/view/limit-view.ts';
@@ -6,10 +6,10 @@ import type { Bound } from '../../operator/shares-view.ts';
 import { toPrintable } from '../../runtime/printable.ts';
 import type { AgentView, TopView } from '../../sidecar/views/top-view.ts';
 import { type TableShape, tableLines } from '../terminal/table.ts';
-import type { UseRate } from './use-rates.ts';
+import type { AgentRate } from './use-rates.ts';
 
 const AGENTS: TableShape = {
-  head: ['agent', 'calls/s', 'open', 'held now', 'refused', 'tokens/min', 'USD'],
+  head: ['agent', 'calls/s', 'open', 'held now', 'denied', 'tokens/min', 'USD'],
   words: 1,
 };
 const LIMITS: TableShape = {
@@ -17,11 +17,11 @@ const LIMITS: TableShape = {
   words: 4,
 };
 
-/** Longest value of a key shown. */
+/** Maximum length of a key value in a table. */
 const MAX_VALUE = 40;
 
-/** The page: who calls, and how the limits stand. */
-export function topPage(view: TopView, rateOf: (agent: string) => UseRate): string[] {
+/** Renders the page: a table of agents and a table of limits. */
+export function topPage(view: TopView, rateOf: (agent: string) => AgentRate): string[] {
   const { agents, limits, omittedKeys } = view;
   return [
     `flyball ${view.flyball}, namespace ${view.namespace}, revision ${view.revision}`,
@@ -38,14 +38,12 @@ export function topPage(view: TopView, rateOf: (agent: string) => UseRate): stri
   ];
 }
 
-/** A sidecar that follows a control plane may wait for its first policies. */
+/** A sidecar of a control plane may still be waiting for its first policies. */
 function nothingOf({ revision }: TopView): string {
-  return revision === 0
-    ? 'No policies have been received yet: every call is refused.'
-    : 'No limit is in force.';
+  return revision === 0 ? 'No policies have been received yet: every call is denied.' : 'No limit is active.';
 }
 
-function agentCells(agent: AgentView, rate: UseRate): string[] {
+function agentCells(agent: AgentView, rate: AgentRate): string[] {
   return [
     toPrintable(agent.agent, MAX_VALUE),
     rate.callsPerSecond.toFixed(1),
@@ -57,7 +55,7 @@ function agentCells(agent: AgentView, rate: UseRate): string[] {
   ];
 }
 
-/** As in the table of limits. */
+/** The cells of one row in the table of limits. */
 export function limitCells(limit: KeyView): string[] {
   return [
     limit.policy,
@@ -72,14 +70,14 @@ export function limitCells(limit: KeyView): string[] {
   ];
 }
 
-/** The values of a key, by their parts. */
+/** Formats a key as `part=value` pairs. */
 export function keyOf({ key, verifiedUser }: Pick<KeyView, 'key' | 'verifiedUser'>): string {
   const values = Object.entries(key).map(([part, value]) => `${part}=${toPrintable(value, MAX_VALUE)}`);
   if (verifiedUser !== undefined) values.push(`(verified: ${toPrintable(verifiedUser, MAX_VALUE)})`);
   return values.length === 0 ? '-' : values.join(' ');
 }
 
-/** What is counted, and in which time: a window, a calendar period, or at once. */
+/** The unit of a limit, followed by its window or calendar period if it has one. */
 export function boundOf({ unit, windowSeconds, period }: Bound): string {
   if (period !== undefined) return `${unit}/${period}`;
   return windowSeconds === 0 ? unit : `${unit}/${windowOf(windowSeconds)}`;

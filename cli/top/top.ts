@@ -1,4 +1,4 @@
-// `flyball top`: who calls now, and how full the limits are; at one sidecar, or in the whole cluster.
+// `flyball top`: shows the current agents and the usage of limits, for one sidecar or for the control plane.
 
 import { setTimeout as pause } from 'node:timers/promises';
 import { isMap } from '../../core/common/plain-value.ts';
@@ -8,16 +8,16 @@ import { DEFAULT_ORIGIN } from '../../sidecar/settings/settings.ts';
 import type { TopView } from '../../sidecar/views/top-view.ts';
 import { type Command, EXIT, type Terminal } from '../command/command.ts';
 import { untilStopped } from '../command/stop-signal.ts';
-import { ask } from '../command/view-client.ts';
+import { getView } from '../command/view-client.ts';
 import { controlHistory, sidecarHistory } from '../history/history-place.ts';
-import { askSpentToday, type SpentToday, withSpentToday } from '../history/spent-today.ts';
+import { fetchSpentToday, type SpentToday, withSpentToday } from '../history/spent-today.ts';
 import { takeScreen } from '../terminal/screen.ts';
 import { controlPlanePage } from './control-plane-page.ts';
-import { askControlPlane } from './control-plane-view.ts';
+import { fetchControlPlane } from './control-plane-view.ts';
 import { topPage } from './top-page.ts';
 import { UseRates } from './use-rates.ts';
 
-/** The screen waits for it, and does without it. */
+/** Timeout of the query for today's spend. The page waits for that query, and omits the line if it fails. */
 const TODAY_TIMEOUT_MS = 5_000;
 
 const TABLE = {
@@ -26,18 +26,18 @@ const TABLE = {
     env: 'FLYBALL_URL',
     parser: url(DEFAULT_ORIGIN),
     default: DEFAULT_ORIGIN,
-    doc: 'The running sidecar to ask; the name of an agent in it is left out.',
+    doc: 'The running sidecar to query. An agent name in the URL is ignored.',
   },
   control: {
     flag: '--control',
     parser: urls('http://127.0.0.1:15592'),
-    doc: 'Show the control plane instead: the health addresses of replicas. Others on this machine are found by themselves.',
+    doc: 'Show the control plane instead: the health addresses of replicas. Other replicas on this machine are found automatically.',
   },
   once: {
     flag: '--once',
     parser: boolean(),
     default: 'false',
-    doc: 'Print once, after a second of watching, and exit; so it is where the output is no screen, too.',
+    doc: 'Measure for one second, print once, and exit. This is the default if the output is not a terminal.',
   },
   json: {
     flag: '--json',
@@ -55,9 +55,9 @@ export const top: Command<typeof TABLE> = {
   summary: 'live use: limits, keys and agents',
   usage: ['top [--url URL] [--once] [--json]', 'top --control URL[,URL] [--once] [--json]'],
   description:
-    'Shows who calls through a running sidecar and how its limits stand, the most used first, each second anew; Ctrl-C\n' +
+    'Shows the agents of a running sidecar and the usage of its limits, the most used first. It refreshes every second; Ctrl-C\n' +
     'ends it. Rates are those of the last minute, or of the time since the command was started.\n' +
-    'With --control it shows the limits that sidecars share: how they stand, who has what of them, and who is missing.',
+    'With --control it shows the shared limits: their usage, the share of each sidecar, and the disconnected sidecars.',
   examples: [
     ['flyball top', 'the sidecar on this machine'],
     ['flyball top --once --json | jq .agents', 'for a script'],
@@ -66,7 +66,7 @@ export const top: Command<typeof TABLE> = {
   table: TABLE,
   run: async ({ settings, words, terminal }) => {
     if (words.length > 0) {
-      terminal.err(`flyball top: what is "${words[0]}"? An address is given with --url\n`);
+      terminal.err(`flyball top: unexpected argument "${words[0]}". Give an address with --url\n`);
       return EXIT.usage;
     }
     const { control, url: sidecar, json } = settings;
@@ -77,17 +77,17 @@ export const top: Command<typeof TABLE> = {
   },
 };
 
-/** Settings of what is shown, wherever it comes from. */
+/** The settings that `flyball top` and `kubectl flyball top` have in common. */
 export const SHOWN_SETTINGS = { once: TABLE.once, json: TABLE.json } as const;
 
-/** Shows what is seen, once or until we are told to stop. Resolves to false when nobody answers at first. */
+/** Shows the page once, or until a stop signal arrives. Resolves to false if the first poll gets no answer. */
 export async function showTop(
-  watch: () => Promise<Seen>,
+  watch: () => Promise<TopPoll>,
   { once, json }: SettingsOf<typeof SHOWN_SETTINGS>,
   terminal: Terminal,
 ): Promise<boolean> {
   const first = await watch();
-  if (first.kind === 'silent') return false;
+  if (first.kind === 'unavailable') return false;
   if (once || terminal.size() === undefined) {
     await pause(REFRESH_MS);
     const second = await watch();
@@ -97,18 +97,20 @@ export async function showTop(
   return true;
 }
 
-/** What came of looking. */
-export type Seen = { readonly kind: 'seen'; readonly lines: readonly string[] } | { readonly kind: 'silent' };
+/** The result of one poll. */
+export type TopPoll =
+  | { readonly kind: 'seen'; readonly lines: readonly string[] }
+  | { readonly kind: 'unavailable' };
 
-/** Looks once more at each call. */
-export function watchSidecar(base: URL, asJson: boolean): () => Promise<Seen> {
+/** Returns a function that polls the sidecar once. */
+export function watchSidecar(base: URL, asJson: boolean): () => Promise<TopPoll> {
   const rates = new UseRates();
   const root = new URL('/', base);
   return async () => {
-    const view = await askSidecar(root);
-    if (view === undefined) return { kind: 'silent' };
+    const view = await fetchTopView(root);
+    if (view === undefined) return { kind: 'unavailable' };
     rates.add(view);
-    const today = view.hasHistory ? await askSpentToday(sidecarHistory(root, TODAY_TIMEOUT_MS)) : undefined;
+    const today = view.hasHistory ? await fetchSpentToday(sidecarHistory(root, TODAY_TIMEOUT_MS)) : undefined;
     if (!asJson)
       return {
         kind: 'seen',
@@ -122,26 +124,26 @@ export function watchSidecar(base: URL, asJson: boolean): () => Promise<Seen> {
   };
 }
 
-/** Undefined where no sidecar answers there. */
-export async function askSidecar(root: URL): Promise<TopView | undefined> {
-  const asked = await ask(root, '/v1/top');
-  return asked.kind === 'answered' && isTopView(asked.body) ? asked.body : undefined;
+/** Fetches the view of a sidecar; undefined if no sidecar answers. */
+export async function fetchTopView(root: URL): Promise<TopView | undefined> {
+  const fetched = await getView(root, '/v1/top');
+  return fetched.kind === 'answered' && isTopView(fetched.body) ? fetched.body : undefined;
 }
 
-function watchCluster(addresses: readonly URL[], asJson: boolean): () => Promise<Seen> {
-  return () => lookAtCluster(addresses, asJson, addresses[0]);
+function watchCluster(addresses: readonly URL[], asJson: boolean): () => Promise<TopPoll> {
+  return () => pollControlPlane(addresses, asJson, addresses[0]);
 }
 
-/** Asks the replicas at these addresses. `control` as in `controlPlanePage`. */
-export async function lookAtCluster(
+/** Polls the replicas at these addresses once. For `control` see `controlPlanePage`. */
+export async function pollControlPlane(
   addresses: readonly URL[],
   asJson: boolean,
   control?: URL,
-): Promise<Seen> {
-  const view = await askControlPlane(addresses);
-  if (view === undefined) return { kind: 'silent' };
+): Promise<TopPoll> {
+  const view = await fetchControlPlane(addresses);
+  if (view === undefined) return { kind: 'unavailable' };
   let today: SpentToday | undefined;
-  for (const address of addresses) today ??= await askSpentToday(controlHistory(address, TODAY_TIMEOUT_MS));
+  for (const address of addresses) today ??= await fetchSpentToday(controlHistory(address, TODAY_TIMEOUT_MS));
   if (asJson) return { kind: 'seen', lines: [JSON.stringify({ ...view, today })] };
   return { kind: 'seen', lines: withSpentToday(controlPlanePage(view, control), today) };
 }
@@ -155,7 +157,7 @@ function noReplica(addresses: readonly URL[]): string {
   return `no control replica answers at ${origins}; is it running? Give the address of its --health, not that for sidecars`;
 }
 
-/** Only a sidecar answers so; of its version the rest follows. */
+/** Recognizes the response of a sidecar. The other fields are not validated. */
 function isTopView(body: unknown): body is TopView {
   return (
     isMap(body) &&
@@ -165,7 +167,7 @@ function isTopView(body: unknown): body is TopView {
   );
 }
 
-async function showLive(watch: () => Promise<Seen>, terminal: Terminal): Promise<void> {
+async function showLive(watch: () => Promise<TopPoll>, terminal: Terminal): Promise<void> {
   const screen = takeScreen(terminal);
   try {
     await repeat(watch, terminal, (lines) => screen.show(lines));
@@ -174,9 +176,11 @@ async function showLive(watch: () => Promise<Seen>, terminal: Terminal): Promise
   }
 }
 
-/** Shows what is seen each second until we are told to stop, or the screen is gone. Who is away may come back. */
+/**
+ * Polls and shows the page every second, until a stop signal arrives or the terminal closes. A failed poll is retried.
+ */
 async function repeat(
-  watch: () => Promise<Seen>,
+  watch: () => Promise<TopPoll>,
   terminal: Terminal,
   show: (lines: readonly string[]) => void,
 ): Promise<void> {
@@ -185,10 +189,10 @@ async function repeat(
   while (!stop.signal.aborted && terminal.size() !== undefined) {
     const seen = await watch();
     if (stop.signal.aborted) return;
-    show(seen.kind === 'seen' ? seen.lines : [AWAY]);
+    show(seen.kind === 'seen' ? seen.lines : [NO_RESPONSE]);
     const next = pause(REFRESH_MS, undefined, stop);
     await Promise.race([stopped, next]).catch(() => undefined);
   }
 }
 
-const AWAY = 'Nobody answers; waiting.';
+const NO_RESPONSE = 'No response; retrying.';

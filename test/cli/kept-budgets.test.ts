@@ -1,4 +1,4 @@
-// What is used of a budget outlives the command, and commands that run at the same time share it.
+// Budget usage persists across runs, and commands that run at the same time share it.
 
 import { existsSync, readdirSync } from 'node:fs';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
@@ -125,7 +125,7 @@ describe('a budget of flyball run', () => {
     );
     await first.printed('ready');
     const seen = await flyball(['usage'], { env });
-    expect(seen.out).toMatch(/^default\/test\/day +coder +20 +20 +Requests +for good$/m);
+    expect(seen.out).toMatch(/^default\/test\/day +coder +20 +20 +Requests +forever$/m);
     const reset = await flyball(['usage', '--reset', 'default/test/day'], { env });
     expect([reset.code, reset.out]).toEqual([0, expect.stringContaining('Nothing is used of any budget')]);
     first.process.kill('SIGUSR2');
@@ -148,9 +148,9 @@ describe('a budget of flyball run', () => {
     [
       'a home that cannot be written',
       [],
-      /warning: budgets begin anew with each run: .*is no directory.*--state DIR/,
+      /warning: budgets are reset at each run: .*is no directory.*--state DIR/,
     ],
-  ])('begins anew with each start with %s', async (_, flags, warning) => {
+  ])('is reset at each start with %s', async (_, flags, warning) => {
     folder = createFolder({ file: '' });
     const env = { XDG_STATE_HOME: folder.pathOf(flags.length === 0 ? 'file' : 'home') };
     const run = (): Promise<Finished> =>
@@ -161,14 +161,12 @@ describe('a budget of flyball run', () => {
     expect(keptFiles()).toEqual([]);
   });
 
-  it('begins anew with each start without a home, and says so', async () => {
+  it('is reset at each start without a home, and says so', async () => {
     folder = createFolder();
     const env = { XDG_STATE_HOME: '', HOME: '' };
     const end = await start(BUDGET, spend(1), [], env).finished;
     expect(allowed(end)).toBe(1);
-    expect(end.err).toContain(
-      'warning: budgets begin anew with each run: neither HOME nor XDG_STATE_HOME says',
-    );
+    expect(end.err).toContain('warning: budgets are reset at each run: neither HOME nor XDG_STATE_HOME says');
   });
 });
 
@@ -182,9 +180,7 @@ it.each([
   running.push(serving);
   serving.process.kill('SIGTERM');
   const { err } = await serving.finished;
-  expect(err.match(/warning: budgets begin anew with each start: give --state DIR/g) ?? []).toHaveLength(
-    times,
-  );
+  expect(err.match(/warning: budgets are reset at each start: give --state DIR/g) ?? []).toHaveLength(times);
 });
 
 it('of policies without budgets only the usage history is kept', async () => {

@@ -103,7 +103,7 @@ describe('kubectl flyball', () => {
   });
 
   it('ends its port-forward when it is ended itself', async () => {
-    // That of an earlier command is none of this one.
+    // Ignore the port-forward of an earlier command.
     rmSync(kubectl.pathOf('forwarding'), { force: true });
     const { process: flyball, finished } = start(['top', '--json']);
     await until(
@@ -119,9 +119,9 @@ describe('kubectl flyball', () => {
   });
 
   it.each([
-    [['explain'], 2, 'which pod?'],
-    [['audit', 'show'], 2, 'audit list, or audit verify'],
-    [['doctor', 'agents'], 2, 'what is "agents"?'],
+    [['explain'], 2, 'missing argument POD'],
+    [['audit', 'show'], 2, 'audit list or audit verify'],
+    [['doctor', 'agents'], 2, 'unexpected argument "agents"'],
     [['usage', '-A', '-n', 'x'], 2, '-n does not go with -A'],
     [['docter'], 2, 'did you mean doctor?'],
     [['upgrade', '--namspace', 'x'], 2, 'did you mean --namespace?'],
@@ -137,6 +137,6 @@ describe('kubectl flyball', () => {
     for (const tool of ['dirname', 'readlink']) symlinkSync(`/usr/bin/${tool}`, tools.pathOf(tool));
     const { code, err } = await start(['audit', 'list'], tools.path).finished;
     tools.remove();
-    expect([code, err]).toEqual([125, expect.stringContaining('kubectl: it is not there')]);
+    expect([code, err]).toEqual([125, expect.stringContaining('kubectl: not found')]);
   });
 });

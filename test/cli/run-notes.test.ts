@@ -1,4 +1,4 @@
-// What `flyball run` says of limits while its command runs, at its end, and afterwards.
+// The messages of `flyball run` about limits: while its command runs, at its end, and afterwards.
 
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { createProvider, type Provider } from '../../examples/provider/provider.ts';
@@ -34,7 +34,7 @@ afterAll(async () => {
   await provider.close();
 });
 
-/** Calls so often, and looks each decision up, by which time it has been told of. */
+/** Calls so often, and looks each decision up, by which time it has been reported. */
 const call = (times: number): string => `
   for (let i = 0; i < ${times}; i++) {
     const response = await fetch(process.env.OPENAI_BASE_URL + '/chat/completions', {
@@ -56,7 +56,7 @@ async function onTerminal(script: string): Promise<string> {
 
 const LINE = /^flyball: coder was denied by test\/calls for \d+ min; flyball explain [0-9A-Z]{26}$/m;
 
-it('a command is told that it gets a cheaper model, for what an earlier run has spent', async () => {
+it('a command is notified that it gets a cheaper model, for what an earlier run has spent', async () => {
   const run = async (): Promise<string> =>
     (
       await flyball(runWords(folder.pathOf('cheaper.yaml'), ['--agent', 'coder'], nodeCommand(call(1))), {
@@ -92,7 +92,7 @@ describe('a command whose call is denied', () => {
     const id = /flyball explain ([0-9A-Z]{26})/.exec(err)?.[1] ?? '';
     const explained = await flyball(['explain', id], { env });
     expect([explained.code, explained.err]).toEqual([0, '']);
-    expect(explained.out).toContain('refused (DEFERRED, REQUEST_RATE_EXCEEDED)\n');
+    expect(explained.out).toContain('denied (DEFERRED, REQUEST_RATE_EXCEEDED)\n');
   });
 
   it('reads the line on its terminal when it prints lines', async () => {
@@ -100,7 +100,7 @@ describe('a command whose call is denied', () => {
     expect(shown.slice(0, shown.indexOf('done'))).toMatch(LINE);
   });
 
-  it('has nothing printed into the screen that it draws; it is told at the end', async () => {
+  it('has nothing printed into the screen that it draws; messages are printed at the end', async () => {
     const shown = await onTerminal(
       `process.stdin.setRawMode(true); process.stdout.write('${ENTER}'); ${call(2)}
        process.stdout.write('${LEAVE}'); process.stdin.setRawMode(false); process.exit();`,
@@ -121,7 +121,7 @@ it('calls that a Shadow policy would deny have a column, and no line', async () 
   const words = runWords(folder.pathOf('shadow.yaml'), ['--agent', 'coder'], nodeCommand(call(3)));
   const { err }: Finished = await flyball(words, { env });
   expect(err).not.toContain('flyball explain 0');
-  expect(err).toMatch(/refused +would deny/);
+  expect(err).toMatch(/denied +would deny/);
   expect(err).toMatch(/coder .* 3 +0 +0 +2 .* REQUEST_RATE_EXCEEDED +[0-9A-Z]{26}\n/);
 });
 

@@ -55,7 +55,7 @@ it('one command stops an agent at every flyball of its user, also at later ones,
   expect(statSync(folder.pathOf('flyball/stops.jsonl')).mode & 0o777).toBe(0o600);
 });
 
-it('a quarantine is listed with its end, and the command that people are told lifts it', async () => {
+it('a quarantine is listed with its end, and the printed command lifts it', async () => {
   const provider = await createProvider({});
   onTestFinished(() => provider.close());
   folder.write('p.yaml', watching('Quarantine'));
@@ -116,10 +116,10 @@ it.each([
   [['coder'], 'write --agent coder'],
   [['--agent', 'a', '--reason', 'it', 'loops'], 'in quotes'],
   [['--agent', './bin/coder'], 'can match no agent'],
-  [['--runaway', 'coder'], 'is no id'],
+  [['--runaway', 'coder'], 'is not an id'],
   [['--agent', 'a', '--agent', 'b'], 'one name or glob at a time'],
   [['--everything', '--agent', 'a'], 'does not go with --agent'],
-  [['--everything', '--until', '18:00'], 'no time with its zone'],
+  [['--everything', '--until', '18:00'], 'not a time with a time zone'],
   [['--everything', '--until', '2020-01-01T00:00:00Z'], 'in the past'],
 ])('stop %j names the fix, and stops nothing', async (words, says) => {
   expect(await type('stop', ...words)).toMatchObject({ code: 2, err: expect.stringContaining(says) });

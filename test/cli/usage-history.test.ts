@@ -1,4 +1,4 @@
-// `flyball usage --since`: who spent what, judged by the books of the mock provider.
+// `flyball usage --since`, compared with what the mock provider has counted.
 
 import { existsSync, mkdirSync, readFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
@@ -194,7 +194,7 @@ it('before any call it says so and where else to look, and makes no file', async
 });
 
 it.each([
-  ['--since lately', '--since "lately" is no time: write 24h, 7d'],
+  ['--since lately', '--since "lately" is not a time: write 24h, 7d'],
   ['--period 2999', '--period 2999 has not begun yet'],
   ['--by agent,team', 'is unknown; write some of namespace, agent'],
   ['--csv --json', '--json does not go with --csv'],

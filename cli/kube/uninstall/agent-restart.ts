@@ -7,16 +7,19 @@ import type { PodResource } from '../../doctor/resources.ts';
 import type { Kubectl } from '../kubectl.ts';
 import type { Restart } from './removal-plan.ts';
 
-const LOOK_MS = 500;
+const POLL_MS = 500;
 
-/** Rejects with a Problem (UNAVAILABLE) that says how to go on. `timeoutMs`: for a rollout, or for each pod that is deleted. */
+/**
+ * Rejects with a Problem (UNAVAILABLE) that says how to continue. `timeoutMs` applies to a rollout, or to each deleted
+ * pod.
+ */
 export async function restartAgents(kubectl: Kubectl, restart: Restart, timeoutMs: number): Promise<void> {
   const { namespace, workload, way } = restart;
   try {
     await (way === 'rollout' ? rollOut : deleteInTurn)(kubectl, restart, timeoutMs);
   } catch (error) {
     const fix =
-      'Flyball stays installed for the sidecars that run. Mend it or scale it to 0, and run this again';
+      'Flyball stays installed for the sidecars that run. Fix it or scale it to 0, and run this again';
     const message = `${workload} in ${namespace} did not become ready without a sidecar (${toProblem(error).message}). ${fix}`;
     throw new Problem('UNAVAILABLE', message, error);
   }
@@ -43,7 +46,7 @@ async function deleteInTurn(kubectl: Kubectl, restart: Restart, timeoutMs: numbe
     while ((await countReady(kubectl, restart)) < ready) {
       if (performance.now() > endMs)
         throw new Problem('UNAVAILABLE', `no ready pod replaced ${metadata.name}`);
-      await pause(LOOK_MS);
+      await pause(POLL_MS);
     }
   }
 }

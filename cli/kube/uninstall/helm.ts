@@ -1,4 +1,4 @@
-// The user's own helm, against the cluster that kubectl was told.
+// Runs the user's helm against the same cluster as kubectl.
 
 import { execFile } from 'node:child_process';
 import { toPrintable } from '../../../runtime/printable.ts';
@@ -7,15 +7,15 @@ import type { Kubectl } from '../kubectl.ts';
 
 const MAX_MESSAGE = 1_024;
 
-/** Rejects with a Problem (UNAVAILABLE) that says what it complains of. */
+/** Resolves to the output of helm. Rejects with a Problem (UNAVAILABLE) that has its error message. */
 export function runHelm({ select }: Kubectl, ...words: readonly string[]): Promise<string> {
   const where = select.map((word, at) => (at % 2 === 0 && word === '--context' ? '--kube-context' : word));
   return new Promise((resolve, reject) => {
     execFile('helm', [...where, ...words], (error, printed, complaint) => {
       if (error === null) return resolve(printed);
-      const said =
-        error.code === 'ENOENT' ? 'it is not there: install it, and put it on the PATH' : complaint.trim();
-      reject(new Problem('UNAVAILABLE', `helm: ${toPrintable(said, MAX_MESSAGE)}`, error));
+      const message =
+        error.code === 'ENOENT' ? 'not found: install it, and put it on the PATH' : complaint.trim();
+      reject(new Problem('UNAVAILABLE', `helm: ${toPrintable(message, MAX_MESSAGE)}`, error));
     });
   });
 }

@@ -4,7 +4,7 @@ import { mapOf } from '../../../core/common/plain-value.ts';
 import { conditionOf, type Resource } from '../../../operator/kube/api/resource.ts';
 import { POLICY_PLURALS } from '../../../operator/kube/policies/policy-resource.ts';
 import { UNINSTALLED } from '../../../operator/kube/status/uninstalled-status.ts';
-import type { Labelled, PodResource, WebhookConfiguration } from '../../doctor/resources.ts';
+import type { LabelledResource, PodResource, WebhookConfiguration } from '../../doctor/resources.ts';
 import type { Kubectl } from '../kubectl.ts';
 import type { Controller, RemovalSurvey } from './removal-plan.ts';
 
@@ -21,7 +21,7 @@ const CONTROLLERS = [
 /** Rejects with the Problems of kubectl. */
 export async function surveyCluster(kubectl: Kubectl): Promise<RemovalSurvey> {
   const [namespaces, pods, controllers, webhookConfigurations, policies] = await Promise.all([
-    kubectl.list<Labelled>(['namespaces']),
+    kubectl.list<LabelledResource>(['namespaces']),
     kubectl.list<PodResource>(['pods']),
     kubectl.list<Controller>(CONTROLLERS),
     kubectl.list<WebhookConfiguration>([WEBHOOK_TYPE]),
@@ -30,7 +30,7 @@ export async function surveyCluster(kubectl: Kubectl): Promise<RemovalSurvey> {
   return { namespaces, pods, controllers, webhookConfigurations, policies };
 }
 
-/** Those whose status does not say yet that Flyball is uninstalled. Their definitions may be gone. */
+/** The policies whose status does not yet say that Flyball is uninstalled. The CRDs may already be deleted. */
 export async function findStalePolicies(kubectl: Kubectl): Promise<readonly Resource[]> {
   const types = Object.values(POLICY_PLURALS).map((plural) => `${plural}.flyball.dev`);
   const defined = await kubectl.run(

@@ -25,7 +25,7 @@ describe('flyball prices', () => {
 
   it('of a file that extends it prints both, and the own price where there are two', async () => {
     const text = JSON.stringify({ extends: 'built-in', date: '2026-12-01', models: MINE });
-    // An editor on Windows writes a mark in front.
+    // An editor on Windows writes a byte order mark.
     const { out } = await flyball(['prices', '--prices', fileOf('more.json', `\uFEFF${text}`)]);
     expect(out).toMatch(/^my-model +1\.50 /m);
     expect(out.match(/^gpt-5 .*$/gm)).toEqual([expect.stringMatching(/^gpt-5 +1\.50 /)]);
@@ -41,7 +41,9 @@ describe('flyball prices', () => {
   it('says of a model what else changes its price, and from which one an unknown one has its own', async () => {
     const { code, out } = await flyball(['prices', 'gpt-99-sol']);
     expect(code).toBe(0);
-    expect(out).toMatch(/^not in the table: counts as gpt-[\d.]+-sol, the dearest of its family\n/);
+    expect(out).toMatch(
+      /^not in the table: counts as gpt-[\d.]+-sol, the most expensive model of its family\n/,
+    );
     expect(out).toMatch(/^input of calls with more than 272000 +\d/m);
     expect(out).toMatch(/^a web search +0\.01$/m);
     expect(out).toMatch(/^a file search +0\.0025$/m);

@@ -66,7 +66,7 @@ describe('the command', () => {
     expect(before.out).toBe('Google itself\n');
   });
 
-  it('that is Gemini CLI without a sign-in runs as before, and its user is told how to have it governed', async () => {
+  it('that is Gemini CLI without a sign-in runs as before, and its user gets a hint on how to have it governed', async () => {
     const script = '#!/bin/sh\nprintenv GOOGLE_GEMINI_BASE_URL || echo Google itself\n';
     const home = createFolder({ gemini: script });
     chmodSync(home.pathOf('gemini'), 0o755);
@@ -276,12 +276,12 @@ describe('a policy that selects nothing here', () => {
   });
 });
 
-describe('a mistake on the command line', () => {
+describe('an error on the command line', () => {
   it.each([
-    [['run'], 2, 'which command?'],
-    [['run', '--', 'true'], 2, 'which policies?'],
+    [['run'], 2, 'missing argument COMMAND'],
+    [['run', '--', 'true'], 2, 'missing policies'],
     [['run', '--polices', 'x', '--', 'true'], 2, 'did you mean --policies?'],
-    [['run', 'agent.py', '--policies', 'x'], 2, 'stands behind --'],
+    [['run', 'agent.py', '--policies', 'x'], 2, 'after --'],
     [['run', '--policies', 'x', '--port', 'eighty', '--', 'true'], 2, '--port'],
     [['run', '--policies', '/does/not/exist', '--', 'true'], 125, 'cannot be read'],
     [['run', '--policy', 'x', '--', 'true'], 2, 'did you mean --policies?'],
@@ -294,15 +294,15 @@ describe('a mistake on the command line', () => {
     ],
     [['run', '--join', '127.0.0.1:15580', '--', 'true'], 2, 'such as http://127.0.0.1:15580'],
     [['rnu'], 2, 'did you mean run?'],
-    [['explain'], 2, 'which ID?'],
-    [['check'], 2, 'which PATH?'],
+    [['explain'], 2, 'missing argument ID'],
+    [['check'], 2, 'missing argument PATH'],
   ])('%j gives code %d and says how it is done', async (words, code, text) => {
     const end = await flyball(words);
     expect([end.code, end.out]).toEqual([code, '']);
     expect(end.err).toContain(text);
   });
 
-  it('two base URLs that differ are refused: prompts must not go to a host that was not meant', async () => {
+  it('two base URLs that differ are rejected: prompts must not go to a host that was not meant', async () => {
     const end = await flyball(['run', '--policies', policies(), '--', 'true'], {
       env: { OPENAI_BASE_URL: 'http://a.example/v1', OPENAI_API_BASE: 'http://b.example/v1' },
     });

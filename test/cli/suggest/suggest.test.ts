@@ -36,7 +36,7 @@ function policiesOf(yaml: string): Policy[] {
   });
 }
 
-/** Plays the calls at their times. Of each agent: how many minutes it was active in, and in how many a call was refused. */
+/** Plays the calls at their times. Counts for each agent its active minutes, and the minutes with a denial. */
 function replay(
   yaml: string,
   calls: readonly PlayedCall[],
@@ -87,7 +87,7 @@ function replay(
 describe('the suggested policy', () => {
   it.each([
     1, 2, 3,
-  ])('passes `check` as it is, and refuses of the same traffic at most one minute in a hundred (seed %d)', async (seed) => {
+  ])('passes `check` as it is, and denies of the same traffic at most one minute in a hundred (seed %d)', async (seed) => {
     const traffic = createTraffic(seed, 9);
     const { code, out } = await suggest(logOf(traffic));
     expect(code).toBe(0);
@@ -103,7 +103,7 @@ describe('the suggested policy', () => {
     }
   });
 
-  it('bounds what is more: of three times the traffic it refuses the busy minutes of every busy agent', async () => {
+  it('bounds what is more: of three times the traffic it denies the busy minutes of every busy agent', async () => {
     const traffic = createTraffic(4, 9);
     const { out } = await suggest(logOf(traffic));
     const thrice = traffic.flatMap((call) => [call, call, call]);
@@ -190,7 +190,7 @@ describe('the suggested policy', () => {
   });
 });
 
-describe('a log that tells too little', () => {
+describe('a log with too little data', () => {
   it('gives a warning for calls whose end it does not have; they count as requests', async () => {
     const lines = logOf(createTraffic(1, 1)).split('\n');
     const { code, out, err } = await suggest(lines.filter((line) => !line.includes('"settle"')).join('\n'));
@@ -199,10 +199,10 @@ describe('a log that tells too little', () => {
       true,
       false,
     ]);
-    expect(err).toMatch(/the log does not tell what \d+ calls used; they count as requests only\n/);
+    expect(err).toMatch(/the log does not record what \d+ calls used; they count as requests only\n/);
   });
 
-  it('gives a warning where limits have refused calls', async () => {
+  it('gives a warning if limits have denied calls', async () => {
     const log = logOf(createTraffic(1, 1));
     let at = 0;
     const enforced = log.replaceAll('"outcome":"allow"', (outcome) =>
@@ -210,7 +210,7 @@ describe('a log that tells too little', () => {
     );
     const { err } = await suggest(enforced);
     expect(err).toMatch(
-      /warning: \d+ calls \(2\d %\) were refused; the numbers are no larger than what was let through\n/,
+      /warning: \d+ calls \(2\d %\) were denied; the numbers are no larger than what was let through\n/,
     );
   });
 
@@ -219,7 +219,7 @@ describe('a log that tells too little', () => {
       logOf(createTraffic(1, 1)).replaceAll(/"costMicros":\d+/g, '"costMicros":0'),
     );
     expect(out).not.toContain('unit: USD');
-    expect(err).toContain('limits in dollars are left out: they refuse models without a price');
+    expect(err).toContain('limits in dollars are left out: they deny models without a price');
   });
 
   it('gives a warning, and no limit in tokens or dollars, where paid routes cannot be read', async () => {
@@ -229,17 +229,17 @@ describe('a log that tells too little', () => {
     );
     const { out, err } = await suggest(unreadable.replaceAll('"model":"unknown"', '"model":"unreadable"'));
     expect(out).not.toMatch(/unit: (?:USD|TotalTokens)/);
-    expect(err).toContain('limits in tokens and dollars are left out: they refuse calls to paid routes');
+    expect(err).toContain('limits in tokens and dollars are left out: they deny calls to paid routes');
   });
 
-  it('says that it holds no admitted call', async () => {
+  it('says that it holds no allowed call', async () => {
     const end = await suggest('no log at all\n');
     expect([end.code, end.out]).toEqual([1, '']);
-    expect(end.err).toContain('there is no admitted call in');
+    expect(end.err).toContain('there is no allowed call in');
   });
 
   it.each([
-    [['suggest'], 2, 'which FILE?'],
+    [['suggest'], 2, 'missing argument FILE'],
     [['suggest', '/does/not/exist'], 125, 'cannot read the decision log /does/not/exist'],
     [['suggest', 'x', '--headroom', '0.5'], 2, '--headroom'],
     [
