@@ -94,9 +94,6 @@ Live memory is what remains of heap and buffers after a full collection, which t
 pace of the calls. The warm-up is the first fifth, and at least 60,000 calls; of the rest, the medians of the first and the last quarter are compared.
 Below 120,000 calls memory is not judged.
 
-**The full run does not pass yet.** Counts are exact and live memory is flat. But resident memory rises by about 90 MiB after some 3.2 million calls,
-and stays there. The cause is not known.
-
 ## Against the targets
 
 Why a row says no: [ADR 22](adr/0022-an-http-path-of-our-own.md) for the HTTP path, [ADR 24](adr/0024-withheld-tool-calls.md) for tool rules,
