@@ -1,4 +1,4 @@
-// The ready-made sets of `restrictedActions`: by which names of tools, and by which commands of a shell, each is recognized.
+// The predefined actions of `restrictedActions`, and the tool names and shell commands by which each is recognized.
 
 export const ACTIONS = ['DeleteFiles', 'SendMail', 'MakePayments', 'ForcePush'] as const;
 export type Action = (typeof ACTIONS)[number];
@@ -6,13 +6,13 @@ export type Action = (typeof ACTIONS)[number];
 type ActionSet = {
   /** Completes "does not allow". */
   readonly what: string;
-  /** Tools that do it whatever their arguments are, in lower case with underscores. */
+  /** Tools that perform the action with any arguments, in lower case with underscores. */
   readonly tools: readonly string[];
-  /** Programs that do it whatever their arguments are. */
+  /** Programs that perform the action with any arguments. */
   readonly programs: readonly string[];
   /** What else is recognized, for the reference. */
   readonly more: string;
-  /** Does another program do it with these arguments? */
+  /** True if another program performs the action with these arguments. */
   isDoneBy(program: string, args: readonly string[]): boolean;
 };
 
@@ -59,7 +59,10 @@ export const ACTION_SETS: Readonly<Record<Action, ActionSet>> = {
   },
 };
 
-/** Does the name of a tool say that it does this? `gmail.sendEmail` ends with the words of `send_email`; `undelete_file` deletes none. */
+/**
+ * True if a tool's name ends with words for this action. `gmail.sendEmail` matches `send_email`; `undelete_file` does
+ * not match `delete_file`.
+ */
 export function isNameOf(action: Action, name: string): boolean {
   const words = `_${name.replaceAll(/[-._]+|(?<=[a-z])(?=[A-Z])/g, '_').toLowerCase()}`;
   return ENDINGS.get(action)?.test(words) === true;
@@ -110,7 +113,7 @@ function pays(program: string, args: readonly string[]): boolean {
 /** Options of git itself whose value is the next word. */
 const GIT_OPTIONS = ['-C', '-c', '--git-dir', '--work-tree', '--namespace', '--config-env'];
 
-/** Is it this subcommand of git, with such words behind it? */
+/** True if the command is this git subcommand, and `holds` accepts the words after it. */
 function isGit(
   subcommand: string,
   program: string,
@@ -130,7 +133,7 @@ function isDryRun(args: readonly string[]): boolean {
   return args.some((arg) => arg === '--dry-run' || hasLetter(arg, 'n'));
 }
 
-/** Is it among short options such as `-fdx`? Behind `-e` and `-o` stands a value. */
+/** True if the letter is among short options such as `-fdx`. Letters after `-e` or `-o` are a value. */
 function hasLetter(arg: string, letter: string): boolean {
   return /^-[^-eo\s]*/.exec(arg)?.[0].includes(letter) === true;
 }

@@ -1,4 +1,4 @@
-// Tools of which only the arguments tell what they do: shells, patches and pushes.
+// Finds the actions of tools whose effect depends on their arguments: shells, patches and pushes.
 
 import type { Call } from '../call/call.ts';
 import { ACTIONS, type Action } from './actions.ts';
@@ -8,14 +8,14 @@ type Arguments = NonNullable<Call['args']>;
 
 /** Reads the arguments of some tools. */
 type ArgumentReader = {
-  /** Globs. */
+  /** Globs of tool names. */
   readonly tools: readonly string[];
   /** What such tools can do. */
   readonly actions: readonly Action[];
   actionsOf(args: Arguments): readonly Action[];
 };
 
-/** Characters of the commands of one call that are read. */
+/** Most characters of one call's commands that are parsed. A longer call counts as all actions. */
 export const MAX_SHELL_LENGTH = 131_072;
 
 /** Tools that run commands. */
@@ -72,7 +72,7 @@ function textsOf(values: readonly unknown[]): string[] {
   return values.filter((value) => typeof value === 'string');
 }
 
-/** Each action of each policy asks about the same arguments. */
+/** Memoizes by arguments, because each action of each policy checks the same ones. */
 function once(actionsOf: ArgumentReader['actionsOf']): ArgumentReader['actionsOf'] {
   const known = new WeakMap<Arguments, readonly Action[]>();
   return (args) => {

@@ -1,17 +1,21 @@
-// Which actions a command of a shell does, by itself or by the commands that it starts. What cannot be read does all.
+// Finds the actions that a shell command performs, directly or through commands that it starts. A command that cannot
+// be parsed counts as all actions.
 
 import { ACTION_SETS, ACTIONS, type Action } from './actions.ts';
 import { readShellLine, type ShellCommand } from './shell-line.ts';
 
-/** Commands that start each other, as in `sudo env sh -c`. */
+/** The deepest nesting of commands that start each other, as in `sudo env sh -c`. */
 const MAX_DEPTH = 8;
 
 const SHELLS = ['sh', 'bash', 'zsh', 'dash', 'ksh', 'ash', 'fish', 'su', 'pwsh', 'powershell'];
 
-/** What may stand before a program: a keyword, or the value of a variable. */
+/** What may precede a program: a keyword, or a variable assignment. */
 const PRELUDE = /^(?:(?:[!{]|if|then|elif|else|while|until|do)$|\w+=)/;
 
-/** Programs that start the one behind their options, with the options whose value is the next word. Numbers are skipped anyway. */
+/**
+ * Programs that run the command after their options, each with its options that take a value. Numbers are always
+ * skipped.
+ */
 const STARTERS: ReadonlyMap<string, readonly string[]> = new Map(
   Object.entries({
     bunx: [],
@@ -39,7 +43,7 @@ const STARTERS: ReadonlyMap<string, readonly string[]> = new Map(
   }),
 );
 
-/** Programs that start the one behind such a word. */
+/** Programs that run the command after a matching word. */
 const RUNNERS: ReadonlyMap<string, RegExp> = new Map(
   Object.entries({
     bundle: /^exec$/,
@@ -56,12 +60,12 @@ const RUNNERS: ReadonlyMap<string, RegExp> = new Map(
   }),
 );
 
-/** Of all commands of a line, with repeats. */
+/** The actions of all commands in a line, with duplicates. */
 export function actionsOfLine(line: string, depth = 0): readonly Action[] {
   return readShellLine(line)?.flatMap((command) => actionsOfCommand(command, depth)) ?? ACTIONS;
 }
 
-/** Of one command, with repeats. */
+/** The actions of one command, with duplicates. */
 export function actionsOfCommand({ words, inputs }: ShellCommand, depth = 0): readonly Action[] {
   if (depth > MAX_DEPTH) return ACTIONS;
   const [path = '', ...args] = from(words, (word) => !PRELUDE.test(word));
@@ -77,13 +81,13 @@ export function actionsOfCommand({ words, inputs }: ShellCommand, depth = 0): re
   ];
 }
 
-/** Some programs take a whole line in the place of a program, as in `trap 'rm a' EXIT`. */
+/** Some programs take a whole line instead of a program, as in `trap 'rm a' EXIT`. */
 function actionsOfStarted(command: ShellCommand, depth: number): readonly Action[] {
   const [first = ''] = command.words;
   return [...actionsOfCommand(command, depth), ...(first.includes(' ') ? actionsOfLine(first, depth) : [])];
 }
 
-/** Of a patch in the format of `apply_patch`. */
+/** The actions of a patch in the format of `apply_patch`. */
 export function actionsOfPatch(patch: string): readonly Action[] {
   return /^[ \t]*\*\*\* Delete File:/m.test(patch) ? ['DeleteFiles'] : [];
 }
@@ -113,7 +117,7 @@ function commandsRunBy(program: string, args: readonly string[], inputs: string[
   const isLookUp = program === 'command' && args[0]?.toLowerCase() === '-v';
   if (valued === undefined || isLookUp) return [];
   const words = from(args, (arg, at) => !/^[-\d]/.test(arg) && !valued.includes(args[at - 1] ?? ''));
-  // Its file comes first.
+  // The first argument of flock is its lock file.
   if (program === 'flock') return [{ words: words.slice(words[1] === '-c' ? 2 : 1), inputs }];
   return [{ words, inputs }];
 }
@@ -131,7 +135,7 @@ function commandsBehind(opener: RegExp, args: readonly string[]): ShellCommand[]
   return commands.map((each) => ({ words: from(each, (word) => !word.startsWith('-')), inputs: [] }));
 }
 
-/** The words from the first such one on; none without one. */
+/** The words from the first match on; empty if none matches. */
 function from(words: readonly string[], isFirst: (word: string, at: number) => boolean): string[] {
   const first = words.findIndex(isFirst);
   return first < 0 ? [] : words.slice(first);

@@ -1,4 +1,4 @@
-// The commands that are written in a line of a POSIX shell. Nothing is expanded: `$X` stays `$X`.
+// Parses a line of a POSIX shell into its commands. Nothing is expanded: `$X` stays `$X`.
 
 /** A simple command. */
 export type ShellCommand = {
@@ -8,22 +8,25 @@ export type ShellCommand = {
   readonly inputs: string[];
 };
 
-/** Parentheses and substitutions inside each other. */
+/** The deepest nesting of parentheses and substitutions. */
 const MAX_DEPTH = 16;
 
 const REDIRECTION = /\d{0,2}(<<<|<<-?|[<>]&|>\||&?>>?|<)(?!\()[ \t]*/y;
 /** Plain patterns of a `case`, up to their parenthesis. */
 const PATTERNS = /\s*(?![\s|]|esac\b)(?:[\w*?./=| -]|"[\w. -]{0,64}"|'[\w. -]{0,64}'){1,200}\)/y;
-/** What stands behind `=~`, as far as it has no quotes and runs nothing. */
+/** The pattern after `=~`, as far as it has no quotes and runs nothing. */
 const REGULAR_EXPRESSION = /[ \t]+(?:[^\s'"`$;&<>\\]|\\[^\s]|\$(?!\()){1,200}/y;
 /** Arithmetic that runs nothing. */
 const ARITHMETIC = /\$\(\((?:[\w +*/%<>=-]|\$\w){0,200}\)\)/y;
 const WORD_ENDS = ' \t\r\n;&|()<>';
 
-/** `isIndented`: tabs may stand before its end. */
+/** `isIndented`: tabs may precede the end marker. */
 type HereDocument = { readonly end: string; readonly isIndented: boolean; readonly command: ShellCommand };
 
-/** All commands, also those in substitutions; undefined where they are nested too deeply. Takes linear time, and never throws. */
+/**
+ * All commands, including those in substitutions; undefined if they nest too deeply. Takes linear time and never
+ * throws.
+ */
 export function readShellLine(line: string): ShellCommand[] | undefined {
   return new ShellReader(line).read();
 }
@@ -31,7 +34,7 @@ export function readShellLine(line: string): ShellCommand[] | undefined {
 class ShellReader {
   readonly #line: string;
   readonly #commands: ShellCommand[] = [];
-  /** Their text begins behind the next line break. */
+  /** Here-documents whose text begins after the next line break. */
   readonly #documents: HereDocument[] = [];
   #at = 0;
   #depth = 0;
@@ -46,7 +49,7 @@ class ShellReader {
     return this.#isTooDeep ? undefined : this.#commands;
   }
 
-  /** '' at the end. */
+  /** The next character; '' at the end. */
   get #next(): string {
     return this.#isTooDeep ? '' : this.#line.charAt(this.#at);
   }
@@ -64,7 +67,7 @@ class ShellReader {
     return isThere;
   }
 
-  /** The text before `end`, which is skipped too; all the rest without one. */
+  /** Reads the text before `end`, and skips `end` too. Reads all the rest if there is no `end`. */
   #readThrough(end: string): string {
     const found = this.#line.indexOf(end, this.#at);
     const text = this.#line.slice(this.#at, found < 0 ? undefined : found);
@@ -180,13 +183,13 @@ class ShellReader {
     return text;
   }
 
-  /** A backslash stays unless it stands before what is special there. */
+  /** A backslash stays unless it precedes a character that is special in double quotes. */
   #readInDoubleQuotes(): string {
     if (!'$`"\\\n'.includes(this.#line.charAt(this.#at + 1)) && this.#skip('\\')) return '\\';
     return this.#readSubstitution() ?? this.#readCharacter();
   }
 
-  /** What it prints is not known, and stands as `$`. Undefined where none begins. */
+  /** Reads a substitution and returns `$` for its unknown output. Undefined if none begins here. */
   #readSubstitution(): string | undefined {
     if (this.#next === '$' && this.#skipMatch(ARITHMETIC)) return '$';
     if (this.#skip('$(')) this.#readParentheses();

@@ -1,4 +1,4 @@
-// What an agent wants to do: who, what, and at what estimated cost.
+// A call: what an agent wants to do, who makes it, and its estimated size.
 
 /** LLM = a metered model call, Tool = a call known to be a tool call, HTTP = any other request. */
 export const CALL_KINDS = ['LLM', 'Tool', 'HTTP'] as const;
@@ -12,29 +12,29 @@ export type KeyPart = (typeof KEY_PARTS)[number];
 export const UNKNOWN = 'unknown';
 
 /**
- * The model of a paid call that cannot be read: it could be any, so every limit on models applies to it. A caller who
- * names a model so gains nothing.
+ * The model of a paid call that cannot be parsed. It could be any model, so every limit on models applies. A caller
+ * gains nothing by using this name.
  */
 export const UNREADABLE_MODEL = 'unreadable';
 
-/** Arguments that were sent and cannot be read, known by identity: they could be any, so every rule on arguments applies. */
+/** Stands for arguments that were sent but cannot be parsed. Compare by identity. Every rule on arguments applies. */
 export const UNREADABLE_ARGS: NonNullable<Call['args']> = Object.freeze({});
 
-/** Characters of the longest id. Longer ones that a caller gives are cut, and so share a bucket. */
+/** The maximum length of an id. Longer client-supplied ids are truncated, and may then share a bucket. */
 export const MAX_ID_LENGTH = 256;
 
-/** An id that may stand in a key as it is. */
+/** Matches an id that can be used in a key unchanged. */
 // biome-ignore lint/suspicious/noControlCharactersInRegex: control characters are what it excludes.
 export const CLEAN_ID = /^[^\u0000-\u001f\u007f]{1,256}$/;
 
-/** Characters of the longest path. */
+/** The maximum length of a path, in characters. */
 export const MAX_PATH_LENGTH = 8_192;
 
-/** An agent that another one began, as its client names both. `parent` is '' where the client leaves the main agent out. */
+/** An agent started by another agent, as the client names both. `parent` is '' if the client omits the main agent. */
 export type Subagent = {
   readonly id: string;
   readonly parent: string;
-  /** 1 for one that the main agent began. The least that it can be, where its parent was not seen. */
+  /** 1 if the main agent started it. A lower bound if its parent was not seen. */
   readonly depth: number;
 };
 
@@ -46,27 +46,30 @@ export type Call = {
   /** Namespace. */
   readonly tenant: string;
   readonly agent: string;
-  /** Whether the process was told of the agent; else a caller may have made the name up. */
+  /** True if the agent is configured for this process. Otherwise its name is client-supplied. */
   readonly agentListed: boolean;
   readonly user: string;
-  /** Whether the user is proven: by a signed token, or because the process was started for this user alone. */
+  /** True if the user is verified: by a signed token, or because the process was started for this user alone. */
   readonly userVerified: boolean;
-  /** Of an agent with all of its subagents: as the caller names it, else its run, else the pod. */
+  /** Covers an agent and all of its subagents. The session id that the caller sends, else its run, else the pod. */
   readonly session: string;
   /** The id in the caller's base URL, if it has one. */
   readonly run?: string | undefined;
-  /** Undefined for a main agent, and where the client does not say. */
+  /** Undefined for a main agent, or if the client does not report subagents. */
   readonly subagent?: Subagent | undefined;
-  /** The tool: for HTTP calls the first path segment behind the upstream; UNKNOWN for LLM calls. */
+  /** The tool. For HTTP calls, the first path segment after the upstream; UNKNOWN for LLM calls. */
   readonly tool: string;
   /**
-   * Every name under which this call could be known as a tool: all path segments of an HTTP call.
-   * Restrictions and `match.tools` look at all of them, so that a prefix in the path opens no hole.
+   * Every tool name that this call could have: for an HTTP call, all path segments. Restrictions and `match.tools`
+   * check all of them, so that a path prefix cannot bypass a rule.
    */
   readonly toolNames: readonly string[];
-  /** Of an MCP call over HTTP: the first path segment, which names its server. Its `toolNames` begin with the two of the tool itself. */
+  /**
+   * For an MCP call over HTTP: the first path segment, which names its server. `toolNames` then begins with the two
+   * names of the tool itself.
+   */
   readonly pathTool?: string | undefined;
-  /** A model has asked for this tool, and the agent or the provider runs it: only the request is seen. Left out: false. */
+  /** True for a tool call in a model's response. The agent or the provider runs it, so only the request is seen. */
   readonly isFromModel?: boolean;
   readonly model: string;
   /** Name of the upstream: openai, anthropic, or the name given by the user. */
@@ -76,15 +79,15 @@ export type Call = {
   readonly method: string;
   /** Path at the upstream, without query; '' for calls that are not HTTP. */
   readonly path: string;
-  /** Input tokens as they are estimated before the call (p90); 0 for calls that are not of a model. */
+  /** The estimated input tokens (p90); 0 for calls that are not model calls. */
   readonly inputTokens: number;
-  /** The output cap that the caller set, over all choices; 0 where it set none. */
+  /** The output cap that the caller set, summed over all choices; 0 if it set none. */
   readonly maxOutputTokens: number;
   /**
-   * Arguments of a tool call: plain JSON data, as large as the message that carried it. Undefined where they are not
-   * known. Matched, never recorded. What expressions look at is bounded by themselves (`core/policy/when/json.ts`).
+   * The arguments of a tool call, as plain JSON data of any size; undefined if unknown. They are matched but never
+   * recorded. Expressions bound how much of them they read (`core/policy/when/json.ts`).
    */
   readonly args: Readonly<Record<string, unknown>> | undefined;
-  /** Where the call is traced: what its observers need for its span. No decision looks at it. */
+  /** If the call is traced: what observers need for its span. Decisions ignore it. */
   readonly trace?: object | undefined;
 };

@@ -1,14 +1,15 @@
-// The cost of one call in every unit, in the strengths that a limit may ask for.
+// The estimated cost of one call in every unit, for each way in which a limit may reserve.
 
 import type { InputTokens } from './counted-tokens.ts';
 import { knownStrictOutput, type TokenEstimate } from './token-estimate.ts';
 import { UNIT_INDEX, VECTOR_LENGTH, WITH_CACHE_READS } from './unit.ts';
 
 /**
- * Five cost vectors in one array, and a 0. A limit reads its unit from the block of its `reserve`:
- * LEARNED and STRICT are what is charged; the KNOWN blocks are what the call certainly costs at least, so that only
- * they can make a call too large for a bucket. TYPICAL is what every other such call costs: a budget that has less left
- * is used up.
+ * Five cost vectors (blocks) in one array, followed by a 0. A limit reads its unit from the block for its `reserve`.
+ *
+ * - LEARNED, STRICT: the amounts that are charged.
+ * - KNOWN_LEARNED, KNOWN_STRICT: lower bounds. Only they can make a call too large for a bucket.
+ * - TYPICAL: the median of such calls. A budget that has less left is used up.
  */
 export type CallCost = ArrayLike<number>;
 
@@ -17,14 +18,14 @@ export const STRICT = VECTOR_LENGTH;
 export const KNOWN_LEARNED = 2 * VECTOR_LENGTH;
 export const KNOWN_STRICT = 3 * VECTOR_LENGTH;
 export const TYPICAL = 4 * VECTOR_LENGTH;
-/** Where each vector begins. */
+/** The offset of each block. */
 export const STRENGTHS = [LEARNED, STRICT, KNOWN_LEARNED, KNOWN_STRICT, TYPICAL] as const;
-/** Behind the vectors, always 0: what a limit charges a call that it knows already. */
+/** The index of the 0 after the blocks: the charge for a call whose session a limit has already counted. */
 export const NOTHING = STRENGTHS.length * VECTOR_LENGTH;
-/** From here on a cost may have what a call adds under limits on the sum of an argument. */
+/** From this index on, a cost may have the amounts for limits on the sum of an argument. */
 export const FIRST_SUM = NOTHING + 1;
 
-/** What can be said about a call's cost. */
+/** How much of a call's cost is known. */
 export type Metering =
   /** Every unit is known: a parsed model call, or a call that costs no tokens and no dollars. */
   | 'complete'
@@ -36,7 +37,7 @@ export type Metering =
 /** The largest amount of one call. Sums of several stay exact in a double (2^53 is about 9e15). */
 const MAX_AMOUNT = 1e15;
 
-/** What the call of a tool sets aside, in whole milliseconds. */
+/** The time that a tool call reserves, in whole milliseconds. */
 export type ToolTime = {
   /** p95 of the tool's calls. */
   readonly learnedMs: number;
@@ -44,31 +45,35 @@ export type ToolTime = {
   readonly strictMs: number;
 };
 
-/** The cap of a call, which may be lowered. Lengths are whole output tokens, over all of its answers. */
+/** A call's output cap, which may be lowered. All values are whole output tokens, summed over the call's choices. */
 export type OutputCap = {
-  /** What the call may write. Its cost says the same. */
+  /** The current cap. The call's cost is based on it. */
   readonly tokens: number;
-  /** The least cap that helps such a call; at most `tokens`. */
+  /** The smallest cap that is useful for such a call; at most `tokens`. */
   readonly least: number;
-  /** The least one while open calls may still give more back, so that few answers are cut; from `least` to `tokens`. */
+  /**
+   * The smallest cap while open calls may still refund units, so that few responses are cut off. From `least` to
+   * `tokens`.
+   */
   readonly leastBeside: number;
-  /** The call keeps to it as it came: its caller wrote it, or its model writes no more. */
+  /** True if the unchanged call stays within the cap: its caller set the cap, or it is the model's maximum. */
   readonly isKept: boolean;
   readonly price: OutputPrice;
 };
 
-/** Micro-dollars that the input of a call may cost at most, and a million tokens of its output; 0 where its model has no price. */
+/**
+ * In micro-dollars: the most that a call's input may cost, and the price of a million output tokens. 0 without a price.
+ */
 export type OutputPrice = { readonly inputMicros: number; readonly outputMicrosPerMTok: number };
 
 /**
- * A number from outside as an amount: whole (rounded up) and at most 1e15. What is below 0 or not a number is
- * `otherwise`.
+ * Converts an external number to an amount: rounded up and at most 1e15. Returns `otherwise` if it is negative or NaN.
  */
 export function toAmount(value: number, otherwise: number): number {
   return value >= 0 ? Math.min(Math.ceil(value), MAX_AMOUNT) : otherwise;
 }
 
-/** Micro-dollars of an estimate, by strength. */
+/** The micro-dollars of an estimate, for each block. */
 export type SpendEstimate = {
   readonly learned: number;
   readonly strict: number;
@@ -93,7 +98,7 @@ const REPORT_COST: readonly number[] = REQUEST_COST.map((amount, at) =>
   at % VECTOR_LENGTH === UNIT_INDEX.Concurrency ? 0 : amount,
 );
 
-/** Passes every limit, whatever is left of it. */
+/** Passes every limit at any level. */
 export const NO_COST: CallCost = REQUEST_COST.map(() => 0);
 
 /** The cost of a call that is only counted: one request, one slot, one session, no tokens. */
@@ -101,12 +106,12 @@ export function createRequestCost(): CallCost {
   return REQUEST_COST;
 }
 
-/** The cost of asking about a call that is still open: one request. The slot is held by that call. */
+/** The cost of a request about a call that is still open: one request, and no concurrency slot of its own. */
 export function createReportCost(): CallCost {
   return REPORT_COST;
 }
 
-/** The cost of a call of a tool: that of a request, one tool call, and the time that it is expected to run, in whole milliseconds. */
+/** The cost of a tool call: one request, one tool call, and its expected run time. */
 export function createToolCost(time: ToolTime): CallCost {
   const cost = [...REQUEST_COST];
   for (const block of STRENGTHS) cost[block + UNIT_INDEX.ToolCalls] = 1;
@@ -116,13 +121,13 @@ export function createToolCost(time: ToolTime): CallCost {
   return cost;
 }
 
-/** The cost of a model call. `spend` is undefined where the model has no price. */
+/** The cost of a model call. `spend` is undefined if the model has no price. */
 export function createModelCost(estimate: TokenEstimate, spend: SpendEstimate | undefined): CallCost {
-  // A plain array: a typed one of this size lives outside the heap, and one per call is what the collector feels.
+  // A plain array: a typed array of this size lives outside the heap, and one per call slows the garbage collector.
   const cost = [...REQUEST_COST];
   const { learned, typical, strict, known } = estimate;
   writeTokens(cost, LEARNED, learned, learned.output);
-  // Where output is added, twice of it has margin enough for the input too.
+  // The total uses the typical input: the doubled output estimate has enough margin for the input too.
   writeTotals(cost, LEARNED, typical, learned.output);
   writeTokens(cost, STRICT, strict, strict.output);
   writeTokens(cost, KNOWN_LEARNED, known, known.output);
@@ -144,13 +149,13 @@ function writeTokens(cost: number[], block: number, input: InputTokens, output: 
   writeTotals(cost, block, input, output);
 }
 
-/** Writes what limits on input count into the vector that begins at `block`. */
+/** Writes the amounts for InputTokens limits into the vector at offset `block`. */
 export function writeInput(vector: number[], block: number, { input, cacheReads }: InputTokens): void {
   vector[block + UNIT_INDEX.InputTokens] = toAmount(input, 0);
   vector[block + WITH_CACHE_READS.InputTokens] = toAmount(input + cacheReads, 0);
 }
 
-/** The same of what limits on all tokens count. */
+/** Writes the amounts for TotalTokens limits into the vector at offset `block`. */
 export function writeTotals(
   vector: number[],
   block: number,

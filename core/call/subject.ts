@@ -1,21 +1,21 @@
-// Who shares a full limit fairly with whom.
+// The identity by which waiting calls share a limit fairly: party, user and session.
 
 import type { Call } from './call.ts';
 
-/** Users and sessions that callers only name share what their party gets: nobody gains by making them up, or by more pods. */
+/** Unverified users and sessions divide their party's portion. Inventing ids or adding pods gains a caller nothing. */
 export type Subject = { readonly party: string; readonly user: string; readonly session: string };
 
-/** The party of a call: its user where that is proven, else its agent. */
+/** The party of a call: its user if verified, otherwise its agent. */
 export function partyOf(call: Call): string {
   return call.userVerified ? `user\n${call.tenant}\n${call.user}` : agentPartyOf(call);
 }
 
-/** The party of all calls of this agent whose users are not proven. */
+/** The party of all of this agent's calls that have no verified user. */
 export function agentPartyOf({ tenant, agent }: Call): string {
   return `agent\n${tenant}\n${agent}`;
 }
 
-/** Within the party of a proven user its agents take the place of users. */
+/** The subject of a call. In the party of a verified user, agents take the role of users. */
 export function subjectOf(call: Call): Subject {
   return { party: partyOf(call), user: call.userVerified ? call.agent : call.user, session: call.session };
 }

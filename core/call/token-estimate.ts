@@ -1,13 +1,16 @@
-// The estimated cost of one call before it runs, in the strengths that limits ask for.
+// The estimated tokens of one call before it runs, for each way in which a limit may reserve.
 
 import type { CountedTokens } from './counted-tokens.ts';
 
 /**
- * Token amounts of one LLM call. `reserve: Learned` charges `learned`: the p90 guess of the input and twice the output
- * that is expected. `typical` is the expected input, and the output that half of such calls exceed. `reserve: Strict`
- * charges `strict`: the p99 guess of the input and the full output cap. `known` is what the call certainly costs at least
- * (a lower bound of the input), so that only it can make a call too large. `strict` and `known` take no input as cached. All
- * whole numbers, `known <= strict`.
+ * Token estimates for one LLM call. All are whole numbers, and `known <= strict`.
+ *
+ * - learned: the p90 input and twice the expected output. Charged under `reserve: Learned`.
+ * - typical: the expected input and the median output.
+ * - strict: the p99 input and the full output cap. Charged under `reserve: Strict`.
+ * - known: a lower bound of the input. Only it can make a call too large.
+ *
+ * `strict` and `known` assume that no input is cached.
  */
 export type TokenEstimate = {
   readonly learned: CountedTokens;
@@ -15,13 +18,13 @@ export type TokenEstimate = {
   readonly strict: CountedTokens;
   readonly known: CountedTokens;
   /**
-   * True when the caller capped its output: then `strict.output` is what it asked for, and may make the call too large.
-   * Otherwise it is the model's maximum or a guess, which is clamped to the bucket.
+   * True if the caller capped its output. Then `strict.output` is that cap, and may make the call too large. Otherwise
+   * it is the model's maximum or a guess, which is clamped to the bucket's capacity.
    */
   readonly outputBounded: boolean;
 };
 
-/** Output that a Strict limit knows the call to cost: the whole cap where the caller set one, which may be too large. */
+/** The output that a Strict limit treats as certain: the whole cap if the caller set one. */
 export function knownStrictOutput({ strict, known, outputBounded }: TokenEstimate): number {
   return outputBounded ? strict.output : known.output;
 }

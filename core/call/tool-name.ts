@@ -1,12 +1,14 @@
-// The names of one tool. Clients put the name of an MCP server before those of its tools.
+// The names of one tool. Clients prefix the names of MCP tools with the name of their server.
 
 const PREFIX = 'mcp__';
 const SEPARATOR = '__';
 
-/** As Gemini CLI writes it. Nothing says where a server with underscores in its name ends: the first one counts. */
+/**
+ * Gemini CLI's format. It is ambiguous if the server's name has underscores, so the first underscore ends that name.
+ */
 const SINGLE_UNDERSCORES = /^mcp_([^_]+)_(.+)$/;
 
-/** Every name under which a tool is known, the one without a server first. `server`: where the name does not say it. */
+/** Every name of a tool, starting with the one without a server. Pass `server` if `name` does not include it. */
 export function namesOfTool(name: string, server?: string): string[] {
   if (server !== undefined) return [name, `${PREFIX}${server}${SEPARATOR}${name}`];
   const [, named, tool] = SINGLE_UNDERSCORES.exec(name) ?? [];

@@ -16,13 +16,13 @@ export const VECTOR_UNITS = [
   'USD',
 ] as const;
 
-/** The units of a limit. ArgumentSum, in millionths, has no slot: each of its limits has an amount of its own (argument-sum.ts). */
+/** All units. ArgumentSum, in millionths, has no slot: each of its limits has its own amount (argument-sum.ts). */
 export const UNITS = [...VECTOR_UNITS, 'ArgumentSum'] as const;
 
 export type VectorUnit = (typeof VECTOR_UNITS)[number];
 export type Unit = (typeof UNITS)[number];
 
-/** The units that only model calls cost, and that are read from what a call says. */
+/** The units that only model calls cost, and that are read from the request and the response. */
 export const METERED_UNITS: ReadonlySet<Unit> = new Set([
   'InputTokens',
   'OutputTokens',
@@ -43,15 +43,15 @@ export const UNIT_INDEX: Readonly<Record<VectorUnit, number>> = {
   USD: 8,
 };
 
-/** The token units once more, with what the provider read from its cache. */
+/** Positions of the token units with cache reads included. */
 export const WITH_CACHE_READS = { InputTokens: 9, TotalTokens: 10 } as const;
 
-/** Sidecars tell owners amounts by position: what is new goes to the end. */
+/** Sidecars send amounts to owners by position, so a new position must go at the end. */
 export const VECTOR_LENGTH = 11;
 
 /**
- * Amounts by position: UNIT_INDEX and WITH_CACHE_READS. Length VECTOR_LENGTH. A plain array: a typed one of this size lives
- * outside the heap, and there is one for each call.
+ * Amounts at the positions of UNIT_INDEX and WITH_CACHE_READS, VECTOR_LENGTH in all. A plain array: a typed array of
+ * this size lives outside the heap, and there is one for each call.
  */
 export type CostVector = number[];
 

@@ -1,8 +1,8 @@
 // What a finished model call really used, as the provider reported it.
 
 /**
- * Token counts of one call, and what else its price depends on. Explicit zeros are zeros; a missing usage is
- * `undefined`, not this. An optional field is absent where the answer does not say it.
+ * The token counts of one call, and the other facts that its price depends on. A usage that was not reported is
+ * `undefined`, never zeros. An optional field is absent if the response does not report it.
  */
 export type Usage = {
   /** Input tokens that were not read from a cache (cache writes excluded too). */
@@ -15,19 +15,19 @@ export type Usage = {
   readonly hourCacheWriteTokens?: number | undefined;
   /** Web searches that the provider ran and bills by use. */
   readonly webSearches?: number | undefined;
-  /** The same of searches in files that the provider stores. */
+  /** File searches that the provider ran and bills by use. */
   readonly fileSearches?: number | undefined;
-  /** The id of the answer, by which a later call can go on with it. */
+  /** The id of the response, by which a later call can continue from it. */
   readonly id?: string | undefined;
-  /** The model that served the call, as the answer names it. */
+  /** The model that served the call, as the response names it. */
   readonly model?: string | undefined;
-  /** The service tier that served it, as the answer names it: `priority`, `flex`, `batch`, `fast`. */
+  /** The service tier that served the call, as the response names it: `priority`, `flex`, `batch`, `fast`. */
   readonly tier?: string | undefined;
-  /** It was kept in one region, for which the provider bills a surcharge. */
+  /** The call was processed within one region, for which the provider bills a surcharge. */
   readonly isRegional?: boolean | undefined;
   /**
-   * Where one call made the provider run several prompts (compaction, an advisor), each of those that are billed, with
-   * its own model. Their tokens add up to the counts above; each is priced by itself.
+   * If the provider ran several prompts for one call (compaction, an advisor): each billed prompt, with its own model.
+   * Their tokens add up to the counts above. Each is priced separately.
    */
   readonly parts?: readonly Usage[] | undefined;
 };

@@ -1,4 +1,5 @@
-// Dollars as decimal strings, read digit by digit: 0.1 has no exact binary fraction, "0.1" is exactly 100,000 micros.
+// Converts between decimal strings and micro-dollars. 0.1 has no exact binary form, but "0.1" is exactly 100,000
+// micros.
 
 import { MICROS_PER_USD } from './unit.ts';
 

@@ -1,4 +1,4 @@
-// Chains, found once per kind of call and then remembered.
+// Finds the limits and tool rules that apply to a call, and caches the resulting chain.
 
 import { type Call, type CallKind, UNREADABLE_MODEL } from '../call/call.ts';
 import type { KeyTable } from '../key/key-table.ts';
@@ -18,8 +18,8 @@ import {
 } from './chain-tree.ts';
 
 /**
- * Chains by the attributes of a call, bounded. What was not asked for since the newer half of the bound was filled is
- * forgotten: a chain is only a cache of slots.
+ * A bounded cache of chains by the attributes of a call. It has two generations: when the newer one reaches half of the
+ * bound, the older one is dropped. That loses no usage, because a chain only refers to slots.
  */
 export class ChainCache {
   readonly #keys: KeyTable;
@@ -28,7 +28,7 @@ export class ChainCache {
   #older = new ChainTree<Chain>();
   #policySet: PolicySet = { revision: 0, rules: [], tools: [] };
   #parts: readonly ChainPart[] = [];
-  /** By the expression that they were compiled from: limits with the same one share its answer. */
+  /** Compiled `when` conditions by their source, so that limits with the same expression share one evaluation. */
   #conditions: ReadonlyMap<string, Condition> = new Map();
   #restrictions: readonly Restriction[] = [];
   #generation = -1;
@@ -38,12 +38,12 @@ export class ChainCache {
     this.#maxChains = maxChains;
   }
 
-  /** Chains remembered now. */
+  /** The number of cached chains. */
   get size(): number {
     return this.#newer.size + this.#older.size;
   }
 
-  /** The rules that chains are made from. Drops every chain. */
+  /** Activates a policy set and clears the cache. */
   apply(policySet: PolicySet): void {
     this.#policySet = policySet;
     this.#parts = partsOf(policySet);
@@ -58,7 +58,7 @@ export class ChainCache {
     return this.#newer.find(this.#parts, call) ?? this.#remember(call, nowMs);
   }
 
-  /** The chain of exactly these rules, whatever they match: what an owner is asked. Unknown ones are left out. */
+  /** The chain of exactly these rules, ignoring their `match`: for a reserve request at an owner. Skips unknown ids. */
   chainOfRules(ids: readonly string[], call: Call, nowMs: number): Chain {
     const rules = this.#policySet.rules.filter(({ id }) => ids.includes(id));
     return this.#toChain(rules, call, nowMs);
@@ -66,7 +66,7 @@ export class ChainCache {
 
   #remember(call: Call, nowMs: number): Chain {
     const chain = this.#older.find(this.#parts, call) ?? this.#build(call, nowMs);
-    // Building may have swept the key table; what was cached before then may name slots that are gone.
+    // Building may have swept the key table, so chains cached earlier may refer to evicted slots.
     if (this.#generation !== this.#keys.generation) return this.chainOf(call, nowMs);
     if (this.#newer.size >= this.#maxChains / 2) {
       this.#older = this.#newer;
@@ -76,7 +76,7 @@ export class ChainCache {
     return chain;
   }
 
-  /** What this call is asked beside its attributes. Calls that agree in their attributes are asked the same. */
+  /** The conditions to evaluate for this call. Calls with the same attributes have the same conditions. */
   #questionsFor(call: Call): Questions {
     const restrictions = this.#restrictions.filter(({ condition, covers }) => condition && covers(call));
     if (this.#conditions.size === 0 && restrictions.length === 0) return NO_QUESTIONS;
@@ -119,17 +119,17 @@ export class ChainCache {
 }
 
 /**
- * The attributes that some rule looks at, `toolNames` last: calls that agree in them have the same chain. An attribute
- * that no rule looks at, such as a session of its own for each call, fills no cache. Only `toolNames` has any length,
- * and so must be last: a name could not be told from the part behind it.
+ * The attributes that some rule reads. Calls that agree in them have the same chain. Other attributes, such as a new
+ * session for each call, must not fill the cache. `toolNames` must be last: its length varies, so a name could be
+ * confused with the next part.
  */
 function partsOf({ rules, tools }: PolicySet): readonly ChainPart[] {
   const parts = new Set<ChainPart>(rules.flatMap(({ per }) => per));
-  // The key of a verified user is another one than that of who only claims to be it.
+  // A verified user and an unverified user with the same name have different keys.
   if (parts.has('user') || parts.has('session')) parts.add('verifiedUser');
   if (rules.some(({ match }) => match.kinds !== undefined)) parts.add('kind');
   if (rules.some(({ match }) => match.kinds?.includes('Tool'))) parts.add('isTool');
-  // Whether a call can be read stands in its model.
+  // The model also marks a call as unreadable.
   if (rules.some(({ match }) => match.models !== undefined || match.kinds !== undefined)) parts.add('model');
   if (rules.some(({ match }) => match.upstreams !== undefined)) parts.add('upstream');
   if (rules.some(({ countsTenant }) => countsTenant !== undefined)) parts.add('tenant');
@@ -147,7 +147,7 @@ function matches(rule: LimitRule, call: Call): boolean {
   if (call.isFromModel === true && !countsAgentTools(rule, rule.agentTools)) return false;
   if (rule.countsTenant?.(call.tenant) === false) return false;
   const { kinds, tools, models, upstreams } = rule.match;
-  // What is unknown makes a limit apply: else a route that cannot be read would be the way around it.
+  // A limit applies if the model is unknown. Otherwise an unreadable route would bypass it.
   const isUnreadable = call.model === UNREADABLE_MODEL;
   return (
     (kinds === undefined || isOfKind(kinds, call) || (isUnreadable && kinds.includes('LLM'))) &&
@@ -157,7 +157,7 @@ function matches(rule: LimitRule, call: Call): boolean {
   );
 }
 
-/** The call of a tool over HTTP is of both kinds. */
+/** A tool call over HTTP is of both kinds: HTTP and Tool. */
 function isOfKind(kinds: readonly CallKind[], call: Call): boolean {
   return kinds.includes(call.kind) || (kinds.includes('Tool') && isTool(call));
 }

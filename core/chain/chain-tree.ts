@@ -1,45 +1,45 @@
-// Where chains are found: by one attribute of the call after the other, and then by what expressions say of it.
+// The index of the chain cache: a trie over the attributes of a call, then over the results of `when` conditions.
 
 import type { Call, KeyPart } from '../call/call.ts';
 import type { Condition } from '../policy/when/when.ts';
 
-/** What tells calls apart; `verifiedUser` is the user where it is proven. */
+/** An attribute that distinguishes calls. `verifiedUser` is the user if verified, and otherwise empty. */
 export type ChainPart = KeyPart | 'kind' | 'isTool' | 'pathTool' | 'verifiedUser' | 'toolNames';
 
-/** What is asked of a call beside its attributes: conditions in groups whose answers fit in one whole number. */
+/** Conditions to evaluate for a call, in groups whose results fit into the bits of one integer. */
 export type Questions = readonly (readonly Condition[])[];
 
 export const NO_QUESTIONS: Questions = [];
 
 const GROUP_SIZE = 30;
 
-/** The questions that these conditions make. */
+/** Splits conditions into groups. */
 export function toQuestions(conditions: readonly Condition[]): Questions {
   const starts = Array.from({ length: Math.ceil(conditions.length / GROUP_SIZE) }, (_, i) => i * GROUP_SIZE);
   return starts.map((start) => conditions.slice(start, start + GROUP_SIZE));
 }
 
-/** What comes next on the way: an attribute, or answers. */
+/** A node of the trie. `next` is keyed by an attribute value, or by the result bits of a group. */
 type Branch<Leaf> = {
   readonly next: Map<string | number, Branch<Leaf>>;
-  /** Behind the last attribute: what is asked of the call then. */
+  /** On the node after the last attribute: the conditions to evaluate next. */
   questions: Questions;
   leaf: Leaf | undefined;
 };
 
 /**
- * A tree, so that no key has to be put together for a look-up. `parts` are the same for all calls, and calls that agree
- * in them are asked the same questions. Questions are asked anew for each call: what they look at, such as a path or a
- * number of tokens, has so many values that it would fill the tree.
+ * A trie, so that a lookup builds no key. `parts` must be the same for all calls, and calls that agree in them must
+ * have the same conditions. Conditions are evaluated on every lookup: their inputs, such as a path or a token count,
+ * have too many values to index.
  */
 export class ChainTree<Leaf> {
-  /** How often something was added. */
+  /** The number of calls to `add`. */
   size = 0;
   readonly #root = createBranch<Leaf>();
-  /** Other rules hold for tool calls in the answers of models. As a part, that would cost every call a look-up. */
+  /** Tool calls in model responses have other rules. A second root saves every call one more lookup. */
   readonly #fromModel = createBranch<Leaf>();
 
-  /** What was added for a call that agrees with this one in all parts and answers. */
+  /** The leaf that was added for a call with the same attributes and condition results. */
   find(parts: readonly ChainPart[], call: Call): Leaf | undefined {
     let branch: Branch<Leaf> | undefined = this.#rootOf(call);
     for (const part of parts) {
@@ -77,7 +77,7 @@ function attributeOf(call: Call, part: Exclude<ChainPart, 'toolNames'>): string 
       return call.pathTool === undefined ? '' : `/${call.pathTool}`;
     case 'verifiedUser':
       return call.userVerified ? call.user : '';
-    // By name, since `call[part]` with many names is a search in a table.
+    // Named access is faster: `call[part]` with many different names is a hash lookup.
     case 'tenant':
       return call.tenant;
     case 'agent':
@@ -89,7 +89,7 @@ function attributeOf(call: Call, part: Exclude<ChainPart, 'toolNames'>): string 
   }
 }
 
-/** Is this the call of a tool? Over HTTP it is one whose upstream is no model provider. */
+/** True for a tool call. An HTTP call is a tool call if its upstream is not a model provider. */
 export function isTool({ kind, toolNames }: Call): boolean {
   return kind === 'Tool' || toolNames.length > 0;
 }

@@ -1,19 +1,19 @@
-// All buckets that one call must pass.
+// A chain: the buckets of all limits that one call must pass.
 
 import { FIRST_SUM, KNOWN_LEARNED, KNOWN_STRICT, LEARNED, STRICT } from '../call/cost.ts';
 import { METERED_UNITS } from '../call/unit.ts';
 import type { LimitRule } from '../policy/plan.ts';
 import type { Restriction } from '../policy/restriction.ts';
 
-/** The buckets of one call, parallel arrays over its rules. */
+/** The buckets of one call, as parallel arrays over its rules. A position (`at`) is an index into them. */
 export type Chain = {
-  /** The chain that this one was taken out of; undefined for one that is whole. */
+  /** The complete chain, if this one has only its local buckets; otherwise undefined. */
   readonly whole: Chain | undefined;
   readonly rules: readonly LimitRule[];
   readonly slots: Int32Array;
   /** The unit that each rule counts, as a position in a cost vector. */
   readonly unitAt: Uint8Array;
-  /** Where each rule finds its charge and its known cost in a CallCost. */
+  /** For each rule, the index of its charge and of its known cost in a CallCost. */
   readonly chargeAt: Uint16Array;
   readonly knownAt: Uint16Array;
   /** Slots of enforced limits that get units back when calls end: concurrency limits and budgets. */
@@ -24,23 +24,23 @@ export type Chain = {
   readonly paced: readonly number[];
   /** Positions of rules that count sessions. */
   readonly sessions: readonly number[];
-  /** Positions of rules that sum an argument. They read a cost that `withSums` has made for this chain. */
+  /** Positions of rules that sum an argument. They need a cost that `withSums` has extended for this chain. */
   readonly sums: readonly number[];
-  /** Positions of rules whose buckets are at an owner. */
+  /** Positions of shared rules, whose buckets an owner keeps. */
   readonly shared: readonly number[];
   /** Positions of enforced strict rules that count output: the cap of a call may be lowered for them. */
   readonly capped: readonly number[];
-  /** Positions of enforced rules that allow nothing (limit or maximum 0): whatever costs their unit is forbidden. */
+  /** Positions of enforced rules with a limit or maximum of 0. They forbid every call that costs their unit. */
   readonly zeros: readonly number[];
-  /** The same of Shadow rules. */
+  /** Like `zeros`, for Shadow rules. */
   readonly shadowZeros: readonly number[];
-  /** The restriction that refuses this call whatever the levels are; undefined when none does. */
+  /** The tool restriction that denies this call regardless of levels, if any. */
   readonly forbiddenBy: Restriction | undefined;
-  /** The restriction that would refuse it if it were enforced. */
+  /** Like `forbiddenBy`, for Shadow rules. */
   readonly shadowForbiddenBy: Restriction | undefined;
 };
 
-/** The buckets of these rules, as a whole chain. No tool rule forbids it. */
+/** A complete chain of these rules, without tool restrictions. */
 export function createChain(rules: readonly LimitRule[], slots: ArrayLike<number>): Chain {
   const sums = positionsOf(rules, ({ unit }) => unit === 'ArgumentSum');
   const placesBy = (placeOf: (rule: LimitRule) => number): Uint16Array =>
@@ -68,7 +68,7 @@ export function createChain(rules: readonly LimitRule[], slots: ArrayLike<number
   };
 }
 
-/** A whole chain without the buckets at these positions. */
+/** A part of a complete chain: without the buckets at these positions. */
 export function chainWithout(whole: Chain, positions: readonly number[]): Chain {
   const isKept = (_: unknown, at: number): boolean => !positions.includes(at);
   const { forbiddenBy, shadowForbiddenBy } = whole;
@@ -76,18 +76,18 @@ export function chainWithout(whole: Chain, positions: readonly number[]): Chain 
   return { ...part, whole, forbiddenBy, shadowForbiddenBy };
 }
 
-/** The whole chain of a call that the rules with these ids have counted already. One that allows nothing by now stays. */
+/** The complete chain without the rules that have already counted the call. A rule that now allows nothing stays. */
 export function chainUncounted(chain: Chain, counted: readonly string[]): Chain {
   const positions = positionsOf(chain.rules, (rule) => counted.includes(rule.id) && !allowsNothing(rule));
   return { ...chainWithout(chain, positions), whole: undefined };
 }
 
-/** Where a CallCost says what a rule charges. */
+/** The index in a CallCost of the amount that this rule charges. */
 export function chargeAtOf({ reserve, unitIndex }: LimitRule): number {
   return (reserve === 'Strict' ? STRICT : LEARNED) + unitIndex;
 }
 
-/** Where it says what the call certainly costs under that rule. */
+/** The index in a CallCost of the amount that the call is certain to cost under this rule. */
 export function knownAtOf(rule: LimitRule): number {
   return knownBlockOf(rule) + rule.unitIndex;
 }
@@ -99,8 +99,8 @@ function positionsOf(rules: readonly LimitRule[], has: (rule: LimitRule) => bool
 }
 
 /**
- * Under a strict limit a call must fit whatever it may cost: its caller can bound that. How long a tool will run nobody
- * can.
+ * Under a strict limit, a call's worst-case tokens and dollars must fit, because its caller can cap them. A caller
+ * cannot cap how long a tool runs.
  */
 function knownBlockOf({ reserve, strict, unit }: LimitRule): number {
   if (strict && METERED_UNITS.has(unit)) return STRICT;

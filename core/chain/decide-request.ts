@@ -1,15 +1,15 @@
-// One call to decide.
+// The input of a decision: a call, its cost, and how long it may wait.
 
 import type { Call } from '../call/call.ts';
 import type { CallCost, Metering, OutputCap } from '../call/cost.ts';
 import type { LimitRule } from '../policy/plan.ts';
 
 /**
- * What is known of shared limits before a decision.
+ * How a decision treats shared limits.
  *
- * - granted: their owners have set aside what the call asks of these rules. They are neither asked nor charged here. Those
- *   that are `alone` have no owner at the moment, and this process enforces them like its own.
- * - asked: an owner is asked for these rules. It decides by them alone, whatever they match.
+ * - granted (in a sidecar): owners have reserved the call's cost under `rules`, so those are not charged here. The
+ *   rules in `alone` have no owner at the moment, and this process enforces them like local ones.
+ * - asked (in an owner): a sidecar's reserve request. The owner decides by `rules` only, ignoring their `match`.
  */
 export type SharedTerms =
   | {
@@ -21,39 +21,47 @@ export type SharedTerms =
 
 export type DecideRequest = {
   readonly call: Call;
-  /** Remembered until the call is settled: it must not change. */
+  /** Kept by reference until the call is settled: it must not change. */
   readonly cost: CallCost;
   readonly metering: Metering;
-  /** Whoever sends the call can lower its cap. Left out: the cost is as it is. */
+  /** Set if the front end can lower the call's output cap. If omitted, the cost is fixed. */
   readonly output?: OutputCap | undefined;
-  /** The provider does more within the call than any cap bounds, such as running tools: no strict limit can be kept. */
+  /** The provider does work that no cap bounds, such as running tools. A strict limit cannot be enforced then. */
   readonly isUnbounded?: boolean | undefined;
   /** The longest hold that the client's own deadline allows, in milliseconds. */
   readonly maxHoldMs: number;
-  /** It is known when its client gives up: it may wait that long for open calls to end, where a limit does not say how long. */
+  /**
+   * The client's timeout is known. Unless a limit sets its own wait, the call may wait that long for open calls to end.
+   */
   readonly isPatient?: boolean | undefined;
-  /** Its client announces a deadline, or loses a denied call, or sleeps without a word: it may wait that long for anything. */
+  /**
+   * Prefer holding to denying, whatever the call waits for. For clients that announce a deadline, drop a denied call,
+   * or sleep without informing the user.
+   */
   readonly isHeldFirst?: boolean | undefined;
-  /** The longest of these waits where a limit does not say how long, in milliseconds; left out: as long as the limit lets others. */
+  /**
+   * Bounds the waits of `isPatient` and `isHeldFirst`, unless a limit sets its own wait. If omitted, the limit's
+   * `maxEndWaitMs` is the bound.
+   */
   readonly patienceMs?: number | undefined;
-  /** Names the caller for its place in the line of the refused: the same caller, the same number. 32 bits. */
+  /** Identifies the caller in the retry queue: the same caller has the same 32-bit number. */
   callerHash(): number;
-  /** Ids of the rules that counted this call when a model asked for it: they are neither asked nor charged. */
+  /** Ids of the rules that counted this call in a model's response. They are not checked or charged again. */
   readonly countedBy?: readonly string[] | undefined;
   readonly terms?: SharedTerms | undefined;
-  /** The weight of its priority under a limit. Only owners say it: all calls of one sidecar have the same priority. */
+  /** The weight of the call's priority under a limit. Only owners set it: all calls of a sidecar have one priority. */
   readonly weightUnder?: ((rule: LimitRule) => number) | undefined;
 };
 
-/** Millionths by the id of a rule: all that an owner hears of arguments. */
+/** The summed arguments in millionths, by rule id. An owner receives nothing else of the arguments. */
 export type Sums = Readonly<Record<string, number>>;
 
-/** What its party counts for among those who wait under this limit. */
+/** The weight of the call's party in the admission queue of this limit. */
 export function weightOf({ weightUnder }: Pick<DecideRequest, 'weightUnder'>, rule: LimitRule): number {
   return weightUnder?.(rule) ?? 1;
 }
 
-/** How long a limit lets a client wait that is patient, or held first. What the limit itself says counts for everybody. */
+/** The longest hold under this limit for a patient or held-first client. Never below the limit's own `maxWaitMs`. */
 export function patientWaitMs(
   { maxWaitMs, maxEndWaitMs }: Pick<LimitRule, 'maxWaitMs' | 'maxEndWaitMs'>,
   { patienceMs = Number.POSITIVE_INFINITY }: Pick<DecideRequest, 'patienceMs'>,

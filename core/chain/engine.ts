@@ -1,5 +1,7 @@
-// Admission and settlement over a chain of buckets: every bucket is checked before any is charged, in one synchronous
-// step, and every reservation ends exactly once.
+// Reserves and settles the cost of a call over its chain of buckets.
+//
+// A reservation is atomic: every bucket is checked before any is charged. It ends exactly once, in `settle`, which
+// refunds or charges the difference between the estimate and the actual use.
 
 import type { Slot } from '../bucket/bucket-shape.ts';
 import type { BucketTable } from '../bucket/bucket-table.ts';
@@ -18,10 +20,7 @@ import {
 
 export { RESERVATION_DEADLINE_MS, type ReservationId } from './reservation-table.ts';
 
-/**
- * What a call asks of one bucket. Of the buckets that it does not fit (`missing > 0`) it says enough to ask an owner
- * for just the missing credit and then reserve again.
- */
+/** What a call needs from one bucket. A demand with `missing > 0` is a shortage. */
 export type Demand = {
   /** Position in the chain. */
   readonly at: number;
@@ -31,49 +30,49 @@ export type Demand = {
   /** Units that are missing now; 0 or less when the call fits. */
   readonly missing: number;
   /**
-   * Units that may come back when open calls end. Infinity where it is only for them that the call must wait: of a concurrency
-   * limit, and of a budget that may have enough left for it then (a learned one: for a typical call like it).
+   * Units that open calls may refund when they end. Infinity if the call only has to wait for open calls to end: under
+   * a concurrency limit, or under a budget that may have enough then. A learned budget needs enough for a typical call.
    */
   readonly returnable: number;
-  /** Least wait in milliseconds after which this bucket holds the amount if nobody takes from it; Infinity for never. */
+  /** The time until the bucket holds the amount if no other call takes from it; Infinity for never. */
   readonly waitMs: number;
-  /** Of a budget: enough is left, and only its pace makes the call wait. */
+  /** True if a budget has enough left, and only its pace makes the call wait. */
   readonly isPaced?: boolean;
 };
 
-/** All that a call asks of its buckets. */
+/** The demands of a call on its buckets. */
 export type Demands =
   | { readonly kind: 'short'; readonly shortages: readonly Demand[] }
   | { readonly kind: 'too-large'; readonly shortages: readonly Demand[] };
 
 /**
- * - admitted: all enforced buckets were charged; `shadowed` holds the positions of Shadow rules that would have refused
- *   (they were not charged).
- * - short: nothing was charged anywhere.
- * - too-large: the known cost of the call exceeds a bucket's size, so no wait helps.
+ * - allowed: all enforced buckets were charged. `shadowed` has the positions of the Shadow rules that would have denied
+ *   the call. They were not charged.
+ * - short: some bucket lacks units. Nothing was charged.
+ * - too-large: the known cost of the call exceeds a bucket's capacity, so no wait helps.
  */
 export type ReserveResult =
   | { readonly kind: 'admitted'; readonly reservation: ReservationId; readonly shadowed: readonly number[] }
   | Demands;
 
-/** When a bucket has room: as it stands, or once open calls have given back all that they may. */
+/** Which level to check: the current one, or the level after open calls have refunded all that they may. */
 export type Room = 'now' | 'later';
 
-/** The answer of `tryReserve` where nothing was reserved. */
+/** The result of `tryReserve` if nothing was reserved. */
 export const NOT_RESERVED: ReservationId = -1;
 
 /** The amount recorded for a Shadow rule that was not charged. The reservation still keeps its bucket alive. */
 const NOT_CHARGED = -1;
 
-/** A used amount that nobody reported. */
+/** Stands for a used amount that was not reported. */
 const UNKNOWN = -1;
 
-/** Reserves and settles. Holds no policy: the chain says which buckets and in which strength. */
+/** Reserves and settles. Knows no policies: the chain names the buckets, and the amount to charge to each. */
 export class Engine {
   readonly #buckets: BucketTable;
   readonly #pace: BudgetPace;
   readonly #reservations = new ReservationTable();
-  /** What open calls may give back, by bucket, as of the change `summedAt` of the reservations. */
+  /** Caches `#returnableHere` by bucket. Valid while `#reservations.changes` equals `#summedAt`. */
   readonly #returnables = new Map<Slot, number>();
   #summedAt = 0;
   /** Reservations that are charged for the time that they run. */
@@ -90,9 +89,9 @@ export class Engine {
   }
 
   /**
-   * Charges every bucket of the chain when each holds all that the call asks; otherwise charges none and returns
-   * NOT_RESERVED, and `reserve` says more. Most calls end here, without an object made. The cost is remembered, not
-   * copied: it must not change while the reservation is open.
+   * The fast path, which allocates nothing. Charges every bucket if each holds the full amount. Otherwise charges none
+   * and returns NOT_RESERVED: call `reserve` then. `cost` is not copied, and must not change while the reservation is
+   * open.
    */
   tryReserve(chain: Chain, cost: CallCost, nowMs: number): ReservationId {
     const short = this.#firstShort(chain, cost, nowMs, 0);
@@ -100,14 +99,14 @@ export class Engine {
   }
 
   /**
-   * Charges every bucket of the chain or none. A guess is clamped to the bucket's size, so only a known cost can be
-   * too large. Costs of 0 pass whatever the level.
+   * Charges every bucket of the chain or none. An estimate is clamped to the bucket's capacity, so only a known cost
+   * can be too large. A cost of 0 passes at any level.
    */
   reserve(chain: Chain, cost: CallCost, nowMs: number): ReserveResult {
     const shadowed: number[] = [];
     const count = chain.slots.length;
     let i = this.#firstShort(chain, cost, nowMs, 0);
-    // What holds less than it is asked may still fit clamped to the bucket, or be a Shadow rule's.
+    // A short bucket does not stop the call if the clamped amount fits, or if its rule is in Shadow mode.
     for (; i < count; i = this.#firstShort(chain, cost, nowMs, i + 1)) {
       if (this.#missing(chain, cost, i, nowMs) <= 0 && !this.#isTooLarge(chain, cost, i)) continue;
       if (!chain.rules[i]?.shadow) return this.#refuse(chain, cost, nowMs);
@@ -116,16 +115,18 @@ export class Engine {
     return { kind: 'admitted', reservation: this.#admitClamped(chain, cost, nowMs, shadowed), shadowed };
   }
 
-  /** Charges every bucket of the chain, into debt if need be: the call runs already. */
+  /** Charges every bucket of the chain, into debt if necessary, for a call that is already running. */
   resume(chain: Chain, cost: CallCost, nowMs: number): ReservationId {
     return this.#admitClamped(chain, cost, nowMs, []);
   }
 
   /**
-   * Ends a reservation with what the call really used, by unit; undefined = as reserved. Exactly once: a second settle
-   * of the same reservation returns false and does nothing. Less than reserved is given back as far as the bucket
-   * would still hold it, what was topped up as of its first top-up; more is charged into debt. A used amount that is
-   * below 0 or not a number counts as reserved. Concurrency is always released.
+   * Ends a reservation with the call's actual use, by unit. Returns false, and does nothing, if it had already ended.
+   *
+   * - Unused units are refunded as far as the bucket would still hold them. Top-ups count from the first top-up.
+   * - Use beyond the reservation is charged, into debt if necessary.
+   * - If `actual` is undefined, or an amount is negative or NaN, the reserved amount counts as used.
+   * - Concurrency is always released.
    */
   settle(reservation: ReservationId, actual: CostVector | undefined, nowMs: number): boolean {
     const reservations = this.#reservations;
@@ -152,9 +153,8 @@ export class Engine {
   }
 
   /**
-   * The call is heard of: the deadline moves, and where it has used more than it reserved the difference is charged now.
-   * Learned limits are charged all that it is to hold from now on, where that is more. Both amounts are cumulative by unit. False
-   * if the reservation had ended.
+   * Reports the progress of an open call: renews its deadline, and charges use beyond the reservation now. Learned
+   * limits are charged `held` if that is more. Both vectors are cumulative. False if the reservation had ended.
    */
   topUp(reservation: ReservationId, usedSoFar: CostVector, nowMs: number, held = usedSoFar): boolean {
     const reservations = this.#reservations;
@@ -174,7 +174,7 @@ export class Engine {
     return true;
   }
 
-  /** Nothing is charged: the deadline is so long after now. False if the reservation had ended. */
+  /** Moves the deadline to `ttlMs` from now. Charges nothing. False if the reservation had ended. */
   renew(reservation: ReservationId, ttlMs: number, nowMs: number): boolean {
     const place = this.#reservations.find(reservation);
     if (place === NO_PLACE) return false;
@@ -183,16 +183,16 @@ export class Engine {
   }
 
   /**
-   * Somebody else may use what was reserved here later than now: until `release`, token buckets that were charged fill by so much
-   * less. Once for each reservation, before anything else is done with it.
+   * For a call that a sidecar may start later than now. Until `release`, its token buckets refill to a level that is
+   * lower by the reserved amount. Call it at most once, right after reserving.
    */
   withhold(reservation: ReservationId, nowMs: number): void {
     this.#withhold(reservation, 1, nowMs);
   }
 
   /**
-   * It was used, or never will be. Once after `withhold`. Nobody else could have had meanwhile what its token buckets withheld: of
-   * what it does not use they take back as much as if it had been reserved only now.
+   * Ends `withhold`: the call has started, or never will. No other call could use the withheld units meanwhile, so
+   * token buckets later refund unused units as if they had been reserved now.
    */
   release(reservation: ReservationId, nowMs: number): void {
     this.#withhold(reservation, -1, nowMs);
@@ -208,8 +208,8 @@ export class Engine {
   }
 
   /**
-   * Charges every open call whose cost counts the time that it runs for the time since its admission, as far as that was
-   * not charged yet. It moves no deadline: that a call runs is no news of it. Whose chains were charged.
+   * Charges each running tool call for the elapsed time that was not charged yet, and returns their chains. Renews no
+   * deadline, because elapsed time does not show that a call is still alive.
    */
   chargeRunning(nowMs: number): Chain[] {
     return Array.from(this.#running, (reservation) => {
@@ -222,8 +222,8 @@ export class Engine {
   }
 
   /**
-   * What the call asks of each enforced bucket that it costs anything, charging nothing; too-large when its known cost
-   * exceeds the size of one of them. Of such a bucket it asks the known cost, otherwise what it would be charged.
+   * The call's demand on each enforced bucket in which it has a cost. Charges nothing. If the known cost exceeds a
+   * bucket's capacity, the result is too-large, and the demand on that bucket is the known cost.
    */
   demands(chain: Chain, cost: CallCost, nowMs: number): Demands {
     const enforced: number[] = [];
@@ -231,7 +231,7 @@ export class Engine {
     return this.demandsAt(chain, cost, enforced, nowMs);
   }
 
-  /** The same for these positions of the chain, such as those `shadowed` by an admission just made. */
+  /** Like `demands`, for these positions of the chain, such as the `shadowed` ones of a new reservation. */
   demandsAt(chain: Chain, cost: CallCost, positions: readonly number[], nowMs: number): Demands {
     const shortages: Demand[] = [];
     let kind: Demands['kind'] = 'short';
@@ -257,30 +257,30 @@ export class Engine {
     return { kind, shortages };
   }
 
-  /** Has every strict limit on output room for all that the call may cost? Charges nothing. */
+  /** True if the call's worst-case cost fits every strict limit on output. Charges nothing. */
   hasRoom(chain: Chain, cost: CallCost, room: Room, nowMs: number): boolean {
     return chain.capped.every((at) => {
       const slot = chain.slots[at] as number;
       const amount = cost[chain.chargeAt[at] as number] as number;
       this.#buckets.refill(slot, nowMs);
-      // What is not due yet comes later too.
+      // Units that a pace holds back also become available later.
       const missing = amount - (room === 'now' ? this.#due(chain, at, nowMs) : this.#buckets.levelOf(slot));
       return missing <= 0 || (room === 'later' && missing <= this.returnableOf(slot));
     });
   }
 
-  /** The buckets a reservation holds, for whoever must be told that they changed; undefined if it has ended. */
+  /** The chain of an open reservation; undefined if it has ended. */
   chainOf(reservation: ReservationId): Chain | undefined {
     const place = this.#reservations.find(reservation);
     return place === NO_PLACE ? undefined : this.#reservations.chainOf(place);
   }
 
-  /** Units that open calls may give back to a budget in its running period; undefined where none is open. */
+  /** Units that this process's open calls may refund to a budget in its current period; undefined if none is open. */
   heldOf(slot: Slot): number | undefined {
     return this.#buckets.isSpendingHere(slot) ? this.#returnableHere(slot) : undefined;
   }
 
-  /** Units that open calls may give back to a bucket, in other processes too. */
+  /** Units that open calls may refund to a bucket, including calls of other processes. */
   returnableOf(slot: Slot): number {
     return this.#returnableHere(slot) + this.#buckets.heldElsewhere(slot);
   }
@@ -306,7 +306,7 @@ export class Engine {
     }
   }
 
-  /** The mark under which a bucket has what a reservation was charged. */
+  /** The mark under which this bucket recorded the reservation's charge. */
   #markAt(place: Place, slot: Slot): number {
     const releasedMark = this.#reservations.releasedMarkOf(place);
     return releasedMark !== undefined && this.#buckets.isEven(slot)
@@ -314,14 +314,14 @@ export class Engine {
       : this.#reservations.markOf(place);
   }
 
-  /** What a reservation was charged at this position when it was made; NOT_CHARGED where it was not. */
+  /** The reservation's initial charge at this position, or NOT_CHARGED. */
   #chargedAt(place: Place, at: number): number {
     const { chargeAt } = this.#reservations.chainOf(place);
     const cost = this.#reservations.costOf(place);
     return (this.#reservations.adjustedOf(place)?.[at] ?? cost[chargeAt[at] as number]) as number;
   }
 
-  /** Charges one bucket of a reservation what was used beyond all that it was charged so far. */
+  /** Charges one bucket of a reservation the part of `used` that was not charged yet. */
   #topUpAt(place: Place, at: number, used: number, nowMs: number): void {
     const reservations = this.#reservations;
     const slot = reservations.chainOf(place).slots[at] as number;
@@ -346,8 +346,8 @@ export class Engine {
   }
 
   /**
-   * Ends what a bucket was charged after the reservation, which is given back first. How much of the reported use is
-   * left for the reservation itself; what is unknown stays so.
+   * Settles the top-ups of one bucket, which are refunded first. Returns the part of the reported use that counts
+   * against the initial charge. UNKNOWN stays UNKNOWN.
    */
   #closeToppedUp(place: Place, at: number, reserved: number, reported: number): number {
     const toppedUp = this.#reservations.toppedUpOf(place);
@@ -360,8 +360,8 @@ export class Engine {
   }
 
   /**
-   * The most that open calls may give back to a bucket: all that they hold and have not certainly used. Asked only where a call does
-   * not fit, so admissions keep no sum; a flood that is denied asks for the same one again.
+   * The most that open calls may refund to a bucket: what they hold, less what they have certainly used. Computed on
+   * demand, so that allowed calls maintain no sum. Cached, because a flood of denied calls needs the same sum.
    */
   #returnableHere(slot: Slot): number {
     const reservations = this.#reservations;
@@ -384,7 +384,7 @@ export class Engine {
     return sum;
   }
 
-  /** Units that are missing. None are where a learned limit has enough for a typical call, and no other one is open. */
+  /** The units that the call lacks. 0 if a learned limit has enough for a typical call and no other call is open. */
   #missing(chain: Chain, cost: CallCost, at: number, nowMs: number): number {
     const slot = chain.slots[at] as number;
     const missing = this.#amount(chain, cost, at) - this.#due(chain, at, nowMs);
@@ -392,13 +392,13 @@ export class Engine {
     return isAlone && this.#hasTypical(chain, cost, at, nowMs) ? 0 : missing;
   }
 
-  /** The level of a bucket, less what its pace keeps for later. */
+  /** The level of a bucket, less the units that its pace holds back. */
   #due({ rules, slots }: Chain, at: number, nowMs: number): number {
     const slot = slots[at] as number;
     return this.#buckets.levelOf(slot) - this.#pace.notDue(rules[at] as LimitRule, slot, nowMs);
   }
 
-  /** As `BucketTable.firstShort`, by what is due. */
+  /** Like `BucketTable.firstShort`, but also applies the pace of budgets. */
   #firstShort(chain: Chain, cost: CallCost, nowMs: number, from: number): number {
     const short = this.#buckets.firstShort(chain, cost, nowMs, from);
     return chain.paced.length === 0 ? short : Math.min(short, this.#firstAhead(chain, cost, nowMs, from));
@@ -410,7 +410,7 @@ export class Engine {
     return chain.paced.find((at) => at >= from && isAhead(at)) ?? chain.slots.length;
   }
 
-  /** The demand on a budget with a pace: its wait is by that. */
+  /** The demand on a budget with a pace, with the wait that the pace requires. */
   #paced(chain: Chain, cost: CallCost, demand: Demand, nowMs: number): Demand {
     const { at, slot } = demand;
     const rule = chain.rules[at] as LimitRule;
@@ -424,7 +424,7 @@ export class Engine {
     };
   }
 
-  /** No open call has a part of this budget or token bucket. */
+  /** True if no open call holds units of this budget or token bucket. */
   #isUnshared(slot: Slot): boolean {
     const buckets = this.#buckets;
     return buckets.isBudget(slot) ? !buckets.isSpending(slot) : buckets.isEven(slot) && !buckets.isOpen(slot);
@@ -435,7 +435,7 @@ export class Engine {
     if (this.#buckets.isGauge(slot)) return Number.POSITIVE_INFINITY;
     if (isLearnedBudget(chain, at))
       return this.#hasTypical(chain, cost, at, nowMs) ? Number.POSITIVE_INFINITY : 0;
-    // A call that was made stays counted, and an owner may have thousands to add up.
+    // Request counts are not refunded once a call is made. Skip the sum: an owner may have thousands of open calls.
     const { unit } = chain.rules[at] as LimitRule;
     if ((unit === 'Requests' || unit === 'ToolCalls') && !this.#buckets.isBudget(slot)) return 0;
     const returnable = this.returnableOf(slot);
@@ -443,14 +443,14 @@ export class Engine {
     return mayFit ? Number.POSITIVE_INFINITY : returnable;
   }
 
-  /** Is enough left for a typical call beside all that was certainly used? */
+  /** True if a typical call would fit after open calls have refunded all that they may. */
   #hasTypical(chain: Chain, cost: CallCost, at: number, nowMs: number): boolean {
     const slot = chain.slots[at] as number;
     const left = this.#due(chain, at, nowMs) + this.returnableOf(slot);
     return (cost[TYPICAL + (chain.unitAt[at] as number)] as number) <= left;
   }
 
-  /** What must be there for the call to pass alone: of a learned budget that lacks even this, a typical amount. */
+  /** The units that the call waits for: its amount, or the typical amount if a learned budget lacks even that. */
   #awaited(
     chain: Chain,
     cost: CallCost,
@@ -472,7 +472,7 @@ export class Engine {
     return (cost[chain.knownAt[at] as number] as number) > this.#buckets.capacityOf(slot);
   }
 
-  /** Every bucket holds all that it is asked. */
+  /** Opens a reservation and charges the full cost. Every bucket must hold it. */
   #admit(chain: Chain, cost: CallCost, nowMs: number): ReservationId {
     const place = this.#reservations.open(chain, cost, this.#buckets.nextMark(), nowMs);
     this.#buckets.chargeAll(chain, cost);
@@ -494,7 +494,7 @@ export class Engine {
   #opened(place: Place, { timed, chargeAt }: Chain, cost: CallCost): ReservationId {
     const reservation = this.#reservations.idOf(place);
     const [at] = timed;
-    // Only tools cost time.
+    // Only tool calls cost time.
     if (at !== undefined && (cost[chargeAt[at] as number] as number) > 0) this.#running.add(reservation);
     return reservation;
   }
@@ -505,7 +505,7 @@ export class Engine {
   }
 }
 
-/** A reported amount as a whole number; UNKNOWN where there is none. Of a sum it is only reported whether the call was made. */
+/** A reported amount as a whole number, or UNKNOWN. For a sum, the report only shows whether the call was made. */
 function reportedOf(actual: CostVector | undefined, unit: number, chargeAt: number): number {
   const reported = actual === undefined ? UNKNOWN : toAmount(actual[unit] as number, UNKNOWN);
   return chargeAt >= FIRST_SUM && reported > 0 ? UNKNOWN : reported;

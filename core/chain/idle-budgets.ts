@@ -1,6 +1,7 @@
-// `budget.resetAfterIdle`: a key that had no call for long starts at 0 again, and so its bucket can be forgotten.
+// Implements `budget.resetAfterIdle`: an idle key starts at 0 again, so its bucket can be evicted.
 //
-// The time at which that happens is set ahead, like the use itself: most calls need no write, and no restart makes it earlier.
+// The reset time is saved with a margin, like the use itself. Most calls then need no write, and a restart never makes
+// the reset earlier.
 
 import type { Slot } from '../bucket/bucket-shape.ts';
 import type { BucketTable } from '../bucket/bucket-table.ts';
@@ -10,34 +11,34 @@ import type { DurableUse } from '../key/durable-use.ts';
 import type { LimitRule } from '../policy/plan.ts';
 import type { Chain } from './chain.ts';
 
-/** The share of the idle time by which a key may be forgotten later. */
+/** The margin: a key may be reset later by this fraction of the idle time. */
 const AHEAD_SHARE = 1 / 16;
 
-/** Is this JSON data one? */
+/** Validates JSON data as an IdleEnd. */
 export function isIdleEnd(data: unknown): data is IdleEnd {
   return isMap(data) && Number.isFinite(data.afterMs) && Number.isFinite(data.atMs);
 }
 
-/** Time is whole monotonic milliseconds. */
+/** Resets the budgets of idle keys. Time is whole monotonic milliseconds. */
 export class IdleBudgets {
-  /** Does any active rule have the field? Otherwise nobody need tell of calls. */
+  /** True if an active rule has `resetAfterIdle`. Otherwise `called` may be skipped. */
   isOn = false;
-  /** Calls may have been made that are not known here yet: nothing is forgotten. */
+  /** True while there may be calls that this process does not know of yet. No key is reset meanwhile. */
   isInDoubt = false;
   readonly #buckets: BucketTable;
   readonly #durable: DurableUse | undefined;
   readonly #isInUse: (slot: Slot) => boolean;
-  /** Since the last `catchUp`, with their idle times. */
+  /** The buckets that had a call since the last `catchUp`, with their idle times. */
   readonly #called = new Map<Slot, number>();
 
-  /** `isInUse`: calls wait for the bucket, or others have a part of it. */
+  /** `isInUse`: calls are held on the bucket, or shares of it are leased. */
   constructor(buckets: BucketTable, durable: DurableUse | undefined, isInUse: (slot: Slot) => boolean) {
     this.#buckets = buckets;
     this.#durable = durable;
     this.#isInUse = isInUse;
   }
 
-  /** A call is about to be decided. It counts whatever becomes of it. */
+  /** Call this before deciding a call. The call counts as activity whatever the decision is. */
   called({ rules, slots }: Chain, nowMs: number): void {
     for (let at = 0; at < slots.length; at++) {
       const slot = slots[at] as Slot;
@@ -49,14 +50,16 @@ export class IdleBudgets {
     }
   }
 
-  /** The wall clock was just told. It may have jumped before the last calls, as it does when a machine wakes: they count as made now. */
+  /**
+   * Call this after setting the wall clock. It may have jumped, as after a suspend, so recent calls count as made now.
+   */
   catchUp(nowMs: number): void {
     for (const [slot, idleMs] of this.#called)
       if (this.#buckets.isBudget(slot)) this.#keep(slot, idleMs, nowMs);
     this.#called.clear();
   }
 
-  /** Makes the bucket as new if its time has come. That begins again when the field is edited. */
+  /** Resets the bucket if its idle time is over. Editing `resetAfterIdle` restarts the idle time. */
   sweep(slot: Slot, { idleMs }: LimitRule, nowMs: number): void {
     if (!this.#buckets.isBudget(slot)) return;
     const end = this.#buckets.idleEndOf(slot);
@@ -67,7 +70,7 @@ export class IdleBudgets {
       this.#keep(slot, idleMs, nowMs);
   }
 
-  /** The slot was given back. */
+  /** The bucket was evicted. */
   forget(slot: Slot): void {
     this.#called.delete(slot);
   }

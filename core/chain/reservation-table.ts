@@ -1,39 +1,39 @@
-// Open reservations as a structure of arrays: making one leaves no object behind. A place is used again once its
-// reservation has ended, under an id that was never used before.
+// Open reservations as a structure of arrays, so that making one allocates no object.
+// A row is reused after its reservation has ended, under a new id.
 
 import type { Slot } from '../bucket/bucket-shape.ts';
 import type { CallCost } from '../call/cost.ts';
 import type { CostVector } from '../call/unit.ts';
 import type { Chain } from './chain.ts';
 
-/** Names one open reservation. A number that is used once: a stale one names nothing. */
+/** Identifies one open reservation. Ids are never reused, so a stale id matches nothing. */
 export type ReservationId = number;
 
-/** Position of an open reservation in the table. */
+/** The index of an open reservation in the table's arrays. */
 export type Place = number;
 
-/** The answer where no open reservation has the id. */
+/** The result of `find` if no open reservation has the id. */
 export const NO_PLACE: Place = -1;
 
-/** Unsettled reservations are charged as reserved after this long without news: quota.md section 1. */
+/** An open reservation is settled as reserved after this long without a top-up or renewal. */
 export const RESERVATION_DEADLINE_MS = 15 * 60_000;
 
-/** Room for 2^20 open reservations, the rest of a safe integer for how often a place was used. */
+/** At most 2^20 reservations are open. The other bits of an id count how often its row was used. */
 const MAX_PLACES = 2 ** 20;
 
-/** The place of an id: its low bits, also where the id is beyond 32 bits. */
+/** The row of an id is its low bits. The mask also works for ids beyond 32 bits. */
 const PLACE_MASK = MAX_PLACES - 1;
 
 const INITIAL_PLACES = 64;
 
-/** What calls were charged beyond their reservation while they ran, by position in the chain. */
+/** What a running call was charged beyond its reservation, by position in the chain. */
 export type TopUp = {
   readonly amounts: Float64Array;
-  /** The mark of the first such charge of each bucket: the later ones are refunded as if they had been made then. */
+  /** The mark of each bucket's first top-up. Later top-ups are refunded as if they had been made then. */
   readonly marks: Float64Array;
 };
 
-/** Who holds what since when. */
+/** The chain, cost and deadline of each open reservation. */
 export class ReservationTable {
   #ids = new Float64Array(INITIAL_PLACES);
   #marks = new Float64Array(INITIAL_PLACES);
@@ -41,7 +41,7 @@ export class ReservationTable {
   #deadlineMs = new Float64Array(INITIAL_PLACES);
   readonly #chains: (Chain | undefined)[] = [];
   readonly #costs: CallCost[] = [];
-  /** Amounts by position in the chain, where they are not simply those of the cost. */
+  /** Charges by position in the chain, if they differ from the cost. */
   readonly #adjusted: (Float64Array | undefined)[] = [];
   readonly #toppedUp: (TopUp | undefined)[] = [];
   readonly #usedSoFar: (CostVector | undefined)[] = [];
@@ -49,7 +49,7 @@ export class ReservationTable {
   readonly #free: Place[] = [];
   #changes = 0;
 
-  /** Another number whenever a reservation was made, heard of or ended. */
+  /** A counter that rises whenever a reservation is opened, reports use or ends. */
   get changes(): number {
     return this.#changes;
   }
@@ -59,7 +59,7 @@ export class ReservationTable {
     return this.#chains.length - this.#free.length;
   }
 
-  /** A new reservation over this chain. It was charged what the cost says, where `adjust` does not say otherwise. */
+  /** Opens a reservation over this chain. Its charges are those of `cost`, unless `adjust` overrides them. */
   open(chain: Chain, cost: CallCost, mark: number, nowMs: number): Place {
     const place = this.#free.pop() ?? this.#newPlace(cost);
     this.#changes += 1;
@@ -71,13 +71,13 @@ export class ReservationTable {
     return place;
   }
 
-  /** The place of an open reservation, or NO_PLACE. */
+  /** The row of an open reservation, or NO_ROW. */
   find(reservation: ReservationId): Place {
     const place = reservation & PLACE_MASK;
     return this.#chains[place] !== undefined && this.#ids[place] === reservation ? place : NO_PLACE;
   }
 
-  /** Ends the reservation: its id names nothing from now on. */
+  /** Ends the reservation. Its id is stale from now on. */
   close(place: Place): void {
     this.#changes += 1;
     this.#chains[place] = undefined;
@@ -98,24 +98,24 @@ export class ReservationTable {
     return this.#chains[place] as Chain; // Open places have one.
   }
 
-  /** The cost that it was made with. */
+  /** The cost with which the reservation was made. */
   costOf(place: Place): CallCost {
     return this.#costs[place] as CallCost; // As above.
   }
 
-  /** What it was charged when it was made, by position in the chain; undefined where that is what the cost says. */
+  /** The initial charges by position in the chain; undefined if they are those of the cost. */
   adjustedOf(place: Place): Float64Array | undefined {
     return this.#adjusted[place];
   }
 
-  /** The same, to be filled in by whoever charges something else than the cost says. */
+  /** Returns an array for the caller to fill with initial charges that differ from the cost. */
   adjust(place: Place): Float64Array {
     const amounts = new Float64Array(this.chainOf(place).slots.length);
     this.#adjusted[place] = amounts;
     return amounts;
   }
 
-  /** It was charged `amount` more at this position, as if when it was made. */
+  /** Adds `amount` to the initial charge at this position. */
   raise(place: Place, at: number, amount: number): void {
     const cost = this.costOf(place);
     const amounts =
@@ -125,12 +125,12 @@ export class ReservationTable {
     this.#adjusted[place] = amounts;
   }
 
-  /** What it was charged since; undefined where that is nothing. */
+  /** The reservation's top-ups; undefined if there are none. */
   toppedUpOf(place: Place): TopUp | undefined {
     return this.#toppedUp[place];
   }
 
-  /** What it was charged since, to be changed. */
+  /** The reservation's top-ups, for the caller to modify. Created on first use. */
   topUp(place: Place): TopUp {
     const known = this.#toppedUp[place];
     if (known !== undefined) return known;
@@ -140,28 +140,28 @@ export class ReservationTable {
     return added;
   }
 
-  /** What the call has certainly used so far, by unit; undefined before it was first heard of. */
+  /** What the call has certainly used so far, by unit; undefined before its first report. */
   usedSoFarOf(place: Place): CostVector | undefined {
     return this.#usedSoFar[place];
   }
 
-  /** It is heard of: it has used so much so far. */
+  /** Records what the call has used so far. */
   use(place: Place, usedSoFar: CostVector): void {
     this.#usedSoFar[place] = usedSoFar;
     this.#changes += 1;
   }
 
-  /** The mark under which its buckets were charged when it was made. */
+  /** The mark under which the buckets recorded the initial charges. */
   markOf(place: Place): number {
     return this.#marks[place] as number;
   }
 
-  /** Its buckets withheld until now what it was charged: those that refill evenly have it under this mark from now on. */
+  /** Records the end of `Engine.withhold`. Buckets that refill evenly keep the charge under this mark from now on. */
   release(place: Place, mark: number): void {
     this.#releasedMarks[place] = mark;
   }
 
-  /** That mark; undefined where nothing was withheld, or still is. */
+  /** The mark from `release`; undefined if the reservation was not released. */
   releasedMarkOf(place: Place): number | undefined {
     return this.#releasedMarks[place];
   }
@@ -170,12 +170,12 @@ export class ReservationTable {
     return this.#startedAtMs[place] as number;
   }
 
-  /** There was news: it ends so long after now unless there is more. */
+  /** Moves the deadline to `ttlMs` from now. */
   renew(place: Place, ttlMs: number, nowMs: number): void {
     this.#deadlineMs[place] = nowMs + ttlMs;
   }
 
-  /** Calls `visit` with every open reservation whose chain has this bucket, and where. */
+  /** Calls `visit` for every open reservation whose chain has this bucket, with the bucket's position in the chain. */
   forEachAt(slot: Slot, visit: (place: Place, at: number) => void): void {
     for (let place = 0; place < this.#chains.length; place++) {
       const at = this.#chains[place]?.slots.indexOf(slot) ?? -1;

@@ -1,11 +1,10 @@
-// A limit on sessions asks something of a newcomer alone: the chain of a call whose session is active charges it nothing
-// there.
+// Limits on sessions charge only the call that starts a session. Calls of an active session cost nothing under them.
 
 import type { BucketTable } from '../bucket/bucket-table.ts';
 import { NOTHING } from '../call/cost.ts';
 import type { Chain } from './chain.ts';
 
-/** The chain as it is for a call of this session. */
+/** The chain for a call of this session: limits under which the session is active charge nothing. */
 export function chainOfSession(chain: Chain, session: string, buckets: BucketTable, nowMs: number): Chain {
   const active = chain.sessions.filter((at) =>
     buckets.sessionsOf(chain.slots[at] as number)?.has(session, nowMs),
@@ -16,7 +15,7 @@ export function chainOfSession(chain: Chain, session: string, buckets: BucketTab
   return { ...chain, chargeAt };
 }
 
-/** A call of this session was admitted: it is active from now on, but for the Shadow rules that would have refused it. */
+/** Marks the session of an allowed call as active, except under the Shadow rules that would have denied the call. */
 export function addSession(
   chain: Chain,
   session: string,

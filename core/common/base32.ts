@@ -2,13 +2,13 @@
 
 export const ALPHABET = '0123456789ABCDEFGHJKMNPQRSTVWXYZ';
 
-/** All pairs of characters by the ten bits that they say, so that an id is a few look-ups. */
+/** All pairs of characters by their ten-bit value, so that an id takes only a few lookups. */
 export const PAIRS: readonly string[] = Array.from({ length: 1_024 }, (_, index) => toBase32(index, 2));
 
 const VALUE_OF = new Int8Array(128).fill(-1);
 for (let value = 0; value < ALPHABET.length; value += 1) VALUE_OF[ALPHABET.charCodeAt(value)] = value;
 
-/** A number in `length` characters; what does not fit is cut off at the front. */
+/** Encodes a number in `length` characters. High digits that do not fit are dropped. */
 export function toBase32(value: number, length: number): string {
   let text = '';
   for (let rest = value; text.length < length; rest = Math.floor(rest / 32))
@@ -16,7 +16,7 @@ export function toBase32(value: number, length: number): string {
   return text;
 }
 
-/** The number that the characters from `start` to `end` say. Of other text than ours any number, or none. */
+/** Decodes the characters from `start` to `end`. The result is meaningless for other text than base 32. */
 export function fromBase32(text: string, start: number, end: number): number {
   let value = 0;
   for (let index = start; index < end; index += 1)

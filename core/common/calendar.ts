@@ -1,11 +1,11 @@
-// Calendar periods of budgets. A day has 23, 24 or 25 hours, a week is an ISO week, and where a boundary does not exist
-// on the clock (midnight in some zones, once a year) the period begins with the first moment after it.
+// Calendar periods of budgets. A day has 23, 24 or 25 hours, and a week is an ISO week.
+// In some zones a clock change skips midnight once a year. The period then begins with the first moment after it.
 
-/** After which time a budget starts anew. `Total` never does. */
+/** The periods after which a budget resets. `Total` never resets. */
 export const PERIODS = ['Hour', 'Day', 'Week', 'Month', 'Quarter', 'Year', 'Total'] as const;
 export type PeriodName = (typeof PERIODS)[number];
 
-/** Whose calendar bounds the periods: an IANA time zone. */
+/** A kind of period in an IANA time zone. */
 export type Calendar = { readonly period: PeriodName; readonly timeZone: string };
 
 /** Whether `periodAt` knows the zone. */
@@ -17,7 +17,7 @@ export function isTimeZone(name: string): boolean {
   }
 }
 
-/** How a rate of one period is said: `per month`, or `in total`. */
+/** The period in words: `per month`, or `in total`. */
 export function periodWords(period: PeriodName): string {
   return period === 'Total' ? 'in total' : `per ${period.toLowerCase()}`;
 }
@@ -30,7 +30,7 @@ const ALWAYS: Period = { startMs: Number.NEGATIVE_INFINITY, endMs: Number.POSITI
 const HOUR_MS = 3_600_000;
 const DAY_MS = 24 * HOUR_MS;
 
-/** No period of a kind is longer; one more than 24 hours a day may have, because of changes of the clock. */
+/** An upper bound of each period's length. Clock changes can make a day longer than 24 hours. */
 const LONGEST_MS: Readonly<Record<PeriodName, number>> = {
   Hour: HOUR_MS,
   Day: DAY_MS + 24 * HOUR_MS,
@@ -41,7 +41,7 @@ const LONGEST_MS: Readonly<Record<PeriodName, number>> = {
   Total: Number.POSITIVE_INFINITY,
 };
 
-/** Of the periods that consist of whole days. */
+/** The lengths of the periods that consist of whole days. */
 const LENGTHS = {
   Day: { days: 1 },
   Week: { weeks: 1 },
@@ -51,8 +51,8 @@ const LENGTHS = {
 } as const;
 
 /**
- * The last two periods found for a calendar, most often the running one and the next: one limit has a budget for each user, and at
- * midnight all of them ask.
+ * Caches the last two periods of each calendar, usually the current and the next one. A limit may have a budget for
+ * each user, and all of them need the new period at midnight.
  */
 const found = new WeakMap<Calendar, readonly Period[]>();
 
@@ -74,7 +74,10 @@ function findPeriod({ period, timeZone }: Calendar, wallMs: number): Period {
   return { startMs: startOf(first, timeZone), endMs: startOf(first.add(LENGTHS[period]), timeZone) };
 }
 
-/** Seconds by which a period is told to programs: its usual length, of a month, quarter or year the longest; 0 for `Total`. */
+/**
+ * The length of a period as reported to programs: the usual one, or the longest for a month, quarter or year. 0 for
+ * `Total`.
+ */
 export const NOMINAL_SECONDS: Readonly<Record<PeriodName, number>> = {
   Hour: 3_600,
   Day: 86_400,
@@ -85,12 +88,12 @@ export const NOMINAL_SECONDS: Readonly<Record<PeriodName, number>> = {
   Total: 0,
 };
 
-/** At least so many periods have begun in `elapsedMs` after the end of one, that next one included. */
+/** A lower bound of the number of periods that begin within `elapsedMs` after the end of a period. At least 1. */
 export function leastPeriodsSince(period: PeriodName, elapsedMs: number): number {
   return 1 + Math.floor(elapsedMs / LONGEST_MS[period]);
 }
 
-/** An hour of the zone's own clock. Where the clock changes by less than an hour, the hour that is cut goes on. */
+/** An hour of the zone's own clock. If the clock changes by less than an hour, the interrupted hour continues. */
 function hourAt(moment: Temporal.ZonedDateTime): Period {
   const nowMs = moment.epochMilliseconds;
   const intoHourMs = (moment.minute * 60 + moment.second) * 1_000 + moment.millisecond;

@@ -1,6 +1,6 @@
-// Most calls of an agent are like the one before: the same path, client, user and model.
+// Memoization with one entry. Most calls of an agent have the same path, client, user and model as the one before.
 
-/** The same pure function, which is not run again while its arguments are those of the time before. It keeps them in memory. */
+/** Wraps a pure function so that it runs only if its arguments differ from the last ones. Keeps those in memory. */
 export function rememberLast<Arguments extends readonly unknown[], Result>(
   compute: (...given: Arguments) => Result,
 ): (...given: Arguments) => Result {

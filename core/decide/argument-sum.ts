@@ -1,5 +1,6 @@
-// The unit ArgumentSum: what a call costs is the value of one of its arguments, in millionths. Limits may sum different arguments of
-// one call, so each has its amount behind the vectors of the cost, in the order of `Chain.sums`.
+// The unit ArgumentSum: a call costs the value of one of its arguments, in millionths.
+// Limits may sum different arguments of one call. So each limit has its own amount, appended to the cost vectors in the
+// order of `Chain.sums`.
 
 import type { Call } from '../call/call.ts';
 import { FIRST_SUM } from '../call/cost.ts';
@@ -14,16 +15,17 @@ import { toViolation } from './deny.ts';
 
 const DECIMAL = /^(\d{1,32})(?:\.(\d{1,6})(\d{0,32}))?$/;
 
-/** No limit is so large. */
+/** More than any limit can allow. */
 const TOO_MUCH = MAX_STEPS + 1;
 
 /**
- * The millionths of an argument, rounded up: of a number, or of a text such as "12.50". Read digit by digit, so 0.1 and 0.2 are 0.3.
- * Undefined where it is missing, negative or anything else, and where a server that ignores letter case could read another field.
+ * Parses a number, or a string such as "12.50", into millionths, rounded up. Parses digits, so 0.1 + 0.2 is exactly
+ * 0.3. Undefined if the argument is missing, negative or not a number, or if another field differs from it only in
+ * case.
  */
 export function readSummand(args: Call['args'], argument: string): number | undefined {
   const value = argument.split('.').reduce<unknown>(fieldOf, args);
-  // JavaScript writes these with an exponent.
+  // `String()` would write these with an exponent.
   if (typeof value === 'number' && value > 0 && (value < 1e-6 || value >= 1e21))
     return value < 1 ? 1 : TOO_MUCH;
   if (typeof value !== 'number' && typeof value !== 'string') return undefined;
@@ -38,7 +40,10 @@ function fieldOf(map: unknown, name: string): unknown {
   return Object.keys(map).some((key) => key !== name && key.toUpperCase() === upper) ? undefined : map[name];
 }
 
-/** What this call adds under these rules; undefined where none of them sums. What cannot be read adds nothing: it is denied. */
+/**
+ * The amounts that the call adds under these rules; undefined if no rule sums an argument. An unreadable argument adds
+ * 0, because `denyUnsummed` denies the call.
+ */
 export function sumsOf(rules: readonly LimitRule[], { args }: Call): Sums | undefined {
   if (rules.every(({ argument }) => argument === undefined)) return undefined;
   return Object.fromEntries(
@@ -48,7 +53,7 @@ export function sumsOf(rules: readonly LimitRule[], { args }: Call): Sums | unde
   );
 }
 
-/** The request with a cost that this chain can read. */
+/** The request with the amounts for `chain.sums` appended to its cost. */
 export function withSums(request: DecideRequest, { rules, sums }: Chain): DecideRequest {
   if (sums.length === 0) return request;
   const { call, cost, terms } = request;
@@ -57,7 +62,9 @@ export function withSums(request: DecideRequest, { rules, sums }: Chain): Decide
   return { ...request, cost: [...Array.from(cost).slice(0, FIRST_SUM), ...amounts] };
 }
 
-/** Refusals because a limit of this mode sums what cannot be read. An owner sees no arguments: the sidecar has looked. */
+/**
+ * Denies the call if a limit of this mode sums an unreadable argument. Owners skip this: only sidecars see arguments.
+ */
 export function denyUnsummed(
   { call, terms }: DecideRequest,
   { rules, sums }: Chain,

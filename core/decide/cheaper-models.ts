@@ -1,4 +1,4 @@
-// Which model answers in place of the one that a call asks for, under budgets with `cheaperModels`.
+// Chooses a cheaper model to replace the requested one, under budgets with `cheaperModels`.
 
 import type { Denial } from '../denial/denial.ts';
 import type { LimitRule } from '../policy/plan.ts';
@@ -6,37 +6,37 @@ import type { CheaperModel } from '../policy/policy.ts';
 import { matchesGlob } from '../policy/value/glob.ts';
 import type { Price } from '../price/price-table.ts';
 
-/** An entry for the model of a call, in one of its budgets. */
+/** A `cheaperModels` entry that matches the call's model, with the budget that lists it. */
 export type ModelOffer = CheaperModel & {
   readonly rule: LimitRule;
-  /** Whole percent of the budget, without what open calls may give back; undefined while only its owner knows. */
+  /** Whole percent spent, less what open calls may refund; undefined while only the budget's owner knows it. */
   readonly spentPercent: number | undefined;
 };
 
-/** A call gets another model, or would without Shadow. */
+/** A call gets another model, or would get it if the policy were not in Shadow mode. */
 export type ModelChange = {
   readonly from: string;
   readonly to: string;
-  /** `namespace/name`, and the name of the budget in it. */
+  /** The policy as `namespace/name`, and the name of the budget in it. */
   readonly policy: string;
   readonly limit: string;
-  /** Of the entry. Where less is spent, the budget had denied the call a dearer model. */
+  /** The entry's threshold. If less is spent, the budget had denied the call with a more expensive model. */
   readonly fromSpentPercent: number;
-  /** Left out where it is not known. */
+  /** Omitted if unknown. */
   readonly spentPercent?: number;
   readonly isShadow: boolean;
 };
 
-/** What a model must be able to take. */
+/** What a replacement model must support to serve the call. */
 export type ModelNeeds = {
-  /** At most, cached or not. */
+  /** An upper bound, cached tokens included. */
   readonly inputTokens: number;
-  /** The least cap that the provider takes with the rest of the request. */
+  /** The smallest output cap that the provider accepts for this request. */
   readonly leastOutputTokens: number;
   readonly tier: string | undefined;
 };
 
-/** The entries of these rules for a model: the highest `fromSpentPercent` first, equal ones as they are written. */
+/** The entries of these rules that match the model: highest `fromSpentPercent` first, ties in policy order. */
 export function offersFor(
   model: string,
   rules: readonly LimitRule[],
@@ -50,12 +50,12 @@ export function offersFor(
   return offers.sort((a, b) => b.fromSpentPercent - a.fromSpentPercent);
 }
 
-/** Is its share of the budget known to be spent? */
+/** True if the budget is known to be spent up to the offer's threshold. */
 export function isDue({ spentPercent = 0, fromSpentPercent }: ModelOffer): boolean {
   return spentPercent >= fromSpentPercent;
 }
 
-/** The offers of the budgets that deny a call, whatever is spent: the lowest `fromSpentPercent` first. */
+/** The offers of the budgets that denied the call, however much is spent: lowest `fromSpentPercent` first. */
 export function offersInsteadOf({ violations }: Denial, offers: readonly ModelOffer[]): ModelOffer[] {
   const denies = ({ namespace, policy: name, limit: own, shadow }: LimitRule): boolean =>
     !shadow &&
@@ -65,18 +65,20 @@ export function offersInsteadOf({ violations }: Denial, offers: readonly ModelOf
   return offers.filter(({ rule }) => denies(rule)).sort((a, b) => a.fromSpentPercent - b.fromSpentPercent);
 }
 
-/** Does one of input and output cost less, and neither more? */
+/** True if input or output costs less, and neither costs more. */
 export function isCheaper(price: Price, than: Price): boolean {
   const input = price.inputMicrosPerMTok - than.inputMicrosPerMTok;
   const output = price.outputMicrosPerMTok - than.outputMicrosPerMTok;
   return input <= 0 && output <= 0 && input + output < 0;
 }
 
-/** False where the price table shows that a model cannot take a call which was made for the one of `asked`. */
+/**
+ * False if the price table shows that the model of `price` cannot serve a call written for the model of `requested`.
+ */
 export function canTake(price: Price, asked: Price, needs: ModelNeeds): boolean {
   const { inputTokens, leastOutputTokens, tier = '' } = needs;
   const { maxInputTokens = inputTokens, maxOutputTokens = leastOutputTokens } = price;
-  // What fits the model that was asked for fits one that takes as much, whatever the estimate says.
+  // Input that fits the requested model also fits a model with an equal window, whatever the estimate is.
   const hasRoom = inputTokens <= maxInputTokens || maxInputTokens >= (asked.maxInputTokens ?? inputTokens);
   const hasTier = price.tierInputMicrosPerMTok.has(tier) || !asked.tierInputMicrosPerMTok.has(tier);
   return hasRoom && hasTier && leastOutputTokens <= maxOutputTokens;

@@ -1,4 +1,10 @@
-// One decision: admit, hold or refuse a call, in one synchronous step over all of its limits.
+// Decides whether a call is allowed, held or denied, in one synchronous step over all of its limits.
+//
+// `decide` goes through four steps:
+// 1. Find the call's chain: the bucket of each limit that applies (chain-cache.ts).
+// 2. Deny the call if no wait can help, for example for a restricted tool (`findPermanentDenial` in deny.ts).
+// 3. Charge all buckets of the chain, or none (engine.ts). If all are charged, the call is allowed.
+// 4. Otherwise hold the call, or deny it with a retry time (admission-queue.ts).
 
 import { BucketTable } from '../bucket/bucket-table.ts';
 import type { Call } from '../call/call.ts';
@@ -33,26 +39,28 @@ import { fitOutput, lowerOutput, sentCapOf } from './output-cap.ts';
 import { OwnerBuckets } from './owner-buckets.ts';
 import type { LimitTables, SharedBuckets } from './shared-buckets.ts';
 
-/** How much there is of what a decider keeps. */
+/** The sizes of a decider's tables. */
 export type DeciderCounts = {
   readonly reservations: number;
   readonly held: number;
-  /** Buckets of one key each, and overflow buckets. */
+  /** Buckets of a single key, and overflow buckets, for verified and for unverified keys. */
   readonly keys: Readonly<Record<Trust, number>>;
   readonly overflow: Readonly<Record<Trust, number>>;
 };
 
-/** What the chain of a call depends on. */
+/** The fields of a request that determine its chain. */
 type ChainRequest = Pick<DecideRequest, 'call' | 'cost' | 'terms' | 'countedBy'>;
 
 const NOTHING_TO_ASK: readonly LimitRule[] = [];
 
-/** Bounds of a decider. */
+/** Memory bounds of a decider. */
 export type DeciderBounds = KeyBounds & { readonly maxChains: number };
 
 /**
- * All limits of one process. Time is an argument: whole monotonic milliseconds. Call `wake` at `nextWakeMs`, which
- * changes with every other call, and after every `settle`, `giveUp`, `sweep` and `apply`.
+ * Enforces all limits of one process. Has no I/O and no clock: `nowMs` is whole monotonic milliseconds.
+ *
+ * Call `wake` at `nextWakeMs`, and after every `settle`, `giveUp`, `sweep` and `apply`. Any other method may change
+ * `nextWakeMs`.
  */
 export class Decider<Shared extends SharedBuckets = SharedBuckets> {
   readonly #buckets = new BucketTable();
@@ -60,21 +68,21 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
   readonly #engine = new Engine(this.#buckets);
   readonly #keys: KeyTable;
   readonly #chains: ChainCache;
-  /** For an owner of shared limits, who lends parts of them. */
+  /** Lets the owner of shared limits lease shares of them. */
   readonly ownerBuckets: OwnerBuckets;
-  /** Takes extra amounts and resets. */
+  /** Applies extra amounts and resets to budgets. */
   readonly budgets: BudgetEditor;
-  /** Forgets keys under `resetAfterIdle`. */
+  /** Resets and evicts keys under `resetAfterIdle`. */
   readonly idle: IdleBudgets;
   readonly #standings = new Standings(this.#buckets, (slot) => this.#engine.returnableOf(slot));
-  /** Without it every call under a shared limit reserves at the limit's owner. */
+  /** The shares leased to this process. If undefined, every call under a shared limit reserves at the limit's owner. */
   readonly shared: Shared | undefined;
   readonly #durable: DurableUse | undefined;
   #policySet: PolicySet | undefined;
 
   /**
-   * With `past.saved`, what an earlier run left and empty for the first one, the use of budgets and slow buckets outlives the
-   * process, as long as whoever asks saves what is `dueUse`. Without it nothing does.
+   * `past.saved` is the use that the previous run saved, empty on the first run. If it is set, the use of budgets and
+   * slow buckets persists across restarts, provided that the caller saves `dueUse`.
    */
   constructor(bounds: DeciderBounds, past: Past = {}, Shared?: new (tables: LimitTables) => Shared) {
     const sharing = past.isShared === true ? this.#engine : undefined;
@@ -121,7 +129,7 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
     });
   }
 
-  /** The rules in force; undefined before the first `apply`. */
+  /** The active policies; undefined before the first `apply`. */
   get policySet(): PolicySet | undefined {
     return this.#policySet;
   }
@@ -137,12 +145,14 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
     };
   }
 
-  /** All that is saved now of budgets that other processes spend too. Before `apply`: its buckets are there at once. */
+  /**
+   * Loads the saved use of budgets that other processes spend too. Call it before `apply`, which creates the buckets.
+   */
   remember(saved: readonly UseRecord[]): void {
     this.#keys.remember(saved);
   }
 
-  /** Takes over a new policy set; what was used under unchanged limits stays used. */
+  /** Activates a new policy set. Unchanged limits keep their usage. */
   apply(policySet: PolicySet, nowMs: number): void {
     this.#keys.apply(policySet.rules, nowMs);
     this.#chains.apply(policySet);
@@ -153,8 +163,8 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
   }
 
   /**
-   * Tells the wall clock, by which the periods of budgets end. Must be told at `nextResetWallMs` and now and then, before
-   * anything else is asked; until the first time the wall clock is taken to be `nowMs`.
+   * Sets the wall clock, which ends the periods of budgets. Call it periodically, and at `nextResetWallMs` before any
+   * other method. Until the first call, the wall clock is assumed to equal `nowMs`.
    */
   setWallClock(nowMs: number, wallMs: number): void {
     const isTurn = wallMs >= this.#buckets.nextResetWallMs;
@@ -167,7 +177,7 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
     return this.#buckets.nextResetWallMs;
   }
 
-  /** Decides one call. Admitted calls must be settled exactly once. */
+  /** Decides one call. An allowed call must be settled exactly once. */
   decide(given: DecideRequest, nowMs: number): Decision {
     if (this.#policySet === undefined)
       return { kind: 'deny', denial: denyMissingPolicies(given.callerHash()) };
@@ -177,7 +187,7 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
     if (toAsk.length > 0) {
       const denial = findPermanentDenial(request, chain.whole ?? chain, 'Enforce');
       if (denial !== undefined) return { kind: 'deny', denial };
-      // Nobody is asked where this process refuses anyway.
+      // Skip the round trip to the owner if a local limit denies the call anyway.
       if (this.#preview(request, chain, nowMs).kind !== 'deny') return { kind: 'ask', rules: toAsk };
     }
     const tried = this.#attempt(request, chain, nowMs);
@@ -187,7 +197,7 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
     return { kind: 'deny', denial: this.#denyUntil(chain, waiting.shortages, waiting.waitMs) };
   }
 
-  /** A call that runs already: what it holds is charged whatever is left. It must be settled like one that was admitted. */
+  /** Charges a call that is already running, into debt if necessary. Settle it like an allowed call. */
   resume(request: DecideRequest, nowMs: number): Extract<FinalDecision, { kind: 'allow' }> {
     const chain = this.#ownChainOf(request, false, nowMs);
     this.#durable?.touch(chain.slots);
@@ -201,8 +211,8 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
   }
 
   /**
-   * What `decide` would say now. Charges nothing, holds nobody, and promises no place in a line. Of shared limits it knows
-   * what their owners said last.
+   * A dry run of `decide`: charges nothing, holds nothing and takes no queue position. For shared limits it uses the
+   * levels that their owners last reported.
    */
   check(request: DecideRequest, nowMs: number): Preview {
     if (this.#policySet === undefined)
@@ -225,7 +235,7 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
     return { kind: 'deny', chain, denial: this.#denyUntil(chain, waiting.shortages, waiting.waitMs) };
   }
 
-  /** Decides held calls whose turn or whose deadline has come. */
+  /** Decides the held calls that fit now or have reached their deadline. */
   wake(nowMs: number): Woken[] {
     if (this.#room.held === 0) return [];
     return this.#room.wake(
@@ -235,17 +245,17 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
     );
   }
 
-  /** When `wake` has something to do at the latest; Infinity when nothing is held. */
+  /** The latest time at which to call `wake`; Infinity if no call is held. */
   nextWakeMs(): number {
     return this.#room.nextWakeMs();
   }
 
-  /** A held call is no longer wanted. False if it was decided already. */
+  /** Cancels a held call. False if it was already decided. */
   giveUp(held: HeldCall): boolean {
     return this.#room.giveUp(held);
   }
 
-  /** Ends a reservation with what was used; undefined = as reserved. False if it had ended. */
+  /** Ends a reservation and charges the actual use; undefined means as reserved. False if it had already ended. */
   settle(reservation: ReservationId, actual: CostVector | undefined, nowMs: number): boolean {
     const chain = this.#engine.chainOf(reservation);
     const startedAtMs = this.#engine.startedAtMs(reservation);
@@ -259,7 +269,7 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
     return true;
   }
 
-  /** What an open call has used so far, and what it is to hold under learned limits, cumulative by unit; moves its deadline. */
+  /** Reports the progress of an open call. See `Engine.topUp`. */
   topUp(reservation: ReservationId, usedSoFar: CostVector, nowMs: number, held?: CostVector): boolean {
     const chain = this.#engine.chainOf(reservation);
     if (chain !== undefined) this.#durable?.touch(chain.slots);
@@ -267,31 +277,31 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
   }
 
   /**
-   * Whoever asked for this admission may use it later than now: until `release`, or the end of the call, its token buckets fill
-   * by so much less, so that what it takes then cannot meet a bucket that has refilled. Right after the admission.
+   * Call this right after allowing a sidecar's call, which may start later. Until `release`, the call's token buckets
+   * refill to a level that is lower by the reserved amount. A late start then cannot add to a full burst.
    */
   withhold(reservation: ReservationId, nowMs: number): void {
     this.#engine.withhold(reservation, nowMs);
   }
 
-  /** What was withheld has been used, or never will be. Before the call is settled. */
+  /** Ends `withhold`: the call has started, or never will. Call it before `settle`. */
   release(reservation: ReservationId, nowMs: number): void {
     this.#engine.release(reservation, nowMs);
   }
 
-  /** An open call ends as reserved so long after now unless there is news of it. False if it had ended. */
+  /** Moves the deadline of an open reservation to `ttlMs` from now. False if it had already ended. */
   renew(reservation: ReservationId, ttlMs: number, nowMs: number): boolean {
     return this.#engine.renew(reservation, ttlMs, nowMs);
   }
 
-  /** Charges every call of a tool that is still running for the time that it has run. Call it every second. */
+  /** Charges running tool calls for their elapsed time. Call it every second. */
   chargeRunning(nowMs: number): void {
     for (const chain of this.#engine.chargeRunning(nowMs)) this.#durable?.touch(chain.slots);
   }
 
   /**
-   * Use that must be saved before any call that was admitted goes out, in one step; undefined when that is nothing.
-   * `useSaved` tells that it was.
+   * The use that must be saved, atomically, before an allowed call is sent; undefined if there is none. Call `useSaved`
+   * after the write.
    */
   dueUse(nowMs: number): DueUse | undefined {
     return this.#durable?.due(nowMs);
@@ -302,37 +312,36 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
   }
 
   /**
-   * Brings budgets that other processes spend too to what is saved of them now: with `isAll` all that are here, and each that is made
-   * until `dueUse`. Nobody else may change them before what is due then is saved.
+   * Loads the saved use of budgets that other processes spend too: of all budgets if `isAll`, and of each budget
+   * created before the next `dueUse`. No other process may change them until that use is saved.
    */
   adoptUse(find: FindUse, isAll: boolean, nowMs: number): void {
-    // Who is held waits for what calls of others give back, too.
+    // Held calls also wait for refunds from calls of other processes.
     if (this.#durable?.adopt(find, isAll, nowMs)) this.#room.tryAll(nowMs);
   }
 
-  /** Was anything of the buckets of this chain charged that must be saved and is not? As of the last `dueUse`. */
+  /** True if a bucket of the chain had unsaved use at the last `dueUse`. */
   isUnsaved(chain: Chain): boolean {
     return this.#durable?.isUnsaved(chain.slots) ?? false;
   }
 
-  /** Was a budget of this chain charged something that is not saved? Then its call must not go out. */
+  /** True if a budget of the chain has unsaved use. The call must not be sent then. */
   isBudgetUnsaved(chain: Chain): boolean {
     return this.#durable?.isBudgetUnsaved(chain.slots) ?? false;
   }
 
-  /** All use as it is: what an end in order saves. */
+  /** The exact use of budgets and slow buckets, to be saved at a graceful shutdown. */
   exactUse(nowMs: number): DueUse | undefined {
     return this.#durable?.exact(nowMs);
   }
 
-  /** The use of all other buckets that refill: worth something only to whoever goes on at once. */
+  /** The use of all other buckets that refill. It helps only a successor that starts at once. */
   exactFastUse(nowMs: number): readonly UseRecord[] {
     return this.#durable?.exactOfFast(nowMs) ?? [];
   }
 
   /**
-   * Settles as reserved what has been open too long, and forgets what may be forgotten. Call it every few seconds. What was
-   * settled.
+   * Settles overdue reservations as reserved and returns them. Evicts unused buckets. Call it every few seconds.
    */
   sweep(nowMs: number): readonly ReservationId[] {
     const overdue = this.#engine.overdue(nowMs);
@@ -343,7 +352,7 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
     return overdue;
   }
 
-  /** What owners said is left of the shared limits of this call, by rule: for standings and previews alone. */
+  /** Records the remaining units that owners reported, by rule id. Only statuses and previews read them. */
   noteShared(call: Call, remaining: ReadonlyMap<string, number>, nowMs: number): void {
     const { rules, slots, shared } = this.#chains.chainOf(call, nowMs);
     for (const at of shared) {
@@ -353,27 +362,27 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
     }
   }
 
-  /** How the limits of this chain stand. */
+  /** The status of each limit of the chain. */
   standings(chain: Chain, nowMs: number): Standing[] {
     return chain.rules.map((rule, i) => this.#standings.of(rule, chain.slots[i] as number, nowMs));
   }
 
-  /** The limit of this chain of which the largest share is used, and its position; undefined where none applies. */
+  /** The limit of the chain with the highest usage in percent, and its position; undefined if no limit applies. */
   tightest(chain: Chain, nowMs: number): { readonly at: number; readonly standing: Standing } | undefined {
     return this.#standings.tightest(chain, nowMs);
   }
 
-  /** Of the budget at this position: see `Standings.spentPercent`. */
+  /** How much is spent of the budget at position `at`. See `Standings.spentPercent`. */
   spentPercent({ rules, slots }: Chain, at: number, granted?: number): number | undefined {
     return this.#standings.spentPercent(rules[at] as LimitRule, slots[at] as number, granted);
   }
 
-  /** The limits of an admitted call that have newly reached a band of their `warnAt`. Each band once. */
+  /** The limits of an allowed call that have just reached a band of their `warnAt`. Each band is reported once. */
   warnings(chain: Chain, nowMs: number): Warning[] {
     return this.#standings.warnings(chain, nowMs);
   }
 
-  /** How every bucket of a rule stands, or those that this call could use, with the values of `rule.per`. Charges nothing. */
+  /** The status of every bucket of a rule, or only of those that `call` could use. Charges nothing. */
   *standingsByKey(rule: LimitRule, nowMs: number, call?: Call): Iterable<KeyStanding> {
     for (const { slot, key, trust, verifiedUser, isOverflow } of this.#keys.entriesOf(rule, call)) {
       const standing = this.#standings.of(rule, slot, nowMs);
@@ -396,7 +405,7 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
     return countedBy === undefined ? chain : chainUncounted(chain, countedBy);
   }
 
-  /** The buckets that this process decides about. `isNew`: the call has just come. */
+  /** The chain of the buckets that this process decides on. `isNew`: this is the call's first attempt. */
   #ownChainOf(request: ChainRequest, isNew: boolean, nowMs: number): Chain {
     const whole = this.#wholeChainOf(request, nowMs);
     if (this.idle.isOn) this.idle.called(whole, nowMs);
@@ -406,7 +415,7 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
     return this.#forSession(chain, request.call, nowMs);
   }
 
-  /** Positions of the buckets that are at owners. Those without one are taken over, and parts that were lent are used. */
+  /** Positions of the buckets that owners must decide on: those with neither a usable share nor a local takeover. */
   #keptElsewhere(
     { rules, slots, shared }: Chain,
     { call, cost, terms }: ChainRequest,
@@ -414,7 +423,7 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
     nowMs: number,
   ): readonly number[] {
     const known = terms?.kind === 'granted' ? terms : undefined;
-    // A call with terms comes back from an owner, and was counted before it went there.
+    // A call with terms returns from an owner. It was counted as demand before it went there.
     const demand = { call, cost, isNew: isNew && terms === undefined };
     return shared.filter((at) => {
       const rule = rules[at] as LimitRule;
@@ -432,7 +441,7 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
     return chain.sessions.length === 0 ? chain : chainOfSession(chain, session, this.#buckets, nowMs);
   }
 
-  /** Decides a newcomer as far as that is possible without waiting. */
+  /** Decides a new call, unless it must wait. It must wait behind held calls even if it fits. */
   #attempt(request: DecideRequest, chain: Chain, nowMs: number): Attempt<FinalDecision> {
     if (!this.#room.isAheadOf(chain, request.cost)) return this.#reserve(request, chain, nowMs);
     const denial = findPermanentDenial(request, chain, 'Enforce');
@@ -441,7 +450,7 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
     return demands.kind === 'short' ? demands : { kind: 'final', final: tooLarge(chain, demands.shortages) };
   }
 
-  /** Reserves unless the call can never be admitted. */
+  /** Allows the call if it fits, denies it if it never can, and otherwise returns its shortages. */
   #reserve(request: DecideRequest, chain: Chain, nowMs: number): Attempt<FinalDecision> {
     const denial = findPermanentDenial(request, chain, 'Enforce');
     if (denial !== undefined) return { kind: 'final', final: { kind: 'deny', denial } };
@@ -466,12 +475,12 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
     }
   }
 
-  /** With the largest cap that its strict limits have room for. */
+  /** The request with the largest output cap that fits its strict limits. */
   #fit(request: DecideRequest, chain: Chain, nowMs: number): DecideRequest {
     return fitOutput(request, this.#engine, chain, nowMs);
   }
 
-  /** `shadow`: what Shadow rules would have refused by their levels. */
+  /** `shadow`: the denial from Shadow rules that lacked capacity. */
   #admitted(
     request: DecideRequest,
     chain: Chain,
@@ -490,7 +499,7 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
     return { kind: 'final', final };
   }
 
-  /** What the Shadow rules at these positions would have said. They were not charged: their levels are as they were. */
+  /** The denial that the Shadow rules at these positions would have caused. They were not charged. */
   #denyShadowed(
     request: DecideRequest,
     chain: Chain,
@@ -498,7 +507,7 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
     nowMs: number,
   ): Denial | undefined {
     if (shadowed.length === 0) return undefined;
-    // They would have lowered its cap first.
+    // Enforced rules would have lowered the output cap before denying.
     const { cost } = lowerOutput(request, request.output?.least ?? 0);
     const { kind, shortages } = this.#engine.demandsAt(chain, cost, shadowed, nowMs);
     if (kind === 'too-large') return denyTooLarge(chain, shortages);
@@ -517,7 +526,7 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
     return denial;
   }
 
-  /** A held call once more. Policies and levels have moved on: it may be short of what its limit does not hold for. */
+  /** Tries a held call again. Policies and levels may have changed, so it may now be short on a limit without holds. */
   #tryHeld(held: HeldCall, nowMs: number): HeldAttempt<Woken['decision']> {
     const chain = this.#ownChainOf(held, false, nowMs);
     const toAsk = toAskOf(chain, held.terms);
@@ -532,7 +541,7 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
     return tried.shortages.every(isHoldable) ? { ...tried, chain } : { kind: 'unholdable' };
   }
 
-  /** A held call whose time is over is decided like a newcomer that may not be held. */
+  /** Decides a held call that may wait no longer, like a new call that cannot be held. */
   #lastWord(held: HeldCall, nowMs: number): Woken['decision'] {
     const decision = this.decide(asRequest(held), nowMs);
     if (decision.kind === 'hold') throw new Error('a call was held beyond its deadline');
@@ -540,12 +549,12 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
   }
 }
 
-/** A held call once more, as one that may not be held. */
+/** A held call as a request that cannot be held again. */
 function asRequest({ callerHash, ...held }: HeldCall): DecideRequest {
   return { ...held, maxHoldMs: 0, callerHash: () => callerHash };
 }
 
-/** The rules beside this chain whose owners have not granted the call what it asks. */
+/** The shared rules outside this local chain whose owners have not granted the call yet. */
 function toAskOf({ whole, rules }: Chain, terms: SharedTerms | undefined): readonly LimitRule[] {
   if (whole === undefined) return NOTHING_TO_ASK;
   const granted = terms?.kind === 'granted' ? terms.rules : undefined;

@@ -1,4 +1,4 @@
-// What became of a call: admitted, held for now, or refused.
+// The result of deciding a call: allow, hold or deny, or reserve at owners first.
 
 import type { Chain } from '../chain/chain.ts';
 import type { ReservationId } from '../chain/engine.ts';
@@ -10,8 +10,8 @@ import type { SentCap } from './output-cap.ts';
 
 export type Decision =
   /**
-   * `cap`: it must be sent with this cap; undefined where it goes out as it came. `shadow`: what Shadow policies would have refused it
-   * with; undefined when they would not.
+   * `cap`: the output cap that must be sent with the call; undefined if the call goes out unchanged.
+   * `shadow`: the denial that Shadow policies would have caused, if any.
    */
   | {
       readonly kind: 'allow';
@@ -20,20 +20,20 @@ export type Decision =
       readonly cap: SentCap | undefined;
       readonly shadow: Denial | undefined;
     }
-  /** Owners must grant these rules first: decide again with that. Nothing was charged, and nobody waits. */
+  /** Reserve at the owners of these rules, then decide again with their grant. Nothing was charged or queued. */
   | { readonly kind: 'ask'; readonly rules: readonly LimitRule[] }
-  /** Decided later by `wake`, or given up by `giveUp`. */
+  /** Decided later by `wake`, or cancelled by `giveUp`. */
   | { readonly kind: 'hold'; readonly held: HeldCall }
   | { readonly kind: 'deny'; readonly denial: Denial };
 
 /** A decision that needs no more waiting. */
 export type FinalDecision = Exclude<Decision, { kind: 'hold' | 'ask' }>;
 
-/** What a decision would be. `chain` is undefined before the first policies. */
+/** The result of a dry run. `chain` is undefined before the first policies. */
 export type Preview =
   | { readonly kind: 'allow'; readonly chain: Chain }
   | { readonly kind: 'hold'; readonly chain: Chain; readonly waitMs: number }
   | { readonly kind: 'deny'; readonly chain: Chain | undefined; readonly denial: Denial };
 
-/** A held call and what became of it. */
+/** A call that is no longer held, and its decision. */
 export type Woken = WokenCall<Exclude<Decision, { kind: 'hold' }>>;

@@ -1,4 +1,4 @@
-// Every refusal that a policy can cause, made in one place from what was short or forbidden.
+// Builds the denials that limits and tool rules cause. `findPermanentDenial` has those that no wait can change.
 
 import { windowSecondsOf } from '../bucket/bucket-shape.ts';
 import { type Call, UNREADABLE_ARGS } from '../call/call.ts';
@@ -12,7 +12,7 @@ import { type LimitRule, policyOf } from '../policy/plan.ts';
 import type { Mode } from '../policy/policy.ts';
 import type { Restriction } from '../policy/restriction.ts';
 
-/** Letters of a model's name that a text repeats. */
+/** Most characters of a model name that a message repeats. */
 const MAX_MODEL = 80;
 
 const RATE_REASONS: Readonly<Record<Unit, Reason>> = {
@@ -28,13 +28,13 @@ const RATE_REASONS: Readonly<Record<Unit, Reason>> = {
   ArgumentSum: 'SUM_RATE_EXCEEDED',
 };
 
-/** What a caller is told whom an overflow bucket denies. */
+/** The `detail` of a denial by an overflow bucket. */
 export const OVERFLOW_DETAIL =
   'Others share this limit: more users, sessions, tools or models use it than are counted apart.';
 
 /**
- * Short on capacity: wait `waitMs`, Infinity where no wait helps. `shortages` has the binding one first; `isOverflow`: several keys
- * share its bucket, because they found no room.
+ * Denies a call for lack of capacity. `waitMs` is the retry time, Infinity if no wait helps. `shortages` has the
+ * binding limit first. `isOverflow`: its bucket is an overflow bucket, shared by several keys.
  */
 export function denyUntil(
   chain: Chain,
@@ -53,7 +53,7 @@ export function denyUntil(
   };
 }
 
-/** The call can never fit. The limits that it exceeds come first. */
+/** Denies a call that can never fit. The limits that it exceeds come first. */
 export function denyTooLarge(chain: Chain, shortages: readonly Demand[]): Denial {
   const bySize = [...shortages].sort(
     (a, b) => Number(Number.isFinite(a.waitMs)) - Number(Number.isFinite(b.waitMs)),
@@ -68,8 +68,7 @@ export function denyTooLarge(chain: Chain, shortages: readonly Demand[]): Denial
 }
 
 /**
- * Refusals that no level can change: a restricted tool, or a limit of 0 on a unit that the call costs. For Shadow: what
- * the Shadow rules would refuse.
+ * Denies a restricted tool, or a call that costs a unit whose limit is 0. Looks only at rules of this mode.
  */
 export function denyForbidden(chain: Chain, call: Call, cost: CallCost, mode: Mode): Denial | undefined {
   const isShadow = mode === 'Shadow';
@@ -88,7 +87,7 @@ export function denyForbidden(chain: Chain, call: Call, cost: CallCost, mode: Mo
   return undefined;
 }
 
-/** Refusals because a limit could not be kept: what the call costs in its unit is unknown. */
+/** Denies a call whose cost is unknown in a unit that a limit counts. */
 export function denyUnmetered(
   chain: Chain,
   metering: Metering,
@@ -114,7 +113,7 @@ export function denyUnmetered(
       );
 }
 
-/** Refusals because no cap bounds what the call costs, and a limit is never to be exceeded. */
+/** Denies a call under a strict limit if no output cap bounds its cost. */
 export function denyUnbounded(chain: Chain, mode: Mode): Denial | undefined {
   const rule = chain.rules.find(
     ({ unit, reserve, shadow }) =>
@@ -127,40 +126,40 @@ export function denyUnbounded(chain: Chain, mode: Mode): Denial | undefined {
   return forbidden('COST_NOT_BOUNDED', [toViolation(rule, 0, 0)], detail);
 }
 
-/** A name that a caller wrote, as far as it is plain. */
+/** A client-supplied name, truncated and sanitized for a message. */
 function quoted(model: string): string {
   return `"${model.slice(0, MAX_MODEL).replaceAll(/[^\w.:@/+-]/g, '?')}"`;
 }
 
-/** The wait where nothing says how long: 1 to 5 s by the caller's hash, so that callers do not come back together. */
+/** The wait if the real one is unknown: 1 to 5 s by the caller's hash, so that callers do not retry together. */
 function spreadWaitMs(callerHash: number): number {
   return 1_000 + Math.floor((4_000 * (callerHash >>> 0)) / 2 ** 32);
 }
 
-/** No policies were ever received. */
+/** Denies a call because no policies have been received yet. */
 export function denyMissingPolicies(callerHash: number): Denial {
   return unavailable('POLICIES_MISSING', callerHash, 'No policies have been received yet.');
 }
 
-/** A budget of the call cannot be written down. */
+/** Denies a call because the use of one of its budgets cannot be saved. */
 export function denyUnsaved(callerHash: number): Denial {
   const detail = 'What a budget spends cannot be saved at the moment, so nothing may be spent from it.';
   return unavailable('STATE_NOT_SAVED', callerHash, detail);
 }
 
-/** Nobody answers who keeps these shared limits. */
+/** Denies a call because the owner of these shared limits is unavailable. */
 export function denyOwnerless(rules: readonly LimitRule[], callerHash: number): Denial {
   const detail = 'The control plane keeps a limit of this call, and does not answer at the moment.';
   const violations = rules.map((rule) => toViolation(rule, 0, 0));
   return { ...unavailable('OWNER_MISSING', callerHash, detail), violations };
 }
 
-/** Nothing may be admitted at the moment. Different callers are told different waits. */
+/** A denial of class UNAVAILABLE. The wait is jittered by caller. */
 export function unavailable(reason: Reason, callerHash: number, detail: string): Denial {
   return { class: 'UNAVAILABLE', reason, waitMs: spreadWaitMs(callerHash), violations: [], detail };
 }
 
-/** A policy forbids the tool, or this call of it. */
+/** Denies a tool, or this call of it, that a policy forbids. */
 export function denyRestricted({ rule, what, readsArgs, toCause }: Restriction, call: Call): Denial {
   const { args = UNREADABLE_ARGS } = call;
   const cause = toCause === undefined ? '' : ` (${toCause(call)})`;
@@ -185,7 +184,7 @@ function budgetReasonOf(chain: Chain, binding: Demand | undefined): Reason | und
   return isUsedUp(chain, binding) ? 'BUDGET_EXHAUSTED' : undefined;
 }
 
-/** A budget of which open calls hold what is missing is not used up. */
+/** A budget is not used up while refunds from open calls could cover what is missing. */
 function isUsedUp({ rules }: Chain, binding: Demand | undefined): boolean {
   return (
     binding !== undefined &&
@@ -201,7 +200,7 @@ function toViolations(chain: Chain, shortages: readonly Demand[]): Violation[] {
   });
 }
 
-/** A limit with its numbers; `remaining` may be debt, which is shown as 0. So is what a call asks of a sum: that is its argument. */
+/** Describes a violated limit. Debt is shown as 0 remaining. A sum shows 0 requested, to keep the argument private. */
 export function toViolation(rule: LimitRule, remaining: number, requested: number): Violation {
   const violation = {
     policy: policyOf(rule),

@@ -1,4 +1,4 @@
-// How long the answer to one call may get under strict limits: near the end of one, its cap is lowered to what is free.
+// Lowers the output cap of a call (`max_tokens`) to what its strict limits have left.
 
 import {
   type CallCost,
@@ -12,26 +12,26 @@ import { UNIT_INDEX, WITH_CACHE_READS } from '../call/unit.ts';
 import type { Chain } from '../chain/chain.ts';
 import type { Engine, Room } from '../chain/engine.ts';
 
-/** What a call costs, and its cap where that may be lowered. */
+/** A call's cost, and its output cap if that may be lowered. */
 export type CappedCall = { readonly cost: CallCost; readonly output?: OutputCap | undefined };
 
-/** A call that must be sent with this cap, or it may cost more. */
+/** The output cap that must be sent with a call, and the cost that it guarantees. */
 export type SentCap = { readonly tokens: number; readonly cost: CallCost };
 
-/** The cap that must be sent with the call under these limits; undefined where it may go out as it came. */
+/** The cap that must be sent with the call under these limits; undefined if the call may go out unchanged. */
 export function sentCapOf({ cost, output }: CappedCall, { whole, capped }: Chain): SentCap | undefined {
   if (output === undefined || output.isKept || (whole?.capped ?? capped).length === 0) return undefined;
   return { tokens: output.tokens, cost };
 }
 
 /**
- * The call with the largest cap for which its strict limits have room now. Where they have none it has the least cap that helps, and
- * does not fit.
+ * The call with the largest cap that fits its strict limits now. If no useful cap fits, returns the call with the
+ * smallest useful cap, which does not fit.
  */
 export function fitOutput<T extends CappedCall>(call: T, engine: Engine, chain: Chain, nowMs: number): T {
   const { cost } = call;
   if (call.output === undefined || engine.hasRoom(chain, cost, 'now', nowMs)) return call;
-  // What is only found out when it is asked for is asked once.
+  // These fields may be computed on access, so read them once.
   const { tokens: most, leastBeside, price } = call.output;
   const fits = (tokens: number, room: Room = 'now'): boolean =>
     engine.hasRoom(chain, costWith(cost, price, tokens), room, nowMs);
@@ -39,7 +39,7 @@ export function fitOutput<T extends CappedCall>(call: T, engine: Engine, chain: 
   return lowerOutput(call, fits(least) ? largest(least, most, fits) : least);
 }
 
-/** The call with a cap of at most so many tokens. */
+/** The call with a cap of at most `tokens`. */
 export function lowerOutput<T extends CappedCall>(call: T, tokens: number): T {
   const { cost, output } = call;
   if (output === undefined || tokens >= output.tokens) return call;
@@ -57,7 +57,7 @@ export function lowerOutput<T extends CappedCall>(call: T, tokens: number): T {
   };
 }
 
-/** The call costs no less than this with the cap, and what is certain no more. */
+/** The cost with a cap of `tokens`. Strict amounts are rounded up, known amounts down. */
 function costWith(
   cost: CallCost,
   { inputMicros, outputMicrosPerMTok }: OutputPrice,
@@ -81,7 +81,7 @@ function costWith(
   return capped;
 }
 
-/** The largest whole number from `fitting` on that fits; `tooLarge` does not. */
+/** Binary search for the largest whole number that fits. `fitting` fits and `tooLarge` does not. */
 function largest(fitting: number, tooLarge: number, fits: (tokens: number) => boolean): number {
   let [low, high] = [fitting, tooLarge];
   while (high - low > 1) {

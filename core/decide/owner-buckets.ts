@@ -1,19 +1,19 @@
-// The buckets of an owner, as far as sidecars hold parts of them.
+// An owner's access to the buckets of its decider, for leasing shares of them to sidecars.
 
 import type { Slot } from '../bucket/bucket-shape.ts';
 import type { LimitRule } from '../policy/plan.ts';
 import type { LimitTables } from './shared-buckets.ts';
 
-/** What a decider keeps its limits in. */
+/** The decider's tables, and what an owner needs of its queue and its saved use. */
 export type DeciderTables = LimitTables & {
-  /** Do calls wait for this bucket? */
+  /** True if calls are held on this bucket. */
   isAwaited(slot: Slot): boolean;
-  /** It was charged: see DurableUse. */
+  /** Marks the bucket as charged. See `DurableUse.touch`. */
   touch(slot: Slot): void;
   isUnsaved(slot: Slot): boolean;
 };
 
-/** See above. Time is whole monotonic milliseconds. */
+/** Tracks which buckets have leased shares. Time is whole monotonic milliseconds. */
 export class OwnerBuckets {
   readonly tables: DeciderTables;
   readonly #lent = new Set<Slot>();
@@ -27,23 +27,23 @@ export class OwnerBuckets {
     return new Map(Array.from(this.tables.keys.entriesOf(rule), ({ slot, key }) => [slot, key]));
   }
 
-  /** Others may hold something of this bucket: it stays in its slot. */
+  /** Marks the bucket as leased, so that it is not evicted. */
   pin(slot: Slot): void {
     this.#lent.add(slot);
   }
 
-  /** Nobody holds anything of this bucket any more. */
+  /** No sidecar holds a share of this bucket any more. */
   unpin(slot: Slot): void {
     this.#lent.delete(slot);
     this.tables.standings.setElsewhere(slot, undefined);
   }
 
-  /** Between `pin` and `unpin`. */
+  /** True between `pin` and `unpin`. */
   isLeased(slot: Slot): boolean {
     return this.#lent.has(slot);
   }
 
-  /** Decides as if these buckets had so much less. */
+  /** Runs `decide` with the `kept` units temporarily taken out of their buckets. */
   keeping<T>(kept: ReadonlyMap<Slot, number>, decide: () => T): T {
     for (const [slot, units] of kept) this.tables.buckets.chargeMore(slot, units);
     const decided = decide();
@@ -51,7 +51,7 @@ export class OwnerBuckets {
     return decided;
   }
 
-  /** Calls have used so much of a bucket, here or by what was lent: see `KeyStanding`. */
+  /** Counts units that calls used, here or from shares, towards `KeyStanding.usedPerS`. */
   countUse(slot: Slot, units: number, nowMs: number): void {
     this.tables.standings.countUse(slot, units, nowMs);
   }

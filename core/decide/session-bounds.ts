@@ -1,4 +1,4 @@
-// `spec.sessions`: how deep the subagents of a session may be, and how long it may call.
+// Enforces `spec.sessions`: the maximum depth of subagents and the maximum age of a session.
 
 import type { Call } from '../call/call.ts';
 import { type Denial, type PolicyName, policyLabel, type Reason } from '../denial/denial.ts';
@@ -6,31 +6,31 @@ import type { SessionRule } from '../policy/plan.ts';
 import type { Mode } from '../policy/policy.ts';
 import { RecentTable } from '../runaway/recent-table.ts';
 
-/** Sessions whose beginning is remembered at least: those that called last, denied or not. */
+/** The start time is kept for at least this many sessions: those that called last, whether denied or not. */
 export const REMEMBERED_SESSIONS = 10_000;
 
-/** The bounds on the sessions of one process. Times are by the wall clock, which goes on while a laptop sleeps. */
+/** The bounds on the sessions of one process. Uses the wall clock, which keeps running while a laptop sleeps. */
 export class SessionBounds {
   readonly #beganAtMs = new RecentTable<number, string>(REMEMBERED_SESSIONS);
   #rules: readonly SessionRule[] = [];
 
-  /** Some policy bounds sessions. */
+  /** True if any policy bounds sessions. */
   get isOn(): boolean {
     return this.#rules.length > 0;
   }
 
-  /** Sessions keep their age. */
+  /** Activates new rules. Sessions keep their age. */
   apply(rules: readonly SessionRule[]): void {
     this.#rules = rules;
   }
 
-  /** A call has come. The first one begins its session, whatever is decided. */
+  /** Call this for every call. The first call starts its session, whatever the decision is. */
   begin(call: Call, wallMs: number): void {
     const key = keyOf(call);
     if (this.#beganAtMs.get(key) === undefined) this.#beganAtMs.set(key, wallMs);
   }
 
-  /** Why a rule of this mode denies the call; undefined where none does. A tool call in an answer belongs to a call that runs. */
+  /** The denial by a rule of this mode, if any. Tool calls in a model's response pass: their model call was allowed. */
   denialOf(call: Call, mode: Mode, wallMs: number): Denial | undefined {
     if (call.isFromModel === true) return undefined;
     const depth = call.subagent?.depth ?? 0;
@@ -50,7 +50,7 @@ export class SessionBounds {
   }
 }
 
-/** Nobody makes the session of another agent, or of a verified user, older by naming it first. */
+/** Includes agent and verified user, so that a caller cannot age another's session by using its id first. */
 function keyOf({ agent, user, userVerified, session }: Call): string {
   return `${agent}\n${userVerified ? user : ''}\n${session}`;
 }

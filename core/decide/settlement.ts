@@ -1,4 +1,4 @@
-// What a call is charged in the end, from how it ended: quota.md section 1, "settle".
+// Computes what a call is finally charged from how it ended.
 
 import { writeInput, writeTotals } from '../call/cost.ts';
 import type { CountedTokens } from '../call/counted-tokens.ts';
@@ -8,9 +8,9 @@ import { type CostVector, createCostVector, UNIT_INDEX } from '../call/unit.ts';
 export type Ending =
   /** It never reached the upstream. */
   | { readonly kind: 'unsent' }
-  /** The upstream answered with an error, or broke before its first byte, and reported no usage. */
+  /** The upstream returned an error, or failed before its first byte, and reported no usage. */
   | { readonly kind: 'failed' }
-  /** Tokens are known (reported) or estimated; `spendMicros` is undefined where the model has no price. */
+  /** Tokens were reported or estimated. `spendMicros` is undefined if the model has no price. */
   | {
       readonly kind: 'used';
       readonly tokens: CountedTokens;
@@ -18,12 +18,12 @@ export type Ending =
     }
   /** A call that costs no tokens and no dollars. */
   | { readonly kind: 'counted' }
-  /** A call of a tool that ran, well or not, for so many milliseconds. */
+  /** A tool call that ran for `ranMs`, successfully or not. */
   | { readonly kind: 'ran'; readonly ranMs: number };
 
 /**
- * The amounts used, by unit. `unsent` used nothing, not even the request; an upstream's refusal keeps the request and
- * gives the tokens back.
+ * The amounts used, by unit. An `unsent` call used nothing. A `failed` call counts as a request, and its tokens are
+ * refunded.
  */
 export function actualOf(ending: Ending): CostVector {
   const actual = createCostVector();
@@ -41,5 +41,5 @@ export function actualOf(ending: Ending): CostVector {
   return actual;
 }
 
-/** What a call used that was never sent. Not to be changed. */
+/** The use of a call that was never sent. Do not modify it. */
 export const UNSENT: CostVector = actualOf({ kind: 'unsent' });

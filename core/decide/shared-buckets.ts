@@ -16,7 +16,7 @@ export type LimitTables = {
 
 /** Keeps the units that this process may spend of shared buckets. Time is whole monotonic milliseconds. */
 export interface SharedBuckets {
-  /** Takes over the active rules. */
+  /** Activates these rules. */
   apply(rules: readonly LimitRule[], nowMs: number): void;
   /** True if this process can decide the call under this bucket; false if the call must reserve at the bucket's owner. */
   isLocal(rule: LimitRule, slot: Slot, demand: SharedDemand, nowMs: number): boolean;
@@ -24,13 +24,13 @@ export interface SharedBuckets {
   takeOver(slot: Slot, nowMs: number): void;
   /** A call with these buckets is about to be settled. */
   beforeSettling(slots: Int32Array, nowMs: number): void;
-  /** The call that was allowed at `sinceMs` is settled. Its refunds go on to the owners. */
+  /** The call that was allowed at `sinceMs` is settled. Its refunds are passed on to the owners. */
   afterSettling(slots: Int32Array, sinceMs: number, nowMs: number): void;
-  /** Calls `look` as if this process held all that is left of these buckets. */
+  /** Calls `look` as if this process held all remaining units of these buckets. */
   lookAtAll<T>(slots: Iterable<Slot>, look: () => T): T;
   /** True while the bucket must keep its slot. */
   isPinned(slot: Slot): boolean;
 }
 
-/** A call under a shared limit. `isNew`: it is seen for the first time, and counts towards the demand of this process. */
+/** A call under a shared limit. `isNew`: this is its first attempt, which counts towards the demand of this process. */
 export type SharedDemand = Pick<DecideRequest, 'call' | 'cost'> & { readonly isNew: boolean };

@@ -1,4 +1,4 @@
-// What the active policies say about tools, for front ends that must know it before there is a call to decide.
+// Answers questions about tools from the active policies, for front ends that have no call to decide yet.
 
 import type { Call } from '../call/call.ts';
 import type { Denial } from '../denial/denial.ts';
@@ -9,30 +9,30 @@ import { type Restriction, restrictionsOf } from '../policy/restriction.ts';
 import { readsAttribute, toolsNamedBy } from '../policy/when/when.ts';
 import { denyRestricted } from './deny.ts';
 
-/** A tool that is denied whatever its arguments are. `hides`: a policy that denies it keeps it out of model requests. */
+/** A tool that is denied whatever its arguments are. `hides`: a denying policy also removes it from model requests. */
 export type RestrictedTool = { readonly denial: Denial; readonly hides: boolean };
 
 /** When a call becomes a task, and how long its result is kept. */
 export type TaskTimes = Omit<LongRunning, 'tools'>;
 
-/** Globs of enforced rules: those that deny every call, those of other limits, and each list of allowed tools. */
+/** Tool globs of enforced rules: those that deny every call, those of other limits, and each list of allowed tools. */
 type Named = {
   readonly denied: readonly string[];
   readonly limited: readonly string[];
   readonly allowed: readonly (readonly string[])[];
 };
 
-/** Of one policy set. Immutable. */
+/** The tool rules of one policy set. Immutable. */
 export class ToolPolicies {
-  /** Some rule, in Shadow too, can apply to a tool call in the answer of a model. */
+  /** Some rule, enforced or Shadow, can apply to a tool call in a model's response. */
   readonly seesModelTools: boolean;
-  /** Some rule, in Shadow too, tells tools from each other or from other calls. */
+  /** Some rule, enforced or Shadow, distinguishes tools from each other or from other calls. */
   readonly limitsTools: boolean;
-  /** The same without Shadow. */
+  /** Like `limitsTools`, for enforced rules only. */
   readonly enforcesTools: boolean;
-  /** Some enforced policy takes what it denies out of model requests. */
+  /** Some enforced policy removes denied tools from model requests. */
   readonly hidesTools: boolean;
-  /** Some enforced policy makes tasks of long calls. */
+  /** Some enforced policy turns long calls into tasks. */
   readonly hasLongRunning: boolean;
   readonly #named: Named;
   readonly #unconditional: readonly Restriction[];
@@ -55,8 +55,8 @@ export class ToolPolicies {
   }
 
   /**
-   * Does an enforced `match.tools`, `match.when` or `restrictedTools` name this tool, other than by a glob for all tools? A limit does
-   * not where `allowedTools` leaves the name out: what it was to count would be denied.
+   * True if an enforced `match.tools`, `match.when` or `restrictedTools` names this tool, other than by a glob for all
+   * tools. A limit does not count if `allowedTools` omits the name, because those calls would be denied.
    */
   namesTool(name: string): boolean {
     const { denied, limited, allowed } = this.#named;
@@ -71,7 +71,7 @@ export class ToolPolicies {
     return first && { denial: denyRestricted(first, call), hides: all.some(({ rule }) => rule.hides) };
   }
 
-  /** Of all enforced rules for this tool the shortest wait and the longest keeping; undefined without one. */
+  /** The shortest `afterMs` and the longest `resultTtlMs` of the enforced rules for this tool; undefined if none. */
   longRunningOf(toolNames: readonly string[]): TaskTimes | undefined {
     const all = this.#longRunning.filter(({ tools }) => matchesTool(tools, toolNames));
     if (all.length === 0) return undefined;

@@ -1,4 +1,4 @@
-// Amounts on the wire: whole numbers that every encoding can carry, and the same amounts as people read them.
+// Formats amounts: as whole numbers that every encoding can carry, and as text for people.
 
 import type { Unit } from '../call/unit.ts';
 import { toUsd } from '../call/usd.ts';
@@ -7,8 +7,7 @@ import { toUsd } from '../call/usd.ts';
 const MAX_WHOLE = 999_999_999_999_999;
 
 /**
- * An amount as a whole number that every encoding can carry: rounded down, between 0 and 10^15 - 1.
- * What is not a number is 0.
+ * An amount as a whole number that every encoding can carry: rounded down, from 0 to 10^15 - 1. NaN becomes 0.
  */
 export function toWhole(amount: number): number {
   if (!(amount > 0)) return 0;

@@ -1,5 +1,5 @@
-// The one machine-readable object of a refusal. Every dialect carries it unchanged; what a dialect adds around it is
-// only clothing. It holds no text of the caller's: only words of ours and the names in policies.
+// The machine-readable object that describes a denial. Every protocol carries it unchanged, in its own envelope.
+// It contains no text from the caller: only fixed words and the names in policies.
 
 import type { KeyPart } from '../call/call.ts';
 import { toWhole } from './amount.ts';
@@ -10,39 +10,39 @@ import { announcedWait } from './retry-after.ts';
 import { UNIT_LABELS } from './unit-label.ts';
 import { countedViolations, maxPerCallOf } from './violation.ts';
 
-/** Which level refused; `policy` where one bucket serves everything that the policy selects. */
+/** The level of the limit that denied the call; `policy` if one bucket serves all calls that the policy selects. */
 export type Scope = KeyPart | 'policy';
 
 type PolicyReference = {
   /** Null for a ClusterRateLimitPolicy. */
   readonly namespace: string | null;
   readonly name: string;
-  /** Name of the limit within the policy; null where the policy forbids the tool. */
+  /** The name of the limit within the policy; null if the policy itself is the cause, as for a restricted tool. */
   readonly limit: string | null;
   readonly revision: number;
 };
 
-/** A limit and the call before it, in whole steps of `unit`. */
+/** The numbers of a limit and of the denied call, in whole steps of `unit`. */
 type LimitReading = {
   readonly unit: string;
   readonly quota: number;
-  /** 0 for concurrency and for what has no window. */
+  /** 0 for concurrency and for other limits without a window. */
   readonly windowSeconds: number;
   readonly remaining: number;
   readonly requested: number;
 };
 
-/** Another way to the goal. `reduce`: the same call passes when it asks for at most `maxUnits`. */
+/** What the caller can do instead. `reduce`: the same call passes if it needs at most `maxUnits`. */
 type Alternative = { readonly kind: 'reduce'; readonly maxUnits: number };
 
-/** Version 1 of the object. Every key is always present; null = not known, or of no meaning for the class. */
+/** Version 1 of the object. Every key is always present. Null means unknown, or not applicable to the class. */
 export type Backpressure = {
   readonly v: 1;
   readonly decisionId: string;
   readonly class: DenyClass;
   readonly reason: Reason;
   readonly action: Action;
-  /** False is a promise: the call reached no upstream. Null: it may have. */
+  /** False guarantees that the call reached no upstream. Null: it may have. */
   readonly executed: false | null;
   /** Whether the same call, unchanged, may pass later. */
   readonly retryable: boolean;
@@ -50,7 +50,7 @@ export type Backpressure = {
   readonly retryAfterMs: number | null;
   readonly scope: Scope | null;
   readonly policy: PolicyReference | null;
-  /** The binding limit; null where its numbers are not the cause. */
+  /** The binding limit; null if its numbers are not the cause. */
   readonly limit: LimitReading | null;
   /** Violated limits, the binding one first; at most eight. */
   readonly violations: readonly { readonly policy: PolicyReference; readonly limit: LimitReading }[];
@@ -64,7 +64,7 @@ export type BackpressureContext = {
   readonly attempt: number;
 };
 
-/** Bytes that the object, and any body around it, may have. */
+/** The maximum size in bytes of the object, and of any body that contains it. */
 export const MAX_SIGNAL_BYTES = 2048;
 
 /** The narrowest level first. */
@@ -88,8 +88,8 @@ export function scopeOf(per: readonly KeyPart[]): Scope {
 }
 
 /**
- * The object of a refusal, at most MAX_SIGNAL_BYTES as JSON whatever the names: later violations are left out first,
- * then names are cut (a cut name ends in `~`).
+ * The object for a denial, at most MAX_SIGNAL_BYTES as JSON. To fit, later violations are dropped first. Then names are
+ * truncated, and end in `~`.
  */
 export function toBackpressure(denial: Denial, context: BackpressureContext): Backpressure {
   return fitDenial(

@@ -1,4 +1,4 @@
-// Why a call was not admitted, in the terms of the core. `core/denial` and the protocol folders turn it into words.
+// A denial: why a call was not allowed, independent of any protocol. message.ts and backpressure.ts render it.
 
 import type { KeyPart } from '../call/call.ts';
 import type { Unit } from '../call/unit.ts';
@@ -7,12 +7,15 @@ import type { PeriodName } from '../common/calendar.ts';
 /**
  * The closed list of deny classes (docs/signals.md). Each maps to one HTTP status and one rule for Retry-After.
  *
- * - THROTTLED: the announced wait is at most 59 s. - DEFERRED: it is longer.
- * - EXHAUSTED: used up, with no time at which it comes back. - TOO_LARGE: can never fit.
- * - FORBIDDEN: not allowed at any rate. - INVALID: input that we cannot govern.
- * - UNAUTHENTICATED: identity missing or contradictory where one is required.
- * - UPSTREAM_FAILED: the upstream was dead or broke before its first byte.
- * - UNAVAILABLE: no policies, no lease or nowhere to write, so the call may not be admitted.
+ * - THROTTLED: the announced wait is at most 59 s.
+ * - DEFERRED: the announced wait is longer.
+ * - EXHAUSTED: the limit is used up, and has no time at which it resets.
+ * - TOO_LARGE: the call can never fit.
+ * - FORBIDDEN: the call is not allowed at any rate.
+ * - INVALID: the input cannot be governed.
+ * - UNAUTHENTICATED: a required identity is missing or contradictory.
+ * - UPSTREAM_FAILED: the upstream was unreachable, or failed before its first byte.
+ * - UNAVAILABLE: the sidecar has no policies, no lease or no storage, so it cannot allow the call.
  */
 export const DENY_CLASSES = [
   'THROTTLED',
@@ -71,7 +74,7 @@ export const REASONS = [
 ] as const;
 export type Reason = (typeof REASONS)[number];
 
-/** A policy as it was in force. */
+/** A policy, at the revision that was active. */
 export type PolicyName = {
   /** Undefined for a ClusterRateLimitPolicy. */
   readonly namespace: string | undefined;
@@ -80,8 +83,8 @@ export type PolicyName = {
 };
 
 /**
- * A policy as records, metrics and views write it: `namespace/name`, and `/name` for a ClusterRateLimitPolicy, as
- * Kubernetes itself writes what has no namespace. A name alone could be taken for the labels `none` and `other`.
+ * A policy as records, metrics and views write it: `namespace/name`, or `/name` for a ClusterRateLimitPolicy, as in
+ * Kubernetes. A bare name could be confused with the labels `none` and `other`.
  */
 export function policyLabel({ namespace = '', name }: Pick<PolicyName, 'namespace' | 'name'>): string {
   return `${namespace}/${name}`;
@@ -97,25 +100,25 @@ export type Violation = {
   readonly quota: number;
   /** Seconds of the window; 0 for concurrency. */
   readonly windowSeconds: number;
-  /** Of a budget: its calendar period, whose length `windowSeconds` only comes near. */
+  /** For a budget: its calendar period. `windowSeconds` only approximates the period's length. */
   readonly period?: PeriodName;
   /** What is left now, never below 0. */
   readonly remaining: number;
   readonly requested: number;
-  /** The most that one call may ask for: the size of the bucket. Absent where it is the quota. */
+  /** The most that one call may cost: the bucket's capacity. If absent, it equals `quota`. */
   readonly maxPerCall?: number;
 };
 
-/** A call that was not admitted. A normal result, never thrown. */
+/** A call that was not allowed. A normal result, never thrown. */
 export type Denial = {
   readonly class: DenyClass;
   readonly reason: Reason;
-  /** The wait to announce in milliseconds, jitter included; 0 where waiting does not help. */
+  /** The wait to announce in milliseconds, jitter included; 0 if waiting does not help. */
   readonly waitMs: number;
-  /** All violated limits, the binding one first; empty where no limit was the cause. */
+  /** All violated limits, the binding one first; empty if no limit was the cause. */
   readonly violations: readonly Violation[];
-  /** The policy that was the cause where none of its limits was: it forbids the tool, has the stop, or watches for runaways. */
+  /** The policy that caused the denial without a limit: by a tool restriction, a stop or a runaway rule. */
   readonly policy?: PolicyName;
-  /** What the caller should know beyond the reason: one plain sentence, without any text of the caller's. */
+  /** More for the caller than the reason gives: one plain sentence, without any text from the caller. */
   readonly detail: string;
 };

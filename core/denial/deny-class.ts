@@ -1,15 +1,15 @@
-// One table says what each deny class means on every wire, and one which reasons belong to which class.
-// Everything else in core/denial and every answer.ts reads these two.
+// Two tables: how each deny class appears in each protocol, and which reasons belong to which class.
+// All code that renders a denial reads them.
 
 import type { Denial, DenyClass, Reason } from './denial.ts';
 
-/** What the loop of an agent should do about a refusal. */
+/** What an agent's loop should do about a denial. */
 export type Action = 'wait' | 'reduce' | 'use_task' | 'stop' | 'ask_human';
 
 /**
  * How a class announces its wait.
- * - none: waiting does not help, or nobody knows for how long.
- * - wait: `Retry-After` holds the refusal's wait within [minMs, maxMs]; `inMs` adds `retry-after-ms`.
+ * - none: waiting does not help, or the wait is unknown.
+ * - wait: `Retry-After` has the denial's wait, clamped to [minMs, maxMs]. `inMs` adds `retry-after-ms`.
  */
 type RetryAfterRule =
   | { readonly kind: 'none' }
@@ -49,7 +49,7 @@ export const DENY_CLASS_RULES: Readonly<Record<DenyClass, DenyClassRule>> = {
     action: 'wait',
     retryable: true,
   },
-  // No retry-after-ms: SDKs that sleep for any length read it first, and nobody should sleep inside a call this long.
+  // No retry-after-ms: SDKs that sleep for any length read it first, and they should not sleep this long in a call.
   DEFERRED: {
     httpStatus: 429,
     grpcCode: 'RESOURCE_EXHAUSTED',
@@ -120,17 +120,17 @@ export type ReasonRule = {
   /** The classes that may carry the reason. */
   readonly classes: readonly DenyClass[];
   /**
-   * Whether the numbers of the violated limits are the cause. Otherwise a refusal may still name a limit (the one that
-   * counts dollars, when a model has no price), but its level says nothing.
+   * True if the numbers of the violated limits are the cause. Otherwise a denial may still name a limit whose level is
+   * irrelevant, such as a USD limit for a model without a price.
    */
   readonly byNumbers: boolean;
-  /** One sentence; said to the caller where the refusal brings no detail of its own. */
+  /** One sentence, sent to the caller if the denial has no `detail`. */
   readonly meaning: string;
 };
 
 const BY_WAIT = ['THROTTLED', 'DEFERRED'] as const;
 
-/** The rule of every reason. A refusal whose class is not listed under its reason is a bug of its maker. */
+/** The rule of every reason. Building a denial whose class is not listed under its reason is a bug. */
 export const REASON_RULES: Readonly<Record<Reason, ReasonRule>> = {
   REQUEST_RATE_EXCEEDED: {
     classes: BY_WAIT,
@@ -316,25 +316,25 @@ export const REASON_RULES: Readonly<Record<Reason, ReasonRule>> = {
   },
 };
 
-/** Whether a refusal of this class may give this reason. */
+/** True if a denial of this class may have this reason. */
 export function mayCarry(denyClass: DenyClass, reason: Reason): boolean {
   return REASON_RULES[reason].classes.includes(denyClass);
 }
 
-/** Reasons with a status of their own. After 426 clients of WebSockets go on over HTTP; after 400 they give up. */
+/** Reasons with their own status. After 426, WebSocket clients fall back to HTTP; after 400 they give up. */
 const REASON_STATUS: Partial<Readonly<Record<Reason, number>>> = {
   UPSTREAM_TIMEOUT: 504,
   UPGRADE_NOT_FORWARDED: 426,
 };
 
-/** The HTTP status of a refusal: that of its reason where it has one, else its class's. */
+/** The HTTP status of a denial: its reason's if that has one, otherwise its class's. */
 export function httpStatusOf(denial: Pick<Denial, 'class' | 'reason'>): number {
   return REASON_STATUS[denial.reason] ?? DENY_CLASS_RULES[denial.class].httpStatus;
 }
 
 /**
- * False where the call certainly reached no upstream; null where that is not known: the bytes had been sent when the
- * upstream fell silent or broke, or a stop ended the call. Never true: what was executed is not refused.
+ * False if the call certainly reached no upstream. Null if that is unknown: the request had been sent when the upstream
+ * timed out or failed, or when a stop ended the call. Never true, because an executed call is not denied.
  */
 export function executedOf(reason: Reason): false | null {
   return reason === 'UPSTREAM_TIMEOUT' || reason === 'UPSTREAM_BROKEN' || reason === 'INTERRUPTED'

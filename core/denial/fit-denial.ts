@@ -1,9 +1,9 @@
-// A signal has a size limit that holds whatever the names in policies are. Instead of cutting finished text, the
-// refusal itself is made smaller until what is made of it fits, so that every part of a signal tells the same story.
+// Fits a denial into a size limit, however long the names in policies are. It shrinks the denial itself instead of
+// truncating the rendered text, so that all parts of a response stay consistent.
 
 import type { Denial, PolicyName, Violation } from './denial.ts';
 
-/** How much of a refusal is shown. */
+/** How much of a denial is shown. */
 type Shape = { readonly violations: number; readonly nameLength: number };
 
 /** Most violations that any signal lists. */
@@ -23,8 +23,8 @@ const SHAPES: readonly [Shape, ...Shape[]] = [
 ];
 
 /**
- * Makes something of the refusal, showing as much of it as `fits` allows. When even the smallest shape does not fit,
- * that one is returned: `make` must keep what it adds within bounds of its own.
+ * Renders the denial with `make`, showing as much of it as `fits` allows. If even the smallest shape does not fit, that
+ * one is returned, so `make` must bound what it adds.
  *
  * Names and detail reach `make` as printable ASCII, so the length of its text is its size in bytes.
  */

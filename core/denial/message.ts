@@ -1,6 +1,8 @@
-// The sentence that people and models read. Frameworks act on error text: LangChain.js waits on "Please try again in
-// 3.2s" and stops for good on "billing" or "quota exhausted"; LangGraph appends "Please fix your mistakes.". So each
-// text says in plain words what happened, that nothing ran, and what to do next. No text of the caller's is in it.
+// The text of a denial, for people and models. It states what happened, whether the call ran, and what to do next. It
+// contains no text from the caller.
+//
+// Frameworks act on this text. LangChain.js waits on "Please try again in 3.2s", and gives up on "billing" or "quota
+// exhausted". LangGraph appends "Please fix your mistakes.".
 
 import type { Unit } from '../call/unit.ts';
 import { periodWords } from '../common/calendar.ts';
@@ -15,14 +17,14 @@ const NOT_EXECUTED = 'The call was not executed.';
 const MAY_BE_EXECUTED = 'The upstream may have executed the call.';
 const PACE = 'That is the pace of the limit: it is spread over its period, and more is left for later.';
 
-/** Words at which a framework gives up for good. A name that has one is not said while waiting helps. */
+/** Words that make a framework give up. A name that contains one is omitted if waiting helps. */
 const STOP_WORDS = /billing|quota|credit|reset at/i;
 
 /**
- * The text of a refusal: one line of printable ASCII when the names and the detail are.
+ * The text of a denial: one line, in printable ASCII if the names and the detail are.
  *
  * THROTTLED and UNAVAILABLE end in `Please try again in <seconds>s.`, rounded up to a tenth, so obeying the text is
- * enough; no other class says "try again".
+ * enough. No other class has the words "try again".
  */
 export function toMessage(denial: Denial): string {
   return [
@@ -32,7 +34,7 @@ export function toMessage(denial: Denial): string {
   ].join(' ');
 }
 
-/** Its first sentence or two: what happened. */
+/** The first sentence or two of the text: what happened. */
 export function toCause(denial: Denial): string {
   const binding = countedViolations(denial)[0];
   if (binding === undefined) return toPlainCause(denial);
@@ -42,9 +44,9 @@ export function toCause(denial: Denial): string {
   return isSilent ? cause : `${cause} ${toSentence(denial.detail)}`;
 }
 
-/** What happened, where numbers do not say it. */
+/** The cause of a denial that the numbers of a limit do not explain. */
 function toPlainCause(denial: Denial): string {
-  // The detail is written elsewhere; the text that agents wait on holds only words checked here.
+  // Other code writes the detail. A text that agents wait on may contain only details that are checked here.
   const isChecked =
     (denial.reason === 'PROVIDER_REFUSES' ||
       denial.reason === 'LOOPING' ||
@@ -76,7 +78,7 @@ function toLimitCause(denyClass: DenyClass, violation: Violation): string {
   }
 }
 
-/** `output tokens per 60 s`, of a budget `dollars per month`, or only the unit where there is neither. */
+/** `output tokens per 60 s`, `dollars per month` for a budget, or only the unit if there is no window or period. */
 function toRateWords({ unit, windowSeconds, period }: Violation): string {
   const seconds = toWhole(windowSeconds);
   const { words } = UNIT_LABELS[unit];
@@ -124,7 +126,7 @@ function toReduceAdvice(binding: Violation | undefined): string {
   return `Waiting does not help: shrink it to at most ${toWords(unit, most)} ${UNIT_LABELS[unit].words}${hint}.`;
 }
 
-/** How a call is made smaller, by unit; units that are not listed have no dial of their own. */
+/** How to make a call smaller, by unit. Other units have no such setting. */
 const REDUCE_HINTS: Readonly<Partial<Record<Unit, (most: string) => string>>> = {
   InputTokens: () => ' by shortening the input',
   OutputTokens: (most) => `, for example with max_tokens ${most} or less`,

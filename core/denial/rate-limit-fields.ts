@@ -1,6 +1,6 @@
-// The response fields `RateLimit-Policy` and `RateLimit` (draft-ietf-httpapi-ratelimit-headers-10) and our own
-// `flyball-warning`: lists of strings with parameters (RFC 9651). They ride on every answer, so the part of a limit
-// that never changes is written once and the rest is plain concatenation.
+// The response fields `RateLimit-Policy` and `RateLimit` (draft-ietf-httpapi-ratelimit-headers-10), and our own
+// `flyball-warning`: lists of strings with parameters (RFC 9651).
+// Every response carries them, so the constant part of a limit is formatted once, and the rest is concatenated.
 
 import type { Unit } from '../call/unit.ts';
 import { toWhole } from './amount.ts';
@@ -8,11 +8,11 @@ import { UNIT_LABELS } from './unit-label.ts';
 
 /** A limit as the fields describe it. */
 export type LimitDescription = {
-  /** Unique within one answer. By `limitName`, so that successes and refusals call a limit the same. */
+  /** Unique within one response. Use `limitName`, so that a limit has the same name in successes and denials. */
   readonly name: string;
   readonly unit: Unit;
   readonly quota: number;
-  /** 0 where there is no window (concurrency). */
+  /** 0 if there is no window (concurrency). */
   readonly windowSeconds: number;
 };
 
@@ -24,14 +24,14 @@ export type LimitText = {
   readonly policy: string;
 };
 
-/** Where one limit stands now. */
+/** The current status of one limit. */
 export type RateLimitState = {
   readonly text: LimitText;
   /** What is left, in the steps of the limit's unit; rounded down, not below 0. */
   readonly remaining: number;
-  /** Seconds until more is available, rounded up; undefined where that is not known. */
+  /** Seconds until more is available, rounded up; undefined if unknown. */
   readonly resetSeconds: number | undefined;
-  /** Percent used where a warning is due, otherwise undefined. */
+  /** The percentage used if a warning is due, otherwise undefined. */
   readonly warnUsedPercent: number | undefined;
 };
 
@@ -42,7 +42,7 @@ export type RateLimitFields = {
   readonly warning: string;
 };
 
-/** The texts of a limit. Any name is made a valid string: what is not printable ASCII becomes `?`. */
+/** The constant text of a limit. Characters of the name that are not printable ASCII become `?`. */
 export function toLimitText(limit: LimitDescription): LimitText {
   const name = toStructuredString(limit.name);
   const windowSeconds = toWhole(limit.windowSeconds);
@@ -53,7 +53,10 @@ export function toLimitText(limit: LimitDescription): LimitText {
   };
 }
 
-/** The fields for these limits, in their order: put the tightest first, and leave out what is not worth its bytes. */
+/**
+ * The fields for these limits, in the given order. Put the tightest first, and omit limits that are not worth the
+ * bytes.
+ */
 export function toRateLimitFields(states: readonly RateLimitState[]): RateLimitFields {
   let policy = '';
   let rateLimit = '';

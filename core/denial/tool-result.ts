@@ -1,12 +1,12 @@
-// What a model reads in place of the result of a tool. Frameworks append "Please fix your mistakes." or "Please try again.", and the
-// text must outweigh them.
+// The text that a model reads instead of the result of a denied tool call. It must outweigh what frameworks append:
+// "Please fix your mistakes." or "Please try again.".
 
 import type { Denial } from './denial.ts';
 import { executedOf } from './deny-class.ts';
 import { toCause, toMessage } from './message.ts';
 import { announcedWait } from './retry-after.ts';
 
-/** A first line for programs, then what happened and what to do. No text of the caller's is in it. */
+/** A first line for programs, then what happened and what to do. It contains no text from the caller. */
 export function toToolResultText(denial: Denial): string {
   const wait = announcedWait(denial);
   const isRate = denial.class === 'THROTTLED' || denial.class === 'DEFERRED';

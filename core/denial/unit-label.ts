@@ -1,17 +1,17 @@
-// What a unit is called outside: in the machine-readable object, in a sentence, and in the RateLimit fields.
+// The external names of each unit: in the machine-readable object, in a sentence, and in the RateLimit fields.
 
 import type { Unit } from '../call/unit.ts';
 
 /** The three names of a unit. All amounts beside them are in the smallest step, except in sentences. */
 export type UnitLabel = {
-  /** In the Backpressure object. Says the step: `cost_micros`, `compute_ms`. */
+  /** In the Backpressure object. Includes the step: `cost_micros`, `compute_ms`. */
   readonly wire: string;
   /** In a sentence, plural. */
   readonly words: string;
   /**
    * The `qu` parameter of RateLimit-Policy. Only `requests` and `concurrent-requests` are registered
-   * (draft-ietf-httpapi-ratelimit-headers); what is neither carries our vendor prefix, so that nobody takes tokens
-   * for requests.
+   * (draft-ietf-httpapi-ratelimit-headers). Other units have our vendor prefix, so that no client mistakes tokens for
+   * requests.
    */
   readonly quotaUnit: string;
 };

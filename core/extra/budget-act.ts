@@ -1,21 +1,21 @@
-// What a person does to one key of a budget, and what comes of it, as both are stored and sent.
+// An act is a person's change to one key of a budget: add, reset or undo. Acts and their results are stored and sent.
 
 import { isMap } from '../common/plain-value.ts';
 import type { BucketName } from '../key/durable-use.ts';
 import { parseBucketName } from './budget-name.ts';
 
-/** Of an act. */
+/** The format of an act's id. */
 export const ACT_ID = /^[\w.:-]{1,64}$/;
 
 /** Amounts are in the smallest steps of the budget's unit. */
 export type BudgetChange =
   | { readonly kind: 'add'; readonly units: number }
-  /** Adds what it takes for the whole limit to be left. */
+  /** Adds as much as is needed to make the whole limit available again. */
   | { readonly kind: 'reset' }
-  /** Takes back what is unspent of the act with this id. */
+  /** Takes back the unspent part of the act with this id. */
   | { readonly kind: 'undo'; readonly of: string };
 
-/** It holds for the period that runs at `atMs`, and once however often it is repeated with its `id`. */
+/** Applies to the period that contains `atMs`. Idempotent by `id`. */
 export type BudgetAct = BudgetChange & {
   readonly id: string;
   readonly bucket: BucketName;
@@ -25,7 +25,7 @@ export type BudgetAct = BudgetChange & {
   readonly atMs: number;
 };
 
-/** How a budget stands for one key. `spent` may be more than `limit`; `left` is without what open calls hold. */
+/** The status of a budget for one key. `spent` may exceed `limit`. `left` excludes what open calls hold. */
 export type BudgetFigures = {
   readonly limit: number;
   readonly extra: number;
@@ -34,13 +34,16 @@ export type BudgetFigures = {
 };
 
 /**
- * Why nothing has changed.
+ * Why an act has changed nothing.
  *
- * - unknown: no such budget is active. - forbidden: its limit is 0, which no amount lifts.
- * - overflow: the key has found no room for a bucket of its own. - too-large: it could not be counted exactly.
- * - expired: the act is of an earlier period, or older than those that are remembered.
- * - no-such-act: an undo names nothing that was given in this period. - spent: nothing of that is left.
- * - pending: it is not saved yet, and may still happen. Repeat it with the same id.
+ * - unknown: no such budget is active.
+ * - forbidden: the budget's limit is 0, which no amount overrides.
+ * - overflow: the key found no room for its own bucket.
+ * - too-large: the total could not be counted exactly.
+ * - expired: the act is from an earlier period, or older than the acts that are remembered.
+ * - no-such-act: an undo names no act of this period.
+ * - spent: nothing is left of the amount to undo.
+ * - pending: the act is not saved yet, and may still take effect. Retry it with the same id.
  */
 const FAILURES = [
   'unknown',
@@ -54,7 +57,7 @@ const FAILURES = [
 ] as const;
 export type BudgetFailure = (typeof FAILURES)[number];
 
-/** The act has happened and is saved: now, or before (`repeated`). `units`: given by it, or taken back. */
+/** The act is applied and saved, now or earlier (`repeated`). `units`: the amount that it added or took back. */
 export type BudgetDone = BudgetFigures & { readonly outcome: 'done' | 'repeated'; readonly units: number };
 
 export type BudgetResult = BudgetDone | { readonly outcome: BudgetFailure };
@@ -62,12 +65,12 @@ export type BudgetResult = BudgetDone | { readonly outcome: BudgetFailure };
 /** One line of the history. */
 export type BudgetRecord = { readonly act: BudgetAct; readonly result: BudgetResult };
 
-/** See `BudgetDone`. */
+/** True if the act is applied and saved. */
 export function isDone(result: BudgetResult): result is BudgetDone {
   return result.outcome === 'done' || result.outcome === 'repeated';
 }
 
-/** Reads an act from its JSON data; undefined for anything else. */
+/** Parses an act from JSON data; undefined if it is invalid. */
 export function parseBudgetAct(data: unknown): BudgetAct | undefined {
   if (!isMap(data)) return undefined;
   const { id, by, reason, atMs } = data;
@@ -78,7 +81,7 @@ export function parseBudgetAct(data: unknown): BudgetAct | undefined {
     : undefined;
 }
 
-/** The same for a result. */
+/** Parses a result from JSON data; undefined if it is invalid. */
 export function parseBudgetResult(data: unknown): BudgetResult | undefined {
   if (!isMap(data)) return undefined;
   const { outcome, units, limit, extra, spent, left } = data;
@@ -89,7 +92,7 @@ export function parseBudgetResult(data: unknown): BudgetResult | undefined {
   return isRead ? { outcome, units, limit, extra, spent, left } : undefined;
 }
 
-/** The same for a line of the history. */
+/** Parses a line of the history from JSON data; undefined if it is invalid. */
 export function parseBudgetRecord(data: unknown): BudgetRecord | undefined {
   if (!isMap(data)) return undefined;
   const [act, result] = [parseBudgetAct(data.act), parseBudgetResult(data.result)];
@@ -106,7 +109,7 @@ function isId(value: unknown): value is string {
   return typeof value === 'string' && ACT_ID.test(value);
 }
 
-/** A whole number from 0 on that is counted exactly. */
+/** True for a safe integer that is not negative. */
 export function isWhole(value: unknown): value is number {
   return Number.isSafeInteger(value) && (value as number) >= 0;
 }

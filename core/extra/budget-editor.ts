@@ -1,4 +1,4 @@
-// Where acts meet the budgets of one decider.
+// Applies acts (add, reset, undo) to the budgets of one decider.
 
 import type { Slot } from '../bucket/bucket-shape.ts';
 import type { BucketTable } from '../bucket/bucket-table.ts';
@@ -8,19 +8,19 @@ import type { Standings } from '../view/standing.ts';
 import type { BudgetAct, BudgetResult } from './budget-act.ts';
 import { type BudgetState, changeExtras, wantsLeased } from './change-extras.ts';
 
-/** What a decider keeps its budgets in. */
+/** The tables in which a decider keeps its budgets. */
 export type BudgetTables = {
   readonly buckets: BucketTable;
   readonly keys: KeyTable;
   readonly standings: Standings;
   readonly durable: DurableUse | undefined;
-  /** Units that open calls may give back. */
+  /** Units that open calls may refund. */
   returnableOf(slot: Slot): number;
-  /** Whoever waits for this bucket is to be tried again. */
+  /** The budget has changed, so held calls must be tried again. */
   changed(slot: Slot, nowMs: number): void;
 };
 
-/** Time is whole monotonic milliseconds. */
+/** Changes budgets that this process keeps. Time is whole monotonic milliseconds. */
 export class BudgetEditor {
   readonly #tables: BudgetTables;
 
@@ -28,7 +28,7 @@ export class BudgetEditor {
     this.#tables = tables;
   }
 
-  /** The bucket of a budget that is kept here, which is made if need be. */
+  /** The bucket of a budget that this process keeps. Creates it if necessary. */
   find(name: BucketName, nowMs: number): Slot | 'unknown' | 'overflow' {
     const { keys } = this.#tables;
     const rule = keys.ruleOf(name.ruleId);
@@ -41,7 +41,7 @@ export class BudgetEditor {
     return this.#tables.keys.namesOf(ruleId);
   }
 
-  /** Does it now. Nobody may be told that it is done before it `isSaved`. */
+  /** Applies the act now. Do not report it as done until `isSaved` is true. */
   change(act: BudgetAct, nowMs: number): BudgetResult {
     const slot = this.find(act.bucket, nowMs);
     if (typeof slot === 'string') return { outcome: slot };
@@ -58,7 +58,7 @@ export class BudgetEditor {
     return wantsLeased(this.#stateOf(slot, nowMs), act);
   }
 
-  /** Do all acts on this bucket persist across restarts, as far as anything does? */
+  /** True if all acts on this bucket are saved, or if this process saves nothing. */
   isSaved(name: BucketName, nowMs: number): boolean {
     const slot = this.find(name, nowMs);
     return typeof slot === 'string' || this.#tables.durable?.hasUnsavedExtras(slot) !== true;

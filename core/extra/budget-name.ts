@@ -1,4 +1,4 @@
-// Which key of which budget is meant: by a call, and in the words of people.
+// Names one key of a budget: from a call, from a rule id, or from JSON data.
 
 import type { Call } from '../call/call.ts';
 import { UNITS, type Unit } from '../call/unit.ts';
@@ -9,9 +9,9 @@ import { keyOf } from '../key/key.ts';
 import { toBucketName } from '../key/key-name.ts';
 import type { LimitRule } from '../policy/plan.ts';
 
-/** What the id of a rule says. */
+/** The parts of a rule id. */
 export type RuleParts = Pick<LimitRule, 'namespace' | 'policy' | 'limit'> & {
-  /** `namespace/policy/limit`; of a ClusterRateLimitPolicy `/policy/limit`. */
+  /** `namespace/policy/limit`, or `/policy/limit` for a ClusterRateLimitPolicy. */
   readonly name: string;
   readonly unit: Unit | undefined;
   readonly per: readonly string[];
@@ -35,7 +35,7 @@ export function partsOfRule(ruleId: string): RuleParts {
   };
 }
 
-/** Reads a name from its JSON data; undefined for anything else. */
+/** Parses a bucket name from JSON data; undefined if it is invalid. */
 export function parseBucketName(data: unknown): BucketName | undefined {
   if (!isMap(data)) return undefined;
   const { ruleId, kind, key, payer } = data;

@@ -4,22 +4,25 @@ import { KEY_PARTS } from '../call/call.ts';
 import type { BucketName } from '../key/durable-use.ts';
 import { partsOfRule } from './budget-name.ts';
 
-/** Enough to choose from. */
+/** Most keys that a search returns: enough for a person to choose from. */
 const MAX_FOUND = 10;
 
-/** `limit`: `NAMESPACE/POLICY/LIMIT`, `/POLICY/LIMIT`, or `POLICY/LIMIT` for any of them. `key`: values by part, not all of them. */
+/**
+ * `limit`: `NAMESPACE/POLICY/LIMIT`, `/POLICY/LIMIT`, or `POLICY/LIMIT` for any namespace. `key`: the values of some or
+ * all key parts.
+ */
 export type BudgetSearch = { readonly limit: string; readonly key: Readonly<Record<string, string>> };
 
 /** `rules`: the ids of all budgets. `buckets`: some of the keys that match, each once. */
 export type FoundBudgets = { readonly rules: readonly string[]; readonly buckets: readonly BucketName[] };
 
-/** Is this the name of the rule? */
+/** True if `limit` names this rule. */
 export function isNamed(ruleId: string, limit: string): boolean {
   const parts = partsOfRule(ruleId);
   return limit === parts.name || limit === `${parts.policy}/${parts.limit}`;
 }
 
-/** Searches the keys that are `known` of each of these budgets. One without `per` has its key before any call. */
+/** Searches the `known` keys of these budgets. A budget without `per` has its single key even before any call. */
 export function findBudgets(
   rules: readonly string[],
   known: (ruleId: string) => Iterable<BucketName>,

@@ -1,16 +1,16 @@
-// What people have given to one key of a budget in its running period, beyond its limit. What was spent stays as it is.
+// Computes how an act changes the extra amount of one key of a budget in the current period. The spent amount stays.
 
 import type { Entry, Extras } from '../bucket/extras.ts';
 import { isMap } from '../common/plain-value.ts';
 import { MAX_STEPS } from '../policy/value/amount.ts';
 import { type BudgetAct, type BudgetFigures, type BudgetResult, isWhole } from './budget-act.ts';
 
-/** Acts that are remembered of one key. An older one can neither be repeated nor taken back. */
+/** Most acts that are remembered for one key. Older acts can be neither retried nor undone. */
 export const MAX_ENTRIES = 32;
 
 const NO_EXTRAS: Extras = { units: 0, resetUnits: 0, fromMs: 0, entries: [] };
 
-/** One key of a budget, as an act finds it. */
+/** The state of one key of a budget before an act. */
 export type BudgetState = Omit<BudgetFigures, 'extra' | 'left'> & {
   readonly extras: Extras | undefined;
   /** Units that are not spent yet: those that open calls hold, and those that were leased to sidecars. */
@@ -20,10 +20,10 @@ export type BudgetState = Omit<BudgetFigures, 'extra' | 'left'> & {
   readonly startMs: number;
 };
 
-/** `extras`: those from now on; absent where nothing changes. */
+/** `extras`: the new extra amounts; absent if nothing changes. */
 export type Changed = { readonly result: BudgetResult; readonly extras?: Extras };
 
-/** What an act does. Nothing is taken back that is spent, held or leased, and later gifts are spent last. */
+/** The effect of an act. An undo takes back nothing that is spent, held or leased. Later additions are spent last. */
 export function changeExtras(state: BudgetState, act: BudgetAct): Changed {
   const { extras: before = NO_EXTRAS, limit, spent } = state;
   const known = before.entries.find(({ id }) => id === act.id);
@@ -38,7 +38,7 @@ export function changeExtras(state: BudgetState, act: BudgetAct): Changed {
   return done(state, raise(before, entry, units), entry);
 }
 
-/** Would an undo take back more once sidecars have returned what was leased to them? */
+/** True if an undo would take back more after sidecars have returned their shares. */
 export function wantsLeased(state: BudgetState, act: BudgetAct): boolean {
   const takenOf = ({ result }: Changed): number => (result.outcome === 'done' ? result.units : 0);
   return takenOf(changeExtras({ ...state, leased: 0 }, act)) > takenOf(changeExtras(state, act));
@@ -74,7 +74,7 @@ function figuresOf({ limit, spent, held }: BudgetState, { units }: Extras): Budg
   return { limit, extra: units, spent, left: Math.max(0, limit + units - spent - held) };
 }
 
-/** Is this JSON data what `changeExtras` made? */
+/** Validates JSON data as Extras. */
 export function isExtras(data: unknown): data is Extras {
   const isEntry = (entry: unknown): boolean =>
     isMap(entry) &&

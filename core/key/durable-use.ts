@@ -1,93 +1,97 @@
-// What must outlive the process: the use of budgets and of slow buckets, which would start full again after a crash.
+// Tracks the use that must persist across restarts: of budgets and slow buckets, which would otherwise start full.
 //
-// Use is saved ahead, in chunks (hi-lo): before a call goes out, what is saved covers what it was charged, and half a
-// chunk more, so that most calls need no write. After a crash the saved use counts as used. So nothing that was spent is
-// ever forgotten, and a crash costs at most one chunk.
+// Use is saved ahead, in chunks (hi-lo). Before a call is sent, the saved use covers its charge plus half a chunk, so
+// most calls need no write. After a crash the saved use counts as spent. So no spending is ever lost, and a crash costs
+// at most one chunk.
 
 import type { BucketShape, Slot } from '../bucket/bucket-shape.ts';
 import type { BucketTable } from '../bucket/bucket-table.ts';
 import type { SavedUse } from '../bucket/saved-use.ts';
 
-/** Which bucket of a rule: of one key, of the keys that share an overflow bucket, or of all that found no room in those. */
+/** Names a bucket of a rule: a key's own bucket, an overflow bucket, or the last resort when those have run out too. */
 export type BucketName = {
   readonly ruleId: string;
   readonly kind: 'key' | 'overflow' | 'last-resort';
-  /** Which one, as key-name.ts writes it. */
+  /** The key, in the format of key-name.ts. */
   readonly key: readonly string[];
-  /** On whose account a made-up key stands; '' for others. */
+  /** Whose key quota a client-supplied key counts against; '' for other keys. */
   readonly payer: string;
 };
 
 /** The use of one bucket, as it is saved. */
 export type UseRecord = BucketName &
   SavedUse & {
-    /** Of a budget that several processes spend: units that open calls of this one may give back; undefined where none is open. */
+    /**
+     * For a budget of several processes: units that this process's open calls may refund; undefined if none is open.
+     */
     readonly held?: number | undefined;
   };
 
 /** What is saved of a budget that several processes spend. */
 export type SharedUse = {
-  /** By all of them together; undefined where nothing is. */
+  /** The use of all processes together; undefined if none is saved. */
   readonly saved: SavedUse | undefined;
-  /** Units that open calls of the others may give back; undefined where none is open. */
+  /** Units that the open calls of other processes may refund; undefined if none is open. */
   readonly held: number | undefined;
-  /** Is what this process saved of its open calls still there? A reset takes it away. */
+  /** True if the record of this process's open calls still exists. A reset deletes it. */
   readonly hasOwn: boolean;
 };
 
-/** How budgets are kept that several processes spend. */
+/** What is needed to save budgets that several processes spend. */
 export type Sharing = {
-  /** Units that open calls of this process may give back; undefined where none is open. */
+  /** Units that this process's open calls may refund; undefined if none is open. */
   heldOf(slot: Slot): number | undefined;
 };
 
-/** Buckets that take longer than this to fill are saved: quota.md 3.9. */
+/** Buckets that take longer than this to fill are saved. */
 export const SLOW_MS = 60_000;
 
-/** The share of a bucket that a crash may cost. */
+/** A chunk is the capacity of a bucket divided by this number. */
 const CHUNKS = 64;
 
-/** What must be written before anything that was charged goes out, in one step: first what is forgotten. */
+/** What must be written atomically before a charged call is sent. Delete `forgotten` first, then write `records`. */
 export type DueUse = {
   readonly forgotten: readonly BucketName[];
   readonly records: readonly UseRecord[];
-  /** Whose records these are, in their order. */
+  /** The bucket of each record, in the same order. */
   readonly slots: readonly Slot[];
 };
 
 type Tracked = {
   readonly name: BucketName;
-  /** What is saved; undefined where nothing is. */
+  /** The saved use, if any. */
   saved: SavedUse | undefined;
-  /** What is saved of the open calls of this process. */
+  /** The saved amount that this process's open calls may refund. */
   held: number | undefined;
 };
 
-/** What is saved of a budget now; undefined where that cannot be read. */
+/** Reads what is saved of a budget now; undefined if reading fails. */
 export type FindUse = (name: BucketName) => SharedUse | undefined;
 
 /**
- * Must the use of such buckets outlive the process? Sessions are not spent, and who they were is not saved: after a restart
- * nobody is active.
+ * True if the use of such buckets must persist across restarts. Active sessions are not saved, so none is active after
+ * a restart.
  */
 export function isDurable({ capacity, limit, windowMs, calendar, side }: BucketShape): boolean {
   if (side === 'Sessions') return false;
   return calendar !== undefined || (limit > 0 && capacity * windowMs > SLOW_MS * limit);
 }
 
-/** Is its use known to whoever goes on: because it is saved, or because nothing refills such a bucket, and who uses it says so? */
+/**
+ * True if a successor knows the bucket's use: it is saved, or the bucket never refills and its users report their use.
+ */
 export function isRemembered(shape: BucketShape): boolean {
   return isDurable(shape) || shape.windowMs === 0 || shape.side === 'Sessions';
 }
 
-/** The largest amount that a crash may cost such a bucket: what is saved beyond what is used. */
+/** The most that a crash may cost such a bucket: the saved use beyond the actual use. */
 export function chunkOf(capacity: number): number {
   return Math.ceil(capacity / CHUNKS);
 }
 
 /**
- * Knows what is saved of which bucket, and so what is due. Where processes share what is saved, that is budgets alone, and as they are:
- * what one saves ahead the others would miss.
+ * Tracks what is saved of each bucket, and so what is due to be saved. If processes share the storage, only budgets are
+ * saved, and exactly: a chunk saved ahead by one process would be lost to the others.
  */
 export class DurableUse {
   readonly #buckets: BucketTable;
@@ -95,9 +99,9 @@ export class DurableUse {
   readonly #names = new Map<Slot, BucketName>();
   readonly #tracked = new Map<Slot, Tracked>();
   readonly #touched = new Set<Slot>();
-  /** Budgets that others may have used before they were made here: what is saved is not known yet. */
+  /** New budgets whose saved use has not been read yet. Other processes may have spent from them. */
   readonly #unknown = new Set<Slot>();
-  /** Known while nobody else may change what is saved. */
+  /** Set while this process has the lock on the shared storage. */
   #look: { readonly find: FindUse; readonly nowMs: number } | undefined;
   #forgotten: BucketName[] = [];
 
@@ -106,7 +110,7 @@ export class DurableUse {
     this.#sharing = sharing;
   }
 
-  /** A bucket was made; `saved` is what is saved of it. It may have been used before. */
+  /** Tracks a new bucket, which may have been used before. `saved` is its saved use. */
   track(slot: Slot, name: BucketName, saved: SavedUse | undefined): void {
     this.#names.set(slot, name);
     const isShared = this.#sharing !== undefined;
@@ -119,8 +123,8 @@ export class DurableUse {
   }
 
   /**
-   * The bucket has other numbers: it may be slow now, and what is saved may not cover by them what is used. One that is fast now
-   * stays tracked until it is full.
+   * The bucket's limit has changed. It may be slow now, and its saved use may no longer cover its actual use. A bucket
+   * that has become fast stays tracked until it is full.
    */
   reshaped(slot: Slot): void {
     const name = this.#names.get(slot);
@@ -129,14 +133,14 @@ export class DurableUse {
     this.touch([slot]);
   }
 
-  /** Others do not know yet what came back to this budget. */
+  /** True while other processes do not know of a refund to this budget yet. */
   isPinned(slot: Slot): boolean {
     return this.#sharing !== undefined && this.#touched.has(slot);
   }
 
   /**
-   * The bucket is given back: it is full, so nothing of it needs to be known. Others may use it again before that is written, so what is
-   * shared stays saved.
+   * The bucket was evicted. It was full, so its record can be deleted. A shared record stays, because another process
+   * may use the budget before the deletion is written.
    */
   forget(slot: Slot): void {
     this.#names.delete(slot);
@@ -148,7 +152,7 @@ export class DurableUse {
     if (tracked.saved !== undefined && this.#sharing === undefined) this.#forgotten.push(tracked.name);
   }
 
-  /** These buckets were charged, or got something back. */
+  /** Marks these buckets as charged or refunded. */
   touch(slots: ArrayLike<Slot>): void {
     if (this.#tracked.size === 0) return;
     for (let i = 0; i < slots.length; i++) {
@@ -158,8 +162,8 @@ export class DurableUse {
   }
 
   /**
-   * Brings budgets to what `find` says is saved of them: all, or only those of which that is not known yet; and until `due` each that
-   * is made. True if that changes one.
+   * Loads saved use through `find`: for all budgets if `isAll`, otherwise for new ones. Budgets created before the next
+   * `due` are loaded too. True if a budget has changed.
    */
   adopt(find: FindUse, isAll: boolean, nowMs: number): boolean {
     let isChanged = false;
@@ -169,42 +173,42 @@ export class DurableUse {
     return isChanged;
   }
 
-  /** Is something of one of these buckets spent that is not saved? As of the last `due`. */
+  /** True if one of these buckets had unsaved use at the last `due`. */
   isUnsaved(slots: Iterable<Slot>): boolean {
     for (const slot of slots) if (this.#touched.has(slot)) return true;
     return false;
   }
 
-  /** Is something of one of these budgets spent that is not saved? */
+  /** True if a budget among these buckets has unsaved use. */
   isBudgetUnsaved(slots: Int32Array): boolean {
     return slots.some((slot) => this.#touched.has(slot) && this.#buckets.isBudget(slot));
   }
 
-  /** Is it known what other processes have done with this bucket until now? */
+  /** True if everything that other processes have done to this bucket is known. */
   isUpToDate(slot: Slot): boolean {
     return (
       this.#sharing === undefined || this.#look !== undefined || this.#tracked.get(slot)?.saved === undefined
     );
   }
 
-  /** Has this budget other extras than are saved? */
+  /** True if this budget's extra amounts differ from the saved ones. */
   hasUnsavedExtras(slot: Slot): boolean {
     const extras = this.#buckets.extrasOf(slot);
     return extras !== undefined && extras !== this.#tracked.get(slot)?.saved?.extras;
   }
 
-  /** What is due; undefined when that is nothing. It stays due until `written`. */
+  /** The use that must be saved; undefined if there is none. It stays due until `written`. */
   due(nowMs: number): DueUse | undefined {
     this.#look = undefined;
     for (const slot of this.#touched) if (!this.#isDue(slot, nowMs)) this.#touched.delete(slot);
     if (this.#touched.size + this.#forgotten.length === 0) return undefined;
     const slots = [...this.#touched].filter((slot) => !this.#unknown.has(slot));
-    // A copy: what is forgotten while this is written must stay due.
+    // A copy, because buckets that are evicted during the write must stay due.
     const forgotten = [...this.#forgotten];
     return { forgotten, records: slots.map((slot) => this.#ahead(slot, nowMs)), slots };
   }
 
-  /** All use as it is, without a chunk ahead, and what is forgotten: for an end in order. */
+  /** The exact use, without a chunk ahead, and the records to delete: for a graceful shutdown. */
   exact(nowMs: number): DueUse {
     const forgotten = [...this.#forgotten];
     const records: UseRecord[] = [];
@@ -219,7 +223,7 @@ export class DurableUse {
     return { forgotten, records, slots };
   }
 
-  /** The use of all buckets that a crash empties, because they fill soon. */
+  /** The use of the buckets that are not saved, because they refill quickly. */
   exactOfFast(nowMs: number): UseRecord[] {
     const fast = [...this.#names].filter(
       ([slot]) => !this.#tracked.has(slot) && !isRemembered(this.#buckets.shapeOf(slot)),
@@ -229,12 +233,12 @@ export class DurableUse {
       .filter(({ used }) => used > 0);
   }
 
-  /** What was due is saved. */
+  /** Records that this use was saved. */
   written({ forgotten, records, slots }: DueUse): void {
     this.#forgotten = this.#forgotten.slice(forgotten.length);
     slots.forEach((slot, at) => {
       const tracked = this.#tracked.get(slot);
-      // It may have been charged since, and is looked at again.
+      // The bucket stays touched: it may have been charged since, so `due` checks it again.
       if (tracked === undefined) return;
       tracked.saved = records[at];
       tracked.held = records[at]?.held;
@@ -253,7 +257,7 @@ export class DurableUse {
       tracked.saved = undefined;
       tracked.held = undefined;
     }
-    // A call that was charged before this was known may yet give that back.
+    // A call that was charged before the saved use was loaded may still be refunded.
     if (saved !== undefined && (isReset || (isNew && !this.#buckets.isOpen(slot)))) {
       this.#buckets.resume(slot, saved, nowMs);
       tracked.saved = saved;
@@ -277,7 +281,7 @@ export class DurableUse {
     return used > savedNow || savedNow - used > chunkOf(this.#buckets.limitOf(slot));
   }
 
-  /** The use with half a chunk ahead: so neither the next charge nor the next refund is due at once. */
+  /** The use with half a chunk ahead, so that neither the next charge nor the next refund needs a write. */
   #ahead(slot: Slot, nowMs: number): UseRecord {
     const tracked = this.#tracked.get(slot) as Tracked; // Only tracked slots are touched.
     const use = this.#use(slot, nowMs);

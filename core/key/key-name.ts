@@ -1,16 +1,16 @@
-// The buckets of a key table by name, in plain strings: as they are saved, so that the next run finds the same ones.
+// Converts between the buckets of a key table and their saved names, so that the next run finds the same buckets.
 
 import type { LimitRule } from '../policy/plan.ts';
 import type { BucketName } from './durable-use.ts';
 import type { OwnKey, Sharer, Trust } from './key.ts';
 
-/** Which bucket of a rule and a trust. */
+/** Identifies a bucket within one rule. */
 export type BucketPlace =
   | { readonly kind: 'key'; readonly trust: Trust; readonly key: OwnKey }
   | { readonly kind: 'overflow'; readonly trust: Trust; readonly sharer: Sharer }
   | { readonly kind: 'last-resort'; readonly trust: Trust };
 
-/** The name of a bucket of this rule. No value is an empty string, so that stands for an absent one. */
+/** The name of a bucket of this rule. Values are never empty, so '' stands for an absent one. */
 export function toBucketName({ id }: LimitRule, place: BucketPlace): BucketName {
   const { kind, trust } = place;
   switch (kind) {
@@ -27,7 +27,7 @@ export function toBucketName({ id }: LimitRule, place: BucketPlace): BucketName 
   }
 }
 
-/** The bucket of this name. */
+/** The inverse of `toBucketName`. */
 export function fromBucketName({ kind, key, payer }: BucketName): BucketPlace {
   const [first, user = '', ...values] = key;
   const trust = first === 'trusted' ? 'trusted' : 'claimed';

@@ -1,4 +1,4 @@
-// The buckets of the keys of one rule that have the same trust: their own, and the overflow buckets that they share.
+// The buckets of one rule's verified keys, or of its unverified keys: their own buckets and their overflow buckets.
 
 import type { Slot } from '../bucket/bucket-shape.ts';
 import type { KeyPart } from '../call/call.ts';
@@ -6,11 +6,13 @@ import { keyText, type OwnKey, type Sharer, sharerText, type Trust } from './key
 
 /** A bucket and the key that it is for. */
 export type KeyEntry = {
-  /** The values of `per`. An overflow bucket has those that all who share it have in common, and else OVERFLOW. */
+  /**
+   * The values of `per`. An overflow bucket has the values that all its keys have in common, and OVERFLOW for the rest.
+   */
   readonly key: readonly string[];
   readonly slot: Slot;
   readonly trust: Trust;
-  /** The verified user whose bucket it is alone; undefined where it is not one's. */
+  /** The verified user that this bucket belongs to, if any. */
   readonly verifiedUser: string | undefined;
   readonly isOverflow: boolean;
 };
@@ -20,10 +22,10 @@ export const OVERFLOW = '(overflow)';
 
 type Shared = { readonly sharer: Sharer; readonly slot: Slot };
 
-/** Says of a bucket whether it was given back. */
+/** Evicts a bucket if possible. True if it did. */
 type Forget = (slot: Slot) => boolean;
 
-/** A table that decides nothing: key-table.ts says who comes in. */
+/** Only storage: key-table.ts decides which keys get a bucket. */
 export class KeyPool {
   readonly #trust: Trust;
   readonly #own = new Map<string, { readonly key: OwnKey; readonly slot: Slot }>();
@@ -31,7 +33,7 @@ export class KeyPool {
   readonly #overflow = new Map<string, Shared>();
   /** Where the last sweep ended. */
   #swept = this.#own.values();
-  /** For the keys of sharers without room for an overflow bucket. */
+  /** The bucket for all further keys once no more overflow buckets may be created. */
   lastResort: Slot | undefined;
 
   constructor(trust: Trust) {
@@ -43,12 +45,12 @@ export class KeyPool {
     return this.#own.size;
   }
 
-  /** Overflow buckets, that of the last resort not counted. */
+  /** The number of overflow buckets, without the last resort. */
   get sharers(): number {
     return this.#overflow.size;
   }
 
-  /** Nothing is left. */
+  /** True if the pool has no buckets. */
   get isEmpty(): boolean {
     return this.#own.size === 0 && this.#overflow.size === 0 && this.lastResort === undefined;
   }
@@ -63,12 +65,12 @@ export class KeyPool {
     for (const { key } of this.#own.values()) yield key;
   }
 
-  /** The overflow bucket of these sharers. */
+  /** The overflow bucket of this group of keys. */
   overflow(sharer: Sharer): Slot | undefined {
     return this.#overflow.get(sharerText(sharer))?.slot;
   }
 
-  /** Keys on this account that have a bucket of their own. */
+  /** The number of this payer's keys that have their own bucket. */
   keysOf(payer: string): number {
     return this.#keysOf.get(payer) ?? 0;
   }
@@ -79,14 +81,14 @@ export class KeyPool {
     if (key.payer !== undefined) this.#keysOf.set(key.payer, this.keysOf(key.payer) + 1);
   }
 
-  /** Gives the sharers an overflow bucket. */
+  /** Gives a group of keys an overflow bucket. */
   share(sharer: Sharer, slot: Slot): void {
     this.#overflow.set(sharerText(sharer), { sharer, slot });
   }
 
   /**
-   * Drops the buckets that `forget` gives back: of those that are a key's own it looks at the next `most`, in turn. Returns how many
-   * of these were dropped.
+   * Drops the buckets that `forget` evicts. Visits all overflow buckets, and the next `most` keys in round-robin order.
+   * Returns the number of keys dropped.
    */
   sweep(forget: Forget, most: number): number {
     const before = this.#own.size;
@@ -99,7 +101,7 @@ export class KeyPool {
     return before - this.#own.size;
   }
 
-  /** Every bucket; `per` is that of the rule. With `only`, of the keys' own buckets that of this one. */
+  /** Every bucket. `per` is the rule's. With `only`: that key's bucket and the overflow buckets. */
   *entries(per: readonly KeyPart[], only?: OwnKey): Iterable<KeyEntry> {
     const trust = this.#trust;
     const one = only && this.#own.get(keyText(only));
@@ -114,7 +116,7 @@ export class KeyPool {
     yield { key, slot: this.lastResort, trust, verifiedUser: undefined, isOverflow: true };
   }
 
-  /** There must be one. */
+  /** The pool must have at least one key. */
   #nextSwept(): { readonly key: OwnKey; readonly slot: Slot } {
     const next = this.#swept.next();
     if (next.done !== true) return next.value;

@@ -1,7 +1,8 @@
-// Which bucket a key has. Memory is bounded, and the bound can never be used to reset or to loosen a limit:
-// only a full bucket that nothing can change any more is forgotten, and a key that found no room shares an overflow
-// bucket, from which later buckets inherit the level. What callers make up and what is trusted (key.ts) have rooms of
-// their own with nothing in common, so that a flood of the one leaves the other alone.
+// Maps keys to buckets, in bounded memory. Reaching the bound can never reset or loosen a limit:
+//
+// - A bucket is evicted only if it is full and nothing can change it any more.
+// - A key that finds no room shares an overflow bucket. If it gets its own bucket later, that inherits the level.
+// - Verified and unverified keys (key.ts) have separate pools, so a flood of one kind does not affect the other.
 
 import { type BucketShape, isSameShape, type Slot } from '../bucket/bucket-shape.ts';
 import type { BucketTable } from '../bucket/bucket-table.ts';
@@ -16,79 +17,83 @@ import { type KeyEntry, KeyPool } from './key-pool.ts';
 /** Bounds of the key table. */
 export type KeyBounds = {
   /**
-   * Buckets of all limits together whose keys callers make up, and as many again whose keys are trusted; the overflow
-   * buckets not counted.
+   * Most buckets for unverified keys, over all limits. Verified keys may have as many again. Overflow buckets do not
+   * count.
    */
   readonly maxBuckets: number;
   /**
-   * Distinct keys that one agent may make up in one limit; the rest share an overflow bucket. There are at most as many
-   * overflow buckets, never more than 1,000, and one more, in one limit and for each trust.
+   * Most client-supplied keys of one agent in one limit. Further keys share an overflow bucket. Each pool of a limit
+   * has at most this many overflow buckets, never more than 1,000, plus the last resort.
    */
   readonly maxKeysPerAgent: number;
   /** Buckets of other tables in this process, which count towards `maxBuckets`. */
   readonly bucketsElsewhere?: ((trust: Trust) => number) | undefined;
 };
 
-/** Distinct sessions, tools and models that one verified user may make up in one limit, where an agent may not have fewer. */
+/**
+ * Most client-supplied sessions, tools and models of one verified user in one limit, unless `maxKeysPerAgent` is lower.
+ */
 const MAX_KEYS_PER_USER = 100;
 
-/** Keys that an agent may have in one limit however few buckets are free. */
+/** An agent may have this many keys in one limit, however few buckets are free. */
 const KEYS_FOR_ALL = 1_000;
 
-/** Beyond them it has at most so many for each bucket that it leaves free for others. */
+/** Beyond KEYS_FOR_ALL, an agent may have this many keys for each bucket that stays free for others. */
 const KEYS_PER_FREE = 4;
 
-/** Buckets of each trust that other tables cannot take from this one. */
+/** Buckets for verified keys, and as many for unverified ones, that other tables cannot take from this table. */
 const OWN_BUCKETS = 2_048;
 
-/** Who else holds on to slots, so that forgetting a bucket does not pull it from under them. */
+/** Callbacks for the other holders of slots, so that no bucket is evicted while it is in use. */
 export type SlotUse = {
-  /** A slot that must stay although its bucket is full: calls are held on it. */
+  /** True if the bucket must stay although it is full, for example because calls are held on it. */
   isPinned(slot: Slot): boolean;
-  /** A bucket was made; `saved` is what is saved of it. */
+  /** A bucket was created. `saved` is its saved use. */
   made(slot: Slot, name: BucketName, saved: SavedUse | undefined): void;
-  /** The bucket is about to be looked at, and forgotten if it is full. */
+  /** The sweep is about to check the bucket, and to evict it if it is full. */
   swept?(slot: Slot, rule: LimitRule, nowMs: number): void;
-  /** The slot was given back and may soon belong to another key. */
+  /** The bucket was evicted. Its slot may soon belong to another key. */
   forget(slot: Slot): void;
-  /** The bucket in this slot has other numbers now. */
+  /** The limit of the bucket in this slot has changed. */
   reshaped(slot: Slot): void;
 };
 
-/** What is known of the time before a table of keys was made. */
+/** What is known about the time before a key table was created. */
 export type Past = {
   /** The use of slow buckets and budgets, as it was saved. */
   readonly saved?: readonly UseRecord[] | undefined;
-  /** Other processes spend the budgets that are saved, too: `Decider.adoptUse`. */
+  /** True if other processes spend the saved budgets too. See `Decider.adoptUse`. */
   readonly isShared?: boolean;
-  /** All other use, as far as it is known. It is saved nowhere any more. */
+  /** The use of other buckets, as far as a predecessor has handed it over. It is not saved anywhere. */
   readonly handedOver?: readonly UseRecord[] | undefined;
-  /** Whatever refills and is not saved was empty at this time, which may be to come; undefined: it was full. */
+  /** When the unsaved buckets that refill count as empty, possibly in the future. Undefined: they start full. */
   readonly emptyAtMs?: number | undefined;
 };
 
-/** Agents with an overflow bucket of their own in one limit, where `per` has the agent; so too verified users. */
+/** Most overflow buckets in one pool. Each verified user may have one, and each agent if `per` has the agent. */
 const MAX_SHARERS = 1_000;
 
-/** Keys are swept for room at most this often, so that a flood of new keys cannot buy a scan each. */
+/** The least time between sweeps, so that a flood of new keys cannot cause a scan for each key. */
 const SWEEP_INTERVAL_MS = 1_000;
 
-/** Keys of one limit and trust that a sweep looks at: some two milliseconds. */
+/** The keys of one pool that a sweep visits: about two milliseconds of work. */
 const SWEPT_AT_ONCE = 8_192;
 
-/** Use of an earlier run, and what is saved of it. */
+/** A bucket's use in an earlier run, and its saved use. */
 type Earlier = { readonly use: UseRecord; readonly saved?: SavedUse };
 
 type RuleKeys = {
   rule: LimitRule;
-  /** False once no policy has the rule any more: its buckets stay until they are full, so that a rule that comes back resumes. */
+  /**
+   * False once no policy has the rule. Its buckets stay until they are full, so a rule that comes back keeps its usage.
+   */
   live: boolean;
   readonly rooms: Readonly<Record<Trust, KeyPool>>;
 };
 
 /** The buckets of every rule by key. */
 export class KeyTable {
-  /** Rises whenever slots were given back: whoever caches slots must resolve them anew. */
+  /** Rises whenever buckets are evicted or rules are applied. Cached slots must then be resolved again. */
   generation = 0;
   readonly #buckets: BucketTable;
   readonly #bounds: KeyBounds;
@@ -102,7 +107,7 @@ export class KeyTable {
   #lastSweepMs = Number.NEGATIVE_INFINITY;
   readonly #emptyAtMs: number | undefined;
 
-  /** `past`: what is known of the time before; its buckets are there again as soon as their rules are. */
+  /** The buckets in `past` are restored as soon as their rules are applied. */
   constructor(
     buckets: BucketTable,
     bounds: KeyBounds,
@@ -116,18 +121,18 @@ export class KeyTable {
     this.#remember([...saved.map((use) => ({ use, saved: use })), ...handedOver.map((use) => ({ use }))]);
   }
 
-  /** All that is saved now, for rules that are applied from now on. */
+  /** Replaces the earlier use with `saved`, for rules that are applied from now on. */
   remember(saved: readonly UseRecord[]): void {
     this.#earlier.clear();
     this.#remember(saved.map((use) => ({ use, saved: use })));
   }
 
-  /** Keys of this trust that have a bucket of their own. */
+  /** The number of verified or unverified keys that have their own bucket. */
   sizeOf(trust: Trust): number {
     return this.#sizes[trust];
   }
 
-  /** Overflow buckets in use for keys of this trust. */
+  /** The number of overflow buckets for verified or unverified keys. */
   overflowSizeOf(trust: Trust): number {
     let count = 0;
     for (const { rooms } of this.#rules.values()) {
@@ -137,12 +142,12 @@ export class KeyTable {
     return count;
   }
 
-  /** Do several keys share this bucket because they found no room? */
+  /** True if several keys share this bucket because they found no room. */
   isOverflow(slot: Slot): boolean {
     return this.#overflowSlots.has(slot);
   }
 
-  /** Takes over a new set of rules. Buckets of rules with the same id keep what was used. */
+  /** Activates a new set of rules. A rule with an unchanged id keeps its buckets and their usage. */
   apply(rules: readonly LimitRule[], nowMs: number): void {
     for (const keys of this.#rules.values()) keys.live = false;
     for (const rule of rules) {
@@ -153,7 +158,7 @@ export class KeyTable {
     this.generation += 1;
   }
 
-  /** The bucket of this call under this rule; makes one where there is none yet. */
+  /** The bucket of this call under this rule. Creates it if necessary. */
   slotOf(rule: LimitRule, call: Call, nowMs: number): Slot {
     const keys = this.#rules.get(rule.id);
     if (keys === undefined) throw new Error(`rule ${rule.id} was never applied`);
@@ -175,7 +180,7 @@ export class KeyTable {
       for (const key of keys.rooms[trust].keys()) yield toBucketName(keys.rule, { kind: 'key', trust, key });
   }
 
-  /** The bucket of this name; that of a key is made if there is room. */
+  /** The bucket with this name. A key's own bucket is created if there is room. */
   slotOfName(rule: LimitRule, name: BucketName, nowMs: number): Slot | undefined {
     const keys = this.#rules.get(rule.id);
     if (keys === undefined) return undefined;
@@ -185,21 +190,21 @@ export class KeyTable {
     return place.kind === 'overflow' ? room.overflow(place.sharer) : room.lastResort;
   }
 
-  /** Undefined where there is no room for one. */
+  /** The key's own bucket, created if necessary; undefined if there is no room. */
   #own(keys: RuleKeys, key: Key, nowMs: number): Slot | undefined {
     const room = keys.rooms[key.trust];
     const known = room.own(key);
     if (known !== undefined) return known;
     if (this.#isFull(room, key)) this.sweep(nowMs);
     if (this.#isFull(room, key)) return undefined;
-    // Whether an agent is listed may have changed since an earlier run: it goes on with what it had used.
+    // An agent may have become listed or unlisted since an earlier run. It keeps its usage.
     const earlier = keys.rooms[key.trust === 'trusted' ? 'claimed' : 'trusted'].own(key);
     const slot = this.#allocate(keys, key, nowMs, earlier);
     this.#put(keys, slot, { kind: 'key', trust: key.trust, key });
     return slot;
   }
 
-  /** Forgets buckets that may be forgotten, of many keys a part at a time; does nothing within a second of the last time. */
+  /** Evicts unused buckets, a batch at a time. Does nothing within a second of the last sweep. */
   sweep(nowMs: number): void {
     if (nowMs - this.#lastSweepMs < SWEEP_INTERVAL_MS) return;
     this.#lastSweepMs = nowMs;
@@ -212,7 +217,7 @@ export class KeyTable {
     if (this.#buckets.size < before) this.generation += 1;
   }
 
-  /** Every bucket of a rule with its key values, for a person to look at. With `call`, those that it could use. Makes none. */
+  /** Every bucket of a rule with its key values, or only those that `call` could use. For views: creates no bucket. */
   *entriesOf(rule: LimitRule, call?: Call): Iterable<KeyEntry> {
     const rooms = this.#rules.get(rule.id)?.rooms;
     const only = call && keyOf(rule, call);
@@ -238,8 +243,8 @@ export class KeyTable {
   }
 
   /**
-   * A bucket for a key or for sharers, who may have spent from an overflow bucket before they got it. It therefore
-   * starts no fuller than the overflow buckets they could have used, and than the bucket they had `earlier`.
+   * Creates a bucket for keys that may have spent from an overflow bucket before. So it starts no fuller than the
+   * overflow buckets that they could have used, nor than their `earlier` bucket.
    */
   #allocate({ rule, rooms }: RuleKeys, { trust, sharer }: Key, nowMs: number, earlier?: Slot): Slot {
     let level = rule.shape.capacity;
@@ -252,13 +257,13 @@ export class KeyTable {
     return this.#buckets.allocate(rule.shape, Math.min(level, this.#mostOf(rule.shape, nowMs)), earnsFromMs);
   }
 
-  /** What a bucket can hold that nothing is known of. */
+  /** The highest level that a bucket with unknown history can have. */
   #mostOf(shape: BucketShape, nowMs: number): number {
     if (this.#emptyAtMs === undefined || isRemembered(shape)) return shape.capacity;
     return regained({ wallMs: this.#emptyAtMs }, shape, nowMs).units;
   }
 
-  /** An overflow bucket that exists is always used, so that no key can go from a spent one to a fuller one. */
+  /** An existing overflow bucket is always used, so that no key can move from a spent bucket to a fuller one. */
   #overflow(keys: RuleKeys, key: Key, nowMs: number): Slot {
     const { trust, sharer } = key;
     const room = keys.rooms[trust];
@@ -271,7 +276,7 @@ export class KeyTable {
     return slot;
   }
 
-  /** A rule without buckets: it resumes what an earlier run left of it. */
+  /** Adds a new rule, and restores its buckets from an earlier run. */
   #begin(rule: LimitRule, nowMs: number): void {
     const keys = createRuleKeys(rule);
     this.#rules.set(rule.id, keys);

@@ -1,11 +1,13 @@
-// The key of one call under one limit, and who vouches for it. A caller can make up users, sessions, tools and models as
-// it likes, and over gRPC upstreams; the process knows its tenant, listed agents and pod, and a verified user is proven.
-// Whatever callers make up must neither fill the room of what is trusted nor stand in for it.
+// The key of one call under one limit, and whether that key is verified.
+//
+// A caller can send any user, session, tool or model, and over gRPC any upstream. The process itself knows its tenant,
+// its listed agents and its pod, and it can verify a user. Client-supplied values must neither use up the room for
+// verified keys nor pass as verified.
 
 import { type Call, type KeyPart, UNKNOWN } from '../call/call.ts';
 import type { LimitRule } from '../policy/plan.ts';
 
-/** Parts whose values callers can make up, a listed agent and a verified user aside. */
+/** The parts whose values are client-supplied, except for a listed agent and a verified user. */
 const CLAIMED_PARTS: ReadonlySet<KeyPart> = new Set([
   'agent',
   'user',
@@ -16,34 +18,36 @@ const CLAIMED_PARTS: ReadonlySet<KeyPart> = new Set([
 ]);
 
 /**
- * - trusted: every value is known to the process, or the key is that of a verified user, who answers for the rest of it.
- * - claimed: some value is only what a caller says.
+ * Whether a key is verified. These values appear in metrics and stored data.
+ *
+ * - trusted (verified): the process knows every value, or the key belongs to a verified user.
+ * - claimed (unverified): some value is client-supplied.
  */
 export const TRUSTS = ['trusted', 'claimed'] as const;
 export type Trust = (typeof TRUSTS)[number];
 
-/** Who shares an overflow bucket. */
+/** The group of keys that share an overflow bucket. */
 export type Sharer = {
-  /** Undefined where `per` has no agent: then keys of all agents share it. */
+  /** Undefined if `per` has no agent. Keys of all agents then share the bucket. */
   readonly agent: string | undefined;
-  /** The verified user whose keys share it; undefined where it is not for one alone. */
+  /** Set if the bucket is only for the keys of this verified user. */
   readonly verifiedUser: string | undefined;
 };
 
-/** A key among those of its rule with the same trust. */
+/** A key within its pool: among the verified, or the unverified, keys of its rule. */
 export type OwnKey = {
   /** The values of `rule.per`. */
   readonly values: readonly string[];
-  /** Whose key it is where `per` has the user or the session; a session of a verified user is that user's own. */
+  /** The verified user, if `per` has the user or the session. A verified user's sessions belong to that user alone. */
   readonly verifiedUser: string | undefined;
-  /** On whose account of made-up keys it stands; undefined where nothing in it can be made up. */
+  /** Whose key quota this key counts against; undefined if none of its values is client-supplied. */
   readonly payer: string | undefined;
 };
 
-/** The key of a call under a rule. The same values of a verified and of an unverified caller are two keys. */
+/** The key of a call under a rule. A verified and an unverified caller with the same values have different keys. */
 export type Key = OwnKey & {
   readonly trust: Trust;
-  /** Who shares its bucket where it finds no room: a function of the key, so that a key meets the same one always. */
+  /** Selects the overflow bucket. It depends only on the key, so a key always gets the same one. */
   readonly sharer: Sharer;
 };
 
@@ -55,7 +59,7 @@ export function keyOf(rule: LimitRule, call: Call): Key {
     call.userVerified && (per.includes('user') || per.includes('session')) ? call.user : undefined;
   const madeUp = per.some((part) => isMadeUp(part, call));
   const isOnesOwn = madeUp && verifiedUser !== undefined;
-  // A verified user gets no more by making up agents.
+  // A verified user gains nothing by inventing agent names.
   const agent = isOnesOwn && !call.agentListed ? undefined : call.agent;
   return {
     trust: madeUp && !isOnesOwn ? 'claimed' : 'trusted',
@@ -69,7 +73,7 @@ export function keyOf(rule: LimitRule, call: Call): Key {
   };
 }
 
-/** The whole key of a bucket of this rule, as `keyOf` made it. */
+/** Rebuilds the key that `keyOf` returned for a bucket of this rule. */
 export function toWholeKey({ per }: LimitRule, trust: Trust, key: OwnKey): Key {
   const isOnesOwn = key.payer !== undefined && key.verifiedUser !== undefined;
   const agent = isOnesOwn ? key.payer.split('\n')[0] || undefined : key.values[per.indexOf('agent')];
@@ -77,7 +81,9 @@ export function toWholeKey({ per }: LimitRule, trust: Trust, key: OwnKey): Key {
   return { ...key, trust, sharer: { agent: per.includes('agent') ? agent : undefined, verifiedUser } };
 }
 
-/** What a call lacks is one value: UNKNOWN, or for the session the pod. Nobody can make many of it. */
+/**
+ * A missing value is not client-supplied: it is always UNKNOWN, or the pod for a session, so it cannot multiply keys.
+ */
 function isMadeUp(part: KeyPart, call: Call): boolean {
   if (!CLAIMED_PARTS.has(part) || call[part] === UNKNOWN) return false;
   if (part === 'agent') return !call.agentListed;
@@ -85,12 +91,12 @@ function isMadeUp(part: KeyPart, call: Call): boolean {
   return part !== 'session' || call.session !== call.pod;
 }
 
-/** Identity of a key among those of its rule with the same trust. */
+/** A string that identifies a key within its pool. */
 export function keyText({ verifiedUser, values }: OwnKey): string {
   return textOf([verifiedUser, ...values]);
 }
 
-/** Identity of a sharer. */
+/** A string that identifies the group of an overflow bucket. */
 export function sharerText({ agent, verifiedUser }: Sharer): string {
   return textOf([agent, verifiedUser]);
 }

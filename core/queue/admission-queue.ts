@@ -1,5 +1,5 @@
-// What becomes of a call that does not fit now: it is held for a moment where that is allowed and short enough, and
-// refused with a place in line otherwise.
+// Handles a call that does not fit now. It is held if its limits allow that and the wait is short enough
+// (hold-queue.ts). Otherwise it is denied with a retry time, which is its position in the retry queue (retry-queue.ts).
 
 import type { Slot } from '../bucket/bucket-shape.ts';
 import type { BucketTable } from '../bucket/bucket-table.ts';
@@ -13,62 +13,64 @@ import { type HeldCall, HoldQueue } from './hold-queue.ts';
 import { NewCallWait, spreadMs } from './new-call-wait.ts';
 import { RetryQueue } from './retry-queue.ts';
 
-/** Held, or told to come back after `waitMs`; `shortages` has the binding one first. */
+/** The call is held, or must retry after `waitMs`. `shortages` has the binding limit first. */
 export type Waiting =
   | { readonly kind: 'hold'; readonly held: HeldCall }
   | { readonly kind: 'come-back'; readonly shortages: readonly Demand[]; readonly waitMs: number };
 
-/** What `wait` would say. */
+/** The result of a dry run of `wait`. */
 export type WaitPreview =
   | { readonly kind: 'hold'; readonly waitMs: number }
   | Extract<Waiting, { kind: 'come-back' }>;
 
-/** Where a call would wait: for these buckets, longest for the binding one. */
+/** The buckets that a call would wait for. The wait is longest for the binding one. */
 type WaitPlan = {
   readonly waiting: readonly Demand[];
   readonly binding: Demand;
   readonly waitMs: number;
   readonly maxHoldMs: number;
-  /** The caller was told to come now. */
+  /** The call is a retry that arrives at its promised time. */
   readonly isReturning: boolean;
   /** The hold is allowed and short enough. */
   readonly isHeld: boolean;
 };
 
-/** How long a call waits for one bucket, as far as that is known, and how long it may be held for it. */
+/** A call's expected wait for one bucket, and how long it may be held for it. */
 type WaitAt = {
   readonly demand: Demand;
   readonly waitMs: number;
   readonly knownMs: number;
-  /** Of those who are held there, the share that goes before it. */
+  /** The fraction of the units held on this bucket that is served before the call. */
   readonly share: number;
   readonly maxHoldMs: number;
 };
 
-/** What a new attempt at a held call said: short of these, or anything that needs no more waiting. */
+/** The result of trying a call: its shortages, or a final decision. */
 export type Attempt<Final> =
   | { readonly kind: 'short'; readonly shortages: readonly Demand[] }
   | { readonly kind: 'final'; readonly final: Final };
 
-/** The same for a held call, which may meanwhile be short of a bucket whose limit does not hold: it is refused then. */
+/**
+ * The result of trying a held call. `unholdable`: it is now short on a limit that does not hold it, so it is denied.
+ */
 export type HeldAttempt<Final> =
   | Short
   | Extract<Attempt<Final>, { kind: 'final' }>
   | { readonly kind: 'unholdable' };
 
-/** A held call still lacks this, of the buckets of this chain. */
+/** A held call still has these shortages in this chain. */
 type Short = { readonly kind: 'short'; readonly shortages: readonly Demand[]; readonly chain: Chain };
 
 /**
- * A call was the head of a line for so long in all, and left it for another. It may keep the line waiting for as long again: so a slow
- * limit of one caller does not stop a fast one of all.
+ * A call was at the head of a queue for `waitedMs` in total, then moved to another queue. It may block the first queue
+ * only for as long again, so that one caller's slow limit does not stall a fast limit for all callers.
  */
 type Turn = { readonly waitedMs: number; readonly keptUntilMs: number };
 
-/** A call that was held, and what became of it. */
+/** A call that is no longer held, and its decision. */
 export type Woken<Final> = { readonly held: HeldCall; readonly decision: Final };
 
-/** Held calls and promised waits of all buckets. */
+/** The held calls and the promised retry times of all buckets. */
 export class AdmissionQueue {
   readonly #waits = new RetryQueue();
   readonly #holds = new HoldQueue();
@@ -81,28 +83,28 @@ export class AdmissionQueue {
     this.#newcomer = new NewCallWait(buckets, this.#holds);
   }
 
-  /** Calls held now. */
+  /** The number of held calls. */
   get held(): number {
     return this.#holds.size;
   }
 
-  /** A bucket that calls are held on must stay. */
+  /** True if calls are held on the bucket. It must not be evicted then. */
   isPinned(slot: Slot): boolean {
     return this.#holds.hasLine(slot);
   }
 
-  /** The bucket was given back. */
+  /** The bucket was evicted. */
   forget(slot: Slot): void {
     this.#waits.forget(slot);
     this.#newcomer.forget(slot);
   }
 
-  /** The bucket has other numbers: callers who were promised a place by the old ones come as newcomers. */
+  /** The bucket's limit has changed. Its promises are dropped, so their retries count as new calls. */
   reshaped(slot: Slot): void {
     this.#waits.forget(slot);
   }
 
-  /** Must a newcomer wait although it may fit? Yes where calls are held on a bucket that it costs anything. */
+  /** True if calls are held on an enforced bucket in which this call has a cost. It must then queue even if it fits. */
   isAheadOf(chain: Chain, cost: CallCost): boolean {
     if (this.#holds.size === 0) return false;
     return chain.slots.some(
@@ -114,8 +116,8 @@ export class AdmissionQueue {
   }
 
   /**
-   * Holds the call or gives it a place in the line of every bucket that it must wait for. `demands` is what it asks of
-   * all of its buckets; at least one of them must be short or have calls held on it.
+   * Holds the call, or gives it a position in the retry queue of every bucket that it must wait for. `demands` covers
+   * all of its buckets. At least one of them must be short or have held calls.
    */
   wait(request: DecideRequest, chain: Chain, demands: readonly Demand[], nowMs: number): Waiting {
     const plan = this.#plan(request, chain, demands, nowMs);
@@ -128,7 +130,7 @@ export class AdmissionQueue {
     );
   }
 
-  /** What `wait` would say to the same. Holds nobody and promises no place. */
+  /** A dry run of `wait`: holds nothing and promises nothing. */
   preview(request: DecideRequest, chain: Chain, demands: readonly Demand[], nowMs: number): WaitPreview {
     const { waiting, waitMs, isHeld } = this.#plan(request, chain, demands, nowMs);
     if (isHeld) return { kind: 'hold', waitMs };
@@ -140,31 +142,31 @@ export class AdmissionQueue {
     );
   }
 
-  /** The wait of a newcomer with this demand, behind those who are held and without a place in line. */
+  /** The wait of a new call with this demand: behind the held calls, ignoring the retry queue. */
   leastWaitMs(demand: Demand): number {
     return Math.max(1, this.#newcomer.waitMs(demand));
   }
 
-  /** A call was admitted: a promise that it came for is kept. */
+  /** A call was allowed. This fulfils the promises to its caller. */
   admitted(chain: Chain, request: Pick<DecideRequest, 'callerHash'>): void {
     if (this.#waits.size === 0) return;
     for (const slot of chain.slots) if (this.#waits.has(slot)) this.#waits.keep(slot, request.callerHash());
   }
 
-  /** A call that was admitted under this chain has ended: whoever waits for its buckets is tried at the next wake. */
+  /** A call under this chain has ended. Calls that wait for its buckets are tried at the next `wake`. */
   ended(chain: Chain, tookMs: number, nowMs: number): void {
     for (const slot of chain.freedByEnds) this.#newcomer.learn(slot, tookMs);
     if (this.#holds.size > 0) for (const slot of chain.slots) this.#holds.tryAt(slot, nowMs);
   }
 
-  /** Everything changed: every line is tried at the next wake. */
+  /** Any level may have changed, so every queue is tried at the next `wake`. */
   tryAll(nowMs: number): void {
     for (const slot of this.#holds.slots()) this.#holds.tryAt(slot, nowMs);
   }
 
   /**
-   * Tries the heads of all lines whose time has come, as long as they fit, and then every call whose deadline has come.
-   * `attempt` decides one held call, `lastWord` one that may not wait any longer.
+   * Serves the heads of all due queues while they fit, then decides every call that has reached its deadline. `attempt`
+   * tries a held call. `decideFinally` decides a call that may wait no longer.
    */
   wake<Final>(
     attempt: (held: HeldCall) => HeldAttempt<Final>,
@@ -180,29 +182,29 @@ export class AdmissionQueue {
       for (const slot of this.#holds.dueSlots(nowMs)) {
         for (const held of this.#serve(slot, attempt, woken, nowMs)) dismiss(held);
       }
-      // Whoever stood behind a call that leaves now may fit.
+      // When an expired call leaves, the calls behind it may fit.
       const expired = this.#holds.expired(nowMs);
       if (expired.length === 0) return woken;
       for (const held of expired) dismiss(held);
     }
   }
 
-  /** When `wake` has something to do at the latest; Infinity when nothing is held. */
+  /** The latest time at which to call `wake`; Infinity if no call is held. */
   nextWakeMs(): number {
     return this.#holds.nextWakeMs();
   }
 
-  /** A held call is no longer wanted. False if it was decided already. */
+  /** Cancels a held call. False if it was already decided. */
   giveUp(held: HeldCall): boolean {
     return this.#holds.abandon(held);
   }
 
-  /** Forgets promises that have expired. */
+  /** Drops expired promises. */
   sweep(nowMs: number): void {
     this.#waits.sweep(nowMs);
   }
 
-  /** Serves the head of a line as long as it fits. Returns the calls that may not be held any more, out of the line. */
+  /** Serves the heads of a queue while they fit. Removes and returns the calls that may no longer be held. */
   #serve<Final>(
     slot: Slot,
     attempt: (held: HeldCall) => HeldAttempt<Final>,
@@ -255,8 +257,11 @@ export class AdmissionQueue {
   }
 
   /**
-   * True when the head of this line is still its head. One that lacks more of another bucket goes to the line of that: to its end, or
-   * to its front if it has had its turn there. Then it also keeps this line, or it might never find room in both.
+   * Handles a head that still does not fit. True if it remains the head of this queue.
+   *
+   * A call that must wait longer for another bucket moves to that bucket's queue. It joins at the end, or at the front
+   * if it has already had its turn there. At the front it also blocks this queue, or it might never fit both buckets at
+   * once.
    */
   #keepWaiting(slot: Slot, held: HeldCall, { shortages, chain }: Short, nowMs: number): boolean {
     const holds = this.#holds;
@@ -275,7 +280,9 @@ export class AdmissionQueue {
     return binding.slot === slot;
   }
 
-  /** Of a line that its head has jumped from. False when it goes on without that call, which cannot have what it lacks in time. */
+  /**
+   * For a queue whose head has jumped to another queue. Unblocks it and returns false if that call cannot fit in time.
+   */
   #keepLine(slot: Slot, held: HeldCall, { waitMs }: Demand, nowMs: number): boolean {
     const untilMs = this.#turns.get(held)?.get(slot)?.keptUntilMs ?? nowMs;
     // A call may end at any time.
@@ -285,14 +292,16 @@ export class AdmissionQueue {
     return soonestMs <= untilMs;
   }
 
-  /** If the call is the head of the line: a gauge changes only when a call ends, a token bucket at a known time. */
+  /**
+   * Schedules the next try if the call is the head. A token bucket refills at a known time, a gauge when a call ends.
+   */
   #tryHeadAt(held: HeldCall, { slot, waitMs }: Demand, nowMs: number): void {
     if (this.#holds.head(slot) !== held) return;
     this.#holds.headWaits(slot, nowMs);
     this.#holds.tryAt(slot, nowMs + waitMs);
   }
 
-  /** Decides between holding and refusing, and changes nothing. */
+  /** Chooses between holding and denying. Changes nothing. */
   #plan(request: DecideRequest, chain: Chain, demands: readonly Demand[], nowMs: number): WaitPlan {
     const waiting = demands.filter(({ slot, missing }) => missing > 0 || this.#holds.hasLine(slot));
     const isReturning = waiting.some(
@@ -317,9 +326,9 @@ export class AdmissionQueue {
     const share = this.#holds.shareBefore(slot, subjectOf(call), weightOf(request, rule));
     const waitMs = this.#newcomer.waitMs(demand, share);
     const isForEnds = missing + share * this.#holds.heldAmount(slot) <= returnable;
-    // Of tokens and dollars nobody knows when open calls give back how much: that they may is enough.
+    // For tokens and dollars, the time and size of refunds are unknown. That they are possible is enough for a hold.
     const isUnknown = isForEnds && !this.#buckets.isGauge(slot);
-    // Who returns comes first: it waits for nobody else.
+    // A retry that arrives on time goes first, so it does not wait for held calls.
     const ownMs = isReturning ? Math.min(waitMs, demand.waitMs) : waitMs;
     const isLong = isHeldFirst === true || (isPatient === true && (isForEnds || isReturning));
     const maxHoldMs = isLong ? patientWaitMs(rule, request) : rule.maxWaitMs;
@@ -328,8 +337,8 @@ export class AdmissionQueue {
 }
 
 /**
- * The longest that a caller is told to wait for a token bucket, where it is held when it comes back: a window, or what its call alone
- * needs. Its place may be further behind, and stays.
+ * The latest retry time to announce for a token bucket that holds calls: one window from now, or later if the call
+ * alone needs longer. The caller's position may be further back, and is kept.
  */
 function latestMs(
   { rules }: Chain,
@@ -342,7 +351,7 @@ function latestMs(
   return nowMs + Math.max(waitMs, shape.windowMs - spreadMs(callerHash, shape.windowMs));
 }
 
-/** Each bucket says when the caller may come back; the last of them binds. */
+/** Computes a retry time for each bucket. The latest one is binding. */
 function comeBack(
   waiting: readonly Demand[],
   nowMs: number,

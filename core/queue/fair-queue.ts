@@ -1,31 +1,31 @@
-// The calls that wait for one bucket, in fair order: hierarchical start-time fair queueing (Goyal, Vin, Cheng 1996). Parties share the
-// line by their weights; the users of a party, and the sessions of a user, share theirs equally.
+// The calls that wait for one bucket, in fair order: hierarchical start-time fair queueing (Goyal, Vin, Cheng 1996).
+// Parties share the queue by weight. The users of a party, and the sessions of a user, share equally.
 
 import type { Subject } from '../call/subject.ts';
 import { type Tag, TagTree } from './tag-tree.ts';
 
-/** Groups remembered that have no call in the line; beyond it the one that left longest ago counts as new. */
+/** Most groups without a waiting call that are remembered. Beyond it the longest idle ones count as new again. */
 export const MAX_RESTING = 4_096;
 
-/** Among so few members the new ones cannot keep the others waiting for long. */
+/** In a group this small, new members cannot keep the others waiting for long. */
 const FEW_MEMBERS = 32;
 
-/** A call that joins. */
+/** A call that joins the queue. */
 export type Joining = {
   readonly subject: Subject;
-  /** Of its party. */
+  /** The weight of the call's party. */
   readonly weight: number;
   readonly amount: number;
-  /** Its age: of two that are equal otherwise the lower goes first. No other call has it. */
+  /** The arrival number, unique to the call. It breaks ties: the lower one goes first. */
   readonly order: number;
-  /** It goes before the other calls of its session. */
+  /** True if the call goes before the other calls of its session. */
   readonly isReturning: boolean;
 };
 
-/** Where a call stands in a line. */
+/** The position of a call in the queue. */
 export type Seat<Item> = { readonly session: Group<Item>; readonly tag: Tag<Item>; readonly amount: number };
 
-/** The whole line, a party, a user or a session. Its tags are in the virtual time of its parent. */
+/** The whole queue, a party, a user or a session. Its tags are in the virtual time of its parent. */
 class Group<Item> {
   readonly parent: Group<Item> | undefined;
   readonly name: string;
@@ -34,15 +34,19 @@ class Group<Item> {
   /** Members that wait, by the start tags of their first and of their last calls. */
   readonly firsts = new TagTree<Group<Item>>();
   readonly lasts = new TagTree<Group<Item>>();
-  /** Of a session. */
+  /** The waiting calls. Only sessions have any. */
   readonly calls = new TagTree<Item>();
-  /** Start tag of the member that was served last: one that returns is lifted to it and cannot claim the past. */
+  /** The start tag of the member that was served last. An idle member restarts here, so it cannot save up credit. */
   virtualTime = 0;
-  /** Where new members start. If they all did at `virtualTime`, a stream of them would stop that, and nobody would be served twice. */
+  /**
+   * Where new members start. At `virtualTime`, a stream of new members would freeze that time and starve the others.
+   */
   newTime = 0;
-  /** It was not served yet. */
+  /** True until the group is first served. */
   isNew = true;
-  /** Of its next call. Only what is served moves it, or a flood that is not would keep the group from being served at all. */
+  /**
+   * The start tag of its next call. Only served calls advance it, or a flood of unserved calls would starve the group.
+   */
   startTag = 0;
   amount = 0;
   length = 0;
@@ -79,7 +83,7 @@ class Group<Item> {
     member.isNew = false;
   }
 
-  /** Its calls have changed: it takes its new place among the members of its parent. */
+  /** Updates the group's position among its parent's members after its calls have changed. */
   requeue({ firsts, lasts }: Group<Item>): void {
     firsts.remove(this.first);
     lasts.remove(this.last);
@@ -94,7 +98,10 @@ class Group<Item> {
     this.last = lasts.add(this, { at: startTag + (amount - mean) / weight, order, weight });
   }
 
-  /** Units of other members that are served before this one has had so many more. Each counts as if its calls were of one size. */
+  /**
+   * The units that other members get before this member has got `units` more. Assumes each member's calls are of equal
+   * size.
+   */
   othersBefore(member: Group<Item> | undefined, weight: number, units: number): number {
     const tag = this.startOf(member) + units / weight;
     const behind = this.lasts.beyond(tag) - this.firsts.beyond(tag);
@@ -103,23 +110,23 @@ class Group<Item> {
   }
 }
 
-/** Each step takes time in the logarithm of the number of calls. */
+/** A fair queue. Each operation takes O(log n) time for n calls. */
 export class FairQueue<Item> {
   readonly #all = new Group<Item>(undefined, '', 1);
-  /** In the order in which they left. */
+  /** The groups without a waiting call, longest idle first. */
   readonly #resting = new Set<Group<Item>>();
 
-  /** Calls in it. */
+  /** The number of waiting calls. */
   get length(): number {
     return this.#all.length;
   }
 
-  /** Units that they will take together. */
+  /** The total units of the waiting calls. */
   get amount(): number {
     return this.#all.amount;
   }
 
-  /** Groups remembered that have no call in it. */
+  /** The number of remembered groups without a waiting call. */
   get resting(): number {
     return this.#resting.size;
   }
@@ -129,7 +136,7 @@ export class FairQueue<Item> {
     return this.#all.firsts.first?.item.head?.item;
   }
 
-  /** Units that are served before a call that this subject would add now: all of its session, and of the others what is fair. */
+  /** The units served before a new call of this subject: all of its session's, and the fair portion of the others'. */
   amountBefore(subject: Subject, weight: number): number {
     const party = this.#all.members?.get(partyName(subject, weight));
     const user = party?.members?.get(subject.user);
@@ -155,7 +162,7 @@ export class FairQueue<Item> {
     return { session, tag, amount };
   }
 
-  /** Removes a call. Unless it was served, its subject stands as if it had never come. */
+  /** Removes a call. A call that was not served does not count against its subject. */
   leave({ session, tag, amount }: Seat<Item>, wasServed: boolean): void {
     const wasHead = this.head === tag.item;
     session.calls.remove(tag);
@@ -170,11 +177,11 @@ export class FairQueue<Item> {
     }
   }
 
-  /** Members rest before their group does, and so are forgotten before it. */
+  /** Members become idle before their group does, so they are also dropped before it. */
   #rest(group: Group<Item>): void {
     this.#resting.add(group);
     if (this.#resting.size <= MAX_RESTING) return;
-    // Many at once: a set finds its oldest only behind the gaps that others have left.
+    // Drop many at once: to find its oldest entry, a Set must skip the gaps that deleted entries have left.
     for (const oldest of this.#resting) {
       if (2 * this.#resting.size <= MAX_RESTING) return;
       this.#resting.delete(oldest);

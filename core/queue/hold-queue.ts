@@ -1,5 +1,5 @@
-// Calls that wait inside the sidecar, or at an owner, instead of being refused: one fair line per bucket that is short, and when each
-// line and each call must be looked at.
+// The calls that are held, in a sidecar or at an owner. Keeps one fair queue for each bucket that is short, the time to
+// try each queue again, and the deadline of each call.
 
 import type { Slot } from '../bucket/bucket-shape.ts';
 import type { Subject } from '../call/subject.ts';
@@ -8,39 +8,39 @@ import type { LimitRule } from '../policy/plan.ts';
 import { FairQueue, type Seat } from './fair-queue.ts';
 import { type Tag, TagTree } from './tag-tree.ts';
 
-/** A call is not held at the end of a line of so many, and nowhere in one of twice as many. */
+/** A call cannot join at the end of a queue of this length, nor anywhere in a queue twice as long. */
 export const MAX_HELD = 10_000;
 
-/** One call that is held. Identity is the object itself. */
+/** One held call. Compare by identity. */
 export type HeldCall = Pick<
   DecideRequest,
   'call' | 'cost' | 'metering' | 'output' | 'isUnbounded' | 'countedBy' | 'terms' | 'weightUnder'
 > & {
-  /** Who shares the line fairly with whom. */
+  /** The identity by which the call shares the queue fairly. */
   readonly subject: Subject;
   readonly callerHash: number;
-  /** It came when it was told to, and found too little: it is served before those of its subject who were not told. */
+  /** True for a retry that arrived on time and still did not fit. It goes before the other calls of its subject. */
   readonly isReturning?: boolean;
-  /** What it was held for at first. */
+  /** The limit that first held the call. */
   readonly heldBy?: LimitRule | undefined;
   readonly joinedAtMs: number;
-  /** When it must be decided at the latest. */
+  /** The time by which the call must be decided. */
   readonly deadlineMs: number;
 };
 
 type Line = {
   readonly slot: Slot;
   readonly calls: FairQueue<HeldCall>;
-  /** Older lines are tried first. */
+  /** Older queues are tried first. */
   readonly order: number;
-  /** The largest call that has waited since the line was last empty. */
+  /** The largest call that has waited since the queue was last empty. */
   largestAmount: number;
   nextTry: Tag<Slot> | undefined;
-  /** It has had its turn here, and goes before `calls`. It may stand in another line. */
+  /** A call that has already had its turn here, and goes before `calls`. It may be waiting in another queue. */
   leader: HeldCall | undefined;
-  /** A call has come back to the front, and none has had its turn since. */
+  /** True if a call has jumped to the front, and no call has been served in fair order since. */
   wasJumped: boolean;
-  /** Since when its head is known to wait. */
+  /** Since when the current head is known to wait. */
   headSinceMs: number | undefined;
 };
 
@@ -48,24 +48,24 @@ type Place = {
   readonly line: Line;
   readonly seat: Seat<HeldCall>;
   readonly deadline: Tag<HeldCall>;
-  /** It has come back to the front: its subject was charged for its turn before. */
+  /** True if the call jumped to the front. Its subject was already charged for the turn. */
   readonly hasJumped: boolean;
 };
 
 /** Tried at the next opportunity. */
 const AT_ONCE = Number.NEGATIVE_INFINITY;
 
-/** Lines of held calls by the bucket they wait for. What concerns one call takes time in the logarithm of their number. */
+/** Queues of held calls, by the bucket that they wait for. Operations on one call take O(log n) time. */
 export class HoldQueue {
   readonly #lines = new Map<Slot, Line>();
   readonly #placeOf = new Map<HeldCall, Place>();
-  /** The lines that a call leads. */
+  /** The queues in which a call is the `leader`. */
   readonly #ledBy = new Map<HeldCall, Set<Line>>();
   readonly #tries = new TagTree<Slot>();
   readonly #deadlines = new TagTree<HeldCall>();
   #arrivals = 0;
 
-  /** Calls held now. */
+  /** The number of held calls. */
   get size(): number {
     return this.#placeOf.size;
   }
@@ -75,56 +75,63 @@ export class HoldQueue {
     return [...this.#lines.keys()];
   }
 
-  /** Is anybody waiting for this bucket? Then a newcomer waits behind them, even if its own cost would fit. */
+  /** True if calls wait for this bucket. A new call then queues behind them, even if its own cost would fit. */
   hasLine(slot: Slot): boolean {
     return this.#lines.has(slot);
   }
 
-  /** Calls waiting for this bucket. */
+  /** The number of calls that wait for this bucket. */
   length(slot: Slot): number {
     return this.#lines.get(slot)?.calls.length ?? 0;
   }
 
-  /** Units that the calls waiting for this bucket will take together. */
+  /** The total units of the calls that wait for this bucket. */
   heldAmount(slot: Slot): number {
     return this.#lines.get(slot)?.calls.amount ?? 0;
   }
 
-  /** The share of `heldAmount` that is served before a call that this subject would add now. */
+  /** The fraction of `heldAmount` that is served before a new call of this subject. */
   shareBefore(slot: Slot, subject: Subject, weight: number): number {
     const calls = this.#lines.get(slot)?.calls;
     return calls === undefined || calls.amount === 0 ? 1 : calls.amountBefore(subject, weight) / calls.amount;
   }
 
-  /** May a call join behind this share of the line? A flood that has filled it leaves room for those who would go before it. */
+  /**
+   * True if a call may join behind this fraction of the queue. A flood leaves room for calls that would go before it.
+   */
   hasRoom(slot: Slot, share: number): boolean {
     return (1 + share) * this.length(slot) < 2 * MAX_HELD;
   }
 
-  /** No call that waits for this bucket will take more units; 0 when nobody waits. */
+  /** An upper bound of the units of any call that waits for this bucket; 0 if none waits. */
   largestAmount(slot: Slot): number {
     return this.#lines.get(slot)?.largestAmount ?? 0;
   }
 
-  /** Adds a call to the line of a bucket, where its party has this weight. A line whose head changes is tried at once. */
+  /** Adds a call to a bucket's queue, with its party's weight. A queue whose head changes is tried at once. */
   join(slot: Slot, held: HeldCall, amount: number, weight: number): void {
     this.#insert(slot, held, { amount, weight, order: this.#arrivals++, hasJumped: false });
   }
 
-  /** A held call now waits for another bucket. Among calls with the same start tag it keeps its age. */
+  /** Moves a held call to the queue of another bucket. It keeps its arrival number, which breaks ties. */
   move(slot: Slot, held: HeldCall, amount: number, weight: number): void {
     const { order } = this.#whereIs(held).deadline;
     this.leave(held);
     this.#insert(slot, held, { amount, weight, order, hasJumped: false });
   }
 
-  /** May this call go to the front of a line? One at a time does, and never two in a row: half of the turns stay in fair order. */
+  /**
+   * True if the call may jump to the front. Only one may at a time, and never two in a row, so half of the turns stay
+   * fair.
+   */
   mayJump(slot: Slot, held: HeldCall): boolean {
     const line = this.#lines.get(slot);
     return line === undefined || line.leader === held || (line.leader === undefined && !line.wasJumped);
   }
 
-  /** The head of a line goes to the front of one where it `mayJump`. It stays the head of those where it is, until `release`. */
+  /**
+   * Moves a head to the front of another queue, if it `mayJump`. It remains the head of its old queues until `release`.
+   */
   jump(slot: Slot, held: HeldCall, amount: number, weight: number): void {
     const place = this.#whereIs(held);
     this.#lead(place.line, held);
@@ -133,7 +140,7 @@ export class HoldQueue {
     this.#insert(slot, held, { amount, weight, order: place.deadline.order, hasJumped: true });
   }
 
-  /** The line of this bucket goes on without the call that has jumped from it. */
+  /** Unblocks a queue whose head has jumped to another queue. */
   release(slot: Slot): void {
     const line = this.#lines.get(slot);
     if (line?.leader === undefined) return;
@@ -143,7 +150,7 @@ export class HoldQueue {
     this.#changed(line, before);
   }
 
-  /** The bucket in whose line a held call stands. */
+  /** The bucket in whose queue a held call waits. */
   slotOf(held: HeldCall): Slot {
     return this.#whereIs(held).line.slot;
   }
@@ -154,7 +161,7 @@ export class HoldQueue {
     return line && headOf(line);
   }
 
-  /** The head of this line waits. Returns for how long it has, since this was first said of it. */
+  /** Records that the head of this queue waits. Returns the time since that was first recorded for this head. */
   headWaits(slot: Slot, nowMs: number): number {
     const line = this.#lines.get(slot);
     if (line === undefined) return 0;
@@ -167,12 +174,12 @@ export class HoldQueue {
     return this.#take(held, true);
   }
 
-  /** Removes a call that was not served: it gave up, or its time is over. False if it is not held. */
+  /** Removes a call that was not served: it was cancelled or has timed out. False if it is not held. */
   abandon(held: HeldCall): boolean {
     return this.#take(held, false);
   }
 
-  /** When the head of this line should be tried again; Infinity = only when the bucket changes. */
+  /** Sets when to try the head of this queue again. Infinity: only when the bucket changes. */
   tryAt(slot: Slot, atMs: number): void {
     const line = this.#lines.get(slot);
     if (line === undefined) return;
@@ -185,13 +192,13 @@ export class HoldQueue {
     return this.#tries.upTo(nowMs);
   }
 
-  /** When the next head has to be tried or the next deadline ends; Infinity when nothing is held. */
+  /** The time of the next try or the next deadline; Infinity if no call is held. */
   nextWakeMs(): number {
     const never = Number.POSITIVE_INFINITY;
     return Math.min(this.#tries.first?.at ?? never, this.#deadlines.first?.at ?? never);
   }
 
-  /** Calls whose deadline has come, the oldest first. */
+  /** The calls that have reached their deadline, oldest first. */
   expired(nowMs: number): HeldCall[] {
     return this.#deadlines.upTo(nowMs);
   }
@@ -262,7 +269,7 @@ export class HoldQueue {
     this.#changed(line, before);
   }
 
-  /** `before`: its head until now. */
+  /** `before`: the queue's previous head. */
   #changed(line: Line, before: HeldCall | undefined): void {
     const head = headOf(line);
     if (head === undefined) {

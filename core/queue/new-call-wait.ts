@@ -1,5 +1,5 @@
-// How long one bucket makes a newcomer wait, behind those who are held on it: what is asked of its level depends on what
-// kind of bucket it is.
+// Estimates how long a new call must wait for one bucket, behind the held calls. Each kind of bucket has its own
+// formula.
 
 import type { Slot } from '../bucket/bucket-shape.ts';
 import type { BucketTable } from '../bucket/bucket-table.ts';
@@ -9,19 +9,19 @@ import type { HoldQueue } from './hold-queue.ts';
 import type { WantedPlace } from './retry-time.ts';
 import { ServiceTime } from './service-time.ts';
 
-/** Whoever waits for a call to end comes back after this time at the latest: clients take longer waits for final. */
+/** The longest retry time while waiting for open calls to end. Clients treat longer waits as final. */
 const LONGEST_END_MS = 30_000;
 
-/** Callers who are told the same time are spread over so much of it. */
+/** The most jitter that is added to a wait. */
 const MAX_SPREAD_MS = 5_000;
 
-/** Keeps callers who are told the same wait from coming back together. The same caller, the same time. */
+/** Jitter that keeps callers with the same wait from retrying together. It is deterministic for each caller. */
 export function spreadMs(callerHash: number, waitMs: number): number {
   if (waitMs === Number.POSITIVE_INFINITY) return 0;
   return Math.floor(Math.min(MAX_SPREAD_MS, waitMs / 10) * ((callerHash >>> 0) / 2 ** 32));
 }
 
-/** The waits at every bucket. Knows nothing of places that were promised. */
+/** Estimates waits for all buckets. Ignores the promises in the retry queue. */
 export class NewCallWait {
   readonly #buckets: BucketTable;
   readonly #holds: HoldQueue;
@@ -32,19 +32,18 @@ export class NewCallWait {
     this.#holds = holds;
   }
 
-  /** A call took so long that others may have waited for the end of at this bucket. */
+  /** Records how long a call ran under this bucket, to estimate waits for open calls to end. */
   learn(slot: Slot, tookMs: number): void {
     this.#serviceTime.learn(slot, tookMs);
   }
 
-  /** The bucket was given back. */
+  /** The bucket was evicted. */
   forget(slot: Slot): void {
     this.#serviceTime.forget(slot);
   }
 
   /**
-   * Milliseconds until a newcomer could be served behind this share of those who are held, if nobody else came; Infinity for
-   * never.
+   * The wait of a new call behind the fraction `share` of the held calls, if no other call arrives; Infinity for never.
    */
   waitMs({ slot, amount, waitMs, missing, returnable }: Demand, share = 1): number {
     const room = this.#roomOf(slot, share);
@@ -52,7 +51,7 @@ export class NewCallWait {
     if (this.#buckets.isGauge(slot)) {
       return Math.ceil(this.#placeMs(slot) * (share * this.#holds.length(slot) + 1));
     }
-    // The next period brings all of a budget at once; a call that ends may bring enough.
+    // A new period restores the whole budget at once. Before that, a call that ends may refund enough.
     if (this.#buckets.isBudget(slot))
       return missing <= returnable
         ? Math.min(waitMs, LONGEST_END_MS, Math.ceil(this.#serviceTime.ofMs(slot)))
@@ -60,7 +59,10 @@ export class NewCallWait {
     return waitMs + Math.ceil(share * this.#heldMs(slot));
   }
 
-  /** When a refused caller may come back for this bucket. `tell` asks the line of the bucket; that of a budget has none. */
+  /**
+   * When a denied caller may retry for this bucket. `enqueue` gets a time from the retry queue. Budgets have no such
+   * queue.
+   */
   dueMs(
     callerHash: number,
     demand: Demand,
@@ -95,8 +97,8 @@ export class NewCallWait {
   }
 
   /**
-   * How long those who are held keep the bucket busy, at most. Each is served at a whole millisecond, and a bucket that is
-   * full before it earns nothing until then.
+   * The longest time that the held calls keep the bucket busy. Each is served at a whole millisecond, and a bucket that
+   * is full before then does not refill meanwhile.
    */
   #heldMs(slot: Slot): number {
     const refillMs = this.#buckets.refillMs(slot, this.#holds.heldAmount(slot));
@@ -106,13 +108,13 @@ export class NewCallWait {
     return isFullEarly && !isEarnedInWholeMs ? refillMs + this.#holds.length(slot) : refillMs;
   }
 
-  /** Of a bucket with a side: its room behind this share of those who are held. */
+  /** For a bucket with a side table: its free capacity behind the fraction `share` of the held calls. */
   #roomOf(slot: Slot, share: number): WindowRoom | undefined {
     const room = this.#buckets.roomOf(slot);
     return room && roomBehind(room, Math.ceil(share * this.#holds.heldAmount(slot)));
   }
 
-  /** How far apart calls under a gauge end when all of it is in use. */
+  /** The mean time between the ends of calls under a gauge that is fully in use. */
   #placeMs(slot: Slot): number {
     return this.#serviceTime.ofMs(slot) / Math.max(1, this.#buckets.capacityOf(slot));
   }

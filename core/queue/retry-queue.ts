@@ -1,34 +1,34 @@
-// Which wait a refused caller is told. Callers refused on a bucket are told places one behind the other, so that those
-// who obey do not come back together and collide. Promises are bounded; retry-time.ts says which time is next.
+// Assigns retry times to denied callers. Each gets the next position in the queue of its bucket, so callers that obey
+// Retry-After do not collide. An assigned time is a promise. retry-time.ts computes the times.
 
 import type { Slot } from '../bucket/bucket-shape.ts';
 import { isKept, nextDueMs, type Promised, type Promises, type WantedPlace } from './retry-time.ts';
 
-/** Promises kept per bucket. Beyond it callers are told the end of the line, which then stays where it is. */
+/** Most promises per bucket. Further callers get the time at the end of the queue, which then no longer moves. */
 export const MAX_PROMISES = 1_024;
 
-/** Promises kept for all buckets together, beside FEW_PROMISES for each: about 10 MB. */
+/** Most promises of all buckets together, apart from FEW_PROMISES for each: about 10 MB. */
 export const MAX_ALL_PROMISES = 65_536;
 
-/** Promises that every bucket may keep, so that a flood at others does not take the line from it. */
+/** Every bucket may keep this many promises, so that a flood at other buckets cannot take its queue away. */
 export const FEW_PROMISES = 8;
 
-/** A caller that comes later than this after its time is a newcomer again. */
+/** A retry that is later than this counts as a new call. */
 export const PROMISE_EXPIRY_MS = 5_000;
 
 type Line = Promises & { readonly promises: Promised[]; readonly byCaller: Map<number, Promised> };
 
-/** The places promised to refused callers, by bucket. */
+/** The retry times promised to denied callers, by bucket. */
 export class RetryQueue {
   readonly #lines = new Map<Slot, Line>();
   #promises = 0;
 
   /**
-   * The time at which this caller should come back, in whole milliseconds.
+   * The time at which this caller should retry, in whole milliseconds.
    *
-   * A caller that comes back early is told the same time again, unless it now asks for more. One that came in time and
-   * was refused nevertheless, because somebody without a promise took what it counted on, is told the first time at
-   * which the others leave it enough.
+   * A caller that retries early gets the same time again, unless it now needs more. A caller on time can still be
+   * denied, if a call without a promise took the units. It then gets the first time at which the other promises leave
+   * it enough.
    */
   promise(slot: Slot, wanted: WantedPlace, nowMs: number): number {
     const line = this.#lineOf(slot, nowMs);
@@ -49,7 +49,7 @@ export class RetryQueue {
     return told;
   }
 
-  /** What `promise` would tell this caller, promising nothing. */
+  /** A dry run of `promise`. */
   preview(slot: Slot, wanted: WantedPlace, nowMs: number): number {
     const promises = (this.#lines.get(slot)?.promises ?? []).filter((each) => !isExpired(each, nowMs));
     const promised = promises.find(({ callerHash }) => callerHash === wanted.callerHash);
@@ -59,28 +59,28 @@ export class RetryQueue {
     return Math.min(dueMs, wanted.latestMs ?? dueMs);
   }
 
-  /** Does this caller come when it was told to? */
+  /** True if this caller has a promise that is due and has not expired. */
   isExpected(slot: Slot, callerHash: number, nowMs: number): boolean {
     const promised = this.#lines.get(slot)?.byCaller.get(callerHash);
     return promised !== undefined && promised.toldMs <= nowMs && !isExpired(promised, nowMs);
   }
 
-  /** Promises kept, over all lines. */
+  /** The number of promises in all queues. */
   get promises(): number {
     return this.#promises;
   }
 
-  /** Buckets with a line. */
+  /** The number of buckets with a queue. */
   get size(): number {
     return this.#lines.size;
   }
 
-  /** Is anybody promised a place at this bucket? */
+  /** True if any caller has a promise for this bucket. */
   has(slot: Slot): boolean {
     return this.#lines.has(slot);
   }
 
-  /** The caller was served: its next call is a newcomer. */
+  /** Fulfils the caller's promise. Its next call is a new call. */
   keep(slot: Slot, callerHash: number): void {
     const line = this.#lines.get(slot);
     const promised = line?.byCaller.get(callerHash);
@@ -89,7 +89,7 @@ export class RetryQueue {
     if (line.promises.length === 0) this.#lines.delete(slot);
   }
 
-  /** The bucket is gone or has other numbers: what was promised says nothing any more. */
+  /** Drops the promises of a bucket that was evicted, or whose limit has changed. */
   forget(slot: Slot): void {
     this.#promises -= this.#lines.get(slot)?.promises.length ?? 0;
     this.#lines.delete(slot);
@@ -125,7 +125,9 @@ export class RetryQueue {
   }
 }
 
-/** A caller whose place is kept is told the same time again until that has come, and then the rest. */
+/**
+ * The time to announce to a caller that keeps its position: the same as before until that has passed, then the rest.
+ */
 function toldMs(promised: Promised, { latestMs = promised.dueMs }: WantedPlace, nowMs: number): number {
   return nowMs < promised.toldMs ? promised.toldMs : Math.min(promised.dueMs, latestMs);
 }

@@ -1,95 +1,98 @@
-// The time that the next caller in a line is told.
+// Computes the retry time for the next caller in a retry queue.
 //
-// A line plays its bucket ahead: from the real level now, through every promise in the order of their times, to the
-// moment at which the bucket would be empty after all of them (the theoretical arrival time of GCRA). What a newcomer
-// took, a refund gave back or a caller never came for is thus in the next answer. A bucket earns nothing beyond its size
-// while a caller is awaited, so one without room to spare is played as empty at the caller's time, not before. A bucket
-// whose units come back one by one is played so instead (window-room.ts).
+// The bucket is simulated from its real level now, through every promise in order of time. That gives the moment at
+// which it would be empty after all of them: the theoretical arrival time of GCRA. Each result thus reflects new calls,
+// refunds, and callers that never retried.
+//
+// A bucket stops refilling at its capacity. So a bucket without spare capacity counts as empty at the caller's time,
+// not before. Buckets whose units return one by one are simulated in window-room.ts.
 
 import { roomAtMs, type WindowRoom } from '../bucket/window-room.ts';
 
-/** Callers may be late by a tenth of their place before the bucket lacks what they did not take in time. */
+/** Positions are a tenth wider than necessary, so that a late caller does not make the next one fail. */
 const SPACING = 1.1;
 
 /**
- * Jitter is upward only and at most this share of one place, and never above 5 s. With the spacing, N callers refused
- * together are all told a time within 1.2 N places (and a millisecond each where places are that short); 1.25 N is what
- * backpressure.md allows.
+ * Jitter is only added: at most this fraction of one position, and at most 5 s. With the spacing, N callers that are
+ * denied together all get a time within 1.2 N positions. Very short positions may add a millisecond each. The bound to
+ * keep is 1.25 N.
  */
 const JITTER_SHARE = 0.1;
 const MAX_JITTER_MS = 5_000;
 
 /**
- * The bucket holds enough so long before a caller comes who was put off: more than the error of the arithmetic here, less
- * than the millisecond in which times are told.
+ * A safety margin for callers that are denied on time. It is larger than the floating-point error here, and smaller
+ * than the millisecond in which times are announced.
  */
 const ROUNDING_MS = 1e-3;
 
-/** A bucket that earns evenly. Milliseconds; fractions are kept. */
+/** A bucket that refills evenly. Times are fractional milliseconds. */
 type EvenBucket = {
-  /** Since when the bucket has been empty, had it earned all it holds since then; later than now for debt. */
+  /** When the bucket would have been empty, had it refilled to its level since; in the future for debt. */
   readonly emptyAtMs: number;
   readonly msPerUnit: number;
-  /** How long the bucket earns its size; Infinity where lateness loses nothing. */
+  /** The time to refill from empty to full; Infinity if a late caller wastes nothing. */
   readonly capacityMs: number;
 };
 
-/** A bucket whose units each come back some time after they were taken. */
+/** A bucket in which each unit returns a fixed time after it was taken. */
 type WindowBucket = { readonly room: WindowRoom; readonly msPerUnit: number };
 
-/** What a refused caller asks of a bucket, and how the bucket stands. */
+/** What a denied caller needs from a bucket, and the bucket's state. */
 export type WantedPlace = (EvenBucket | WindowBucket) & {
-  /** Names the caller: a 32-bit number. */
+  /** Identifies the caller: a 32-bit number. */
   readonly callerHash: number;
   readonly amount: number;
-  /** Before this time the call cannot pass whoever else stays away. A guess, such as the wait for a gauge, is none. */
+  /** The call cannot pass before this time, even without other callers. An estimate, as for a gauge, does not count. */
   readonly leastMs: number;
-  /** When the bucket could serve it if nobody else was promised a place. */
+  /** When the bucket could serve the call if there were no other promises. */
   readonly earliestMs: number;
-  /** Whoever stands further behind is told this time first. Absent where it would only be told again then. */
+  /** A caller whose position is later gets this time first. Absent if it would only be denied again then. */
   readonly latestMs?: number | undefined;
 };
 
-/** What a caller takes, and when. */
+/** The units that a caller will take, and when. */
 type Place = { readonly amount: number; readonly dueMs: number };
 
-/** A caller who was promised a place. */
+/** A promise to one caller. */
 export type Promised = Place & {
   readonly callerHash: number;
-  /** It came in time once and was refused nevertheless. */
+  /** True if the caller has retried on time and was denied anyway. */
   readonly isReturning: boolean;
-  /** When it was told to come: at its time, or before that as long as it stands far behind. */
+  /** The retry time that was announced: `dueMs`, or earlier while the position is far back. */
   toldMs: number;
 };
 
-/** Who was promised a place at one bucket. */
+/** The promises for one bucket. */
 export type Promises = {
   /** Ascending by time. */
   readonly promises: readonly Promised[];
-  /** When the bucket would be empty behind all of them, remembered: a flood asks a long line again and again. */
+  /**
+   * When the bucket would be empty after all promises. Cached, because a flood queries a long queue again and again.
+   */
   end: (EvenBucket & { readonly endMs: number; readonly validUntilMs: number }) | undefined;
 };
 
-/** Whoever comes early is told the same time again, unless it cannot pass by then. */
+/** True if an early retry keeps its time. It does unless the call cannot pass by then. */
 export function isKept({ dueMs }: Promised, { leastMs }: WantedPlace, nowMs: number): boolean {
   return nowMs < dueMs && leastMs <= dueMs;
 }
 
-/** The time for a caller who is not among those who were promised one. */
+/** The retry time for a caller that has no promise in this queue. */
 export function nextDueMs(line: Promises, wanted: WantedPlace, wasPutOff: boolean, nowMs: number): number {
   const gapMs = wasPutOff ? firstGapMs(line.promises, wanted, nowMs) : undefined;
   if (gapMs !== undefined) return gapMs;
   return Math.max(wanted.earliestMs, Math.ceil(endMs(line, wanted, nowMs))) + jitterMs(wanted);
 }
 
-/** When the bucket holds the amount behind everybody who was promised a place. */
+/** When the bucket holds the amount after serving all promises. */
 function endMs(line: Promises, wanted: WantedPlace, nowMs: number): number {
   if (line.promises.length === 0) return wanted.earliestMs;
   if ('room' in wanted) return roomBehindMs(line.promises, wanted);
   return emptyBehindMs(line, wanted, nowMs) + wanted.amount * wanted.msPerUnit * SPACING;
 }
 
-/** When the bucket would be empty behind everybody. */
+/** When the bucket would be empty after serving all promises. */
 function emptyBehindMs(line: Promises, bucket: EvenBucket, nowMs: number): number {
   const { emptyAtMs, msPerUnit, capacityMs } = bucket;
   const { end } = line;
@@ -98,15 +101,15 @@ function emptyBehindMs(line: Promises, bucket: EvenBucket, nowMs: number): numbe
   let endMs = emptyAtMs;
   for (const promised of line.promises)
     endMs = emptyAfter(promised, { emptyMs: endMs, nowMs, msPerUnit, capacityMs });
-  // Until the first of them is due, the time now plays no part.
+  // The result does not depend on the current time until the first promise is due.
   const validUntilMs = Math.max(nowMs, line.promises[0]?.dueMs ?? nowMs);
   line.end = { emptyAtMs, msPerUnit, capacityMs, endMs, validUntilMs };
   return endMs;
 }
 
 /**
- * The first time, in whole milliseconds, at which the bucket holds the amount before somebody else comes for it; undefined
- * where that would fail a caller who was put off once already. Whoever was not can be put off once.
+ * The first whole millisecond at which the bucket holds the amount before another caller is due. Undefined if that
+ * would delay a caller that was already delayed once. Any other caller may be delayed once.
  */
 function firstGapMs(promises: readonly Promised[], wanted: WantedPlace, nowMs: number): number | undefined {
   if ('room' in wanted)
@@ -120,7 +123,7 @@ function firstGapMs(promises: readonly Promised[], wanted: WantedPlace, nowMs: n
   };
   for (const promised of promises) {
     const dueMs = Math.max(earliestMs, Math.ceil(holdsMs(amount)));
-    // Whoever is told the same millisecond may come first.
+    // A caller with the same millisecond may arrive first.
     if (gapMs === undefined && dueMs < promised.dueMs) {
       gapMs = dueMs;
       serve({ amount, dueMs });
@@ -132,7 +135,7 @@ function firstGapMs(promises: readonly Promised[], wanted: WantedPlace, nowMs: n
   return gapMs;
 }
 
-/** When the bucket has room behind these callers, each of whom may be late by as much as `SPACING` says. */
+/** When the bucket has room after these callers, each of which may be as late as `SPACING` allows. */
 function roomBehindMs(
   promises: readonly Promised[],
   { room, msPerUnit, amount }: WindowBucket & Pick<WantedPlace, 'amount'>,

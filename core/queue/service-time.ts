@@ -1,4 +1,4 @@
-// How long calls under a concurrency limit take: the basis of the wait announced when all slots are taken.
+// Estimates how long calls under a limit take, to compute the retry time when all concurrency slots are taken.
 
 import type { Slot } from '../bucket/bucket-shape.ts';
 
@@ -23,7 +23,7 @@ export class ServiceTime {
     return this.#meanMs.get(slot) ?? INITIAL_MS;
   }
 
-  /** The gauge is gone. */
+  /** The gauge was evicted. */
   forget(slot: Slot): void {
     this.#meanMs.delete(slot);
   }

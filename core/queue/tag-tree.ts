@@ -1,15 +1,15 @@
-// Things in the order of a number, with sums over all that lie beyond a point: a treap (Seidel, Aragon 1996).
+// An ordered collection with weighted sums over all items after a point: a treap (Seidel, Aragon 1996).
 
-/** Where a thing stands: by `at`, then by `order`, which no other in its tree has. */
+/** Items are sorted by `at`, then by `order`, which must be unique in the tree. */
 export type Position = {
   readonly at: number;
   readonly order: number;
-  /** What it counts for in `beyond`: `weight` for each unit of distance, and `extra` once. Left out: 0. */
+  /** The item's part in `beyond`: `weight` for each unit of distance, and `extra` once. Both default to 0. */
   readonly weight?: number;
   readonly extra?: number;
 };
 
-/** A thing in a tree. */
+/** A node of the tree. */
 export class Tag<Item> {
   readonly item: Item;
   readonly at: number;
@@ -20,7 +20,7 @@ export class Tag<Item> {
   readonly rank: number;
   left: Tag<Item> | undefined = undefined;
   right: Tag<Item> | undefined = undefined;
-  /** Of this tag and all below it. */
+  /** Sums over this node's subtree. */
   weights: number;
   moments: number;
 
@@ -38,18 +38,18 @@ export class Tag<Item> {
 
 type Branch<Item> = Tag<Item> | undefined;
 
-/** Each step takes time in the logarithm of its size. */
+/** Insertion, removal and sums take O(log n) time. */
 export class TagTree<Item> {
   #root: Branch<Item> = undefined;
 
-  /** The one that stands first. */
+  /** The node with the lowest position. */
   get first(): Branch<Item> {
     let tag = this.#root;
     while (tag?.left !== undefined) tag = tag.left;
     return tag;
   }
 
-  /** Of all that are in it. */
+  /** The total weight of all items. */
   get weight(): number {
     return this.#root?.weights ?? 0;
   }
@@ -65,14 +65,14 @@ export class TagTree<Item> {
     if (tag !== undefined) this.#root = without(this.#root, tag);
   }
 
-  /** All that stand at this point or before it, by their `order`. */
+  /** All items at or before this point, sorted by `order`. */
   upTo(at: number): Item[] {
     const tags: Tag<Item>[] = [];
     collect(this.#root, at, tags);
     return tags.sort((a, b) => a.order - b.order).map(({ item }) => item);
   }
 
-  /** The sum of `weight * distance + extra` over all that stand behind this point. */
+  /** The sum of `weight * distance + extra` over all items after this point. */
   beyond(at: number): number {
     let sum = 0;
     for (let tag = this.#root; tag !== undefined; tag = tag.at > at ? tag.left : tag.right) {
@@ -83,7 +83,7 @@ export class TagTree<Item> {
   }
 }
 
-/** Ranks must look random beside the positions. This is the last step of MurmurHash3, in 30 bits. */
+/** A pseudo-random priority for the treap: the finalizer of MurmurHash3, in 30 bits. */
 function scramble(order: number): number {
   const once = Math.imul(order ^ (order >>> 16), 0x85ebca6b);
   const twice = Math.imul(once ^ (once >>> 13), 0xc2b2ae35);

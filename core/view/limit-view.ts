@@ -1,4 +1,4 @@
-// Limits as people read them: in the words and units of policies.
+// The status of limits as people read it: in the words and units of policies.
 
 import { windowSecondsOf } from '../bucket/bucket-shape.ts';
 import type { Call } from '../call/call.ts';
@@ -18,47 +18,47 @@ export type LimitView = {
   /** The key parts and the values shown here. */
   readonly key: Readonly<Record<string, string>>;
   readonly quota: number | string;
-  /** 0 for concurrency and for a budget in total; of other budgets the usual length of their period. */
+  /** 0 for concurrency and for a `Total` budget. For other budgets, the nominal length of their period. */
   readonly windowSeconds: number;
-  /** Of budgets: the calendar period, and in which time zone. */
+  /** For budgets: the calendar period and its time zone. */
   readonly period?: string;
   readonly timeZone?: string;
-  /** Of a rate whose units come back when they leave its window, and not evenly. */
+  /** Set for a rate whose units return when they leave its window, instead of refilling evenly. */
   readonly strict?: true;
   readonly burst: number | string;
   readonly remaining: number | string;
-  /** Of a budget that people have given more or have reset: how much that is, and what was really used. */
+  /** For a budget that a person has raised or reset: the extra amount, and the actual use. */
   readonly extra?: number | string;
   readonly used?: number | string;
   readonly usedPercent: number;
-  /** Until it is full again if nothing is used; 0 for concurrency, null for a budget that never is. */
+  /** The time until the limit is full again if unused; 0 for concurrency, null for a budget that never resets. */
   readonly resetSeconds: number | null;
 };
 
-/** One limit for one key, and the proven user whose key it is: the same values that are only claimed are another key. */
+/** One limit for one key, with the key's verified user. The same values from an unverified caller are another key. */
 export type KeyView = LimitView & {
   readonly verifiedUser?: string;
-  /** What calls used of it per second of late. Only owners of shared limits count that. */
+  /** The recent use per second. Only owners of shared limits measure it. */
   readonly usedPerSecond?: number | string;
 };
 
 /** Keys with what is left of their limits. */
 export type MostUsed = {
-  /** The most used first. A limit that nobody has used yet stands there once, without a key. */
+  /** Most used first. A limit that has not been used yet appears once, without a key. */
   readonly limits: readonly KeyView[];
-  /** Keys that were left out. */
+  /** The number of keys that were omitted. */
   readonly omittedKeys: number;
 };
 
-/** What views read. Nothing is charged, and no bucket is made. */
+/** What views read. Reading charges nothing and creates no bucket. */
 export interface LimitsSource {
   readonly revision: number;
   readonly rules: readonly LimitRule[];
-  /** The buckets of a rule, or those that this call could use, with the values of `rule.per`. A key that was never used has none. */
+  /** The status of every bucket of a rule, or only of those that `call` could use. An unused key has no bucket. */
   standingsByKey(rule: LimitRule, call?: Call): Iterable<KeyStanding>;
 }
 
-/** Keys shown. */
+/** Most keys that a view shows. */
 const MAX_KEYS = 500;
 
 /** The limits of every key. */
@@ -88,7 +88,7 @@ export function toAllLimits(source: LimitsSource): MostUsed {
   return { limits, omittedKeys };
 }
 
-/** One limit for one key. Without a standing it is full, without a key nobody's. */
+/** One limit for one key. Without a status the limit is shown as full, and without a key its `key` is empty. */
 export function toView(
   rule: LimitRule,
   key: readonly string[] | undefined,
@@ -118,7 +118,7 @@ export function toView(
   };
 }
 
-/** Dollars and sums to the micro, anything else to a hundredth. */
+/** Rounds a rate: dollars and sums to a millionth, other units to a hundredth of a step. */
 function toRate({ unit }: LimitRule, stepsPerS: number): number | string {
   return toAmountOf(
     unit,

@@ -1,4 +1,4 @@
-// How limits stand: what headers, views and warnings are made from. Reads buckets and charges nothing.
+// Reads the status of limits from their buckets, for headers, views and warnings. Charges nothing.
 
 import type { Slot } from '../bucket/bucket-shape.ts';
 import type { BucketTable } from '../bucket/bucket-table.ts';
@@ -8,92 +8,92 @@ import type { LimitRule } from '../policy/plan.ts';
 import { UseRate } from './use-rate.ts';
 import { WarningBands } from './warning-bands.ts';
 
-/** How one limit stands for one key. */
+/** The status of one limit for one key. */
 export type Standing = {
   readonly rule: LimitRule;
   /** Whole units left; below 0 is debt. */
   readonly remaining: number;
   /**
-   * Whole percent of the limit that is not left. What open calls hold and may give back counts as long as that is less than the first
-   * band of `warnAt`: nobody is warned of it.
+   * The whole percentage of the limit that is taken. Units that open calls may refund count only up to just below the
+   * first band of `warnAt`, so they never cause a warning.
    */
   readonly usedPercent: number;
-  /** Milliseconds until the bucket is full again; 0 for concurrency, Infinity for a budget that never begins anew. */
+  /** The time until the bucket is full again; 0 for concurrency, Infinity for a budget that never resets. */
   readonly resetMs: number;
-  /** Units that people have given to a budget beyond its limit, where this process keeps it. They are in `remaining`. */
+  /** Extra units that people have added to a budget that this process keeps. They are included in `remaining`. */
   readonly extra?: number;
 };
 
-/** How one limit stands for one key, or for the keys that share an overflow bucket. */
+/** The status of one limit for one key, or for the keys that share an overflow bucket. */
 export type KeyStanding = Omit<KeyEntry, 'slot'> & {
   readonly standing: Standing;
-  /** Units that calls used per second of late, where that is counted: at owners. */
+  /** The recent use in units per second. Only owners measure it. */
   readonly usedPerS: number;
-  /** Of a budget that this process keeps. */
+  /** Set for a budget that this process keeps. */
   readonly budget?: BudgetState | undefined;
 };
 
 type BudgetState = {
-  /** End of the running period by the wall clock; Infinity for `Total`. */
+  /** The end of the current period by the wall clock; Infinity for `Total`. */
   readonly endMs: number;
-  /** At least half of it is spent, and the call that it denied last would still not fit. */
+  /** True if at least half of the budget is spent, and the last call that it denied would still not fit. */
   readonly isUsedUp: boolean;
 };
 
-/** A limit that has newly reached a band of its `warnAt`, in percent. */
+/** A limit that has just reached a band of its `warnAt`, in percent. */
 export type Warning = { readonly band: number; readonly standing: Standing };
 
-/** The values of a key by the parts of its rule, as they are shown. */
+/** The values of a key, named by the parts of its rule's `per`. */
 export function toKeyByPart({ per }: LimitRule, key: readonly string[]): Record<string, string> {
   return Object.fromEntries(per.map((part, at) => [part, key[at] ?? '']));
 }
 
-/** Reads the standings of a table of buckets. */
+/** Reads the status of the buckets in one table. */
 export class Standings {
   readonly #buckets: BucketTable;
   readonly #returnableOf: (slot: Slot) => number;
   readonly #bands = new WarningBands();
-  /** Units that others have of a bucket of which this process has, or keeps, only a part. */
+  /** For shared buckets: the units that other processes hold. */
   readonly #elsewhere = new Map<Slot, number | 'unknown'>();
   readonly #use = new UseRate();
-  /** The last call that a budget denied for being used up: what it asked for, and in which period. */
+  /** For each budget, the last call that it denied as used up: the call's amount, and the end of that period. */
   readonly #denied = new Map<Slot, { readonly amount: number; readonly endMs: number }>();
 
-  /** `returnableOf`: units of a bucket that open calls may give back. */
+  /** `returnableOf`: the units of a bucket that open calls may refund. */
   constructor(buckets: BucketTable, returnableOf: (slot: Slot) => number) {
     this.#buckets = buckets;
     this.#returnableOf = returnableOf;
   }
 
-  /** This process has only a part of the bucket, and others have so many units of it; undefined: it has all. */
+  /** Sets how many units of this bucket other processes hold. Undefined: this process holds all of them. */
   setElsewhere(slot: Slot, units: number | 'unknown' | undefined): void {
     if (units === undefined) this.#elsewhere.delete(slot);
     else this.#elsewhere.set(slot, units);
   }
 
-  /** So many units have left this process unused. */
+  /** Records that unused units have left this process. */
   addElsewhere(slot: Slot, units: number): void {
     const before = this.#elsewhere.get(slot);
     if (typeof before === 'number') this.#elsewhere.set(slot, before + units);
   }
 
-  /** Units that others have of it, as far as is known. */
+  /** The units that other processes hold; 0 if unknown. */
   elsewhereOf(slot: Slot): number {
     const units = this.#elsewhere.get(slot);
     return typeof units === 'number' ? units : 0;
   }
 
-  /** Calls have used so much of this bucket. */
+  /** Counts units that calls have used towards `usedPerS`. */
   countUse(slot: Slot, units: number, nowMs: number): void {
     this.#use.add(slot, units, nowMs);
   }
 
-  /** Units per second of late, as far as they were counted. */
+  /** The recent use in units per second, from `countUse`. */
   usedPerS(slot: Slot, nowMs: number): number {
     return this.#use.perS(slot, nowMs);
   }
 
-  /** How the rule stands in this bucket, whoever has parts of it. */
+  /** The status of the rule in this bucket, including the units that other processes hold. */
   of(rule: LimitRule, slot: Slot, nowMs: number): Standing {
     this.#buckets.refill(slot, nowMs);
     const remaining = this.#leftOf(rule, slot);
@@ -107,12 +107,12 @@ export class Standings {
     };
   }
 
-  /** This budget is too far spent for a call of this amount. */
+  /** Records that this budget has denied a call of this amount as used up. */
   denied(slot: Slot, amount: number): void {
     this.#denied.set(slot, { amount, endMs: this.#buckets.periodEndMs(slot) });
   }
 
-  /** Of a bucket that stands so; undefined where it is no budget of this process. */
+  /** The budget details of a bucket with this status; undefined unless it is a budget that this process keeps. */
   budgetOf(slot: Slot, { remaining, usedPercent }: Standing): BudgetState | undefined {
     if (!this.#buckets.isBudget(slot)) return undefined;
     const endMs = this.#buckets.periodEndMs(slot);
@@ -123,7 +123,7 @@ export class Standings {
     };
   }
 
-  /** The limit of this chain of which the largest share is used, and its position; undefined where none applies. */
+  /** The limit of the chain with the highest usage in percent, and its position; undefined if no limit applies. */
   tightest(chain: Chain, nowMs: number): { readonly at: number; readonly standing: Standing } | undefined {
     let at = -1;
     let least = Number.POSITIVE_INFINITY;
@@ -138,14 +138,14 @@ export class Standings {
     return rule === undefined ? undefined : { at, standing: this.of(rule, chain.slots[at] as number, nowMs) };
   }
 
-  /** The limits of this chain that have newly reached a band of their `warnAt`. Each band once. */
+  /** The limits of the chain that have just reached a band of their `warnAt`. Each band is reported once. */
   warnings(chain: Chain, nowMs: number): Warning[] {
     const warnings: Warning[] = [];
     for (let at = 0; at < chain.slots.length; at++) {
       const rule = chain.rules[at];
       if (rule === undefined || rule.warnAt.length === 0) continue;
       const slot = chain.slots[at] as number;
-      // Asked after every admission, and nearly always for nothing.
+      // This runs for every allowed call and rarely finds a band, so the full status is built only then.
       this.#buckets.refill(slot, nowMs);
       const band = this.#bands.reach(slot, rule.warnAt, this.#usedPercent(rule, slot));
       if (band !== undefined) warnings.push({ band, standing: this.of(rule, slot, nowMs) });
@@ -154,12 +154,12 @@ export class Standings {
   }
 
   /**
-   * Whole percent of a budget that is spent: without what open calls of this machine may give back. Undefined where its owner must be
-   * asked. `granted`: the owner has just said what is left, after it had set so many units aside for the call.
+   * The whole percentage of a budget that is spent, less what open calls on this machine may refund. Undefined if only
+   * the owner knows. `granted`: the units that the owner reserved for the call before it reported the level just now.
    */
   spentPercent(rule: LimitRule, slot: Slot, granted?: number): number | undefined {
     const isLeased = this.#buckets.isShare(slot);
-    // What an owner says is not taken over into a bucket with open calls.
+    // A level from the owner is not copied into a bucket with open calls.
     const isKnown = isLeased
       ? this.#elsewhere.get(slot) !== 'unknown'
       : granted !== undefined && !this.#buckets.isOpen(slot);
@@ -169,7 +169,7 @@ export class Standings {
     return capacity === 0 ? 100 : Math.max(0, Math.floor((100 * spent) / capacity));
   }
 
-  /** The bucket was given back: whoever gets it next is warned anew. */
+  /** The bucket was evicted. The next key in this slot gets its own warnings. */
   forget(slot: Slot): void {
     this.#bands.forget(slot);
     this.#elsewhere.delete(slot);
@@ -189,7 +189,7 @@ export class Standings {
     return this.#buckets.capacityOf(slot) - this.#buckets.limitOf(slot);
   }
 
-  /** A part has numbers of its own. */
+  /** A share has its own capacity, but the status is relative to the whole limit. */
   #capacityOf({ shape }: LimitRule, slot: Slot): number {
     return this.#elsewhere.has(slot) ? shape.capacity : this.#buckets.limitOf(slot);
   }
@@ -201,9 +201,9 @@ export class Standings {
     const percentOf = (units: number): number => Math.floor((100 * units) / capacity);
     const percent = percentOf(taken);
     const first = rule.warnAt[0] ?? Number.POSITIVE_INFINITY;
-    // Who has open calls is looked up only where it matters.
+    // Summing up the open calls is expensive, so do it only near a warning.
     if (percent < first || this.#buckets.isGauge(slot)) return percent;
-    // That a part is small says nothing of the limit.
+    // A small share does not mean that the whole limit is nearly used up.
     if (this.#elsewhere.get(slot) === 'unknown') return first - 1;
     return Math.max(percentOf(taken - this.#returnableOf(slot)), first - 1);
   }

@@ -21,7 +21,7 @@ export class WarningBands {
     return band > reached ? band : undefined;
   }
 
-  /** The bucket was given back. */
+  /** The bucket was evicted. */
   forget(slot: Slot): void {
     this.#reached.delete(slot);
   }

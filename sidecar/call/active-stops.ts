@@ -1,4 +1,4 @@
-// The stops that hold for the calls of this process.
+// The stops that apply to the calls of this process.
 
 import type { Call } from '../../core/call/call.ts';
 import type { Denial } from '../../core/denial/denial.ts';
@@ -8,8 +8,10 @@ import { activeAt } from '../../core/stop/stop-act.ts';
 import type { Clock } from '../../runtime/clock.ts';
 
 /**
- * policies: their field `stops`. machine: `flyball stop` of this user. control: that command at the control plane. runaways:
- * quarantines of this process that neither of these two has yet.
+ * - policies: the field `stops` of a policy.
+ * - machine: `flyball stop`, run by this user.
+ * - control: `flyball stop` at the control plane.
+ * - runaways: quarantines of this process that neither `machine` nor `control` has yet.
  */
 export type StopSource = 'policies' | 'machine' | 'control' | 'runaways';
 
@@ -22,28 +24,28 @@ export class ActiveStops {
     this.#clock = clock;
   }
 
-  /** Those that have not ended. */
+  /** The stops that have not expired. */
   get active(): readonly Stop[] {
     return this.#all.length === 0 ? this.#all : activeAt(this.#all, this.#clock.wallMs());
   }
 
-  /** One of them is of a tool. */
+  /** True if an active stop targets a tool. */
   get stopsTools(): boolean {
     return this.#all.length > 0 && this.active.some(({ target }) => target.tool !== undefined);
   }
 
-  /** Replaces all of one source. */
+  /** Replaces all stops of one source. */
   set(source: StopSource, stops: readonly Stop[]): void {
     this.#bySource.set(source, stops);
     this.#all = [...this.#bySource.values()].flat();
   }
 
-  /** Undefined where none holds for this call now. `runaways`: see `findStop`. */
+  /** The stop that applies to this call now, if any. `runaways`: see `findStop`. */
   find(call: Call, runaways?: readonly string[]): Stop | undefined {
     return this.#all.length === 0 ? undefined : findStop(this.#all, call, this.#clock.wallMs(), runaways);
   }
 
-  /** The denial of a call that has not been sent; undefined where none holds for it now. */
+  /** The denial for a call that has not been sent; undefined if no stop applies to it now. */
   denialOf(call: Call): Denial | undefined {
     const stop = this.find(call);
     return stop && denyStopped(stop, 'STOPPED');

@@ -9,17 +9,17 @@ import type { CallContext } from './call-context.ts';
 import type { CallOutcome, DecidedCall, SettledCall } from './call-observer.ts';
 import type { Undo } from './counted-calls.ts';
 
-/** What is known of a call when it is allowed. */
+/** What is known about a call when it is allowed. */
 export type Admission = Pick<DecidedCall, 'id' | 'call' | 'waited' | 'decidingMs' | 'modelChange'> & {
   readonly cost: NonNullable<DecidedCall['charged']>['cost'];
   readonly decision: Extract<GatedDecision, { kind: 'allow' }>;
-  /** Called if it ends without having been sent. */
+  /** Called if the call ends without having been sent. */
   readonly undo?: Undo | undefined;
 };
 
 /** How a call ended, and what it used. */
 export type CallUse = Omit<SettledCall, 'id' | 'call' | 'chain' | 'durationMs'> & {
-  /** By unit; what is not a number counts as reserved. Undefined: all as reserved. */
+  /** By unit. A NaN counts as the reserved amount. Undefined: everything as reserved. */
   readonly actual: CostVector | undefined;
 };
 
@@ -31,9 +31,9 @@ const TARGET_ENDINGS: Readonly<Record<CallOutcome, TargetEnding>> = {
   shutdown: 'left',
 };
 
-/** What one call has reserved. It holds nothing of the request and of the answer, so that it may live longer than they do. */
+/** The reservation of one call. It refers to neither request nor response, so it may live longer than they do. */
 export class AllowedCall {
-  /** Undefined unless a limit of it adapts to its target. It is ended here. */
+  /** Set if a limit of the call adapts to its target. `settle` and `abandon` end it. */
   readonly watched: WatchedCall | undefined;
   readonly #context: Pick<CallContext, 'governor' | 'observer' | 'clock'>;
   readonly #admission: Admission;
@@ -48,7 +48,7 @@ export class AllowedCall {
     this.watched = context.governor.adaptive.watch(call, decision.chain, cost, this.#allowedAtMs);
   }
 
-  /** Of the decision. */
+  /** The decision id. */
   get id(): string {
     return this.#admission.id;
   }
@@ -57,12 +57,12 @@ export class AllowedCall {
     return this.#admission.call;
   }
 
-  /** How long it waited, in milliseconds. */
+  /** How long the call was held, in milliseconds. */
   get heldMs(): number {
     return this.#admission.waited.heldMs;
   }
 
-  /** Output tokens that it must be sent with as its cap; undefined where it may go out as it came. */
+  /** The output cap in tokens that must be sent with the call; undefined if the call may go out unchanged. */
   get outputCap(): number | undefined {
     return this.#admission.decision.cap?.tokens;
   }
@@ -71,17 +71,17 @@ export class AllowedCall {
     return this.#admission.modelChange;
   }
 
-  /** The limits that it was charged to. */
+  /** The limits that the call was charged to. */
   get chain(): Chain {
     return this.#admission.decision.chain;
   }
 
-  /** Since it was allowed. */
+  /** The time since the call was allowed. */
   get ranMs(): number {
     return this.#context.clock.nowMs() - this.#allowedAtMs;
   }
 
-  /** Records that it was allowed, once. Best called when the call is on its way: nobody waits for it then. */
+  /** Records the decision, at most once. Call it after the call is sent, so that recording adds no latency. */
   record(): void {
     if (this.#isRecorded) return;
     this.#isRecorded = true;
@@ -103,22 +103,22 @@ export class AllowedCall {
     });
   }
 
-  /** What it has used so far, and what it is to hold under learned limits. The reservation lives on. */
+  /** Reports the use so far, and the amounts to hold under learned limits. Renews the reservation. */
   topUp(usedSoFar: CostVector, held?: CostVector): void {
     this.#context.governor.topUp(this.#admission.decision.reservation, usedSoFar, held);
   }
 
-  /** It is not over: the reservation lives on as it is. */
+  /** Renews the reservation without changing its amounts. */
   renew(): void {
     this.topUp(actualOf({ kind: 'counted' }));
   }
 
-  /** It ends as reserved so long after now unless there is news of it. */
+  /** Settles the reservation as reserved after `ttlMs`, unless it is topped up or renewed before. */
   expireAfter(ttlMs: number): void {
     this.#context.governor.renew(this.#admission.decision.reservation, ttlMs);
   }
 
-  /** Ends it. To be called once, unless it is abandoned. A reservation that has expired is recorded all the same. */
+  /** Ends the call. Call either this or `abandon`, once. The call is recorded even if its reservation has expired. */
   settle(use: CallUse): void {
     this.record();
     const { governor, observer } = this.#context;
@@ -130,7 +130,7 @@ export class AllowedCall {
     observer.settled({ ...use, id, call, chain: decision.chain, durationMs });
   }
 
-  /** It was never made, and its caller does not know that it was allowed: nothing is charged. Instead of `settle`. */
+  /** Ends a call that was never made, and whose caller never learned that it was allowed. Charges nothing. */
   abandon(): void {
     const { governor, observer } = this.#context;
     const { id, call, waited, decision } = this.#admission;

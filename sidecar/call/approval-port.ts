@@ -6,12 +6,12 @@ import type { CallRequest } from './call-request.ts';
 import type { Hold } from './governor.ts';
 import type { Waited } from './waited.ts';
 
-/** `giveBack`: for an allowed call that is never made, and whose caller does not know that it was allowed. */
+/** Call `giveBack` if an allowed call is never made, and its caller never learned that it was allowed. */
 export type GatedDecision = FinalDecision & { readonly giveBack?: (() => void) | undefined };
 
 export type GatedRequest = DecideRequest & Pick<CallRequest, 'target' | 'review' | 'personWaitMs'>;
 
-/** Decides in the governor's place while a policy may ask a person. */
+/** Decides instead of the governor while a policy may ask a person. */
 export interface ApprovalPort {
   /** False if no active policy asks a person: calls then go straight to the governor. */
   readonly isOn: boolean;

@@ -1,12 +1,12 @@
-// Arguments as a short text by which they are recognized, so that they need not be kept.
+// Hashes the arguments of a tool call, so that the call can be recognized without keeping them.
 
 import { hash } from 'node:crypto';
 
-/** The same for equal JSON data, whatever the order of its fields. No depth overflows the stack. */
+/** Equal JSON data has the same digest, whatever the order of its fields. Deep nesting cannot overflow the stack. */
 export function digestArguments(args: object): string {
   const values: unknown[] = [args];
   let text = '';
-  // Level by level: the loop also visits what it appends.
+  // Breadth first: the loop also visits the values that it appends.
   for (const value of values) {
     if (typeof value !== 'object' || value === null) {
       text += `${JSON.stringify(value)},`;

@@ -1,4 +1,4 @@
-// What the life of a call works with, whichever way it came.
+// The dependencies of a call from arrival to settlement, for every front end.
 
 import type { Clock } from '../../runtime/clock.ts';
 import type { Workload } from '../identity/identity.ts';
@@ -9,7 +9,7 @@ import type { CallTracing } from './call-tracing.ts';
 import type { DeniedCallers } from './denied-callers.ts';
 import type { Governor } from './governor.ts';
 
-/** One for each front end: its connections are numbered by itself. */
+/** Each front end has its own context, because it numbers its own connections. */
 export type CallContext = {
   readonly governor: Governor;
   readonly approvals?: ApprovalPort;

@@ -1,4 +1,4 @@
-// What happens to a call, told to whoever records it: the ledger, the metrics and the usage totals.
+// The events of a call, for the decision log, the metrics and the usage totals.
 
 import type { Call } from '../../core/call/call.ts';
 import type { CallCost } from '../../core/call/cost.ts';
@@ -9,65 +9,65 @@ import type { Denial, Reason } from '../../core/denial/denial.ts';
 import type { EstimateError } from '../meter/meter.ts';
 import type { Waited } from './waited.ts';
 
-/** One decision, told once per call. */
+/** One decision, reported once per call. */
 export type DecidedCall = {
   readonly id: string;
   readonly call: Call;
   readonly revision: number;
-  /** Undefined = admitted. */
+  /** Undefined if the call is allowed. */
   readonly denial: Denial | undefined;
-  /** What an admitted call was charged to and how much; undefined for refusals. */
+  /** The limits that an allowed call was charged to, and its cost; undefined for a denial. */
   readonly charged: { readonly chain: Chain; readonly cost: CallCost } | undefined;
-  /** What Shadow policies would have refused an admitted call with; undefined when they would not. */
+  /** The denial that Shadow policies would have caused for an allowed call, if any. */
   readonly shadow: Denial | undefined;
   readonly waited: Waited;
-  /** Output tokens that a strict limit left it; undefined where its cap is its own, and for refusals. */
+  /** The output cap in tokens that a strict limit set; undefined if the call keeps its own cap, or is denied. */
   readonly outputCap?: number | undefined;
-  /** Undefined where it has the model that it asked for, and would without Shadow too. */
+  /** Undefined if no policy, enforced or Shadow, changes the model. */
   readonly modelChange?: ModelChange | undefined;
-  /** From the request's last needed byte to the decision, holds not counted, in milliseconds with fractions. */
+  /** The time from the request's last needed byte to the decision, without holds, in fractional milliseconds. */
   readonly decidingMs: number;
 };
 
-/** A call that was neither admitted nor refused: its caller left while it was held. Told instead of the decision. */
+/** A call that was neither allowed nor denied: its caller left while it was held. Reported instead of a decision. */
 export type AbandonedCall = Pick<DecidedCall, 'id' | 'call' | 'revision' | 'waited'>;
 
-/** How an admitted call ended. */
+/** How an allowed call ended. */
 export type CallOutcome =
   | 'complete'
   | 'client-abort'
-  /** Broke after its first byte. */
+  /** The upstream failed after its first byte. */
   | 'upstream-broken'
-  /** Dead or broken before its first byte. */
+  /** The upstream was unreachable, or failed before its first byte. */
   | 'upstream-failed'
-  /** Ended by us: by a shutdown, or by a stop. */
+  /** The sidecar ended the call, because of a shutdown or a stop. */
   | 'shutdown';
 
-/** The end of an admitted call, told once. */
+/** The end of an allowed call, reported once. */
 export type SettledCall = {
   readonly id: string;
   readonly call: Call;
   readonly chain: Chain;
   readonly outcome: CallOutcome;
-  /** Status that the caller got: the upstream's, or ours where the upstream failed before its answer; 0 = none. */
+  /** The status that the caller got: the upstream's, or ours if the upstream failed before responding; 0 for none. */
   readonly status: number;
-  /** Why the upstream failed; undefined where it did not. */
+  /** Why the upstream failed, if it did. */
   readonly failure: Reason | undefined;
   /** Tokens charged; undefined for calls that were charged none. */
   readonly usage: Usage | undefined;
-  /** Undefined where the model has no price. */
+  /** Undefined if the model has no price. */
   readonly spendMicros: number | undefined;
   /** True when the tokens are our estimate, not the provider's report. */
   readonly estimated: boolean;
-  /** How far the estimate was off; undefined where no usage was reported. */
+  /** How far the estimate was off; undefined if no usage was reported. */
   readonly estimateError: EstimateError | undefined;
-  /** Its answer ended at the cap that a strict limit left it. */
+  /** The response was cut off at the cap that a strict limit set. */
   readonly isCut?: boolean;
-  /** From admission to the end. */
+  /** The time from the decision to the end of the call. */
   readonly durationMs: number;
 };
 
-/** Told synchronously, between reading and writing for callers: must not throw, and leaves for later what can wait. */
+/** Called synchronously on the request path. Methods must not throw, and should defer all work that can wait. */
 export interface CallObserver {
   decided(call: DecidedCall): void;
   abandoned(call: AbandonedCall): void;

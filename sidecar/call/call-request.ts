@@ -1,4 +1,4 @@
-// A call as a front end hands it in.
+// A call as a front end submits it for a decision.
 
 import type { DecideRequest } from '../../core/chain/decide-request.ts';
 import type { ModelChange } from '../../core/decide/cheaper-models.ts';
@@ -9,21 +9,23 @@ import type { Waited } from './waited.ts';
 
 /** A call to decide. */
 export type CallRequest = Omit<DecideRequest, 'callerHash' | 'countedBy' | 'terms'> & {
-  /** By what its caller is known when it repeats the call. Asked for only where the call does not fit. */
+  /** Describes the call so that its retry can be recognized. Called only if the call does not fit. */
   toRepeatable(): RepeatableCall;
   readonly review?: ModelReview;
-  /** Path and query of a plain HTTP call: a person's approval is for them too. */
+  /** Path and query of a plain HTTP call. A person's approval covers them too. */
   readonly target?: string | undefined;
-  /** How long it may wait for a person and its limits together, in milliseconds. Left out: nobody knows when its client gives up. */
+  /**
+   * The longest total wait for a person and for limits, in milliseconds. Omitted if the client's timeout is unknown.
+   */
   readonly personWaitMs?: number | undefined;
 };
 
-/** Of a call that may get a cheaper model. */
+/** Lets a front end switch a call to a cheaper model. */
 export interface ModelReview {
-  /** Undefined while it has its own, and would without Shadow too. */
+  /** Undefined while no policy, enforced or Shadow, changes the model. */
   readonly change: ModelChange | undefined;
-  /** Another model would be tried after this denial. */
+  /** True if another model would be tried after this denial. */
   hasOtherFor(denial: Denial): boolean;
-  /** Hears a decision first. True: it is void, and a call for another model has taken the place of this one. */
+  /** Receives each decision first. True: the decision is void, because a call for another model replaces this call. */
   isReplaced(decision: FinalDecision, waited: Waited): boolean;
 }

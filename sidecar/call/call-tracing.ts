@@ -1,16 +1,16 @@
-// What front ends know of tracing: which trace a call belongs to, and what its upstream is told of it. `otlp/` makes the spans.
+// The tracing port for front ends: finds the trace of a call and propagates it upstream. `otlp/` makes the spans.
 
 import type { Fields } from '../http1/fields.ts';
 import type { McpBody } from '../protocol/mcp/message.ts';
 import type { Upstream } from '../upstream/upstream.ts';
 
-/** Of one request. Its calls carry it as `trace`. */
+/** The trace context of one request. Its calls carry it as `trace`. */
 export interface CallTrace {
-  /** The headers for the upstream of the call of this decision: these, with the context of its span. */
+  /** The headers to send upstream: `fields`, with the context of this decision's span. */
   passOn(decisionId: string, fields: Fields): string[];
 }
 
-/** Each returns undefined where the request is not sampled. Its headers then pass as they came. */
+/** Each method returns undefined if the request is not sampled. Its headers then pass unchanged. */
 export interface CallTracing {
   ofRequest(fields: Fields, upstream: Upstream, mcp?: McpBody): CallTrace | undefined;
   ofReserve(metadata: (name: string) => string | undefined): CallTrace | undefined;

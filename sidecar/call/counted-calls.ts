@@ -1,17 +1,18 @@
-// Tool calls that were counted in the answer of a model. When one arrives over MCP, HTTP or gRPC, it is not counted again.
+// Remembers tool calls that were counted in a model's response, so that they are not counted again when they arrive
+// over MCP, HTTP or gRPC.
 
 import { type Call, UNKNOWN, UNREADABLE_ARGS } from '../../core/call/call.ts';
 import type { LimitRule } from '../../core/policy/plan.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import { digestArguments } from './argument-digest.ts';
 
-/** How long a call is waited for. */
+/** How long a counted call is remembered. */
 export const MATCH_MS = 600_000;
 
-/** Beyond it the oldest is forgotten, and counts again if it arrives. */
+/** Beyond this number the oldest call is evicted, and is counted again if it arrives. */
 export const MAX_COUNTED_CALLS = 10_000;
 
-/** Between the words of a name. */
+/** Separates the words of a tool name. */
 const SEPARATOR = /[-_.:/]/;
 
 type CountingRule = Pick<LimitRule, 'id' | 'per' | 'argument'>;
@@ -19,22 +20,22 @@ type CountingRule = Pick<LimitRule, 'id' | 'per' | 'argument'>;
 type CountedCall = {
   /** The agent, and the last word of `name`. */
   readonly key: string;
-  /** Of the tool, in lower case. */
+  /** The tool's name, in lower case. */
   readonly name: string;
   readonly digest: string;
-  /** That have counted it, and for whom. */
+  /** The rules that counted the call, and the caller that they charged. */
   readonly rules: readonly CountingRule[];
   readonly caller: Pick<Call, 'user' | 'userVerified' | 'session'>;
   readonly untilMs: number;
 };
 
-/** Takes back a step for a call that was never made. At most once. */
+/** Reverts `remember` or `take` for a call that was never made. Call it at most once. */
 export type Undo = () => void;
 
-/** Of all front ends of a process. */
+/** One instance serves all front ends of a process. */
 export class CountedCalls {
   readonly #clock: Clock;
-  /** In the order in which they were added. */
+  /** Oldest first. */
   readonly #all = new Set<CountedCall>();
   readonly #byKey = new Map<string, Set<CountedCall>>();
 
@@ -42,7 +43,7 @@ export class CountedCalls {
     this.#clock = clock;
   }
 
-  /** A call was allowed under these rules. Undefined where it is not one to wait for. */
+  /** Remembers a call that was allowed under these rules. Undefined if the call need not be remembered. */
   remember(call: Call, charged: readonly CountingRule[]): Undo | undefined {
     if (call.isFromModel !== true || call.args === undefined || call.args === UNREADABLE_ARGS)
       return undefined;
@@ -62,7 +63,7 @@ export class CountedCalls {
     return () => this.#remove(counted);
   }
 
-  /** Ids of the rules that have counted a call that arrives. No other call gets this match, unless it is undone. */
+  /** The ids of the rules that already counted an arriving call. No other call gets this match, unless it is undone. */
   take(call: Call): { readonly rules: readonly string[]; readonly undo: Undo } | undefined {
     const counted = this.#find(call);
     if (counted === undefined) return undefined;
@@ -70,19 +71,19 @@ export class CountedCalls {
     return { rules: rulesThatCounted(counted, call), undo: () => this.#add(counted) };
   }
 
-  /** The rules that `take` would give. */
+  /** The rules that `take` would return. Changes nothing. */
   peek(call: Call): readonly string[] | undefined {
     const counted = this.#find(call);
     return counted && rulesThatCounted(counted, call);
   }
 
-  /** Forgets what has not arrived in time. */
+  /** Evicts the calls that did not arrive in time. */
   sweep(): void {
     const nowMs = this.#clock.nowMs();
     for (const counted of this.#all) if (counted.untilMs <= nowMs) this.#remove(counted);
   }
 
-  /** A call that comes without arguments is recognized by its name alone. */
+  /** A call without arguments is recognized by its name alone. */
   #find(call: Call): CountedCall | undefined {
     if (this.#all.size === 0 || call.isFromModel === true || call.args === UNREADABLE_ARGS) return undefined;
     const names = call.toolNames.map((name) => name.toLowerCase());
@@ -116,8 +117,8 @@ export class CountedCalls {
 }
 
 /**
- * A call that names another user or session than its model call did has not been counted for that one. One without arguments is in no
- * sum: it may say another amount where none is read.
+ * A rule per user or session has not counted a call that names another user or session than its model call did. A sum
+ * has not counted a call that arrives without arguments, because its amount may differ.
  */
 function rulesThatCounted({ rules, caller }: CountedCall, call: Call): string[] {
   const isOtherUser =
@@ -135,7 +136,7 @@ function keyOf({ agent }: Call, name: string): string {
   return `${agent}\n${name.split(SEPARATOR).at(-1)}`;
 }
 
-/** Clients put the name of a server before that of its tool, each in its own way. */
+/** Clients prefix the tool's name with the server's name, each in its own way. */
 function endsWithWords(name: string, end: string): boolean {
   return name === end || (name.endsWith(end) && SEPARATOR.test(name.charAt(name.length - end.length - 1)));
 }

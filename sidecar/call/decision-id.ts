@@ -1,6 +1,6 @@
-// The id of a decision: 26 characters in the alphabet of ULIDs. The first ten are the wall clock at the start of the
-// process, eight are random per process, eight count the decisions: ids of one process sort in the order in which
-// they were made, and no call pays for randomness or a clock.
+// Decision ids: 26 characters in the ULID alphabet. Ten encode the start time of the process, eight are random per
+// process, and eight count the decisions. So the ids of a process sort in order, and no call needs randomness or a
+// clock.
 
 import { randomBytes } from 'node:crypto';
 import { ALPHABET, fromBase32, PAIRS, toBase32 } from '../../core/common/base32.ts';
@@ -16,7 +16,7 @@ export interface DecisionIds {
   next(): string;
 }
 
-/** `wallMs`: when this process started. `processPart`: a whole number below 2^40, random unless a test says so. */
+/** `wallMs`: when this process started. `processPart`: a whole number below 2^40, random except in tests. */
 export function createDecisionIds(
   wallMs: number,
   processPart: number = randomBytes(5).readUIntBE(0, 5),
@@ -39,7 +39,7 @@ export function isDecisionId(text: string): boolean {
   return ID.test(text);
 }
 
-/** How many decisions its process had made before this one. Only for ids: of other text it returns any number. */
+/** How many decisions the process had made before this one. The result is meaningless for text that is not an id. */
 export function toSequence(id: string): number {
   return fromBase32(id, ID_LENGTH - COUNT_LENGTH, ID_LENGTH);
 }

@@ -1,4 +1,4 @@
-// Denials that no policy causes and every front end knows.
+// Denials that all front ends share, and that no policy causes.
 
 import { hashString } from '../../core/common/hash-string.ts';
 import { unavailable } from '../../core/decide/deny.ts';
@@ -9,12 +9,12 @@ export function malformed(detail: string): Denial {
   return denial('INVALID', 'MALFORMED_REQUEST', detail);
 }
 
-/** Who is calling is missing or contradictory. */
+/** The caller's identity is missing or contradictory. */
 export function identityInvalid(detail: string): Denial {
   return denial('UNAUTHENTICATED', 'IDENTITY_INVALID', detail);
 }
 
-/** The process is stopping. Callers on different connections are told different waits. */
+/** The process is shutting down. The wait is jittered by connection. */
 export function stopping(connectionId: number): Denial {
   return unavailable('SHUTTING_DOWN', hashString(String(connectionId)), 'The sidecar is stopping.');
 }

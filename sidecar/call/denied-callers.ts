@@ -1,26 +1,29 @@
-// Who comes back. A refused caller has a place in the line of its limits, and must be known again when it repeats its call. Few clients
-// count their repeats, and many repeat on a new connection: the same call of the same agent, after a refusal, is its repeat.
+// Recognizes the retry of a denied call, so that its caller keeps its position in the retry queue.
+// Few clients count their retries, and many retry on a new connection. So the same call by the same agent after a
+// denial counts as its retry.
 
 import { hashString } from '../../core/common/hash-string.ts';
 
-/** Calls remembered. Beyond it all are forgotten, and who comes back is a newcomer. */
+/** Most calls that are remembered. Beyond it all are dropped, and their retries count as new calls. */
 const MAX_REMEMBERED = 4_096;
 
-/** Who does not come within this time after its wait does not come back. */
+/** A caller that has not retried this long after its wait is no longer expected. */
 const EXPIRY_MS = 5_000;
 
-/** Callers that begin together are refused one after the other: so soon after a refusal an equal call may be another's. */
+/**
+ * Callers that start together are denied in quick succession. Within this time, an equal call may be another caller's.
+ */
 const TOGETHER_MS = 1_000;
 
 /** A connection of a caller. */
 export type CallerConnection = { readonly id: number; readonly isOpen: boolean };
 
-/** A call as it names its caller. */
+/** The attributes by which a retry is recognized. */
 export type RepeatableCall = {
   /** The same for the same call of the same agent, user and session. */
   readonly digest: number;
   readonly connection: CallerConnection;
-  /** How often the caller has made it before, by its own count; undefined where it does not count. Some count 0 each time. */
+  /** The client's own retry count; undefined if it sends none. Some clients always send 0. */
   readonly repeats: number | undefined;
 };
 
@@ -31,9 +34,9 @@ type Absent = {
   readonly dueMs: number;
 };
 
-/** The refused callers that are expected back. */
+/** The denied callers that are expected to retry. */
 export class DeniedCallers {
-  /** Who is due first is first. */
+  /** Each list is sorted by `dueMs`. */
   readonly #absentByDigest = new Map<number, Absent[]>();
   #remembered = 0;
   #callers = 0;
@@ -44,8 +47,8 @@ export class DeniedCallers {
   }
 
   /**
-   * A 32-bit number for the caller: of a repeat the number that the same call was refused under, of any other call a new one. Ask once
-   * per call: who is back is not expected any more.
+   * A 32-bit number for the caller: for a retry the number under which the call was denied, otherwise a new one. Call
+   * it once per call, because it consumes the match.
    */
   numberOf(call: RepeatableCall, nowMs: number): number {
     this.#dropExpired(call.digest, nowMs);
@@ -56,13 +59,13 @@ export class DeniedCallers {
     return returning.caller;
   }
 
-  /** What `numberOf` would say of a repeat, changing nothing; undefined for any other call. */
+  /** What `numberOf` would return for a retry; undefined for any other call. Changes nothing. */
   preview(call: RepeatableCall, nowMs: number): number | undefined {
     const absent = this.#absentByDigest.get(call.digest)?.filter((each) => !isExpired(each, nowMs));
     return findReturning(absent ?? [], call, nowMs)?.caller;
   }
 
-  /** The caller is refused at `nowMs`, and told to come back at `dueMs`. */
+  /** Records that the caller was denied at `nowMs` and may retry at `dueMs`. */
   expect({ digest, connection }: RepeatableCall, caller: number, { nowMs, dueMs }: RefusedTimes): void {
     if (this.#remembered === MAX_REMEMBERED) this.#forgetAll();
     const absent = this.#absentByDigest.get(digest) ?? [];
@@ -92,10 +95,12 @@ export class DeniedCallers {
   }
 }
 
-/** When a caller is refused, and when it may come back. */
+/** When a caller is denied, and when it may retry. */
 export type RefusedTimes = { readonly nowMs: number; readonly dueMs: number };
 
-/** Whose repeat the call is: on its own connection that caller's, else that of the first who may have sent it. */
+/**
+ * The caller that is retrying: the one on the same connection, otherwise the first one that could have sent the call.
+ */
 function findReturning(
   absent: readonly Absent[],
   { connection, repeats }: RepeatableCall,
@@ -104,7 +109,7 @@ function findReturning(
   if (repeats !== undefined && repeats > 0) return absent[0];
   const isLater = ({ refusedMs }: Absent): boolean => nowMs - refusedMs >= TOGETHER_MS;
   const own = absent.find((each) => each.connection.id === connection.id);
-  // Who counts from 0 may be the next caller of a program that shares its connections.
+  // A call with a retry count of 0 may come from another caller in a program that pools its connections.
   if (own !== undefined && (repeats === undefined || isLater(own))) return own;
   return absent.find((each) => !each.connection.isOpen || isLater(each));
 }

@@ -1,4 +1,4 @@
-// The one place where a call is denied. Front ends put what comes out of it into the words of their protocol.
+// Records a denial. Every denied call passes through here, and its front end then renders it in its own protocol.
 
 import type { Call } from '../../core/call/call.ts';
 import type { ModelChange } from '../../core/decide/cheaper-models.ts';
@@ -6,7 +6,7 @@ import type { Denial } from '../../core/denial/denial.ts';
 import type { CallContext } from './call-context.ts';
 import { AT_ONCE, type Waited } from './waited.ts';
 
-/** A call and why it is denied. What is absent is that of a call that was never decided. */
+/** A call and why it is denied. Omit the optional fields for a call that never reached a decision. */
 export type DeniedCall = {
   readonly call: Call;
   readonly denial: Denial;
@@ -17,10 +17,10 @@ export type DeniedCall = {
   readonly modelChange?: ModelChange | undefined;
 };
 
-/** What its caller gets to know. */
+/** What the caller receives. */
 export type RecordedDenial = { readonly denial: Denial; readonly decisionId: string };
 
-/** Records that a call is denied. It was charged nowhere. */
+/** Reports a denial to the observer. The call was not charged. */
 export function deny(
   { governor, observer, nextDecisionId }: Pick<CallContext, 'governor' | 'observer' | 'nextDecisionId'>,
   { call, denial, id = nextDecisionId(), waited = AT_ONCE, decidingMs = 0, modelChange }: DeniedCall,

@@ -1,4 +1,4 @@
-// The metrics that are read off the governor when somebody scrapes.
+// The metrics that are read from the governor at scrape time.
 
 import { policyLabel } from '../../core/denial/denial.ts';
 import { TRUSTS } from '../../core/key/key.ts';
@@ -7,7 +7,7 @@ import { WEIGHTS } from '../../core/policy/priority.ts';
 import type { Metrics } from '../metrics.ts';
 import type { Governor } from './governor.ts';
 
-/** From now on the metrics show how this governor stands. `runaways`: calls that are held before it sees them. */
+/** Connects the gauges to this governor. `runaways`: the calls that are held before they reach the governor. */
 export function observeGovernor(
   metrics: Metrics,
   governor: Governor,

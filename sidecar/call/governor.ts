@@ -1,4 +1,7 @@
-// The decider with a clock: it wakes held calls when their time has come and settles what was forgotten.
+// The entry point for every call in a sidecar: `decide` allows, holds or denies it, and `settle` ends it.
+//
+// The governor checks stops and session bounds, and leaves limits to the Decider. It adds what the Decider lacks: a
+// clock and timers, reserve requests to the owners of shared limits (waiting-calls.ts), and saving (use-saver.ts).
 
 import { AdaptiveLimits, STEP_MS } from '../../core/adaptive/adaptive-limits.ts';
 import type { Call } from '../../core/call/call.ts';
@@ -35,51 +38,53 @@ import { toTerms, WaitingCall } from './waiting-call.ts';
 
 /** A call that waits for its decision. */
 export type Hold = {
-  /** The caller is gone: nothing is decided any more. How long it waited; undefined if it was decided already. */
+  /** Cancels the wait, because the caller has gone. Returns how long it waited; undefined if it was already decided. */
   giveUp(): Waited | undefined;
 };
 
-/** `spreads`: it leases shares of shared limits, as docs/adr/0021-local-shares.md says. */
+/**
+ * `spreads`: lease shares of shared limits, instead of reserving each call at an owner (docs/adr/0021-local-shares.md).
+ */
 export type GovernorBounds = DeciderBounds & { readonly spreads?: boolean };
 
-/** What a call has reserved here. */
+/** An allowed call's reservation in this process. */
 type Admission = Extract<FinalDecision, { kind: 'allow' }>;
 
-/** How often overdue reservations are settled and full buckets forgotten. */
+/** How often overdue reservations are settled and full buckets evicted. */
 const SWEEP_INTERVAL_MS = 5_000;
 
-/** How often tools that are running are charged for the time that they have run. */
+/** How often running tool calls are charged for their elapsed time. */
 const CHARGE_INTERVAL_MS = 1_000;
 
-/** Where the use of budgets and slow buckets outlives the process. */
+/** Storage in which the use of budgets and slow buckets persists across restarts. */
 export type Saving = {
-  /** What an earlier run left. */
+  /** The use that the previous run saved. */
   readonly saved: readonly UseRecord[];
-  /** Saves in one step, durable when it returns; false when it cannot. */
+  /** Saves atomically, and durably before it returns. False on failure. */
   save(due: DueUse): boolean;
 };
 
-/** Budgets that other processes spend too, which must not decide or settle at the same time. */
+/** Storage for budgets that other processes on this machine spend too. Only one may decide or settle at a time. */
 export interface SharedSpending {
-  /** Are there any? */
+  /** True if there are such budgets. */
   readonly isOn: boolean;
-  /** All that is saved. */
+  /** All saved use. */
   load(): readonly UseRecord[];
   /**
-   * Keeps all others out until `end`, and until then lets `adopt` look what they have used; `isAll`: any of them may have. False when
-   * that is not possible: then there is nothing to end.
+   * Takes the lock until `end`, and lets `adopt` read what other processes have used. `isAll`: any budget may have
+   * changed. False if that fails: do not call `end` then.
    */
   begin(adopt: (find: FindUse, isAll: boolean) => void): boolean;
-  /** Saves in one step and lets the others go on; false when it cannot save. */
+  /** Saves atomically and releases the lock. False if saving fails. */
   end(due: DueUse | undefined): boolean;
 }
 
-/** How often held calls look whether calls of other processes have given something back. */
+/** How often held calls poll for refunds from calls of other processes. */
 const LOOK_INTERVAL_MS = 250;
 
-/** All limits of this process. */
+/** Enforces all limits of this process. */
 export class Governor {
-  /** Tool calls that were counted in the answer of a model, and may still arrive. */
+  /** Tool calls that were counted in a model's response, and may still arrive. */
   readonly countedCalls: CountedCalls;
   readonly adaptive: Omit<AdaptiveLimits, 'apply' | 'step'>;
   readonly #adaptive: AdaptiveLimits;
@@ -94,9 +99,9 @@ export class Governor {
   readonly #decider: Decider<SidecarShares>;
   readonly #shared: SharedLimits | undefined;
   readonly #held = new Map<HeldCall, WaitingCall>();
-  /** Those that are held, and those for which owners are asked. */
+  /** Calls that are held here, or that wait for an owner's reply. */
   readonly #waiting = new OpenCalls<WaitingCall>();
-  /** What owners have set aside for open calls. */
+  /** What owners have reserved for open calls. */
   readonly #grants = new Map<ReservationId, readonly Grant[]>();
   readonly #sweeper: NodeJS.Timeout;
   readonly #charger: NodeJS.Timeout;
@@ -106,8 +111,8 @@ export class Governor {
   #hasCheaperModels = false;
 
   /**
-   * Without `saving` everything starts full, but for budgets with `spending`. `shared` is needed where policies hold for more than this
-   * process.
+   * Without `saving`, all buckets start full, except for the budgets in `spending`. `shared` is required if a policy
+   * has limits that several sidecars share.
    */
   constructor(
     bounds: GovernorBounds,
@@ -139,22 +144,22 @@ export class Governor {
     this.#charger = setInterval(() => this.#chargeRunning(), CHARGE_INTERVAL_MS).unref();
   }
 
-  /** Revision in force; 0 before the first policies. */
+  /** The active revision; 0 before the first policies. */
   get revision(): number {
     return this.#decider.policySet?.revision ?? 0;
   }
 
-  /** The rules in force; none before the first policies. */
+  /** The active rules; empty before the first policies. */
   get rules(): readonly LimitRule[] {
     return this.#decider.policySet?.rules ?? [];
   }
 
-  /** Of the agents of this process. */
+  /** The priorities of this process's agents. */
   get priorities(): Priorities {
     return this.#decider.policySet?.priorities ?? NORMAL;
   }
 
-  /** The policies in force, each once, with the revision since when. */
+  /** The active policies by label, each with the revision since which it is active. */
   get policies(): ReadonlyMap<string, number> {
     const set = this.#decider.policySet;
     const rules = [...(set?.rules ?? []), ...(set?.tools ?? [])];
@@ -167,32 +172,32 @@ export class Governor {
     return this.#decider.counts;
   }
 
-  /** Some active rule, in Shadow too, or a stop can apply to a tool call in the answer of a model. */
+  /** Some rule, enforced or Shadow, or a stop can apply to a tool call in a model's response. */
   get seesModelTools(): boolean {
     return this.#tools.seesModelTools || this.#stops.stopsTools;
   }
 
-  /** Some active rule tells tools from each other or from other calls. */
+  /** Some rule, enforced or Shadow, or a stop distinguishes tools from each other or from other calls. */
   get limitsTools(): boolean {
     return this.#tools.limitsTools || this.#stops.stopsTools;
   }
 
-  /** The same without Shadow. */
+  /** Like `limitsTools`, without Shadow rules. */
   get enforcesTools(): boolean {
     return this.#tools.enforcesTools || this.#stops.stopsTools;
   }
 
-  /** Some enforced policy takes what it denies out of model requests. */
+  /** Some enforced policy removes denied tools from model requests. */
   get hidesTools(): boolean {
     return this.#tools.hidesTools;
   }
 
-  /** Some enforced policy makes tasks of long calls. */
+  /** Some enforced policy turns long calls into tasks. */
   get hasLongRunning(): boolean {
     return this.#tools.hasLongRunning;
   }
 
-  /** Some budget, in Shadow too, names cheaper models. */
+  /** Some budget, enforced or Shadow, names cheaper models. */
   get hasCheaperModels(): boolean {
     return this.#hasCheaperModels;
   }
@@ -217,7 +222,7 @@ export class Governor {
     return this.#tools.longRunningOf(toolNames);
   }
 
-  /** Puts a policy set into force at once, for held calls too. */
+  /** Activates a policy set at once, for held calls too. */
   apply(policySet: PolicySet): void {
     if (this.#spending?.isOn) this.#decider.remember(this.#spending.load());
     this.#adaptive.apply(policySet, this.#now());
@@ -229,10 +234,10 @@ export class Governor {
     this.#wake();
   }
 
-  /** Replaces the stops of one source. Calls that wait and are stopped now are denied; open ones are for their front ends to end. */
+  /** Replaces the stops of one source, and denies the waiting calls that they match. Front ends end the open calls. */
   applyStops(source: StopSource, stops: readonly Stop[]): void {
     this.#stops.set(source, stops);
-    // A call that leaves its place must not let in one that is stopped too.
+    // Removing one call from the queue must not let through the next one, which may be stopped too.
     this.#isWakePaused = true;
     const denials = this.#waiting.all().flatMap((waiting) => {
       const denial = this.#stops.denialOf(waiting.request.call);
@@ -244,7 +249,7 @@ export class Governor {
     if (this.#held.size > 0) this.#wake();
   }
 
-  /** Changes a budget that is kept here, and saves that. Held calls that fit now are decided before it returns. */
+  /** Changes a local budget and saves it. Held calls that fit now are decided before this returns. */
   changeBudget(act: BudgetAct): BudgetResult {
     const { budgets } = this.#decider;
     const result = this.#alone(() => budgets.change(act, this.#now()));
@@ -259,12 +264,12 @@ export class Governor {
     return this.#decider.budgets.namesOf(ruleId);
   }
 
-  /** What the owner of this shard lends to this process. */
+  /** The shares that the owner of this shard leases to this process. */
   sharesOf(shard: number): ShareHolder | undefined {
     return this.#decider.shared?.of(shard);
   }
 
-  /** Decides now, or returns the hold and calls `decided` once, later. */
+  /** Returns the decision, or returns a hold and later calls `decided` once. */
   decide(
     request: DecideRequest,
     decided: (decision: FinalDecision, waited: Waited) => void,
@@ -281,7 +286,7 @@ export class Governor {
     return { giveUp: () => this.#giveUp(waiting) };
   }
 
-  /** What `decide` would say now. Charges nothing, holds nobody, and promises no place in a line. */
+  /** A dry run of `decide`: charges nothing, holds nothing and takes no queue position. */
   check(request: DecideRequest): Preview {
     const preview = this.#decider.check(
       { ...request, countedBy: this.countedCalls.peek(request.call) },
@@ -292,18 +297,18 @@ export class Governor {
   }
 
   /**
-   * Charges the cost of tool calls that have happened, into debt if need be. Where an owner does not answer,
-   * only the limits and shares of this process are charged.
+   * Charges tool calls that have already happened, into debt if necessary. If an owner is unavailable, only the limits
+   * and shares of this process are charged.
    */
   charge(request: DecideRequest, calls = 1): void {
     const actual = Array.from(request.cost, (units) => units * calls).slice(LEARNED, LEARNED + VECTOR_LENGTH);
-    // A call that reserves nothing is allowed at every level, and what it has used beyond that is debt.
+    // A call that reserves nothing is allowed at every level. Settling it then charges the whole use.
     const free = { ...request, cost: NO_COST, maxHoldMs: 0 };
     const chargeHere = (terms?: SharedTerms): void => {
       const { reservation } = this.#alone(() => this.#decider.resume({ ...free, terms }, this.#now()));
       this.settle(reservation, actual);
     };
-    // Owners are always asked: a share would take a call that costs nothing, also before it has a bucket for the debt.
+    // Always reserve at the owners: a share would accept a free call even before it has a bucket for the debt.
     const rules = this.check(free).chain?.rules.filter(({ shared }) => shared) ?? [];
     if (rules.length === 0) {
       chargeHere();
@@ -312,14 +317,14 @@ export class Governor {
     this.#shared?.ask(free, rules, (answer) => {
       if (answer.kind === 'granted') {
         answer.grant.settle(actual);
-        // Such calls are never decided, so only here does `check` learn what is left.
+        // Such calls never pass through `decide`, so `check` learns the remaining units only here.
         this.#decider.noteShared(request.call, remainingAfter(answer.remaining, rules, actual), this.#now());
       }
       chargeHere(answer.kind === 'granted' ? toTerms(undefined, rules, answer) : undefined);
     });
   }
 
-  /** Ends a reservation with what was used; undefined = as reserved. False if it had ended. */
+  /** Ends a reservation and charges the actual use; undefined means as reserved. False if it had already ended. */
   settle(reservation: ReservationId, actual: CostVector | undefined): boolean {
     const settled = this.#alone(() => this.#decider.settle(reservation, actual, this.#now()));
     this.#settleGrants(reservation, actual);
@@ -328,24 +333,24 @@ export class Governor {
     return settled;
   }
 
-  /** An open call ends as reserved so long after now unless there is news of it. False if it had ended. */
+  /** Moves the deadline of an open reservation to `ttlMs` from now. False if it had already ended. */
   renew(reservation: ReservationId, ttlMs: number): boolean {
     return this.#decider.renew(reservation, ttlMs, this.#clock.nowMs());
   }
 
-  /** What an open call has used so far, and what it is to hold under learned limits, by unit. */
+  /** Reports what an open call has used so far, and the amounts to hold under learned limits. Both are cumulative. */
   topUp(reservation: ReservationId, usedSoFar: CostVector, held = usedSoFar): void {
     this.#alone(() => this.#decider.topUp(reservation, usedSoFar, this.#now(), held));
     for (const grant of this.#grants.get(reservation) ?? []) grant.topUp(usedSoFar, held);
     this.#save();
   }
 
-  /** How the limits of an admitted call stand now. */
+  /** The current status of each limit of an allowed call. */
   standings(chain: Chain): Standing[] {
     return this.#decider.standings(chain, this.#now());
   }
 
-  /** The limit of an admitted call of which the largest share is used. */
+  /** The limit of an allowed call with the highest usage in percent. */
   tightest(chain: Chain): ReturnType<Decider['tightest']> {
     return this.#decider.tightest(chain, this.#now());
   }
@@ -355,17 +360,17 @@ export class Governor {
     return this.#decider.spentPercent(chain, at, granted);
   }
 
-  /** The limits of an admitted call that have newly reached a band of their `warnAt`. */
+  /** The limits of an allowed call that have just reached a band of their `warnAt`. */
   warnings(chain: Chain): Warning[] {
     return this.#decider.warnings(chain, this.#now());
   }
 
-  /** How every bucket of a rule stands. Charges nothing. */
+  /** The status of every bucket of a rule. Charges nothing. */
   standingsByKey(rule: LimitRule, call?: Call): ReturnType<Decider['standingsByKey']> {
     return this.#decider.standingsByKey(rule, this.#now(), call);
   }
 
-  /** Stops the timers and saves the use as it is. Held calls must have been given up. */
+  /** Stops the timers and saves the exact use. Give up all held calls first. */
   close(): void {
     const exact = this.#saving && this.#decider.exactUse(this.#now());
     if (exact !== undefined) this.#saving?.save(exact);
@@ -380,22 +385,22 @@ export class Governor {
     return waiting.giveUp(this.#clock.nowMs());
   }
 
-  /** Monotonic time; budgets whose period has ended have begun their next one. */
+  /** Returns monotonic time. First resets the budgets whose period has ended. */
   #now(): number {
     const nowMs = this.#clock.nowMs();
     const { nextResetWallMs } = this.#decider;
-    // Without budgets nobody needs the wall clock.
+    // Only budgets need the wall clock.
     if (nextResetWallMs === Number.POSITIVE_INFINITY) return nowMs;
     const wallMs = this.#clock.wallMs();
     if (wallMs >= nextResetWallMs) this.#decider.setWallClock(nowMs, wallMs);
     return nowMs;
   }
 
-  /** Does one step on budgets as all processes have left them, while no other does one. */
+  /** Runs `step` under the lock on shared budgets: loads what other processes have used, and saves the result. */
   #alone<T>(step: () => T): T {
     const spending = this.#spending;
     const isAlone = spending?.begin((find, isAll) => this.#decider.adoptUse(find, isAll, this.#now()));
-    // What is charged now stays unsaved, so no call that spends a budget goes out.
+    // Without the lock, charges stay unsaved. `onceSaved` then denies every call that spends a budget.
     if (spending === undefined || isAlone !== true) return step();
     let due: DueUse | undefined;
     try {
@@ -407,9 +412,9 @@ export class Governor {
     }
   }
 
-  /** Saves what is due. False when it cannot. */
+  /** Saves the use that is due. False if some of it stays unsaved. */
   #save(): boolean {
-    // Each step has saved its own: what was decided without the others must not be saved later.
+    // `locked` has saved each step. Use that was charged without the lock must not be saved later.
     if (this.#spending?.isOn) return this.#decider.dueUse(this.#clock.nowMs()) === undefined;
     const due = this.#saving && this.#decider.dueUse(this.#clock.nowMs());
     if (due === undefined) return true;
@@ -418,7 +423,7 @@ export class Governor {
     return true;
   }
 
-  /** An admission goes out only when what it spends of budgets is saved; other limits go on without. */
+  /** Turns an allow into a denial if the call's use of a budget cannot be saved. Other limits go on unsaved. */
   #onceSaved(decision: FinalDecision, callerHash: () => number): FinalDecision {
     if (decision.kind !== 'allow' || this.#save()) return decision;
     if (!this.#decider.isBudgetUnsaved(decision.chain)) return decision;
@@ -438,7 +443,7 @@ export class Governor {
   #sweep(): void {
     this.countedCalls.sweep();
     const nowMs = this.#now();
-    // Waits for the end of a period follow a wall clock that was set.
+    // The wall clock may have been adjusted, which changes the waits for the end of a period.
     this.#decider.setWallClock(nowMs, this.#clock.wallMs());
     const overdue = this.#alone(() => this.#decider.sweep(nowMs));
     for (const reservation of overdue) this.#settleGrants(reservation, undefined);
@@ -458,7 +463,7 @@ export class Governor {
     this.#schedule();
   }
 
-  /** A call that waited is decided, or waits for something else. */
+  /** Concludes a waiting call with this decision, or lets it wait for the next thing. */
   #goOn(waiting: WaitingCall, decision: Decision, nowMs: number): void {
     if (!isFinal(decision)) {
       this.#wait(waiting, decision, nowMs);
@@ -498,7 +503,7 @@ export class Governor {
     this.#schedule();
   }
 
-  /** `place`: what a call that was held has reserved here by now. It keeps that while owners are asked. */
+  /** Sends a reserve request to the owners. `local`: a held call's reservation here, which it keeps meanwhile. */
   #ask(waiting: WaitingCall, rules: readonly LimitRule[], place?: Admission): void {
     if (this.#shared === undefined) throw new Error('shared limits, and nobody to ask for them');
     if (place?.cap !== undefined) waiting.lower(place.cap.tokens);

@@ -1,5 +1,5 @@
-// What the calls of one request ask of their limits together. Each keeps what it has reserved while the next is decided, so they
-// could wait for each other for ever.
+// Checks that the calls of one request fit their limits together. Each call keeps its reservation while the next one is
+// decided, so without this check they could deadlock.
 
 import { isAdded } from '../../core/adaptive/added-rules.ts';
 import type { Call } from '../../core/call/call.ts';
@@ -15,15 +15,17 @@ import { denial } from './denials.ts';
 import type { Governor } from './governor.ts';
 
 export type JointPlan =
-  /** To be decided in this order. */
+  /** Decide the calls in this order. */
   | { readonly kind: 'decide'; readonly requests: readonly CallRequest[] }
-  /** They are more than a bucket holds when it is full. `call` is the first of them. */
+  /** Together the calls exceed a bucket's capacity. `call` is the first that uses the bucket. */
   | { readonly kind: 'too-many'; readonly call: Call; readonly denial: Denial };
 
-/** Of an enforced limit. `id` is the same for all calls that spend from it. */
+/** A bucket of an enforced limit. `id` is the same for all calls that spend from it. */
 type Bucket = { readonly id: string; readonly rule: LimitRule };
 
-/** Of one bucket. `call` is the first that asks. `isByPath`: a unit of it is that of `isPathOfMcp`. */
+/**
+ * The calls' total demand on one bucket. `call` is the first of them. `isByPath`: it includes an `isPathOfMcp` call.
+ */
 type Asked = {
   readonly rule: LimitRule;
   readonly call: Call;
@@ -38,7 +40,7 @@ const ONE_AT_A_TIME = 'The request makes several calls at once: send them one at
 const CONNECT_AGAIN =
   'Until the server has answered in MCP, a call also counts as one of its path: connect again, or put "mcp" into the name of the upstream.';
 
-/** Charges nothing. Calls of which one is forbidden stay as they are: that is the better reason. */
+/** Charges nothing. If one call is forbidden, the calls are decided as they are, which gives the better reason. */
 export function planJointCalls(governor: Governor, requests: readonly CallRequest[]): JointPlan {
   const previews = requests.map((request) => governor.check({ ...request, callerHash: () => 0 }));
   if (previews.some((preview) => preview.kind === 'deny' && preview.denial.class === 'FORBIDDEN'))
@@ -54,7 +56,7 @@ export function planJointCalls(governor: Governor, requests: readonly CallReques
     }
     return request;
   });
-  // A limit that is shrunk grows back: there waiting helps.
+  // An adaptive limit that has shrunk grows back, so waiting helps there.
   const excess = [...asked.values()].find(
     ({ rule, units }) => COUNTED.has(rule.unit) && units > rule.shape.capacity && !isAdded(rule.limit),
   );
@@ -78,13 +80,13 @@ function bucketsOf(call: Call, rules: readonly LimitRule[]): Bucket[] {
     .map((rule) => ({ id: `${rule.id}\n${keyText(keyOf(rule, call))}`, rule }));
 }
 
-/** Whether it is the request once more, as the call of a plain tool: its server may not speak MCP (ADR 25). */
+/** True if the call repeats an MCP request as a plain tool call, in case its server does not speak MCP (ADR 25). */
 function isPathOfMcp({ kind, pathTool, toolNames }: Call, requests: readonly CallRequest[]): boolean {
   const isPlain = kind === 'HTTP' && pathTool === undefined && toolNames.length > 0;
   return isPlain && requests.some(({ call }) => call.pathTool !== undefined);
 }
 
-/** It reserves nothing in a unit whose buckets the calls before it are all charged to. */
+/** The request with a cost of 0 in each unit whose buckets are all charged by earlier calls of the request. */
 function withoutCharged(
   request: CallRequest,
   buckets: readonly Bucket[],

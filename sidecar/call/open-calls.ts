@@ -1,10 +1,10 @@
-// The calls in progress.
+// A collection of the calls in progress.
 //
-// Not a Set: each time V8 moves a Set to a new table, the old one keeps the entries that it had and points to the new
-// one. Once an old table has left the young generation, all later tables and every call that was in one of them follow,
-// dead or not, until a full collection: that cost a tenth of the CPU of a call and 50 MiB.
+// It is not a Set. When V8 rehashes a Set, the old table keeps its entries and points to the new table. Once an old
+// table is in the old generation, it keeps all later tables and their calls alive until a full collection. That cost a
+// tenth of a call's CPU time, and 50 MiB.
 
-/** What can be among them. Its place is theirs. */
+/** A member of OpenCalls. Only OpenCalls may write `place`, the member's index. */
 export interface OpenCall {
   place: number;
 }
@@ -12,7 +12,7 @@ export interface OpenCall {
 /** Calls of one agent that are in progress. */
 export type OpenCount = { readonly open: number; readonly held: number };
 
-/** Calls by no order. Adding and removing take the same time however many there are. */
+/** An unordered collection with constant-time `add` and `remove`. */
 export class OpenCalls<Call extends OpenCall> {
   readonly #calls: Call[] = [];
 
@@ -38,7 +38,7 @@ export class OpenCalls<Call extends OpenCall> {
     last.place = call.place;
   }
 
-  /** Those that are open now: a copy, for calls may end while it is gone through. */
+  /** A copy of the open calls, because calls may end during iteration. */
   all(): Call[] {
     return [...this.#calls];
   }

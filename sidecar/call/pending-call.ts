@@ -1,4 +1,4 @@
-// One call until it is allowed or denied: decided at once, or held and decided later, or given up.
+// One call until it is allowed or denied: decided at once, held and decided later, or abandoned.
 
 import type { Call } from '../../core/call/call.ts';
 import type { FinalDecision } from '../../core/decide/decision.ts';
@@ -12,7 +12,7 @@ import type { Hold } from './governor.ts';
 import { ReturningCaller } from './returning-caller.ts';
 import { AT_ONCE, type Waited } from './waited.ts';
 
-/** What became of a call. */
+/** The result of a pending call. */
 export type CallResult =
   | { readonly kind: 'allowed'; readonly allowed: AllowedCall }
   | { readonly kind: 'denied'; readonly recorded: RecordedDenial };
@@ -25,10 +25,12 @@ export class PendingCall {
   readonly #id: string;
   readonly #startedMs = performance.now();
   #hold: Hold | undefined;
-  /** Where it was counted in the answer of a model: leaves that match to its next attempt. */
+  /** If the call was counted in a model's response: restores that match for the call's next attempt. */
   #unmatch: Undo | undefined;
 
-  /** `decided` is called once: by `start`, or later; and not at all after `abandon` and `stop`, or where it is replaced. */
+  /**
+   * `decided` is called once, by `start` or later. It is not called after `abandon` or `stop`, or for a replaced call.
+   */
   constructor(context: CallContext, request: CallRequest, decided: (result: CallResult) => void) {
     this.#context = context;
     this.#request = request;
@@ -37,12 +39,12 @@ export class PendingCall {
     this.#id = context.nextDecisionId();
   }
 
-  /** It waits for its limits to have room. */
+  /** True while the call waits for its decision. */
   get isHeld(): boolean {
     return this.#hold !== undefined;
   }
 
-  /** To be called once. */
+  /** Decides the call. Call it once. */
   start(): void {
     const match = this.#context.governor.countedCalls.take(this.#request.call);
     this.#unmatch = match?.undo;
@@ -64,7 +66,7 @@ export class PendingCall {
     observer.abandoned({ id: this.#id, call: this.#request.call, revision: governor.revision, waited });
   }
 
-  /** Denies it although its limits have not decided; undefined unless the call is held. */
+  /** Denies a held call without waiting for its limits. Undefined if the call is not held. */
   stop(denial: Denial): RecordedDenial | undefined {
     const waited = this.#giveUp();
     return waited && this.#deny(denial, waited);
@@ -117,7 +119,7 @@ export class PendingCall {
   }
 }
 
-/** Nobody needs them once it is decided, and a call may be open for a day. */
+/** The arguments are not needed after the decision, and a call may stay open for a day. */
 function withoutArguments(call: Call): Call {
   return call.args === undefined ? call : { ...call, args: undefined };
 }

@@ -8,14 +8,14 @@ import { deny, type RecordedDenial } from './deny.ts';
 import { planJointCalls } from './joint-calls.ts';
 import { PendingCall } from './pending-call.ts';
 
-/** What became of a request. */
+/** The result of a request's calls. */
 export type CallsResult =
-  /** In the order of the calls; each is to be settled. `decisionId` names the request to its caller: that of the first. */
+  /** In the order of the calls. Each must be settled. `decisionId` is the first call's, and identifies the request. */
   | { readonly kind: 'allowed'; readonly allowed: readonly AllowedCall[]; readonly decisionId: string }
-  /** Of the first call that is denied. */
+  /** The denial of the first call that was denied. */
   | { readonly kind: 'denied'; readonly recorded: RecordedDenial };
 
-/** Decides one call after the other. Those that are allowed wait for the rest. */
+/** Decides the calls one after the other. Allowed calls keep their reservations and wait for the rest. */
 export class PendingCalls {
   readonly #context: CallContext;
   #requests: readonly CallRequest[];
@@ -23,7 +23,7 @@ export class PendingCalls {
   readonly #allowed: AllowedCall[] = [];
   #pending: PendingCall | undefined;
 
-  /** `decided` is called once: by `start`, or later; and not at all after `abandon` and `stop`. */
+  /** `decided` is called once, by `start` or later. It is not called after `abandon` or `stop`. */
   constructor(
     context: CallContext,
     requests: readonly CallRequest[],
@@ -34,12 +34,12 @@ export class PendingCalls {
     this.#decided = decided;
   }
 
-  /** One of them waits for its limits to have room. */
+  /** True while one of the calls waits for its decision. */
   get isHeld(): boolean {
     return this.#pending?.isHeld === true;
   }
 
-  /** To be called once. */
+  /** Decides the calls. Call it once. */
   start(): void {
     if (this.#requests.length > 1) {
       const plan = planJointCalls(this.#context.governor, this.#requests);
@@ -53,7 +53,7 @@ export class PendingCalls {
   }
 
   #goOn(): void {
-    // A loop, and no call within a call: a request may make thousands of them.
+    // A loop instead of recursion: a request may have thousands of calls.
     for (let request = this.#next; request !== undefined; request = this.#next) {
       if (!this.#startCall(request)) return;
     }
@@ -65,7 +65,7 @@ export class PendingCalls {
     return this.#requests[this.#allowed.length];
   }
 
-  /** True if the call is allowed at once. One that is allowed later goes on with the rest. */
+  /** True if the call is allowed at once. If it is allowed later, its callback continues with the remaining calls. */
   #startCall(request: CallRequest): boolean {
     let isStarting = true;
     let isAllowed = false;
@@ -84,7 +84,7 @@ export class PendingCalls {
     return isAllowed;
   }
 
-  /** While one was held, a stop may have come for one that was allowed before it. */
+  /** Checks stops again: during the hold, one may have arrived for a call that was already allowed. */
   #goOnAfterHold(): void {
     for (const { call } of this.#allowed) {
       const denial = this.#context.governor.stops.denialOf(call);
@@ -97,7 +97,7 @@ export class PendingCalls {
     this.#goOn();
   }
 
-  /** The caller has gone. Nothing happens unless one is held. */
+  /** The caller has gone. Nothing happens unless a call is held. */
   abandon(): void {
     if (!this.isHeld) return;
     this.#pending?.abandon();

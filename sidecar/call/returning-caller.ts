@@ -1,12 +1,12 @@
-// The caller of one call, who may be refused with a place in line and must be known again when it comes for it.
+// Identifies the caller of one call, so that its retry after a denial keeps its queue position.
 
 import type { Clock } from '../../runtime/clock.ts';
 import type { DeniedCallers, RepeatableCall } from './denied-callers.ts';
 
-/** What callers are known again by. */
+/** What is needed to recognize a retry. */
 export type CallerMemory = { readonly deniedCallers: DeniedCallers; readonly clock: Clock };
 
-/** Most callers are never refused: nothing is looked up before the number is asked for. */
+/** Lazy, because most callers are never denied: nothing is looked up until `number` is called. */
 export class ReturningCaller {
   readonly #memory: CallerMemory;
   readonly #describe: () => RepeatableCall;
@@ -18,7 +18,7 @@ export class ReturningCaller {
     this.#describe = describe;
   }
 
-  /** Names the caller, in 32 bits: the same caller, the same number. */
+  /** A 32-bit number that is the same for a call and its retries. */
   number(): number {
     if (this.#known !== undefined) return this.#known.number;
     const { deniedCallers, clock } = this.#memory;
@@ -28,7 +28,10 @@ export class ReturningCaller {
     return number;
   }
 
-  /** The call was refused: the caller may come back after `waitMs`, 0 for never. Does nothing where nobody asked who it is. */
+  /**
+   * Records that the call was denied and may retry after `waitMs`, 0 for never. Does nothing unless `number` was
+   * called.
+   */
   refused(waitMs: number): void {
     if (this.#known === undefined || waitMs === 0) return;
     const { deniedCallers, clock } = this.#memory;

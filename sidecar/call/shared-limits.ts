@@ -1,19 +1,19 @@
-// Limits whose buckets are with the control plane: the port through which the governor asks for them.
+// The port through which the governor reserves at the owners of shared limits, in the control plane.
 
 import type { CostVector } from '../../core/call/unit.ts';
 import type { DecideRequest } from '../../core/chain/decide-request.ts';
 import type { Denial } from '../../core/denial/denial.ts';
 import type { LimitRule } from '../../core/policy/plan.ts';
 
-/** What owners have set aside for one call. */
+/** What owners have reserved for one call. */
 export interface Grant {
-  /** The call is over, or was never sent: what it used; undefined = as reserved. Exactly once. */
+  /** Reports the actual use when the call ends or is not sent; undefined means as reserved. Call it exactly once. */
   settle(actual: CostVector | undefined): void;
-  /** What the call has used so far, and what it is to hold under learned limits, cumulative. */
+  /** Reports the use so far, and the amounts to hold under learned limits. Both are cumulative. */
   topUp(usedSoFar: CostVector, held: CostVector): void;
 }
 
-/** Every owner has granted what the call asks of it, or nothing is set aside anywhere. */
+/** The owners' combined reply. Either every owner has granted the call, or nothing is reserved anywhere. */
 export type SharedAnswer = {
   /** How long owners held the call because it did not fit, in milliseconds. */
   readonly heldMs: number;
@@ -21,24 +21,24 @@ export type SharedAnswer = {
   | {
       readonly kind: 'granted';
       readonly grant: Grant;
-      /** Units left, by rule, as far as owners have said. */
+      /** The remaining units by rule id, as far as owners reported them. */
       readonly remaining: ReadonlyMap<string, number>;
-      /** The output tokens that they have left the call as its cap; infinite where they left it as it was. */
+      /** The output cap in tokens that the owners set; Infinity if they did not lower it. */
       readonly outputCap: number;
-      /** The rules that have no owner at the moment: this process decides about them. */
+      /** The rules that have no owner at the moment. This process decides on them. */
       readonly alone: readonly LimitRule[];
-      /** Those of them of which it enforces the whole limit. Of the others it has its share. */
+      /** The rules in `alone` whose whole limit this process may use. Under the others it uses only its own share. */
       readonly whole: readonly LimitRule[];
     }
   | { readonly kind: 'refused'; readonly denial: Denial }
 );
 
-/** Asks owners. */
+/** Sends reserve requests to owners. */
 export interface SharedLimits {
   /**
-   * Asks the owners of these rules for what the call costs, all or none. They may hold it for as long as the request allows.
-   * `answered` is called once, never before this returns, and not at all after the returned function, with which the caller
-   * gives up.
+   * Reserves the call's cost at the owners of these rules: at all or at none. Owners may hold the call as long as the
+   * request allows. Returns a function that cancels. `answered` is called once, never synchronously, and never after a
+   * cancellation.
    */
   ask(
     request: DecideRequest,

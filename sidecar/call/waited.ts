@@ -3,20 +3,20 @@
 import type { PolicyName } from '../../core/denial/denial.ts';
 import type { LimitRule } from '../../core/policy/plan.ts';
 
-/** A policy that has acted without a limit, and why. */
+/** A policy that held a call without using a limit, and why. */
 export type Cause = { readonly policy: PolicyName; readonly detail: string };
 
 /** In whole milliseconds. */
 export type Waited = {
-  /** For limits to have room, here or at their owners. */
+  /** The wait for capacity under limits, here or at their owners. */
   readonly heldMs: number;
-  /** For owners of shared limits to answer, without their holds. */
+  /** The wait for replies from the owners of shared limits, without their holds. */
   readonly askedMs: number;
-  /** The limit that it was held for at first, where that was here. */
+  /** The limit that first held the call, if it was held in this process. */
   readonly heldBy?: LimitRule | undefined;
-  /** Where it was held as a runaway. */
+  /** Set if the call was held as a runaway. */
   readonly heldFor?: Cause;
 };
 
-/** It did not wait. */
+/** The call did not wait. */
 export const AT_ONCE: Waited = { heldMs: 0, askedMs: 0 };

@@ -1,4 +1,4 @@
-// A call that is not decided yet: what it waits for, for how long it has, and what owners of shared limits have granted it.
+// The state of one undecided call: what it waits for, how long it has waited, and what owners have granted it.
 
 import type { DecideRequest, SharedTerms } from '../../core/chain/decide-request.ts';
 import type { FinalDecision } from '../../core/decide/decision.ts';
@@ -14,9 +14,9 @@ export class WaitingCall implements OpenCall {
   place = -1;
   readonly decided: (decision: FinalDecision, waited: Waited) => void;
   #grants: Grant[] = [];
-  /** What `grants` are for. */
+  /** The rules that `grants` cover. */
   #granted: readonly LimitRule[] = [];
-  /** What was granted and given back. */
+  /** The rules whose grants were returned during a hold. */
   #givenBack: readonly LimitRule[] = [];
   #heldSinceMs = 0;
   #heldBy: LimitRule | undefined;
@@ -32,32 +32,32 @@ export class WaitingCall implements OpenCall {
     this.#sinceMs = nowMs;
   }
 
-  /** What is to be decided, with what is known of shared limits by now. */
+  /** The request to decide, updated with the owners' replies so far. */
   get request(): DecideRequest {
     return this.#request;
   }
 
-  /** What owners have set aside for it. */
+  /** What owners have reserved for the call. */
   get grants(): readonly Grant[] {
     return this.#grants;
   }
 
-  /** It waits for something from now on. `stop` ends that, and returns false if it was over. */
+  /** Starts a new wait. `stop` cancels it, and returns false if it was already over. */
   waitsFor(stop: () => boolean): void {
     this.#stop = stop;
   }
 
-  /** It was granted a cap of so many output tokens, by owners or here: from now on it asks for no more. */
+  /** Lowers the call's output cap to the `tokens` that were granted, by owners or here. */
   lower(tokens: number): void {
     this.#request = lowerOutput(this.#request, tokens);
   }
 
-  /** Owners are being asked. */
+  /** A reserve request was sent to the owners. */
   asks(nowMs: number): void {
     this.#askingSinceMs = nowMs;
   }
 
-  /** They have answered about these rules. */
+  /** The owners of these rules have replied. */
   answered(answer: SharedAnswer, rules: readonly LimitRule[], nowMs: number): void {
     const tookMs = nowMs - (this.#askingSinceMs ?? nowMs);
     this.#askingSinceMs = undefined;
@@ -75,8 +75,8 @@ export class WaitingCall implements OpenCall {
   }
 
   /**
-   * It is held here, for this limit. What owners set aside is given back: it counts as used now, and would go out later beside what has come back
-   * since.
+   * The call is held here under this limit, so its grants are returned. Owners count a grant as used at once: sending
+   * the call later would add it to the units that have refilled since.
    */
   giveBack(heldBy: LimitRule | undefined, nowMs: number): void {
     this.#heldBy ??= heldBy;
@@ -87,7 +87,7 @@ export class WaitingCall implements OpenCall {
     this.#heldSinceMs = nowMs;
   }
 
-  /** The rules whose owners must be asked once more, now that it is not held any more; each once. */
+  /** After a hold: the rules under which the call must reserve at owners again. Returns each rule once. */
   takeGivenBack(nowMs: number): readonly LimitRule[] {
     const rules = this.#givenBack;
     if (rules.length === 0) return rules;
@@ -97,7 +97,7 @@ export class WaitingCall implements OpenCall {
     return rules;
   }
 
-  /** Ends the wait. How long it was; undefined if the call was decided already. */
+  /** Cancels the wait and returns how long it was; undefined if the call was already decided. */
   giveUp(nowMs: number): Waited | undefined {
     const wasWaiting = this.#stop();
     this.#stop = () => false;
@@ -106,19 +106,19 @@ export class WaitingCall implements OpenCall {
     return this.waited(nowMs);
   }
 
-  /** It will not be sent: owners take back what they set aside. */
+  /** Returns the grants to their owners, because the call will not be sent. */
   release(): void {
     for (const grant of this.#grants) grant.settle(UNSENT);
   }
 
-  /** How long it has waited by now. */
+  /** How long the call has waited so far. */
   waited(nowMs: number): Waited {
     const askedMs = this.#askedMs + nowMs - (this.#askingSinceMs ?? nowMs);
     return { askedMs, heldMs: nowMs - this.#sinceMs - askedMs, heldBy: this.#heldBy };
   }
 }
 
-/** What is known of shared limits once these were asked for too. */
+/** The `earlier` terms, extended by the owners' reply for these rules. */
 export function toTerms(
   earlier: SharedTerms | undefined,
   asked: readonly LimitRule[],
@@ -128,7 +128,7 @@ export function toTerms(
   const rules = new Set(known?.rules);
   const own = new Set(known?.alone);
   for (const { id } of asked) rules.add(id);
-  // What was granted before a hold has been given back.
+  // A grant from before a hold has been returned.
   for (const { id } of alone) rules.delete(id);
   for (const { id } of whole) own.add(id);
   return { kind: 'granted', rules, alone: own };
