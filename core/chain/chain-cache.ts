@@ -11,10 +11,10 @@ import { type Chain, createChain } from './chain.ts';
 import {
   type ChainPart,
   ChainTree,
+  type ConditionGroups,
   isTool,
-  NO_QUESTIONS,
-  type Questions,
-  toQuestions,
+  NO_CONDITIONS,
+  toConditionGroups,
 } from './chain-tree.ts';
 
 /**
@@ -72,18 +72,18 @@ export class ChainCache {
       this.#older = this.#newer;
       this.#newer = new ChainTree<Chain>();
     }
-    this.#newer.add(this.#parts, call, chain, this.#questionsFor(call));
+    this.#newer.add(this.#parts, call, chain, this.#conditionsFor(call));
     return chain;
   }
 
   /** The conditions to evaluate for this call. Calls with the same attributes have the same conditions. */
-  #questionsFor(call: Call): Questions {
+  #conditionsFor(call: Call): ConditionGroups {
     const restrictions = this.#restrictions.filter(({ condition, covers }) => condition && covers(call));
-    if (this.#conditions.size === 0 && restrictions.length === 0) return NO_QUESTIONS;
+    if (this.#conditions.size === 0 && restrictions.length === 0) return NO_CONDITIONS;
     const rules = this.#policySet.rules.filter((rule) => matches(rule, call));
     const conditions = new Set(rules.map((rule) => this.#conditionOf(rule)));
     for (const { condition } of restrictions) conditions.add(condition);
-    return toQuestions([...conditions].filter((condition) => condition !== undefined));
+    return toConditionGroups([...conditions].filter((condition) => condition !== undefined));
   }
 
   #conditionOf({ match }: LimitRule): Condition | undefined {

@@ -7,14 +7,14 @@ import type { Condition } from '../policy/when/when.ts';
 export type ChainPart = KeyPart | 'kind' | 'isTool' | 'pathTool' | 'verifiedUser' | 'toolNames';
 
 /** Conditions to evaluate for a call, in groups whose results fit into the bits of one integer. */
-export type Questions = readonly (readonly Condition[])[];
+export type ConditionGroups = readonly (readonly Condition[])[];
 
-export const NO_QUESTIONS: Questions = [];
+export const NO_CONDITIONS: ConditionGroups = [];
 
 const GROUP_SIZE = 30;
 
 /** Splits conditions into groups. */
-export function toQuestions(conditions: readonly Condition[]): Questions {
+export function toConditionGroups(conditions: readonly Condition[]): ConditionGroups {
   const starts = Array.from({ length: Math.ceil(conditions.length / GROUP_SIZE) }, (_, i) => i * GROUP_SIZE);
   return starts.map((start) => conditions.slice(start, start + GROUP_SIZE));
 }
@@ -23,7 +23,7 @@ export function toQuestions(conditions: readonly Condition[]): Questions {
 type Branch<Leaf> = {
   readonly next: Map<string | number, Branch<Leaf>>;
   /** On the node after the last attribute: the conditions to evaluate next. */
-  questions: Questions;
+  groups: ConditionGroups;
   leaf: Leaf | undefined;
 };
 
@@ -47,19 +47,19 @@ export class ChainTree<Leaf> {
       if (part !== 'toolNames') branch = branch.next.get(attributeOf(call, part));
       else for (const name of call.toolNames) branch = branch?.next.get(name);
     }
-    if (branch === undefined || branch.questions.length === 0) return branch?.leaf;
-    for (const group of branch.questions) branch = branch?.next.get(answersTo(group, call));
+    if (branch === undefined || branch.groups.length === 0) return branch?.leaf;
+    for (const group of branch.groups) branch = branch?.next.get(resultsOf(group, call));
     return branch?.leaf;
   }
 
-  add(parts: readonly ChainPart[], call: Call, leaf: Leaf, questions: Questions): void {
+  add(parts: readonly ChainPart[], call: Call, leaf: Leaf, groups: ConditionGroups): void {
     let branch = this.#rootOf(call);
     for (const part of parts) {
-      if (part !== 'toolNames') branch = grown(branch, attributeOf(call, part));
-      else for (const name of call.toolNames) branch = grown(branch, name);
+      if (part !== 'toolNames') branch = childOf(branch, attributeOf(call, part));
+      else for (const name of call.toolNames) branch = childOf(branch, name);
     }
-    branch.questions = questions;
-    for (const group of questions) branch = grown(branch, answersTo(group, call));
+    branch.groups = groups;
+    for (const group of groups) branch = childOf(branch, resultsOf(group, call));
     branch.leaf = leaf;
     this.size += 1;
   }
@@ -95,17 +95,17 @@ export function isTool({ kind, toolNames }: Call): boolean {
 }
 
 /** A bit for each condition of a group. */
-function answersTo(group: readonly Condition[], call: Call): number {
+function resultsOf(group: readonly Condition[], call: Call): number {
   let bits = 0;
   for (const condition of group) bits = (bits << 1) | (condition(call) ? 1 : 0);
   return bits;
 }
 
 function createBranch<Leaf>(): Branch<Leaf> {
-  return { next: new Map(), questions: NO_QUESTIONS, leaf: undefined };
+  return { next: new Map(), groups: NO_CONDITIONS, leaf: undefined };
 }
 
-function grown<Leaf>(branch: Branch<Leaf>, value: string | number): Branch<Leaf> {
+function childOf<Leaf>(branch: Branch<Leaf>, value: string | number): Branch<Leaf> {
   const known = branch.next.get(value);
   if (known !== undefined) return known;
   const added = createBranch<Leaf>();

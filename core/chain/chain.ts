@@ -43,17 +43,17 @@ export type Chain = {
 /** A complete chain of these rules, without tool restrictions. */
 export function createChain(rules: readonly LimitRule[], slots: ArrayLike<number>): Chain {
   const sums = positionsOf(rules, ({ unit }) => unit === 'ArgumentSum');
-  const placesBy = (placeOf: (rule: LimitRule) => number): Uint16Array =>
+  const indexesBy = (indexOf: (rule: LimitRule) => number): Uint16Array =>
     new Uint16Array(
-      rules.map((rule, at) => (sums.includes(at) ? FIRST_SUM + sums.indexOf(at) : placeOf(rule))),
+      rules.map((rule, at) => (sums.includes(at) ? FIRST_SUM + sums.indexOf(at) : indexOf(rule))),
     );
   return {
     whole: undefined,
     rules,
     slots: new Int32Array(slots),
     unitAt: new Uint8Array(rules.map(({ unitIndex }) => unitIndex)),
-    chargeAt: placesBy(chargeAtOf),
-    knownAt: placesBy(knownAtOf),
+    chargeAt: indexesBy(chargeAtOf),
+    knownAt: indexesBy(knownAtOf),
     freedByEnds: positionsOf(rules, isFreedByEnds).map((at) => slots[at] as number),
     timed: positionsOf(rules, ({ unit }) => unit === 'ComputeSeconds'),
     paced: positionsOf(rules, ({ headStartPercent }) => headStartPercent !== undefined),

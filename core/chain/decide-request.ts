@@ -9,7 +9,7 @@ import type { LimitRule } from '../policy/plan.ts';
  *
  * - granted (in a sidecar): owners have reserved the call's cost under `rules`, so those are not charged here. The
  *   rules in `alone` have no owner at the moment, and this process enforces them like local ones.
- * - asked (in an owner): a sidecar's reserve request. The owner decides by `rules` only, ignoring their `match`.
+ * - requested (in an owner): a sidecar's reserve request. The owner decides by `rules` only, ignoring their `match`.
  */
 export type SharedTerms =
   | {
@@ -17,7 +17,7 @@ export type SharedTerms =
       readonly rules: ReadonlySet<string>;
       readonly alone?: ReadonlySet<string>;
     }
-  | { readonly kind: 'asked'; readonly rules: readonly string[]; readonly sums?: Sums | undefined };
+  | { readonly kind: 'requested'; readonly rules: readonly string[]; readonly sums?: Sums | undefined };
 
 export type DecideRequest = {
   readonly call: Call;

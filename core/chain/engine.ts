@@ -11,10 +11,10 @@ import type { CostVector } from '../call/unit.ts';
 import type { LimitRule } from '../policy/plan.ts';
 import type { Chain } from './chain.ts';
 import {
-  NO_PLACE,
-  type Place,
+  NO_ROW,
   RESERVATION_DEADLINE_MS,
   type ReservationId,
+  type ReservationRow,
   ReservationTable,
 } from './reservation-table.ts';
 
@@ -52,11 +52,11 @@ export type Demands =
  * - too-large: the known cost of the call exceeds a bucket's capacity, so no wait helps.
  */
 export type ReserveResult =
-  | { readonly kind: 'admitted'; readonly reservation: ReservationId; readonly shadowed: readonly number[] }
+  | { readonly kind: 'allowed'; readonly reservation: ReservationId; readonly shadowed: readonly number[] }
   | Demands;
 
 /** Which level to check: the current one, or the level after open calls have refunded all that they may. */
-export type Room = 'now' | 'later';
+export type RoomTime = 'now' | 'later';
 
 /** The result of `tryReserve` if nothing was reserved. */
 export const NOT_RESERVED: ReservationId = -1;
@@ -95,7 +95,7 @@ export class Engine {
    */
   tryReserve(chain: Chain, cost: CallCost, nowMs: number): ReservationId {
     const short = this.#firstShort(chain, cost, nowMs, 0);
-    return short === chain.slots.length ? this.#admit(chain, cost, nowMs) : NOT_RESERVED;
+    return short === chain.slots.length ? this.#open(chain, cost, nowMs) : NOT_RESERVED;
   }
 
   /**
@@ -109,15 +109,15 @@ export class Engine {
     // A short bucket does not stop the call if the clamped amount fits, or if its rule is in Shadow mode.
     for (; i < count; i = this.#firstShort(chain, cost, nowMs, i + 1)) {
       if (this.#missing(chain, cost, i, nowMs) <= 0 && !this.#isTooLarge(chain, cost, i)) continue;
-      if (!chain.rules[i]?.shadow) return this.#refuse(chain, cost, nowMs);
+      if (!chain.rules[i]?.shadow) return this.#shortagesOf(chain, cost, nowMs);
       shadowed.push(i);
     }
-    return { kind: 'admitted', reservation: this.#admitClamped(chain, cost, nowMs, shadowed), shadowed };
+    return { kind: 'allowed', reservation: this.#openClamped(chain, cost, nowMs, shadowed), shadowed };
   }
 
   /** Charges every bucket of the chain, into debt if necessary, for a call that is already running. */
   resume(chain: Chain, cost: CallCost, nowMs: number): ReservationId {
-    return this.#admitClamped(chain, cost, nowMs, []);
+    return this.#openClamped(chain, cost, nowMs, []);
   }
 
   /**
@@ -130,24 +130,24 @@ export class Engine {
    */
   settle(reservation: ReservationId, actual: CostVector | undefined, nowMs: number): boolean {
     const reservations = this.#reservations;
-    const place = reservations.find(reservation);
-    if (place === NO_PLACE) return false;
+    const row = reservations.find(reservation);
+    if (row === NO_ROW) return false;
     const buckets = this.#buckets;
-    const { slots, unitAt, chargeAt } = reservations.chainOf(place);
-    const cost = reservations.costOf(place);
-    const adjusted = reservations.adjustedOf(place);
-    const isToppedUp = reservations.toppedUpOf(place) !== undefined;
+    const { slots, unitAt, chargeAt } = reservations.chainOf(row);
+    const cost = reservations.costOf(row);
+    const adjusted = reservations.adjustedOf(row);
+    const isToppedUp = reservations.toppedUpOf(row) !== undefined;
     for (let i = 0; i < slots.length; i++) {
       const slot = slots[i] as number;
       const amount = (adjusted === undefined ? cost[chargeAt[i] as number] : adjusted[i]) as number;
       const reserved = amount === NOT_CHARGED ? 0 : amount;
       const reported = reportedOf(actual, unitAt[i] as number, chargeAt[i] as number);
       buckets.refill(slot, nowMs);
-      const left = isToppedUp ? this.#closeToppedUp(place, i, reserved, reported) : reported;
+      const left = isToppedUp ? this.#closeToppedUp(row, i, reserved, reported) : reported;
       const isAsReserved = amount === NOT_CHARGED || left === UNKNOWN;
-      buckets.close(slot, this.#markAt(place, slot), reserved, isAsReserved ? reserved : left);
+      buckets.close(slot, this.#markAt(row, slot), reserved, isAsReserved ? reserved : left);
     }
-    reservations.close(place);
+    reservations.close(row);
     if (this.#running.size > 0) this.#running.delete(reservation);
     return true;
   }
@@ -158,27 +158,27 @@ export class Engine {
    */
   topUp(reservation: ReservationId, usedSoFar: CostVector, nowMs: number, held = usedSoFar): boolean {
     const reservations = this.#reservations;
-    const place = reservations.find(reservation);
-    if (place === NO_PLACE) return false;
-    reservations.renew(place, RESERVATION_DEADLINE_MS, nowMs);
-    const { unitAt, slots, rules } = reservations.chainOf(place);
+    const row = reservations.find(reservation);
+    if (row === NO_ROW) return false;
+    reservations.renew(row, RESERVATION_DEADLINE_MS, nowMs);
+    const { unitAt, slots, rules } = reservations.chainOf(row);
     for (let i = 0; i < unitAt.length; i++) {
       if (rules[i]?.unit === 'ArgumentSum') continue;
       const unit = unitAt[i] as number;
       const usedHere = toAmount(usedSoFar[unit] as number, UNKNOWN);
       const mostHeld = rules[i]?.reserve === 'Learned' ? this.#buckets.capacityOf(slots[i] as number) : 0;
       const heldHere = Math.min(mostHeld, toAmount(held[unit] as number, UNKNOWN));
-      this.#topUpAt(place, i, Math.max(usedHere, heldHere), nowMs);
+      this.#topUpAt(row, i, Math.max(usedHere, heldHere), nowMs);
     }
-    reservations.use(place, usedSoFar);
+    reservations.use(row, usedSoFar);
     return true;
   }
 
   /** Moves the deadline to `ttlMs` from now. Charges nothing. False if the reservation had ended. */
   renew(reservation: ReservationId, ttlMs: number, nowMs: number): boolean {
-    const place = this.#reservations.find(reservation);
-    if (place === NO_PLACE) return false;
-    this.#reservations.renew(place, ttlMs, nowMs);
+    const row = this.#reservations.find(reservation);
+    if (row === NO_ROW) return false;
+    this.#reservations.renew(row, ttlMs, nowMs);
     return true;
   }
 
@@ -196,14 +196,14 @@ export class Engine {
    */
   release(reservation: ReservationId, nowMs: number): void {
     this.#withhold(reservation, -1, nowMs);
-    const place = this.#reservations.find(reservation);
-    const { slots } = this.#reservations.chainOf(place);
+    const row = this.#reservations.find(reservation);
+    const { slots } = this.#reservations.chainOf(row);
     const even = slots.filter((slot) => this.#buckets.isEven(slot));
     for (const slot of even) {
       this.#buckets.refill(slot, nowMs);
-      this.#buckets.close(slot, this.#reservations.markOf(place), 0, 0);
+      this.#buckets.close(slot, this.#reservations.markOf(row), 0, 0);
     }
-    this.#reservations.release(place, this.#buckets.nextMark());
+    this.#reservations.release(row, this.#buckets.nextMark());
     for (const slot of even) this.#buckets.charge(slot, 0);
   }
 
@@ -213,10 +213,10 @@ export class Engine {
    */
   chargeRunning(nowMs: number): Chain[] {
     return Array.from(this.#running, (reservation) => {
-      const place = this.#reservations.find(reservation);
-      const chain = this.#reservations.chainOf(place);
-      const ranMs = nowMs - this.#reservations.startedAtMs(place);
-      for (const at of chain.timed) this.#topUpAt(place, at, ranMs, nowMs);
+      const row = this.#reservations.find(reservation);
+      const chain = this.#reservations.chainOf(row);
+      const ranMs = nowMs - this.#reservations.startedAtMs(row);
+      for (const at of chain.timed) this.#topUpAt(row, at, ranMs, nowMs);
       return chain;
     });
   }
@@ -242,37 +242,38 @@ export class Engine {
       if (isTooLarge) kind = 'too-large';
       const amount = isTooLarge
         ? (cost[chain.knownAt[at] as number] as number)
-        : this.#amount(chain, cost, at);
+        : this.#clampedAmount(chain, cost, at);
       if (amount === 0) continue;
       const missing = isTooLarge
         ? amount - this.#buckets.levelOf(slot)
         : this.#missing(chain, cost, at, nowMs);
       const returnable = this.#returnable(chain, cost, at, nowMs);
-      const awaited = this.#awaited(chain, cost, { at, amount }, nowMs);
+      const awaited = this.#awaitedAmount(chain, cost, { at, amount }, nowMs);
       const waitMs = this.#buckets.waitMs(slot, awaited, nowMs);
       const demand = { at, slot, amount, missing, returnable, waitMs };
       const isPaced = chain.paced.includes(at) && !isTooLarge && this.#buckets.isBudget(slot);
-      shortages.push(isPaced ? this.#paced(chain, cost, demand, nowMs) : demand);
+      shortages.push(isPaced ? this.#pacedDemand(chain, cost, demand, nowMs) : demand);
     }
     return { kind, shortages };
   }
 
   /** True if the call's worst-case cost fits every strict limit on output. Charges nothing. */
-  hasRoom(chain: Chain, cost: CallCost, room: Room, nowMs: number): boolean {
+  hasRoom(chain: Chain, cost: CallCost, room: RoomTime, nowMs: number): boolean {
     return chain.capped.every((at) => {
       const slot = chain.slots[at] as number;
       const amount = cost[chain.chargeAt[at] as number] as number;
       this.#buckets.refill(slot, nowMs);
       // Units that a pace holds back also become available later.
-      const missing = amount - (room === 'now' ? this.#due(chain, at, nowMs) : this.#buckets.levelOf(slot));
+      const missing =
+        amount - (room === 'now' ? this.#available(chain, at, nowMs) : this.#buckets.levelOf(slot));
       return missing <= 0 || (room === 'later' && missing <= this.returnableOf(slot));
     });
   }
 
   /** The chain of an open reservation; undefined if it has ended. */
   chainOf(reservation: ReservationId): Chain | undefined {
-    const place = this.#reservations.find(reservation);
-    return place === NO_PLACE ? undefined : this.#reservations.chainOf(place);
+    const row = this.#reservations.find(reservation);
+    return row === NO_ROW ? undefined : this.#reservations.chainOf(row);
   }
 
   /** Units that this process's open calls may refund to a budget in its current period; undefined if none is open. */
@@ -287,8 +288,8 @@ export class Engine {
 
   /** When the reservation was made; undefined if it has ended. */
   startedAtMs(reservation: ReservationId): number | undefined {
-    const place = this.#reservations.find(reservation);
-    return place === NO_PLACE ? undefined : this.#reservations.startedAtMs(place);
+    const row = this.#reservations.find(reservation);
+    return row === NO_ROW ? undefined : this.#reservations.startedAtMs(row);
   }
 
   /** Reservations whose deadline has passed; the caller settles them as reserved. */
@@ -297,45 +298,45 @@ export class Engine {
   }
 
   #withhold(reservation: ReservationId, sign: 1 | -1, nowMs: number): void {
-    const place = this.#reservations.find(reservation);
-    if (place === NO_PLACE) throw new Error('a reservation that has ended can withhold nothing');
-    const { slots } = this.#reservations.chainOf(place);
+    const row = this.#reservations.find(reservation);
+    if (row === NO_ROW) throw new Error('a reservation that has ended can withhold nothing');
+    const { slots } = this.#reservations.chainOf(row);
     for (let i = 0; i < slots.length; i++) {
-      const amount = this.#chargedAt(place, i);
+      const amount = this.#chargedAt(row, i);
       if (amount !== NOT_CHARGED) this.#buckets.withhold(slots[i] as number, sign * amount, nowMs);
     }
   }
 
   /** The mark under which this bucket recorded the reservation's charge. */
-  #markAt(place: Place, slot: Slot): number {
-    const releasedMark = this.#reservations.releasedMarkOf(place);
+  #markAt(row: ReservationRow, slot: Slot): number {
+    const releasedMark = this.#reservations.releasedMarkOf(row);
     return releasedMark !== undefined && this.#buckets.isEven(slot)
       ? releasedMark
-      : this.#reservations.markOf(place);
+      : this.#reservations.markOf(row);
   }
 
   /** The reservation's initial charge at this position, or NOT_CHARGED. */
-  #chargedAt(place: Place, at: number): number {
-    const { chargeAt } = this.#reservations.chainOf(place);
-    const cost = this.#reservations.costOf(place);
-    return (this.#reservations.adjustedOf(place)?.[at] ?? cost[chargeAt[at] as number]) as number;
+  #chargedAt(row: ReservationRow, at: number): number {
+    const { chargeAt } = this.#reservations.chainOf(row);
+    const cost = this.#reservations.costOf(row);
+    return (this.#reservations.adjustedOf(row)?.[at] ?? cost[chargeAt[at] as number]) as number;
   }
 
   /** Charges one bucket of a reservation the part of `used` that was not charged yet. */
-  #topUpAt(place: Place, at: number, used: number, nowMs: number): void {
+  #topUpAt(row: ReservationRow, at: number, used: number, nowMs: number): void {
     const reservations = this.#reservations;
-    const slot = reservations.chainOf(place).slots[at] as number;
-    const amount = this.#chargedAt(place, at);
+    const slot = reservations.chainOf(row).slots[at] as number;
+    const amount = this.#chargedAt(row, at);
     if (amount === NOT_CHARGED || this.#buckets.isGauge(slot)) return;
-    const added = reservations.toppedUpOf(place)?.amounts[at] ?? 0;
+    const added = reservations.toppedUpOf(row)?.amounts[at] ?? 0;
     const more = used - amount - added;
     if (more <= 0) return;
     if (this.#buckets.isBudget(slot)) {
-      this.#buckets.chargeBudgetMore(slot, reservations.markOf(place), more);
-      reservations.raise(place, at, more);
+      this.#buckets.chargeBudgetMore(slot, reservations.markOf(row), more);
+      reservations.raise(row, at, more);
       return;
     }
-    const { amounts, marks } = reservations.topUp(place);
+    const { amounts, marks } = reservations.topUp(row);
     this.#buckets.refill(slot, nowMs);
     if (added > 0) this.#buckets.chargeMore(slot, more);
     else {
@@ -349,11 +350,11 @@ export class Engine {
    * Settles the top-ups of one bucket, which are refunded first. Returns the part of the reported use that counts
    * against the initial charge. UNKNOWN stays UNKNOWN.
    */
-  #closeToppedUp(place: Place, at: number, reserved: number, reported: number): number {
-    const toppedUp = this.#reservations.toppedUpOf(place);
+  #closeToppedUp(row: ReservationRow, at: number, reserved: number, reported: number): number {
+    const toppedUp = this.#reservations.toppedUpOf(row);
     const added = toppedUp?.amounts[at] ?? 0;
     if (added === 0) return reported;
-    const slot = this.#reservations.chainOf(place).slots[at] as number;
+    const slot = this.#reservations.chainOf(row).slots[at] as number;
     const beyond = reported === UNKNOWN ? added : Math.max(0, reported - reserved);
     this.#buckets.close(slot, toppedUp?.marks[at] as number, added, beyond);
     return reported === UNKNOWN ? UNKNOWN : Math.min(reported, reserved);
@@ -370,14 +371,13 @@ export class Engine {
     const known = this.#returnables.get(slot);
     if (known !== undefined) return known;
     let sum = 0;
-    reservations.forEachAt(slot, (place, at) => {
-      const charged = this.#chargedAt(place, at);
-      if (charged === NOT_CHARGED || !this.#buckets.isOfPeriod(slot, reservations.markOf(place))) return;
-      if (reservations.chainOf(place).sums.includes(at)) return;
-      const unit = reservations.chainOf(place).unitAt[at] as number;
-      const held = charged + (reservations.toppedUpOf(place)?.amounts[at] ?? 0);
-      const used =
-        reservations.usedSoFarOf(place)?.[unit] ?? reservations.costOf(place)[KNOWN_LEARNED + unit];
+    reservations.forEachAt(slot, (row, at) => {
+      const charged = this.#chargedAt(row, at);
+      if (charged === NOT_CHARGED || !this.#buckets.isOfPeriod(slot, reservations.markOf(row))) return;
+      if (reservations.chainOf(row).sums.includes(at)) return;
+      const unit = reservations.chainOf(row).unitAt[at] as number;
+      const held = charged + (reservations.toppedUpOf(row)?.amounts[at] ?? 0);
+      const used = reservations.usedSoFarOf(row)?.[unit] ?? reservations.costOf(row)[KNOWN_LEARNED + unit];
       sum += Math.max(0, held - toAmount(used as number, 0));
     });
     this.#returnables.set(slot, sum);
@@ -387,13 +387,13 @@ export class Engine {
   /** The units that the call lacks. 0 if a learned limit has enough for a typical call and no other call is open. */
   #missing(chain: Chain, cost: CallCost, at: number, nowMs: number): number {
     const slot = chain.slots[at] as number;
-    const missing = this.#amount(chain, cost, at) - this.#due(chain, at, nowMs);
-    const isAlone = missing > 0 && chain.rules[at]?.reserve === 'Learned' && this.#isUnshared(slot);
-    return isAlone && this.#hasTypical(chain, cost, at, nowMs) ? 0 : missing;
+    const missing = this.#clampedAmount(chain, cost, at) - this.#available(chain, at, nowMs);
+    const isAlone = missing > 0 && chain.rules[at]?.reserve === 'Learned' && this.#hasNoOpenCall(slot);
+    return isAlone && this.#fitsTypicalCall(chain, cost, at, nowMs) ? 0 : missing;
   }
 
   /** The level of a bucket, less the units that its pace holds back. */
-  #due({ rules, slots }: Chain, at: number, nowMs: number): number {
+  #available({ rules, slots }: Chain, at: number, nowMs: number): number {
     const slot = slots[at] as number;
     return this.#buckets.levelOf(slot) - this.#pace.notDue(rules[at] as LimitRule, slot, nowMs);
   }
@@ -401,20 +401,22 @@ export class Engine {
   /** Like `BucketTable.firstShort`, but also applies the pace of budgets. */
   #firstShort(chain: Chain, cost: CallCost, nowMs: number, from: number): number {
     const short = this.#buckets.firstShort(chain, cost, nowMs, from);
-    return chain.paced.length === 0 ? short : Math.min(short, this.#firstAhead(chain, cost, nowMs, from));
+    return chain.paced.length === 0
+      ? short
+      : Math.min(short, this.#firstAheadOfPace(chain, cost, nowMs, from));
   }
 
-  #firstAhead(chain: Chain, cost: CallCost, nowMs: number, from: number): number {
+  #firstAheadOfPace(chain: Chain, cost: CallCost, nowMs: number, from: number): number {
     const isAhead = (at: number): boolean =>
-      (cost[chain.chargeAt[at] as number] as number) > Math.max(0, this.#due(chain, at, nowMs));
+      (cost[chain.chargeAt[at] as number] as number) > Math.max(0, this.#available(chain, at, nowMs));
     return chain.paced.find((at) => at >= from && isAhead(at)) ?? chain.slots.length;
   }
 
   /** The demand on a budget with a pace, with the wait that the pace requires. */
-  #paced(chain: Chain, cost: CallCost, demand: Demand, nowMs: number): Demand {
+  #pacedDemand(chain: Chain, cost: CallCost, demand: Demand, nowMs: number): Demand {
     const { at, slot } = demand;
     const rule = chain.rules[at] as LimitRule;
-    const amount = this.#awaited(chain, cost, demand, nowMs);
+    const amount = this.#awaitedAmount(chain, cost, demand, nowMs);
     const returnable = this.returnableOf(slot);
     const isLeft = amount <= this.#buckets.levelOf(slot) + returnable;
     return {
@@ -425,7 +427,7 @@ export class Engine {
   }
 
   /** True if no open call holds units of this budget or token bucket. */
-  #isUnshared(slot: Slot): boolean {
+  #hasNoOpenCall(slot: Slot): boolean {
     const buckets = this.#buckets;
     return buckets.isBudget(slot) ? !buckets.isSpending(slot) : buckets.isEven(slot) && !buckets.isOpen(slot);
   }
@@ -434,7 +436,7 @@ export class Engine {
     const slot = chain.slots[at] as number;
     if (this.#buckets.isGauge(slot)) return Number.POSITIVE_INFINITY;
     if (isLearnedBudget(chain, at))
-      return this.#hasTypical(chain, cost, at, nowMs) ? Number.POSITIVE_INFINITY : 0;
+      return this.#fitsTypicalCall(chain, cost, at, nowMs) ? Number.POSITIVE_INFINITY : 0;
     // Request counts are not refunded once a call is made. Skip the sum: an owner may have thousands of open calls.
     const { unit } = chain.rules[at] as LimitRule;
     if ((unit === 'Requests' || unit === 'ToolCalls') && !this.#buckets.isBudget(slot)) return 0;
@@ -444,25 +446,25 @@ export class Engine {
   }
 
   /** True if a typical call would fit after open calls have refunded all that they may. */
-  #hasTypical(chain: Chain, cost: CallCost, at: number, nowMs: number): boolean {
+  #fitsTypicalCall(chain: Chain, cost: CallCost, at: number, nowMs: number): boolean {
     const slot = chain.slots[at] as number;
-    const left = this.#due(chain, at, nowMs) + this.returnableOf(slot);
+    const left = this.#available(chain, at, nowMs) + this.returnableOf(slot);
     return (cost[TYPICAL + (chain.unitAt[at] as number)] as number) <= left;
   }
 
   /** The units that the call waits for: its amount, or the typical amount if a learned budget lacks even that. */
-  #awaited(
+  #awaitedAmount(
     chain: Chain,
     cost: CallCost,
     { at, amount }: Pick<Demand, 'at' | 'amount'>,
     nowMs: number,
   ): number {
     const typical = cost[TYPICAL + (chain.unitAt[at] as number)] as number;
-    const isAwaited = isLearnedBudget(chain, at) && typical > this.#due(chain, at, nowMs);
+    const isAwaited = isLearnedBudget(chain, at) && typical > this.#available(chain, at, nowMs);
     return isAwaited ? Math.min(typical, amount) : amount;
   }
 
-  #amount(chain: Chain, cost: CallCost, at: number): number {
+  #clampedAmount(chain: Chain, cost: CallCost, at: number): number {
     const slot = chain.slots[at] as number;
     return Math.min(cost[chain.chargeAt[at] as number] as number, this.#buckets.capacityOf(slot));
   }
@@ -473,33 +475,33 @@ export class Engine {
   }
 
   /** Opens a reservation and charges the full cost. Every bucket must hold it. */
-  #admit(chain: Chain, cost: CallCost, nowMs: number): ReservationId {
-    const place = this.#reservations.open(chain, cost, this.#buckets.nextMark(), nowMs);
+  #open(chain: Chain, cost: CallCost, nowMs: number): ReservationId {
+    const row = this.#reservations.open(chain, cost, this.#buckets.nextMark(), nowMs);
     this.#buckets.chargeAll(chain, cost);
-    return this.#opened(place, chain, cost);
+    return this.#track(row, chain, cost);
   }
 
-  #admitClamped(chain: Chain, cost: CallCost, nowMs: number, shadowed: readonly number[]): ReservationId {
-    const place = this.#reservations.open(chain, cost, this.#buckets.nextMark(), nowMs);
-    const amounts = this.#reservations.adjust(place);
+  #openClamped(chain: Chain, cost: CallCost, nowMs: number, shadowed: readonly number[]): ReservationId {
+    const row = this.#reservations.open(chain, cost, this.#buckets.nextMark(), nowMs);
+    const amounts = this.#reservations.adjust(row);
     for (let i = 0; i < chain.slots.length; i++) {
       const isCharged = !shadowed.includes(i);
-      const amount = isCharged ? this.#amount(chain, cost, i) : 0;
+      const amount = isCharged ? this.#clampedAmount(chain, cost, i) : 0;
       amounts[i] = isCharged ? amount : NOT_CHARGED;
       this.#buckets.charge(chain.slots[i] as number, amount);
     }
-    return this.#opened(place, chain, cost);
+    return this.#track(row, chain, cost);
   }
 
-  #opened(place: Place, { timed, chargeAt }: Chain, cost: CallCost): ReservationId {
-    const reservation = this.#reservations.idOf(place);
+  #track(row: ReservationRow, { timed, chargeAt }: Chain, cost: CallCost): ReservationId {
+    const reservation = this.#reservations.idOf(row);
     const [at] = timed;
     // Only tool calls cost time.
     if (at !== undefined && (cost[chargeAt[at] as number] as number) > 0) this.#running.add(reservation);
     return reservation;
   }
 
-  #refuse(chain: Chain, cost: CallCost, nowMs: number): ReserveResult {
+  #shortagesOf(chain: Chain, cost: CallCost, nowMs: number): ReserveResult {
     const { kind, shortages } = this.demands(chain, cost, nowMs);
     return { kind, shortages: shortages.filter(({ missing }) => missing > 0) };
   }

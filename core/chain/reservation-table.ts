@@ -10,24 +10,24 @@ import type { Chain } from './chain.ts';
 export type ReservationId = number;
 
 /** The index of an open reservation in the table's arrays. */
-export type Place = number;
+export type ReservationRow = number;
 
 /** The result of `find` if no open reservation has the id. */
-export const NO_PLACE: Place = -1;
+export const NO_ROW: ReservationRow = -1;
 
 /** An open reservation is settled as reserved after this long without a top-up or renewal. */
 export const RESERVATION_DEADLINE_MS = 15 * 60_000;
 
 /** At most 2^20 reservations are open. The other bits of an id count how often its row was used. */
-const MAX_PLACES = 2 ** 20;
+const MAX_ROWS = 2 ** 20;
 
 /** The row of an id is its low bits. The mask also works for ids beyond 32 bits. */
-const PLACE_MASK = MAX_PLACES - 1;
+const ROW_MASK = MAX_ROWS - 1;
 
-const INITIAL_PLACES = 64;
+const INITIAL_ROWS = 64;
 
 /** What a running call was charged beyond its reservation, by position in the chain. */
-export type TopUp = {
+export type TopUpCharges = {
   readonly amounts: Float64Array;
   /** The mark of each bucket's first top-up. Later top-ups are refunded as if they had been made then. */
   readonly marks: Float64Array;
@@ -35,18 +35,18 @@ export type TopUp = {
 
 /** The chain, cost and deadline of each open reservation. */
 export class ReservationTable {
-  #ids = new Float64Array(INITIAL_PLACES);
-  #marks = new Float64Array(INITIAL_PLACES);
-  #startedAtMs = new Float64Array(INITIAL_PLACES);
-  #deadlineMs = new Float64Array(INITIAL_PLACES);
+  #ids = new Float64Array(INITIAL_ROWS);
+  #marks = new Float64Array(INITIAL_ROWS);
+  #startedAtMs = new Float64Array(INITIAL_ROWS);
+  #deadlineMs = new Float64Array(INITIAL_ROWS);
   readonly #chains: (Chain | undefined)[] = [];
   readonly #costs: CallCost[] = [];
   /** Charges by position in the chain, if they differ from the cost. */
   readonly #adjusted: (Float64Array | undefined)[] = [];
-  readonly #toppedUp: (TopUp | undefined)[] = [];
+  readonly #toppedUp: (TopUpCharges | undefined)[] = [];
   readonly #usedSoFar: (CostVector | undefined)[] = [];
   readonly #releasedMarks: (number | undefined)[] = [];
-  readonly #free: Place[] = [];
+  readonly #free: ReservationRow[] = [];
   #changes = 0;
 
   /** A counter that rises whenever a reservation is opened, reports use or ends. */
@@ -60,148 +60,148 @@ export class ReservationTable {
   }
 
   /** Opens a reservation over this chain. Its charges are those of `cost`, unless `adjust` overrides them. */
-  open(chain: Chain, cost: CallCost, mark: number, nowMs: number): Place {
-    const place = this.#free.pop() ?? this.#newPlace(cost);
+  open(chain: Chain, cost: CallCost, mark: number, nowMs: number): ReservationRow {
+    const row = this.#free.pop() ?? this.#newRow(cost);
     this.#changes += 1;
-    this.#chains[place] = chain;
-    this.#costs[place] = cost;
-    this.#marks[place] = mark;
-    this.#startedAtMs[place] = nowMs;
-    this.#deadlineMs[place] = nowMs + RESERVATION_DEADLINE_MS;
-    return place;
+    this.#chains[row] = chain;
+    this.#costs[row] = cost;
+    this.#marks[row] = mark;
+    this.#startedAtMs[row] = nowMs;
+    this.#deadlineMs[row] = nowMs + RESERVATION_DEADLINE_MS;
+    return row;
   }
 
   /** The row of an open reservation, or NO_ROW. */
-  find(reservation: ReservationId): Place {
-    const place = reservation & PLACE_MASK;
-    return this.#chains[place] !== undefined && this.#ids[place] === reservation ? place : NO_PLACE;
+  find(reservation: ReservationId): ReservationRow {
+    const row = reservation & ROW_MASK;
+    return this.#chains[row] !== undefined && this.#ids[row] === reservation ? row : NO_ROW;
   }
 
   /** Ends the reservation. Its id is stale from now on. */
-  close(place: Place): void {
+  close(row: ReservationRow): void {
     this.#changes += 1;
-    this.#chains[place] = undefined;
-    this.#adjusted[place] = undefined;
-    this.#toppedUp[place] = undefined;
-    this.#usedSoFar[place] = undefined;
-    this.#releasedMarks[place] = undefined;
-    this.#ids[place] = this.idOf(place) + MAX_PLACES;
-    this.#free.push(place);
+    this.#chains[row] = undefined;
+    this.#adjusted[row] = undefined;
+    this.#toppedUp[row] = undefined;
+    this.#usedSoFar[row] = undefined;
+    this.#releasedMarks[row] = undefined;
+    this.#ids[row] = this.idOf(row) + MAX_ROWS;
+    this.#free.push(row);
   }
 
-  idOf(place: Place): ReservationId {
-    return this.#ids[place] as number;
+  idOf(row: ReservationRow): ReservationId {
+    return this.#ids[row] as number;
   }
 
   /** The chain of an open reservation. */
-  chainOf(place: Place): Chain {
-    return this.#chains[place] as Chain; // Open places have one.
+  chainOf(row: ReservationRow): Chain {
+    return this.#chains[row] as Chain; // Every open row has one.
   }
 
   /** The cost with which the reservation was made. */
-  costOf(place: Place): CallCost {
-    return this.#costs[place] as CallCost; // As above.
+  costOf(row: ReservationRow): CallCost {
+    return this.#costs[row] as CallCost; // Every open row has one.
   }
 
   /** The initial charges by position in the chain; undefined if they are those of the cost. */
-  adjustedOf(place: Place): Float64Array | undefined {
-    return this.#adjusted[place];
+  adjustedOf(row: ReservationRow): Float64Array | undefined {
+    return this.#adjusted[row];
   }
 
   /** Returns an array for the caller to fill with initial charges that differ from the cost. */
-  adjust(place: Place): Float64Array {
-    const amounts = new Float64Array(this.chainOf(place).slots.length);
-    this.#adjusted[place] = amounts;
+  adjust(row: ReservationRow): Float64Array {
+    const amounts = new Float64Array(this.chainOf(row).slots.length);
+    this.#adjusted[row] = amounts;
     return amounts;
   }
 
   /** Adds `amount` to the initial charge at this position. */
-  raise(place: Place, at: number, amount: number): void {
-    const cost = this.costOf(place);
+  raise(row: ReservationRow, at: number, amount: number): void {
+    const cost = this.costOf(row);
     const amounts =
-      this.#adjusted[place] ??
-      Float64Array.from(this.chainOf(place).chargeAt, (chargeAt) => cost[chargeAt] as number);
+      this.#adjusted[row] ??
+      Float64Array.from(this.chainOf(row).chargeAt, (chargeAt) => cost[chargeAt] as number);
     amounts[at] = (amounts[at] as number) + amount;
-    this.#adjusted[place] = amounts;
+    this.#adjusted[row] = amounts;
   }
 
   /** The reservation's top-ups; undefined if there are none. */
-  toppedUpOf(place: Place): TopUp | undefined {
-    return this.#toppedUp[place];
+  toppedUpOf(row: ReservationRow): TopUpCharges | undefined {
+    return this.#toppedUp[row];
   }
 
   /** The reservation's top-ups, for the caller to modify. Created on first use. */
-  topUp(place: Place): TopUp {
-    const known = this.#toppedUp[place];
+  topUp(row: ReservationRow): TopUpCharges {
+    const known = this.#toppedUp[row];
     if (known !== undefined) return known;
-    const { length } = this.chainOf(place).slots;
+    const { length } = this.chainOf(row).slots;
     const added = { amounts: new Float64Array(length), marks: new Float64Array(length) };
-    this.#toppedUp[place] = added;
+    this.#toppedUp[row] = added;
     return added;
   }
 
   /** What the call has certainly used so far, by unit; undefined before its first report. */
-  usedSoFarOf(place: Place): CostVector | undefined {
-    return this.#usedSoFar[place];
+  usedSoFarOf(row: ReservationRow): CostVector | undefined {
+    return this.#usedSoFar[row];
   }
 
   /** Records what the call has used so far. */
-  use(place: Place, usedSoFar: CostVector): void {
-    this.#usedSoFar[place] = usedSoFar;
+  use(row: ReservationRow, usedSoFar: CostVector): void {
+    this.#usedSoFar[row] = usedSoFar;
     this.#changes += 1;
   }
 
   /** The mark under which the buckets recorded the initial charges. */
-  markOf(place: Place): number {
-    return this.#marks[place] as number;
+  markOf(row: ReservationRow): number {
+    return this.#marks[row] as number;
   }
 
   /** Records the end of `Engine.withhold`. Buckets that refill evenly keep the charge under this mark from now on. */
-  release(place: Place, mark: number): void {
-    this.#releasedMarks[place] = mark;
+  release(row: ReservationRow, mark: number): void {
+    this.#releasedMarks[row] = mark;
   }
 
   /** The mark from `release`; undefined if the reservation was not released. */
-  releasedMarkOf(place: Place): number | undefined {
-    return this.#releasedMarks[place];
+  releasedMarkOf(row: ReservationRow): number | undefined {
+    return this.#releasedMarks[row];
   }
 
-  startedAtMs(place: Place): number {
-    return this.#startedAtMs[place] as number;
+  startedAtMs(row: ReservationRow): number {
+    return this.#startedAtMs[row] as number;
   }
 
   /** Moves the deadline to `ttlMs` from now. */
-  renew(place: Place, ttlMs: number, nowMs: number): void {
-    this.#deadlineMs[place] = nowMs + ttlMs;
+  renew(row: ReservationRow, ttlMs: number, nowMs: number): void {
+    this.#deadlineMs[row] = nowMs + ttlMs;
   }
 
   /** Calls `visit` for every open reservation whose chain has this bucket, with the bucket's position in the chain. */
-  forEachAt(slot: Slot, visit: (place: Place, at: number) => void): void {
-    for (let place = 0; place < this.#chains.length; place++) {
-      const at = this.#chains[place]?.slots.indexOf(slot) ?? -1;
-      if (at >= 0) visit(place, at);
+  forEachAt(slot: Slot, visit: (row: ReservationRow, at: number) => void): void {
+    for (let row = 0; row < this.#chains.length; row++) {
+      const at = this.#chains[row]?.slots.indexOf(slot) ?? -1;
+      if (at >= 0) visit(row, at);
     }
   }
 
   /** Open reservations whose deadline has passed. */
   overdue(nowMs: number): ReservationId[] {
-    return this.#chains.flatMap((chain, place) =>
-      chain !== undefined && (this.#deadlineMs[place] as number) <= nowMs ? [this.idOf(place)] : [],
+    return this.#chains.flatMap((chain, row) =>
+      chain !== undefined && (this.#deadlineMs[row] as number) <= nowMs ? [this.idOf(row)] : [],
     );
   }
 
-  #newPlace(cost: CallCost): Place {
-    const place = this.#chains.length;
-    if (place === MAX_PLACES) throw new Error(`more than ${MAX_PLACES} open reservations`);
-    if (place === this.#ids.length) this.#grow();
+  #newRow(cost: CallCost): ReservationRow {
+    const row = this.#chains.length;
+    if (row === MAX_ROWS) throw new Error(`more than ${MAX_ROWS} open reservations`);
+    if (row === this.#ids.length) this.#grow();
     this.#chains.push(undefined);
     this.#costs.push(cost);
     this.#adjusted.push(undefined);
     this.#toppedUp.push(undefined);
     this.#usedSoFar.push(undefined);
     this.#releasedMarks.push(undefined);
-    this.#ids[place] = place;
-    return place;
+    this.#ids[row] = row;
+    return row;
   }
 
   #grow(): void {

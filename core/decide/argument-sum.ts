@@ -57,7 +57,7 @@ export function sumsOf(rules: readonly LimitRule[], { args }: Call): Sums | unde
 export function withSums(request: DecideRequest, { rules, sums }: Chain): DecideRequest {
   if (sums.length === 0) return request;
   const { call, cost, terms } = request;
-  const known = terms?.kind === 'asked' ? terms.sums : sumsOf(rules, call);
+  const known = terms?.kind === 'requested' ? terms.sums : sumsOf(rules, call);
   const amounts = sums.map((at) => known?.[(rules[at] as LimitRule).id] ?? 0);
   return { ...request, cost: [...Array.from(cost).slice(0, FIRST_SUM), ...amounts] };
 }
@@ -70,7 +70,7 @@ export function denyUnsummed(
   { rules, sums }: Chain,
   mode: Mode,
 ): Denial | undefined {
-  if (sums.length === 0 || terms?.kind === 'asked') return undefined;
+  if (sums.length === 0 || terms?.kind === 'requested') return undefined;
   const rule = rules.find(
     ({ argument, shadow }) =>
       argument !== undefined &&

@@ -75,11 +75,12 @@ export function isCheaper(price: Price, than: Price): boolean {
 /**
  * False if the price table shows that the model of `price` cannot serve a call written for the model of `requested`.
  */
-export function canTake(price: Price, asked: Price, needs: ModelNeeds): boolean {
+export function canTake(price: Price, requested: Price, needs: ModelNeeds): boolean {
   const { inputTokens, leastOutputTokens, tier = '' } = needs;
   const { maxInputTokens = inputTokens, maxOutputTokens = leastOutputTokens } = price;
   // Input that fits the requested model also fits a model with an equal window, whatever the estimate is.
-  const hasRoom = inputTokens <= maxInputTokens || maxInputTokens >= (asked.maxInputTokens ?? inputTokens);
-  const hasTier = price.tierInputMicrosPerMTok.has(tier) || !asked.tierInputMicrosPerMTok.has(tier);
+  const hasRoom =
+    inputTokens <= maxInputTokens || maxInputTokens >= (requested.maxInputTokens ?? inputTokens);
+  const hasTier = price.tierInputMicrosPerMTok.has(tier) || !requested.tierInputMicrosPerMTok.has(tier);
   return hasRoom && hasTier && leastOutputTokens <= maxOutputTokens;
 }

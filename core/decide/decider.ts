@@ -51,7 +51,7 @@ export type DeciderCounts = {
 /** The fields of a request that determine its chain. */
 type ChainRequest = Pick<DecideRequest, 'call' | 'cost' | 'terms' | 'countedBy'>;
 
-const NOTHING_TO_ASK: readonly LimitRule[] = [];
+const NO_RULES: readonly LimitRule[] = [];
 
 /** Memory bounds of a decider. */
 export type DeciderBounds = KeyBounds & { readonly maxChains: number };
@@ -64,7 +64,7 @@ export type DeciderBounds = KeyBounds & { readonly maxChains: number };
  */
 export class Decider<Shared extends SharedBuckets = SharedBuckets> {
   readonly #buckets = new BucketTable();
-  readonly #room = new AdmissionQueue(this.#buckets);
+  readonly #queue = new AdmissionQueue(this.#buckets);
   readonly #engine = new Engine(this.#buckets);
   readonly #keys: KeyTable;
   readonly #chains: ChainCache;
@@ -87,22 +87,22 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
   constructor(bounds: DeciderBounds, past: Past = {}, Shared?: new (tables: LimitTables) => Shared) {
     const sharing = past.isShared === true ? this.#engine : undefined;
     this.#durable = past.saved && new DurableUse(this.#buckets, sharing);
-    const isInUse = (slot: number): boolean => this.#room.isPinned(slot) || this.ownerBuckets.isLeased(slot);
+    const isInUse = (slot: number): boolean => this.#queue.isPinned(slot) || this.ownerBuckets.isLeased(slot);
     this.idle = new IdleBudgets(this.#buckets, this.#durable, isInUse);
     const use: SlotUse = {
       swept: (slot, rule, nowMs) => this.idle.sweep(slot, rule, nowMs),
       isPinned: (slot) =>
-        this.#room.isPinned(slot) ||
+        this.#queue.isPinned(slot) ||
         this.shared?.isPinned(slot) === true ||
         this.ownerBuckets.isLeased(slot) ||
         this.#durable?.isPinned(slot) === true,
       reshaped: (slot) => {
-        this.#room.reshaped(slot);
+        this.#queue.reshaped(slot);
         this.#durable?.reshaped(slot);
       },
       made: (slot, name, from) => this.#durable?.track(slot, name, from),
       forget: (slot) => {
-        this.#room.forget(slot);
+        this.#queue.forget(slot);
         this.#standings.forget(slot);
         this.idle.forget(slot);
         this.#durable?.forget(slot);
@@ -117,13 +117,13 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
       durable: this.#durable,
       returnableOf: (slot) => this.#engine.returnableOf(slot),
       changed: (slot, nowMs) => {
-        this.#room.reshaped(slot);
-        this.#room.tryAll(nowMs);
+        this.#queue.reshaped(slot);
+        this.#queue.tryAll(nowMs);
       },
     });
     this.ownerBuckets = new OwnerBuckets({
       ...tables,
-      isAwaited: (slot) => this.#room.isPinned(slot),
+      isAwaited: (slot) => this.#queue.isPinned(slot),
       touch: (slot) => this.#durable?.touch([slot]),
       isUnsaved: (slot) => this.#durable?.isUnsaved([slot]) === true,
     });
@@ -139,7 +139,7 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
     const keys = this.#keys;
     return {
       reservations: this.#engine.openReservations,
-      held: this.#room.held,
+      held: this.#queue.held,
       keys: { trusted: keys.sizeOf('trusted'), claimed: keys.sizeOf('claimed') },
       overflow: { trusted: keys.overflowSizeOf('trusted'), claimed: keys.overflowSizeOf('claimed') },
     };
@@ -159,7 +159,7 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
     this.shared?.apply(policySet.rules, nowMs);
     this.#policySet = policySet;
     this.idle.isOn = policySet.rules.some(({ idleMs }) => idleMs !== undefined);
-    this.#room.tryAll(nowMs);
+    this.#queue.tryAll(nowMs);
   }
 
   /**
@@ -167,9 +167,9 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
    * other method. Until the first call, the wall clock is assumed to equal `nowMs`.
    */
   setWallClock(nowMs: number, wallMs: number): void {
-    const isTurn = wallMs >= this.#buckets.nextResetWallMs;
+    const isNewPeriod = wallMs >= this.#buckets.nextResetWallMs;
     this.#buckets.setWallClock(nowMs, wallMs);
-    if (isTurn) this.#room.tryAll(nowMs);
+    if (isNewPeriod) this.#queue.tryAll(nowMs);
   }
 
   /** When the next period of a budget ends, by the wall clock; Infinity without budgets. */
@@ -183,16 +183,17 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
       return { kind: 'deny', denial: denyMissingPolicies(given.callerHash()) };
     const chain = this.#ownChainOf(given, true, nowMs);
     const request = withSums(given, chain);
-    const toAsk = toAskOf(chain, request.terms);
-    if (toAsk.length > 0) {
+    const atOwners = ungrantedRulesOf(chain, request.terms);
+    if (atOwners.length > 0) {
       const denial = findPermanentDenial(request, chain.whole ?? chain, 'Enforce');
       if (denial !== undefined) return { kind: 'deny', denial };
       // Skip the round trip to the owner if a local limit denies the call anyway.
-      if (this.#preview(request, chain, nowMs).kind !== 'deny') return { kind: 'ask', rules: toAsk };
+      if (this.#preview(request, chain, nowMs).kind !== 'deny')
+        return { kind: 'needs-owner', rules: atOwners };
     }
     const tried = this.#attempt(request, chain, nowMs);
     if (tried.kind === 'final') return tried.final;
-    const waiting = this.#room.wait(request, chain, tried.shortages, nowMs);
+    const waiting = this.#queue.wait(request, chain, tried.shortages, nowMs);
     if (waiting.kind === 'hold') return waiting;
     return { kind: 'deny', denial: this.#denyUntil(chain, waiting.shortages, waiting.waitMs) };
   }
@@ -223,36 +224,36 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
   }
 
   #preview(request: DecideRequest, chain: Chain, nowMs: number): Preview {
-    const forGood = findPermanentDenial(request, chain, 'Enforce');
-    if (forGood !== undefined) return { kind: 'deny', chain, denial: forGood };
-    const mustWait = this.#room.isAheadOf(chain, request.cost);
+    const permanent = findPermanentDenial(request, chain, 'Enforce');
+    if (permanent !== undefined) return { kind: 'deny', chain, denial: permanent };
+    const mustWait = this.#queue.isAheadOf(chain, request.cost);
     const demands = this.#engine.demands(chain, this.#fit(request, chain, nowMs).cost, nowMs);
-    const asked = mustWait ? demands.shortages : demands.shortages.filter(({ missing }) => missing > 0);
-    if (demands.kind === 'too-large') return { kind: 'deny', chain, denial: denyTooLarge(chain, asked) };
-    if (asked.length === 0) return { kind: 'allow', chain };
-    const waiting = this.#room.preview(request, chain, asked, nowMs);
+    const blocking = mustWait ? demands.shortages : demands.shortages.filter(({ missing }) => missing > 0);
+    if (demands.kind === 'too-large') return { kind: 'deny', chain, denial: denyTooLarge(chain, blocking) };
+    if (blocking.length === 0) return { kind: 'allow', chain };
+    const waiting = this.#queue.preview(request, chain, blocking, nowMs);
     if (waiting.kind === 'hold') return { kind: 'hold', chain, waitMs: waiting.waitMs };
     return { kind: 'deny', chain, denial: this.#denyUntil(chain, waiting.shortages, waiting.waitMs) };
   }
 
   /** Decides the held calls that fit now or have reached their deadline. */
   wake(nowMs: number): Woken[] {
-    if (this.#room.held === 0) return [];
-    return this.#room.wake(
+    if (this.#queue.held === 0) return [];
+    return this.#queue.wake(
       (held) => this.#tryHeld(held, nowMs),
-      (held) => this.#lastWord(held, nowMs),
+      (held) => this.#decideFinally(held, nowMs),
       nowMs,
     );
   }
 
   /** The latest time at which to call `wake`; Infinity if no call is held. */
   nextWakeMs(): number {
-    return this.#room.nextWakeMs();
+    return this.#queue.nextWakeMs();
   }
 
   /** Cancels a held call. False if it was already decided. */
   giveUp(held: HeldCall): boolean {
-    return this.#room.giveUp(held);
+    return this.#queue.giveUp(held);
   }
 
   /** Ends a reservation and charges the actual use; undefined means as reserved. False if it had already ended. */
@@ -264,7 +265,7 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
     shares?.beforeSettling(chain.slots, nowMs);
     this.#engine.settle(reservation, actual, nowMs);
     shares?.afterSettling(chain.slots, startedAtMs, nowMs);
-    this.#room.ended(chain, nowMs - startedAtMs, nowMs);
+    this.#queue.ended(chain, nowMs - startedAtMs, nowMs);
     this.#durable?.touch(chain.slots);
     return true;
   }
@@ -317,7 +318,7 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
    */
   adoptUse(find: FindUse, isAll: boolean, nowMs: number): void {
     // Held calls also wait for refunds from calls of other processes.
-    if (this.#durable?.adopt(find, isAll, nowMs)) this.#room.tryAll(nowMs);
+    if (this.#durable?.adopt(find, isAll, nowMs)) this.#queue.tryAll(nowMs);
   }
 
   /** True if a bucket of the chain had unsaved use at the last `dueUse`. */
@@ -348,7 +349,7 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
     for (const reservation of overdue) this.settle(reservation, undefined, nowMs);
     this.idle.catchUp(nowMs);
     this.#keys.sweep(nowMs);
-    this.#room.sweep(nowMs);
+    this.#queue.sweep(nowMs);
     return overdue;
   }
 
@@ -400,7 +401,7 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
   }
 
   #wholeChainOf({ call, terms, countedBy }: ChainRequest, nowMs: number): Chain {
-    if (terms?.kind === 'asked') return this.#chains.chainOfRules(terms.rules, call, nowMs);
+    if (terms?.kind === 'requested') return this.#chains.chainOfRules(terms.rules, call, nowMs);
     const chain = this.#chains.chainOf(call, nowMs);
     return countedBy === undefined ? chain : chainUncounted(chain, countedBy);
   }
@@ -443,7 +444,7 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
 
   /** Decides a new call, unless it must wait. It must wait behind held calls even if it fits. */
   #attempt(request: DecideRequest, chain: Chain, nowMs: number): Attempt<FinalDecision> {
-    if (!this.#room.isAheadOf(chain, request.cost)) return this.#reserve(request, chain, nowMs);
+    if (!this.#queue.isAheadOf(chain, request.cost)) return this.#reserve(request, chain, nowMs);
     const denial = findPermanentDenial(request, chain, 'Enforce');
     if (denial !== undefined) return { kind: 'final', final: { kind: 'deny', denial } };
     const demands = this.#engine.demands(chain, this.#fit(request, chain, nowMs).cost, nowMs);
@@ -458,7 +459,7 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
     if (atOnce !== NOT_RESERVED) {
       if (chain.sessions.length > 0)
         addSession(chain, request.call.session, this.#buckets, { nowMs, shadowed: [] });
-      return this.#admitted(request, chain, atOnce, undefined);
+      return this.#allow(request, chain, atOnce, undefined);
     }
     const fitted = this.#fit(request, chain, nowMs);
     const result = this.#engine.reserve(chain, fitted.cost, nowMs);
@@ -467,10 +468,10 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
         return result;
       case 'too-large':
         return { kind: 'final', final: tooLarge(chain, result.shortages) };
-      case 'admitted': {
+      case 'allowed': {
         addSession(chain, request.call.session, this.#buckets, { nowMs, shadowed: result.shadowed });
         const shadow = this.#denyShadowed(request, chain, result.shadowed, nowMs);
-        return this.#admitted(fitted, chain, result.reservation, shadow);
+        return this.#allow(fitted, chain, result.reservation, shadow);
       }
     }
   }
@@ -481,13 +482,13 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
   }
 
   /** `shadow`: the denial from Shadow rules that lacked capacity. */
-  #admitted(
+  #allow(
     request: DecideRequest,
     chain: Chain,
     reservation: ReservationId,
     shadow: Denial | undefined,
   ): Attempt<FinalDecision> {
-    this.#room.admitted(chain, request);
+    this.#queue.allowed(chain, request);
     this.#durable?.touch(chain.slots);
     const final = {
       kind: 'allow',
@@ -513,7 +514,7 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
     if (kind === 'too-large') return denyTooLarge(chain, shortages);
     const short = shortages.filter(({ missing }) => missing > 0);
     if (short.length === 0) return undefined;
-    const waits = short.map((demand) => ({ ...demand, waitMs: this.#room.leastWaitMs(demand) }));
+    const waits = short.map((demand) => ({ ...demand, waitMs: this.#queue.leastWaitMs(demand) }));
     waits.sort((a, b) => b.waitMs - a.waitMs);
     return this.#denyUntil(chain, waits, waits[0]?.waitMs ?? 0);
   }
@@ -529,8 +530,8 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
   /** Tries a held call again. Policies and levels may have changed, so it may now be short on a limit without holds. */
   #tryHeld(held: HeldCall, nowMs: number): HeldAttempt<Woken['decision']> {
     const chain = this.#ownChainOf(held, false, nowMs);
-    const toAsk = toAskOf(chain, held.terms);
-    if (toAsk.length > 0) return { kind: 'final', final: { kind: 'ask', rules: toAsk } };
+    const atOwners = ungrantedRulesOf(chain, held.terms);
+    if (atOwners.length > 0) return { kind: 'final', final: { kind: 'needs-owner', rules: atOwners } };
     const tried = this.#reserve(withSums(asRequest(held), chain), chain, nowMs);
     const isHoldable = ({ at, missing, returnable, waitMs }: Demand): boolean => {
       const { maxWaitMs, shape } = chain.rules[at] as LimitRule;
@@ -542,7 +543,7 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
   }
 
   /** Decides a held call that may wait no longer, like a new call that cannot be held. */
-  #lastWord(held: HeldCall, nowMs: number): Woken['decision'] {
+  #decideFinally(held: HeldCall, nowMs: number): Woken['decision'] {
     const decision = this.decide(asRequest(held), nowMs);
     if (decision.kind === 'hold') throw new Error('a call was held beyond its deadline');
     return decision;
@@ -555,8 +556,8 @@ function asRequest({ callerHash, ...held }: HeldCall): DecideRequest {
 }
 
 /** The shared rules outside this local chain whose owners have not granted the call yet. */
-function toAskOf({ whole, rules }: Chain, terms: SharedTerms | undefined): readonly LimitRule[] {
-  if (whole === undefined) return NOTHING_TO_ASK;
+function ungrantedRulesOf({ whole, rules }: Chain, terms: SharedTerms | undefined): readonly LimitRule[] {
+  if (whole === undefined) return NO_RULES;
   const granted = terms?.kind === 'granted' ? terms.rules : undefined;
   return whole.rules.filter((rule) => !rules.includes(rule) && !granted?.has(rule.id));
 }

@@ -4,7 +4,7 @@ import type { Chain } from '../chain/chain.ts';
 import type { ReservationId } from '../chain/engine.ts';
 import type { Denial } from '../denial/denial.ts';
 import type { LimitRule } from '../policy/plan.ts';
-import type { Woken as WokenCall } from '../queue/admission-queue.ts';
+import type { WokenCall } from '../queue/admission-queue.ts';
 import type { HeldCall } from '../queue/hold-queue.ts';
 import type { SentCap } from './output-cap.ts';
 
@@ -21,13 +21,13 @@ export type Decision =
       readonly shadow: Denial | undefined;
     }
   /** Reserve at the owners of these rules, then decide again with their grant. Nothing was charged or queued. */
-  | { readonly kind: 'ask'; readonly rules: readonly LimitRule[] }
+  | { readonly kind: 'needs-owner'; readonly rules: readonly LimitRule[] }
   /** Decided later by `wake`, or cancelled by `giveUp`. */
   | { readonly kind: 'hold'; readonly held: HeldCall }
   | { readonly kind: 'deny'; readonly denial: Denial };
 
 /** A decision that needs no more waiting. */
-export type FinalDecision = Exclude<Decision, { kind: 'hold' | 'ask' }>;
+export type FinalDecision = Exclude<Decision, { kind: 'hold' | 'needs-owner' }>;
 
 /** The result of a dry run. `chain` is undefined before the first policies. */
 export type Preview =

@@ -10,7 +10,7 @@ import {
 } from '../call/cost.ts';
 import { UNIT_INDEX, WITH_CACHE_READS } from '../call/unit.ts';
 import type { Chain } from '../chain/chain.ts';
-import type { Engine, Room } from '../chain/engine.ts';
+import type { Engine, RoomTime } from '../chain/engine.ts';
 
 /** A call's cost, and its output cap if that may be lowered. */
 export type CappedCall = { readonly cost: CallCost; readonly output?: OutputCap | undefined };
@@ -33,7 +33,7 @@ export function fitOutput<T extends CappedCall>(call: T, engine: Engine, chain: 
   if (call.output === undefined || engine.hasRoom(chain, cost, 'now', nowMs)) return call;
   // These fields may be computed on access, so read them once.
   const { tokens: most, leastBeside, price } = call.output;
-  const fits = (tokens: number, room: Room = 'now'): boolean =>
+  const fits = (tokens: number, room: RoomTime = 'now'): boolean =>
     engine.hasRoom(chain, costWith(cost, price, tokens), room, nowMs);
   const least = fits(leastBeside, 'later') ? leastBeside : call.output.least;
   return lowerOutput(call, fits(least) ? largest(least, most, fits) : least);

@@ -16,7 +16,7 @@ export type DeciderTables = LimitTables & {
 /** Tracks which buckets have leased shares. Time is whole monotonic milliseconds. */
 export class OwnerBuckets {
   readonly tables: DeciderTables;
-  readonly #lent = new Set<Slot>();
+  readonly #leased = new Set<Slot>();
 
   constructor(tables: DeciderTables) {
     this.tables = tables;
@@ -29,18 +29,18 @@ export class OwnerBuckets {
 
   /** Marks the bucket as leased, so that it is not evicted. */
   pin(slot: Slot): void {
-    this.#lent.add(slot);
+    this.#leased.add(slot);
   }
 
   /** No sidecar holds a share of this bucket any more. */
   unpin(slot: Slot): void {
-    this.#lent.delete(slot);
+    this.#leased.delete(slot);
     this.tables.standings.setElsewhere(slot, undefined);
   }
 
   /** True between `pin` and `unpin`. */
   isLeased(slot: Slot): boolean {
-    return this.#lent.has(slot);
+    return this.#leased.has(slot);
   }
 
   /** Runs `decide` with the `kept` units temporarily taken out of their buckets. */

@@ -39,11 +39,11 @@ export class SessionBounds {
       if (own !== mode) continue;
       if (depth > maxSubagentDepth) {
         const numbers = `subagents to a depth of ${maxSubagentDepth}, and this one is at depth ${depth}`;
-        return refuse('SUBAGENT_TOO_DEEP', policy, numbers);
+        return denySession('SUBAGENT_TOO_DEEP', policy, numbers);
       }
       if (maxAgeMs !== undefined && ageMs >= maxAgeMs) {
         const numbers = `a session ${maxAgeMs / 1_000} s, and this one began ${Math.floor(ageMs / 1_000)} s ago`;
-        return refuse('SESSION_TOO_OLD', policy, numbers);
+        return denySession('SESSION_TOO_OLD', policy, numbers);
       }
     }
     return undefined;
@@ -55,7 +55,7 @@ function keyOf({ agent, user, userVerified, session }: Call): string {
   return `${agent}\n${userVerified ? user : ''}\n${session}`;
 }
 
-function refuse(reason: Reason, policy: PolicyName, numbers: string): Denial {
+function denySession(reason: Reason, policy: PolicyName, numbers: string): Denial {
   const detail = `The policy ${policyLabel(policy)} allows ${numbers}.`;
   return { class: 'FORBIDDEN', reason, waitMs: 0, violations: [], policy, detail };
 }

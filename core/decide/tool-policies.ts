@@ -16,7 +16,7 @@ export type RestrictedTool = { readonly denial: Denial; readonly hides: boolean 
 export type TaskTimes = Omit<LongRunning, 'tools'>;
 
 /** Tool globs of enforced rules: those that deny every call, those of other limits, and each list of allowed tools. */
-type Named = {
+type ToolGlobs = {
   readonly denied: readonly string[];
   readonly limited: readonly string[];
   readonly allowed: readonly (readonly string[])[];
@@ -34,7 +34,7 @@ export class ToolPolicies {
   readonly hidesTools: boolean;
   /** Some enforced policy turns long calls into tasks. */
   readonly hasLongRunning: boolean;
-  readonly #named: Named;
+  readonly #globs: ToolGlobs;
   readonly #unconditional: readonly Restriction[];
   readonly #longRunning: readonly LongRunning[];
 
@@ -48,7 +48,7 @@ export class ToolPolicies {
     this.hidesTools = enforced.some(({ hides }) => hides);
     this.limitsTools = tools.length > 0 || rules.some(isAboutTools);
     this.enforcesTools = enforced.length > 0 || rules.some((rule) => !rule.shadow && isAboutTools(rule));
-    this.#named = namedBy(
+    this.#globs = globsOf(
       rules.filter(({ shadow }) => !shadow),
       enforced,
     );
@@ -59,7 +59,7 @@ export class ToolPolicies {
    * tools. A limit does not count if `allowedTools` omits the name, because those calls would be denied.
    */
   namesTool(name: string): boolean {
-    const { denied, limited, allowed } = this.#named;
+    const { denied, limited, allowed } = this.#globs;
     const has = (globs: readonly string[]): boolean => matchesTool(globs, [name]);
     return has(denied) || (has(limited) && allowed.every(has));
   }
@@ -82,7 +82,7 @@ export class ToolPolicies {
   }
 }
 
-function namedBy(rules: readonly LimitRule[], tools: readonly ToolRule[]): Named {
+function globsOf(rules: readonly LimitRule[], tools: readonly ToolRule[]): ToolGlobs {
   const zeros = rules.filter(({ quota, match }) => quota === 0 && match.when === undefined);
   return {
     denied: [

@@ -4,14 +4,14 @@
 import type { KeyPart } from '../call/call.ts';
 import { toWhole } from './amount.ts';
 import type { Denial, DenyClass, Reason, Violation } from './denial.ts';
-import { type Action, DENY_CLASS_RULES, executedOf } from './deny-class.ts';
+import { type AdvisedAction, DENY_CLASS_RULES, executedOf } from './deny-class.ts';
 import { fitDenial } from './fit-denial.ts';
 import { announcedWait } from './retry-after.ts';
 import { UNIT_LABELS } from './unit-label.ts';
 import { countedViolations, maxPerCallOf } from './violation.ts';
 
 /** The level of the limit that denied the call; `policy` if one bucket serves all calls that the policy selects. */
-export type Scope = KeyPart | 'policy';
+export type DenialScope = KeyPart | 'policy';
 
 type PolicyReference = {
   /** Null for a ClusterRateLimitPolicy. */
@@ -41,14 +41,14 @@ export type Backpressure = {
   readonly decisionId: string;
   readonly class: DenyClass;
   readonly reason: Reason;
-  readonly action: Action;
+  readonly action: AdvisedAction;
   /** False guarantees that the call reached no upstream. Null: it may have. */
   readonly executed: false | null;
   /** Whether the same call, unchanged, may pass later. */
   readonly retryable: boolean;
   /** A sufficient wait, jitter included, at least 1. */
   readonly retryAfterMs: number | null;
-  readonly scope: Scope | null;
+  readonly scope: DenialScope | null;
   readonly policy: PolicyReference | null;
   /** The binding limit; null if its numbers are not the cause. */
   readonly limit: LimitReading | null;
@@ -83,7 +83,7 @@ const SCOPE_ORDER: readonly KeyPart[] = [
  * The scope of a limit: the narrowest part of its key, in the order session, user, tool, model, upstream, pod, agent,
  * tenant; `policy` for an empty key.
  */
-export function scopeOf(per: readonly KeyPart[]): Scope {
+export function scopeOf(per: readonly KeyPart[]): DenialScope {
   return SCOPE_ORDER.find((part) => per.includes(part)) ?? 'policy';
 }
 

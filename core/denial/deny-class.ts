@@ -4,7 +4,7 @@
 import type { Denial, DenyClass, Reason } from './denial.ts';
 
 /** What an agent's loop should do about a denial. */
-export type Action = 'wait' | 'reduce' | 'use_task' | 'stop' | 'ask_human';
+export type AdvisedAction = 'wait' | 'reduce' | 'use_task' | 'stop' | 'ask_human';
 
 /**
  * How a class announces its wait.
@@ -29,7 +29,7 @@ export type DenyClassRule = {
   readonly retryAfter: RetryAfterRule;
   /** `x-should-retry`, which the OpenAI and Anthropic SDKs obey. Absent: they decide by status and Retry-After. */
   readonly shouldRetry: 'absent' | 'false';
-  readonly action: Action;
+  readonly action: AdvisedAction;
   /** True when the same call, unchanged, may pass later. */
   readonly retryable: boolean;
 };

@@ -4,7 +4,7 @@
 import type { Denial, PolicyName, Violation } from './denial.ts';
 
 /** How much of a denial is shown. */
-type Shape = { readonly violations: number; readonly nameLength: number };
+type DenialShape = { readonly violations: number; readonly nameLength: number };
 
 /** Most violations that any signal lists. */
 export const MAX_VIOLATIONS = 8;
@@ -12,7 +12,7 @@ export const MAX_VIOLATIONS = 8;
 const MAX_DETAIL_LENGTH = 200;
 
 /** From the most to the least: fewer violations first, then shorter names. */
-const SHAPES: readonly [Shape, ...Shape[]] = [
+const SHAPES: readonly [DenialShape, ...DenialShape[]] = [
   { violations: MAX_VIOLATIONS, nameLength: 253 },
   { violations: 4, nameLength: 253 },
   { violations: 2, nameLength: 253 },
@@ -37,7 +37,7 @@ export function fitDenial<T>(denial: Denial, make: (fitted: Denial) => T, fits: 
   return made;
 }
 
-function shapeDenial(denial: Denial, shape: Shape): Denial {
+function shapeDenial(denial: Denial, shape: DenialShape): Denial {
   const { policy } = denial;
   return {
     ...denial,

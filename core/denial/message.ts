@@ -40,8 +40,8 @@ export function toCause(denial: Denial): string {
   if (binding === undefined) return toPlainCause(denial);
   const pace = denial.reason === 'PACE_EXCEEDED' ? ` ${PACE}` : '';
   const cause = toLimitCause(denial.class, binding) + pace;
-  const isSilent = denial.detail === '' || STOP_WORDS.test(denial.detail);
-  return isSilent ? cause : `${cause} ${toSentence(denial.detail)}`;
+  const omitsDetail = denial.detail === '' || STOP_WORDS.test(denial.detail);
+  return omitsDetail ? cause : `${cause} ${toSentence(denial.detail)}`;
 }
 
 /** The cause of a denial that the numbers of a limit do not explain. */

@@ -21,10 +21,10 @@ export type BudgetState = Omit<BudgetFigures, 'extra' | 'left'> & {
 };
 
 /** `extras`: the new extra amounts; absent if nothing changes. */
-export type Changed = { readonly result: BudgetResult; readonly extras?: Extras };
+export type ExtrasChange = { readonly result: BudgetResult; readonly extras?: Extras };
 
 /** The effect of an act. An undo takes back nothing that is spent, held or leased. Later additions are spent last. */
-export function changeExtras(state: BudgetState, act: BudgetAct): Changed {
+export function changeExtras(state: BudgetState, act: BudgetAct): ExtrasChange {
   const { extras: before = NO_EXTRAS, limit, spent } = state;
   const known = before.entries.find(({ id }) => id === act.id);
   if (known !== undefined)
@@ -40,11 +40,15 @@ export function changeExtras(state: BudgetState, act: BudgetAct): Changed {
 
 /** True if an undo would take back more after sidecars have returned their shares. */
 export function wantsLeased(state: BudgetState, act: BudgetAct): boolean {
-  const takenOf = ({ result }: Changed): number => (result.outcome === 'done' ? result.units : 0);
+  const takenOf = ({ result }: ExtrasChange): number => (result.outcome === 'done' ? result.units : 0);
   return takenOf(changeExtras({ ...state, leased: 0 }, act)) > takenOf(changeExtras(state, act));
 }
 
-function undo(state: BudgetState, before: Extras, { id, atMs, of }: BudgetAct & { kind: 'undo' }): Changed {
+function undo(
+  state: BudgetState,
+  before: Extras,
+  { id, atMs, of }: BudgetAct & { kind: 'undo' },
+): ExtrasChange {
   const at = before.entries.findIndex((entry) => entry.id === of);
   const given = before.entries[at];
   if (given === undefined) return { result: { outcome: 'no-such-act' } };
@@ -63,7 +67,7 @@ function raise(extras: Extras, { isReset }: Entry, units: number): Extras {
   return { ...extras, units: extras.units + units, resetUnits: extras.resetUnits + (isReset ? units : 0) };
 }
 
-function done(state: BudgetState, changed: Extras, entry: Entry): Changed {
+function done(state: BudgetState, changed: Extras, entry: Entry): ExtrasChange {
   const entries = [...changed.entries, entry];
   const dropped = entries.length > MAX_ENTRIES ? entries.shift() : undefined;
   const extras = { ...changed, entries, fromMs: Math.max(changed.fromMs, (dropped?.atMs ?? -1) + 1) };

@@ -57,7 +57,7 @@ export type DueUse = {
   readonly slots: readonly Slot[];
 };
 
-type Tracked = {
+type TrackedBucket = {
   readonly name: BucketName;
   /** The saved use, if any. */
   saved: SavedUse | undefined;
@@ -97,12 +97,12 @@ export class DurableUse {
   readonly #buckets: BucketTable;
   readonly #sharing: Sharing | undefined;
   readonly #names = new Map<Slot, BucketName>();
-  readonly #tracked = new Map<Slot, Tracked>();
+  readonly #tracked = new Map<Slot, TrackedBucket>();
   readonly #touched = new Set<Slot>();
   /** New budgets whose saved use has not been read yet. Other processes may have spent from them. */
   readonly #unknown = new Set<Slot>();
   /** Set while this process has the lock on the shared storage. */
-  #look: { readonly find: FindUse; readonly nowMs: number } | undefined;
+  #locked: { readonly find: FindUse; readonly nowMs: number } | undefined;
   #forgotten: BucketName[] = [];
 
   constructor(buckets: BucketTable, sharing?: Sharing) {
@@ -119,7 +119,7 @@ export class DurableUse {
     if (saved === undefined) this.#touched.add(slot);
     if (!isShared) return;
     this.#unknown.add(slot);
-    if (this.#look !== undefined) this.#adopt(slot, this.#look.find, this.#look.nowMs);
+    if (this.#locked !== undefined) this.#adopt(slot, this.#locked.find, this.#locked.nowMs);
   }
 
   /**
@@ -169,7 +169,7 @@ export class DurableUse {
     let isChanged = false;
     for (const slot of isAll ? this.#tracked.keys() : this.#unknown)
       isChanged = this.#adopt(slot, find, nowMs) || isChanged;
-    this.#look = { find, nowMs };
+    this.#locked = { find, nowMs };
     return isChanged;
   }
 
@@ -187,7 +187,9 @@ export class DurableUse {
   /** True if everything that other processes have done to this bucket is known. */
   isUpToDate(slot: Slot): boolean {
     return (
-      this.#sharing === undefined || this.#look !== undefined || this.#tracked.get(slot)?.saved === undefined
+      this.#sharing === undefined ||
+      this.#locked !== undefined ||
+      this.#tracked.get(slot)?.saved === undefined
     );
   }
 
@@ -199,7 +201,7 @@ export class DurableUse {
 
   /** The use that must be saved; undefined if there is none. It stays due until `written`. */
   due(nowMs: number): DueUse | undefined {
-    this.#look = undefined;
+    this.#locked = undefined;
     for (const slot of this.#touched) if (!this.#isDue(slot, nowMs)) this.#touched.delete(slot);
     if (this.#touched.size + this.#forgotten.length === 0) return undefined;
     const slots = [...this.#touched].filter((slot) => !this.#unknown.has(slot));
@@ -246,7 +248,7 @@ export class DurableUse {
   }
 
   #adopt(slot: Slot, find: FindUse, nowMs: number): boolean {
-    const tracked = this.#tracked.get(slot) as Tracked; // Only tracked slots are adopted.
+    const tracked = this.#tracked.get(slot) as TrackedBucket; // Only tracked slots are adopted.
     const found = find(tracked.name);
     if (found === undefined) return false;
     const { saved, held, hasOwn } = found;
@@ -270,7 +272,7 @@ export class DurableUse {
   #isDue(slot: Slot, nowMs: number): boolean {
     if (this.hasUnsavedExtras(slot)) return true;
     const { used, idleEnd } = this.#use(slot, nowMs);
-    const { saved, held } = this.#tracked.get(slot) as Tracked; // Only tracked slots are touched.
+    const { saved, held } = this.#tracked.get(slot) as TrackedBucket; // Only tracked slots are touched.
     if (saved !== undefined && saved.idleEnd?.atMs !== idleEnd?.atMs) return true;
     if (this.#sharing !== undefined) {
       const savedNow = saved === undefined ? 0 : this.#buckets.usedSince(slot, saved, nowMs);
@@ -283,7 +285,7 @@ export class DurableUse {
 
   /** The use with half a chunk ahead, so that neither the next charge nor the next refund needs a write. */
   #ahead(slot: Slot, nowMs: number): UseRecord {
-    const tracked = this.#tracked.get(slot) as Tracked; // Only tracked slots are touched.
+    const tracked = this.#tracked.get(slot) as TrackedBucket; // Only tracked slots are touched.
     const use = this.#use(slot, nowMs);
     if (this.#sharing !== undefined) return { ...tracked.name, ...use, held: this.#sharing.heldOf(slot) };
     const capacity = this.#buckets.limitOf(slot);

@@ -5,21 +5,21 @@ import type { BucketName } from './durable-use.ts';
 import type { OwnKey, Sharer, Trust } from './key.ts';
 
 /** Identifies a bucket within one rule. */
-export type BucketPlace =
+export type BucketAddress =
   | { readonly kind: 'key'; readonly trust: Trust; readonly key: OwnKey }
   | { readonly kind: 'overflow'; readonly trust: Trust; readonly sharer: Sharer }
   | { readonly kind: 'last-resort'; readonly trust: Trust };
 
 /** The name of a bucket of this rule. Values are never empty, so '' stands for an absent one. */
-export function toBucketName({ id }: LimitRule, place: BucketPlace): BucketName {
-  const { kind, trust } = place;
+export function toBucketName({ id }: LimitRule, address: BucketAddress): BucketName {
+  const { kind, trust } = address;
   switch (kind) {
     case 'key': {
-      const { verifiedUser = '', values, payer = '' } = place.key;
+      const { verifiedUser = '', values, payer = '' } = address.key;
       return { ruleId: id, kind, key: [trust, verifiedUser, ...values], payer };
     }
     case 'overflow': {
-      const { agent = '', verifiedUser = '' } = place.sharer;
+      const { agent = '', verifiedUser = '' } = address.sharer;
       return { ruleId: id, kind, key: [trust, verifiedUser, agent], payer: '' };
     }
     case 'last-resort':
@@ -28,7 +28,7 @@ export function toBucketName({ id }: LimitRule, place: BucketPlace): BucketName 
 }
 
 /** The inverse of `toBucketName`. */
-export function fromBucketName({ kind, key, payer }: BucketName): BucketPlace {
+export function fromBucketName({ kind, key, payer }: BucketName): BucketAddress {
   const [first, user = '', ...values] = key;
   const trust = first === 'trusted' ? 'trusted' : 'claimed';
   const verifiedUser = user === '' ? undefined : user;

@@ -20,7 +20,7 @@ export type KeyEntry = {
 /** Stands for the values of all keys that share an overflow bucket. */
 export const OVERFLOW = '(overflow)';
 
-type Shared = { readonly sharer: Sharer; readonly slot: Slot };
+type OverflowBucket = { readonly sharer: Sharer; readonly slot: Slot };
 
 /** Evicts a bucket if possible. True if it did. */
 type Forget = (slot: Slot) => boolean;
@@ -30,7 +30,7 @@ export class KeyPool {
   readonly #trust: Trust;
   readonly #own = new Map<string, { readonly key: OwnKey; readonly slot: Slot }>();
   readonly #keysOf = new Map<string, number>();
-  readonly #overflow = new Map<string, Shared>();
+  readonly #overflow = new Map<string, OverflowBucket>();
   /** Where the last sweep ended. */
   #swept = this.#own.values();
   /** The bucket for all further keys once no more overflow buckets may be created. */

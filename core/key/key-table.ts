@@ -11,7 +11,7 @@ import type { Call } from '../call/call.ts';
 import type { LimitRule } from '../policy/plan.ts';
 import { type BucketName, isRemembered, type UseRecord } from './durable-use.ts';
 import { type Key, keyOf, TRUSTS, type Trust, toWholeKey } from './key.ts';
-import { type BucketPlace, fromBucketName, toBucketName } from './key-name.ts';
+import { type BucketAddress, fromBucketName, toBucketName } from './key-name.ts';
 import { type KeyEntry, KeyPool } from './key-pool.ts';
 
 /** Bounds of the key table. */
@@ -80,7 +80,7 @@ const SWEEP_INTERVAL_MS = 1_000;
 const SWEPT_AT_ONCE = 8_192;
 
 /** A bucket's use in an earlier run, and its saved use. */
-type Earlier = { readonly use: UseRecord; readonly saved?: SavedUse };
+type EarlierUse = { readonly use: UseRecord; readonly saved?: SavedUse };
 
 type RuleKeys = {
   rule: LimitRule;
@@ -88,7 +88,7 @@ type RuleKeys = {
    * False once no policy has the rule. Its buckets stay until they are full, so a rule that comes back keeps its usage.
    */
   live: boolean;
-  readonly rooms: Readonly<Record<Trust, KeyPool>>;
+  readonly pools: Readonly<Record<Trust, KeyPool>>;
 };
 
 /** The buckets of every rule by key. */
@@ -100,7 +100,7 @@ export class KeyTable {
   readonly #use: SlotUse;
   readonly #rules = new Map<string, RuleKeys>();
   /** Use of an earlier run, by rule, until the rule is applied. */
-  readonly #earlier = new Map<string, Earlier[]>();
+  readonly #earlier = new Map<string, EarlierUse[]>();
   /** Keys with a bucket of their own, over all rules. */
   readonly #sizes: Record<Trust, number> = { trusted: 0, claimed: 0 };
   readonly #overflowSlots = new Set<Slot>();
@@ -135,8 +135,8 @@ export class KeyTable {
   /** The number of overflow buckets for verified or unverified keys. */
   overflowSizeOf(trust: Trust): number {
     let count = 0;
-    for (const { rooms } of this.#rules.values()) {
-      const { sharers, lastResort } = rooms[trust];
+    for (const { pools } of this.#rules.values()) {
+      const { sharers, lastResort } = pools[trust];
       count += sharers + (lastResort === undefined ? 0 : 1);
     }
     return count;
@@ -177,28 +177,28 @@ export class KeyTable {
     const keys = this.#rules.get(ruleId);
     if (keys === undefined) return;
     for (const trust of TRUSTS)
-      for (const key of keys.rooms[trust].keys()) yield toBucketName(keys.rule, { kind: 'key', trust, key });
+      for (const key of keys.pools[trust].keys()) yield toBucketName(keys.rule, { kind: 'key', trust, key });
   }
 
   /** The bucket with this name. A key's own bucket is created if there is room. */
   slotOfName(rule: LimitRule, name: BucketName, nowMs: number): Slot | undefined {
     const keys = this.#rules.get(rule.id);
     if (keys === undefined) return undefined;
-    const place = fromBucketName(name);
-    if (place.kind === 'key') return this.#own(keys, toWholeKey(rule, place.trust, place.key), nowMs);
-    const room = keys.rooms[place.trust];
-    return place.kind === 'overflow' ? room.overflow(place.sharer) : room.lastResort;
+    const address = fromBucketName(name);
+    if (address.kind === 'key') return this.#own(keys, toWholeKey(rule, address.trust, address.key), nowMs);
+    const pool = keys.pools[address.trust];
+    return address.kind === 'overflow' ? pool.overflow(address.sharer) : pool.lastResort;
   }
 
   /** The key's own bucket, created if necessary; undefined if there is no room. */
   #own(keys: RuleKeys, key: Key, nowMs: number): Slot | undefined {
-    const room = keys.rooms[key.trust];
-    const known = room.own(key);
+    const pool = keys.pools[key.trust];
+    const known = pool.own(key);
     if (known !== undefined) return known;
-    if (this.#isFull(room, key)) this.sweep(nowMs);
-    if (this.#isFull(room, key)) return undefined;
+    if (this.#isFull(pool, key)) this.sweep(nowMs);
+    if (this.#isFull(pool, key)) return undefined;
     // An agent may have become listed or unlisted since an earlier run. It keeps its usage.
-    const earlier = keys.rooms[key.trust === 'trusted' ? 'claimed' : 'trusted'].own(key);
+    const earlier = keys.pools[key.trust === 'trusted' ? 'claimed' : 'trusted'].own(key);
     const slot = this.#allocate(keys, key, nowMs, earlier);
     this.#put(keys, slot, { kind: 'key', trust: key.trust, key });
     return slot;
@@ -211,20 +211,20 @@ export class KeyTable {
     const before = this.#buckets.size;
     for (const [id, keys] of this.#rules) {
       const forget = (slot: Slot): boolean => this.#forget(slot, keys.rule, nowMs);
-      for (const trust of TRUSTS) this.#sizes[trust] -= keys.rooms[trust].sweep(forget, SWEPT_AT_ONCE);
-      if (!keys.live && TRUSTS.every((trust) => keys.rooms[trust].isEmpty)) this.#rules.delete(id);
+      for (const trust of TRUSTS) this.#sizes[trust] -= keys.pools[trust].sweep(forget, SWEPT_AT_ONCE);
+      if (!keys.live && TRUSTS.every((trust) => keys.pools[trust].isEmpty)) this.#rules.delete(id);
     }
     if (this.#buckets.size < before) this.generation += 1;
   }
 
   /** Every bucket of a rule with its key values, or only those that `call` could use. For views: creates no bucket. */
   *entriesOf(rule: LimitRule, call?: Call): Iterable<KeyEntry> {
-    const rooms = this.#rules.get(rule.id)?.rooms;
+    const pools = this.#rules.get(rule.id)?.pools;
     const only = call && keyOf(rule, call);
-    if (rooms !== undefined) for (const trust of TRUSTS) yield* rooms[trust].entries(rule.per, only);
+    if (pools !== undefined) for (const trust of TRUSTS) yield* pools[trust].entries(rule.per, only);
   }
 
-  #remember(earlier: readonly Earlier[]): void {
+  #remember(earlier: readonly EarlierUse[]): void {
     for (const each of earlier) {
       const known = this.#earlier.get(each.use.ruleId);
       if (known === undefined) this.#earlier.set(each.use.ruleId, [each]);
@@ -232,29 +232,33 @@ export class KeyTable {
     }
   }
 
-  #isFull(room: KeyPool, { trust, payer, verifiedUser }: Key): boolean {
+  #isFull(pool: KeyPool, { trust, payer, verifiedUser }: Key): boolean {
     const { maxBuckets, maxKeysPerAgent, bucketsElsewhere } = this.#bounds;
     const left = Math.max(OWN_BUCKETS, maxBuckets - (bucketsElsewhere?.(trust) ?? 0));
     const free = Math.min(maxBuckets, left) - this.#sizes[trust];
     if (free <= 0) return true;
     if (payer === undefined) return false;
     const most = verifiedUser === undefined ? maxKeysPerAgent : Math.min(maxKeysPerAgent, MAX_KEYS_PER_USER);
-    return room.keysOf(payer) >= Math.min(most, Math.max(KEYS_FOR_ALL, KEYS_PER_FREE * free));
+    return pool.keysOf(payer) >= Math.min(most, Math.max(KEYS_FOR_ALL, KEYS_PER_FREE * free));
   }
 
   /**
    * Creates a bucket for keys that may have spent from an overflow bucket before. So it starts no fuller than the
    * overflow buckets that they could have used, nor than their `earlier` bucket.
    */
-  #allocate({ rule, rooms }: RuleKeys, { trust, sharer }: Key, nowMs: number, earlier?: Slot): Slot {
+  #allocate({ rule, pools }: RuleKeys, { trust, sharer }: Key, nowMs: number, earlier?: Slot): Slot {
     let level = rule.shape.capacity;
-    for (const slot of [rooms[trust].overflow(sharer), rooms[trust].lastResort, earlier]) {
+    for (const slot of [pools[trust].overflow(sharer), pools[trust].lastResort, earlier]) {
       if (slot === undefined) continue;
       this.#buckets.refill(slot, nowMs);
       level = Math.min(level, this.#buckets.levelOf(slot));
     }
-    const earnsFromMs = isRemembered(rule.shape) ? nowMs : Math.max(nowMs, this.#emptyAtMs ?? nowMs);
-    return this.#buckets.allocate(rule.shape, Math.min(level, this.#mostOf(rule.shape, nowMs)), earnsFromMs);
+    const refillsFromMs = isRemembered(rule.shape) ? nowMs : Math.max(nowMs, this.#emptyAtMs ?? nowMs);
+    return this.#buckets.allocate(
+      rule.shape,
+      Math.min(level, this.#mostOf(rule.shape, nowMs)),
+      refillsFromMs,
+    );
   }
 
   /** The highest level that a bucket with unknown history can have. */
@@ -266,11 +270,11 @@ export class KeyTable {
   /** An existing overflow bucket is always used, so that no key can move from a spent bucket to a fuller one. */
   #overflow(keys: RuleKeys, key: Key, nowMs: number): Slot {
     const { trust, sharer } = key;
-    const room = keys.rooms[trust];
-    const known = room.overflow(sharer);
+    const pool = keys.pools[trust];
+    const known = pool.overflow(sharer);
     if (known !== undefined) return known;
-    const hasRoom = room.sharers < Math.min(this.#bounds.maxKeysPerAgent, MAX_SHARERS);
-    if (!hasRoom && room.lastResort !== undefined) return room.lastResort;
+    const hasRoom = pool.sharers < Math.min(this.#bounds.maxKeysPerAgent, MAX_SHARERS);
+    if (!hasRoom && pool.lastResort !== undefined) return pool.lastResort;
     const slot = this.#allocate(keys, key, nowMs);
     this.#put(keys, slot, hasRoom ? { kind: 'overflow', trust, sharer } : { kind: 'last-resort', trust });
     return slot;
@@ -288,15 +292,15 @@ export class KeyTable {
     this.#earlier.delete(rule.id);
   }
 
-  #put({ rule, rooms }: RuleKeys, slot: Slot, place: BucketPlace, saved?: SavedUse): void {
-    const room = rooms[place.trust];
-    if (place.kind === 'key') {
-      room.add(place.key, slot);
-      this.#sizes[place.trust] += 1;
-    } else if (place.kind === 'overflow') room.share(place.sharer, slot);
-    else room.lastResort = slot;
-    if (place.kind !== 'key') this.#overflowSlots.add(slot);
-    this.#use.made(slot, toBucketName(rule, place), saved);
+  #put({ rule, pools }: RuleKeys, slot: Slot, address: BucketAddress, saved?: SavedUse): void {
+    const pool = pools[address.trust];
+    if (address.kind === 'key') {
+      pool.add(address.key, slot);
+      this.#sizes[address.trust] += 1;
+    } else if (address.kind === 'overflow') pool.share(address.sharer, slot);
+    else pool.lastResort = slot;
+    if (address.kind !== 'key') this.#overflowSlots.add(slot);
+    this.#use.made(slot, toBucketName(rule, address), saved);
   }
 
   #renew(keys: RuleKeys, rule: LimitRule, nowMs: number): void {
@@ -321,5 +325,5 @@ export class KeyTable {
 }
 
 function createRuleKeys(rule: LimitRule): RuleKeys {
-  return { rule, live: true, rooms: { trusted: new KeyPool('trusted'), claimed: new KeyPool('claimed') } };
+  return { rule, live: true, pools: { trusted: new KeyPool('trusted'), claimed: new KeyPool('claimed') } };
 }

@@ -8,7 +8,7 @@ import { type Call, type KeyPart, UNKNOWN } from '../call/call.ts';
 import type { LimitRule } from '../policy/plan.ts';
 
 /** The parts whose values are client-supplied, except for a listed agent and a verified user. */
-const CLAIMED_PARTS: ReadonlySet<KeyPart> = new Set([
+const CLIENT_SUPPLIED_PARTS: ReadonlySet<KeyPart> = new Set([
   'agent',
   'user',
   'session',
@@ -57,35 +57,35 @@ export function keyOf(rule: LimitRule, call: Call): Key {
   const values = per.map((part) => call[part]);
   const verifiedUser =
     call.userVerified && (per.includes('user') || per.includes('session')) ? call.user : undefined;
-  const madeUp = per.some((part) => isMadeUp(part, call));
-  const isOnesOwn = madeUp && verifiedUser !== undefined;
+  const hasClientValue = per.some((part) => isClientSupplied(part, call));
+  const isOfVerifiedUser = hasClientValue && verifiedUser !== undefined;
   // A verified user gains nothing by inventing agent names.
-  const agent = isOnesOwn && !call.agentListed ? undefined : call.agent;
+  const agent = isOfVerifiedUser && !call.agentListed ? undefined : call.agent;
   return {
-    trust: madeUp && !isOnesOwn ? 'claimed' : 'trusted',
+    trust: hasClientValue && !isOfVerifiedUser ? 'claimed' : 'trusted',
     values,
     verifiedUser,
-    payer: madeUp ? textOf([agent, verifiedUser]) : undefined,
+    payer: hasClientValue ? textOf([agent, verifiedUser]) : undefined,
     sharer: {
       agent: per.includes('agent') ? agent : undefined,
-      verifiedUser: isOnesOwn ? verifiedUser : undefined,
+      verifiedUser: isOfVerifiedUser ? verifiedUser : undefined,
     },
   };
 }
 
 /** Rebuilds the key that `keyOf` returned for a bucket of this rule. */
 export function toWholeKey({ per }: LimitRule, trust: Trust, key: OwnKey): Key {
-  const isOnesOwn = key.payer !== undefined && key.verifiedUser !== undefined;
-  const agent = isOnesOwn ? key.payer.split('\n')[0] || undefined : key.values[per.indexOf('agent')];
-  const verifiedUser = isOnesOwn ? key.verifiedUser : undefined;
+  const isOfVerifiedUser = key.payer !== undefined && key.verifiedUser !== undefined;
+  const agent = isOfVerifiedUser ? key.payer.split('\n')[0] || undefined : key.values[per.indexOf('agent')];
+  const verifiedUser = isOfVerifiedUser ? key.verifiedUser : undefined;
   return { ...key, trust, sharer: { agent: per.includes('agent') ? agent : undefined, verifiedUser } };
 }
 
 /**
  * A missing value is not client-supplied: it is always UNKNOWN, or the pod for a session, so it cannot multiply keys.
  */
-function isMadeUp(part: KeyPart, call: Call): boolean {
-  if (!CLAIMED_PARTS.has(part) || call[part] === UNKNOWN) return false;
+function isClientSupplied(part: KeyPart, call: Call): boolean {
+  if (!CLIENT_SUPPLIED_PARTS.has(part) || call[part] === UNKNOWN) return false;
   if (part === 'agent') return !call.agentListed;
   if (part === 'user') return !call.userVerified;
   return part !== 'session' || call.session !== call.pod;

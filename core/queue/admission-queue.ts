@@ -16,12 +16,12 @@ import { RetryQueue } from './retry-queue.ts';
 /** The call is held, or must retry after `waitMs`. `shortages` has the binding limit first. */
 export type Waiting =
   | { readonly kind: 'hold'; readonly held: HeldCall }
-  | { readonly kind: 'come-back'; readonly shortages: readonly Demand[]; readonly waitMs: number };
+  | { readonly kind: 'retry'; readonly shortages: readonly Demand[]; readonly waitMs: number };
 
 /** The result of a dry run of `wait`. */
 export type WaitPreview =
   | { readonly kind: 'hold'; readonly waitMs: number }
-  | Extract<Waiting, { kind: 'come-back' }>;
+  | Extract<Waiting, { kind: 'retry' }>;
 
 /** The buckets that a call would wait for. The wait is longest for the binding one. */
 type WaitPlan = {
@@ -36,7 +36,7 @@ type WaitPlan = {
 };
 
 /** A call's expected wait for one bucket, and how long it may be held for it. */
-type WaitAt = {
+type BucketWait = {
   readonly demand: Demand;
   readonly waitMs: number;
   readonly knownMs: number;
@@ -54,12 +54,12 @@ export type Attempt<Final> =
  * The result of trying a held call. `unholdable`: it is now short on a limit that does not hold it, so it is denied.
  */
 export type HeldAttempt<Final> =
-  | Short
+  | StillShort
   | Extract<Attempt<Final>, { kind: 'final' }>
   | { readonly kind: 'unholdable' };
 
 /** A held call still has these shortages in this chain. */
-type Short = { readonly kind: 'short'; readonly shortages: readonly Demand[]; readonly chain: Chain };
+type StillShort = { readonly kind: 'short'; readonly shortages: readonly Demand[]; readonly chain: Chain };
 
 /**
  * A call was at the head of a queue for `waitedMs` in total, then moved to another queue. It may block the first queue
@@ -68,19 +68,19 @@ type Short = { readonly kind: 'short'; readonly shortages: readonly Demand[]; re
 type Turn = { readonly waitedMs: number; readonly keptUntilMs: number };
 
 /** A call that is no longer held, and its decision. */
-export type Woken<Final> = { readonly held: HeldCall; readonly decision: Final };
+export type WokenCall<Final> = { readonly held: HeldCall; readonly decision: Final };
 
 /** The held calls and the promised retry times of all buckets. */
 export class AdmissionQueue {
-  readonly #waits = new RetryQueue();
+  readonly #retries = new RetryQueue();
   readonly #holds = new HoldQueue();
   readonly #turns = new WeakMap<HeldCall, Map<Slot, Turn>>();
   readonly #buckets: BucketTable;
-  readonly #newcomer: NewCallWait;
+  readonly #newCalls: NewCallWait;
 
   constructor(buckets: BucketTable) {
     this.#buckets = buckets;
-    this.#newcomer = new NewCallWait(buckets, this.#holds);
+    this.#newCalls = new NewCallWait(buckets, this.#holds);
   }
 
   /** The number of held calls. */
@@ -90,18 +90,18 @@ export class AdmissionQueue {
 
   /** True if calls are held on the bucket. It must not be evicted then. */
   isPinned(slot: Slot): boolean {
-    return this.#holds.hasLine(slot);
+    return this.#holds.hasQueue(slot);
   }
 
   /** The bucket was evicted. */
   forget(slot: Slot): void {
-    this.#waits.forget(slot);
-    this.#newcomer.forget(slot);
+    this.#retries.forget(slot);
+    this.#newCalls.forget(slot);
   }
 
   /** The bucket's limit has changed. Its promises are dropped, so their retries count as new calls. */
   reshaped(slot: Slot): void {
-    this.#waits.forget(slot);
+    this.#retries.forget(slot);
   }
 
   /** True if calls are held on an enforced bucket in which this call has a cost. It must then queue even if it fits. */
@@ -109,7 +109,7 @@ export class AdmissionQueue {
     if (this.#holds.size === 0) return false;
     return chain.slots.some(
       (slot, at) =>
-        this.#holds.hasLine(slot) &&
+        this.#holds.hasQueue(slot) &&
         !chain.rules[at]?.shadow &&
         (cost[chain.chargeAt[at] as number] as number) > 0,
     );
@@ -123,9 +123,9 @@ export class AdmissionQueue {
     const plan = this.#plan(request, chain, demands, nowMs);
     if (plan.isHeld) return { kind: 'hold', held: this.#hold(request, chain, plan, nowMs) };
     const hash = request.callerHash();
-    return comeBack(plan.waiting, nowMs, (demand) =>
-      this.#newcomer.dueMs(hash, demand, nowMs, (slot, wanted) =>
-        this.#waits.promise(slot, { ...wanted, latestMs: latestMs(chain, demand, hash, nowMs) }, nowMs),
+    return toRetry(plan.waiting, nowMs, (demand) =>
+      this.#newCalls.dueMs(hash, demand, nowMs, (slot, wanted) =>
+        this.#retries.promise(slot, { ...wanted, latestMs: latestMs(chain, demand, hash, nowMs) }, nowMs),
       ),
     );
   }
@@ -135,27 +135,28 @@ export class AdmissionQueue {
     const { waiting, waitMs, isHeld } = this.#plan(request, chain, demands, nowMs);
     if (isHeld) return { kind: 'hold', waitMs };
     const hash = request.callerHash();
-    return comeBack(waiting, nowMs, (demand) =>
-      this.#newcomer.dueMs(hash, demand, nowMs, (slot, wanted) =>
-        this.#waits.preview(slot, { ...wanted, latestMs: latestMs(chain, demand, hash, nowMs) }, nowMs),
+    return toRetry(waiting, nowMs, (demand) =>
+      this.#newCalls.dueMs(hash, demand, nowMs, (slot, wanted) =>
+        this.#retries.preview(slot, { ...wanted, latestMs: latestMs(chain, demand, hash, nowMs) }, nowMs),
       ),
     );
   }
 
   /** The wait of a new call with this demand: behind the held calls, ignoring the retry queue. */
   leastWaitMs(demand: Demand): number {
-    return Math.max(1, this.#newcomer.waitMs(demand));
+    return Math.max(1, this.#newCalls.waitMs(demand));
   }
 
   /** A call was allowed. This fulfils the promises to its caller. */
-  admitted(chain: Chain, request: Pick<DecideRequest, 'callerHash'>): void {
-    if (this.#waits.size === 0) return;
-    for (const slot of chain.slots) if (this.#waits.has(slot)) this.#waits.keep(slot, request.callerHash());
+  allowed(chain: Chain, request: Pick<DecideRequest, 'callerHash'>): void {
+    if (this.#retries.size === 0) return;
+    for (const slot of chain.slots)
+      if (this.#retries.has(slot)) this.#retries.keep(slot, request.callerHash());
   }
 
   /** A call under this chain has ended. Calls that wait for its buckets are tried at the next `wake`. */
   ended(chain: Chain, tookMs: number, nowMs: number): void {
-    for (const slot of chain.freedByEnds) this.#newcomer.learn(slot, tookMs);
+    for (const slot of chain.freedByEnds) this.#newCalls.learn(slot, tookMs);
     if (this.#holds.size > 0) for (const slot of chain.slots) this.#holds.tryAt(slot, nowMs);
   }
 
@@ -170,13 +171,13 @@ export class AdmissionQueue {
    */
   wake<Final>(
     attempt: (held: HeldCall) => HeldAttempt<Final>,
-    lastWord: (held: HeldCall) => Final,
+    decideFinally: (held: HeldCall) => Final,
     nowMs: number,
-  ): Woken<Final>[] {
-    const woken: Woken<Final>[] = [];
+  ): WokenCall<Final>[] {
+    const woken: WokenCall<Final>[] = [];
     const dismiss = (held: HeldCall): void => {
       this.#holds.abandon(held);
-      woken.push({ held, decision: lastWord(held) });
+      woken.push({ held, decision: decideFinally(held) });
     };
     for (;;) {
       for (const slot of this.#holds.dueSlots(nowMs)) {
@@ -201,14 +202,14 @@ export class AdmissionQueue {
 
   /** Drops expired promises. */
   sweep(nowMs: number): void {
-    this.#waits.sweep(nowMs);
+    this.#retries.sweep(nowMs);
   }
 
   /** Serves the heads of a queue while they fit. Removes and returns the calls that may no longer be held. */
   #serve<Final>(
     slot: Slot,
     attempt: (held: HeldCall) => HeldAttempt<Final>,
-    woken: Woken<Final>[],
+    woken: WokenCall<Final>[],
     nowMs: number,
   ): HeldCall[] {
     const unholdable: HeldCall[] = [];
@@ -263,10 +264,10 @@ export class AdmissionQueue {
    * if it has already had its turn there. At the front it also blocks this queue, or it might never fit both buckets at
    * once.
    */
-  #keepWaiting(slot: Slot, held: HeldCall, { shortages, chain }: Short, nowMs: number): boolean {
+  #keepWaiting(slot: Slot, held: HeldCall, { shortages, chain }: StillShort, nowMs: number): boolean {
     const holds = this.#holds;
     const binding = shortages.reduce((a, b) => (b.waitMs > a.waitMs ? b : a));
-    if (holds.slotOf(held) !== slot) return this.#keepLine(slot, held, binding, nowMs);
+    if (holds.slotOf(held) !== slot) return this.#keepBlocking(slot, held, binding, nowMs);
     if (binding.slot !== slot) {
       const turns = this.#turns.get(held) ?? new Map<Slot, Turn>();
       const waitedMs = (turns.get(slot)?.waitedMs ?? 0) + holds.headWaits(slot, nowMs);
@@ -283,7 +284,7 @@ export class AdmissionQueue {
   /**
    * For a queue whose head has jumped to another queue. Unblocks it and returns false if that call cannot fit in time.
    */
-  #keepLine(slot: Slot, held: HeldCall, { waitMs }: Demand, nowMs: number): boolean {
+  #keepBlocking(slot: Slot, held: HeldCall, { waitMs }: Demand, nowMs: number): boolean {
     const untilMs = this.#turns.get(held)?.get(slot)?.keptUntilMs ?? nowMs;
     // A call may end at any time.
     const soonestMs = nowMs + (waitMs === Number.POSITIVE_INFINITY ? 1 : Math.max(1, waitMs));
@@ -303,16 +304,16 @@ export class AdmissionQueue {
 
   /** Chooses between holding and denying. Changes nothing. */
   #plan(request: DecideRequest, chain: Chain, demands: readonly Demand[], nowMs: number): WaitPlan {
-    const waiting = demands.filter(({ slot, missing }) => missing > 0 || this.#holds.hasLine(slot));
+    const waiting = demands.filter(({ slot, missing }) => missing > 0 || this.#holds.hasQueue(slot));
     const isReturning = waiting.some(
-      ({ slot }) => this.#waits.has(slot) && this.#waits.isExpected(slot, request.callerHash(), nowMs),
+      ({ slot }) => this.#retries.has(slot) && this.#retries.isExpected(slot, request.callerHash(), nowMs),
     );
     const waits = waiting.map((demand) => {
       const rule = chain.rules[demand.at] as LimitRule;
       return this.#waitAt(demand, rule, request, isReturning);
     });
     const [first, ...others] = waits;
-    if (first === undefined) throw new Error('a call that fits everywhere was told to wait');
+    if (first === undefined) throw new Error('a call that fits everywhere has nothing to wait for');
     const { demand: binding, waitMs, share } = others.reduce((a, b) => (b.waitMs > a.waitMs ? b : a), first);
     const maxHoldMs = Math.min(request.maxHoldMs, ...waits.map((each) => each.maxHoldMs));
     const isSoon = waits.every(({ knownMs }) => knownMs <= maxHoldMs);
@@ -320,11 +321,11 @@ export class AdmissionQueue {
     return { waiting, binding, waitMs, maxHoldMs, isReturning, isHeld };
   }
 
-  #waitAt(demand: Demand, rule: LimitRule, request: DecideRequest, isReturning: boolean): WaitAt {
+  #waitAt(demand: Demand, rule: LimitRule, request: DecideRequest, isReturning: boolean): BucketWait {
     const { slot, missing, returnable } = demand;
     const { call, isPatient, isHeldFirst } = request;
     const share = this.#holds.shareBefore(slot, subjectOf(call), weightOf(request, rule));
-    const waitMs = this.#newcomer.waitMs(demand, share);
+    const waitMs = this.#newCalls.waitMs(demand, share);
     const isForEnds = missing + share * this.#holds.heldAmount(slot) <= returnable;
     // For tokens and dollars, the time and size of refunds are unknown. That they are possible is enough for a hold.
     const isUnknown = isForEnds && !this.#buckets.isGauge(slot);
@@ -352,15 +353,15 @@ function latestMs(
 }
 
 /** Computes a retry time for each bucket. The latest one is binding. */
-function comeBack(
+function toRetry(
   waiting: readonly Demand[],
   nowMs: number,
   dueMsOf: (demand: Demand) => number,
-): Extract<Waiting, { kind: 'come-back' }> {
+): Extract<Waiting, { kind: 'retry' }> {
   const dues = waiting.map((demand) => ({ demand, dueMs: dueMsOf(demand) }));
   dues.sort((a, b) => b.dueMs - a.dueMs);
   return {
-    kind: 'come-back',
+    kind: 'retry',
     shortages: dues.map(({ demand }) => demand),
     waitMs: Math.max(1, (dues[0]?.dueMs ?? nowMs) - nowMs),
   };

@@ -23,7 +23,11 @@ export type Joining = {
 };
 
 /** The position of a call in the queue. */
-export type Seat<Item> = { readonly session: Group<Item>; readonly tag: Tag<Item>; readonly amount: number };
+export type QueuePosition<Item> = {
+  readonly session: Group<Item>;
+  readonly tag: Tag<Item>;
+  readonly amount: number;
+};
 
 /** The whole queue, a party, a user or a session. Its tags are in the virtual time of its parent. */
 class Group<Item> {
@@ -114,7 +118,7 @@ class Group<Item> {
 export class FairQueue<Item> {
   readonly #all = new Group<Item>(undefined, '', 1);
   /** The groups without a waiting call, longest idle first. */
-  readonly #resting = new Set<Group<Item>>();
+  readonly #idle = new Set<Group<Item>>();
 
   /** The number of waiting calls. */
   get length(): number {
@@ -128,7 +132,7 @@ export class FairQueue<Item> {
 
   /** The number of remembered groups without a waiting call. */
   get resting(): number {
-    return this.#resting.size;
+    return this.#idle.size;
   }
 
   /** The call whose turn it is. */
@@ -147,7 +151,7 @@ export class FairQueue<Item> {
     return Math.round(units + this.#all.othersBefore(party, weight, units));
   }
 
-  join(item: Item, { subject, weight, amount, order, isReturning }: Joining): Seat<Item> {
+  join(item: Item, { subject, weight, amount, order, isReturning }: Joining): QueuePosition<Item> {
     const party = this.#all.memberOf(partyName(subject, weight), weight);
     const session = party.memberOf(subject.user, 1).memberOf(subject.session, 1);
     const tag = session.calls.add(item, { at: isReturning ? 0 : 1, order });
@@ -156,14 +160,14 @@ export class FairQueue<Item> {
       group.amount += amount;
       group.length += 1;
       if (group.parent === undefined) break;
-      this.#resting.delete(group);
+      this.#idle.delete(group);
       group.requeue(group.parent);
     }
     return { session, tag, amount };
   }
 
   /** Removes a call. A call that was not served does not count against its subject. */
-  leave({ session, tag, amount }: Seat<Item>, wasServed: boolean): void {
+  leave({ session, tag, amount }: QueuePosition<Item>, wasServed: boolean): void {
     const wasHead = this.head === tag.item;
     session.calls.remove(tag);
     for (let group: Group<Item> | undefined = session; group !== undefined; group = group.parent) {
@@ -173,18 +177,18 @@ export class FairQueue<Item> {
       if (wasServed && wasHead) group.parent.virtualTime = group.startTag;
       if (wasServed) group.parent.charge(group, amount);
       group.requeue(group.parent);
-      if (group.length === 0) this.#rest(group);
+      if (group.length === 0) this.#markIdle(group);
     }
   }
 
   /** Members become idle before their group does, so they are also dropped before it. */
-  #rest(group: Group<Item>): void {
-    this.#resting.add(group);
-    if (this.#resting.size <= MAX_RESTING) return;
+  #markIdle(group: Group<Item>): void {
+    this.#idle.add(group);
+    if (this.#idle.size <= MAX_RESTING) return;
     // Drop many at once: to find its oldest entry, a Set must skip the gaps that deleted entries have left.
-    for (const oldest of this.#resting) {
-      if (2 * this.#resting.size <= MAX_RESTING) return;
-      this.#resting.delete(oldest);
+    for (const oldest of this.#idle) {
+      if (2 * this.#idle.size <= MAX_RESTING) return;
+      this.#idle.delete(oldest);
       oldest.parent?.members?.delete(oldest.name);
     }
   }

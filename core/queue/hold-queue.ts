@@ -5,7 +5,7 @@ import type { Slot } from '../bucket/bucket-shape.ts';
 import type { Subject } from '../call/subject.ts';
 import type { DecideRequest } from '../chain/decide-request.ts';
 import type { LimitRule } from '../policy/plan.ts';
-import { FairQueue, type Seat } from './fair-queue.ts';
+import { FairQueue, type QueuePosition } from './fair-queue.ts';
 import { type Tag, TagTree } from './tag-tree.ts';
 
 /** A call cannot join at the end of a queue of this length, nor anywhere in a queue twice as long. */
@@ -28,7 +28,7 @@ export type HeldCall = Pick<
   readonly deadlineMs: number;
 };
 
-type Line = {
+type BucketQueue = {
   readonly slot: Slot;
   readonly calls: FairQueue<HeldCall>;
   /** Older queues are tried first. */
@@ -44,9 +44,9 @@ type Line = {
   headSinceMs: number | undefined;
 };
 
-type Place = {
-  readonly line: Line;
-  readonly seat: Seat<HeldCall>;
+type HeldEntry = {
+  readonly queue: BucketQueue;
+  readonly position: QueuePosition<HeldCall>;
   readonly deadline: Tag<HeldCall>;
   /** True if the call jumped to the front. Its subject was already charged for the turn. */
   readonly hasJumped: boolean;
@@ -57,42 +57,42 @@ const AT_ONCE = Number.NEGATIVE_INFINITY;
 
 /** Queues of held calls, by the bucket that they wait for. Operations on one call take O(log n) time. */
 export class HoldQueue {
-  readonly #lines = new Map<Slot, Line>();
-  readonly #placeOf = new Map<HeldCall, Place>();
+  readonly #queues = new Map<Slot, BucketQueue>();
+  readonly #entries = new Map<HeldCall, HeldEntry>();
   /** The queues in which a call is the `leader`. */
-  readonly #ledBy = new Map<HeldCall, Set<Line>>();
+  readonly #ledBy = new Map<HeldCall, Set<BucketQueue>>();
   readonly #tries = new TagTree<Slot>();
   readonly #deadlines = new TagTree<HeldCall>();
   #arrivals = 0;
 
   /** The number of held calls. */
   get size(): number {
-    return this.#placeOf.size;
+    return this.#entries.size;
   }
 
   /** The buckets that calls wait for. */
   slots(): Slot[] {
-    return [...this.#lines.keys()];
+    return [...this.#queues.keys()];
   }
 
   /** True if calls wait for this bucket. A new call then queues behind them, even if its own cost would fit. */
-  hasLine(slot: Slot): boolean {
-    return this.#lines.has(slot);
+  hasQueue(slot: Slot): boolean {
+    return this.#queues.has(slot);
   }
 
   /** The number of calls that wait for this bucket. */
   length(slot: Slot): number {
-    return this.#lines.get(slot)?.calls.length ?? 0;
+    return this.#queues.get(slot)?.calls.length ?? 0;
   }
 
   /** The total units of the calls that wait for this bucket. */
   heldAmount(slot: Slot): number {
-    return this.#lines.get(slot)?.calls.amount ?? 0;
+    return this.#queues.get(slot)?.calls.amount ?? 0;
   }
 
   /** The fraction of `heldAmount` that is served before a new call of this subject. */
   shareBefore(slot: Slot, subject: Subject, weight: number): number {
-    const calls = this.#lines.get(slot)?.calls;
+    const calls = this.#queues.get(slot)?.calls;
     return calls === undefined || calls.amount === 0 ? 1 : calls.amountBefore(subject, weight) / calls.amount;
   }
 
@@ -105,7 +105,7 @@ export class HoldQueue {
 
   /** An upper bound of the units of any call that waits for this bucket; 0 if none waits. */
   largestAmount(slot: Slot): number {
-    return this.#lines.get(slot)?.largestAmount ?? 0;
+    return this.#queues.get(slot)?.largestAmount ?? 0;
   }
 
   /** Adds a call to a bucket's queue, with its party's weight. A queue whose head changes is tried at once. */
@@ -115,7 +115,7 @@ export class HoldQueue {
 
   /** Moves a held call to the queue of another bucket. It keeps its arrival number, which breaks ties. */
   move(slot: Slot, held: HeldCall, amount: number, weight: number): void {
-    const { order } = this.#whereIs(held).deadline;
+    const { order } = this.#entryOf(held).deadline;
     this.leave(held);
     this.#insert(slot, held, { amount, weight, order, hasJumped: false });
   }
@@ -125,48 +125,48 @@ export class HoldQueue {
    * fair.
    */
   mayJump(slot: Slot, held: HeldCall): boolean {
-    const line = this.#lines.get(slot);
-    return line === undefined || line.leader === held || (line.leader === undefined && !line.wasJumped);
+    const queue = this.#queues.get(slot);
+    return queue === undefined || queue.leader === held || (queue.leader === undefined && !queue.wasJumped);
   }
 
   /**
    * Moves a head to the front of another queue, if it `mayJump`. It remains the head of its old queues until `release`.
    */
   jump(slot: Slot, held: HeldCall, amount: number, weight: number): void {
-    const place = this.#whereIs(held);
-    this.#lead(place.line, held);
-    place.line.headSinceMs = undefined;
-    this.#unseat(held, place, true);
-    this.#insert(slot, held, { amount, weight, order: place.deadline.order, hasJumped: true });
+    const entry = this.#entryOf(held);
+    this.#lead(entry.queue, held);
+    entry.queue.headSinceMs = undefined;
+    this.#dequeue(held, entry, true);
+    this.#insert(slot, held, { amount, weight, order: entry.deadline.order, hasJumped: true });
   }
 
   /** Unblocks a queue whose head has jumped to another queue. */
   release(slot: Slot): void {
-    const line = this.#lines.get(slot);
-    if (line?.leader === undefined) return;
-    const before = line.leader;
-    this.#ledBy.get(before)?.delete(line);
-    line.leader = undefined;
-    this.#changed(line, before);
+    const queue = this.#queues.get(slot);
+    if (queue?.leader === undefined) return;
+    const before = queue.leader;
+    this.#ledBy.get(before)?.delete(queue);
+    queue.leader = undefined;
+    this.#changed(queue, before);
   }
 
   /** The bucket in whose queue a held call waits. */
   slotOf(held: HeldCall): Slot {
-    return this.#whereIs(held).line.slot;
+    return this.#entryOf(held).queue.slot;
   }
 
   /** The call whose turn it is. */
   head(slot: Slot): HeldCall | undefined {
-    const line = this.#lines.get(slot);
-    return line && headOf(line);
+    const queue = this.#queues.get(slot);
+    return queue && headOf(queue);
   }
 
   /** Records that the head of this queue waits. Returns the time since that was first recorded for this head. */
   headWaits(slot: Slot, nowMs: number): number {
-    const line = this.#lines.get(slot);
-    if (line === undefined) return 0;
-    line.headSinceMs ??= nowMs;
-    return nowMs - line.headSinceMs;
+    const queue = this.#queues.get(slot);
+    if (queue === undefined) return 0;
+    queue.headSinceMs ??= nowMs;
+    return nowMs - queue.headSinceMs;
   }
 
   /** Removes a call that was served. False if it is not held. */
@@ -181,10 +181,10 @@ export class HoldQueue {
 
   /** Sets when to try the head of this queue again. Infinity: only when the bucket changes. */
   tryAt(slot: Slot, atMs: number): void {
-    const line = this.#lines.get(slot);
-    if (line === undefined) return;
-    this.#tries.remove(line.nextTry);
-    line.nextTry = this.#tries.add(slot, { at: atMs, order: line.order });
+    const queue = this.#queues.get(slot);
+    if (queue === undefined) return;
+    this.#tries.remove(queue.nextTry);
+    queue.nextTry = this.#tries.add(slot, { at: atMs, order: queue.order });
   }
 
   /** The buckets whose heads should be tried now. */
@@ -203,10 +203,10 @@ export class HoldQueue {
     return this.#deadlines.upTo(nowMs);
   }
 
-  #whereIs(held: HeldCall): Place {
-    const place = this.#placeOf.get(held);
-    if (place === undefined) throw new Error('a call that is not held stands in no line');
-    return place;
+  #entryOf(held: HeldCall): HeldEntry {
+    const entry = this.#entries.get(held);
+    if (entry === undefined) throw new Error('a call that is not held is in no queue');
+    return entry;
   }
 
   #insert(
@@ -215,23 +215,23 @@ export class HoldQueue {
     joining: { amount: number; weight: number; order: number; hasJumped: boolean },
   ): void {
     const { amount, weight, order, hasJumped } = joining;
-    const line = this.#lines.get(slot) ?? this.#open(slot);
+    const queue = this.#queues.get(slot) ?? this.#open(slot);
     const { subject, isReturning = false } = held;
-    const before = headOf(line);
-    const seat = line.calls.join(held, { subject, weight, amount, order, isReturning });
-    line.largestAmount = Math.max(line.largestAmount, amount);
+    const before = headOf(queue);
+    const position = queue.calls.join(held, { subject, weight, amount, order, isReturning });
+    queue.largestAmount = Math.max(queue.largestAmount, amount);
     const deadline = this.#deadlines.add(held, { at: held.deadlineMs, order });
-    this.#placeOf.set(held, { line, seat, deadline, hasJumped });
+    this.#entries.set(held, { queue, position, deadline, hasJumped });
     if (hasJumped) {
-      this.#lead(line, held);
-      line.wasJumped = true;
+      this.#lead(queue, held);
+      queue.wasJumped = true;
     }
-    this.#changed(line, before);
+    this.#changed(queue, before);
   }
 
-  #open(slot: Slot): Line {
+  #open(slot: Slot): BucketQueue {
     const calls = new FairQueue<HeldCall>();
-    const line = {
+    const queue = {
       slot,
       calls,
       order: this.#arrivals++,
@@ -241,47 +241,47 @@ export class HoldQueue {
       wasJumped: false,
       headSinceMs: undefined,
     };
-    this.#lines.set(slot, line);
-    return line;
+    this.#queues.set(slot, queue);
+    return queue;
   }
 
-  #lead(line: Line, held: HeldCall): void {
-    line.leader = held;
-    this.#ledBy.set(held, (this.#ledBy.get(held) ?? new Set<Line>()).add(line));
+  #lead(queue: BucketQueue, held: HeldCall): void {
+    queue.leader = held;
+    this.#ledBy.set(held, (this.#ledBy.get(held) ?? new Set<BucketQueue>()).add(queue));
   }
 
   #take(held: HeldCall, wasServed: boolean): boolean {
-    const place = this.#placeOf.get(held);
-    if (place === undefined) return false;
-    this.#unseat(held, place, wasServed);
+    const entry = this.#entries.get(held);
+    if (entry === undefined) return false;
+    this.#dequeue(held, entry, wasServed);
     for (const { slot } of this.#ledBy.get(held) ?? []) this.release(slot);
     this.#ledBy.delete(held);
     return true;
   }
 
-  #unseat(held: HeldCall, { line, seat, deadline, hasJumped }: Place, wasServed: boolean): void {
-    const before = headOf(line);
+  #dequeue(held: HeldCall, { queue, position, deadline, hasJumped }: HeldEntry, wasServed: boolean): void {
+    const before = headOf(queue);
     const hadTurn = wasServed && !hasJumped;
-    this.#placeOf.delete(held);
+    this.#entries.delete(held);
     this.#deadlines.remove(deadline);
-    line.calls.leave(seat, hadTurn);
-    if (hadTurn) line.wasJumped = false;
-    this.#changed(line, before);
+    queue.calls.leave(position, hadTurn);
+    if (hadTurn) queue.wasJumped = false;
+    this.#changed(queue, before);
   }
 
   /** `before`: the queue's previous head. */
-  #changed(line: Line, before: HeldCall | undefined): void {
-    const head = headOf(line);
+  #changed(queue: BucketQueue, before: HeldCall | undefined): void {
+    const head = headOf(queue);
     if (head === undefined) {
-      this.#lines.delete(line.slot);
-      this.#tries.remove(line.nextTry);
+      this.#queues.delete(queue.slot);
+      this.#tries.remove(queue.nextTry);
     } else if (head !== before) {
-      line.headSinceMs = undefined;
-      this.tryAt(line.slot, AT_ONCE);
+      queue.headSinceMs = undefined;
+      this.tryAt(queue.slot, AT_ONCE);
     }
   }
 }
 
-function headOf({ leader, calls }: Line): HeldCall | undefined {
+function headOf({ leader, calls }: BucketQueue): HeldCall | undefined {
   return leader ?? calls.head;
 }

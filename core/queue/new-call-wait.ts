@@ -6,7 +6,7 @@ import type { BucketTable } from '../bucket/bucket-table.ts';
 import { roomAtMs, roomBehind, type WindowRoom } from '../bucket/window-room.ts';
 import type { Demand } from '../chain/engine.ts';
 import type { HoldQueue } from './hold-queue.ts';
-import type { WantedPlace } from './retry-time.ts';
+import type { RetryRequest } from './retry-time.ts';
 import { ServiceTime } from './service-time.ts';
 
 /** The longest retry time while waiting for open calls to end. Clients treat longer waits as final. */
@@ -49,7 +49,7 @@ export class NewCallWait {
     const room = this.#roomOf(slot, share);
     if (room !== undefined) return Math.max(waitMs, roomAtMs(room, [], amount) - room.nowMs);
     if (this.#buckets.isGauge(slot)) {
-      return Math.ceil(this.#placeMs(slot) * (share * this.#holds.length(slot) + 1));
+      return Math.ceil(this.#endIntervalMs(slot) * (share * this.#holds.length(slot) + 1));
     }
     // A new period restores the whole budget at once. Before that, a call that ends may refund enough.
     if (this.#buckets.isBudget(slot))
@@ -67,25 +67,33 @@ export class NewCallWait {
     callerHash: number,
     demand: Demand,
     nowMs: number,
-    tell: (slot: Slot, wanted: WantedPlace) => number,
+    enqueue: (slot: Slot, wanted: RetryRequest) => number,
   ): number {
     const { slot, amount } = demand;
     const earliestMs = nowMs + this.waitMs(demand);
     if (this.#buckets.isBudget(slot)) return earliestMs + spreadMs(callerHash, earliestMs - nowMs);
     if (this.#buckets.isGauge(slot)) {
-      const msPerUnit = this.#placeMs(slot);
+      const msPerUnit = this.#endIntervalMs(slot);
       const emptyAtMs = earliestMs - msPerUnit;
       const capacityMs = Number.POSITIVE_INFINITY;
-      return tell(slot, { callerHash, amount, leastMs: nowMs, earliestMs, emptyAtMs, msPerUnit, capacityMs });
+      return enqueue(slot, {
+        callerHash,
+        amount,
+        leastMs: nowMs,
+        earliestMs,
+        emptyAtMs,
+        msPerUnit,
+        capacityMs,
+      });
     }
     const leastMs = nowMs + demand.waitMs;
     const room = this.#roomOf(slot, 1);
     if (room !== undefined) {
       const msPerUnit = room.lastsMs / Math.max(1, room.capacity);
-      return tell(slot, { callerHash, amount, leastMs, earliestMs, room, msPerUnit });
+      return enqueue(slot, { callerHash, amount, leastMs, earliestMs, room, msPerUnit });
     }
     const capacity = this.#buckets.capacityOf(slot);
-    return tell(slot, {
+    return enqueue(slot, {
       callerHash,
       amount,
       leastMs,
@@ -104,8 +112,8 @@ export class NewCallWait {
     const refillMs = this.#buckets.refillMs(slot, this.#holds.heldAmount(slot));
     const spare = this.#buckets.capacityOf(slot) - this.#holds.largestAmount(slot);
     const isFullEarly = this.#buckets.refillMs(slot, spare) < 1;
-    const isEarnedInWholeMs = Number.isInteger(this.#buckets.refillMs(slot, 1));
-    return isFullEarly && !isEarnedInWholeMs ? refillMs + this.#holds.length(slot) : refillMs;
+    const isRefilledInWholeMs = Number.isInteger(this.#buckets.refillMs(slot, 1));
+    return isFullEarly && !isRefilledInWholeMs ? refillMs + this.#holds.length(slot) : refillMs;
   }
 
   /** For a bucket with a side table: its free capacity behind the fraction `share` of the held calls. */
@@ -115,7 +123,7 @@ export class NewCallWait {
   }
 
   /** The mean time between the ends of calls under a gauge that is fully in use. */
-  #placeMs(slot: Slot): number {
+  #endIntervalMs(slot: Slot): number {
     return this.#serviceTime.ofMs(slot) / Math.max(1, this.#buckets.capacityOf(slot));
   }
 }

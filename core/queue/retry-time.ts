@@ -39,7 +39,7 @@ type EvenBucket = {
 type WindowBucket = { readonly room: WindowRoom; readonly msPerUnit: number };
 
 /** What a denied caller needs from a bucket, and the bucket's state. */
-export type WantedPlace = (EvenBucket | WindowBucket) & {
+export type RetryRequest = (EvenBucket | WindowBucket) & {
   /** Identifies the caller: a 32-bit number. */
   readonly callerHash: number;
   readonly amount: number;
@@ -52,21 +52,21 @@ export type WantedPlace = (EvenBucket | WindowBucket) & {
 };
 
 /** The units that a caller will take, and when. */
-type Place = { readonly amount: number; readonly dueMs: number };
+type PlannedCharge = { readonly amount: number; readonly dueMs: number };
 
 /** A promise to one caller. */
-export type Promised = Place & {
+export type RetryPromise = PlannedCharge & {
   readonly callerHash: number;
   /** True if the caller has retried on time and was denied anyway. */
   readonly isReturning: boolean;
   /** The retry time that was announced: `dueMs`, or earlier while the position is far back. */
-  toldMs: number;
+  announcedMs: number;
 };
 
 /** The promises for one bucket. */
-export type Promises = {
+export type PromiseList = {
   /** Ascending by time. */
-  readonly promises: readonly Promised[];
+  readonly promises: readonly RetryPromise[];
   /**
    * When the bucket would be empty after all promises. Cached, because a flood queries a long queue again and again.
    */
@@ -74,36 +74,41 @@ export type Promises = {
 };
 
 /** True if an early retry keeps its time. It does unless the call cannot pass by then. */
-export function isKept({ dueMs }: Promised, { leastMs }: WantedPlace, nowMs: number): boolean {
+export function isKept({ dueMs }: RetryPromise, { leastMs }: RetryRequest, nowMs: number): boolean {
   return nowMs < dueMs && leastMs <= dueMs;
 }
 
 /** The retry time for a caller that has no promise in this queue. */
-export function nextDueMs(line: Promises, wanted: WantedPlace, wasPutOff: boolean, nowMs: number): number {
-  const gapMs = wasPutOff ? firstGapMs(line.promises, wanted, nowMs) : undefined;
+export function nextDueMs(
+  queue: PromiseList,
+  wanted: RetryRequest,
+  wasDelayed: boolean,
+  nowMs: number,
+): number {
+  const gapMs = wasDelayed ? firstGapMs(queue.promises, wanted, nowMs) : undefined;
   if (gapMs !== undefined) return gapMs;
-  return Math.max(wanted.earliestMs, Math.ceil(endMs(line, wanted, nowMs))) + jitterMs(wanted);
+  return Math.max(wanted.earliestMs, Math.ceil(endMs(queue, wanted, nowMs))) + jitterMs(wanted);
 }
 
 /** When the bucket holds the amount after serving all promises. */
-function endMs(line: Promises, wanted: WantedPlace, nowMs: number): number {
-  if (line.promises.length === 0) return wanted.earliestMs;
-  if ('room' in wanted) return roomBehindMs(line.promises, wanted);
-  return emptyBehindMs(line, wanted, nowMs) + wanted.amount * wanted.msPerUnit * SPACING;
+function endMs(queue: PromiseList, wanted: RetryRequest, nowMs: number): number {
+  if (queue.promises.length === 0) return wanted.earliestMs;
+  if ('room' in wanted) return roomBehindMs(queue.promises, wanted);
+  return emptyBehindMs(queue, wanted, nowMs) + wanted.amount * wanted.msPerUnit * SPACING;
 }
 
 /** When the bucket would be empty after serving all promises. */
-function emptyBehindMs(line: Promises, bucket: EvenBucket, nowMs: number): number {
+function emptyBehindMs(queue: PromiseList, bucket: EvenBucket, nowMs: number): number {
   const { emptyAtMs, msPerUnit, capacityMs } = bucket;
-  const { end } = line;
+  const { end } = queue;
   const isSame = end?.emptyAtMs === emptyAtMs && end.msPerUnit === msPerUnit && end.capacityMs === capacityMs;
   if (end !== undefined && isSame && nowMs <= end.validUntilMs) return end.endMs;
   let endMs = emptyAtMs;
-  for (const promised of line.promises)
+  for (const promised of queue.promises)
     endMs = emptyAfter(promised, { emptyMs: endMs, nowMs, msPerUnit, capacityMs });
   // The result does not depend on the current time until the first promise is due.
-  const validUntilMs = Math.max(nowMs, line.promises[0]?.dueMs ?? nowMs);
-  line.end = { emptyAtMs, msPerUnit, capacityMs, endMs, validUntilMs };
+  const validUntilMs = Math.max(nowMs, queue.promises[0]?.dueMs ?? nowMs);
+  queue.end = { emptyAtMs, msPerUnit, capacityMs, endMs, validUntilMs };
   return endMs;
 }
 
@@ -111,14 +116,18 @@ function emptyBehindMs(line: Promises, bucket: EvenBucket, nowMs: number): numbe
  * The first whole millisecond at which the bucket holds the amount before another caller is due. Undefined if that
  * would delay a caller that was already delayed once. Any other caller may be delayed once.
  */
-function firstGapMs(promises: readonly Promised[], wanted: WantedPlace, nowMs: number): number | undefined {
+function firstGapMs(
+  promises: readonly RetryPromise[],
+  wanted: RetryRequest,
+  nowMs: number,
+): number | undefined {
   if ('room' in wanted)
     return Math.max(wanted.earliestMs, Math.ceil(roomBehindMs(promises.filter(isReturning), wanted)));
   const { amount, earliestMs, ...bucket } = wanted;
   let gapMs: number | undefined;
   let emptyMs = bucket.emptyAtMs;
   const holdsMs = (units: number): number => emptyMs + units * bucket.msPerUnit + ROUNDING_MS;
-  const serve = (each: Place): void => {
+  const serve = (each: PlannedCharge): void => {
     emptyMs = emptyAfter(each, { ...bucket, emptyMs, nowMs });
   };
   for (const promised of promises) {
@@ -137,20 +146,20 @@ function firstGapMs(promises: readonly Promised[], wanted: WantedPlace, nowMs: n
 
 /** When the bucket has room after these callers, each of which may be as late as `SPACING` allows. */
 function roomBehindMs(
-  promises: readonly Promised[],
-  { room, msPerUnit, amount }: WindowBucket & Pick<WantedPlace, 'amount'>,
+  promises: readonly RetryPromise[],
+  { room, msPerUnit, amount }: WindowBucket & Pick<RetryRequest, 'amount'>,
 ): number {
   const lastsMs = room.lastsMs + msPerUnit * (SPACING - 1);
   return roomAtMs({ ...room, lastsMs }, promises, amount);
 }
 
-function isReturning(promised: Promised): boolean {
+function isReturning(promised: RetryPromise): boolean {
   return promised.isReturning;
 }
 
 /** When the bucket would be empty after this promise, if it would be at `emptyMs` before. */
 function emptyAfter(
-  { amount, dueMs }: Place,
+  { amount, dueMs }: PlannedCharge,
   at: {
     readonly emptyMs: number;
     readonly nowMs: number;
@@ -161,7 +170,7 @@ function emptyAfter(
   return Math.max(at.emptyMs, Math.max(at.nowMs, dueMs) - at.capacityMs) + amount * at.msPerUnit;
 }
 
-function jitterMs({ amount, msPerUnit, callerHash }: WantedPlace): number {
+function jitterMs({ amount, msPerUnit, callerHash }: RetryRequest): number {
   const most = Math.min(amount * msPerUnit * JITTER_SHARE, MAX_JITTER_MS);
   return Math.floor(most * ((callerHash >>> 0) / 2 ** 32));
 }

@@ -5,7 +5,7 @@ import type { BucketTable } from '../bucket/bucket-table.ts';
 import type { Chain } from '../chain/chain.ts';
 import type { KeyEntry } from '../key/key-pool.ts';
 import type { LimitRule } from '../policy/plan.ts';
-import { UseRate } from './use-rate.ts';
+import { UseRateMeter } from './use-rate.ts';
 import { WarningBands } from './warning-bands.ts';
 
 /** The status of one limit for one key. */
@@ -30,10 +30,10 @@ export type KeyStanding = Omit<KeyEntry, 'slot'> & {
   /** The recent use in units per second. Only owners measure it. */
   readonly usedPerS: number;
   /** Set for a budget that this process keeps. */
-  readonly budget?: BudgetState | undefined;
+  readonly budget?: BudgetDetails | undefined;
 };
 
-type BudgetState = {
+type BudgetDetails = {
   /** The end of the current period by the wall clock; Infinity for `Total`. */
   readonly endMs: number;
   /** True if at least half of the budget is spent, and the last call that it denied would still not fit. */
@@ -55,7 +55,7 @@ export class Standings {
   readonly #bands = new WarningBands();
   /** For shared buckets: the units that other processes hold. */
   readonly #elsewhere = new Map<Slot, number | 'unknown'>();
-  readonly #use = new UseRate();
+  readonly #use = new UseRateMeter();
   /** For each budget, the last call that it denied as used up: the call's amount, and the end of that period. */
   readonly #denied = new Map<Slot, { readonly amount: number; readonly endMs: number }>();
 
@@ -113,7 +113,7 @@ export class Standings {
   }
 
   /** The budget details of a bucket with this status; undefined unless it is a budget that this process keeps. */
-  budgetOf(slot: Slot, { remaining, usedPercent }: Standing): BudgetState | undefined {
+  budgetOf(slot: Slot, { remaining, usedPercent }: Standing): BudgetDetails | undefined {
     if (!this.#buckets.isBudget(slot)) return undefined;
     const endMs = this.#buckets.periodEndMs(slot);
     const denied = this.#denied.get(slot);

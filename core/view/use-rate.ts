@@ -8,7 +8,7 @@ const MEMORY_MS = 10_000;
 type Flow = { readonly perS: number; readonly atMs: number };
 
 /** Exponentially weighted units per second, by bucket. */
-export class UseRate {
+export class UseRateMeter {
   readonly #flows = new Map<Slot, Flow>();
 
   /** Records units that were used just now. */

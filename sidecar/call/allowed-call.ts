@@ -7,14 +7,14 @@ import { actualOf, UNSENT } from '../../core/decide/settlement.ts';
 import type { GatedDecision } from './approval-port.ts';
 import type { CallContext } from './call-context.ts';
 import type { CallOutcome, DecidedCall, SettledCall } from './call-observer.ts';
-import type { Undo } from './counted-calls.ts';
+import type { UndoMatch } from './counted-calls.ts';
 
 /** What is known about a call when it is allowed. */
-export type Admission = Pick<DecidedCall, 'id' | 'call' | 'waited' | 'decidingMs' | 'modelChange'> & {
+export type AllowedCallFacts = Pick<DecidedCall, 'id' | 'call' | 'waited' | 'decidingMs' | 'modelChange'> & {
   readonly cost: NonNullable<DecidedCall['charged']>['cost'];
   readonly decision: Extract<GatedDecision, { kind: 'allow' }>;
   /** Called if the call ends without having been sent. */
-  readonly undo?: Undo | undefined;
+  readonly undo?: UndoMatch | undefined;
 };
 
 /** How a call ended, and what it used. */
@@ -36,44 +36,44 @@ export class AllowedCall {
   /** Set if a limit of the call adapts to its target. `settle` and `abandon` end it. */
   readonly watched: WatchedCall | undefined;
   readonly #context: Pick<CallContext, 'governor' | 'observer' | 'clock'>;
-  readonly #admission: Admission;
+  readonly #facts: AllowedCallFacts;
   readonly #allowedAtMs: number;
   #isRecorded = false;
 
-  constructor(context: Pick<CallContext, 'governor' | 'observer' | 'clock'>, admission: Admission) {
+  constructor(context: Pick<CallContext, 'governor' | 'observer' | 'clock'>, facts: AllowedCallFacts) {
     this.#context = context;
-    this.#admission = admission;
+    this.#facts = facts;
     this.#allowedAtMs = context.clock.nowMs();
-    const { call, decision, cost } = admission;
+    const { call, decision, cost } = facts;
     this.watched = context.governor.adaptive.watch(call, decision.chain, cost, this.#allowedAtMs);
   }
 
   /** The decision id. */
   get id(): string {
-    return this.#admission.id;
+    return this.#facts.id;
   }
 
   get call(): DecidedCall['call'] {
-    return this.#admission.call;
+    return this.#facts.call;
   }
 
   /** How long the call was held, in milliseconds. */
   get heldMs(): number {
-    return this.#admission.waited.heldMs;
+    return this.#facts.waited.heldMs;
   }
 
   /** The output cap in tokens that must be sent with the call; undefined if the call may go out unchanged. */
   get outputCap(): number | undefined {
-    return this.#admission.decision.cap?.tokens;
+    return this.#facts.decision.cap?.tokens;
   }
 
   get modelChange(): DecidedCall['modelChange'] {
-    return this.#admission.modelChange;
+    return this.#facts.modelChange;
   }
 
   /** The limits that the call was charged to. */
   get chain(): Chain {
-    return this.#admission.decision.chain;
+    return this.#facts.decision.chain;
   }
 
   /** The time since the call was allowed. */
@@ -86,7 +86,7 @@ export class AllowedCall {
     if (this.#isRecorded) return;
     this.#isRecorded = true;
     const { observer, governor } = this.#context;
-    const { id, call, cost, waited, decidingMs, decision } = this.#admission;
+    const { id, call, cost, waited, decidingMs, decision } = this.#facts;
     const charged = { chain: decision.chain, cost };
     const { revision } = governor;
     observer.decided({
@@ -105,7 +105,7 @@ export class AllowedCall {
 
   /** Reports the use so far, and the amounts to hold under learned limits. Renews the reservation. */
   topUp(usedSoFar: CostVector, held?: CostVector): void {
-    this.#context.governor.topUp(this.#admission.decision.reservation, usedSoFar, held);
+    this.#context.governor.topUp(this.#facts.decision.reservation, usedSoFar, held);
   }
 
   /** Renews the reservation without changing its amounts. */
@@ -115,28 +115,28 @@ export class AllowedCall {
 
   /** Settles the reservation as reserved after `ttlMs`, unless it is topped up or renewed before. */
   expireAfter(ttlMs: number): void {
-    this.#context.governor.renew(this.#admission.decision.reservation, ttlMs);
+    this.#context.governor.renew(this.#facts.decision.reservation, ttlMs);
   }
 
   /** Ends the call. Call either this or `abandon`, once. The call is recorded even if its reservation has expired. */
   settle(use: CallUse): void {
     this.record();
     const { governor, observer } = this.#context;
-    const { id, call, decision } = this.#admission;
+    const { id, call, decision } = this.#facts;
     const durationMs = this.ranMs;
     this.watched?.end(TARGET_ENDINGS[use.outcome], use.actual, this.#allowedAtMs + durationMs);
     governor.settle(decision.reservation, use.actual);
-    if (use.actual?.[UNIT_INDEX.Requests] === 0) this.#admission.undo?.();
+    if (use.actual?.[UNIT_INDEX.Requests] === 0) this.#facts.undo?.();
     observer.settled({ ...use, id, call, chain: decision.chain, durationMs });
   }
 
   /** Ends a call that was never made, and whose caller never learned that it was allowed. Charges nothing. */
   abandon(): void {
     const { governor, observer } = this.#context;
-    const { id, call, waited, decision } = this.#admission;
+    const { id, call, waited, decision } = this.#facts;
     this.watched?.end('left', undefined, this.#context.clock.nowMs());
     governor.settle(decision.reservation, UNSENT);
-    this.#admission.undo?.();
+    this.#facts.undo?.();
     decision.giveBack?.();
     observer.abandoned({ id, call, revision: governor.revision, waited });
   }

@@ -30,7 +30,7 @@ type CountedCall = {
 };
 
 /** Reverts `remember` or `take` for a call that was never made. Call it at most once. */
-export type Undo = () => void;
+export type UndoMatch = () => void;
 
 /** One instance serves all front ends of a process. */
 export class CountedCalls {
@@ -44,7 +44,7 @@ export class CountedCalls {
   }
 
   /** Remembers a call that was allowed under these rules. Undefined if the call need not be remembered. */
-  remember(call: Call, charged: readonly CountingRule[]): Undo | undefined {
+  remember(call: Call, charged: readonly CountingRule[]): UndoMatch | undefined {
     if (call.isFromModel !== true || call.args === undefined || call.args === UNREADABLE_ARGS)
       return undefined;
     // The bucket of the tool's own upstream has not been charged.
@@ -64,7 +64,7 @@ export class CountedCalls {
   }
 
   /** The ids of the rules that already counted an arriving call. No other call gets this match, unless it is undone. */
-  take(call: Call): { readonly rules: readonly string[]; readonly undo: Undo } | undefined {
+  take(call: Call): { readonly rules: readonly string[]; readonly undo: UndoMatch } | undefined {
     const counted = this.#find(call);
     if (counted === undefined) return undefined;
     this.#remove(counted);

@@ -27,17 +27,17 @@ export type RepeatableCall = {
   readonly repeats: number | undefined;
 };
 
-type Absent = {
+type ExpectedCaller = {
   readonly caller: number;
   readonly connection: CallerConnection;
-  readonly refusedMs: number;
+  readonly deniedMs: number;
   readonly dueMs: number;
 };
 
 /** The denied callers that are expected to retry. */
 export class DeniedCallers {
   /** Each list is sorted by `dueMs`. */
-  readonly #absentByDigest = new Map<number, Absent[]>();
+  readonly #expectedByDigest = new Map<number, ExpectedCaller[]>();
   #remembered = 0;
   #callers = 0;
 
@@ -52,68 +52,68 @@ export class DeniedCallers {
    */
   numberOf(call: RepeatableCall, nowMs: number): number {
     this.#dropExpired(call.digest, nowMs);
-    const absent = this.#absentByDigest.get(call.digest) ?? [];
-    const returning = findReturning(absent, call, nowMs);
+    const expected = this.#expectedByDigest.get(call.digest) ?? [];
+    const returning = findReturning(expected, call, nowMs);
     if (returning === undefined) return hashString(`#${++this.#callers}\n${call.digest}`);
-    this.#drop(call.digest, absent, absent.indexOf(returning), 1);
+    this.#drop(call.digest, expected, expected.indexOf(returning), 1);
     return returning.caller;
   }
 
   /** What `numberOf` would return for a retry; undefined for any other call. Changes nothing. */
   preview(call: RepeatableCall, nowMs: number): number | undefined {
-    const absent = this.#absentByDigest.get(call.digest)?.filter((each) => !isExpired(each, nowMs));
-    return findReturning(absent ?? [], call, nowMs)?.caller;
+    const expected = this.#expectedByDigest.get(call.digest)?.filter((each) => !isExpired(each, nowMs));
+    return findReturning(expected ?? [], call, nowMs)?.caller;
   }
 
   /** Records that the caller was denied at `nowMs` and may retry at `dueMs`. */
-  expect({ digest, connection }: RepeatableCall, caller: number, { nowMs, dueMs }: RefusedTimes): void {
+  expect({ digest, connection }: RepeatableCall, caller: number, { nowMs, dueMs }: DenialTimes): void {
     if (this.#remembered === MAX_REMEMBERED) this.#forgetAll();
-    const absent = this.#absentByDigest.get(digest) ?? [];
-    this.#absentByDigest.set(digest, absent);
-    let at = absent.length;
-    while (at > 0 && (absent[at - 1] as Absent).dueMs > dueMs) at -= 1;
-    absent.splice(at, 0, { caller, connection, refusedMs: nowMs, dueMs });
+    const expected = this.#expectedByDigest.get(digest) ?? [];
+    this.#expectedByDigest.set(digest, expected);
+    let at = expected.length;
+    while (at > 0 && (expected[at - 1] as ExpectedCaller).dueMs > dueMs) at -= 1;
+    expected.splice(at, 0, { caller, connection, deniedMs: nowMs, dueMs });
     this.#remembered += 1;
   }
 
   #dropExpired(digest: number, nowMs: number): void {
-    const absent = this.#absentByDigest.get(digest);
-    if (absent === undefined) return;
-    const kept = absent.findIndex((each) => !isExpired(each, nowMs));
-    this.#drop(digest, absent, 0, kept < 0 ? absent.length : kept);
+    const expected = this.#expectedByDigest.get(digest);
+    if (expected === undefined) return;
+    const kept = expected.findIndex((each) => !isExpired(each, nowMs));
+    this.#drop(digest, expected, 0, kept < 0 ? expected.length : kept);
   }
 
-  #drop(digest: number, absent: Absent[], at: number, count: number): void {
-    absent.splice(at, count);
+  #drop(digest: number, expected: ExpectedCaller[], at: number, count: number): void {
+    expected.splice(at, count);
     this.#remembered -= count;
-    if (absent.length === 0) this.#absentByDigest.delete(digest);
+    if (expected.length === 0) this.#expectedByDigest.delete(digest);
   }
 
   #forgetAll(): void {
-    this.#absentByDigest.clear();
+    this.#expectedByDigest.clear();
     this.#remembered = 0;
   }
 }
 
 /** When a caller is denied, and when it may retry. */
-export type RefusedTimes = { readonly nowMs: number; readonly dueMs: number };
+export type DenialTimes = { readonly nowMs: number; readonly dueMs: number };
 
 /**
  * The caller that is retrying: the one on the same connection, otherwise the first one that could have sent the call.
  */
 function findReturning(
-  absent: readonly Absent[],
+  expected: readonly ExpectedCaller[],
   { connection, repeats }: RepeatableCall,
   nowMs: number,
-): Absent | undefined {
-  if (repeats !== undefined && repeats > 0) return absent[0];
-  const isLater = ({ refusedMs }: Absent): boolean => nowMs - refusedMs >= TOGETHER_MS;
-  const own = absent.find((each) => each.connection.id === connection.id);
+): ExpectedCaller | undefined {
+  if (repeats !== undefined && repeats > 0) return expected[0];
+  const isLater = ({ deniedMs }: ExpectedCaller): boolean => nowMs - deniedMs >= TOGETHER_MS;
+  const own = expected.find((each) => each.connection.id === connection.id);
   // A call with a retry count of 0 may come from another caller in a program that pools its connections.
   if (own !== undefined && (repeats === undefined || isLater(own))) return own;
-  return absent.find((each) => !each.connection.isOpen || isLater(each));
+  return expected.find((each) => !each.connection.isOpen || isLater(each));
 }
 
-function isExpired({ dueMs }: Absent, nowMs: number): boolean {
+function isExpired({ dueMs }: ExpectedCaller, nowMs: number): boolean {
   return dueMs + EXPIRY_MS < nowMs;
 }

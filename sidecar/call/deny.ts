@@ -7,7 +7,7 @@ import type { CallContext } from './call-context.ts';
 import { AT_ONCE, type Waited } from './waited.ts';
 
 /** A call and why it is denied. Omit the optional fields for a call that never reached a decision. */
-export type DeniedCall = {
+export type DenialToRecord = {
   readonly call: Call;
   readonly denial: Denial;
   readonly id?: string;
@@ -23,7 +23,7 @@ export type RecordedDenial = { readonly denial: Denial; readonly decisionId: str
 /** Reports a denial to the observer. The call was not charged. */
 export function deny(
   { governor, observer, nextDecisionId }: Pick<CallContext, 'governor' | 'observer' | 'nextDecisionId'>,
-  { call, denial, id = nextDecisionId(), waited = AT_ONCE, decidingMs = 0, modelChange }: DeniedCall,
+  { call, denial, id = nextDecisionId(), waited = AT_ONCE, decidingMs = 0, modelChange }: DenialToRecord,
 ): RecordedDenial {
   const rest = { charged: undefined, shadow: undefined, modelChange };
   observer.decided({ id, call, revision: governor.revision, denial, waited, decidingMs, ...rest });

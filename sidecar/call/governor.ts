@@ -314,7 +314,7 @@ export class Governor {
       chargeHere();
       return;
     }
-    this.#shared?.ask(free, rules, (answer) => {
+    this.#shared?.reserve(free, rules, (answer) => {
       if (answer.kind === 'granted') {
         answer.grant.settle(actual);
         // Such calls never pass through `decide`, so `check` learns the remaining units only here.
@@ -472,7 +472,7 @@ export class Governor {
     if (decision.kind === 'allow') {
       const rules = waiting.takeGivenBack(nowMs);
       if (rules.length > 0) {
-        waiting.asks(nowMs);
+        waiting.sentToOwners(nowMs);
         this.#ask(waiting, rules, decision);
         return;
       }
@@ -486,8 +486,8 @@ export class Governor {
   }
 
   #wait(waiting: WaitingCall, decision: Exclude<Decision, FinalDecision>, nowMs: number): void {
-    if (decision.kind === 'ask') {
-      waiting.asks(nowMs);
+    if (decision.kind === 'needs-owner') {
+      waiting.sentToOwners(nowMs);
       this.#ask(waiting, decision.rules);
       return;
     }
@@ -510,10 +510,10 @@ export class Governor {
     const leave = (): void => {
       if (place !== undefined) this.#decider.settle(place.reservation, UNSENT, this.#now());
     };
-    const giveUp = this.#shared.ask(waiting.request, rules, (answer) => {
+    const giveUp = this.#shared.reserve(waiting.request, rules, (answer) => {
       const nowMs = this.#now();
       waiting.answered(answer, rules, nowMs);
-      if (answer.kind === 'refused') {
+      if (answer.kind === 'denied') {
         leave();
         this.#goOn(waiting, { kind: 'deny', denial: answer.denial }, nowMs);
       } else {

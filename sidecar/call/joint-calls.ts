@@ -26,7 +26,7 @@ type Bucket = { readonly id: string; readonly rule: LimitRule };
 /**
  * The calls' total demand on one bucket. `call` is the first of them. `isByPath`: it includes an `isPathOfMcp` call.
  */
-type Asked = {
+type JointDemand = {
   readonly rule: LimitRule;
   readonly call: Call;
   readonly units: number;
@@ -45,19 +45,19 @@ export function planJointCalls(governor: Governor, requests: readonly CallReques
   const previews = requests.map((request) => governor.check({ ...request, callerHash: () => 0 }));
   if (previews.some((preview) => preview.kind === 'deny' && preview.denial.class === 'FORBIDDEN'))
     return { kind: 'decide', requests };
-  const asked = new Map<string, Asked>();
+  const demands = new Map<string, JointDemand>();
   const planned = requests.map((given, at) => {
     const buckets = bucketsOf(given.call, previews[at]?.chain?.rules ?? []);
-    const request = isPathOfMcp(given.call, requests) ? withoutCharged(given, buckets, asked) : given;
+    const request = isPathOfMcp(given.call, requests) ? withoutCharged(given, buckets, demands) : given;
     for (const { id, rule } of buckets) {
       const more = request.cost[chargeAtOf(rule)] ?? 0;
-      const { units = 0, call = request.call } = asked.get(id) ?? {};
-      asked.set(id, { rule, call, units: units + more, isByPath: more > 0 && request !== given });
+      const { units = 0, call = request.call } = demands.get(id) ?? {};
+      demands.set(id, { rule, call, units: units + more, isByPath: more > 0 && request !== given });
     }
     return request;
   });
   // An adaptive limit that has shrunk grows back, so waiting helps there.
-  const excess = [...asked.values()].find(
+  const excess = [...demands.values()].find(
     ({ rule, units }) => COUNTED.has(rule.unit) && units > rule.shape.capacity && !isAdded(rule.limit),
   );
   return excess === undefined
@@ -65,7 +65,7 @@ export function planJointCalls(governor: Governor, requests: readonly CallReques
     : { kind: 'too-many', call: excess.call, denial: denyTooMany(excess) };
 }
 
-function denyTooMany({ rule, units, isByPath }: Asked): Denial {
+function denyTooMany({ rule, units, isByPath }: JointDemand): Denial {
   const { capacity } = rule.shape;
   const detail = isByPath && units === capacity + 1 ? CONNECT_AGAIN : ONE_AT_A_TIME;
   return {
@@ -90,7 +90,7 @@ function isPathOfMcp({ kind, pathTool, toolNames }: Call, requests: readonly Cal
 function withoutCharged(
   request: CallRequest,
   buckets: readonly Bucket[],
-  charged: ReadonlyMap<string, Asked>,
+  charged: ReadonlyMap<string, JointDemand>,
 ): CallRequest {
   const cost = Array.from(request.cost);
   for (const { unit, unitIndex } of buckets.map(({ rule }) => rule)) {

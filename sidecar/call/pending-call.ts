@@ -6,7 +6,7 @@ import type { Denial } from '../../core/denial/denial.ts';
 import { AllowedCall } from './allowed-call.ts';
 import type { CallContext } from './call-context.ts';
 import type { CallRequest } from './call-request.ts';
-import type { Undo } from './counted-calls.ts';
+import type { UndoMatch } from './counted-calls.ts';
 import { deny, type RecordedDenial } from './deny.ts';
 import type { Hold } from './governor.ts';
 import { ReturningCaller } from './returning-caller.ts';
@@ -26,7 +26,7 @@ export class PendingCall {
   readonly #startedMs = performance.now();
   #hold: Hold | undefined;
   /** If the call was counted in a model's response: restores that match for the call's next attempt. */
-  #unmatch: Undo | undefined;
+  #unmatch: UndoMatch | undefined;
 
   /**
    * `decided` is called once, by `start` or later. It is not called after `abandon` or `stop`, or for a replaced call.
@@ -83,16 +83,16 @@ export class PendingCall {
     if (this.#request.review?.isReplaced(decision, waited)) return;
     if (decision.kind === 'deny') {
       this.#unmatch?.();
-      this.#caller.refused(decision.denial.waitMs);
+      this.#caller.denied(decision.denial.waitMs);
       this.#decided({ kind: 'denied', recorded: this.#deny(decision.denial, waited) });
       return;
     }
-    const { call, cost: asked } = this.#request;
-    const cost = decision.cap?.cost ?? asked;
+    const { call, cost: estimated } = this.#request;
+    const cost = decision.cap?.cost ?? estimated;
     const decidingMs = this.#decidingMs(waited);
     const undo = this.#unmatch ?? this.#context.governor.countedCalls.remember(call, decision.chain.rules);
     const shadow = this.#context.governor.sessionDenialOf(call, 'Shadow');
-    const admission = {
+    const facts = {
       id: this.#id,
       call: withoutArguments(call),
       cost,
@@ -102,7 +102,7 @@ export class PendingCall {
       undo,
       modelChange: this.#request.review?.change,
     };
-    this.#decided({ kind: 'allowed', allowed: new AllowedCall(this.#context, admission) });
+    this.#decided({ kind: 'allowed', allowed: new AllowedCall(this.#context, facts) });
   }
 
   #deny(denial: Denial, waited: Waited): RecordedDenial {

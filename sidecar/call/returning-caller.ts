@@ -32,7 +32,7 @@ export class ReturningCaller {
    * Records that the call was denied and may retry after `waitMs`, 0 for never. Does nothing unless `number` was
    * called.
    */
-  refused(waitMs: number): void {
+  denied(waitMs: number): void {
     if (this.#known === undefined || waitMs === 0) return;
     const { deniedCallers, clock } = this.#memory;
     const nowMs = clock.nowMs();

@@ -30,7 +30,7 @@ export type SharedAnswer = {
       /** The rules in `alone` whose whole limit this process may use. Under the others it uses only its own share. */
       readonly whole: readonly LimitRule[];
     }
-  | { readonly kind: 'refused'; readonly denial: Denial }
+  | { readonly kind: 'denied'; readonly denial: Denial }
 );
 
 /** Sends reserve requests to owners. */
@@ -40,7 +40,7 @@ export interface SharedLimits {
    * request allows. Returns a function that cancels. `answered` is called once, never synchronously, and never after a
    * cancellation.
    */
-  ask(
+  reserve(
     request: DecideRequest,
     rules: readonly LimitRule[],
     answered: (answer: SharedAnswer) => void,

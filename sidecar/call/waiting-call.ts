@@ -22,8 +22,8 @@ export class WaitingCall implements OpenCall {
   #heldBy: LimitRule | undefined;
   readonly #sinceMs: number;
   #request: DecideRequest;
-  #askedMs = 0;
-  #askingSinceMs: number | undefined;
+  #ownerWaitMs = 0;
+  #sentAtMs: number | undefined;
   #stop: () => boolean = () => false;
 
   constructor(request: DecideRequest, decided: WaitingCall['decided'], nowMs: number) {
@@ -53,16 +53,16 @@ export class WaitingCall implements OpenCall {
   }
 
   /** A reserve request was sent to the owners. */
-  asks(nowMs: number): void {
-    this.#askingSinceMs = nowMs;
+  sentToOwners(nowMs: number): void {
+    this.#sentAtMs = nowMs;
   }
 
   /** The owners of these rules have replied. */
   answered(answer: SharedAnswer, rules: readonly LimitRule[], nowMs: number): void {
-    const tookMs = nowMs - (this.#askingSinceMs ?? nowMs);
-    this.#askingSinceMs = undefined;
-    this.#askedMs += Math.max(0, tookMs - answer.heldMs);
-    if (answer.kind === 'refused') return;
+    const tookMs = nowMs - (this.#sentAtMs ?? nowMs);
+    this.#sentAtMs = undefined;
+    this.#ownerWaitMs += Math.max(0, tookMs - answer.heldMs);
+    if (answer.kind === 'denied') return;
     this.#grants.push(answer.grant);
     this.#granted = [...this.#granted, ...rules.filter((rule) => !answer.alone.includes(rule))];
     const { maxHoldMs, terms } = this.#request;
@@ -113,7 +113,7 @@ export class WaitingCall implements OpenCall {
 
   /** How long the call has waited so far. */
   waited(nowMs: number): Waited {
-    const askedMs = this.#askedMs + nowMs - (this.#askingSinceMs ?? nowMs);
+    const askedMs = this.#ownerWaitMs + nowMs - (this.#sentAtMs ?? nowMs);
     return { askedMs, heldMs: nowMs - this.#sinceMs - askedMs, heldBy: this.#heldBy };
   }
 }
@@ -121,13 +121,13 @@ export class WaitingCall implements OpenCall {
 /** The `earlier` terms, extended by the owners' reply for these rules. */
 export function toTerms(
   earlier: SharedTerms | undefined,
-  asked: readonly LimitRule[],
+  requested: readonly LimitRule[],
   { alone, whole }: Extract<SharedAnswer, { kind: 'granted' }>,
 ): SharedTerms {
   const known = earlier?.kind === 'granted' ? earlier : undefined;
   const rules = new Set(known?.rules);
   const own = new Set(known?.alone);
-  for (const { id } of asked) rules.add(id);
+  for (const { id } of requested) rules.add(id);
   // A grant from before a hold has been returned.
   for (const { id } of alone) rules.delete(id);
   for (const { id } of whole) own.add(id);

@@ -278,7 +278,8 @@ function toText(decision: Decision): string {
     const names = (decision.shadow?.violations ?? []).map(({ limit }) => limit).join(', ');
     return names === '' ? 'admitted' : `admitted, against the Shadow limits ${names}`;
   }
-  if (decision.kind === 'ask') return `ask for ${decision.rules.map(({ limit }) => limit).join(', ')}`;
+  if (decision.kind === 'needs-owner')
+    return `ask for ${decision.rules.map(({ limit }) => limit).join(', ')}`;
   const { class: denyClass, reason, waitMs, violations } = decision.denial;
   const wait = waitMs > 0 ? `, wait ${waitMs}` : '';
   const limits = violations.map(

@@ -82,7 +82,7 @@ export class EngineWorld {
     const atOnce = this.engine.tryReserve(chain, cost, this.nowMs);
     if (atOnce !== NOT_RESERVED) return atOnce;
     const result = this.engine.reserve(chain, cost, this.nowMs);
-    return result.kind === 'admitted' ? result.reservation : NOT_RESERVED;
+    return result.kind === 'allowed' ? result.reservation : NOT_RESERVED;
   }
 
   /** Settles one of the open calls; undefined = as reserved. */

@@ -158,8 +158,8 @@ function expectGauge(max: number, settles: readonly number[]): void {
   const open: ReservationId[] = [];
   for (const which of settles) {
     const result = engine.reserve(createChain([rule], [slot]), costOf({ Concurrency: 1 }), 0);
-    expect(result.kind).toBe(open.length < max ? 'admitted' : 'short');
-    if (result.kind === 'admitted') open.push(result.reservation);
+    expect(result.kind).toBe(open.length < max ? 'allowed' : 'short');
+    if (result.kind === 'allowed') open.push(result.reservation);
     expect(table.levelOf(slot)).toBe(max - open.length);
     const used = which % 2 === 0 ? undefined : amounts({ Concurrency: 9 });
     const ending = which % 3 === 0 ? open.splice(which % open.length, 1) : [];
@@ -294,11 +294,11 @@ describe('a reservation', () => {
     const engine = new Engine(table);
     expect(engine.reserve(chain, costOf({ TotalTokens: 11 }), 0).kind).toBe('too-large');
     expect(table.levelOf(slot)).toBe(10);
-    expect(engine.reserve(chain, costOf({ TotalTokens: 11 }, { TotalTokens: 10 }), 0).kind).toBe('admitted');
+    expect(engine.reserve(chain, costOf({ TotalTokens: 11 }, { TotalTokens: 10 }), 0).kind).toBe('allowed');
     expect(table.levelOf(slot)).toBe(0);
     expect(engine.reserve(chain, costOf({ TotalTokens: 11 }, { TotalTokens: 10 }), 9_999).kind).toBe('short');
     expect(engine.reserve(chain, costOf({ TotalTokens: 11 }, { TotalTokens: 10 }), 10_000).kind).toBe(
-      'admitted',
+      'allowed',
     );
   });
 
@@ -338,7 +338,7 @@ describe('a Shadow rule', () => {
       rules.map((_, i) => table.allocate(shape, 1 - i, 0)),
     );
     expect(new Engine(table).reserve(chain, costOf({ Requests: 1 }), 0)).toMatchObject({
-      kind: 'admitted',
+      kind: 'allowed',
       shadowed: [1],
     });
   });
@@ -354,7 +354,7 @@ describe('a Shadow rule', () => {
       0,
     );
     expect(table.isForgettable(slot, 1_000)).toBe(false);
-    if (result.kind === 'admitted') engine.settle(result.reservation, amounts({ Requests: 1 }), 1_000);
+    if (result.kind === 'allowed') engine.settle(result.reservation, amounts({ Requests: 1 }), 1_000);
     expect(table.isForgettable(slot, 1_000)).toBe(true);
     expect(table.levelOf(slot)).toBe(1);
   });

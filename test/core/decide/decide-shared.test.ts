@@ -12,7 +12,7 @@ const granted: SharedTerms = { kind: 'granted', rules: new Set([shared.id]) };
 describe('a call under a shared limit', () => {
   it('asks for it first, and charges nothing meanwhile', () => {
     const decider = createDecider([own, shared]);
-    expect(decider.decide(tokenRequest(60, 1), 0)).toEqual({ kind: 'ask', rules: [shared] });
+    expect(decider.decide(tokenRequest(60, 1), 0)).toEqual({ kind: 'needs-owner', rules: [shared] });
     expect(decider.decide(tokenRequest(60, 1, { terms: granted }), 0).kind).toBe('allow');
   });
 
@@ -48,7 +48,7 @@ describe('a call under a shared limit', () => {
     expect(decider.decide(request, 0).kind).toBe('hold');
     const newer = createRule({ ...shared, limit: 'newer', id: 'newer' });
     decider.apply({ revision: 2, rules: [holding, shared, newer], tools: [] }, 10);
-    expect(decider.wake(10)).toMatchObject([{ decision: { kind: 'ask', rules: [newer] } }]);
+    expect(decider.wake(10)).toMatchObject([{ decision: { kind: 'needs-owner', rules: [newer] } }]);
   });
 
   it('shows what its owner said is left, which earns until the owner says more', () => {
@@ -86,7 +86,7 @@ describe('a shared limit without an owner, enforced by this process alone', () =
     const other = createRule({ ...shared, limit: 'other', id: 'other' });
     const decider = createDecider([shared, other]);
     const decision = decider.decide(tokenRequest(60, 1, { terms: alone(shared) }), 0);
-    expect(decision).toEqual({ kind: 'ask', rules: [other] });
+    expect(decision).toEqual({ kind: 'needs-owner', rules: [other] });
   });
 
   it('goes on from what its owner said last', () => {
@@ -133,7 +133,7 @@ describe('an owner', () => {
   it('decides by the rules that it is asked for, whatever they match', () => {
     const others = createRule({ limit: 'others', shape, match: { models: ['gpt-*'] } });
     const decider = createDecider([own, others]);
-    const request = tokenRequest(60, 1, { terms: { kind: 'asked', rules: [others.id, 'unknown'] } });
+    const request = tokenRequest(60, 1, { terms: { kind: 'requested', rules: [others.id, 'unknown'] } });
     expect(admittedOf(decider.decide(request, 0)).chain.rules).toEqual([others]);
   });
 });

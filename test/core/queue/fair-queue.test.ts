@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { Subject } from '../../../core/call/subject.ts';
-import { FairQueue, MAX_RESTING, type Seat } from '../../../core/queue/fair-queue.ts';
+import { FairQueue, MAX_RESTING, type QueuePosition } from '../../../core/queue/fair-queue.ts';
 import { TagTree } from '../../../core/queue/tag-tree.ts';
 
 type Caller = Subject & { readonly weight: number };
@@ -17,7 +17,7 @@ const caller = (party: string, more: Partial<Caller> = {}): Caller => ({
 /** A line of calls, each known by its number. */
 class Line {
   readonly calls = new FairQueue<number>();
-  readonly #joined: { readonly by: Caller; readonly seat: Seat<number> }[] = [];
+  readonly #joined: { readonly by: Caller; readonly seat: QueuePosition<number> }[] = [];
 
   join(by: Caller, count = 1, amount = 1): void {
     for (let i = 0; i < count; i++) {

@@ -1,11 +1,11 @@
 import { describe, expect, it } from 'vitest';
-import { FairQueue, type Joining, MAX_RESTING, type Seat } from '../../../core/queue/fair-queue.ts';
+import { FairQueue, type Joining, MAX_RESTING, type QueuePosition } from '../../../core/queue/fair-queue.ts';
 import { type Tag, TagTree } from '../../../core/queue/tag-tree.ts';
 
 /** A line in which each party is a letter. */
 class Line {
   readonly calls = new FairQueue<number>();
-  readonly #joined: { readonly party: string; readonly seat: Seat<number> }[] = [];
+  readonly #joined: { readonly party: string; readonly seat: QueuePosition<number> }[] = [];
 
   /** A call for each letter. Returns the number of the last. */
   join(parties: string, more: Partial<Joining> = {}): number {

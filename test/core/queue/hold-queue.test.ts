@@ -63,7 +63,7 @@ function expectFairOrder(steps: readonly Step[]): void {
     expect(queue.head(7)).toBe(expected[0]);
     expect(queue.length(7)).toBe(expected.length);
     expect(queue.size).toBe(expected.length);
-    expect(queue.hasLine(7)).toBe(expected.length > 0);
+    expect(queue.hasQueue(7)).toBe(expected.length > 0);
     expect(queue.heldAmount(7)).toBe(expected.reduce((sum, held) => sum + (amounts.get(held) ?? 0), 0));
   }
 }
@@ -137,7 +137,7 @@ describe('a line of held calls', () => {
     queue.join(2, young, 5, 1);
     queue.move(2, old, 3, 1);
     expect(queue.head(2)).toBe(old);
-    expect(queue.hasLine(1)).toBe(false);
+    expect(queue.hasQueue(1)).toBe(false);
     expect(queue.heldAmount(2)).toBe(8);
     queue.leave(old);
     expect(() => queue.move(1, old, 5, 1)).toThrow('not held');

@@ -8,10 +8,10 @@ import {
   PROMISE_EXPIRY_MS,
   RetryQueue,
 } from '../../../core/queue/retry-queue.ts';
-import type { WantedPlace } from '../../../core/queue/retry-time.ts';
+import type { RetryRequest } from '../../../core/queue/retry-time.ts';
 
 /** A bucket of 10 that earns one unit a second and was empty at `emptyAtMs`. */
-function want(callerHash: number, amount: number, emptyAtMs: number): WantedPlace {
+function want(callerHash: number, amount: number, emptyAtMs: number): RetryRequest {
   const earliestMs = emptyAtMs + 1_000 * amount;
   const bucket = { emptyAtMs, msPerUnit: 1_000, capacityMs: 10_000 };
   return { callerHash, amount, leastMs: earliestMs, earliestMs, ...bucket };
@@ -82,7 +82,7 @@ describe('a line of promises', () => {
 
   it('puts nobody off a second time where calls are served faster than times are told', () => {
     // The bucket holds one call, and earns it in 1.4 ms.
-    const wantOne = (callerHash: number, emptyAtMs: number): WantedPlace => {
+    const wantOne = (callerHash: number, emptyAtMs: number): RetryRequest => {
       const earliestMs = Math.ceil(emptyAtMs + 1.4);
       const bucket = { emptyAtMs, msPerUnit: 1.4, capacityMs: 1.4 };
       return { callerHash, amount: 1, leastMs: earliestMs, earliestMs, ...bucket };
@@ -119,7 +119,7 @@ describe('a line of promises at a bucket whose units come back one by one', () =
       { atMs: 14_000, units: 1 },
     ],
   };
-  const wantOne = (callerHash: number, earliestMs = 10_000): WantedPlace => {
+  const wantOne = (callerHash: number, earliestMs = 10_000): RetryRequest => {
     return { callerHash, amount: 1, leastMs: earliestMs, earliestMs, room, msPerUnit: 5_000 };
   };
 

@@ -122,7 +122,7 @@ describe('the memory of refused callers', () => {
           if (known === undefined) expect(list.callers()).not.toContain(number);
           else expect(number).toBe(known);
           callers.expect(call, number, { nowMs, dueMs: nowMs + waitMs });
-          list.add({ digest, caller: number, refusedMs: nowMs, dueMs: nowMs + waitMs });
+          list.add({ digest, caller: number, deniedMs: nowMs, dueMs: nowMs + waitMs });
           expect(callers.size).toBe(list.callers().length);
         }
       }),
@@ -133,7 +133,7 @@ describe('the memory of refused callers', () => {
 type Refused = {
   readonly digest: number;
   readonly caller: number;
-  readonly refusedMs: number;
+  readonly deniedMs: number;
   readonly dueMs: number;
 };
 
@@ -153,7 +153,7 @@ class PlainList {
     this.#list = this.#list.filter((one) => one.digest !== digest || one.dueMs + 5_000 >= nowMs);
     const sameCall = this.#list.filter((one) => one.digest === digest);
     const byDue = sameCall.sort((a, b) => a.dueMs - b.dueMs);
-    const isLater = (one: Refused): boolean => nowMs - one.refusedMs >= 1_000;
+    const isLater = (one: Refused): boolean => nowMs - one.deniedMs >= 1_000;
     const due = isRepeat ? byDue[0] : byDue.find(isLater);
     this.#list = this.#list.filter((one) => one !== due);
     return due?.caller;

@@ -24,7 +24,7 @@ function ask(...rules: readonly LimitRule[]) {
   let answer: (given: SharedAnswer) => void = () => undefined;
   governor = new Governor({ maxBuckets: 10, maxKeysPerAgent: 10, maxChains: 10 }, clock, {
     shared: {
-      ask: (_request, _rules, answered) => {
+      reserve: (_request, _rules, answered) => {
         answer = answered;
         return () => settled.push('given up');
       },
