@@ -15,6 +15,9 @@ export type ReservationRow = number;
 /** The result of `find` if no open reservation has the id. */
 export const NO_ROW: ReservationRow = -1;
 
+/** The amount recorded for a Shadow rule that was not charged. The reservation still keeps its bucket alive. */
+export const NOT_CHARGED = -1;
+
 /** An open reservation is settled as reserved after this long without a top-up or renewal. */
 export const RESERVATION_DEADLINE_MS = 15 * 60_000;
 
@@ -101,6 +104,12 @@ export class ReservationTable {
   /** The cost with which the reservation was made. */
   costOf(row: ReservationRow): CallCost {
     return this.#costs[row] as CallCost; // Every open row has one.
+  }
+
+  /** The reservation's initial charge at this position, or NOT_CHARGED. */
+  chargedAt(row: ReservationRow, at: number): number {
+    const { chargeAt } = this.chainOf(row);
+    return (this.#adjusted[row]?.[at] ?? this.costOf(row)[chargeAt[at] as number]) as number;
   }
 
   /** The initial charges by position in the chain; undefined if they are those of the cost. */

@@ -1,42 +1,37 @@
 // Decides whether a call is allowed, held or denied, in one synchronous step over all of its limits.
 //
 // `decide` goes through four steps:
-// 1. Find the call's chain: the bucket of each limit that applies (chain-cache.ts).
-// 2. Deny the call if no wait can help, for example for a restricted tool (`findPermanentDenial` in deny.ts).
+// 1. Find the call's chain: the bucket of each limit that applies (chain-selector.ts).
+// 2. Deny the call if no wait can help, for example for a restricted tool (permanent-denial.ts).
 // 3. Charge all buckets of the chain, or none (engine.ts). If all are charged, the call is allowed.
 // 4. Otherwise hold the call, or deny it with a retry time (admission-queue.ts).
 
 import { BucketTable } from '../bucket/bucket-table.ts';
 import type { Call } from '../call/call.ts';
 import type { CostVector } from '../call/unit.ts';
-import { type Chain, chainUncounted, chainWithout } from '../chain/chain.ts';
+import type { Chain } from '../chain/chain.ts';
 import { ChainCache } from '../chain/chain-cache.ts';
-import type { DecideRequest, SharedTerms } from '../chain/decide-request.ts';
-import { type Demand, Engine, NOT_RESERVED, type ReservationId } from '../chain/engine.ts';
+import type { DecideRequest } from '../chain/decide-request.ts';
+import type { Demand } from '../chain/demand-calculator.ts';
+import { Engine, NOT_RESERVED, type ReservationId } from '../chain/engine.ts';
 import { IdleBudgets } from '../chain/idle-budgets.ts';
-import { addSession, chainOfSession } from '../chain/session-chain.ts';
+import { addSession } from '../chain/session-chain.ts';
 import type { Denial } from '../denial/denial.ts';
 import { BudgetEditor } from '../extra/budget-editor.ts';
 import { type DueUse, DurableUse, type FindUse, type UseRecord } from '../key/durable-use.ts';
 import type { Trust } from '../key/key.ts';
 import { type KeyBounds, KeyTable, type Past, type SlotUse } from '../key/key-table.ts';
 import type { LimitRule, PolicySet } from '../policy/plan.ts';
-import type { Mode } from '../policy/policy.ts';
 import { AdmissionQueue, type Attempt, type HeldAttempt } from '../queue/admission-queue.ts';
 import type { HeldCall } from '../queue/hold-queue.ts';
 import { type KeyStanding, type Standing, Standings, type Warning } from '../view/standing.ts';
-import { denyUnsummed, withSums } from './argument-sum.ts';
+import { withSums } from './argument-sum.ts';
+import { ChainSelector, ungrantedRulesOf } from './chain-selector.ts';
 import type { Decision, FinalDecision, Preview, Woken } from './decision.ts';
-import {
-  denyForbidden,
-  denyMissingPolicies,
-  denyTooLarge,
-  denyUnbounded,
-  denyUnmetered,
-  denyUntil,
-} from './deny.ts';
+import { denyMissingPolicies, denyTooLarge, denyUntil } from './deny.ts';
 import { fitOutput, lowerOutput, sentCapOf } from './output-cap.ts';
 import { OwnerBuckets } from './owner-buckets.ts';
+import { findPermanentDenial } from './permanent-denial.ts';
 import type { LimitTables, SharedBuckets } from './shared-buckets.ts';
 
 /** The sizes of a decider's tables. */
@@ -47,11 +42,6 @@ export type DeciderCounts = {
   readonly keys: Readonly<Record<Trust, number>>;
   readonly overflow: Readonly<Record<Trust, number>>;
 };
-
-/** The fields of a request that determine its chain. */
-type ChainRequest = Pick<DecideRequest, 'call' | 'cost' | 'terms' | 'countedBy'>;
-
-const NO_RULES: readonly LimitRule[] = [];
 
 /** Memory bounds of a decider. */
 export type DeciderBounds = KeyBounds & { readonly maxChains: number };
@@ -68,6 +58,7 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
   readonly #engine = new Engine(this.#buckets);
   readonly #keys: KeyTable;
   readonly #chains: ChainCache;
+  readonly #selector: ChainSelector;
   /** Lets the owner of shared limits lease shares of them. */
   readonly ownerBuckets: OwnerBuckets;
   /** Applies extra amounts and resets to budgets. */
@@ -89,29 +80,11 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
     this.#durable = past.saved && new DurableUse(this.#buckets, sharing);
     const isInUse = (slot: number): boolean => this.#queue.isPinned(slot) || this.ownerBuckets.isLeased(slot);
     this.idle = new IdleBudgets(this.#buckets, this.#durable, isInUse);
-    const use: SlotUse = {
-      swept: (slot, rule, nowMs) => this.idle.sweep(slot, rule, nowMs),
-      isPinned: (slot) =>
-        this.#queue.isPinned(slot) ||
-        this.shared?.isPinned(slot) === true ||
-        this.ownerBuckets.isLeased(slot) ||
-        this.#durable?.isPinned(slot) === true,
-      reshaped: (slot) => {
-        this.#queue.reshaped(slot);
-        this.#durable?.reshaped(slot);
-      },
-      made: (slot, name, from) => this.#durable?.track(slot, name, from),
-      forget: (slot) => {
-        this.#queue.forget(slot);
-        this.#standings.forget(slot);
-        this.idle.forget(slot);
-        this.#durable?.forget(slot);
-      },
-    };
-    this.#keys = new KeyTable(this.#buckets, bounds, use, past);
+    this.#keys = new KeyTable(this.#buckets, bounds, this.#createSlotUse(), past);
     this.#chains = new ChainCache(this.#keys, bounds.maxChains);
     const tables = { buckets: this.#buckets, keys: this.#keys, standings: this.#standings };
     this.shared = Shared && new Shared(tables);
+    this.#selector = new ChainSelector(this.#buckets, this.#chains, this.idle, this.shared);
     this.budgets = new BudgetEditor({
       ...tables,
       durable: this.#durable,
@@ -129,60 +102,15 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
     });
   }
 
-  /** The active policies; undefined before the first `apply`. */
-  get policySet(): PolicySet | undefined {
-    return this.#policySet;
-  }
-
-  /** Counts for metrics. */
-  get counts(): DeciderCounts {
-    const keys = this.#keys;
-    return {
-      reservations: this.#engine.openReservations,
-      held: this.#queue.held,
-      keys: { trusted: keys.sizeOf('trusted'), claimed: keys.sizeOf('claimed') },
-      overflow: { trusted: keys.overflowSizeOf('trusted'), claimed: keys.overflowSizeOf('claimed') },
-    };
-  }
-
-  /**
-   * Loads the saved use of budgets that other processes spend too. Call it before `apply`, which creates the buckets.
-   */
-  remember(saved: readonly UseRecord[]): void {
-    this.#keys.remember(saved);
-  }
-
-  /** Activates a new policy set. Unchanged limits keep their usage. */
-  apply(policySet: PolicySet, nowMs: number): void {
-    this.#keys.apply(policySet.rules, nowMs);
-    this.#chains.apply(policySet);
-    this.shared?.apply(policySet.rules, nowMs);
-    this.#policySet = policySet;
-    this.idle.isOn = policySet.rules.some(({ idleMs }) => idleMs !== undefined);
-    this.#queue.tryAll(nowMs);
-  }
-
-  /**
-   * Sets the wall clock, which ends the periods of budgets. Call it periodically, and at `nextResetWallMs` before any
-   * other method. Until the first call, the wall clock is assumed to equal `nowMs`.
-   */
-  setWallClock(nowMs: number, wallMs: number): void {
-    const isNewPeriod = wallMs >= this.#buckets.nextResetWallMs;
-    this.#buckets.setWallClock(nowMs, wallMs);
-    if (isNewPeriod) this.#queue.tryAll(nowMs);
-  }
-
-  /** When the next period of a budget ends, by the wall clock; Infinity without budgets. */
-  get nextResetWallMs(): number {
-    return this.#buckets.nextResetWallMs;
-  }
+  // Deciding
 
   /** Decides one call. An allowed call must be settled exactly once. */
   decide(given: DecideRequest, nowMs: number): Decision {
     if (this.#policySet === undefined)
       return { kind: 'deny', denial: denyMissingPolicies(given.callerHash()) };
-    const chain = this.#ownChainOf(given, true, nowMs);
+    const chain = this.#selector.localChainOf(given, true, nowMs);
     const request = withSums(given, chain);
+
     const atOwners = ungrantedRulesOf(chain, request.terms);
     if (atOwners.length > 0) {
       const denial = findPermanentDenial(request, chain.whole ?? chain, 'Enforce');
@@ -191,24 +119,13 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
       if (this.#preview(request, chain, nowMs).kind !== 'deny')
         return { kind: 'needs-owner', rules: atOwners };
     }
+
     const tried = this.#attempt(request, chain, nowMs);
     if (tried.kind === 'final') return tried.final;
+
     const waiting = this.#queue.wait(request, chain, tried.shortages, nowMs);
     if (waiting.kind === 'hold') return waiting;
     return { kind: 'deny', denial: this.#denyUntil(chain, waiting.shortages, waiting.waitMs) };
-  }
-
-  /** Charges a call that is already running, into debt if necessary. Settle it like an allowed call. */
-  resume(request: DecideRequest, nowMs: number): Extract<FinalDecision, { kind: 'allow' }> {
-    const chain = this.#ownChainOf(request, false, nowMs);
-    this.#durable?.touch(chain.slots);
-    return {
-      kind: 'allow',
-      reservation: this.#engine.resume(chain, withSums(request, chain).cost, nowMs),
-      chain,
-      cap: undefined,
-      shadow: undefined,
-    };
   }
 
   /**
@@ -218,228 +135,22 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
   check(request: DecideRequest, nowMs: number): Preview {
     if (this.#policySet === undefined)
       return { kind: 'deny', chain: undefined, denial: denyMissingPolicies(request.callerHash()) };
-    const chain = this.#forSession(this.#wholeChainOf(request, nowMs), request.call, nowMs);
+    const chain = this.#selector.previewChainOf(request, nowMs);
     const look = (): Preview => this.#preview(withSums(request, chain), chain, nowMs);
     return this.shared === undefined ? look() : this.shared.lookAtAll(chain.slots, look);
   }
 
-  #preview(request: DecideRequest, chain: Chain, nowMs: number): Preview {
-    const permanent = findPermanentDenial(request, chain, 'Enforce');
-    if (permanent !== undefined) return { kind: 'deny', chain, denial: permanent };
-    const mustWait = this.#queue.isAheadOf(chain, request.cost);
-    const demands = this.#engine.demands(chain, this.#fit(request, chain, nowMs).cost, nowMs);
-    const blocking = mustWait ? demands.shortages : demands.shortages.filter(({ missing }) => missing > 0);
-    if (demands.kind === 'too-large') return { kind: 'deny', chain, denial: denyTooLarge(chain, blocking) };
-    if (blocking.length === 0) return { kind: 'allow', chain };
-    const waiting = this.#queue.preview(request, chain, blocking, nowMs);
-    if (waiting.kind === 'hold') return { kind: 'hold', chain, waitMs: waiting.waitMs };
-    return { kind: 'deny', chain, denial: this.#denyUntil(chain, waiting.shortages, waiting.waitMs) };
-  }
-
-  /** Decides the held calls that fit now or have reached their deadline. */
-  wake(nowMs: number): Woken[] {
-    if (this.#queue.held === 0) return [];
-    return this.#queue.wake(
-      (held) => this.#tryHeld(held, nowMs),
-      (held) => this.#decideFinally(held, nowMs),
-      nowMs,
-    );
-  }
-
-  /** The latest time at which to call `wake`; Infinity if no call is held. */
-  nextWakeMs(): number {
-    return this.#queue.nextWakeMs();
-  }
-
-  /** Cancels a held call. False if it was already decided. */
-  giveUp(held: HeldCall): boolean {
-    return this.#queue.giveUp(held);
-  }
-
-  /** Ends a reservation and charges the actual use; undefined means as reserved. False if it had already ended. */
-  settle(reservation: ReservationId, actual: CostVector | undefined, nowMs: number): boolean {
-    const chain = this.#engine.chainOf(reservation);
-    const startedAtMs = this.#engine.startedAtMs(reservation);
-    if (chain === undefined || startedAtMs === undefined) return false;
-    const shares = chain.shared.length === 0 ? undefined : this.shared;
-    shares?.beforeSettling(chain.slots, nowMs);
-    this.#engine.settle(reservation, actual, nowMs);
-    shares?.afterSettling(chain.slots, startedAtMs, nowMs);
-    this.#queue.ended(chain, nowMs - startedAtMs, nowMs);
+  /** Charges a call that is already running, into debt if necessary. Settle it like an allowed call. */
+  resume(request: DecideRequest, nowMs: number): Extract<FinalDecision, { kind: 'allow' }> {
+    const chain = this.#selector.localChainOf(request, false, nowMs);
     this.#durable?.touch(chain.slots);
-    return true;
-  }
-
-  /** Reports the progress of an open call. See `Engine.topUp`. */
-  topUp(reservation: ReservationId, usedSoFar: CostVector, nowMs: number, held?: CostVector): boolean {
-    const chain = this.#engine.chainOf(reservation);
-    if (chain !== undefined) this.#durable?.touch(chain.slots);
-    return this.#engine.topUp(reservation, usedSoFar, nowMs, held);
-  }
-
-  /**
-   * Call this right after allowing a sidecar's call, which may start later. Until `release`, the call's token buckets
-   * refill to a level that is lower by the reserved amount. A late start then cannot add to a full burst.
-   */
-  withhold(reservation: ReservationId, nowMs: number): void {
-    this.#engine.withhold(reservation, nowMs);
-  }
-
-  /** Ends `withhold`: the call has started, or never will. Call it before `settle`. */
-  release(reservation: ReservationId, nowMs: number): void {
-    this.#engine.release(reservation, nowMs);
-  }
-
-  /** Moves the deadline of an open reservation to `ttlMs` from now. False if it had already ended. */
-  renew(reservation: ReservationId, ttlMs: number, nowMs: number): boolean {
-    return this.#engine.renew(reservation, ttlMs, nowMs);
-  }
-
-  /** Charges running tool calls for their elapsed time. Call it every second. */
-  chargeRunning(nowMs: number): void {
-    for (const chain of this.#engine.chargeRunning(nowMs)) this.#durable?.touch(chain.slots);
-  }
-
-  /**
-   * The use that must be saved, atomically, before an allowed call is sent; undefined if there is none. Call `useSaved`
-   * after the write.
-   */
-  dueUse(nowMs: number): DueUse | undefined {
-    return this.#durable?.due(nowMs);
-  }
-
-  useSaved(due: DueUse): void {
-    this.#durable?.written(due);
-  }
-
-  /**
-   * Loads the saved use of budgets that other processes spend too: of all budgets if `isAll`, and of each budget
-   * created before the next `dueUse`. No other process may change them until that use is saved.
-   */
-  adoptUse(find: FindUse, isAll: boolean, nowMs: number): void {
-    // Held calls also wait for refunds from calls of other processes.
-    if (this.#durable?.adopt(find, isAll, nowMs)) this.#queue.tryAll(nowMs);
-  }
-
-  /** True if a bucket of the chain had unsaved use at the last `dueUse`. */
-  isUnsaved(chain: Chain): boolean {
-    return this.#durable?.isUnsaved(chain.slots) ?? false;
-  }
-
-  /** True if a budget of the chain has unsaved use. The call must not be sent then. */
-  isBudgetUnsaved(chain: Chain): boolean {
-    return this.#durable?.isBudgetUnsaved(chain.slots) ?? false;
-  }
-
-  /** The exact use of budgets and slow buckets, to be saved at a graceful shutdown. */
-  exactUse(nowMs: number): DueUse | undefined {
-    return this.#durable?.exact(nowMs);
-  }
-
-  /** The use of all other buckets that refill. It helps only a successor that starts at once. */
-  exactFastUse(nowMs: number): readonly UseRecord[] {
-    return this.#durable?.exactOfFast(nowMs) ?? [];
-  }
-
-  /**
-   * Settles overdue reservations as reserved and returns them. Evicts unused buckets. Call it every few seconds.
-   */
-  sweep(nowMs: number): readonly ReservationId[] {
-    const overdue = this.#engine.overdue(nowMs);
-    for (const reservation of overdue) this.settle(reservation, undefined, nowMs);
-    this.idle.catchUp(nowMs);
-    this.#keys.sweep(nowMs);
-    this.#queue.sweep(nowMs);
-    return overdue;
-  }
-
-  /** Records the remaining units that owners reported, by rule id. Only statuses and previews read them. */
-  noteShared(call: Call, remaining: ReadonlyMap<string, number>, nowMs: number): void {
-    const { rules, slots, shared } = this.#chains.chainOf(call, nowMs);
-    for (const at of shared) {
-      const level = remaining.get((rules[at] as LimitRule).id);
-      const slot = slots[at] as number;
-      if (level !== undefined && !this.#buckets.isShare(slot)) this.#buckets.mirror(slot, level, nowMs);
-    }
-  }
-
-  /** The status of each limit of the chain. */
-  standings(chain: Chain, nowMs: number): Standing[] {
-    return chain.rules.map((rule, i) => this.#standings.of(rule, chain.slots[i] as number, nowMs));
-  }
-
-  /** The limit of the chain with the highest usage in percent, and its position; undefined if no limit applies. */
-  tightest(chain: Chain, nowMs: number): { readonly at: number; readonly standing: Standing } | undefined {
-    return this.#standings.tightest(chain, nowMs);
-  }
-
-  /** How much is spent of the budget at position `at`. See `Standings.spentPercent`. */
-  spentPercent({ rules, slots }: Chain, at: number, granted?: number): number | undefined {
-    return this.#standings.spentPercent(rules[at] as LimitRule, slots[at] as number, granted);
-  }
-
-  /** The limits of an allowed call that have just reached a band of their `warnAt`. Each band is reported once. */
-  warnings(chain: Chain, nowMs: number): Warning[] {
-    return this.#standings.warnings(chain, nowMs);
-  }
-
-  /** The status of every bucket of a rule, or only of those that `call` could use. Charges nothing. */
-  *standingsByKey(rule: LimitRule, nowMs: number, call?: Call): Iterable<KeyStanding> {
-    for (const { slot, key, trust, verifiedUser, isOverflow } of this.#keys.entriesOf(rule, call)) {
-      const standing = this.#standings.of(rule, slot, nowMs);
-      const usedPerS = this.#standings.usedPerS(slot, nowMs);
-      yield {
-        key,
-        trust,
-        verifiedUser,
-        isOverflow,
-        standing,
-        usedPerS,
-        budget: this.#standings.budgetOf(slot, standing),
-      };
-    }
-  }
-
-  #wholeChainOf({ call, terms, countedBy }: ChainRequest, nowMs: number): Chain {
-    if (terms?.kind === 'requested') return this.#chains.chainOfRules(terms.rules, call, nowMs);
-    const chain = this.#chains.chainOf(call, nowMs);
-    return countedBy === undefined ? chain : chainUncounted(chain, countedBy);
-  }
-
-  /** The chain of the buckets that this process decides on. `isNew`: this is the call's first attempt. */
-  #ownChainOf(request: ChainRequest, isNew: boolean, nowMs: number): Chain {
-    const whole = this.#wholeChainOf(request, nowMs);
-    if (this.idle.isOn) this.idle.called(whole, nowMs);
-    const elsewhere =
-      whole.shared.length === 0 ? whole.shared : this.#keptElsewhere(whole, request, isNew, nowMs);
-    const chain = elsewhere.length === 0 ? whole : chainWithout(whole, elsewhere);
-    return this.#forSession(chain, request.call, nowMs);
-  }
-
-  /** Positions of the buckets that owners must decide on: those with neither a usable share nor a local takeover. */
-  #keptElsewhere(
-    { rules, slots, shared }: Chain,
-    { call, cost, terms }: ChainRequest,
-    isNew: boolean,
-    nowMs: number,
-  ): readonly number[] {
-    const known = terms?.kind === 'granted' ? terms : undefined;
-    // A call with terms returns from an owner. It was counted as demand before it went there.
-    const demand = { call, cost, isNew: isNew && terms === undefined };
-    return shared.filter((at) => {
-      const rule = rules[at] as LimitRule;
-      const slot = slots[at] as number;
-      if (known?.alone?.has(rule.id)) {
-        this.#buckets.takeOver(slot);
-        this.shared?.takeOver(slot, nowMs);
-        return false;
-      }
-      return known?.rules.has(rule.id) === true || this.shared?.isLocal(rule, slot, demand, nowMs) !== true;
-    });
-  }
-
-  #forSession(chain: Chain, { session }: Call, nowMs: number): Chain {
-    return chain.sessions.length === 0 ? chain : chainOfSession(chain, session, this.#buckets, nowMs);
+    return {
+      kind: 'allow',
+      reservation: this.#engine.resume(chain, withSums(request, chain).cost, nowMs),
+      chain,
+      cap: undefined,
+      shadow: undefined,
+    };
   }
 
   /** Decides a new call, unless it must wait. It must wait behind held calls even if it fits. */
@@ -455,12 +166,16 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
   #reserve(request: DecideRequest, chain: Chain, nowMs: number): Attempt<FinalDecision> {
     const denial = findPermanentDenial(request, chain, 'Enforce');
     if (denial !== undefined) return { kind: 'final', final: { kind: 'deny', denial } };
+
+    // Most calls fit as they are.
     const atOnce = this.#engine.tryReserve(chain, request.cost, nowMs);
     if (atOnce !== NOT_RESERVED) {
       if (chain.sessions.length > 0)
         addSession(chain, request.call.session, this.#buckets, { nowMs, shadowed: [] });
       return this.#allow(request, chain, atOnce, undefined);
     }
+
+    // The call may still fit with a lower output cap or a clamped estimate, or lack units only under Shadow rules.
     const fitted = this.#fit(request, chain, nowMs);
     const result = this.#engine.reserve(chain, fitted.cost, nowMs);
     switch (result.kind) {
@@ -500,6 +215,14 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
     return { kind: 'final', final };
   }
 
+  #denyUntil(chain: Chain, shortages: readonly Demand[], waitMs: number): Denial {
+    const [binding] = shortages;
+    const isOverflow = binding !== undefined && this.#keys.isOverflow(binding.slot);
+    const denial = denyUntil(chain, shortages, waitMs, isOverflow);
+    if (binding && denial.reason === 'BUDGET_EXHAUSTED') this.#standings.denied(binding.slot, binding.amount);
+    return denial;
+  }
+
   /** The denial that the Shadow rules at these positions would have caused. They were not charged. */
   #denyShadowed(
     request: DecideRequest,
@@ -519,17 +242,44 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
     return this.#denyUntil(chain, waits, waits[0]?.waitMs ?? 0);
   }
 
-  #denyUntil(chain: Chain, shortages: readonly Demand[], waitMs: number): Denial {
-    const [binding] = shortages;
-    const isOverflow = binding !== undefined && this.#keys.isOverflow(binding.slot);
-    const denial = denyUntil(chain, shortages, waitMs, isOverflow);
-    if (binding && denial.reason === 'BUDGET_EXHAUSTED') this.#standings.denied(binding.slot, binding.amount);
-    return denial;
+  #preview(request: DecideRequest, chain: Chain, nowMs: number): Preview {
+    const permanent = findPermanentDenial(request, chain, 'Enforce');
+    if (permanent !== undefined) return { kind: 'deny', chain, denial: permanent };
+    const mustWait = this.#queue.isAheadOf(chain, request.cost);
+    const demands = this.#engine.demands(chain, this.#fit(request, chain, nowMs).cost, nowMs);
+    const blocking = mustWait ? demands.shortages : demands.shortages.filter(({ missing }) => missing > 0);
+    if (demands.kind === 'too-large') return { kind: 'deny', chain, denial: denyTooLarge(chain, blocking) };
+    if (blocking.length === 0) return { kind: 'allow', chain };
+    const waiting = this.#queue.preview(request, chain, blocking, nowMs);
+    if (waiting.kind === 'hold') return { kind: 'hold', chain, waitMs: waiting.waitMs };
+    return { kind: 'deny', chain, denial: this.#denyUntil(chain, waiting.shortages, waiting.waitMs) };
+  }
+
+  // Held calls
+
+  /** Decides the held calls that fit now or have reached their deadline. */
+  wake(nowMs: number): Woken[] {
+    if (this.#queue.held === 0) return [];
+    return this.#queue.wake(
+      (held) => this.#tryHeld(held, nowMs),
+      (held) => this.#decideFinally(held, nowMs),
+      nowMs,
+    );
+  }
+
+  /** The latest time at which to call `wake`; Infinity if no call is held. */
+  nextWakeMs(): number {
+    return this.#queue.nextWakeMs();
+  }
+
+  /** Cancels a held call. False if it was already decided. */
+  giveUp(held: HeldCall): boolean {
+    return this.#queue.giveUp(held);
   }
 
   /** Tries a held call again. Policies and levels may have changed, so it may now be short on a limit without holds. */
   #tryHeld(held: HeldCall, nowMs: number): HeldAttempt<Woken['decision']> {
-    const chain = this.#ownChainOf(held, false, nowMs);
+    const chain = this.#selector.localChainOf(held, false, nowMs);
     const atOwners = ungrantedRulesOf(chain, held.terms);
     if (atOwners.length > 0) return { kind: 'final', final: { kind: 'needs-owner', rules: atOwners } };
     const tried = this.#reserve(withSums(asRequest(held), chain), chain, nowMs);
@@ -548,28 +298,223 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
     if (decision.kind === 'hold') throw new Error('a call was held beyond its deadline');
     return decision;
   }
+
+  // Open calls
+
+  /** Ends a reservation and charges the actual use; undefined means as reserved. False if it had already ended. */
+  settle(reservation: ReservationId, actual: CostVector | undefined, nowMs: number): boolean {
+    const chain = this.#engine.chainOf(reservation);
+    const startedAtMs = this.#engine.startedAtMs(reservation);
+    if (chain === undefined || startedAtMs === undefined) return false;
+    const shares = chain.shared.length === 0 ? undefined : this.shared;
+    shares?.beforeSettling(chain.slots, nowMs);
+    this.#engine.settle(reservation, actual, nowMs);
+    shares?.afterSettling(chain.slots, startedAtMs, nowMs);
+    this.#queue.ended(chain, nowMs - startedAtMs, nowMs);
+    this.#durable?.touch(chain.slots);
+    return true;
+  }
+
+  /** Reports the progress of an open call. See `Engine.topUp`. */
+  topUp(reservation: ReservationId, usedSoFar: CostVector, nowMs: number, held?: CostVector): boolean {
+    const chain = this.#engine.chainOf(reservation);
+    if (chain !== undefined) this.#durable?.touch(chain.slots);
+    return this.#engine.topUp(reservation, usedSoFar, nowMs, held);
+  }
+
+  /** Moves the deadline of an open reservation to `ttlMs` from now. False if it had already ended. */
+  renew(reservation: ReservationId, ttlMs: number, nowMs: number): boolean {
+    return this.#engine.renew(reservation, ttlMs, nowMs);
+  }
+
+  /**
+   * Call this right after allowing a sidecar's call, which may start later. Until `release`, the call's token buckets
+   * refill to a level that is lower by the reserved amount. A late start then cannot add to a full burst.
+   */
+  withhold(reservation: ReservationId, nowMs: number): void {
+    this.#engine.withhold(reservation, nowMs);
+  }
+
+  /** Ends `withhold`: the call has started, or never will. Call it before `settle`. */
+  release(reservation: ReservationId, nowMs: number): void {
+    this.#engine.release(reservation, nowMs);
+  }
+
+  /** Charges running tool calls for their elapsed time. Call it every second. */
+  chargeRunning(nowMs: number): void {
+    for (const chain of this.#engine.chargeRunning(nowMs)) this.#durable?.touch(chain.slots);
+  }
+
+  // Policies and time
+
+  /** The active policies; undefined before the first `apply`. */
+  get policySet(): PolicySet | undefined {
+    return this.#policySet;
+  }
+
+  /** Activates a new policy set. Unchanged limits keep their usage. */
+  apply(policySet: PolicySet, nowMs: number): void {
+    this.#keys.apply(policySet.rules, nowMs);
+    this.#chains.apply(policySet);
+    this.shared?.apply(policySet.rules, nowMs);
+    this.#policySet = policySet;
+    this.idle.isOn = policySet.rules.some(({ idleMs }) => idleMs !== undefined);
+    this.#queue.tryAll(nowMs);
+  }
+
+  /**
+   * Sets the wall clock, which ends the periods of budgets. Call it periodically, and at `nextResetWallMs` before any
+   * other method. Until the first call, the wall clock is assumed to equal `nowMs`.
+   */
+  setWallClock(nowMs: number, wallMs: number): void {
+    const isNewPeriod = wallMs >= this.#buckets.nextResetWallMs;
+    this.#buckets.setWallClock(nowMs, wallMs);
+    if (isNewPeriod) this.#queue.tryAll(nowMs);
+  }
+
+  /** When the next period of a budget ends, by the wall clock; Infinity without budgets. */
+  get nextResetWallMs(): number {
+    return this.#buckets.nextResetWallMs;
+  }
+
+  /**
+   * Settles overdue reservations as reserved and returns them. Evicts unused buckets. Call it every few seconds.
+   */
+  sweep(nowMs: number): readonly ReservationId[] {
+    const overdue = this.#engine.overdue(nowMs);
+    for (const reservation of overdue) this.settle(reservation, undefined, nowMs);
+    this.idle.catchUp(nowMs);
+    this.#keys.sweep(nowMs);
+    this.#queue.sweep(nowMs);
+    return overdue;
+  }
+
+  /** Connects the key table to everything else that keeps state by slot. */
+  #createSlotUse(): SlotUse {
+    return {
+      swept: (slot, rule, nowMs) => this.idle.sweep(slot, rule, nowMs),
+      isPinned: (slot) =>
+        this.#queue.isPinned(slot) ||
+        this.shared?.isPinned(slot) === true ||
+        this.ownerBuckets.isLeased(slot) ||
+        this.#durable?.isPinned(slot) === true,
+      reshaped: (slot) => {
+        this.#queue.reshaped(slot);
+        this.#durable?.reshaped(slot);
+      },
+      made: (slot, name, from) => this.#durable?.track(slot, name, from),
+      forget: (slot) => {
+        this.#queue.forget(slot);
+        this.#standings.forget(slot);
+        this.idle.forget(slot);
+        this.#durable?.forget(slot);
+      },
+    };
+  }
+
+  // Saving use
+
+  /**
+   * Loads the saved use of budgets that other processes spend too. Call it before `apply`, which creates the buckets.
+   */
+  remember(saved: readonly UseRecord[]): void {
+    this.#keys.remember(saved);
+  }
+
+  /**
+   * The use that must be saved, atomically, before an allowed call is sent; undefined if there is none. Call `useSaved`
+   * after the write.
+   */
+  dueUse(nowMs: number): DueUse | undefined {
+    return this.#durable?.due(nowMs);
+  }
+
+  /** Records that the result of `dueUse` was saved. */
+  useSaved(due: DueUse): void {
+    this.#durable?.written(due);
+  }
+
+  /**
+   * Loads the saved use of budgets that other processes spend too: of all budgets if `isAll`, and of each budget
+   * created before the next `dueUse`. No other process may change them until that use is saved.
+   */
+  adoptUse(find: FindUse, isAll: boolean, nowMs: number): void {
+    // Held calls also wait for refunds from calls of other processes.
+    if (this.#durable?.adopt(find, isAll, nowMs)) this.#queue.tryAll(nowMs);
+  }
+
+  /** True if a bucket of the chain had unsaved use at the last `dueUse`. */
+  isUnsaved(chain: Chain): boolean {
+    return this.#durable?.isUnsaved(chain.slots) ?? false;
+  }
+
+  /** True if a budget of the chain has unsaved use. The call must not be sent then. */
+  isBudgetUnsaved(chain: Chain): boolean {
+    return this.#durable?.isBudgetUnsaved(chain.slots) ?? false;
+  }
+
+  /** The exact use of budgets and slow buckets, to be saved at a graceful shutdown. */
+  exactUse(nowMs: number): DueUse | undefined {
+    return this.#durable?.exact(nowMs);
+  }
+
+  /** The use of all other buckets that refill. It helps only a successor that starts at once. */
+  exactFastUse(nowMs: number): readonly UseRecord[] {
+    return this.#durable?.exactOfFast(nowMs) ?? [];
+  }
+
+  // The status of limits
+
+  /** Counts for metrics. */
+  get counts(): DeciderCounts {
+    const keys = this.#keys;
+    return {
+      reservations: this.#engine.openReservations,
+      held: this.#queue.held,
+      keys: { trusted: keys.sizeOf('trusted'), claimed: keys.sizeOf('claimed') },
+      overflow: { trusted: keys.overflowSizeOf('trusted'), claimed: keys.overflowSizeOf('claimed') },
+    };
+  }
+
+  /** Records the remaining units that owners reported, by rule id. Only statuses and previews read them. */
+  noteShared(call: Call, remaining: ReadonlyMap<string, number>, nowMs: number): void {
+    const { rules, slots, shared } = this.#chains.chainOf(call, nowMs);
+    for (const at of shared) {
+      const level = remaining.get((rules[at] as LimitRule).id);
+      const slot = slots[at] as number;
+      if (level !== undefined && !this.#buckets.isShare(slot)) this.#buckets.mirror(slot, level, nowMs);
+    }
+  }
+
+  /** The status of each limit of the chain. */
+  standings(chain: Chain, nowMs: number): Standing[] {
+    return chain.rules.map((rule, i) => this.#standings.of(rule, chain.slots[i] as number, nowMs));
+  }
+
+  /** The limit of the chain with the highest usage in percent, and its position; undefined if no limit applies. */
+  tightest(chain: Chain, nowMs: number): { readonly at: number; readonly standing: Standing } | undefined {
+    return this.#standings.tightest(chain, nowMs);
+  }
+
+  /** How much is spent of the budget at position `at`. See `Standings.spentPercent`. */
+  spentPercent({ rules, slots }: Chain, at: number, granted?: number): number | undefined {
+    return this.#standings.spentPercent(rules[at] as LimitRule, slots[at] as number, granted);
+  }
+
+  /** The limits of an allowed call that have just reached a band of their `warnAt`. Each band is reported once. */
+  warnings(chain: Chain, nowMs: number): Warning[] {
+    return this.#standings.warnings(chain, nowMs);
+  }
+
+  /** The status of every bucket of a rule, or only of those that `call` could use. Charges nothing. */
+  *standingsByKey(rule: LimitRule, nowMs: number, call?: Call): Iterable<KeyStanding> {
+    for (const entry of this.#keys.entriesOf(rule, call)) yield this.#standings.ofKey(rule, entry, nowMs);
+  }
 }
 
 /** A held call as a request that cannot be held again. */
 function asRequest({ callerHash, ...held }: HeldCall): DecideRequest {
   return { ...held, maxHoldMs: 0, callerHash: () => callerHash };
-}
-
-/** The shared rules outside this local chain whose owners have not granted the call yet. */
-function ungrantedRulesOf({ whole, rules }: Chain, terms: SharedTerms | undefined): readonly LimitRule[] {
-  if (whole === undefined) return NO_RULES;
-  const granted = terms?.kind === 'granted' ? terms.rules : undefined;
-  return whole.rules.filter((rule) => !rules.includes(rule) && !granted?.has(rule.id));
-}
-
-function findPermanentDenial(request: DecideRequest, chain: Chain, mode: Mode): Denial | undefined {
-  const { call, cost, metering, isUnbounded } = request;
-  return (
-    denyForbidden(chain, call, cost, mode) ??
-    denyUnsummed(request, chain, mode) ??
-    denyUnmetered(chain, metering, mode, call.model) ??
-    (isUnbounded ? denyUnbounded(chain, mode) : undefined)
-  );
 }
 
 function tooLarge(chain: Chain, shortages: readonly Demand[]): FinalDecision {

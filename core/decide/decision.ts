@@ -29,6 +29,11 @@ export type Decision =
 /** A decision that needs no more waiting. */
 export type FinalDecision = Exclude<Decision, { kind: 'hold' | 'needs-owner' }>;
 
+/** True if the call is allowed or denied. */
+export function isFinal(decision: Decision): decision is FinalDecision {
+  return decision.kind === 'allow' || decision.kind === 'deny';
+}
+
 /** The result of a dry run. `chain` is undefined before the first policies. */
 export type Preview =
   | { readonly kind: 'allow'; readonly chain: Chain }

@@ -1,11 +1,11 @@
-// Builds the denials that limits and tool rules cause. `findPermanentDenial` has those that no wait can change.
+// Builds the denials that limits and tool rules cause. decider.ts chooses among them.
 
 import { windowSecondsOf } from '../bucket/bucket-shape.ts';
 import { type Call, UNREADABLE_ARGS } from '../call/call.ts';
 import type { CallCost, Metering } from '../call/cost.ts';
 import { METERED_UNITS, type Unit } from '../call/unit.ts';
 import type { Chain } from '../chain/chain.ts';
-import type { Demand } from '../chain/engine.ts';
+import type { Demand } from '../chain/demand-calculator.ts';
 import { type Denial, policyLabel, type Reason, type Violation } from '../denial/denial.ts';
 import { classOfWait } from '../denial/retry-after.ts';
 import { type LimitRule, policyOf } from '../policy/plan.ts';

@@ -10,7 +10,8 @@ import {
 } from '../call/cost.ts';
 import { UNIT_INDEX, WITH_CACHE_READS } from '../call/unit.ts';
 import type { Chain } from '../chain/chain.ts';
-import type { Engine, RoomTime } from '../chain/engine.ts';
+import type { RoomTime } from '../chain/demand-calculator.ts';
+import type { Engine } from '../chain/engine.ts';
 
 /** A call's cost, and its output cap if that may be lowered. */
 export type CappedCall = { readonly cost: CallCost; readonly output?: OutputCap | undefined };

@@ -7,7 +7,7 @@ import type { CallCost } from '../call/cost.ts';
 import { subjectOf } from '../call/subject.ts';
 import type { Chain } from '../chain/chain.ts';
 import { type DecideRequest, patientWaitMs, weightOf } from '../chain/decide-request.ts';
-import type { Demand } from '../chain/engine.ts';
+import type { Demand } from '../chain/demand-calculator.ts';
 import type { LimitRule } from '../policy/plan.ts';
 import { type HeldCall, HoldQueue } from './hold-queue.ts';
 import { NewCallWait, spreadMs } from './new-call-wait.ts';

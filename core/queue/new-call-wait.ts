@@ -4,7 +4,7 @@
 import type { Slot } from '../bucket/bucket-shape.ts';
 import type { BucketTable } from '../bucket/bucket-table.ts';
 import { roomAtMs, roomBehind, type WindowRoom } from '../bucket/window-room.ts';
-import type { Demand } from '../chain/engine.ts';
+import type { Demand } from '../chain/demand-calculator.ts';
 import type { HoldQueue } from './hold-queue.ts';
 import type { RetryRequest } from './retry-time.ts';
 import { ServiceTime } from './service-time.ts';

@@ -8,7 +8,7 @@ import type { LimitRule } from '../policy/plan.ts';
 import { UseRateMeter } from './use-rate.ts';
 import { WarningBands } from './warning-bands.ts';
 
-/** The status of one limit for one key. */
+/** A standing is the status of one limit for one key. The gRPC API calls it LimitStanding. */
 export type Standing = {
   readonly rule: LimitRule;
   /** Whole units left; below 0 is debt. */
@@ -104,6 +104,25 @@ export class Standings {
       usedPercent: this.#usedPercent(rule, slot),
       resetMs: this.#resetMs(rule, slot, nowMs),
       ...(extra > 0 && { extra }),
+    };
+  }
+
+  /** The status of the rule for one key, with its rate of use and its budget details. */
+  ofKey(
+    rule: LimitRule,
+    { slot, key, trust, verifiedUser, isOverflow }: KeyEntry,
+    nowMs: number,
+  ): KeyStanding {
+    const standing = this.of(rule, slot, nowMs);
+    const usedPerS = this.usedPerS(slot, nowMs);
+    return {
+      key,
+      trust,
+      verifiedUser,
+      isOverflow,
+      standing,
+      usedPerS,
+      budget: this.budgetOf(slot, standing),
     };
   }
 

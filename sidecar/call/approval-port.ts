@@ -3,8 +3,8 @@
 import type { DecideRequest } from '../../core/chain/decide-request.ts';
 import type { FinalDecision, Preview } from '../../core/decide/decision.ts';
 import type { CallRequest } from './call-request.ts';
-import type { Hold } from './governor.ts';
 import type { Waited } from './waited.ts';
+import type { Hold } from './waiting-calls.ts';
 
 /** Call `giveBack` if an allowed call is never made, and its caller never learned that it was allowed. */
 export type GatedDecision = FinalDecision & { readonly giveBack?: (() => void) | undefined };

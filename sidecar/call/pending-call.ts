@@ -8,9 +8,9 @@ import type { CallContext } from './call-context.ts';
 import type { CallRequest } from './call-request.ts';
 import type { UndoMatch } from './counted-calls.ts';
 import { deny, type RecordedDenial } from './deny.ts';
-import type { Hold } from './governor.ts';
 import { ReturningCaller } from './returning-caller.ts';
 import { AT_ONCE, type Waited } from './waited.ts';
+import type { Hold } from './waiting-calls.ts';
 
 /** The result of a pending call. */
 export type CallResult =

@@ -4,9 +4,10 @@ import { afterEach, describe, expect, it } from 'vitest';
 import type { FinalDecision } from '../../../core/decide/decision.ts';
 import { UNSENT } from '../../../core/decide/settlement.ts';
 import type { LimitRule } from '../../../core/policy/plan.ts';
-import { Governor, type Hold } from '../../../sidecar/call/governor.ts';
+import { Governor } from '../../../sidecar/call/governor.ts';
 import type { SharedAnswer } from '../../../sidecar/call/shared-limits.ts';
 import type { Waited } from '../../../sidecar/call/waited.ts';
+import type { Hold } from '../../../sidecar/call/waiting-calls.ts';
 import { amounts, costOf, createCall, createRule } from '../../core/sample-rules.ts';
 import { createFakeClock } from '../../runtime/fake-clock.ts';
 

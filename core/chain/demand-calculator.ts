@@ -1,0 +1,222 @@
+// Computes what a call needs from each bucket: the units that are missing, the wait, and what open calls may refund.
+//
+// The engine needs this only for a call that does not fit at once, and for budgets with a pace.
+
+import type { Slot } from '../bucket/bucket-shape.ts';
+import type { BucketTable } from '../bucket/bucket-table.ts';
+import { BudgetPace } from '../bucket/budget-pace.ts';
+import { type CallCost, KNOWN_LEARNED, TYPICAL, toAmount } from '../call/cost.ts';
+import type { LimitRule } from '../policy/plan.ts';
+import type { Chain } from './chain.ts';
+import { NOT_CHARGED, type ReservationTable } from './reservation-table.ts';
+
+/** What a call needs from one bucket. A demand with `missing > 0` is a shortage. */
+export type Demand = {
+  /** Position in the chain. */
+  readonly at: number;
+  readonly slot: Slot;
+  /** Units the call would have charged. */
+  readonly amount: number;
+  /** Units that are missing now; 0 or less when the call fits. */
+  readonly missing: number;
+  /**
+   * Units that open calls may refund when they end. Infinity if the call only has to wait for open calls to end: under
+   * a concurrency limit, or under a budget that may have enough then. A learned budget needs enough for a typical call.
+   */
+  readonly returnable: number;
+  /** The time until the bucket holds the amount if no other call takes from it; Infinity for never. */
+  readonly waitMs: number;
+  /** True if a budget has enough left, and only its pace makes the call wait. */
+  readonly isPaced?: boolean;
+};
+
+/** The demands of a call on its buckets. */
+export type Demands =
+  | { readonly kind: 'short'; readonly shortages: readonly Demand[] }
+  | { readonly kind: 'too-large'; readonly shortages: readonly Demand[] };
+
+/** Which level to check: the current one, or the level after open calls have refunded all that they may. */
+export type RoomTime = 'now' | 'later';
+
+/** Reads the buckets and the open reservations of one engine. Charges nothing. */
+export class DemandCalculator {
+  readonly #buckets: BucketTable;
+  readonly #reservations: ReservationTable;
+  readonly #pace: BudgetPace;
+  /** Caches `#returnableHere` by bucket. Valid while `#reservations.changes` equals `#summedAt`. */
+  readonly #returnables = new Map<Slot, number>();
+  #summedAt = 0;
+
+  constructor(buckets: BucketTable, reservations: ReservationTable) {
+    this.#buckets = buckets;
+    this.#reservations = reservations;
+    this.#pace = new BudgetPace(buckets);
+  }
+
+  /** The call's demands at these positions of the chain. See `Engine.demands`. */
+  demandsAt(chain: Chain, cost: CallCost, positions: readonly number[], nowMs: number): Demands {
+    const shortages: Demand[] = [];
+    let kind: Demands['kind'] = 'short';
+    for (const at of positions) {
+      const slot = chain.slots[at] as number;
+      this.#buckets.refill(slot, nowMs);
+      const isTooLarge = this.#isTooLarge(chain, cost, at);
+      if (isTooLarge) kind = 'too-large';
+      const amount = isTooLarge
+        ? (cost[chain.knownAt[at] as number] as number)
+        : this.clampedAmount(chain, cost, at);
+      if (amount === 0) continue;
+      const missing = isTooLarge
+        ? amount - this.#buckets.levelOf(slot)
+        : this.#missing(chain, cost, at, nowMs);
+      const returnable = this.#returnable(chain, cost, at, nowMs);
+      const awaited = this.#awaitedAmount(chain, cost, { at, amount }, nowMs);
+      const waitMs = this.#buckets.waitMs(slot, awaited, nowMs);
+      const demand = { at, slot, amount, missing, returnable, waitMs };
+      const isPaced = chain.paced.includes(at) && !isTooLarge && this.#buckets.isBudget(slot);
+      shortages.push(isPaced ? this.#pacedDemand(chain, cost, demand, nowMs) : demand);
+    }
+    return { kind, shortages };
+  }
+
+  /** True if the bucket at this position has enough for the call now. */
+  fits(chain: Chain, cost: CallCost, at: number, nowMs: number): boolean {
+    return this.#missing(chain, cost, at, nowMs) <= 0 && !this.#isTooLarge(chain, cost, at);
+  }
+
+  /** True if the call's worst-case cost fits every strict limit on output. Charges nothing. */
+  hasRoom(chain: Chain, cost: CallCost, room: RoomTime, nowMs: number): boolean {
+    return chain.capped.every((at) => {
+      const slot = chain.slots[at] as number;
+      const amount = cost[chain.chargeAt[at] as number] as number;
+      this.#buckets.refill(slot, nowMs);
+      // Units that a pace holds back also become available later.
+      const missing =
+        amount - (room === 'now' ? this.#available(chain, at, nowMs) : this.#buckets.levelOf(slot));
+      return missing <= 0 || (room === 'later' && missing <= this.returnableOf(slot));
+    });
+  }
+
+  /** What the call is charged at this position: its cost, clamped to the bucket's capacity. */
+  clampedAmount(chain: Chain, cost: CallCost, at: number): number {
+    const slot = chain.slots[at] as number;
+    return Math.min(cost[chain.chargeAt[at] as number] as number, this.#buckets.capacityOf(slot));
+  }
+
+  /** The first position from `from` on whose pace does not allow the call yet; the chain's length if there is none. */
+  firstAheadOfPace(chain: Chain, cost: CallCost, nowMs: number, from: number): number {
+    const isAhead = (at: number): boolean =>
+      (cost[chain.chargeAt[at] as number] as number) > Math.max(0, this.#available(chain, at, nowMs));
+    return chain.paced.find((at) => at >= from && isAhead(at)) ?? chain.slots.length;
+  }
+
+  /** Units that this process's open calls may refund to a budget in its current period; undefined if none is open. */
+  heldOf(slot: Slot): number | undefined {
+    return this.#buckets.isSpendingHere(slot) ? this.#returnableHere(slot) : undefined;
+  }
+
+  /** Units that open calls may refund to a bucket, including calls of other processes. */
+  returnableOf(slot: Slot): number {
+    return this.#returnableHere(slot) + this.#buckets.heldElsewhere(slot);
+  }
+
+  /** The units that the call lacks. 0 if a learned limit has enough for a typical call and no other call is open. */
+  #missing(chain: Chain, cost: CallCost, at: number, nowMs: number): number {
+    const slot = chain.slots[at] as number;
+    const missing = this.clampedAmount(chain, cost, at) - this.#available(chain, at, nowMs);
+    const isAlone = missing > 0 && chain.rules[at]?.reserve === 'Learned' && this.#hasNoOpenCall(slot);
+    return isAlone && this.#fitsTypicalCall(chain, cost, at, nowMs) ? 0 : missing;
+  }
+
+  /** The level of a bucket, less the units that its pace holds back. */
+  #available({ rules, slots }: Chain, at: number, nowMs: number): number {
+    const slot = slots[at] as number;
+    return this.#buckets.levelOf(slot) - this.#pace.notDue(rules[at] as LimitRule, slot, nowMs);
+  }
+
+  #isTooLarge(chain: Chain, cost: CallCost, at: number): boolean {
+    const slot = chain.slots[at] as number;
+    return (cost[chain.knownAt[at] as number] as number) > this.#buckets.capacityOf(slot);
+  }
+
+  /** The demand on a budget with a pace, with the wait that the pace requires. */
+  #pacedDemand(chain: Chain, cost: CallCost, demand: Demand, nowMs: number): Demand {
+    const { at, slot } = demand;
+    const rule = chain.rules[at] as LimitRule;
+    const amount = this.#awaitedAmount(chain, cost, demand, nowMs);
+    const returnable = this.returnableOf(slot);
+    const isLeft = amount <= this.#buckets.levelOf(slot) + returnable;
+    return {
+      ...demand,
+      waitMs: this.#pace.waitMs(rule, slot, { amount, returnable }, nowMs),
+      isPaced: isLeft && this.#pace.notDue(rule, slot, nowMs) > 0,
+    };
+  }
+
+  /** The units that the call waits for: its amount, or the typical amount if a learned budget lacks even that. */
+  #awaitedAmount(
+    chain: Chain,
+    cost: CallCost,
+    { at, amount }: Pick<Demand, 'at' | 'amount'>,
+    nowMs: number,
+  ): number {
+    const typical = cost[TYPICAL + (chain.unitAt[at] as number)] as number;
+    const isAwaited = isLearnedBudget(chain, at) && typical > this.#available(chain, at, nowMs);
+    return isAwaited ? Math.min(typical, amount) : amount;
+  }
+
+  /** True if a typical call would fit after open calls have refunded all that they may. */
+  #fitsTypicalCall(chain: Chain, cost: CallCost, at: number, nowMs: number): boolean {
+    const slot = chain.slots[at] as number;
+    const left = this.#available(chain, at, nowMs) + this.returnableOf(slot);
+    return (cost[TYPICAL + (chain.unitAt[at] as number)] as number) <= left;
+  }
+
+  /** True if no open call holds units of this budget or token bucket. */
+  #hasNoOpenCall(slot: Slot): boolean {
+    const buckets = this.#buckets;
+    return buckets.isBudget(slot) ? !buckets.isSpending(slot) : buckets.isEven(slot) && !buckets.isOpen(slot);
+  }
+
+  /** See `Demand.returnable`. */
+  #returnable(chain: Chain, cost: CallCost, at: number, nowMs: number): number {
+    const slot = chain.slots[at] as number;
+    if (this.#buckets.isGauge(slot)) return Number.POSITIVE_INFINITY;
+    if (isLearnedBudget(chain, at))
+      return this.#fitsTypicalCall(chain, cost, at, nowMs) ? Number.POSITIVE_INFINITY : 0;
+    // Request counts are not refunded once a call is made. Skip the sum: an owner may have thousands of open calls.
+    const { unit } = chain.rules[at] as LimitRule;
+    if ((unit === 'Requests' || unit === 'ToolCalls') && !this.#buckets.isBudget(slot)) return 0;
+    const returnable = this.returnableOf(slot);
+    const mayFit = this.#buckets.isBudget(slot) && this.#missing(chain, cost, at, nowMs) <= returnable;
+    return mayFit ? Number.POSITIVE_INFINITY : returnable;
+  }
+
+  /**
+   * The most that open calls may refund to a bucket: what they hold, less what they have certainly used. Computed on
+   * demand, so that allowed calls maintain no sum. Cached, because a flood of denied calls needs the same sum.
+   */
+  #returnableHere(slot: Slot): number {
+    const reservations = this.#reservations;
+    if (this.#summedAt !== reservations.changes) this.#returnables.clear();
+    this.#summedAt = reservations.changes;
+    const known = this.#returnables.get(slot);
+    if (known !== undefined) return known;
+    let sum = 0;
+    reservations.forEachAt(slot, (row, at) => {
+      const charged = reservations.chargedAt(row, at);
+      if (charged === NOT_CHARGED || !this.#buckets.isOfPeriod(slot, reservations.markOf(row))) return;
+      if (reservations.chainOf(row).sums.includes(at)) return;
+      const unit = reservations.chainOf(row).unitAt[at] as number;
+      const held = charged + (reservations.toppedUpOf(row)?.amounts[at] ?? 0);
+      const used = reservations.usedSoFarOf(row)?.[unit] ?? reservations.costOf(row)[KNOWN_LEARNED + unit];
+      sum += Math.max(0, held - toAmount(used as number, 0));
+    });
+    this.#returnables.set(slot, sum);
+    return sum;
+  }
+}
+
+function isLearnedBudget({ rules }: Chain, at: number): boolean {
+  return rules[at]?.reserve === 'Learned' && rules[at]?.shape.calendar !== undefined;
+}

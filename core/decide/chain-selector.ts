@@ -1,0 +1,96 @@
+// Selects the buckets that this process decides on for one call.
+//
+// chain-cache.ts finds all limits that match. This file leaves out those that owners decide on or that have already
+// counted the call, and charges nothing for a session that is already active.
+
+import type { BucketTable } from '../bucket/bucket-table.ts';
+import type { Call } from '../call/call.ts';
+import { type Chain, chainUncounted, chainWithout } from '../chain/chain.ts';
+import type { ChainCache } from '../chain/chain-cache.ts';
+import type { DecideRequest, SharedTerms } from '../chain/decide-request.ts';
+import type { IdleBudgets } from '../chain/idle-budgets.ts';
+import { chainOfSession } from '../chain/session-chain.ts';
+import type { LimitRule } from '../policy/plan.ts';
+import type { SharedBuckets } from './shared-buckets.ts';
+
+/** The fields of a request that determine its chain. */
+type ChainRequest = Pick<DecideRequest, 'call' | 'cost' | 'terms' | 'countedBy'>;
+
+const NO_RULES: readonly LimitRule[] = [];
+
+/** Selects chains for one decider. Time is whole monotonic milliseconds. */
+export class ChainSelector {
+  readonly #buckets: BucketTable;
+  readonly #chains: ChainCache;
+  readonly #idle: IdleBudgets;
+  readonly #shared: SharedBuckets | undefined;
+
+  constructor(
+    buckets: BucketTable,
+    chains: ChainCache,
+    idle: IdleBudgets,
+    shared: SharedBuckets | undefined,
+  ) {
+    this.#buckets = buckets;
+    this.#chains = chains;
+    this.#idle = idle;
+    this.#shared = shared;
+  }
+
+  /** The chain of the buckets that this process decides on. `isNew`: this is the call's first attempt. */
+  localChainOf(request: ChainRequest, isNew: boolean, nowMs: number): Chain {
+    const whole = this.#wholeChainOf(request, nowMs);
+    if (this.#idle.isOn) this.#idle.called(whole, nowMs);
+    const atOwners =
+      whole.shared.length === 0 ? whole.shared : this.#positionsAtOwners(whole, request, isNew, nowMs);
+    const chain = atOwners.length === 0 ? whole : chainWithout(whole, atOwners);
+    return this.#forSession(chain, request.call, nowMs);
+  }
+
+  /** The chain of all limits of the call, shared ones included: for a dry run. */
+  previewChainOf(request: ChainRequest, nowMs: number): Chain {
+    return this.#forSession(this.#wholeChainOf(request, nowMs), request.call, nowMs);
+  }
+
+  #wholeChainOf({ call, terms, countedBy }: ChainRequest, nowMs: number): Chain {
+    if (terms?.kind === 'requested') return this.#chains.chainOfRules(terms.rules, call, nowMs);
+    const chain = this.#chains.chainOf(call, nowMs);
+    return countedBy === undefined ? chain : chainUncounted(chain, countedBy);
+  }
+
+  /** Positions of the buckets that owners must decide on: those with neither a usable share nor a local takeover. */
+  #positionsAtOwners(
+    { rules, slots, shared }: Chain,
+    { call, cost, terms }: ChainRequest,
+    isNew: boolean,
+    nowMs: number,
+  ): readonly number[] {
+    const known = terms?.kind === 'granted' ? terms : undefined;
+    // A call with terms returns from an owner. It was counted as demand before it went there.
+    const demand = { call, cost, isNew: isNew && terms === undefined };
+    return shared.filter((at) => {
+      const rule = rules[at] as LimitRule;
+      const slot = slots[at] as number;
+      if (known?.alone?.has(rule.id)) {
+        this.#buckets.takeOver(slot);
+        this.#shared?.takeOver(slot, nowMs);
+        return false;
+      }
+      return known?.rules.has(rule.id) === true || this.#shared?.isLocal(rule, slot, demand, nowMs) !== true;
+    });
+  }
+
+  #forSession(chain: Chain, { session }: Call, nowMs: number): Chain {
+    return chain.sessions.length === 0 ? chain : chainOfSession(chain, session, this.#buckets, nowMs);
+  }
+}
+
+/** The shared rules outside this local chain whose owners have not granted the call yet. */
+export function ungrantedRulesOf(
+  { whole, rules }: Chain,
+  terms: SharedTerms | undefined,
+): readonly LimitRule[] {
+  if (whole === undefined) return NO_RULES;
+  const granted = terms?.kind === 'granted' ? terms.rules : undefined;
+  return whole.rules.filter((rule) => !rules.includes(rule) && !granted?.has(rule.id));
+}

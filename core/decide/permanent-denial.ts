@@ -1,0 +1,19 @@
+// The checks that deny a call whatever the levels of its buckets are, in the order in which they apply.
+
+import type { Chain } from '../chain/chain.ts';
+import type { DecideRequest } from '../chain/decide-request.ts';
+import type { Denial } from '../denial/denial.ts';
+import type { Mode } from '../policy/policy.ts';
+import { denyUnsummed } from './argument-sum.ts';
+import { denyForbidden, denyUnbounded, denyUnmetered } from './deny.ts';
+
+/** The denial by the rules of this mode that no wait can change, if any. */
+export function findPermanentDenial(request: DecideRequest, chain: Chain, mode: Mode): Denial | undefined {
+  const { call, cost, metering, isUnbounded } = request;
+  return (
+    denyForbidden(chain, call, cost, mode) ??
+    denyUnsummed(request, chain, mode) ??
+    denyUnmetered(chain, metering, mode, call.model) ??
+    (isUnbounded ? denyUnbounded(chain, mode) : undefined)
+  );
+}

@@ -1,0 +1,34 @@
+// The decider's time. Budgets reset by the wall clock, which the decider cannot read itself.
+
+import type { Decider } from '../../core/decide/decider.ts';
+import type { Clock } from '../../runtime/clock.ts';
+
+/** Reads the clock for a decider, and passes the wall clock on whenever a budget's period has ended. */
+export class DeciderClock {
+  readonly #clock: Clock;
+  readonly #decider: Decider;
+
+  constructor(clock: Clock, decider: Decider) {
+    this.#clock = clock;
+    this.#decider = decider;
+    decider.setWallClock(clock.nowMs(), clock.wallMs());
+  }
+
+  /** Returns monotonic time. First resets the budgets whose period has ended. */
+  nowMs(): number {
+    const nowMs = this.#clock.nowMs();
+    const { nextResetWallMs } = this.#decider;
+    // Only budgets need the wall clock.
+    if (nextResetWallMs === Number.POSITIVE_INFINITY) return nowMs;
+    const wallMs = this.#clock.wallMs();
+    if (wallMs >= nextResetWallMs) this.#decider.setWallClock(nowMs, wallMs);
+    return nowMs;
+  }
+}
+
+/** A decider and its clocks, as the governor's helpers share them. `clock` resets no budgets. */
+export type ClockedDecider = {
+  readonly decider: Decider;
+  readonly clock: Clock;
+  readonly deciderClock: DeciderClock;
+};

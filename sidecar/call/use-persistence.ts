@@ -1,0 +1,117 @@
+// Saves a decider's use of budgets and slow buckets, and shares budgets with other processes on this machine.
+//
+// core/key/durable-use.ts computes what is due to be saved. `usage-store/` implements the two ports.
+
+import type { Decider } from '../../core/decide/decider.ts';
+import type { FinalDecision } from '../../core/decide/decision.ts';
+import { denyUnsaved } from '../../core/decide/deny.ts';
+import { UNSENT } from '../../core/decide/settlement.ts';
+import type { DueUse, FindUse, UseRecord } from '../../core/key/durable-use.ts';
+import type { Past } from '../../core/key/key-table.ts';
+import type { Clock } from '../../runtime/clock.ts';
+import type { ClockedDecider, DeciderClock } from './decider-clock.ts';
+
+/** Storage in which the use of budgets and slow buckets persists across restarts. */
+export type Saving = {
+  /** The use that the previous run saved. */
+  readonly saved: readonly UseRecord[];
+  /** Saves atomically, and durably before it returns. False on failure. */
+  save(due: DueUse): boolean;
+};
+
+/** Storage for budgets that other processes on this machine spend too. Only one may decide or settle at a time. */
+export interface SharedSpending {
+  /** True if there are such budgets. */
+  readonly isOn: boolean;
+  /** All saved use. */
+  load(): readonly UseRecord[];
+  /**
+   * Takes the lock until `end`, and lets `adopt` read what other processes have used. `isAll`: any budget may have
+   * changed. False if that fails: do not call `end` then.
+   */
+  begin(adopt: (find: FindUse, isAll: boolean) => void): boolean;
+  /** Saves atomically and releases the lock. False if saving fails. */
+  end(due: DueUse | undefined): boolean;
+}
+
+/** Without `saving`, all buckets start full, except for the budgets in `spending`. */
+export type UseStorage = {
+  readonly saving?: Saving | undefined;
+  readonly spending?: SharedSpending | undefined;
+};
+
+/** What a new decider starts with. Shared budgets are loaded later, by `UsePersistence.loadShared`. */
+export function pastOf({ saving, spending }: UseStorage): Past {
+  const isShared = spending !== undefined;
+  return { saved: isShared ? [] : saving?.saved, isShared };
+}
+
+/** Run each step that changes budgets in `locked`, and call `save` after it. Without storage, both do nothing. */
+export class UsePersistence {
+  readonly #decider: Decider;
+  readonly #clock: Clock;
+  readonly #deciderClock: DeciderClock;
+  readonly #saving: Saving | undefined;
+  readonly #spending: SharedSpending | undefined;
+
+  constructor({ decider, clock, deciderClock }: ClockedDecider, { saving, spending }: UseStorage) {
+    this.#decider = decider;
+    this.#clock = clock;
+    this.#deciderClock = deciderClock;
+    this.#saving = saving;
+    this.#spending = spending;
+  }
+
+  /** True if other processes spend some of the active budgets too. */
+  get isShared(): boolean {
+    return this.#spending?.isOn === true;
+  }
+
+  /** Loads the saved use of shared budgets. Call it before new policies are applied. */
+  loadShared(): void {
+    if (this.#spending?.isOn) this.#decider.remember(this.#spending.load());
+  }
+
+  /** Runs `step` under the lock on shared budgets: loads what other processes have used, and saves the result. */
+  locked<T>(step: () => T): T {
+    const spending = this.#spending;
+    const isLocked = spending?.begin((find, isAll) =>
+      this.#decider.adoptUse(find, isAll, this.#deciderClock.nowMs()),
+    );
+    // Without the lock, charges stay unsaved. `onceSaved` then denies every call that spends a budget.
+    if (spending === undefined || isLocked !== true) return step();
+    let due: DueUse | undefined;
+    try {
+      const result = step();
+      due = this.#decider.dueUse(this.#clock.nowMs());
+      return result;
+    } finally {
+      if (spending.end(due) && due !== undefined) this.#decider.useSaved(due);
+    }
+  }
+
+  /** Saves the use that is due. False if some of it stays unsaved. */
+  save(): boolean {
+    // `locked` has saved each step. Use that was charged without the lock must not be saved later.
+    if (this.#spending?.isOn) return this.#decider.dueUse(this.#clock.nowMs()) === undefined;
+    const due = this.#saving && this.#decider.dueUse(this.#clock.nowMs());
+    if (due === undefined) return true;
+    if (this.#saving?.save(due) !== true) return false;
+    this.#decider.useSaved(due);
+    return true;
+  }
+
+  /** Saves an allowed call's use. Denies the call if its use of a budget cannot be saved; other limits go on unsaved. */
+  onceSaved(decision: FinalDecision, callerHash: () => number): FinalDecision {
+    if (decision.kind !== 'allow' || this.save()) return decision;
+    if (!this.#decider.isBudgetUnsaved(decision.chain)) return decision;
+    this.locked(() => this.#decider.settle(decision.reservation, UNSENT, this.#deciderClock.nowMs()));
+    return { kind: 'deny', denial: denyUnsaved(callerHash()) };
+  }
+
+  /** Saves the exact use, without a chunk ahead, for a graceful shutdown. */
+  saveExactly(): void {
+    const exact = this.#saving && this.#decider.exactUse(this.#deciderClock.nowMs());
+    if (exact !== undefined) this.#saving?.save(exact);
+  }
+}
