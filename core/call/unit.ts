@@ -1,7 +1,27 @@
-// What a limit counts. Every amount in core is a whole number of the unit's smallest step.
+// The units that a limit can count. Every amount in core is a whole number of its unit's smallest step.
+//
+// To add a unit, change these places. `tsc -b` reports those marked *. It misses the others.
+// 1. Here: add it to VECTOR_UNITS. In UNIT_INDEX*, give it the position VECTOR_LENGTH, then raise VECTOR_LENGTH by one.
+// 2. Name it: UNIT_LABELS* (core/denial/unit-label.ts) and UNITS* (page/browser/words/amounts.ts).
+// 3. Give it a reason in RATE_REASONS* (core/decide/deny.ts). A new reason also goes into REASONS*
+//    (core/denial/denial.ts), REASON_RULES* (core/denial/deny-class.ts) and BLOCKING (core/page/causes.ts).
+// 4. Charge it, or it always costs 0. The estimate: core/call/cost.ts. The actual use: `actualOf`
+//    (core/decide/settlement.ts). If gRPC callers state it: proto/flyball/v1/call.proto, and call-request.ts,
+//    call-cost.ts and reported-use.ts in sidecar/grpc-api/.
+// 5. If its step is not 1: STEPS_PER_NUMBER (core/policy/value/amount.ts) and `toWords` (core/denial/amount.ts).
+// 6. Add it to the sets that fit. Only model calls cost it: METERED_UNITS here, and check `countsOutput`
+//    (core/chain/chain.ts). Only tools cost it: TOOL_UNITS (core/policy/rules/effect-rules.ts) and
+//    core/policy/agent-tools.ts. Every call costs exactly one: COUNTS (effect-rules.ts), and COUNTED in
+//    core/call/cost.ts, core/policy/strict.ts and sidecar/call/joint-calls.ts.
+// 7. Describe it: `unit` in core/policy/description.ts, proto/flyball/v1/limit_standing.proto and the list of units in
+//    docs/signals.md. Then run `make generate`.
+//
+// `flyball simulate` and `flyball suggest` read use from the decision log. To support the unit there, log it
+// (sidecar/records/) and read it in cli/simulate/, cli/suggest/ and core/suggest/.
+// The wire format has room for 32 positions (COST_BLOCK in wire/report-message.ts).
 
 /**
- * The units that have a slot in a cost vector, in the order of the slots. Amounts are whole numbers:
+ * The units that have a position in a cost vector. Amounts are whole numbers:
  * calls, tokens, milliseconds of compute, slots, sessions, and micro-dollars (1 USD = 1,000,000).
  */
 export const VECTOR_UNITS = [
@@ -16,7 +36,7 @@ export const VECTOR_UNITS = [
   'USD',
 ] as const;
 
-/** All units. ArgumentSum, in millionths, has no slot: each of its limits has its own amount (argument-sum.ts). */
+/** All units. ArgumentSum, in millionths, has no position: each of its limits has its own amount (argument-sum.ts). */
 export const UNITS = [...VECTOR_UNITS, 'ArgumentSum'] as const;
 
 export type VectorUnit = (typeof VECTOR_UNITS)[number];
