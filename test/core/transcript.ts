@@ -7,13 +7,13 @@
 //   bounds             keys=N per-agent=N: must come before the first limits
 //   call NAME TOKENS   [user= session= agent= tool=] [hold=MS: what the client allows] [caller=N] [known=TOKENS]
 //                      [strict=TOKENS: the most that it may cost] [runs=MS: how long calls of the tool run, else 1000]
-//   calls N TOKENS …   the same, N times: NAME1 to NAMEn, told in one line for each kind of outcome
+//   calls N TOKENS …   the same, N times: NAME1 to NAMEn, printed in one line for each kind of outcome
 //   settle NAME…       [used=TOKENS] or [ran=MS] or unsent, otherwise as reserved
 //   topup NAME used=N  bytes have flown
 //   tick               tools that are running are charged for it
 //   giveup NAME        a held caller has gone
-//   advance MS         time passes; whoever is held is decided in time
-//   sweep, show        forget what may be forgotten; how every bucket stands
+//   advance MS         time passes; held calls are decided in time
+//   sweep, show        forget what may be forgotten; the status of every bucket
 
 import type { Call } from '../../core/call/call.ts';
 import { type CallCost, STRICT } from '../../core/call/cost.ts';

@@ -61,7 +61,10 @@ const published = (table: typeof CHAT) => (random: () => number) => ({
   output: fromQuantiles(random, table.output),
 });
 
-/** A coding agent reads its whole history from the cache, at a tenth of the price, adds a tool's answer, and now and then begins anew. */
+/**
+ * A coding agent reads its whole history from the cache at a tenth of the price, adds a tool's result, and sometimes
+ * starts over.
+ */
 function growing(random: () => number, stream: Stream): Tokens {
   if (stream.turnsLeft === 0)
     Object.assign(stream, { turnsLeft: 5 + Math.floor(35 * random()), context: 15_000 });

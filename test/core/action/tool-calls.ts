@@ -53,7 +53,7 @@ export function deciderOf(...specs: readonly object[]): Decider {
   return decider;
 }
 
-/** Tells of one call after the other whether these policies allow it. */
+/** Reports for each call whether these policies allow it. */
 export function allowsUnder(...specs: readonly object[]): (call: Call) => boolean {
   const decider = deciderOf(...specs);
   return (call) => decider.decide(requestOf(call), 0).kind === 'allow';

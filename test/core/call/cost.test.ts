@@ -36,7 +36,7 @@ const ESTIMATE: TokenEstimate = {
 };
 
 describe('the cost of a call', () => {
-  it('of a tool is one tool call, and the time that such calls run in the strength that a limit asks for', () => {
+  it('of a tool is one tool call, and the usual run time of such calls for each kind of reserve', () => {
     const cost = createToolCost({ learnedMs: 300, strictMs: 1_000 });
     const counted = { Requests: 1, ToolCalls: 1, Concurrency: 1, Sessions: 1 };
     expect(blockOf(cost, LEARNED)).toEqual({ ...counted, ComputeSeconds: 300 });

@@ -36,7 +36,7 @@ describe('parseUsd', () => {
     '1.2.3',
     '1000000000000',
     'NaN',
-  ])('refuses %j', (text) => {
+  ])('rejects %j', (text) => {
     expect(parseUsd(text)).toBeUndefined();
   });
 

@@ -1,4 +1,4 @@
-// Chains over buckets that nobody holds on to.
+// Chains over buckets that are never pinned.
 
 import { BucketTable } from '../../../core/bucket/bucket-table.ts';
 import { ChainCache } from '../../../core/chain/chain-cache.ts';

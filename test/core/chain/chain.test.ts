@@ -114,7 +114,7 @@ describe('the cache of chains', () => {
     ...KEY_PARTS.map((part) => ({ part, rule: { per: [part] } })),
     { part: 'userVerified', rule: { per: ['user'] } },
     { part: 'userVerified', rule: { per: ['session'] } },
-  ])('tells calls apart by $part exactly where a rule looks at it', ({ part, rule, tools }) => {
+  ])('distinguishes calls by $part exactly if a rule reads it', ({ part, rule, tools }) => {
     const call = createCall({ kind: 'HTTP', toolNames: ['search'] });
     const values: Partial<Call> = { kind: 'LLM', toolNames: ['other', 'search'], userVerified: true };
     const other: Call = { ...call, [part]: values[part] ?? 'other' };
@@ -178,7 +178,7 @@ describe('a chain', () => {
     { match: { kinds: ['LLM' as const] }, applies: true },
     { match: { kinds: ['Tool' as const] }, applies: false },
     { match: { models: ['gpt-4*'], upstreams: ['other'] }, applies: false },
-  ])('holds a rule about models that cannot be told for a call that we cannot read: $match', ({
+  ])('applies a rule about models to an unreadable call, whose model is unknown: $match', ({
     match,
     applies,
   }) => {

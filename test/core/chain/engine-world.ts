@@ -1,4 +1,4 @@
-// An engine and its dumb twin: one dumb bucket for each rule, decisions worked out from the whole past.
+// An engine and its reference model: one reference bucket for each rule, which decides from the whole history.
 
 import { BucketTable } from '../../../core/bucket/bucket-table.ts';
 import type { CallCost } from '../../../core/call/cost.ts';
@@ -8,8 +8,8 @@ import type { LimitRule } from '../../../core/policy/plan.ts';
 import { DumbBucket, type DumbCall } from '../bucket/reference-bucket.ts';
 import { amounts, costOf } from '../sample-rules.ts';
 
-/** One admitted call, as the test keeps it. `charges` has undefined where a Shadow rule did not charge. */
-export type Admitted = {
+/** One allowed call, as the test keeps it. `charges` has undefined for a Shadow rule that did not charge. */
+export type AllowedEntry = {
   readonly id: ReservationId;
   readonly atMs: number;
   readonly rules: readonly number[];
@@ -17,20 +17,20 @@ export type Admitted = {
   readonly charges: readonly (DumbCall | undefined)[];
 };
 
-/** Rules that all count TotalTokens, so that one amount is what a call asks of each. */
+/** Rules that all count TotalTokens, so that a call needs the same amount from each. */
 export class EngineWorld {
   readonly table = new BucketTable();
   readonly engine = new Engine(this.table);
   readonly rules: readonly LimitRule[];
   readonly slots: readonly number[];
-  readonly twins: readonly DumbBucket[];
-  readonly open: Admitted[] = [];
+  readonly references: readonly DumbBucket[];
+  readonly open: AllowedEntry[] = [];
   nowMs = 0;
 
   constructor(rules: readonly LimitRule[]) {
     this.rules = rules;
     this.slots = rules.map(({ shape }) => this.table.allocate(shape, shape.capacity, 0));
-    this.twins = rules.map(({ shape }) => new DumbBucket(shape, shape.capacity, 0));
+    this.references = rules.map(({ shape }) => new DumbBucket(shape, shape.capacity, 0));
   }
 
   /** What each bucket holds now. */
@@ -43,34 +43,36 @@ export class EngineWorld {
 
   /** What each bucket should hold now. */
   trueLevels(): number[] {
-    return this.twins.map((twin) => twin.level(this.nowMs));
+    return this.references.map((reference) => reference.level(this.nowMs));
   }
 
-  /** What a call with this cost asks of a rule: a guess is clamped to the bucket. */
+  /** What a call with this cost needs from a rule: an estimate is clamped to the bucket. */
   asked(at: number, amount: number): number {
     return Math.min(amount, this.rules[at]?.shape.capacity ?? 0);
   }
 
-  /** Would the twins admit it? */
+  /** True if the reference buckets would allow the call. */
   fits(rules: readonly number[], amount: number): boolean {
     return rules.every((at) => this.rules[at]?.shadow || this.#fitsAt(at, amount));
   }
 
-  /** Asks the engine for a call over these rules; what is admitted is charged in the twins too. */
-  reserve(rules: readonly number[], amount: number): Admitted | undefined {
+  /** Reserves a call over these rules in the engine. An allowed call is charged to the reference buckets too. */
+  reserve(rules: readonly number[], amount: number): AllowedEntry | undefined {
     const chain = createChain(
       rules.flatMap((at) => this.rules[at] ?? []),
       rules.map((at) => this.slots[at] ?? 0),
     );
     const id = this.#reserve(chain, costOf({ TotalTokens: amount }, {}));
     if (id === NOT_RESERVED) return undefined;
-    const admitted: Admitted = {
+    const admitted: AllowedEntry = {
       id,
       atMs: this.nowMs,
       rules,
       reserved: amount,
       charges: rules.map((at) =>
-        this.#fitsAt(at, amount) ? this.twins[at]?.charge(this.asked(at, amount), this.nowMs) : undefined,
+        this.#fitsAt(at, amount)
+          ? this.references[at]?.charge(this.asked(at, amount), this.nowMs)
+          : undefined,
       ),
     };
     this.open.push(admitted);
@@ -86,14 +88,14 @@ export class EngineWorld {
   }
 
   /** Settles one of the open calls; undefined = as reserved. */
-  settle(which: number, used: number | undefined): Admitted | undefined {
+  settle(which: number, used: number | undefined): AllowedEntry | undefined {
     const [one] = this.open.splice(which % Math.max(1, this.open.length), 1);
     if (one === undefined) return undefined;
     const actual = used === undefined ? undefined : amounts({ TotalTokens: used });
     if (!this.engine.settle(one.id, actual, this.nowMs)) throw new Error('an open call did not settle');
     one.charges.forEach((charge, i) => {
       if (charge === undefined || used === undefined) return;
-      this.twins[one.rules[i] ?? 0]?.settle(charge, used, this.nowMs);
+      this.references[one.rules[i] ?? 0]?.settle(charge, used, this.nowMs);
     });
     return one;
   }
@@ -106,12 +108,12 @@ export class EngineWorld {
       throw new Error('an open call was not topped up');
     }
     one.charges.forEach((charge, i) => {
-      if (charge !== undefined) this.twins[one.rules[i] ?? 0]?.topUp(charge, used, this.nowMs);
+      if (charge !== undefined) this.references[one.rules[i] ?? 0]?.topUp(charge, used, this.nowMs);
     });
   }
 
   #fitsAt(at: number, amount: number): boolean {
     const asked = this.asked(at, amount);
-    return asked === 0 || (this.twins[at]?.level(this.nowMs) ?? 0) >= asked;
+    return asked === 0 || (this.references[at]?.level(this.nowMs) ?? 0) >= asked;
   }
 }

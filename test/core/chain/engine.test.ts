@@ -7,7 +7,7 @@ import { Engine, RESERVATION_DEADLINE_MS, type ReservationId } from '../../../co
 import type { LimitRule } from '../../../core/policy/plan.ts';
 import { expectIntervalBound } from '../bucket/interval-bound.ts';
 import { amounts, costOf, createRule } from '../sample-rules.ts';
-import { type Admitted, EngineWorld } from './engine-world.ts';
+import { type AllowedEntry, EngineWorld } from './engine-world.ts';
 
 const anyRule = (shadow: fc.Arbitrary<boolean>): fc.Arbitrary<LimitRule> =>
   fc
@@ -88,17 +88,17 @@ const usedOf = (reserved: number, percent: number | undefined): number | undefin
   percent === undefined ? undefined : Math.floor((reserved * percent) / 100);
 
 /** Waits, or settles one of the open calls; a reservation is the test's own business. */
-function pass(world: EngineWorld, step: Step): Admitted | undefined {
+function pass(world: EngineWorld, step: Step): AllowedEntry | undefined {
   if (step.kind === 'wait') world.nowMs += step.elapsedMs;
   if (step.kind !== 'settle') return undefined;
   const reserved = world.open[step.which % Math.max(1, world.open.length)]?.reserved ?? 0;
   return world.settle(step.which, usedOf(reserved, step.usedPercent));
 }
 
-/** What was admitted and what it cost in the end. */
+/** An allowed call and its final cost. */
 class Meter {
   readonly #world: EngineWorld;
-  readonly #all: { readonly call: Admitted; cost: number }[] = [];
+  readonly #all: { readonly call: AllowedEntry; cost: number }[] = [];
 
   constructor(world: EngineWorld) {
     this.#world = world;
@@ -171,9 +171,9 @@ function expectGauge(max: number, settles: readonly number[]): void {
 }
 
 /** Each call is topped up at most once: then a refund is exact. */
-function expectToppedUpTwins(rules: readonly LimitRule[], steps: readonly Step[]): void {
+function expectToppedUpReferences(rules: readonly LimitRule[], steps: readonly Step[]): void {
   const world = new EngineWorld(rules);
-  const toppedUp = new Set<Admitted>();
+  const toppedUp = new Set<AllowedEntry>();
   for (const step of steps) {
     pass(world, step);
     if (step.kind === 'reserve' && world.open.length < MAX_CLASSES / 2) {
@@ -191,7 +191,7 @@ function expectToppedUpTwins(rules: readonly LimitRule[], steps: readonly Step[]
   }
 }
 
-/** Topped up however often, a bucket never holds more than its twin. */
+/** However often a call is topped up, a bucket never holds more than its reference bucket. */
 function expectNeverAbove(rules: readonly LimitRule[], steps: readonly Step[]): void {
   const world = new EngineWorld(rules);
   for (const step of steps) {
@@ -208,8 +208,8 @@ function expectNeverAbove(rules: readonly LimitRule[], steps: readonly Step[]): 
   }
 }
 
-/** The engine against the twins, at every step. */
-function expectTwins(rules: readonly LimitRule[], steps: readonly Step[]): void {
+/** Compares the engine with the reference buckets at every step. */
+function expectReferences(rules: readonly LimitRule[], steps: readonly Step[]): void {
   const world = new EngineWorld(rules);
   for (const step of steps) {
     pass(world, step);
@@ -225,7 +225,7 @@ function expectExact(world: EngineWorld, rules: readonly number[], amount: numbe
   const expected = world.fits(rules, amount);
   const admitted = world.reserve(rules, amount);
   expect(admitted !== undefined).toBe(expected);
-  // A refused call costs nothing in any bucket.
+  // A denied call costs nothing in any bucket.
   if (admitted === undefined) expect(world.levels()).toEqual(before);
 }
 
@@ -241,7 +241,7 @@ function expectBounded(
     if (step.kind === 'settle') meter.settle(step.which, step.usedPercent);
     if (step.kind === 'reserve') meter.reserve(chosen(step.rules), step.amount);
   }
-  // Those that hung until now are refunded, and everything that fits is admitted once more.
+  // The calls that hung until now are refunded, and everything that fits is allowed again.
   for (const which of lateEnds) meter.settle(which, 0);
   for (let i = 0; i < 30; i++) meter.reserve([0, 1, 2, 3], 7);
   for (const [at, rule] of rules.entries()) meter.expectBound(rule, at);
@@ -267,7 +267,7 @@ function expectNoInfluence(
 
 describe('a reservation', () => {
   it('is made exactly when every enforced bucket holds its cost, and charges all of them or none', () => {
-    fc.assert(fc.property(fourRules(fc.boolean()), stepsOf(150), expectTwins), { numRuns: 500 });
+    fc.assert(fc.property(fourRules(fc.boolean()), stepsOf(150), expectReferences), { numRuns: 500 });
   });
 
   it('never lets the calls of any interval cost more than burst + limit * t / window, whatever the order of settling', () => {
@@ -276,7 +276,7 @@ describe('a reservation', () => {
     });
   });
 
-  it('of 100 calls that hang for a minute and are then refunded does not admit another 100', () => {
+  it('of 100 calls that hang for a minute and are then refunded does not allow another 100', () => {
     const world = oneBucket(100, 100, 60_000);
     const admitted = () => Array.from({ length: 400 }, () => world.reserve([0], 1)).filter(Boolean).length;
     expect(admitted()).toBe(100);
@@ -321,7 +321,7 @@ describe('a reservation', () => {
 });
 
 describe('a Shadow rule', () => {
-  it('never refuses, is charged only when it would have admitted, and changes nothing for the others', () => {
+  it('never denies, is charged only if it would have allowed, and changes nothing for the others', () => {
     const twoRules = (shadow: boolean) =>
       fc.array(anyRule(fc.constant(shadow)), { minLength: 2, maxLength: 2 });
     fc.assert(fc.property(twoRules(false), twoRules(true), stepsOf(150), expectNoInfluence), {
@@ -329,7 +329,7 @@ describe('a Shadow rule', () => {
     });
   });
 
-  it('says which of them would have refused', () => {
+  it('reports which of them would have denied', () => {
     const shape = { capacity: 1, limit: 1, windowMs: 1_000 };
     const rules = [createRule({ shape }), createRule({ shape, shadow: true })];
     const table = new BucketTable();
@@ -374,7 +374,7 @@ describe('settling', () => {
     expect(world.levels()).toEqual([6]);
   });
 
-  it('makes of what was used beyond the reservation a debt that is wholly repaid before the next admission', () => {
+  it('turns use beyond the reservation into a debt that is fully repaid before the next call is allowed', () => {
     const world = oneBucket(10, 10);
     world.reserve([0], 10);
     world.settle(0, 35);
@@ -421,7 +421,7 @@ describe('a top-up', () => {
   });
 
   it('is given back as what was charged when it was made, and not from before', () => {
-    fc.assert(fc.property(fourRules(fc.boolean()), flowingSteps, expectToppedUpTwins), { numRuns: 500 });
+    fc.assert(fc.property(fourRules(fc.boolean()), flowingSteps, expectToppedUpReferences), { numRuns: 500 });
   });
 
   it('never lets a bucket hold more than the whole past gives, however often a call is topped up', () => {

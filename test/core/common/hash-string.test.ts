@@ -24,7 +24,7 @@ describe('hashString', () => {
     fc.assert(fc.property(bytes, (text) => hashString(text) === dumbHash(text)));
   });
 
-  it('tells apart characters that differ only in their high byte', () => {
+  it('distinguishes characters that differ only in their high byte', () => {
     expect(hashString('\u0141')).not.toBe(hashString('\u0241'));
   });
 });

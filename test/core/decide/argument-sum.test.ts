@@ -6,7 +6,7 @@ import { Decider } from '../../../core/decide/decider.ts';
 import type { Decision } from '../../../core/decide/decision.ts';
 import { actualOf, UNSENT } from '../../../core/decide/settlement.ts';
 import { createCall } from '../sample-rules.ts';
-import { admittedOf } from './obedient-callers.ts';
+import { allowedOf } from './obedient-callers.ts';
 import { BOUNDS, planned } from './planned-sessions.ts';
 
 const sum = (argument: string, bound: string): string =>
@@ -75,9 +75,9 @@ it('sums two arguments of one call apart, and charges neither where one does not
 
 it('keeps what a call added that was sent, however it went, and gives back that of one that was not', () => {
   const { decider, refund } = start(sum('amount', total(10)));
-  decider.settle(admittedOf(refund({ amount: 10 })).reservation, UNSENT, 0);
-  decider.settle(admittedOf(refund({ amount: 6 })).reservation, actualOf({ kind: 'failed' }), 0);
-  decider.topUp(admittedOf(refund({ amount: 0 })).reservation, actualOf({ kind: 'counted' }), 0);
+  decider.settle(allowedOf(refund({ amount: 10 })).reservation, UNSENT, 0);
+  decider.settle(allowedOf(refund({ amount: 6 })).reservation, actualOf({ kind: 'failed' }), 0);
+  decider.topUp(allowedOf(refund({ amount: 0 })).reservation, actualOf({ kind: 'counted' }), 0);
   expect([4.000001, 4].map((amount) => refund({ amount }).kind)).toEqual(['deny', 'allow']);
 });
 
@@ -94,6 +94,6 @@ it('holds a call until a rate has room for its argument, also where limits chang
 
 it('in Shadow only says what it would deny', () => {
   const { refund } = start(sum('amount', `mode: Shadow, ${total(5)}`));
-  const reasons = [{ amount: 5 }, { amount: 1 }, {}].map((args) => admittedOf(refund(args)).shadow?.reason);
+  const reasons = [{ amount: 5 }, { amount: 1 }, {}].map((args) => allowedOf(refund(args)).shadow?.reason);
   expect(reasons).toEqual([undefined, 'BUDGET_EXHAUSTED', 'ARGUMENT_NOT_SUMMED']);
 });

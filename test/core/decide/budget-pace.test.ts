@@ -67,7 +67,7 @@ class Process {
 }
 
 describe('a budget with a pace', () => {
-  it('allows its head start at once, and tells the next call when it is due and why', () => {
+  it('allows its head start at once, and announces when the next call is due and why', () => {
     const process = new Process(pacedOf());
     expect(process.spend(600)).toBe(true);
     const denial = process.denialOf(50);
@@ -112,7 +112,7 @@ describe('a budget with a pace', () => {
     expect(process.denialOf(600).waitMs).toBe(MINUTE_MS);
   });
 
-  it.each([1, 2, 3])('tells waits that are true to the millisecond, with debts too: seed %i', (seed) => {
+  it.each([1, 2, 3])('announces waits that are exact to the millisecond, with debts too: seed %i', (seed) => {
     const { between } = createChoices(seed);
     const process = new Process(pacedOf({ headStartPercent: between(1, 99) }), between(0, HOUR_MS));
     let waits = 0;

@@ -1,4 +1,4 @@
-// Streams that share one budget, call after call, until they are told that it is used up: in virtual time, with the real
+// Streams that share one budget, call after call, until it denies them as used up: in virtual time, with the real
 // decider and estimates.
 
 import { BUDGET_WINDOW_MS } from '../../../core/bucket/bucket-shape.ts';

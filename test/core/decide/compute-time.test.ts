@@ -9,7 +9,7 @@ import { COLD_TOOL_TIME } from '../../../core/estimate/tool-times.ts';
 import type { LimitRule } from '../../../core/policy/plan.ts';
 import { ruleOf } from '../policy/planned-rules.ts';
 import { createCall } from '../sample-rules.ts';
-import { admittedOf, createDecider, tokenRequest } from './obedient-callers.ts';
+import { allowedOf, createDecider, tokenRequest } from './obedient-callers.ts';
 
 const COLD = createToolCost(COLD_TOOL_TIME);
 
@@ -77,7 +77,7 @@ class World {
 
   #begin(learnedMs: number): void {
     const cost = createToolCost({ learnedMs, strictMs: learnedMs });
-    const { reservation } = admittedOf(this.#decider.decide(toolRequest({ cost }), this.#nowMs));
+    const { reservation } = allowedOf(this.#decider.decide(toolRequest({ cost }), this.#nowMs));
     this.#open.push({ startMs: this.#nowMs, reservation });
   }
 
@@ -94,7 +94,7 @@ describe('a limit on compute time', () => {
   it('sets aside a second, charges every second that a tool runs longer, and settles with the time it ran', () => {
     const rule = totalRule(60);
     const decider = createDecider([rule]);
-    const { reservation } = admittedOf(decider.decide(toolRequest(), 0));
+    const { reservation } = allowedOf(decider.decide(toolRequest(), 0));
     expect(leftOf(decider, rule, 0)).toBe(59_000);
     decider.chargeRunning(900);
     expect(leftOf(decider, rule, 900)).toBe(59_000);
@@ -111,8 +111,8 @@ describe('a limit on compute time', () => {
   it('gives back what a short call did not run, and all of a call that was never sent', () => {
     const rule = totalRule(60);
     const decider = createDecider([rule]);
-    const short = admittedOf(decider.decide(toolRequest(), 0));
-    const unsent = admittedOf(decider.decide(toolRequest(), 0));
+    const short = allowedOf(decider.decide(toolRequest(), 0));
+    const unsent = allowedOf(decider.decide(toolRequest(), 0));
     decider.settle(short.reservation, ran(0, 40), 40);
     decider.settle(unsent.reservation, actualOf({ kind: 'unsent' }), 40);
     expect(leftOf(decider, rule, 40)).toBe(59_960);
@@ -122,7 +122,7 @@ describe('a limit on compute time', () => {
     const rule = totalRule(2);
     const decider = createDecider([rule]);
     const request = { ...tokenRequest(0, 1), cost: createRequestCost(), call: createCall() };
-    for (let i = 0; i < 5; i++) admittedOf(decider.decide(request, 0));
+    for (let i = 0; i < 5; i++) allowedOf(decider.decide(request, 0));
     decider.chargeRunning(60_000);
     expect(leftOf(decider, rule, 60_000)).toBe(2_000);
   });
@@ -130,11 +130,11 @@ describe('a limit on compute time', () => {
   it('lets a tool that has begun run into debt, which is paid before the next call', () => {
     const rule = timeRule({ limit: 2, window: '2s' });
     const decider = createDecider([rule]);
-    const { reservation } = admittedOf(decider.decide(toolRequest(), 0));
+    const { reservation } = allowedOf(decider.decide(toolRequest(), 0));
     for (let ms = 1_000; ms <= 7_000; ms += 1_000) decider.chargeRunning(ms);
-    // Two tools at a rate of one: the second is admitted once, and then both have to be earned.
+    // Two tools at a rate of one: the second is allowed once, and then the bucket must refill for both.
     decider.settle(reservation, ran(0, 7_500), 7_500);
-    const second = admittedOf(decider.decide(toolRequest(), 9_000));
+    const second = allowedOf(decider.decide(toolRequest(), 9_000));
     decider.settle(second.reservation, ran(9_000, 19_000), 9_001);
     const refused = decider.decide(toolRequest(), 9_001);
     expect(refused).toMatchObject({
@@ -142,10 +142,10 @@ describe('a limit on compute time', () => {
     });
   });
 
-  it('is charged for a call of which nothing is heard until its deadline, and not beyond', () => {
+  it('is charged until its deadline, and not beyond, for a call that reports nothing', () => {
     const rule = totalRule(3_600);
     const decider = createDecider([rule]);
-    admittedOf(decider.decide(toolRequest(), 0));
+    allowedOf(decider.decide(toolRequest(), 0));
     for (let ms = 1_000; ms <= RESERVATION_DEADLINE_MS; ms += 1_000) decider.chargeRunning(ms);
     decider.sweep(RESERVATION_DEADLINE_MS);
     decider.chargeRunning(2 * RESERVATION_DEADLINE_MS);
@@ -157,7 +157,7 @@ describe('a limit on compute time', () => {
     const rule = timeRule({ limit: 60, window: '1m', burst: 5 });
     const slow = createToolCost({ learnedMs: 30_000, strictMs: 40_000 });
     const decider = createDecider([rule]);
-    admittedOf(decider.decide(toolRequest({ cost: slow }), 0));
+    allowedOf(decider.decide(toolRequest({ cost: slow }), 0));
     expect(leftOf(decider, rule, 0)).toBe(0);
     const strict = timeRule({ limit: 60, window: '1m', burst: 20, strict: true });
     expect(createDecider([strict]).decide(toolRequest({ cost: slow }), 0).kind).toBe('allow');

@@ -1,4 +1,4 @@
-// A process without clock and disk of its own, whose use outlives it.
+// A process without its own clock and disk, whose use persists across restarts.
 
 import { BUDGET_WINDOW_MS, type BucketShape } from '../../../core/bucket/bucket-shape.ts';
 import { Decider } from '../../../core/decide/decider.ts';
@@ -139,7 +139,7 @@ export class CrashingProcess {
     return Math.floor(this.#wallMs / HOUR_MS);
   }
 
-  /** Monotonic time begins anew with a process. */
+  /** Monotonic time starts again with each process. */
   #restart(): void {
     this.#open = [];
     this.#nowMs = 0;

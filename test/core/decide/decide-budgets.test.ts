@@ -53,7 +53,7 @@ function denialOf(decision: Decision) {
 }
 
 describe('a call beyond a budget', () => {
-  it('is told to wait for the end of the period, and passes then', () => {
+  it('must wait for the end of the period, and passes then', () => {
     apply(budgetOf(100));
     pass(HOUR_MS - 30_000);
     expect(call(100).kind).toBe('allow');
@@ -75,7 +75,7 @@ describe('a call beyond a budget', () => {
     });
   });
 
-  it('is EXHAUSTED where the budget never begins anew', () => {
+  it('is EXHAUSTED if the budget never resets', () => {
     apply(budgetOf(100, {}, { period: 'Total', timeZone: 'UTC' }));
     call(100);
     expect(denialOf(call(1))).toMatchObject({ class: 'EXHAUSTED', reason: 'BUDGET_EXHAUSTED', waitMs: 0 });
@@ -90,7 +90,7 @@ describe('a call beyond a budget', () => {
     expect(denialOf(call(1))).toMatchObject({ class: 'FORBIDDEN', reason: 'LIMIT_IS_ZERO' });
   });
 
-  it('is told with others a time of its own within five seconds, the same each time', () => {
+  it('gets its own retry time within five seconds of the others, the same each time', () => {
     apply(budgetOf(100));
     call(100);
     const waits = [0, 2 ** 30, 2 ** 31, 2 ** 32 - 1].map(
@@ -117,7 +117,7 @@ describe('a call beyond a budget', () => {
     ]);
   });
 
-  it('is refused by the budget when the rate beside it would pass sooner, and by the rate alone while the budget lasts', () => {
+  it('is denied by the budget if the rate beside it would pass sooner, and by the rate alone while the budget lasts', () => {
     const rate = createRule({
       unit: 'TotalTokens',
       limit: 'rate',
@@ -176,7 +176,7 @@ describe('a call that a learned budget has no room for beside what open calls ho
     expect(woken()).toEqual(['deny']);
   });
 
-  it('is told to come back when one may have ended, and never that the budget is used up', () => {
+  it('must retry when one may have ended, and is never denied as used up', () => {
     apply(budgetOf(100, { maxWaitMs: 0 }));
     learned();
     const denial = denialOf(learned());
@@ -184,7 +184,7 @@ describe('a call that a learned budget has no room for beside what open calls ho
     expect(denial.waitMs).toBeLessThanOrEqual(30_000);
   });
 
-  it('is told a wait in whole milliseconds: an owner can send no other', () => {
+  it('gets a wait in whole milliseconds: an owner can send no other', () => {
     apply(budgetOf(100, { maxWaitMs: 0 }));
     for (const tookMs of [700, 1_001]) {
       const ended = learned();
@@ -203,7 +203,7 @@ describe('a call that a learned budget has no room for beside what open calls ho
     expect(denialOf(learned())).toMatchObject({ reason: 'BUDGET_EXHAUSTED', waitMs: HOUR_MS });
   });
 
-  it('passes where nobody else is open and a typical call fits: so a budget ends one call at a time', () => {
+  it('passes if no other call is open and a typical call fits: so a budget ends one call at a time', () => {
     apply(budgetOf(100, { maxWaitMs: 2_000 }));
     settle(learned(), 60);
     const last = learned();

@@ -8,7 +8,7 @@ import type { Decision } from '../../../core/decide/decision.ts';
 import type { LimitRule, ToolRule } from '../../../core/policy/plan.ts';
 import type { HeldCall } from '../../../core/queue/hold-queue.ts';
 import { costOf, createCall, createRule, createToolRule } from '../sample-rules.ts';
-import { admittedOf, createDecider, tokenRequest } from './obedient-callers.ts';
+import { allowedOf, createDecider, tokenRequest } from './obedient-callers.ts';
 
 const RULES: readonly LimitRule[] = [
   createRule({
@@ -119,16 +119,16 @@ class Conversation {
   }
 }
 
-/** The one that looks first hears what it saw, and what the other hears. */
+/** The decider that checks first must decide as its check predicted, and as the other decider does. */
 function takeBoth(
   looking: Conversation,
-  twin: Conversation,
+  reference: Conversation,
   { next, looks }: { readonly next: Step; readonly looks: readonly Extract<Step, { kind: 'call' }>[] },
 ): void {
   for (const look of looks) looking.look(look);
   const seen = next.kind === 'call' ? looking.look(next) : undefined;
   const said = looking.take(next);
-  expect(said).toEqual(twin.take(next));
+  expect(said).toEqual(reference.take(next));
   expect(seen ?? said).toEqual(said);
 }
 
@@ -136,18 +136,18 @@ describe('a look at a decision', () => {
   it('agrees with the decision that is made then, and changes nothing for anybody', () => {
     fc.assert(
       fc.property(fc.array(step, { maxLength: 60 }), fc.array(call, { maxLength: 5 }), (steps, looks) => {
-        const [looking, twin] = [new Conversation(), new Conversation()];
-        for (const next of steps) takeBoth(looking, twin, { next, looks });
+        const [looking, reference] = [new Conversation(), new Conversation()];
+        for (const next of steps) takeBoth(looking, reference, { next, looks });
         for (const rule of RULES)
-          expect(looking.levels(rule)).toEqual(expect.arrayContaining(twin.levels(rule)));
+          expect(looking.levels(rule)).toEqual(expect.arrayContaining(reference.levels(rule)));
       }),
       { numRuns: 300 },
     );
   });
 
-  it('tells how long a call would be held', () => {
+  it('reports how long a call would be held', () => {
     const decider = createDecider(RULES);
-    admittedOf(decider.decide(tokenRequest(20, 1), 0));
+    allowedOf(decider.decide(tokenRequest(20, 1), 0));
     expect(decider.check(tokenRequest(2, 2, { maxHoldMs: 60_000 }), 0)).toMatchObject({
       kind: 'hold',
       waitMs: 1_000,
@@ -158,13 +158,13 @@ describe('a look at a decision', () => {
 
   it('sees those who are held: a call that would fit waits behind them', () => {
     const decider = createDecider(RULES.slice(0, 1));
-    admittedOf(decider.decide(tokenRequest(19, 1), 0));
+    allowedOf(decider.decide(tokenRequest(19, 1), 0));
     expect(decider.decide(tokenRequest(3, 2, { maxHoldMs: 60_000 }), 0).kind).toBe('hold');
     const seen = [60_000, 0].map((maxHoldMs) => decider.check(tokenRequest(1, 3, { maxHoldMs }), 0).kind);
     expect(seen).toEqual(['hold', 'deny']);
   });
 
-  it('before any policies is a refusal without limits', () => {
+  it('before any policies is a denial without limits', () => {
     const decider = new Decider({ maxBuckets: 10, maxKeysPerAgent: 10, maxChains: 10 });
     expect(decider.check(tokenRequest(1, 0), 0)).toMatchObject({
       kind: 'deny',
@@ -179,7 +179,7 @@ describe('a reservation', () => {
     const decider = createDecider(RULES);
     const slot = { cost: costOf({ Concurrency: 1 }) };
     const [short, long, plain] = [1, 2, 3].map(
-      (hash) => admittedOf(decider.decide(tokenRequest(0, hash, slot), 0)).reservation,
+      (hash) => allowedOf(decider.decide(tokenRequest(0, hash, slot), 0)).reservation,
     );
     expect(decider.renew(short ?? -1, 2_000, 0)).toBe(true);
     expect(decider.renew(long ?? -1, 2 * RESERVATION_DEADLINE_MS, 0)).toBe(true);

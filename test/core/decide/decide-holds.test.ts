@@ -7,9 +7,9 @@ import type { LimitRule, ToolRule } from '../../../core/policy/plan.ts';
 import type { HeldCall } from '../../../core/queue/hold-queue.ts';
 import { MAX_HELD } from '../../../core/queue/hold-queue.ts';
 import { DumbBucket, type DumbCall } from '../bucket/reference-bucket.ts';
-import { DumbFairQueue } from '../queue/reference-fair-queue.ts';
+import { ReferenceFairQueue } from '../queue/reference-fair-queue.ts';
 import { amounts, costOf, createCall, createRule, createToolRule } from '../sample-rules.ts';
-import { admittedOf, createDecider, tokenRequest } from './obedient-callers.ts';
+import { allowedOf, createDecider, tokenRequest } from './obedient-callers.ts';
 
 const HOLD = { unit: 'TotalTokens', maxWaitMs: 2_000 } as const;
 const SHAPE = { capacity: 10, limit: 10, windowMs: 1_000 };
@@ -28,7 +28,7 @@ function heldOf(decision: Decision): HeldCall {
 const kinds = (decider: Decider, nowMs: number): string[] =>
   decider.wake(nowMs).map(({ decision }) => decision.kind);
 
-// ---- Random conversations over one bucket, against a dumb bucket and a dumb queue.
+// ---- Random conversations over one bucket, against a reference bucket and a reference queue.
 
 type Step =
   | { readonly kind: 'wait'; readonly elapsedMs: number }
@@ -61,11 +61,13 @@ const anyStep: fc.Arbitrary<Step> = fc.oneof(
   { weight: 1, arbitrary: fc.record({ kind: fc.constant('giveUp' as const), which: fc.nat() }) },
 );
 
-/** A decider with one bucket whose calls are held, its twins, and a clock that stops at every `nextWakeMs`. */
+/**
+ * A decider with one bucket whose calls are held, its reference models, and a clock that stops at every `nextWakeMs`.
+ */
 class Conversation {
   readonly decider: Decider;
   readonly bucket: DumbBucket;
-  readonly queue = new DumbFairQueue();
+  readonly queue = new ReferenceFairQueue();
   readonly held = new Map<HeldCall, number>();
   readonly #open: { readonly id: number; readonly call: DumbCall }[] = [];
   #callers = 0;
@@ -84,7 +86,7 @@ class Conversation {
     this.#wake();
   }
 
-  /** Time passes until nobody is held any more. */
+  /** Time passes until no call is held any more. */
   finish(): void {
     while (this.held.size > 0) this.#wait(this.decider.nextWakeMs() - this.nowMs);
   }
@@ -100,11 +102,11 @@ class Conversation {
   }
 
   #call({ subject, amount, maxHoldMs }: Extract<Step, { kind: 'call' }>): void {
-    // Each comes for the first time: whoever returns when it was told to goes before all others.
+    // Each is a new call: a retry that arrives on time would go before all others.
     const caller = ++this.#callers;
     const asked = { ...request(amount, `s${subject}`, maxHoldMs), callerHash: () => caller };
     const decision = this.decider.decide(asked, this.nowMs);
-    // A newcomer passes exactly when nobody is held and the bucket holds its cost.
+    // A new call passes exactly when no call is held and the bucket holds its cost.
     const fits = this.held.size === 0 && this.bucket.level(this.nowMs) >= amount;
     expect(decision.kind === 'allow').toBe(fits);
     if (decision.kind === 'hold') {
@@ -153,7 +155,7 @@ class Conversation {
     }
     const head = this.queue.order()[0];
     if (head === undefined) return;
-    // Nobody waits longer than it must: whoever is at the head now does not fit yet.
+    // No call waits longer than it must: the call at the head does not fit yet.
     expect(this.bucket.level(this.nowMs)).toBeLessThan(this.held.get(head) ?? 0);
     for (const held of this.held.keys()) expect(held.deadlineMs).toBeGreaterThan(this.nowMs);
   }
@@ -190,7 +192,7 @@ function expectDeadlines(
 }
 
 describe('held calls', () => {
-  it('are served in fair order as soon as the head fits, before any newcomer, and none beyond its deadline', () => {
+  it('are served in fair order as soon as the head fits, before any new call, and none beyond its deadline', () => {
     fc.assert(
       fc.property(
         fc.record({ capacity: fc.integer({ min: 20, max: 40 }), limit: fc.integer({ min: 1, max: 60 }) }),
@@ -207,9 +209,9 @@ describe('held calls', () => {
     shape: { capacity: 1, limit: 0, windowMs: 0 },
   });
 
-  it('take over a freed concurrency slot in the same step: no newcomer gets in between', () => {
+  it('take over a freed concurrency slot in the same step: no new call gets in between', () => {
     const decider = createDecider([oneAtATime]);
-    const first = admittedOf(decider.decide(request(1), 0));
+    const first = allowedOf(decider.decide(request(1), 0));
     const held = heldOf(decider.decide(request(1), 10));
     decider.settle(first.reservation, undefined, 20);
     expect(decider.decide(request(1), 20).kind).toBe('hold');
@@ -228,7 +230,7 @@ describe('held calls', () => {
 
   it('behind one whose deadline has come are tried in the same step', () => {
     const decider = createDecider([RULE]);
-    const first = admittedOf(decider.decide(request(10), 0));
+    const first = allowedOf(decider.decide(request(10), 0));
     heldOf(decider.decide(request(10), 0));
     heldOf(decider.decide(request(1), 500));
     // The first call used more than it reserved: the big one cannot be served in time, the small one can.
@@ -240,7 +242,7 @@ describe('held calls', () => {
   it('wait for the bucket that is short last, wherever they began', () => {
     const rules = [createRule({ ...HOLD, limit: 'tokens', shape: SHAPE }), { ...oneAtATime, limit: 'calls' }];
     const decider = createDecider(rules);
-    const first = admittedOf(decider.decide(request(10), 0));
+    const first = allowedOf(decider.decide(request(10), 0));
     const held = heldOf(decider.decide(request(10), 0));
     expect(kinds(decider, 1_000)).toEqual([]);
     decider.settle(first.reservation, undefined, 1_500);
@@ -267,7 +269,7 @@ describe('held calls', () => {
     });
   });
 
-  it('give way to nobody under Shadow rules, which hold no one', () => {
+  it('never wait under Shadow rules, which hold no call', () => {
     const decider = createDecider([{ ...RULE, shadow: true }]);
     for (let i = 0; i < 3; i++) expect(decider.decide(request(10), 0).kind).toBe('allow');
   });
@@ -303,7 +305,7 @@ describe('a call is held', () => {
     expect(decider.decide(request(1), 0)).toMatchObject({ kind: 'deny', denial: { waitMs: 2_100 } });
   });
 
-  it('only when it will be served in time: a full bucket earns nothing for the rest of a millisecond', () => {
+  it('only if it will be served in time: a full bucket does not refill for the rest of a millisecond', () => {
     const shape = { capacity: 1, limit: 3, windowMs: 1_000 };
     const decider = createDecider([createRule({ ...HOLD, maxWaitMs: 1_001, shape })]);
     decider.decide(request(1), 0);
@@ -373,7 +375,7 @@ describe('a call is held', () => {
     ]);
   });
 
-  it('while its line has room, which a flood does not take from others', () => {
+  it('while its queue has room, which a flood does not take from others', () => {
     const decider = createDecider([
       createRule({ ...HOLD, maxWaitMs: 60_000, shape: { capacity: 1, limit: 1_000, windowMs: 1_000 } }),
     ]);
@@ -434,7 +436,7 @@ describe('a held call under new policies', () => {
       rules: [tokens(5, 100)],
     },
     { what: 'a burst that it exceeds', reason: 'REQUEST_EXCEEDS_LIMIT', rules: [tokens(5, 8)] },
-  ])('is refused by $what, as a newcomer would be', ({
+  ])('is denied by $what, as a new call would be', ({
     reason,
     metering = 'complete',
     rules = [],
@@ -449,7 +451,7 @@ describe('a held call under new policies', () => {
     expect(decider.counts.held).toBe(0);
   });
 
-  it('is refused when it has become short of a limit that does not hold', () => {
+  it('is denied when it has become short of a limit that does not hold', () => {
     const decider = hold();
     const denying = createRule({
       limit: 'deny',
@@ -498,7 +500,7 @@ describe('a held call under new policies', () => {
 });
 
 describe('a held call that has become short of a limit which does not hold', () => {
-  it('is refused at its turn, not held on', () => {
+  it('is denied at its turn, not held longer', () => {
     const decider = createDecider([
       createRule({
         limit: 'holds',

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import type { SharedTerms } from '../../../core/chain/decide-request.ts';
 import type { LimitRule } from '../../../core/policy/plan.ts';
 import { amounts, createCall, createRule, createToolRule } from '../sample-rules.ts';
-import { admittedOf, createDecider, tokenRequest, waitOf } from './obedient-callers.ts';
+import { allowedOf, createDecider, tokenRequest, waitOf } from './obedient-callers.ts';
 
 const shape = { capacity: 100, limit: 100, windowMs: 1_000 };
 const own = createRule({ limit: 'own', shape, unit: 'TotalTokens' });
@@ -10,7 +10,7 @@ const shared = createRule({ limit: 'shared', shape, unit: 'TotalTokens', shared:
 const granted: SharedTerms = { kind: 'granted', rules: new Set([shared.id]) };
 
 describe('a call under a shared limit', () => {
-  it('asks for it first, and charges nothing meanwhile', () => {
+  it('must reserve at its owner first, and is charged nothing meanwhile', () => {
     const decider = createDecider([own, shared]);
     expect(decider.decide(tokenRequest(60, 1), 0)).toEqual({ kind: 'needs-owner', rules: [shared] });
     expect(decider.decide(tokenRequest(60, 1, { terms: granted }), 0).kind).toBe('allow');
@@ -18,7 +18,7 @@ describe('a call under a shared limit', () => {
 
   it('is charged to the limits of this process alone once it is granted, and settled there', () => {
     const decider = createDecider([own, shared]);
-    const { reservation, chain } = admittedOf(decider.decide(tokenRequest(60, 1, { terms: granted }), 0));
+    const { reservation, chain } = allowedOf(decider.decide(tokenRequest(60, 1, { terms: granted }), 0));
     const remaining = () => decider.standings(chain, 0).map((standing) => standing.remaining);
     expect(remaining()).toEqual([40, 100]);
     decider.settle(reservation, amounts({ TotalTokens: 10 }), 0);
@@ -29,18 +29,18 @@ describe('a call under a shared limit', () => {
     ['holds too little', [createRule({ ...own, shape: { ...shape, capacity: 50 } })], []],
     ['forbids the tool', [own], [createToolRule({ restricted: ['delete'] })]],
     ['allows nothing', [createRule({ ...own, shape: { ...shape, capacity: 0 } })], []],
-  ])('is refused without asking where a limit of this process %s', (_why, rules, tools) => {
+  ])('is denied without a reserve request if a limit of this process %s', (_why, rules, tools) => {
     const decider = createDecider([...rules, shared], tools);
     const call = createCall({ toolNames: ['delete'], tool: 'delete' });
     expect(decider.decide(tokenRequest(60, 1, { call }), 0).kind).toBe('deny');
   });
 
-  it('is refused without asking where the shared limit itself allows nothing', () => {
+  it('is denied without a reserve request if the shared limit itself allows nothing', () => {
     const decider = createDecider([createRule({ ...shared, shape: { ...shape, capacity: 0 } })]);
     expect(decider.decide(tokenRequest(60, 1), 0)).toMatchObject({ denial: { reason: 'LIMIT_IS_ZERO' } });
   });
 
-  it('is held with what it was granted, and asks for a limit that came meanwhile', () => {
+  it('is held with its grant, and must reserve under a limit that was added meanwhile', () => {
     const holding = createRule({ ...own, maxWaitMs: 2_000 });
     const decider = createDecider([holding, shared]);
     decider.decide(tokenRequest(100, 1, { terms: granted }), 0);
@@ -51,9 +51,9 @@ describe('a call under a shared limit', () => {
     expect(decider.wake(10)).toMatchObject([{ decision: { kind: 'needs-owner', rules: [newer] } }]);
   });
 
-  it('shows what its owner said is left, which earns until the owner says more', () => {
+  it('shows the level that its owner reported, which refills until the next report', () => {
     const decider = createDecider([shared]);
-    const { chain } = admittedOf(decider.decide(tokenRequest(1, 1, { terms: granted }), 0));
+    const { chain } = allowedOf(decider.decide(tokenRequest(1, 1, { terms: granted }), 0));
     decider.noteShared(createCall(), new Map([[shared.id, 20]]), 0);
     expect(decider.standings(chain, 0)).toMatchObject([{ remaining: 20, usedPercent: 80 }]);
     expect(decider.standings(chain, 100)).toMatchObject([{ remaining: 30 }]);
@@ -75,14 +75,14 @@ describe('a shared limit without an owner, enforced by this process alone', () =
     const other = createRule({ ...shared, limit: 'other', id: 'other' });
     const decider = createDecider([shared, other]);
     const terms = { ...alone(shared), rules: new Set([other.id]) } as const;
-    const { chain } = admittedOf(decider.decide(tokenRequest(60, 1, { terms }), 0));
+    const { chain } = allowedOf(decider.decide(tokenRequest(60, 1, { terms }), 0));
     expect(decider.standings(chain, 0).map(({ remaining }) => remaining)).toEqual([40, 100]);
     expect(decider.decide(tokenRequest(60, 2, { terms }), 0)).toMatchObject({
       denial: { class: 'THROTTLED', waitMs: 200, violations: [{ limit: 'shared' }] },
     });
   });
 
-  it('still lets a call ask for the others', () => {
+  it('still lets a call reserve at the owners of the others', () => {
     const other = createRule({ ...shared, limit: 'other', id: 'other' });
     const decider = createDecider([shared, other]);
     const decision = decider.decide(tokenRequest(60, 1, { terms: alone(shared) }), 0);
@@ -121,7 +121,7 @@ describe('a shared limit without an owner, enforced by this process alone', () =
     });
     const decider = createDecider([gauge]);
     const request = tokenRequest(1, 1, { terms: alone(gauge) });
-    const { reservation, chain } = admittedOf(decider.decide(request, 0));
+    const { reservation, chain } = allowedOf(decider.decide(request, 0));
     decider.noteShared(createCall(), new Map([[gauge.id, 2]]), 0);
     expect(decider.standings(chain, 0)).toMatchObject([{ remaining: 1 }]);
     decider.settle(reservation, undefined, 0);
@@ -130,10 +130,10 @@ describe('a shared limit without an owner, enforced by this process alone', () =
 });
 
 describe('an owner', () => {
-  it('decides by the rules that it is asked for, whatever they match', () => {
+  it('decides by the requested rules, whatever they match', () => {
     const others = createRule({ limit: 'others', shape, match: { models: ['gpt-*'] } });
     const decider = createDecider([own, others]);
     const request = tokenRequest(60, 1, { terms: { kind: 'requested', rules: [others.id, 'unknown'] } });
-    expect(admittedOf(decider.decide(request, 0)).chain.rules).toEqual([others]);
+    expect(allowedOf(decider.decide(request, 0)).chain.rules).toEqual([others]);
   });
 });

@@ -50,7 +50,7 @@ const anyCrowd: fc.Arbitrary<Crowd> = fc
 
 const msOf = ({ shape }: LimitRule, amount: number): number => (amount * shape.windowMs) / shape.limit;
 
-/** All come at once after somebody has left `left` in the bucket. */
+/** All callers arrive at once, when the bucket holds `left`. */
 function send(crowd: Crowd, returnsAfterMs: (waitMs: number, at: number) => number): Journey[] {
   const decider = createDecider([crowd.rule]);
   const spent = crowd.rule.shape.capacity - Math.min(crowd.left, crowd.rule.shape.capacity);
@@ -65,7 +65,7 @@ function send(crowd: Crowd, returnsAfterMs: (waitMs: number, at: number) => numb
   return sendTogether(decider, callers);
 }
 
-/** The same rate over a window that is enough for all of them: nobody is told a part of its wait. */
+/** The same rate over a window that is long enough for all of them, so every caller gets its whole wait. */
 function withRoomForAll(rule: LimitRule, costs: readonly number[]): LimitRule {
   const { capacity, limit, windowMs } = rule.shape;
   const times = Math.ceil((1.5 * costs.reduce((sum, cost) => sum + cost, 0)) / limit);
@@ -76,7 +76,7 @@ function mostDenials(journeys: readonly Journey[]): number {
   return Math.max(...journeys.map(({ refusals }) => refusals));
 }
 
-/** All have passed within 1.25 N places. A place shorter than a millisecond's rounding can cost that much more. */
+/** All have passed within 1.25 N positions. Rounding to milliseconds can add that much to very short positions. */
 function expectPassed(
   { rule, amounts: costs }: Crowd,
   journeys: readonly Journey[],
@@ -93,15 +93,15 @@ function expectPassed(
   expect(last).toBeLessThanOrEqual(1.25 * msOf(rule, sum) + roundedMs + ownRoundingMs);
 }
 
-describe('callers refused together', () => {
-  const everybodyRefused = anyCrowd.map((crowd) => ({
+describe('callers denied together', () => {
+  const allDenied = anyCrowd.map((crowd) => ({
     ...crowd,
     left: crowd.left % Math.min(...crowd.amounts),
   }));
 
-  it('all pass within 1.25 N cost / rate when they come back when told, and none is refused again', () => {
+  it('all pass within 1.25 N cost / rate if they retry on time, and none is denied again', () => {
     fc.assert(
-      fc.property(everybodyRefused, (crowd) => {
+      fc.property(allDenied, (crowd) => {
         const journeys = send(crowd, (waitMs) => waitMs);
         expect(mostDenials(journeys)).toBe(1);
         expectPassed(crowd, journeys, 0);
@@ -112,9 +112,9 @@ describe('callers refused together', () => {
 
   it('do so too when some read only whole seconds, where the burst holds a second of the rate beside the largest call', () => {
     fc.assert(
-      fc.property(everybodyRefused, (given) => {
+      fc.property(allDenied, (given) => {
         const { shape } = given.rule;
-        // The largest call with its spacing and jitter, and what a second earns.
+        // The largest call with its spacing and jitter, and one second of refill.
         const capacity = Math.ceil(1.2 * shape.capacity + (shape.limit * 1_000) / shape.windowMs);
         const crowd = { ...given, rule: createRule({ shape: { ...shape, capacity }, unit: 'TotalTokens' }) };
         const journeys = send(crowd, (waitMs, at) =>
@@ -127,9 +127,9 @@ describe('callers refused together', () => {
     );
   });
 
-  it('do so too when they are late by up to a tenth of the shortest place, whatever the burst', () => {
+  it('do so too if they are late by up to a tenth of the shortest position, whatever the burst', () => {
     fc.assert(
-      fc.property(everybodyRefused, (crowd) => {
+      fc.property(allDenied, (crowd) => {
         const placeMs = msOf(crowd.rule, Math.min(...crowd.amounts));
         const lateMs = Math.min(placeMs / 10 - 1, PROMISE_EXPIRY_MS);
         fc.pre(lateMs >= 1);
@@ -147,7 +147,7 @@ describe('callers refused together', () => {
 
   it('do so too where calls are held for a moment first', () => {
     fc.assert(
-      fc.property(everybodyRefused, fc.constantFrom(100, 2_000, 60_000), (given, maxWaitMs) => {
+      fc.property(allDenied, fc.constantFrom(100, 2_000, 60_000), (given, maxWaitMs) => {
         const crowd = { ...given, rule: withRoomForAll({ ...given.rule, maxWaitMs }, given.amounts) };
         const journeys = send(crowd, (waitMs) => waitMs);
         expect(mostDenials(journeys)).toBeLessThanOrEqual(2);
@@ -157,7 +157,7 @@ describe('callers refused together', () => {
     );
   });
 
-  it('are refused at most once more, and pass in the same time, when smaller calls take what was left', () => {
+  it('are denied at most once more, and pass in the same time, if smaller calls take what was left', () => {
     fc.assert(
       fc.property(anyCrowd, (crowd) => {
         const journeys = send(crowd, (waitMs) => waitMs);
@@ -168,14 +168,14 @@ describe('callers refused together', () => {
     );
   });
 
-  it('are refused at most once more where several are served in one millisecond', () => {
+  it('are denied at most once more if several are served in one millisecond', () => {
     const rule = createRule({ shape: { capacity: 2, limit: 5, windowMs: 3 }, unit: 'TotalTokens' });
     const crowd = { rule, amounts: [2, 1, 1], left: 1, seed: 0, latePermille: [] };
     // The second takes what was left. At 1 the first is put off; at 2 comes the third, who leaves it too little.
     expect(send(crowd, (waitMs) => waitMs).map(({ announcedMs }) => announcedMs)).toEqual([[1, 3], [], [2]]);
   });
 
-  it('are told the same time again when they come early, and lengthen nobody’s wait by it', () => {
+  it('get the same time again if they retry early, and lengthen no other wait by it', () => {
     fc.assert(
       fc.property(anyCrowd, fc.array(fc.nat(), { maxLength: 50 }), (crowd, early) => {
         const decider = createDecider([crowd.rule]);
@@ -195,8 +195,8 @@ describe('callers refused together', () => {
         crowd.amounts.forEach((amount, at) => {
           expect(waitOf(patient.decide(tokenRequest(amount, at), 0))).toBe(told[at]);
         });
-        const newcomer = (at: typeof decider) => waitOf(at.decide(tokenRequest(1, -7), nowMs));
-        expect(newcomer(decider)).toBe(newcomer(patient));
+        const newCall = (at: typeof decider) => waitOf(at.decide(tokenRequest(1, -7), nowMs));
+        expect(newCall(decider)).toBe(newCall(patient));
       }),
       { numRuns: 150 },
     );
@@ -271,7 +271,7 @@ describe('an announced wait', () => {
     });
   });
 
-  it('grows no further once a thousand callers have been promised a place', () => {
+  it('grows no further once a thousand callers have a position', () => {
     const decider = createDecider([
       createRule({ shape: { capacity: 1, limit: 1, windowMs: 1_000 }, unit: 'TotalTokens' }),
     ]);
@@ -282,7 +282,7 @@ describe('an announced wait', () => {
   });
 
   describe('where calls are held', () => {
-    /** A token a second, of which ten are held, and nobody is held for longer than three seconds. */
+    /** A token a second with a capacity of ten. No call is held for longer than three seconds. */
     const rule = createRule({
       shape: { capacity: 10, limit: 10, windowMs: 10_000 },
       unit: 'TotalTokens',
@@ -291,7 +291,7 @@ describe('an announced wait', () => {
     const come = (decider: Decider, hash: number, nowMs: number) =>
       decider.decide(tokenRequest(5, hash, { maxHoldMs: 60_000 }), nowMs);
 
-    it('is never longer than the window, and whoever stands further behind keeps its place', () => {
+    it('is never longer than the window, and a caller further back keeps its position', () => {
       const decider = createDecider([rule]);
       decider.decide(tokenRequest(10, 0), 0);
       const returnsAfterMs = (waitMs: number): number => {
@@ -304,11 +304,11 @@ describe('an announced wait', () => {
       });
     });
 
-    it('that was too short is made good: who comes when it was told to is held before all who were not told', () => {
+    it('that was too short is made good: a retry on time is held ahead of all new calls', () => {
       const decider = createDecider([rule]);
       decider.decide(tokenRequest(10, 0), 0);
       expect(waitOf(come(decider, 1, 0))).toBe(5_000);
-      // Somebody takes what it counted on, and somebody else is held for what would be there at 6 s.
+      // One call takes the units that it counted on, and another is held for the units due at 6 s.
       expect(decider.decide(tokenRequest(3, 2), 3_000).kind).toBe('allow');
       expect(decider.decide(tokenRequest(3, 3, { maxHoldMs: 60_000 }), 4_000).kind).toBe('hold');
       expect(come(decider, 1, 5_000).kind).toBe('hold');
@@ -322,7 +322,7 @@ describe('an announced wait', () => {
     });
   });
 
-  it('follows a caller that comes back early and now asks for more', () => {
+  it('grows for a caller that retries early and now needs more', () => {
     const decider = createDecider([
       createRule({ shape: { capacity: 100, limit: 1, windowMs: 1_000 }, unit: 'TotalTokens' }),
     ]);
@@ -333,7 +333,7 @@ describe('an announced wait', () => {
     expect(decider.decide(tokenRequest(50, 9), 500 + waitMs).kind).toBe('allow');
   });
 
-  it('is forgotten once the caller was served: its next call stands at the end of the line', () => {
+  it('is forgotten once the caller was served: its next call joins the end of the queue', () => {
     const decider = createDecider([
       createRule({ shape: { capacity: 1, limit: 1, windowMs: 1_000 }, unit: 'TotalTokens' }),
     ]);

@@ -7,13 +7,13 @@ import type { Decision } from '../../../core/decide/decision.ts';
 import type { LimitRule, PolicySet } from '../../../core/policy/plan.ts';
 import { MAX_HELD } from '../../../core/queue/hold-queue.ts';
 import { amounts, costOf, createCall, createRule, createToolRule } from '../sample-rules.ts';
-import { admittedOf, createDecider, tokenRequest, waitOf } from './obedient-callers.ts';
+import { allowedOf, createDecider, tokenRequest, waitOf } from './obedient-callers.ts';
 
 const MINUTE = { capacity: 10, limit: 10, windowMs: 60_000 };
 
 function admitted(decider: Decider, amount: number, nowMs: number, call: Partial<Call> = {}): number {
   const decision = decider.decide(tokenRequest(amount, 0, { call: createCall(call) }), nowMs);
-  return admittedOf(decision).reservation;
+  return allowedOf(decision).reservation;
 }
 
 describe('a decision', () => {
@@ -27,7 +27,7 @@ describe('a decision', () => {
     expect(waits).toEqual([1_000, 3_000, 4_999]);
   });
 
-  it('without matching limits is admit', () => {
+  it('without matching limits is allow', () => {
     const decider = createDecider([]);
     expect(decider.decide(tokenRequest(1e15, 0), 0)).toMatchObject({ kind: 'allow', shadow: undefined });
   });
@@ -134,7 +134,7 @@ describe('a decision', () => {
     expect(trial.shadow).toMatchObject({ class: denyClass, reason, violations });
   });
 
-  it('names the Shadow rules that would have refused', () => {
+  it('names the Shadow rules that would have denied', () => {
     const shadow = createRule({ limit: 'shadow', unit: 'TotalTokens', shape: MINUTE, shadow: true });
     const decider = createDecider([shadow]);
     admitted(decider, 10, 0);
@@ -148,14 +148,14 @@ describe('a decision', () => {
     });
   });
 
-  it('about concurrency announces a place in the line: its position times the mean time of a call', () => {
+  it('about concurrency announces a wait: its queue position times the mean time of a call', () => {
     const decider = createDecider([
       createRule({ unit: 'Concurrency', shape: { capacity: 2, limit: 0, windowMs: 0 } }),
     ]);
     for (let i = 0; i < 20; i++) decider.settle(admitted(decider, 0, i * 400), undefined, (i + 1) * 400);
     for (let i = 0; i < 2; i++) admitted(decider, 0, 8_000);
     const waits = [0, 1, 2].map((hash) => waitOf(decider.decide(tokenRequest(0, hash), 8_000)) ?? 0);
-    // 400 ms for a call, two at a time: one place is 200 ms.
+    // 400 ms for a call, two at a time: one position is 200 ms.
     expect(waits[0]).toBe(200);
     for (const [position, waitMs] of waits.entries()) {
       expect(waitMs).toBeGreaterThanOrEqual(200 * (position + 1));
@@ -174,7 +174,7 @@ describe('a settlement', () => {
     expect(decider.decide(tokenRequest(1, 0), 0).kind).toBe('deny');
   });
 
-  it('of what nobody settled charges as reserved at its deadline, never before', () => {
+  it('of a call that is never settled charges as reserved at its deadline, never before', () => {
     const rule = createRule({ unit: 'TotalTokens', shape: { ...MINUTE, windowMs: 744 * 3_600_000 } });
     const decider = createDecider([rule]);
     const reservation = admitted(decider, 10, 0);
@@ -204,7 +204,7 @@ describe('standings', () => {
 
   it('say what is left, how much is used and when it is full again', () => {
     const decider = createDecider([rule]);
-    const decision = admittedOf(decider.decide(tokenRequest(4, 0), 0));
+    const decision = allowedOf(decider.decide(tokenRequest(4, 0), 0));
     expect(decider.standings(decision.chain, 6_000)).toEqual([
       { rule, remaining: 7, usedPercent: 30, resetMs: 18_000 },
     ]);
@@ -226,18 +226,18 @@ describe('standings', () => {
       createRule({ limit: 'wide', unit: 'TotalTokens', shape: { ...MINUTE, capacity: 100 } }),
       createRule({ limit: 'tight', unit: 'TotalTokens', shape: MINUTE }),
     ]);
-    const decision = admittedOf(decider.decide(tokenRequest(5, 0), 0));
+    const decision = allowedOf(decider.decide(tokenRequest(5, 0), 0));
     expect(decider.tightest(decision.chain, 0)).toMatchObject({
       at: 1,
       standing: { remaining: 5, usedPercent: 50 },
     });
   });
 
-  it('warn once for each band, again after the bucket has recovered, and anew for a new bucket', () => {
+  it('warn once for each band, again after the bucket has recovered, and again for a new bucket', () => {
     const decider = createDecider([rule]);
     const warned = (amount: number, nowMs: number, user: string): number[] => {
       const asked = tokenRequest(amount, 0, { call: createCall({ user }) });
-      const decision = admittedOf(decider.decide(asked, nowMs));
+      const decision = allowedOf(decider.decide(asked, nowMs));
       const bands = decider.warnings(decision.chain, nowMs).map(({ band }) => band);
       decider.settle(decision.reservation, undefined, nowMs);
       return bands;

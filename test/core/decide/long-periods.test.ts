@@ -111,7 +111,7 @@ describe('a budget of a quarter or a year', () => {
     expect(process.spend(100, newYearMs + DAY_MS).kind).toBe('allow');
   });
 
-  it('tells a call to wait for its end, however far that is', () => {
+  it('makes a call wait for its end, however far that is', () => {
     const newYearMs = Date.UTC(2028, 0);
     const process = start(ruleOf({ period: 'Year', timeZone: 'UTC' }), newYearMs);
     process.spend(LIMIT, newYearMs);

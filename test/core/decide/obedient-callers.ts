@@ -1,4 +1,4 @@
-// Callers who do as they are told, in virtual time: each is refused, waits what was announced, and comes again.
+// Callers that obey Retry-After, in virtual time: each is denied, waits the announced time, and retries.
 
 import type { DecideRequest } from '../../../core/chain/decide-request.ts';
 import { Decider } from '../../../core/decide/decider.ts';
@@ -49,20 +49,20 @@ export function tokenRequest(
   };
 }
 
-/** What was admitted; throws at any other decision. */
-export function admittedOf(decision: Decision): Extract<Decision, { kind: 'allow' }> {
+/** The allowed call; throws at any other decision. */
+export function allowedOf(decision: Decision): Extract<Decision, { kind: 'allow' }> {
   if (decision.kind !== 'allow') throw new Error(`not admitted but ${decision.kind}`);
   return decision;
 }
 
-/** The announced wait; undefined when the call was admitted. */
+/** The announced wait; undefined if the call was allowed. */
 export function waitOf(decision: Decision): number | undefined {
   if (decision.kind === 'deny') return decision.denial.waitMs;
   if (decision.kind !== 'allow') throw new Error(`neither admitted nor refused but ${decision.kind}`);
   return undefined;
 }
 
-/** All callers come at 0 together; whoever is refused comes again when it was told, until all have passed. */
+/** All callers arrive together at 0. Denied callers retry on time, until all have passed. */
 export function sendTogether(decider: Decider, callers: readonly Caller[]): Journey[] {
   const crowd = new Crowd(decider, callers);
   while (crowd.next());

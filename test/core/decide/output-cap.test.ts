@@ -8,7 +8,7 @@ import type { DecideRequest } from '../../../core/chain/decide-request.ts';
 import type { Decision } from '../../../core/decide/decision.ts';
 import type { LimitRule } from '../../../core/policy/plan.ts';
 import { amounts, costOf, createCall, createRule } from '../sample-rules.ts';
-import { admittedOf, createDecider } from './obedient-callers.ts';
+import { allowedOf, createDecider } from './obedient-callers.ts';
 
 const INPUT = 10;
 
@@ -46,11 +46,11 @@ function requestOf(given: Partial<DecideRequest> = {}): DecideRequest {
 }
 
 function capOf(decision: Decision): number | undefined {
-  return admittedOf(decision).cap?.tokens;
+  return allowedOf(decision).cap?.tokens;
 }
 
 describe('the cap of a call under a strict budget', () => {
-  it('stays while it fits, and is then lowered to all that nobody holds', () => {
+  it('stays while it fits, and is then lowered to all that no open call holds', () => {
     const decider = createDecider([budgetOf(1_510)]);
     expect(capOf(decider.decide(requestOf(), 0))).toBeUndefined();
     expect(capOf(decider.decide(requestOf(), 0))).toBe(490);
@@ -59,7 +59,7 @@ describe('the cap of a call under a strict budget', () => {
 
   it('is not lowered below what 99 in 100 need while an open call may give it back', () => {
     const decider = createDecider([budgetOf(1_110)]);
-    const first = admittedOf(decider.decide(requestOf(), 0));
+    const first = allowedOf(decider.decide(requestOf(), 0));
     // 100 are free: enough for 90 tokens.
     expect(decider.decide(requestOf(), 0).kind).toBe('hold');
     decider.settle(first.reservation, amounts({ TotalTokens: 500 }), 1);
@@ -69,13 +69,13 @@ describe('the cap of a call under a strict budget', () => {
   it('may be what nine in ten need when nothing more can come back; below that the budget is used up', () => {
     const decider = createDecider([budgetOf(1_010)]);
     const use = (tokens: number): void => {
-      const { reservation } = admittedOf(
+      const { reservation } = allowedOf(
         decider.decide(requestOf({ output: undefined, cost: costAt(10) }), 0),
       );
       decider.settle(reservation, amounts({ TotalTokens: tokens }), 0);
     };
     use(950);
-    const last = admittedOf(decider.decide(requestOf(), 0));
+    const last = allowedOf(decider.decide(requestOf(), 0));
     expect(last.cap?.tokens).toBe(50);
     decider.settle(last.reservation, amounts({ TotalTokens: 1 }), 0);
     expect(decider.decide(requestOf(), 0)).toMatchObject({ denial: { reason: 'BUDGET_EXHAUSTED' } });

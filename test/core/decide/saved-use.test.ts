@@ -82,7 +82,7 @@ function checkStop(world: CrashingProcess): void {
     expect(after.get(name)?.remaining ?? rule.shape.capacity).toBe(remaining);
 }
 
-describe('use that outlives the process', () => {
+describe('use that persists across restarts', () => {
   it('is never more than a budget in any period, whenever the process crashes or the disk is full', () => {
     fc.assert(
       fc.property(fc.array(steps, { maxLength: 80 }), (list) => {
@@ -153,7 +153,7 @@ describe('use that outlives the process', () => {
     expect(limitTo(new Decider(BOUNDS, { saved: disk.records }), 1_000)).toBe(0);
   });
 
-  it('is saved anew when its limit earns more from now on', () => {
+  it('is saved again when its limit refills faster from now on', () => {
     const decider = new Decider(BOUNDS, { saved: [] });
     const ruleWith = (limit: number): LimitRule => ruleOf('r', { capacity: 1_000, limit, windowMs: HOUR_MS });
     decider.apply({ revision: 1, rules: [ruleWith(1)], tools: [] }, 0);
@@ -247,7 +247,7 @@ describe('use that outlives the process', () => {
     expect(ask(third, !wasListed)).toBe('allow');
   });
 
-  it('waits for the policy that it belongs to, and outlives its deletion', () => {
+  it('waits for the policy that it belongs to, and survives its deletion', () => {
     const world = new CrashingProcess([ruleOf('budget', budgetOf(100))]);
     world.call('ada', 100);
     const decider = new Decider(BOUNDS, { saved: world.disk.records });

@@ -39,7 +39,7 @@ it.each([
   expect([spend(), spend({ pod: 'other' })]).toEqual([3, calls]);
 });
 
-it('nobody spends the session of a verified user by naming it', () => {
+it('no other caller spends the session of a verified user by naming it', () => {
   const { spend } = start(atOwner());
   expect([spend(), spend({ user: 'ann', userVerified: true })]).toEqual([3, 3]);
 });

@@ -6,7 +6,7 @@ import { isDurable } from '../../../core/key/durable-use.ts';
 import type { LimitRule } from '../../../core/policy/plan.ts';
 import { ruleOf } from '../policy/planned-rules.ts';
 import { amounts, costOf, createCall, createRule } from '../sample-rules.ts';
-import { admittedOf, createDecider, tokenRequest, waitOf } from './obedient-callers.ts';
+import { allowedOf, createDecider, tokenRequest, waitOf } from './obedient-callers.ts';
 
 const WINDOW_MS = 10_000;
 const COST = costOf({ Requests: 1, Sessions: 1 });
@@ -28,8 +28,8 @@ function requestOf(session: string, call: object = {}, given: Partial<DecideRequ
 const hashOf = (session: string): number =>
   [...session].reduce((hash, char) => hash * 31 + char.charCodeAt(0), 7);
 
-/** The dumb twin: it remembers every admitted call and looks through them all. */
-class DumbSessions {
+/** The reference model: it remembers every allowed call and searches them all. */
+class ReferenceSessions {
   readonly admitted: { readonly atMs: number; readonly session: string }[] = [];
 
   activeAt(nowMs: number): Set<string> {
@@ -58,9 +58,9 @@ const anyCalls: fc.Arbitrary<AnyCall[]> = fc.array(
   { maxLength: 120 },
 );
 
-/** A decider and its twin. */
+/** A decider and its reference model. */
 class World {
-  readonly twin = new DumbSessions();
+  readonly reference = new ReferenceSessions();
   readonly #limit: number;
   readonly #rule: LimitRule;
   readonly #decider: Decider;
@@ -74,7 +74,7 @@ class World {
   }
 
   get active(): Set<string> {
-    return this.twin.activeAt(this.#nowMs);
+    return this.reference.activeAt(this.#nowMs);
   }
 
   get remaining(): number | undefined {
@@ -85,12 +85,12 @@ class World {
   call({ elapsedMs, session, ends }: AnyCall): void {
     this.#nowMs += elapsedMs;
     const hasRoom = this.active.has(session) || this.active.size < this.#limit;
-    // Asking beforehand says the same, and makes nobody active.
+    // A check beforehand gives the same result, and makes no session active.
     expect(this.#decider.check(requestOf(session), this.#nowMs).kind).toBe(hasRoom ? 'allow' : 'deny');
     const decision = this.#decider.decide(requestOf(session), this.#nowMs);
     expect(decision.kind).toBe(hasRoom ? 'allow' : 'deny');
     if (decision.kind === 'allow') {
-      this.twin.admitted.push({ atMs: this.#nowMs, session });
+      this.reference.admitted.push({ atMs: this.#nowMs, session });
       this.#open.push(decision.reservation);
     }
     const ended = ends === undefined ? undefined : this.#open.shift();
@@ -100,12 +100,12 @@ class World {
 }
 
 describe('a limit on sessions', () => {
-  it('admits every call of an active session and newcomers while there is room: never more in any window', () => {
+  it('allows every call of an active session, and new sessions while there is room: never more in any window', () => {
     fc.assert(
       fc.property(fc.integer({ min: 1, max: 5 }), anyCalls, (limit, calls) => {
         const world = new World(limit);
         for (const call of calls) world.call(call);
-        expect(world.twin.most()).toBeLessThanOrEqual(limit);
+        expect(world.reference.most()).toBeLessThanOrEqual(limit);
         if (calls.length > 0) expect(world.remaining).toBe(limit - world.active.size);
       }),
       { numRuns: 400 },
@@ -127,11 +127,11 @@ describe('a limit on sessions', () => {
     });
     expect(decider.decide(requestOf('c'), 10_999).kind).toBe('deny');
     expect(decider.decide(requestOf('c'), 11_000).kind).toBe('allow');
-    // b has gone: it is a newcomer again.
+    // b is inactive, so it is a new session again.
     expect(waitOf(decider.decide(requestOf('b'), 11_000))).toBe(1_000);
   });
 
-  it('tells newcomers who are refused together different times where one place comes free after the other', () => {
+  it('gives new sessions that are denied together different times if slots become free one after the other', () => {
     const decider = createDecider([sessionRule(2)]);
     decider.decide(requestOf('a'), 0);
     decider.decide(requestOf('b'), 4_000);
@@ -146,7 +146,7 @@ describe('a limit on sessions', () => {
       expect(decider.decide(requestOf(session), dueMs).kind).toBe('allow');
   });
 
-  it('holds a newcomer until a session is inactive, and lets the calls of active ones go first', () => {
+  it('holds a new session until another is inactive, and lets the calls of active ones go first', () => {
     const rule = sessionRule(1, { onLimit: { action: 'Hold', maxWait: '5s' } });
     const decider = createDecider([rule]);
     const mayHold = { maxHoldMs: 60_000 };
@@ -160,7 +160,7 @@ describe('a limit on sessions', () => {
     expect(decider.wake(17_000)).toMatchObject([{ decision: { kind: 'allow' } }]);
   });
 
-  it('takes a session that comes back just when it is inactive for a newcomer, whoever comes in the same moment', () => {
+  it('treats a session that returns just when it is inactive as new, whatever else arrives in the same moment', () => {
     const decider = createDecider([sessionRule(1)]);
     decider.decide(requestOf('a'), 0);
     expect(decider.decide(requestOf('a'), WINDOW_MS).kind).toBe('allow');
@@ -174,7 +174,7 @@ describe('a limit on sessions', () => {
     expect(decider.decide(requestOf('t', { user: 'bob' }), 0).kind).toBe('deny');
   });
 
-  it('makes no session active that another limit refuses', () => {
+  it('makes no session active that another limit denies', () => {
     const calls = createRule({ limit: 'calls', shape: { capacity: 1, limit: 1, windowMs: 60_000 } });
     const decider = createDecider([sessionRule(2), calls]);
     decider.decide(requestOf('a'), 0);
@@ -183,14 +183,14 @@ describe('a limit on sessions', () => {
     expect(active?.standing.remaining).toBe(1);
   });
 
-  it('in Shadow says whom it would have refused, and does not take them for active', () => {
+  it('in Shadow reports the sessions that it would have denied, and does not count them as active', () => {
     const decider = createDecider([sessionRule(1, { mode: 'Shadow' })]);
-    expect(admittedOf(decider.decide(requestOf('a'), 0)).shadow).toBeUndefined();
+    expect(allowedOf(decider.decide(requestOf('a'), 0)).shadow).toBeUndefined();
     for (let i = 0; i < 2; i++) {
-      const { shadow } = admittedOf(decider.decide(requestOf('b'), 5_000));
+      const { shadow } = allowedOf(decider.decide(requestOf('b'), 5_000));
       expect(shadow).toMatchObject({ reason: 'SESSIONS_EXCEEDED', waitMs: 5_000 });
     }
-    expect(admittedOf(decider.decide(requestOf('b'), 10_000)).shadow).toBeUndefined();
+    expect(allowedOf(decider.decide(requestOf('b'), 10_000)).shadow).toBeUndefined();
   });
 
   it('of 0 forbids', () => {
@@ -215,7 +215,7 @@ describe('a limit on sessions', () => {
     const decider = new Decider({ maxBuckets: 1, maxKeysPerAgent: 10, maxChains: 10 });
     const rule = sessionRule(2, { per: ['user'] });
     decider.apply({ revision: 1, rules: [rule], tools: [] }, 0);
-    const first = admittedOf(decider.decide(requestOf('x', { user: 'first' }), 0));
+    const first = allowedOf(decider.decide(requestOf('x', { user: 'first' }), 0));
     decider.settle(first.reservation, undefined, 0);
     decider.decide(requestOf('y', { user: 'late' }), 9_000);
     decider.sweep(WINDOW_MS);
@@ -224,12 +224,12 @@ describe('a limit on sessions', () => {
     expect(waitOf(decider.decide(requestOf('w', { user: 'late' }), WINDOW_MS))).toBe(WINDOW_MS);
   });
 
-  it('starts anew with the process: who was active is not saved', () => {
+  it('starts empty with the process: active sessions are not saved', () => {
     expect(isDurable(sessionRule(20).shape)).toBe(false);
     expect(isDurable({ ...sessionRule(20).shape, windowMs: 3_600_000 })).toBe(false);
   });
 
-  it('remembers no session that it refused, and none that is inactive', () => {
+  it('remembers no session that it denied, and none that is inactive', () => {
     const decider = createDecider([sessionRule(3)]);
     for (let i = 0; i < 5_000; i++) {
       const decision = decider.decide(requestOf(`s${i}`), 0);

@@ -16,7 +16,7 @@ const RULE = createRule({
   maxEndWaitMs: 60_000,
 });
 
-/** When calls were allowed, and how many were denied. Whoever is denied comes again when it was told. */
+/** When calls were allowed, and how many were denied. Denied callers retry on time. */
 function stampede(client: Partial<DecideRequest>) {
   const decider = createDecider([RULE]);
   const agenda = new Agenda();
@@ -50,7 +50,7 @@ describe('a thousand agents that start in the same second', () => {
     expect(mostInASecond(allowedMs)).toBe(100);
   });
 
-  it('are done in 15 s where they announce none and come back when they are told', () => {
+  it('are done in 15 s if they announce none and retry on time', () => {
     const { allowedMs, denials } = stampede({});
     expect(denials).toBeGreaterThan(0);
     expect(allowedMs).toHaveLength(AGENTS);

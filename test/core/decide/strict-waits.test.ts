@@ -6,7 +6,7 @@ import type { Decider } from '../../../core/decide/decider.ts';
 import { strictRule } from '../policy/planned-rules.ts';
 import { amounts } from '../sample-rules.ts';
 import {
-  admittedOf,
+  allowedOf,
   type Caller,
   createDecider,
   sendTogether,
@@ -24,7 +24,7 @@ type Crowd = {
   readonly maxWaitMs: number;
 };
 
-describe('callers refused together on a strict limit', () => {
+describe('callers denied together on a strict limit', () => {
   const anyCrowd: fc.Arbitrary<Crowd> = fc.record({
     limit: fc.integer({ min: 1, max: 100 }),
     // How far apart those came who used it up.
@@ -60,13 +60,13 @@ describe('callers refused together on a strict limit', () => {
   const mostDenials = (journeys: ReturnType<typeof send>) =>
     Math.max(...journeys.map(({ refusals }) => refusals));
 
-  it('all pass when they were told, none is refused again, and they take no longer than the limit takes', () => {
+  it('all pass at their retry time, none is denied again, and they take no longer than the limit requires', () => {
     fc.assert(
       fc.property(anyCrowd, (crowd) => {
         const journeys = send(crowd, (waitMs) => waitMs);
         expect(mostDenials(journeys)).toBeLessThanOrEqual(1);
         const rounds = Math.ceil(crowd.count / crowd.limit);
-        // A place is a window shared by the limit; each may come later by a tenth of it, and be told a tenth more.
+        // A position is the window divided by the limit. Spacing adds a tenth to it, and jitter another tenth.
         expect(lastOf(journeys)).toBeLessThanOrEqual(
           rounds * (WINDOW_MS + (0.2 * WINDOW_MS) / crowd.limit + 2),
         );
@@ -75,7 +75,7 @@ describe('callers refused together on a strict limit', () => {
     );
   });
 
-  it('do so too when they are late by up to a tenth of a place', () => {
+  it('do so too if they are late by up to a tenth of a position', () => {
     fc.assert(
       fc.property(anyCrowd, fc.array(fc.nat({ max: 1_000 }), { minLength: 1 }), (crowd, latePermille) => {
         const lateMs = (0.1 * WINDOW_MS) / crowd.limit;
@@ -89,7 +89,7 @@ describe('callers refused together on a strict limit', () => {
   });
 });
 
-/** Asks; a caller who is refused waits as it was told and must then pass. Where it is now, and the reservation. */
+/** Makes a call. If denied, it waits the announced time and must then pass. Returns the time and the reservation. */
 function expectToPass(
   decider: Decider,
   nowMs: number,
@@ -99,7 +99,7 @@ function expectToPass(
   const laterMs = nowMs + (waitOf(decision) ?? 0);
   const passed = decision.kind === 'allow' ? decision : decider.decide(request, laterMs);
   expect(passed.kind).toBe('allow');
-  return { nowMs: laterMs, reservation: admittedOf(passed).reservation };
+  return { nowMs: laterMs, reservation: allowedOf(passed).reservation };
 }
 
 describe('the wait that a strict limit announces', () => {

@@ -14,11 +14,11 @@ import { createDecider, tokenRequest, waitOf } from './obedient-callers.ts';
 
 const WINDOW_MS = 1_000;
 
-/** What was admitted when, and what it cost in the end. */
-type Admitted = { readonly atMs: number; used: number; readonly reservation: number };
+/** When a call was allowed, and its final cost. */
+type AllowedEntry = { readonly atMs: number; used: number; readonly reservation: number };
 
 /** The window that begins at every charge is the fullest of those that begin after the charge before. */
-function fullestWindow(calls: readonly Admitted[]): number {
+function fullestWindow(calls: readonly AllowedEntry[]): number {
   let most = 0;
   for (const { atMs: fromMs } of calls) {
     const inside = calls.filter(({ atMs }) => atMs >= fromMs && atMs < fromMs + WINDOW_MS);
@@ -31,7 +31,7 @@ function fullestWindow(calls: readonly Admitted[]): number {
 }
 
 /** The same, said as it is promised: every window of that length that begins at any millisecond. */
-function fullestOfAllWindows(calls: readonly Admitted[], endMs: number): number {
+function fullestOfAllWindows(calls: readonly AllowedEntry[], endMs: number): number {
   const used = new Float64Array(endMs + WINDOW_MS + 1);
   for (const { atMs, used: each } of calls) used[atMs] = (used[atMs] ?? 0) + each;
   let sum = 0;
@@ -94,7 +94,7 @@ function playCounts(rule: LimitRule, steps: readonly Step[]) {
 function playTokens(rule: LimitRule, steps: readonly Step[]) {
   return play(rule, steps, {
     costOf: (amount) => {
-      // Nothing is known of it: what may be too large is refused all the same.
+      // Its cost is not known, but a call that may be too large is denied anyway.
       const cost = Array.from(costOf({ Requests: 1 }));
       cost[LEARNED + UNIT_INDEX.TotalTokens] = Math.ceil(amount / 10);
       cost[STRICT + UNIT_INDEX.TotalTokens] = amount;
@@ -111,12 +111,12 @@ type Traffic = {
 
 /** Random traffic on one rule, settled in any order. */
 class World {
-  readonly calls: Admitted[] = [];
+  readonly calls: AllowedEntry[] = [];
   readonly refused: Decision[] = [];
   nowMs = 0;
   readonly #decider: Decider;
   readonly #traffic: Traffic;
-  readonly #open: { readonly call: Admitted; readonly amount: number }[] = [];
+  readonly #open: { readonly call: AllowedEntry; readonly amount: number }[] = [];
 
   constructor(rule: LimitRule, traffic: Traffic) {
     this.#decider = createDecider([rule]);
@@ -209,7 +209,7 @@ describe('a strict limit', () => {
     expect(playCounts(strictRule('Requests', 40), [burst, early, burst]).calls.length).toBe(40);
   });
 
-  it('refuses as too large what may cost more than its bucket holds, although less is known to be used', () => {
+  it('denies as too large what may cost more than its bucket holds, although less is known to be used', () => {
     const { calls, refused } = playTokens(strictRule('TotalTokens', 100), [
       { kind: 'call', amount: 21, times: 1 },
       { kind: 'call', amount: 20, times: 1 },
@@ -225,7 +225,7 @@ describe('a strict limit', () => {
     expect(refused).toMatchObject([{ denial: { violations: [{ quota: 100, maxPerCall: 40 }] } }]);
   });
 
-  it('keeps what was used when it becomes strict while policies are in force, and when it grows beyond a log', () => {
+  it('keeps what was used when an active limit becomes strict, and when it grows beyond a log', () => {
     const loose = ruleOf({ rates: [{ limit: 50, window: '1s' }] });
     const decider = createDecider([loose]);
     const request = tokenRequest(0, 1);

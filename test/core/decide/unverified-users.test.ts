@@ -1,4 +1,4 @@
-// A flood of made-up users, sessions and models at one agent: memory stays bounded, verified users feel nothing of it, and
+// A flood of unverified users, sessions and models at one agent: memory stays bounded, verified users feel nothing of it, and
 // no limit is laxer than it says.
 
 import { setFlagsFromString } from 'node:v8';
@@ -31,7 +31,7 @@ const RULES: readonly LimitRule[] = [
 const COST = costOf({ Requests: 1 });
 
 /**
- * Every interval of what a number of keys together were admitted, in one pass: what was admitted less what they earn
+ * Every interval of what a number of keys together were allowed, in one pass: what was allowed less their refill
  * never rises by more than their buckets hold.
  */
 class RateMeter {
@@ -58,7 +58,7 @@ class RateMeter {
   }
 }
 
-/** What single keys were admitted. */
+/** What was allowed for single keys. */
 class KeyMeter {
   readonly #meters = new Map<string, RateMeter>();
 
@@ -80,7 +80,7 @@ class KeyMeter {
 class World {
   readonly decider = new Decider(DECIDER_BOUNDS);
   readonly keyMeter = new KeyMeter();
-  /** All made-up keys of an agent have at most so many buckets at any time, and one that they share. */
+  /** All unverified keys of an agent have at most this many buckets at any time, and one that they share. */
   readonly floodMeters = RULES.map((rule) => new RateMeter(rule, DECIDER_BOUNDS.maxKeysPerAgent + 1));
   nowMs = 0;
   admitted = 0;
@@ -136,7 +136,7 @@ function heapBytes(): number {
   return process.memoryUsage().heapUsed + process.memoryUsage().arrayBuffers;
 }
 
-describe(`${FLOOD} made-up users at one agent`, () => {
+describe(`${FLOOD} unverified users at one agent`, () => {
   it('leave memory bounded, verified users alone and every limit as strict', { timeout: 240_000 }, async ({
     annotate,
   }) => {
@@ -152,7 +152,7 @@ describe(`${FLOOD} made-up users at one agent`, () => {
       expect(overflow.claimed).toBeGreaterThan(0);
       expect(overflow.claimed).toBeLessThanOrEqual(RULES.length);
       expect(keys.trusted).toBeLessThanOrEqual(RULES.length * VERIFIED_USERS);
-      // The flood ends for a while, so that everything is full and forgotten, and begins anew.
+      // The flood pauses until all buckets are full and evicted, then starts again.
       if (round % 2 === 0) world.nowMs += 3_600_000;
       world.decider.sweep(world.nowMs);
     }

@@ -16,7 +16,7 @@ const LONGEST = {
 };
 
 describe('toBackpressure', () => {
-  it('says who refused, why, for how long and by which numbers', () => {
+  it('names the limit that denied, why, for how long and by which numbers', () => {
     const policy = { namespace: 'agents', name: 'code-review', limit: 'output', revision: 7 };
     const limit = { unit: 'output_tokens', quota: 50_000, windowSeconds: 60, remaining: 200, requested: 900 };
     expect(toBackpressure(sampleDenial(), CONTEXT)).toEqual({
@@ -52,7 +52,7 @@ describe('toBackpressure', () => {
     expect([object.limit, object.violations]).toEqual([null, []]);
   });
 
-  it('tells a too large call the size that fits: the bucket, or else the quota', () => {
+  it('gives a too large call the size that fits: the bucket, or else the quota', () => {
     const inBucket = denialOf('TOO_LARGE', 'REQUEST_EXCEEDS_LIMIT', 1);
     expect(toBackpressure(inBucket, CONTEXT).alternatives).toEqual([{ kind: 'reduce', maxUnits: 10_000 }]);
     const inQuota = { ...inBucket, violations: [sampleViolation({ requested: 60_000 })] };

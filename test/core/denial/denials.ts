@@ -1,4 +1,4 @@
-// Refusals for the tests of signals: one of every kind, and any at all.
+// Denials for the tests of signals: one of every kind, and arbitrary ones.
 
 import fc from 'fast-check';
 import { KEY_PARTS } from '../../../core/call/call.ts';
@@ -107,7 +107,7 @@ const LIMITS: Readonly<Partial<Record<Reason, Partial<Violation>>>> = {
   LIMIT_IS_ZERO: { quota: 0, remaining: 0 },
 };
 
-/** One refusal of this kind: with one limit, with three, or with none. */
+/** One denial of this kind: with one limit, with three, or with none. */
 export function denialOf(denyClass: DenyClass, reason: Reason, limits: 0 | 1 | 3): Denial {
   const binding = sampleViolation(LIMITS[reason] ?? {});
   const others = [
@@ -175,7 +175,7 @@ export const anyWaitMs = fc.oneof(
   fc.constantFrom(0, 0.001, 1, 58_999.5, 59_000, 59_000.001, 59_001, 60_000),
 );
 
-/** Any consistent refusal, with amounts, names and waits that no sane engine would give. */
+/** Any consistent denial, with amounts, names and waits that no sane engine would give. */
 export const anyDenial: fc.Arbitrary<Denial> = fc
   .record({
     kind: fc.constantFrom(...CARRIED),

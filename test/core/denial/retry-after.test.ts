@@ -58,7 +58,7 @@ describe('announcedWait', () => {
     );
   });
 
-  it('is never shorter than the wait of a THROTTLED or DEFERRED refusal', () => {
+  it('is never shorter than the wait of a THROTTLED or DEFERRED denial', () => {
     fc.assert(
       fc.property(fc.constantFrom('THROTTLED' as const, 'DEFERRED'), anyWaitMs, (denyClass, waitMs) => {
         fc.pre(waitMs < 2e12);

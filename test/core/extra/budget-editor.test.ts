@@ -136,13 +136,13 @@ describe('an extra amount', () => {
     expect(decider.wake(nowMs).map(({ decision }) => decision.kind)).toEqual(['allow']);
   });
 
-  it('does not keep a caller from being told the end of the period', () => {
+  it('does not keep a caller from learning the end of the period', () => {
     add(50);
     spend(150);
     expect(decide(120)).toMatchObject({ denial: { class: 'DEFERRED', waitMs: HOUR_MS } });
   });
 
-  it('is refused with its cause where it cannot hold', () => {
+  it('is rejected with its cause if it cannot apply', () => {
     expect(add(MAX_STEPS + 1).outcome).toBe('too-large');
     for (const user of ['a', 'b', 'c']) spend(1, user);
     expect(add(1).outcome).toBe('overflow');

@@ -25,7 +25,7 @@ it('a second undo takes nothing of what was there before', () => {
   expect(after([ADD, UNDO, UNDO], { spent: 0 })?.units).toBe(0);
 });
 
-it('resets are told from other extras, also when they are undone', () => {
+it('resets are distinguished from other extras, also when they are undone', () => {
   expect(after([{ kind: 'reset' }, ADD])).toMatchObject({ units: 150, resetUnits: 100 });
   expect(after([{ kind: 'reset' }, ADD, UNDO])).toMatchObject({ units: 50, resetUnits: 0 });
 });

@@ -32,7 +32,7 @@ const anyCall = fc
   .map(createCall);
 
 describe('the names of buckets', () => {
-  it('lead a later run to the same buckets: no key starts anew, wherever it was', () => {
+  it('lead a later run to the same buckets: no key starts full again, wherever it was', () => {
     const anyPer = fc.subarray(KEY_PARTS.filter((part) => part !== 'tool'));
     fc.assert(
       fc.property(anyPer, fc.array(anyCall, { minLength: 1, maxLength: 30 }), (per, calls) => {

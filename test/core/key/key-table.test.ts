@@ -18,7 +18,7 @@ const BY_SESSION = createRule({ limit: 'session', shape: SHAPE, per: ['session']
 const BY_MODEL = createRule({ limit: 'user-model', shape: SHAPE, per: ['user', 'model'] });
 const RULES = [BY_USER, BY_AGENT, BY_SESSION, BY_MODEL, createRule({ limit: 'all', shape: SHAPE, per: [] })];
 
-/** Which key a call has under a rule, written down as a person would: nothing that was proven stands beside what was not. */
+/** A call's key under a rule, written naively. Verified and unverified values never share a key. */
 function keyName(rule: LimitRule, call: Call): string {
   const values = rule.per.map((part) => call[part]).join('/');
   const namesUser = rule.per.includes('user') || rule.per.includes('session');
@@ -89,7 +89,7 @@ class KeyWorld {
   }
 }
 
-/** What each key was admitted, and what it cost in the end. */
+/** The allowed calls of each key, and their final cost. */
 class KeyMeter {
   readonly #admitted = new Map<string, { readonly atMs: number; cost: number }[]>();
 
@@ -222,7 +222,7 @@ describe('a table of keys', () => {
     );
   });
 
-  it('forgets exactly the full buckets without open reservations that nobody holds on to', () => {
+  it('evicts exactly the full buckets that have no open reservation and are not pinned', () => {
     fc.assert(
       fc.property(
         anyBounds,
@@ -246,7 +246,7 @@ describe('a table of keys', () => {
       if (world.take(rule, call, 1, Math.floor(i / 100)) !== undefined) admitted += 1;
     }
     world.expectBounded(bounds);
-    // 20 buckets of its own and the one that is shared, each with its burst and what it earned in a second.
+    // 20 buckets of its own and the shared one, each with its burst and one second of refill.
     expect(admitted).toBeLessThanOrEqual(21 * (12 + 6));
     expect(world.take(rule, victim, 7, 1_000)).toBeUndefined();
     expect(world.take(rule, victim, 6, 1_000)).toBeDefined();
@@ -264,7 +264,7 @@ describe('a table of keys', () => {
     expect(world.take(BY_USER, second, 6, 1_000)).toBeDefined();
   });
 
-  it('gives a verified user another bucket than whoever claims its name', () => {
+  it('gives a verified user another bucket than an unverified caller with its name', () => {
     const world = new KeyWorld({ maxBuckets: 10, maxKeysPerAgent: 10 });
     const proven = createCall({ user: 'alice', userVerified: true });
     expect(world.take(BY_USER, createCall({ user: 'alice' }), 12, 0)).toBeDefined();
@@ -273,7 +273,7 @@ describe('a table of keys', () => {
     expect(world.take(BY_USER, { ...proven, session: 'other' }, 1, 0)).toBeUndefined();
   });
 
-  it('gives a verified user its own sessions, whoever else names them', () => {
+  it('gives a verified user its own sessions, even if other callers name them', () => {
     const world = new KeyWorld({ maxBuckets: 10, maxKeysPerAgent: 10 });
     const call = createCall({ session: 's1', user: 'alice', userVerified: true });
     expect(world.take(BY_SESSION, createCall({ session: 's1', user: 'alice' }), 12, 0)).toBeDefined();
@@ -288,7 +288,7 @@ describe('a table of keys', () => {
     BY_AGENT,
     BY_SESSION,
     BY_MODEL,
-  ])('keeps what callers make up from verified users: $limit', (rule) => {
+  ])('keeps client-supplied keys apart from verified users: $limit', (rule) => {
     const world = new KeyWorld({ maxBuckets: 10, maxKeysPerAgent: 5 });
     for (let i = 0; i < 1_000; i++) {
       const agent = `a${i % 50}`;
@@ -307,7 +307,7 @@ describe('a table of keys', () => {
       createRule({ limit: 'all', shape: SHAPE, per: [] }),
       createCall(),
     ],
-  ])('keeps what callers make up from a call that %s', (_, rule, call) => {
+  ])('keeps client-supplied keys apart from a call that %s', (_, rule, call) => {
     const world = new KeyWorld({ maxBuckets: 10, maxKeysPerAgent: 5 });
     for (let i = 0; i < 100; i++) world.keys.slotOf(BY_USER, createCall({ user: `u${i}` }), 0);
     for (let i = 0; i < 100; i++) world.keys.slotOf(BY_SESSION, createCall({ session: `s${i}` }), 0);
@@ -318,7 +318,7 @@ describe('a table of keys', () => {
     });
   });
 
-  it('keeps made-up agents from those that are listed', () => {
+  it('keeps unlisted agents apart from listed ones', () => {
     const byAgent = createRule({ limit: 'all', shape: SHAPE, per: ['agent'] });
     const world = new KeyWorld({ maxBuckets: 10, maxKeysPerAgent: 5 });
     world.keys.apply([...RULES, byAgent], 0);
@@ -332,7 +332,7 @@ describe('a table of keys', () => {
     expect(world.keys.overflowSizeOf('trusted')).toBe(1);
   });
 
-  it('keeps what callers make up of upstreams from verified users', () => {
+  it('keeps client-supplied upstreams apart from verified users', () => {
     const world = new KeyWorld({ maxBuckets: 10, maxKeysPerAgent: 5 });
     const byUpstream = createRule({ limit: 'upstream', shape: SHAPE, per: ['upstream'] });
     world.keys.apply([...RULES, byUpstream], 0);
@@ -340,7 +340,7 @@ describe('a table of keys', () => {
     expect([world.keys.sizeOf('claimed'), world.keys.sizeOf('trusted')]).toEqual([5, 0]);
   });
 
-  it('lets a verified user that makes up models share a bucket with nobody but itself', () => {
+  it('gives a verified user that invents models an overflow bucket of its own', () => {
     const world = new KeyWorld({ maxBuckets: 1_000, maxKeysPerAgent: 1_000 });
     const modelOf = (user: string, n: number) => createCall({ user, userVerified: true, model: `m${n}` });
     for (let n = 0; n < 500; n++) world.keys.slotOf(BY_MODEL, modelOf('mallory', n), 0);
@@ -426,7 +426,7 @@ describe('a new set of rules', () => {
     expect(() => world.keys.slotOf(rule, call, 4_000)).toThrow('never applied');
   });
 
-  it('makes whoever remembers slots resolve them anew', () => {
+  it('makes caches of slots resolve them again', () => {
     const world = new KeyWorld(bounds);
     const before = world.keys.generation;
     world.keys.apply(RULES, 0);

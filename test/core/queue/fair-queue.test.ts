@@ -14,7 +14,7 @@ const caller = (party: string, more: Partial<Caller> = {}): Caller => ({
   ...more,
 });
 
-/** A line of calls, each known by its number. */
+/** A queue of calls, each known by its number. */
 class Line {
   readonly calls = new FairQueue<number>();
   readonly #joined: { readonly by: Caller; readonly seat: QueuePosition<number> }[] = [];
@@ -50,7 +50,7 @@ function countBy(served: readonly Caller[], part: keyof Subject): Record<string,
   return counts;
 }
 
-describe('a fair line', () => {
+describe('a fair queue', () => {
   it('serves parties in the ratio of their weights, in units', () => {
     const line = new Line();
     line.join(caller('light'), 100);
@@ -102,7 +102,7 @@ describe('a fair line', () => {
     expect(served / 3_000 / share).toBeLessThan(1.2);
   });
 
-  it('knows how much goes before a newcomer, within a call for each party', () => {
+  it('knows how much goes before a new call, within a call for each party', () => {
     const anyCaller = fc.nat({ max: 4 }).map((at) => caller(`p${at}`, { weight: 2 ** at }));
     const anyBatches = fc.array(fc.tuple(anyCaller, fc.integer({ min: 1, max: 40 }), fc.nat({ max: 20 })), {
       maxLength: 8,
@@ -114,24 +114,24 @@ describe('a fair line', () => {
           line.join(each, count, 100);
           line.serve(Math.min(served, line.calls.length));
         }
-        const newcomer = { ...by };
-        const told = line.calls.amountBefore(newcomer, newcomer.weight);
-        line.join(newcomer, 1, 100);
-        const before = 100 * line.serve(line.calls.length).indexOf(newcomer);
+        const newCall = { ...by };
+        const told = line.calls.amountBefore(newCall, newCall.weight);
+        line.join(newCall, 1, 100);
+        const before = 100 * line.serve(line.calls.length).indexOf(newCall);
         expect(told).toBeGreaterThanOrEqual(before);
         expect(told).toBeLessThanOrEqual(before + 4 * 100);
       }),
     );
   });
 
-  it('counts other users and sessions of a party before a newcomer, and what other parties get meanwhile', () => {
+  it('counts other users and sessions of a party before a new call, and what other parties get meanwhile', () => {
     const line = new Line();
     line.join(caller('p'), 3);
     line.join(caller('p', { session: 'other' }), 50);
     line.join(caller('p', { user: 'other' }), 50);
     line.join(caller('other'), 50);
-    const newcomer = caller('p');
-    expect(line.calls.amountBefore(newcomer, 1)).toBe(3 + 4 + 8 + 16);
+    const newCall = caller('p');
+    expect(line.calls.amountBefore(newCall, 1)).toBe(3 + 4 + 8 + 16);
   });
 
   it('remembers a bounded number of subjects, however many pass through it', () => {

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { FairQueue, type Joining, MAX_RESTING, type QueuePosition } from '../../../core/queue/fair-queue.ts';
 import { type Tag, TagTree } from '../../../core/queue/tag-tree.ts';
 
-/** A line in which each party is a letter. */
+/** A queue in which each party is a letter. */
 class Line {
   readonly calls = new FairQueue<number>();
   readonly #joined: { readonly party: string; readonly seat: QueuePosition<number> }[] = [];
@@ -30,8 +30,8 @@ class Line {
   }
 }
 
-describe('in a fair line', () => {
-  it('the amount is that of the calls that wait, and without any nobody has the turn', () => {
+describe('in a fair queue', () => {
+  it('the amount is that of the calls that wait, and without any there is no head', () => {
     const line = new Line();
     line.join('abc', { amount: 7 });
     line.serve(1);
@@ -62,7 +62,10 @@ describe('in a fair line', () => {
     expect(line.serve()).toBe('abab');
   });
 
-  it.each([true, false])('a call that leaves out of turn sets nobody back (served: %s)', (wasServed) => {
+  it.each([
+    true,
+    false,
+  ])('a call that leaves out of turn sets no other call back (served: %s)', (wasServed) => {
     const line = new Line();
     line.join('a', { amount: 100 });
     line.serve();
@@ -99,7 +102,7 @@ describe('a new party', () => {
     expect(line.serve()).toBe(`${'.'.repeat(32)}na`);
   });
 
-  it('among many keeps its place when it adds a call', () => {
+  it('among many keeps its position when it adds a call', () => {
     const line = crowded(32);
     line.serve(1);
     const { head } = line.calls;
@@ -108,7 +111,7 @@ describe('a new party', () => {
   });
 });
 
-describe('a fair line remembers', () => {
+describe('a fair queue remembers', () => {
   it('a party, its user and its session while they have no call', () => {
     const line = new Line();
     line.join('aa');

@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { type HeldCall, HoldQueue } from '../../../core/queue/hold-queue.ts';
 import { costOf, createCall } from '../sample-rules.ts';
-import { DumbFairQueue } from './reference-fair-queue.ts';
+import { ReferenceFairQueue } from './reference-fair-queue.ts';
 
 function createHeld(session: string, deadlineMs = 1_000): HeldCall {
   return {
@@ -42,24 +42,24 @@ function leavingOf(step: Step, waiting: readonly HeldCall[]): HeldCall | undefin
 
 function expectFairOrder(steps: readonly Step[]): void {
   const queue = new HoldQueue();
-  const twin = new DumbFairQueue();
+  const reference = new ReferenceFairQueue();
   const amounts = new Map<HeldCall, number>();
   for (const step of steps) {
-    const waiting = twin.order();
+    const waiting = reference.order();
     if (step.kind === 'join') {
       const held = createHeld(`s${step.subject}`);
       amounts.set(held, step.amount);
       queue.join(7, held, step.amount, 1);
-      twin.join(held, step.amount);
+      reference.join(held, step.amount);
     }
     const leaving = leavingOf(step, waiting);
     if (leaving !== undefined) {
       const how = step.kind === 'serve' ? 'leave' : 'abandon';
       expect(queue[how](leaving)).toBe(true);
       expect(queue[how](leaving)).toBe(false);
-      twin[how](leaving);
+      reference[how](leaving);
     }
-    const expected = twin.order();
+    const expected = reference.order();
     expect(queue.head(7)).toBe(expected[0]);
     expect(queue.length(7)).toBe(expected.length);
     expect(queue.size).toBe(expected.length);
@@ -68,8 +68,8 @@ function expectFairOrder(steps: readonly Step[]): void {
   }
 }
 
-describe('a line of held calls', () => {
-  it('serves who comes when it was told to before others of its subject, and never before other subjects', () => {
+describe('a queue of held calls', () => {
+  it('serves a retry on time before other calls of its subject, and never before other subjects', () => {
     const queue = new HoldQueue();
     const greedy = [1, 2, 3].map(() => createHeld('greedy'));
     const modest = createHeld('modest');
@@ -130,7 +130,7 @@ describe('a line of held calls', () => {
     expect(queue.dueSlots(0)).toEqual([0]);
   });
 
-  it('keeps the age of a call that moves to the line of another bucket', () => {
+  it('keeps the age of a call that moves to the queue of another bucket', () => {
     const queue = new HoldQueue();
     const [old, young] = [createHeld('old'), createHeld('young')];
     queue.join(1, old, 5, 1);
@@ -143,7 +143,7 @@ describe('a line of held calls', () => {
     expect(() => queue.move(1, old, 5, 1)).toThrow('not held');
   });
 
-  it('lets no call jump to the front of a line until another has had its turn there', () => {
+  it('lets no call jump to the front of a queue until another has had its turn there', () => {
     const queue = new HoldQueue();
     const [first, second, fair] = [createHeld('a'), createHeld('b'), createHeld('c')];
     for (const held of [first, second]) queue.join(1, held, 1, 1);
@@ -156,7 +156,7 @@ describe('a line of held calls', () => {
     expect(queue.mayJump(2, second)).toBe(true);
   });
 
-  it('leaves no line behind of a call that has jumped and gives up', () => {
+  it('leaves no queue behind for a call that has jumped and gives up', () => {
     const queue = new HoldQueue();
     const held = createHeld('a');
     queue.join(1, held, 1, 1);

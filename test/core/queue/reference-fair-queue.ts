@@ -1,4 +1,4 @@
-// The dumb twin of a line of held calls.
+// The reference model of a queue of held calls.
 
 import type { HeldCall } from '../../../core/queue/hold-queue.ts';
 
@@ -10,10 +10,10 @@ type Join = {
 };
 
 /**
- * Start-time fair queueing as the paper has it, for the sessions of one user in one line: tags are worked out again from the whole history each
+ * Start-time fair queueing as the paper has it, for the sessions of one user in one queue: tags are worked out again from the whole history each
  * time, and the next call is found by looking at all of them.
  */
-export class DumbFairQueue {
+export class ReferenceFairQueue {
   readonly #joins: Join[] = [];
   #virtualTime = 0;
 
@@ -44,7 +44,7 @@ export class DumbFairQueue {
     this.#endIfEmpty();
   }
 
-  /** Nobody waits any more: the next one to come begins a new line. */
+  /** The queue is empty: the next call starts a new one. */
   #endIfEmpty(): void {
     if (this.#waiting().length > 0) return;
     this.#joins.length = 0;

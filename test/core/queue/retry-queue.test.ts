@@ -10,7 +10,7 @@ import {
 } from '../../../core/queue/retry-queue.ts';
 import type { RetryRequest } from '../../../core/queue/retry-time.ts';
 
-/** A bucket of 10 that earns one unit a second and was empty at `emptyAtMs`. */
+/** A bucket of 10 that refills one unit a second and was empty at `emptyAtMs`. */
 function want(callerHash: number, amount: number, emptyAtMs: number): RetryRequest {
   const earliestMs = emptyAtMs + 1_000 * amount;
   const bucket = { emptyAtMs, msPerUnit: 1_000, capacityMs: 10_000 };
@@ -19,15 +19,15 @@ function want(callerHash: number, amount: number, emptyAtMs: number): RetryReque
 
 const [A, B, C, D] = [1, 2, 3, 4];
 
-describe('a line of promises', () => {
-  it('tells the first caller when the bucket holds its cost, and the next ones what is earned behind', () => {
+describe('a queue of promises', () => {
+  it('gives the first caller the time at which the bucket holds its cost, and the next ones the refill after that', () => {
     const line = new RetryQueue();
     expect(line.promise(0, want(A, 5, 0), 0)).toBe(5_000);
     expect(line.promise(0, want(B, 5, 0), 0)).toBe(5_000 + 5_500);
     expect(line.promise(1, want(C, 5, 0), 0)).toBe(5_000);
   });
 
-  it('spreads callers by their number, upward and by at most a tenth of their place', () => {
+  it('spreads callers by their number, upward and by at most a tenth of their position', () => {
     const dues = [0, 2 ** 31, 2 ** 32 - 1].map((hash) => new RetryQueue().promise(0, want(hash, 5, 0), 0));
     expect(dues).toEqual([5_000, 5_250, 5_499]);
     expect(new RetryQueue().promise(0, { ...want(2 ** 32 - 1, 5, 0), msPerUnit: 1e9 }, 0)).toBe(
@@ -35,31 +35,31 @@ describe('a line of promises', () => {
     );
   });
 
-  it('tells whoever only looks what a promise would say, and awaits nobody for it', () => {
+  it('previews the time that a promise would have, and promises nothing', () => {
     const line = new RetryQueue();
     expect([line.preview(0, want(A, 2, 0), 0), line.size]).toEqual([2_000, 0]);
     line.promise(0, want(A, 2, 0), 0);
     line.promise(0, want(B, 5, 0), 0);
     for (const wanted of [want(A, 2, 0), want(B, 5, 0), want(B, 8, 0), want(C, 1, 0)]) {
       const looked = [line.preview(0, wanted, 500), line.preview(0, wanted, 500)];
-      const twin = new RetryQueue();
-      twin.promise(0, want(A, 2, 0), 0);
-      twin.promise(0, want(B, 5, 0), 0);
-      const promised = twin.promise(0, wanted, 500);
+      const reference = new RetryQueue();
+      reference.promise(0, want(A, 2, 0), 0);
+      reference.promise(0, want(B, 5, 0), 0);
+      const promised = reference.promise(0, wanted, 500);
       expect(looked).toEqual([promised, promised]);
     }
-    // A came in time and was refused nevertheless: it is not told to wait behind itself.
+    // A retried on time and was denied anyway: it must not wait behind its own promise.
     expect(line.preview(0, want(A, 2, 2_000), 2_000)).toBe(4_001);
     expect(line.promise(0, want(A, 2, 2_000), 2_000)).toBe(4_001);
     const late = 7_500 + PROMISE_EXPIRY_MS + 1;
     expect(line.preview(0, want(C, 1, late), late)).toBe(line.promise(0, want(C, 1, late), late));
   });
 
-  it('tells a caller that was put off the first gap that is wide enough', () => {
+  it('gives a delayed caller the first gap that is wide enough', () => {
     const line = new RetryQueue();
     line.promise(0, want(A, 2, 0), 0);
     line.promise(0, want(B, 5, 0), 0);
-    // Somebody without a promise took what A counted on: B, who was not put off yet, comes at 7,500. The bucket holds
+    // A call without a promise took what A counted on: B, not delayed yet, comes at 7,500. The bucket holds
     // enough at 4,000, and must do so for certain.
     expect(line.promise(0, want(A, 2, 2_000), 2_000)).toBe(4_001);
   });
@@ -80,8 +80,8 @@ describe('a line of promises', () => {
     expect(line.promise(0, want(B, 2, 7_200), 7_200)).toBe(12_200 + 2_200);
   });
 
-  it('puts nobody off a second time where calls are served faster than times are told', () => {
-    // The bucket holds one call, and earns it in 1.4 ms.
+  it('delays no caller a second time if calls are served faster than times can be announced', () => {
+    // The bucket holds one call, and refills it in 1.4 ms.
     const wantOne = (callerHash: number, emptyAtMs: number): RetryRequest => {
       const earliestMs = Math.ceil(emptyAtMs + 1.4);
       const bucket = { emptyAtMs, msPerUnit: 1.4, capacityMs: 1.4 };
@@ -90,7 +90,7 @@ describe('a line of promises', () => {
     const line = new RetryQueue();
     expect([A, B].map((hash) => line.promise(0, wantOne(hash, 0), 0))).toEqual([2, 4]);
     expect(line.promise(0, wantOne(A, 2), 2)).toBe(6);
-    // B could pass at 5. The bucket is full at 4.3 and earns nothing until then: at 6 it would lack something for A.
+    // B could pass at 5. The bucket is full at 4.3 and stops refilling until then: at 6 it would be short for A.
     expect(line.promise(0, wantOne(B, 2.9), 4)).toBe(8);
   });
 
@@ -107,7 +107,7 @@ describe('a line of promises', () => {
   });
 });
 
-describe('a line of promises at a bucket whose units come back one by one', () => {
+describe('a queue of promises at a bucket whose units come back one by one', () => {
   /** A bucket of 2 that is used up: its units come back at 10,000 and 14,000, and are used for 10 s each time. */
   const room: WindowRoom = {
     nowMs: 5_000,
@@ -123,7 +123,7 @@ describe('a line of promises at a bucket whose units come back one by one', () =
     return { callerHash, amount: 1, leastMs: earliestMs, earliestMs, room, msPerUnit: 5_000 };
   };
 
-  it('tells each caller when the next unit comes back, and behind them when theirs do, which may be a tenth late', () => {
+  it('gives each caller the time when the next unit comes back, and later ones when theirs do, up to a tenth late', () => {
     const line = new RetryQueue();
     expect([A, B, C, D].map((hash) => line.promise(0, wantOne(hash), 5_000))).toEqual([
       10_000, 14_000, 20_500, 24_500,
@@ -133,7 +133,7 @@ describe('a line of promises at a bucket whose units come back one by one', () =
   it('lets a caller that was put off go before those who were not', () => {
     const line = new RetryQueue();
     for (const hash of [A, B, C]) line.promise(0, wantOne(hash), 5_000);
-    // Somebody without a promise took what A came for, and it is used until 20,000.
+    // A call without a promise took the unit that A came for, and it is in use until 20,000.
     const taken = {
       ...room,
       nowMs: 10_000,
@@ -157,17 +157,17 @@ describe('a line of promises at a bucket whose units come back one by one', () =
   });
 });
 
-describe('a flood of refused callers', () => {
+describe('a flood of denied callers', () => {
   /** Callers of number 0 and below come without jitter; each is another one. */
-  const newcomer = (n: number, amount: number, emptyAtMs: number) => want(-n * 2 ** 32, amount, emptyAtMs);
+  const newCall = (n: number, amount: number, emptyAtMs: number) => want(-n * 2 ** 32, amount, emptyAtMs);
 
-  it('is told what all promises come to, asked again and again', () => {
-    // A bucket that earns one unit a millisecond and holds ten: all promises are due while the asks go on.
+  it('gets the time after all promises, however often it retries', () => {
+    // A bucket that refills one unit a millisecond and holds ten: all promises become due during the flood.
     const SMALL_MS = 10;
     const smallWant = (n: number, amount: number, emptyAtMs: number) => {
       const earliestMs = emptyAtMs + amount;
       return {
-        ...newcomer(n, amount, emptyAtMs),
+        ...newCall(n, amount, emptyAtMs),
         earliestMs,
         leastMs: earliestMs,
         msPerUnit: 1,
@@ -201,14 +201,14 @@ describe('a flood of refused callers', () => {
     );
   });
 
-  it('is remembered in bounds over all buckets, and leaves every bucket a few places', () => {
+  it('is remembered in bounds over all buckets, and leaves every bucket a few positions', () => {
     const line = new RetryQueue();
     const slots = MAX_ALL_PROMISES / MAX_PROMISES + 10;
     for (let slot = 0; slot < slots; slot++) {
-      for (let n = 0; n < MAX_PROMISES + 1; n++) line.promise(slot, newcomer(n, 1, 0), 0);
+      for (let n = 0; n < MAX_PROMISES + 1; n++) line.promise(slot, newCall(n, 1, 0), 0);
     }
     expect(line.promises).toBe(MAX_ALL_PROMISES + 10 * FEW_PROMISES);
-    const [first, second] = [newcomer(1, 1, 0), newcomer(2, 1, 0)].map((caller) =>
+    const [first, second] = [newCall(1, 1, 0), newCall(2, 1, 0)].map((caller) =>
       line.promise(slots, caller, 0),
     );
     expect(second).toBeGreaterThan(first ?? 0);

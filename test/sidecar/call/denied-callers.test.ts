@@ -8,7 +8,7 @@ const CLOSED = { id: 1, isOpen: false };
 const FIRST = { digest: 1, connection: OPEN, repeats: 0 };
 const REPEAT = { digest: 1, connection: OTHER, repeats: 1 };
 
-/** A caller that was refused at 0 and told to come back at 20 s. */
+/** A caller that was denied at 0 and may retry at 20 s. */
 function refused(call: Parameters<DeniedCallers['numberOf']>[0]): {
   callers: DeniedCallers;
   number: number;
@@ -37,7 +37,7 @@ describe('a caller that counts its repeats', () => {
     expect(callers.numberOf(FIRST, 1_000)).toBe(number);
   });
 
-  it('is whoever is due first where several make the same call', () => {
+  it('is the caller that is due first if several make the same call', () => {
     const callers = new DeniedCallers();
     callers.expect(FIRST, 10, { nowMs: 0, dueMs: 900 });
     callers.expect(FIRST, 20, { nowMs: 0, dueMs: 500 });
@@ -45,13 +45,13 @@ describe('a caller that counts its repeats', () => {
     expect([1, 2, 3].map(() => callers.numberOf(REPEAT, 600))).toEqual([20, 30, 10]);
   });
 
-  it('is nobody known when it makes another call', () => {
+  it('is not recognized if it makes another call', () => {
     const { callers, number } = refused(FIRST);
     expect(callers.numberOf({ ...REPEAT, digest: 2 }, 500)).not.toBe(number);
     expect(callers.size).toBe(1);
   });
 
-  it('is a newcomer when it comes more than 5 s late', () => {
+  it('is a new caller if it comes more than 5 s late', () => {
     const callers = new DeniedCallers();
     callers.expect(FIRST, 10, { nowMs: 0, dueMs: 500 });
     callers.expect(FIRST, 20, { nowMs: 0, dueMs: 501 });
@@ -79,7 +79,7 @@ describe('a caller that does not count', () => {
     expect(callers.numberOf({ ...uncounted, connection: OTHER }, 1_000)).toBe(number);
   });
 
-  it('is a caller of its own beside equal ones that were refused together with it', () => {
+  it('is a caller of its own beside equal ones that were denied together with it', () => {
     const { callers, number } = refused(uncounted);
     expect(callers.numberOf({ ...uncounted, connection: OTHER }, 999)).not.toBe(number);
   });
@@ -93,7 +93,7 @@ describe('a caller that does not count', () => {
   });
 });
 
-describe('the memory of refused callers', () => {
+describe('the memory of denied callers', () => {
   it('is bounded', () => {
     const callers = new DeniedCallers();
     for (let digest = 0; digest < 10_000; digest += 1) {
@@ -102,7 +102,7 @@ describe('the memory of refused callers', () => {
     }
   });
 
-  it('gives what a plain list gives, in any order of refusals and repeats', () => {
+  it('gives what a plain list gives, in any order of denials and retries', () => {
     const step = fc.record({
       digest: fc.nat(2),
       repeats: fc.constantFrom(0, 1),
@@ -130,18 +130,18 @@ describe('the memory of refused callers', () => {
   });
 });
 
-type Refused = {
+type Denied = {
   readonly digest: number;
   readonly caller: number;
   readonly deniedMs: number;
   readonly dueMs: number;
 };
 
-/** The dumb twin. */
+/** The reference model. */
 class PlainList {
-  #list: Refused[] = [];
+  #list: Denied[] = [];
 
-  add(refused: Refused): void {
+  add(refused: Denied): void {
     this.#list.push(refused);
   }
 
@@ -153,7 +153,7 @@ class PlainList {
     this.#list = this.#list.filter((one) => one.digest !== digest || one.dueMs + 5_000 >= nowMs);
     const sameCall = this.#list.filter((one) => one.digest === digest);
     const byDue = sameCall.sort((a, b) => a.dueMs - b.dueMs);
-    const isLater = (one: Refused): boolean => nowMs - one.deniedMs >= 1_000;
+    const isLater = (one: Denied): boolean => nowMs - one.deniedMs >= 1_000;
     const due = isRepeat ? byDue[0] : byDue.find(isLater);
     this.#list = this.#list.filter((one) => one !== due);
     return due?.caller;

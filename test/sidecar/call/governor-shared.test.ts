@@ -19,7 +19,7 @@ const clock = createFakeClock();
 let governor: Governor | undefined;
 afterEach(() => governor?.close());
 
-/** One call under these rules that an owner has been asked for. */
+/** One call under these rules whose reserve request has been sent to an owner. */
 function ask(...rules: readonly LimitRule[]) {
   const settled: unknown[] = [];
   let answer: (given: SharedAnswer) => void = () => undefined;
@@ -40,7 +40,7 @@ function ask(...rules: readonly LimitRule[]) {
     callerHash: () => 0,
   } as const;
   const decided: [FinalDecision, Waited][] = [];
-  const call = () => governor?.decide(request, (...given) => decided.push(given)) as Hold; // It asks.
+  const call = () => governor?.decide(request, (...given) => decided.push(given)) as Hold; // It waits for the owner.
   const hold = call();
   const grant = { settle: (actual: unknown) => settled.push(actual), topUp: () => undefined };
   return {
@@ -76,7 +76,7 @@ describe('a call that an owner has granted', () => {
     expect(settled).toEqual([used]);
   });
 
-  it('is given back when a limit of this process refuses it', () => {
+  it('is given back when a limit of this process denies it', () => {
     const { governor, settled, decided, grant } = ask(own, shared);
     // Another call took the room meanwhile.
     governor.apply({ revision: 2, rules: [{ ...own, shape: { ...shape, capacity: 0 } }, shared], tools: [] });
@@ -84,7 +84,7 @@ describe('a call that an owner has granted', () => {
     expect([decided[0]?.[0].kind, settled]).toEqual(['deny', [UNSENT]]);
   });
 
-  it('is given back while it is held here, and asked for once more when it has its place', () => {
+  it('is given back while it is held here, and reserved again after the hold', () => {
     const slot = createRule({
       ...{ limit: 'slot', unit: 'Concurrency', maxWaitMs: 60_000 },
       shape: { capacity: 1, limit: 0, windowMs: 0 },
@@ -103,7 +103,7 @@ describe('a call that an owner has granted', () => {
     expect(settled).toHaveLength(2);
   });
 
-  it('tells how long it waited for the answer, and how long it was held there', () => {
+  it('reports how long it waited for the answer, and how long it was held there', () => {
     const { decided, grant } = ask(shared);
     clock.advance(50);
     grant(30);
@@ -118,8 +118,8 @@ describe('a call that an owner has granted', () => {
   });
 });
 
-describe('a caller who leaves while an owner is asked', () => {
-  it('stops asking, and is told how long it waited', () => {
+describe('a caller who leaves during a reserve request', () => {
+  it('cancels the request, and learns how long it waited', () => {
     const { hold, settled } = ask(shared);
     clock.advance(40);
     expect(hold.giveUp()).toEqual({ heldMs: 0, askedMs: 40 });

@@ -27,7 +27,7 @@ const governor = new Governor({ maxBuckets: 10, maxKeysPerAgent: 10, maxChains: 
 afterEach(() => governor.close());
 
 describe('a look at a decision', () => {
-  it('sees that the period of a budget has ended, though nobody has called since', () => {
+  it('sees that the period of a budget has ended, though no call has come since', () => {
     governor.apply({ revision: 1, rules: [SPENT_BY_ONE], tools: [] });
     expect(governor.check(REQUEST).kind).toBe('allow');
     governor.decide(REQUEST, () => undefined);

@@ -7,19 +7,19 @@ describe('open calls', () => {
     fc.assert(
       fc.property(fc.array(fc.option(fc.nat(), { nil: undefined })), (removals) => {
         const calls = new OpenCalls<OpenCall>();
-        const twin = new Set<OpenCall>();
+        const reference = new Set<OpenCall>();
         for (const which of removals) {
-          const one = which === undefined ? undefined : [...twin][which % Math.max(1, twin.size)];
+          const one = which === undefined ? undefined : [...reference][which % Math.max(1, reference.size)];
           if (one === undefined) {
             const added = { place: 0 };
             calls.add(added);
-            twin.add(added);
+            reference.add(added);
           } else {
             calls.remove(one);
-            twin.delete(one);
+            reference.delete(one);
           }
-          expect(calls.size).toBe(twin.size);
-          expect(calls.all().filter((call) => twin.has(call))).toHaveLength(twin.size);
+          expect(calls.size).toBe(reference.size);
+          expect(calls.all().filter((call) => reference.has(call))).toHaveLength(reference.size);
         }
       }),
     );

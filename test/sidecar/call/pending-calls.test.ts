@@ -103,7 +103,7 @@ describe('the calls of one request', () => {
     expect(allowedOf(request('search', 'search'))).toHaveLength(2);
   });
 
-  it('are told to wait, not that they are too many, by a limit that is shrunk', () => {
+  it('are made to wait, not denied as too many, by a limit that is shrunk', () => {
     context.governor.apply({ revision: 2, rules: [toShrunkRule(TWO_OF_EACH, 'openai', 1)], tools: [] });
     expect(request('mail', 'search').results).toMatchObject([
       { recorded: { denial: { class: 'THROTTLED' } } },
