@@ -21,6 +21,8 @@ import {
 export { RESERVATION_DEADLINE_MS, type ReservationId } from './reservation-table.ts';
 
 /**
+ * The result of `reserve`.
+ *
  * - allowed: all enforced buckets were charged. `shadowed` has the positions of the Shadow rules that would have denied
  *   the call. They were not charged.
  * - short: some bucket lacks units. Nothing was charged.

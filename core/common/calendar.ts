@@ -56,7 +56,7 @@ const LENGTHS = {
  */
 const found = new WeakMap<Calendar, readonly Period[]>();
 
-/** The period that this moment is in: `startMs <= wallMs < endMs`. Throws a RangeError for a zone that does not exist. */
+/** The period that contains this moment: `startMs <= wallMs < endMs`. Throws a RangeError for an unknown zone. */
 export function periodAt(calendar: Calendar, wallMs: number): Period {
   const known = found.get(calendar) ?? [];
   const same = known.find(({ startMs, endMs }) => startMs <= wallMs && wallMs < endMs);

@@ -18,7 +18,7 @@ export type LimitTables = {
 export interface SharedBuckets {
   /** Activates these rules. */
   apply(rules: readonly LimitRule[], nowMs: number): void;
-  /** True if this process can decide the call under this bucket; false if the call must reserve at the bucket's owner. */
+  /** True if this process can decide the call under this bucket; false if it must reserve at the bucket's owner. */
   isLocal(rule: LimitRule, slot: Slot, demand: SharedDemand, nowMs: number): boolean;
   /** The owner is unavailable, and `failureMode` lets this process enforce the whole limit alone. */
   takeOver(slot: Slot, nowMs: number): void;

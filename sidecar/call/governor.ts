@@ -1,7 +1,7 @@
 // The entry point for every call in a sidecar: `decide` allows, holds or denies it, and `settle` ends it.
 //
 // The governor checks stops and session bounds, and leaves limits to core/decide/decider.ts. It adds what the decider
-// lacks: a clock, timers and I/O. waiting-calls.ts handles holds and reserve requests, and use-persistence.ts saves use.
+// lacks: a clock, timers and I/O. Holds and reserve requests are in waiting-calls.ts, saving in use-persistence.ts.
 
 import { AdaptiveLimits, STEP_MS } from '../../core/adaptive/adaptive-limits.ts';
 import type { Call } from '../../core/call/call.ts';
