@@ -52,7 +52,7 @@ it(`${USERS} users a day are each let through up to their limit per hour and the
     for (; nextSweepMs <= nowMs; nextSweepMs += SWEEP_MS) decider.sweep(nowMs);
     answers.add([ask(user, nowMs), ask(user, nowMs), ask(user, nowMs)].join());
   }
-  expect([...answers]).toEqual(['admit,admit,refuse']);
+  expect([...answers]).toEqual(['allow,allow,deny']);
   const grownBytes = heapBytes() - emptyBytes;
   const { keys, overflow } = decider.counts;
   await annotate(`${keys.claimed} buckets, ${Math.round(grownBytes / 2 ** 20)} MiB`);
