@@ -1,55 +1,58 @@
-// Open reservations as a structure of arrays: making one leaves no object behind. A place is used again once its
-// reservation has ended, under an id that was never used before.
+// Open reservations as a structure of arrays, so that making one allocates no object.
+// A row is reused after its reservation has ended, under a new id.
 
 import type { Slot } from '../bucket/bucket-shape.ts';
 import type { CallCost } from '../call/cost.ts';
 import type { CostVector } from '../call/unit.ts';
 import type { Chain } from './chain.ts';
 
-/** Names one open reservation. A number that is used once: a stale one names nothing. */
+/** Identifies one open reservation. Ids are never reused, so a stale id matches nothing. */
 export type ReservationId = number;
 
-/** Position of an open reservation in the table. */
-export type Place = number;
+/** The index of an open reservation in the table's arrays. */
+export type ReservationRow = number;
 
-/** The answer where no open reservation has the id. */
-export const NO_PLACE: Place = -1;
+/** The result of `find` if no open reservation has the id. */
+export const NO_ROW: ReservationRow = -1;
 
-/** Unsettled reservations are charged as reserved after this long without news: quota.md section 1. */
+/** The amount recorded for a Shadow rule that was not charged. The reservation still keeps its bucket alive. */
+export const NOT_CHARGED = -1;
+
+/** An open reservation is settled as reserved after this long without a top-up or renewal. */
 export const RESERVATION_DEADLINE_MS = 15 * 60_000;
 
-/** Room for 2^20 open reservations, the rest of a safe integer for how often a place was used. */
-const MAX_PLACES = 2 ** 20;
+/** At most 2^20 reservations are open. The other bits of an id count how often its row was used. */
+const MAX_ROWS = 2 ** 20;
 
-/** The place of an id: its low bits, also where the id is beyond 32 bits. */
-const PLACE_MASK = MAX_PLACES - 1;
+/** The row of an id is its low bits. The mask also works for ids beyond 32 bits. */
+const ROW_MASK = MAX_ROWS - 1;
 
-const INITIAL_PLACES = 64;
+const INITIAL_ROWS = 64;
 
-/** What calls were charged beyond their reservation while they ran, by position in the chain. */
-export type TopUp = {
+/** What a running call was charged beyond its reservation, by position in the chain. */
+export type TopUpCharges = {
   readonly amounts: Float64Array;
-  /** The mark of the first such charge of each bucket: the later ones are refunded as if they had been made then. */
+  /** The mark of each bucket's first top-up. Later top-ups are refunded as if they had been made then. */
   readonly marks: Float64Array;
 };
 
-/** Who holds what since when. */
+/** The chain, cost and deadline of each open reservation. */
 export class ReservationTable {
-  #ids = new Float64Array(INITIAL_PLACES);
-  #marks = new Float64Array(INITIAL_PLACES);
-  #startedAtMs = new Float64Array(INITIAL_PLACES);
-  #deadlineMs = new Float64Array(INITIAL_PLACES);
+  #ids = new Float64Array(INITIAL_ROWS);
+  #marks = new Float64Array(INITIAL_ROWS);
+  #startedAtMs = new Float64Array(INITIAL_ROWS);
+  #deadlineMs = new Float64Array(INITIAL_ROWS);
   readonly #chains: (Chain | undefined)[] = [];
   readonly #costs: CallCost[] = [];
-  /** Amounts by position in the chain, where they are not simply those of the cost. */
+  /** Charges by position in the chain, if they differ from the cost. */
   readonly #adjusted: (Float64Array | undefined)[] = [];
-  readonly #toppedUp: (TopUp | undefined)[] = [];
+  readonly #toppedUp: (TopUpCharges | undefined)[] = [];
   readonly #usedSoFar: (CostVector | undefined)[] = [];
   readonly #releasedMarks: (number | undefined)[] = [];
-  readonly #free: Place[] = [];
+  readonly #free: ReservationRow[] = [];
   #changes = 0;
 
-  /** Another number whenever a reservation was made, heard of or ended. */
+  /** A counter that rises whenever a reservation is opened, reports use or ends. */
   get changes(): number {
     return this.#changes;
   }
@@ -59,149 +62,155 @@ export class ReservationTable {
     return this.#chains.length - this.#free.length;
   }
 
-  /** A new reservation over this chain. It was charged what the cost says, where `adjust` does not say otherwise. */
-  open(chain: Chain, cost: CallCost, mark: number, nowMs: number): Place {
-    const place = this.#free.pop() ?? this.#newPlace(cost);
+  /** Opens a reservation over this chain. Its charges are those of `cost`, unless `adjust` overrides them. */
+  open(chain: Chain, cost: CallCost, mark: number, nowMs: number): ReservationRow {
+    const row = this.#free.pop() ?? this.#newRow(cost);
     this.#changes += 1;
-    this.#chains[place] = chain;
-    this.#costs[place] = cost;
-    this.#marks[place] = mark;
-    this.#startedAtMs[place] = nowMs;
-    this.#deadlineMs[place] = nowMs + RESERVATION_DEADLINE_MS;
-    return place;
+    this.#chains[row] = chain;
+    this.#costs[row] = cost;
+    this.#marks[row] = mark;
+    this.#startedAtMs[row] = nowMs;
+    this.#deadlineMs[row] = nowMs + RESERVATION_DEADLINE_MS;
+    return row;
   }
 
-  /** The place of an open reservation, or NO_PLACE. */
-  find(reservation: ReservationId): Place {
-    const place = reservation & PLACE_MASK;
-    return this.#chains[place] !== undefined && this.#ids[place] === reservation ? place : NO_PLACE;
+  /** The row of an open reservation, or NO_ROW. */
+  find(reservation: ReservationId): ReservationRow {
+    const row = reservation & ROW_MASK;
+    return this.#chains[row] !== undefined && this.#ids[row] === reservation ? row : NO_ROW;
   }
 
-  /** Ends the reservation: its id names nothing from now on. */
-  close(place: Place): void {
+  /** Ends the reservation. Its id is stale from now on. */
+  close(row: ReservationRow): void {
     this.#changes += 1;
-    this.#chains[place] = undefined;
-    this.#adjusted[place] = undefined;
-    this.#toppedUp[place] = undefined;
-    this.#usedSoFar[place] = undefined;
-    this.#releasedMarks[place] = undefined;
-    this.#ids[place] = this.idOf(place) + MAX_PLACES;
-    this.#free.push(place);
+    this.#chains[row] = undefined;
+    this.#adjusted[row] = undefined;
+    this.#toppedUp[row] = undefined;
+    this.#usedSoFar[row] = undefined;
+    this.#releasedMarks[row] = undefined;
+    this.#ids[row] = this.idOf(row) + MAX_ROWS;
+    this.#free.push(row);
   }
 
-  idOf(place: Place): ReservationId {
-    return this.#ids[place] as number;
+  idOf(row: ReservationRow): ReservationId {
+    return this.#ids[row] as number;
   }
 
   /** The chain of an open reservation. */
-  chainOf(place: Place): Chain {
-    return this.#chains[place] as Chain; // Open places have one.
+  chainOf(row: ReservationRow): Chain {
+    return this.#chains[row] as Chain; // Every open row has one.
   }
 
-  /** The cost that it was made with. */
-  costOf(place: Place): CallCost {
-    return this.#costs[place] as CallCost; // As above.
+  /** The cost with which the reservation was made. */
+  costOf(row: ReservationRow): CallCost {
+    return this.#costs[row] as CallCost; // Every open row has one.
   }
 
-  /** What it was charged when it was made, by position in the chain; undefined where that is what the cost says. */
-  adjustedOf(place: Place): Float64Array | undefined {
-    return this.#adjusted[place];
+  /** The reservation's initial charge at this position, or NOT_CHARGED. */
+  chargedAt(row: ReservationRow, at: number): number {
+    const { chargeAt } = this.chainOf(row);
+    return (this.#adjusted[row]?.[at] ?? this.costOf(row)[chargeAt[at] as number]) as number;
   }
 
-  /** The same, to be filled in by whoever charges something else than the cost says. */
-  adjust(place: Place): Float64Array {
-    const amounts = new Float64Array(this.chainOf(place).slots.length);
-    this.#adjusted[place] = amounts;
+  /** The initial charges by position in the chain; undefined if they are those of the cost. */
+  adjustedOf(row: ReservationRow): Float64Array | undefined {
+    return this.#adjusted[row];
+  }
+
+  /** Returns an array for the caller to fill with initial charges that differ from the cost. */
+  adjust(row: ReservationRow): Float64Array {
+    const amounts = new Float64Array(this.chainOf(row).slots.length);
+    this.#adjusted[row] = amounts;
     return amounts;
   }
 
-  /** It was charged `amount` more at this position, as if when it was made. */
-  raise(place: Place, at: number, amount: number): void {
-    const cost = this.costOf(place);
+  /** Adds `amount` to the initial charge at this position. */
+  raise(row: ReservationRow, at: number, amount: number): void {
+    const cost = this.costOf(row);
     const amounts =
-      this.#adjusted[place] ??
-      Float64Array.from(this.chainOf(place).chargeAt, (chargeAt) => cost[chargeAt] as number);
+      this.#adjusted[row] ??
+      Float64Array.from(this.chainOf(row).chargeAt, (chargeAt) => cost[chargeAt] as number);
     amounts[at] = (amounts[at] as number) + amount;
-    this.#adjusted[place] = amounts;
+    this.#adjusted[row] = amounts;
   }
 
-  /** What it was charged since; undefined where that is nothing. */
-  toppedUpOf(place: Place): TopUp | undefined {
-    return this.#toppedUp[place];
+  /** The reservation's top-ups; undefined if there are none. */
+  toppedUpOf(row: ReservationRow): TopUpCharges | undefined {
+    return this.#toppedUp[row];
   }
 
-  /** What it was charged since, to be changed. */
-  topUp(place: Place): TopUp {
-    const known = this.#toppedUp[place];
+  /** The reservation's top-ups, for the caller to modify. Created on first use. */
+  topUp(row: ReservationRow): TopUpCharges {
+    const known = this.#toppedUp[row];
     if (known !== undefined) return known;
-    const { length } = this.chainOf(place).slots;
+    const { length } = this.chainOf(row).slots;
     const added = { amounts: new Float64Array(length), marks: new Float64Array(length) };
-    this.#toppedUp[place] = added;
+    this.#toppedUp[row] = added;
     return added;
   }
 
-  /** What the call has certainly used so far, by unit; undefined before it was first heard of. */
-  usedSoFarOf(place: Place): CostVector | undefined {
-    return this.#usedSoFar[place];
+  /** What the call has certainly used so far, by unit; undefined before its first report. */
+  usedSoFarOf(row: ReservationRow): CostVector | undefined {
+    return this.#usedSoFar[row];
   }
 
-  /** It is heard of: it has used so much so far. */
-  use(place: Place, usedSoFar: CostVector): void {
-    this.#usedSoFar[place] = usedSoFar;
+  /** Records what the call has used so far. */
+  use(row: ReservationRow, usedSoFar: CostVector): void {
+    this.#usedSoFar[row] = usedSoFar;
     this.#changes += 1;
   }
 
-  /** The mark under which its buckets were charged when it was made. */
-  markOf(place: Place): number {
-    return this.#marks[place] as number;
+  /** The mark under which the buckets recorded the initial charges. */
+  markOf(row: ReservationRow): number {
+    return this.#marks[row] as number;
   }
 
-  /** Its buckets withheld until now what it was charged: those that refill evenly have it under this mark from now on. */
-  release(place: Place, mark: number): void {
-    this.#releasedMarks[place] = mark;
+  /** Records the end of `Engine.withhold`. Buckets that refill evenly keep the charge under this mark from now on. */
+  release(row: ReservationRow, mark: number): void {
+    this.#releasedMarks[row] = mark;
   }
 
-  /** That mark; undefined where nothing was withheld, or still is. */
-  releasedMarkOf(place: Place): number | undefined {
-    return this.#releasedMarks[place];
+  /** The mark from `release`; undefined if the reservation was not released. */
+  releasedMarkOf(row: ReservationRow): number | undefined {
+    return this.#releasedMarks[row];
   }
 
-  startedAtMs(place: Place): number {
-    return this.#startedAtMs[place] as number;
+  startedAtMs(row: ReservationRow): number {
+    return this.#startedAtMs[row] as number;
   }
 
-  /** There was news: it ends so long after now unless there is more. */
-  renew(place: Place, ttlMs: number, nowMs: number): void {
-    this.#deadlineMs[place] = nowMs + ttlMs;
+  /** Moves the deadline to `ttlMs` from now. */
+  renew(row: ReservationRow, ttlMs: number, nowMs: number): void {
+    this.#deadlineMs[row] = nowMs + ttlMs;
   }
 
-  /** Calls `visit` with every open reservation whose chain has this bucket, and where. */
-  forEachAt(slot: Slot, visit: (place: Place, at: number) => void): void {
-    for (let place = 0; place < this.#chains.length; place++) {
-      const at = this.#chains[place]?.slots.indexOf(slot) ?? -1;
-      if (at >= 0) visit(place, at);
+  /** Calls `visit` for every open reservation whose chain has this bucket, with the bucket's position in the chain. */
+  forEachAt(slot: Slot, visit: (row: ReservationRow, at: number) => void): void {
+    for (let row = 0; row < this.#chains.length; row++) {
+      const at = this.#chains[row]?.slots.indexOf(slot) ?? -1;
+      if (at >= 0) visit(row, at);
     }
   }
 
   /** Open reservations whose deadline has passed. */
   overdue(nowMs: number): ReservationId[] {
-    return this.#chains.flatMap((chain, place) =>
-      chain !== undefined && (this.#deadlineMs[place] as number) <= nowMs ? [this.idOf(place)] : [],
+    return this.#chains.flatMap((chain, row) =>
+      chain !== undefined && (this.#deadlineMs[row] as number) <= nowMs ? [this.idOf(row)] : [],
     );
   }
 
-  #newPlace(cost: CallCost): Place {
-    const place = this.#chains.length;
-    if (place === MAX_PLACES) throw new Error(`more than ${MAX_PLACES} open reservations`);
-    if (place === this.#ids.length) this.#grow();
+  #newRow(cost: CallCost): ReservationRow {
+    const row = this.#chains.length;
+    if (row === MAX_ROWS) throw new Error(`more than ${MAX_ROWS} open reservations`);
+    if (row === this.#ids.length) this.#grow();
     this.#chains.push(undefined);
     this.#costs.push(cost);
     this.#adjusted.push(undefined);
     this.#toppedUp.push(undefined);
     this.#usedSoFar.push(undefined);
     this.#releasedMarks.push(undefined);
-    this.#ids[place] = place;
-    return place;
+    this.#ids[row] = row;
+    return row;
   }
 
   #grow(): void {

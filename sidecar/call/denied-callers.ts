@@ -1,40 +1,43 @@
-// Who comes back. A refused caller has a place in the line of its limits, and must be known again when it repeats its call. Few clients
-// count their repeats, and many repeat on a new connection: the same call of the same agent, after a refusal, is its repeat.
+// Recognizes the retry of a denied call, so that its caller keeps its position in the retry queue.
+// Few clients count their retries, and many retry on a new connection. So the same call by the same agent after a
+// denial counts as its retry.
 
 import { hashString } from '../../core/common/hash-string.ts';
 
-/** Calls remembered. Beyond it all are forgotten, and who comes back is a newcomer. */
+/** Most calls that are remembered. Beyond it all are dropped, and their retries count as new calls. */
 const MAX_REMEMBERED = 4_096;
 
-/** Who does not come within this time after its wait does not come back. */
+/** A caller that has not retried this long after its wait is no longer expected. */
 const EXPIRY_MS = 5_000;
 
-/** Callers that begin together are refused one after the other: so soon after a refusal an equal call may be another's. */
+/**
+ * Callers that start together are denied in quick succession. Within this time, an equal call may be another caller's.
+ */
 const TOGETHER_MS = 1_000;
 
 /** A connection of a caller. */
 export type CallerConnection = { readonly id: number; readonly isOpen: boolean };
 
-/** A call as it names its caller. */
+/** The attributes by which a retry is recognized. */
 export type RepeatableCall = {
   /** The same for the same call of the same agent, user and session. */
   readonly digest: number;
   readonly connection: CallerConnection;
-  /** How often the caller has made it before, by its own count; undefined where it does not count. Some count 0 each time. */
+  /** The client's own retry count; undefined if it sends none. Some clients always send 0. */
   readonly repeats: number | undefined;
 };
 
-type Absent = {
+type ExpectedCaller = {
   readonly caller: number;
   readonly connection: CallerConnection;
-  readonly refusedMs: number;
+  readonly deniedMs: number;
   readonly dueMs: number;
 };
 
-/** The refused callers that are expected back. */
+/** The denied callers that are expected to retry. */
 export class DeniedCallers {
-  /** Who is due first is first. */
-  readonly #absentByDigest = new Map<number, Absent[]>();
+  /** Each list is sorted by `dueMs`. */
+  readonly #expectedByDigest = new Map<number, ExpectedCaller[]>();
   #remembered = 0;
   #callers = 0;
 
@@ -44,71 +47,73 @@ export class DeniedCallers {
   }
 
   /**
-   * A 32-bit number for the caller: of a repeat the number that the same call was refused under, of any other call a new one. Ask once
-   * per call: who is back is not expected any more.
+   * A 32-bit number for the caller: for a retry the number under which the call was denied, otherwise a new one. Call
+   * it once per call, because it consumes the match.
    */
   numberOf(call: RepeatableCall, nowMs: number): number {
     this.#dropExpired(call.digest, nowMs);
-    const absent = this.#absentByDigest.get(call.digest) ?? [];
-    const returning = findReturning(absent, call, nowMs);
+    const expected = this.#expectedByDigest.get(call.digest) ?? [];
+    const returning = findReturning(expected, call, nowMs);
     if (returning === undefined) return hashString(`#${++this.#callers}\n${call.digest}`);
-    this.#drop(call.digest, absent, absent.indexOf(returning), 1);
+    this.#drop(call.digest, expected, expected.indexOf(returning), 1);
     return returning.caller;
   }
 
-  /** What `numberOf` would say of a repeat, changing nothing; undefined for any other call. */
+  /** What `numberOf` would return for a retry; undefined for any other call. Changes nothing. */
   preview(call: RepeatableCall, nowMs: number): number | undefined {
-    const absent = this.#absentByDigest.get(call.digest)?.filter((each) => !isExpired(each, nowMs));
-    return findReturning(absent ?? [], call, nowMs)?.caller;
+    const expected = this.#expectedByDigest.get(call.digest)?.filter((each) => !isExpired(each, nowMs));
+    return findReturning(expected ?? [], call, nowMs)?.caller;
   }
 
-  /** The caller is refused at `nowMs`, and told to come back at `dueMs`. */
-  expect({ digest, connection }: RepeatableCall, caller: number, { nowMs, dueMs }: RefusedTimes): void {
+  /** Records that the caller was denied at `nowMs` and may retry at `dueMs`. */
+  expect({ digest, connection }: RepeatableCall, caller: number, { nowMs, dueMs }: DenialTimes): void {
     if (this.#remembered === MAX_REMEMBERED) this.#forgetAll();
-    const absent = this.#absentByDigest.get(digest) ?? [];
-    this.#absentByDigest.set(digest, absent);
-    let at = absent.length;
-    while (at > 0 && (absent[at - 1] as Absent).dueMs > dueMs) at -= 1;
-    absent.splice(at, 0, { caller, connection, refusedMs: nowMs, dueMs });
+    const expected = this.#expectedByDigest.get(digest) ?? [];
+    this.#expectedByDigest.set(digest, expected);
+    let at = expected.length;
+    while (at > 0 && (expected[at - 1] as ExpectedCaller).dueMs > dueMs) at -= 1;
+    expected.splice(at, 0, { caller, connection, deniedMs: nowMs, dueMs });
     this.#remembered += 1;
   }
 
   #dropExpired(digest: number, nowMs: number): void {
-    const absent = this.#absentByDigest.get(digest);
-    if (absent === undefined) return;
-    const kept = absent.findIndex((each) => !isExpired(each, nowMs));
-    this.#drop(digest, absent, 0, kept < 0 ? absent.length : kept);
+    const expected = this.#expectedByDigest.get(digest);
+    if (expected === undefined) return;
+    const kept = expected.findIndex((each) => !isExpired(each, nowMs));
+    this.#drop(digest, expected, 0, kept < 0 ? expected.length : kept);
   }
 
-  #drop(digest: number, absent: Absent[], at: number, count: number): void {
-    absent.splice(at, count);
+  #drop(digest: number, expected: ExpectedCaller[], at: number, count: number): void {
+    expected.splice(at, count);
     this.#remembered -= count;
-    if (absent.length === 0) this.#absentByDigest.delete(digest);
+    if (expected.length === 0) this.#expectedByDigest.delete(digest);
   }
 
   #forgetAll(): void {
-    this.#absentByDigest.clear();
+    this.#expectedByDigest.clear();
     this.#remembered = 0;
   }
 }
 
-/** When a caller is refused, and when it may come back. */
-export type RefusedTimes = { readonly nowMs: number; readonly dueMs: number };
+/** When a caller is denied, and when it may retry. */
+export type DenialTimes = { readonly nowMs: number; readonly dueMs: number };
 
-/** Whose repeat the call is: on its own connection that caller's, else that of the first who may have sent it. */
+/**
+ * The caller that is retrying: the one on the same connection, otherwise the first one that could have sent the call.
+ */
 function findReturning(
-  absent: readonly Absent[],
+  expected: readonly ExpectedCaller[],
   { connection, repeats }: RepeatableCall,
   nowMs: number,
-): Absent | undefined {
-  if (repeats !== undefined && repeats > 0) return absent[0];
-  const isLater = ({ refusedMs }: Absent): boolean => nowMs - refusedMs >= TOGETHER_MS;
-  const own = absent.find((each) => each.connection.id === connection.id);
-  // Who counts from 0 may be the next caller of a program that shares its connections.
+): ExpectedCaller | undefined {
+  if (repeats !== undefined && repeats > 0) return expected[0];
+  const isLater = ({ deniedMs }: ExpectedCaller): boolean => nowMs - deniedMs >= TOGETHER_MS;
+  const own = expected.find((each) => each.connection.id === connection.id);
+  // A call with a retry count of 0 may come from another caller in a program that pools its connections.
   if (own !== undefined && (repeats === undefined || isLater(own))) return own;
-  return absent.find((each) => !each.connection.isOpen || isLater(each));
+  return expected.find((each) => !each.connection.isOpen || isLater(each));
 }
 
-function isExpired({ dueMs }: Absent, nowMs: number): boolean {
+function isExpired({ dueMs }: ExpectedCaller, nowMs: number): boolean {
   return dueMs + EXPIRY_MS < nowMs;
 }
