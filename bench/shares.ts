@@ -82,7 +82,7 @@ function createDecider(reach: Reach): Decider<SidecarShares> {
 function createSharing(): Decider<SidecarShares> {
   const decider = createDecider('cluster');
   const shares = decider.shared?.of(shardOf({ namespace: POLICY.namespace, policy: POLICY.name }));
-  shares?.follow(true, 0);
+  shares?.setOwnerLeases(true, 0);
   decider.decide(REQUEST, 0);
   const answers = (shares?.takeReports(0).shares ?? []).map(({ bucket, session, seq }) => ({
     ...{ bucket, session, number: 1, asOf: seq, leasedTotal: WIDE, part: 0.5, share: WIDE, elsewhere: 0 },

@@ -234,7 +234,7 @@ describe('the doctor', { timeout: 600_000 }, () => {
     const effects = ['operator-not-ready', 'webhook-unreachable'];
     await Promise.all(['etcd-unwell', ...effects].map((check) => doctor.named(check)));
     const { printed, message } = (await plugin('doctor').catch((failure) => failure)) as ProgramFailure;
-    expect(printed).toMatch(/^mistake etcd-unwell: .* Fix: kubectl scale statefulset/);
+    expect(printed).toMatch(/^error etcd-unwell: .* Fix: kubectl scale statefulset/);
     expect(printed).not.toMatch(new RegExp(effects.join('|')));
     expect(message).toContain('left out, because they follow from these');
     await doctor.fix('operator-not-ready', {

@@ -141,6 +141,6 @@ describe('a user of a cluster', () => {
       .poll(() => flyball.kubectl('get', pod, '-n', 'agents', '-o', path), { timeout: 60_000 })
       .toBe('1 true');
     const ask = 'fetch("http://127.0.0.1:15582/readyz").then((answer) => answer.text()).then(console.log)';
-    expect(await flyball.kubectl(...inSidecar, ask)).toContain('kept from an earlier start are in force');
+    expect(await flyball.kubectl(...inSidecar, ask)).toContain('kept from an earlier start are active');
   }, 120_000);
 });

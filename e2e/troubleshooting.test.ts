@@ -47,7 +47,7 @@ afterAll(() => flyball?.cluster.stop());
 /** The output of the commands. The last one may be the doctor, which exits with 1 if it finds an error. */
 function read(section: Section, placeholders?: Placeholders): Promise<string> {
   return flyball.follow(section, placeholders).catch((failure: ProgramFailure) => {
-    if (failure.code === 1 && /^mistake /m.test(failure.printed)) return failure.printed;
+    if (failure.code === 1 && /^error /m.test(failure.printed)) return failure.printed;
     throw failure;
   });
 }
@@ -70,12 +70,12 @@ describe('the page on troubleshooting shows the cause when', { timeout: 900_000 
       kubectl get pv -o name | xargs -r kubectl patch -p '{"spec":{"storageClassName":"standard"}}'`;
     await flyball.cluster.run('sh', ['-ec', withoutDefault]);
     await expect(flyball.kubectl('flyball', 'doctor', '--before-install')).rejects.toMatchObject({
-      printed: expect.stringMatching(/^mistake no-default-storage: [^\n]*\n$/),
+      printed: expect.stringMatching(/^error no-default-storage: [^\n]*\n$/),
     });
     const mend = async (): Promise<void> => {
       await doctor.named('etcd-unwell', 'pod flyball/flyball-etcd-0');
       const hangs = () => read('docs/troubleshooting.md#helm-install-hangs');
-      await expect.poll(hangs, PATIENT).toMatch(/data-flyball-etcd-0 +Pending.*\nmistake etcd-unwell: .*\n$/);
+      await expect.poll(hangs, PATIENT).toMatch(/data-flyball-etcd-0 +Pending.*\nerror etcd-unwell: .*\n$/);
       await doctor.fix('etcd-unwell', { placeholders: { CLASS: 'standard' } });
     };
     await Promise.all([doctor.fix('not-installed', { placeholders: { REGISTRY: 'flyball.dev' } }), mend()]);
@@ -89,7 +89,7 @@ describe('the page on troubleshooting shows the cause when', { timeout: 900_000 
     const enforced = () => read('docs/troubleshooting.md#enforced-is-not-true');
     await expect.poll(enforced, PATIENT).toMatch(/Reason: +PodsNotInjected/);
     expect(await read('docs/troubleshooting.md#my-pod-has-no-sidecar')).toMatch(
-      /^mistake namespace-not-labelled: namespace agents/m,
+      /^error namespace-not-labelled: namespace agents/m,
     );
     await doctor.fix('namespace-not-labelled');
     await agentPod();
@@ -141,7 +141,7 @@ describe('the page on troubleshooting shows the cause when', { timeout: 900_000 
     expect(await callFrom(POD)).toMatchObject({ status: 503, reason: 'POLICIES_MISSING' });
     expect(await read('docs/troubleshooting.md#my-agent-gets-503', { POD })).toMatch(/"policies","ok":false/);
     const printed = await read('docs/troubleshooting.md#my-pod-is-12', { POD });
-    expect(printed.match(/^mistake \S+/gm)).toEqual(['mistake operator-not-ready:']);
+    expect(printed.match(/^error \S+/gm)).toEqual(['error operator-not-ready:']);
     await flyball.kubectl('patch', 'service', 'flyball', '-n', 'flyball', '-p', NO_OPERATORS);
     const mendService = () => doctor.fix('webhook-unreachable');
     const mend = async (): Promise<void> => {

@@ -128,7 +128,8 @@ After the agents have run for a while, this command prints a policy with initial
 kubectl flyball suggest -n agents
 \`\`\`
 
-A node keeps the newest 10 MiB of a log by default, and nothing of a pod that is gone. For a longer time, export the lines from your log
+A node keeps the newest 10 MiB of a log by default, and nothing of a deleted pod. For a longer time, export the lines
+from your log
 store and give them to \`flyball suggest\`.
 
 ## Every setting of a sidecar

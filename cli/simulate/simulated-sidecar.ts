@@ -199,7 +199,7 @@ export class SimulatedSidecar {
   }
 
   #goOn(attempt: Attempt, decision: Decision): void {
-    if (decision.kind === 'ask') throw new Error('a simulation has no owners to ask');
+    if (decision.kind === 'needs-owner') throw new Error('a simulation has no owners to ask');
     if (decision.kind === 'hold') {
       const { heldBy } = decision.held;
       attempt.heldBy ??= heldBy && causeOfRule(heldBy);

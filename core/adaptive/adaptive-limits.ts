@@ -124,7 +124,7 @@ export class AdaptiveLimits {
       return;
     watch.pausedUntilMs = nowMs + ms;
     if (before === undefined) this.#enforce(nowMs);
-    const terms = { kind: 'asked', rules: [watch.pausedRule.id] } as const;
+    const terms = { kind: 'requested', rules: [watch.pausedRule.id] } as const;
     const request = {
       call,
       cost: NO_COST,

@@ -2,7 +2,7 @@
 
 import type { DueUse, FindUse, UseRecord } from '../../core/key/durable-use.ts';
 import type { Clock } from '../../runtime/clock.ts';
-import type { SharedSpending } from '../call/governor.ts';
+import type { SharedSpending } from '../call/use-persistence.ts';
 import { SharedUseStore } from './shared-use-store.ts';
 import type { SaverObserver } from './use-saver.ts';
 

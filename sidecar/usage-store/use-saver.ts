@@ -1,6 +1,6 @@
 // Saves usage in a store, and reports when saving starts to fail and when it recovers.
 
-import type { Saving } from '../call/governor.ts';
+import type { Saving } from '../call/use-persistence.ts';
 import type { UseStore } from './use-store.ts';
 
 /** Receives the failures and recoveries of saving. */

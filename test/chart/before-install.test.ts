@@ -141,7 +141,7 @@ describe.skipIf(!hasKubernetes() || !hasHelm())(
         { problem: expect.stringContaining('disks') },
       ]);
       expect(await shell('kubectl flyball doctor --before-install 2>&1')).toMatch(
-        /^\d+ checks found no mistake\n$/,
+        /^\d+ checks found no error\n$/,
       );
     });
 
@@ -237,7 +237,7 @@ describe.skipIf(!hasKubernetes() || !hasHelm())(
         '{apiVersion: networking.k8s.io/v1, kind: NetworkPolicy, metadata: {name: a, namespace: flyball}, spec: {podSelector: {}}}',
       );
       expect(await shell('kubectl flyball doctor --before-install')).toMatch(
-        /^risk volume-left: .*\nrisk traffic-restricted: .*\n$/,
+        /^warning volume-left: .*\nwarning traffic-restricted: .*\n$/,
       );
       await fix('volume-left');
     });

@@ -148,7 +148,7 @@ describe('a budget of flyball run', () => {
     [
       'a home that cannot be written',
       [],
-      /warning: budgets are reset at each run: .*is no directory.*--state DIR/,
+      /warning: budgets are reset at each run: .*is not a directory.*--state DIR/,
     ],
   ])('is reset at each start with %s', async (_, flags, warning) => {
     folder = createFolder({ file: '' });

@@ -306,7 +306,7 @@ function toDecideRequest(
     isPatient,
     isHeldFirst,
     callerHash: () => callerHash,
-    terms: { kind: 'asked', rules, sums },
+    terms: { kind: 'requested', rules, sums },
     weightUnder,
   };
 }
@@ -316,6 +316,6 @@ function toRequestedCall({ sidecar, request: { rules, call, cost } }: OpenReques
 }
 
 function toFinal(decision: Exclude<Decision, { kind: 'hold' }>): FinalDecision {
-  if (decision.kind === 'ask') throw new Error('the decider of an owner tried to reserve at another owner');
+  if (decision.kind === 'needs-owner') throw new Error('the decider of an owner tried to reserve at another owner');
   return decision;
 }

@@ -51,7 +51,7 @@ export class OwnerClient implements SharedLimits {
     this.#ticker = setInterval(() => this.#tick(), TICK_MS).unref();
   }
 
-  ask(
+  reserve(
     request: DecideRequest,
     rules: readonly LimitRule[],
     answered: (answer: SharedAnswer) => void,

@@ -207,7 +207,7 @@ export class ReservingCall implements Grant {
 
   #deny(outcome: ReserveOutcome, denial: Denial): void {
     this.#end(outcome);
-    this.#options.answered({ kind: 'refused', heldMs: this.#heldMs, denial });
+    this.#options.answered({ kind: 'denied', heldMs: this.#heldMs, denial });
   }
 
   /** Ends a call that will not be sent. Returns its grants and cancels its open requests. */

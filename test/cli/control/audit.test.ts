@@ -1,6 +1,7 @@
 // `flyball audit` against a real etcd, and without one.
 
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { readDocuments } from '../../../operator/registry/policy-document.ts';
 import { Registry } from '../../../operator/registry/registry.ts';
 import { auditKey } from '../../../operator/registry/registry-layout.ts';
 import { createEtcdStore } from '../../../operator/store/etcd-store.ts';
@@ -22,7 +23,7 @@ describe('flyball audit', () => {
     store = createEtcdStore({ address: { urls: [etcd.url] }, clock: createClock() });
     const registry = new Registry(store, createFakeClock());
     const publish = (by: string, documents: readonly string[]) =>
-      registry.publish({ documents, by, conditions: [] });
+      registry.publish({ documents: readDocuments(documents), by, conditions: [] });
     await publish('alice', [documentOf('a'), documentOf('b')]);
     await publish('bob', [documentOf('a', 20)]);
   });

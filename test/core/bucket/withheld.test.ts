@@ -17,7 +17,7 @@ class Bucket {
 
   reserve(tokens: number, nowMs: number): ReservationId {
     const result = this.#engine.reserve(this.#chain, costOf({ TotalTokens: tokens }), nowMs);
-    if (result.kind !== 'admitted') throw new Error('the bucket is too small for this test');
+    if (result.kind !== 'allowed') throw new Error('the bucket is too small for this test');
     return result.reservation;
   }
 

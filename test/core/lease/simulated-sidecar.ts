@@ -124,7 +124,7 @@ export class SimulatedSidecar {
 
   #goOn(call: OpenCall, decision: Decision): void {
     const { waiting, decided, hasAsked } = call;
-    if (decision.kind === 'ask') this.#ask(call, decision.rules);
+    if (decision.kind === 'needs-owner') this.#ask(call, decision.rules);
     else if (decision.kind === 'hold') this.#held.set(decision.held, call);
     else if (decision.kind === 'deny') decided({ reason: decision.denial.reason, hasAsked });
     else {
@@ -144,7 +144,7 @@ export class SimulatedSidecar {
   #ask(call: OpenCall, rules: readonly LimitRule[]): void {
     call.hasAsked = true;
     const { waiting } = call;
-    waiting.asks(this.#nowMs);
+    waiting.sentToOwners(this.#nowMs);
     const asked: ReservingCall = new ReservingCall({
       clock: { nowMs: () => this.#nowMs, wallMs: () => this.#nowMs },
       request: waiting.request,
@@ -152,7 +152,7 @@ export class SimulatedSidecar {
       ended: () => this.#asked.delete(asked),
       answered: (answer) => {
         waiting.answered(answer, rules, this.#nowMs);
-        if (answer.kind === 'refused') this.#goOn(call, { kind: 'deny', denial: answer.denial });
+        if (answer.kind === 'denied') this.#goOn(call, { kind: 'deny', denial: answer.denial });
         else this.#goOn(call, this.#decider.decide(waiting.request, this.#nowMs));
       },
     });

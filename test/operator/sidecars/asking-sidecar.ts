@@ -56,7 +56,7 @@ export class AskingSidecar {
 
   /** Asks for one call under these rules, for as long as it takes. */
   ask(rules: readonly string[]): Promise<Answer> {
-    const id = this.#borrower.ask(
+    const id = this.#borrower.reserve(
       {
         ...{ rules, cost: createRequestCost(), metering: 'complete' },
         call: createCall({ tenant: 'default', pod: this.#hello.name }),

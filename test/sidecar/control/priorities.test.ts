@@ -59,6 +59,6 @@ it('a priority is seen in the log, in a metric, and where a denial is explained'
   while (answer.status !== 429) answer = await call(fraud);
   const entry = fraud.sidecar.decision(answer.headers.get('flyball-decision') ?? '');
   expect(entry && describeDecision(entry)).toContain(
-    'priority Critical: weight 16 where a shared limit is full, against 4 of Normal; under limits of the cluster Normal, weight 4',
+    'priority Critical: weight 16 when a shared limit is full, against 4 of Normal; under limits of the cluster Normal, weight 4',
   );
 });

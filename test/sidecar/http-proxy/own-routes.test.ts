@@ -319,7 +319,7 @@ describe('the health port', () => {
         .map((line): unknown => JSON.parse(line)),
     ).toMatchObject([
       { name: 'calls', ok: true },
-      { name: 'policies', ok: true, detail: 'Revision 1 is in force.' },
+      { name: 'policies', ok: true, detail: 'Revision 1 is active.' },
     ]);
   });
 

@@ -62,7 +62,7 @@ describe('a held call whose caller leaves', () => {
     expect(JSON.parse(aborted ?? '{}')).toMatchObject({ class: '', reason: '', upstream: 'raw', limits: [] });
     const explained = await flyball(['explain', id, '--from', decisionLog]);
     expect(explained.out).toContain('HTTP call to raw x: held until its caller left\n');
-    expect(explained.out).toContain('not executed, charged nowhere\n');
+    expect(explained.out).toContain('not executed, and not charged to any limit\n');
     folder.remove();
   });
 });

@@ -69,7 +69,7 @@ describe('a loop', () => {
       /Stopped by the policy no-loops until \S+ coder learned nothing new in 16 calls/,
     );
     expect(await explain(governed, answers[8]?.headers)).toMatch(
-      new RegExp(`held, then admitted\n.*\nheld for \\d+ ms\n${slowed}`),
+      new RegExp(`held, then allowed\n.*\nheld for \\d+ ms\n${slowed}`),
     );
   });
 
@@ -90,7 +90,7 @@ describe('a loop', () => {
     expect([await counted(throttled), await counted(alerted)]).toEqual(Array(2).fill({ note: 4, hold: 12 }));
     expect([throttled.sent.length, alerted.sent.length]).toEqual([20, 20]);
     expect(alerted.sent.filter(({ body }) => body.includes('Flyball'))).toEqual([]);
-    expect(await explain(alerted, answers[19]?.headers)).toContain('admitted at once');
+    expect(await explain(alerted, answers[19]?.headers)).toContain('allowed at once');
     expect(alerted.runaways).toEqual([
       'coder learned nothing new in 8 calls. With Throttle each further one would wait a minute.',
     ]);
@@ -168,7 +168,7 @@ describe('a call that is held as a runaway', () => {
     await loop(governed, 9);
     // A shorter hold than the first, whose timer may have been early.
     const again = await poll(governed, 9, { headers: { 'x-stainless-timeout': '0.012' } });
-    expect(await explain(governed, again.headers)).toContain('admitted at once');
+    expect(await explain(governed, again.headers)).toContain('allowed at once');
   });
 
   it('is denied when the sidecar ends', async () => {

@@ -127,7 +127,7 @@ describe('spec.sessions', () => {
     const governed = await start({ policies: bounded('mode: Shadow\n  sessions: {maxSubagentDepth: 0}') });
     const answer = await call(governed, headers);
     expect(answer.status).toBe(200);
-    expect(await explain(governed, answer.headers)).toMatch(/would have refused it[\s\S]*is at depth 1/);
+    expect(await explain(governed, answer.headers)).toMatch(/would have denied it[\s\S]*is at depth 1/);
   });
 
   it('ends a session by the wall clock', async () => {

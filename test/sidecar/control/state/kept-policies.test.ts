@@ -65,7 +65,7 @@ describe('a sidecar that is started again', () => {
     expect(await readiness(sidecar)).toMatchObject({
       status: 200,
       details: {
-        policies: 'Revision 1 is in force.',
+        policies: 'Revision 1 is active.',
         control:
           'No control replica is connected: the policies that were kept from an earlier start are active.',
       },
@@ -154,7 +154,7 @@ it('policies for which a disk has no room are active, and those before stay kept
   const revisionThere = (): number => keptRevision(`${state}/${FILE}`);
   await until(revisionThere, (revision) => revision === 1);
   control.send([LARGE]);
-  await until(sidecar.readiness, (said) => said.includes('Revision 2 is in force.'));
+  await until(sidecar.readiness, (said) => said.includes('Revision 2 is active.'));
   control.send([]);
   await until(revisionThere, (revision) => revision === 3);
   expect(readdirSync(state)).toEqual(['control-place', FILE, 'control.lock']);
