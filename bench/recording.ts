@@ -11,7 +11,7 @@ import { createDecisionIds } from '../sidecar/call/decision-id.ts';
 import { AT_ONCE } from '../sidecar/call/waited.ts';
 import { createMetrics } from '../sidecar/metrics.ts';
 import { createDecisionLogger } from '../sidecar/records/decision-log.ts';
-import type { Decision, Settlement } from '../sidecar/records/log-line.ts';
+import type { DecisionRecord, SettlementRecord } from '../sidecar/records/log-line.ts';
 import { leastNanoseconds } from './least-nanoseconds.ts';
 import { printRatio, printTable } from './report.ts';
 
@@ -49,7 +49,7 @@ const calls: readonly Call[] = Array.from({ length: 1_000 }, (_, at) => ({
 
 const numbers = calls.map((_, at) => at);
 
-function decisionOf(id: string, at: number): Decision {
+function decisionOf(id: string, at: number): DecisionRecord {
   const call = calls[at % calls.length] ?? calls[0];
   if (call === undefined) throw new Error('no calls');
   return {
@@ -64,7 +64,7 @@ function decisionOf(id: string, at: number): Decision {
   };
 }
 
-function settlementOf(id: string, at: number): Settlement {
+function settlementOf(id: string, at: number): SettlementRecord {
   return {
     id,
     wallMs: WALL_MS + at + 843,

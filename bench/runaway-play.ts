@@ -2,7 +2,7 @@
 
 import { hashString } from '../core/common/hash-string.ts';
 import { fingerprintOf } from '../core/runaway/fingerprint.ts';
-import { RunawayRules, type SeenCall, type Verdict } from '../core/runaway/runaway-rules.ts';
+import { type HashedCall, RunawayRules, type RunawayVerdict } from '../core/runaway/runaway-rules.ts';
 import { Dice, type PlayedCall } from './runaway-agent.ts';
 import type { Kind } from './runaway-kinds.ts';
 
@@ -17,7 +17,7 @@ const SEEDS = 40;
  * denied under Quarantine.
  */
 export function play(kind: Kind, until: 'slowed' | 'stopped'): Waste[] {
-  const mild: readonly Verdict['act'][] = until === 'slowed' ? ['note'] : ['note', 'hold'];
+  const mild: readonly RunawayVerdict['act'][] = until === 'slowed' ? ['note'] : ['note', 'hold'];
   return Array.from({ length: SEEDS }, (_, seed) => {
     const calls = kind(new Dice(seed))
       .flatMap((agent) => agent.calls)
@@ -48,7 +48,7 @@ function toSeen({
   isPeer,
   turn,
   step: { call, text, isFailure = false },
-}: PlayedCall): SeenCall {
+}: PlayedCall): HashedCall {
   const news = [{ ...fingerprintOf([text]), call: call === '' ? 0 : hashString(call) | 0, isFailure }];
   const lineage = agent === 0 || isPeer ? undefined : { family: -1, agent, parent };
   return { conversation: agent, target: 0, turn: { length: turn, news }, lineage };

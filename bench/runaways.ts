@@ -8,7 +8,7 @@ import { runInNewContext } from 'node:vm';
 import type { Call } from '../core/call/call.ts';
 import { CreepWatch, DAY_MS } from '../core/runaway/creep-watch.ts';
 import { fingerprintOf } from '../core/runaway/fingerprint.ts';
-import { RunawayRules, type SeenCall } from '../core/runaway/runaway-rules.ts';
+import { type HashedCall, RunawayRules } from '../core/runaway/runaway-rules.ts';
 import { atOnce } from '../runtime/slices.ts';
 import { JsonScan } from '../sidecar/protocol/json/json-scan.ts';
 import { parseRequest } from '../sidecar/protocol/openai/chat/request.ts';
@@ -28,7 +28,7 @@ function spread(values: readonly number[], digits: number): string {
 }
 
 /** A call of a subagent, to which all three rules apply. */
-function toCall(subject: number, turn: number): SeenCall {
+function toCall(subject: number, turn: number): HashedCall {
   const news = [{ ...fingerprintOf([`result ${turn}`]), call: turn, isFailure: false }];
   const lineage = { family: subject, agent: subject, parent: -1 };
   return { conversation: subject, target: 1, turn: { length: turn, news }, lineage };

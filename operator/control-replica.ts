@@ -159,7 +159,7 @@ export class ControlReplica implements ClaimUser {
     const shards = this.#shards;
     return toSharesView({
       ...{ revision: shards.revision, rules: shards.rules },
-      ...{ holders: shards.holders, leasedParts: shards.leasedParts },
+      ...{ holders: shards.holders, leasedShares: shards.leasedShares },
       standingsByKey: (rule) => shards.standingsByKey(rule),
       nameOf: (instance) => this.#register.nameOf(instance),
     });

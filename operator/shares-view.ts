@@ -1,7 +1,7 @@
 // The response to `GET /v1/shares`: the usage of the limits that this replica owns, and what each sidecar holds.
 
-import type { Holder } from '../core/lease/owner/shard-owner.ts';
-import type { LeasedPart } from '../core/lease/owner/shard-shares.ts';
+import type { SidecarAtOwner } from '../core/lease/owner/shard-owner.ts';
+import type { LeasedShare } from '../core/lease/owner/shard-shares.ts';
 import type { LimitRule } from '../core/policy/plan.ts';
 import {
   type LimitsSource,
@@ -13,7 +13,7 @@ import {
 import { toKeyByPart } from '../core/view/standing.ts';
 
 /** The unit and the window or period, which distinguish the rates of one limit. */
-export type Bound = Pick<LimitView, 'unit' | 'windowSeconds' | 'period'>;
+export type ShareBound = Pick<LimitView, 'unit' | 'windowSeconds' | 'period'>;
 
 /** The calls of one sidecar under one limit. */
 export type ShareView = {
@@ -22,7 +22,7 @@ export type ShareView = {
   readonly policy: string;
   readonly limit: string;
   /** Earlier versions omit it. */
-  readonly bound?: Bound;
+  readonly bound?: ShareBound;
   /** Calls that were granted and are still running. */
   readonly running: number;
   /** Calls that wait for the owner's decision. */
@@ -37,7 +37,7 @@ export type LeaseView = {
   readonly policy: string;
   readonly limit: string;
   /** Earlier versions omit it. */
-  readonly bound?: Bound;
+  readonly bound?: ShareBound;
   readonly key: Readonly<Record<string, string>>;
   /** Refill rate and capacity of the share. Both are 0 if the sidecar reserves each call at the owner. */
   readonly perSecond: number;
@@ -59,8 +59,8 @@ export type SharesView = MostUsed & {
 
 /** What the view reads. */
 export type SharesSource = LimitsSource & {
-  readonly holders: readonly Holder[];
-  readonly leasedParts: readonly LeasedPart[];
+  readonly holders: readonly SidecarAtOwner[];
+  readonly leasedShares: readonly LeasedShare[];
   /** The display name of a sidecar. */
   nameOf(instance: string): string;
 };
@@ -73,8 +73,8 @@ export function toSharesView(source: SharesSource): SharesView {
   const rules = new Map(source.rules.map((rule) => [rule.id, rule]));
   const shares = source.holders.flatMap((holder) => toShares(holder, rules, source.nameOf(holder.sidecar)));
   shares.sort((a, b) => b.running + b.waiting - a.running - a.waiting);
-  const leasedParts = source.leasedParts.filter(({ rule }) => rules.has(rule.id));
-  const leases = leasedParts.map((part) => toLease(part, source.nameOf(part.sidecar)));
+  const leasedShares = source.leasedShares.filter(({ rule }) => rules.has(rule.id));
+  const leases = leasedShares.map((part) => toLease(part, source.nameOf(part.sidecar)));
   leases.sort((a, b) => b.perSecond - a.perSecond || b.wantedPerSecond - a.wantedPerSecond);
   return {
     ...toAllLimits(source),
@@ -86,7 +86,7 @@ export function toSharesView(source: SharesSource): SharesView {
 }
 
 /** For a leasable limit, one unit is one call. */
-function toLease({ rule, key, part, demandMilliPerS, silentMs }: LeasedPart, sidecar: string): LeaseView {
+function toLease({ rule, key, part, demandMilliPerS, silentMs }: LeasedShare, sidecar: string): LeaseView {
   return {
     sidecar,
     ...namesOf(rule),
@@ -99,7 +99,7 @@ function toLease({ rule, key, part, demandMilliPerS, silentMs }: LeasedPart, sid
 }
 
 function toShares(
-  { counts, silentMs }: Holder,
+  { counts, silentMs }: SidecarAtOwner,
   rules: ReadonlyMap<string, LimitRule>,
   sidecar: string,
 ): ShareView[] {

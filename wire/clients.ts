@@ -150,7 +150,7 @@ export function clientOfWord(word: string): Client | undefined {
 }
 
 /** The hint on how to point a command's agent to the sidecar; undefined if its words name no client that needs one. */
-export function leadOfCommand(words: readonly string[]): string | undefined {
+export function setupHintOf(words: readonly string[]): string | undefined {
   const parts = words.flatMap((word) => word.split(/[\s;&|()'"]+/));
   // Skip the values of options, because providers have the same names: `--provider gemini`.
   const programs = parts.filter((_, at) => !/^--\w/.test(parts[at - 1] ?? ''));

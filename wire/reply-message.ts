@@ -2,7 +2,7 @@
 
 import { create, type MessageInitShape } from '@bufbuild/protobuf';
 import { DENY_CLASSES, type DenyClass, REASONS, type Reason } from '../core/denial/denial.ts';
-import type { Answer, Reply } from '../core/lease/protocol/reserve-messages.ts';
+import type { OwnerReply, ReserveReply } from '../core/lease/protocol/reserve-messages.ts';
 import {
   type AskAnswer,
   type AskAnswerSchema,
@@ -13,7 +13,7 @@ import { readAmount, readWhole } from './field.ts';
 import { readEqualAllowance, readShare, toEqualAllowanceMessage, toShareMessage } from './share-message.ts';
 
 /** Encodes a reply. */
-export function toReplyMessage(reply: Reply): ShardReply {
+export function toReplyMessage(reply: OwnerReply): ShardReply {
   return create(ShardReplySchema, {
     shard: reply.shard,
     epoch: BigInt(reply.epoch),
@@ -29,7 +29,7 @@ export function toReplyMessage(reply: Reply): ShardReply {
   });
 }
 
-function toAnswerMessage(answer: Answer): MessageInitShape<typeof AskAnswerSchema> {
+function toAnswerMessage(answer: ReserveReply): MessageInitShape<typeof AskAnswerSchema> {
   const given = { id: BigInt(answer.id), heldMs: BigInt(answer.heldMs) };
   if (answer.kind === 'granted') {
     const { asOf, limits, outputCap } = answer;
@@ -52,7 +52,7 @@ function toAnswerMessage(answer: Answer): MessageInitShape<typeof AskAnswerSchem
 }
 
 /** Decodes a reply. Throws a Problem (INVALID) that names the first invalid field. */
-export function readReply(message: ShardReply): Reply {
+export function readReply(message: ShardReply): OwnerReply {
   return {
     shard: message.shard,
     epoch: readWhole('epoch', message.epoch),
@@ -78,7 +78,7 @@ function readAnswer({
   asOf,
   outputCap,
   overflow,
-}: AskAnswer): Answer {
+}: AskAnswer): ReserveReply {
   const given = { id: readWhole('answers.id', id), heldMs: readWhole('answers.held_ms', heldMs) };
   if (refusedClass === '') {
     const left = limits.map(({ rule, remaining }) => ({ rule, remaining }));

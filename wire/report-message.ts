@@ -23,10 +23,10 @@ import type { Sums } from '../core/chain/decide-request.ts';
 import type { HeldLease, LeaseReport } from '../core/lease/protocol/old-lease-messages.ts';
 import {
   REPORT_BOUNDS,
-  type Report,
   type ReserveEnd,
   type ReserveRequest,
   type ReserveTopUp,
+  type SidecarReport,
 } from '../core/lease/protocol/reserve-messages.ts';
 import { SHARDS } from '../core/lease/protocol/shard.ts';
 import type { Priority } from '../core/policy/policy.ts';
@@ -66,7 +66,7 @@ const MAX_FIELDS = 4_096;
 const COST_BLOCK = 32;
 
 /** Encodes a report. */
-export function toReportMessage(report: Report): ShardReport {
+export function toReportMessage(report: SidecarReport): ShardReport {
   return create(ShardReportSchema, {
     shard: report.shard,
     epoch: BigInt(report.epoch),
@@ -178,7 +178,7 @@ const REPORT_FIELD = ConnectRequestSchema.field.report.number;
 const ASKS_FIELD = ShardReportSchema.field.asks.number;
 
 /** Decodes a report. Throws a Problem (INVALID, TOO_LARGE) that names the first invalid field. */
-export function readReport(message: ShardReport): Report {
+export function readReport(message: ShardReport): SidecarReport {
   if (message.shard >= SHARDS) throw new Problem('INVALID', `shard is not below ${SHARDS}`);
   return {
     shard: message.shard,

@@ -14,7 +14,7 @@ export const PROXY_VARIABLES = [
  * The sidecar's variable that holds the value of `name` in a container. Containers count from 1. If the value may come
  * from several sources, the first source that sets it wins.
  */
-export function toldVariable(container: number, name: string, source = 1): string {
+export function containerVariable(container: number, name: string, source = 1): string {
   return `FLYBALL_${container}_${name}${source === 1 ? '' : `_${source}`}`;
 }
 
@@ -40,7 +40,7 @@ function containerEnvironment(
 ): NodeJS.ProcessEnv {
   return Object.fromEntries(
     names.map((name) => {
-      const matching = Object.keys(env).filter((key) => key.startsWith(toldVariable(container, name)));
+      const matching = Object.keys(env).filter((key) => key.startsWith(containerVariable(container, name)));
       const [first = ''] = matching.sort((a, b) => a.length - b.length || (a < b ? -1 : 1));
       return [name, env[first]];
     }),

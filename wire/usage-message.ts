@@ -1,4 +1,4 @@
-// Encodes and validates the hourly sums that a sidecar sends to a replica: `UsageReport` in control_service.proto.
+// Encodes and validates the hourly sums that a sidecar sends to a replica: `ReceivedUsage` in control_service.proto.
 
 import { MAX_ID_LENGTH, UNKNOWN } from '../core/call/call.ts';
 import { coarsenInSteps, DAY_MS } from '../core/history/coarse-sums.ts';
@@ -32,7 +32,7 @@ const COUNTED = [
 export type UsageMessage = { readonly seq: bigint; readonly sums: string };
 
 /** The namespace of these sums is UNKNOWN. */
-export type UsageReport = { readonly seq: number; readonly sums: readonly HourSum[] };
+export type ReceivedUsage = { readonly seq: number; readonly sums: readonly HourSum[] };
 
 /** Moves sums that are older than MAX_AGE_MS, or in the future, to the nearest valid hour. */
 export function withinReach(sums: readonly HourSum[], wallMs: number): HourSum[] {
@@ -69,7 +69,7 @@ function toRow(sum: HourSum): (string | number)[] {
 }
 
 /** Throws a Problem (INVALID, TOO_LARGE) that names the wrong field. */
-export function readUsage({ seq, sums }: UsageMessage): UsageReport {
+export function readUsage({ seq, sums }: UsageMessage): ReceivedUsage {
   const rows = readJsonList('usage.sums', sums, { entries: MAX_REPORT_ROWS, bytes: MAX_REPORT_BYTES });
   return { seq: readWhole('usage.seq', seq, 1), sums: rows.map(readRow) };
 }

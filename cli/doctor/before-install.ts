@@ -1,6 +1,6 @@
 // The checks of `doctor --before-install`: problems that make `helm install` with default values fail or hang.
 
-import type { Labels } from '../../core/policy/value/selector.ts';
+import type { LabelSet } from '../../core/policy/value/selector.ts';
 import { quoted } from '../../core/stop/target-words.ts';
 import type { Check, CheckFinding } from './check.ts';
 import { type CountedQuota, INSTALL_QUOTA_CHECKS } from './install-quota-checks.ts';
@@ -12,7 +12,7 @@ export const MIN_MINOR = 34;
 
 /** Any resource, with the few fields that these checks read. */
 export type FoundResource = LabelledResource & {
-  readonly metadata: { readonly annotations?: Labels; readonly deletionTimestamp?: string };
+  readonly metadata: { readonly annotations?: LabelSet; readonly deletionTimestamp?: string };
   readonly spec?: { readonly storageClassName?: string };
   readonly status?: { readonly phase?: string };
 };

@@ -1,7 +1,7 @@
 // Checks that the pods which should have a sidecar have one.
 
 import { didYouMean } from '../../core/policy/did-you-mean.ts';
-import type { Labels } from '../../core/policy/value/selector.ts';
+import type { LabelSet } from '../../core/policy/value/selector.ts';
 import { type Injection, injectSidecar, UNGOVERNED } from '../../operator/inject/injection.ts';
 import type { InjectionSettings } from '../../operator/inject/injection-settings.ts';
 import { POD_KEYS, readPodKey } from '../../operator/inject/pod-keys.ts';
@@ -125,7 +125,7 @@ const past: Check = {
 
 export const INJECTION_CHECKS: readonly Check[] = [misspelt, notLabelled, olderThanLabel, skipped, past];
 
-function misspeltLabel(labels: Labels): string | undefined {
+function misspeltLabel(labels: LabelSet): string | undefined {
   if (labels[LABEL] !== undefined)
     return readPodKey(POD_KEYS.injectLabel, labels)?.kind === 'invalid' ? LABEL : undefined;
   return Object.keys(labels).find((key) => didYouMean(key, [LABEL], MAX_EDITS) !== undefined);
@@ -146,7 +146,7 @@ export function decide(cluster: ClusterSnapshot, pod: PodResource): Injection {
   return injectSidecar(pod, { namespace, namespaceLabels: labelsOf(cluster, namespace) }, SETTINGS);
 }
 
-function labelsOf({ namespaces }: ClusterSnapshot, namespace: string | undefined): Labels {
+function labelsOf({ namespaces }: ClusterSnapshot, namespace: string | undefined): LabelSet {
   return namespaces.find(({ metadata }) => metadata.name === namespace)?.metadata.labels ?? {};
 }
 

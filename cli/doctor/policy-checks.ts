@@ -2,7 +2,7 @@
 
 import { listOf, mapOf } from '../../core/common/plain-value.ts';
 import { didYouMean } from '../../core/policy/did-you-mean.ts';
-import { type Labels, type Selector, toSelectorText } from '../../core/policy/value/selector.ts';
+import { type LabelSet, type Selector, toSelectorText } from '../../core/policy/value/selector.ts';
 import { warnAboutPartitions } from '../../core/policy/warnings/partition-warnings.ts';
 import { TOOLS_PAGE, warnAboutTools } from '../../core/policy/warnings/tool-warnings.ts';
 import { POD_KEYS, readPodKey } from '../../operator/inject/pod-keys.ts';
@@ -116,7 +116,7 @@ function findIdleRules(
 type Typo = { readonly key: string; readonly meant: readonly [key: string, value: string] };
 
 /** Finds the first requirement that no pod meets and that is close to a label which pods have. */
-function findTypo(selector: Selector, pods: readonly Labels[]): Typo | undefined {
+function findTypo(selector: Selector, pods: readonly LabelSet[]): Typo | undefined {
   for (const requirement of selector) {
     if (
       requirement.operator !== 'In' ||

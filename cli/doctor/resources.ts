@@ -1,7 +1,7 @@
 // Types of the Kubernetes resources that the checks read. They are raw JSON of the API server, and only the fields in
 // use are declared.
 
-import type { Labels } from '../../core/policy/value/selector.ts';
+import type { LabelSet } from '../../core/policy/value/selector.ts';
 import type { Container, Pod, PodSpec } from '../../operator/inject/pod.ts';
 
 export type NamedResource = {
@@ -13,7 +13,7 @@ export type NamedResource = {
   };
 };
 
-export type LabelledResource = NamedResource & { readonly metadata: { readonly labels?: Labels } };
+export type LabelledResource = NamedResource & { readonly metadata: { readonly labels?: LabelSet } };
 
 export type PodResource = LabelledResource &
   Pick<Pod, 'metadata'> & {

@@ -4,11 +4,11 @@ import { UNKNOWN } from '../../core/call/call.ts';
 import { toUsd } from '../../core/call/usd.ts';
 import { toTimestamp } from '../../core/common/timestamp.ts';
 import { type Now, parseSpan } from '../../core/history/time-span.ts';
-import type { Group, ReportRow } from '../../core/history/usage-report.ts';
+import type { ReportGroup, ReportRow } from '../../core/history/usage-report.ts';
 import { toCsv } from './csv.ts';
 
 /** There is one charge for each combination of these groups. */
-export const FOCUS_GROUPS: readonly Group[] = [
+export const FOCUS_GROUPS: readonly ReportGroup[] = [
   'day',
   'namespace',
   'agent',

@@ -3,15 +3,15 @@
 import { DIMENSIONS } from '../../core/history/hour-sum.ts';
 import { type Now, parseSpan, SPAN_HINT, spanAt, TIME_STEPS } from '../../core/history/time-span.ts';
 import type { Span } from '../../core/history/usage-history.ts';
-import type { Group } from '../../core/history/usage-report.ts';
+import type { ReportGroup } from '../../core/history/usage-report.ts';
 import { Problem } from '../../runtime/problem.ts';
 import { boolean, type SettingParser, string } from '../../runtime/setting-parsers.ts';
 import type { SettingsOf } from '../../runtime/settings.ts';
 import { FOCUS_GROUPS } from './focus.ts';
 
-const GROUPS: readonly Group[] = [...DIMENSIONS, ...TIME_STEPS];
+const GROUPS: readonly ReportGroup[] = [...DIMENSIONS, ...TIME_STEPS];
 
-function groupList(): SettingParser<readonly Group[]> {
+function groupList(): SettingParser<readonly ReportGroup[]> {
   const hint = `some of ${GROUPS.join(', ')}, with commas`;
   return {
     ...{ form: 'NAME,...', hint, secret: false },
@@ -52,7 +52,7 @@ const FORMS = ['json', 'csv', 'focus'] as const;
 export type UsageRequest = {
   readonly now: Now;
   readonly span: Span;
-  readonly groups: readonly Group[];
+  readonly groups: readonly ReportGroup[];
   readonly form: (typeof FORMS)[number] | 'table';
 };
 

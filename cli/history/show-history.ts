@@ -3,7 +3,7 @@
 import { toUsd } from '../../core/call/usd.ts';
 import { isTimeZone } from '../../core/common/calendar.ts';
 import { toTimestamp } from '../../core/common/timestamp.ts';
-import { type Amounts, sumAmounts } from '../../core/history/hour-sum.ts';
+import { sumAmounts, type UsageAmounts } from '../../core/history/hour-sum.ts';
 import { type Now, spanAt } from '../../core/history/time-span.ts';
 import type { HistoryQuery } from '../../core/history/usage-history.ts';
 import { type ReportRow, toHistoryGroups, toReport } from '../../core/history/usage-report.ts';
@@ -51,7 +51,15 @@ export async function showHistory(
 }
 
 /** `usd` is an exact decimal string. */
-function toFigures({ calls, held, denied, askedTools, inputTokens, outputTokens, spendMicros }: Amounts) {
+function toFigures({
+  calls,
+  held,
+  denied,
+  askedTools,
+  inputTokens,
+  outputTokens,
+  spendMicros,
+}: UsageAmounts) {
   return { calls, held, denied, askedTools, inputTokens, outputTokens, usd: toUsd(spendMicros) };
 }
 
@@ -59,12 +67,12 @@ function toCells({ values, amounts }: ReportRow): string[] {
   return [...values, ...Object.values(toFigures(amounts)).map(String)];
 }
 
-function totalOf(rows: readonly ReportRow[]): Amounts {
+function totalOf(rows: readonly ReportRow[]): UsageAmounts {
   return sumAmounts(rows.map(({ amounts }) => amounts));
 }
 
 function toJson(rows: readonly ReportRow[], { span, groups }: UsageRequest, { timeZone }: Now): string {
-  const toData = (amounts: Amounts) => ({ ...toFigures(amounts), spendMicros: amounts.spendMicros });
+  const toData = (amounts: UsageAmounts) => ({ ...toFigures(amounts), spendMicros: amounts.spendMicros });
   const report = {
     ...{ from: toTimestamp(span.fromMs), to: toTimestamp(span.toMs), timeZone, by: groups },
     rows: rows.map(({ values, amounts }) => ({

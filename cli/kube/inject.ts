@@ -1,6 +1,6 @@
 // `kubectl flyball inject -f FILE`: adds the sidecar to workloads, with the settings of the cluster's installation.
 
-import type { Labels } from '../../core/policy/value/selector.ts';
+import type { LabelSet } from '../../core/policy/value/selector.ts';
 import { boundsIn } from '../../operator/inject/namespace-bounds.ts';
 import { Problem } from '../../runtime/problem.ts';
 import type { LabelledResource } from '../doctor/resources.ts';
@@ -32,7 +32,7 @@ export const clusterInject = clusterCommand({
       readBounds(kubectl),
       settings.namespace ?? kubectl.currentNamespace(),
     ]);
-    const labels = new Map<string, Labels>(
+    const labels = new Map<string, LabelSet>(
       namespaces.map(({ metadata }) => [metadata.name, metadata.labels ?? {}]),
     );
     return injectFile(file, terminal, {

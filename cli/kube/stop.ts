@@ -6,7 +6,7 @@ import { boolean } from '../../runtime/setting-parsers.ts';
 import type { Invocation } from '../command/command.ts';
 import { LIST_FLAGS, liftStop, listStops, makeStop, type StopActor } from '../stop/stop-actions.ts';
 import { END_FLAGS, readEnd, readTarget, TARGET_FLAGS } from '../stop/stop-flags.ts';
-import { controlKeeper } from '../stop/stop-keeper.ts';
+import { controlStops } from '../stop/stop-keeper.ts';
 import { toTargetFlags } from '../stop/stop-words.ts';
 import { clusterCommand } from './cluster-command.ts';
 import { KUBECTL_SETTINGS, Kubectl } from './kubectl.ts';
@@ -48,7 +48,7 @@ async function actOn(
     kubectl.currentUser(),
   ]);
   return withReadyOperator(kubectl, (health) =>
-    act({ by, store: controlKeeper(health), terminal, toResume }, target),
+    act({ by, store: controlStops(health), terminal, toResume }, target),
   );
 }
 
@@ -106,7 +106,7 @@ export const clusterStops = clusterCommand({
         `unexpected argument "${words[0]}". To stop an agent: kubectl flyball stop`,
       );
     return withReadyOperator(new Kubectl(settings), (health) =>
-      listStops(controlKeeper(health), settings, terminal),
+      listStops(controlStops(health), settings, terminal),
     );
   },
 });

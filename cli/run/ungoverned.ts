@@ -2,7 +2,7 @@
 
 import { PROVIDERS } from '../../sidecar/protocol/providers.ts';
 import type { UsageRow } from '../../sidecar/records/usage-totals.ts';
-import { leadOfCommand } from '../../wire/clients.ts';
+import { setupHintOf } from '../../wire/clients.ts';
 
 const VARIABLES = PROVIDERS.flatMap(({ baseUrlVariables }) => baseUrlVariables.slice(0, 1));
 
@@ -10,7 +10,7 @@ const VARIABLES = PROVIDERS.flatMap(({ baseUrlVariables }) => baseUrlVariables.s
 export function describeUngoverned(words: readonly string[], usage: readonly UsageRow[]): string {
   // A wrong path and a WebSocket are denied before an upstream is known, so they do not count.
   if (usage.some(({ admitted, upstream }) => admitted > 0 || upstream !== 'unknown')) return '';
-  return `flyball: nothing was governed: ${leadOfCommand(words) ?? usualLead()}\n`;
+  return `flyball: nothing was governed: ${setupHintOf(words) ?? usualLead()}\n`;
 }
 
 /** Built lazily: loading the locale data takes 50 ms and some memory. */

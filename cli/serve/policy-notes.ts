@@ -4,7 +4,7 @@ import { policyLabel } from '../../core/denial/denial.ts';
 import { type Selectable, selects } from '../../core/policy/plan.ts';
 import type { Policy } from '../../core/policy/policy.ts';
 import type { PolicyLoad } from '../../core/policy/policy-source.ts';
-import { holdsFor, type Labels, type Selector, toSelectorText } from '../../core/policy/value/selector.ts';
+import { holdsFor, type LabelSet, type Selector, toSelectorText } from '../../core/policy/value/selector.ts';
 import { agentLabels } from '../../sidecar/settings/agent-labels.ts';
 import type { SidecarSettings } from '../../sidecar/settings/settings.ts';
 import type { SidecarParts } from '../../sidecar/sidecar-parts.ts';
@@ -92,7 +92,7 @@ function describeLoaded(
 
 /** The labels that the policy requires and this sidecar lacks, with the flags that set them. */
 function missing(policy: Policy, { labels, namespaceLabels }: Selectable): string[] {
-  const wanted = (selector: Selector, given: Labels): string =>
+  const wanted = (selector: Selector, given: LabelSet): string =>
     toSelectorText(selector.filter((requirement) => !holdsFor([requirement], given)));
   const agent = wanted(policy.selector, labels);
   const namespace = wanted(policy.namespaceSelector, namespaceLabels);

@@ -8,7 +8,7 @@ import type { Reach } from '../../core/policy/plan.ts';
 import type { Policy } from '../../core/policy/policy.ts';
 import { type Arrival, ArrivalOrder } from '../../core/simulate/arrival-order.ts';
 import { OutcomeSums } from '../../core/simulate/outcome-sums.ts';
-import type { CallUse } from '../../core/simulate/simulated-call.ts';
+import type { SimulatedUse } from '../../core/simulate/simulated-call.ts';
 import { SimulationPlan } from '../../core/simulate/simulation-plan.ts';
 import type { PriceLookup } from '../../sidecar/meter/price-lookup.ts';
 import type { DecisionLine, SettleLine } from '../../sidecar/records/log-line.ts';
@@ -53,7 +53,7 @@ export type Replay = {
 /** A call that is logged at most this much too late is replayed late. A call beyond that is skipped as out of order. */
 const MAX_LATE_MS = 60_000;
 
-const NO_USE: CallUse = { usage: undefined, costMicros: 0, durationMs: 0, isSent: true };
+const NO_USE: SimulatedUse = { usage: undefined, costMicros: 0, durationMs: 0, isSent: true };
 
 /** Undefined if the logs have no allowed call. Throws a Problem (NOT_FOUND) for a file that cannot be read. */
 export async function replayLogs(
@@ -154,7 +154,7 @@ function toCall(line: DecisionLine): Call {
   };
 }
 
-function toUse(line: SettleLine): Omit<CallUse, 'durationMs'> {
+function toUse(line: SettleLine): Omit<SimulatedUse, 'durationMs'> {
   const usage = {
     inputTokens: toAmount(line.inputTokens, 0),
     cacheReadTokens: toAmount(line.cacheReadTokens, 0),

@@ -2,7 +2,7 @@
 
 import { policyLabel } from '../../core/denial/denial.ts';
 import type { Policy } from '../../core/policy/policy.ts';
-import type { Cause } from '../../core/simulate/simulated-call.ts';
+import type { OutcomeCause } from '../../core/simulate/simulated-call.ts';
 import type { UnjudgedRule } from '../../core/simulate/unjudged-rules.ts';
 import { quoted, type ReportBlock } from './report.ts';
 
@@ -20,7 +20,7 @@ export function shadowNotes(policies: readonly Policy[]): string[] {
 }
 
 /** The names of the limits of these policies that are not in `used`. */
-export function unusedLimits(policies: readonly Policy[], used: readonly Cause[]): string[] {
+export function unusedLimits(policies: readonly Policy[], used: readonly OutcomeCause[]): string[] {
   const usedNames = new Set(used.map(({ policy, limit }) => `${policy}\n${limit}`));
   return policies
     .flatMap((policy) => policy.limits.map(({ name }) => ({ policy: policyLabel(policy), limit: name })))
@@ -28,6 +28,6 @@ export function unusedLimits(policies: readonly Policy[], used: readonly Cause[]
     .map(toName);
 }
 
-export function toName({ policy, limit }: Cause): string {
+export function toName({ policy, limit }: OutcomeCause): string {
   return `${quoted(limit)} of ${quoted(policy)}`;
 }

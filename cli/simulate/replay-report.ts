@@ -5,7 +5,7 @@ import { ToolPolicies } from '../../core/decide/tool-policies.ts';
 import { policyLabel } from '../../core/denial/denial.ts';
 import { planPolicySet } from '../../core/policy/plan.ts';
 import type { Policy } from '../../core/policy/policy.ts';
-import { type AgentName, byHarm, type Figures } from '../../core/simulate/outcome-sums.ts';
+import { byHarm, type Figures, type SimulatedAgent } from '../../core/simulate/outcome-sums.ts';
 import { holdsIn, NO_LABELS, toJudged } from '../../core/simulate/simulation-plan.ts';
 import { unjudgedRules } from '../../core/simulate/unjudged-rules.ts';
 import { toDuration } from '../terminal/duration.ts';
@@ -69,7 +69,7 @@ function toVerdict({ calls, denied, held, changed }: Figures): string {
 /** A table of agents, and a table of the limits that held, denied or changed each agent's calls. */
 function tablesOf({ sums: { agents, total } }: Replay): ReportBlock[] {
   const isAlone = agents.every(({ namespace }) => namespace === agents[0]?.namespace);
-  const nameOf = ({ namespace, agent }: AgentName): string =>
+  const nameOf = ({ namespace, agent }: SimulatedAgent): string =>
     isAlone || namespace === '' ? agent : `${namespace}/${agent}`;
   const changes = total.changed > 0;
   const head = [

@@ -12,14 +12,14 @@ import { costMicros } from '../../core/price/bill.ts';
 import { type AnomalyPlan, planAnomaly } from '../../core/runaway/anomaly-plan.ts';
 import { fingerprintOf } from '../../core/runaway/fingerprint.ts';
 import { QUARANTINE_MS } from '../../core/runaway/quarantine.ts';
-import { RunawayRules, type SeenCall } from '../../core/runaway/runaway-rules.ts';
+import { type HashedCall, RunawayRules } from '../../core/runaway/runaway-rules.ts';
 import {
-  type Cause,
   causeOfDenial,
   causeOfField,
   causeOfRule,
-  type Outcome,
+  type OutcomeCause,
   type SimulatedCall,
+  type SimulatedOutcome,
 } from '../../core/simulate/simulated-call.ts';
 import { NO_LABELS, SimulationPlan, toJudged } from '../../core/simulate/simulation-plan.ts';
 import type { PriceLookup } from '../../sidecar/meter/price-lookup.ts';
@@ -47,7 +47,7 @@ export type Loop = 'repeats' | 'varies';
 /** How long the agent has run, and the calls that were allowed by then with their cost. */
 export type RunawaySpend = { readonly afterMs: number; readonly calls: number; readonly costMicros: number };
 
-export type RunawayEvent = RunawaySpend & Cause;
+export type RunawayEvent = RunawaySpend & OutcomeCause;
 
 /** The first time of each event in the simulated month; undefined if the event never happens. */
 export type RunawayCourse = {
@@ -63,11 +63,11 @@ export type RunawayCourse = {
    */
   readonly stopped: (RunawayEvent & { readonly resumesAfterMs: number | undefined }) | undefined;
   /** If the agent is not stopped: the first long-term budget that it would exhaust at its rate so far. */
-  readonly outlook: (Cause & { readonly afterMs: number }) | undefined;
+  readonly outlook: (OutcomeCause & { readonly afterMs: number }) | undefined;
   /** At each of HORIZONS_MS. */
   readonly spent: readonly RunawaySpend[];
   /** The limits that count its calls. */
-  readonly limits: readonly Cause[];
+  readonly limits: readonly OutcomeCause[];
 };
 
 const HOUR_MS = 3_600_000;
@@ -215,7 +215,7 @@ class RunawayAgent {
     return this.#world.sidecar.wallMs - this.#startMs;
   }
 
-  #moment(cause: Cause, afterMs = this.#nowMs): RunawayEvent {
+  #moment(cause: OutcomeCause, afterMs = this.#nowMs): RunawayEvent {
     return { ...cause, afterMs, calls: this.#calls, costMicros: this.#costMicros };
   }
 
@@ -223,7 +223,7 @@ class RunawayAgent {
   #call(): void {
     const { sidecar, caller, anomaly } = this.#world;
     const turn = { length: 1 + 2 * this.#calls, news: this.#calls === 0 ? [] : SAME_RESULT };
-    const seen: SeenCall = { conversation: 1, target: 1, turn, lineage: undefined };
+    const seen: HashedCall = { conversation: 1, target: 1, turn, lineage: undefined };
     const verdict = anomaly && this.#rules.judge(seen, this.#nowMs, anomaly.action === 'Quarantine');
     if (anomaly === undefined || verdict?.rule !== 'nothing_new' || verdict.act === 'note') {
       this.#offer();
@@ -244,7 +244,7 @@ class RunawayAgent {
     sidecar.offer(given, caller, (outcome) => this.#decided(outcome));
   }
 
-  #decided(outcome: Outcome): void {
+  #decided(outcome: SimulatedOutcome): void {
     const { sidecar, given } = this.#world;
     const { heldBy, heldMs, rules } = outcome;
     for (const rule of rules) this.#limits.add(rule);

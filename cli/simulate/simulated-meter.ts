@@ -11,9 +11,9 @@ import { actualOf, UNSENT } from '../../core/decide/settlement.ts';
 import { Estimator } from '../../core/estimate/estimator.ts';
 import { costMicros as priced } from '../../core/price/bill.ts';
 import type { Price } from '../../core/price/price-table.ts';
-import type { CallUse, SimulatedCall } from '../../core/simulate/simulated-call.ts';
-import { NOTHING_SAID } from '../../sidecar/http-proxy/caller.ts';
-import type { MeteredProgress, MeteredRequest } from '../../sidecar/meter/meter.ts';
+import type { SimulatedCall, SimulatedUse } from '../../core/simulate/simulated-call.ts';
+import { NO_FACTS } from '../../sidecar/http-proxy/caller.ts';
+import type { MeteredProgress, MeterRequestFacts } from '../../sidecar/meter/meter.ts';
 import { createModelMeter } from '../../sidecar/meter/model-meter.ts';
 import type { PriceLookup } from '../../sidecar/meter/price-lookup.ts';
 import { ToolMeter } from '../../sidecar/meter/tool-meter.ts';
@@ -32,7 +32,7 @@ export type SimulatedCharge = Pick<DecideRequest, 'call' | 'cost' | 'metering' |
 const BYTES_PER_TOKEN = 4;
 
 /** A request for one completion, whose output cap a strict limit may lower. */
-const REQUEST: MeteredRequest = {
+const REQUEST: MeterRequestFacts = {
   stream: false,
   background: false,
   body: undefined,
@@ -70,13 +70,13 @@ export class SimulatedMeter {
     };
   }
 
-  #openModel(call: Call, use: CallUse, model: string): SimulatedCharge {
+  #openModel(call: Call, use: SimulatedUse, model: string): SimulatedCharge {
     const { usage, isSent } = use;
     const proseBytes = usage === undefined ? 0 : BYTES_PER_TOKEN * wholeInputTokens(usage);
     const features = { proseBytes, codeBytes: 0, nonAsciiBytes: 0, messages: 1, media: 0, tools: 0 };
     const price = model === call.model ? priceAsLogged(this.#priceOf(model), use) : this.#priceOf(model);
     const meter = createModelMeter(this.#estimator, () => price);
-    const metered = meter.open({ ...NOTHING_SAID, kind: 'LLM', model, features }, REQUEST, call.agent);
+    const metered = meter.open({ ...NO_FACTS, kind: 'LLM', model, features }, REQUEST, call.agent);
     const under = (cap = Number.POSITIVE_INFINITY): Usage | undefined =>
       usage !== undefined && cap < usage.outputTokens ? { ...usage, outputTokens: cap } : usage;
     const costMicros = (cap: number | undefined): number => {
@@ -126,7 +126,7 @@ const FLAT_PRICE: Price = {
  * Scales the price so that the call costs what the log says. Its sidecar may have had other prices, or the call another
  * tier.
  */
-function priceAsLogged(listed: Price | undefined, { usage, costMicros }: CallUse): Price | undefined {
+function priceAsLogged(listed: Price | undefined, { usage, costMicros }: SimulatedUse): Price | undefined {
   if (usage === undefined || costMicros === 0) return listed;
   const listedMicros = listed === undefined ? 0 : priced(listed, usage);
   if (listedMicros === costMicros) return listed;

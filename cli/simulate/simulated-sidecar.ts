@@ -18,10 +18,10 @@ import type { LimitRule } from '../../core/policy/plan.ts';
 import type { HeldCall } from '../../core/queue/hold-queue.ts';
 import { Agenda } from '../../core/simulate/agenda.ts';
 import {
-  type Cause,
   causeOfRule,
-  type Outcome,
+  type OutcomeCause,
   type SimulatedCall,
+  type SimulatedOutcome,
 } from '../../core/simulate/simulated-call.ts';
 import type { SimulationPlan } from '../../core/simulate/simulation-plan.ts';
 import { DECIDER_BOUNDS } from '../../sidecar/bounds.ts';
@@ -41,11 +41,11 @@ type Attempt = {
   readonly caller: Caller;
   readonly arrivedMs: number;
   readonly countedBy: readonly string[] | undefined;
-  readonly decided: (outcome: Outcome) => void;
+  readonly decided: (outcome: SimulatedOutcome) => void;
   metered: SimulatedCharge;
   offers: readonly ModelOffer[];
-  heldBy: Cause | undefined;
-  changedBy: Cause | undefined;
+  heldBy: OutcomeCause | undefined;
+  changedBy: OutcomeCause | undefined;
 };
 
 /**
@@ -116,7 +116,7 @@ export class SimulatedSidecar {
   }
 
   /** A call arrives now. `decided` is called once, now or when time has moved on. */
-  offer(given: SimulatedCall, caller: Caller, decided: (outcome: Outcome) => void): void {
+  offer(given: SimulatedCall, caller: Caller, decided: (outcome: SimulatedOutcome) => void): void {
     this.#topUp();
     const attempt: Attempt = {
       given,

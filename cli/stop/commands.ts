@@ -7,7 +7,7 @@ import { reportingProblems } from '../command/problem-command.ts';
 import { systemUser } from '../command/system-user.ts';
 import { LIST_FLAGS, liftStop, listStops, makeStop, type StopActor } from './stop-actions.ts';
 import { END_FLAGS, readEnd, readTarget, TARGET_FLAGS } from './stop-flags.ts';
-import { controlKeeper, machineStops } from './stop-keeper.ts';
+import { controlStops, machineStops } from './stop-keeper.ts';
 import { toTargetFlags } from './stop-words.ts';
 
 const PLACE = {
@@ -25,7 +25,7 @@ function actorOf({
   const place = control === undefined ? '' : ` --control ${control.origin}`;
   return {
     by: systemUser(),
-    store: control === undefined ? machineStops(terminal) : controlKeeper(control),
+    store: control === undefined ? machineStops(terminal) : controlStops(control),
     terminal,
     toResume: (target) => `flyball resume ${toTargetFlags(target)}${place}`,
   };

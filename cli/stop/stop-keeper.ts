@@ -86,7 +86,7 @@ function toQuery(act: StopAct): URLSearchParams {
 }
 
 /** The stops of a control plane, by the health address of one of its replicas. */
-export function controlKeeper(control: URL): StopStore {
+export function controlStops(control: URL): StopStore {
   const list = async (path: string): Promise<StopAct[]> =>
     parseActs(replicaBody(await getView(control, path), control, 'stops'));
   return {

@@ -2,7 +2,7 @@
 
 import type { Unit } from '../../core/call/unit.ts';
 import { type SuggestedLimit, suggestLimits, unitsLeftOut } from '../../core/suggest/suggestion.ts';
-import type { ProfileCounts, UseProfile, UseSeen } from '../../core/suggest/use-profile.ts';
+import type { ProfileCounts, UseDistribution, UseProfile } from '../../core/suggest/use-profile.ts';
 import { Problem } from '../../runtime/problem.ts';
 import { boolean, type SettingParser } from '../../runtime/setting-parsers.ts';
 import type { SettingsOf } from '../../runtime/settings.ts';
@@ -131,7 +131,7 @@ function warningsOf(profile: UseProfile, limits: readonly SuggestedLimit[]): str
   return [...thinWarnings(seen), ...meterWarnings(counts, unitsLeftOut(profile)), ...lossWarnings(counts)];
 }
 
-function thinWarnings(seen: readonly UseSeen[]): string[] {
+function thinWarnings(seen: readonly UseDistribution[]): string[] {
   const thin = seen.filter(isThin);
   if (thin.length === 0) return [];
   const least = Math.min(...thin.map(({ windows }) => windows));

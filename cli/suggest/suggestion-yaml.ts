@@ -4,7 +4,7 @@ import type { Unit } from '../../core/call/unit.ts';
 import type { KeyKind } from '../../core/suggest/observed-call.ts';
 import { roundUp, writeAmount } from '../../core/suggest/readable-amount.ts';
 import type { SuggestedLimit, SuggestedRate } from '../../core/suggest/suggestion.ts';
-import type { UseSeen } from '../../core/suggest/use-profile.ts';
+import type { UseDistribution } from '../../core/suggest/use-profile.ts';
 
 /** With fewer windows than this, the 99th percentile equals the maximum. */
 const THIN_WINDOWS = 100;
@@ -43,7 +43,7 @@ export function suggestionYaml(tenant: string, limits: readonly SuggestedLimit[]
 }
 
 /** Whether there are too few windows for a meaningful percentile. */
-export function isThin({ windows }: UseSeen): boolean {
+export function isThin({ windows }: UseDistribution): boolean {
   return windows < THIN_WINDOWS;
 }
 
@@ -66,7 +66,7 @@ function rateLines(unit: Unit, { windowMs, limit, burst, seen }: SuggestedRate):
   ];
 }
 
-function seenText(unit: Unit, seen: UseSeen): string {
+function seenText(unit: Unit, seen: UseDistribution): string {
   const write = (steps: number): string => writeAmount(unit, steps).replaceAll('"', '');
   // A percentile is accurate to 4 %, so more digits would mislead.
   const amount = (steps: number): string => write(Math.min(roundUp(steps), seen.max));

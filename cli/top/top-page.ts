@@ -2,7 +2,7 @@
 
 import { toUsd } from '../../core/call/usd.ts';
 import type { KeyView, LimitView } from '../../core/view/limit-view.ts';
-import type { Bound } from '../../operator/shares-view.ts';
+import type { ShareBound } from '../../operator/shares-view.ts';
 import { toPrintable } from '../../runtime/printable.ts';
 import type { AgentView, TopView } from '../../sidecar/views/top-view.ts';
 import { type TableShape, tableLines } from '../terminal/table.ts';
@@ -78,7 +78,7 @@ export function keyOf({ key, verifiedUser }: Pick<KeyView, 'key' | 'verifiedUser
 }
 
 /** The unit of a limit, followed by its window or calendar period if it has one. */
-export function boundOf({ unit, windowSeconds, period }: Bound): string {
+export function boundOf({ unit, windowSeconds, period }: ShareBound): string {
   if (period !== undefined) return `${unit}/${period}`;
   return windowSeconds === 0 ? unit : `${unit}/${windowOf(windowSeconds)}`;
 }

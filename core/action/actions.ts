@@ -1,7 +1,7 @@
 // The predefined actions of `restrictedActions`, and the tool names and shell commands by which each is recognized.
 
 export const ACTIONS = ['DeleteFiles', 'SendMail', 'MakePayments', 'ForcePush'] as const;
-export type Action = (typeof ACTIONS)[number];
+export type RestrictedAction = (typeof ACTIONS)[number];
 
 type ActionSet = {
   /** Completes "does not allow". */
@@ -16,7 +16,7 @@ type ActionSet = {
   isDoneBy(program: string, args: readonly string[]): boolean;
 };
 
-export const ACTION_SETS: Readonly<Record<Action, ActionSet>> = {
+export const ACTION_SETS: Readonly<Record<RestrictedAction, ActionSet>> = {
   DeleteFiles: {
     what: 'deleting files',
     tools: [
@@ -63,13 +63,13 @@ export const ACTION_SETS: Readonly<Record<Action, ActionSet>> = {
  * True if a tool's name ends with words for this action. `gmail.sendEmail` matches `send_email`; `undelete_file` does
  * not match `delete_file`.
  */
-export function isNameOf(action: Action, name: string): boolean {
+export function isNameOf(action: RestrictedAction, name: string): boolean {
   const words = `_${name.replaceAll(/[-._]+|(?<=[a-z])(?=[A-Z])/g, '_').toLowerCase()}`;
   return ENDINGS.get(action)?.test(words) === true;
 }
 
 // Paths arrive in lower case, so the words of `sendEmail` may have nothing between them.
-const ENDINGS: ReadonlyMap<Action, RegExp> = new Map(
+const ENDINGS: ReadonlyMap<RestrictedAction, RegExp> = new Map(
   ACTIONS.map((action) => [
     action,
     new RegExp(`_(${ACTION_SETS[action].tools.join('|').replaceAll('_', '_?')})$`),

@@ -1,7 +1,7 @@
 // Finds the actions of tools whose effect depends on their arguments: shells, patches and pushes.
 
 import type { Call } from '../call/call.ts';
-import { ACTIONS, type Action } from './actions.ts';
+import { ACTIONS, type RestrictedAction } from './actions.ts';
 import { actionsOfCommand, actionsOfLine, actionsOfPatch } from './shell-actions.ts';
 
 type Arguments = NonNullable<Call['args']>;
@@ -11,8 +11,8 @@ type ArgumentReader = {
   /** Globs of tool names. */
   readonly tools: readonly string[];
   /** What such tools can do. */
-  readonly actions: readonly Action[];
-  actionsOf(args: Arguments): readonly Action[];
+  readonly actions: readonly RestrictedAction[];
+  actionsOf(args: Arguments): readonly RestrictedAction[];
 };
 
 /** Most characters of one call's commands that are parsed. A longer call counts as all actions. */
@@ -58,7 +58,7 @@ function actionsOfShell({
   script,
   input,
   chars,
-}: Arguments): readonly Action[] {
+}: Arguments): readonly RestrictedAction[] {
   const lines = textsOf([command, cmd, script, input, chars].concat(commands));
   const words = textsOf(
     [command, cmd].find(Array.isArray) ?? (Array.isArray(args) ? [command, ...args] : []),
@@ -74,7 +74,7 @@ function textsOf(values: readonly unknown[]): string[] {
 
 /** Memoizes by arguments, because each action of each policy checks the same ones. */
 function once(actionsOf: ArgumentReader['actionsOf']): ArgumentReader['actionsOf'] {
-  const known = new WeakMap<Arguments, readonly Action[]>();
+  const known = new WeakMap<Arguments, readonly RestrictedAction[]>();
   return (args) => {
     const actions = known.get(args) ?? actionsOf(args);
     known.set(args, actions);

@@ -1,7 +1,7 @@
 // Finds the actions that a shell command performs, directly or through commands that it starts. A command that cannot
 // be parsed counts as all actions.
 
-import { ACTION_SETS, ACTIONS, type Action } from './actions.ts';
+import { ACTION_SETS, ACTIONS, type RestrictedAction } from './actions.ts';
 import { readShellLine, type ShellCommand } from './shell-line.ts';
 
 /** The deepest nesting of commands that start each other, as in `sudo env sh -c`. */
@@ -61,18 +61,18 @@ const RUNNERS: ReadonlyMap<string, RegExp> = new Map(
 );
 
 /** The actions of all commands in a line, with duplicates. */
-export function actionsOfLine(line: string, depth = 0): readonly Action[] {
+export function actionsOfLine(line: string, depth = 0): readonly RestrictedAction[] {
   return readShellLine(line)?.flatMap((command) => actionsOfCommand(command, depth)) ?? ACTIONS;
 }
 
 /** The actions of one command, with duplicates. */
-export function actionsOfCommand({ words, inputs }: ShellCommand, depth = 0): readonly Action[] {
+export function actionsOfCommand({ words, inputs }: ShellCommand, depth = 0): readonly RestrictedAction[] {
   if (depth > MAX_DEPTH) return ACTIONS;
   const [path = '', ...args] = from(words, (word) => !PRELUDE.test(word));
   const program = programOf(path);
   if (program === 'apply_patch') return [...args, ...inputs].flatMap(actionsOfPatch);
   if (asksForHelp(program === 'git' ? args.slice(1) : args)) return [];
-  const isDone = (action: Action): boolean =>
+  const isDone = (action: RestrictedAction): boolean =>
     ACTION_SETS[action].programs.includes(program) || ACTION_SETS[action].isDoneBy(program, args);
   return [
     ...ACTIONS.filter(isDone),
@@ -82,13 +82,13 @@ export function actionsOfCommand({ words, inputs }: ShellCommand, depth = 0): re
 }
 
 /** Some programs take a whole line instead of a program, as in `trap 'rm a' EXIT`. */
-function actionsOfStarted(command: ShellCommand, depth: number): readonly Action[] {
+function actionsOfStarted(command: ShellCommand, depth: number): readonly RestrictedAction[] {
   const [first = ''] = command.words;
   return [...actionsOfCommand(command, depth), ...(first.includes(' ') ? actionsOfLine(first, depth) : [])];
 }
 
 /** The actions of a patch in the format of `apply_patch`. */
-export function actionsOfPatch(patch: string): readonly Action[] {
+export function actionsOfPatch(patch: string): readonly RestrictedAction[] {
   return /^[ \t]*\*\*\* Delete File:/m.test(patch) ? ['DeleteFiles'] : [];
 }
 

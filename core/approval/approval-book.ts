@@ -2,15 +2,25 @@
 // The caller applies one step at a time, and stores the new list before it returns the result.
 
 import { parseAmount } from '../policy/value/amount.ts';
-import { type Approval, type PersonAnswer, type Question, REQUEST_MS, type Verdict } from './approval.ts';
+import {
+  type Approval,
+  type ApprovalVerdict,
+  type PersonAnswer,
+  type Question,
+  REQUEST_MS,
+} from './approval.ts';
 
-export type Book = readonly Approval[];
+export type ApprovalList = readonly Approval[];
 
 /**
  * `book` is the new list, or the same object if nothing has changed.
  * `answered` is the newly answered request, for the audit record.
  */
-export type Step<Result> = { readonly book: Book; readonly result: Result; readonly answered?: Approval };
+export type ApprovalStep<Result> = {
+  readonly book: ApprovalList;
+  readonly result: Result;
+  readonly answered?: Approval;
+};
 
 /** The most open requests in a list, and of one agent in it. */
 export const MAX_OPEN = 64;
@@ -42,7 +52,11 @@ export type AnswerOutcome =
   | { readonly outcome: 'invalid' | 'failed'; readonly problem: string };
 
 /** Opens a request unless one exists. The approval of a tool call goes only to the first claim. */
-export function consult(stored: Book, asked: Consultation, wallMs: number): Step<Verdict> {
+export function consult(
+  stored: ApprovalList,
+  asked: Consultation,
+  wallMs: number,
+): ApprovalStep<ApprovalVerdict> {
   const book = withoutEnded(stored, wallMs);
   const own = book.filter(({ subject }) => subject === asked.subject);
   const inState = (wanted: Approval['state']) => own.find(({ state }) => state === wanted);
@@ -60,7 +74,11 @@ export function consult(stored: Book, asked: Consultation, wallMs: number): Step
   return open === undefined ? openRequest(book, asked, wallMs) : toStep(book, 'open', open);
 }
 
-function openRequest(book: Book, { question, subject, id }: Consultation, wallMs: number): Step<Verdict> {
+function openRequest(
+  book: ApprovalList,
+  { question, subject, id }: Consultation,
+  wallMs: number,
+): ApprovalStep<ApprovalVerdict> {
   const open = book.filter(({ state }) => state === 'open');
   // Cluster budgets have one list for all namespaces, and each namespace can name many agents. So count by namespace.
   const isOfCluster = question.budget !== undefined && question.policy.startsWith('/');
@@ -78,7 +96,7 @@ function openRequest(book: Book, { question, subject, id }: Consultation, wallMs
 }
 
 /** Returns an approval whose call was never made, so that a retry can use it. */
-export function giveBack(book: Book, claim: string): Book {
+export function giveBack(book: ApprovalList, claim: string): ApprovalList {
   const used = book.find((each) => each.state === 'used' && !each.budget && each.claim === claim);
   return used === undefined ? book : withChanged(book, { ...used, state: 'approved', claim: '' });
 }
@@ -87,7 +105,11 @@ export function giveBack(book: Book, claim: string): Book {
  * Applies an answer. It replaces an earlier one until an approval is used. A budget approval is used at once: the
  * caller adds its amount.
  */
-export function answer(stored: Book, said: PersonAnswer, wallMs: number): Step<AnswerOutcome> {
+export function answer(
+  stored: ApprovalList,
+  said: PersonAnswer,
+  wallMs: number,
+): ApprovalStep<AnswerOutcome> {
   const book = withoutEnded(stored, wallMs);
   const before = book.find(({ id }) => id === said.id);
   if (before === undefined) return { book, result: { outcome: 'unknown' } };
@@ -115,18 +137,22 @@ function amountOf({ budget }: Approval, { isYes, amount }: PersonAnswer): number
 }
 
 /** Removes expired requests. Returns the same object if none has expired. */
-export function withoutEnded(book: Book, wallMs: number): Book {
+export function withoutEnded(book: ApprovalList, wallMs: number): ApprovalList {
   const left = book.filter(({ untilMs }) => wallMs < untilMs);
   return left.length === book.length ? book : left;
 }
 
-function withChanged(book: Book, changed: Approval): Book {
+function withChanged(book: ApprovalList, changed: Approval): ApprovalList {
   const others = book.filter(({ id }) => id !== changed.id);
   const alike = others.filter(({ state }) => state === changed.state);
   const forgotten = alike.length < MAX_ANSWERED ? undefined : alike[0];
   return [...others.filter((each) => each !== forgotten), changed];
 }
 
-function toStep(book: Book, kind: Verdict['kind'], { id, by }: Approval): Step<Verdict> {
+function toStep(
+  book: ApprovalList,
+  kind: ApprovalVerdict['kind'],
+  { id, by }: Approval,
+): ApprovalStep<ApprovalVerdict> {
   return { book, result: { kind, id, by } };
 }

@@ -1,7 +1,7 @@
 // The denials that agents get for approval requests. They contain no text from the agent.
 
 import type { Denial, PolicyName } from '../denial/denial.ts';
-import type { Verdict } from './approval.ts';
+import type { ApprovalVerdict } from './approval.ts';
 
 /** Short, because the retry is held again and so continues as soon as there is an answer. */
 const REPEAT_MS = 1_000;
@@ -16,15 +16,15 @@ const MAX_DENIAL = 4_096;
 /**
  * Whether this tool result is Flyball's "waits for approval" denial. An agent that gets it repeatedly is not a runaway.
  */
-export function saysItWaits(result: string): boolean {
+export function isApprovalWait(result: string): boolean {
   return result.length <= MAX_DENIAL && result.includes(WAITS);
 }
 
 /** What requires the approval: a policy, and for a budget the violated limits. */
-export type Asker = Pick<Denial, 'violations'> & { readonly policy: PolicyName };
+export type ApprovalSource = Pick<Denial, 'violations'> & { readonly policy: PolicyName };
 
 /** The denial for a call whose client can wait no longer. `verdict` is undefined if the request could not be opened. */
-export function denyWaiting(asker: Asker, verdict: Verdict | undefined): Denial {
+export function denyWaiting(asker: ApprovalSource, verdict: ApprovalVerdict | undefined): Denial {
   if (verdict === undefined || verdict.kind === 'full') {
     const cause =
       verdict === undefined ? 'the control plane does not take the request' : 'too many requests are open';

@@ -63,7 +63,7 @@ export type Approval = Question & {
 /**
  * The result for waiting calls. yes: one tool call may proceed, or the budget was raised. full: too many open requests.
  */
-export type Verdict = {
+export type ApprovalVerdict = {
   readonly kind: 'open' | 'yes' | 'no' | 'full';
   /** The id of the request, and who answered it; '' if there is none. */
   readonly id: string;

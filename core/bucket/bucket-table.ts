@@ -20,7 +20,7 @@ import { WindowLog } from './window-log.ts';
 import type { WindowRoom } from './window-room.ts';
 
 /** The buckets that a call is charged to, and for each the position of its amount in the call's cost. */
-export type Asked = { readonly slots: Int32Array; readonly chargeAt: Uint16Array };
+export type ChargedBuckets = { readonly slots: Int32Array; readonly chargeAt: Uint16Array };
 
 /** The use of a budget by other processes: see `useElsewhere`. */
 type ElsewhereUse = {
@@ -150,7 +150,7 @@ export class BucketTable {
   }
 
   /** Says how much of a token bucket is leased, until the next call. Units above the rest are lost. Refill it first. */
-  lend(slot: Slot, leased: LeasedBucket): void {
+  setLeased(slot: Slot, leased: LeasedBucket): void {
     const state = this.#state;
     const row = slot << ROW_SHIFT;
     state[row + LIMIT] = leased.limit;
@@ -176,7 +176,7 @@ export class BucketTable {
    * Makes the bucket hold this sidecar's share, with this rate and capacity. A new share starts empty. An existing one
    * keeps its units as far as they fit.
    */
-  borrow(slot: Slot, part: ShareShape, nowMs: number): void {
+  setShare(slot: Slot, part: ShareShape, nowMs: number): void {
     const row = slot << ROW_SHIFT;
     const state = this.#state;
     // A share that does not refill must keep room for the refunds of all open calls.
@@ -459,7 +459,7 @@ export class BucketTable {
    * The position of the first bucket, from `from` on, that lacks its amount; the number of buckets if none does.
    * Refills the buckets that it reads, and changes nothing else. An amount of 0 fits any level.
    */
-  firstShort(asked: Asked, cost: ArrayLike<number>, nowMs: number, from: number): number {
+  firstShort(asked: ChargedBuckets, cost: ArrayLike<number>, nowMs: number, from: number): number {
     const { slots, chargeAt } = asked;
     const state = this.#state;
     const count = slots.length;
@@ -474,7 +474,7 @@ export class BucketTable {
   }
 
   /** Charges each bucket its amount. Refill them first. */
-  chargeAll({ slots, chargeAt }: Asked, cost: ArrayLike<number>): void {
+  chargeAll({ slots, chargeAt }: ChargedBuckets, cost: ArrayLike<number>): void {
     const state = this.#state;
     const open = this.#open;
     const count = slots.length;
@@ -650,7 +650,7 @@ export class BucketTable {
   }
 
   /** The slow path of `firstShort`: the bucket at `at` needs a refill, or lacks its amount. */
-  #firstShortFrom(asked: Asked, cost: ArrayLike<number>, nowMs: number, at: number): number {
+  #firstShortFrom(asked: ChargedBuckets, cost: ArrayLike<number>, nowMs: number, at: number): number {
     const { slots, chargeAt } = asked;
     const state = this.#state;
     const first = (slots[at] as number) << ROW_SHIFT;

@@ -1,7 +1,7 @@
 // The extra amounts that people have given to one key of a budget in its running period.
 
 /** One act. `units`: what it added or took back. `kept`: how many of the added units were not taken back since. */
-export type Entry = {
+export type ExtraEntry = {
   readonly id: string;
   readonly isReset: boolean;
   readonly atMs: number;
@@ -17,5 +17,5 @@ export type Extras = {
   /** Acts from before this time may have happened without being among the entries. */
   readonly fromMs: number;
   /** The oldest first. */
-  readonly entries: readonly Entry[];
+  readonly entries: readonly ExtraEntry[];
 };

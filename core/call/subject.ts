@@ -3,7 +3,7 @@
 import type { Call } from './call.ts';
 
 /** Unverified users and sessions divide their party's portion. Inventing ids or adding pods gains a caller nothing. */
-export type Subject = { readonly party: string; readonly user: string; readonly session: string };
+export type FairnessSubject = { readonly party: string; readonly user: string; readonly session: string };
 
 /** The party of a call: its user if verified, otherwise its agent. */
 export function partyOf(call: Call): string {
@@ -16,6 +16,6 @@ export function agentPartyOf({ tenant, agent }: Call): string {
 }
 
 /** The subject of a call. In the party of a verified user, agents take the role of users. */
-export function subjectOf(call: Call): Subject {
+export function subjectOf(call: Call): FairnessSubject {
   return { party: partyOf(call), user: call.userVerified ? call.agent : call.user, session: call.session };
 }

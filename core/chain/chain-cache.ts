@@ -6,7 +6,7 @@ import { countsAgentTools, coversTool } from '../policy/agent-tools.ts';
 import type { LimitRule, PolicySet } from '../policy/plan.ts';
 import { type Restriction, restrictionsOf } from '../policy/restriction.ts';
 import { matchesGlob } from '../policy/value/glob.ts';
-import { type Condition, compileWhen } from '../policy/when/when.ts';
+import { type CallCondition, compileWhen } from '../policy/when/when.ts';
 import { type Chain, createChain } from './chain.ts';
 import {
   type ChainPart,
@@ -29,7 +29,7 @@ export class ChainCache {
   #policySet: PolicySet = { revision: 0, rules: [], tools: [] };
   #parts: readonly ChainPart[] = [];
   /** Compiled `when` conditions by their source, so that limits with the same expression share one evaluation. */
-  #conditions: ReadonlyMap<string, Condition> = new Map();
+  #conditions: ReadonlyMap<string, CallCondition> = new Map();
   #restrictions: readonly Restriction[] = [];
   #generation = -1;
 
@@ -86,7 +86,7 @@ export class ChainCache {
     return toConditionGroups([...conditions].filter((condition) => condition !== undefined));
   }
 
-  #conditionOf({ match }: LimitRule): Condition | undefined {
+  #conditionOf({ match }: LimitRule): CallCondition | undefined {
     return match.when === undefined ? undefined : this.#conditions.get(match.when);
   }
 
@@ -138,7 +138,7 @@ function partsOf({ rules, tools }: PolicySet): readonly ChainPart[] {
   return [...parts];
 }
 
-function conditionsOf({ rules }: PolicySet): ReadonlyMap<string, Condition> {
+function conditionsOf({ rules }: PolicySet): ReadonlyMap<string, CallCondition> {
   const sources = new Set(rules.flatMap(({ match }) => (match.when === undefined ? [] : [match.when])));
   return new Map([...sources].map((source) => [source, compileWhen(source)]));
 }

@@ -1,20 +1,20 @@
 // The index of the chain cache: a trie over the attributes of a call, then over the results of `when` conditions.
 
 import type { Call, KeyPart } from '../call/call.ts';
-import type { Condition } from '../policy/when/when.ts';
+import type { CallCondition } from '../policy/when/when.ts';
 
 /** An attribute that distinguishes calls. `verifiedUser` is the user if verified, and otherwise empty. */
 export type ChainPart = KeyPart | 'kind' | 'isTool' | 'pathTool' | 'verifiedUser' | 'toolNames';
 
 /** Conditions to evaluate for a call, in groups whose results fit into the bits of one integer. */
-export type ConditionGroups = readonly (readonly Condition[])[];
+export type ConditionGroups = readonly (readonly CallCondition[])[];
 
 export const NO_CONDITIONS: ConditionGroups = [];
 
 const GROUP_SIZE = 30;
 
 /** Splits conditions into groups. */
-export function toConditionGroups(conditions: readonly Condition[]): ConditionGroups {
+export function toConditionGroups(conditions: readonly CallCondition[]): ConditionGroups {
   const starts = Array.from({ length: Math.ceil(conditions.length / GROUP_SIZE) }, (_, i) => i * GROUP_SIZE);
   return starts.map((start) => conditions.slice(start, start + GROUP_SIZE));
 }
@@ -95,7 +95,7 @@ export function isTool({ kind, toolNames }: Call): boolean {
 }
 
 /** A bit for each condition of a group. */
-function resultsOf(group: readonly Condition[], call: Call): number {
+function resultsOf(group: readonly CallCondition[], call: Call): number {
   let bits = 0;
   for (const condition of group) bits = (bits << 1) | (condition(call) ? 1 : 0);
   return bits;

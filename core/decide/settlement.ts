@@ -5,7 +5,7 @@ import type { CountedTokens } from '../call/counted-tokens.ts';
 import { type CostVector, createCostVector, UNIT_INDEX } from '../call/unit.ts';
 
 /** How a call ended, as far as charging is concerned. */
-export type Ending =
+export type CallEnding =
   /** It never reached the upstream. */
   | { readonly kind: 'unsent' }
   /** The upstream returned an error, or failed before its first byte, and reported no usage. */
@@ -25,7 +25,7 @@ export type Ending =
  * The amounts used, by unit. An `unsent` call used nothing. A `failed` call counts as a request, and its tokens are
  * refunded.
  */
-export function actualOf(ending: Ending): CostVector {
+export function actualOf(ending: CallEnding): CostVector {
   const actual = createCostVector();
   if (ending.kind === 'unsent') return actual;
   actual[UNIT_INDEX.Requests] = 1;

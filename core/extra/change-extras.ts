@@ -1,6 +1,6 @@
 // Computes how an act changes the extra amount of one key of a budget in the current period. The spent amount stays.
 
-import type { Entry, Extras } from '../bucket/extras.ts';
+import type { ExtraEntry, Extras } from '../bucket/extras.ts';
 import { isMap } from '../common/plain-value.ts';
 import { MAX_STEPS } from '../policy/value/amount.ts';
 import { type BudgetAct, type BudgetFigures, type BudgetResult, isWhole } from './budget-act.ts';
@@ -63,11 +63,11 @@ function undo(
   );
 }
 
-function raise(extras: Extras, { isReset }: Entry, units: number): Extras {
+function raise(extras: Extras, { isReset }: ExtraEntry, units: number): Extras {
   return { ...extras, units: extras.units + units, resetUnits: extras.resetUnits + (isReset ? units : 0) };
 }
 
-function done(state: BudgetState, changed: Extras, entry: Entry): ExtrasChange {
+function done(state: BudgetState, changed: Extras, entry: ExtraEntry): ExtrasChange {
   const entries = [...changed.entries, entry];
   const dropped = entries.length > MAX_ENTRIES ? entries.shift() : undefined;
   const extras = { ...changed, entries, fromMs: Math.max(changed.fromMs, (dropped?.atMs ?? -1) + 1) };

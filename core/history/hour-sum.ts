@@ -28,7 +28,7 @@ export const AMOUNTS = [
   'outputTokens',
   'spendMicros',
 ] as const;
-export type Amounts = Readonly<Record<(typeof AMOUNTS)[number], number>>;
+export type UsageAmounts = Readonly<Record<(typeof AMOUNTS)[number], number>>;
 
 export const HOUR_MS = 3_600_000;
 
@@ -36,15 +36,15 @@ export const HOUR_MS = 3_600_000;
  * `hourMs` is the start of the UTC hour. A call counts in the hour of its decision, its tokens and dollars in the hour
  * of its end.
  */
-export type HourSum = Readonly<Record<Dimension, string>> & Amounts & { readonly hourMs: number };
+export type HourSum = Readonly<Record<Dimension, string>> & UsageAmounts & { readonly hourMs: number };
 
-export const NO_AMOUNTS: Amounts = {
+export const NO_AMOUNTS: UsageAmounts = {
   ...{ calls: 0, held: 0, denied: 0, askedTools: 0 },
   ...{ inputTokens: 0, outputTokens: 0, spendMicros: 0 },
 };
 
 /** The total of all these amounts. */
-export function sumAmounts(all: Iterable<Amounts>): Amounts {
+export function sumAmounts(all: Iterable<UsageAmounts>): UsageAmounts {
   const sum = { ...NO_AMOUNTS };
   for (const each of all) for (const name of AMOUNTS) sum[name] += each[name];
   return sum;

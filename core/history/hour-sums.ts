@@ -3,16 +3,16 @@
 
 import {
   AMOUNTS,
-  type Amounts,
   type Dimension,
   HOUR_MS,
   type HourSum,
   NO_AMOUNTS,
   OTHERS,
+  type UsageAmounts,
 } from './hour-sum.ts';
 
 type Names = Readonly<Record<Dimension, string>>;
-type Row = Names & { readonly hourMs: number } & { -readonly [Name in keyof Amounts]: number };
+type Row = Names & { readonly hourMs: number } & { -readonly [Name in keyof UsageAmounts]: number };
 
 /** The names to drop, step by step. Each step may use a quarter of `maxRows` more. */
 const COARSER: readonly Partial<Names>[] = [
@@ -44,7 +44,7 @@ export class HourSums {
   }
 
   /** The mutable amounts of a row. Valid until the next `take`. */
-  at(names: Names, wallMs: number): { -readonly [Name in keyof Amounts]: number } {
+  at(names: Names, wallMs: number): { -readonly [Name in keyof UsageAmounts]: number } {
     const hourMs = wallMs - (wallMs % HOUR_MS);
     if (this.#last?.hourMs !== hourMs || !isSame(this.#last, names)) this.#last = this.#find(names, hourMs);
     return this.#last;

@@ -1,6 +1,6 @@
 // The port of the usage history: who spent what, in sums per hour.
 
-import type { Amounts, Dimension, HourSum } from './hour-sum.ts';
+import type { Dimension, HourSum, UsageAmounts } from './hour-sum.ts';
 
 /** A wall-clock interval without its end. It covers the hours that begin in it. */
 export type Span = { readonly fromMs: number; readonly toMs: number };
@@ -13,7 +13,7 @@ export type HistoryQuery = Span & {
 };
 
 /** A result row, with the fields that the query groups by. */
-export type HistoryRow = Amounts & Partial<Pick<HourSum, Dimension | 'hourMs'>>;
+export type HistoryRow = UsageAmounts & Partial<Pick<HourSum, Dimension | 'hourMs'>>;
 
 /** No method blocks the event loop. Each rejects with a Problem if the store cannot be used. */
 export interface HistoryReader {

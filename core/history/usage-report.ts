@@ -1,23 +1,23 @@
 // Groups history rows into the report that a user requested.
 
-import { type Amounts, type Dimension, sumAmounts } from './hour-sum.ts';
+import { type Dimension, sumAmounts, type UsageAmounts } from './hour-sum.ts';
 import { type NamedSpan, spanAt, TIME_STEPS, type TimeStep } from './time-span.ts';
 import type { HistoryQuery, HistoryRow } from './usage-history.ts';
 
-export type Group = Dimension | TimeStep;
+export type ReportGroup = Dimension | TimeStep;
 
 /** `values`: one for each group, in their order. */
-export type ReportRow = { readonly values: readonly string[]; readonly amounts: Amounts };
+export type ReportRow = { readonly values: readonly string[]; readonly amounts: UsageAmounts };
 
 /** The fields that the history query must group by for this report. */
-export function toHistoryGroups(groups: readonly Group[]): HistoryQuery['by'] {
+export function toHistoryGroups(groups: readonly ReportGroup[]): HistoryQuery['by'] {
   return [...new Set(groups.map((group) => (isTimeStep(group) ? 'hourMs' : group)))];
 }
 
 /** The report's rows, sorted by time, then by spend descending, then by name. */
 export function toReport(
   rows: readonly HistoryRow[],
-  groups: readonly Group[],
+  groups: readonly ReportGroup[],
   timeZone: string,
 ): ReportRow[] {
   const readers = groups.map((group) =>
@@ -53,6 +53,6 @@ function labelReader(step: TimeStep, timeZone: string): (row: HistoryRow) => str
   };
 }
 
-function isTimeStep(group: Group | undefined): group is TimeStep {
+function isTimeStep(group: ReportGroup | undefined): group is TimeStep {
   return TIME_STEPS.some((step) => step === group);
 }

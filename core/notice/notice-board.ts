@@ -11,7 +11,7 @@ export type NoticeChanges = {
   readonly replaced: readonly Notice[];
 };
 
-export class NoticeBoard {
+export class ActiveNotices {
   #bySubject = new Map<string, Notice>();
 
   get active(): Notice[] {

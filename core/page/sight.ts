@@ -1,22 +1,22 @@
 // A viewer's rights, chosen namespace and time. Each view is built from one such context, and shows nothing outside it.
 
 /** Some namespaces, or `all`, which includes cluster-wide policies and stops. */
-export type Reach = 'all' | ReadonlySet<string>;
+export type NamespaceScope = 'all' | ReadonlySet<string>;
 
 /** A moment in the viewer's time zone. */
 export type ZonedMoment = { readonly wallMs: number; readonly timeZone: string };
 
 export type ViewerContext = ZonedMoment & {
-  readonly reads: Reach;
-  readonly acts: Reach;
+  readonly reads: NamespaceScope;
+  readonly acts: NamespaceScope;
   /** The shown part of `reads`: all of it, or the namespace that the viewer has chosen. */
-  readonly shown: Reach;
+  readonly shown: NamespaceScope;
   /** A short, collision-resistant id for a text, safe to use in a path. */
   toId(text: string): string;
 };
 
 /** Whether the set includes a namespace. `namespace` is undefined for cluster-wide data. */
-export function reaches(reach: Reach, namespace: string | undefined): boolean {
+export function reaches(reach: NamespaceScope, namespace: string | undefined): boolean {
   return reach === 'all' || (namespace !== undefined && reach.has(namespace));
 }
 

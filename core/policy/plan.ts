@@ -22,7 +22,7 @@ import type {
 import { type Priorities, type PriorityRule, prioritiesOf, priorityRulesOf } from './priority.ts';
 import type { Stop } from './stop-rule.ts';
 import { isLogged } from './strict.ts';
-import { holdsFor, type Labels, NAMESPACE_NAME_LABEL } from './value/selector.ts';
+import { holdsFor, type LabelSet, NAMESPACE_NAME_LABEL } from './value/selector.ts';
 
 /** One rate, budget or `max` of a limit, with one bucket per key. A limit with two rates makes two rules. */
 export type LimitRule = {
@@ -115,7 +115,7 @@ export type PolicySet = {
 };
 
 /** The labels that selectors test: those of an agent, and those of its namespace. */
-export type Selectable = { readonly labels: Labels; readonly namespaceLabels: Labels };
+export type Selectable = { readonly labels: LabelSet; readonly namespaceLabels: LabelSet };
 
 /** The scope of limits: one process, or all processes of the same control plane. */
 export type Reach = 'process' | 'cluster';

@@ -1,7 +1,7 @@
 // A valid RateLimitPolicy or ClusterRateLimitPolicy, as `parsePolicy` returns it. All later code uses this form, never
 // the raw document.
 
-import type { Action } from '../action/actions.ts';
+import type { RestrictedAction } from '../action/actions.ts';
 import type { CallKind, KeyPart } from '../call/call.ts';
 import type { Unit } from '../call/unit.ts';
 import type { Calendar } from '../common/calendar.ts';
@@ -140,7 +140,7 @@ export type Policy = {
   /** Globs of tools that are always denied. */
   readonly restrictedTools: readonly string[];
   readonly restrictedCalls: readonly RestrictedCall[];
-  readonly restrictedActions: readonly Action[];
+  readonly restrictedActions: readonly RestrictedAction[];
   readonly requireApproval?: readonly RequiredApproval[] | undefined;
   /** Globs of tools that are allowed; undefined = all. */
   readonly allowedTools: readonly string[] | undefined;

@@ -1,12 +1,12 @@
 // One common form for `restrictedTools`, `allowedTools`, `restrictedActions` and `restrictedCalls`.
 
-import { ACTION_SETS, type Action, isNameOf } from '../action/actions.ts';
+import { ACTION_SETS, isNameOf, type RestrictedAction } from '../action/actions.ts';
 import { ARGUMENT_READERS } from '../action/argument-actions.ts';
 import { type Call, UNREADABLE_ARGS } from '../call/call.ts';
 import { coversTool, matchesTool } from './agent-tools.ts';
 import type { ToolRule } from './plan.ts';
 import type { RestrictedCall } from './policy.ts';
-import { type Condition, compileWhen, readsAttribute, readWhen } from './when/when.ts';
+import { type CallCondition, compileWhen, readsAttribute, readWhen } from './when/when.ts';
 
 /** Forbids the calls that it covers and for which its condition is true. */
 export type Restriction = {
@@ -16,7 +16,7 @@ export type Restriction = {
   /** Reads only `kind`, `tool`, `pathTool`, `toolNames` and `isFromModel`. */
   covers(call: Call): boolean;
   /** If absent, all covered calls are forbidden. */
-  readonly condition?: Condition;
+  readonly condition?: CallCondition;
   /** True if the condition reads the call's arguments. */
   readonly readsArgs?: boolean;
   /** Names the rule and its result for a forbidden call. Never contains text from the call. */
@@ -46,7 +46,7 @@ function ownNamesOf({ kind, tool, toolNames, pathTool }: Call): readonly string[
   return kind === 'Tool' ? toolNames : [tool];
 }
 
-function restrictAction(rule: ToolRule, action: Action): Restriction[] {
+function restrictAction(rule: ToolRule, action: RestrictedAction): Restriction[] {
   const { what } = ACTION_SETS[action];
   const byArguments = ARGUMENT_READERS.filter(({ actions }) => actions.includes(action)).map(
     (reader): Restriction => ({
@@ -81,7 +81,7 @@ function restrictCall(rule: ToolRule, { tools, when }: RestrictedCall, at: numbe
 }
 
 /** Compiles a condition. Missing arguments count as unreadable, so a condition that reads them is true. */
-export function toCondition(when: string): Condition {
+export function toCondition(when: string): CallCondition {
   const holds = compileWhen(when);
   // Otherwise has() would allow arguments that are sent where the sidecar does not read them, such as in a query.
   return (call) => holds(call.args === undefined ? { ...call, args: UNREADABLE_ARGS } : call);

@@ -8,7 +8,7 @@ import { costMicros } from './bill.ts';
 import type { Price } from './price-table.ts';
 
 /** What is known of how a call will be served. */
-export type Service = Pick<Usage, 'tier' | 'isRegional'>;
+export type ServiceClass = Pick<Usage, 'tier' | 'isRegional'>;
 
 /**
  * The cost of an estimate in micro-dollars.
@@ -18,7 +18,7 @@ export type Service = Pick<Usage, 'tier' | 'isRegional'>;
  *   than the standard one, because a busy tier may serve the call as standard.
  * - `knownStrict` includes the whole output cap if the caller set one.
  */
-export function spendOf(price: Price, estimate: TokenEstimate, service: Service = {}): SpendEstimate {
+export function spendOf(price: Price, estimate: TokenEstimate, service: ServiceClass = {}): SpendEstimate {
   const { learned, strict, known, typical } = estimate;
   const dearest = dearestOf(price);
   const cheapest = price.cachedInputMicrosPerMTok < price.inputMicrosPerMTok ? cached : plain;
@@ -34,7 +34,11 @@ export function spendOf(price: Price, estimate: TokenEstimate, service: Service 
 }
 
 /** The highest prices of an estimate under strict limits: for its input, and for a million output tokens. */
-export function strictPriceOf(price: Price, { strict }: TokenEstimate, service: Service = {}): OutputPrice {
+export function strictPriceOf(
+  price: Price,
+  { strict }: TokenEstimate,
+  service: ServiceClass = {},
+): OutputPrice {
   const dearest = dearestOf(price);
   const inputMicros = costMicros(price, dearest(strict.input, 0, service));
   const outputMicrosPerMTok = costMicros(price, dearest(strict.input, 1e6, service)) - inputMicros;
@@ -50,7 +54,7 @@ function dearestOf(price: Price): typeof plain {
 function expected(
   { input, cacheReads }: InputTokens,
   outputTokens: number,
-  { tier, isRegional }: Service,
+  { tier, isRegional }: ServiceClass,
 ): Usage {
   return {
     inputTokens: input,
@@ -63,15 +67,15 @@ function expected(
   };
 }
 
-function plain(tokens: number, outputTokens: number, service: Service): Usage {
+function plain(tokens: number, outputTokens: number, service: ServiceClass): Usage {
   return expected({ input: tokens, cacheReads: 0 }, outputTokens, service);
 }
 
-function cached(tokens: number, outputTokens: number, service: Service): Usage {
+function cached(tokens: number, outputTokens: number, service: ServiceClass): Usage {
   return expected({ input: 0, cacheReads: tokens }, outputTokens, service);
 }
 
-function written(tokens: number, outputTokens: number, { tier, isRegional }: Service): Usage {
+function written(tokens: number, outputTokens: number, { tier, isRegional }: ServiceClass): Usage {
   return {
     inputTokens: 0,
     cacheReadTokens: 0,

@@ -1,7 +1,7 @@
 // The calls that wait for one bucket, in fair order: hierarchical start-time fair queueing (Goyal, Vin, Cheng 1996).
 // Parties share the queue by weight. The users of a party, and the sessions of a user, share equally.
 
-import type { Subject } from '../call/subject.ts';
+import type { FairnessSubject } from '../call/subject.ts';
 import { type Tag, TagTree } from './tag-tree.ts';
 
 /** Most groups without a waiting call that are remembered. Beyond it the longest idle ones count as new again. */
@@ -12,7 +12,7 @@ const FEW_MEMBERS = 32;
 
 /** A call that joins the queue. */
 export type Joining = {
-  readonly subject: Subject;
+  readonly subject: FairnessSubject;
   /** The weight of the call's party. */
   readonly weight: number;
   readonly amount: number;
@@ -141,7 +141,7 @@ export class FairQueue<Item> {
   }
 
   /** The units served before a new call of this subject: all of its session's, and the fair portion of the others'. */
-  amountBefore(subject: Subject, weight: number): number {
+  amountBefore(subject: FairnessSubject, weight: number): number {
     const party = this.#all.members?.get(partyName(subject, weight));
     const user = party?.members?.get(subject.user);
     const session = user?.members?.get(subject.session);
@@ -195,6 +195,6 @@ export class FairQueue<Item> {
 }
 
 /** The agents of one user may have several priorities. */
-function partyName({ party }: Subject, weight: number): string {
+function partyName({ party }: FairnessSubject, weight: number): string {
   return `${weight}\n${party}`;
 }

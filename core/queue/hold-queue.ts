@@ -2,7 +2,7 @@
 // try each queue again, and the deadline of each call.
 
 import type { Slot } from '../bucket/bucket-shape.ts';
-import type { Subject } from '../call/subject.ts';
+import type { FairnessSubject } from '../call/subject.ts';
 import type { DecideRequest } from '../chain/decide-request.ts';
 import type { LimitRule } from '../policy/plan.ts';
 import { FairQueue, type QueuePosition } from './fair-queue.ts';
@@ -17,7 +17,7 @@ export type HeldCall = Pick<
   'call' | 'cost' | 'metering' | 'output' | 'isUnbounded' | 'countedBy' | 'terms' | 'weightUnder'
 > & {
   /** The identity by which the call shares the queue fairly. */
-  readonly subject: Subject;
+  readonly subject: FairnessSubject;
   readonly callerHash: number;
   /** True for a retry that arrived on time and still did not fit. It goes before the other calls of its subject. */
   readonly isReturning?: boolean;
@@ -91,7 +91,7 @@ export class HoldQueue {
   }
 
   /** The fraction of `heldAmount` that is served before a new call of this subject. */
-  shareBefore(slot: Slot, subject: Subject, weight: number): number {
+  shareBefore(slot: Slot, subject: FairnessSubject, weight: number): number {
     const calls = this.#queues.get(slot)?.calls;
     return calls === undefined || calls.amount === 0 ? 1 : calls.amountBefore(subject, weight) / calls.amount;
   }

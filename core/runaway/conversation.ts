@@ -4,18 +4,18 @@ import { mix } from '../common/hash-string.ts';
 import type { Fingerprint } from './fingerprint.ts';
 
 /** A tool result or a message that a model call adds to its conversation. */
-export type News = Fingerprint & {
+export type NewItem = Fingerprint & {
   /** A hash of the tool and its exact arguments; 0 for a message. */
   readonly call: number;
   readonly isFailure: boolean;
 };
 
 /** What a model call shows of its conversation. */
-export type Turn = {
+export type ConversationTurn = {
   /** The number of items in its history. */
   readonly length: number;
   /** The items after the model's last response; empty in a first call. */
-  readonly news: readonly News[];
+  readonly news: readonly NewItem[];
 };
 
 /** The number of remembered results. With 64, a session that reads 45 files a second time would count as a loop. */
@@ -44,7 +44,7 @@ export class Conversation {
    * Counts a call if its history has grown. The same length means a retry after an error. A shorter history is a new
    * run of the same task, and clears the remembered results.
    */
-  take({ length, news }: Turn, nowMs: number): void {
+  take({ length, news }: ConversationTurn, nowMs: number): void {
     if (length < this.#length) this.#seen.fill(0);
     if (length !== this.#length) this.sinceMs = nowMs;
     const hasGrown = length > this.#length;
@@ -67,7 +67,7 @@ export class Conversation {
   }
 
   /** Remembers a result, and returns how well it was already known, from 0 to 1. */
-  #remember({ call, result, shape, isFailure }: News): number {
+  #remember({ call, result, shape, isFailure }: NewItem): number {
     const seen = this.#seen;
     const same = mix(call, result);
     const alike = mix(~call, shape);

@@ -2,7 +2,7 @@
 // denied for a while.
 
 import { RecentTable } from './recent-table.ts';
-import { MAX_SUBJECTS, type Verdict } from './runaway-rules.ts';
+import { MAX_SUBJECTS, type RunawayVerdict } from './runaway-rules.ts';
 
 /** The longest hold of each early retry within the window. The next early retry is denied. */
 const HOLDS_MS = [5_000, 5_000, 30_000, 30_000];
@@ -20,7 +20,7 @@ const MAX_WAITS = 16;
  */
 const CROWD_MS = 60_000;
 
-export type LadderVerdict = Extract<Verdict, { rule: 'ignored_wait' }>;
+export type LadderVerdict = Extract<RunawayVerdict, { rule: 'ignored_wait' }>;
 
 type Steps = {
   /** When the waits end that were announced for this call, the earliest first. */

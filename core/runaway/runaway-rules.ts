@@ -2,7 +2,7 @@
 // only numbers.
 
 import { mix } from '../common/hash-string.ts';
-import { Conversation, type Turn } from './conversation.ts';
+import { Conversation, type ConversationTurn } from './conversation.ts';
 import { UpstreamErrorRun } from './denial-run.ts';
 import { EXPLOSION_WINDOW_MS, type Explosion, Family } from './family.ts';
 import { RecentTable } from './recent-table.ts';
@@ -13,13 +13,13 @@ export const RUNAWAY_RULES = ['nothing_new', 'hammering', 'explosion', 'ignored_
 export const RUNAWAY_ACTS = ['note', 'hold', 'deny', 'stop'] as const;
 
 /** A model call, as signed 32-bit hashes. */
-export type SeenCall = {
+export type HashedCall = {
   /** Hash of the caller and the first message. */
   readonly conversation: number;
   /** Hash of the upstream and the model. */
   readonly target: number;
   /** Undefined if the call's history cannot be read. */
-  readonly turn: Turn | undefined;
+  readonly turn: ConversationTurn | undefined;
   /** Undefined unless a subagent calls. */
   readonly lineage: Lineage | undefined;
 };
@@ -28,7 +28,7 @@ export type SeenCall = {
 export type Lineage = { readonly family: number; readonly agent: number; readonly parent: number };
 
 /** A rule has matched a call. `isFirst`: people have not yet been notified of this runaway, or of its stop. */
-export type Verdict = {
+export type RunawayVerdict = {
   /** The conversation, the family, or the call that is repeated. */
   readonly subject: number;
   readonly isFirst: boolean;
@@ -52,7 +52,7 @@ export type Verdict = {
 );
 
 /** The verdicts of `RunawayRules`; the others come from `Ladder`. */
-type RuleVerdict = Exclude<Verdict, { rule: 'ignored_wait' }>;
+type RuleVerdict = Exclude<RunawayVerdict, { rule: 'ignored_wait' }>;
 
 /** Thresholds for calls without new results. Runs that solved their task had at most 4. */
 const NOTE_AT = 4;
@@ -73,7 +73,7 @@ export class RunawayRules {
    * The subjects whose quarantine applies to this call. A family's quarantine spares agents that the main agent started
    * earlier.
    */
-  subjectsOf({ conversation, lineage }: SeenCall): number[] {
+  subjectsOf({ conversation, lineage }: HashedCall): number[] {
     const isSpared = lineage === undefined || this.#isNested.get(lineage.agent) === false;
     return isSpared ? [conversation] : [conversation, lineage.family];
   }
@@ -81,7 +81,7 @@ export class RunawayRules {
   /**
    * Counts a call that is not stopped, and returns the strongest verdict. A `stop` verdict resets its subject's count.
    */
-  judge(call: SeenCall, nowMs: number, mayStop: boolean): RuleVerdict | undefined {
+  judge(call: HashedCall, nowMs: number, mayStop: boolean): RuleVerdict | undefined {
     const ofFamily = call.lineage && this.#judgeFamily(call.lineage, nowMs, mayStop);
     if (ofFamily?.act === 'stop') return ofFamily;
     const ofPause = this.#judgePause(call, nowMs);
@@ -93,7 +93,7 @@ export class RunawayRules {
   /**
    * Records the provider's response status. Only 429 and 5xx count for hammering: other errors are the caller's to fix.
    */
-  answered(call: SeenCall, status: number, retryAfterMs: number | undefined, nowMs: number): void {
+  answered(call: HashedCall, status: number, retryAfterMs: number | undefined, nowMs: number): void {
     const key = mix(call.conversation, call.target);
     if (status !== 429 && status < 500) this.#errorRuns.delete(key);
     else
@@ -104,12 +104,17 @@ export class RunawayRules {
   }
 
   /** Records the cost of a call. */
-  spent(call: SeenCall, micros: number): void {
+  spent(call: HashedCall, micros: number): void {
     const conversation = this.#conversations.get(call.conversation);
     if (conversation !== undefined && conversation.calls > 0) conversation.spentMicros += micros;
   }
 
-  #judgeTurn(subject: number, turn: Turn, nowMs: number, mayStop: boolean): RuleVerdict | undefined {
+  #judgeTurn(
+    subject: number,
+    turn: ConversationTurn,
+    nowMs: number,
+    mayStop: boolean,
+  ): RuleVerdict | undefined {
     const conversation =
       this.#conversations.get(subject) ?? this.#conversations.set(subject, new Conversation());
     conversation.take(turn, nowMs);
@@ -122,7 +127,7 @@ export class RunawayRules {
     return { rule: 'nothing_new', act, subject, isFirst, calls, spentMicros, waitedMs: nowMs - sinceMs };
   }
 
-  #judgePause({ conversation: subject, target }: SeenCall, nowMs: number): RuleVerdict | undefined {
+  #judgePause({ conversation: subject, target }: HashedCall, nowMs: number): RuleVerdict | undefined {
     const run = this.#errorRuns.get(mix(subject, target));
     if (run === undefined || nowMs >= run.pausedUntilMs) return undefined;
     const isFirst = !run.isNotified;

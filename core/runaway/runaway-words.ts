@@ -5,7 +5,7 @@ import { toTimestamp } from '../common/timestamp.ts';
 import { type Creep, HEAVY_TODAY } from './creep-watch.ts';
 import { HAMMERING_CALLS, HAMMERING_WINDOW_MS } from './denial-run.ts';
 import { EXPLOSION_WINDOW_MS } from './family.ts';
-import type { Verdict } from './runaway-rules.ts';
+import type { RunawayVerdict } from './runaway-rules.ts';
 
 /** The note for the model. `tool` is the tool whose results repeat; undefined for several tools, and for messages. */
 export function toNote(calls: number, tool: string | undefined): string {
@@ -14,7 +14,7 @@ export function toNote(calls: number, tool: string | undefined): string {
 }
 
 /** What was detected: one sentence without its full stop. */
-export function toFinding(verdict: Verdict, agent: string): string {
+export function toFinding(verdict: RunawayVerdict, agent: string): string {
   switch (verdict.rule) {
     case 'nothing_new': {
       const dollars = (verdict.spentMicros / 1_000_000).toFixed(2);
@@ -46,11 +46,11 @@ export type RunawayTextContext = {
 };
 
 /** What was detected and its consequence, for a verdict that is stronger than a note. */
-export function toSentences(verdict: Verdict, context: RunawayTextContext): string {
+export function toSentences(verdict: RunawayVerdict, context: RunawayTextContext): string {
   return `${toFinding(verdict, context.agent)}. ${toConsequence(verdict, context)}.`;
 }
 
-function toConsequence(verdict: Verdict, { wallMs, isEnforced, resume }: RunawayTextContext): string {
+function toConsequence(verdict: RunawayVerdict, { wallMs, isEnforced, resume }: RunawayTextContext): string {
   const waits = (what: string): string =>
     isEnforced ? `Each ${what} waits a minute` : `With Throttle each ${what} would wait a minute`;
   if (verdict.rule === 'nothing_new')

@@ -3,10 +3,10 @@
 
 import type { Call } from '../call/call.ts';
 import { Agenda } from './agenda.ts';
-import type { CallUse } from './simulated-call.ts';
+import type { SimulatedUse } from './simulated-call.ts';
 
 /** `use` is undefined if the log does not have it. Times are by the wall clock. */
-export type Arrival = { readonly atMs: number; readonly call: Call; readonly use: CallUse | undefined };
+export type Arrival = { readonly atMs: number; readonly call: Call; readonly use: SimulatedUse | undefined };
 
 /** The longest that a call waits for its decision, which is the wait for an approval. */
 const MAX_HELD_MS = 10 * 60_000;
@@ -23,7 +23,7 @@ type BufferedCall = {
   readonly atMs: number;
   readonly decidedMs: number;
   readonly call: Call;
-  use: CallUse | undefined;
+  use: SimulatedUse | undefined;
 };
 
 /** Takes lines in log order, and emits calls in arrival order as far as its bounds allow. */
@@ -47,7 +47,7 @@ export class ArrivalOrder {
   }
 
   /** Records the end of a call. Ignores a call that is not buffered. */
-  ended(id: string, endMs: number, use: Omit<CallUse, 'durationMs'>): void {
+  ended(id: string, endMs: number, use: Omit<SimulatedUse, 'durationMs'>): void {
     const kept = this.#byId.get(id);
     if (kept === undefined) return;
     const { usage, costMicros, isSent } = use;

@@ -2,11 +2,11 @@
 
 import type { LimitRule } from '../policy/plan.ts';
 import {
-  type Cause,
   causeOfDenial,
   causeOfRule,
-  type Outcome,
+  type OutcomeCause,
   type SimulatedCall,
+  type SimulatedOutcome,
 } from './simulated-call.ts';
 
 export type Figures = {
@@ -25,21 +25,24 @@ export type Figures = {
   notSpentMicros: number;
 };
 
-export type AgentName = { readonly namespace: string; readonly agent: string };
+export type SimulatedAgent = { readonly namespace: string; readonly agent: string };
 
 /**
  * A limit's `calls` and `costMicros` cover all calls that it counts. Its other figures cover the calls that it
  * affected.
  */
-export type AgentSums = AgentName & { readonly all: Figures; readonly limits: (Cause & Figures)[] };
+export type AgentSums = SimulatedAgent & {
+  readonly all: Figures;
+  readonly limits: (OutcomeCause & Figures)[];
+};
 
 /** Further agents share one row. */
 export const MAX_AGENTS = 1_000;
-const OTHERS: AgentName = { namespace: '', agent: '(other agents)' };
+const OTHERS: SimulatedAgent = { namespace: '', agent: '(other agents)' };
 
-type Row = AgentName & {
+type Row = SimulatedAgent & {
   readonly all: Figures;
-  readonly byCause: Map<string, Cause & Figures>;
+  readonly byCause: Map<string, OutcomeCause & Figures>;
   readonly byRule: Map<LimitRule, Figures>;
 };
 
@@ -62,11 +65,11 @@ export class OutcomeSums {
   }
 
   /** Adds the outcome of a call that arrived at `atMs`. */
-  add({ call, use }: SimulatedCall, atMs: number, outcome: Outcome): void {
+  add({ call, use }: SimulatedCall, atMs: number, outcome: SimulatedOutcome): void {
     const row = this.#rowOf({ namespace: call.tenant, agent: call.agent });
     const counting = new Set([this.total, row.all]);
     for (const rule of outcome.rules) counting.add(ofRule(row, rule));
-    const mark = (cause: Cause, change: (figures: Figures) => void): void => {
+    const mark = (cause: OutcomeCause, change: (figures: Figures) => void): void => {
       const own = ofCause(row, cause);
       counting.add(own);
       for (const figures of [this.total, row.all, own]) {
@@ -94,7 +97,7 @@ export class OutcomeSums {
     }
   }
 
-  #rowOf(name: AgentName): Row {
+  #rowOf(name: SimulatedAgent): Row {
     const key = `${name.namespace}\n${name.agent}`;
     const known = this.#rows.get(key);
     if (known !== undefined) return known;
@@ -120,7 +123,7 @@ function ofRule(row: Row, rule: LimitRule): Figures {
   return figures;
 }
 
-function ofCause({ byCause }: Row, cause: Cause): Figures {
+function ofCause({ byCause }: Row, cause: OutcomeCause): Figures {
   const key = `${cause.policy}\n${cause.limit}`;
   const figures = byCause.get(key) ?? { ...cause, ...createFigures() };
   byCause.set(key, figures);

@@ -6,7 +6,7 @@ import { type Denial, type PolicyName, policyLabel } from '../denial/denial.ts';
 import type { LimitRule } from '../policy/plan.ts';
 
 /** What a call uses if it is allowed as it is. */
-export type CallUse = {
+export type SimulatedUse = {
   /** Undefined if the call uses no tokens. */
   readonly usage: Usage | undefined;
   readonly costMicros: number;
@@ -15,37 +15,37 @@ export type CallUse = {
   readonly isSent: boolean;
 };
 
-export type SimulatedCall = { readonly call: Call; readonly use: CallUse };
+export type SimulatedCall = { readonly call: Call; readonly use: SimulatedUse };
 
 /** What has held, denied or changed a call: a limit by its name, or another part of a policy in brackets. */
-export type Cause = { readonly policy: string; readonly limit: string };
+export type OutcomeCause = { readonly policy: string; readonly limit: string };
 
-export type Outcome = {
+export type SimulatedOutcome = {
   /** The limits that count the call. */
   readonly rules: readonly LimitRule[];
   readonly heldMs: number;
   /** What first held the call. */
-  readonly heldBy: Cause | undefined;
+  readonly heldBy: OutcomeCause | undefined;
 } & (
   | {
       readonly kind: 'allowed';
       readonly costMicros: number;
       /** What gave the call a cheaper model, or cut its response. */
-      readonly changedBy: Cause | undefined;
+      readonly changedBy: OutcomeCause | undefined;
     }
   | { readonly kind: 'denied'; readonly denial: Denial }
 );
 
-export function causeOfRule({ namespace, policy, limit }: LimitRule): Cause {
+export function causeOfRule({ namespace, policy, limit }: LimitRule): OutcomeCause {
   return { policy: policyLabel({ namespace, name: policy }), limit };
 }
 
 /** The cause for a part of a policy that is no limit. */
-export function causeOfField(policy: Pick<PolicyName, 'namespace' | 'name'>, field: string): Cause {
+export function causeOfField(policy: Pick<PolicyName, 'namespace' | 'name'>, field: string): OutcomeCause {
   return { policy: policyLabel(policy), limit: `(${field})` };
 }
 
-export function causeOfDenial({ violations: [binding], policy, reason }: Denial): Cause {
+export function causeOfDenial({ violations: [binding], policy, reason }: Denial): OutcomeCause {
   if (binding !== undefined) return { policy: policyLabel(binding.policy), limit: binding.limit };
   if (policy === undefined) throw new Error('a call was denied by no policy');
   if (reason === 'TOOL_RESTRICTED') return causeOfField(policy, 'restricted tool');

@@ -6,7 +6,7 @@ import type { CallKind } from '../call/call.ts';
 import { METERED_UNITS, UNITS, type Unit } from '../call/unit.ts';
 import { KEY_KINDS, type KeyKind } from './observed-call.ts';
 import { roundUp } from './readable-amount.ts';
-import type { UseProfile, UseSeen, WindowMs } from './use-profile.ts';
+import type { UseDistribution, UseProfile, WindowMs } from './use-profile.ts';
 
 /** One rate, in the smallest steps of its unit. */
 export type SuggestedRate = {
@@ -14,7 +14,7 @@ export type SuggestedRate = {
   readonly limit: number;
   /** Undefined = the limit itself. */
   readonly burst: number | undefined;
-  readonly seen: UseSeen;
+  readonly seen: UseDistribution;
 };
 
 export type SuggestedLimit = {
@@ -25,7 +25,7 @@ export type SuggestedLimit = {
   readonly unit: Unit;
   readonly bound:
     | { readonly kind: 'rates'; readonly rates: readonly SuggestedRate[] }
-    | { readonly kind: 'max'; readonly max: number; readonly seen: UseSeen };
+    | { readonly kind: 'max'; readonly max: number; readonly seen: UseDistribution };
 };
 
 /** What to suggest. */

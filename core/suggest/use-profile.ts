@@ -22,7 +22,7 @@ export const WINDOWS_MS = [10_000, 60_000, 3_600_000, 86_400_000] as const;
 export type WindowMs = (typeof WINDOWS_MS)[number];
 
 /** The distribution of what keys of one agent used in windows in which they used anything. */
-export type UseSeen = {
+export type UseDistribution = {
   readonly agent: string;
   readonly windows: number;
   /** Distinct keys, counted up to 100. */
@@ -70,7 +70,7 @@ class Distribution {
     return Math.min(this.max, this.#sketch.quantile(share));
   }
 
-  seen(agent: string): UseSeen {
+  seen(agent: string): UseDistribution {
     const { windows, keys, max } = this;
     return { agent, windows, keys: keys.size, p50: this.quantile(0.5), p99: this.quantile(0.99), max };
   }
@@ -133,8 +133,8 @@ export class UseProfile {
   }
 
   /** The distribution of the agent with the largest p99; undefined if no key of this kind used this unit. */
-  mostOf(kind: KeyKind, unit: Unit, windowMs: WindowMs): UseSeen | undefined {
-    let most: UseSeen | undefined;
+  mostOf(kind: KeyKind, unit: Unit, windowMs: WindowMs): UseDistribution | undefined {
+    let most: UseDistribution | undefined;
     for (const [agentKey, distributions] of this.#agents) {
       const seen = distributions
         .get(nameOf(kind, unit, windowMs))

@@ -38,7 +38,7 @@ export type ResultHead = {
 };
 
 /** How a task ended. */
-export type Ending = {
+export type TaskEnding = {
   readonly state: FinalState;
   /** Whether the tool ran; null if that is unknown. */
   readonly executed: boolean | null;
@@ -49,7 +49,7 @@ export type Ending = {
 
 /** All that is stored of a call. It has neither arguments nor credentials, so the call cannot be run again from it. */
 export type Task = TaskKey &
-  Omit<Ending, 'state'> & {
+  Omit<TaskEnding, 'state'> & {
     readonly state: OpenState | FinalState;
     readonly upstream: string;
     readonly tool: string;
@@ -85,7 +85,7 @@ const MAX_NOTIFY_GAP_MS = 600_000;
 /** For this long, an expired task is distinguished from an unknown one. */
 const TOMBSTONE_MS = 600_000;
 
-export const WORKER_LOST: Ending = { state: 'failed', executed: null, reason: 'WORKER_LOST' };
+export const WORKER_LOST: TaskEnding = { state: 'failed', executed: null, reason: 'WORKER_LOST' };
 
 export function createTask(plan: TaskPlan, worker: WorkerId, nowMs: number): Task {
   const times = { createdMs: nowMs, updatedMs: nowMs, leaseEndMs: nowMs + LEASE_MS };
@@ -122,7 +122,7 @@ export function replay(task: Task): Task | undefined {
 }
 
 /** Ends an open task. The first ending stays. */
-export function end(task: Task, ending: Ending, nowMs: number): Task | undefined {
+export function end(task: Task, ending: TaskEnding, nowMs: number): Task | undefined {
   return isOpen(task) ? { ...task, ...ending, updatedMs: nowMs, leaseEndMs: nowMs } : undefined;
 }
 

@@ -17,11 +17,11 @@ import {
   END_MS,
   FRAUD,
   MEMES,
+  PHASES,
   type Phase,
   QUERY_MS,
   RECOVERED,
   RUSH,
-  STORY,
   WEAK,
 } from './story.ts';
 
@@ -36,7 +36,7 @@ type Figure = {
 /** Three times the usual latency. */
 export const SLOW_MS = 3 * QUERY_MS;
 
-const LOADED = STORY.filter((phase) => phase !== ALONE);
+const LOADED = PHASES.filter((phase) => phase !== ALONE);
 const SCARCE = [WEAK, RUSH];
 /** A Background agent counts as starved if it completes no job for this long. */
 const STARVED_S = 5;

@@ -15,7 +15,7 @@ import { POLICIES, startFlyball } from './flyball.ts';
 import { renderPage } from './page.ts';
 import { drawPicture, LAG_MS } from './picture.ts';
 import { startStage } from './stage.ts';
-import { END_MS, STORY } from './story.ts';
+import { END_MS, PHASES } from './story.ts';
 
 const REPORT = join(import.meta.dirname, '../../.cache/demo-governor.html');
 
@@ -39,7 +39,7 @@ const delays = monitorEventLoopDelay();
 delays.enable();
 const startMs = Date.now();
 const view = startLiveView(() => drawPicture(runs(), Date.now() - startMs, isTTY), isTTY, write);
-for (const phase of STORY) {
+for (const phase of PHASES) {
   view.say(`${String(phase.fromMs / 1_000).padStart(3)} s  ${phase.event}`);
   await Promise.all([governed.play(phase, startMs), without.play(phase, startMs)]);
   await pause(Math.max(0, startMs + phase.toMs - Date.now()));

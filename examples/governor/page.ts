@@ -4,7 +4,7 @@ import { type Finding, isPassed, sumUp, toRows } from '../demo/verdict.ts';
 import type { Runs } from './books.ts';
 import { CURVES, type Curve } from './curves.ts';
 import { renderPlot, topOf } from './plot.ts';
-import { FRAUD, MEMES, PATIENCE_MS, STORY } from './story.ts';
+import { FRAUD, MEMES, PATIENCE_MS, PHASES } from './story.ts';
 
 const STYLE = `
 :root { color-scheme: light dark; --paper: #fff; --ink: #1c2128; --faint: #57606a; --line: #d0d7de; --band: #f3f5f7;
@@ -41,7 +41,7 @@ have not begun after ${PATIENCE_MS / 1_000} s is abandoned, and no job is retrie
 ${rows.map((row) => `<tr${row.includes('FAILED') ? ' class="failed"' : ''}>${cells('td', row)}</tr>`).join('\n')}
 </table></div>
 <h2>What happened</h2>
-<ul>${STORY.map(({ fromMs, event }) => `<li>${fromMs / 1_000} s: ${toHtml(event)}</li>`).join('\n')}</ul>
+<ul>${PHASES.map(({ fromMs, event }) => `<li>${fromMs / 1_000} s: ${toHtml(event)}</li>`).join('\n')}</ul>
 ${CURVES.map((curve) => renderPair(curve, runs)).join('\n')}
 <h2>The policies</h2>
 <pre>${toHtml(policies)}</pre>

@@ -2,7 +2,7 @@
 
 import { type Books, secondsOf } from './books.ts';
 import type { Curve } from './curves.ts';
-import { END_MS, STORY } from './story.ts';
+import { END_MS, PHASES } from './story.ts';
 
 const WIDTH = 520;
 const HEIGHT = 170;
@@ -23,7 +23,7 @@ export function topOf({ of, top }: Curve, runs: readonly Books[]): number {
 export function renderPlot({ of, show, mark }: Curve, books: Books, top: number, label: string): string {
   const x = (atMs: number): number => Math.round(10 * (LEFT + ((RIGHT - LEFT) * atMs) / END_MS)) / 10;
   const y = (value: number): number => Math.round(10 * (BOTTOM - ((BOTTOM - TOP) * value) / top)) / 10;
-  const phases = STORY.map(
+  const phases = PHASES.map(
     ({ name, fromMs, toMs }, i) =>
       `<rect class="${i % 2 === 0 ? 'band' : 'gap'}" x="${x(fromMs)}" y="${TOP}" width="${(x(toMs) - x(fromMs)).toFixed(1)}" height="${BOTTOM - TOP}"/>` +
       `<text x="${x((fromMs + toMs) / 2)}" y="${TOP - 7}" text-anchor="middle">${name}</text>`,
@@ -38,7 +38,7 @@ export function renderPlot({ of, show, mark }: Curve, books: Books, top: number,
   );
   const marked =
     mark &&
-    STORY.flatMap((phase) => [phase.fromMs, phase.toMs].map((atMs) => `${x(atMs)},${y(mark.of(phase))}`));
+    PHASES.flatMap((phase) => [phase.fromMs, phase.toMs].map((atMs) => `${x(atMs)},${y(mark.of(phase))}`));
   const points = SECONDS.map((second) => `${x(second.fromMs + 500)},${y(of(books, second))}`);
   return [
     `<svg viewBox="0 0 ${WIDTH} ${HEIGHT}" role="img" aria-label="${label}">`,

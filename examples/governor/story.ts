@@ -62,7 +62,7 @@ export const STOPPED = after(LOOP, 4, {
   event: `a person runs: flyball stop --agent ${MEMES} --control URL`,
 });
 
-export const STORY: readonly Phase[] = [ALONE, BOTH, WEAK, RECOVERED, RUSH, LOOP, STOPPED];
+export const PHASES: readonly Phase[] = [ALONE, BOTH, WEAK, RECOVERED, RUSH, LOOP, STOPPED];
 export const END_MS = STOPPED.toMs;
 
 /** Queries a second that the database can serve. */

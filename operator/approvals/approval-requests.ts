@@ -1,7 +1,7 @@
 // Serves a sidecar's approval requests. The namespace always comes from the stream, never from the request.
 
 import { create } from '@bufbuild/protobuf';
-import type { AskedBudget, Verdict } from '../../core/approval/approval.ts';
+import type { ApprovalVerdict, AskedBudget } from '../../core/approval/approval.ts';
 import { parseQuestion } from '../../core/approval/parse-approval.ts';
 import { partsOfRule } from '../../core/extra/budget-name.ts';
 import { valuesOf } from '../../core/extra/budget-search.ts';
@@ -12,7 +12,7 @@ import {
   type ApprovalRequest,
 } from '../../proto/gen/flyball/v1/approval_pb.ts';
 import { Problem, toProblem } from '../../runtime/problem.ts';
-import type { ApprovalDesk } from '../../wire/approvals/approval-keeper.ts';
+import type { ApprovalService } from '../../wire/approvals/approval-keeper.ts';
 import { parseJsonMap } from '../store/json-map.ts';
 
 const CLAIM = /^[\w-]{16,64}$/;
@@ -22,7 +22,7 @@ const MAX_QUESTION_BYTES = 6_000;
 
 /** Never rejects. */
 export async function answerApprovalRequest(
-  desk: ApprovalDesk,
+  desk: ApprovalService,
   namespace: string,
   request: ApprovalRequest,
 ): Promise<ApprovalReply> {
@@ -34,10 +34,10 @@ export async function answerApprovalRequest(
 }
 
 async function perform(
-  desk: ApprovalDesk,
+  desk: ApprovalService,
   namespace: string,
   { question: json, claim }: ApprovalRequest,
-): Promise<Verdict | undefined> {
+): Promise<ApprovalVerdict | undefined> {
   if (!CLAIM.test(claim)) throw new Problem('INVALID', 'claim is not 16 to 64 letters, digits and dashes');
   if (json === '') return desk.giveBack(namespace, claim).then(() => undefined);
   const question =

@@ -4,10 +4,10 @@
 //   answers/001798222092000-3f9a1c2e07 one answer, by its time and request. Written once, together with its book.
 
 import type { Approval } from '../../core/approval/approval.ts';
-import { type Book, type Step, withoutEnded } from '../../core/approval/approval-book.ts';
+import { type ApprovalList, type ApprovalStep, withoutEnded } from '../../core/approval/approval-book.ts';
 import { toExtraAmount } from '../../core/approval/budget-question.ts';
 import { parseApprovals } from '../../core/approval/parse-approval.ts';
-import type { BookStore } from '../../wire/approvals/approval-keeper.ts';
+import type { ApprovalStore } from '../../wire/approvals/approval-keeper.ts';
 import { toPendingWrite } from '../budgets/budget-register.ts';
 import { parseJsonMap } from '../store/json-map.ts';
 import { isAsRead, KEY_PREFIX, type Store, type StoreChange, type StoreEntry } from '../store/store.ts';
@@ -18,9 +18,9 @@ export const ANSWERS = `${KEY_PREFIX}v1/approvals/answers/`;
 /** Ends each name, so that none is the prefix of another. */
 const END = '/';
 
-export class StoredBooks implements BookStore {
+export class StoredBooks implements ApprovalStore {
   readonly #store: Store;
-  #recent = new Map<string, { readonly revision: number; readonly book: Book }>();
+  #recent = new Map<string, { readonly revision: number; readonly book: ApprovalList }>();
   /**
    * The last pending update of each book. Updates run in sequence, because concurrent ones would only conflict and
    * retry.
@@ -44,7 +44,7 @@ export class StoredBooks implements BookStore {
     });
   }
 
-  recent(name: string): Book {
+  recent(name: string): ApprovalList {
     return this.#recent.get(name)?.book ?? [];
   }
 
@@ -57,7 +57,7 @@ export class StoredBooks implements BookStore {
     );
   }
 
-  update<Result>(name: string, step: (book: Book) => Step<Result>): Promise<Result> {
+  update<Result>(name: string, step: (book: ApprovalList) => ApprovalStep<Result>): Promise<Result> {
     const run = (): Promise<Result> => this.#write(BOOKS + encodeURIComponent(name) + END, step);
     const done = (this.#steps.get(name) ?? Promise.resolve()).then(run, run).finally(() => {
       if (this.#steps.get(name) === done) this.#steps.delete(name);
@@ -66,7 +66,7 @@ export class StoredBooks implements BookStore {
     return done;
   }
 
-  async all(): Promise<ReadonlyMap<string, Book>> {
+  async all(): Promise<ReadonlyMap<string, ApprovalList>> {
     const { entries } = await this.#store.read(BOOKS);
     return new Map(entries.map((entry) => [nameOf(entry), toBook(entry)]));
   }
@@ -83,7 +83,7 @@ export class StoredBooks implements BookStore {
         await this.update(name, (stored) => ({ book: withoutEnded(stored, wallMs), result: undefined }));
   }
 
-  async #write<Result>(key: string, step: (book: Book) => Step<Result>): Promise<Result> {
+  async #write<Result>(key: string, step: (book: ApprovalList) => ApprovalStep<Result>): Promise<Result> {
     for (;;) {
       const [entry] = (await this.#store.read(key)).entries;
       const before = toBook(entry);
@@ -113,7 +113,7 @@ function toChanges(answered: Approval): StoreChange[] {
   return [{ kind: 'put', key, value: JSON.stringify(answered) }, ...(extra ? [toPendingWrite(extra)] : [])];
 }
 
-function toBook(entry: StoreEntry | undefined): Book {
+function toBook(entry: StoreEntry | undefined): ApprovalList {
   return parseApprovals(parseJsonMap(entry?.value ?? '').requests);
 }
 

@@ -8,7 +8,7 @@ import type { UseRecord } from '../../core/key/durable-use.ts';
 import { toBucketName } from '../../core/key/key-name.ts';
 import { leasable } from '../../core/lease/owner/share-size.ts';
 import { SLACK } from '../../core/lease/protocol/share-messages.ts';
-import { isSpreadable, toSharedLimit } from '../../core/lease/protocol/shared-limit.ts';
+import { isLeasable, toSharedLimit } from '../../core/lease/protocol/shared-limit.ts';
 import type { LimitRule } from '../../core/policy/plan.ts';
 
 const ONLY_KEY = { values: [], verifiedUser: undefined, payer: undefined };
@@ -37,8 +37,7 @@ export function countGapUse(
     const known = budget.usedSince(record, capacity, wallMs);
     const allowed = capacity + (running.extras?.units ?? 0);
     // The backup does not count shares that were leased after it, and sidecars keep spending them.
-    const held =
-      percent > 0 && isSpreadable(rule) ? SLACK * leasable(toSharedLimit(rule), allowed - known) : 0;
+    const held = percent > 0 && isLeasable(rule) ? SLACK * leasable(toSharedLimit(rule), allowed - known) : 0;
     const used = Math.max(known, Math.min(allowed, known + Math.ceil((allowed * percent) / 100 + held)));
     // The last call may have been a moment ago.
     const idleEnd =

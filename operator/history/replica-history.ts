@@ -3,7 +3,7 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import type { Clock } from '../../runtime/clock.ts';
 import type { Log } from '../../runtime/log.ts';
-import type { UsageReport } from '../../wire/usage-message.ts';
+import type { ReceivedUsage } from '../../wire/usage-message.ts';
 import type { SidecarIdentity } from '../sidecars/sidecar-hello.ts';
 import type { Store } from '../store/store.ts';
 import { FOLD_MS, foldJournal } from './journal-fold.ts';
@@ -42,7 +42,7 @@ export class ReplicaHistory {
   }
 
   /** See `UsageIntake.take`. */
-  take(sidecar: SidecarIdentity, report: UsageReport, stored: () => void): void {
+  take(sidecar: SidecarIdentity, report: ReceivedUsage, stored: () => void): void {
     this.#intake.take(sidecar, report, stored);
     if (!this.#intake.isEmpty && !this.#closed.signal.aborted) this.#writing ??= this.#writeAll();
   }

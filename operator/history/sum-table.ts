@@ -2,14 +2,14 @@
 
 import {
   AMOUNTS,
-  type Amounts,
   DIMENSIONS,
   type Dimension,
   HOUR_MS,
   type HourSum,
+  type UsageAmounts,
 } from '../../core/history/hour-sum.ts';
 
-type Column = Dimension | keyof Amounts | 'hour';
+type Column = Dimension | keyof UsageAmounts | 'hour';
 
 export type SumTable = {
   readonly names: Readonly<Record<Dimension, readonly string[]>>;

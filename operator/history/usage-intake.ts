@@ -3,7 +3,7 @@
 
 import { weightOf } from '../../core/history/coarse-sums.ts';
 import type { Clock } from '../../runtime/clock.ts';
-import { MAX_REPORT_ROWS, type UsageReport, withinReach } from '../../wire/usage-message.ts';
+import { MAX_REPORT_ROWS, type ReceivedUsage, withinReach } from '../../wire/usage-message.ts';
 import type { SidecarIdentity } from '../sidecars/sidecar-hello.ts';
 import type { Store } from '../store/store.ts';
 import { addToJournal, type TakenReport } from './journal.ts';
@@ -42,7 +42,7 @@ export class UsageIntake {
    */
   take(
     sidecar: Pick<SidecarIdentity, 'namespace' | 'instance'>,
-    report: UsageReport,
+    report: ReceivedUsage,
     stored: () => void,
   ): void {
     const { namespace } = sidecar;

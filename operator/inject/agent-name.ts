@@ -1,7 +1,7 @@
 // The default name of an agent: that of its workload, so that all pods of the workload are one agent.
 
 import { UNKNOWN } from '../../core/call/call.ts';
-import type { Labels } from '../../core/policy/value/selector.ts';
+import type { LabelSet } from '../../core/policy/value/selector.ts';
 import type { Pod, PodOwner } from './pod.ts';
 
 /** Kubernetes names may be longer than agent names. */
@@ -21,7 +21,7 @@ export function agentNameOf({ metadata }: Pod): string {
 }
 
 /** Strips generated suffixes: the template hash from a ReplicaSet, and the scheduled minute from a CronJob's Job. */
-function workloadOf({ kind, name }: PodOwner, labels: Labels): string {
+function workloadOf({ kind, name }: PodOwner, labels: LabelSet): string {
   const hash = HASH_LABELS.flatMap((key) => labels[key] ?? []).find((each) => name.endsWith(`-${each}`));
   if (kind === 'ReplicaSet' && hash !== undefined) return name.slice(0, -hash.length - 1);
   return kind === 'Job' ? name.replace(/-\d{8}$/, '') : name;

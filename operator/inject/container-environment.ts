@@ -7,7 +7,7 @@ import {
   type ProviderAddress,
   withLoopback,
 } from '../../wire/base-urls.ts';
-import { leadOfCommand } from '../../wire/clients.ts';
+import { setupHintOf } from '../../wire/clients.ts';
 import { CALL_PORT, GRPC_PORT } from '../../wire/ports.ts';
 import { type JsonPatchOperation, pointer } from './json-patch.ts';
 import type { Container } from './pod.ts';
@@ -55,7 +55,7 @@ function hasOwnRun(env: Container['env']): boolean {
 /** Warns of an agent that ignores these variables, unless its command line already passes the address. */
 function describeUnled({ name, command, args }: Container): string[] {
   const words = [...(command ?? []), ...(args ?? [])];
-  const lead = leadOfCommand(words);
+  const lead = setupHintOf(words);
   return lead === undefined || words.some((word) => word.includes('OPENAI_BASE_URL'))
     ? []
     : [`the container ${name}: ${lead}`];

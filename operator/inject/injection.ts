@@ -1,6 +1,6 @@
 // Injects the sidecar: takes a pod, and returns a JSON patch.
 
-import { type Labels, NAMESPACE_NAME_LABEL } from '../../core/policy/value/selector.ts';
+import { type LabelSet, NAMESPACE_NAME_LABEL } from '../../core/policy/value/selector.ts';
 import { addressOf, disguiseProblem, type ProviderAddress } from '../../wire/base-urls.ts';
 import { KEY_PLACEHOLDER } from '../../wire/key-placeholder.ts';
 import { agentNameOf } from './agent-name.ts';
@@ -32,7 +32,7 @@ const EVICTABLE = 'cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes'
 /** The namespace in which a pod is created. */
 export type InjectionPlace = {
   readonly namespace: string;
-  readonly namespaceLabels: Labels;
+  readonly namespaceLabels: LabelSet;
   /** Undefined if there is no cluster to read them from. */
   readonly bounds?: NamespaceBounds | undefined;
 };
@@ -223,7 +223,7 @@ const SHARED_PROCESSES =
   'containers that see the processes of the sidecar can read its token and stop it; leave shareProcessNamespace and hostPID out';
 
 /** Sets annotations of the pod. */
-function annotate({ metadata }: Pod, annotations: Labels): JsonPatchOperation[] {
+function annotate({ metadata }: Pod, annotations: LabelSet): JsonPatchOperation[] {
   if (metadata == null) return [{ op: 'add', path: pointer('metadata'), value: { annotations } }];
   if (metadata.annotations == null)
     return [{ op: 'add', path: pointer('metadata', 'annotations'), value: annotations }];
@@ -288,7 +288,7 @@ function notGoverned({ name }: Container, target = 'any provider'): string {
 }
 
 /** Formats labels for the sidecar, sorted. No variable if there are no labels. */
-function labelVariable(name: string, labels: Labels): EnvVariable[] {
+function labelVariable(name: string, labels: LabelSet): EnvVariable[] {
   const pairs = Object.entries(labels).map(([key, value]) => `${key}=${value}`);
   return pairs.length === 0 ? [] : [{ name, value: pairs.sort().join(',') }];
 }

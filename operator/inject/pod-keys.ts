@@ -1,7 +1,7 @@
 // The labels and annotations with which a pod configures its sidecar. All of them are declared here.
 
 import { didYouMean } from '../../core/policy/did-you-mean.ts';
-import type { Labels } from '../../core/policy/value/selector.ts';
+import type { LabelSet } from '../../core/policy/value/selector.ts';
 import { name, upstreams } from '../../runtime/name-parsers.ts';
 import { boolean, bytes, oneOf, type SettingParser, urls } from '../../runtime/setting-parsers.ts';
 import type { SettingRow, SettingsOf } from '../../runtime/settings.ts';
@@ -135,7 +135,7 @@ export function readPodKeys({ metadata }: Pod): ReadPodKeys {
 /** Parses one key; undefined if it is absent. */
 export function readPodKey<T>(
   { key, kind, parser }: PodKey<T>,
-  given: Labels,
+  given: LabelSet,
 ): ReturnType<SettingParser<T>['parse']> | undefined {
   const text = given[key];
   if (text === undefined) return undefined;

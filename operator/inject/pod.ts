@@ -1,6 +1,6 @@
 // The fields of a pod that injection reads from its raw JSON.
 
-import type { Labels } from '../../core/policy/value/selector.ts';
+import type { LabelSet } from '../../core/policy/value/selector.ts';
 import type { Quantities } from './quantity.ts';
 
 /** A pod, or the template of pods. It may hold any other field, and none of them is changed. */
@@ -8,8 +8,8 @@ export type Pod = {
   readonly metadata?: {
     readonly name?: string;
     readonly generateName?: string;
-    readonly labels?: Labels | null;
-    readonly annotations?: Labels | null;
+    readonly labels?: LabelSet | null;
+    readonly annotations?: LabelSet | null;
     readonly ownerReferences?: readonly PodOwner[] | null;
   } | null;
   readonly spec: PodSpec;

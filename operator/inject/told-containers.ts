@@ -1,6 +1,6 @@
 // Passes the original base URLs and proxies of a pod's containers to the sidecar.
 
-import { toldVariable } from '../../wire/told-environment.ts';
+import { containerVariable } from '../../wire/told-environment.ts';
 import type { OwnVariable } from './own-variables.ts';
 import type { EnvVariable } from './pod.ts';
 
@@ -20,7 +20,7 @@ export class ContainerVariables {
     const renamed = this.#containers.flatMap((variables, index) =>
       variables.flatMap(([name, definitions]) =>
         definitions.map((definition, source) => ({
-          name: toldVariable(index + 1, name, source + 1),
+          name: containerVariable(index + 1, name, source + 1),
           ...definition,
         })),
       ),

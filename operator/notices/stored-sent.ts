@@ -2,7 +2,7 @@
 // `sent`. While a replica is sending it, the key holds the wall-clock time at which that claim expires.
 
 import type { Clock } from '../../runtime/clock.ts';
-import { CLAIM_MS, type Claim, type SentNotices } from '../../wire/notices/sent-notices.ts';
+import { CLAIM_MS, type NoticeClaim, type SentNotices } from '../../wire/notices/sent-notices.ts';
 import { isAsRead, KEY_PREFIX, type Store } from '../store/store.ts';
 
 export const NOTICES_PREFIX = `${KEY_PREFIX}v1/notices/`;
@@ -18,7 +18,7 @@ export class StoredSent implements SentNotices {
     this.#clock = clock;
   }
 
-  async claim(name: string): Promise<Claim> {
+  async claim(name: string): Promise<NoticeClaim> {
     const key = NOTICES_PREFIX + name;
     const [entry] = (await this.#store.read(key)).entries;
     if (entry?.value === SENT) return 'sent';

@@ -4,12 +4,12 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { type BudgetAct, type BudgetResult, isDone } from '../../core/extra/budget-act.ts';
 import type { DueUse } from '../../core/key/durable-use.ts';
 import type { Trust } from '../../core/key/key.ts';
-import type { Death } from '../../core/lease/owner/bucket-shares.ts';
+import type { SidecarDeath } from '../../core/lease/owner/bucket-shares.ts';
 import { SLOW_RECALL_MS } from '../../core/lease/owner/recall.ts';
-import { type Holder, ShardOwner } from '../../core/lease/owner/shard-owner.ts';
-import type { LeasedPart } from '../../core/lease/owner/shard-shares.ts';
+import { ShardOwner, type SidecarAtOwner } from '../../core/lease/owner/shard-owner.ts';
+import type { LeasedShare } from '../../core/lease/owner/shard-shares.ts';
 import { GRANT_MEMORY_MS } from '../../core/lease/protocol/clocks.ts';
-import type { Reply, Report } from '../../core/lease/protocol/reserve-messages.ts';
+import type { OwnerReply, SidecarReport } from '../../core/lease/protocol/reserve-messages.ts';
 import type { LimitRule, PolicySet } from '../../core/policy/plan.ts';
 import type { KeyStanding } from '../../core/view/standing.ts';
 import { type Clock, readClock } from '../../runtime/clock.ts';
@@ -33,7 +33,7 @@ export type OwnedShardOptions = Ownership & {
   findSidecars(): Promise<ReadonlySet<string>>;
   /** The number of buckets in the replica's other shards. */
   bucketsElsewhere(trust: Trust): number;
-  send(sidecar: string, reply: Reply): void;
+  send(sidecar: string, reply: OwnerReply): void;
 };
 
 /** `broken`: the usage that earlier owners saved cannot be read. `over`: the shard was released or lost. */
@@ -52,7 +52,7 @@ const MAX_EARLY = 10_000;
 export class OwnedShard {
   readonly #options: OwnedShardOptions;
   readonly #use: UseTable;
-  #early: [sidecar: string, report: Report][] = [];
+  #early: [sidecar: string, report: SidecarReport][] = [];
   /** Sidecars that were found to hold nothing here while the shard was loading. */
   readonly #idle = new Set<string>();
   readonly #flushSoon = onceATurn(() => this.#flush());
@@ -95,13 +95,13 @@ export class OwnedShard {
   }
 
   /** What each sidecar holds. */
-  get holders(): readonly Holder[] {
+  get holders(): readonly SidecarAtOwner[] {
     return this.#owner?.holders(this.#options.clock.nowMs()) ?? [];
   }
 
   /** The shares leased to each sidecar. */
-  get leasedParts(): readonly LeasedPart[] {
-    return this.#owner?.leasedParts(this.#options.clock.nowMs()) ?? [];
+  get leasedShares(): readonly LeasedShare[] {
+    return this.#owner?.leasedShares(this.#options.clock.nowMs()) ?? [];
   }
 
   /** Activates the rules of the shard. */
@@ -112,7 +112,7 @@ export class OwnedShard {
   }
 
   /** Handles a report. Replies are batched: all that are ready in one turn of the event loop are sent together. */
-  take(sidecar: string, report: Report): void {
+  take(sidecar: string, report: SidecarReport): void {
     // The sidecar resends a report that is dropped here.
     if (this.#owner === undefined) {
       if (this.#state === 'loading' && this.#early.length < MAX_EARLY) this.#early.push([sidecar, report]);
@@ -153,7 +153,7 @@ export class OwnedShard {
   }
 
   /** The sidecar is known to be dead. */
-  gone(sidecar: string, death?: Death): void {
+  gone(sidecar: string, death?: SidecarDeath): void {
     if (this.#state === 'loading') {
       this.#idle.add(sidecar);
       this.#early = this.#early.filter(([from]) => from !== sidecar);

@@ -1,11 +1,11 @@
 // The shards that this replica owns.
 
 import type { Trust } from '../../core/key/key.ts';
-import type { Death } from '../../core/lease/owner/bucket-shares.ts';
-import type { Holder } from '../../core/lease/owner/shard-owner.ts';
+import type { SidecarDeath } from '../../core/lease/owner/bucket-shares.ts';
+import type { SidecarAtOwner } from '../../core/lease/owner/shard-owner.ts';
 import { planShard } from '../../core/lease/owner/shard-rules.ts';
-import type { LeasedPart } from '../../core/lease/owner/shard-shares.ts';
-import type { Report } from '../../core/lease/protocol/reserve-messages.ts';
+import type { LeasedShare } from '../../core/lease/owner/shard-shares.ts';
+import type { SidecarReport } from '../../core/lease/protocol/reserve-messages.ts';
 import { shardOf } from '../../core/lease/protocol/shard.ts';
 import { type LimitRule, toRules } from '../../core/policy/plan.ts';
 import type { Policy } from '../../core/policy/policy.ts';
@@ -57,13 +57,13 @@ export class OwnedShards implements LimitsSource {
   }
 
   /** What each sidecar holds, shard by shard. */
-  get holders(): readonly Holder[] {
+  get holders(): readonly SidecarAtOwner[] {
     return [...this.#shards.values()].flatMap(({ holders }) => holders);
   }
 
   /** The shares leased to each sidecar. */
-  get leasedParts(): readonly LeasedPart[] {
-    return [...this.#shards.values()].flatMap(({ leasedParts }) => leasedParts);
+  get leasedShares(): readonly LeasedShare[] {
+    return [...this.#shards.values()].flatMap(({ leasedShares }) => leasedShares);
   }
 
   standingsByKey(rule: LimitRule): Iterable<KeyStanding> {
@@ -108,7 +108,7 @@ export class OwnedShards implements LimitsSource {
   }
 
   /** Passes a report to its shard. False if this replica does not own the shard. */
-  take(sidecar: string, report: Report): boolean {
+  take(sidecar: string, report: SidecarReport): boolean {
     const owned = this.#shards.get(report.shard);
     owned?.take(sidecar, report);
     return owned !== undefined;
@@ -121,7 +121,7 @@ export class OwnedShards implements LimitsSource {
   }
 
   /** The sidecar is known to be dead. */
-  gone(sidecar: string, death?: Death): void {
+  gone(sidecar: string, death?: SidecarDeath): void {
     for (const owned of this.#shards.values()) owned.gone(sidecar, death);
   }
 }

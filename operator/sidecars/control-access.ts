@@ -27,7 +27,7 @@ type Credentials = {
 };
 
 /** Authenticates sidecars with the files that the settings name. */
-export class ControlAccess implements SidecarAccess {
+export class FileAccess implements SidecarAccess {
   readonly #settings: AccessSettings;
   readonly #log: Log;
   readonly #reloadTimer: NodeJS.Timeout;
@@ -45,10 +45,10 @@ export class ControlAccess implements SidecarAccess {
    * Reads the files that the settings name. Throws a Problem (INVALID) for an unusable file, for an incomplete set of
    * files, and for a non-loopback address without authentication.
    */
-  static async open(settings: AccessSettings, log: Log): Promise<ControlAccess> {
+  static async open(settings: AccessSettings, log: Log): Promise<FileAccess> {
     const problem = problemOf(settings);
     if (problem !== undefined) throw new Problem('INVALID', problem);
-    return new ControlAccess(settings, await readCredentials(settings), log);
+    return new FileAccess(settings, await readCredentials(settings), log);
   }
 
   createServer(accept: (socket: Socket) => void): Server {

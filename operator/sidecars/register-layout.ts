@@ -5,7 +5,7 @@
 //
 // A `forgotten` key looks like the entry of a replica that has left, and is deleted in the same way.
 
-import { LENT_MEMORY_MS } from '../../core/lease/protocol/clocks.ts';
+import { LEASE_MEMORY_MS } from '../../core/lease/protocol/clocks.ts';
 import type { PodTraffic } from '../../wire/pod-traffic.ts';
 import { KEY_PREFIX, type Reading, type Store, type StoreChange, type StoreEntry } from '../store/store.ts';
 import { toWriteParts } from '../store/write-parts.ts';
@@ -20,7 +20,7 @@ export const FORGOTTEN_PREFIX = `${ROOT}forgotten/`;
  * How long the register of a replica stays after the replica has left. Members adopt its sidecars much earlier. Members
  * of a version without shares do not, but by this time the leases of those sidecars have expired.
  */
-export const REMEMBERED_MS = LENT_MEMORY_MS;
+export const REMEMBERED_MS = LEASE_MEMORY_MS;
 
 /** A sidecar counts as dead this long after it was last seen. */
 export const MISSED_MS = 24 * 60 * 60_000;

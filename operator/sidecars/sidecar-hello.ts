@@ -1,7 +1,7 @@
 // Parses the identity that a sidecar states in its hello, and checks its reports against it.
 
 import { CLEAN_ID } from '../../core/call/call.ts';
-import type { Report } from '../../core/lease/protocol/reserve-messages.ts';
+import type { SidecarReport } from '../../core/lease/protocol/reserve-messages.ts';
 import { namespaceOfRule } from '../../core/policy/plan.ts';
 import type { Hello } from '../../proto/gen/flyball/v1/control_service_pb.ts';
 import { Problem } from '../../runtime/problem.ts';
@@ -59,7 +59,7 @@ export function readHello(
  */
 export function checkCalls(
   { namespace, name }: SidecarIdentity,
-  { asks, leases, shares, equalParts }: Report,
+  { asks, leases, shares, equalParts }: SidecarReport,
 ): void {
   const held = [...leases.flatMap(({ before }) => before ?? []), ...shares.flatMap(({ of }) => of ?? [])];
   const foreign = [...asks, ...held].find(({ call }) => call.tenant !== namespace || call.pod !== name)?.call;

@@ -1,7 +1,7 @@
 // All sidecars that are connected to this replica. Sends them policies, stops and owners, and routes their reports.
 
-import type { Death } from '../../core/lease/owner/bucket-shares.ts';
-import type { Reply, Report } from '../../core/lease/protocol/reserve-messages.ts';
+import type { SidecarDeath } from '../../core/lease/owner/bucket-shares.ts';
+import type { OwnerReply, SidecarReport } from '../../core/lease/protocol/reserve-messages.ts';
 import type { RunawayReport } from '../../core/notice/runaway-notices.ts';
 import type { Quarantine } from '../../core/runaway/quarantine.ts';
 import { formatStopList, type StopList } from '../../core/stop/stop-list.ts';
@@ -11,7 +11,7 @@ import type { TaskStoreReply, TaskStoreRequest } from '../../proto/gen/flyball/v
 import type { Log } from '../../runtime/log.ts';
 import { toPrintable } from '../../runtime/printable.ts';
 import { Problem } from '../../runtime/problem.ts';
-import type { ApprovalDesk } from '../../wire/approvals/approval-keeper.ts';
+import type { ApprovalService } from '../../wire/approvals/approval-keeper.ts';
 import type { PodTraffic } from '../../wire/pod-traffic.ts';
 import { toReplyMessage } from '../../wire/reply-message.ts';
 import { answerApprovalRequest } from '../approvals/approval-requests.ts';
@@ -53,16 +53,16 @@ export type HubOptions = {
   readonly metrics: ControlMetrics;
   readonly register: SidecarRegister;
   readonly tasks: SharedTasks;
-  readonly approvals: ApprovalDesk;
+  readonly approvals: ApprovalService;
   readonly notices: Pick<ReplicaNotices, 'runaway'>;
   readonly quarantines: Pick<QuarantineRecorder, 'take'>;
   readonly page: UsageReceiver;
   /** Passes a report to its shard. False if this replica does not own the shard. */
-  take(sidecar: string, report: Report): boolean;
+  take(sidecar: string, report: SidecarReport): boolean;
   /** The sidecar knows the owners as of this revision, and has reserved only at the shards in `asked`. */
   ownersTaken(sidecar: string, revision: number, asked: ReadonlySet<number>): void;
   /** The sidecar is known to be dead. */
-  gone(sidecar: string, death: Death): void;
+  gone(sidecar: string, death: SidecarDeath): void;
 };
 
 /** Debounce interval for messages about owners. */
@@ -147,7 +147,7 @@ export class SidecarHub implements SidecarStreamListener {
   }
 
   /** Sends a reply. It is dropped if the sidecar is disconnected or does not read; the sidecar then reports again. */
-  send(sidecar: string, reply: Reply): void {
+  send(sidecar: string, reply: OwnerReply): void {
     const replyStream = this.#connected.get(sidecar)?.replyStream;
     if (replyStream?.isFull !== false) return;
     const value = toReplyMessage({ ...reply, epoch: reply.epoch + this.#offset });
@@ -191,7 +191,7 @@ export class SidecarHub implements SidecarStreamListener {
     this.#options.register.applied(instance, revision, toPrintable(problem, MAX_PROBLEM));
   }
 
-  reported(stream: SidecarStream, { instance }: SidecarIdentity, report: Report): void {
+  reported(stream: SidecarStream, { instance }: SidecarIdentity, report: SidecarReport): void {
     const connected = this.#connected.get(instance);
     if (connected === undefined) return;
     connected.replyStream = stream;
@@ -250,7 +250,7 @@ export class SidecarHub implements SidecarStreamListener {
   }
 
   /** Removes a sidecar that is dead or has shut down, and ends any stream that still uses its instance id. */
-  markDead(instance: string, death: Death = 'process'): void {
+  markDead(instance: string, death: SidecarDeath = 'process'): void {
     const connected = this.#connected.get(instance);
     this.#connected.delete(instance);
     for (const stream of connected?.streams ?? []) stream.end();

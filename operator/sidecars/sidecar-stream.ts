@@ -3,7 +3,7 @@
 
 import { create, type MessageInitShape } from '@bufbuild/protobuf';
 import { type ServerDuplexStream, status } from '@grpc/grpc-js';
-import type { Report } from '../../core/lease/protocol/reserve-messages.ts';
+import type { SidecarReport } from '../../core/lease/protocol/reserve-messages.ts';
 import { SHARDS } from '../../core/lease/protocol/shard.ts';
 import { NOTICED_RULES, type RunawayReport } from '../../core/notice/runaway-notices.ts';
 import { type Quarantine, RUNAWAY_ID } from '../../core/runaway/quarantine.ts';
@@ -53,7 +53,7 @@ export interface SidecarStreamListener {
   applied(sidecar: SidecarIdentity, revision: number, problem: string): void;
   /** The sidecar knows the owners as of this revision, and has reserved only at the shards in `asked`. */
   ownersTaken(sidecar: SidecarIdentity, revision: number, asked: ReadonlySet<number>): void;
-  reported(stream: SidecarStream, sidecar: SidecarIdentity, report: Report): void;
+  reported(stream: SidecarStream, sidecar: SidecarIdentity, report: SidecarReport): void;
   /** Never rejects. */
   answerTask(sidecar: SidecarIdentity, request: TaskStoreRequest): Promise<TaskStoreReply>;
   /** Never rejects. */

@@ -2,7 +2,7 @@
 
 import { setTimeout as pause } from 'node:timers/promises';
 import { type CallOptions, InterceptingCall, status } from '@grpc/grpc-js';
-import { toReason } from '../../runtime/grpc-words.ts';
+import { toConnectionError } from '../../runtime/grpc-words.ts';
 import { toPrintable } from '../../runtime/printable.ts';
 import { Problem, type ProblemCode } from '../../runtime/problem.ts';
 import { type EtcdAccess, EtcdConnection } from './etcd-connection.ts';
@@ -138,7 +138,7 @@ function toProblem(error: unknown): Problem {
   const words = error instanceof Error ? error.message : '';
   const [, code, message] = ERRORS.find(([pattern]) => pattern.test(words)) ?? [];
   return code === undefined || message === undefined
-    ? new Problem('UNAVAILABLE', `etcd does not answer: ${toPrintable(toReason(words), 200)}`, error)
+    ? new Problem('UNAVAILABLE', `etcd does not answer: ${toPrintable(toConnectionError(words), 200)}`, error)
     : new Problem(code, message, error);
 }
 

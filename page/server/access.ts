@@ -2,16 +2,16 @@
 
 import type { IncomingMessage } from 'node:http';
 import type { SessionReply } from '../../core/page/page-api.ts';
-import type { Reach } from '../../core/page/sight.ts';
+import type { NamespaceScope } from '../../core/page/sight.ts';
 
-export type { Reach };
+export type { NamespaceScope };
 
 export type Viewer = {
   /** The name that acts are recorded under. */
   readonly name: string;
-  readonly reads: Reach;
+  readonly reads: NamespaceScope;
   /** The namespaces in which buttons are shown. */
-  readonly acts: Reach;
+  readonly acts: NamespaceScope;
 };
 
 /** The status to answer with, and a sentence that names the fix. */

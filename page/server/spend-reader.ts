@@ -8,7 +8,7 @@ import type { AgentParts } from '../../core/page/agent-view.ts';
 import type { NamedAgent } from '../../core/page/causes.ts';
 import type { Days } from '../../core/page/days.ts';
 import type { Grouping } from '../../core/page/page-api.ts';
-import type { Reach } from '../../core/page/sight.ts';
+import type { NamespaceScope } from '../../core/page/sight.ts';
 import {
   addPast,
   PAST_DAYS,
@@ -25,7 +25,7 @@ const MAX_ROWS = 200_000;
 const OVERHEAD = 20;
 
 /** Which sums to read. With `agent`: only those of agents with that name. */
-export type Selection = { readonly reach: Reach; readonly agent?: string };
+export type Selection = { readonly reach: NamespaceScope; readonly agent?: string };
 
 type SpendQuery = Selection & Pick<HistoryQuery, 'by'>;
 
@@ -45,7 +45,7 @@ export class SpendReader {
   }
 
   /** Spent on each past day, and in each hour of today up to `wallMs`. */
-  async totals(reach: Reach, { past, today }: Days, wallMs: number) {
+  async totals(reach: NamespaceScope, { past, today }: Days, wallMs: number) {
     const [ofToday = 0, ...revisions] = await this.#revisionsOf([today, ...past]);
     const days = past.map((day, at) => this.#query({ reach, by: [] }, day, revisions[at]));
     const [rows, ...ofDays] = await Promise.all([
@@ -114,7 +114,7 @@ export class SpendReader {
 }
 
 /** A cache key for a set of namespaces. It is short however many they are, because thousands of keys are kept. */
-export function keyOfReach(reach: Reach): string {
+export function keyOfReach(reach: NamespaceScope): string {
   return reach === 'all' ? reach : toId(JSON.stringify([...reach].sort()));
 }
 

@@ -8,12 +8,12 @@ import type { DecideRequest } from '../../core/chain/decide-request.ts';
 import type { Preview } from '../../core/decide/decision.ts';
 import type { PolicySet } from '../../core/policy/plan.ts';
 import type { Clock } from '../../runtime/clock.ts';
-import type { ApprovalDesk } from '../../wire/approvals/approval-keeper.ts';
+import type { ApprovalService } from '../../wire/approvals/approval-keeper.ts';
 import type { ApprovalPort, GatedDecision, GatedRequest } from '../call/approval-port.ts';
 import { CountedCalls } from '../call/counted-calls.ts';
 import type { Governor } from '../call/governor.ts';
-import type { Hold } from '../call/waiting-calls.ts';
 import type { Waited } from '../call/waited.ts';
+import type { Hold } from '../call/waiting-calls.ts';
 import { toCallQuestion } from './call-question.ts';
 import { type Gate, GatedCall, longestWaitMs } from './gated-call.ts';
 import { ParkedCalls } from './parked-calls.ts';
@@ -21,7 +21,7 @@ import { ParkedCalls } from './parked-calls.ts';
 export type GateParts = {
   readonly governor: Governor;
   readonly clock: Clock;
-  readonly desk: ApprovalDesk;
+  readonly desk: ApprovalService;
   /** Called once for each open approval request that a call here waits for. */
   opened(question: Question, id: string): void;
 };

@@ -1,10 +1,10 @@
 // Decides one call under rules that may ask a person. The person is asked about the tool before any limit is checked,
 // and about a budget after it has denied the call.
 
-import type { Question, Verdict } from '../../core/approval/approval.ts';
+import type { ApprovalVerdict, Question } from '../../core/approval/approval.ts';
 import type { ApprovalRule } from '../../core/approval/approval-rules.ts';
 import {
-  type Asker,
+  type ApprovalSource,
   denyRejected,
   denyUnasked,
   denyUnseen,
@@ -18,8 +18,8 @@ import type { Clock } from '../../runtime/clock.ts';
 import type { GatedDecision, GatedRequest } from '../call/approval-port.ts';
 import type { CountedCalls } from '../call/counted-calls.ts';
 import type { Governor } from '../call/governor.ts';
+import { AT_ONCE, type HoldCause, type Waited } from '../call/waited.ts';
 import type { Hold } from '../call/waiting-calls.ts';
-import { AT_ONCE, type Cause, type Waited } from '../call/waited.ts';
 import { toCallQuestion } from './call-question.ts';
 import type { ParkedCall, ParkedCalls } from './parked-calls.ts';
 
@@ -41,10 +41,10 @@ const USUAL_PATIENCE_MS = 20_000;
  */
 const RETRY_MS = 1_000;
 
-const FULL: Verdict = { kind: 'full', id: '', by: '' };
+const FULL: ApprovalVerdict = { kind: 'full', id: '', by: '' };
 
 type Parking = {
-  readonly asker: Asker;
+  readonly asker: ApprovalSource;
   /** The denial of the budget that the call waits for. Undefined for a tool approval. */
   readonly denial: Denial | undefined;
   readonly sinceMs: number;
@@ -67,13 +67,13 @@ export class GatedCall implements Hold, ParkedCall {
   #hold: Hold | undefined;
   #parking: Parking | undefined;
   /** The latest verdict of the approval keeper. */
-  #verdict: Verdict | undefined;
+  #verdict: ApprovalVerdict | undefined;
   /** Even a call that may not be held waits until the first lookup at the keeper has returned or failed. */
   #hasKeeperResult = false;
   #wasParked = false;
   /** Returns the tool approval to the keeper. Undefined unless this call holds one. */
   #giveBack: (() => void) | undefined;
-  #allowedBy: Cause | undefined;
+  #allowedBy: HoldCause | undefined;
   #shadow: Denial | undefined;
 
   constructor(gate: Gate, request: GatedRequest) {
@@ -113,7 +113,7 @@ export class GatedCall implements Hold, ParkedCall {
     else if (this.#mayPass(parking)) this.#advance();
   }
 
-  receive(verdict: Verdict | undefined, giveBack?: () => void): void {
+  receive(verdict: ApprovalVerdict | undefined, giveBack?: () => void): void {
     this.#hasKeeperResult = true;
     if (this.#parking === undefined || verdict === undefined) return;
     const { asker, denial } = this.#parking;
@@ -222,7 +222,7 @@ export class GatedCall implements Hold, ParkedCall {
     };
   }
 
-  #park(question: Question, asker: Asker, denial: Denial | undefined): void {
+  #park(question: Question, asker: ApprovalSource, denial: Denial | undefined): void {
     const leave = this.#gate.parked.park(question, this);
     this.#wasParked = true;
     if (leave === undefined) this.#deny(denyWaiting(asker, FULL));

@@ -4,10 +4,10 @@
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Approval } from '../../core/approval/approval.ts';
-import type { Book, Step } from '../../core/approval/approval-book.ts';
+import type { ApprovalList, ApprovalStep } from '../../core/approval/approval-book.ts';
 import { parseApprovals } from '../../core/approval/parse-approval.ts';
 import type { Log } from '../../runtime/log.ts';
-import type { BookStore } from '../../wire/approvals/approval-keeper.ts';
+import type { ApprovalStore } from '../../wire/approvals/approval-keeper.ts';
 import { appendLines, parseJsonLines } from '../state-file/json-lines.ts';
 
 const RECORD = 'approvals.jsonl';
@@ -21,8 +21,8 @@ export async function readAnswers(folder: string | undefined): Promise<Approval[
   return parseApprovals(parseJsonLines(text));
 }
 
-export class LocalBooks implements BookStore {
-  readonly #books = new Map<string, Book>();
+export class LocalApprovalStore implements ApprovalStore {
+  readonly #books = new Map<string, ApprovalList>();
   readonly #folder: string | undefined;
   readonly #log: Pick<Log, 'warn'>;
 
@@ -32,7 +32,7 @@ export class LocalBooks implements BookStore {
     this.#log = log;
   }
 
-  async update<Result>(name: string, step: (book: Book) => Step<Result>): Promise<Result> {
+  async update<Result>(name: string, step: (book: ApprovalList) => ApprovalStep<Result>): Promise<Result> {
     const { book, result, answered } = step(this.recent(name));
     this.#books.set(name, book);
     if (answered !== undefined && this.#folder !== undefined)
@@ -40,11 +40,11 @@ export class LocalBooks implements BookStore {
     return result;
   }
 
-  recent(name: string): Book {
+  recent(name: string): ApprovalList {
     return this.#books.get(name) ?? [];
   }
 
-  async all(): Promise<ReadonlyMap<string, Book>> {
+  async all(): Promise<ReadonlyMap<string, ApprovalList>> {
     return this.#books;
   }
 

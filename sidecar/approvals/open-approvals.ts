@@ -2,13 +2,17 @@
 
 import type { Clock } from '../../runtime/clock.ts';
 import type { PrivateRoutes } from '../../runtime/health-server.ts';
-import { type ApprovalDesk, ApprovalKeeper, type KeeperParts } from '../../wire/approvals/approval-keeper.ts';
+import {
+  ApprovalKeeper,
+  type ApprovalService,
+  type KeeperParts,
+} from '../../wire/approvals/approval-keeper.ts';
 import { approvalRoutes } from '../../wire/approvals/approval-routes.ts';
 import type { Governor } from '../call/governor.ts';
 import type { Metrics } from '../metrics.ts';
 import type { SidecarParts } from '../sidecar-parts.ts';
 import { ApprovalGate } from './approval-gate.ts';
-import { LocalBooks } from './local-books.ts';
+import { LocalApprovalStore } from './local-books.ts';
 
 type ApprovalsContext = Pick<KeeperParts, 'budgets'> & {
   readonly governor: Governor;
@@ -20,11 +24,11 @@ type ApprovalsContext = Pick<KeeperParts, 'budgets'> & {
 export function openApprovals(
   parts: Pick<SidecarParts, 'log' | 'stopFolder' | 'approvalAsked' | 'approvalAnswered'>,
   { governor, clock, metrics, budgets }: ApprovalsContext,
-  control: ApprovalDesk | undefined,
+  control: ApprovalService | undefined,
 ): ApprovalGate & { readonly routes: PrivateRoutes; readonly keeper: ApprovalKeeper } {
   const own = new ApprovalKeeper({
     clock,
-    books: new LocalBooks(parts.stopFolder, parts.log),
+    books: new LocalApprovalStore(parts.stopFolder, parts.log),
     budgets,
     answered: (approval) => parts.approvalAnswered?.(approval),
   });

@@ -1,9 +1,9 @@
 // The calls that wait for a person's approval. Calls with the same question form a group, which polls the keeper once.
 
 import { randomUUID } from 'node:crypto';
-import type { Question, Verdict } from '../../core/approval/approval.ts';
+import type { ApprovalVerdict, Question } from '../../core/approval/approval.ts';
 import { MAX_OPEN } from '../../core/approval/approval-book.ts';
-import { type ApprovalDesk, subjectOf } from '../../wire/approvals/approval-keeper.ts';
+import { type ApprovalService, subjectOf } from '../../wire/approvals/approval-keeper.ts';
 
 /** The interval for checking stops, deadlines and answers. */
 const POLL_MS = 250;
@@ -14,7 +14,7 @@ export type ParkedCall = {
    * `verdict` is undefined if the keeper did not respond. `giveBack` returns a tool approval, which only this call
    * gets.
    */
-  receive(verdict: Verdict | undefined, giveBack?: () => void): void;
+  receive(verdict: ApprovalVerdict | undefined, giveBack?: () => void): void;
 };
 
 type Group = {
@@ -28,7 +28,7 @@ type Group = {
 };
 
 export class ParkedCalls {
-  readonly #desk: ApprovalDesk;
+  readonly #desk: ApprovalService;
   readonly #opened: (question: Question, id: string) => void;
   readonly #groups = new Map<string, Group>();
   /** The newest request ids for which `opened` was called. */
@@ -38,7 +38,7 @@ export class ParkedCalls {
   #timer: NodeJS.Timeout | undefined;
 
   /** `opened` is called once for each open approval request that a call here waits for. */
-  constructor(desk: ApprovalDesk, opened: (question: Question, id: string) => void) {
+  constructor(desk: ApprovalService, opened: (question: Question, id: string) => void) {
     this.#desk = desk;
     this.#opened = opened;
   }
@@ -92,7 +92,7 @@ export class ParkedCalls {
     if (calls.size === 0 && !isRaised) this.#groups.delete(subject);
   }
 
-  #handOver(group: Group, yes: Verdict): void {
+  #handOver(group: Group, yes: ApprovalVerdict): void {
     const { question, claim, calls } = group;
     group.claim = randomUUID();
     // If this fails, the person is asked again.

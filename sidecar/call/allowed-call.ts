@@ -18,7 +18,7 @@ export type AllowedCallFacts = Pick<DecidedCall, 'id' | 'call' | 'waited' | 'dec
 };
 
 /** How a call ended, and what it used. */
-export type CallUse = Omit<SettledCall, 'id' | 'call' | 'chain' | 'durationMs'> & {
+export type CallSettlement = Omit<SettledCall, 'id' | 'call' | 'chain' | 'durationMs'> & {
   /** By unit. A NaN counts as the reserved amount. Undefined: everything as reserved. */
   readonly actual: CostVector | undefined;
 };
@@ -119,7 +119,7 @@ export class AllowedCall {
   }
 
   /** Ends the call. Call either this or `abandon`, once. The call is recorded even if its reservation has expired. */
-  settle(use: CallUse): void {
+  settle(use: CallSettlement): void {
     this.record();
     const { governor, observer } = this.#context;
     const { id, call, decision } = this.#facts;

@@ -6,7 +6,7 @@ import type { Denial } from '../../core/denial/denial.ts';
 import type { LimitRule } from '../../core/policy/plan.ts';
 
 /** What owners have reserved for one call. */
-export interface Grant {
+export interface SharedGrant {
   /** Reports the actual use when the call ends or is not sent; undefined means as reserved. Call it exactly once. */
   settle(actual: CostVector | undefined): void;
   /** Reports the use so far, and the amounts to hold under learned limits. Both are cumulative. */
@@ -20,7 +20,7 @@ export type SharedAnswer = {
 } & (
   | {
       readonly kind: 'granted';
-      readonly grant: Grant;
+      readonly grant: SharedGrant;
       /** The remaining units by rule id, as far as owners reported them. */
       readonly remaining: ReadonlyMap<string, number>;
       /** The output cap in tokens that the owners set; Infinity if they did not lower it. */

@@ -4,7 +4,7 @@ import type { PolicyName } from '../../core/denial/denial.ts';
 import type { LimitRule } from '../../core/policy/plan.ts';
 
 /** A policy that held a call without using a limit, and why. */
-export type Cause = { readonly policy: PolicyName; readonly detail: string };
+export type HoldCause = { readonly policy: PolicyName; readonly detail: string };
 
 /** In whole milliseconds. */
 export type Waited = {
@@ -15,7 +15,7 @@ export type Waited = {
   /** The limit that first held the call, if it was held in this process. */
   readonly heldBy?: LimitRule | undefined;
   /** Set if the call was held as a runaway. */
-  readonly heldFor?: Cause;
+  readonly heldFor?: HoldCause;
 };
 
 /** The call did not wait. */

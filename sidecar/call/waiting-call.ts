@@ -6,14 +6,14 @@ import { lowerOutput } from '../../core/decide/output-cap.ts';
 import { UNSENT } from '../../core/decide/settlement.ts';
 import type { LimitRule } from '../../core/policy/plan.ts';
 import type { OpenCall } from './open-calls.ts';
-import type { Grant, SharedAnswer } from './shared-limits.ts';
+import type { SharedAnswer, SharedGrant } from './shared-limits.ts';
 import type { Waited } from './waited.ts';
 
 /** Times are whole monotonic milliseconds. */
 export class WaitingCall implements OpenCall {
   place = -1;
   readonly decided: (decision: FinalDecision, waited: Waited) => void;
-  #grants: Grant[] = [];
+  #grants: SharedGrant[] = [];
   /** The rules that `grants` cover. */
   #granted: readonly LimitRule[] = [];
   /** The rules whose grants were returned during a hold. */
@@ -38,7 +38,7 @@ export class WaitingCall implements OpenCall {
   }
 
   /** What owners have reserved for the call. */
-  get grants(): readonly Grant[] {
+  get grants(): readonly SharedGrant[] {
     return this.#grants;
   }
 

@@ -16,7 +16,7 @@ import type { HeldCall } from '../../core/queue/hold-queue.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import type { ClockedDecider, DeciderClock } from './decider-clock.ts';
 import { OpenCalls } from './open-calls.ts';
-import type { Grant, SharedLimits } from './shared-limits.ts';
+import type { SharedGrant, SharedLimits } from './shared-limits.ts';
 import type { UsePersistence } from './use-persistence.ts';
 import type { Waited } from './waited.ts';
 import { WaitingCall } from './waiting-call.ts';
@@ -47,7 +47,7 @@ export class WaitingCalls {
   readonly #all = new OpenCalls<WaitingCall>();
   readonly #held = new Map<HeldCall, WaitingCall>();
   /** What owners have reserved for open calls. */
-  readonly #grants = new Map<ReservationId, readonly Grant[]>();
+  readonly #grants = new Map<ReservationId, readonly SharedGrant[]>();
   #wakeTimer: NodeJS.Timeout | undefined;
   #isWakePaused = false;
 

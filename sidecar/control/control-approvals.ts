@@ -1,10 +1,10 @@
 // Sends a sidecar's approval requests to the control plane. Any replica can store them.
 
-import type { Question, Verdict } from '../../core/approval/approval.ts';
+import type { ApprovalVerdict, Question } from '../../core/approval/approval.ts';
 import { MAX_OPEN } from '../../core/approval/approval-book.ts';
 import type { ApprovalReply } from '../../proto/gen/flyball/v1/approval_pb.ts';
 import { Problem } from '../../runtime/problem.ts';
-import { type ApprovalDesk, subjectOf } from '../../wire/approvals/approval-keeper.ts';
+import { type ApprovalService, subjectOf } from '../../wire/approvals/approval-keeper.ts';
 import type { ReplicaStream } from './link/replica-stream.ts';
 
 type Stream = Pick<ReplicaStream, 'isFull' | 'send'>;
@@ -12,9 +12,9 @@ type Stream = Pick<ReplicaStream, 'isFull' | 'send'>;
 /** Longer than a replica's timeout for etcd. */
 const TIMEOUT_MS = 5_000;
 
-const KINDS: readonly Verdict['kind'][] = ['open', 'yes', 'no', 'full'];
+const KINDS: readonly ApprovalVerdict['kind'][] = ['open', 'yes', 'no', 'full'];
 
-export class ControlApprovals implements ApprovalDesk {
+export class ControlApprovals implements ApprovalService {
   readonly #streams: () => readonly Stream[];
   readonly #sent = new Map<number, (reply: ApprovalReply | undefined) => void>();
   /** By subject, the latest claim that got no verdict. It may still have consumed an approval. */
@@ -29,7 +29,7 @@ export class ControlApprovals implements ApprovalDesk {
   }
 
   /** Call it once at a time per question. A new claim means that no call waits for the previous one any more. */
-  async consult(question: Question, claim: string): Promise<Verdict> {
+  async consult(question: Question, claim: string): Promise<ApprovalVerdict> {
     const subject = subjectOf(question);
     const earlier = this.#unanswered.get(subject) ?? claim;
     if (earlier !== claim) await this.giveBack(question.namespace, earlier);

@@ -1,9 +1,9 @@
 // Works out what a call is charged when it ends, from what its HTTP exchange has shown.
 
-import type { Ending } from '../../core/decide/settlement.ts';
+import type { CallEnding } from '../../core/decide/settlement.ts';
 import type { Reason } from '../../core/denial/denial.ts';
 import type { CallOutcome } from '../call/call-observer.ts';
-import type { EstimateError, MeteredCall, MeteredUse } from '../meter/meter.ts';
+import type { EstimateError, MeteredModelCall, MeteredUse } from '../meter/meter.ts';
 import type { UsageReader } from '../protocol/protocol.ts';
 
 /** Why the upstream failed, and the status that the caller got. */
@@ -17,7 +17,7 @@ export type EndedCall = {
   /** The HTTP status from the upstream; 0 if there was no response. */
   readonly status: number;
   /** Undefined for calls that are only counted. */
-  readonly metered: MeteredCall | undefined;
+  readonly metered: MeteredModelCall | undefined;
   /** How long the tool ran; undefined if this is not a tool call. */
   readonly ranMs: number | undefined;
   /** Undefined if there was no answer, or the answer is not parsed. */
@@ -32,7 +32,7 @@ export type EndedCall = {
 /** What a call is charged, and whether that is an estimate. */
 export type CallCharge = {
   /** Undefined if the call is charged as reserved. */
-  readonly ending: Ending | undefined;
+  readonly ending: CallEnding | undefined;
   readonly metered: MeteredUse | undefined;
   readonly estimated: boolean;
   readonly error: EstimateError | undefined;
@@ -110,11 +110,11 @@ function staysAsReserved({ outcome, status, reader, isBackground }: EndedCall): 
   return outcome === 'complete' && status < 400 && (reader?.outputBytes ?? 0) === 0;
 }
 
-function toEnding({ tokens, spendMicros }: MeteredUse): Ending {
+function toEnding({ tokens, spendMicros }: MeteredUse): CallEnding {
   return { kind: 'used', tokens, spendMicros };
 }
 
-function exact(ending: Ending): CallCharge {
+function exact(ending: CallEnding): CallCharge {
   return { ending, metered: undefined, estimated: false, error: undefined, isCut: false };
 }
 

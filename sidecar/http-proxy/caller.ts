@@ -4,7 +4,7 @@ import { type Call, UNKNOWN, UNREADABLE_MODEL } from '../../core/call/call.ts';
 import { clientOfCall } from '../../wire/clients.ts';
 import type { CallRequest } from '../call/call-request.ts';
 import { holdBoundMs, MAX_HOLD_MS, personWaitBoundMs } from '../call/hold-bound.ts';
-import type { Families } from '../identity/families.ts';
+import type { SubagentTree } from '../identity/families.ts';
 import { CLIENT_HEADER } from '../identity/header-roles.ts';
 import { agentOf, cleanId, userOf, type Workload } from '../identity/identity.ts';
 import type { CallFacts, Service } from '../protocol/protocol.ts';
@@ -13,7 +13,7 @@ import { sessionOf } from '../protocol/session.ts';
 const NO_TOOLS: readonly string[] = [];
 
 /** The facts of a call whose body is not read. */
-export const NOTHING_SAID: CallFacts = {
+export const NO_FACTS: CallFacts = {
   kind: 'HTTP',
   model: '',
   tools: NO_TOOLS,
@@ -26,7 +26,7 @@ export const NOTHING_SAID: CallFacts = {
 
 /** The content of a request that is denied before its body is read. */
 export const NO_CONTENT: RequestContent = {
-  facts: NOTHING_SAID,
+  facts: NO_FACTS,
   isUnreadable: false,
   inputTokens: 0,
   verifiedUser: undefined,
@@ -58,7 +58,7 @@ export type RequestContent = {
  * fields.
  */
 export function identify(
-  { workload, families }: { readonly workload: Workload; readonly families: Families },
+  { workload, families }: { readonly workload: Workload; readonly families: SubagentTree },
   headers: ReadonlyMap<string, string>,
   { agent, run, upstream, service, method, path }: CalledTarget,
   { facts, isUnreadable, inputTokens, verifiedUser }: RequestContent,

@@ -25,16 +25,16 @@ import { NO_BYTES } from '../http1/body-piece.ts';
 import type { Messages } from '../http1/request-handler.ts';
 import { proveUser, type UserProof } from '../identity/prove-user.ts';
 import { ModelTurn } from '../model-tools/model-turn.ts';
-import type { Answer, CallFacts, Endpoint, RequestFacts, Route } from '../protocol/protocol.ts';
+import type { CallFacts, Endpoint, HttpResponse, RequestFacts, Route } from '../protocol/protocol.ts';
 import { routeOf } from '../protocol/route.ts';
-import { sendAnswer } from '../response/answer-sender.ts';
+import { sendResponse } from '../response/answer-sender.ts';
 import { InterruptibleResponse } from '../response/interruptible-response.ts';
 import { JudgedCall } from '../runaways/judged-call.ts';
 import { RepeatedCall } from '../runaways/repeated-call.ts';
 import type { UpstreamTarget } from '../upstream/target.ts';
 import type { Upstream } from '../upstream/upstream.ts';
 import { createForwarding, needsUsage } from './allowed-request.ts';
-import { holdOf, NO_CONTENT, NOTHING_SAID } from './caller.ts';
+import { holdOf, NO_CONTENT, NO_FACTS } from './caller.ts';
 import { chooseModel } from './cheaper-models/model-choice.ts';
 import type { Forwarding } from './forwarding.ts';
 import { forOtherBody, type RequestHeaders } from './header-pass.ts';
@@ -156,13 +156,13 @@ export class Exchange implements OpenCall {
       this.#earlyCancellations = undefined;
       if (this.#ended === undefined) return;
       if (early.some((isCancelled) => isCancelled(this.#request))) {
-        sendAnswer(this.#request.messages.response, NO_EVENTS);
+        sendResponse(this.#request.messages.response, NO_EVENTS);
         return;
       }
       const isCancelled = cancelledBy(this.#request);
       if (isCancelled !== undefined) this.#context.cancel(isCancelled);
       if (denial !== undefined) this.#deny(denial);
-      else if (answer !== undefined) sendAnswer(this.#request.messages.response, answer);
+      else if (answer !== undefined) sendResponse(this.#request.messages.response, answer);
       else this.#decide({ facts: { ...NOT_READ, calls, body }, isUnreadable });
     });
   }
@@ -176,7 +176,7 @@ export class Exchange implements OpenCall {
       if (parsed.kind === 'denied') this.#deny(parsed.denial);
       else if (parsed.kind === 'parsed') this.#checkConversation(parsed, endpoint);
       else {
-        this.#guardResponse(this.#toTurn(endpoint, NOTHING_SAID, false));
+        this.#guardResponse(this.#toTurn(endpoint, NO_FACTS, false));
         this.#decideUnread(parsed.body);
       }
     });
@@ -218,7 +218,7 @@ export class Exchange implements OpenCall {
     endpoint: Endpoint,
     body: Buffer,
   ): void {
-    const [callFacts = NOTHING_SAID] = facts.calls;
+    const [callFacts = NO_FACTS] = facts.calls;
     const turn = this.#toTurn(endpoint, callFacts, false);
     const prepared = turn?.prepare(body, callFacts, facts.background) ?? body;
     this.#guardResponse(turn);
@@ -242,7 +242,7 @@ export class Exchange implements OpenCall {
       fail: (denial) => {
         const answer = this.#forwarding?.reject(denial, response.hasBegun);
         if (answer === undefined || response.hasBegun) response.destroy();
-        else sendAnswer(response, answer);
+        else sendResponse(response, answer);
       },
     });
   }
@@ -271,7 +271,7 @@ export class Exchange implements OpenCall {
   /** Decides a model call whose body is too large to read. It is allowed only if no limit needs its cost. */
   #decideUnread(body: Buffer | undefined): void {
     const read = { facts: { ...NOT_READ, body }, isUnreadable: true };
-    const { request } = this.#request.meter(NOTHING_SAID, read);
+    const { request } = this.#request.meter(NO_FACTS, read);
     const preview = this.#context.governor.check({ ...request, callerHash: () => 0 });
     // The rule that forbids the call might not match if the body were known, for example its model.
     if (
@@ -285,14 +285,14 @@ export class Exchange implements OpenCall {
 
   /** Decides the GET with which a client follows a redirect of its model call. */
   #decideRedirected(call: RedirectedCall): void {
-    this.#guardResponse(this.#toTurn(call.endpoint, call.facts.calls[0] ?? NOTHING_SAID, false));
+    this.#guardResponse(this.#toTurn(call.endpoint, call.facts.calls[0] ?? NO_FACTS, false));
     this.#decide(call);
   }
 
   /** Decides a request that polls a background job. */
   #decideJobPoll({ endpoint, id }: Extract<Route, { kind: 'report' }>): void {
     const job = { upstream: this.#request.upstream.name, agent: this.agent, id };
-    this.#guardResponse(this.#toTurn(endpoint, NOTHING_SAID, true));
+    this.#guardResponse(this.#toTurn(endpoint, NO_FACTS, true));
     this.#decide({ facts: NOT_READ, ...(this.#context.jobs.isOpen(job) && { endpoint, job }) });
   }
 
@@ -404,10 +404,10 @@ export class Exchange implements OpenCall {
   /** Responds with a recorded denial, in the client's protocol. */
   #sendDenial(recorded: RecordedDenial): void {
     this.#endHold();
-    sendAnswer(this.#request.messages.response, this.#toDenialResponse(recorded));
+    sendResponse(this.#request.messages.response, this.#toDenialResponse(recorded));
   }
 
-  #toDenialResponse(recorded: RecordedDenial): Answer {
+  #toDenialResponse(recorded: RecordedDenial): HttpResponse {
     this.denial = recorded.denial;
     return this.#request.toDenialResponse(recorded);
   }
@@ -485,7 +485,7 @@ export class Exchange implements OpenCall {
     const { response } = this.#request.messages;
     this.#end(outcome);
     if (response.hasBegun) response.end(NO_BYTES);
-    else sendAnswer(response, NO_EVENTS);
+    else sendResponse(response, NO_EVENTS);
   }
 }
 

@@ -3,7 +3,7 @@
 
 import { actualOf } from '../../core/decide/settlement.ts';
 import type { AllowedCall } from '../call/allowed-call.ts';
-import type { MeteredCall } from '../meter/meter.ts';
+import type { MeteredModelCall } from '../meter/meter.ts';
 import type { MeteredTool } from '../meter/tool-meter.ts';
 import { chargeOf, type EndedCall } from './call-use.ts';
 
@@ -13,7 +13,7 @@ export type CallEnd = Omit<EndedCall, 'metered' | 'ranMs' | 'outputCap'>;
 /** The meters that estimate a call's cost and learn from its real usage. */
 export type CallMeters = {
   /** Undefined for calls that are only counted. */
-  readonly metered: MeteredCall | undefined;
+  readonly metered: MeteredModelCall | undefined;
   /** Undefined if this is not a tool call. */
   readonly tool: MeteredTool | undefined;
   /** See `CallFacts.isRefunded`. */

@@ -9,9 +9,9 @@ import type { OutgoingRequest, ResponseHandler, Transfer } from '../http1/dispat
 import type { Fields } from '../http1/fields.ts';
 import type { ResponseHead } from '../http1/head.ts';
 import type { Messages } from '../http1/request-handler.ts';
-import type { Answer, AnswerHead, UsageReader } from '../protocol/protocol.ts';
+import type { AnswerHead, HttpResponse, UsageReader } from '../protocol/protocol.ts';
 import { whenRead } from '../protocol/when-read.ts';
-import { sendAnswer } from '../response/answer-sender.ts';
+import { sendResponse } from '../response/answer-sender.ts';
 import type { UpstreamTarget } from '../upstream/target.ts';
 import type { Upstream } from '../upstream/upstream.ts';
 import { upstreamFailed } from '../upstream/upstream-error.ts';
@@ -55,7 +55,7 @@ export type ForwardedRequest = {
   readonly showsLimits: boolean;
   /** `usageSpliced` is true if the reader must remove the usage event from the answer. */
   createReader(head: AnswerHead, usageSpliced: boolean): UsageReader | undefined;
-  toDenialResponse(recorded: RecordedDenial): Answer;
+  toDenialResponse(recorded: RecordedDenial): HttpResponse;
 };
 
 export class Forwarding implements ResponseHandler {
@@ -143,7 +143,7 @@ export class Forwarding implements ResponseHandler {
    * Records that the answer is not passed on, or only in part. Returns the denial for the client. `hasBegun` is true if
    * the client has already received a status.
    */
-  reject(denial: Denial, hasBegun: boolean): Answer {
+  reject(denial: Denial, hasBegun: boolean): HttpResponse {
     const { decisionId, toDenialResponse } = this.#forwarded;
     const answer = toDenialResponse({ denial, decisionId });
     this.#rejection = { reason: denial.reason, status: hasBegun ? this.#status : answer.status };
@@ -267,7 +267,7 @@ export class Forwarding implements ResponseHandler {
     const denial: Denial = upstreamFailed(error, this.#wasSent);
     const answer = toDenialResponse({ denial, decisionId });
     this.#settle('upstream-failed', { reason: denial.reason, status: answer.status });
-    sendAnswer(this.#response, answer);
+    sendResponse(this.#response, answer);
   }
 
   /** Settles the calls as soon as all received bytes are read. */

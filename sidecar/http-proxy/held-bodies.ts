@@ -1,7 +1,7 @@
 // Bounds the memory used by the bodies of held requests. All calls in a sidecar have the same priority, so the caller
 // that uses the most memory is shed first.
 
-import type { Subject } from '../../core/call/subject.ts';
+import type { FairnessSubject } from '../../core/call/subject.ts';
 
 /** The bound is this many bodies of the maximum size, but at least `LEAST_BYTES`. */
 const LARGEST_BODIES = 4;
@@ -31,7 +31,7 @@ export class HeldBodies {
    * before more is read. The choice goes down the tree: the largest party, its largest user, session and request. Among
    * equals it takes the newest.
    */
-  add({ party, user, session }: Subject, bytes: number, shed: Shed): () => void {
+  add({ party, user, session }: FairnessSubject, bytes: number, shed: Shed): () => void {
     const path: { readonly parent: Group; readonly name: string | Shed; readonly group: Group }[] = [];
     let parent = this.#all;
     for (const name of [party, user, session, shed]) {

@@ -14,11 +14,11 @@ import type { RequestHead } from '../http1/head.ts';
 import { HttpServer } from '../http1/http-server.ts';
 import type { Messages, RequestFault } from '../http1/request-handler.ts';
 import type { AgentRoster } from '../identity/agent-roster.ts';
-import { Families } from '../identity/families.ts';
+import { SubagentTree } from '../identity/families.ts';
 import { createHeaderRoles } from '../identity/header-roles.ts';
-import type { Answer } from '../protocol/protocol.ts';
+import type { HttpResponse } from '../protocol/protocol.ts';
 import { OTHER_SERVICE, type Provider } from '../protocol/providers.ts';
-import { sendAnswer, toWholeResponse } from '../response/answer-sender.ts';
+import { sendResponse, toWholeResponse } from '../response/answer-sender.ts';
 import { TASKS_PATH } from '../tasks/http/task-answers.ts';
 import type { OpenedTasks } from '../tasks/open-tasks.ts';
 import { TaskRouter } from '../tasks/task-router.ts';
@@ -96,7 +96,7 @@ export class HttpProxy {
       jobs: new BackgroundJobs(options.clock),
       heldBodies: new HeldBodies(maxHeldBytes(options.maxBodyBytes)),
       redirects: new Redirects(options.log),
-      families: new Families(),
+      families: new SubagentTree(),
       usageRejectedBy: new WeakSet(),
       warnOfUnreadModel: (upstream) => this.#warnOfUnreadModel(upstream),
       cancel: (isCancelled) => this.#cancel(isCancelled),
@@ -261,13 +261,13 @@ export class HttpProxy {
   }
 
   #deny({ request, response }: Messages, reason: Denial, agent?: string): void {
-    sendAnswer(response, this.#toDenialResponse(reason, request, agent));
+    sendResponse(response, this.#toDenialResponse(reason, request, agent));
   }
 
   /**
    * Denies a request that never became an exchange. The denial still gets a decision id and a line in the decision log.
    */
-  #toDenialResponse(reason: Denial, request: RequestHead | undefined, agent?: string): Answer {
+  #toDenialResponse(reason: Denial, request: RequestHead | undefined, agent?: string): HttpResponse {
     const { clock } = this.#context;
     const call = identify(this.#context, NO_HEADERS, { ...NO_TARGET, agent }, NO_CONTENT);
     const { decisionId } = deny(this.#context, { call, denial: reason });

@@ -3,14 +3,18 @@
 import { fieldValue } from '../http1/fields.ts';
 import type { Messages } from '../http1/request-handler.ts';
 import { idOf, type McpBody } from '../protocol/mcp/message.ts';
-import type { Answer } from '../protocol/protocol.ts';
+import type { HttpResponse } from '../protocol/protocol.ts';
 import type { Upstream } from '../upstream/upstream.ts';
 
 /**
  * The response to such a request: an empty event stream. A broken connection would end the whole session in some
  * clients.
  */
-export const NO_EVENTS: Answer = { status: 200, headers: [['content-type', 'text/event-stream']], body: '' };
+export const NO_EVENTS: HttpResponse = {
+  status: 200,
+  headers: [['content-type', 'text/event-stream']],
+  body: '',
+};
 
 /** The fields of a request that cancellation needs. */
 type McpRequest = {

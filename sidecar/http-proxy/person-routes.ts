@@ -5,7 +5,7 @@ import type { PrivateRoutes } from '../../runtime/health-server.ts';
 import { fieldValue } from '../http1/fields.ts';
 import type { Messages } from '../http1/request-handler.ts';
 import { CODE_HEADER, type Confirmation, isConfirmed } from '../identity/confirmation.ts';
-import { sendAnswer, toJsonAnswer } from '../response/answer-sender.ts';
+import { sendResponse, toJsonResponse } from '../response/answer-sender.ts';
 
 /** `views` answer GET, `actions` POST. */
 export type PersonRoutes = PrivateRoutes & { readonly confirmation: Confirmation };
@@ -21,7 +21,7 @@ export function servePersonRoute(
   const { pathname, searchParams } = new URL(request.target, 'http://127.0.0.1');
   const route = request.method === 'POST' ? actions[pathname] : request.method === 'GET' && views[pathname];
   if (!route) return false;
-  const send = (status: number, body: unknown): void => sendAnswer(response, toJsonAnswer(status, body));
+  const send = (status: number, body: unknown): void => sendResponse(response, toJsonResponse(status, body));
   // The header is required even if any code is accepted, because a web page cannot send it.
   const code = fieldValue(request.fields, CODE_HEADER);
   if (request.method === 'GET' || (code !== undefined && isConfirmed(confirmation, code)))

@@ -13,7 +13,7 @@ import { CLIENT_HEADER } from '../identity/header-roles.ts';
 import type { ModelCaller } from '../model-tools/tool-decisions.ts';
 import { toMcpDenialResponse } from '../protocol/mcp/answer.ts';
 import type { McpBody } from '../protocol/mcp/message.ts';
-import type { Answer, CallFacts } from '../protocol/protocol.ts';
+import type { CallFacts, HttpResponse } from '../protocol/protocol.ts';
 import { EditedResponse } from '../response/edited-response.ts';
 import type { UpstreamTarget } from '../upstream/target.ts';
 import type { Upstream } from '../upstream/upstream.ts';
@@ -22,7 +22,7 @@ import {
   identify,
   MCP_HOLD,
   NO_CONTENT,
-  NOTHING_SAID,
+  NO_FACTS,
   type RequestContent,
   retryCountOf,
 } from './caller.ts';
@@ -106,7 +106,7 @@ export class ProxiedRequest {
     return {
       call: this.identify({
         facts: this.#changed === undefined ? facts : { ...facts, model: this.#changed.model },
-        isUnreadable: facts === NOTHING_SAID,
+        isUnreadable: facts === NO_FACTS,
         inputTokens: 0,
         verifiedUser: this.verifiedUser,
       }),
@@ -156,7 +156,7 @@ export class ProxiedRequest {
   }
 
   /** Renders a denial in the client's protocol. */
-  toDenialResponse({ denial, decisionId }: RecordedDenial): Answer {
+  toDenialResponse({ denial, decisionId }: RecordedDenial): HttpResponse {
     const { service } = this.upstream;
     const attempt = 1 + (retryCountOf(service, this.headers.single) ?? 0);
     const wallClockMs = this.#context.clock.wallMs();
@@ -166,7 +166,7 @@ export class ProxiedRequest {
   }
 
   /** Renders a denial response as the last event of a stream. */
-  toErrorEvent({ body }: Answer): string {
+  toErrorEvent({ body }: HttpResponse): string {
     if (this.mcp) return `event: message\ndata: ${body}\n\n`;
     return (
       this.upstream.service.protocol.toErrorEvent?.(body, this.target.path) ??

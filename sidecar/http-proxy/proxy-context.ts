@@ -1,7 +1,7 @@
 // The dependencies that all requests through the HTTP proxy share.
 
 import type { CallContext } from '../call/call-context.ts';
-import type { Families } from '../identity/families.ts';
+import type { SubagentTree } from '../identity/families.ts';
 import type { HeaderRoles } from '../identity/header-roles.ts';
 import type { UserTokens } from '../identity/user-tokens.ts';
 import type { Meter } from '../meter/meter.ts';
@@ -33,7 +33,7 @@ export type ProxyContext = CallContext & {
   readonly jobs: BackgroundJobs;
   readonly heldBodies: HeldBodies;
   readonly redirects: Redirects;
-  readonly families: Families;
+  readonly families: SubagentTree;
   /** Upstreams that reject the option to report usage in a stream. */
   readonly usageRejectedBy: WeakSet<Upstream>;
   /** Warns that a tool server receives what looks like a model call, while a rule needs to see models' answers. */

@@ -3,9 +3,9 @@
 import type { CallRequest } from '../call/call-request.ts';
 import type { RecordedDenial } from '../call/deny.ts';
 import type { CallsResult } from '../call/pending-calls.ts';
-import type { Answer, Endpoint, RequestFacts } from '../protocol/protocol.ts';
+import type { Endpoint, HttpResponse, RequestFacts } from '../protocol/protocol.ts';
 import type { JobKey } from './background-jobs.ts';
-import { NOTHING_SAID } from './caller.ts';
+import { NO_FACTS } from './caller.ts';
 import type { CallMeters } from './forwarded-call.ts';
 
 /** The facts of a request. `body` is undefined if it was not read. */
@@ -13,7 +13,7 @@ export type KnownFacts = Omit<RequestFacts, 'body'> & { readonly body: Buffer | 
 
 /** The facts of a request whose body is not read. The answer itself shows whether it is a stream. */
 export const NOT_READ: KnownFacts = {
-  calls: [NOTHING_SAID],
+  calls: [NO_FACTS],
   stream: false,
   background: false,
   body: undefined,
@@ -39,5 +39,5 @@ export type AllowedRequest = {
   readonly read: ReadRequest;
   readonly calls: readonly MeteredRequest[];
   readonly result: Extract<CallsResult, { kind: 'allowed' }>;
-  toDenialResponse(recorded: RecordedDenial): Answer;
+  toDenialResponse(recorded: RecordedDenial): HttpResponse;
 };

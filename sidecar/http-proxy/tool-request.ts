@@ -25,10 +25,10 @@ import {
 } from '../protocol/mcp/message.ts';
 import type { MessageEdit } from '../protocol/mcp/message-stream.ts';
 import { editLists, isMcpResult } from '../protocol/mcp/results.ts';
-import type { Answer, CallFacts } from '../protocol/protocol.ts';
+import type { CallFacts, HttpResponse } from '../protocol/protocol.ts';
 import type { UpstreamTarget } from '../upstream/target.ts';
 import type { Upstream } from '../upstream/upstream.ts';
-import { NOTHING_SAID } from './caller.ts';
+import { NO_FACTS } from './caller.ts';
 import type { ProxyContext } from './proxy-context.ts';
 import { argumentsOf, readToolBody, type ToolBody } from './tool-body.ts';
 
@@ -53,7 +53,7 @@ export type ToolRequest = {
   readonly mcp?: McpBody;
   /** If `denial` or `answer` is set, the sidecar responds itself and the governor is not called. */
   readonly denial?: Denial;
-  readonly answer?: Answer;
+  readonly answer?: HttpResponse;
   /** Edits the messages of the response; undefined if the response is passed through unparsed. */
   readonly edit?: MessageEdit | undefined;
 };
@@ -76,7 +76,7 @@ export class ToolRequestReader {
     this.#context = context;
     this.#head = head;
     this.#query = /\?.*/.exec(head.target.pathAndQuery)?.[0] ?? '';
-    this.#pathFacts = { ...NOTHING_SAID, tools: head.pathNames };
+    this.#pathFacts = { ...NO_FACTS, tools: head.pathNames };
   }
 
   /**
@@ -180,7 +180,7 @@ export class ToolRequestReader {
         : { ...request, calls: this.#unconfirmedCallsOf(mcp, body) };
     const calls = this.#callsOf(mcp);
     // Without policies the list of tools cannot be filtered. So the request is decided, and denied.
-    if (calls.length === 0 && this.#context.governor.revision === 0) calls.push(NOTHING_SAID);
+    if (calls.length === 0 && this.#context.governor.revision === 0) calls.push(NO_FACTS);
     return { ...request, calls };
   }
 
@@ -195,7 +195,7 @@ export class ToolRequestReader {
     const isRefunded = (): boolean => this.#isEndpoint();
     if (callsTool(mcp)) return isUsual ? calls : [...calls, { ...this.#toPlainFacts(body), isRefunded }];
     // A list of allowed tools names the server's tools, not its path.
-    const first = isUsual && this.#isPathRestricted() ? NOTHING_SAID : this.#toPlainFacts(body);
+    const first = isUsual && this.#isPathRestricted() ? NO_FACTS : this.#toPlainFacts(body);
     return calls.length === 0 ? [{ ...first, isRefunded }] : [first, ...calls.slice(1)];
   }
 
@@ -231,13 +231,13 @@ export class ToolRequestReader {
   }
 
   #factsOf({ tool, args }: Pick<McpMessage, 'tool' | 'args'>): CallFacts {
-    if (tool === undefined) return NOTHING_SAID;
+    if (tool === undefined) return NO_FACTS;
     const { upstream, pathNames } = this.#head;
     const tools = namesOfTool(tool, upstream.name);
-    if (upstream.isStdio) return { ...NOTHING_SAID, kind: 'Tool', tools, args };
+    if (upstream.isStdio) return { ...NO_FACTS, kind: 'Tool', tools, args };
     // Many servers also respond below their URL, so a client could append the name of an allowed tool to the path.
     const pathTool = isUsualMcpPath(upstream.path) ? UNKNOWN : pathNames[0];
-    return { ...NOTHING_SAID, tools: [...tools, ...pathNames], pathTool, args };
+    return { ...NO_FACTS, tools: [...tools, ...pathNames], pathTool, args };
   }
 
   #mayGetList({ messages }: McpBody): boolean {
@@ -260,7 +260,7 @@ export class ToolRequestReader {
   }
 
   #limits(): unknown {
-    const { user, userVerified, session } = this.#head.identify(NOTHING_SAID);
+    const { user, userVerified, session } = this.#head.identify(NO_FACTS);
     const verifiedUser = userVerified ? user : undefined;
     return this.#context.own.limits({ agent: this.#head.target.agent, verifiedUser, user, session });
   }

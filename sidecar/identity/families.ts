@@ -26,7 +26,7 @@ export type SessionSubagent = { readonly session: string; readonly subagent: Sub
  * The subagents that have called through one process. A client names only the parent, so depth and session come from
  * the parent's earlier calls.
  */
-export class Families {
+export class SubagentTree {
   readonly #members = new RecentTable<SessionSubagent, string>(REMEMBERED_SUBAGENTS);
 
   /**

@@ -32,7 +32,7 @@ export type EstimateError = {
 };
 
 /** The cost of one model call, before and after. */
-export interface MeteredCall {
+export interface MeteredModelCall {
   readonly cost: CallCost;
   readonly metering: Metering;
   /** Its output cap, which may be lowered. Undefined if its request cannot be changed. */
@@ -59,7 +59,7 @@ export interface MeteredCall {
 }
 
 /** The facts of a request that determine how much output its response shows, and what it costs. */
-export type MeteredRequest = Pick<RequestFacts, 'stream' | 'background' | 'output'> & {
+export type MeterRequestFacts = Pick<RequestFacts, 'stream' | 'background' | 'output'> & {
   readonly body: { readonly length: number } | undefined;
   /** It goes to an endpoint that keeps calls in one region, for a surcharge. */
   readonly isRegional: boolean;
@@ -68,5 +68,5 @@ export type MeteredRequest = Pick<RequestFacts, 'stream' | 'background' | 'outpu
 /** Prices and estimates calls. */
 export interface Meter {
   /** Starts to meter a call. `request` is the HTTP request that carries it. */
-  open(call: CallFacts, request: MeteredRequest, agent: string): MeteredCall;
+  open(call: CallFacts, request: MeterRequestFacts, agent: string): MeteredModelCall;
 }

@@ -9,10 +9,10 @@ import type { InputFeatures } from '../../core/estimate/features.ts';
 import { seenOutputTokens } from '../../core/estimate/seen-output.ts';
 import { billMicros } from '../../core/price/bill.ts';
 import type { Price } from '../../core/price/price-table.ts';
-import { type Service, spendOf, strictPriceOf } from '../../core/price/spend.ts';
+import { type ServiceClass, spendOf, strictPriceOf } from '../../core/price/spend.ts';
 import type { StrictCaps } from '../../wire/call-settings.ts';
 import type { OutputField } from '../protocol/protocol.ts';
-import type { EstimateError, Meter, MeteredCall, MeteredUse } from './meter.ts';
+import type { EstimateError, Meter, MeteredModelCall, MeteredUse } from './meter.ts';
 import type { PriceLookup } from './price-lookup.ts';
 
 /** A meter that learns in `estimator` and takes prices from `priceOf`. */
@@ -52,11 +52,11 @@ export function createModelMeter(
 /** The pricing of one call: the expected price, and a function that prices its usage. */
 type CallPrice = {
   readonly price: Price | undefined;
-  readonly service: Service;
+  readonly service: ServiceClass;
   readonly toSpend: (usage: Usage) => number | undefined;
 };
 
-type CallShape = Pick<MeteredCall, 'isUnbounded'> & {
+type CallShape = Pick<MeteredModelCall, 'isUnbounded'> & {
   /** All output is visible as it is generated. */
   readonly showsOutput: boolean;
   readonly output: OutputField | undefined;
@@ -68,7 +68,7 @@ function openCall(
   { price, service, toSpend }: CallPrice,
   input: EstimateInput,
   { showsOutput, output, isUnbounded }: CallShape,
-): MeteredCall {
+): MeteredModelCall {
   const estimate = estimator.estimate(input);
   const toUse = (usage: Usage): MeteredUse => ({
     usage,

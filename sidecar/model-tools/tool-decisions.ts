@@ -7,7 +7,7 @@ import type { DecideRequest } from '../../core/chain/decide-request.ts';
 import { hashString } from '../../core/common/hash-string.ts';
 import { actualOf } from '../../core/decide/settlement.ts';
 import type { Denial } from '../../core/denial/denial.ts';
-import type { CallUse } from '../call/allowed-call.ts';
+import type { CallSettlement } from '../call/allowed-call.ts';
 import type { CallContext } from '../call/call-context.ts';
 import type { CallRequest } from '../call/call-request.ts';
 import type { RecordedDenial } from '../call/deny.ts';
@@ -19,7 +19,7 @@ import type { Offer, ToolCall } from '../protocol/tool-calls/tool-dialect.ts';
 /** The sidecar cannot see how long such a tool runs, so it charges no time. */
 const COST = createToolCost({ learnedMs: 0, strictMs: 0 });
 
-const HANDED_OVER: CallUse = {
+const HANDED_OVER: CallSettlement = {
   actual: actualOf({ kind: 'ran', ranMs: 0 }),
   outcome: 'complete',
   status: 200,

@@ -5,8 +5,8 @@ import { join } from 'node:path';
 import type { Clock } from '../../runtime/clock.ts';
 import {
   CLAIM_MS,
-  type Claim,
   MAX_SENT,
+  type NoticeClaim,
   SentInMemory,
   type SentNotices,
 } from '../../wire/notices/sent-notices.ts';
@@ -22,7 +22,7 @@ export class SentFiles implements SentNotices {
     this.#clock = clock;
   }
 
-  async claim(key: string): Promise<Claim> {
+  async claim(key: string): Promise<NoticeClaim> {
     if ((await this.#own.claim(key)) === 'sent') return 'sent';
     return this.#claim(join(this.#folder, key)).catch(() => 'claimed');
   }
@@ -33,7 +33,7 @@ export class SentFiles implements SentNotices {
     await (isSent ? writeFile(path, 'sent\n').then(() => this.#prune()) : rm(path)).catch(() => undefined);
   }
 
-  async #claim(path: string): Promise<Claim> {
+  async #claim(path: string): Promise<NoticeClaim> {
     await mkdir(this.#folder, { recursive: true, mode: 0o700 });
     const found = await stat(path).catch(() => undefined);
     if (found !== undefined && found.size > 0) return 'sent';

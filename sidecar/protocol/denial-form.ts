@@ -4,7 +4,7 @@ import type { Denial } from '../../core/denial/denial.ts';
 import { toCause } from '../../core/denial/message.ts';
 import { announcedWait } from '../../core/denial/retry-after.ts';
 import type { DenialForm } from '../../wire/clients.ts';
-import type { Answer } from './protocol.ts';
+import type { HttpResponse } from './protocol.ts';
 
 /** A denial in one API's error format: its status, its own headers and its body. */
 export type DenialDialect = {
@@ -16,7 +16,7 @@ export type DenialDialect = {
 };
 
 /** Name and value of a header, the name in lower case. */
-export type Header = Answer['headers'][number];
+export type Header = HttpResponse['headers'][number];
 
 /** A `DenialForm` changes only `error`. Problem details have no such field. */
 type DialectBody = { readonly error?: Readonly<Record<string, unknown>> } & Readonly<Record<string, unknown>>;

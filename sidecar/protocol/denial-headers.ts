@@ -8,10 +8,10 @@ import { type RateLimitState, toLimitText, toRateLimitFields } from '../../core/
 import { announcedWait } from '../../core/denial/retry-after.ts';
 import { countedViolations, limitName } from '../../core/denial/violation.ts';
 import { applyForm, type DenialDialect, type Header } from './denial-form.ts';
-import type { Answer, DenialContext } from './protocol.ts';
+import type { DenialContext, HttpResponse } from './protocol.ts';
 
 /** Renders a denial: the common headers, then the dialect's headers, and a body of at most MAX_SIGNAL_BYTES. */
-export function renderDenial(denial: Denial, context: DenialContext, usual: DenialDialect): Answer {
+export function renderDenial(denial: Denial, context: DenialContext, usual: DenialDialect): HttpResponse {
   const { form, wallClockMs } = context;
   const dialect = form === undefined ? usual : applyForm(usual, form, denial, wallClockMs);
   return {

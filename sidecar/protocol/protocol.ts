@@ -154,7 +154,7 @@ export type AnswerHead = {
 };
 
 /** A complete HTTP response that the sidecar writes itself, such as a denial. */
-export type Answer = {
+export type HttpResponse = {
   readonly status: number;
   readonly headers: readonly (readonly [name: string, value: string])[];
   readonly body: string;
@@ -194,7 +194,7 @@ export interface Protocol {
    * to let `routeOf` decide from the method and the service's `freePosts`.
    */
   route(method: string, path: string): Route | undefined;
-  toDenialResponse(denial: Denial, context: DenialContext): Answer;
+  toDenialResponse(denial: Denial, context: DenialContext): HttpResponse;
   /**
    * Renders the body of a denial response as the last event of a stream from this path. Default: an `error` event with
    * that body.

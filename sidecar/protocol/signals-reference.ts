@@ -15,7 +15,7 @@ import * as anthropic from './anthropic/answer.ts';
 import * as gemini from './gemini/answer.ts';
 import * as http from './http/answer.ts';
 import * as openai from './openai/answer.ts';
-import type { Answer, DenialContext } from './protocol.ts';
+import type { DenialContext, HttpResponse } from './protocol.ts';
 
 const WHEN: Readonly<Record<DenyClass, string>> = {
   THROTTLED: 'the wait is at most 59 s',
@@ -150,7 +150,7 @@ type Body = {
   readonly error?: { readonly type: string; readonly code?: string; readonly status?: string };
 };
 
-function bodyOf(answer: Answer): Body {
+function bodyOf(answer: HttpResponse): Body {
   return JSON.parse(answer.body);
 }
 
@@ -177,7 +177,7 @@ function renderExamples(): string {
   ].join('\n');
 }
 
-function renderAnswer({ status, headers, body }: Answer): string {
+function renderAnswer({ status, headers, body }: HttpResponse): string {
   const head = [`HTTP/1.1 ${status}`, ...headers.map(([name, value]) => `${name}: ${value}`)];
   return ['```http', ...head, '', JSON.stringify(JSON.parse(body), null, 2), '```', ''].join('\n');
 }

@@ -5,11 +5,11 @@ import { toSequence } from '../call/decision-id.ts';
 import { LineIndex, LineRing } from './line-ring.ts';
 import { LogFormat } from './log-format.ts';
 import {
-  type Decision,
   type DecisionLine,
+  type DecisionRecord,
   parseLogLine,
   type SettleLine,
-  type Settlement,
+  type SettlementRecord,
 } from './log-line.ts';
 import { SettlementTable } from './settlement-table.ts';
 
@@ -29,9 +29,9 @@ export type LogEntry = { readonly decision: DecisionLine; readonly settle: Settl
 
 export interface DecisionLogger {
   /** Appends the line of a decision. Call it exactly once per decision. */
-  decide(decision: Decision): void;
+  decide(decision: DecisionRecord): void;
   /** Appends the line of a settlement, after the decision of the same id. */
-  settle(settlement: Settlement): void;
+  settle(settlement: SettlementRecord): void;
   /** One of the last decisions by its id; undefined for older and unknown ones. */
   find(id: string): LogEntry | undefined;
   /** Hands everything to `write` now. */

@@ -4,7 +4,7 @@
 import { rememberLast } from '../../core/common/remember-last.ts';
 import { policyLabel, type Violation } from '../../core/denial/denial.ts';
 import { toPrintable } from '../../runtime/printable.ts';
-import type { Decision, Settlement } from './log-line.ts';
+import type { DecisionRecord, SettlementRecord } from './log-line.ts';
 
 /** Callers choose user and session names, so only enough to recognise one is logged. */
 const MAX_CALLER_TEXT = 64;
@@ -84,7 +84,7 @@ export class LogFormat {
   );
 
   /** The line of a decision, with its line break. At most 16 KiB. */
-  decision(decision: Decision): string {
+  decision(decision: DecisionRecord): string {
     const { call, denial } = decision;
     return (
       `{"event":"decision","id":"${decision.id}","ts":${number(decision.wallMs)}` +
@@ -102,7 +102,7 @@ export class LogFormat {
     );
   }
 
-  #denial({ denial, waited: { heldFor } }: Decision): string {
+  #denial({ denial, waited: { heldFor } }: DecisionRecord): string {
     if (denial === undefined && heldFor !== undefined)
       return `,"class":"","reason":""${this.#forbidder.of(policyLabel(heldFor.policy))}${this.#detail.of(heldFor.detail)}`;
     if (denial === undefined) return ',"class":"","reason":"","policy":""';
@@ -134,7 +134,7 @@ export class LogFormat {
   }
 
   /** The line of a settlement, with its line break. */
-  settlement(settlement: Settlement): string {
+  settlement(settlement: SettlementRecord): string {
     const { usage } = settlement;
     return (
       `{"event":"settle","id":"${settlement.id}","ts":${number(settlement.wallMs)}` +
@@ -150,13 +150,13 @@ export class LogFormat {
   }
 }
 
-function priorities({ priorities: given }: Decision): string {
+function priorities({ priorities: given }: DecisionRecord): string {
   if (given === undefined || (given.namespace === 'Normal' && given.cluster === 'Normal')) return '';
   return `,"priorities":{"namespace":"${given.namespace}","cluster":"${given.cluster}"}`;
 }
 
 /** Each concatenation costs time, and for most calls all of these fields are 0. */
-function restraints({ denial, waited: { heldMs, askedMs }, outputCap = 0 }: Decision): string {
+function restraints({ denial, waited: { heldMs, askedMs }, outputCap = 0 }: DecisionRecord): string {
   const waitMs = denial?.waitMs ?? 0;
   if (waitMs === 0 && heldMs === 0 && askedMs === 0 && outputCap === 0)
     return ',"waitMs":0,"heldMs":0,"askedMs":0,"outputCap":0';

@@ -17,7 +17,7 @@ import type { DECISION_OUTCOMES, SETTLE_OUTCOMES } from '../outcomes.ts';
 export type DecisionOutcome = (typeof DECISION_OUTCOMES)[number];
 
 /** What the proxy knows when a call is decided. */
-export type Decision = {
+export type DecisionRecord = {
   readonly id: string;
   readonly wallMs: number;
   /** Revision of the set of policies that decided. */
@@ -39,7 +39,7 @@ export type Decision = {
 export type SettleOutcome = (typeof SETTLE_OUTCOMES)[number];
 
 /** What the proxy knows when an allowed call has ended. */
-export type Settlement = {
+export type SettlementRecord = {
   readonly id: string;
   readonly wallMs: number;
   readonly outcome: SettleOutcome;

@@ -1,6 +1,6 @@
 // Keeps the newest settlements as rows of numbers. Few are ever read, so they are formatted only on demand.
 
-import type { Settlement } from './log-line.ts';
+import type { SettlementRecord } from './log-line.ts';
 
 const SEQUENCE = 0;
 const WALL_MS = 1;
@@ -15,7 +15,7 @@ const ENDING = 9;
 const COLUMNS = 10;
 
 /** The non-numeric fields of a settlement. There are few distinct combinations. */
-type SettlementKind = Pick<Settlement, 'outcome' | 'reason' | 'estimated' | 'cut' | 'origin'>;
+type SettlementKind = Pick<SettlementRecord, 'outcome' | 'reason' | 'estimated' | 'cut' | 'origin'>;
 
 /** A row for each sequence number modulo the capacity. Memory that was never needed is never touched. */
 export class SettlementTable {
@@ -30,7 +30,7 @@ export class SettlementTable {
   }
 
   /** Stores a settlement, unless its row already has a newer one. */
-  put(sequence: number, settlement: Settlement): void {
+  put(sequence: number, settlement: SettlementRecord): void {
     const rows = this.#rows;
     const at = (sequence % this.#capacity) * COLUMNS;
     if ((rows[at + SEQUENCE] ?? 0) > sequence + 1) return;
@@ -47,7 +47,7 @@ export class SettlementTable {
   }
 
   /** The fields that the settlement's line shows. Undefined if it was never stored or has been evicted. */
-  get(sequence: number): Omit<Settlement, 'id'> | undefined {
+  get(sequence: number): Omit<SettlementRecord, 'id'> | undefined {
     const cell = (column: number): number => this.#rows[(sequence % this.#capacity) * COLUMNS + column] ?? 0;
     const ending = this.#endings[cell(ENDING)];
     if (ending === undefined || cell(SEQUENCE) !== sequence + 1) return undefined;

@@ -3,8 +3,8 @@
 import { type Fields, fieldValue } from '../http1/fields.ts';
 import type { ResponseWriter } from '../http1/request-handler.ts';
 import { toCoding } from '../protocol/content-encoding.ts';
-import type { Answer } from '../protocol/protocol.ts';
-import { sendAnswer } from './answer-sender.ts';
+import type { HttpResponse } from '../protocol/protocol.ts';
+import { sendResponse } from './answer-sender.ts';
 
 const LINE_FEED = 0x0a;
 const CARRIAGE_RETURN = 0x0d;
@@ -16,7 +16,7 @@ const EVENT_END = 2;
 const REST_OF_EVENT_MS = 250;
 
 /** What the client gets: `answer` if no response has started, or `event` at the end of an event stream. */
-export type Interruption = { readonly answer: Answer; readonly event: string };
+export type Interruption = { readonly answer: HttpResponse; readonly event: string };
 
 type Closing = { readonly event: string; readonly timer: NodeJS.Timeout; ended(): void };
 
@@ -70,7 +70,7 @@ export class InterruptibleResponse implements ResponseWriter {
       return;
     }
     this.#isOver = true;
-    if (this.#fields === undefined) sendAnswer(this.#out, answer);
+    if (this.#fields === undefined) sendResponse(this.#out, answer);
     else this.#out.destroy();
     ended();
   }

@@ -6,7 +6,7 @@ import type { CallContext } from '../call/call-context.ts';
 import type { AbandonedCall, CallObserver, DecidedCall, SettledCall } from '../call/call-observer.ts';
 import type { CallRequest } from '../call/call-request.ts';
 import { deny, type RecordedDenial } from '../call/deny.ts';
-import { AT_ONCE, type Cause, type Waited } from '../call/waited.ts';
+import { AT_ONCE, type HoldCause, type Waited } from '../call/waited.ts';
 import type { RunawayWatch } from './runaway-watch.ts';
 
 /** The exchange that the call belongs to. At most one of its methods is called, once. */
@@ -17,7 +17,7 @@ export type ClientHoldBounds = Pick<CallRequest, 'maxHoldMs' | 'patienceMs'>;
 type Hold = {
   readonly timer: NodeJS.Timeout;
   readonly sinceMs: number;
-  readonly cause: Cause;
+  readonly cause: HoldCause;
   release(): void;
 };
 
@@ -83,7 +83,7 @@ export abstract class HeldCall<Host extends HoldHost> implements CallObserver {
   }
 
   /** Calls `goOn` after `holdMs`. If policies stop holding calls before that, calls it at once with `isReleased`. */
-  protected hold(holdMs: number, cause: Cause, goOn: (isReleased: boolean) => void): void {
+  protected hold(holdMs: number, cause: HoldCause, goOn: (isReleased: boolean) => void): void {
     const release = (): void => goOn(true);
     const timer = setTimeout(goOn, holdMs, false);
     this.#hold = { timer, release, cause, sinceMs: this.context.clock.nowMs() };

@@ -2,7 +2,7 @@
 
 import type { Call } from '../../core/call/call.ts';
 import type { Denial } from '../../core/denial/denial.ts';
-import type { SeenCall } from '../../core/runaway/runaway-rules.ts';
+import type { HashedCall } from '../../core/runaway/runaway-rules.ts';
 import type { SettledCall } from '../call/call-observer.ts';
 import type { Fields } from '../http1/fields.ts';
 import type { ReadTurn } from '../protocol/turns/turn-reader.ts';
@@ -16,7 +16,7 @@ type JudgedHost = HoldHost & {
 };
 
 export class JudgedCall extends HeldCall<JudgedHost> {
-  #seen: SeenCall | undefined;
+  #seen: HashedCall | undefined;
   /** The text for the response header `flyball-runaway`. */
   #headerText: string | undefined;
 

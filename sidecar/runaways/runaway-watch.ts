@@ -8,13 +8,13 @@ import type { AnomalyPlan } from '../../core/runaway/anomaly-plan.ts';
 import { CreepWatch, targetOf } from '../../core/runaway/creep-watch.ts';
 import { Ladder } from '../../core/runaway/ladder.ts';
 import { toRunawayId } from '../../core/runaway/quarantine.ts';
-import { RunawayRules, type SeenCall, type Verdict } from '../../core/runaway/runaway-rules.ts';
+import { type HashedCall, RunawayRules, type RunawayVerdict } from '../../core/runaway/runaway-rules.ts';
 import { toCreepSentences, toFinding, toNote, toSentences } from '../../core/runaway/runaway-words.ts';
 import { denyStopped } from '../../core/stop/stop.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import { retryAfterMs } from '../adaptive/target-answer.ts';
 import type { Governor } from '../call/governor.ts';
-import type { Cause } from '../call/waited.ts';
+import type { HoldCause } from '../call/waited.ts';
 import type { Fields } from '../http1/fields.ts';
 import type { Metrics } from '../metrics.ts';
 import { toPlainName } from '../protocol/tool-calls/notice.ts';
@@ -37,7 +37,7 @@ export type Treatment =
   | {
       readonly kind: 'hold';
       readonly note: string | undefined;
-      readonly cause: Cause;
+      readonly cause: HoldCause;
       readonly waitedMs: number;
     }
   | { readonly kind: 'deny'; readonly denial: Denial };
@@ -71,7 +71,7 @@ export class RunawayWatch {
   }
 
   /** The denial of a call that matches a quarantine or any other stop. */
-  stopOf(call: Call, seen: SeenCall): Denial | undefined {
+  stopOf(call: Call, seen: HashedCall): Denial | undefined {
     const { stops } = this.#parts.governor;
     if (stops.active.length === 0) return undefined;
     const stop = stops.find(call, this.#isEnforced ? this.#rules.subjectsOf(seen).map(toRunawayId) : []);
@@ -79,7 +79,7 @@ export class RunawayWatch {
   }
 
   /** Counts a call and returns its treatment; undefined if it proceeds unchanged. For `tool`, see `toNote`. */
-  judge(call: Call, seen: SeenCall, tool: string | undefined): Treatment | undefined {
+  judge(call: Call, seen: HashedCall, tool: string | undefined): Treatment | undefined {
     const { plan } = this;
     const { clock, stops } = this.#parts;
     if (plan === undefined) return undefined;
@@ -116,7 +116,7 @@ export class RunawayWatch {
     call: Call,
     toHash: () => number,
     longestMs: number,
-  ): { readonly denial: Denial } | { readonly forMs: number; readonly cause: Cause } | undefined {
+  ): { readonly denial: Denial } | { readonly forMs: number; readonly cause: HoldCause } | undefined {
     const { plan, ladder } = this;
     const { clock, governor } = this.#parts;
     const nowMs = clock.nowMs();
@@ -145,19 +145,19 @@ export class RunawayWatch {
   }
 
   /** Takes the provider's response head for a call. */
-  answered(seen: SeenCall, status: number, fields: Fields): void {
+  answered(seen: HashedCall, status: number, fields: Fields): void {
     const { clock } = this.#parts;
     const waitMs = status < 400 ? 0 : retryAfterMs(fields, clock.wallMs());
     this.#rules.answered(seen, status, waitMs > 0 ? waitMs : undefined, clock.nowMs());
   }
 
   /** See `RunawayRules.spent`. */
-  spent(seen: SeenCall, micros: number): void {
+  spent(seen: HashedCall, micros: number): void {
     this.#rules.spent(seen, micros);
   }
 
   /** Counts and reports a verdict. Returns the message for people, or '' for a note. */
-  #report({ agent }: Call, verdict: Verdict, { action, policy }: AnomalyPlan): string {
+  #report({ agent }: Call, verdict: RunawayVerdict, { action, policy }: AnomalyPlan): string {
     const { metrics, clock, stops, noticed, reported } = this.#parts;
     const { rule, act } = verdict;
     metrics.runawayCalls.at({ policy: policyLabel(policy), action, rule, act }).add(1);
@@ -177,6 +177,6 @@ export class RunawayWatch {
   }
 }
 
-function denyFor(reason: Denial['reason'], waitMs: number, cause: Cause): Denial {
+function denyFor(reason: Denial['reason'], waitMs: number, cause: HoldCause): Denial {
   return { class: classOfWait(waitMs), reason, waitMs, violations: [], ...cause };
 }

@@ -2,11 +2,11 @@
 
 import type { Call } from '../../core/call/call.ts';
 import { hashString, mix } from '../../core/common/hash-string.ts';
-import type { Lineage, SeenCall } from '../../core/runaway/runaway-rules.ts';
+import type { HashedCall, Lineage } from '../../core/runaway/runaway-rules.ts';
 import type { ReadTurn } from '../protocol/turns/turn-reader.ts';
 
 /** Client-supplied ids group calls only within one agent and user, never across them. */
-export function toSeenCall(call: Call, turn: ReadTurn | undefined): SeenCall {
+export function toSeenCall(call: Call, turn: ReadTurn | undefined): HashedCall {
   const lineage = lineageOf(call);
   const caller = lineage?.agent ?? hashOfSession(call);
   return {

@@ -5,7 +5,7 @@ import { end, isOpen, type ResultHead, renew, type Task } from '../../core/task/
 import type { StoredTask } from '../../core/task/task-store.ts';
 import { fieldValue } from '../http1/fields.ts';
 import type { Messages, ResponseWriter, WholeResponse } from '../http1/request-handler.ts';
-import { sendAnswer } from '../response/answer-sender.ts';
+import { sendResponse } from '../response/answer-sender.ts';
 import type { BufferedResponse } from './kept-response.ts';
 import type { TaskRecords } from './store/task-records.ts';
 import { TaskCall, type TaskCallContext } from './task-call.ts';
@@ -118,7 +118,7 @@ export class RunningTask {
     const caller = this.#takeCaller();
     if (caller === undefined) return;
     this.#isAcknowledged = true;
-    sendAnswer(caller, this.#context.request.toAccepted(this.task));
+    sendResponse(caller, this.#context.request.toAccepted(this.task));
   }
 
   /** Cancels the call, unless the caller has an idempotency key and so may come back for the task. */

@@ -6,7 +6,7 @@ import { fieldValue, withoutFields } from '../http1/fields.ts';
 import type { RequestHead } from '../http1/head.ts';
 import type { Messages, WholeResponse } from '../http1/request-handler.ts';
 import type { MessageEdit } from '../protocol/mcp/message-stream.ts';
-import type { Answer } from '../protocol/protocol.ts';
+import type { HttpResponse } from '../protocol/protocol.ts';
 import type { UpstreamTarget } from '../upstream/target.ts';
 import type { TaskOutcome, TaskRequest } from './task-request.ts';
 import type { Tasks } from './tasks.ts';
@@ -22,9 +22,9 @@ export type IncomingCall = {
  * `submit`: a call that may become a task. `query`: a request about one of our tasks. Methods throw Problems for the
  * caller.
  */
-export type ServedIntent = { toProblemAnswer(problem: Problem): Answer } & (
+export type ServedIntent = { toProblemAnswer(problem: Problem): HttpResponse } & (
   | { readonly kind: 'submit'; toRequest(): TaskRequest }
-  | { readonly kind: 'query'; answer(caller: string): Promise<Answer> }
+  | { readonly kind: 'query'; answer(caller: string): Promise<HttpResponse> }
 );
 
 /** `edit`: an ordinary call whose response must advertise support for tasks. */

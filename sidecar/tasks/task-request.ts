@@ -2,14 +2,14 @@
 
 import type { Denial } from '../../core/denial/denial.ts';
 import type { Stop } from '../../core/policy/stop-rule.ts';
-import type { Ending, Task, TaskPlan } from '../../core/task/task.ts';
+import type { Task, TaskEnding, TaskPlan } from '../../core/task/task.ts';
 import type { RequestHead } from '../http1/head.ts';
 import type { Messages, ResponseWriter, WholeResponse } from '../http1/request-handler.ts';
-import type { Answer } from '../protocol/protocol.ts';
+import type { HttpResponse } from '../protocol/protocol.ts';
 import type { BufferedResponse } from './kept-response.ts';
 
 /** The outcome of a task. Without `response` there is no result. */
-export type TaskOutcome = Omit<Ending, 'result'> & { readonly response?: WholeResponse };
+export type TaskOutcome = Omit<TaskEnding, 'result'> & { readonly response?: WholeResponse };
 
 /** An ordinary call on its way through the sidecar. */
 export type StartedCall = {
@@ -38,6 +38,6 @@ export type TaskRequest = Pick<TaskPlan, 'tool' | 'ttlMs'> & {
   /** Wraps `kept`, for a protocol that needs further requests to get the whole response. */
   follow?(kept: BufferedResponse, send: SendRequest): ResponseWriter;
   /** The response that returns the task to the caller. */
-  toAccepted(task: Task): Answer;
+  toAccepted(task: Task): HttpResponse;
   toOutcome(response: WholeResponse): TaskOutcome;
 };

@@ -9,7 +9,7 @@ import type { Messages } from '../http1/request-handler.ts';
 import { agentOf, userOf } from '../identity/identity.ts';
 import { proveUser, type UserProof } from '../identity/prove-user.ts';
 import type { UserTokens } from '../identity/user-tokens.ts';
-import { sendAnswer } from '../response/answer-sender.ts';
+import { sendResponse } from '../response/answer-sender.ts';
 import { EditedResponse } from '../response/edited-response.ts';
 import type { OwnTarget, UpstreamTarget } from '../upstream/target.ts';
 import { httpTasks } from './http/protocol.ts';
@@ -72,7 +72,7 @@ export class TaskRouter {
   ): Promise<void> {
     const caller = await this.#callerOf(messages, target.agent);
     if (intent.kind === 'query') {
-      sendAnswer(messages.response, await intent.answer(caller));
+      sendResponse(messages.response, await intent.answer(caller));
       return;
     }
     const callback = this.#callbackOf(messages);
@@ -125,7 +125,7 @@ export class TaskRouter {
   #fail({ response }: Messages, error: unknown, protocol: Pick<ServedIntent, 'toProblemAnswer'>): void {
     if (!(error instanceof Problem)) this.#options.tasks.records.warn(error);
     if (response.hasBegun) response.destroy();
-    else sendAnswer(response, protocol.toProblemAnswer(toProblem(error)));
+    else sendResponse(response, protocol.toProblemAnswer(toProblem(error)));
   }
 }
 

@@ -19,7 +19,7 @@ import type { Clock } from '../../runtime/clock.ts';
 import type { Log } from '../../runtime/log.ts';
 import { Problem } from '../../runtime/problem.ts';
 import type { Messages } from '../http1/request-handler.ts';
-import { sendAnswer } from '../response/answer-sender.ts';
+import { sendResponse } from '../response/answer-sender.ts';
 import type { MemoryBudget } from './kept-response.ts';
 import { RunningTask, type UnstoredEnd } from './running-task.ts';
 import type { TaskRecords, TaskRecordsContext } from './store/task-records.ts';
@@ -85,7 +85,7 @@ export class Tasks {
       throw new Problem('UNAVAILABLE', 'a call with this idempotency key is just ending; repeat this one');
     const answer = submission.request.toAccepted(this.#kept(await this.#current(replayed)));
     const headers = [...answer.headers, ['idempotency-replayed', 'true'] as const];
-    sendAnswer(submission.messages.response, { ...answer, headers });
+    sendResponse(submission.messages.response, { ...answer, headers });
   }
 
   async get(key: TaskKey): Promise<Task> {

@@ -1,7 +1,7 @@
 // The chart on a real API server without any node: what its rules reject, and what the control plane may do.
 
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import type { Labels } from '../../core/policy/value/selector.ts';
+import type { LabelSet } from '../../core/policy/value/selector.ts';
 import { injectSidecar } from '../../operator/inject/injection.ts';
 import type { Pod } from '../../operator/inject/pod.ts';
 import { POD_KEYS } from '../../operator/inject/pod-keys.ts';
@@ -9,8 +9,8 @@ import { ApiClient } from '../../operator/kube/api/api-client.ts';
 import { Certificates } from '../../operator/kube/certificates/certificates.ts';
 import { EtcdCertificates } from '../../operator/kube/certificates/etcd-certificates.ts';
 import { ownSecrets, readOwner } from '../../operator/kube/certificates/owner-reference.ts';
-import { checkRights } from '../../operator/kube/rights.ts';
 import { TrustBundles } from '../../operator/kube/certificates/trust-bundles.ts';
+import { checkRights } from '../../operator/kube/rights.ts';
 import { createClock } from '../../runtime/clock.ts';
 import { createFolder, type Folder } from '../folder.ts';
 import { type ApiAnswer, type ApiServer, hasKubernetes, startApiServer } from '../kube/api-server.ts';
@@ -40,7 +40,7 @@ function podOf(fields: Fields = {}, spec: Fields = {}): Pod {
 const ENDS = { restartPolicy: undefined, startupProbe: undefined, readinessProbe: undefined };
 
 /** As our webhook changes it, and then somebody else the sidecar. */
-function injected(pod: Pod, change: Fields = {}, labels: Labels = {}): Pod {
+function injected(pod: Pod, change: Fields = {}, labels: LabelSet = {}): Pod {
   const settings = {
     ...injectionSettings(),
     image: 'flyball.dev/flyball:0.1.0',

@@ -5,7 +5,7 @@ import { expect, it } from 'vitest';
 import type { ModelChange } from '../../core/decide/cheaper-models.ts';
 import { DECISION_OUTCOMES, SETTLE_OUTCOMES } from '../../sidecar/outcomes.ts';
 import { LogFormat } from '../../sidecar/records/log-format.ts';
-import { type Decision, parseLogLine, type Settlement } from '../../sidecar/records/log-line.ts';
+import { type DecisionRecord, parseLogLine, type SettlementRecord } from '../../sidecar/records/log-line.ts';
 import { CALL, DENIAL, decisionOf, settlementOf, VIOLATION } from '../sidecar/records/ledger-samples.ts';
 
 const PAGE = readFileSync(new URL('../../docs/decision-log.md', import.meta.url), 'utf8');
@@ -21,7 +21,7 @@ const MODEL_CHANGE: Required<ModelChange> = {
   spentPercent: 72,
   isShadow: false,
 };
-const DECISION: Required<Decision> = {
+const DECISION: Required<DecisionRecord> = {
   ...decisionOf(ID),
   call: { ...CALL, isFromModel: true },
   denial: { ...DENIAL, policy: VIOLATION.policy },
@@ -29,7 +29,7 @@ const DECISION: Required<Decision> = {
   modelChange: MODEL_CHANGE,
   priorities: { namespace: 'High', cluster: 'Normal' },
 };
-const SETTLEMENT: Required<Settlement> = { ...settlementOf(ID), cut: true };
+const SETTLEMENT: Required<SettlementRecord> = { ...settlementOf(ID), cut: true };
 
 const format = new LogFormat();
 const LINES = [

@@ -3,7 +3,7 @@
 import type { PolicySource } from '../../core/policy/policy-source.ts';
 import type { ControlView } from '../../operator/control-view.ts';
 import type { SharesView } from '../../operator/shares-view.ts';
-import { type AccessSettings, ControlAccess } from '../../operator/sidecars/control-access.ts';
+import { type AccessSettings, FileAccess } from '../../operator/sidecars/control-access.ts';
 import type { SidecarAccess } from '../../operator/sidecars/sidecar-access.ts';
 import { type ReplicaSettings, type RunningReplica, startReplica } from '../../operator/start-replica.ts';
 import { MemoryKeys } from '../../operator/store/memory-keys.ts';
@@ -54,7 +54,7 @@ export class ControlWorld {
     const name = `replica-${this.#replicas.length + 1}`;
     const all = { ...SETTINGS, name, ...settings };
     const running = await startReplica(all, {
-      access: access ?? (await ControlAccess.open(all, SILENT)),
+      access: access ?? (await FileAccess.open(all, SILENT)),
       store: store ?? createMemoryStore(createClock(), this.keys),
       source: typeof policies === 'string' ? directory : policies,
       log: SILENT,

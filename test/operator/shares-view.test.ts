@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import type { LeasedPart } from '../../core/lease/owner/shard-shares.ts';
+import type { LeasedShare } from '../../core/lease/owner/shard-shares.ts';
 import { shardOf } from '../../core/lease/protocol/shard.ts';
 import { toSharesView } from '../../operator/shares-view.ts';
 import { amounts } from '../core/sample-rules.ts';
@@ -58,7 +58,7 @@ it('people see how a shared limit stands, and who has how many calls under it', 
 
 it('shares of a limit that is gone are not shown', () => {
   // Nothing else of it is read.
-  const lent = { rule: { id: 'gone' } } as LeasedPart;
+  const lent = { rule: { id: 'gone' } } as LeasedShare;
   const source = { revision: 1, rules: [], standingsByKey: () => [], holders: [], nameOf: String };
-  expect(toSharesView({ ...source, leasedParts: [lent] }).leases).toEqual([]);
+  expect(toSharesView({ ...source, leasedShares: [lent] }).leases).toEqual([]);
 });

@@ -4,7 +4,12 @@ import fc from 'fast-check';
 import { createModelCost, createRequestCost } from '../../core/call/cost.ts';
 import { VECTOR_LENGTH } from '../../core/call/unit.ts';
 import { DENY_CLASSES, REASONS } from '../../core/denial/denial.ts';
-import type { Answer, Reply, Report, ReserveRequest } from '../../core/lease/protocol/reserve-messages.ts';
+import type {
+  OwnerReply,
+  ReserveReply,
+  ReserveRequest,
+  SidecarReport,
+} from '../../core/lease/protocol/reserve-messages.ts';
 
 const whole = fc.maxSafeNat();
 const from1 = fc.integer({ min: 1, max: Number.MAX_SAFE_INTEGER });
@@ -56,7 +61,7 @@ const ask: fc.Arbitrary<ReserveRequest> = fc.record({
   isRunning: fc.boolean(),
 });
 
-export const reports: fc.Arbitrary<Report> = fc.record({
+export const reports: fc.Arbitrary<SidecarReport> = fc.record({
   ...{ shard: fc.nat(63), epoch: whole, session: uint32, seq: from1, revision: whole },
   ...{ decided: fc.array(from1, { maxLength: 4 }), endedBelow: whole },
   asks: fc.array(ask, { maxLength: 4 }),
@@ -106,7 +111,7 @@ export const reports: fc.Arbitrary<Report> = fc.record({
   toldRunning: fc.boolean(),
 });
 
-const answer: fc.Arbitrary<Answer> = fc.oneof(
+const answer: fc.Arbitrary<ReserveReply> = fc.oneof(
   fc.record({
     kind: fc.constant('granted' as const),
     ...{ id: from1, heldMs: whole, asOf: whole },
@@ -124,7 +129,7 @@ const answer: fc.Arbitrary<Answer> = fc.oneof(
   }),
 );
 
-export const replies: fc.Arbitrary<Reply> = fc.record({
+export const replies: fc.Arbitrary<OwnerReply> = fc.record({
   ...{ shard: fc.nat(63), epoch: whole, session: uint32, inReplyTo: whole },
   spreads: fc.boolean(),
   holdsMs: fc.integer({ min: 1, max: 15_000 }),

@@ -4,22 +4,22 @@ import { describe, expect, it } from 'vitest';
 import { createRequestCost } from '../../core/call/cost.ts';
 import {
   REPORT_BOUNDS,
-  type Report,
   SENT_TOP_UPS,
+  type SidecarReport,
   textLengthOf,
 } from '../../core/lease/protocol/reserve-messages.ts';
 import { ConnectRequestSchema, ShardReportSchema } from '../../proto/gen/flyball/v1/control_service_pb.ts';
 import { checkFields, MAX_REQUEST_BYTES, readReport, toReportMessage } from '../../wire/report-message.ts';
 import { reports } from './message-samples.ts';
 
-function overWire(report: Report): Report {
+function overWire(report: SidecarReport): SidecarReport {
   return readReport(fromBinary(ShardReportSchema, toBinary(ShardReportSchema, toReportMessage(report))));
 }
 
 const [sample] = fc.sample(
   reports.filter(({ asks, ends, leases }) => asks.length > 0 && ends.length > 0 && leases.length > 0),
   { numRuns: 1, seed: 1 },
-) as [Report];
+) as [SidecarReport];
 
 describe('a report', () => {
   it('is the same after encoding and decoding', () => {
@@ -38,7 +38,7 @@ describe('a report', () => {
   });
 
   it('of an earlier sidecar does not say what is typical: that is what it expects', () => {
-    const [ask] = sample.asks as [Report['asks'][number]];
+    const [ask] = sample.asks as [SidecarReport['asks'][number]];
     const cost = createRequestCost();
     const message = toReportMessage({ ...sample, asks: [{ ...ask, cost }] });
     const [sent] = message.asks as [(typeof message.asks)[number]];
@@ -68,7 +68,7 @@ describe('a report', () => {
       upstream: id,
       pod: id,
     };
-    const [ask] = sample.asks as [Report['asks'][number]];
+    const [ask] = sample.asks as [SidecarReport['asks'][number]];
     const vector = Array(11).fill(1e15);
     const longest = { ...ask, call: { ...ask.call, ...names }, cost: [...Array(55).fill(1e15), 0] };
     const of = { rule: 'x'.repeat(640), call: longest.call };

@@ -2,14 +2,14 @@
 // replica.
 
 import { randomBytes } from 'node:crypto';
-import type { Approval, PersonAnswer, Question, Verdict } from '../../core/approval/approval.ts';
+import type { Approval, ApprovalVerdict, PersonAnswer, Question } from '../../core/approval/approval.ts';
 import {
   type AnswerOutcome,
+  type ApprovalList,
+  type ApprovalStep,
   answer,
-  type Book,
   consult,
   giveBack,
-  type Step,
   withoutEnded,
 } from '../../core/approval/approval-book.ts';
 import { describeBudget, toExtraAmount } from '../../core/approval/budget-question.ts';
@@ -19,26 +19,26 @@ import type { Clock } from '../../runtime/clock.ts';
 import { digestOf } from '../digest.ts';
 
 /** What a sidecar needs for approvals. Both methods reject with a Problem if the keeper is unreachable. */
-export interface ApprovalDesk {
+export interface ApprovalService {
   /** See `consult`. */
-  consult(question: Question, claim: string): Promise<Verdict>;
+  consult(question: Question, claim: string): Promise<ApprovalVerdict>;
   /** See `giveBack`. */
   giveBack(namespace: string, claim: string): Promise<void>;
 }
 
 /** Stores lists of approval requests by name. Methods reject with the Problems of the underlying store. */
-export interface BookStore {
+export interface ApprovalStore {
   /** Runs `step`, possibly several times, and resolves once the resulting list and its answer are stored. */
-  update<Result>(name: string, step: (book: Book) => Step<Result>): Promise<Result>;
+  update<Result>(name: string, step: (book: ApprovalList) => ApprovalStep<Result>): Promise<Result>;
   /** The cached list, which may be slightly out of date. */
-  recent(name: string): Book;
-  all(): Promise<ReadonlyMap<string, Book>>;
+  recent(name: string): ApprovalList;
+  all(): Promise<ReadonlyMap<string, ApprovalList>>;
   /** All answers, oldest first. */
   history(): Promise<readonly Approval[]>;
 }
 
 export type KeeperParts = {
-  readonly books: BookStore;
+  readonly books: ApprovalStore;
   readonly clock: Pick<Clock, 'wallMs'>;
   /** Adds the amount of an approval to its budget. */
   readonly budgets: { act(act: BudgetAct): BudgetResult | Promise<BudgetResult> };
@@ -57,14 +57,14 @@ export function subjectOf({ budget, namespace, agent, user, what, digest, shown 
 }
 
 /** Methods reject if their dependencies do. */
-export class ApprovalKeeper implements ApprovalDesk {
+export class ApprovalKeeper implements ApprovalService {
   readonly #parts: KeeperParts;
 
   constructor(parts: KeeperParts) {
     this.#parts = parts;
   }
 
-  async consult(received: Question, claim: string): Promise<Verdict> {
+  async consult(received: Question, claim: string): Promise<ApprovalVerdict> {
     const { books } = this.#parts;
     const { budget } = received;
     // Describe the budget from its own name. The sidecar's description is unverified.
@@ -77,7 +77,8 @@ export class ApprovalKeeper implements ApprovalDesk {
       subject: subjectOf(question),
       id: randomBytes(5).toString('hex'),
     };
-    const step = (book: Book): Step<Verdict> => consult(book, consultation, this.#wallMs);
+    const step = (book: ApprovalList): ApprovalStep<ApprovalVerdict> =>
+      consult(book, consultation, this.#wallMs);
     const recent = books.recent(name);
     const { book, result } = step(recent);
     return book === recent && result.kind === 'open' ? result : books.update(name, step);
@@ -95,7 +96,7 @@ export class ApprovalKeeper implements ApprovalDesk {
     const { books, budgets, answered } = this.#parts;
     const [name] = [...(await books.all())].find(([, book]) => book.some(({ id }) => id === given.id)) ?? [];
     if (name === undefined) return { outcome: 'unknown' };
-    const result = await books.update(name, (book): Step<AnswerOutcome> => {
+    const result = await books.update(name, (book): ApprovalStep<AnswerOutcome> => {
       const approval = book.find(({ id, state }) => id === given.id && state !== 'open');
       return isOnlyFirst && approval
         ? { book, result: { outcome: 'unchanged', approval } }

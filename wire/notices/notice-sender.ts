@@ -3,7 +3,7 @@
 import { once } from 'node:events';
 import { type BudgetContext, toBudgetNotices } from '../../core/notice/budget-notices.ts';
 import type { Notice } from '../../core/notice/notice.ts';
-import { NoticeBoard } from '../../core/notice/notice-board.ts';
+import { ActiveNotices } from '../../core/notice/notice-board.ts';
 import { RunawayNotices, type RunawayReport } from '../../core/notice/runaway-notices.ts';
 import { toStopNotices } from '../../core/notice/stop-notices.ts';
 import type { StopAct } from '../../core/stop/stop-act.ts';
@@ -49,7 +49,7 @@ export const CLOSE_MS = 2_000;
 export class NoticeSender {
   readonly #parts: SenderParts;
   readonly #channels: readonly Channel[];
-  readonly #board = new NoticeBoard();
+  readonly #board = new ActiveNotices();
   readonly #runaways = new RunawayNotices();
   readonly #sending = new Map<Channel, Promise<void>>();
   readonly #closed = new AbortController();

@@ -1,7 +1,7 @@
 // Records which notices any process has sent: the interface, and an in-memory implementation for a single process.
 
 /** `claimed`: the caller must send the notice. `busy`: another process is sending it. */
-export type Claim = 'claimed' | 'busy' | 'sent';
+export type NoticeClaim = 'claimed' | 'busy' | 'sent';
 
 /** Longer than an attempt. After this time, the claim of a dead process expires. */
 export const CLAIM_MS = 30_000;
@@ -11,7 +11,7 @@ export const MAX_SENT = 10_000;
 
 /** Keys are hexadecimal digits. Methods reject if the store is unavailable. */
 export interface SentNotices {
-  claim(key: string): Promise<Claim>;
+  claim(key: string): Promise<NoticeClaim>;
   /** Releases a claim, and records whether the notice was sent. */
   settle(key: string, isSent: boolean): Promise<void>;
 }
@@ -19,7 +19,7 @@ export interface SentNotices {
 export class SentInMemory implements SentNotices {
   readonly #keys = new Set<string>();
 
-  claim(key: string): Promise<Claim> {
+  claim(key: string): Promise<NoticeClaim> {
     return Promise.resolve(this.#keys.has(key) ? 'sent' : 'claimed');
   }
 

@@ -1,6 +1,6 @@
 // Plans the removal of Flyball from a cluster, and lists the pods that users must restart themselves.
 
-import type { Labels } from '../../../core/policy/value/selector.ts';
+import type { LabelSet } from '../../../core/policy/value/selector.ts';
 import { POD_KEYS } from '../../../operator/inject/pod-keys.ts';
 import { SIDECAR } from '../../../operator/inject/sidecar-container.ts';
 import type { Resource } from '../../../operator/kube/api/resource.ts';
@@ -16,7 +16,7 @@ import type {
 /** A workload that creates pods from a template. */
 export type Controller = WorkloadResource & {
   readonly metadata: {
-    readonly annotations?: Labels;
+    readonly annotations?: LabelSet;
     readonly ownerReferences?: readonly { readonly controller?: boolean }[];
   };
   readonly spec: {
@@ -60,7 +60,7 @@ export type RemovalPlan = {
 };
 
 /** The labels to remove. The first would deny pods without a sidecar. Opt-out labels stay, for a later installation. */
-const LABELS: Labels = { 'flyball.dev/enforce': 'true', [POD_KEYS.injectLabel.key]: 'enabled' };
+const LABELS: LabelSet = { 'flyball.dev/enforce': 'true', [POD_KEYS.injectLabel.key]: 'enabled' };
 
 /** Without a sidecar, the containers of a pod with one of these annotations lack a key or an address. */
 const NEEDS_SIDECAR = [POD_KEYS.providerKeys.key, POD_KEYS.upstreams.key];

@@ -39,7 +39,7 @@ const BUDGET_MARGIN_MS = 1_900;
 export type Holding = { readonly part: BucketPart; readonly demandMilliPerS: number };
 
 /** `process`: a new process may resume the sidecar's saved state. `for good`: its pod or machine is gone. */
-export type Death = 'process' | 'for good';
+export type SidecarDeath = 'process' | 'for good';
 
 /** Sidecar ids are any strings that the owner chooses. Times are whole monotonic milliseconds. */
 export class BucketShares implements BucketStatus {
@@ -227,7 +227,7 @@ export class BucketShares implements BucketStatus {
   }
 
   /** Settles the share of a sidecar that is certainly dead. */
-  gone(id: string, death: Death, nowMs: number): void {
+  gone(id: string, death: SidecarDeath, nowMs: number): void {
     const account = this.#accounts.get(id);
     if (account === undefined) return;
     this.#refill(nowMs);

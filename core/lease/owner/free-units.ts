@@ -130,7 +130,7 @@ export class FreeUnits {
     const refilled = Math.floor(mayHave);
     const back = this.#takeAside(nowMs) - (mayHave - refilled);
     const whole = Math.max(0, Math.floor(back + ROUNDING));
-    buckets.lend(this.slot, { ...own, held, aside: 0 });
+    buckets.setLeased(this.slot, { ...own, held, aside: 0 });
     buckets.giveBack(this.slot, returned + whole + Math.max(0, this.#surplus - missing.surplus));
     buckets.chargeMore(this.slot, Math.max(0, missing.surplus - this.#surplus));
     // This remainder, that of the units set aside, and the bucket's own must fit into the bucket together.
@@ -149,7 +149,7 @@ export class FreeUnits {
     const mostSaved =
       allowance < 1 ? Math.floor(Math.max(0, this.level + surplus) / (1 - allowance)) : limit.burst;
     const aside = Math.min(this.#aside, mostSaved - this.level);
-    buckets.lend(this.slot, { ...own, held: held + refilled + missing.held, aside });
+    buckets.setLeased(this.slot, { ...own, held: held + refilled + missing.held, aside });
   }
 
   /** Units that have refilled by now outside the bucket. */

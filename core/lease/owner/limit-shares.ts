@@ -11,7 +11,7 @@ import {
 } from '../protocol/share-messages.ts';
 import {
   IDLE_GOOD_MS,
-  isSpreadable,
+  isLeasable,
   MOST_GOOD_MS,
   refilledIn,
   type SharedLimit,
@@ -131,7 +131,7 @@ export class LimitShares {
   reshape(rule: LimitRule | undefined): void {
     this.#rule = rule ?? this.#rule;
     this.#limit =
-      rule !== undefined && isSpreadable(rule) ? toSharedLimit(rule) : { ...this.#limit, burst: 0, perMs: 0 };
+      rule !== undefined && isLeasable(rule) ? toSharedLimit(rule) : { ...this.#limit, burst: 0, perMs: 0 };
   }
 
   /** Applies a report. Returns units that may have been spent from every bucket. */

@@ -1,6 +1,6 @@
 // The timed leases of one bucket that sidecars of earlier versions still hold during an upgrade.
 
-import { LENT_MEMORY_MS } from '../protocol/clocks.ts';
+import { LEASE_MEMORY_MS } from '../protocol/clocks.ts';
 import type { BucketPart } from '../protocol/old-lease-messages.ts';
 
 /** Times are whole monotonic milliseconds. */
@@ -23,7 +23,7 @@ export class OldLeases {
 
   /** Counts the lease until the sidecar reports another one, or until it has certainly expired. */
   add(id: string, part: BucketPart, nowMs: number): void {
-    this.#leases.set(id, { ...part, untilMs: nowMs + LENT_MEMORY_MS });
+    this.#leases.set(id, { ...part, untilMs: nowMs + LEASE_MEMORY_MS });
   }
 
   /** Removes expired leases. Returns whether there were any. */

@@ -2,7 +2,7 @@
 
 import type { Chain } from '../../chain/chain.ts';
 import { NORMAL } from '../../policy/priority.ts';
-import type { Answer, Reply } from '../protocol/reserve-messages.ts';
+import type { OwnerReply, ReserveReply } from '../protocol/reserve-messages.ts';
 import { NO_SHARE_ANSWERS, type ShareAnswers } from '../protocol/share-messages.ts';
 import { ReserveRequests } from './reserve-requests.ts';
 
@@ -30,7 +30,7 @@ export class OwnerSession {
   /** The end of the latest announced hold, and the length of a hold that is still to be announced. */
   #holdsUntilMs = Number.NEGATIVE_INFINITY;
   #holdsMs = 0;
-  #answers: Answer[] = [];
+  #answers: ReserveReply[] = [];
   #ended: number[] = [];
   /** Ends to acknowledge once their use is saved, with the buckets that the calls used. */
   readonly #unsavedEnds = new Map<number, Chain>();
@@ -62,7 +62,7 @@ export class OwnerSession {
     this.sendShares();
   }
 
-  answer(answer: Answer): void {
+  answer(answer: ReserveReply): void {
     this.#answers.push(answer);
     this.#listeners.add(this);
   }
@@ -88,9 +88,9 @@ export class OwnerSession {
    * newest report, or undefined while they are not saved.
    */
   takeReply(
-    from: Pick<Reply, 'shard' | 'epoch' | 'spreads'>,
+    from: Pick<OwnerReply, 'shard' | 'epoch' | 'spreads'>,
     findShares: (sidecar: string) => ShareAnswers | undefined,
-  ): Reply | undefined {
+  ): OwnerReply | undefined {
     if (this.#unsavedEnds.size === 0) this.#listeners.delete(this);
     const [mustAdopt, mustSendShares, answers, ended] = [
       this.#mustAdopt,
@@ -111,7 +111,7 @@ export class OwnerSession {
     return { ...from, session: this.number, inReplyTo, answers, ended, ...extra };
   }
 
-  #takeHold(): Pick<Reply, 'holdsMs'> {
+  #takeHold(): Pick<OwnerReply, 'holdsMs'> {
     const holdsMs = this.#holdsMs;
     this.#holdsMs = 0;
     return holdsMs > 0 ? { holdsMs } : {};

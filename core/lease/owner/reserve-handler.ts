@@ -9,7 +9,7 @@ import { UNSENT } from '../../decide/settlement.ts';
 import type { Denial } from '../../denial/denial.ts';
 import type { LimitRule } from '../../policy/plan.ts';
 import type { HeldCall } from '../../queue/hold-queue.ts';
-import { afterWait, type Report, type ReserveRequest } from '../protocol/reserve-messages.ts';
+import { afterWait, type ReserveRequest, type SidecarReport } from '../protocol/reserve-messages.ts';
 import { toWholeCall } from '../protocol/shared-call.ts';
 import { toSharedDenial } from '../protocol/shared-denial.ts';
 import type { ReserveGrants } from './grants.ts';
@@ -75,7 +75,7 @@ export class ReserveHandler {
   take(
     sidecar: string,
     session: OwnerSession,
-    { asks, decided, endedBelow, ends, topUps }: Report,
+    { asks, decided, endedBelow, ends, topUps }: SidecarReport,
     nowMs: number,
   ): void {
     for (const id of decided) {
@@ -316,6 +316,7 @@ function toRequestedCall({ sidecar, request: { rules, call, cost } }: OpenReques
 }
 
 function toFinal(decision: Exclude<Decision, { kind: 'hold' }>): FinalDecision {
-  if (decision.kind === 'needs-owner') throw new Error('the decider of an owner tried to reserve at another owner');
+  if (decision.kind === 'needs-owner')
+    throw new Error('the decider of an owner tried to reserve at another owner');
   return decision;
 }

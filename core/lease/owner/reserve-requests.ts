@@ -5,10 +5,10 @@
 import type { Chain } from '../../chain/chain.ts';
 import type { ReservationId } from '../../chain/engine.ts';
 import { type HeldCall, MAX_HELD } from '../../queue/hold-queue.ts';
-import type { Answer, ReserveRequest } from '../protocol/reserve-messages.ts';
+import type { ReserveReply, ReserveRequest } from '../protocol/reserve-messages.ts';
 
-export type GrantedReply = Extract<Answer, { kind: 'granted' }>;
-type DeniedReply = Extract<Answer, { kind: 'refused' }>;
+export type GrantedReply = Extract<ReserveReply, { kind: 'granted' }>;
+type DeniedReply = Extract<ReserveReply, { kind: 'refused' }>;
 
 /** A reserve request that has not ended. */
 export type OpenRequest = {

@@ -9,18 +9,18 @@ import type { Trust } from '../../key/key.ts';
 import type { LimitRule, PolicySet } from '../../policy/plan.ts';
 import { NORMAL } from '../../policy/priority.ts';
 import type { KeyStanding } from '../../view/standing.ts';
-import type { Reply, Report } from '../protocol/reserve-messages.ts';
-import type { Death } from './bucket-shares.ts';
+import type { OwnerReply, SidecarReport } from '../protocol/reserve-messages.ts';
+import type { SidecarDeath } from './bucket-shares.ts';
 import { CappedPriority } from './capped-priority.ts';
 import { ReserveGrants } from './grants.ts';
 import { type Listeners, OwnerSession } from './owner-session.ts';
 import { ReserveHandler } from './reserve-handler.ts';
 import type { RequestCount } from './reserve-requests.ts';
-import { type LeasedPart, ShardShares } from './shard-shares.ts';
+import { type LeasedShare, ShardShares } from './shard-shares.ts';
 import { type OwnerStart, Takeover } from './takeover.ts';
 
 /** The status of a sidecar at its owner. `silentMs` is the time since it was last seen. */
-export type Holder = {
+export type SidecarAtOwner = {
   readonly sidecar: string;
   readonly silentMs: number;
   /** By rule. */
@@ -105,7 +105,7 @@ export class ShardOwner {
   }
 
   /** The open requests of each sidecar, and the time since it was last seen. */
-  holders(nowMs: number): readonly Holder[] {
+  holders(nowMs: number): readonly SidecarAtOwner[] {
     return [...this.#sessions].map(([sidecar, { requests, lastSeenMs }]) => ({
       sidecar,
       silentMs: nowMs - lastSeenMs,
@@ -114,7 +114,7 @@ export class ShardOwner {
   }
 
   /** The shares of all sidecars. */
-  leasedParts(nowMs: number): readonly LeasedPart[] {
+  leasedShares(nowMs: number): readonly LeasedShare[] {
     const silentMs = (sidecar: string): number => nowMs - (this.#sessions.get(sidecar)?.lastSeenMs ?? nowMs);
     return this.#shares.holdings(silentMs, nowMs);
   }
@@ -138,7 +138,7 @@ export class ShardOwner {
   /**
    * Applies a sidecar's report. If its epoch or session is wrong, the sidecar only gets a reply with the right ones.
    */
-  take(sidecar: string, report: Report, nowMs: number): void {
+  take(sidecar: string, report: SidecarReport, nowMs: number): void {
     const session = this.#sessionOf(sidecar, nowMs);
     if (report.epoch !== this.#epoch || report.session !== session.number) {
       session.adopt();
@@ -176,7 +176,7 @@ export class ShardOwner {
   }
 
   /** Removes a sidecar that died or left. Its open calls are charged as reserved, and their slots are freed. */
-  gone(sidecar: string, nowMs: number, death: Death = 'process'): void {
+  gone(sidecar: string, nowMs: number, death: SidecarDeath = 'process'): void {
     this.#shares.gone(sidecar, death, nowMs);
     this.#markReported(sidecar, nowMs);
     const session = this.#sessions.get(sidecar);
@@ -241,8 +241,8 @@ export class ShardOwner {
   }
 
   /** Takes the replies to send now, by sidecar. Each is returned once. */
-  takeReplies(nowMs: number): ReadonlyMap<string, Reply> {
-    const replies = new Map<string, Reply>();
+  takeReplies(nowMs: number): ReadonlyMap<string, OwnerReply> {
+    const replies = new Map<string, OwnerReply>();
     const from = { shard: this.#shard, epoch: this.#epoch, spreads: this.#spreads };
     // Iterate over a copy: sessions that must keep waiting add themselves again.
     for (const session of [...this.#listeners]) {

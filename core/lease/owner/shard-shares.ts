@@ -17,8 +17,8 @@ import type {
   ShareReports,
 } from '../protocol/share-messages.ts';
 import { toWholeCall } from '../protocol/shared-call.ts';
-import { IDLE_GOOD_MS, isSpreadable } from '../protocol/shared-limit.ts';
-import { BucketShares, type Death, type Holding } from './bucket-shares.ts';
+import { IDLE_GOOD_MS, isLeasable } from '../protocol/shared-limit.ts';
+import { BucketShares, type Holding, type SidecarDeath } from './bucket-shares.ts';
 import { FreeUnits, NOTHING_ELSEWHERE } from './free-units.ts';
 import { LimitShares } from './limit-shares.ts';
 import { HALF } from './rate-parts.ts';
@@ -37,7 +37,7 @@ const MANY_BUCKETS = 4_096;
 const MISSING_TIMEOUT_MS = 120_000;
 
 /** One sidecar's share of one bucket, for views. `silentMs` is the time since the sidecar was last seen. */
-export type LeasedPart = Holding & {
+export type LeasedShare = Holding & {
   readonly sidecar: string;
   readonly rule: LimitRule;
   /** The values of `rule.per`. */
@@ -115,7 +115,7 @@ export class ShardShares {
   }
 
   /** The shares of all sidecars. `silentMs` gives the time since a sidecar's last report. */
-  holdings(silentMs: (sidecar: string) => number, nowMs: number): LeasedPart[] {
+  holdings(silentMs: (sidecar: string) => number, nowMs: number): LeasedShare[] {
     const rules = new Set(Array.from(this.#buckets.values(), ({ of }) => of.rule));
     const keys = new Map([...rules].flatMap((rule) => [...this.#ownerBuckets.keysOf(rule)]));
     return [...this.#accounts].flatMap(([sidecar, { buckets }]) =>
@@ -253,7 +253,7 @@ export class ShardShares {
   }
 
   /** Removes a sidecar that died or holds nothing any more. */
-  gone(sidecar: string, death: Death, nowMs: number): void {
+  gone(sidecar: string, death: SidecarDeath, nowMs: number): void {
     const account = this.#accounts.get(sidecar);
     if (account === undefined) return;
     this.#accounts.delete(sidecar);
@@ -286,7 +286,7 @@ export class ShardShares {
     const hasMissing = this.#limits === undefined && this.#takeover.hasMissing;
     for (const [id, of] of this.#limits ?? []) this.#retired.set(id, of);
     const limits = new Map<string, LimitShares>();
-    for (const rule of rules.filter(isSpreadable)) {
+    for (const rule of rules.filter(isLeasable)) {
       const of = this.#retired.get(rule.id) ?? new LimitShares(rule, this.#takeover, hasMissing);
       this.#retired.delete(rule.id);
       of.reshape(rule);

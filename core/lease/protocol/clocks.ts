@@ -36,4 +36,4 @@ export const GRANT_MEMORY_MS = atOwnerMs(GRANT_MS);
 const OLD_ALLOWANCE_MEMORY_MS = atOwnerMs(OLD_ALLOWANCE_MS);
 
 /** This long after a sidecar was last seen, both its timed leases and their fallback allowances have expired. */
-export const LENT_MEMORY_MS = atOwnerMs(LEASE_MS) + OLD_ALLOWANCE_MEMORY_MS;
+export const LEASE_MEMORY_MS = atOwnerMs(LEASE_MS) + OLD_ALLOWANCE_MEMORY_MS;

@@ -73,7 +73,7 @@ export function textLengthOf({ rules, call }: Pick<ReserveRequest, 'rules' | 'ca
 }
 
 /** The message from a sidecar to the owner of a shard. */
-export type Report = ShareReports & {
+export type SidecarReport = ShareReports & {
   readonly shard: number;
   /** Epoch and session as adopted from the owner. Both are 0 before the first reply. */
   readonly epoch: number;
@@ -112,7 +112,7 @@ export type RemainingUnits = { readonly rule: string; readonly remaining: number
 export type Shortfall = { readonly rule: string; readonly remaining: number; readonly requested: number };
 
 /** The owner's reply to one reserve request. A denial (`refused`) charges nothing and ends the request. */
-export type Answer = {
+export type ReserveReply = {
   readonly id: number;
   /** How long the owner held the call because it did not fit, in milliseconds. */
   readonly heldMs: number;
@@ -142,7 +142,7 @@ export type Answer = {
 );
 
 /** The message from the owner of a shard to a sidecar. */
-export type Reply = ShareAnswers & {
+export type OwnerReply = ShareAnswers & {
   readonly shard: number;
   readonly epoch: number;
   readonly session: number;
@@ -153,7 +153,7 @@ export type Reply = ShareAnswers & {
    * `epoch` and `session`, and report again.
    */
   readonly inReplyTo: number;
-  readonly answers: readonly Answer[];
+  readonly answers: readonly ReserveReply[];
   /** Ids of the ends that the owner acknowledges. */
   readonly ended: readonly number[];
   /**

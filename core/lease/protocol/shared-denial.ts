@@ -4,11 +4,11 @@ import { windowSecondsOf } from '../../bucket/bucket-shape.ts';
 import { OVERFLOW_DETAIL, toViolation } from '../../decide/deny.ts';
 import type { Denial, Violation } from '../../denial/denial.ts';
 import type { LimitRule } from '../../policy/plan.ts';
-import type { Answer } from './reserve-messages.ts';
+import type { ReserveReply } from './reserve-messages.ts';
 
 /** A denial as the owner sends it. */
 export type SharedDenial = Pick<
-  Extract<Answer, { kind: 'refused' }>,
+  Extract<ReserveReply, { kind: 'refused' }>,
   'class' | 'reason' | 'waitMs' | 'shorts' | 'isOverflow'
 >;
 

@@ -34,7 +34,7 @@ export type SharedLimit = {
  * Can the rule be leased as shares? Rates and budgets can. Strict windows, sessions, sums of arguments, concurrency,
  * budgets with a pace and limits in Shadow mode are always reserved at the owner.
  */
-export function isSpreadable({ shape, shadow, unit, headStartPercent }: LimitRule): boolean {
+export function isLeasable({ shape, shadow, unit, headStartPercent }: LimitRule): boolean {
   const isAtOwner = unit === 'ArgumentSum' || headStartPercent !== undefined;
   return !shadow && !isAtOwner && shape.side === undefined && shape.windowMs > 0;
 }

@@ -5,15 +5,15 @@ import { type CallCost, NOTHING } from '../../call/cost.ts';
 import { type CostVector, createCostVector, UNIT_INDEX, VECTOR_LENGTH } from '../../call/unit.ts';
 import { GRANT_MS, LEASE_MS } from '../protocol/clocks.ts';
 import {
-  type Answer,
   afterWait,
+  type OwnerReply,
   REPORT_BOUNDS,
-  type Reply,
-  type Report,
   type ReserveEnd,
+  type ReserveReply,
   type ReserveRequest,
   type ReserveTopUp,
   SENT_TOP_UPS,
+  type SidecarReport,
   textLengthOf,
 } from '../protocol/reserve-messages.ts';
 import { ReportPace } from './report-pace.ts';
@@ -150,7 +150,7 @@ export class ReserveClient {
    * Applies a message from the owner. Returns the replies for callers, with the ids that they know. A grant that has
    * expired is not returned: its request is sent again.
    */
-  take(reply: Reply, nowMs: number): readonly Answer[] {
+  take(reply: OwnerReply, nowMs: number): readonly ReserveReply[] {
     const isOlder = reply.epoch === this.#epoch ? reply.session < this.#session : reply.epoch < this.#epoch;
     if (isOlder) return [];
     this.#pace.answered(reply.inReplyTo, nowMs);
@@ -166,7 +166,7 @@ export class ReserveClient {
   }
 
   /** Takes the report to send now; undefined if none is due. `revision` is that of the active policies. */
-  takeReport(revision: number, nowMs: number): Report | undefined {
+  takeReport(revision: number, nowMs: number): SidecarReport | undefined {
     if (nowMs < this.nextReportMs) return undefined;
     this.#seq += 1;
     for (const [seq, sentMs] of this.#sentMs) if (sentMs + LEASE_MS <= nowMs) this.#sentMs.delete(seq);
@@ -274,7 +274,7 @@ export class ReserveClient {
     this.#topUps.delete(request.id);
   }
 
-  #answered(answer: Answer, nowMs: number): Answer | undefined {
+  #answered(answer: ReserveReply, nowMs: number): ReserveReply | undefined {
     const open = this.#waiting.get(answer.id);
     if (open === undefined) return undefined;
     const { id, wanted, sinceMs, request } = open;
@@ -303,7 +303,7 @@ export class ReserveClient {
    * Switches to a new owner or session, which knows none of the requests. What calls had reserved stays charged. The
    * new owner gets the concurrency slots that they hold, and what they use beyond their reservations.
    */
-  #adopt({ epoch, session }: Reply): void {
+  #adopt({ epoch, session }: OwnerReply): void {
     this.#epoch = epoch;
     this.#session = session;
     this.#decidedDueMs = DUE;

@@ -425,7 +425,7 @@ export class Share {
   #setBucket(fraction: number, burst: number, fromMs: number): void {
     const { buckets, standings } = this.#context;
     this.#hasBucket = true;
-    buckets.borrow(this.name.slot, { milliPerS: 1e6 * fraction * this.equal.limit.perMs, burst }, fromMs);
+    buckets.setShare(this.name.slot, { milliPerS: 1e6 * fraction * this.equal.limit.perMs, burst }, fromMs);
     standings.setElsewhere(this.name.slot, 'unknown');
   }
 

@@ -5,7 +5,7 @@ import type { Slot } from '../../bucket/bucket-shape.ts';
 import type { LimitTables, SharedBuckets, SharedDemand } from '../../decide/shared-buckets.ts';
 import type { LimitRule } from '../../policy/plan.ts';
 import { shardOf } from '../protocol/shard.ts';
-import { isSpreadable } from '../protocol/shared-limit.ts';
+import { isLeasable } from '../protocol/shared-limit.ts';
 import { type HolderTables, ShareHolder, unitsOf } from './share-holder.ts';
 
 /** The shares of all shards. Times are whole monotonic milliseconds. */
@@ -29,7 +29,7 @@ export class SidecarShares implements SharedBuckets {
   }
 
   apply(rules: readonly LimitRule[], nowMs: number): void {
-    const spread = rules.filter((rule) => rule.shared && isSpreadable(rule));
+    const spread = rules.filter((rule) => rule.shared && isLeasable(rule));
     this.#byRule.clear();
     for (const rule of spread) this.#byRule.set(rule, this.of(shardOf(rule)));
     for (const holder of this.#holders.values())

@@ -9,7 +9,7 @@ export type Requirement =
 export type Selector = readonly Requirement[];
 
 /** Labels by key, of an agent or of a namespace. */
-export type Labels = Readonly<Record<string, string>>;
+export type LabelSet = Readonly<Record<string, string>>;
 
 /** The immutable label in which Kubernetes stores the name of every namespace. */
 export const NAMESPACE_NAME_LABEL = 'kubernetes.io/metadata.name';
@@ -18,7 +18,7 @@ export const NAMESPACE_NAME_LABEL = 'kubernetes.io/metadata.name';
 export const EVERYTHING: Selector = [];
 
 /** Whether these labels meet every requirement. */
-export function holdsFor(selector: Selector, labels: Labels): boolean {
+export function holdsFor(selector: Selector, labels: LabelSet): boolean {
   return selector.every((requirement) => isMet(requirement, labels));
 }
 
@@ -27,7 +27,7 @@ export function toSelectorText(selector: Selector): string {
   return selector.map(toText).join(',');
 }
 
-function isMet(requirement: Requirement, labels: Labels): boolean {
+function isMet(requirement: Requirement, labels: LabelSet): boolean {
   const { key } = requirement;
   const value = Object.hasOwn(labels, key) ? labels[key] : undefined;
   switch (requirement.operator) {

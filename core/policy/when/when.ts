@@ -57,13 +57,13 @@ export function readWhen(source: string): ReadWhen {
 /**
  * Whether the expression is true for this call. An evaluation error counts as true. Takes bounded time, never throws.
  */
-export type Condition = (call: Call) => boolean;
+export type CallCondition = (call: Call) => boolean;
 
 /**
  * Compiles an expression. If `readWhen` finds it invalid, the condition is true for every call. The condition caches
  * its last result, because a call without a known chain is tested at every step of building one.
  */
-export function compileWhen(source: string): Condition {
+export function compileWhen(source: string): CallCondition {
   const expression = parseIfValid(source);
   if (expression === undefined) return () => true;
   const named = toolsIn(expression.ast);

@@ -1,7 +1,7 @@
 // The webhook that injects sidecars into new pods.
 
 import { listOf, mapOf } from '../../../core/common/plain-value.ts';
-import type { Labels } from '../../../core/policy/value/selector.ts';
+import type { LabelSet } from '../../../core/policy/value/selector.ts';
 import type { Clock } from '../../../runtime/clock.ts';
 import type { Log } from '../../../runtime/log.ts';
 import { type Injection, injectSidecar } from '../../inject/injection.ts';
@@ -25,7 +25,7 @@ export type PodAdmissionOptions = {
   /** The resource constraints of a namespace, as far as they are known now. */
   boundsOf?(namespace: string): NamespaceBounds;
   /** The labels of a namespace. */
-  labelsOf(namespace: string): Promise<Labels>;
+  labelsOf(namespace: string): Promise<LabelSet>;
 };
 
 /** Handles admission requests for pods. */

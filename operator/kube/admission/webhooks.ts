@@ -1,6 +1,6 @@
 // Starts the admission webhooks, and keeps up the certificates by which the API server and sidecars trust the operator.
 
-import type { Labels } from '../../../core/policy/value/selector.ts';
+import type { LabelSet } from '../../../core/policy/value/selector.ts';
 import type { Clock } from '../../../runtime/clock.ts';
 import type { Lifecycle } from '../../../runtime/lifecycle.ts';
 import type { Log } from '../../../runtime/log.ts';
@@ -63,7 +63,7 @@ export async function serveWebhooks(parts: WebhookParts): Promise<void> {
   const { settings, injection, clock, log, lifecycle, metrics } = parts;
   const { certificates, access, watch, policies, deletions, events } = parts;
   const bundles = spreadTrust(parts);
-  const labelsOf = (namespace: string): Promise<Labels> => watch.labelsOf(namespace);
+  const labelsOf = (namespace: string): Promise<LabelSet> => watch.labelsOf(namespace);
   const bounds = new BoundsWatch(parts.client, log);
   lifecycle.onStop('bounds watch', () => bounds.close(), 0);
   const pods = new PodAdmission({

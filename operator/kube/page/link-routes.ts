@@ -3,7 +3,7 @@
 
 import { randomBytes } from 'node:crypto';
 import { listOf } from '../../../core/common/plain-value.ts';
-import type { Reach } from '../../../page/server/access.ts';
+import type { NamespaceScope } from '../../../page/server/access.ts';
 import type { Clock } from '../../../runtime/clock.ts';
 import type { PrivateRoutes } from '../../../runtime/health-server.ts';
 import type { Log } from '../../../runtime/log.ts';
@@ -90,7 +90,7 @@ function toPass(request: string, wallMs: number): LinkPass {
  * Throws a Problem (FORBIDDEN) unless the maker has the right in each namespace of the link. If it names none, any one
  * will do.
  */
-function demand(reach: Reach, verb: string, { maker, scope }: LinkPass): void {
+function demand(reach: NamespaceScope, verb: string, { maker, scope }: LinkPass): void {
   if (reach === 'all') return;
   const lacking = scope.namespaces?.find((each) => !reach.has(each));
   if (lacking === undefined && reach.size > 0) return;

@@ -3,7 +3,7 @@
 
 import { hash } from 'node:crypto';
 import { mapOf } from '../../../core/common/plain-value.ts';
-import type { Reach, Viewer } from '../../../page/server/access.ts';
+import type { NamespaceScope, Viewer } from '../../../page/server/access.ts';
 import type { Clock } from '../../../runtime/clock.ts';
 import { Problem, toProblem } from '../../../runtime/problem.ts';
 import type { ApiClient } from '../api/api-client.ts';
@@ -39,7 +39,7 @@ const DENIAL_CACHE_MS = 200;
 const MAX_REVIEWS = 8;
 const MAX_SEARCHES = 8;
 
-const NOWHERE: Reach = new Set();
+const NOWHERE: NamespaceScope = new Set();
 
 export class UserRights {
   readonly #options: UserRightsOptions;
@@ -64,7 +64,7 @@ export class UserRights {
     });
   }
 
-  async #reach(key: string, user: ClusterUser, verb: Verb, within: Reach): Promise<Reach> {
+  async #reach(key: string, user: ClusterUser, verb: Verb, within: NamespaceScope): Promise<NamespaceScope> {
     const may = (namespace?: string, resource = POLICY_PLURALS.RateLimitPolicy): Promise<boolean> =>
       this.#review(user, { group: 'flyball.dev', resource, verb, namespace });
     const names = within === 'all' ? this.#options.namespaces() : [...within];

@@ -1,7 +1,7 @@
 // The fields of a pod that decide whether policies are enforced in it.
 
 import { listOf, mapOf } from '../../../core/common/plain-value.ts';
-import type { Labels } from '../../../core/policy/value/selector.ts';
+import type { LabelSet } from '../../../core/policy/value/selector.ts';
 import { UNGOVERNED } from '../../inject/injection.ts';
 import { SIDECAR } from '../../inject/sidecar-container.ts';
 import type { Resource } from '../api/resource.ts';
@@ -11,7 +11,7 @@ export type AgentPod = {
   readonly namespace: string;
   readonly name: string;
   readonly uid: string;
-  readonly labels: Labels;
+  readonly labels: LabelSet;
   /** True if the pod has a sidecar. */
   readonly isInjected: boolean;
   /** Set only for a pod without a sidecar. */
@@ -43,7 +43,7 @@ export function readAgentPod({ metadata, spec, status }: Resource): AgentPod {
     namespace: String(namespace),
     name: String(name),
     uid: String(uid),
-    labels: mapOf(labels) as Labels, // The API server takes only strings.
+    labels: mapOf(labels) as LabelSet, // The API server takes only strings.
     isInjected,
     ...(!isInjected && { role: readPodRole({ metadata, spec }) }),
     isRunning: hasStarted && deletionTimestamp === undefined,

@@ -1,7 +1,7 @@
 // Watches the pods and namespaces of the cluster.
 
 import { mapOf } from '../../../core/common/plain-value.ts';
-import type { Labels } from '../../../core/policy/value/selector.ts';
+import type { LabelSet } from '../../../core/policy/value/selector.ts';
 import type { Log } from '../../../runtime/log.ts';
 import { POD_KEYS } from '../../inject/pod-keys.ts';
 import type { ApiClient } from '../api/api-client.ts';
@@ -17,9 +17,9 @@ const UNREAD =
 export class ClusterWatch {
   readonly #client: Pick<ApiClient, 'send'>;
   readonly #log: Log;
-  readonly #readings = new Map<string, Promise<Labels>>();
+  readonly #readings = new Map<string, Promise<LabelSet>>();
   readonly #pods: ResourceWatcher<AgentPod>;
-  readonly #namespaces: ResourceWatcher<Labels>;
+  readonly #namespaces: ResourceWatcher<LabelSet>;
 
   constructor(client: Pick<ApiClient, 'send' | 'watch'>, log: Log) {
     this.#client = client;
@@ -55,7 +55,7 @@ export class ClusterWatch {
   }
 
   /** By name of the namespace. */
-  get namespaceLabels(): ReadonlyMap<string, Labels> {
+  get namespaceLabels(): ReadonlyMap<string, LabelSet> {
     return this.#namespaces.items;
   }
 
@@ -64,7 +64,7 @@ export class ClusterWatch {
    * so the API server is asked too. If that fails, the inject label counts as enabled. This is safe: in unlabelled
    * namespaces, the webhook is called only for pods that decide for themselves.
    */
-  async labelsOf(namespace: string): Promise<Labels> {
+  async labelsOf(namespace: string): Promise<LabelSet> {
     const known = this.namespaceLabels.get(namespace);
     if (known?.[POD_KEYS.injectLabel.key] === 'enabled') return known;
     const read = await within(ADMISSION_WAIT_MS, this.#read(namespace)).catch(() => undefined);
@@ -75,7 +75,7 @@ export class ClusterWatch {
   }
 
   /** One request at a time for each namespace, however many pods wait for it. */
-  #read(namespace: string): Promise<Labels> {
+  #read(namespace: string): Promise<LabelSet> {
     const reading =
       this.#readings.get(namespace) ??
       this.#client
@@ -92,6 +92,6 @@ export class ClusterWatch {
   }
 }
 
-function readLabels({ metadata }: Resource): Labels {
-  return mapOf(mapOf(metadata).labels) as Labels; // The API server takes only strings.
+function readLabels({ metadata }: Resource): LabelSet {
+  return mapOf(mapOf(metadata).labels) as LabelSet; // The API server takes only strings.
 }

@@ -1,7 +1,7 @@
 // Classifies a pod by whether it needs a sidecar.
 
 import { listOf, mapOf } from '../../../core/common/plain-value.ts';
-import type { Labels } from '../../../core/policy/value/selector.ts';
+import type { LabelSet } from '../../../core/policy/value/selector.ts';
 import { POD_KEYS, readPodKey } from '../../inject/pod-keys.ts';
 import type { Resource } from '../api/resource.ts';
 
@@ -31,7 +31,7 @@ export function readPodRole({ metadata, spec }: Resource): PodRole {
   const { namespace, labels, annotations } = mapOf(metadata);
   if (namespace === 'kube-system' || 'kubernetes.io/config.mirror' in mapOf(annotations)) return 'system';
   // The API server takes only strings.
-  const wish = readWish(mapOf(labels) as Labels, mapOf(annotations) as Labels);
+  const wish = readWish(mapOf(labels) as LabelSet, mapOf(annotations) as LabelSet);
   if (wish !== undefined) return wish;
   const containers = listOf(mapOf(spec).containers).map(mapOf);
   const variables = containers.flatMap(({ env }) => listOf(env).map(mapOf));
@@ -40,7 +40,7 @@ export function readPodRole({ metadata, spec }: Resource): PodRole {
 }
 
 /** An invalid value does not opt the pod out. */
-function readWish(labels: Labels, annotations: Labels): PodRole | undefined {
+function readWish(labels: LabelSet, annotations: LabelSet): PodRole | undefined {
   const label = readPodKey(POD_KEYS.injectLabel, labels);
   const annotation = readPodKey(POD_KEYS.inject, annotations);
   if (label === undefined && annotation === undefined) return undefined;

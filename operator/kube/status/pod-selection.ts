@@ -2,14 +2,14 @@
 // error, and users should not be asked to restart those.
 
 import type { Policy } from '../../../core/policy/policy.ts';
-import { holdsFor, type Labels, type Selector } from '../../../core/policy/value/selector.ts';
+import { holdsFor, type LabelSet, type Selector } from '../../../core/policy/value/selector.ts';
 import { POD_KEYS } from '../../inject/pod-keys.ts';
 import type { AgentPod } from '../pods/agent-pod.ts';
 
 /** Both by namespace. */
 export type SelectablePods<Pod extends AgentPod> = {
   readonly pods: ReadonlyMap<string, readonly Pod[]>;
-  readonly namespaceLabels: ReadonlyMap<string, Labels>;
+  readonly namespaceLabels: ReadonlyMap<string, LabelSet>;
 };
 
 export type PodSelection<Pod extends AgentPod> = {

@@ -1,7 +1,7 @@
 // The streams from one sidecar to all control replicas. It connects to the configured addresses first, and then to
 // those that the replicas announce.
 
-import type { Reply } from '../../../core/lease/protocol/reserve-messages.ts';
+import type { OwnerReply } from '../../../core/lease/protocol/reserve-messages.ts';
 import type { ApprovalReply } from '../../../proto/gen/flyball/v1/approval_pb.ts';
 import type { Owners, UsageStored, Welcome } from '../../../proto/gen/flyball/v1/control_service_pb.ts';
 import type { TaskStoreReply } from '../../../proto/gen/flyball/v1/task_store_pb.ts';
@@ -21,7 +21,7 @@ export type ControlListener = {
   policies(received: PolicyRevision, lineage: string): AppliedPolicies;
   /** `list` is `Stops.list` of control_service.proto. Throwing a Problem ends the stream. */
   stops(list: string): void;
-  reply(reply: Reply): void;
+  reply(reply: OwnerReply): void;
   taskReply(reply: TaskStoreReply): void;
   approvalReply?(reply: ApprovalReply): void;
   usageStored?(stored: UsageStored): void;

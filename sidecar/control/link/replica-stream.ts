@@ -9,7 +9,7 @@ import {
   type HelloSchema,
   type Welcome,
 } from '../../../proto/gen/flyball/v1/control_service_pb.ts';
-import { toReason } from '../../../runtime/grpc-words.ts';
+import { toConnectionError } from '../../../runtime/grpc-words.ts';
 import { Problem, toProblem } from '../../../runtime/problem.ts';
 import { MAX_RESPONSE_BYTES } from '../../../wire/policies-message.ts';
 import { type Received, toDefinition } from '../../../wire/service-definition.ts';
@@ -160,7 +160,7 @@ const WRONG_PORT =
 
 /** The details come from the gRPC library or the replica. They contain nothing from the calls of agents. */
 function toProblemOf({ code, details }: StatusObject): Problem {
-  const reason = toReason(details);
+  const reason = toConnectionError(details);
   if (reason === NOT_HTTP2) return new Problem('UNAVAILABLE', WRONG_PORT);
   const message = reason === details ? `the stream ended with gRPC status ${code}: ${details}` : reason;
   return new Problem('UNAVAILABLE', message);

@@ -2,7 +2,7 @@
 // batched.
 
 import type { DecideRequest } from '../../../core/chain/decide-request.ts';
-import type { Reply } from '../../../core/lease/protocol/reserve-messages.ts';
+import type { OwnerReply } from '../../../core/lease/protocol/reserve-messages.ts';
 import { SHARDS, shardOf } from '../../../core/lease/protocol/shard.ts';
 import { type ShareHolder, TICK_MS } from '../../../core/lease/sidecar/share-holder.ts';
 import type { LimitRule } from '../../../core/policy/plan.ts';
@@ -89,7 +89,7 @@ export class OwnerClient implements SharedLimits {
   }
 
   /** Handles an owner's reply. */
-  take(reply: Reply): void {
+  take(reply: OwnerReply): void {
     this.#shardClients.get(reply.shard)?.take(reply, this.#options.clock.nowMs());
     this.#sendSoon();
   }

@@ -3,7 +3,7 @@
 // `ShardClient` detects the outage, and `ReservingCall` stops waiting for the owner. core/lease/sidecar/share.ts then
 // refills the sidecar's bucket from its fallback allowance.
 
-import { isSpreadable } from '../../../core/lease/protocol/shared-limit.ts';
+import { isLeasable } from '../../../core/lease/protocol/shared-limit.ts';
 import type { LimitRule } from '../../../core/policy/plan.ts';
 
 /**
@@ -16,7 +16,7 @@ import type { LimitRule } from '../../../core/policy/plan.ts';
  */
 export function effectWithoutOwner(rule: LimitRule, hasShares: boolean): 'part' | 'unshared' | 'refused' {
   if (mayBeAlone(rule)) return 'unshared';
-  return hasShares && isSpreadable(rule) ? 'part' : 'refused';
+  return hasShares && isLeasable(rule) ? 'part' : 'refused';
 }
 
 /**

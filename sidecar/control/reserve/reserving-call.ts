@@ -8,12 +8,12 @@ import { denyOwnerless } from '../../../core/decide/deny.ts';
 import { UNSENT } from '../../../core/decide/settlement.ts';
 import type { Denial } from '../../../core/denial/denial.ts';
 import { GRANT_MS } from '../../../core/lease/protocol/clocks.ts';
-import type { Answer } from '../../../core/lease/protocol/reserve-messages.ts';
+import type { ReserveReply } from '../../../core/lease/protocol/reserve-messages.ts';
 import { toSharedCall } from '../../../core/lease/protocol/shared-call.ts';
 import { toWholeDenial } from '../../../core/lease/protocol/shared-denial.ts';
 import type { LimitRule } from '../../../core/policy/plan.ts';
 import type { Clock } from '../../../runtime/clock.ts';
-import type { Grant, SharedAnswer } from '../../call/shared-limits.ts';
+import type { SharedAnswer, SharedGrant } from '../../call/shared-limits.ts';
 import { mayBeAlone } from './owner-unavailable.ts';
 import type { ReserveOutcome } from './reserve-outcome.ts';
 import type { ShardClient } from './shard-client.ts';
@@ -40,7 +40,7 @@ type ShardRequest = ShardRules & {
 };
 
 /** Sends the requests when it is constructed. */
-export class ReservingCall implements Grant {
+export class ReservingCall implements SharedGrant {
   readonly #clock: Clock;
   /** Dropped once the call is granted: its request holds a body, and the call may run for hours. */
   #undecided: ReservingCallOptions | undefined;
@@ -154,7 +154,7 @@ export class ReservingCall implements Grant {
     }
   }
 
-  #take(part: ShardRequest, answer: Answer): void {
+  #take(part: ShardRequest, answer: ReserveReply): void {
     this.#heldMs = Math.max(this.#heldMs, answer.heldMs);
     if (answer.kind === 'refused') {
       const isGone = answer.reason === 'OWNER_MISSING';

@@ -2,7 +2,7 @@
 
 import type { CostVector } from '../../../core/call/unit.ts';
 import type { DecideRequest } from '../../../core/chain/decide-request.ts';
-import type { Answer, Reply } from '../../../core/lease/protocol/reserve-messages.ts';
+import type { OwnerReply, ReserveReply } from '../../../core/lease/protocol/reserve-messages.ts';
 import { ReserveClient, type Wanted } from '../../../core/lease/sidecar/reserve-client.ts';
 import type { ShareHolder } from '../../../core/lease/sidecar/share-holder.ts';
 import type { LimitRule } from '../../../core/policy/plan.ts';
@@ -22,7 +22,7 @@ export class ShardClient {
   /** This sidecar's shares in the shard; undefined if it uses no shares. */
   readonly shares: ShareHolder | undefined;
   readonly #notify: () => void;
-  readonly #waiting = new Map<number, (answer: Answer) => void>();
+  readonly #waiting = new Map<number, (answer: ReserveReply) => void>();
   #stream: OwnerStream | undefined;
   /** Undefined while there is a stream to an owner. */
   #missingSinceMs: number | undefined;
@@ -77,7 +77,7 @@ export class ShardClient {
   }
 
   /** Queues a reserve request. `answered` is called at most once, and not after `end`. */
-  reserve(wanted: Wanted, answered: (answer: Answer) => void, nowMs: number): number {
+  reserve(wanted: Wanted, answered: (answer: ReserveReply) => void, nowMs: number): number {
     const id = this.#client.reserve(wanted, nowMs);
     this.#waiting.set(id, answered);
     this.#notify();
@@ -102,7 +102,7 @@ export class ShardClient {
   }
 
   /** Handles a message from the owner. */
-  take(reply: Reply, nowMs: number): void {
+  take(reply: OwnerReply, nowMs: number): void {
     this.#hasTimedOut = false;
     this.#lastSeenMs = nowMs;
     if (reply.holdsMs !== undefined) this.#heldUntilMs = nowMs + reply.holdsMs + OWNER_TIMEOUT_MS;

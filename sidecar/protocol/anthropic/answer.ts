@@ -7,7 +7,7 @@ import { toMessage } from '../../../core/denial/message.ts';
 import type { DenialDialect, Header } from '../denial-form.ts';
 import { renderDenial } from '../denial-headers.ts';
 import { type FamilyReading, type LimitFamily, readFamilies } from '../limit-families.ts';
-import type { Answer, DenialContext } from '../protocol.ts';
+import type { DenialContext, HttpResponse } from '../protocol.ts';
 
 /** `error.type` of the envelope: the provider's own names. */
 const ERROR_TYPES: Readonly<Record<DenyClass, string>> = {
@@ -34,7 +34,7 @@ const FAMILIES: readonly LimitFamily[] = [
 const OVERLOADED = 529;
 
 /** Renders a denial for Anthropic SDKs. The body is JSON of at most 2 KiB, and quotes nothing from the request. */
-export function toDenialResponse(denial: Denial, context: DenialContext): Answer {
+export function toDenialResponse(denial: Denial, context: DenialContext): HttpResponse {
   return renderDenial(denial, context, {
     status: denial.class === 'UNAVAILABLE' ? OVERLOADED : httpStatusOf(denial),
     contentType: 'application/json',

@@ -8,7 +8,7 @@ import { toMessage } from '../../../core/denial/message.ts';
 import { announcedWait } from '../../../core/denial/retry-after.ts';
 import { countedViolations, limitName, toReadingWords } from '../../../core/denial/violation.ts';
 import { renderDenial } from '../denial-headers.ts';
-import type { Answer, DenialContext } from '../protocol.ts';
+import type { DenialContext, HttpResponse } from '../protocol.ts';
 
 const TYPE = 'type.googleapis.com/google.rpc.';
 
@@ -16,7 +16,7 @@ const TYPE = 'type.googleapis.com/google.rpc.';
 const NO_RETRY_TEXT = 'Spending cap reached.';
 
 /** Renders a denial for Google's SDKs. The body is JSON of at most 2 KiB, and quotes nothing from the request. */
-export function toDenialResponse(denial: Denial, context: DenialContext): Answer {
+export function toDenialResponse(denial: Denial, context: DenialContext): HttpResponse {
   const status = httpStatusOf(denial);
   return renderDenial(denial, context, {
     status,

@@ -6,7 +6,7 @@ import { httpStatusOf } from '../../../core/denial/deny-class.ts';
 import { toMessage } from '../../../core/denial/message.ts';
 import { countedViolations, limitName } from '../../../core/denial/violation.ts';
 import { renderDenial } from '../denial-headers.ts';
-import type { Answer, DenialContext } from '../protocol.ts';
+import type { DenialContext, HttpResponse } from '../protocol.ts';
 
 type Problem = { readonly type: string; readonly title: string };
 
@@ -44,7 +44,7 @@ const PROBLEMS_BY_STATUS: ReadonlyMap<number, Problem> = new Map([
 ]);
 
 /** Renders a denial as problem+json. The body is JSON of at most 2 KiB, and quotes nothing from the request. */
-export function toDenialResponse(denial: Denial, context: DenialContext): Answer {
+export function toDenialResponse(denial: Denial, context: DenialContext): HttpResponse {
   const status = httpStatusOf(denial);
   // A `DenialForm` applies only to the error formats of model APIs.
   return renderDenial(

@@ -7,7 +7,7 @@ import type { Denial } from '../../../core/denial/denial.ts';
 import { toMessage } from '../../../core/denial/message.ts';
 import { toToolResultText } from '../../../core/denial/tool-result.ts';
 import { toDenialResponse as toHttpAnswer } from '../http/answer.ts';
-import type { Answer, DenialContext } from '../protocol.ts';
+import type { DenialContext, HttpResponse } from '../protocol.ts';
 import type { McpBody, McpId } from './message.ts';
 
 /**
@@ -30,7 +30,7 @@ export const HEADERS_DIFFER: Denial = {
 };
 
 /** Replaces a stream that only listens. It ends at once, and the client reconnects a second later. */
-export const LISTEN_LATER: Answer = {
+export const LISTEN_LATER: HttpResponse = {
   status: 200,
   headers: [['content-type', 'text/event-stream']],
   body: 'retry: 1000\n\n',
@@ -44,7 +44,7 @@ export function toMcpDenialResponse(
   { isBatch, messages }: McpBody,
   denial: Denial,
   context: DenialContext,
-): Answer {
+): HttpResponse {
   const plain = toHttpAnswer(denial, context);
   const requests = messages.filter(({ id }) => id !== undefined);
   if (requests.length === 0) return plain;
@@ -80,7 +80,7 @@ export function toErrorResult(text: string): object {
 }
 
 /** Answers one request with this result. */
-export function toResultResponse(id: McpId, result: object): Answer {
+export function toResultResponse(id: McpId, result: object): HttpResponse {
   return {
     status: 200,
     headers: [JSON_TYPE, ['cache-control', 'no-store']],

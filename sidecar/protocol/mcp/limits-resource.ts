@@ -1,6 +1,6 @@
 // Serves an agent's limits as a resource of every MCP server that it uses.
 
-import type { Answer } from '../protocol.ts';
+import type { HttpResponse } from '../protocol.ts';
 import { toResultResponse } from './answer.ts';
 import type { McpBody } from './message.ts';
 
@@ -16,7 +16,7 @@ export const LIMITS_RESOURCE = {
 export function toLimitsResponse(
   { isBatch, messages: [first] }: McpBody,
   limits: () => unknown,
-): Answer | undefined {
+): HttpResponse | undefined {
   const { uri, mimeType } = LIMITS_RESOURCE;
   if (isBatch || first?.id === undefined || first.method !== 'resources/read' || first.params.uri !== uri)
     return undefined;

@@ -9,7 +9,7 @@ import { toMessage } from '../../../core/denial/message.ts';
 import type { Header } from '../denial-form.ts';
 import { renderDenial } from '../denial-headers.ts';
 import { type FamilyReading, type LimitFamily, readFamilies } from '../limit-families.ts';
-import type { Answer, DenialContext } from '../protocol.ts';
+import type { DenialContext, HttpResponse } from '../protocol.ts';
 
 /**
  * `type` and `code` of the envelope. `insufficient_quota` makes frameworks stop instead of backing off; the other
@@ -34,7 +34,7 @@ const FAMILIES: readonly LimitFamily[] = [
 ];
 
 /** Renders a denial for OpenAI SDKs. The body is JSON of at most 2 KiB, and quotes nothing from the request. */
-export function toDenialResponse(denial: Denial, context: DenialContext): Answer {
+export function toDenialResponse(denial: Denial, context: DenialContext): HttpResponse {
   return renderDenial(denial, context, {
     status: httpStatusOf(denial),
     contentType: 'application/json',

@@ -2,8 +2,8 @@
 // parsed.
 
 import { crc32 } from 'node:zlib';
-import { saysItWaits } from '../../../core/approval/approval-words.ts';
-import type { News, Turn } from '../../../core/runaway/conversation.ts';
+import { isApprovalWait } from '../../../core/approval/approval-words.ts';
+import type { ConversationTurn, NewItem } from '../../../core/runaway/conversation.ts';
 import { fingerprintOf } from '../../../core/runaway/fingerprint.ts';
 import type { Steps } from '../../../runtime/slices.ts';
 import type { JsonScan } from '../json/json-scan.ts';
@@ -14,7 +14,7 @@ import { type HistoryPiece, type TurnDialect, textsOf } from './turn-dialect.ts'
 /** The most pieces that are read for the last turn. */
 const MAX_PIECES = 1_024;
 
-export type ReadTurn = Turn & {
+export type ReadTurn = ConversationTurn & {
   /** A hash of the first message of the user. */
   readonly opening: number;
   /** The tool that all calls in the last answer used; undefined if they differ. */
@@ -72,7 +72,7 @@ function* toNews(
   added: readonly HistoryPiece[],
   calls: readonly ToolCall[],
   { needsPauses }: History,
-): Steps<News[]> {
+): Steps<NewItem[]> {
   const hashes: number[] = [];
   for (const { tool, args } of calls) {
     hashes.push(hashOf(`${tool}\n${JSON.stringify(args)}`));
@@ -86,7 +86,7 @@ function* toNews(
     // new.
     return (id === '' ? hashes[results - 1] : byId.get(id)) ?? hashOf(id);
   };
-  const news: News[] = [];
+  const news: NewItem[] = [];
   for (const piece of added) {
     news.push(...newsOf(piece, callOf));
     if (needsPauses) yield;
@@ -94,13 +94,13 @@ function* toNews(
   return news;
 }
 
-function newsOf(piece: HistoryPiece, callOf: (id: string) => number): News[] {
+function newsOf(piece: HistoryPiece, callOf: (id: string) => number): NewItem[] {
   if (piece.kind === 'message')
     return [{ ...fingerprintOf(textsOf(piece.content), 'message'), call: 0, isFailure: false }];
   if (piece.kind !== 'result') return [];
   const call = callOf(piece.id);
   const texts = textsOf(piece.content);
-  return texts.some(saysItWaits) ? [] : [{ ...fingerprintOf(texts), call, isFailure: piece.isFailure }];
+  return texts.some(isApprovalWait) ? [] : [{ ...fingerprintOf(texts), call, isFailure: piece.isFailure }];
 }
 
 /** CRC-32 is native, and many times as fast as a loop. These hashes never leave the process. */

@@ -9,8 +9,8 @@ import type { WholeResponse } from '../../http1/request-handler.ts';
 import { cleanId } from '../../identity/identity.ts';
 import { toolNamesOf } from '../../protocol/http/tool-names.ts';
 import { hasMcpHeader } from '../../protocol/mcp/headers.ts';
-import type { Answer } from '../../protocol/protocol.ts';
-import { toJsonAnswer } from '../../response/answer-sender.ts';
+import type { HttpResponse } from '../../protocol/protocol.ts';
+import { toJsonResponse } from '../../response/answer-sender.ts';
 import {
   MAX_REQUEST_BYTES,
   type TaskProtocol,
@@ -58,9 +58,9 @@ function toOutcome(response: WholeResponse): TaskOutcome {
   return toNotTaken(response, [401]) ?? { state, executed: true, response };
 }
 
-function toAccepted(context: ViewContext, task: Task): Answer {
+function toAccepted(context: ViewContext, task: Task): HttpResponse {
   const view = toView(context, task);
-  return toJsonAnswer(202, { task: view, forModel: toAcceptedText(task, context.tasks.clock.wallMs()) }, [
+  return toJsonResponse(202, { task: view, forModel: toAcceptedText(task, context.tasks.clock.wallMs()) }, [
     ['location', view.links.self],
     ['preference-applied', 'respond-async'],
     ['flyball-task', task.id],

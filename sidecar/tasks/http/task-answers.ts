@@ -5,7 +5,7 @@ import { isOpen, type ResultHead, type Task } from '../../../core/task/task.ts';
 import { pollIntervalMs } from '../../../core/task/task-text.ts';
 import { STATUS_CODES } from '../../../runtime/node-http.ts';
 import type { Problem } from '../../../runtime/problem.ts';
-import type { Answer } from '../../protocol/protocol.ts';
+import type { HttpResponse } from '../../protocol/protocol.ts';
 import type { Tasks } from '../tasks.ts';
 
 export const TASKS_PATH = '/v1/tasks';
@@ -45,11 +45,11 @@ function toResultView({ status, fields, bytes }: ResultHead, body: Buffer | unde
 }
 
 /** The Retry-After header that says when to poll an open task again. */
-export function toPollHeaders({ pollIntervalMs: intervalMs }: TaskView): Answer['headers'] {
+export function toPollHeaders({ pollIntervalMs: intervalMs }: TaskView): HttpResponse['headers'] {
   return intervalMs === undefined ? [] : [['retry-after', String(intervalMs / 1_000)]];
 }
 
-export function toProblemAnswer({ meaning, message: detail }: Problem): Answer {
+export function toProblemAnswer({ meaning, message: detail }: Problem): HttpResponse {
   const status = meaning.httpStatus;
   return {
     status,

@@ -5,7 +5,7 @@ import { Problem } from '../../../runtime/problem.ts';
 import { NO_BYTES } from '../../http1/body-piece.ts';
 import { fieldValue } from '../../http1/fields.ts';
 import type { Messages } from '../../http1/request-handler.ts';
-import { sendAnswer, toJsonAnswer } from '../../response/answer-sender.ts';
+import { sendResponse, toJsonResponse } from '../../response/answer-sender.ts';
 import { TaskProblem } from '../task-problem.ts';
 import { parsePrefer } from './prefer.ts';
 import { TASKS_PATH, type TaskView, toPollHeaders, toView, type ViewContext } from './task-answers.ts';
@@ -41,7 +41,7 @@ export async function answerTaskRoute(
 
 async function list(context: ViewContext, { response }: Messages, { caller }: TaskKey): Promise<void> {
   const tasks = await context.tasks.list(caller);
-  sendAnswer(response, toJsonAnswer(200, { tasks: tasks.map((task) => toView(context, task)) }));
+  sendResponse(response, toJsonResponse(200, { tasks: tasks.map((task) => toView(context, task)) }));
 }
 
 async function poll(context: ViewContext, messages: Messages, key: TaskKey): Promise<void> {
@@ -52,7 +52,7 @@ async function poll(context: ViewContext, messages: Messages, key: TaskKey): Pro
   if (fieldValue(request.fields, 'if-none-match')?.includes(tag)) {
     response.begin(304, headers.flat());
     response.end(NO_BYTES);
-  } else sendAnswer(response, toJsonAnswer(200, { task: await withResult(context, task) }, headers));
+  } else sendResponse(response, toJsonResponse(200, { task: await withResult(context, task) }, headers));
 }
 
 async function sendResult(context: ViewContext, messages: Messages, key: TaskKey): Promise<void> {
@@ -96,9 +96,9 @@ async function subscribe(
 }
 
 async function cancel(context: ViewContext, { response }: Messages, key: TaskKey): Promise<void> {
-  sendAnswer(
+  sendResponse(
     response,
-    toJsonAnswer(200, { task: await withResult(context, await context.tasks.cancel(key)) }),
+    toJsonResponse(200, { task: await withResult(context, await context.tasks.cancel(key)) }),
   );
 }
 

@@ -8,8 +8,8 @@ import { cleanId } from '../../identity/identity.ts';
 import { readJson } from '../../protocol/http/json-body.ts';
 import { acceptsEvents, hasMcpHeader } from '../../protocol/mcp/headers.ts';
 import { type McpId, type McpMessage, readMcp } from '../../protocol/mcp/message.ts';
-import type { Answer } from '../../protocol/protocol.ts';
-import { toJsonAnswer } from '../../response/answer-sender.ts';
+import type { HttpResponse } from '../../protocol/protocol.ts';
+import { toJsonResponse } from '../../response/answer-sender.ts';
 import {
   type IncomingCall,
   type TaskIntent,
@@ -70,9 +70,9 @@ function toIntent(call: IncomingCall, request: McpRequest): TaskIntent | undefin
   if (method === 'tools/list' && revision === CORE_REVISION)
     return { kind: 'edit', edit: (list) => markLongTools(list, (tool) => termsOf(call, tool) !== undefined) };
   const context = { tasks, dialect: dialectOf(revision), connection: messages.connection };
-  const toProblemAnswer = (problem: Problem): Answer => toAnswer(id, toErrorReply(problem));
+  const toProblemAnswer = (problem: Problem): HttpResponse => toAnswer(id, toErrorReply(problem));
   if (method.startsWith('tasks/') && typeof taskId === 'string' && TASK_ID.test(taskId)) {
-    const answer = async (caller: string): Promise<Answer> =>
+    const answer = async (caller: string): Promise<HttpResponse> =>
       toAnswer(id, await callMethod(context, method, { caller, id: taskId }));
     return { kind: 'query', answer, toProblemAnswer };
   }
@@ -118,6 +118,6 @@ function toTaskRequest(
   };
 }
 
-function toAnswer(id: McpId, reply: JsonRpcReply): Answer {
-  return toJsonAnswer(200, { jsonrpc: '2.0', id, ...reply });
+function toAnswer(id: McpId, reply: JsonRpcReply): HttpResponse {
+  return toJsonResponse(200, { jsonrpc: '2.0', id, ...reply });
 }

@@ -9,7 +9,7 @@ import { ArrivalOrder, MAX_KEPT_CALLS, MAX_OPEN_MS } from '../../../core/simulat
 import { MAX_AGENTS } from '../../../core/simulate/outcome-sums.ts';
 import { createDecisionIds } from '../../../sidecar/call/decision-id.ts';
 import { LogFormat } from '../../../sidecar/records/log-format.ts';
-import type { Decision } from '../../../sidecar/records/log-line.ts';
+import type { DecisionRecord } from '../../../sidecar/records/log-line.ts';
 import { expectGolden } from '../../golden-file.ts';
 import { policyOf } from '../../sidecar/governed.ts';
 import { CALL, decisionOf, settlementOf } from '../../sidecar/records/ledger-samples.ts';
@@ -20,7 +20,7 @@ const ids = createDecisionIds(START_MS, 1);
 const format = new LogFormat();
 
 /** The two lines of a call that was decided so long after the start, ran for a second, and cost a cent. */
-function lines(atMs: number, call: Partial<Call> = {}, decided: Partial<Decision> = {}): string {
+function lines(atMs: number, call: Partial<Call> = {}, decided: Partial<DecisionRecord> = {}): string {
   const [id, wallMs] = [ids.next(), START_MS + atMs];
   return (
     format.decision(decisionOf(id, { wallMs, call: { ...CALL, tenant: 'default', ...call }, ...decided })) +

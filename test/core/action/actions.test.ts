@@ -1,18 +1,18 @@
 import { describe, expect, it } from 'vitest';
-import { ACTIONS, type Action } from '../../../core/action/actions.ts';
+import { ACTIONS, type RestrictedAction } from '../../../core/action/actions.ts';
 import { MAX_SHELL_LENGTH } from '../../../core/action/argument-actions.ts';
 import { type Call, UNREADABLE_ARGS } from '../../../core/call/call.ts';
 import { allowsUnder, fromModel } from './tool-calls.ts';
 
 const POLICIES = ACTIONS.map((action) => ({ action, allows: allowsUnder({ restrictedActions: [action] }) }));
 
-function deniedAs(call: Call): Action[] {
+function deniedAs(call: Call): RestrictedAction[] {
   return POLICIES.filter(({ allows }) => !allows(call)).map(({ action }) => action);
 }
 
 const PATCH = '*** Begin Patch\n*** Delete File: a\n*** End Patch';
 
-const LINES: Readonly<Record<Action, readonly string[]>> = {
+const LINES: Readonly<Record<RestrictedAction, readonly string[]>> = {
   DeleteFiles: [
     ...[
       'rm a',
@@ -143,7 +143,7 @@ describe('restrictedActions', () => {
     expect(deniedAs(fromModel('Bash', { command }))).toEqual([]);
   });
 
-  it.each<[string, Call['args'], Action[]]>([
+  it.each<[string, Call['args'], RestrictedAction[]]>([
     ['exec_command', { cmd: 'rm a' }, ['DeleteFiles']],
     ['write_stdin', { chars: 'rm a\n' }, ['DeleteFiles']],
     ['shell', { command: ['bash', '-lc', 'rm a'] }, ['DeleteFiles']],

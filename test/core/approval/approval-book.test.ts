@@ -4,9 +4,9 @@ import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { type Question, REQUEST_MS } from '../../../core/approval/approval.ts';
 import {
+  type ApprovalList,
   ARRIVAL_MS,
   answer,
-  type Book,
   consult,
   giveBack,
   MAX_ANSWERED,
@@ -27,7 +27,7 @@ const budgetUntil = (endMs: number | undefined): Question => ({
 
 /** One book and a clock. Requests have the ids 1, 2, and so on. */
 class Keeper {
-  book: Book = [];
+  book: ApprovalList = [];
   wallMs = 0;
   #opened = 0;
 

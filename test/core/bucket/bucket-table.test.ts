@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import type { BucketShape } from '../../../core/bucket/bucket-shape.ts';
 import { BucketTable } from '../../../core/bucket/bucket-table.ts';
 import { chargeMarked } from './marked-charge.ts';
-import { DumbBucket, type DumbCall } from './reference-bucket.ts';
+import { ReferenceBucket, type ReferenceCall } from './reference-bucket.ts';
 
 const HOUR_MS = 3_600_000;
 
@@ -63,16 +63,16 @@ const share = (whole: number, permille: number): number => Math.floor((whole / 1
 /** A bucket and its reference model. */
 class Pair {
   readonly table = new BucketTable();
-  readonly reference: DumbBucket;
+  readonly reference: ReferenceBucket;
   readonly slot: number;
   nowMs = 0;
   #shape: BucketShape;
-  readonly #open: { readonly mark: number; readonly call: DumbCall }[] = [];
+  readonly #open: { readonly mark: number; readonly call: ReferenceCall }[] = [];
 
   constructor(shape: BucketShape) {
     this.#shape = shape;
     this.slot = this.table.allocate(shape, shape.capacity, 0);
-    this.reference = new DumbBucket(shape, shape.capacity, 0);
+    this.reference = new ReferenceBucket(shape, shape.capacity, 0);
   }
 
   get level(): number {

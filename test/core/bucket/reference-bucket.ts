@@ -23,10 +23,10 @@ type Happening =
 type ReferenceCharge = { charged: number; isFinal: boolean };
 
 /** One reservation of a reference bucket: its initial charge, then the charges for usage beyond it. */
-export type DumbCall = { readonly reserved: number; readonly charges: ReferenceCharge[] };
+export type ReferenceCall = { readonly reserved: number; readonly charges: ReferenceCharge[] };
 
 /** A bucket that starts with `level` of its capacity. */
-export class DumbBucket {
+export class ReferenceBucket {
   readonly #first: BucketShape;
   readonly #level: number;
   readonly #startMs: number;
@@ -53,18 +53,18 @@ export class DumbBucket {
     this.#passedMs = nowMs;
   }
 
-  charge(amount: number, atMs: number): DumbCall {
+  charge(amount: number, atMs: number): ReferenceCall {
     return { reserved: amount, charges: [this.#charge(amount, atMs)] };
   }
 
   /** The call has used this much so far: what it was not charged for yet is charged now. */
-  topUp({ charges }: DumbCall, used: number, atMs: number): void {
+  topUp({ charges }: ReferenceCall, used: number, atMs: number): void {
     const more = used - sum(charges);
     if (more > 0) charges.push(this.#charge(more, atMs));
   }
 
   /** The call used this much: less than it was charged is refunded as if it had never been charged, more is charged now. */
-  settle(call: DumbCall, used: number, atMs: number): void {
+  settle(call: ReferenceCall, used: number, atMs: number): void {
     this.topUp(call, used, atMs);
     let left = used;
     for (const charge of call.charges) {

@@ -4,7 +4,7 @@ import type { BucketShape } from '../../../core/bucket/bucket-shape.ts';
 import { BucketTable } from '../../../core/bucket/bucket-table.ts';
 import { MAX_CLASSES } from '../../../core/bucket/refund-history.ts';
 import { chargeMarked } from './marked-charge.ts';
-import { DumbBucket, type DumbCall } from './reference-bucket.ts';
+import { ReferenceBucket, type ReferenceCall } from './reference-bucket.ts';
 
 /** Calls that come one by one and end in any order. */
 type Schedule = {
@@ -47,8 +47,8 @@ const scheduleOf = (calls: { minLength: number; maxLength: number }): fc.Arbitra
 function play({ shape, calls, ends }: Schedule, check: (level: number, truth: number) => void): void {
   const table = new BucketTable();
   const slot = table.allocate(shape, shape.capacity, 0);
-  const reference = new DumbBucket(shape, shape.capacity, 0);
-  const open: { mark: number; used: number; call: DumbCall }[] = [];
+  const reference = new ReferenceBucket(shape, shape.capacity, 0);
+  const open: { mark: number; used: number; call: ReferenceCall }[] = [];
   let nowMs = 0;
   for (const { gapMs, amount, usedPermille } of calls) {
     nowMs += gapMs;
@@ -123,7 +123,7 @@ describe('a refund', () => {
     const table = new BucketTable();
     const shape = { capacity: 1_000, limit: 1, windowMs: 1_000 };
     const slot = table.allocate(shape, 1_000, 0);
-    const reference = new DumbBucket(shape, 1_000, 0);
+    const reference = new ReferenceBucket(shape, 1_000, 0);
     const hanging = { mark: chargeMarked(table, slot, 500), call: reference.charge(500, 0) };
     for (let nowMs = 1; nowMs <= 10 * MAX_CLASSES; nowMs++) {
       table.refill(slot, nowMs);

@@ -5,7 +5,7 @@ import type { CallCost } from '../../../core/call/cost.ts';
 import { type Chain, createChain } from '../../../core/chain/chain.ts';
 import { Engine, NOT_RESERVED, type ReservationId } from '../../../core/chain/engine.ts';
 import type { LimitRule } from '../../../core/policy/plan.ts';
-import { DumbBucket, type DumbCall } from '../bucket/reference-bucket.ts';
+import { ReferenceBucket, type ReferenceCall } from '../bucket/reference-bucket.ts';
 import { amounts, costOf } from '../sample-rules.ts';
 
 /** One allowed call, as the test keeps it. `charges` has undefined for a Shadow rule that did not charge. */
@@ -14,7 +14,7 @@ export type AllowedEntry = {
   readonly atMs: number;
   readonly rules: readonly number[];
   readonly reserved: number;
-  readonly charges: readonly (DumbCall | undefined)[];
+  readonly charges: readonly (ReferenceCall | undefined)[];
 };
 
 /** Rules that all count TotalTokens, so that a call needs the same amount from each. */
@@ -23,14 +23,14 @@ export class EngineWorld {
   readonly engine = new Engine(this.table);
   readonly rules: readonly LimitRule[];
   readonly slots: readonly number[];
-  readonly references: readonly DumbBucket[];
+  readonly references: readonly ReferenceBucket[];
   readonly open: AllowedEntry[] = [];
   nowMs = 0;
 
   constructor(rules: readonly LimitRule[]) {
     this.rules = rules;
     this.slots = rules.map(({ shape }) => this.table.allocate(shape, shape.capacity, 0));
-    this.references = rules.map(({ shape }) => new DumbBucket(shape, shape.capacity, 0));
+    this.references = rules.map(({ shape }) => new ReferenceBucket(shape, shape.capacity, 0));
   }
 
   /** What each bucket holds now. */

@@ -6,7 +6,7 @@ import type { Decision } from '../../../core/decide/decision.ts';
 import type { LimitRule, ToolRule } from '../../../core/policy/plan.ts';
 import type { HeldCall } from '../../../core/queue/hold-queue.ts';
 import { MAX_HELD } from '../../../core/queue/hold-queue.ts';
-import { DumbBucket, type DumbCall } from '../bucket/reference-bucket.ts';
+import { ReferenceBucket, type ReferenceCall } from '../bucket/reference-bucket.ts';
 import { ReferenceFairQueue } from '../queue/reference-fair-queue.ts';
 import { amounts, costOf, createCall, createRule, createToolRule } from '../sample-rules.ts';
 import { allowedOf, createDecider, tokenRequest } from './obedient-callers.ts';
@@ -66,16 +66,16 @@ const anyStep: fc.Arbitrary<Step> = fc.oneof(
  */
 class Conversation {
   readonly decider: Decider;
-  readonly bucket: DumbBucket;
+  readonly bucket: ReferenceBucket;
   readonly queue = new ReferenceFairQueue();
   readonly held = new Map<HeldCall, number>();
-  readonly #open: { readonly id: number; readonly call: DumbCall }[] = [];
+  readonly #open: { readonly id: number; readonly call: ReferenceCall }[] = [];
   #callers = 0;
   nowMs = 0;
 
   constructor(rule: LimitRule) {
     this.decider = createDecider([rule]);
-    this.bucket = new DumbBucket(rule.shape, rule.shape.capacity, 0);
+    this.bucket = new ReferenceBucket(rule.shape, rule.shape.capacity, 0);
   }
 
   do(step: Step): void {

@@ -3,7 +3,7 @@
 import { expect, it } from 'vitest';
 import { toMessage } from '../../../core/denial/message.ts';
 import { ShardOwner } from '../../../core/lease/owner/shard-owner.ts';
-import type { Answer } from '../../../core/lease/protocol/reserve-messages.ts';
+import type { ReserveReply } from '../../../core/lease/protocol/reserve-messages.ts';
 import { toWholeDenial } from '../../../core/lease/protocol/shared-denial.ts';
 import { ReserveClient } from '../../../core/lease/sidecar/reserve-client.ts';
 import type { LimitRule } from '../../../core/policy/plan.ts';
@@ -26,7 +26,7 @@ function createOwner(rules: readonly LimitRule[], elsewhere = 0) {
   const client = new ReserveClient(0);
   const wanted = { rules: rules.map(({ id }) => id), cost: COST, maxHoldMs: 0, callerHash: 1 };
   let nowMs = 0;
-  const talk = (more = {}): Answer[] => {
+  const talk = (more = {}): ReserveReply[] => {
     nowMs += 100;
     const report = client.takeReport(1, nowMs);
     if (report !== undefined) owner.take('s', { ...report, ...more }, nowMs);
@@ -45,7 +45,7 @@ function createOwner(rules: readonly LimitRule[], elsewhere = 0) {
         },
         nowMs,
       );
-    const answers: Answer[] = [];
+    const answers: ReserveReply[] = [];
     while (answers.length < count) answers.push(...talk(more));
     for (const { id } of answers) client.end(id, undefined);
     return answers.flatMap((each) => (each.kind === 'refused' ? toMessage(toWholeDenial(each, rules)) : []));

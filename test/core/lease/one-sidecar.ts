@@ -3,7 +3,7 @@
 import type { Unit } from '../../../core/call/unit.ts';
 import type { UseRecord } from '../../../core/key/durable-use.ts';
 import { ShardOwner } from '../../../core/lease/owner/shard-owner.ts';
-import type { Answer } from '../../../core/lease/protocol/reserve-messages.ts';
+import type { ReserveReply } from '../../../core/lease/protocol/reserve-messages.ts';
 import { ReserveClient } from '../../../core/lease/sidecar/reserve-client.ts';
 import type { LimitRule } from '../../../core/policy/plan.ts';
 import { Disk } from '../decide/crashing-process.ts';
@@ -86,8 +86,8 @@ export class OneSidecar {
   }
 
   /** Lets so much time pass. Returns the answers that came. */
-  pass(ms: number): Answer[] {
-    const answers: Answer[] = [];
+  pass(ms: number): ReserveReply[] {
+    const answers: ReserveReply[] = [];
     for (const endMs = this.#nowMs + ms; this.#nowMs < endMs; this.#nowMs += 10)
       answers.push(...this.#talk());
     return answers;
@@ -111,7 +111,7 @@ export class OneSidecar {
     owner.apply({ revision: this.#revision, rules: this.#rules, tools: [] }, this.#nowMs);
   }
 
-  #talk(): Answer[] {
+  #talk(): ReserveReply[] {
     if (this.appliesPolicies) this.#appliedRevision = this.#revision;
     const report = this.client.takeReport(this.#appliedRevision, this.#nowMs);
     if (report !== undefined) this.#owner.take('s', report, this.#nowMs);

@@ -3,7 +3,7 @@
 import { type Call, UNKNOWN } from '../../../core/call/call.ts';
 import type { BudgetAct, BudgetResult } from '../../../core/extra/budget-act.ts';
 import type { BucketName, DueUse, UseRecord } from '../../../core/key/durable-use.ts';
-import type { Death } from '../../../core/lease/owner/bucket-shares.ts';
+import type { SidecarDeath } from '../../../core/lease/owner/bucket-shares.ts';
 import { ShardOwner } from '../../../core/lease/owner/shard-owner.ts';
 import type { OwnerStart } from '../../../core/lease/owner/takeover.ts';
 import type { KeptShares } from '../../../core/lease/sidecar/share-holder.ts';
@@ -263,7 +263,7 @@ export class SharedWorld {
     sidecar.connect();
   }
 
-  #bury(instance: string, death?: Death): void {
+  #bury(instance: string, death?: SidecarDeath): void {
     this.#register.delete(instance);
     this.#owner?.gone(instance, this.nowMs, death);
     this.#serveAt(this.nowMs);

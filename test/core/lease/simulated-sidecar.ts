@@ -5,7 +5,7 @@ import type { CostVector } from '../../../core/call/unit.ts';
 import type { DecideRequest } from '../../../core/chain/decide-request.ts';
 import type { Decider } from '../../../core/decide/decider.ts';
 import type { Decision } from '../../../core/decide/decision.ts';
-import type { Reply, Report } from '../../../core/lease/protocol/reserve-messages.ts';
+import type { OwnerReply, SidecarReport } from '../../../core/lease/protocol/reserve-messages.ts';
 import { shardOf } from '../../../core/lease/protocol/shard.ts';
 import { type KeptShares, type ShareHolder, TICK_MS } from '../../../core/lease/sidecar/share-holder.ts';
 import type { SidecarShares } from '../../../core/lease/sidecar/sidecar-shares.ts';
@@ -35,7 +35,7 @@ export type SidecarStart = {
   readonly clockRate: number;
   /** Of an earlier process. */
   readonly kept: KeptShares | undefined;
-  readonly send: (report: Report) => void;
+  readonly send: (report: SidecarReport) => void;
 };
 
 /** `end`: of one that is allowed. */
@@ -106,7 +106,7 @@ export class SimulatedSidecar {
     this.#shardClient.connect(undefined, this.#nowMs);
   }
 
-  take(reply: Reply): void {
+  take(reply: OwnerReply): void {
     if (this.isDead) return;
     this.#shardClient.take(reply, this.#nowMs);
     this.#wakeAt(this.#start.agenda.nowMs);

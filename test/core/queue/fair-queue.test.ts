@@ -1,10 +1,10 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import type { Subject } from '../../../core/call/subject.ts';
+import type { FairnessSubject } from '../../../core/call/subject.ts';
 import { FairQueue, MAX_RESTING, type QueuePosition } from '../../../core/queue/fair-queue.ts';
 import { TagTree } from '../../../core/queue/tag-tree.ts';
 
-type Caller = Subject & { readonly weight: number };
+type Caller = FairnessSubject & { readonly weight: number };
 
 const caller = (party: string, more: Partial<Caller> = {}): Caller => ({
   party,
@@ -44,7 +44,7 @@ class Line {
   }
 }
 
-function countBy(served: readonly Caller[], part: keyof Subject): Record<string, number> {
+function countBy(served: readonly Caller[], part: keyof FairnessSubject): Record<string, number> {
   const counts: Record<string, number> = {};
   for (const each of served) counts[each[part]] = (counts[each[part]] ?? 0) + 1;
   return counts;

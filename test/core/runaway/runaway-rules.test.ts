@@ -1,19 +1,19 @@
 import { describe, expect, it } from 'vitest';
 import { fingerprintOf } from '../../../core/runaway/fingerprint.ts';
-import { MAX_SUBJECTS, RunawayRules, type SeenCall } from '../../../core/runaway/runaway-rules.ts';
+import { type HashedCall, MAX_SUBJECTS, RunawayRules } from '../../../core/runaway/runaway-rules.ts';
 import { toSentences } from '../../../core/runaway/runaway-words.ts';
 
-const CALL: SeenCall = { conversation: 1, target: 1, turn: undefined, lineage: undefined };
+const CALL: HashedCall = { conversation: 1, target: 1, turn: undefined, lineage: undefined };
 const range = (length: number): number[] => Array.from({ length }, (_, at) => at + 1);
 
-function turn(length: number, ...texts: string[]): SeenCall {
+function turn(length: number, ...texts: string[]): HashedCall {
   const news = texts.map((text) => ({ ...fingerprintOf([text]), call: 7, isFailure: false }));
   return { ...CALL, turn: { length, news } };
 }
 
 /** The first letter of each act; a dot for none. */
 function acts(
-  calls: readonly SeenCall[],
+  calls: readonly HashedCall[],
   { rules = new RunawayRules(), mayStop = true, nowMs = 0 } = {},
 ): string {
   return calls.map((call) => rules.judge(call, nowMs, mayStop)?.act[0] ?? '.').join('');
@@ -41,7 +41,7 @@ describe('fingerprints', () => {
 });
 
 describe('nothing new', () => {
-  const loop = (calls: number): SeenCall[] => range(calls).map((length) => turn(length, 'same'));
+  const loop = (calls: number): HashedCall[] => range(calls).map((length) => turn(length, 'same'));
 
   it('notes from 4 calls, holds from 8, stops at 16, and counts from 0 after that', () => {
     expect(acts(loop(21))).toBe('....nnnnhhhhhhhhs...n');
@@ -145,11 +145,11 @@ describe('hammering', () => {
 
 describe('explosion', () => {
   const FAMILY = 99;
-  const of = (agent: number, parent = 0): SeenCall => ({
+  const of = (agent: number, parent = 0): HashedCall => ({
     ...CALL,
     lineage: { family: FAMILY, agent, parent },
   });
-  const nested = (agents: number): SeenCall[] => range(agents).map((at) => of(100 + at, 1));
+  const nested = (agents: number): HashedCall[] => range(agents).map((at) => of(100 + at, 1));
 
   it('holds nested and new agents for ten minutes, and no others', () => {
     const how = { rules: new RunawayRules(), mayStop: false };
@@ -161,7 +161,7 @@ describe('explosion', () => {
   it('has a quarantine that holds for the same agents, and counts from 0 after it', () => {
     const rules = new RunawayRules();
     expect(acts([of(1), ...nested(8)], { rules })).toBe('........s');
-    const isMeant = (call: SeenCall): boolean => rules.subjectsOf(call).includes(FAMILY);
+    const isMeant = (call: HashedCall): boolean => rules.subjectsOf(call).includes(FAMILY);
     expect([CALL, of(1), of(101, 1), of(2)].map(isMeant)).toEqual([false, false, true, true]);
     expect(acts(nested(9), { rules })).toBe('.........');
   });

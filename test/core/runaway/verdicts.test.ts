@@ -1,33 +1,33 @@
 import { describe, expect, it } from 'vitest';
-import type { News } from '../../../core/runaway/conversation.ts';
+import type { NewItem } from '../../../core/runaway/conversation.ts';
 import { fingerprintOf } from '../../../core/runaway/fingerprint.ts';
 import { Ladder } from '../../../core/runaway/ladder.ts';
 import { RecentTable } from '../../../core/runaway/recent-table.ts';
-import { RunawayRules, type SeenCall } from '../../../core/runaway/runaway-rules.ts';
+import { type HashedCall, RunawayRules } from '../../../core/runaway/runaway-rules.ts';
 import { toFinding } from '../../../core/runaway/runaway-words.ts';
 
-const CALL: SeenCall = { conversation: 1, target: 1, turn: undefined, lineage: undefined };
+const CALL: HashedCall = { conversation: 1, target: 1, turn: undefined, lineage: undefined };
 const FAMILY = 99;
 const range = (length: number): number[] => Array.from({ length }, (_, at) => at + 1);
 
 /** It brings the same result each time, but for `change`. */
-function turn(length: number, change: Partial<News> = {}): SeenCall {
+function turn(length: number, change: Partial<NewItem> = {}): HashedCall {
   return { ...CALL, turn: { length, news: [{ result: 5, shape: 6, call: 7, isFailure: false, ...change }] } };
 }
 
-const by = (agent: number, call = CALL): SeenCall => ({
+const by = (agent: number, call = CALL): HashedCall => ({
   ...call,
   lineage: { family: FAMILY, agent, parent: 0 },
 });
 
 /** The first letter of each act, a capital if people are notified; a dot for none. */
-function acts(rules: RunawayRules, calls: readonly SeenCall[], nowMs = 0, mayStop = true): string {
+function acts(rules: RunawayRules, calls: readonly HashedCall[], nowMs = 0, mayStop = true): string {
   const verdicts = calls.map((call) => rules.judge(call, nowMs, mayStop));
   return verdicts.map((each) => (each?.isFirst ? each.act.toUpperCase() : each?.act)?.[0] ?? '.').join('');
 }
 
-const loop = (calls: number): SeenCall[] => range(calls).map((length) => turn(length));
-const agents = (count: number): SeenCall[] => range(count).map((agent) => by(agent));
+const loop = (calls: number): HashedCall[] => range(calls).map((length) => turn(length));
+const agents = (count: number): HashedCall[] => range(count).map((agent) => by(agent));
 
 describe('a loop', () => {
   it('is reported at its first hold and at its stop, and so is the next one', () => {
@@ -55,7 +55,7 @@ describe('a loop', () => {
     expect(acts(new RunawayRules(), calls)).toBe('.....');
   });
 
-  it.each<[string, (at: number) => Partial<News>, string]>([
+  it.each<[string, (at: number) => Partial<NewItem>, string]>([
     ['the same failure', () => ({ isFailure: true }), '....nn'],
     ['the same success', () => ({}), '......'],
     ['other failures', (at) => ({ isFailure: true, result: 100 * at }), '......'],

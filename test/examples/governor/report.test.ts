@@ -15,14 +15,14 @@ import {
   FRAUD,
   LOOP,
   MEMES,
+  PHASES,
   RECOVERED,
   RUSH,
   STOPPED,
-  STORY,
   WEAK,
 } from '../../../examples/governor/story.ts';
 
-const JOBS = STORY.flatMap((phase) =>
+const JOBS = PHASES.flatMap((phase) =>
   AGENTS.flatMap((agent) =>
     secondsOf(phase).flatMap(({ fromMs }) =>
       Array.from({ length: phase.jobsPerS[agent] }, (_, i): Job => {

@@ -2,7 +2,7 @@
 
 import { createRequestCost } from '../../../core/call/cost.ts';
 import { type CostVector, createCostVector } from '../../../core/call/unit.ts';
-import type { Answer } from '../../../core/lease/protocol/reserve-messages.ts';
+import type { ReserveReply } from '../../../core/lease/protocol/reserve-messages.ts';
 import { ReserveClient } from '../../../core/lease/sidecar/reserve-client.ts';
 import type { Owners } from '../../../proto/gen/flyball/v1/control_service_pb.ts';
 import { readReply } from '../../../wire/reply-message.ts';
@@ -22,7 +22,7 @@ export class AskingSidecar {
   readonly #borrower: ReserveClient;
   readonly #hello: { readonly instance: string; readonly name: string; readonly place?: string };
   readonly #ways = new Map<string, Way>();
-  readonly #waiting = new Map<number, (answer: Answer) => void>();
+  readonly #waiting = new Map<number, (answer: ReserveReply) => void>();
   readonly #ticker = setInterval(() => this.#tick(), TICK_MS);
 
   /** `hello`: what it says of itself beside its instance. Its name is its instance where that says nothing else. */
@@ -55,7 +55,7 @@ export class AskingSidecar {
   }
 
   /** Asks for one call under these rules, for as long as it takes. */
-  ask(rules: readonly string[]): Promise<Answer> {
+  ask(rules: readonly string[]): Promise<ReserveReply> {
     const id = this.#borrower.reserve(
       {
         ...{ rules, cost: createRequestCost(), metering: 'complete' },

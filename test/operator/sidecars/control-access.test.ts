@@ -2,7 +2,7 @@ import { copyFileSync, readFileSync, writeFileSync } from 'node:fs';
 import { connect as connectTls } from 'node:tls';
 import { Metadata, status } from '@grpc/grpc-js';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
-import { type AccessSettings, ControlAccess } from '../../../operator/sidecars/control-access.ts';
+import { type AccessSettings, FileAccess } from '../../../operator/sidecars/control-access.ts';
 import { createTlsChannel, type TlsFiles } from '../../../runtime/grpc-tls.ts';
 import { type Authority, type Certificate, createAuthority } from '../../certificate.ts';
 import { createFolder, type Folder } from '../../folder.ts';
@@ -135,12 +135,12 @@ describe('the access to a replica', () => {
   ])('is rejected to %s', async (_what, settings, message) => {
     writeFileSync(folder.pathOf('short'), 'secret\n');
     writeFileSync(folder.pathOf('empty'), '\n');
-    await expect(ControlAccess.open({ ...NOTHING, ...settings() }, SILENT)).rejects.toThrow(message);
+    await expect(FileAccess.open({ ...NOTHING, ...settings() }, SILENT)).rejects.toThrow(message);
   });
 
   it('changes with its files, and stays as it was while they are broken', async () => {
     const tokenFile = folder.pathOf('tokens');
-    const access = await ControlAccess.open({ ...NOTHING, tokenFile }, SILENT);
+    const access = await FileAccess.open({ ...NOTHING, tokenFile }, SILENT);
     const admits = (token: string): Promise<boolean> => {
       const metadata = new Metadata();
       metadata.set('authorization', `Bearer ${token}`);
@@ -166,7 +166,7 @@ describe('the access to a replica', () => {
     };
     install(stranger.issue('old'));
     const settings = { ...NOTHING, tlsCert: cert, tlsKey: key };
-    const access = await ControlAccess.open(settings, SILENT);
+    const access = await FileAccess.open(settings, SILENT);
     const names: string[] = [];
     const listener = access.createServer((socket) => socket.destroy());
     await new Promise<void>((resolve) => listener.listen(0, '127.0.0.1', resolve));

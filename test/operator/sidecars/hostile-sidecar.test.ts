@@ -2,7 +2,7 @@ import { create } from '@bufbuild/protobuf';
 import { status } from '@grpc/grpc-js';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { createRequestCost } from '../../../core/call/cost.ts';
-import type { Report } from '../../../core/lease/protocol/reserve-messages.ts';
+import type { SidecarReport } from '../../../core/lease/protocol/reserve-messages.ts';
 import { shardOf } from '../../../core/lease/protocol/shard.ts';
 import { toSharedCall } from '../../../core/lease/protocol/shared-call.ts';
 import { AskEndSchema, ShardReportSchema } from '../../../proto/gen/flyball/v1/control_service_pb.ts';
@@ -43,7 +43,7 @@ async function join(instance: string): Promise<ControlClient> {
   return client;
 }
 
-const NOTHING: Report = {
+const NOTHING: SidecarReport = {
   ...{ shard: SHARD, epoch: 0, session: 0, seq: 1, revision: 1, decided: [], endedBelow: 1 },
   ...{
     asks: [],
@@ -62,7 +62,7 @@ const NO_LEASE = {
   ...{ bucket: 1, leaseSeq: 0, returned: 0, demandMilliPerS: 0, sureMilliPerS: 0, callSize: 1, level: 0 },
 } as const;
 
-function askOf(id: number, pod: string): Report['asks'][number] {
+function askOf(id: number, pod: string): SidecarReport['asks'][number] {
   return {
     ...{ id, rules: [RULE], cost: createRequestCost(), metering: 'complete' },
     call: createCall({ tenant: 'default', pod }),
@@ -71,7 +71,7 @@ function askOf(id: number, pod: string): Report['asks'][number] {
 }
 
 /** Reports as a good sidecar would: under the epoch and session that it received. */
-async function adopt(client: ControlClient): Promise<Pick<Report, 'epoch' | 'session'>> {
+async function adopt(client: ControlClient): Promise<Pick<SidecarReport, 'epoch' | 'session'>> {
   client.say({ case: 'report', value: toReportMessage(NOTHING) });
   const { epoch, session } = readReply(await client.hear('reply'));
   return { epoch, session };

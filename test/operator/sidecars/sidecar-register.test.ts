@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { hashString } from '../../../core/common/hash-string.ts';
-import { LENT_MEMORY_MS } from '../../../core/lease/protocol/clocks.ts';
+import { LEASE_MEMORY_MS } from '../../../core/lease/protocol/clocks.ts';
 import {
   forgottenKey,
   MISSED_MS,
@@ -185,8 +185,8 @@ it('the register of a replica that is gone is deleted after ten minutes', async 
   const sweep = (gone: ReadonlyMap<string, number>, nowMs: number) =>
     sweepRegisters(store, (replica) => replica !== 'gone', gone, nowMs);
   const gone = await sweep(new Map(), 5);
-  await sweep(gone, LENT_MEMORY_MS + 5);
+  await sweep(gone, LEASE_MEMORY_MS + 5);
   expect(await known()).toEqual(['one']);
-  await sweep(gone, LENT_MEMORY_MS + 6);
+  await sweep(gone, LEASE_MEMORY_MS + 6);
   expect(await known()).toEqual([]);
 });

@@ -1,7 +1,7 @@
 // Stops at a control plane, and at the sidecars that are connected to it.
 
 import { afterEach, beforeEach, expect, it, onTestFinished } from 'vitest';
-import { controlKeeper } from '../../../cli/stop/stop-keeper.ts';
+import { controlStops } from '../../../cli/stop/stop-keeper.ts';
 import { MAX_OF_NAMESPACE, QuarantineRecorder } from '../../../operator/stops/quarantine-desk.ts';
 import { MAX_STOPS, StopRegister } from '../../../operator/stops/stop-register.ts';
 import { MemoryKeys } from '../../../operator/store/memory-keys.ts';
@@ -28,7 +28,7 @@ beforeEach(() => {
 });
 afterEach(() => world.close());
 
-const keeperAt = ({ healthPort }: WorldReplica) => controlKeeper(new URL(`http://127.0.0.1:${healthPort}`));
+const keeperAt = ({ healthPort }: WorldReplica) => controlStops(new URL(`http://127.0.0.1:${healthPort}`));
 const untilStatus = (sidecar: Governed, status: number) =>
   until(
     () => call(sidecar),

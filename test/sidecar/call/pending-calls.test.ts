@@ -3,7 +3,7 @@ import { toShrunkRule } from '../../../core/adaptive/added-rules.ts';
 import type { Call } from '../../../core/call/call.ts';
 import { createToolCost } from '../../../core/call/cost.ts';
 import { actualOf } from '../../../core/decide/settlement.ts';
-import type { AllowedCall, CallUse } from '../../../sidecar/call/allowed-call.ts';
+import type { AllowedCall, CallSettlement } from '../../../sidecar/call/allowed-call.ts';
 import type { CallContext } from '../../../sidecar/call/call-context.ts';
 import type { CallObserver } from '../../../sidecar/call/call-observer.ts';
 import { DeniedCallers } from '../../../sidecar/call/denied-callers.ts';
@@ -70,7 +70,7 @@ function allowedOf({ results }: ReturnType<typeof request>): readonly AllowedCal
   return result.allowed;
 }
 
-const USED: CallUse = {
+const USED: CallSettlement = {
   outcome: 'complete',
   status: 200,
   failure: undefined,

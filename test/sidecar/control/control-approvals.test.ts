@@ -5,7 +5,7 @@ import { expect, it } from 'vitest';
 import { answerApprovalRequest } from '../../../operator/approvals/approval-requests.ts';
 import { ApprovalRequestSchema } from '../../../proto/gen/flyball/v1/approval_pb.ts';
 import { createClock } from '../../../runtime/clock.ts';
-import { LocalBooks } from '../../../sidecar/approvals/local-books.ts';
+import { LocalApprovalStore } from '../../../sidecar/approvals/local-books.ts';
 import { ControlApprovals } from '../../../sidecar/control/control-approvals.ts';
 import type { ReplicaStream } from '../../../sidecar/control/link/replica-stream.ts';
 import { ApprovalKeeper } from '../../../wire/approvals/approval-keeper.ts';
@@ -27,7 +27,7 @@ it.each([
   ['the repeat of its call', SECOND],
 ])('a yes whose reply was lost goes to %s, and to no other', async (_name, claim) => {
   const keeper = new ApprovalKeeper({
-    books: new LocalBooks(undefined, SILENT),
+    books: new LocalApprovalStore(undefined, SILENT),
     clock: createClock(),
     budgets: { act: () => ({ outcome: 'unknown' }) },
     answered: () => undefined,

@@ -5,7 +5,7 @@ import { create, type MessageInitShape } from '@bufbuild/protobuf';
 import { Server, ServerCredentials, type ServerDuplexStream } from '@grpc/grpc-js';
 import { ShardOwner } from '../../../core/lease/owner/shard-owner.ts';
 import { planShard } from '../../../core/lease/owner/shard-rules.ts';
-import type { Report } from '../../../core/lease/protocol/reserve-messages.ts';
+import type { SidecarReport } from '../../../core/lease/protocol/reserve-messages.ts';
 import { SHARDS } from '../../../core/lease/protocol/shard.ts';
 import type { Policy } from '../../../core/policy/policy.ts';
 import {
@@ -142,7 +142,7 @@ export class ScriptedControl {
     this.#server.forceShutdown();
   }
 
-  #take(instance: string, report: Report): void {
+  #take(instance: string, report: SidecarReport): void {
     this.reports += 1;
     this.#ownerOf(report.shard).take(instance, report, this.#now());
     if (report.epoch > 0) for (const { id } of report.asks) this.asks.add(`${instance}/${id}`);

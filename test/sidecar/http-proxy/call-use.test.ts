@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import type { Usage } from '../../../core/call/usage.ts';
 import { chargeOf, type EndedCall } from '../../../sidecar/http-proxy/call-use.ts';
-import type { MeteredCall, MeteredUse } from '../../../sidecar/meter/meter.ts';
+import type { MeteredModelCall, MeteredUse } from '../../../sidecar/meter/meter.ts';
 import type { UsageReader } from '../../../sidecar/protocol/protocol.ts';
 
 const REPORT: Usage = { inputTokens: 10, cacheReadTokens: 0, cacheWriteTokens: 0, outputTokens: 5 };
@@ -12,7 +12,7 @@ function toUse(usage: Usage): MeteredUse {
 }
 
 /** Estimates 100 input tokens, and one output token for each byte seen. */
-const METERED: MeteredCall = {
+const METERED: MeteredModelCall = {
   cost: [],
   metering: 'complete',
   reported: (usage) => ({ use: toUse(usage), error: { text: 'prose', input: 0.5, output: undefined } }),

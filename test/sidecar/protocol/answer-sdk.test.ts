@@ -9,7 +9,7 @@ import { afterEach, describe, expect, it } from 'vitest';
 import type { DenyClass, Reason } from '../../../core/denial/denial.ts';
 import * as anthropic from '../../../sidecar/protocol/anthropic/answer.ts';
 import * as openai from '../../../sidecar/protocol/openai/answer.ts';
-import type { Answer } from '../../../sidecar/protocol/protocol.ts';
+import type { HttpResponse } from '../../../sidecar/protocol/protocol.ts';
 import { denialOf } from '../../core/denial/denials.ts';
 
 /** A server that denies the first `denials` calls and serves the rest. */
@@ -20,7 +20,7 @@ afterEach(async () => {
   await Promise.all(open.splice(0).map((denier) => denier.close()));
 });
 
-async function startDenier(answer: Answer, denials: number, success: unknown): Promise<Denier> {
+async function startDenier(answer: HttpResponse, denials: number, success: unknown): Promise<Denier> {
   const arrivalsMs: number[] = [];
   const server: Server = createServer((request, response) => {
     arrivalsMs.push(performance.now());
@@ -74,7 +74,7 @@ const CONTEXT = {
   attempt: 1,
 };
 
-async function callDenied(sdk: keyof typeof SDKS, answer: Answer, denials: number) {
+async function callDenied(sdk: keyof typeof SDKS, answer: HttpResponse, denials: number) {
   const { call, success } = SDKS[sdk];
   const denier = await startDenier(answer, denials, success);
   const outcome: unknown = await call(denier.url).then(

@@ -8,7 +8,7 @@ import * as anthropic from '../../../sidecar/protocol/anthropic/answer.ts';
 import * as gemini from '../../../sidecar/protocol/gemini/answer.ts';
 import * as http from '../../../sidecar/protocol/http/answer.ts';
 import * as openai from '../../../sidecar/protocol/openai/answer.ts';
-import type { Answer, DenialContext } from '../../../sidecar/protocol/protocol.ts';
+import type { DenialContext, HttpResponse } from '../../../sidecar/protocol/protocol.ts';
 import { anyDenial, CARRIED, denialOf, sampleDenial, sampleViolation } from '../../core/denial/denials.ts';
 import { expectGolden } from '../../golden-file.ts';
 
@@ -83,7 +83,7 @@ const NATIVE: Readonly<
   ],
 };
 
-function headersOf(answer: Answer): Record<string, string> {
+function headersOf(answer: HttpResponse): Record<string, string> {
   const headers = Object.fromEntries(answer.headers);
   expect(Object.keys(headers).length, 'a header is sent once').toBe(answer.headers.length);
   return headers;
@@ -286,7 +286,8 @@ describe('the rate headers of the providers', () => {
     sampleViolation({ unit: 'InputTokens', quota: 70, remaining: 7 }),
     sampleViolation({ unit: 'OutputTokens', quota: 90, remaining: 9 }),
   ];
-  const rateHeaders = (answer: Answer) => answer.headers.filter(([header]) => header.includes('-ratelimit-'));
+  const rateHeaders = (answer: HttpResponse) =>
+    answer.headers.filter(([header]) => header.includes('-ratelimit-'));
 
   it('of OpenAI give the first violated limit of each family, and the reset of the binding one', () => {
     expect(rateHeaders(openai.toDenialResponse(sampleDenial({ violations }), CONTEXT))).toEqual([
@@ -362,12 +363,12 @@ type Body = {
   readonly flyball?: unknown;
 };
 
-function bodyOf(answer: Answer): Body {
+function bodyOf(answer: HttpResponse): Body {
   return JSON.parse(answer.body);
 }
 
 /** The Backpressure object, wherever the dialect carries it. */
-function objectOf(answer: Answer): unknown {
+function objectOf(answer: HttpResponse): unknown {
   const body = bodyOf(answer);
   return body.flyball ?? body.error?.flyball;
 }
@@ -377,7 +378,7 @@ function textOf(body: Body): string | undefined {
 }
 
 /** Status and names of the answer in its own dialect, as NATIVE writes them. */
-function nativeOf(answer: Answer): string {
+function nativeOf(answer: HttpResponse): string {
   const { type, title, error } = bodyOf(answer);
   const name =
     error === undefined

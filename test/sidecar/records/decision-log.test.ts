@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { createDecisionIds } from '../../../sidecar/call/decision-id.ts';
 import { createDecisionLogger, type DecisionLoggerOptions } from '../../../sidecar/records/decision-log.ts';
-import type { Settlement } from '../../../sidecar/records/log-line.ts';
+import type { SettlementRecord } from '../../../sidecar/records/log-line.ts';
 import { CALL, DENIAL, decisionOf, settlementOf, VIOLATION } from './ledger-samples.ts';
 
 beforeEach(() => {
@@ -60,7 +60,7 @@ describe('the decision log', () => {
     const [logged, silent] = [createTestDecisionLogger(), createTestDecisionLogger({ write: undefined })];
     const ids = createDecisionIds(0, 1);
     const usage = { inputTokens: 1, cacheReadTokens: 2, cacheWriteTokens: 3, outputTokens: 2 ** 50 };
-    const endings: Partial<Settlement>[] = [
+    const endings: Partial<SettlementRecord>[] = [
       { usage, costMicros: 5, durationMs: 6.5 },
       { outcome: 'failed', status: 502, reason: 'UPSTREAM_BROKEN', origin: 'flyball' },
       { outcome: 'failed', status: 504, reason: 'UPSTREAM_TIMEOUT', origin: 'flyball' },

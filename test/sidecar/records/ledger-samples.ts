@@ -3,7 +3,7 @@
 import type { Call } from '../../../core/call/call.ts';
 import type { Denial, Violation } from '../../../core/denial/denial.ts';
 import { AT_ONCE } from '../../../sidecar/call/waited.ts';
-import type { Decision, Settlement } from '../../../sidecar/records/log-line.ts';
+import type { DecisionRecord, SettlementRecord } from '../../../sidecar/records/log-line.ts';
 
 export const CALL: Call = {
   kind: 'LLM',
@@ -44,7 +44,7 @@ export const DENIAL: Denial = {
   detail: 'tokens are used up',
 };
 
-export function decisionOf(id: string, change: Partial<Decision> = {}): Decision {
+export function decisionOf(id: string, change: Partial<DecisionRecord> = {}): DecisionRecord {
   return {
     id,
     wallMs: 1_764_000_000_000,
@@ -58,7 +58,7 @@ export function decisionOf(id: string, change: Partial<Decision> = {}): Decision
   };
 }
 
-export function settlementOf(id: string, change: Partial<Settlement> = {}): Settlement {
+export function settlementOf(id: string, change: Partial<SettlementRecord> = {}): SettlementRecord {
   return {
     id,
     wallMs: 1_764_000_000_900,

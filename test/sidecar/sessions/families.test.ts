@@ -2,7 +2,7 @@
 
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { describeDecision } from '../../../cli/explain/explain.ts';
-import { Families, REMEMBERED_SUBAGENTS } from '../../../sidecar/identity/families.ts';
+import { REMEMBERED_SUBAGENTS, SubagentTree } from '../../../sidecar/identity/families.ts';
 import type { LogEntry } from '../../../sidecar/records/decision-log.ts';
 import { call } from '../control/controlled.ts';
 import { type Governed, policyOf } from '../governed.ts';
@@ -70,7 +70,7 @@ describe.each(Object.entries(CLIENTS))('%s', (_, as) => {
 });
 
 it('remembers a bounded number of subagents, for each agent apart', () => {
-  const families = new Families();
+  const families = new SubagentTree();
   const depthOf = (agent: string, id: string, parent: string) => {
     const headers = new Map(Object.entries({ 'thread-id': id, 'x-codex-parent-thread-id': parent }));
     return families.memberOf(agent, 's', headers)?.subagent.depth;

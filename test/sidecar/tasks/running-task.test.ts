@@ -8,7 +8,7 @@ import { stopping } from '../../../sidecar/call/denials.ts';
 import type { RequestHead } from '../../../sidecar/http1/head.ts';
 import type { Messages } from '../../../sidecar/http1/request-handler.ts';
 import { createMetrics } from '../../../sidecar/metrics.ts';
-import { sendAnswer, toJsonAnswer } from '../../../sidecar/response/answer-sender.ts';
+import { sendResponse, toJsonResponse } from '../../../sidecar/response/answer-sender.ts';
 import { BufferedResponse } from '../../../sidecar/tasks/kept-response.ts';
 import { RunningTask } from '../../../sidecar/tasks/running-task.ts';
 import { Spool } from '../../../sidecar/tasks/store/spool.ts';
@@ -28,7 +28,7 @@ const REQUEST: TaskRequest = {
   body: Buffer.from('{}'),
   waitMs: 0,
   idempotency: { key: 'k', content: '' },
-  toAccepted: () => toJsonAnswer(202, {}),
+  toAccepted: () => toJsonResponse(202, {}),
   toOutcome: (response) => ({ state: 'succeeded', executed: true, response }),
 };
 
@@ -45,7 +45,7 @@ async function run(denials: readonly Denial[], { freeBytes = 1_000, isOpen = tru
   );
   let attempts = 0;
   const startCall = ({ response }: Messages) => {
-    sendAnswer(response, toJsonAnswer(200, {}));
+    sendResponse(response, toJsonResponse(200, {}));
     return { isHeld: false, denial: denials[attempts++], stoppedBy: undefined };
   };
   const task = sampleTask(1, clock.wallMs());

@@ -4,7 +4,7 @@ import { beforeEach, describe, expect, it } from 'vitest';
 import { ShardOwner } from '../../../../core/lease/owner/shard-owner.ts';
 import type { OwnerStart } from '../../../../core/lease/owner/takeover.ts';
 import { atOwnerMs, GRANT_MS } from '../../../../core/lease/protocol/clocks.ts';
-import type { Reply } from '../../../../core/lease/protocol/reserve-messages.ts';
+import type { OwnerReply } from '../../../../core/lease/protocol/reserve-messages.ts';
 import { ReserveClient, type Wanted } from '../../../../core/lease/sidecar/reserve-client.ts';
 import type { LimitRule } from '../../../../core/policy/plan.ts';
 import { costOf, createCall, createRule } from '../../sample-rules.ts';
@@ -38,7 +38,7 @@ function report(name: string, sidecar: ReserveClient): void {
 }
 
 /** How many calls are granted to this sidecar. */
-function hear(name: string, reply: Reply): number {
+function hear(name: string, reply: OwnerReply): number {
   const answers = sidecars.get(name)?.take(reply, nowMs) ?? [];
   return answers.filter(({ kind }) => kind === 'granted').length;
 }

@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import {
   holdsFor,
-  type Labels,
+  type LabelSet,
   type Requirement,
   type Selector,
   toSelectorText,
@@ -23,7 +23,7 @@ const anyRequirement: fc.Arbitrary<Requirement> = fc.oneof(
   }),
 );
 const anySelector = fc.array(anyRequirement, { maxLength: 3 });
-const anyLabels: fc.Arbitrary<Labels> = fc.dictionary(fc.constantFrom(...KEYS), fc.constantFrom(...VALUES));
+const anyLabels: fc.Arbitrary<LabelSet> = fc.dictionary(fc.constantFrom(...KEYS), fc.constantFrom(...VALUES));
 
 /** The label values that a requirement lets pass, undefined being an absent label: a table instead of code. */
 function allowed(requirement: Requirement): ReadonlySet<string | undefined> {
@@ -51,7 +51,7 @@ describe('a selector', () => {
     );
   });
 
-  it.each<[Requirement, Labels, boolean]>([
+  it.each<[Requirement, LabelSet, boolean]>([
     [{ operator: 'In', key: 'app', values: ['a', 'b'] }, { app: 'b' }, true],
     [{ operator: 'In', key: 'app', values: ['a', 'b'] }, { app: 'c' }, false],
     [{ operator: 'In', key: 'app', values: [''] }, {}, false],

@@ -3,7 +3,7 @@
 import { readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
 import { parse } from 'yaml';
-import type { Labels } from '../../../../core/policy/value/selector.ts';
+import type { LabelSet } from '../../../../core/policy/value/selector.ts';
 import { conditionOf, type Resource } from '../../../../operator/kube/api/resource.ts';
 import { byNamespace, readAgentPod } from '../../../../operator/kube/pods/agent-pod.ts';
 import {
@@ -38,7 +38,7 @@ const EXAMPLE = readPolicyResource(
 
 /** `wish`: the label of the namespace agents. */
 function enforcedOf(policy: PolicyResource, pods: readonly Resource[], wish?: string): string {
-  const namespaces = ['agents', 'flyball', 'kube-system', 'shop'].map((name): [string, Labels] => [
+  const namespaces = ['agents', 'flyball', 'kube-system', 'shop'].map((name): [string, LabelSet] => [
     name,
     {
       'kubernetes.io/metadata.name': name,

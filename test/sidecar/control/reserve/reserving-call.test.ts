@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { UNSENT } from '../../../../core/decide/settlement.ts';
-import type { Answer } from '../../../../core/lease/protocol/reserve-messages.ts';
+import type { ReserveReply } from '../../../../core/lease/protocol/reserve-messages.ts';
 import { ReservingCall } from '../../../../sidecar/control/reserve/reserving-call.ts';
 import type { ShardClient } from '../../../../sidecar/control/reserve/shard-client.ts';
 import { costOf, createCall, createRule } from '../../../core/sample-rules.ts';
@@ -16,12 +16,12 @@ const rule = createRule({
 class Owner {
   readonly asked: number[] = [];
   readonly ended: unknown[] = [];
-  #answer: (answer: Answer) => void = () => undefined;
+  #answer: (answer: ReserveReply) => void = () => undefined;
 
   get shardClient(): ShardClient {
     const reserve = (
       { maxHoldMs }: { readonly maxHoldMs: number },
-      answer: (answer: Answer) => void,
+      answer: (answer: ReserveReply) => void,
     ): number => {
       this.#answer = answer;
       return this.asked.push(maxHoldMs);

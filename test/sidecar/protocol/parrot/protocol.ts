@@ -5,9 +5,9 @@ import type { Usage } from '../../../../core/call/usage.ts';
 import type { Denial } from '../../../../core/denial/denial.ts';
 import { toModelCall } from '../../../../sidecar/protocol/model-call.ts';
 import type {
-  Answer,
   CallFacts,
   Endpoint,
+  HttpResponse,
   Protocol,
   Route,
   UsageReader,
@@ -23,7 +23,7 @@ function route(method: string, path: string): Route | undefined {
   return method === 'POST' && path === '/tools' ? { kind: 'metered', endpoint: tools } : undefined;
 }
 
-function toDenialResponse({ reason }: Denial): Answer {
+function toDenialResponse({ reason }: Denial): HttpResponse {
   return { status: 418, headers: [['content-type', 'text/parrot']], body: `Squawk! ${reason}` };
 }
 
