@@ -23,8 +23,8 @@ import { agentLabels } from './settings/agent-labels.ts';
 import type { SidecarSettings } from './settings/settings.ts';
 import { CLOSE_GRACE_MS, type ProcessContext, type SidecarParts } from './sidecar-parts.ts';
 import { StopSources } from './stops/stop-sources.ts';
-import type { PersistentUsage } from './usage-store/kept-use.ts';
 import { OwnBudgets } from './usage-store/own-budgets.ts';
+import type { PersistentUsage } from './usage-store/persistent-usage.ts';
 import { PolicyEdits } from './views/policy-edits.ts';
 
 /** Creates the governor, with this machine's stops and the control plane client. It has no policies yet. */

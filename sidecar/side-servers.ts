@@ -12,7 +12,7 @@ import type { HttpProxy } from './http-proxy/http-proxy.ts';
 import type { CallRecords } from './records/call-records.ts';
 import type { SidecarSettings } from './settings/settings.ts';
 import { CLOSE_GRACE_MS, type ProcessContext, type SidecarParts } from './sidecar-parts.ts';
-import type { PersistentUsage } from './usage-store/kept-use.ts';
+import type { PersistentUsage } from './usage-store/persistent-usage.ts';
 import type { OwnPageOptions, OwnPageParts } from './views/own-page.ts';
 
 /** Serves the gRPC API if a port or socket is set. The gRPC library takes memory, so it is loaded only then. */

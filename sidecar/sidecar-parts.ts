@@ -12,7 +12,7 @@ import type { Confirmation } from './identity/confirmation.ts';
 import type { Workload } from './identity/identity.ts';
 import type { Provider } from './protocol/providers.ts';
 import type { LimitedCall } from './records/call-recorder.ts';
-import type { BudgetFolder } from './usage-store/kept-use.ts';
+import type { BudgetFolder } from './usage-store/persistent-usage.ts';
 
 /** Everything that a sidecar needs besides its settings. */
 export type SidecarParts = {

@@ -31,7 +31,7 @@ import { serveGrpc, serveHealth, servePage } from './side-servers.ts';
 import { CLOSE_GRACE_MS, type ProcessContext, type SidecarParts } from './sidecar-parts.ts';
 import { openTasks } from './tasks/open-tasks.ts';
 import { openUpstreams } from './upstream/upstream-table.ts';
-import { openPersistentUsage } from './usage-store/kept-use.ts';
+import { openPersistentUsage } from './usage-store/persistent-usage.ts';
 import type { LimitsView, ViewQuery } from './views/limits-view.ts';
 import type { OwnPageOptions } from './views/own-page.ts';
 import { createOwnViews } from './views/own-views.ts';

@@ -46,9 +46,9 @@ import {
   ShardReportSchema,
 } from '../proto/gen/flyball/v1/control_service_pb.ts';
 import { Problem } from '../runtime/problem.ts';
+import { readPart, toPartMessage } from './bucket-part-message.ts';
 import { readCall, readRules } from './call-message.ts';
 import { readAmount, readList, readWhole } from './field.ts';
-import { readPart, toPartMessage } from './part-message.ts';
 import {
   readEqualAllowanceReport,
   readShareReport,

@@ -15,7 +15,7 @@ import { boolean, string } from '../../runtime/setting-parsers.ts';
 import type { SettingsOf } from '../../runtime/settings.ts';
 import { EXIT, type Terminal } from '../command/command.ts';
 import { tableLines } from '../terminal/table.ts';
-import type { BudgetMatches, BudgetStore } from './budget-keeper.ts';
+import type { BudgetMatches, BudgetStore } from './budget-store.ts';
 import { describeBucket, describeDone, describeFailure, HISTORY_HEAD, toHistoryRow } from './budget-words.ts';
 
 const keyFlag = (part: string) => ({

@@ -12,7 +12,7 @@ import {
   runBudgetCommand,
   toUsage,
 } from './budget-actions.ts';
-import { controlBudgets } from './budget-keeper.ts';
+import { controlBudgets } from './budget-store.ts';
 import { machineBudgets } from './machine-budgets.ts';
 
 const PLACE = {

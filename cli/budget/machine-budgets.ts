@@ -26,7 +26,7 @@ import {
   searchPath,
   toFound,
   toResult,
-} from './budget-keeper.ts';
+} from './budget-store.ts';
 
 /** Selects among budgets with the same name, by state directory or by process. */
 export type MachineFilter = { readonly state?: string | undefined; readonly pid?: string | undefined };

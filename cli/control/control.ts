@@ -90,7 +90,7 @@ async function start({ settings, terminal }: Control, confirmation: Confirmation
   // Loaded lazily, to save memory in other commands.
   const { createEtcdStore } = await import('../../operator/store/etcd-store.ts');
   const { startReplica } = await import('../../operator/start-replica.ts');
-  const { FileAccess } = await import('../../operator/sidecars/control-access.ts');
+  const { FileAccess } = await import('../../operator/sidecars/file-access.ts');
   const log = createLog({
     process: 'control',
     level: 'info',

@@ -3,8 +3,8 @@
 import type { LabelSet } from '../../core/policy/value/selector.ts';
 import { quoted } from '../../core/stop/target-words.ts';
 import type { Check, CheckFinding } from './check.ts';
+import { isOurs, isPart, releaseOf } from './components.ts';
 import { type CountedQuota, INSTALL_QUOTA_CHECKS } from './install-quota-checks.ts';
-import { isOurs, isPart, releaseOf } from './parts.ts';
 import type { LabelledResource, LimitRange, WebhookConfiguration } from './resources.ts';
 
 /** The oldest Kubernetes that the chart supports is 1.MIN_MINOR. */

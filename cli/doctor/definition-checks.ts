@@ -6,7 +6,7 @@ import { POLICY_KINDS } from '../../core/policy/description.ts';
 import { didYouMean } from '../../core/policy/did-you-mean.ts';
 import { POLICY_PLURALS } from '../../operator/kube/policies/policy-resource.ts';
 import type { Check, ClusterSnapshot } from './check.ts';
-import { INSTALL, operatorsOf } from './parts.ts';
+import { INSTALL, operatorsOf } from './components.ts';
 import { whereOf } from './policy-words.ts';
 import { type FieldSchema, missingFields, specSchemaOf, unknownFields } from './schema.ts';
 

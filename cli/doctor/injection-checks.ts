@@ -16,7 +16,7 @@ import {
   operatorsOf,
   orNetworkPolicy,
   restartOf,
-} from './parts.ts';
+} from './components.ts';
 import { selectingPolicies } from './policy-pods.ts';
 import type { PodResource } from './resources.ts';
 

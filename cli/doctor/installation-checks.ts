@@ -12,7 +12,7 @@ import {
   orNetworkPolicy,
   releaseOf,
   variableOf,
-} from './parts.ts';
+} from './components.ts';
 import type { PodResource, WorkloadResource } from './resources.ts';
 
 const BEFORE_INSTALL =

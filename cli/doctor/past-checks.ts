@@ -5,7 +5,7 @@ import { PROVIDERS } from '../../sidecar/protocol/providers.ts';
 import type { PodTraffic, Sighting } from '../../wire/pod-traffic.ts';
 import { toDuration } from '../terminal/duration.ts';
 import type { Check, CheckFinding, ClusterSnapshot } from './check.ts';
-import { byWorkload, countPods, governedPods } from './parts.ts';
+import { byWorkload, countPods, governedPods } from './components.ts';
 
 /** The time that a pod may take before its first call. */
 const FIRST_CALL_MS = 600_000;

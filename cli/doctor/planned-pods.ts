@@ -5,8 +5,8 @@ import { POD_KEYS } from '../../operator/inject/pod-keys.ts';
 import { SIDECAR } from '../../operator/inject/sidecar-container.ts';
 import { fitSidecar, type NoRoom, type WantedResources } from '../../operator/inject/sidecar-resources.ts';
 import type { ClusterSnapshot } from './check.ts';
+import { byWorkload, livePods } from './components.ts';
 import { decide } from './injection-checks.ts';
-import { byWorkload, livePods } from './parts.ts';
 import type { PodResource, WorkloadResource } from './resources.ts';
 
 /** The pods of one workload. */

@@ -13,7 +13,7 @@ import { amountsOf, qosClassOf } from '../../operator/inject/pod-resources.ts';
 import { readAmount, writeAmount } from '../../operator/inject/quantity.ts';
 import { readSettings } from '../../runtime/settings.ts';
 import type { Check, CheckFinding, ClusterSnapshot } from './check.ts';
-import { operatorsOf, variableOf } from './parts.ts';
+import { operatorsOf, variableOf } from './components.ts';
 import { type PlannedPods, plannedPods } from './planned-pods.ts';
 import type { PodResource } from './resources.ts';
 

@@ -18,7 +18,7 @@ import {
   type PodGroup,
   restartOf,
   variableOf,
-} from './parts.ts';
+} from './components.ts';
 import { type ContainerStatus, type PodResource, PULL_FAILURES, type WorkloadResource } from './resources.ts';
 
 const notPulled: Check = {

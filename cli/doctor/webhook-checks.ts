@@ -1,7 +1,7 @@
 // Checks that the API server can reach the webhook and accepts its certificate.
 
 import type { Check, CheckFinding, ClusterSnapshot } from './check.ts';
-import { helmUpgrade, isOurs, operatorsOf, variableOf } from './parts.ts';
+import { helmUpgrade, isOurs, operatorsOf, variableOf } from './components.ts';
 import type { WebhookConfiguration, WorkloadResource } from './resources.ts';
 
 /** Operators renew their certificates more than a day before they expire. */

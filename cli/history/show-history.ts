@@ -12,7 +12,7 @@ import { tableLines } from '../terminal/table.ts';
 import { toCsv } from './csv.ts';
 import { toFocusCsv } from './focus.ts';
 import type { UsageRequest } from './history-flags.ts';
-import type { HistorySource } from './history-place.ts';
+import type { HistorySource } from './history-source.ts';
 
 /** Column heads, keyed by the field names of JSON and CSV. */
 const TITLES = {

@@ -19,7 +19,7 @@ import { userStateFolder } from '../command/state-folder.ts';
 import { systemUser } from '../command/system-user.ts';
 import { tableLines } from '../terminal/table.ts';
 import { HISTORY_FLAGS, readHistoryFlags, type UsageRequest } from './history-flags.ts';
-import { controlHistory, folderHistory, type HistorySource, sidecarHistory } from './history-place.ts';
+import { controlHistory, folderHistory, type HistorySource, sidecarHistory } from './history-source.ts';
 import { readNow, showHistory } from './show-history.ts';
 
 const TABLE = {

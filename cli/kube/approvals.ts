@@ -9,7 +9,7 @@ import {
   readId,
   rejectWords,
 } from '../approvals/approval-commands.ts';
-import { controlApprovals } from '../approvals/approval-place.ts';
+import { controlApprovals } from '../approvals/approval-source.ts';
 import type { Invocation } from '../command/command.ts';
 import { clusterCommand } from './cluster-command.ts';
 import { KUBECTL_SETTINGS, Kubectl } from './kubectl.ts';

@@ -3,7 +3,7 @@
 import type { TlsFiles } from '../../runtime/grpc-tls.ts';
 import { Problem } from '../../runtime/problem.ts';
 import { BACKUP_HELP, BACKUP_SETTINGS, runBackupTask, toBackupTask } from '../control/backup.ts';
-import { variableOf } from '../doctor/parts.ts';
+import { variableOf } from '../doctor/components.ts';
 import type { PodResource } from '../doctor/resources.ts';
 import { clusterCommand } from './cluster-command.ts';
 import { findInstallation } from './installation.ts';

@@ -8,7 +8,7 @@ import {
   runBudgetCommand,
   toUsage,
 } from '../budget/budget-actions.ts';
-import { controlBudgets } from '../budget/budget-keeper.ts';
+import { controlBudgets } from '../budget/budget-store.ts';
 import { clusterCommand } from './cluster-command.ts';
 import { KUBECTL_SETTINGS, Kubectl } from './kubectl.ts';
 import { withReadyOperator } from './ready-operator.ts';

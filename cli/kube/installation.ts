@@ -8,7 +8,7 @@ import {
 import { Problem } from '../../runtime/problem.ts';
 import { readSettings } from '../../runtime/settings.ts';
 import { PROVIDERS } from '../../sidecar/protocol/providers.ts';
-import { operatorPods, operatorsOf, variableOf } from '../doctor/parts.ts';
+import { operatorPods, operatorsOf, variableOf } from '../doctor/components.ts';
 import type { PodResource, WebhookConfiguration, WorkloadResource } from '../doctor/resources.ts';
 import type { Kubectl } from './kubectl.ts';
 

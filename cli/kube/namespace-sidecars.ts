@@ -3,7 +3,7 @@
 
 import { Problem } from '../../runtime/problem.ts';
 import { CALL_PORT } from '../../wire/ports.ts';
-import { byWorkload, governedPods } from '../doctor/parts.ts';
+import { byWorkload, governedPods } from '../doctor/components.ts';
 import type { PodResource } from '../doctor/resources.ts';
 import { fetchTopView } from '../top/top.ts';
 import { UseRates } from '../top/use-rates.ts';

@@ -1,7 +1,7 @@
 // Forwards the health port of one ready operator to this machine.
 
 import { Problem } from '../../runtime/problem.ts';
-import { OPERATOR_PORTS } from '../doctor/parts.ts';
+import { OPERATOR_PORTS } from '../doctor/components.ts';
 import { findInstallation } from './installation.ts';
 import type { Kubectl } from './kubectl.ts';
 import { withPortForward } from './port-forward.ts';

@@ -6,7 +6,7 @@ import type { Resource } from '../../operator/kube/api/resource.ts';
 import { createClock } from '../../runtime/clock.ts';
 import { getView } from '../command/view-client.ts';
 import type { ClusterSnapshot, ReplicaReport } from '../doctor/check.ts';
-import { OPERATOR_PORTS, operatorPods, operatorsOf } from '../doctor/parts.ts';
+import { OPERATOR_PORTS, operatorPods, operatorsOf } from '../doctor/components.ts';
 import type {
   EndpointSlice,
   LabelledResource,

@@ -6,7 +6,7 @@ import { boolean } from '../../runtime/setting-parsers.ts';
 import type { Invocation } from '../command/command.ts';
 import { LIST_FLAGS, liftStop, listStops, makeStop, type StopActor } from '../stop/stop-actions.ts';
 import { END_FLAGS, readEnd, readTarget, TARGET_FLAGS } from '../stop/stop-flags.ts';
-import { controlStops } from '../stop/stop-keeper.ts';
+import { controlStops } from '../stop/stop-store.ts';
 import { toTargetFlags } from '../stop/stop-words.ts';
 import { clusterCommand } from './cluster-command.ts';
 import { KUBECTL_SETTINGS, Kubectl } from './kubectl.ts';

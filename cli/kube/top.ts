@@ -2,7 +2,7 @@
 
 import { Problem } from '../../runtime/problem.ts';
 import { EXIT, type Invocation } from '../command/command.ts';
-import { OPERATOR_PORTS } from '../doctor/parts.ts';
+import { OPERATOR_PORTS } from '../doctor/components.ts';
 import { pollControlPlane, SHOWN_SETTINGS, showTop, type TopPoll } from '../top/top.ts';
 import { clusterCommand } from './cluster-command.ts';
 import { findInstallation } from './installation.ts';

@@ -3,7 +3,7 @@
 import { Problem } from '../../runtime/problem.ts';
 import { boolean, duration } from '../../runtime/setting-parsers.ts';
 import { EXIT, type Terminal } from '../command/command.ts';
-import { countPods } from '../doctor/parts.ts';
+import { countPods } from '../doctor/components.ts';
 import { clusterCommand } from './cluster-command.ts';
 import { KUBECTL_SETTINGS, Kubectl } from './kubectl.ts';
 import { runHelm } from './uninstall/helm.ts';

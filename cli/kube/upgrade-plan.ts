@@ -1,6 +1,6 @@
 // Plans an upgrade: which sidecars get a new image, and whether the control plane is ready for them.
 
-import type { GovernedPod } from '../doctor/parts.ts';
+import type { GovernedPod } from '../doctor/components.ts';
 
 export type UpgradePlan =
   | { readonly kind: 'upgrade'; readonly image: string; readonly due: readonly GovernedPod[] }

@@ -4,7 +4,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { SIDECAR } from '../../operator/inject/sidecar-container.ts';
 import { toPrintable } from '../../runtime/printable.ts';
 import { Problem, toProblem } from '../../runtime/problem.ts';
-import type { GovernedPod } from '../doctor/parts.ts';
+import type { GovernedPod } from '../doctor/components.ts';
 import { type ContainerStatus, type PodResource, PULL_FAILURES } from '../doctor/resources.ts';
 import type { Kubectl } from './kubectl.ts';
 

@@ -5,7 +5,7 @@ import { toPrintable } from '../../runtime/printable.ts';
 import { Problem } from '../../runtime/problem.ts';
 import { boolean, duration } from '../../runtime/setting-parsers.ts';
 import { EXIT } from '../command/command.ts';
-import { countPods, type GovernedPod, governedPods } from '../doctor/parts.ts';
+import { countPods, type GovernedPod, governedPods } from '../doctor/components.ts';
 import type { PodResource } from '../doctor/resources.ts';
 import { clusterCommand } from './cluster-command.ts';
 import { findInstallation, injectionOf } from './installation.ts';

@@ -3,7 +3,7 @@
 import { Problem } from '../../runtime/problem.ts';
 import { boolean, string } from '../../runtime/setting-parsers.ts';
 import { HISTORY_FLAGS, readHistoryFlags } from '../history/history-flags.ts';
-import { controlHistory } from '../history/history-place.ts';
+import { controlHistory } from '../history/history-source.ts';
 import { readNow, showHistory } from '../history/show-history.ts';
 import { clusterCommand } from './cluster-command.ts';
 import { KUBECTL_SETTINGS, Kubectl } from './kubectl.ts';

@@ -11,7 +11,7 @@ import { SIDECAR_SETTINGS, type SidecarSettings } from '../../sidecar/settings/s
 import { NO_STATE } from '../command/state-folder.ts';
 import { getRawView } from '../command/view-client.ts';
 import { createPolicyDirectory } from '../policy/policy-directory.ts';
-import { createProcessParser } from '../policy-process/own-process.ts';
+import { createProcessParser } from '../policy-process/process-parser.ts';
 import { type CommandGovernor, findGovernor } from '../run/command-governor.ts';
 import type { McpInvocation } from './settings.ts';
 

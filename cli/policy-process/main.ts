@@ -4,7 +4,7 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { serialize } from 'node:v8';
 import { parsePolicyFiles } from '../policy/policy-yaml.ts';
-import type { ParseRequest } from './own-process.ts';
+import type { ParseRequest } from './process-parser.ts';
 
 const { files, age } = JSON.parse(readFileSync(0, 'utf8')) as ParseRequest;
 // V8 serialization is used because JSON cannot represent Infinity.

@@ -5,7 +5,7 @@ import type { Policy } from '../../core/policy/policy.ts';
 import type { UsageRow } from '../../sidecar/records/usage-totals.ts';
 import type { SidecarSettings } from '../../sidecar/settings/settings.ts';
 import type { Sidecar } from '../../sidecar/sidecar.ts';
-import type { BudgetFolder } from '../../sidecar/usage-store/kept-use.ts';
+import type { BudgetFolder } from '../../sidecar/usage-store/persistent-usage.ts';
 import { agentUrl, RUN_ID } from '../../wire/base-urls.ts';
 import { CALL_PORT, HEALTH_PORT } from '../../wire/ports.ts';
 import type { Terminal } from '../command/command.ts';

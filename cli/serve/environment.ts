@@ -4,8 +4,8 @@
 import { parseUpstreamUrl } from '../../runtime/name-parsers.ts';
 import { PROVIDERS } from '../../sidecar/protocol/providers.ts';
 import { addressOf, baseUrls, withLoopback } from '../../wire/base-urls.ts';
+import { knownEnvironments } from '../../wire/container-variables.ts';
 import { withoutNoticeSecrets } from '../../wire/notices/notice-settings.ts';
-import { knownEnvironments } from '../../wire/told-environment.ts';
 
 const BASE_URL_VARIABLES = PROVIDERS.flatMap(({ baseUrlVariables }) => baseUrlVariables);
 

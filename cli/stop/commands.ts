@@ -7,7 +7,7 @@ import { reportingProblems } from '../command/problem-command.ts';
 import { systemUser } from '../command/system-user.ts';
 import { LIST_FLAGS, liftStop, listStops, makeStop, type StopActor } from './stop-actions.ts';
 import { END_FLAGS, readEnd, readTarget, TARGET_FLAGS } from './stop-flags.ts';
-import { controlStops, machineStops } from './stop-keeper.ts';
+import { controlStops, machineStops } from './stop-store.ts';
 import { toTargetFlags } from './stop-words.ts';
 
 const PLACE = {

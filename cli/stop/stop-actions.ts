@@ -7,7 +7,7 @@ import { boolean } from '../../runtime/setting-parsers.ts';
 import type { SettingsOf } from '../../runtime/settings.ts';
 import { EXIT, type Terminal } from '../command/command.ts';
 import { tableLines } from '../terminal/table.ts';
-import type { StopStore } from './stop-keeper.ts';
+import type { StopStore } from './stop-store.ts';
 import { describeStop, describeTarget } from './stop-words.ts';
 
 export const LIST_FLAGS = {

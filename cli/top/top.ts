@@ -9,7 +9,7 @@ import type { TopView } from '../../sidecar/views/top-view.ts';
 import { type Command, EXIT, type Terminal } from '../command/command.ts';
 import { untilStopped } from '../command/stop-signal.ts';
 import { getView } from '../command/view-client.ts';
-import { controlHistory, sidecarHistory } from '../history/history-place.ts';
+import { controlHistory, sidecarHistory } from '../history/history-source.ts';
 import { fetchSpentToday, type SpentToday, withSpentToday } from '../history/spent-today.ts';
 import { takeScreen } from '../terminal/screen.ts';
 import { controlPlanePage } from './control-plane-page.ts';

@@ -6,8 +6,8 @@ import { NORMAL, type Priorities, weightUnder } from '../policy/priority.ts';
 import { isOnlyReported, toPausedRule, toShrunkRule } from './added-rules.ts';
 import { ApiKeys } from './api-keys.ts';
 import { Pace, type PaceBounds, type TargetSample, type Trouble } from './pace.ts';
-import { ProviderHeadroom } from './provider-room.ts';
-import { PriorityBackoff } from './right-of-way.ts';
+import { PriorityBackoff } from './priority-backoff.ts';
+import { ProviderHeadroom } from './provider-headroom.ts';
 import { TargetHealth } from './target-health.ts';
 
 /** The state of an adaptive limit for one upstream. */

@@ -2,7 +2,7 @@
 
 import type { Call } from '../call/call.ts';
 import type { CostVector } from '../call/unit.ts';
-import { isLow, type ProviderLimit } from './provider-room.ts';
+import { isLow, type ProviderLimit } from './provider-headroom.ts';
 import type { SentCall } from './target-health.ts';
 import type { TargetWatch } from './target-watch.ts';
 

@@ -9,9 +9,9 @@ import { type CountedTokens, wholeInputTokens } from '../call/counted-tokens.ts'
 import type { TokenEstimate } from '../call/token-estimate.ts';
 import type { Usage } from '../call/usage.ts';
 import { AnswerLengths, type LearnedLengths } from './answer-lengths.ts';
+import { ConversationLengths } from './conversation-lengths.ts';
 import type { InputFeatures } from './features.ts';
 import { InputModel } from './input-model.ts';
-import { ConversationLengths } from './kept-conversations.ts';
 import { leastInputTokens, mostBytesPerToken } from './known-tokens.ts';
 import { modelFamily } from './model-family.ts';
 import { COLD_UNSEEN_TOKENS, PairHistory } from './pair-history.ts';

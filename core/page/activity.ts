@@ -10,7 +10,7 @@ import { type NamedAgent, namespaceOfStop } from './causes.ts';
 import type { ActRow } from './page-api.ts';
 import type { PastActs, PolicyEdit } from './page-source.ts';
 import { describeAmount, describeTarget, describeTime, fromAuthor } from './sentences.ts';
-import { isTime, namespaceOfPolicy, sees, toTime, type ViewerContext } from './sight.ts';
+import { isTime, namespaceOfPolicy, sees, toTime, type ViewerContext } from './viewer-context.ts';
 
 /** An act, whose text is built only if it is shown. */
 type ActEntry = {

@@ -10,8 +10,8 @@ import type { AgentReply, AgentState, PartRow } from './page-api.ts';
 import type { PastActs } from './page-source.ts';
 import type { Scene } from './scene.ts';
 import { toDecisionSentence } from './sentences.ts';
-import { reaches, toNameKey, toTime } from './sight.ts';
 import { type Tally, toSpendRow } from './spend-table.ts';
+import { reaches, toNameKey, toTime } from './viewer-context.ts';
 
 const MAX_LINES = 50;
 const MAX_PARTS = 20;

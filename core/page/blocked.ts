@@ -19,7 +19,7 @@ import {
   toDeniedSentence,
   toStoppedSentence,
 } from './sentences.ts';
-import { reaches, toIso, type ViewerContext } from './sight.ts';
+import { reaches, toIso, type ViewerContext } from './viewer-context.ts';
 
 const NOTHING = { by: null, limit: null, since: null, until: null, answerBy: null, asks: null };
 

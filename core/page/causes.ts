@@ -10,7 +10,7 @@ import { activeAt, type StopAct } from '../stop/stop-act.ts';
 import type { AgentActivity, LimitedDecision } from './agent-activity.ts';
 import type { PageState } from './page-source.ts';
 import { countsAll, type ShownLimit, type ShownLimits, toSteps } from './shown-limits.ts';
-import { namespaceOfPolicy, reaches, sees, toNameKey, type ViewerContext } from './sight.ts';
+import { namespaceOfPolicy, reaches, sees, toNameKey, type ViewerContext } from './viewer-context.ts';
 
 export type NamedAgent = { readonly name: string; readonly namespace: string };
 

@@ -1,7 +1,7 @@
 // The days that the page shows, on the viewer's calendar.
 
 import type { Span } from '../history/usage-history.ts';
-import type { ZonedMoment } from './sight.ts';
+import type { ZonedMoment } from './viewer-context.ts';
 
 export type Day = Span & { readonly isWeekend: boolean };
 

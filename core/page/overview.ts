@@ -5,7 +5,7 @@ import type { Days } from './days.ts';
 import type { Forecast, Overview } from './page-api.ts';
 import type { Scene } from './scene.ts';
 import { countsAll, isCommon, type ShownLimit } from './shown-limits.ts';
-import { toTime } from './sight.ts';
+import { toTime } from './viewer-context.ts';
 
 /** The most lines of "Blocked now". */
 const MAX_LINES = 12;

@@ -1,7 +1,7 @@
 // The port through which the page reads state and acts. It is the same for one process and for a control plane.
 
 import type { Approval, PersonAnswer } from '../approval/approval.ts';
-import type { AnswerOutcome } from '../approval/approval-book.ts';
+import type { AnswerOutcome } from '../approval/approval-list.ts';
 import type { BudgetAct, BudgetRecord, BudgetResult } from '../extra/budget-act.ts';
 import type { BudgetSearch, FoundBudgets } from '../extra/budget-search.ts';
 import type { HistoryReader } from '../history/usage-history.ts';

@@ -5,8 +5,8 @@ import { type BlockCause, findCauses, limitOfDecision } from './causes.ts';
 import type { AgentState, LimitRow } from './page-api.ts';
 import type { PageState, SidecarCounts } from './page-source.ts';
 import { isCommon, ShownLimits, shareOf } from './shown-limits.ts';
-import { reaches, toNameKey, type ViewerContext } from './sight.ts';
 import type { UseTrend } from './use-trend.ts';
+import { reaches, toNameKey, type ViewerContext } from './viewer-context.ts';
 
 /** An agent counts as running for this long after its last call. */
 const RUNNING_MS = 5 * 60_000;

@@ -9,7 +9,7 @@ import type { Reason, Violation } from '../denial/denial.ts';
 import { UNIT_LABELS } from '../denial/unit-label.ts';
 import { type Stop, type StopTarget, TARGET_PARTS } from '../policy/stop-rule.ts';
 import type { LimitedDecision } from './agent-activity.ts';
-import type { ZonedMoment } from './sight.ts';
+import type { ZonedMoment } from './viewer-context.ts';
 
 /** The parts of a limit that sentences mention. */
 export type Allowance = Pick<Violation, 'unit' | 'quota' | 'windowSeconds'> & {

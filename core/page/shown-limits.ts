@@ -7,8 +7,8 @@ import type { KeyView } from '../view/limit-view.ts';
 import type { AgentActivity } from './agent-activity.ts';
 import type { LimitRow } from './page-api.ts';
 import type { PageState } from './page-source.ts';
-import { namespaceOfPolicy, reaches, sees, toIso, toNameKey, type ViewerContext } from './sight.ts';
 import { TREND_MS, type UseTrend } from './use-trend.ts';
+import { namespaceOfPolicy, reaches, sees, toIso, toNameKey, type ViewerContext } from './viewer-context.ts';
 
 export type ShownLimit = {
   readonly row: LimitRow;

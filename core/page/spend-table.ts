@@ -3,7 +3,7 @@
 import type { AgentState, Grouping, LimitRow, ORDERS, RowsReply, SpendRow } from './page-api.ts';
 import type { Scene } from './scene.ts';
 import { shareOf } from './shown-limits.ts';
-import { toNameKey } from './sight.ts';
+import { toNameKey } from './viewer-context.ts';
 
 export const PAGE_ROWS = 50;
 

@@ -3,9 +3,9 @@
 
 import { mix } from '../common/hash-string.ts';
 import { Conversation, type ConversationTurn } from './conversation.ts';
-import { UpstreamErrorRun } from './denial-run.ts';
 import { EXPLOSION_WINDOW_MS, type Explosion, Family } from './family.ts';
 import { RecentTable } from './recent-table.ts';
+import { UpstreamErrorRun } from './upstream-error-run.ts';
 
 export const RUNAWAY_RULES = ['nothing_new', 'hammering', 'explosion', 'ignored_wait'] as const;
 

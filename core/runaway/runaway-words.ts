@@ -3,9 +3,9 @@
 
 import { toTimestamp } from '../common/timestamp.ts';
 import { type Creep, HEAVY_TODAY } from './creep-watch.ts';
-import { HAMMERING_CALLS, HAMMERING_WINDOW_MS } from './denial-run.ts';
 import { EXPLOSION_WINDOW_MS } from './family.ts';
 import type { RunawayVerdict } from './runaway-rules.ts';
+import { HAMMERING_CALLS, HAMMERING_WINDOW_MS } from './upstream-error-run.ts';
 
 /** The note for the model. `tool` is the tool whose results repeat; undefined for several tools, and for messages. */
 export function toNote(calls: number, tool: string | undefined): string {

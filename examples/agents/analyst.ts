@@ -4,7 +4,7 @@
 
 import OpenAI from 'openai';
 import type { Job, Outcome } from '../governor/books.ts';
-import { PATIENCE_MS } from '../governor/story.ts';
+import { PATIENCE_MS } from '../governor/scenario.ts';
 import { post } from './post.ts';
 
 /**

@@ -10,7 +10,7 @@ import { type Cluster, type Sidecar, startCluster } from './cluster.ts';
 import { MODELS, TOOLS } from './limits.ts';
 import { call, type Demand, startLoad } from './load.ts';
 import { arrivalsOf, type Run, reportRun } from './report.ts';
-import { type Events, type Plan, playScenario } from './story.ts';
+import { type Events, type Plan, playScenario } from './scenario.ts';
 import { longestTravelMs, readAllowedTimes } from './travel.ts';
 
 const AGENTS = ['greedy', 'ann', 'ben', 'cem', 'dan', 'eva', 'fay', 'gus'];

@@ -1,7 +1,7 @@
 // The records of one run, from the mocks and the agents, and figures per second. None of the data comes from Flyball.
 
 import type { Query } from './database.ts';
-import type { Agent } from './story.ts';
+import type { Agent } from './scenario.ts';
 
 /** `shed`: Flyball denied or ended one of its calls. `late`: the agent gave up. `failed`: anything else. */
 export type Outcome = 'done' | 'shed' | 'late' | 'failed';

@@ -2,7 +2,7 @@
 
 import { type Books, billAt, jobsPerS, latencyMsOf, type Span, servedPerS } from './books.ts';
 import { SLOW_MS } from './findings.ts';
-import { type Agent, capacityOf, FRAUD, MEMES, PATIENCE_MS, type Phase } from './story.ts';
+import { type Agent, capacityOf, FRAUD, MEMES, PATIENCE_MS, type Phase } from './scenario.ts';
 
 export type Curve = {
   /** For the terminal, and for the report. */

@@ -3,7 +3,7 @@
 import { once } from 'node:events';
 import { createServer, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import { QUERY_MS, WORKERS } from './story.ts';
+import { QUERY_MS, WORKERS } from './scenario.ts';
 
 /** A finished query. `isServed`: the caller was still connected when the response was ready. */
 export type Query = { readonly cameMs: number; readonly leftMs: number; readonly isServed: boolean };

@@ -23,7 +23,7 @@ import {
   RECOVERED,
   RUSH,
   WEAK,
-} from './story.ts';
+} from './scenario.ts';
 
 /** A figure that could not be measured is NaN, for which `isMet` is false. */
 type Figure = {

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { startEtcd } from '../cluster/etcd.ts';
 import { FLYBALL, startMember } from '../cluster/member.ts';
-import type { Agent } from './story.ts';
+import type { Agent } from './scenario.ts';
 
 /** The policy file. */
 export const POLICIES = join(import.meta.dirname, 'policies.yaml');

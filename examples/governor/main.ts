@@ -14,8 +14,8 @@ import { findingsOf } from './findings.ts';
 import { POLICIES, startFlyball } from './flyball.ts';
 import { renderPage } from './page.ts';
 import { drawPicture, LAG_MS } from './picture.ts';
+import { END_MS, PHASES } from './scenario.ts';
 import { startStage } from './stage.ts';
-import { END_MS, PHASES } from './story.ts';
 
 const REPORT = join(import.meta.dirname, '../../.cache/demo-governor.html');
 

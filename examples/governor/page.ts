@@ -4,7 +4,7 @@ import { type Finding, isPassed, sumUp, toRows } from '../demo/verdict.ts';
 import type { Runs } from './books.ts';
 import { CURVES, type Curve } from './curves.ts';
 import { renderPlot, topOf } from './plot.ts';
-import { FRAUD, MEMES, PATIENCE_MS, PHASES } from './story.ts';
+import { FRAUD, MEMES, PATIENCE_MS, PHASES } from './scenario.ts';
 
 const STYLE = `
 :root { color-scheme: light dark; --paper: #fff; --ink: #1c2128; --faint: #57606a; --line: #d0d7de; --band: #f3f5f7;

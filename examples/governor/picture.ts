@@ -2,7 +2,7 @@
 
 import { type Runs, secondsOf } from './books.ts';
 import { CURVES } from './curves.ts';
-import { PATIENCE_MS } from './story.ts';
+import { PATIENCE_MS } from './scenario.ts';
 
 const BARS = ' ▁▂▃▄▅▆▇█';
 /** With these a line fits 80 columns. */

@@ -2,7 +2,7 @@
 
 import { type Books, secondsOf } from './books.ts';
 import type { Curve } from './curves.ts';
-import { END_MS, PHASES } from './story.ts';
+import { END_MS, PHASES } from './scenario.ts';
 
 const WIDTH = 520;
 const HEIGHT = 170;

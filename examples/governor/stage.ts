@@ -8,7 +8,7 @@ import { call, type Script, say } from '../provider/script/script.ts';
 import type { Bill, Books, Job } from './books.ts';
 import { startDatabase } from './database.ts';
 import type { Addresses, Flyball } from './flyball.ts';
-import { AGENTS, type Agent, LOOP, MEMES, type Phase, STOPPED } from './story.ts';
+import { AGENTS, type Agent, LOOP, MEMES, type Phase, STOPPED } from './scenario.ts';
 
 export type Stage = {
   /** The current records. Empty until the scenario begins. */

@@ -2,7 +2,7 @@
 
 import type { IncomingMessage, Server } from 'node:http';
 import { text } from 'node:stream/consumers';
-import type { AnswerOutcome } from '../../core/approval/approval-book.ts';
+import type { AnswerOutcome } from '../../core/approval/approval-list.ts';
 import type { Log } from '../../runtime/log.ts';
 import { createServer } from '../../runtime/node-http.ts';
 import type { ApprovalKeeper } from '../../wire/approvals/approval-keeper.ts';

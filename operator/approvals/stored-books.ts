@@ -4,7 +4,7 @@
 //   answers/001798222092000-3f9a1c2e07 one answer, by its time and request. Written once, together with its book.
 
 import type { Approval } from '../../core/approval/approval.ts';
-import { type ApprovalList, type ApprovalStep, withoutEnded } from '../../core/approval/approval-book.ts';
+import { type ApprovalList, type ApprovalStep, withoutEnded } from '../../core/approval/approval-list.ts';
 import { toExtraAmount } from '../../core/approval/budget-question.ts';
 import { parseApprovals } from '../../core/approval/parse-approval.ts';
 import type { ApprovalStore } from '../../wire/approvals/approval-keeper.ts';

@@ -10,6 +10,7 @@ import {
   type SidecarTarget,
   setVariables,
 } from './container-environment.ts';
+import { ContainerVariables } from './container-variables.ts';
 import type { InjectionSettings } from './injection-settings.ts';
 import { type JsonPatchOperation, pointer } from './json-patch.ts';
 import { type ProviderRoute, type RoutedContainer, takeKeys } from './key-custody.ts';
@@ -21,7 +22,6 @@ import { takeCas } from './private-cas.ts';
 import { joinAdditions } from './sidecar-additions.ts';
 import { SIDECAR, sidecarContainer, sidecarVolumes, webhookVariables } from './sidecar-container.ts';
 import { fitSidecar } from './sidecar-resources.ts';
-import { ContainerVariables } from './told-containers.ts';
 
 /** The pod annotation that lists which calls bypass the sidecar, and why. The status of policies reports it. */
 export const UNGOVERNED = 'flyball.dev/ungoverned';

@@ -3,7 +3,7 @@
 
 import { parseUpstreamUrl } from '../../runtime/name-parsers.ts';
 import type { ProviderAddress } from '../../wire/base-urls.ts';
-import { PROXY_VARIABLES } from '../../wire/told-environment.ts';
+import { PROXY_VARIABLES } from '../../wire/container-variables.ts';
 import type { Container, EnvSource, EnvVariable } from './pod.ts';
 
 /** The value of a variable, or a reference to it. */

@@ -19,7 +19,7 @@ import type { Cluster } from '../membership/cluster-layout.ts';
 import type { ControlMetrics } from '../metrics.ts';
 import type { ReplicaNotices } from '../notices/replica-notices.ts';
 import type { PublishedPolicies } from '../registry/registry-reader.ts';
-import type { QuarantineRecorder } from '../stops/quarantine-desk.ts';
+import type { QuarantineRecorder } from '../stops/quarantine-recorder.ts';
 import type { SharedTasks } from '../tasks/shared-tasks.ts';
 import { answerTaskRequest } from '../tasks/task-requests.ts';
 import { toOwnersMessage } from './owners-message.ts';

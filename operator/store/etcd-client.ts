@@ -2,7 +2,7 @@
 
 import { setTimeout as pause } from 'node:timers/promises';
 import { type CallOptions, InterceptingCall, status } from '@grpc/grpc-js';
-import { toConnectionError } from '../../runtime/grpc-words.ts';
+import { toConnectionError } from '../../runtime/grpc-connection-error.ts';
 import { toPrintable } from '../../runtime/printable.ts';
 import { Problem, type ProblemCode } from '../../runtime/problem.ts';
 import { type EtcdAccess, EtcdConnection } from './etcd-connection.ts';

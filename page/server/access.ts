@@ -2,7 +2,7 @@
 
 import type { IncomingMessage } from 'node:http';
 import type { SessionReply } from '../../core/page/page-api.ts';
-import type { NamespaceScope } from '../../core/page/sight.ts';
+import type { NamespaceScope } from '../../core/page/viewer-context.ts';
 
 export type { NamespaceScope };
 

@@ -2,7 +2,7 @@
 
 import type { PageSource } from '../../core/page/page-source.ts';
 import { describeTime, fromAuthor } from '../../core/page/sentences.ts';
-import { reaches, type ViewerContext } from '../../core/page/sight.ts';
+import { reaches, type ViewerContext } from '../../core/page/viewer-context.ts';
 import { Problem } from '../../runtime/problem.ts';
 
 /** `by` is the viewer's name as acts record it. */

@@ -2,13 +2,13 @@
 // Problem.
 
 import type { Approval } from '../../core/approval/approval.ts';
-import type { AnswerOutcome } from '../../core/approval/approval-book.ts';
+import type { AnswerOutcome } from '../../core/approval/approval-list.ts';
 import { toExtraAmount } from '../../core/approval/budget-question.ts';
 import { requestsOf } from '../../core/page/blocked.ts';
 import { namespaceOfRequest } from '../../core/page/causes.ts';
 import type { ActReply, AnswerRequest } from '../../core/page/page-api.ts';
 import { describeAmount } from '../../core/page/sentences.ts';
-import { reaches } from '../../core/page/sight.ts';
+import { reaches } from '../../core/page/viewer-context.ts';
 import { toAmountOf } from '../../core/policy/value/amount.ts';
 import { Problem } from '../../runtime/problem.ts';
 import { type Acting, checkRight, toLate } from './acting.ts';

@@ -8,7 +8,7 @@ import { describeKey } from '../../core/page/activity.ts';
 import type { ActReply } from '../../core/page/page-api.ts';
 import { describeAmount } from '../../core/page/sentences.ts';
 import type { ShownLimit } from '../../core/page/shown-limits.ts';
-import { namespaceOfPolicy } from '../../core/page/sight.ts';
+import { namespaceOfPolicy } from '../../core/page/viewer-context.ts';
 import { Problem, type ProblemCode } from '../../runtime/problem.ts';
 import { type Acting, checkRight } from './acting.ts';
 import { toUndoToken } from './undo-token.ts';

@@ -2,7 +2,7 @@
 
 import { readFile } from 'node:fs/promises';
 import { Problem } from '../../runtime/problem.ts';
-import { AsyncCache } from './kept-answers.ts';
+import { AsyncCache } from './async-cache.ts';
 import { type PageReply, withTag } from './page-reply.ts';
 
 const FILES: ReadonlyMap<string, readonly [name: string, type: string]> = new Map([

@@ -4,15 +4,14 @@ import type { IncomingMessage } from 'node:http';
 import type { ActReply, SessionReply } from '../../core/page/page-api.ts';
 import type { PageSource } from '../../core/page/page-source.ts';
 import { toPageAuthor } from '../../core/page/sentences.ts';
-import type { ViewerContext } from '../../core/page/sight.ts';
+import type { ViewerContext } from '../../core/page/viewer-context.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import { Problem } from '../../runtime/problem.ts';
 import type { PageAccess } from './access.ts';
 import type { Acting } from './acting.ts';
 import { answer, undoAnswers } from './answer-acts.ts';
+import { AsyncCache } from './async-cache.ts';
 import { allowMore, takeBack } from './budget-acts.ts';
-import { AsyncCache } from './kept-answers.ts';
-import { checkOrigin, readBody } from './own-request.ts';
 import {
   type Body,
   parseAgent,
@@ -26,6 +25,7 @@ import {
 } from './page-input.ts';
 import { type PageReply, toJsonReply, toProblemReply, toViewReply } from './page-reply.ts';
 import { cachedFor, keyOfContext, PageViews } from './page-views.ts';
+import { checkOrigin, readBody } from './same-origin-request.ts';
 import { resume, stop, undoStop } from './stop-acts.ts';
 import { parseUndoToken } from './undo-token.ts';
 

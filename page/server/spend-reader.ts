@@ -8,7 +8,6 @@ import type { AgentParts } from '../../core/page/agent-view.ts';
 import type { NamedAgent } from '../../core/page/causes.ts';
 import type { Days } from '../../core/page/days.ts';
 import type { Grouping } from '../../core/page/page-api.ts';
-import type { NamespaceScope } from '../../core/page/sight.ts';
 import {
   addPast,
   PAST_DAYS,
@@ -17,7 +16,8 @@ import {
   type Tally,
   toTallies,
 } from '../../core/page/spend-table.ts';
-import { AsyncCache, type Freshness } from './kept-answers.ts';
+import type { NamespaceScope } from '../../core/page/viewer-context.ts';
+import { AsyncCache, type Freshness } from './async-cache.ts';
 import { toId } from './page-input.ts';
 
 /** The most rows in each cache. A cached result weighs OVERHEAD more than its rows. */

@@ -3,7 +3,7 @@
 import { idOfTarget, namespaceOfStop } from '../../core/page/causes.ts';
 import type { ActReply } from '../../core/page/page-api.ts';
 import { describeTarget } from '../../core/page/sentences.ts';
-import { sees } from '../../core/page/sight.ts';
+import { sees } from '../../core/page/viewer-context.ts';
 import type { Stop } from '../../core/policy/stop-rule.ts';
 import { activeAt, type StopAct } from '../../core/stop/stop-act.ts';
 import { Problem } from '../../runtime/problem.ts';

@@ -1,6 +1,6 @@
 // Parses an upstream's response head for adaptive limits: the wait that it requests and its remaining quota.
 
-import type { ProviderLimit } from '../../core/adaptive/provider-room.ts';
+import type { ProviderLimit } from '../../core/adaptive/provider-headroom.ts';
 import type { TargetAnswer } from '../../core/adaptive/watched-call.ts';
 import { parseRetryAfterMs } from '../../runtime/retry-after.ts';
 import { type Fields, fieldValue } from '../http1/fields.ts';

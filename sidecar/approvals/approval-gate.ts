@@ -1,8 +1,8 @@
 // The gate that calls pass before the governor while any policy may ask a person for approval.
 
 import type { Question } from '../../core/approval/approval.ts';
+import { denyUnseen } from '../../core/approval/approval-denials.ts';
 import { type ApprovalRule, approvalRulesOf } from '../../core/approval/approval-rules.ts';
-import { denyUnseen } from '../../core/approval/approval-words.ts';
 import type { Call } from '../../core/call/call.ts';
 import type { DecideRequest } from '../../core/chain/decide-request.ts';
 import type { Preview } from '../../core/decide/decision.ts';

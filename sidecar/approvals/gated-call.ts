@@ -2,14 +2,14 @@
 // and about a budget after it has denied the call.
 
 import type { ApprovalVerdict, Question } from '../../core/approval/approval.ts';
-import type { ApprovalRule } from '../../core/approval/approval-rules.ts';
 import {
   type ApprovalSource,
   denyRejected,
   denyUnasked,
   denyUnseen,
   denyWaiting,
-} from '../../core/approval/approval-words.ts';
+} from '../../core/approval/approval-denials.ts';
+import type { ApprovalRule } from '../../core/approval/approval-rules.ts';
 import { toBudgetQuestion } from '../../core/approval/budget-question.ts';
 import type { Call } from '../../core/call/call.ts';
 import type { FinalDecision } from '../../core/decide/decision.ts';

@@ -12,7 +12,7 @@ import type { Governor } from '../call/governor.ts';
 import type { Metrics } from '../metrics.ts';
 import type { SidecarParts } from '../sidecar-parts.ts';
 import { ApprovalGate } from './approval-gate.ts';
-import { LocalApprovalStore } from './local-books.ts';
+import { LocalApprovalStore } from './local-approval-store.ts';
 
 type ApprovalsContext = Pick<KeeperParts, 'budgets'> & {
   readonly governor: Governor;

@@ -2,7 +2,7 @@
 
 import { randomUUID } from 'node:crypto';
 import type { ApprovalVerdict, Question } from '../../core/approval/approval.ts';
-import { MAX_OPEN } from '../../core/approval/approval-book.ts';
+import { MAX_OPEN } from '../../core/approval/approval-list.ts';
 import { type ApprovalService, subjectOf } from '../../wire/approvals/approval-keeper.ts';
 
 /** The interval for checking stops, deadlines and answers. */

@@ -1,7 +1,7 @@
 // Sends a sidecar's approval requests to the control plane. Any replica can store them.
 
 import type { ApprovalVerdict, Question } from '../../core/approval/approval.ts';
-import { MAX_OPEN } from '../../core/approval/approval-book.ts';
+import { MAX_OPEN } from '../../core/approval/approval-list.ts';
 import type { ApprovalReply } from '../../proto/gen/flyball/v1/approval_pb.ts';
 import { Problem } from '../../runtime/problem.ts';
 import { type ApprovalService, subjectOf } from '../../wire/approvals/approval-keeper.ts';

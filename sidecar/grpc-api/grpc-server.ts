@@ -16,7 +16,7 @@ import { Connections } from './connections.ts';
 import type { GrpcContext } from './grpc-context.ts';
 import { createHealthService } from './health-service.ts';
 import { createLimitsService } from './limits-service.ts';
-import { ReservationRegistry } from './reservation-book.ts';
+import { ReservationRegistry } from './reservation-registry.ts';
 import type { ReserveCall } from './reserve-call.ts';
 import { listenOnUnixSocket } from './unix-socket.ts';
 import { Watchers } from './watchers.ts';

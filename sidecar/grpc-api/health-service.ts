@@ -10,7 +10,7 @@ import {
   HealthCheckResponse_ServingStatus as Serving,
 } from '../../proto/gen/grpc/health/v1/health_pb.ts';
 import type { Handlers } from '../../wire/service-definition.ts';
-import { toGrpcError } from './answer.ts';
+import { toGrpcError } from './grpc-denial.ts';
 import type { Watchers } from './watchers.ts';
 
 /** The handlers for these services and for '', which means all of them. `isServing` is called for every response. */

@@ -28,11 +28,11 @@ import type { Handlers, Received } from '../../wire/service-definition.ts';
 import { identityInvalid, stopping } from '../call/denials.ts';
 import { deny } from '../call/deny.ts';
 import { MAX_HOLD_MS } from '../call/hold-bound.ts';
-import { type GrpcDenial, toGrpcDenial } from './answer.ts';
 import { toBackpressureMessage } from './backpressure-message.ts';
 import { agentProblemOf, readCall, readQuery, unreadCall } from './call-request.ts';
 import type { Connections } from './connections.ts';
 import { type FieldProblem, FieldProblems } from './field-problems.ts';
+import { type GrpcDenial, toGrpcDenial } from './grpc-denial.ts';
 import { checkUsage, type ReportedOutcome, toReportedUse } from './reported-use.ts';
 import {
   denialOf,
@@ -43,7 +43,7 @@ import {
   tooManyOpen,
   unknownReservation,
 } from './request-errors.ts';
-import { MAX_TTL_MS } from './reservation-book.ts';
+import { MAX_TTL_MS } from './reservation-registry.ts';
 import { ReserveCall, type ReserveContext, repeatableOf } from './reserve-call.ts';
 import { toStandingMessage } from './standing-message.ts';
 import type { Watchers } from './watchers.ts';

@@ -3,10 +3,10 @@
 import { status } from '@grpc/grpc-js';
 import type { Denial } from '../../core/denial/denial.ts';
 import { identityInvalid, malformed } from '../call/denials.ts';
-import { type GrpcDenial, toGrpcDenial, toGrpcError } from './answer.ts';
 import type { ReadCall } from './call-request.ts';
 import type { FieldProblem } from './field-problems.ts';
-import { MAX_OPEN, MAX_OPEN_PER_CONNECTION } from './reservation-book.ts';
+import { type GrpcDenial, toGrpcDenial, toGrpcError } from './grpc-denial.ts';
+import { MAX_OPEN, MAX_OPEN_PER_CONNECTION } from './reservation-registry.ts';
 
 /** The request's bytes are not the expected message. */
 export const NO_MESSAGE = malformed('The request is no such message: use the contracts of proto/flyball/v1.');

@@ -12,11 +12,11 @@ import type { RecordedDenial } from '../call/deny.ts';
 import { holdBoundMs, personWaitBoundMs } from '../call/hold-bound.ts';
 import type { OpenCall, OpenCalls } from '../call/open-calls.ts';
 import { PendingCall } from '../call/pending-call.ts';
-import { toGrpcDenial } from './answer.ts';
 import type { RequestedCall } from './call-request.ts';
 import type { GrpcContext } from './grpc-context.ts';
+import { toGrpcDenial } from './grpc-denial.ts';
 import type { GrpcConnection } from './reservation.ts';
-import type { ReservationRegistry } from './reservation-book.ts';
+import type { ReservationRegistry } from './reservation-registry.ts';
 import { toStandingMessage } from './standing-message.ts';
 
 /** The dependencies of a Reserve. */

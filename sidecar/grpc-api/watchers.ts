@@ -3,7 +3,7 @@
 
 import { type DescMessage, equals, type MessageShape } from '@bufbuild/protobuf';
 import { type ServerWritableStream, status } from '@grpc/grpc-js';
-import { toGrpcError } from './answer.ts';
+import { toGrpcError } from './grpc-denial.ts';
 
 /** The most concurrent readers. */
 export const MAX_WATCHERS = 32;

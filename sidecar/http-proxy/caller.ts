@@ -4,9 +4,9 @@ import { type Call, UNKNOWN, UNREADABLE_MODEL } from '../../core/call/call.ts';
 import { clientOfCall } from '../../wire/clients.ts';
 import type { CallRequest } from '../call/call-request.ts';
 import { holdBoundMs, MAX_HOLD_MS, personWaitBoundMs } from '../call/hold-bound.ts';
-import type { SubagentTree } from '../identity/families.ts';
 import { CLIENT_HEADER } from '../identity/header-roles.ts';
 import { agentOf, cleanId, userOf, type Workload } from '../identity/identity.ts';
+import type { SubagentTree } from '../identity/subagent-tree.ts';
 import type { CallFacts, Service } from '../protocol/protocol.ts';
 import { sessionOf } from '../protocol/session.ts';
 

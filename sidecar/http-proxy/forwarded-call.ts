@@ -5,7 +5,7 @@ import { actualOf } from '../../core/decide/settlement.ts';
 import type { AllowedCall } from '../call/allowed-call.ts';
 import type { MeteredModelCall } from '../meter/meter.ts';
 import type { MeteredTool } from '../meter/tool-meter.ts';
-import { chargeOf, type EndedCall } from './call-use.ts';
+import { chargeOf, type EndedCall } from './call-charge.ts';
 
 /** How the call ended. */
 export type CallEnd = Omit<EndedCall, 'metered' | 'ranMs' | 'outputCap'>;

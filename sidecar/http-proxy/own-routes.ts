@@ -7,7 +7,7 @@ import { fieldValue } from '../http1/fields.ts';
 import type { Messages, ResponseWriter } from '../http1/request-handler.ts';
 import { proveUser, type UserProof } from '../identity/prove-user.ts';
 import type { UserTokens } from '../identity/user-tokens.ts';
-import { sendResponse, toJsonResponse } from '../response/answer-sender.ts';
+import { sendResponse, toJsonResponse } from '../response/send-response.ts';
 import type { OwnTarget } from '../upstream/target.ts';
 import type { ViewQuery } from '../views/limits-view.ts';
 import type { OwnRoutes } from '../views/own-views.ts';

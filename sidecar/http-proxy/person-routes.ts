@@ -5,7 +5,7 @@ import type { PrivateRoutes } from '../../runtime/health-server.ts';
 import { fieldValue } from '../http1/fields.ts';
 import type { Messages } from '../http1/request-handler.ts';
 import { CODE_HEADER, type Confirmation, isConfirmed } from '../identity/confirmation.ts';
-import { sendResponse, toJsonResponse } from '../response/answer-sender.ts';
+import { sendResponse, toJsonResponse } from '../response/send-response.ts';
 
 /** `views` answer GET, `actions` POST. */
 export type PersonRoutes = PrivateRoutes & { readonly confirmation: Confirmation };

@@ -1,8 +1,8 @@
 // The dependencies that all requests through the HTTP proxy share.
 
 import type { CallContext } from '../call/call-context.ts';
-import type { SubagentTree } from '../identity/families.ts';
 import type { HeaderRoles } from '../identity/header-roles.ts';
+import type { SubagentTree } from '../identity/subagent-tree.ts';
 import type { UserTokens } from '../identity/user-tokens.ts';
 import type { Meter } from '../meter/meter.ts';
 import type { PriceLookup } from '../meter/price-lookup.ts';
@@ -12,7 +12,7 @@ import type { Upstream } from '../upstream/upstream.ts';
 import type { OwnRoutes } from '../views/own-views.ts';
 import type { BackgroundJobs } from './background-jobs.ts';
 import type { HeldBodies } from './held-bodies.ts';
-import type { Cancellation } from './mcp-ending.ts';
+import type { Cancellation } from './mcp-cancellation.ts';
 import type { PersonRoutes } from './person-routes.ts';
 import type { Redirects } from './redirects.ts';
 

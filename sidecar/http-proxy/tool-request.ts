@@ -10,7 +10,6 @@ import { inSlices, type Steps } from '../../runtime/slices.ts';
 import { malformed } from '../call/denials.ts';
 import type { Messages } from '../http1/request-handler.ts';
 import { MAX_KEYS, mayBeJson } from '../protocol/http/json-body.ts';
-import { HEADERS_DIFFER, LISTEN_LATER } from '../protocol/mcp/answer.ts';
 import { isUsualMcpPath } from '../protocol/mcp/endpoints.ts';
 import { acceptsEvents, contradictsBody, hasMcpHeader, resumesStream } from '../protocol/mcp/headers.ts';
 import { toLimitsResponse } from '../protocol/mcp/limits-resource.ts';
@@ -24,6 +23,7 @@ import {
   readMcp,
 } from '../protocol/mcp/message.ts';
 import type { MessageEdit } from '../protocol/mcp/message-stream.ts';
+import { HEADERS_DIFFER, LISTEN_LATER } from '../protocol/mcp/own-responses.ts';
 import { editLists, isMcpResult } from '../protocol/mcp/results.ts';
 import type { CallFacts, HttpResponse } from '../protocol/protocol.ts';
 import type { UpstreamTarget } from '../upstream/target.ts';

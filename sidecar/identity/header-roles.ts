@@ -2,7 +2,7 @@
 
 import type { Service } from '../protocol/protocol.ts';
 import { IN_BODY } from '../protocol/providers.ts';
-import { SUBAGENT_HEADERS } from './families.ts';
+import { SUBAGENT_HEADERS } from './subagent-tree.ts';
 
 /**
  * What happens to a header by its name; all others are forwarded.

@@ -5,7 +5,7 @@ import type { Clock } from '../../runtime/clock.ts';
 import type { Log } from '../../runtime/log.ts';
 import type { PodTraffic } from '../../wire/pod-traffic.ts';
 import type { Metrics } from '../metrics.ts';
-import { AddressMatcher, type DnsResolver } from './address-book.ts';
+import { AddressMatcher, type DnsResolver } from './address-matcher.ts';
 import type { PodRoutes } from './destinations.ts';
 import type { TcpEndpoint } from './endpoint.ts';
 import { ForeignConnections, type ForeignOptions } from './foreign-connections.ts';

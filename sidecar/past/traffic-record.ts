@@ -7,7 +7,7 @@ import type { Clock } from '../../runtime/clock.ts';
 import type { Log } from '../../runtime/log.ts';
 import { PAST_MEMORY_MS, type PodTraffic, type Sighting } from '../../wire/pod-traffic.ts';
 import { KeptFile } from '../state-file/kept-file.ts';
-import type { JudgedSighting } from './address-book.ts';
+import type { JudgedSighting } from './address-matcher.ts';
 
 const FILE = 'pod-traffic.json';
 

@@ -11,10 +11,10 @@ import {
 } from '../../core/denial/denial.ts';
 import { DENY_CLASS_RULES, executedOf, mayCarry, REASON_RULES } from '../../core/denial/deny-class.ts';
 import { toMessage } from '../../core/denial/message.ts';
-import * as anthropic from './anthropic/answer.ts';
-import * as gemini from './gemini/answer.ts';
-import * as http from './http/answer.ts';
-import * as openai from './openai/answer.ts';
+import * as anthropic from './anthropic/denial-response.ts';
+import * as gemini from './gemini/denial-response.ts';
+import * as http from './http/denial-response.ts';
+import * as openai from './openai/denial-response.ts';
 import type { DenialContext, HttpResponse } from './protocol.ts';
 
 const WHEN: Readonly<Record<DenyClass, string>> = {

@@ -15,7 +15,7 @@ import type { Metrics } from '../metrics.ts';
 import { CallHistory } from './call-history.ts';
 import { CallRecorder, type LimitedCall, type RecorderContext } from './call-recorder.ts';
 import { createDecisionLogger, type DecisionLogger, type LogEntry } from './decision-log.ts';
-import { type HistoryStorage, startHistorySaver } from './kept-history.ts';
+import { type HistoryStorage, startHistorySaver } from './history-saver.ts';
 import { type UsageRow, UsageTotals } from './usage-totals.ts';
 
 const REMEMBERED_DECISIONS = 10_000;

@@ -4,7 +4,7 @@ import { type Fields, fieldValue } from '../http1/fields.ts';
 import type { ResponseWriter } from '../http1/request-handler.ts';
 import { toCoding } from '../protocol/content-encoding.ts';
 import type { HttpResponse } from '../protocol/protocol.ts';
-import { sendResponse } from './answer-sender.ts';
+import { sendResponse } from './send-response.ts';
 
 const LINE_FEED = 0x0a;
 const CARRIAGE_RETURN = 0x0d;

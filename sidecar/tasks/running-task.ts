@@ -5,8 +5,8 @@ import { end, isOpen, type ResultHead, renew, type Task } from '../../core/task/
 import type { StoredTask } from '../../core/task/task-store.ts';
 import { fieldValue } from '../http1/fields.ts';
 import type { Messages, ResponseWriter, WholeResponse } from '../http1/request-handler.ts';
-import { sendResponse } from '../response/answer-sender.ts';
-import type { BufferedResponse } from './kept-response.ts';
+import { sendResponse } from '../response/send-response.ts';
+import type { BufferedResponse } from './buffered-response.ts';
 import type { TaskRecords } from './store/task-records.ts';
 import { TaskCall, type TaskCallContext } from './task-call.ts';
 import type { TaskOutcome } from './task-request.ts';

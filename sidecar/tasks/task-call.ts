@@ -6,7 +6,7 @@ import type { OpenState } from '../../core/task/task.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import { IncomingBody } from '../http1/incoming-body.ts';
 import type { Messages } from '../http1/request-handler.ts';
-import { BufferedResponse, type MemoryBudget, type ResponseListener } from './kept-response.ts';
+import { BufferedResponse, type MemoryBudget, type ResponseListener } from './buffered-response.ts';
 import type { SendRequest, StartCall, StartedCall, TaskOutcome, TaskRequest } from './task-request.ts';
 
 export type TaskCallContext = {

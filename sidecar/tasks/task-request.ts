@@ -6,7 +6,7 @@ import type { Task, TaskEnding, TaskPlan } from '../../core/task/task.ts';
 import type { RequestHead } from '../http1/head.ts';
 import type { Messages, ResponseWriter, WholeResponse } from '../http1/request-handler.ts';
 import type { HttpResponse } from '../protocol/protocol.ts';
-import type { BufferedResponse } from './kept-response.ts';
+import type { BufferedResponse } from './buffered-response.ts';
 
 /** The outcome of a task. Without `response` there is no result. */
 export type TaskOutcome = Omit<TaskEnding, 'result'> & { readonly response?: WholeResponse };

@@ -3,7 +3,7 @@
 import type { Log } from '../../runtime/log.ts';
 import { Problem } from '../../runtime/problem.ts';
 import { disguiseProblem, providerOf } from '../../wire/base-urls.ts';
-import { knownEnvironments, PROXY_VARIABLES } from '../../wire/told-environment.ts';
+import { knownEnvironments, PROXY_VARIABLES } from '../../wire/container-variables.ts';
 import { OTHER_SERVICE, type Provider } from '../protocol/providers.ts';
 import type { SidecarSettings } from '../settings/settings.ts';
 import { KeyedDispatcher } from './keyed-dispatcher.ts';

@@ -19,7 +19,7 @@ import type { Governor } from '../call/governor.ts';
 import type { Metrics } from '../metrics.ts';
 import { parseJson } from '../protocol/json/json.ts';
 import { appendBudgetHistory } from './budget-history.ts';
-import type { PersistentUsage } from './kept-use.ts';
+import type { PersistentUsage } from './persistent-usage.ts';
 
 export type OwnBudgetsOptions = {
   readonly governor: Pick<Governor, 'changeBudget' | 'rules' | 'bucketNamesOf'>;

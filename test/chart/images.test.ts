@@ -6,7 +6,7 @@ import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { expect, it, onTestFinished } from 'vitest';
 import { parse } from 'yaml';
-import { INSTALL } from '../../cli/doctor/parts.ts';
+import { INSTALL } from '../../cli/doctor/components.ts';
 import { scriptOf } from '../../e2e/manual.ts';
 import { APP_START } from '../../scripts/image/app-layer.ts';
 import { writeImage } from '../../scripts/image/oci-image.ts';

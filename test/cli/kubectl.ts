@@ -1,7 +1,7 @@
 // A kubectl whose cluster has one operator pod, which is a replica on this machine.
 
 import { chmodSync } from 'node:fs';
-import { OPERATOR_PORTS } from '../../cli/doctor/parts.ts';
+import { OPERATOR_PORTS } from '../../cli/doctor/components.ts';
 import { createFolder, type Folder } from '../folder.ts';
 import { operatorOf, ownPod } from './doctor/healthy-cluster.ts';
 

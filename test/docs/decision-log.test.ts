@@ -6,7 +6,7 @@ import type { ModelChange } from '../../core/decide/cheaper-models.ts';
 import { DECISION_OUTCOMES, SETTLE_OUTCOMES } from '../../sidecar/outcomes.ts';
 import { LogFormat } from '../../sidecar/records/log-format.ts';
 import { type DecisionRecord, parseLogLine, type SettlementRecord } from '../../sidecar/records/log-line.ts';
-import { CALL, DENIAL, decisionOf, settlementOf, VIOLATION } from '../sidecar/records/ledger-samples.ts';
+import { CALL, DENIAL, decisionOf, settlementOf, VIOLATION } from '../sidecar/records/log-samples.ts';
 
 const PAGE = readFileSync(new URL('../../docs/decision-log.md', import.meta.url), 'utf8');
 const ID = '01MASJDKQXPNC96JYJ00000000';

@@ -4,7 +4,7 @@ import { parseAllDocuments } from 'yaml';
 import { parsePolicies } from '../../core/policy/parse.ts';
 import { planPolicySet } from '../../core/policy/plan.ts';
 import { CALLS_PER_S } from '../../examples/crowd/findings.ts';
-import { FRAUD, MEMES } from '../../examples/governor/story.ts';
+import { FRAUD, MEMES } from '../../examples/governor/scenario.ts';
 
 function parse(demo: string) {
   const text = readFileSync(new URL(`../../examples/${demo}/policies.yaml`, import.meta.url), 'utf8');

@@ -3,7 +3,7 @@
 import type { PolicySource } from '../../core/policy/policy-source.ts';
 import type { ControlView } from '../../operator/control-view.ts';
 import type { SharesView } from '../../operator/shares-view.ts';
-import { type AccessSettings, FileAccess } from '../../operator/sidecars/control-access.ts';
+import { type AccessSettings, FileAccess } from '../../operator/sidecars/file-access.ts';
 import type { SidecarAccess } from '../../operator/sidecars/sidecar-access.ts';
 import { type ReplicaSettings, type RunningReplica, startReplica } from '../../operator/start-replica.ts';
 import { MemoryKeys } from '../../operator/store/memory-keys.ts';

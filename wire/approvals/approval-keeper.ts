@@ -11,7 +11,7 @@ import {
   consult,
   giveBack,
   withoutEnded,
-} from '../../core/approval/approval-book.ts';
+} from '../../core/approval/approval-list.ts';
 import { describeBudget, toExtraAmount } from '../../core/approval/budget-question.ts';
 import { type BudgetAct, type BudgetResult, isDone } from '../../core/extra/budget-act.ts';
 import { namespaceOfRule } from '../../core/policy/plan.ts';

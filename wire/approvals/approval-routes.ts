@@ -2,7 +2,7 @@
 // port.
 
 import type { PersonAnswer } from '../../core/approval/approval.ts';
-import type { AnswerOutcome } from '../../core/approval/approval-book.ts';
+import type { AnswerOutcome } from '../../core/approval/approval-list.ts';
 import type { PrivateRoutes } from '../../runtime/health-server.ts';
 import { toPrintable } from '../../runtime/printable.ts';
 import type { ApprovalKeeper } from './approval-keeper.ts';

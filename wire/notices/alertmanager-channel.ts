@@ -1,8 +1,8 @@
 // Sends notices as alerts to API v2 of Alertmanager. Alertmanager deduplicates alerts and loses them on a restart. So
 // every process sends all its active alerts periodically.
 
+import type { NoticeChanges } from '../../core/notice/active-notices.ts';
 import { NOTICE_KINDS, type Notice, subjectOf } from '../../core/notice/notice.ts';
-import type { NoticeChanges } from '../../core/notice/notice-board.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import { toPrintable } from '../../runtime/printable.ts';
 import { digestOf } from '../digest.ts';

@@ -1,7 +1,7 @@
 // The interface that delivers notices to one receiver, and the fields that all formats share.
 
+import type { NoticeChanges } from '../../core/notice/active-notices.ts';
 import { eventOf, type Notice } from '../../core/notice/notice.ts';
-import type { NoticeChanges } from '../../core/notice/notice-board.ts';
 import { digestOf } from '../digest.ts';
 
 export interface Channel {

@@ -1,9 +1,9 @@
 // Polls the notices of a process and sends the changes to every receiver. No call waits for it.
 
 import { once } from 'node:events';
+import { ActiveNotices } from '../../core/notice/active-notices.ts';
 import { type BudgetContext, toBudgetNotices } from '../../core/notice/budget-notices.ts';
 import type { Notice } from '../../core/notice/notice.ts';
-import { ActiveNotices } from '../../core/notice/notice-board.ts';
 import { RunawayNotices, type RunawayReport } from '../../core/notice/runaway-notices.ts';
 import { toStopNotices } from '../../core/notice/stop-notices.ts';
 import type { StopAct } from '../../core/stop/stop-act.ts';

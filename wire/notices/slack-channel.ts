@@ -1,7 +1,7 @@
 // Sends notices to a Slack-compatible webhook: each once, in order, one per second.
 
+import type { NoticeChanges } from '../../core/notice/active-notices.ts';
 import type { Notice } from '../../core/notice/notice.ts';
-import type { NoticeChanges } from '../../core/notice/notice-board.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import { toPrintable } from '../../runtime/printable.ts';
 import { digestOf } from '../digest.ts';

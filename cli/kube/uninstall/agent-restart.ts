@@ -2,7 +2,7 @@
 
 import { setTimeout as pause } from 'node:timers/promises';
 import { Problem, toProblem } from '../../../runtime/problem.ts';
-import { livePods, workloadOf } from '../../doctor/parts.ts';
+import { livePods, workloadOf } from '../../doctor/components.ts';
 import type { PodResource } from '../../doctor/resources.ts';
 import type { Kubectl } from '../kubectl.ts';
 import type { Restart } from './removal-plan.ts';

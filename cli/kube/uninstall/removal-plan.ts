@@ -5,7 +5,7 @@ import { POD_KEYS } from '../../../operator/inject/pod-keys.ts';
 import { SIDECAR } from '../../../operator/inject/sidecar-container.ts';
 import type { Resource } from '../../../operator/kube/api/resource.ts';
 import { Problem } from '../../../runtime/problem.ts';
-import { byWorkload, governedPods, isOurs, operatorsOf, type PodGroup } from '../../doctor/parts.ts';
+import { byWorkload, governedPods, isOurs, operatorsOf, type PodGroup } from '../../doctor/components.ts';
 import type {
   LabelledResource,
   PodResource,

@@ -3,7 +3,7 @@
 import { mapOf } from '../../../core/common/plain-value.ts';
 import type { Resource } from '../../../operator/kube/api/resource.ts';
 import { toUninstalledStatus } from '../../../operator/kube/status/uninstalled-status.ts';
-import { countPods } from '../../doctor/parts.ts';
+import { countPods } from '../../doctor/components.ts';
 import { wordsOf } from '../../doctor/policy-words.ts';
 import type { Kubectl } from '../kubectl.ts';
 import { restartAgents } from './agent-restart.ts';

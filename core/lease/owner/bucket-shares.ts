@@ -9,7 +9,8 @@ import {
   UNREPORTED_FRACTION,
 } from '../protocol/share-messages.ts';
 import { refilledIn, type SharedLimit } from '../protocol/shared-limit.ts';
-import { AllowancesInUse, NO_ALLOWANCES_IN_USE } from './fallback-parts.ts';
+import { AllowanceTable } from './allowance-table.ts';
+import { AllowancesInUse, NO_ALLOWANCES_IN_USE } from './allowances-in-use.ts';
 import { type FreeUnits, NOTHING_ELSEWHERE } from './free-units.ts';
 import { Headroom } from './headroom.ts';
 import { Inheritance } from './inheritance.ts';
@@ -23,7 +24,6 @@ import {
 import { FEW_SIDECARS, type LimitShares } from './limit-shares.ts';
 import { OldLeases } from './old-leases.ts';
 import type { PartySources } from './parties.ts';
-import { AllowanceTable } from './rate-parts.ts';
 import { memoryMsOf, RecentUse } from './recent-use.ts';
 import { heldBeside } from './share-size.ts';
 

@@ -8,9 +8,9 @@ import type { Slot } from '../../bucket/bucket-shape.ts';
 import type { DeciderTables } from '../../decide/owner-buckets.ts';
 import type { BucketPart } from '../protocol/old-lease-messages.ts';
 import type { SharedLimit } from '../protocol/shared-limit.ts';
-import type { AllowancesInUse } from './fallback-parts.ts';
+import { ROUNDING } from './allowance-table.ts';
+import type { AllowancesInUse } from './allowances-in-use.ts';
 import type { LimitShares } from './limit-shares.ts';
-import { ROUNDING } from './rate-parts.ts';
 
 /** The units and rate that are outside the owner's bucket. */
 export type Elsewhere = {

@@ -5,10 +5,10 @@
 import type { Call } from '../../call/call.ts';
 import type { ShareReport } from '../protocol/share-messages.ts';
 import type { SharedLimit } from '../protocol/shared-limit.ts';
+import { type AllowanceTable, HALF } from './allowance-table.ts';
 import type { FreeUnits } from './free-units.ts';
 import { FEW_SIDECARS, type LimitShares } from './limit-shares.ts';
 import { Parties, type PartySources, type RecentUnits } from './parties.ts';
-import { type AllowanceTable, HALF } from './rate-parts.ts';
 import { Recall, recalledUpTo } from './recall.ts';
 import { memoryMsOf, RecentUse } from './recent-use.ts';
 import { deniedMs, keptForOthers, leasable } from './share-size.ts';

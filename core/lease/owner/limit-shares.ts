@@ -17,8 +17,8 @@ import {
   type SharedLimit,
   toSharedLimit,
 } from '../protocol/shared-limit.ts';
+import { AllowanceTable, HALF, ROUNDING } from './allowance-table.ts';
 import { FadingSum } from './fading-sum.ts';
-import { AllowanceTable, HALF, ROUNDING } from './rate-parts.ts';
 
 /** Work that costs a message or a step per sidecar is done for at most this many sidecars. */
 export const FEW_SIDECARS = 32;

@@ -18,10 +18,10 @@ import type {
 } from '../protocol/share-messages.ts';
 import { toWholeCall } from '../protocol/shared-call.ts';
 import { IDLE_GOOD_MS, isLeasable } from '../protocol/shared-limit.ts';
+import { HALF } from './allowance-table.ts';
 import { BucketShares, type Holding, type SidecarDeath } from './bucket-shares.ts';
 import { FreeUnits, NOTHING_ELSEWHERE } from './free-units.ts';
 import { LimitShares } from './limit-shares.ts';
-import { HALF } from './rate-parts.ts';
 import { SLOW_RECALL_MS } from './recall.ts';
 import type { Takeover } from './takeover.ts';
 

@@ -6,7 +6,7 @@ import { keyOf } from '../../key/key.ts';
 import type { LimitRule } from '../../policy/plan.ts';
 import { type SharedCall, toWholeCall } from '../protocol/shared-call.ts';
 import type { SharedLimit } from '../protocol/shared-limit.ts';
-import type { KeptAllowance } from './held-part.ts';
+import type { KeptAllowance } from './fallback-allowance.ts';
 
 /** The fractions that are saved: of an allowance, of a slow limit's units, and of a lightly used fast limit's units. */
 const KEPT_FRACTION = 0.8;

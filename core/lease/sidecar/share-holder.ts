@@ -11,7 +11,7 @@ import type { LimitRule } from '../../policy/plan.ts';
 import { REPORT_BOUNDS, type ReserveRequest, textLengthOf } from '../protocol/reserve-messages.ts';
 import type { BucketOfCall, ShareAnswers, ShareReport, ShareReports } from '../protocol/share-messages.ts';
 import { toSharedCall } from '../protocol/shared-call.ts';
-import { EqualAllowance, type KeptEqualAllowance } from './equal-part.ts';
+import { EqualAllowance, type KeptEqualAllowance } from './equal-allowance.ts';
 import { callFor, type KeptShare, type Self } from './kept-share.ts';
 import { Share, type ShareContext } from './share.ts';
 

@@ -14,11 +14,11 @@ import {
   UNREPORTED_FRACTION,
 } from '../protocol/share-messages.ts';
 import { toWholeCall } from '../protocol/shared-call.ts';
-import type { EqualAllowance } from './equal-part.ts';
-import { FallbackAllowance, IDLE_MS } from './held-part.ts';
+import type { EqualAllowance } from './equal-allowance.ts';
+import { FallbackAllowance, IDLE_MS } from './fallback-allowance.ts';
 import { aheadOf, bucketOf, isTooLittle, isTooMuch, type KeptShare, type ShareState } from './kept-share.ts';
 import { ShareTotals } from './share-totals.ts';
-import { SidecarTurn } from './turn.ts';
+import { SidecarTurn } from './sidecar-turn.ts';
 
 /** Spent units are reported after this time at the latest. */
 const REPORT_MS = 1_000;

@@ -8,7 +8,7 @@ import type { Log } from '../../../runtime/log.ts';
 import { type ApiClient, undefinedIfAbsent } from '../api/api-client.ts';
 import type { OperatorSettings } from '../operator-settings.ts';
 import type { PolicyResource } from '../policies/policy-resource.ts';
-import { applyStatus } from '../status/status-apply.ts';
+import { applyStatus } from '../status/apply-status.ts';
 import { toUninstalledStatus } from '../status/uninstalled-status.ts';
 import type { AdmissionRequest, AdmissionResult } from './admission-server.ts';
 

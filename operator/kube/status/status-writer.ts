@@ -10,8 +10,8 @@ import type { ApiClient } from '../api/api-client.ts';
 import type { Events } from '../api/events.ts';
 import { conditionOf, type Resource } from '../api/resource.ts';
 import type { PolicyResource } from '../policies/policy-resource.ts';
+import { applyStatus } from './apply-status.ts';
 import { type ClusterView, type PolicyStatus, toPolicyStatus } from './policy-status.ts';
-import { applyStatus } from './status-apply.ts';
 import { UNINSTALLED } from './uninstalled-status.ts';
 
 export type StatusWriterOptions = {

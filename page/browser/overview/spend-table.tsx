@@ -11,7 +11,7 @@ import {
 } from '../../../core/page/page-api.ts';
 import { go } from '../data/address.ts';
 import { nowMs } from '../data/clock.ts';
-import { useStableOrder } from '../data/places.ts';
+import { useStableOrder } from '../data/stable-order.ts';
 import { LimitUse, Spark, Usd } from '../parts/figures.tsx';
 import { AgentLink, Link, Name } from '../parts/link.tsx';
 import { counted, percent, whole } from '../words/amounts.ts';

@@ -5,7 +5,7 @@ import { MoreButton } from '../acts/buttons.tsx';
 import { address } from '../data/address.ts';
 import { nowMs } from '../data/clock.ts';
 import { usePages } from '../data/pages.ts';
-import { useStableOrder } from '../data/places.ts';
+import { useStableOrder } from '../data/stable-order.ts';
 import { LimitName, LimitUse } from '../parts/figures.tsx';
 import { Name } from '../parts/link.tsx';
 import { Note } from '../parts/note.tsx';

@@ -9,7 +9,7 @@ import {
   type HelloSchema,
   type Welcome,
 } from '../../../proto/gen/flyball/v1/control_service_pb.ts';
-import { toConnectionError } from '../../../runtime/grpc-words.ts';
+import { toConnectionError } from '../../../runtime/grpc-connection-error.ts';
 import { Problem, toProblem } from '../../../runtime/problem.ts';
 import { MAX_RESPONSE_BYTES } from '../../../wire/policies-message.ts';
 import { type Received, toDefinition } from '../../../wire/service-definition.ts';

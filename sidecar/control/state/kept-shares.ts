@@ -12,7 +12,7 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { isMap } from '../../../core/common/plain-value.ts';
-import type { KeptEqualAllowance } from '../../../core/lease/sidecar/equal-part.ts';
+import type { KeptEqualAllowance } from '../../../core/lease/sidecar/equal-allowance.ts';
 import type { KeptShare } from '../../../core/lease/sidecar/kept-share.ts';
 import type { KeptShares } from '../../../core/lease/sidecar/share-holder.ts';
 import type { Log } from '../../../runtime/log.ts';

@@ -1,7 +1,7 @@
 // The `Protocol` of the Anthropic API.
 
 import type { Protocol } from '../protocol.ts';
-import { toDenialResponse } from './answer.ts';
+import { toDenialResponse } from './denial-response.ts';
 import { route } from './route.ts';
 
 export const anthropic: Protocol = { route, toDenialResponse };

@@ -1,8 +1,8 @@
 // Serves an agent's limits as a resource of every MCP server that it uses.
 
 import type { HttpResponse } from '../protocol.ts';
-import { toResultResponse } from './answer.ts';
 import type { McpBody } from './message.ts';
+import { toResultResponse } from './own-responses.ts';
 
 /** The entry in `resources/list`. */
 export const LIMITS_RESOURCE = {

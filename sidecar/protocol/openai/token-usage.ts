@@ -6,7 +6,7 @@ import { readFieldsIfObject } from '../json/json-fields.ts';
 import { JsonKeyTable } from '../json/json-keys.ts';
 import type { JsonScan } from '../json/json-scan.ts';
 import { readTokens } from '../token-count.ts';
-import { laterUsage, type UsageCollector } from '../usage-report.ts';
+import { laterUsage, type UsageCollector } from '../usage-collector.ts';
 
 const DETAIL_KEYS = new JsonKeyTable(['cached_tokens', 'cache_write_tokens', 'reasoning_tokens']);
 const USAGE_KEYS = new JsonKeyTable([

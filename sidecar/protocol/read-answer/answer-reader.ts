@@ -6,7 +6,7 @@ import { JsonScan } from '../json/json-scan.ts';
 import { decodeString, isEscaped, MALFORMED, stringEnd } from '../json/json-tokens.ts';
 import type { AnswerEnd, JobState, UsageReader } from '../protocol.ts';
 import { servedUsage } from '../served-usage.ts';
-import type { ReportPart, UsageCollector } from '../usage-report.ts';
+import type { ReportPart, UsageCollector } from '../usage-collector.ts';
 import {
   type AnswerShape,
   createWords,

@@ -2,7 +2,7 @@
 
 import { JsonKeyTable } from '../json/json-keys.ts';
 import type { JsonScan, JsonVisitor } from '../json/json-scan.ts';
-import type { ReportPart, UsageCollector } from '../usage-report.ts';
+import type { ReportPart, UsageCollector } from '../usage-collector.ts';
 
 const QUOTE = 0x22;
 const OPEN_ARRAY = 0x5b;

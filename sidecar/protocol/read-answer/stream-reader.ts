@@ -6,7 +6,7 @@ import { spaceEnd, startsWith } from '../json/json-tokens.ts';
 import type { KeySearch } from '../json/key-search.ts';
 import type { AnswerEnd, JobState, UsageReader } from '../protocol.ts';
 import { type Served, servedUsage } from '../served-usage.ts';
-import type { UsageCollector } from '../usage-report.ts';
+import type { UsageCollector } from '../usage-collector.ts';
 import { AnswerReader, toJobState } from './answer-reader.ts';
 import { type AnswerFields, type AnswerShape, hasFailed, readAnswer, type Searches } from './answer-shape.ts';
 import { OutputMeter } from './output-meter.ts';

@@ -2,7 +2,7 @@
 // parsed.
 
 import { crc32 } from 'node:zlib';
-import { isApprovalWait } from '../../../core/approval/approval-words.ts';
+import { isApprovalWait } from '../../../core/approval/approval-denials.ts';
 import type { ConversationTurn, NewItem } from '../../../core/runaway/conversation.ts';
 import { fingerprintOf } from '../../../core/runaway/fingerprint.ts';
 import type { Steps } from '../../../runtime/slices.ts';

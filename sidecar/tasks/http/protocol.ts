@@ -10,7 +10,7 @@ import { cleanId } from '../../identity/identity.ts';
 import { toolNamesOf } from '../../protocol/http/tool-names.ts';
 import { hasMcpHeader } from '../../protocol/mcp/headers.ts';
 import type { HttpResponse } from '../../protocol/protocol.ts';
-import { toJsonResponse } from '../../response/answer-sender.ts';
+import { toJsonResponse } from '../../response/send-response.ts';
 import {
   MAX_REQUEST_BYTES,
   type TaskProtocol,

@@ -5,7 +5,7 @@ import { Problem } from '../../../runtime/problem.ts';
 import { NO_BYTES } from '../../http1/body-piece.ts';
 import { fieldValue } from '../../http1/fields.ts';
 import type { Messages } from '../../http1/request-handler.ts';
-import { sendResponse, toJsonResponse } from '../../response/answer-sender.ts';
+import { sendResponse, toJsonResponse } from '../../response/send-response.ts';
 import { TaskProblem } from '../task-problem.ts';
 import { parsePrefer } from './prefer.ts';
 import { TASKS_PATH, type TaskView, toPollHeaders, toView, type ViewContext } from './task-answers.ts';

@@ -5,7 +5,7 @@ import type { WholeResponse } from '../../http1/request-handler.ts';
 import { decodeAnswer, toCoding } from '../../protocol/content-encoding.ts';
 import { readJson } from '../../protocol/http/json-body.ts';
 import type { McpId } from '../../protocol/mcp/message.ts';
-import { MAX_RESULT_BYTES } from '../kept-response.ts';
+import { MAX_RESULT_BYTES } from '../buffered-response.ts';
 import { toNotTaken } from '../task-protocol.ts';
 import type { TaskOutcome } from '../task-request.ts';
 import { isEventStream, isResponseTo, readMessages } from './event-cursor.ts';

@@ -9,7 +9,7 @@ import { readJson } from '../../protocol/http/json-body.ts';
 import { acceptsEvents, hasMcpHeader } from '../../protocol/mcp/headers.ts';
 import { type McpId, type McpMessage, readMcp } from '../../protocol/mcp/message.ts';
 import type { HttpResponse } from '../../protocol/protocol.ts';
-import { toJsonResponse } from '../../response/answer-sender.ts';
+import { toJsonResponse } from '../../response/send-response.ts';
 import {
   type IncomingCall,
   type TaskIntent,
@@ -27,8 +27,8 @@ import {
   withoutTask,
 } from './capabilities.ts';
 import { mapAt, parseExact } from './exact-json.ts';
-import { ResumableResponse } from './followed-response.ts';
 import { toOutcome } from './outcome.ts';
+import { ResumableResponse } from './resumable-response.ts';
 import {
   callMethod,
   type JsonRpcReply,

@@ -3,7 +3,7 @@
 import { describe, expect, it } from 'vitest';
 import type { ClusterSnapshot } from '../../../cli/doctor/check.ts';
 import { CHECKS, diagnose } from '../../../cli/doctor/checks.ts';
-import { INSTALL } from '../../../cli/doctor/parts.ts';
+import { INSTALL } from '../../../cli/doctor/components.ts';
 import { PAST_CHECKS } from '../../../cli/doctor/past-checks.ts';
 import type { PodResource } from '../../../cli/doctor/resources.ts';
 import { mapOf } from '../../../core/common/plain-value.ts';

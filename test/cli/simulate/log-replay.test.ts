@@ -12,7 +12,7 @@ import { LogFormat } from '../../../sidecar/records/log-format.ts';
 import type { DecisionRecord } from '../../../sidecar/records/log-line.ts';
 import { expectGolden } from '../../golden-file.ts';
 import { policyOf } from '../../sidecar/governed.ts';
-import { CALL, decisionOf, settlementOf } from '../../sidecar/records/ledger-samples.ts';
+import { CALL, decisionOf, settlementOf } from '../../sidecar/records/log-samples.ts';
 import { fileOf, replayOf } from './simulated.ts';
 
 const START_MS = Date.UTC(2027, 2, 1, 9);

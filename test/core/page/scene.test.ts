@@ -7,8 +7,8 @@ import { toOverview } from '../../../core/page/overview.ts';
 import type { PageState } from '../../../core/page/page-source.ts';
 import { Scene } from '../../../core/page/scene.ts';
 import { describeAmount, describeTime } from '../../../core/page/sentences.ts';
-import type { ViewerContext } from '../../../core/page/sight.ts';
 import { UseTrend } from '../../../core/page/use-trend.ts';
+import type { ViewerContext } from '../../../core/page/viewer-context.ts';
 import type { KeyView } from '../../../core/view/limit-view.ts';
 import {
   agentOf,

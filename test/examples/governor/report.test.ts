@@ -20,7 +20,7 @@ import {
   RUSH,
   STOPPED,
   WEAK,
-} from '../../../examples/governor/story.ts';
+} from '../../../examples/governor/scenario.ts';
 
 const JOBS = PHASES.flatMap((phase) =>
   AGENTS.flatMap((agent) =>

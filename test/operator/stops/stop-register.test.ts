@@ -1,8 +1,8 @@
 // Stops at a control plane, and at the sidecars that are connected to it.
 
 import { afterEach, beforeEach, expect, it, onTestFinished } from 'vitest';
-import { controlStops } from '../../../cli/stop/stop-keeper.ts';
-import { MAX_OF_NAMESPACE, QuarantineRecorder } from '../../../operator/stops/quarantine-desk.ts';
+import { controlStops } from '../../../cli/stop/stop-store.ts';
+import { MAX_OF_NAMESPACE, QuarantineRecorder } from '../../../operator/stops/quarantine-recorder.ts';
 import { MAX_STOPS, StopRegister } from '../../../operator/stops/stop-register.ts';
 import { MemoryKeys } from '../../../operator/store/memory-keys.ts';
 import { createMemoryStore } from '../../../operator/store/memory-store.ts';

@@ -1,7 +1,7 @@
 // What the page reads and changes, in plain lists. Stops and answers follow the laws of core.
 
 import type { Approval, PersonAnswer } from '../../../core/approval/approval.ts';
-import { type AnswerOutcome, answer } from '../../../core/approval/approval-book.ts';
+import { type AnswerOutcome, answer } from '../../../core/approval/approval-list.ts';
 import { toExtraAmount } from '../../../core/approval/budget-question.ts';
 import type { BudgetAct, BudgetRecord, BudgetResult } from '../../../core/extra/budget-act.ts';
 import { type BudgetSearch, type FoundBudgets, findBudgets } from '../../../core/extra/budget-search.ts';

@@ -12,7 +12,7 @@ import {
   type Overview,
   type RowsReply,
 } from '../../../core/page/page-api.ts';
-import { AsyncCache } from '../../../page/server/kept-answers.ts';
+import { AsyncCache } from '../../../page/server/async-cache.ts';
 import { createPageFiles } from '../../../page/server/page-files.ts';
 import { Problem } from '../../../runtime/problem.ts';
 import {

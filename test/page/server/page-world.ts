@@ -1,7 +1,7 @@
 // The page's server on a source in memory, with a clock that stands still.
 
 import { onTestFinished } from 'vitest';
-import { answer } from '../../../core/approval/approval-book.ts';
+import { answer } from '../../../core/approval/approval-list.ts';
 import type { BudgetAct } from '../../../core/extra/budget-act.ts';
 import { type HourSum, NO_AMOUNTS, sumAmounts } from '../../../core/history/hour-sum.ts';
 import type { HistoryQuery, HistoryReader, Span } from '../../../core/history/usage-history.ts';

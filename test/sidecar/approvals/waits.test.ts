@@ -3,7 +3,7 @@
 import { expect, it, onTestFinished, vi } from 'vitest';
 import type { Call } from '../../../core/call/call.ts';
 import { ApprovalGate } from '../../../sidecar/approvals/approval-gate.ts';
-import { LocalApprovalStore } from '../../../sidecar/approvals/local-books.ts';
+import { LocalApprovalStore } from '../../../sidecar/approvals/local-approval-store.ts';
 import { Governor } from '../../../sidecar/call/governor.ts';
 import { holdOf, MCP_HOLD } from '../../../sidecar/http-proxy/caller.ts';
 import { OTHER_SERVICE } from '../../../sidecar/protocol/providers.ts';

@@ -9,7 +9,7 @@ import { createMetrics } from '../../../sidecar/metrics.ts';
 import { CallHistory } from '../../../sidecar/records/call-history.ts';
 import { CallRecorder } from '../../../sidecar/records/call-recorder.ts';
 import { UsageTotals } from '../../../sidecar/records/usage-totals.ts';
-import { CALL } from './ledger-samples.ts';
+import { CALL } from './log-samples.ts';
 
 const SETTLED: Omit<SettledCall, 'id'> = {
   call: CALL,

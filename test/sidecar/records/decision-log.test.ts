@@ -2,7 +2,7 @@ import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { createDecisionIds } from '../../../sidecar/call/decision-id.ts';
 import { createDecisionLogger, type DecisionLoggerOptions } from '../../../sidecar/records/decision-log.ts';
 import type { SettlementRecord } from '../../../sidecar/records/log-line.ts';
-import { CALL, DENIAL, decisionOf, settlementOf, VIOLATION } from './ledger-samples.ts';
+import { CALL, DENIAL, decisionOf, settlementOf, VIOLATION } from './log-samples.ts';
 
 beforeEach(() => {
   vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });

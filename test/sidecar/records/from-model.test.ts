@@ -7,7 +7,7 @@ import { LogFormat } from '../../../sidecar/records/log-format.ts';
 import { type DecisionLine, parseLogLine } from '../../../sidecar/records/log-line.ts';
 import { UsageTotals } from '../../../sidecar/records/usage-totals.ts';
 import { fromModel } from '../../core/action/tool-calls.ts';
-import { CALL, decisionOf } from './ledger-samples.ts';
+import { CALL, decisionOf } from './log-samples.ts';
 
 const call = fromModel('Bash', { command: 'secret' });
 const line = new LogFormat().decision(decisionOf('01JD8ZK3Q6V7N2M5R8T0W4X1Y3', { call, outcome: 'allow' }));

@@ -4,7 +4,7 @@ import { createDecisionIds } from '../../../sidecar/call/decision-id.ts';
 import { readLogFile } from '../../../sidecar/records/log-file.ts';
 import { LogFormat } from '../../../sidecar/records/log-format.ts';
 import { createFolder, type Folder } from '../../folder.ts';
-import { CALL, decisionOf, settlementOf } from './ledger-samples.ts';
+import { CALL, decisionOf, settlementOf } from './log-samples.ts';
 
 const format = new LogFormat();
 let folder: Folder;

@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { createDecisionIds } from '../../../sidecar/call/decision-id.ts';
 import { LogFormat } from '../../../sidecar/records/log-format.ts';
 import { type DecisionLine, parseLogLine } from '../../../sidecar/records/log-line.ts';
-import { CALL, DENIAL, decisionOf, settlementOf, VIOLATION } from './ledger-samples.ts';
+import { CALL, DENIAL, decisionOf, settlementOf, VIOLATION } from './log-samples.ts';
 
 const ID = createDecisionIds(1_764_000_000_000, 7).next();
 

@@ -4,7 +4,7 @@ import { createDecisionIds } from '../../../sidecar/call/decision-id.ts';
 import { LogFormat } from '../../../sidecar/records/log-format.ts';
 import { mergeLogFiles } from '../../../sidecar/records/log-merge.ts';
 import { createFolder, type Folder } from '../../folder.ts';
-import { decisionOf } from './ledger-samples.ts';
+import { decisionOf } from './log-samples.ts';
 
 let folder: Folder;
 beforeAll(() => {

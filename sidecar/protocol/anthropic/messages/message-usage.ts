@@ -6,7 +6,7 @@ import { JsonKeyTable } from '../../json/json-keys.ts';
 import type { JsonScan } from '../../json/json-scan.ts';
 import { MAX_WORD_BYTES } from '../../read-answer/answer-shape.ts';
 import { readTokens } from '../../token-count.ts';
-import type { UsageCollector } from '../../usage-report.ts';
+import type { UsageCollector } from '../../usage-collector.ts';
 
 const OPEN_ARRAY = 0x5b;
 

@@ -8,7 +8,7 @@ import { KeySearch } from '../../json/key-search.ts';
 import { type SearchCount, shapeOf } from '../../read-answer/answer-shape.ts';
 import type { StreamShape } from '../../read-answer/stream-reader.ts';
 import { readTokens } from '../../token-count.ts';
-import { laterUsage, type ReportPart, type UsageCollector } from '../../usage-report.ts';
+import { laterUsage, type ReportPart, type UsageCollector } from '../../usage-collector.ts';
 import { readTokenUsage } from '../token-usage.ts';
 
 const TOOLS = new JsonKeyTable(['web_search']);

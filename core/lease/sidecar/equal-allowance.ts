@@ -1,0 +1,150 @@
+// A sidecar's equal allowance of one shared limit. It applies to every bucket, even those that the sidecar has never
+// used.
+
+import type { LimitRule } from '../../policy/plan.ts';
+import {
+  type EqualAllowanceAnswer,
+  type EqualAllowanceReport,
+  LONGEST_OUTAGE_MS,
+} from '../protocol/share-messages.ts';
+import { type SharedLimit, toSharedLimit } from '../protocol/shared-limit.ts';
+import { FallbackAllowance, IDLE_MS, type KeptAllowance } from './fallback-allowance.ts';
+import { spentAhead } from './kept-share.ts';
+
+/**
+ * A reduction this large is acknowledged at once, because others wait for it. One more sidecar among dozens causes one.
+ */
+const SHRUNK = 0.0005;
+
+/** The state of an equal allowance that persists across restarts. */
+export type KeptEqualAllowance = KeptAllowance & {
+  readonly rule: string;
+  /** An upper bound on what the disconnected sidecar spent from any bucket whose share is not saved. */
+  readonly spent: number;
+};
+
+/** For a budget the allowance stays 0 and is not reported. Times are whole monotonic milliseconds. */
+export class EqualAllowance {
+  readonly held: FallbackAllowance;
+  rule: LimitRule;
+  limit: SharedLimit;
+  /** The time of the last call under the limit. */
+  calledAtMs = Number.NEGATIVE_INFINITY;
+  /**
+   * This process has had an answer. Before that it may not go into debt, because an earlier process may have done so.
+   */
+  isAnswered = false;
+  /**
+   * Answers are not acknowledged until the owner knows what was spent without it. So it keeps the allowance set aside.
+   */
+  #isSettling = false;
+  #outageSinceMs: number;
+  /** The most spent from one bucket while disconnected: by earlier processes, and by this one (rounded up). */
+  #spentBefore = 0;
+  #spent = 0;
+  #kept: KeptEqualAllowance | undefined;
+
+  constructor(rule: LimitRule, nextSession: () => number, nowMs: number) {
+    this.held = new FallbackAllowance(nextSession);
+    this.rule = rule;
+    this.limit = toSharedLimit(rule);
+    this.#outageSinceMs = nowMs - LONGEST_OUTAGE_MS;
+  }
+
+  get isSettling(): boolean {
+    return this.#isSettling;
+  }
+
+  /** Applies the rule's new numbers. */
+  reshape(rule: LimitRule): void {
+    this.rule = rule;
+    this.limit = toSharedLimit(rule);
+  }
+
+  /** Records a call. Returns whether the owner must be notified: answers to an idle sidecar are valid for longer. */
+  called(nowMs: number): boolean {
+    const wasIdle = nowMs - this.calledAtMs >= IDLE_MS;
+    this.calledAtMs = nowMs;
+    if (wasIdle) this.held.hurry();
+    return wasIdle;
+  }
+
+  /** Records the units spent since the disconnection from a bucket whose share is not saved. */
+  spentAlone(units: number): void {
+    if (units > this.#spent && this.limit.isSlow) this.#spent = spentAhead(units);
+  }
+
+  report(nowMs: number): EqualAllowanceReport {
+    const { session, acked, allowance: part } = this.held;
+    this.held.reported(nowMs);
+    return {
+      rule: this.rule.id,
+      session,
+      acked: this.#isSettling ? 0 : acked,
+      part,
+      isIdle: nowMs - this.calledAtMs >= IDLE_MS,
+      silentMs: nowMs - this.#outageSinceMs,
+      spentBefore: this.#spentBefore,
+    };
+  }
+
+  /** Applies an answer. Returns false if it is stale. */
+  take(answer: EqualAllowanceAnswer, nowMs: number): boolean {
+    this.held.expire(nowMs);
+    const { allowance: part, acked } = this.held;
+    if (!this.held.take(answer, nowMs)) return false;
+    if (answer.part < part - SHRUNK) this.held.hurry();
+    this.#isSettling ||= acked === 0 && part > 0;
+    this.#outageSinceMs = nowMs - answer.silentMs;
+    this.#spentBefore = 0;
+    this.isAnswered = true;
+    return true;
+  }
+
+  /** Call this once the owner knows everything that was spent without it. */
+  settled(): void {
+    this.#isSettling = false;
+    this.#spent = 0;
+    this.held.hurry();
+  }
+
+  /** Restores the state that an earlier process saved. */
+  resume(kept: KeptEqualAllowance, nowMs: number): void {
+    this.held.resume(kept, nowMs);
+    this.#spentBefore = kept.spent;
+    this.#kept = kept;
+  }
+
+  /** Would a restart from the saved state take more than this sidecar has? */
+  get mustKeep(): boolean {
+    const kept = this.#kept;
+    const { allowance: part, goodMs } = this.held;
+    return (
+      kept !== undefined &&
+      (part < kept.part || goodMs > kept.goodMs || this.#spentBefore + this.#spent > kept.spent)
+    );
+  }
+
+  /** Would a restart from the saved state take less? */
+  get mayKeep(): boolean {
+    const { allowance: part, goodMs, isCalm } = this.held;
+    const kept = this.#kept;
+    if (kept === undefined) return part > 0;
+    return (
+      part > kept.part ||
+      goodMs < kept.goodMs ||
+      isCalm !== kept.isCalm ||
+      this.#spentBefore + this.#spent < kept.spent
+    );
+  }
+
+  /** Returns the state to save now, and remembers it; undefined if there is nothing to save. */
+  keep(): KeptEqualAllowance | undefined {
+    const { allowance: part, goodMs, isCalm } = this.held;
+    this.#kept =
+      part === 0
+        ? undefined
+        : { rule: this.rule.id, part, goodMs, isCalm, spent: this.#spentBefore + this.#spent };
+    return this.#kept;
+  }
+}

@@ -1,0 +1,63 @@
+// Stores the approval requests of a standalone process. They are kept in memory, because an agent that runs as the same
+// user could write to a file.
+
+import { readFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import type { Approval } from '../../core/approval/approval.ts';
+import type { ApprovalList, ApprovalStep } from '../../core/approval/approval-list.ts';
+import { parseApprovals } from '../../core/approval/parse-approval.ts';
+import type { Log } from '../../runtime/log.ts';
+import type { ApprovalStore } from '../../wire/approvals/approval-keeper.ts';
+import { appendLines, parseJsonLines } from '../state-file/json-lines.ts';
+
+const RECORD = 'approvals.jsonl';
+
+/**
+ * Every answer that this user's processes recorded in the state folder, oldest first. The record is only a history and
+ * approves nothing. Never rejects.
+ */
+export async function readAnswers(folder: string | undefined): Promise<Approval[]> {
+  const text = folder === undefined ? '' : await readFile(join(folder, RECORD), 'utf8').catch(() => '');
+  return parseApprovals(parseJsonLines(text));
+}
+
+export class LocalApprovalStore implements ApprovalStore {
+  readonly #books = new Map<string, ApprovalList>();
+  readonly #folder: string | undefined;
+  readonly #log: Pick<Log, 'warn'>;
+
+  /** `folder`: the state folder of the user; undefined = answers are not recorded. */
+  constructor(folder: string | undefined, log: Pick<Log, 'warn'>) {
+    this.#folder = folder;
+    this.#log = log;
+  }
+
+  async update<Result>(name: string, step: (book: ApprovalList) => ApprovalStep<Result>): Promise<Result> {
+    const { book, result, answered } = step(this.recent(name));
+    this.#books.set(name, book);
+    if (answered !== undefined && this.#folder !== undefined)
+      await this.#record(join(this.#folder, RECORD), answered);
+    return result;
+  }
+
+  recent(name: string): ApprovalList {
+    return this.#books.get(name) ?? [];
+  }
+
+  async all(): Promise<ReadonlyMap<string, ApprovalList>> {
+    return this.#books;
+  }
+
+  history(): Promise<readonly Approval[]> {
+    return readAnswers(this.#folder);
+  }
+
+  async #record(file: string, answered: Approval): Promise<void> {
+    try {
+      // A crash may have left a line open.
+      await appendLines(file, `\n${JSON.stringify(answered)}\n`, { flush: false });
+    } catch (error) {
+      this.#log.warn('an answer to an approval request cannot be recorded', { file, error });
+    }
+  }
+}

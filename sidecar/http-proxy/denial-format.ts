@@ -1,0 +1,28 @@
+// Chooses the error format for a request that is denied before its upstream is known: an incomplete base URL, a wrong
+// Host, a shutdown. SDKs display an error only if it has their own API's format.
+
+import * as http from '../protocol/http/denial-response.ts';
+import type { Protocol } from '../protocol/protocol.ts';
+import { routeOf } from '../protocol/route.ts';
+import type { Upstream } from '../upstream/upstream.ts';
+
+/**
+ * Returns the function that renders the denial. `url` may be any text. The first match decides the format:
+ * - the upstream that the path starts with (`/openai/...`, `/@agent/openai/...`, `/upstream/openai/...`)
+ * - the API that has a model call at this path (`POST /v1/messages`)
+ * - problem details
+ */
+export function denialFormatOf(
+  upstreams: ReadonlyMap<string, Upstream>,
+  method: string,
+  url: string,
+): Protocol['toDenialResponse'] {
+  const path = url.split('?', 1)[0] ?? '';
+  const name = /^(?:\/run\/[^/]*)?(?:\/@[^/]*)?(?:\/upstream)?\/([^/]*)/.exec(path)?.[1] ?? '';
+  const named = upstreams.get(name)?.service.protocol;
+  if (named !== undefined) return named.toDenialResponse;
+  for (const { service } of upstreams.values()) {
+    if (routeOf(service, method, path).kind === 'metered') return service.protocol.toDenialResponse;
+  }
+  return http.toDenialResponse;
+}

@@ -1,0 +1,60 @@
+// Renders a denial in Google's error format: `google.rpc.Status` as JSON, with the details that its clients expect and
+// the Backpressure object.
+
+import { toBackpressure } from '../../../core/denial/backpressure.ts';
+import type { Denial } from '../../../core/denial/denial.ts';
+import { DENY_CLASS_RULES, httpStatusOf } from '../../../core/denial/deny-class.ts';
+import { toMessage } from '../../../core/denial/message.ts';
+import { announcedWait } from '../../../core/denial/retry-after.ts';
+import { countedViolations, limitName, toReadingWords } from '../../../core/denial/violation.ts';
+import type { DenialContext, HttpResponse } from '../protocol.ts';
+import { renderDenial } from '../render-denial.ts';
+
+const TYPE = 'type.googleapis.com/google.rpc.';
+
+/** Gemini CLI retries a 429 that announces no wait, unless the message contains this text. */
+const NO_RETRY_TEXT = 'Spending cap reached.';
+
+/** Renders a denial for Google's SDKs. The body is JSON of at most 2 KiB, and quotes nothing from the request. */
+export function toDenialResponse(denial: Denial, context: DenialContext): HttpResponse {
+  const status = httpStatusOf(denial);
+  return renderDenial(denial, context, {
+    status,
+    contentType: 'application/json',
+    headers: [],
+    toBody: (fitted) => ({
+      error: {
+        code: status,
+        message: fitted.class === 'EXHAUSTED' ? `${NO_RETRY_TEXT} ${toMessage(fitted)}` : toMessage(fitted),
+        status: DENY_CLASS_RULES[fitted.class].grpcCode,
+        details: toDetails(fitted),
+        flyball: toBackpressure(fitted, context),
+      },
+    }),
+  });
+}
+
+/**
+ * Google writes errors in a stream without `data:`. With that prefix, its JavaScript client would treat the error as an
+ * empty answer.
+ */
+export function toErrorEvent(body: string): string {
+  return `${body}\n`;
+}
+
+function toDetails(denial: Denial): readonly object[] {
+  const details: object[] = [{ '@type': `${TYPE}ErrorInfo`, reason: denial.reason, domain: 'flyball.dev' }];
+  const wait = announcedWait(denial);
+  if (wait !== undefined) details.push({ '@type': `${TYPE}RetryInfo`, retryDelay: `${wait.ms / 1_000}s` });
+  const violations = countedViolations(denial);
+  if (violations.length > 0)
+    details.push({
+      '@type': `${TYPE}QuotaFailure`,
+      // No `quotaId`: if that contains "PerDay", Gemini CLI shows its own text instead.
+      violations: violations.map((violation) => ({
+        subject: limitName(violation.policy.name, violation.limit),
+        description: toReadingWords(violation),
+      })),
+    });
+  return details;
+}

@@ -1,0 +1,34 @@
+// The error messages if a process does not return its usage history.
+
+import { expect, it, onTestFinished } from 'vitest';
+import { controlHistory, sidecarHistory } from '../../../cli/history/history-source.ts';
+import type { HistoryReader } from '../../../core/history/usage-history.ts';
+import { historyRoutes } from '../../../history/history-routes.ts';
+import { createClock } from '../../../runtime/clock.ts';
+import { createHealthServer } from '../../../runtime/health-server.ts';
+import { Problem } from '../../../runtime/problem.ts';
+
+const QUERY = { fromMs: 0, toMs: 3_600_000, by: ['agent'] } as const;
+
+async function serve(query: HistoryReader['query']): Promise<URL> {
+  const server = await createHealthServer({
+    ...{ host: '127.0.0.1', port: 0, readiness: () => [], scrape: async () => '' },
+    ...{ clock: createClock(), onError: () => undefined },
+    ...historyRoutes({ query, revisions: async () => [] }),
+  });
+  onTestFinished(() => server.close(0));
+  return new URL(`http://127.0.0.1:${server.port}`);
+}
+
+it('a query for too many rows gets the hint to query less', async () => {
+  const url = await serve(() => Promise.reject(new Problem('TOO_LARGE', 'group by less')));
+  await expect(controlHistory(url).query(QUERY)).rejects.toThrow(/group by less/);
+});
+
+it.each([
+  controlHistory,
+  sidecarHistory,
+])('a slow answer is not taken for a process that is away', async (at) => {
+  const url = await serve(() => new Promise(() => undefined));
+  await expect(at(url, 20).query(QUERY)).rejects.toThrow(/has not answered within 0.02 s: group by less/);
+});

@@ -1,0 +1,106 @@
+// What `kubectl flyball uninstall` does with each kind of workload and installation.
+
+import { expect, it } from 'vitest';
+import {
+  type Controller,
+  planRemoval,
+  type RemovalSurvey,
+} from '../../../../cli/kube/uninstall/removal-plan.ts';
+import { agentPod, barePod, operatorOf, webhooksOf } from '../../doctor/healthy-cluster.ts';
+
+const EMPTY: RemovalSurvey = {
+  namespaces: [],
+  pods: [],
+  controllers: [],
+  webhookConfigurations: [],
+  policies: [],
+};
+const TEMPLATE = { spec: { containers: [] } };
+
+/** The way of its restart, or why there is none. `spec`: undefined for a kind that is not read. */
+function fateOf(kind: string | undefined, spec?: Partial<Controller['spec']>): string | undefined {
+  const owner =
+    kind === 'Deployment'
+      ? { kind: 'ReplicaSet', name: 'review-5d8f' }
+      : { kind: kind ?? '', name: 'review' };
+  const ownerReferences = kind === undefined ? [] : [{ ...owner, controller: true }];
+  const pod = agentPod();
+  const metadata = { name: 'review', namespace: 'agents' };
+  const { restarts, kept } = planRemoval({
+    ...EMPTY,
+    pods: [{ ...pod, metadata: { ...pod.metadata, ownerReferences } }],
+    controllers:
+      spec === undefined ? [] : [{ kind: kind ?? '', metadata, spec: { template: TEMPLATE, ...spec } }],
+  });
+  return restarts[0]?.way ?? kept[0]?.why;
+}
+
+it.each<[string | undefined, Partial<Controller['spec']> | undefined, string]>([
+  ['Deployment', {}, 'rollout'],
+  ['StatefulSet', { updateStrategy: { rollingUpdate: { partition: 0 } } }, 'rollout'],
+  ['DaemonSet', {}, 'rollout'],
+  ['ReplicaSet', {}, 'delete'],
+  ['ReplicationController', {}, 'delete'],
+  ['Deployment', { paused: true }, 'paused'],
+  ['StatefulSet', { updateStrategy: { rollingUpdate: { partition: 1 } } }, 'updateStrategy'],
+  ['DaemonSet', { updateStrategy: { type: 'OnDelete' } }, 'updateStrategy'],
+  [
+    'Deployment',
+    { template: { spec: { containers: [], initContainers: [{ name: 'flyball' }] } } },
+    'in its template',
+  ],
+  ['Job', undefined, 'would lose its work'],
+  ['Workflow', undefined, 'not known here'],
+  [undefined, undefined, 'nothing would create it again'],
+])('a pod of a %s with %j: %s', (kind, spec, fate) => {
+  expect(fateOf(kind, spec)).toContain(fate);
+});
+
+it.each([
+  [{ annotations: { 'flyball.dev/provider-keys': 'openai=llm' } }, {}, 'flyball.dev/provider-keys'],
+  [{ annotations: { 'flyball.dev/upstreams': 'mail=http://mail' } }, {}, 'flyball.dev/upstreams'],
+  [{}, { ownerReferences: [{ kind: 'Rollout', name: 'review', controller: true }] }, 'in its own way'],
+])('a workload that a restart would break is only listed: %j %j', (ofPod, ofController, why) => {
+  const pod = agentPod();
+  const ownerReferences = [{ kind: 'ReplicaSet', name: 'review', controller: true }];
+  const metadata = { name: 'review', namespace: 'agents', ...ofController };
+  const plan = planRemoval({
+    ...EMPTY,
+    pods: [{ ...pod, metadata: { ...pod.metadata, labels: {}, ownerReferences, ...ofPod } }],
+    controllers: [{ kind: 'ReplicaSet', metadata, spec: { template: TEMPLATE } }],
+  });
+  expect(plan).toMatchObject({ restarts: [], kept: [{ why: expect.stringContaining(why) }] });
+});
+
+it('pods without a sidecar, labels that opt out and webhooks of others are left alone', () => {
+  const labelled = (name: string, inject: string) => ({
+    metadata: { name, labels: { 'flyball.dev/inject': inject } },
+  });
+  const other = { metadata: { name: 'mesh' }, webhooks: [{ name: 'mesh.example.com', clientConfig: {} }] };
+  const plan = planRemoval({
+    ...{ ...EMPTY, pods: [barePod()], webhookConfigurations: [other, webhooksOf('flyball')] },
+    namespaces: [labelled('agents', 'enabled'), labelled('shop', 'disabled')],
+  });
+  expect(plan).toMatchObject({ restarts: [], kept: [], webhookConfigurations: ['flyball'] });
+  expect(plan.namespaces).toEqual([{ name: 'agents', labels: ['flyball.dev/inject'] }]);
+});
+
+function installed(namespace: string, annotations = {}, labels = {}): Controller {
+  const { metadata, spec } = operatorOf(namespace);
+  return {
+    kind: 'Deployment',
+    spec,
+    metadata: { ...metadata, annotations, labels: { ...metadata.labels, ...labels } },
+  };
+}
+
+it('helm uninstalls only what helm alone manages, and never one of two installations', () => {
+  const releaseOf = (...controllers: Controller[]) => planRemoval({ ...EMPTY, controllers }).installation;
+  const ofHelm = { 'meta.helm.sh/release-name': 'limits' };
+  expect(releaseOf(installed('governance', ofHelm))).toEqual({ namespace: 'governance', release: 'limits' });
+  expect(releaseOf(installed('a'))).toEqual({ namespace: 'a', release: undefined });
+  expect(
+    releaseOf(installed('a', ofHelm, { 'helm.toolkit.fluxcd.io/name': 'limits' }))?.release,
+  ).toBeUndefined();
+  expect(() => releaseOf(installed('a', ofHelm), installed('b', ofHelm))).toThrow('twice');
+});

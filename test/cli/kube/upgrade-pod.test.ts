@@ -1,0 +1,85 @@
+import { describe, expect, it } from 'vitest';
+import type { ContainerStatus } from '../../../cli/doctor/resources.ts';
+import { upgradePod } from '../../../cli/kube/upgrade-pod.ts';
+import { Problem } from '../../../runtime/problem.ts';
+
+type Status = Omit<ContainerStatus, 'name'>;
+
+const RUNNING: Status = { ready: true, restartCount: 0 };
+const RESTARTED: Status = { ready: true, restartCount: 1 };
+const waiting = (reason: string): Status => ({
+  ready: false,
+  restartCount: 0,
+  state: { waiting: { reason } },
+});
+
+/** One pod whose sidecar has the image `old`. `statuses`: what kubelet says after each image was set; the last one stays. `events`: before, and after. */
+function upgrade(
+  statuses: Readonly<Record<string, readonly Status[]>>,
+  before = RUNNING,
+  events: readonly string[] = [],
+) {
+  const images: string[] = [];
+  let next: Status[] = [];
+  const run = async (verb: string, ...words: readonly string[]): Promise<string> => {
+    if (words[0] === 'events') return events[images.length] ?? '';
+    if (verb === 'get') {
+      const status = { name: 'flyball', ...(next.length > 1 ? next.shift() : next[0]) };
+      return JSON.stringify({ status: { initContainerStatuses: [status] } });
+    }
+    const { image } = JSON.parse(String(words.at(-1))).spec.initContainers[0];
+    if (statuses[image] === undefined) throw new Problem('UNAVAILABLE', 'kubectl: denied');
+    images.push(image);
+    next = [...statuses[image]];
+    return '';
+  };
+  const pod = { metadata: { name: 'coder', namespace: 'agents' }, spec: { containers: [] } };
+  const governed = { pod, image: 'old', status: { name: 'flyball', ...before } };
+  return { images, ended: upgradePod({ run }, governed, 'new', 0) };
+}
+
+describe('the upgrade of one sidecar', () => {
+  it('is over when it has restarted and is ready', async () => {
+    const { images, ended } = upgrade({ new: [RUNNING, waiting('PodInitializing'), RESTARTED] });
+    await ended;
+    expect(images).toEqual(['new']);
+  });
+
+  it.each([
+    ['ErrImagePull', 'new cannot be pulled (ErrImagePull) in agents/coder, which runs old again'],
+    ['ErrImageNeverPull', 'new cannot be pulled (ErrImageNeverPull) in agents/coder, which runs old again'],
+    ['CrashLoopBackOff', 'new does not become ready in agents/coder, which runs old again'],
+  ])('puts the old image back after %s', async (reason, message) => {
+    const { images, ended } = upgrade({ new: [RUNNING, waiting(reason)], old: [waiting(reason), RESTARTED] });
+    await expect(ended).rejects.toThrow(message);
+    expect(images).toEqual(['new', 'old']);
+  });
+
+  it('learns from a new event that an image cannot be pulled, where kubelet shows the sidecar as completed', async () => {
+    const completed: Status = {
+      ready: false,
+      restartCount: 0,
+      state: { terminated: { reason: 'Completed' } },
+    };
+    const [earlier, again] = ['7 Failed to pull image "new"', '9 Failed to pull image "new"'];
+    await expect(
+      upgrade({ new: [completed], old: [RESTARTED] }, RUNNING, [earlier, again]).ended,
+    ).rejects.toThrow('new cannot be pulled');
+    await upgrade({ new: [completed, RESTARTED] }, RUNNING, [earlier, earlier]).ended;
+  });
+
+  it('mends one that could not pull its old image', async () => {
+    const stuck = { ...waiting('ImagePullBackOff'), image: 'old' };
+    const { images, ended } = upgrade({ new: [stuck, RUNNING] }, stuck);
+    await ended;
+    expect(images).toEqual(['new']);
+  });
+
+  it('reports if the old image is rejected, or is not ready either', async () => {
+    const unpulled = [waiting('ErrImagePull')];
+    await expect(upgrade({ new: unpulled }).ended).rejects.toThrow(
+      'old could not be put back (kubectl: denied)',
+    );
+    await expect(upgrade({ new: unpulled, old: unpulled }).ended).rejects.toThrow('is not ready yet');
+  });
+});

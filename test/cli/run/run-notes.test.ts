@@ -1,0 +1,141 @@
+// The messages of `flyball run` about limits: while its command runs, at its end, and afterwards.
+
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { createProvider, type Provider } from '../../../examples/provider/provider.ts';
+import { createFolder, type Folder } from '../../folder.ts';
+import { policyOf } from '../../sidecar/governed.ts';
+import { type Finished, flyball, nodeCommand, runWords, startOnTerminal } from '../flyball.ts';
+
+const ONE_AN_HOUR = '{name: calls, unit: Requests, rates: [{limit: 1, window: 1h}], onLimit: {action: Deny}}';
+
+let provider: Provider;
+let folder: Folder;
+let env: NodeJS.ProcessEnv;
+beforeAll(async () => {
+  provider = await createProvider();
+  folder = createFolder({
+    'policy.yaml': policyOf([ONE_AN_HOUR]),
+    'held.yaml': policyOf([
+      '{name: spend, unit: USD, budget: {limit: "0.000038", period: Total}}',
+      // Long enough that a slow second call still waits.
+      '{name: calls, unit: Requests, rates: [{limit: 1, window: 5s}], onLimit: {action: Hold, maxWait: 10s}}',
+    ]),
+    'cheaper.yaml': policyOf([
+      '{name: lasting, unit: USD, budget: {limit: "0.001", period: Total}, cheaperModels: [{fromSpentPercent: 1, replace: "*", with: gpt-5-nano}]}',
+    ]),
+    'tools.yaml': policyOf([ONE_AN_HOUR], '  restrictedTools: ["*"]'),
+    'quiet.yaml': policyOf([ONE_AN_HOUR.replace('unit:', 'warnAt: [], unit:')]),
+    'shadow.yaml': policyOf([ONE_AN_HOUR]).replace('spec:', 'spec:\n  mode: Shadow'),
+  });
+  env = { OPENAI_BASE_URL: provider.openaiBaseUrl, XDG_STATE_HOME: folder.pathOf('home') };
+});
+afterAll(async () => {
+  folder.remove();
+  await provider.close();
+});
+
+/** Calls so often, and looks each decision up, by which time it has been reported. */
+const call = (times: number): string => `
+  for (let i = 0; i < ${times}; i++) {
+    const response = await fetch(process.env.OPENAI_BASE_URL + '/chat/completions', {
+      method: 'POST', headers: {'content-type': 'application/json'},
+      body: JSON.stringify({model: 'gpt-5-mini', max_completion_tokens: 8, messages: [{role: 'user', content: 'hello'}]}) });
+    await response.text();
+    await (await fetch(process.env.FLYBALL_URL + '/v1/decisions/' + response.headers.get('flyball-decision'))).text();
+  }`;
+
+const ENTER = '\x1b[?1049h';
+const LEAVE = '\x1b[?1049l';
+
+/** Runs the script under flyball on a terminal of its own. */
+async function onTerminal(script: string): Promise<string> {
+  const words = runWords(folder.pathOf('policy.yaml'), ['--agent', 'coder'], nodeCommand(script));
+  const { out } = await startOnTerminal(words, env).finished;
+  return out.replaceAll('\r\n', '\n');
+}
+
+const LINE = /^flyball: coder was denied by test\/calls for \d+ min; flyball explain [0-9A-Z]{26}$/m;
+
+it('a command is notified that it gets a cheaper model, for what an earlier run has spent', async () => {
+  const run = async (): Promise<string> =>
+    (
+      await flyball(runWords(folder.pathOf('cheaper.yaml'), ['--agent', 'coder'], nodeCommand(call(1))), {
+        env,
+      })
+    ).err;
+  expect(await run()).not.toContain('gpt-5-nano');
+  expect(await run()).toMatch(
+    /^flyball: coder gets gpt-5-nano in place of gpt-5-mini: 1 % of the budget default\/test lasting is spent/m,
+  );
+});
+
+describe('a command whose call is denied', () => {
+  it('has one line for the limit and the minute, at once, and reason and id in the table', async () => {
+    const words = runWords(folder.pathOf('policy.yaml'), ['--agent', 'coder'], nodeCommand(call(4)));
+    const { err } = await flyball(words, { env });
+    expect(err.match(new RegExp(LINE, 'gm'))).toHaveLength(1);
+    expect(err).toMatch(/coder .* 1 +0 +3 .* REQUEST_RATE_EXCEEDED +[0-9A-Z]{26}\n/);
+  });
+
+  it('has no line where the summary is JSON, which programs read', async () => {
+    const flags = ['--agent', 'coder', '--summary', 'json'];
+    const words = runWords(folder.pathOf('quiet.yaml'), flags, nodeCommand(call(2)));
+    const { err } = await flyball(words, { env });
+    const id = expect.stringMatching(/^[0-9A-Z]{26}$/);
+    const lastRefusal = { reason: 'REQUEST_RATE_EXCEEDED', id };
+    expect(JSON.parse(err)).toMatchObject({ usage: [{ refused: 1, wouldRefuse: 0, lastRefusal }] });
+  });
+
+  it('can be explained when the run has ended, without a flag', async () => {
+    const words = runWords(folder.pathOf('policy.yaml'), ['--agent', 'coder'], nodeCommand(call(2)));
+    const { err } = await flyball(words, { env });
+    const id = /flyball explain ([0-9A-Z]{26})/.exec(err)?.[1] ?? '';
+    const explained = await flyball(['explain', id], { env });
+    expect([explained.code, explained.err]).toEqual([0, '']);
+    expect(explained.out).toContain('denied (DEFERRED, REQUEST_RATE_EXCEEDED)\n');
+  });
+
+  it('reads the line on its terminal when it prints lines', async () => {
+    const shown = await onTerminal(`${call(2)} console.log('done');`);
+    expect(shown.slice(0, shown.indexOf('done'))).toMatch(LINE);
+  });
+
+  it('has nothing printed into the screen that it draws; messages are printed at the end', async () => {
+    const shown = await onTerminal(
+      `process.stdin.setRawMode(true); process.stdout.write('${ENTER}'); ${call(2)}
+       process.stdout.write('${LEAVE}'); process.stdin.setRawMode(false); process.exit();`,
+    );
+    const [before = '', after = ''] = shown.split(LEAVE);
+    expect(before.slice(before.indexOf(ENTER))).toBe(ENTER);
+    expect(after).toMatch(LINE);
+  });
+});
+
+it('the line of a held call names the limit that it waited for, whichever is fuller', async () => {
+  const words = runWords(folder.pathOf('held.yaml'), ['--agent', 'coder'], nodeCommand(call(2)));
+  const { err } = await flyball(words, { env });
+  expect(err).toMatch(/^flyball: coder waited \d s for test\/calls; flyball explain/m);
+});
+
+it('calls that a Shadow policy would deny have a column, and no line', async () => {
+  const words = runWords(folder.pathOf('shadow.yaml'), ['--agent', 'coder'], nodeCommand(call(3)));
+  const { err }: Finished = await flyball(words, { env });
+  expect(err).not.toContain('flyball explain 0');
+  expect(err).toMatch(/denied +would deny/);
+  expect(err).toMatch(/coder .* 3 +0 +0 +2 .* REQUEST_RATE_EXCEEDED +[0-9A-Z]{26}\n/);
+});
+
+describe('a rule that only tool servers are under', () => {
+  it.each([
+    ['is said to apply to nothing without one', [], true],
+    [
+      'is said to apply to nothing beside a provider alone',
+      ['--upstream', 'openai=http://127.0.0.1:1/v1'],
+      true,
+    ],
+    ['is not said to apply to nothing beside one', ['--upstream', 'mail=http://127.0.0.1:1'], false],
+  ])('%s', async (_name, settings, isSaid) => {
+    const { err } = await flyball(runWords(folder.pathOf('tools.yaml'), settings, nodeCommand('')), { env });
+    expect(err.includes('spec.restrictedTools applies to nothing here')).toBe(isSaid);
+  });
+});

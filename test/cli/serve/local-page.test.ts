@@ -1,0 +1,75 @@
+// The page of `serve` and of `run --open`.
+
+import { chmodSync } from 'node:fs';
+import { expect, it, onTestFinished } from 'vitest';
+import { servePage } from '../../../cli/serve/local-page.ts';
+import { Problem } from '../../../runtime/problem.ts';
+import type { Sidecar } from '../../../sidecar/sidecar.ts';
+import { createFolder } from '../../folder.ts';
+import { pageAt } from '../../page/server/page-client.ts';
+import { policyOf } from '../../sidecar/governed.ts';
+import { flyball, nodeCommand, runWords, startServe } from '../flyball.ts';
+
+function createFiles() {
+  const folder = createFolder({
+    'p.yaml': policyOf(['{name: calls, unit: Requests, rates: [{limit: 1M, window: 1s}]}']),
+    browser: '#!/bin/sh\necho "$@" > "$0.tmp" && mv "$0.tmp" "$0.opened"\n',
+  });
+  onTestFinished(folder.remove);
+  chmodSync(folder.pathOf('browser'), 0o755);
+  return folder;
+}
+
+async function serve(...words: string[]) {
+  const running = await startServe(['--policies', createFiles().pathOf('p.yaml'), ...words]);
+  onTestFinished(async () => {
+    running.process.kill('SIGTERM');
+    await running.finished;
+  });
+  return /The page is at http:\/\/127\.0\.0\.1:(\d+)\//.exec(await running.said('Point an agent'))?.[1];
+}
+
+it('serve prints the address of its page, serves none when it is off, and fails where a given port is taken', async () => {
+  const [port, none] = await Promise.all([serve(), serve('--page-port', 'off')]);
+  expect(await pageAt(Number(port)).overview()).toMatchObject({ limits: 1, may: { stop: false } });
+  expect(none).toBeUndefined();
+  await expect(serve('--page-port', String(port))).rejects.toThrow(
+    '(EADDRINUSE); choose another --page-port',
+  );
+});
+
+it('a taken usual port gives way to any', async () => {
+  const sidecar: Pick<Sidecar, 'servePage'> = {
+    servePage: async ({ port }) => (port === 0 ? 7 : Promise.reject(new Problem('UNAVAILABLE', 'taken'))),
+  };
+  expect(await servePage(sidecar)).toBe('http://127.0.0.1:7/');
+});
+
+it('run --open gives the browser a page that is served while the command runs', async () => {
+  const folder = createFiles();
+  const script = `
+    import { existsSync, readFileSync } from 'node:fs';
+    const file = process.env.BROWSER + '.opened';
+    while (!existsSync(file)) await new Promise((resolve) => setTimeout(resolve, 5));
+    console.log((await fetch(readFileSync(file, 'utf8').trim() + 'v1/page/overview')).status);`;
+  const words = runWords(folder.pathOf('p.yaml'), ['--open'], nodeCommand(script));
+  expect(await flyball(words, { env: { BROWSER: folder.pathOf('browser') } })).toMatchObject({
+    code: 0,
+    out: '200\n',
+  });
+});
+
+it('the command runs without a browser, and there is no page beside a control plane', async () => {
+  const folder = createFiles();
+  const [run, controlled] = await Promise.all([
+    flyball(runWords(folder.pathOf('p.yaml'), ['--open'], ['true']), {
+      env: { BROWSER: folder.pathOf('missing') },
+    }),
+    flyball(['run', '--control', 'http://127.0.0.1:1', '--open', '--', 'true']),
+  ]);
+  expect(run).toMatchObject({
+    code: 0,
+    err: expect.stringMatching(/the page is at [\s\S]* cannot be started/),
+  });
+  expect(controlled.err).toContain('--open: with --control the page is that of the control plane');
+});

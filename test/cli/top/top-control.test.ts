@@ -1,0 +1,66 @@
+// `flyball top --control` queries real replicas, given the address of one.
+
+import { afterAll, beforeAll, expect, it } from 'vitest';
+import type { ControlPlaneView } from '../../../cli/top/control-plane-view.ts';
+import { ControlWorld, type WorldReplica } from '../../operator/control-world.ts';
+import { callMany, startControlled } from '../../sidecar/control/controlled.ts';
+import { type Governed, policyOf } from '../../sidecar/governed.ts';
+import { until } from '../../sidecar/until.ts';
+import { flyball } from '../flyball.ts';
+
+const HOT = '{name: hot, unit: Requests, rates: [{limit: 1000, window: 1s}]}';
+
+const world = new ControlWorld();
+let replicas: readonly WorldReplica[];
+beforeAll(async () => {
+  replicas = [await world.start(policyOf([HOT])), await world.start(policyOf([HOT]))];
+  await until(
+    () => Promise.all(replicas.map((replica) => replica.view())),
+    (views) =>
+      views.every(({ replica, shards }) => shards.filter(({ owner }) => owner === replica).length > 16),
+  );
+});
+afterAll(() => world.close());
+
+const addressOf = ({ healthPort }: WorldReplica): string => `http://127.0.0.1:${healthPort}`;
+
+/** Calls until the sidecar has leased a share of the limit. */
+async function untilLent(sidecar: Governed): Promise<void> {
+  await until(
+    async () => {
+      await callMany(sidecar, 20);
+      return Promise.all(replicas.map((replica) => replica.shares()));
+    },
+    (views) => views.some(({ leases }) => leases.some(({ perSecond }) => perSecond > 0)),
+  );
+}
+
+it('shows the limits of all replicas and the share of each sidecar; a sidecar reports the limit as a whole', async () => {
+  const [first, second] = replicas as [WorldReplica, WorldReplica];
+  const sidecar = await startControlled([first.address], { workload: { pod: 'one' } });
+  await untilLent(sidecar);
+  const { code, out, err } = await flyball(['top', '--control', addressOf(first), '--json']);
+  expect([code, err]).toEqual([0, '']);
+  const view = JSON.parse(out) as ControlPlaneView;
+  expect(view.replicas.map(({ name, answers }) => [name, answers])).toEqual([
+    [first.name, true],
+    [second.name, true],
+  ]);
+  expect(view.limits).toMatchObject([{ policy: 'default/test', limit: 'hot', quota: 1_000 }]);
+  expect(view.leases).toMatchObject([
+    { sidecar: 'default/one', limit: 'hot', bound: { unit: 'Requests', windowSeconds: 1 }, key: {} },
+  ]);
+  const limits = (await (await fetch(`${sidecar.url}/v1/limits`)).json()) as {
+    readonly limits: readonly { readonly burst: number; readonly remaining: number }[];
+  };
+  expect(limits.limits[0]?.remaining).toBeGreaterThan(500);
+});
+
+it('asks whether the replica runs, and says which address it needs, if no replica answers', async () => {
+  const [{ address }] = replicas as [WorldReplica];
+  const { code, out, err } = await flyball(['top', '--control', `http://${address}`, '--once']);
+  expect([code, out]).toEqual([125, '']);
+  expect(err).toContain(
+    `no control replica answers at http://${address}; is it running? Give the address of its --health`,
+  );
+});

@@ -1,0 +1,83 @@
+import { describe, expect, it } from 'vitest';
+import { PriorityBackoff } from '../../../core/adaptive/priority-backoff.ts';
+import { WEIGHTS } from '../../../core/policy/priority.ts';
+import { runClasses } from './classes.ts';
+import { DROPS, FROM_MS, RATE, runServers, servedIn, specOf } from './scenarios.ts';
+
+const seed = 1;
+
+describe('where a target that sidecars share loses 60 % of its capacity', () => {
+  it.each([
+    ['an objective', undefined],
+    ['its usual latency', ''],
+  ])('Critical keeps 95 percent of its calls and Background goes on, by %s', (_, target) => {
+    const { got, slowS } = runClasses(
+      seed,
+      [
+        ['Critical', 25],
+        ['Background', 65],
+      ],
+      target,
+    );
+    expect(got[0]).toBeGreaterThanOrEqual(95);
+    expect(got[1]).toBeGreaterThanOrEqual(10);
+    expect(slowS).toBeLessThanOrEqual(8);
+  });
+
+  it('Background gives way to Normal', () => {
+    const [normal = 0, background = 0] = runClasses(seed, [
+      ['Normal', 25],
+      ['Background', 65],
+    ]).got;
+    expect(normal).toBeGreaterThan(2 * background);
+  });
+
+  it('Critical shrinks too where nobody else can give way', () => {
+    const { slowS, servedPercent } = runClasses(seed, [['Critical', 90]]);
+    expect(slowS).toBeLessThanOrEqual(20);
+    expect(servedPercent).toBeGreaterThanOrEqual(94);
+  });
+});
+
+it('Background loses little where its target is a little slow for a moment', () => {
+  const workMs = (nowMs: number): number => (nowMs >= FROM_MS && nowMs < FROM_MS + 500 ? 450 : 200);
+  const spec = specOf(RATE, 'latency: {objective: 400ms}').replace('{', '{priority: Background, ');
+  const { targets, processes } = runServers({ seed, spec, sidecars: 2, ms: FROM_MS + 6_000 }, [
+    { workers: () => 1_000, workMs },
+  ]);
+  expect(processes[0].news[0]?.cause).toBe('slow');
+  expect(servedIn(targets[0], FROM_MS + 1_000, FROM_MS + 6_000) / 5).toBeGreaterThan(50);
+});
+
+it.each([
+  'Critical',
+  'Background',
+])('one process that shares no limit adapts as ever where it is %s', (priority) => {
+  const visitsOf = (spec: string) =>
+    runServers({ seed, spec, ms: FROM_MS + 5_000 }, [DROPS]).targets[0].visits;
+  expect(visitsOf(specOf().replace('{', `{priority: ${priority}, `))).toEqual(visitsOf(specOf()));
+});
+
+describe('a trouble is left to others', () => {
+  /** For each second, `x` in trouble and `.` well: `w` where the sidecar waits. */
+  function waitsOf(weight: number, seconds: string): string {
+    const right = Object.assign(new PriorityBackoff(), { weight });
+    return seconds.replace(/./g, (second) =>
+      right.waits({ verdict: second === 'x' ? 'slow' : 'well', ms: 1_000 }) ? 'w' : second,
+    );
+  }
+
+  it('the longer the higher a priority is above Normal', () => {
+    const weights = [WEIGHTS.Critical, WEIGHTS.High, WEIGHTS.Normal, WEIGHTS.Background];
+    expect(weights.map((weight) => waitsOf(weight, 'xxxxxx'))).toEqual([
+      'wwwwxx',
+      'wwxxxx',
+      'xxxxxx',
+      'xxxxxx',
+    ]);
+  });
+
+  it('not for ever where it comes and goes, and again after a calm time', () => {
+    expect(waitsOf(WEIGHTS.High, 'x.x.x.x.......x')).toBe('w.w.x.x.......w');
+  });
+});

@@ -1,0 +1,68 @@
+import { describe, expect, it } from 'vitest';
+import { isLow, ProviderHeadroom } from '../../../core/adaptive/provider-headroom.ts';
+
+/** Of limits whose readings are a second apart. */
+function roomOf(...limits: (readonly [perMinute: number, before: number, after: number])[]): number {
+  const room = new ProviderHeadroom();
+  for (const [perMinute, remaining] of limits) room.record('', { name: 'tokens', perMinute, remaining }, 0);
+  for (const [perMinute, , remaining] of limits)
+    room.record('', { name: 'tokens', perMinute, remaining }, 1_000);
+  return room.take();
+}
+
+describe('the room at a provider', () => {
+  it('is its refill over the use of all callers where only the spare tenth is left', () => {
+    expect(roomOf([6_000, 700, 600])).toBeCloseTo(100 / 200);
+  });
+
+  it('has what is left beyond that, spread over ten seconds', () => {
+    expect(roomOf([6_000, 1_700, 1_600])).toBeCloseTo(1);
+  });
+
+  it('is plenty while more than half is left, however fast that falls', () => {
+    expect(roomOf([6_000, 6_000, 3_100])).toBe(Number.POSITIVE_INFINITY);
+  });
+
+  it('is unknown where a server always says the same', () => {
+    expect(roomOf([6_000, 0, 0], [60_000, 9_000, 9_000])).toBe(Number.POSITIVE_INFINITY);
+  });
+
+  it('is the least of the limits of several models, which are not mixed', () => {
+    expect(roomOf([600_000, 590_000, 590_000], [6_000, 700, 600], [60_000, 6_000, 6_000])).toBeCloseTo(0.5);
+  });
+
+  it('is a ceiling from half of the limit on, unless more comes back than is used', () => {
+    expect([3_000, 3_001].map((remaining) => isLow({ name: 'tokens', perMinute: 6_000, remaining }))).toEqual(
+      [true, false],
+    );
+    expect(roomOf([6_000, 3_100, 3_000])).toBeCloseTo(340 / 200);
+    expect(roomOf([60_000, 100, 2_100])).toBe(Number.POSITIVE_INFINITY);
+  });
+
+  it('is derived from readings that are 300 ms apart, each pair once', () => {
+    const room = new ProviderHeadroom();
+    const rooms = [
+      [630, 1_000],
+      [610, 1_299],
+      [600, 1_300],
+      [500, 1_400],
+    ].map(([remaining = 0, nowMs = 0]) => {
+      room.record('m', { name: 'tokens', perMinute: 6_000, remaining }, nowMs);
+      return room.take();
+    });
+    expect(rooms).toEqual([
+      Number.POSITIVE_INFINITY,
+      Number.POSITIVE_INFINITY,
+      expect.closeTo(0.5),
+      Number.POSITIVE_INFINITY,
+    ]);
+  });
+
+  it('is known of 256 limits at most', () => {
+    const others = (length: number) => Array.from({ length }, (_, at) => [at, at, at] as const);
+    expect([255, 256].map((count) => roomOf([6_000, 700, 600], ...others(count)))).toEqual([
+      expect.closeTo(0.5),
+      Number.POSITIVE_INFINITY,
+    ]);
+  });
+});

@@ -1,0 +1,19 @@
+import { expect, it } from 'vitest';
+import { MAX_RECORDS, pruneHistories } from '../../operator/prune-histories.ts';
+import { MemoryKeys } from '../../operator/store/memory-keys.ts';
+import { createMemoryStore } from '../../operator/store/memory-store.ts';
+import { createClock } from '../../runtime/clock.ts';
+
+it.each(['approvals/answers', 'budgets/acts'])('of %s the newest are kept', async (name) => {
+  const keys = new MemoryKeys();
+  const prefix = `/flyball/v1/${name}/`;
+  const put = (value: string, length: number) =>
+    keys.write(
+      [],
+      Array.from({ length }, (_, at) => ({ kind: 'put', key: `${prefix}${at}-${value}`, value })),
+    );
+  put('old', 300);
+  put('new', MAX_RECORDS);
+  await pruneHistories(createMemoryStore(createClock(), keys));
+  expect(keys.read(prefix).entries.map(({ value }) => value)).toEqual(Array(MAX_RECORDS).fill('new'));
+});

@@ -1,0 +1,191 @@
+import { copyFileSync, readFileSync, writeFileSync } from 'node:fs';
+import { connect as connectTls } from 'node:tls';
+import { Metadata, status } from '@grpc/grpc-js';
+import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
+import { type AccessSettings, FileAccess } from '../../../operator/sidecars/file-access.ts';
+import { createTlsChannel, type TlsFiles } from '../../../runtime/grpc-tls.ts';
+import { type Authority, type Certificate, createAuthority } from '../../certificate.ts';
+import { createFolder, type Folder } from '../../folder.ts';
+import { policyOf } from '../../sidecar/governed.ts';
+import { SILENT } from '../../silent-log.ts';
+import { ControlWorld } from '../control-world.ts';
+import { ControlClient } from './control-client.ts';
+
+const POLICY = policyOf(['{name: calls, unit: Requests, rates: [{limit: 100, window: 1s}]}']);
+const TOKEN = 'a-token-that-nobody-guesses';
+
+let authority: Authority;
+let stranger: Authority;
+let server: Certificate;
+beforeAll(() => {
+  authority = createAuthority();
+  stranger = createAuthority();
+  server = authority.issue('replica');
+});
+afterAll(() => {
+  authority.remove();
+  stranger.remove();
+});
+
+let folder: Folder;
+let world: ControlWorld;
+const clients: ControlClient[] = [];
+beforeEach(() => {
+  folder = createFolder({ tokens: `older-token-0123456789\n${TOKEN}\n` });
+  world = new ControlWorld();
+});
+afterEach(async () => {
+  for (const client of clients.splice(0)) client.close();
+  await world.close();
+  folder.remove();
+});
+
+/** Says hello with these certificates, in plain text without any, and with this token. */
+function connect(address: string, tls?: TlsFiles, token?: string, namespace = 'default'): ControlClient {
+  const metadata = new Metadata();
+  if (token !== undefined) metadata.set('authorization', `Bearer ${token}`);
+  const client = new ControlClient(address, {
+    metadata,
+    ...(tls && { channel: createTlsChannel('127.0.0.1', tls) }),
+  });
+  clients.push(client);
+  client.hello({ namespace });
+  return client;
+}
+
+/** The files of a sidecar. */
+function filesOf(own: Certificate | undefined): TlsFiles {
+  const pair = own && { cert: readFileSync(own.certFile), key: readFileSync(own.keyFile) };
+  return { ca: readFileSync(authority.certFile), own: pair };
+}
+
+const tls = () => ({ tlsCert: server.certFile, tlsKey: server.keyFile });
+
+describe('a replica with a certificate authority for sidecars', () => {
+  it('accepts only certificates that it has signed', async () => {
+    const { address } = await world.start(POLICY, { settings: { ...tls(), tlsCa: authority.certFile } });
+    await connect(address, filesOf(authority.issue('sidecar'))).hear('welcome');
+    for (const wrong of [undefined, stranger.issue('sidecar')])
+      expect((await connect(address, filesOf(wrong)).ended).code).toBe(status.UNAVAILABLE);
+    expect((await connect(address).ended).code).toBe(status.UNAVAILABLE);
+  });
+
+  // The sidecar says that it is default/pod-1.
+  it.each<[string, string | undefined]>([
+    ['URI:spiffe://example.com/ns/default/pod/pod-1', undefined],
+    ['URI:spiffe://example.com/ns/default/sa/agents', undefined],
+    ['DNS:agents.example.com,URI:https://example.com/ns/other', undefined],
+    ['URI:spiffe://example.com/ns/default/pod/pod-2', 'pod-2, and the sidecar says it is default/pod-1'],
+    [
+      'URI:spiffe://example.com/ns/other/pod/pod-1',
+      'other/pod/pod-1, and the sidecar says it is default/pod-1',
+    ],
+    ['URI:spiffe://example.com/ns/other', 'ns/other, and the sidecar says it is default/pod-1'],
+    ['URI:spiffe://a/ns/default/pod/pod-1,URI:spiffe://a/ns/other/pod/pod-2', 'must have one SPIFFE ID'],
+  ])('compares who a sidecar says it is with %s', async (subject, problem) => {
+    const { address } = await world.start(POLICY, { settings: { ...tls(), tlsCa: authority.certFile } });
+    const client = connect(address, filesOf(authority.issue('sidecar', subject)));
+    if (problem === undefined) await client.hear('welcome');
+    else
+      expect(await client.ended).toMatchObject({
+        code: status.PERMISSION_DENIED,
+        details: expect.stringContaining(problem),
+      });
+  });
+});
+
+describe('a replica with tokens', () => {
+  it('accepts only sidecars that send one of them', async () => {
+    const tokenFile = folder.pathOf('tokens');
+    const { address } = await world.start(POLICY, { settings: { ...tls(), tokenFile } });
+    await connect(address, filesOf(undefined), TOKEN).hear('welcome');
+    for (const wrong of [undefined, '', `${TOKEN}x`])
+      expect((await connect(address, filesOf(undefined), wrong).ended).code).toBe(status.UNAUTHENTICATED);
+  });
+});
+
+const LOOPBACK = { host: '127.0.0.1', port: 0 };
+const NOTHING: AccessSettings = {
+  ...{ listen: LOOPBACK, tlsCert: undefined, tlsKey: undefined, tlsCa: undefined, tokenFile: undefined },
+};
+
+describe('the access to a replica', () => {
+  it.each<[string, () => Partial<AccessSettings>, RegExp]>([
+    [
+      'an open address in plain text',
+      () => ({ listen: { host: '0.0.0.0', port: 0 } }),
+      /other machines.*--tls-cert/,
+    ],
+    [
+      'one for anybody',
+      () => ({ listen: { host: '::', port: 0 }, ...tls() }),
+      /anybody.*--tls-ca or --token-file/,
+    ],
+    [
+      'a name that others may reach',
+      () => ({ listen: { host: 'control.example', port: 0 } }),
+      /other machines/,
+    ],
+    ['a certificate without its key', () => ({ tlsCert: server.certFile }), /belong together/],
+    ['an authority without a certificate', () => ({ tlsCa: authority.certFile }), /--tls-ca needs/],
+    ['the key of another one', () => ({ ...tls(), tlsKey: stranger.keyFile }), /fit/],
+    ['a file that is not there', () => ({ tokenFile: folder.pathOf('missing') }), /cannot be read/],
+    ['a token that can be guessed', () => ({ tokenFile: folder.pathOf('short') }), /at least 16/],
+    ['a file without tokens', () => ({ tokenFile: folder.pathOf('empty') }), /at least 16/],
+  ])('is rejected to %s', async (_what, settings, message) => {
+    writeFileSync(folder.pathOf('short'), 'secret\n');
+    writeFileSync(folder.pathOf('empty'), '\n');
+    await expect(FileAccess.open({ ...NOTHING, ...settings() }, SILENT)).rejects.toThrow(message);
+  });
+
+  it('changes with its files, and stays as it was while they are broken', async () => {
+    const tokenFile = folder.pathOf('tokens');
+    const access = await FileAccess.open({ ...NOTHING, tokenFile }, SILENT);
+    const admits = (token: string): Promise<boolean> => {
+      const metadata = new Metadata();
+      metadata.set('authorization', `Bearer ${token}`);
+      return access.identify(metadata).then(
+        () => true,
+        () => false,
+      );
+    };
+    writeFileSync(tokenFile, 'another-token-0123456789');
+    await access.reload();
+    expect(await Promise.all([admits(TOKEN), admits('another-token-0123456789')])).toEqual([false, true]);
+    writeFileSync(tokenFile, '');
+    await access.reload();
+    expect(await admits('another-token-0123456789')).toBe(true);
+    access.close();
+  });
+
+  it('takes over a new certificate for new connections', async () => {
+    const [cert, key] = [folder.pathOf('tls.crt'), folder.pathOf('tls.key')];
+    const install = ({ certFile, keyFile }: Certificate): void => {
+      copyFileSync(certFile, cert);
+      copyFileSync(keyFile, key);
+    };
+    install(stranger.issue('old'));
+    const settings = { ...NOTHING, tlsCert: cert, tlsKey: key };
+    const access = await FileAccess.open(settings, SILENT);
+    const names: string[] = [];
+    const listener = access.createServer((socket) => socket.destroy());
+    await new Promise<void>((resolve) => listener.listen(0, '127.0.0.1', resolve));
+    const look = async (): Promise<void> => {
+      const { port } = listener.address() as { port: number };
+      await new Promise<void>((resolve) => {
+        const socket = connectTls({ port, rejectUnauthorized: false, ALPNProtocols: ['h2'] }, () => {
+          names.push(String(socket.getPeerCertificate().subject.CN));
+          socket.destroy();
+          resolve();
+        });
+      });
+    };
+    await look();
+    install(server);
+    await access.reload();
+    await look();
+    expect(names).toEqual(['old', 'replica']);
+    access.close();
+    await new Promise((resolve) => listener.close(resolve));
+  });
+});
