@@ -57,7 +57,7 @@ spec:
               type: object
               properties:
                 selector:
-                  description: "The agents that are governed, by the labels of their pods (`--label`); absent: every agent."
+                  description: Selects the governed agents by the labels of their pods (`--label`). If absent, every agent is selected.
                   type: object
                   properties:
                     matchLabels:
@@ -72,7 +72,7 @@ spec:
                         pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]*[A-Za-z0-9])?)?$
                         maxLength: 63
                     matchExpressions:
-                      description: "Further requirements on labels, which must all hold too. Default: []."
+                      description: "Further requirements on labels, which must all be met too. Default: []."
                       type: array
                       minItems: 0
                       maxItems: 32
@@ -86,13 +86,13 @@ spec:
                           - operator
                         properties:
                           key:
-                            description: The label that is looked at.
+                            description: The label to test.
                             type: string
                             pattern: ^([a-z0-9]([-a-z0-9.]*[a-z0-9])?\/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$
                             minLength: 1
                             maxLength: 317
                           operator:
-                            description: What must hold of it; NotIn also holds where the label is absent.
+                            description: How the label is tested. NotIn also matches if the label is absent.
                             type: string
                             enum:
                               - In
@@ -109,15 +109,15 @@ spec:
                               pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]*[A-Za-z0-9])?)?$
                               maxLength: 63
                 mode:
-                  description: "Enforce refuses; Shadow decides and records, and never refuses. Default: Enforce."
+                  description: "Enforce denies calls. Shadow decides and records, but never denies. Default: Enforce."
                   type: string
                   enum:
                     - Enforce
                     - Shadow
                   default: Enforce
                 priority:
-                  description: 'How much its agents get of a shared limit that is full, beside others: see "Priorities" in
-                    docs/policy-reference.md. Default: Normal.'
+                  description: 'The weight of the selected agents when they compete with others for an exhausted shared limit: see
+                    "Priorities" in docs/policy-reference.md. Default: Normal.'
                   type: string
                   enum:
                     - Critical
@@ -126,10 +126,10 @@ spec:
                     - Low
                     - Background
                 failureMode:
-                  description: "What becomes of calls under a shared limit while no control replica answers for it. Closed: each sidecar
-                    lives on its part of a rate or budget, and refuses calls under other limits. Share: the same, and a
-                    sidecar may owe for one call where little was used. Open: every sidecar enforces the whole limit for
-                    itself, so that all together may use it as many times as there are sidecars. Budgets and
+                  description: "What happens to calls under a shared limit while its owner, a control replica, is unavailable. Closed:
+                    each sidecar uses its fallback allowance of a rate or budget, and denies calls under other limits.
+                    Share: the same, but if little was used, a sidecar may go into debt for one call. Open: each sidecar
+                    enforces the whole limit by itself, so N sidecars together may use N times the limit. Budgets and
                     restrictedTools are always Closed. Default: Share."
                   type: string
                   enum:
@@ -137,8 +137,8 @@ spec:
                     - Share
                     - Open
                 limits:
-                  description: The limits. Each one that matches a call must pass. A policy has one or more of limits, rules on tools and
-                    stops.
+                  description: "The limits. A call must fit into every limit that matches it. A policy needs at least one of: limits,
+                    rules on tools, stops."
                   type: array
                   minItems: 1
                   maxItems: 32
@@ -162,7 +162,7 @@ spec:
                           - max
                     properties:
                       name:
-                        description: Name of the limit, unique in the policy. Renaming a limit starts its count anew.
+                        description: Name of the limit, unique in the policy. Renaming a limit resets its usage.
                         type: string
                         pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
                         minLength: 1
@@ -172,9 +172,9 @@ spec:
                         type: object
                         properties:
                           kinds:
-                            description: "Kinds of call: LLM is a model call whose cost is read, HTTP every other call over HTTP, Tool the call of a
-                              tool. A tool that is called over HTTP is both; it is one behind every `/upstream/NAME`
-                              that is no model provider. Absent matches all."
+                            description: Kinds of call. LLM is a model call whose cost is measured, HTTP is any other HTTP call, and Tool is a tool
+                              call. A tool call over HTTP is both Tool and HTTP. Every call to an `/upstream/NAME` that
+                              is not a model provider is such a tool call. If absent, all kinds match.
                             type: array
                             minItems: 1
                             maxItems: 3
@@ -186,10 +186,10 @@ spec:
                                 - Tool
                                 - HTTP
                           tools:
-                            description: Tool names, letter case ignored. Of a tool that is called over HTTP every path segment behind
-                              `/upstream/NAME` is looked at, decoded, whole and without its `;parameters`; one that
-                              matches is enough. Absent matches all. An MCP tool is known with and without
-                              `mcp__SERVER__`. For tools inside the agent see `governAgentTools`.
+                            description: Tool names, case-insensitive. For a tool call over HTTP, one matching path segment after `/upstream/NAME`
+                              is enough. Each segment is decoded, and compared with and without its `;parameters`. An
+                              MCP tool matches with and without `mcp__SERVER__`. For tools inside the agent see
+                              `governAgentTools`. If absent, all calls match.
                             type: array
                             minItems: 1
                             maxItems: 32
@@ -200,7 +200,7 @@ spec:
                               minLength: 1
                               maxLength: 128
                           models:
-                            description: Model names; absent matches all.
+                            description: Model names. If absent, all calls match.
                             type: array
                             minItems: 1
                             maxItems: 32
@@ -211,7 +211,7 @@ spec:
                               minLength: 1
                               maxLength: 128
                           upstreams:
-                            description: Names of upstreams; absent matches all.
+                            description: Upstream names. If absent, all calls match.
                             type: array
                             minItems: 1
                             maxItems: 32
@@ -222,14 +222,14 @@ spec:
                               minLength: 1
                               maxLength: 128
                           when:
-                            description: 'CEL expression over `call`, for what globs cannot say: see "Expressions" in docs/policy-reference.md. A
-                              call for which it cannot be told is counted.'
+                            description: 'CEL expression over `call`, for conditions that globs cannot express: see "Expressions" in
+                              docs/policy-reference.md. If it cannot be evaluated for a call, the call is counted.'
                             type: string
                             pattern: \S
                             minLength: 1
                             maxLength: 1024
                       per:
-                        description: "One bucket for each combination of these values; [] is one bucket for all. Default: []."
+                        description: "Keeps one bucket for each combination of these values. [] is one bucket for all calls. Default: []."
                         type: array
                         minItems: 0
                         maxItems: 8
@@ -246,10 +246,10 @@ spec:
                             - upstream
                             - pod
                       unit:
-                        description: "What is counted. ToolCalls: one for each call of a tool. ComputeSeconds: the time that a tool runs, from
-                          its admission to its end, charged every second while it runs. Sessions: distinct sessions that
-                          made an admitted call within the window; a call of one that is active always passes.
-                          ArgumentSum: the values of `argument`, added up; its amounts may be quoted decimal strings."
+                        description: "What the limit counts. ToolCalls: one for each tool call. ComputeSeconds: the time from when a tool call
+                          is allowed until it ends, charged every second while it runs. Sessions: distinct sessions with
+                          an allowed call within the window; calls of an active session always pass. ArgumentSum: the
+                          sum of the values of `argument`; its amounts may be quoted decimal strings."
                         type: string
                         enum:
                           - Requests
@@ -263,16 +263,16 @@ spec:
                           - USD
                           - ArgumentSum
                       argument:
-                        description: 'The argument of tool calls whose values are summed; dots lead into maps. Only with unit ArgumentSum, which
-                          needs it and `match.tools`. A call is denied where it is missing, negative or no number.
-                          Example: "Sessions" in docs/policy-reference.md.'
+                        description: 'The tool argument whose values are summed; dots select nested fields. Only with unit ArgumentSum, which
+                          requires this field and `match.tools`. A call is denied if the argument is missing, negative
+                          or not a number. Example: "Sessions" in docs/policy-reference.md.'
                         type: string
                         pattern: ^[^.\s]+([.][^.\s]+)*$
                         minLength: 1
                         maxLength: 128
                       rates:
-                        description: Token buckets that must all hold. Exactly one of `rates`, `budget` and `max` is given. Unit Sessions takes
-                          one rate.
+                        description: Token buckets; a call must fit into all of them. Give exactly one of `rates`, `budget` and `max`. Unit
+                          Sessions takes one rate.
                         type: array
                         minItems: 1
                         maxItems: 4
@@ -283,8 +283,9 @@ spec:
                             - window
                           properties:
                             limit:
-                              description: "Amount that the bucket gets back per window. 0 forbids what the limit matches. Dollars are quoted decimal
-                                strings. With unit Sessions: how many may be active within the window, at most 10,000."
+                              description: "Amount that the bucket refills per window. 0 denies every call that the limit matches. Dollars are quoted
+                                decimal strings. With unit Sessions: how many sessions may be active within the window,
+                                at most 10,000."
                               x-kubernetes-int-or-string: true
                               pattern: ^[0-9]{1,12}([kMG]|\.[0-9]{1,6})?$
                               minLength: 1
@@ -292,13 +293,13 @@ spec:
                               minimum: 0
                               maximum: 9007199254740991
                             window:
-                              description: Time in which the bucket gets back `limit`, from 1s to 744h; distinct within a limit.
+                              description: Time in which the bucket refills `limit`, from 1s to 744h. Each rate of a limit needs a different window.
                               type: string
                               pattern: ^([0-9]{1,5}(h|m|s|ms)){1,4}$
                               minLength: 1
                               maxLength: 28
                             burst:
-                              description: "Size of the bucket: the most that can be admitted at once. At least half a second of the rate. With
+                              description: "Size of the bucket: the largest amount that is allowed at once. At least half a second of the rate. With
                                 `strict`: the largest call that must fit, from a fifth of `limit` to less than `limit`.
                                 Default: `limit`; with `strict` a fifth of it."
                               x-kubernetes-int-or-string: true
@@ -308,14 +309,15 @@ spec:
                               minimum: 0
                               maximum: 9007199254740991
                             strict:
-                              description: "Never more than `limit` in any window, wherever the window starts. Up to 100 Requests or ToolCalls are
-                                counted one by one. Of anything else `burst` can be admitted at once and the rest of
-                                `limit` comes back evenly over a window; a call that may cost more than that is denied
-                                as too large, where its cap cannot be lowered. It implies `reserve: Strict`. What runs
-                                longer than was set aside (ComputeSeconds) is charged all the same. Default: false."
+                              description: "Allows no more than `limit` in any window, whenever the window starts. Limits of up to 100 Requests or
+                                ToolCalls are counted call by call. For other limits, `burst` is allowed at once, and
+                                the rest of `limit` refills evenly over a window. A call that may cost more than `burst`
+                                is denied as too large, unless its output cap can be lowered. Implies `reserve: Strict`.
+                                With ComputeSeconds, a tool that runs longer than was reserved is still charged in full.
+                                Default: false."
                               type: boolean
                       budget:
-                        description: An amount per calendar period, spent and not refilled, instead of `rates`.
+                        description: An amount per calendar period that is not refilled within the period, instead of `rates`.
                         type: object
                         x-kubernetes-validations:
                           - rule: "!has(self.timeZone) || self.period != 'Total'"
@@ -325,7 +327,7 @@ spec:
                           - period
                         properties:
                           limit:
-                            description: Amount that may be spent in one period; it is not refilled inside the period.
+                            description: Amount that may be spent in one period. It is not refilled within the period.
                             x-kubernetes-int-or-string: true
                             pattern: ^[0-9]{1,12}([kMG]|\.[0-9]{1,6})?$
                             minLength: 1
@@ -333,8 +335,9 @@ spec:
                             minimum: 0
                             maximum: 9007199254740991
                           period:
-                            description: Calendar period after which the budget starts anew, less what was spent beyond it. Weeks begin on Monday,
-                              quarters on 1 January, April, July and October, years on 1 January; Total never ends.
+                            description: Calendar period after which the budget resets. Overspending is deducted from the next period. Weeks begin
+                              on Monday, quarters on 1 January, April, July and October, and years on 1 January. Total
+                              never resets.
                             type: string
                             enum:
                               - Hour
@@ -345,58 +348,60 @@ spec:
                               - Year
                               - Total
                           timeZone:
-                            description: "IANA time zone whose calendar bounds the periods. Default: UTC."
+                            description: "IANA time zone in which the periods begin and end. Default: UTC."
                             type: string
                             pattern: ^[A-Za-z][A-Za-z0-9_+-]*(\/[A-Za-z0-9_+-]+)*$
                             minLength: 1
                             maxLength: 64
                           resetAfterIdle:
-                            description: "A key, such as a session, that had no call under this limit for this long, allowed or denied, is
-                              forgotten, and starts at 0 if it comes back. From 1m to 744h; only with period Total.
-                              Default: never."
+                            description: "Forgets a key, such as a session, after this time without an allowed or denied call under this limit. If
+                              the key returns, its usage starts at 0. From 1m to 744h; only with period Total. Default:
+                              never."
                             type: string
                             pattern: ^([0-9]{1,5}(h|m|s|ms)){1,4}$
                             minLength: 1
                             maxLength: 28
                           pace:
-                            description: "Spreads the budget over its period, so that it is not spent in the first hours. Not with period Total.
-                              Example: [Budgets that last](#budgets-that-last)."
+                            description: 'Spreads the budget over its period, so that it is not spent in the first hours. Not with period Total.
+                              Example: "Budgets that last" in docs/policy-reference.md.'
                             type: object
                             required:
                               - headStartPercent
                             properties:
                               headStartPercent:
-                                description: How far spending may be ahead of the clock, in percent of `limit`. It is also what can be spent at the
-                                  start of a period.
+                                description: How far spending may run ahead of an even pace, in percent of `limit`. This is also the amount that can be
+                                  spent at the start of a period.
                                 type: integer
                                 minimum: 1
                                 maximum: 99
                       max:
-                        description: Calls at the same time, instead of `rates`; only with unit Concurrency, which takes nothing else.
+                        description: Maximum number of concurrent calls, instead of `rates`. Only with unit Concurrency, which takes neither
+                          `rates` nor `budget`.
                         type: integer
                         minimum: 0
                         maximum: 1000000
                       cacheReads:
-                        description: "Whether input tokens that the provider read from its prompt cache count. Ignore: they do not, as in the
-                          limits of Anthropic. Count: they do, as in those of OpenAI. What is written to a cache always
-                          counts. Only with units InputTokens and TotalTokens; in dollars each token has its own price.
-                          Default: `Ignore`."
+                        description: "Whether to count input tokens that the provider read from its prompt cache. Ignore leaves them out, as
+                          Anthropic's limits do. Count includes them, as OpenAI's limits do. Tokens written to a cache
+                          always count. Only with units InputTokens and TotalTokens; with unit USD, each kind of token
+                          has its own price. Default: `Ignore`."
                         type: string
                         enum:
                           - Ignore
                           - Count
                       reserve:
-                        description: "What a call sets aside while it runs. Strict: the most that it can cost; where that does not fit, its cap
-                          on output tokens is lowered to what is free. Learned: what it has used, and twice what such
-                          calls still use; the last calls of a budget may exceed it. Default: `Learned`."
+                        description: "How much a call reserves while it runs. Strict: its maximum cost. If that does not fit, the call's cap on
+                          output tokens is lowered to what is available. Learned: what the call has used so far, plus
+                          twice what similar calls go on to use. With Learned, the last calls of a budget may exceed it.
+                          Default: `Learned`."
                         type: string
                         enum:
                           - Strict
                           - Learned
                       cheaperModels:
-                        description: "Changes the model of calls when a share of the budget is spent; only with a `budget` in USD. Of the
-                          entries that apply, the one with the highest `fromSpentPercent` is used. Example: [Budgets
-                          that last](#budgets-that-last)."
+                        description: 'Switches calls to a cheaper model once a percentage of the budget is spent; only with a `budget` in USD.
+                          If several entries apply, the one with the highest `fromSpentPercent` is used. Example:
+                          "Budgets that last" in docs/policy-reference.md.'
                         type: array
                         minItems: 1
                         maxItems: 8
@@ -413,13 +418,13 @@ spec:
                               minimum: 1
                               maximum: 99
                             replace:
-                              description: The models that calls ask for.
+                              description: The requested models that this entry replaces.
                               type: string
                               pattern: ^[^\s()[\]{}|^$\\]+$
                               minLength: 1
                               maxLength: 128
                             with:
-                              description: The model that answers instead, at the same upstream. A call keeps its model where this one is not cheaper,
+                              description: The model to call instead, at the same upstream. A call keeps its model if the replacement is not cheaper,
                                 or has no price.
                               type: string
                               pattern: ^[A-Za-z0-9][A-Za-z0-9._:@/-]*$
@@ -433,25 +438,25 @@ spec:
                             message: maxWait goes with action Hold
                         properties:
                           action:
-                            description: 'Hold waits, in fair order and no longer than `maxWait`; Deny refuses at once. Ask, only for a `budget`,
-                              holds the call until a person allows more: see "Approvals" in docs/policy-reference.md.
-                              Default: Hold.'
+                            description: 'Hold queues the call, in fair order and for at most `maxWait`. Deny denies it at once. Ask, only for a
+                              `budget`, holds the call until a person allows more: see "Approvals" in
+                              docs/policy-reference.md. Default: Hold.'
                             type: string
                             enum:
                               - Hold
                               - Deny
                               - Ask
                           maxWait:
-                            description: "Longest wait of a held call, from 1ms to 60s; only with action Hold. Default: `2s`; where the client
-                              announces a deadline, a quarter of that, at most `60s`."
+                            description: "Longest wait of a held call, from 1ms to 60s; only with action Hold. Default: `2s`; if the client sends a
+                              deadline, a quarter of that, at most `60s`."
                             type: string
                             pattern: ^([0-9]{1,5}(h|m|s|ms)){1,4}$
                             minLength: 1
                             maxLength: 28
                       warnAt:
-                        description: "Percentages of use, the bands. Every answer to an admitted call has a warning header while use is at or
-                          above the lowest; event and metric come once for each band, and again only after use was below
-                          it. Default: [80]."
+                        description: "Warning thresholds, in percent of the limit. While usage is at or above the lowest, every response to an
+                          allowed call has a warning header. The event and the metric are emitted once for each
+                          threshold, and again only after usage has dropped below it. Default: [80]."
                         type: array
                         minItems: 0
                         maxItems: 10
@@ -467,9 +472,9 @@ spec:
                           - Enforce
                           - Shadow
                 restrictedTools:
-                  description: "Tools that are denied, wherever they run; a bare `*` leaves out tools inside the agent unless
-                    `governAgentTools` is All. Letter case is ignored. An MCP tool matches with and without
-                    `mcp__SERVER__`, an HTTP call by any path segment behind `/upstream/NAME`. Default: []."
+                  description: "Tools that are denied, wherever they run. A bare `*` leaves out tools inside the agent unless
+                    `governAgentTools` is All. Names are case-insensitive. An MCP tool matches with and without
+                    `mcp__SERVER__`. An HTTP call matches by any path segment after `/upstream/NAME`. Default: []."
                   type: array
                   minItems: 0
                   maxItems: 32
@@ -503,15 +508,15 @@ spec:
                           minLength: 1
                           maxLength: 128
                       when:
-                        description: 'CEL expression over `call`: see "Expressions" in docs/policy-reference.md. The call is denied where it is
-                          true or cannot be evaluated, such as where it reads arguments that are missing or unreadable.'
+                        description: 'CEL expression over `call`: see "Expressions" in docs/policy-reference.md. The call is denied if it is
+                          true or cannot be evaluated, for example because it reads missing or unreadable arguments.'
                         type: string
                         pattern: \S
                         minLength: 1
                         maxLength: 1024
                 requireApproval:
-                  description: 'Tool calls that wait until a person allows them, each by itself. One rule that matches is enough. What is
-                    restricted stays denied. Example: "Approvals" in docs/policy-reference.md.'
+                  description: 'Tool calls that wait until a person approves them, one by one. One rule that matches is enough. Restricted
+                    tools and calls stay denied. Example: "Approvals" in docs/policy-reference.md.'
                   type: array
                   minItems: 1
                   maxItems: 32
@@ -532,16 +537,16 @@ spec:
                           minLength: 1
                           maxLength: 128
                       when:
-                        description: 'CEL expression over `call`: see "Expressions" in docs/policy-reference.md. A person is asked where it is
-                          true or cannot be evaluated. Default: every call.'
+                        description: 'CEL expression over `call`: see "Expressions" in docs/policy-reference.md. The call needs approval if it
+                          is true or cannot be evaluated. Default: every call.'
                         type: string
                         pattern: \S
                         minLength: 1
                         maxLength: 1024
                 restrictedActions:
-                  description: 'Ready-made sets of calls that are denied: tools with the usual names for the action, and calls of shell
-                    tools whose command does it. See "Actions" in docs/policy-reference.md. It is no sandbox: a script
-                    can do the same unseen.'
+                  description: 'Predefined sets of calls that are denied: tools with the usual names for the action, and shell commands
+                    that perform it. See "Actions" in docs/policy-reference.md. This is not a sandbox: a script can
+                    perform the same action undetected.'
                   type: array
                   minItems: 1
                   maxItems: 4
@@ -554,11 +559,12 @@ spec:
                       - MakePayments
                       - ForcePush
                 allowedTools:
-                  description: "Denies every other tool that is called over MCP, HTTP or gRPC; other tools inside the agent, such as Bash,
-                    only with `governAgentTools: All`. [] lists none. Letter case is ignored. An HTTP call matches by
-                    its first path segment behind `/upstream/NAME`, decoded and without its `;parameters`: so `mcp`
-                    allows all tools of every server at `/upstream/NAME/mcp`. An MCP tool also matches by its name, with
-                    and without `mcp__SERVER__`. What is restricted stays denied. Default: all tools."
+                  description: "Denies every unlisted tool that is called over MCP, HTTP or gRPC. Unlisted tools inside the agent, such as
+                    Bash, are denied only with `governAgentTools: All`. [] lists no tool. Names are case-insensitive. An
+                    HTTP call matches by its first path segment after `/upstream/NAME`, decoded and without its
+                    `;parameters`. So `mcp` allows all tools of every server at `/upstream/NAME/mcp`. An MCP tool also
+                    matches by its name, with and without `mcp__SERVER__`. Restricted tools and calls stay denied.
+                    Default: all tools."
                   type: array
                   minItems: 0
                   maxItems: 32
@@ -569,27 +575,27 @@ spec:
                     minLength: 1
                     maxLength: 128
                 governAgentTools:
-                  description: "Which tools inside the agent this policy governs. These are seen only in the answer of a model: Bash,
-                    Read, functions, MCP servers that do not pass the sidecar, and the web search of a provider. Named:
-                    only those that `restrictedTools`, `restrictedCalls`, `restrictedActions` or `match.tools` name; a
+                  description: "Which tools inside the agent this policy governs. The sidecar sees these tools only in model responses:
+                    Bash, Read, functions, MCP servers that bypass the sidecar, and a provider's web search. Named: only
+                    the tools named in `restrictedTools`, `restrictedCalls`, `restrictedActions` or `match.tools`; a
                     glob of only `*` and `?` names none. All is stricter: `allowedTools`, such globs, and limits with
-                    unit ToolCalls, `kinds: [Tool]` or `per: [tool]` hold for them too. Limits in units other than
-                    ToolCalls and Requests never count them. Calls that reach the sidecar over MCP, HTTP or gRPC are
-                    under all rules. Default: `Named`."
+                    unit ToolCalls, `kinds: [Tool]` or `per: [tool]` also apply to them. Only limits in ToolCalls,
+                    Requests or ArgumentSum can count them. All rules apply to calls that reach the sidecar over MCP,
+                    HTTP or gRPC. Default: `Named`."
                   type: string
                   enum:
                     - Named
                     - All
                 hideRestrictedTools:
-                  description: "Takes the tools that this policy denies by name, by `allowedTools` too, out of the `tools` of model
-                    requests, so that the model does not ask for them. Tools that are denied only under a condition
-                    stay. When the list changes, prompts miss the cache of the provider once. Calls are denied with and
-                    without it. Default: false."
+                  description: "Removes the tools that this policy denies by name, or by `allowedTools`, from the `tools` of model
+                    requests. The model then does not try to call them. Tools that are denied only under a condition
+                    stay. When the list changes, prompts miss the provider's cache once. Calls of these tools are denied
+                    whether or not they are hidden. Default: false."
                   type: boolean
                 stops:
-                  description: 'Calls of the selected agents that are denied, whatever limits say; those on their way through the sidecar
-                    are ended. One entry that matches is enough. Remove it to resume, and write `[]` where none is left.
-                    An entry is not valid in mode Shadow. Example: "Stops" in docs/policy-reference.md.'
+                  description: 'Denies calls of the selected agents regardless of limits, and ends their calls in flight through the
+                    sidecar. One entry that matches is enough. Remove the entry to resume, and write `[]` if none is
+                    left. Entries are invalid in mode Shadow. Example: "Stops" in docs/policy-reference.md.'
                   type: array
                   minItems: 0
                   maxItems: 32
@@ -603,51 +609,51 @@ spec:
                         minLength: 1
                         maxLength: 128
                       user:
-                        description: The user, verified or only named by the caller; `unknown` for calls that name none.
+                        description: The user, verified or client-supplied; `unknown` for calls without a user.
                         type: string
                         pattern: ^[^\s()[\]{}|^$\\]+$
                         minLength: 1
                         maxLength: 128
                       session:
-                        description: The session, as the caller names it, whoever its user is.
+                        description: The session name that the caller supplies, for any user.
                         type: string
                         pattern: ^[^\s()[\]{}|^$\\]+$
                         minLength: 1
                         maxLength: 128
                       tool:
-                        description: Only calls of this tool are stopped, wherever it runs; model calls go on. Names match as in
-                          `restrictedTools`, and `*` is every tool, inside the agent too. One that already runs inside
-                          the agent is not ended.
+                        description: Stops only calls of this tool, wherever it runs; model calls continue. Names match as in `restrictedTools`,
+                          but `*` matches every tool, including those inside the agent. A tool that is already running
+                          inside the agent is not ended.
                         type: string
                         pattern: ^[^\s()[\]{}|^$\\]+$
                         minLength: 1
                         maxLength: 128
                       allCalls:
-                        description: Write true to stop all calls of the agents that this policy selects. A stop has either this, or one or more
-                          of the four fields above, which must all match.
+                        description: Write true to stop all calls of the agents that this policy selects. A stop has either this field, or one
+                          or more of `agent`, `user`, `session` and `tool`, which must all match.
                         type: boolean
                       until:
-                        description: "When the stop ends by itself, in RFC 3339, by the clock of each sidecar. From then on the entry does
-                          nothing, and may stay. Default: no end."
+                        description: "When the stop expires, in RFC 3339, by the clock of each sidecar. An expired entry has no effect and may
+                          stay in the policy. Default: no end."
                         type: string
                         pattern: ^[0-9]{4}-[0-9]{2}-[0-9]{2}T[0-9]{2}:[0-9]{2}:[0-9]{2}([.][0-9]{1,9})?(Z|[+-][0-9]{2}:[0-9]{2})$
                         minLength: 1
                         maxLength: 35
                       reason:
-                        description: Told to the agent with each denial; at most 120 characters.
+                        description: Sent to the agent with each denial; at most 120 characters.
                         type: string
                         pattern: ^[^\x00-\x1f\x7f]+$
                         minLength: 1
                         maxLength: 120
                 adaptive:
-                  description: "Shrink the limits of a target that is hurting, and grow them back: see [Adaptive
-                    limits](#adaptive-limits)."
+                  description: 'Shrinks the limits of an upstream that is slow or failing, and grows them back when it recovers: see
+                    "Adaptive limits" in docs/policy-reference.md.'
                   type: object
                   required:
                     - targets
                   properties:
                     targets:
-                      description: What is watched.
+                      description: The upstreams to watch, and their objectives.
                       type: array
                       minItems: 1
                       maxItems: 32
@@ -667,8 +673,8 @@ spec:
                               minLength: 1
                               maxLength: 128
                           latency:
-                            description: "Shrink when the target answers slower than this; of a model, when its first token comes later. Absent:
-                              when the 95th percentile is 1.5 times the usual one."
+                            description: Shrinks the limits when the target responds slower than this. For a model, latency is the time to the first
+                              token. If absent, they shrink when the 95th percentile is 1.5 times its usual value.
                             type: object
                             required:
                               - objective
@@ -685,8 +691,8 @@ spec:
                                 minLength: 1
                                 maxLength: 28
                           errors:
-                            description: "Shrink when the target fails more often than this: with 429, a status from 500, or no answer. Absent: 5
-                              %."
+                            description: Shrinks the limits when the target fails more often than this. A failure is status 429, a status of 500 or
+                              above, or no response. If absent, the objective is 5 %.
                             type: object
                             required:
                               - objective
@@ -710,8 +716,8 @@ spec:
                         - Shadow
                 longRunning:
                   description: "Tools whose calls may be answered with a task (202 and an address to poll, see docs/tasks.md). Only for
-                    callers that ask for it, by `Prefer: respond-async` or MCP tasks; others wait for the result. Not in
-                    mode Shadow."
+                    callers that request it with `Prefer: respond-async` or MCP tasks; other callers wait for the
+                    result. Has no effect in mode Shadow."
                   type: array
                   minItems: 1
                   maxItems: 32
@@ -731,16 +737,17 @@ spec:
                           minLength: 1
                           maxLength: 128
                       after:
-                        description: "A call that has not ended after this time is answered with a task, from 0s (at once) to 1h. `Prefer:
-                          wait=N` of the caller replaces it. Of several rules for a tool the shortest holds. Default:
-                          30s."
+                        description: "A call that still runs after this time is answered with a task, from 0s (at once) to 1h. The caller's
+                          `Prefer: wait=N` overrides it. If several rules match a tool, the shortest time applies.
+                          Default: 30s."
                         type: string
                         pattern: ^([0-9]{1,5}(h|m|s|ms)){1,4}$
                         minLength: 1
                         maxLength: 28
                       resultTTL:
-                        description: "How long a task and its result are kept after its end, from 1s to 24h; also the longest that a task waits
-                          for its limits. Of several rules for a tool the longest holds. Default: 1h."
+                        description: "How long a task and its result are kept after it ends, from 1s to 24h. This is also the longest time that
+                          a task waits for its limits. If several rules match a tool, the longest time applies. Default:
+                          1h."
                         type: string
                         pattern: ^([0-9]{1,5}(h|m|s|ms)){1,4}$
                         minLength: 1
@@ -750,14 +757,14 @@ spec:
                   type: object
                   properties:
                     maxSubagentDepth:
-                      description: Calls of subagents deeper than this are denied. 0 allows no subagents, 1 only those that the main agent
-                        starts. It holds for clients that name their subagents.
+                      description: Denies calls of subagents that are nested deeper than this. 0 allows no subagents, 1 only those that the
+                        main agent starts. Applies only to clients that identify their subagents.
                       type: integer
                       minimum: 0
                       maximum: 32
                     maxAge:
-                      description: New calls of a session are denied this long after its first call, pauses included; from 1s to 744h. Calls
-                        that run are not ended.
+                      description: Denies new calls of a session this long after its first call, pauses included; from 1s to 744h. Running
+                        calls are not ended.
                       type: string
                       pattern: ^([0-9]{1,5}(h|m|s|ms)){1,4}$
                       minLength: 1
@@ -767,8 +774,8 @@ spec:
                   type: object
                   properties:
                     action:
-                      description: "With `Alert` people are told; `Throttle` also slows the agent down, `Quarantine` also stops it. `Off`
-                        means `None`, and so does the `false` that kubectl makes of it. Default: None."
+                      description: "Alert notifies people. Throttle also slows the agent down, and Quarantine also stops it. `Off` means
+                        `None`, and so does `false`, to which kubectl converts an unquoted `Off`. Default: None."
                       x-kubernetes-preserve-unknown-fields: true
                       enum:
                         - None
@@ -779,7 +786,7 @@ spec:
                         - false
             status:
               type: object
-              description: Whether the policy is in force, written by Flyball.
+              description: Whether the policy is active. Written by Flyball.
               properties:
                 observedGeneration:
                   type: integer
@@ -804,15 +811,15 @@ spec:
                       type: integer
                       format: int64
                       minimum: 0
-                      description: Those of them that have a sidecar.
+                      description: Selected pods that have a sidecar.
                     enforcing:
                       type: integer
                       format: int64
                       minimum: 0
-                      description: Those of them whose sidecar enforces this revision.
+                      description: Selected pods whose sidecar enforces this revision.
                 conditions:
                   type: array
-                  description: Accepted, Published, Enforced, and Ready, which sums them up.
+                  description: Accepted, Published, Enforced, and Ready, which summarizes the other three.
                   x-kubernetes-list-type: map
                   x-kubernetes-list-map-keys:
                     - type
@@ -836,7 +843,7 @@ spec:
                           - "True"
                           - "False"
                           - Unknown
-                        description: Whether it holds.
+                        description: Whether the condition is met.
                       observedGeneration:
                         type: integer
                         format: int64
@@ -845,14 +852,14 @@ spec:
                       lastTransitionTime:
                         type: string
                         format: date-time
-                        description: When status changed the last time.
+                        description: When the status last changed.
                       reason:
                         type: string
-                        description: Why, in one word for programs.
+                        description: The cause of the status, as one word for programs.
                         minLength: 1
                         maxLength: 1024
                         pattern: ^[A-Za-z]([A-Za-z0-9_,:]*[A-Za-z0-9_])?$
                       message:
                         type: string
                         maxLength: 32768
-                        description: Why, in a sentence for people.
+                        description: The cause of the status, as a sentence for people.
