@@ -1,5 +1,5 @@
 /*
- * Sidecars reserve from a shared limit at the owner of its shard: core/lease/owner/shard-owner.ts, borrower.ts,
+ * Sidecars reserve from a shared limit at the owner of its shard: core/lease/owner/reserve-handler.ts, reserve-client.ts,
  * docs/adr/0014-shared-limits.md. Names in this model call a reserve request an `ask`.
  *
  * Checked for every order of events:

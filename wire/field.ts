@@ -2,6 +2,7 @@
 
 import { CLEAN_ID } from '../core/call/call.ts';
 import { toAmount } from '../core/call/cost.ts';
+import { parseJsonText } from '../core/common/json-text.ts';
 import { Problem } from '../runtime/problem.ts';
 
 /** A whole number from `least` to 2^53 - 1. Throws a Problem (INVALID). */
@@ -38,15 +39,7 @@ export function readJsonList(
 ): readonly unknown[] {
   if (Buffer.byteLength(text) > most.bytes)
     throw new Problem('TOO_LARGE', `${field} has more than ${most.bytes} bytes; send less in one message`);
-  const list = parseJson(text);
+  const list = parseJsonText(text);
   if (!Array.isArray(list)) throw new Problem('INVALID', `${field} is no list in JSON`);
   return readList(field, list, most.entries);
-}
-
-function parseJson(text: string): unknown {
-  try {
-    return JSON.parse(text);
-  } catch {
-    return undefined;
-  }
 }

@@ -26,7 +26,7 @@ const notAccepted: Check = {
       return [
         {
           where: whereOf(resource),
-          problem: `it is not in force: ${accepted.message}`,
+          problem: `it is not active: ${accepted.message}`,
           fix: `kubectl edit ${wordsOf(resource)}`,
         },
       ];

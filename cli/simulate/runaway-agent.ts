@@ -23,7 +23,7 @@ import {
 } from '../../core/simulate/simulated-call.ts';
 import { NO_LABELS, SimulationPlan, toJudged } from '../../core/simulate/simulation-plan.ts';
 import type { PriceLookup } from '../../sidecar/meter/price-lookup.ts';
-import { longestHoldMs } from '../../sidecar/runaways/held-call.ts';
+import { longestHoldMs } from '../../sidecar/runaways/runaway-hold.ts';
 import { createClientHolds } from './client-holds.ts';
 import { type Caller, SimulatedSidecar } from './simulated-sidecar.ts';
 

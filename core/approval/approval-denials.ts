@@ -21,19 +21,19 @@ export function isApprovalWait(result: string): boolean {
 }
 
 /** What requires the approval: a policy, and for a budget the violated limits. */
-export type ApprovalSource = Pick<Denial, 'violations'> & { readonly policy: PolicyName };
+export type ApprovalRequirement = Pick<Denial, 'violations'> & { readonly policy: PolicyName };
 
 /** The denial for a call whose client can wait no longer. `verdict` is undefined if the request could not be opened. */
-export function denyWaiting(asker: ApprovalSource, verdict: ApprovalVerdict | undefined): Denial {
+export function denyWaiting(requirement: ApprovalRequirement, verdict: ApprovalVerdict | undefined): Denial {
   if (verdict === undefined || verdict.kind === 'full') {
     const cause =
       verdict === undefined ? 'the control plane does not take the request' : 'too many requests are open';
     const detail = `A person must allow this call, and cannot be asked at the moment: ${cause}.`;
-    return { ...asker, class: 'UNAVAILABLE', reason: 'APPROVAL_UNAVAILABLE', waitMs: FULL_MS, detail };
+    return { ...requirement, class: 'UNAVAILABLE', reason: 'APPROVAL_UNAVAILABLE', waitMs: FULL_MS, detail };
   }
-  const what = asker.violations.length > 0 ? 'A budget is used up, and this call' : 'This call';
+  const what = requirement.violations.length > 0 ? 'A budget is used up, and this call' : 'This call';
   const detail = `${what} ${WAITS} ${verdict.id}. After a yes the same call passes.`;
-  return { ...asker, class: 'THROTTLED', reason: 'APPROVAL_PENDING', waitMs: REPEAT_MS, detail };
+  return { ...requirement, class: 'THROTTLED', reason: 'APPROVAL_PENDING', waitMs: REPEAT_MS, detail };
 }
 
 /** The denial that mode Shadow records for a call that would have needed approval. */

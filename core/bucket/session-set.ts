@@ -25,7 +25,7 @@ export class SessionSet extends WindowBucket {
   }
 
   /** Records an allowed call of this session. If the session is new, this names the unit that was charged for it. */
-  admit(session: string, nowMs: number): void {
+  add(session: string, nowMs: number): void {
     this.#activeAtMs.delete(session);
     this.#activeAtMs.set(session, nowMs);
   }

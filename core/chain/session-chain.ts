@@ -23,6 +23,6 @@ export function addSession(
   { nowMs, shadowed }: { readonly nowMs: number; readonly shadowed: readonly number[] },
 ): void {
   for (const at of chain.sessions) {
-    if (!shadowed.includes(at)) buckets.sessionsOf(chain.slots[at] as number)?.admit(session, nowMs);
+    if (!shadowed.includes(at)) buckets.sessionsOf(chain.slots[at] as number)?.add(session, nowMs);
   }
 }

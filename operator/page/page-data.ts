@@ -7,7 +7,7 @@ import { ReplicaHistory } from '../history/replica-history.ts';
 import type { ControlReplicaOptions } from '../replica-options.ts';
 import type { OwnedShards } from '../shards/owned-shards.ts';
 import type { SidecarIdentity } from '../sidecars/sidecar-hello.ts';
-import { type SidecarStream, toResponse, type UsageMessage } from '../sidecars/sidecar-stream.ts';
+import { type SidecarStream, toResponse, type UsageOrActivity } from '../sidecars/sidecar-stream.ts';
 import { ActivityBoard } from './activity-board.ts';
 import { LimitExchange } from './limit-exchange.ts';
 import { createPageSource, type ShownReplica } from './page-source.ts';
@@ -47,7 +47,7 @@ export class PageData {
   }
 
   /** Throws a Problem (INVALID, TOO_LARGE) that names the wrong field. */
-  take(stream: SidecarStream, sidecar: SidecarIdentity, message: UsageMessage): void {
+  take(stream: SidecarStream, sidecar: SidecarIdentity, message: UsageOrActivity): void {
     if (message.case === 'activity') {
       this.#board.post(sidecar, stream, message.value.agents);
       return;

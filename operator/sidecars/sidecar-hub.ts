@@ -34,7 +34,7 @@ import {
   type SidecarStreamListener,
   toResponse,
   toSharedResponse,
-  type UsageMessage,
+  type UsageOrActivity,
 } from './sidecar-stream.ts';
 import { TurnQueue } from './turn-queue.ts';
 
@@ -42,7 +42,7 @@ import { TurnQueue } from './turn-queue.ts';
 export interface UsageReceiver {
   /** How often each sidecar should report. */
   readonly reportEveryMs: number;
-  take(stream: SidecarStream, sidecar: SidecarIdentity, message: UsageMessage): void;
+  take(stream: SidecarStream, sidecar: SidecarIdentity, message: UsageOrActivity): void;
   ended(stream: SidecarStream, sidecar: SidecarIdentity): void;
 }
 
@@ -221,7 +221,7 @@ export class SidecarHub implements SidecarStreamListener {
     void this.#options.quarantines.take(namespace, quarantine);
   }
 
-  usageReported(stream: SidecarStream, sidecar: SidecarIdentity, message: UsageMessage): void {
+  usageReported(stream: SidecarStream, sidecar: SidecarIdentity, message: UsageOrActivity): void {
     this.#options.page.take(stream, sidecar, message);
   }
 

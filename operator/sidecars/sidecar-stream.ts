@@ -34,7 +34,7 @@ export type ConnectCall = ServerDuplexStream<Received<typeof ConnectRequestSchem
 type ResponseMessage = NonNullable<MessageInitShape<typeof ConnectResponseSchema>['message']>;
 
 /** What sidecars report for the history and the page. */
-export type UsageMessage = Extract<ConnectRequest['message'], { case: 'usage' | 'activity' }>;
+export type UsageOrActivity = Extract<ConnectRequest['message'], { case: 'usage' | 'activity' }>;
 
 /** Wraps a message for one sidecar. */
 export function toResponse(message: ResponseMessage): ConnectResponse {
@@ -61,7 +61,7 @@ export interface SidecarStreamListener {
   runaway(sidecar: SidecarIdentity, report: RunawayReport): void;
   quarantine(sidecar: SidecarIdentity, quarantine: Quarantine): void;
   /** Receives a usage or activity report. A Problem that it throws ends the stream. */
-  usageReported(stream: SidecarStream, sidecar: SidecarIdentity, message: UsageMessage): void;
+  usageReported(stream: SidecarStream, sidecar: SidecarIdentity, message: UsageOrActivity): void;
   trafficSeen(sidecar: SidecarIdentity, traffic: PodTraffic): void;
   /** The stream is no longer full. */
   drained(stream: SidecarStream): void;

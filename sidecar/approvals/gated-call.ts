@@ -3,7 +3,7 @@
 
 import type { ApprovalVerdict, Question } from '../../core/approval/approval.ts';
 import {
-  type ApprovalSource,
+  type ApprovalRequirement,
   denyRejected,
   denyUnasked,
   denyUnseen,
@@ -44,7 +44,7 @@ const RETRY_MS = 1_000;
 const FULL: ApprovalVerdict = { kind: 'full', id: '', by: '' };
 
 type Parking = {
-  readonly asker: ApprovalSource;
+  readonly asker: ApprovalRequirement;
   /** The denial of the budget that the call waits for. Undefined for a tool approval. */
   readonly denial: Denial | undefined;
   readonly sinceMs: number;
@@ -222,7 +222,7 @@ export class GatedCall implements Hold, ParkedCall {
     };
   }
 
-  #park(question: Question, asker: ApprovalSource, denial: Denial | undefined): void {
+  #park(question: Question, asker: ApprovalRequirement, denial: Denial | undefined): void {
     const leave = this.#gate.parked.park(question, this);
     this.#wasParked = true;
     if (leave === undefined) this.#deny(denyWaiting(asker, FULL));

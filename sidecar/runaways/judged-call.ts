@@ -6,7 +6,7 @@ import type { HashedCall } from '../../core/runaway/runaway-rules.ts';
 import type { SettledCall } from '../call/call-observer.ts';
 import type { Fields } from '../http1/fields.ts';
 import type { ReadTurn } from '../protocol/turns/turn-reader.ts';
-import { type ClientHoldBounds, HeldCall, type HoldHost, longestHoldMs } from './held-call.ts';
+import { type ClientHoldBounds, type HoldHost, longestHoldMs, RunawayHold } from './runaway-hold.ts';
 import { toSeenCall } from './seen-call.ts';
 
 type JudgedHost = HoldHost & {
@@ -15,7 +15,7 @@ type JudgedHost = HoldHost & {
   goOn(body: Buffer): void;
 };
 
-export class JudgedCall extends HeldCall<JudgedHost> {
+export class JudgedCall extends RunawayHold<JudgedHost> {
   #seen: HashedCall | undefined;
   /** The text for the response header `flyball-runaway`. */
   #headerText: string | undefined;

@@ -4,7 +4,7 @@ import { crc32 } from 'node:zlib';
 import type { Call } from '../../core/call/call.ts';
 import type { CallContext } from '../call/call-context.ts';
 import type { DecidedCall } from '../call/call-observer.ts';
-import { type ClientHoldBounds, HeldCall, type HoldHost, longestHoldMs } from './held-call.ts';
+import { type ClientHoldBounds, type HoldHost, longestHoldMs, RunawayHold } from './runaway-hold.ts';
 
 type RepeatHost = HoldHost & {
   readonly hold: ClientHoldBounds;
@@ -21,7 +21,7 @@ export type RepeatParts = {
   readonly body: Buffer | undefined;
 };
 
-export class RepeatedCall extends HeldCall<RepeatHost> {
+export class RepeatedCall extends RunawayHold<RepeatHost> {
   /** Cleared once the call is decided, because it keeps the body in memory. */
   #toHash: (() => number) | undefined;
 

@@ -4,7 +4,10 @@
 import { appendFileSync, mkdirSync } from 'node:fs';
 import { appendFile, mkdir } from 'node:fs/promises';
 import { dirname } from 'node:path';
-import { parseJson } from '../protocol/json/json.ts';
+import { parseJsonText } from '../../core/common/json-text.ts';
+
+/** Some editors write one. */
+const BYTE_ORDER_MARK = /^\uFEFF/;
 
 const OWNER_FOLDER = { recursive: true, mode: 0o700 } as const;
 const OWNER_FILE_MODE = 0o600;
@@ -16,7 +19,7 @@ type AppendOptions = { readonly flush: boolean };
 export function parseJsonLines(text: string): unknown[] {
   return text
     .split('\n')
-    .map((line) => parseJson(Buffer.from(line)))
+    .map((line) => parseJsonText(line.replace(BYTE_ORDER_MARK, '')))
     .filter((value) => value !== undefined);
 }
 

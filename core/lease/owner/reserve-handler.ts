@@ -15,7 +15,7 @@ import { toSharedDenial } from '../protocol/shared-denial.ts';
 import type { OwnerSession } from './owner-session.ts';
 import type { ReserveGrants } from './reserve-grants.ts';
 import { heldMsOf, type OpenRequest } from './reserve-requests.ts';
-import type { RequestedCall, ShardShares, Sidecars } from './shard-shares.ts';
+import type { CallAtOwner, ShardShares, Sidecars } from './shard-shares.ts';
 import type { Takeover } from './takeover.ts';
 
 /** The time that sidecars get to apply changed policies. It is shorter than their timeout for an owner. */
@@ -31,7 +31,7 @@ const MAX_UNKNOWN_HOLDS = 1_024;
 const UNKNOWN_RETRY_MS = 100;
 
 /** The state of the `ShardOwner` that the handler works on. */
-export type ReserveContext = {
+export type ReserveHandlerContext = {
   readonly decider: Decider;
   readonly grants: ReserveGrants;
   readonly shares: ShardShares;
@@ -46,8 +46,8 @@ export class ReserveHandler {
   readonly #grants: ReserveGrants;
   readonly #shares: ShardShares;
   readonly #takeover: Takeover;
-  readonly #sessions: ReserveContext['sessions'];
-  readonly #weightOf: ReserveContext['weightOf'];
+  readonly #sessions: ReserveHandlerContext['sessions'];
+  readonly #weightOf: ReserveHandlerContext['weightOf'];
   /** Requests that wait in the decider's queue. */
   readonly #held = new Map<HeldCall, OpenRequest>();
   /** Requests that the owner cannot decide yet. */
@@ -59,7 +59,7 @@ export class ReserveHandler {
   /** The revision of the active policies; -1 before the first. */
   #revision = -1;
 
-  constructor({ decider, grants, shares, takeover, sessions, weightOf }: ReserveContext) {
+  constructor({ decider, grants, shares, takeover, sessions, weightOf }: ReserveHandlerContext) {
     this.#decider = decider;
     this.#grants = grants;
     this.#shares = shares;
@@ -311,7 +311,7 @@ function toDecideRequest(
   };
 }
 
-function toRequestedCall({ sidecar, request: { rules, call, cost } }: OpenRequest): RequestedCall {
+function toRequestedCall({ sidecar, request: { rules, call, cost } }: OpenRequest): CallAtOwner {
   return { sidecar, rules, call: toWholeCall(call), cost };
 }
 

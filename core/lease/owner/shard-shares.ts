@@ -46,7 +46,7 @@ export type LeasedShare = Holding & {
 };
 
 /** The fields of a reserve request that shares depend on. */
-export type RequestedCall = Pick<ReserveRequest, 'rules' | 'cost'> & {
+export type CallAtOwner = Pick<ReserveRequest, 'rules' | 'cost'> & {
   readonly sidecar: string;
   readonly call: Call;
 };
@@ -147,7 +147,7 @@ export class ShardShares {
   }
 
   /** Call this before a reserve request is decided. Recalls shares from other sidecars if units are missing. */
-  beforeRequest(requested: RequestedCall, nowMs: number): SharesOutlook {
+  beforeRequest(requested: CallAtOwner, nowMs: number): SharesOutlook {
     const kept = new Map<Slot, number>();
     let comesByMs = nowMs;
     let isUnknown = false;
@@ -182,13 +182,13 @@ export class ShardShares {
   }
 
   /** Counts a granted reserve request. */
-  granted(requested: RequestedCall, nowMs: number): void {
+  granted(requested: CallAtOwner, nowMs: number): void {
     for (const { bucket, units } of this.#bucketsOf(requested, nowMs))
       bucket.granter.granted(requested.sidecar, units, nowMs);
   }
 
   /** Handles a reserve request that was denied because it did not fit. */
-  denied(requested: RequestedCall, nowMs: number): void {
+  denied(requested: CallAtOwner, nowMs: number): void {
     for (const { bucket, units } of this.#bucketsOf(requested, nowMs)) {
       bucket.granter.denied(requested.sidecar, units, nowMs);
       this.#notify(requested.sidecar).dueBuckets.add(bucket);
@@ -399,7 +399,7 @@ export class ShardShares {
 
   /** The request's buckets that are leased as shares, with the call's cost in each. */
   #bucketsOf(
-    { rules, call, cost }: RequestedCall,
+    { rules, call, cost }: CallAtOwner,
     nowMs: number,
   ): { readonly bucket: BucketShares; readonly units: number }[] {
     return rules.flatMap((ruleId) => {

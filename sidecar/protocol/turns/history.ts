@@ -6,7 +6,7 @@ import { type JsonObject, mapOf, parseJson } from '../json/json.ts';
 import { STEP_BYTES } from '../json/json-outline.ts';
 import type { JsonScan } from '../json/json-scan.ts';
 import { takeValue } from '../json/json-value.ts';
-import type { HistoryPiece, TurnDialect } from './turn-dialect.ts';
+import type { ConversationPiece, TurnDialect } from './turn-dialect.ts';
 
 /**
  * How many items are searched for the first user message. They are cached, because they may also belong to the last
@@ -20,7 +20,7 @@ export class History {
   readonly dialect: TurnDialect;
   readonly #scan: JsonScan;
   readonly #bounds: readonly number[];
-  readonly #firstPieces: HistoryPiece[][] = [];
+  readonly #firstPieces: ConversationPiece[][] = [];
 
   /** `scan` is of a body that its endpoint has already parsed. `bounds` is its `itemBounds`. */
   constructor(scan: JsonScan, dialect: TurnDialect, bounds: readonly number[]) {
@@ -44,7 +44,7 @@ export class History {
     return this.#scan.bytes.subarray(this.#startAt(at), this.#endAt(at));
   }
 
-  *piecesAt(at: number): Steps<HistoryPiece[]> {
+  *piecesAt(at: number): Steps<ConversationPiece[]> {
     const known = this.#firstPieces[at];
     if (known !== undefined) return known;
     const item = yield* takeItem(this.#scan, this.#startAt(at), this.#endAt(at));

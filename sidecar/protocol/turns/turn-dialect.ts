@@ -3,7 +3,7 @@
 import { isMap, type JsonObject, textOf } from '../json/json.ts';
 
 /** A part of a history item. `id` is '' if calls and results are paired by order. */
-export type HistoryPiece =
+export type ConversationPiece =
   | { readonly kind: 'call'; readonly id: string; readonly tool: string; readonly args: unknown }
   /** Any other output of the model. */
   | { readonly kind: 'answer' }
@@ -11,7 +11,7 @@ export type HistoryPiece =
   | { readonly kind: 'message'; readonly content: unknown; readonly isOfUser: boolean };
 
 export interface TurnDialect {
-  piecesOf(item: JsonObject): HistoryPiece[];
+  piecesOf(item: JsonObject): ConversationPiece[];
   /** How the sidecar appends a note: as a new item, or joined to the last item if that can take it. */
   readonly note:
     | { readonly kind: 'added'; toItem(text: string): JsonObject }

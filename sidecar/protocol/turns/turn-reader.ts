@@ -9,7 +9,7 @@ import type { Steps } from '../../../runtime/slices.ts';
 import type { JsonScan } from '../json/json-scan.ts';
 import { History } from './history.ts';
 import { openingOf } from './opening.ts';
-import { type HistoryPiece, type TurnDialect, textsOf } from './turn-dialect.ts';
+import { type ConversationPiece, type TurnDialect, textsOf } from './turn-dialect.ts';
 
 /** The most pieces that are read for the last turn. */
 const MAX_PIECES = 1_024;
@@ -26,7 +26,7 @@ export type ReadTurn = ConversationTurn & {
   withNote(text: string): Buffer;
 };
 
-type ToolCall = Extract<HistoryPiece, { kind: 'call' }>;
+type ToolCall = Extract<ConversationPiece, { kind: 'call' }>;
 
 /**
  * Reads the turn from an already parsed body and its `itemBounds`. Returns undefined if it has no history. Never
@@ -53,10 +53,10 @@ export function* readTurnInSteps(
 }
 
 /** The model's last answer, and everything after it. Both are empty if they are too long. */
-function* lastTurn(history: History): Steps<{ answer: HistoryPiece[]; added: HistoryPiece[] }> {
+function* lastTurn(history: History): Steps<{ answer: ConversationPiece[]; added: ConversationPiece[] }> {
   const { length } = history;
-  const answer: HistoryPiece[] = [];
-  const added: HistoryPiece[] = [];
+  const answer: ConversationPiece[] = [];
+  const added: ConversationPiece[] = [];
   for (let at = length - 1; at >= 0; at -= 1) {
     const pieces = yield* history.piecesAt(at);
     const isAnswer = pieces.some(({ kind }) => kind === 'call' || kind === 'answer');
@@ -69,7 +69,7 @@ function* lastTurn(history: History): Steps<{ answer: HistoryPiece[]; added: His
 }
 
 function* toNews(
-  added: readonly HistoryPiece[],
+  added: readonly ConversationPiece[],
   calls: readonly ToolCall[],
   { needsPauses }: History,
 ): Steps<NewItem[]> {
@@ -94,7 +94,7 @@ function* toNews(
   return news;
 }
 
-function newsOf(piece: HistoryPiece, callOf: (id: string) => number): NewItem[] {
+function newsOf(piece: ConversationPiece, callOf: (id: string) => number): NewItem[] {
   if (piece.kind === 'message')
     return [{ ...fingerprintOf(textsOf(piece.content), 'message'), call: 0, isFailure: false }];
   if (piece.kind !== 'result') return [];

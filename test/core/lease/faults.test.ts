@@ -4,7 +4,7 @@ import { FAULTY_LIMITS, runFaultyWorld } from './faulty-world.ts';
 import { allowedOf, excessOf } from './meter.ts';
 
 /** Worlds in which an owner can count wrongly what sidecars have of an earlier one, or fractions of units. */
-const ONCE_OVER: [number][] = [[62], [314], [366], [815], [895], [1_054], [2_035]];
+const REGRESSION_SEEDS: [number][] = [[62], [314], [366], [815], [895], [1_054], [2_035]];
 
 it.each(
   Object.entries(FAULTY_LIMITS),
@@ -16,6 +16,6 @@ it.each(
       world.keepCalling(0, 1, () => ({ user: 'new' }));
       expect(allowedOf(world.run(20_000)).some(({ user }) => user === 'new')).toBe(true);
     }),
-    { numRuns: 12, examples: ONCE_OVER },
+    { numRuns: 12, examples: REGRESSION_SEEDS },
   );
 });

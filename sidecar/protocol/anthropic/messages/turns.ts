@@ -1,7 +1,7 @@
 // The `TurnDialect` of the messages API: how to read its history.
 
 import { type JsonObject, mapOf, mapsOf, textOf } from '../../json/json.ts';
-import type { HistoryPiece, TurnDialect } from '../../turns/turn-dialect.ts';
+import type { ConversationPiece, TurnDialect } from '../../turns/turn-dialect.ts';
 
 export const turns: TurnDialect = {
   piecesOf: ({ role, content }) => {
@@ -20,11 +20,11 @@ export const turns: TurnDialect = {
     ),
 };
 
-function toCall({ id, name, input }: JsonObject): HistoryPiece {
+function toCall({ id, name, input }: JsonObject): ConversationPiece {
   return { kind: 'call', id: textOf(id), tool: textOf(name), args: input };
 }
 
-function ofCaller(block: JsonObject, isOfUser: boolean): HistoryPiece {
+function ofCaller(block: JsonObject, isOfUser: boolean): ConversationPiece {
   const { type, tool_use_id: id, content, is_error: isError } = block;
   return type === 'tool_result'
     ? { kind: 'result', id: textOf(id), content, isFailure: isError === true }

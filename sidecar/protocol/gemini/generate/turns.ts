@@ -1,7 +1,7 @@
 // The `TurnDialect` of generateContent: how to read its history.
 
 import { isMap, type JsonObject, mapOf, mapsOf, textOf } from '../../json/json.ts';
-import type { HistoryPiece, TurnDialect } from '../../turns/turn-dialect.ts';
+import type { ConversationPiece, TurnDialect } from '../../turns/turn-dialect.ts';
 import { fieldOf } from './tools/spelling.ts';
 
 export const turns: TurnDialect = {
@@ -12,12 +12,12 @@ export const turns: TurnDialect = {
 
 // Clients invent ids for results whose calls have none. So calls and results are paired by order, as the API does.
 
-function toCalls(part: JsonObject): HistoryPiece[] {
+function toCalls(part: JsonObject): ConversationPiece[] {
   const call = fieldOf(part, 'functionCall');
   return isMap(call) ? [{ kind: 'call', id: '', tool: textOf(call.name), args: call.args }] : [];
 }
 
-function ofCaller(part: JsonObject): HistoryPiece {
+function ofCaller(part: JsonObject): ConversationPiece {
   const result = fieldOf(part, 'functionResponse');
   if (!isMap(result)) return { kind: 'message', content: part.text ?? part, isOfUser: true };
   const content = [JSON.stringify(result.response), result.parts];

@@ -1,7 +1,7 @@
 // The `TurnDialect` of chat completions: how to read their history.
 
 import { type JsonObject, mapOf, mapsOf, textOf } from '../../json/json.ts';
-import { type HistoryPiece, readsAsFailure, type TurnDialect } from '../../turns/turn-dialect.ts';
+import { type ConversationPiece, readsAsFailure, type TurnDialect } from '../../turns/turn-dialect.ts';
 
 export const turns: TurnDialect = {
   piecesOf: ({ role, content, tool_calls: calls, function_call: oldCall, tool_call_id: id }) => {
@@ -23,7 +23,7 @@ export const turns: TurnDialect = {
   },
 };
 
-function toCall(call: JsonObject): HistoryPiece {
+function toCall(call: JsonObject): ConversationPiece {
   const { name, arguments: args, input } = mapOf(call.function ?? call.custom);
   return { kind: 'call', id: textOf(call.id), tool: textOf(name), args: args ?? input };
 }

@@ -1,14 +1,14 @@
 // The `TurnDialect` of the responses API: how to read its history.
 
 import { type JsonObject, textOf } from '../../json/json.ts';
-import { type HistoryPiece, readsAsFailure, type TurnDialect } from '../../turns/turn-dialect.ts';
+import { type ConversationPiece, readsAsFailure, type TurnDialect } from '../../turns/turn-dialect.ts';
 
 export const turns: TurnDialect = {
   piecesOf: (item) => ((item.type ?? item.role) === undefined ? [] : [toPiece(item)]),
   note: { kind: 'added', toItem: (content) => ({ role: 'user', content }) },
 };
 
-function toPiece(item: JsonObject): HistoryPiece {
+function toPiece(item: JsonObject): ConversationPiece {
   const { role, content, output } = item;
   const type = textOf(item.type);
   const id = textOf(item.call_id ?? item.id);

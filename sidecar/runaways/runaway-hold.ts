@@ -26,7 +26,7 @@ export function longestHoldMs({ maxHoldMs, patienceMs = maxHoldMs }: ClientHoldB
   return Math.min(maxHoldMs, patienceMs);
 }
 
-export abstract class HeldCall<Host extends HoldHost> implements CallObserver {
+export abstract class RunawayHold<Host extends HoldHost> implements CallObserver {
   /** The context with which to decide the call. Its records then include the hold, and the rules see the outcome. */
   readonly context: CallContext;
   protected readonly watch: RunawayWatch;
