@@ -7,7 +7,9 @@ import { CHECKS } from '../cli/doctor/checks.ts';
 import { KUBECTL_FLYBALL } from '../cli/kube/commands.ts';
 
 function toTable(checks: readonly Check<never>[]): string {
-  const rows = checks.map(({ name, severity, title }) => `| \`${name}\` | ${SEVERITY_LABELS[severity]} | ${title} |`);
+  const rows = checks.map(
+    ({ name, severity, title }) => `| \`${name}\` | ${SEVERITY_LABELS[severity]} | ${title} |`,
+  );
   return ['| check | | what is wrong |', '|---|---|---|', ...rows].join('\n');
 }
 

@@ -7,7 +7,9 @@ import { expect, it } from 'vitest';
 const ROOT = join(import.meta.dirname, '..');
 const read = (file: string): string => readFileSync(join(ROOT, file), 'utf8');
 
-const SOURCES = globSync('{core,runtime,wire,history,page,sidecar,operator,cli}/**/*.{ts,tsx}', { cwd: ROOT });
+const SOURCES = globSync('{core,runtime,wire,history,page,sidecar,operator,cli}/**/*.{ts,tsx}', {
+  cwd: ROOT,
+});
 
 /** An import between two files or folders that lie side by side in `folder`. */
 type Arrow = { readonly folder: string; readonly from: string; readonly to: string; readonly text: string };
@@ -26,7 +28,9 @@ const ARROWS = SOURCES.flatMap((file) =>
 function inCircles(arrows: readonly Arrow[]): readonly Arrow[] {
   const starts = new Set(arrows.map(({ folder, from }) => join(folder, from)));
   const ends = new Set(arrows.map(({ folder, to }) => join(folder, to)));
-  const kept = arrows.filter(({ folder, from, to }) => ends.has(join(folder, from)) && starts.has(join(folder, to)));
+  const kept = arrows.filter(
+    ({ folder, from, to }) => ends.has(join(folder, from)) && starts.has(join(folder, to)),
+  );
   return kept.length === arrows.length ? kept : inCircles(kept);
 }
 
@@ -42,23 +46,31 @@ it('no files and no folders import each other in a circle', () => {
   expect(inCircles(ARROWS).map(({ text }) => text)).toEqual([]);
 });
 
-it.each(['core', 'sidecar', 'operator', 'operator/kube', 'cli'])(
-  'each folder in %s is listed in docs/architecture.md, and imports none that is listed after it',
-  (folder) => {
-    const layers = layersOf(folder);
-    const found = globSync('*/', { cwd: join(ROOT, folder) });
-    expect(layers.toSorted()).toEqual(found.toSorted());
-    const upwards = ARROWS.filter(
-      (arrow) =>
-        arrow.folder === folder && layers.includes(arrow.from) && layers.indexOf(arrow.to) > layers.indexOf(arrow.from),
-    );
-    expect(upwards.map(({ text }) => text)).toEqual([]);
-  },
-);
+it.each([
+  'core',
+  'sidecar',
+  'operator',
+  'operator/kube',
+  'cli',
+])('each folder in %s is listed in docs/architecture.md, and imports none that is listed after it', (folder) => {
+  const layers = layersOf(folder);
+  const found = globSync('*/', { cwd: join(ROOT, folder) });
+  expect(layers.toSorted()).toEqual(found.toSorted());
+  const upwards = ARROWS.filter(
+    (arrow) =>
+      arrow.folder === folder &&
+      layers.includes(arrow.from) &&
+      layers.indexOf(arrow.to) > layers.indexOf(arrow.from),
+  );
+  expect(upwards.map(({ text }) => text)).toEqual([]);
+});
 
 it('the name of an exported type or class has one meaning', () => {
   const exported = SOURCES.flatMap((file) =>
-    [...read(file).matchAll(/^export (?:abstract )?(?:type|interface|class) (\w+)/gm)].map(([, name]) => ({ name, file })),
+    [...read(file).matchAll(/^export (?:abstract )?(?:type|interface|class) (\w+)/gm)].map(([, name]) => ({
+      name,
+      file,
+    })),
   );
   const repeated = [...Map.groupBy(exported, ({ name }) => name).values()].filter((same) => same.length > 1);
   expect(repeated.flat()).toEqual([]);

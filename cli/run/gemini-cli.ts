@@ -4,8 +4,8 @@
 import { delimiter, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { clientOfWord, GEMINI_CLI } from '../../wire/clients.ts';
-import { isOnPath, readText } from './client-command.ts';
 import type { Terminal } from '../command/command.ts';
+import { isOnPath, readText } from './client-command.ts';
 import { programAt } from './started-program.ts';
 
 /** Contains a `gemini` shim that removes the base URL when a shell or another program starts Gemini CLI. */

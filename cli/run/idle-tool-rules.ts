@@ -5,8 +5,8 @@ import { selects } from '../../core/policy/plan.ts';
 import type { Policy } from '../../core/policy/policy.ts';
 import { warnAboutUpstreams } from '../../core/policy/warnings/glob-warnings.ts';
 import { fieldsForToolServers, TOOLS_PAGE } from '../../core/policy/warnings/tool-warnings.ts';
-import { agentLabels } from '../../sidecar/settings/agent-labels.ts';
 import { PROVIDERS } from '../../sidecar/protocol/providers.ts';
+import { agentLabels } from '../../sidecar/settings/agent-labels.ts';
 import type { SidecarSettings } from '../../sidecar/settings/settings.ts';
 import { providerOf } from '../../wire/base-urls.ts';
 

@@ -9,16 +9,17 @@ const FOLDERS = 'core|runtime|wire|history|page|sidecar|operator|cli|test|e2e|be
 const PATH = new RegExp(`(?<=\`)(?:${FOLDERS})/[\\w./*-]*(?=\`)`, 'g');
 const FILE_NAME = /(?<=`)[\w-]+(?:\.test)?\.ts(?=`)/g;
 
-const fileNames = new Set(globSync(`{${FOLDERS.replaceAll('|', ',')}}/**/*.ts`, { cwd: ROOT }).map((file) => basename(file)));
-
-it.each(globSync(['README.md', 'CONTRIBUTING.md', 'docs/*.md', 'verify/README.md'], { cwd: ROOT }))(
-  'every file and folder that %s names exists',
-  (page) => {
-    const text = readFileSync(join(ROOT, page), 'utf8');
-    const missing = [
-      ...(text.match(PATH) ?? []).filter((path) => globSync(path, { cwd: ROOT }).length === 0),
-      ...(text.match(FILE_NAME) ?? []).filter((name) => !fileNames.has(name)),
-    ];
-    expect(missing).toEqual([]);
-  },
+const fileNames = new Set(
+  globSync(`{${FOLDERS.replaceAll('|', ',')}}/**/*.ts`, { cwd: ROOT }).map((file) => basename(file)),
 );
+
+it.each(
+  globSync(['README.md', 'CONTRIBUTING.md', 'docs/*.md', 'verify/README.md'], { cwd: ROOT }),
+)('every file and folder that %s names exists', (page) => {
+  const text = readFileSync(join(ROOT, page), 'utf8');
+  const missing = [
+    ...(text.match(PATH) ?? []).filter((path) => globSync(path, { cwd: ROOT }).length === 0),
+    ...(text.match(FILE_NAME) ?? []).filter((name) => !fileNames.has(name)),
+  ];
+  expect(missing).toEqual([]);
+});

@@ -5,7 +5,14 @@ import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import fc from 'fast-check';
 import { expect, it, onTestFinished } from 'vitest';
-import { DIMENSIONS, HOUR_MS, type HourSum, OTHERS, sumAmounts, AMOUNTS } from '../../core/history/hour-sum.ts';
+import {
+  AMOUNTS,
+  DIMENSIONS,
+  HOUR_MS,
+  type HourSum,
+  OTHERS,
+  sumAmounts,
+} from '../../core/history/hour-sum.ts';
 import { FORMAT } from '../../history/history-sql.ts';
 import { SqlThread } from '../../history/sql-thread.ts';
 import { type OpenHistory, openHistory } from '../../history/sqlite-history.ts';

@@ -1,8 +1,8 @@
 // Parses `limit` and `burst`: a written amount becomes a whole number of the unit's smallest step.
 
 import { MICROS_PER_USD, type Unit } from '../../call/unit.ts';
-import { parseQuantity } from './quantity.ts';
 import { parseUsd, toUsd } from '../../call/usd.ts';
+import { parseQuantity } from './quantity.ts';
 
 /** The largest limit or burst, in smallest steps: sums of several stay exact in a double (2^53 is about 9e15). */
 export const MAX_STEPS = 1e15;

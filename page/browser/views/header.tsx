@@ -6,9 +6,9 @@ import { address, go } from '../data/address.ts';
 import { browserMs } from '../data/clock.ts';
 import type { Polled } from '../data/polled.ts';
 import { session, signOut } from '../data/session.ts';
-import { duration } from '../words/times.ts';
 import { Link, Name } from '../parts/link.tsx';
 import { ThemeButton } from '../parts/theme-button.tsx';
+import { duration } from '../words/times.ts';
 
 const VIEWS = [
   ['', 'Overview'],

@@ -2,8 +2,8 @@
 // expect what they requested.
 
 import type { Usage } from '../../../core/call/usage.ts';
-import { readerFor } from './encoded-reader.ts';
 import type { AnswerEnd, AnswerHead, Asked, JobState, UsageReader } from '../protocol.ts';
+import { readerFor } from './encoded-reader.ts';
 
 /** White space, and the bytes of a byte order mark. */
 const BLANK: ReadonlySet<number> = new Set(Buffer.from(' \t\r\n\ufeff'));

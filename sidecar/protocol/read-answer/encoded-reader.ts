@@ -1,10 +1,10 @@
 // Reads the usage from a copy of a compressed answer. The client gets the original bytes.
 
 import type { Usage } from '../../../core/call/usage.ts';
-import { AnswerDecoder } from './answer-decoder.ts';
-import { ChunkSpan } from './chunk-span.ts';
 import { type Coding, createAnswerDecoder, decodeAnswer, toCoding } from '../content-encoding.ts';
 import type { AnswerEnd, AnswerHead, JobState, UsageReader } from '../protocol.ts';
+import { AnswerDecoder } from './answer-decoder.ts';
+import { ChunkSpan } from './chunk-span.ts';
 
 /** An encoded answer up to this size is buffered, and decoded in one step at its end. Most answers are far smaller. */
 const MAX_ENCODED_BYTES = 524_288;

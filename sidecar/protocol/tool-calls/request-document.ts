@@ -1,8 +1,8 @@
 // A request body that can be edited field by field. Unchanged fields and list items keep their bytes.
 
+import { isMap, parseExactly } from '../json/json.ts';
 import { scanAgain } from '../json/json-outline.ts';
 import { JsonScan } from '../json/json-scan.ts';
-import { isMap, parseExactly } from '../json/json.ts';
 
 const OPEN_ARRAY = 0x5b;
 

@@ -1,6 +1,6 @@
 import { expect, it, onTestFinished } from 'vitest';
-import { describeIdleToolRules } from '../../../cli/run/idle-tool-rules.ts';
 import { readPolicyFiles } from '../../../cli/policy/policy-directory.ts';
+import { describeIdleToolRules } from '../../../cli/run/idle-tool-rules.ts';
 import { createFolder } from '../../folder.ts';
 import { defaultSettings } from '../../sidecar/defaults.ts';
 import { DEAD_UPSTREAM, policyOf } from '../../sidecar/governed.ts';

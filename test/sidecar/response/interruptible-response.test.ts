@@ -1,6 +1,6 @@
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { InterruptibleResponse } from '../../../sidecar/response/interruptible-response.ts';
 import type { Fields } from '../../../sidecar/http1/fields.ts';
+import { InterruptibleResponse } from '../../../sidecar/response/interruptible-response.ts';
 
 const EVENTS = ['content-type', 'text/event-stream'];
 const INTERRUPTION = { answer: { status: 403, headers: [], body: 'denied' }, event: 'data: last\n\n' };

@@ -1,9 +1,9 @@
 // Reads the usage from the answers of embedContent and batchEmbedContents. Older models report none.
 
+import type { AnswerHead, Asked, UsageReader } from '../../protocol.ts';
 import { AnswerReader } from '../../read-answer/answer-reader.ts';
 import { shapeOf } from '../../read-answer/answer-shape.ts';
 import { readerFor } from '../../read-answer/encoded-reader.ts';
-import type { AnswerHead, Asked, UsageReader } from '../../protocol.ts';
 import { TokenUsage } from '../token-usage.ts';
 
 /** The vectors do not count as output, because the model generates no text. */

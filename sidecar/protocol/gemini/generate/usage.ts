@@ -1,10 +1,10 @@
 // Reads the usage from the answers of generateContent.
 
+import { KeySearch } from '../../json/key-search.ts';
+import type { AnswerHead, Asked, UsageReader } from '../../protocol.ts';
 import { AnswerReader } from '../../read-answer/answer-reader.ts';
 import { shapeOf } from '../../read-answer/answer-shape.ts';
 import { createEitherReader } from '../../read-answer/either-reader.ts';
-import { KeySearch } from '../../json/key-search.ts';
-import type { AnswerHead, Asked, UsageReader } from '../../protocol.ts';
 import { StreamReader, type StreamShape } from '../../read-answer/stream-reader.ts';
 import { TokenUsage } from '../token-usage.ts';
 

@@ -1,7 +1,7 @@
 // Describes where chat completions report usage: in a plain answer, and in the chunks of a stream.
 
-import { type AnswerShape, shapeOf } from '../../read-answer/answer-shape.ts';
 import { KeySearch } from '../../json/key-search.ts';
+import { type AnswerShape, shapeOf } from '../../read-answer/answer-shape.ts';
 import type { StreamShape } from '../../read-answer/stream-reader.ts';
 
 /** Some servers report usage or errors inside a choice (Moonshot, OpenRouter) or in their own field (Groq). */

@@ -1,8 +1,8 @@
 // Removes from a stream the usage event that only the sidecar asked for. All other bytes keep their order and timing.
 
-import { ChunkSpan } from '../../read-answer/chunk-span.ts';
 import { spaceEnd } from '../../json/json-tokens.ts';
 import { KeySearch } from '../../json/key-search.ts';
+import { ChunkSpan } from '../../read-answer/chunk-span.ts';
 import { MAX_EVENT_BYTES, type SseEvents } from '../../read-answer/sse-events.ts';
 import type { EventFilter } from '../../read-answer/stream-reader.ts';
 import { isUsageChunk } from './usage-chunk.ts';

@@ -1,8 +1,8 @@
 // Reads the usage from the answers of POST /chat/completions.
 
+import type { AnswerHead, Asked, UsageReader } from '../../protocol.ts';
 import { AnswerReader } from '../../read-answer/answer-reader.ts';
 import { createEitherReader } from '../../read-answer/either-reader.ts';
-import type { AnswerHead, Asked, UsageReader } from '../../protocol.ts';
 import { StreamReader } from '../../read-answer/stream-reader.ts';
 import { LastUsage, readTokenUsage } from '../token-usage.ts';
 import { CHAT_ANSWER, CHAT_STREAM } from './chat-usage.ts';

@@ -1,8 +1,8 @@
 // Reads the usage, and whether it is final, from the answers of POST /responses and of later polls.
 
+import type { AnswerHead, Asked, UsageReader } from '../../protocol.ts';
 import { AnswerReader } from '../../read-answer/answer-reader.ts';
 import { createEitherReader } from '../../read-answer/either-reader.ts';
-import type { AnswerHead, Asked, UsageReader } from '../../protocol.ts';
 import { StreamReader } from '../../read-answer/stream-reader.ts';
 import { RESPONSE_ANSWER, RESPONSE_STREAM, ResponseUsage } from './response-usage.ts';
 

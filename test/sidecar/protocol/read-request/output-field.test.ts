@@ -2,8 +2,8 @@
 
 import { describe, expect, it } from 'vitest';
 import { parseRequest as parseMessages } from '../../../../sidecar/protocol/anthropic/messages/request.ts';
-import { applySplices } from '../../../../sidecar/protocol/json/body-splice.ts';
 import { parseRequest as parseGemini } from '../../../../sidecar/protocol/gemini/generate/request.ts';
+import { applySplices } from '../../../../sidecar/protocol/json/body-splice.ts';
 import { parseRequest as parseChat } from '../../../../sidecar/protocol/openai/chat/request.ts';
 import { parseRequest as parseResponses } from '../../../../sidecar/protocol/openai/responses/request.ts';
 import type { ParsedRequest, RequestFacts } from '../../../../sidecar/protocol/protocol.ts';
