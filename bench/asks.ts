@@ -1,4 +1,4 @@
-// How long does it take to ask the owner of a shared limit, against a bare gRPC echo?
+// How long does it take to reserve at the owner of a shared limit, against a bare gRPC echo?
 //
 // The sidecar sends a reserve request for each call on its stream to the owner, which decides. The echo answers unary
 // calls with a prepared message. Run: npm run build, then npx --no-install node bench/asks.ts

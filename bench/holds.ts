@@ -1,4 +1,4 @@
-// What does the queue cost: a call that is allowed while nobody waits, and one that waits among 10 to 10,000 others?
+// What does the queue cost: a call that is allowed while the queue is empty, and one that waits among 10 to 10,000 others?
 //
 // A waiting call is decided and held, and later woken, allowed and settled. Consecutive calls are from different
 // agents, with one of five weights. They wait in one queue, or each for its own bucket.

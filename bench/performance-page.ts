@@ -52,7 +52,7 @@ in short slices that alternate. A ratio is Flyball's figure divided by the other
 
 | in the tables | what it is | what it reads |
 |---|---|---|
-| \`flyball\` | \`flyball run\` with limits on requests, tokens and concurrency, and [all that is on by default](defaults.md): ledger, metrics, usage history | every request for its estimate, every answer for its usage |
+| \`flyball\` | \`flyball run\` with limits on requests, tokens and concurrency, and [all that is on by default](defaults.md): decision log, metrics, usage history | every request for its estimate, every answer for its usage |
 | \`flyball+runaways\` | the same with the [rules for runaways](runaways.md) under \`Alert\`; they are off by default | also the turns of each request |
 | \`envoy\` | Envoy with a local rate limit. Request ids and the router's statistics by status are off | no body |
 | \`nginx\` | nginx with \`limit_req\` | no body |
@@ -90,7 +90,7 @@ It exits with 1, and names the cause, where:
 - more sockets are open at the end than after the first fifth of the calls, or over 8 more files;
 - memory grows after the warm-up: live memory by over 8 MiB, or resident memory by over 64 MiB.
 
-Live memory is what remains of heap and buffers after a full collection, which the run forces 25 times. Resident memory swings by 50 MiB with the
+Live memory is what remains of heap and buffers after a full collection, which the run forces 25 times. Resident memory swings by up to 75 MiB with the
 pace of the calls. The warm-up is the first fifth, and at least 60,000 calls; of the rest, the medians of the first and the last quarter are compared.
 Below 120,000 calls memory is not judged.
 

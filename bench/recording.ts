@@ -1,4 +1,4 @@
-// What does it cost to write a call down: its id, its two ledger lines, its metrics?
+// What does it cost to record a call: its id, its two lines in the decision log, its metrics?
 //
 // The baseline is JSON.stringify of the same two records: the minimum cost of a decision log built from objects. The
 // lines also go into the ring buffer that `explain` reads. Run: npx --no-install node bench/recording.ts
@@ -124,7 +124,7 @@ printTable(
   ['', 'ns'],
   [
     ['decision id', idNs.toFixed(0)],
-    ['decision and settlement into the ledger', decisionLoggerNs.toFixed(0)],
+    ['decision and settlement into the log', decisionLoggerNs.toFixed(0)],
     ['JSON.stringify of both', stringifyNs.toFixed(0)],
     ['counter with four labels', counterNs.toFixed(0)],
     ['histogram, series kept', histogramNs.toFixed(0)],

@@ -1,4 +1,4 @@
-// What does a call through the proxy cost whose limit is shared: decided by the sidecar, or asked for at its owner?
+// What does a call through the proxy cost whose limit is shared: decided by the sidecar, or reserved at its owner?
 //
 // A 1 KB chat completion under one limit that is never full. The control plane runs beside the load, as it would on another machine.
 // Run: npm run build, then npx --no-install node bench/shared-calls.ts

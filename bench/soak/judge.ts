@@ -4,7 +4,7 @@ import { median } from '../percentile.ts';
 import { CALL_KINDS, type KindName, METERED_MODELS, UNCERTAIN_UPSTREAM } from './call-kinds.ts';
 import type { Behaviour, Meter } from './metered-upstream.ts';
 
-/** Resident memory swings by 50 MiB where nothing leaks. It is judged for what is not in the heap. */
+/** Resident memory swings by up to 75 MiB where nothing leaks. It is judged for what is not in the heap. */
 const MAX_GROWTH_MIB = { live: 8, resident: 64 } as const;
 
 /** The files of the usage history are opened at its first write, which may come after the warm-up. */
