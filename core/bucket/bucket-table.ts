@@ -65,8 +65,8 @@ const WINDOW = 4;
 const FRACTION = 5;
 /** The level has not risen since the reservations with this mark or a later one. Earlier ones are "old". */
 const FRESH_MARK = 6;
-/** How many old reservations are open. The refund history or the side decides their refunds. */
-const SEEN = 7;
+/** How many old reservations are open. Their refund may not fit in full: see `#closeOld`. */
+const OPEN_OLD = 7;
 const ROW_SHIFT = 3;
 
 /**
@@ -441,7 +441,7 @@ export class BucketTable {
 
   /** As `isSpending`, for this process alone. */
   isSpendingHere(slot: Slot): boolean {
-    return this.#open[slot] !== this.#at(slot, SEEN);
+    return this.#open[slot] !== this.#at(slot, OPEN_OLD);
   }
 
   /** False if the bucket is a budget, and the period of this mark has ended. */
@@ -615,7 +615,7 @@ export class BucketTable {
   #forgetReserved(slot: Slot): void {
     const row = slot << ROW_SHIFT;
     this.#state[row + FRESH_MARK] = this.#nextMark;
-    this.#state[row + SEEN] = this.#open[slot] as number;
+    this.#state[row + OPEN_OLD] = this.#open[slot] as number;
     this.#history.clear(slot);
   }
 
@@ -672,7 +672,7 @@ export class BucketTable {
       limit: this.limitOf(slot),
       atMs: this.#at(slot, UPDATED_AT),
       mark: this.#at(slot, FRESH_MARK),
-      open: (this.#open[slot] as number) - this.#at(slot, SEEN),
+      open: (this.#open[slot] as number) - this.#at(slot, OPEN_OLD),
     };
   }
 
@@ -706,13 +706,13 @@ export class BucketTable {
     this.#sides[slot] = created;
     this.#state[row + FRACTION] = 0;
     this.#state[row + FRESH_MARK] = created?.freshMark(this.#nextMark) ?? this.#nextMark;
-    this.#state[row + SEEN] = this.#open[slot] as number;
+    this.#state[row + OPEN_OLD] = this.#open[slot] as number;
     this.#history.clear(slot);
   }
 
   #closeOld(slot: Slot, mark: number, unused: number): void {
     const row = slot << ROW_SHIFT;
-    this.#state[row + SEEN] = this.#at(slot, SEEN) - 1;
+    this.#state[row + OPEN_OLD] = this.#at(slot, OPEN_OLD) - 1;
     const side = this.#sides[slot];
     if (side !== undefined) {
       // A refund may pay back a debt that a person has reset since.
@@ -753,7 +753,7 @@ export class BucketTable {
       state[row + LEVEL] = (state[row + LEVEL] as number) + missing;
       state[row + FRACTION] = 0;
       state[row + FRESH_MARK] = this.#nextMark;
-      state[row + SEEN] = open;
+      state[row + OPEN_OLD] = open;
       if (open !== 0) this.#history.clear(slot);
       return;
     }
@@ -778,7 +778,7 @@ export class BucketTable {
     state[row + CAPACITY] = before.limit;
     state[row + UPDATED_AT] = Math.max(before.atMs, nowMs);
     state[row + FRESH_MARK] = side.freshMark(this.#nextMark);
-    state[row + SEEN] = this.#open[slot] as number;
+    state[row + OPEN_OLD] = this.#open[slot] as number;
   }
 
   #recordRise(slot: Slot, open: number): void {
@@ -786,11 +786,11 @@ export class BucketTable {
     const row = slot << ROW_SHIFT;
     const units = this.missingOf(slot);
     const part = state[row + FRACTION] as number;
-    const fresh = open - (state[row + SEEN] as number);
+    const fresh = open - (state[row + OPEN_OLD] as number);
     if (fresh > 0) this.#history.add(slot, state[row + FRESH_MARK] as number, fresh);
     this.#history.recordPeak(slot, units, part);
     state[row + FRESH_MARK] = this.#nextMark;
-    state[row + SEEN] = open;
+    state[row + OPEN_OLD] = open;
   }
 
   /** Adds a refill that leaves the bucket below its capacity. `refilled` is an exact numerator over the window. */

@@ -18,11 +18,11 @@ const MAX_AHEAD = 400;
 
 /** A period that has ended while calls of it, or of an earlier one, were open. */
 type ClosedPeriod = {
-  /** It has the reservations from this mark up to the first mark of the next period. */
+  /** Reservations are numbered in ascending order. This is the number ("mark") of the period's first one. */
   readonly firstMark: number;
   /** Units left; below 0 if more than the limit was used. */
   level: number;
-  /** Overrun that is no debt of the next kept period: a higher limit allowed it, or the periods between have paid it. */
+  /** Use above the limit that is not carried on as debt: an earlier, higher limit allowed it, or idle periods paid it. */
   readonly cleared: number;
   open: number;
 };
@@ -77,7 +77,7 @@ export class Budget implements SideBucket {
   }
 
   /**
-   * Resets the budget. Call it only when the period has ended. If several have passed, each has paid one limit of the
+   * For a budget, time passes in whole periods: this resets it. Call it only when the period has ended. If several have passed, each has paid one limit of the
    * debt. They are counted as if each had the greatest possible length, so that no debt is forgotten.
    */
   advance({ level, limit, mark, open }: BucketRow, nowMs: number): number {
@@ -122,7 +122,7 @@ export class Budget implements SideBucket {
     return left < needed ? Number.POSITIVE_INFINITY : Math.max(1, Math.ceil(endMs - this.#clock.at(nowMs)));
   }
 
-  /** All of them while their period runs; after it, the debt that is not paid yet. */
+  /** All saved use counts while its period runs. After that, only its unpaid debt counts. */
   usedSince(saved: SavedUse, limit: number, wallMs: number): number {
     if (saved.periodEndMs >= this.#endMs) return saved.used;
     const begun = leastPeriodsSince(this.#calendar.period, Math.max(0, wallMs - saved.periodEndMs));

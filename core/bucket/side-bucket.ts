@@ -2,6 +2,7 @@
 // state is the bucket's "side". Token buckets and gauges have none.
 //
 // A decision reads and charges only the row, whatever the kind. The side learns of those charges when time passes.
+// Reservations are numbered in ascending order. That number is a reservation's "mark".
 
 import type { SavedUse } from './saved-use.ts';
 

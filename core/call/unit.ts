@@ -8,10 +8,11 @@
 // 4. Charge it, or it always costs 0. The estimate: core/call/cost.ts. The actual use: `actualOf`
 //    (core/decide/settlement.ts). If gRPC callers state it: proto/flyball/v1/call.proto, and call-request.ts,
 //    call-cost.ts and reported-use.ts in sidecar/grpc-api/.
-// 5. If its step is not 1: STEPS_PER_NUMBER (core/policy/value/amount.ts) and `toWords` (core/denial/amount.ts).
+// 5. If it is counted in fractions (USD is, in millionths): STEPS_PER_NUMBER (core/policy/value/amount.ts) and
+//    `toWords` (core/denial/amount.ts).
 // 6. Add it to the sets that fit. Only model calls cost it: METERED_UNITS here, and check `countsOutput`
 //    (core/chain/chain.ts). Only tools cost it: TOOL_UNITS (core/policy/rules/effect-rules.ts) and
-//    core/policy/agent-tools.ts. Every call costs exactly one: COUNTS (effect-rules.ts), and COUNTED in
+//    core/policy/agent-tools.ts. Every call costs exactly one: COUNTED in effect-rules.ts,
 //    core/call/cost.ts, core/policy/strict.ts and sidecar/call/joint-calls.ts.
 // 7. Describe it: `unit` in core/policy/description.ts, proto/flyball/v1/limit_standing.proto and the list of units in
 //    docs/signals.md. Then run `make generate`.

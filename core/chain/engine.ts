@@ -254,8 +254,8 @@ export class Engine {
   }
 
   /**
-   * For a call that a sidecar may start later than now. Until `release`, its token buckets refill to a level that is
-   * lower by the reserved amount. Call it at most once, right after reserving.
+   * For a call that a sidecar may start later than now. Until `release`, its token buckets refill only up to their
+   * capacity minus the reserved amount. Call it at most once, right after reserving.
    */
   withhold(reservation: ReservationId, nowMs: number): void {
     this.#withhold(reservation, 1, nowMs);

@@ -41,9 +41,9 @@ export class ChainSelector {
   localChainOf(request: ChainRequest, isNew: boolean, nowMs: number): Chain {
     const whole = this.#wholeChainOf(request, nowMs);
     if (this.#idle.isOn) this.#idle.called(whole, nowMs);
-    const atOwners =
+    const remotePositions =
       whole.shared.length === 0 ? whole.shared : this.#positionsAtOwners(whole, request, isNew, nowMs);
-    const chain = atOwners.length === 0 ? whole : chainWithout(whole, atOwners);
+    const chain = remotePositions.length === 0 ? whole : chainWithout(whole, remotePositions);
     return this.#forSession(chain, request.call, nowMs);
   }
 

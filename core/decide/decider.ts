@@ -111,13 +111,13 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
     const chain = this.#selector.localChainOf(given, true, nowMs);
     const request = withSums(given, chain);
 
-    const atOwners = ungrantedRulesOf(chain, request.terms);
-    if (atOwners.length > 0) {
+    const ungranted = ungrantedRulesOf(chain, request.terms);
+    if (ungranted.length > 0) {
       const denial = findPermanentDenial(request, chain.whole ?? chain, 'Enforce');
       if (denial !== undefined) return { kind: 'deny', denial };
       // Skip the round trip to the owner if a local limit denies the call anyway.
       if (this.#preview(request, chain, nowMs).kind !== 'deny')
-        return { kind: 'needs-owner', rules: atOwners };
+        return { kind: 'needs-owner', rules: ungranted };
     }
 
     const tried = this.#attempt(request, chain, nowMs);
@@ -277,11 +277,11 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
     return this.#queue.giveUp(held);
   }
 
-  /** Tries a held call again. Policies and levels may have changed, so it may now be short on a limit without holds. */
+  /** Tries a held call again. Policies and levels may have changed, so a limit that never holds may now deny it. */
   #tryHeld(held: HeldCall, nowMs: number): HeldAttempt<Woken['decision']> {
     const chain = this.#selector.localChainOf(held, false, nowMs);
-    const atOwners = ungrantedRulesOf(chain, held.terms);
-    if (atOwners.length > 0) return { kind: 'final', final: { kind: 'needs-owner', rules: atOwners } };
+    const ungranted = ungrantedRulesOf(chain, held.terms);
+    if (ungranted.length > 0) return { kind: 'final', final: { kind: 'needs-owner', rules: ungranted } };
     const tried = this.#reserve(withSums(asRequest(held), chain), chain, nowMs);
     const isHoldable = ({ at, missing, returnable, waitMs }: Demand): boolean => {
       const { maxWaitMs, shape } = chain.rules[at] as LimitRule;
@@ -329,7 +329,7 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
 
   /**
    * Call this right after allowing a sidecar's call, which may start later. Until `release`, the call's token buckets
-   * refill to a level that is lower by the reserved amount. A late start then cannot add to a full burst.
+   * refill only up to their capacity minus the reserved amount. A late start then cannot add to a full burst.
    */
   withhold(reservation: ReservationId, nowMs: number): void {
     this.#engine.withhold(reservation, nowMs);

@@ -157,9 +157,9 @@ export function idleTimeoutMs(
 
 /** The retry count that the SDK sends; undefined if it sends none. */
 export function retryCountOf(
-  { repeatsHeader }: Pick<Service, 'repeatsHeader'>,
+  { retryCountHeader }: Pick<Service, 'retryCountHeader'>,
   headers: ReadonlyMap<string, string>,
 ): number | undefined {
-  const repeats = Number.parseInt(headers.get(repeatsHeader) ?? '', 10);
+  const repeats = Number.parseInt(headers.get(retryCountHeader) ?? '', 10);
   return repeats >= 0 ? repeats : undefined;
 }

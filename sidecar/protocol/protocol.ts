@@ -228,7 +228,7 @@ export type Service = {
   /** Headers in which clients send their timeout, in seconds. */
   readonly timeoutHeaders: readonly string[];
   /** The header in which clients send their retry count. */
-  readonly repeatsHeader: string;
+  readonly retryCountHeader: string;
   /** Hosts that keep calls in one region, at a surcharge. Absent if the answers report the region themselves. */
   readonly regionalHosts?: RegExp;
   /** The provider's `gen_ai.provider.name` in OpenTelemetry, if that differs from its name. */

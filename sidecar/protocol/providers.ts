@@ -42,14 +42,14 @@ export const IN_BODY = 'body';
 /** The headers of SDKs that Stainless generates, including OpenAI's and Anthropic's. */
 const STAINLESS = {
   timeoutHeaders: ['x-stainless-timeout', 'x-stainless-read-timeout'],
-  repeatsHeader: 'x-stainless-retry-count',
+  retryCountHeader: 'x-stainless-retry-count',
 } as const;
 
 const CLAUDE_CODE = 'x-claude-code-session-id';
 const MCP = 'mcp-session-id';
 /**
- * In order: Codex (two spellings), the parent session of an opencode subagent (whose own is in the next header), common
- * clients, Flyball.
+ * The first one that is present wins. In order: two of Codex, the parent session of an opencode subagent, the header that
+ * many clients use, and Flyball's own. The parent comes first, so that a subagent counts in its parent's session.
  */
 const SESSION_HEADERS = [
   'session-id',
@@ -104,7 +104,7 @@ export const PROVIDERS: readonly Provider[] = [
     keyHeaders: ['x-goog-api-key', 'authorization'],
     keyParameter: 'key',
     timeoutHeaders: ['x-server-timeout'],
-    repeatsHeader: STAINLESS.repeatsHeader,
+    retryCountHeader: STAINLESS.retryCountHeader,
     genAiName: 'gcp.gemini',
     protocol: gemini,
   },

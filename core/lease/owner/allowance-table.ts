@@ -5,7 +5,7 @@ import type { AllowanceAnswer, AllowanceReport } from '../protocol/share-message
 import { type AllowanceInUse, AllowancesInUse, NO_ALLOWANCES_IN_USE } from './allowances-in-use.ts';
 
 /** One half of a rate is divided equally among the sidecars, and the other half by their use. */
-export const HALF = 0.5;
+export const HALF_OF_RATE = 0.5;
 
 /** The tolerance for floating-point sums of allowances. */
 export const ROUNDING = 1e-9;
@@ -98,7 +98,7 @@ export class AllowanceTable {
       this.#setAllowance(
         id,
         entry,
-        Math.min(wanted, entry.allowance + Math.max(0, HALF - this.#sum - missing)),
+        Math.min(wanted, entry.allowance + Math.max(0, HALF_OF_RATE - this.#sum - missing)),
       );
     return Math.min(wanted, entry.allowance);
   }

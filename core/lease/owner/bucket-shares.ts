@@ -25,7 +25,7 @@ import { FEW_SIDECARS, type LimitShares } from './limit-shares.ts';
 import { OldLeases } from './old-leases.ts';
 import type { PartySources } from './parties.ts';
 import { memoryMsOf, RecentUse } from './recent-use.ts';
-import { heldBeside } from './share-size.ts';
+import { mostLeasedUnits } from './share-size.ts';
 
 /** A call can get a refund for at least this long after it was allowed. */
 const REFUND_MS = 60_000;
@@ -84,8 +84,8 @@ export class BucketShares implements BucketStatus {
     return this.#leased;
   }
 
-  get missingByUse(): number {
-    return this.of.missingByUse(this.#inheritedByUse);
+  get missingAllowances(): number {
+    return this.of.missingAllowances(this.#inheritedByUse);
   }
 
   get left(): number {
@@ -250,7 +250,7 @@ export class BucketShares implements BucketStatus {
   }
 
   get #missingAllowances(): number {
-    return this.of.missingEqual + this.missingByUse;
+    return this.of.missingEqual + this.missingAllowances;
   }
 
   get #allowancesInUse(): number {
@@ -278,7 +278,8 @@ export class BucketShares implements BucketStatus {
     const allowance = this.#missingAllowances;
     const sinceMs = this.of.missingSinceMs(nowMs);
     const missing = allowance === 0 ? NO_ALLOWANCES_IN_USE : new AllowancesInUse([{ allowance, sinceMs }]);
-    const heldAt = (atMs: number): number => Math.floor(allowance * heldBeside(this.#limit, atMs - sinceMs));
+    const heldAt = (atMs: number): number =>
+      Math.floor(allowance * mostLeasedUnits(this.#limit, atMs - sinceMs));
     this.#allowancesAside = this.#allowancesInUse;
     const elsewhere = {
       leased: this.#leased - this.#countedTwice(nowMs),

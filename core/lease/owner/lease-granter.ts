@@ -1,11 +1,15 @@
 // Grants leases: decides how much of one bucket each sidecar gets, when it gets it, and when it must return it.
 //
-// While the bucket is nearly full, sidecars hold most of it. As it empties, the units gather at the owner.
+// A lease adds units to a sidecar's share, which the sidecar then spends without the owner. While the bucket is nearly
+// full, the shares hold most of it. As it empties, the units gather at the owner.
+//
+// An allowance is not units, but the fraction of the rate that a sidecar may use while the owner is unavailable. Half of
+// the rate is divided equally, and half by recent use. The same fraction sets the size of the sidecar's share.
 
 import type { Call } from '../../call/call.ts';
 import type { ShareReport } from '../protocol/share-messages.ts';
 import type { SharedLimit } from '../protocol/shared-limit.ts';
-import { type AllowanceTable, HALF } from './allowance-table.ts';
+import { type AllowanceTable, HALF_OF_RATE } from './allowance-table.ts';
 import type { FreeUnits } from './free-units.ts';
 import { FEW_SIDECARS, type LimitShares } from './limit-shares.ts';
 import { Parties, type PartySources, type RecentUnits } from './parties.ts';
@@ -48,15 +52,15 @@ export interface BucketStatus {
   readonly free: FreeUnits;
   readonly of: LimitShares;
   readonly accounts: ReadonlyMap<string, ShareAccount>;
-  /** The allowances by use. */
+  /** Each sidecar's allowance from the half of the rate that is divided by recent use. */
   readonly allowances: AllowanceTable;
   /** Units that all sidecars together may still spend. */
   readonly leased: number;
   /** Units not known to be spent. Sidecars may hold more if the limit was lowered or calls have overrun it. */
   readonly left: number;
-  /** The largest sum of allowances by use that missing sidecars can have. */
-  readonly missingByUse: number;
-  /** The sidecar's equal allowance plus its allowance by use. */
+  /** How much of that half may still belong to sidecars that have not reported to this owner yet. */
+  readonly missingAllowances: number;
+  /** The sidecar's whole allowance, from both halves. */
   allowanceOf(id: string): number;
   isDisconnected(id: string): boolean;
 }
@@ -98,13 +102,13 @@ export class LeaseGranter {
     return isRecalled ? 0 : this.#shareOf(account, nowMs);
   }
 
-  /** Grows the sidecar's allowance by use as far as the rate is free, and returns it. */
+  /** Raises the sidecar's use-based allowance as far as the rate is free, and returns it. */
   grow(account: ShareAccount, nowMs: number): number {
     if (this.#limit.isBudget || this.#bucket.of.lacksAllowance(account.id)) return 0;
     return this.#bucket.allowances.grow(
       account.id,
       this.#wantedAllowance(account, nowMs),
-      this.#bucket.missingByUse,
+      this.#bucket.missingAllowances,
     );
   }
 
@@ -114,14 +118,14 @@ export class LeaseGranter {
     const waitMs = this.#turns?.waitMs(id, nowMs) ?? 0;
     if (this.#turns === undefined || waitMs > 0) return waitMs;
     const limit = this.#limit;
-    const much = Math.max(
+    const busyUnits = Math.max(
       1.5 * report.typical,
       this.#use.units(limit, nowMs) / this.#bucket.accounts.size / 2,
     );
     const units = Math.ceil(Math.max(1, report.typical, this.#shareOf(account, nowMs)));
     const level = this.#bucket.free.level - this.#keptFrom(account, units, nowMs);
     const slowness = this.#parties.slownessOf(id, nowMs);
-    const isBusy = use.units(limit, nowMs) >= much;
+    const isBusy = use.units(limit, nowMs) >= busyUnits;
     return this.#turns.next(
       id,
       { units, isBusy, level, room: this.#bucket.free.room, slowness },
@@ -133,7 +137,7 @@ export class LeaseGranter {
   /** What a reserve request for `units` can expect. Recalls shares if the bucket lacks the units. */
   beforeRequest(id: string, units: number, nowMs: number): BucketOutlook {
     const account = this.#bucket.accounts.get(id);
-    // The sidecar itself may hold units, if a lease crossed the request on the way.
+    // The sidecar itself may hold units, if a lease reached it after it had sent this request.
     const kept =
       account === undefined ? 0 : Math.max(0, this.#keptFrom(account, units, nowMs) - account.leased);
     const missing = units - this.#bucket.free.level;
@@ -240,7 +244,7 @@ export class LeaseGranter {
   /** The units that a sidecar should hold: its fraction of the leasable units, or 0 if that is less than one call. */
   #shareOf(account: ShareAccount, nowMs: number): number {
     const fraction = this.#limit.isBudget
-      ? HALF / this.#bucket.accounts.size + this.#wantedAllowance(account, nowMs)
+      ? HALF_OF_RATE / this.#bucket.accounts.size + this.#wantedAllowance(account, nowMs)
       : this.#bucket.of.allowances.allowanceOf(account.id) + this.grow(account, nowMs);
     const share =
       fraction * (this.#turns ? leasableInTurns(this.#limit) : leasable(this.#limit, this.#bucket.left));
@@ -258,11 +262,12 @@ export class LeaseGranter {
     return takesTurns ? Math.floor(kept * Math.max(0, 1 - this.#bucket.leased / this.#limit.burst)) : kept;
   }
 
-  /** The allowance by use that the sidecar's recent use entitles it to. */
+  /** The use-based allowance that the sidecar should have. */
   #wantedAllowance({ use }: ShareAccount, nowMs: number): number {
     const all = this.#use.units(this.#limit, nowMs);
     return (
-      HALF * (all > 0 ? Math.min(1, use.units(this.#limit, nowMs) / all) : 1 / this.#bucket.accounts.size)
+      HALF_OF_RATE *
+      (all > 0 ? Math.min(1, use.units(this.#limit, nowMs) / all) : 1 / this.#bucket.accounts.size)
     );
   }
 

@@ -17,7 +17,7 @@ import {
   type SharedLimit,
   toSharedLimit,
 } from '../protocol/shared-limit.ts';
-import { AllowanceTable, HALF, ROUNDING } from './allowance-table.ts';
+import { AllowanceTable, HALF_OF_RATE, ROUNDING } from './allowance-table.ts';
 import { FadingSum } from './fading-sum.ts';
 
 /** Work that costs a message or a step per sidecar is done for at most this many sidecars. */
@@ -82,14 +82,17 @@ export class LimitShares {
 
   /** The largest sum of equal allowances that missing sidecars can have. */
   get missingEqual(): number {
-    if (this.#assumed === 0 || this.#inherited === 0) return HALF * this.#assumed;
-    return this.#inherited < HALF - ROUNDING ? HALF - this.#inherited : 0;
+    if (this.#assumed === 0 || this.#inherited === 0) return HALF_OF_RATE * this.#assumed;
+    return this.#inherited < HALF_OF_RATE - ROUNDING ? HALF_OF_RATE - this.#inherited : 0;
   }
 
   /** The same for the allowances by use of one bucket. Other sidecars have `reported` this much of those. */
-  missingByUse(reported: number): number {
+  missingAllowances(reported: number): number {
     if (this.missingEqual === 0) return 0;
-    return Math.max(0, Math.min(HALF - reported, this.#inherited === 0 ? HALF * this.#assumed : HALF));
+    return Math.max(
+      0,
+      Math.min(HALF_OF_RATE - reported, this.#inherited === 0 ? HALF_OF_RATE * this.#assumed : HALF_OF_RATE),
+    );
   }
 
   /** Since when a missing sidecar may have used its allowance without the buckets accounting for it. */
@@ -184,7 +187,7 @@ export class LimitShares {
   /** Call this when no sidecar is missing any more. Returns units that dead ones may have spent from every bucket. */
   allReported(nowMs: number): number {
     // Without this condition, a restart of all processes would be charged a day's refill.
-    const unaccounted = this.#isOutageKnown ? this.missingEqual + this.missingByUse(0) : 0;
+    const unaccounted = this.#isOutageKnown ? this.missingEqual + this.missingAllowances(0) : 0;
     const units = unaccounted * refilledIn(this.#limit, nowMs - this.missingSinceMs(nowMs));
     this.#assumed = 0;
     this.#isChanged = true;
@@ -213,7 +216,7 @@ export class LimitShares {
   }
 
   #grow(id: string): number {
-    return this.allowances.grow(id, HALF / this.#members.size, this.missingEqual);
+    return this.allowances.grow(id, HALF_OF_RATE / this.#members.size, this.missingEqual);
   }
 
   #inherit({ part, silentMs }: EqualAllowanceReport, nowMs: number): void {

@@ -18,7 +18,7 @@ import type {
 } from '../protocol/share-messages.ts';
 import { toWholeCall } from '../protocol/shared-call.ts';
 import { IDLE_GOOD_MS, isLeasable } from '../protocol/shared-limit.ts';
-import { HALF } from './allowance-table.ts';
+import { HALF_OF_RATE } from './allowance-table.ts';
 import { BucketShares, type Holding, type SidecarDeath } from './bucket-shares.ts';
 import { FreeUnits, NOTHING_ELSEWHERE } from './free-units.ts';
 import { LimitShares } from './limit-shares.ts';
@@ -344,7 +344,7 @@ export class ShardShares {
     if (!of.limit.isSlow || free.level >= units || free.level + free.aside < units)
       return Number.NEGATIVE_INFINITY;
     // While the whole limit is set aside, any wait that a denial announced would be wrong.
-    if (of.missingEqual === HALF) return nowMs + SWEEP_MS;
+    if (of.missingEqual === HALF_OF_RATE) return nowMs + SWEEP_MS;
     return Math.max(this.#cameBackMs + SLOW_RECALL_MS, this.#takeover.reportedByMs);
   }
 

@@ -3,11 +3,13 @@
 import { SLACK, UNREPORTED_FRACTION } from '../protocol/share-messages.ts';
 import { refilledIn, type SharedLimit } from '../protocol/shared-limit.ts';
 
-/** The leased fraction of the unspent units, and the least leased fraction of the whole bucket. */
+/** Sidecars together hold this fraction of the unspent units. */
 const LEASED = 0.9;
+/** They hold at least this fraction of the whole bucket. Of a budget they hold this fraction of what is left. */
 const LEAST_LEASED = 0.25;
 /**
- * A share is lost if its sidecar dies. So a slow rate leases only what refills in this time: from a 64th to a quarter.
+ * A share is lost if its sidecar dies. So a slow rate leases only what refills in this time. That is at least 1/64
+ * of its bucket, and at most 1/4.
  */
 const LEASED_REFILL_MS = 6 * 3_600_000;
 /** The units left for others are at most what refills in this time. */
@@ -26,7 +28,7 @@ export function leasable(limit: SharedLimit, left: number): number {
 /**
  * The most leased units that all sidecars can hold in addition to what they refilled while disconnected for this long.
  */
-export function heldBeside(limit: SharedLimit, disconnectedMs: number): number {
+export function mostLeasedUnits(limit: SharedLimit, disconnectedMs: number): number {
   return Math.min(limit.burst - refilledIn(limit, disconnectedMs), SLACK * leasable(limit, limit.burst));
 }
 
@@ -56,8 +58,8 @@ export function keptForOthers(
 }
 
 /**
- * How long a sidecar denies calls by itself: until `missing` units have refilled, and its `share` at its `fraction` of
- * the rate.
+ * How long a sidecar denies calls without the owner. It is the longer of two times: that in which the bucket refills the
+ * `missing` units, and that in which the sidecar's `fraction` of the rate refills its `share`.
  */
 export function deniedMs(
   { perMs, fillMs }: SharedLimit,

@@ -11,7 +11,7 @@ import { parseAmount } from '../value/amount.ts';
 type Fields = Readonly<Record<string, unknown>>;
 
 /** Units in which every call costs exactly one, so `reserve` has no effect. */
-const COUNTS: ReadonlySet<Unit> = new Set(['Requests', 'ToolCalls', 'Concurrency']);
+const COUNTED: ReadonlySet<Unit> = new Set(['Requests', 'ToolCalls', 'Concurrency']);
 
 /** Units that only tool calls use. */
 const TOOL_UNITS: ReadonlySet<Unit> = new Set(['ToolCalls', 'ComputeSeconds']);
@@ -81,7 +81,7 @@ function checkReserve({ reserve, rates }: Fields, unit: Unit | undefined, path: 
       'must not be Learned beside strict, which reserves the most that a call can cost: remove it or write Strict';
     return [invalid(path, message)];
   }
-  if (reserve === undefined || unit === undefined || !COUNTS.has(unit)) return [];
+  if (reserve === undefined || unit === undefined || !COUNTED.has(unit)) return [];
   return [invalid(path, `has no effect with unit ${unit}, in which every call costs exactly one: remove it`)];
 }
 

@@ -1,13 +1,14 @@
 // What happens to calls under a shared limit while its owner is unavailable.
 //
 // `ShardClient` detects the outage, and `ReservingCall` stops waiting for the owner. core/lease/sidecar/share.ts then
-// refills the sidecar's bucket from its fallback allowance.
+// refills the sidecar's bucket from its fallback allowance; `Closed` and `Share` differ only there. The rule of a budget
+// always has `failureMode: Closed` (core/policy/plan.ts).
 
 import { isLeasable } from '../../../core/lease/protocol/shared-limit.ts';
 import type { LimitRule } from '../../../core/policy/plan.ts';
 
 /**
- * The effect of an unavailable owner on the calls under `rule`.
+ * The effect of an unavailable owner on the calls under `rule`, as the metrics label it.
  * - `part`: this process uses its fallback allowance.
  * - `unshared`: this process enforces the whole limit by itself.
  * - `refused`: the calls are denied.
@@ -15,13 +16,13 @@ import type { LimitRule } from '../../../core/policy/plan.ts';
  * `hasShares` is true if the owner leases shares.
  */
 export function effectWithoutOwner(rule: LimitRule, hasShares: boolean): 'part' | 'unshared' | 'refused' {
-  if (mayBeAlone(rule)) return 'unshared';
+  if (mayEnforceAlone(rule)) return 'unshared';
   return hasShares && isLeasable(rule) ? 'part' : 'refused';
 }
 
 /**
  * May this process enforce the whole limit by itself while the owner is unavailable? A limit in Shadow denies nothing.
  */
-export function mayBeAlone({ failureMode, shadow }: LimitRule): boolean {
+export function mayEnforceAlone({ failureMode, shadow }: LimitRule): boolean {
   return failureMode === 'Open' || shadow;
 }

@@ -14,7 +14,7 @@ import { toWholeDenial } from '../../../core/lease/protocol/shared-denial.ts';
 import type { LimitRule } from '../../../core/policy/plan.ts';
 import type { Clock } from '../../../runtime/clock.ts';
 import type { SharedAnswer, SharedGrant } from '../../call/shared-limits.ts';
-import { mayBeAlone } from './owner-unavailable.ts';
+import { mayEnforceAlone } from './owner-unavailable.ts';
 import type { ReserveOutcome } from './reserve-outcome.ts';
 import type { ShardClient } from './shard-client.ts';
 
@@ -106,14 +106,14 @@ export class ReservingCall implements SharedGrant {
     // An owner that has announced a hold is not unavailable, even though this call cannot wait for it.
     if (isLate && nowMs >= shardClient.heldUntilMs) shardClient.gaveUp();
     const localAtMs = Math.max(
-      ...rules.map((rule) => (mayBeAlone(rule) ? nowMs : shardClient.localAtMs(rule, request, nowMs))),
+      ...rules.map((rule) => (mayEnforceAlone(rule) ? nowMs : shardClient.localAtMs(rule, request, nowMs))),
     );
     if (localAtMs <= nowMs) this.#goOnWithout(part, true);
     else if (isLate && localAtMs > lastMs) this.#goOnWithout(part, false);
   }
 
   #start({ shardClient, rules }: ShardRules): ShardRequest {
-    const isAlone = rules.every(mayBeAlone) && shardClient.isLost(this.#sinceMs);
+    const isAlone = rules.every(mayEnforceAlone) && shardClient.isLost(this.#sinceMs);
     const part: ShardRequest = {
       shardClient,
       rules,
@@ -199,7 +199,7 @@ export class ReservingCall implements SharedGrant {
       grant: this,
       remaining: this.#remaining,
       alone,
-      whole: alone.filter(mayBeAlone),
+      whole: alone.filter(mayEnforceAlone),
       outputCap: this.#outputCap,
     };
     answered({ kind: 'granted', heldMs: this.#heldMs, ...granted });

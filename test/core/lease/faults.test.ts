@@ -3,7 +3,7 @@ import { expect, it } from 'vitest';
 import { FAULTY_LIMITS, runFaultyWorld } from './faulty-world.ts';
 import { allowedOf, excessOf } from './meter.ts';
 
-/** Worlds in which an owner can count wrongly what sidecars have of an earlier one, or fractions of units. */
+/** Seeds that once exceeded a limit: a new owner miscounted the shares of the previous one, or fractions of units. */
 const REGRESSION_SEEDS: [number][] = [[62], [314], [366], [815], [895], [1_054], [2_035]];
 
 it.each(
