@@ -70,7 +70,9 @@ export function toQuerying({ fromMs, toMs, by, where = {} }: HistoryQuery): SqlS
 /** Adds the selected rows up in a new table. GROUP BY would first sort a copy of all of them in memory. */
 function toGrouping(table: string, key: readonly string[], select: SqlStep): SqlStep[] {
   return [
-    { sql: `CREATE TABLE ${table} (${[...key, ...AMOUNTS]}, PRIMARY KEY (${key})) WITHOUT ROWID` },
+    {
+      sql: `CREATE TABLE ${table} (${[...key, ...AMOUNTS.map((name) => `${name} REAL`)]}, PRIMARY KEY (${key})) WITHOUT ROWID`,
+    },
     { ...select, sql: `INSERT OR FAIL INTO ${table} ${select.sql} ${ADD_UP}` },
   ];
 }
