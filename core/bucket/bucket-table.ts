@@ -91,6 +91,8 @@ export class BucketTable {
   readonly #heldElsewhere = new Map<Slot, number>();
   /** Undefined for token buckets and gauges. */
   readonly #sides: (SideBucket | undefined)[] = [];
+  /** The end of a period visits only these, however many other buckets there are. */
+  readonly #budgetSlots = new Set<Slot>();
   readonly #free: Slot[] = [];
   #used = 0;
   #nextMark = 0;
@@ -127,10 +129,10 @@ export class BucketTable {
     this.#clock.set(nowMs, wallMs);
     if (wallMs < this.#nextResetWallMs) return;
     this.#nextResetWallMs = Number.POSITIVE_INFINITY;
-    for (const [slot, side] of this.#sides.entries()) {
-      if (!(side instanceof Budget)) continue;
-      if (side.endMs <= wallMs) this.#advanceSide(slot, side, nowMs);
-      this.#expectReset(side);
+    for (const slot of this.#budgetSlots) {
+      const budget = this.#budgetOf(slot);
+      if (budget.endMs <= wallMs) this.#advanceSide(slot, budget, nowMs);
+      this.#expectReset(budget);
     }
   }
 
@@ -183,7 +185,7 @@ export class BucketTable {
     const staysWithoutRefill = this.#shares.has(slot) && state[row + LIMIT] === 0 && part.milliPerS === 0;
     if (this.#shares.has(slot)) this.refill(slot, nowMs);
     else {
-      if (this.isBudget(slot)) this.#sides[slot] = undefined;
+      if (this.#budgetSlots.delete(slot)) this.#sides[slot] = undefined;
       state[row + LEVEL] = 0;
       state[row + FRACTION] = 0;
       state[row + UPDATED_AT] = nowMs;
@@ -267,7 +269,7 @@ export class BucketTable {
     return this.#sides[slot]?.isStale(saved, this.#clock.at(nowMs)) === true;
   }
 
-  /** Takes over the use of an earlier run, right after `allocate`. */
+  /** Takes over use that an earlier run, or another process, has saved. */
   resume(slot: Slot, saved: SavedUse, nowMs: number): void {
     const row = slot << ROW_SHIFT;
     const capacity = this.limitOf(slot);
@@ -368,6 +370,7 @@ export class BucketTable {
     this.#shares.delete(slot);
     this.#expected.delete(slot);
     this.#sides[slot] = undefined;
+    this.#budgetSlots.delete(slot);
     this.#free.push(slot);
   }
 
@@ -690,6 +693,7 @@ export class BucketTable {
   #beginBudget(slot: Slot, calendar: Calendar, nowMs: number): void {
     const budget = new Budget(calendar, this.#clock, nowMs);
     this.#sides[slot] = budget;
+    this.#budgetSlots.add(slot);
     // Only the wall clock advances a budget, so a decision never leaves its loop for one.
     this.#state[(slot << ROW_SHIFT) + UPDATED_AT] = Number.POSITIVE_INFINITY;
     this.#expectReset(budget);

@@ -59,7 +59,7 @@ export class Budget implements SideBucket {
     return this.#lowered;
   }
 
-  /** Goes on in the period in which the use was saved, unless that has ended. Only for a new budget. */
+  /** Goes on in the period in which the use was saved, unless that has ended. */
   resume(saved: SavedUse, limit: number, nowMs: number): void {
     if (saved.periodEndMs <= this.#clock.at(nowMs)) return;
     this.#endMs = saved.periodEndMs;

@@ -13,7 +13,7 @@ export type BucketRow = {
   /** The size of the bucket, with the extra amounts of a budget and without them. */
   readonly capacity: number;
   readonly limit: number;
-  /** When the side last advanced. All that the side does not know yet was charged at that time. */
+  /** The time of the charges that the side does not know yet. Infinity for a budget, which needs no such time. */
   readonly atMs: number;
   /** The first mark of those charges, and how many of their reservations are open. */
   readonly mark: number;

@@ -1,6 +1,6 @@
 // Computes what a call needs from each bucket: the units that are missing, the wait, and what open calls may refund.
 //
-// The engine needs this only for a call that does not fit at once, and for budgets with a pace.
+// A call that fits at once is decided without this, unless one of its budgets has a pace.
 
 import type { Slot } from '../bucket/bucket-shape.ts';
 import type { BucketTable } from '../bucket/bucket-table.ts';

@@ -54,7 +54,8 @@ export class Engine {
   // Reserving
 
   /**
-   * The fast path, which allocates nothing. Charges every bucket if each holds the full amount. Otherwise charges none
+   * The fast path. It allocates nothing, unless a budget has a pace.
+   * Charges every bucket if each holds the full amount. Otherwise charges none
    * and returns NOT_RESERVED: call `reserve` then. `cost` is not copied, and must not change while the reservation is
    * open.
    */

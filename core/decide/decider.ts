@@ -476,7 +476,10 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
     };
   }
 
-  /** Records the remaining units that owners reported, by rule id. Only statuses and previews read them. */
+  /**
+   * Records the remaining units that owners reported, by rule id. Statuses and previews read them. They are enforced
+   * only if this process takes a limit over under `failureMode: Open`.
+   */
   noteShared(call: Call, remaining: ReadonlyMap<string, number>, nowMs: number): void {
     const { rules, slots, shared } = this.#chains.chainOf(call, nowMs);
     for (const at of shared) {

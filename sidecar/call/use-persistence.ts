@@ -46,7 +46,7 @@ export function pastOf({ saving, spending }: UseStorage): Past {
   return { saved: isShared ? [] : saving?.saved, isShared };
 }
 
-/** Run each step that changes budgets in `locked`, and call `save` after it. Without storage, both do nothing. */
+/** Run each step that changes budgets in `locked`, and call `save` after it. Without storage, it just runs. */
 export class UsePersistence {
   readonly #decider: Decider;
   readonly #clock: Clock;
