@@ -58,7 +58,7 @@ export const usage: Command<typeof TABLE> = {
     'usage [--state DIR] [--reset LIMIT|all]',
   ],
   description:
-    'With --since, --period or --by it shows who spent what, by the days of this machine (TZ). Without them it lists budgets.\n' +
+    'With --since, --period, --by, --json or --csv it shows who spent what, by the days of this machine (TZ).\nWithout them it lists budgets.\n' +
     'The budget usage of flyball run is kept in $XDG_STATE_HOME/flyball, or ~/.local/state/flyball, and counts for every\n' +
     'later run of this user; flyball serve keeps it only with --state DIR. A reset applies at once, also to running processes:\n' +
     'they need the code that their terminal showed. For one key, or an extra amount, see flyball budget.',

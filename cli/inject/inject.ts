@@ -51,7 +51,7 @@ export const inject: Command<typeof TABLE> = {
     '`kubectl flyball inject` does the same with the settings of the cluster.\n' +
     'These labels and annotations of a pod configure it:\n' +
     Object.values(POD_KEYS)
-      .map(({ key, kind, parser, doc }) => `  ${kind} ${key}: ${parser.form}\n    ${doc}`)
+      .map(({ key, kind, parser, doc }) => `  ${kind} ${key}: ${parser.form}\n    ${withoutLinks(doc)}`)
       .join('\n'),
   examples: [
     ['flyball inject -f agent.yaml | kubectl apply -f -', 'image and control plane from the environment'],
@@ -133,4 +133,13 @@ function describe({ found: { resource }, injection }: InjectedPod): string[] {
     case 'refused':
       return [`${resource}: rejected: ${injection.problem}`];
   }
+}
+
+/** Replaces the Markdown links of a text from docs/injection.md with the paths of their pages. */
+function withoutLinks(text: string): string {
+  return text.replaceAll(
+    /\[(.+?)\]\((.+?)\)/g,
+    (_, words: string, target: string) =>
+      `${words} (docs/${target.startsWith('#') ? 'injection.md' : ''}${target})`,
+  );
 }

@@ -24,7 +24,7 @@ export const mcp: Command<typeof MCP_SETTINGS> = {
   description:
     'Runs the MCP server COMMAND and has each tool call decided before the server gets it. Restricted tools are not listed.\n' +
     'The sidecar of --join decides, or one of its own with --policies; under flyball run that one must allow the call too.\n' +
-    'Without any of them it is the one at the usual port, as in a pod; without that the server is not started.\n' +
+    'Otherwise it uses the sidecar at the usual port, as in a pod. If none answers, the server is not started.\n' +
     'wrap puts this command before every stdio server in the configuration of a client (Claude Code, Claude Desktop, Cursor,\n' +
     'VS Code, gemini-cli, Codex), and unwrap takes it out. Servers over HTTP need only --upstream: docs/mcp.md.',
   examples: [

@@ -21,7 +21,7 @@ export const prices: Command<typeof TABLE> = {
   usage: ['prices [MODEL] [--prices FILE]'],
   description:
     'Prints the prices by which run and serve count dollars: the built-in table with its date, or what FILE makes of it.\n' +
-    'With MODEL all that is known of one, and from which other model a price is taken where it has none of its own.',
+    'With MODEL it prints all prices of that model. If it has none, it names the model whose prices are used.',
   examples: [
     ['flyball prices gpt-5-mini', 'one model'],
     ['flyball prices --prices prices.json', 'is this file valid, and what does it say'],

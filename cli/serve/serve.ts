@@ -32,8 +32,8 @@ export const serve: Command<typeof TABLE> = {
     'Starts a sidecar on this machine, in the foreground, for every agent that calls it: each has its name in the path of\n' +
     'its base URL, /@NAME/openai/v1, and limits that are not per agent are shared by all. `flyball run --join URL` points a\n' +
     'command at it. SIGTERM and SIGINT end it: open calls may finish, and who spent what is printed.\n' +
-    'Labels and the namespace are those of the whole process. A name that is not listed in --agents is\n' +
-    'served too, up to 256 of them. Calls without a name in their path belong to the agent of --agent.\n' +
+    'Labels and the namespace are those of the whole process. Without --agents, up to 256 agent names\n' +
+    'are served. Calls without a name in their path belong to the agent of --agent.\n' +
     'With --control the policies are those of a control plane (flyball control), and so are the limits: every sidecar that\n' +
     'connects to it shares them.',
   examples: [

@@ -34,7 +34,7 @@ export const SUGGEST_SETTINGS = {
     flag: '--units',
     parser: units(),
     default: 'Requests,TotalTokens,USD,Concurrency',
-    doc: 'What to limit: some of these, InputTokens and OutputTokens.',
+    doc: 'What to limit: any of Requests, InputTokens, OutputTokens, TotalTokens, USD and Concurrency.',
   },
   markdown: {
     flag: '--markdown',

@@ -41,7 +41,7 @@ export type Match = {
 
 /**
  * What a policy's shared limits do while their owner is unavailable.
- * - Closed: each sidecar uses its fallback allowance of a rate or budget, and denies calls under other limits.
+ * - Closed: each sidecar uses its fallback allowance of a rate and its share of a budget. Other limits deny.
  * - Share: the same, but if little was used, a sidecar may go into debt for one call.
  * - Open: each sidecar enforces the whole limit by itself, so together they may allow more than the limit.
  */

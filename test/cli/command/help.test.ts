@@ -27,6 +27,7 @@ describe('help', () => {
     expect([asked.code, asked.out]).toEqual([0, named.out]);
     expect(asked.out).toMatch(new RegExp(`^Usage: flyball ${name} `));
     expect(asked.out).toContain('\nExamples:\n');
+    expect(asked.out, 'a Markdown link').not.toContain('](');
   });
 
   it('prints the version of the package', async () => {
