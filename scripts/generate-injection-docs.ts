@@ -35,8 +35,9 @@ A pod with an invalid value is rejected, with the reason. An unknown annotation 
 - The first init container is \`flyball\`, a native sidecar. It starts before the pod's own init containers and stops
   after its containers, in Jobs too. It needs no privileges, and meets the restricted Pod Security Standard.
 - Every container finds the sidecar by \`OPENAI_BASE_URL\`, \`OPENAI_API_BASE\`, \`ANTHROPIC_BASE_URL\`,
-  \`GOOGLE_GEMINI_BASE_URL\`, \`FLYBALL_URL\` and \`FLYBALL_GRPC\`. \`NO_PROXY\` and \`no_proxy\` get the loopback addresses.
-- \`FLYBALL_RUN\` is the name of the pod. These URLs contain it as the [id of the run](sessions.md#what-a-session-is).
+  \`GOOGLE_GEMINI_BASE_URL\`, \`FLYBALL_URL\` and \`FLYBALL_GRPC\`. The loopback addresses are added to \`NO_PROXY\` and
+  \`no_proxy\`.
+- \`FLYBALL_RUN\` is the name of the pod. The URLs above contain it as the [id of the run](sessions.md#what-a-session-is).
   No other variable changes, except [keys that the sidecar holds](provider-keys.md).
 - The sidecar has a token that is valid only for the control plane. No other container can read it, unless the pod
   has \`shareProcessNamespace\` or \`hostPID\`. Those cause a warning.

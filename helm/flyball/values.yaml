@@ -54,8 +54,8 @@ serviceAccount:
   # Annotations for the service account. [strings]
   annotations: {}
 
-# Settings of injected sidecars. Running pods keep their resources and user id. Prices and the settings for user tokens
-# also reach running sidecars.
+# Settings of injected sidecars. Changes of resources and user id apply only to new pods. `prices` and the values below
+# it also reach running sidecars.
 sidecar:
   # CPU request. [quantity]
   cpu: 50m
