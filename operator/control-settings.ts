@@ -60,7 +60,7 @@ export const CONTROL_SETTINGS = {
     flag: '--tls-ca',
     env: 'FLYBALL_TLS_CA',
     parser: string('FILE'),
-    doc: 'CA certificates in PEM. Only sidecars with a certificate that they signed may connect. A certificate named like spiffe://example.com/ns/NAMESPACE/pod/NAME is valid for that sidecar alone.',
+    doc: 'CA certificates in PEM. Only sidecars with a certificate signed by one of these CAs may connect. A certificate named like spiffe://example.com/ns/NAMESPACE/pod/NAME is valid for that sidecar alone.',
   },
   tokenFile: {
     flag: '--token-file',

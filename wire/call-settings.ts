@@ -20,7 +20,7 @@ export const CALL_SETTINGS = {
     env: 'FLYBALL_MAX_BODY',
     parser: bytes(1_024, 2 ** 30),
     default: '32MiB',
-    doc: 'Largest body of a model call under a limit that counts tokens or dollars; without such a limit, any size passes. All held requests together may take four times as much, or 128 MiB if that is more.',
+    doc: 'Largest body of a model call under a limit that counts tokens or dollars; without such a limit, any size passes. All held requests together may take four times as much memory, or 128 MiB if that is more.',
   },
   upstreamTimeout: {
     flag: '--upstream-timeout',
@@ -32,7 +32,7 @@ export const CALL_SETTINGS = {
     flag: '--stream-timeout',
     env: 'FLYBALL_STREAM_TIMEOUT',
     parser: duration(1),
-    doc: 'Longest pause within a response; by default the same as the upstream timeout.',
+    doc: 'Longest pause within a response; by default the timeout that the client announces, and at least 20 minutes.',
   },
   connectTimeout: {
     flag: '--connect-timeout',

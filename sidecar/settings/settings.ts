@@ -95,7 +95,7 @@ export const SIDECAR_SETTINGS = {
     flag: '--control-token',
     env: 'FLYBALL_CONTROL_TOKEN',
     parser: string('FILE'),
-    doc: 'A file with a token that identifies this sidecar to control replicas, instead of a certificate.',
+    doc: 'A file with a token that authenticates this sidecar to control replicas, instead of a certificate.',
   },
   pod: {
     flag: '--pod',
