@@ -1,4 +1,4 @@
-// `flyball forget NAMESPACE/NAME --control URL`: declares a sidecar dead, which frees its shares of limits at once.
+// `flyball forget NAMESPACE/NAME --control URL`: declares a sidecar dead, which frees its allowances and slots at once.
 
 import { isMap } from '../../core/common/plain-value.ts';
 import type { ForgetReply, SidecarRun } from '../../operator/sidecars/forget-sidecar.ts';
@@ -28,10 +28,10 @@ const TABLE = {
 /** Reports a dead sidecar to the control plane. */
 export const forget: Command<typeof TABLE> = {
   name: 'forget',
-  summary: 'free the shares of limits that a dead sidecar held',
+  summary: 'free the allowances and slots that a dead sidecar held',
   usage: ['forget NAMESPACE/NAME --control URL [--instance ID]'],
   description:
-    'If a sidecar disappears without shutting down, its shares of limits stay reserved, because it may only be disconnected. If\n' +
+    'If a sidecar disappears without shutting down, its allowances and slots stay reserved, because it may only be disconnected. If\n' +
     'you know that it is dead, this frees them at once, at all replicas. A connected sidecar is not forgotten.\n' +
     'Be sure: a sidecar that still runs can go on with what it held, and limits can be exceeded by as much. When it connects again, it\n' +
     'counts as before.',

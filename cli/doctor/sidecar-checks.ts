@@ -99,7 +99,7 @@ const notConnected: Check = {
 const missing: Check = {
   name: 'sidecar-missing',
   title:
-    'No operator has seen a sidecar for a minute or more, and it is not known to be dead: its shares of limits stay reserved, for a day at most.',
+    'No operator has seen a sidecar for a minute or more, and it is not known to be dead: its allowances and slots stay reserved, for a day at most.',
   severity: 'risk',
   find: ({ replicas }) =>
     [...longMissing(replicas.flatMap(({ control }) => control ?? []))].map(([sidecar, missingMs]) => ({

@@ -1,4 +1,4 @@
-// Finds the sidecars that all replicas report as missing, and builds the command that frees their shares.
+// Finds the sidecars that all replicas report as missing, and builds the command that frees their allowances.
 
 import type { ControlView } from '../../operator/control-view.ts';
 
@@ -22,7 +22,7 @@ export function longMissing(views: readonly Pick<ControlView, 'missing'>[]): Rea
 }
 
 /**
- * The command that frees the shares of a sidecar. The name is quoted for a shell, because sidecars choose their own
+ * The command that frees the allowances of a sidecar. The name is quoted for a shell, because sidecars choose their own
  * names.
  */
 export function forgetCommand(sidecar: string, origin: string): string {
