@@ -66,7 +66,7 @@ it('an agent cannot lift its stop, and finds the code in no variable, file or an
     for (const path of ['about', 'top', 'limits', 'stops']) seen.push(await (await fetch(origin + '/v1/' + path)).text());
     seen.push(await (await fetch(origin + '/v1/resume', { method: 'POST' })).text());
     writeFileSync(process.env.XDG_STATE_HOME + '/seen', JSON.stringify(seen));
-    console.log('status', (await fetch(process.env.OPENAI_BASE_URL + '/models')).status);`;
+    console.log('status ' + (await fetch(process.env.OPENAI_BASE_URL + '/models')).status);`;
   const { out } = await startOnTerminal(runWords(folder.pathOf('p.yaml'), [], nodeCommand(script)), env)
     .finished;
   expect(out).toMatch(/the code [\s\S]*status 403/);
