@@ -206,6 +206,18 @@ const MISTAKES: readonly (readonly [check: string, change: Partial<ClusterSnapsh
     /cannot get the image x:2 \(ImagePullBackOff\)/,
   ],
   [
+    'image-not-pulled',
+    {
+      pods: [
+        ...[OPERATOR, ETCD],
+        agentPod({
+          sidecar: { ready: false, image: 'x:2', state: { waiting: { reason: 'RegistryUnavailable' } } },
+        }),
+      ],
+    },
+    /cannot get the image x:2 \(RegistryUnavailable\)/,
+  ],
+  [
     'sidecar-out-of-memory',
     { pods: [OPERATOR, ETCD, agentPod({ sidecar: { lastState: { terminated: { reason: 'OOMKilled' } } } })] },
     /sidecar\.memoryLimit/,
