@@ -1,5 +1,6 @@
 // Checks that the CustomResourceDefinitions exist and have all policy fields.
 
+import { parseJsonText } from '../../core/common/json-text.ts';
 import { mapOf } from '../../core/common/plain-value.ts';
 import { crdOf } from '../../core/policy/crd/crd.ts';
 import { POLICY_KINDS } from '../../core/policy/description.ts';
@@ -80,9 +81,5 @@ function schemaOf({ definitions }: ClusterSnapshot, kind: string): FieldSchema |
 
 /** The annotation may have been edited by hand, so it may not be JSON. */
 function readJson(text: unknown): unknown {
-  try {
-    return JSON.parse(String(text));
-  } catch {
-    return undefined;
-  }
+  return parseJsonText(String(text));
 }

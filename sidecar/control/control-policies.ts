@@ -1,5 +1,6 @@
 // Parses and applies the policies that the control plane sends. The revision never goes back.
 
+import { parseJsonText } from '../../core/common/json-text.ts';
 import { parsePolicies } from '../../core/policy/parse.ts';
 import type { Policy } from '../../core/policy/policy.ts';
 import type { PolicyLoad, SourceProblem } from '../../core/policy/policy-source.ts';
@@ -55,7 +56,7 @@ export class ControlPolicies {
 function toLoad({ revision, documents }: PolicyRevision): PolicyLoad {
   const policies: Policy[] = [];
   const problems: SourceProblem[] = [];
-  parsePolicies(documents.map(toPlain), 'stored').forEach((parsed, at) => {
+  parsePolicies(documents.map(parseJsonText), 'stored').forEach((parsed, at) => {
     const where = `revision ${revision}, document ${at + 1}`;
     if (parsed.kind === 'valid') policies.push(parsed.policy);
     else problems.push(...parsed.problems.map((problem) => ({ ...problem, where })));
@@ -63,15 +64,6 @@ function toLoad({ revision, documents }: PolicyRevision): PolicyLoad {
   return problems.length > 0
     ? { kind: 'broken', problems }
     : { kind: 'loaded', policies, documents, warnings: [] };
-}
-
-/** Invalid JSON becomes undefined, which the policy parser then rejects. */
-function toPlain(document: string): unknown {
-  try {
-    return JSON.parse(document);
-  } catch {
-    return undefined;
-  }
 }
 
 function describe(problems: readonly SourceProblem[]): string {

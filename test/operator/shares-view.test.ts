@@ -58,7 +58,7 @@ it('people see how a shared limit stands, and who has how many calls under it', 
 
 it('shares of a limit that is gone are not shown', () => {
   // Nothing else of it is read.
-  const lent = { rule: { id: 'gone' } } as LeasedShare;
+  const leased = { rule: { id: 'gone' } } as LeasedShare;
   const source = { revision: 1, rules: [], standingsByKey: () => [], holders: [], nameOf: String };
-  expect(toSharesView({ ...source, leasedShares: [lent] }).leases).toEqual([]);
+  expect(toSharesView({ ...source, leasedShares: [leased] }).leases).toEqual([]);
 });
