@@ -54,17 +54,20 @@ export function pairs(form: string, example: string): SettingParser<ReadonlyMap<
   };
 }
 
-/** Comma-separated `name=URL` pairs. */
-export function upstreams(): SettingParser<ReadonlyMap<string, URL>> {
+/** The URL of an upstream. `api` is the provider whose API it speaks, if the user wrote `API+URL`. */
+export type UpstreamUrl = URL & { readonly api?: string };
+
+/** Comma-separated `name=URL` or `name=API+URL` pairs. */
+export function upstreams(): SettingParser<ReadonlyMap<string, UpstreamUrl>> {
   const inner = pairs('NAME=URL', 'mail=http://127.0.0.1:9000');
   return {
     ...inner,
     parse: (text) => {
       const parsed = inner.parse(text);
       if (parsed.kind === 'invalid') return parsed;
-      const urls = new Map<string, URL>();
+      const urls = new Map<string, UpstreamUrl>();
       for (const [key, value] of parsed.value) {
-        const url = parseUpstreamUrl(value);
+        const url = parseWithApi(value);
         if (!NAME.test(key))
           return { kind: 'invalid', problem: `names an upstream "${key}" that is not valid in a URL path` };
         if (url.kind === 'invalid')
@@ -74,6 +77,13 @@ export function upstreams(): SettingParser<ReadonlyMap<string, URL>> {
       return { kind: 'valid', value: urls };
     },
   };
+}
+
+function parseWithApi(text: string): ReturnType<typeof parseUpstreamUrl> {
+  const [, api, address = text] = /^([a-z][a-z-]*)\+(.*)$/.exec(text) ?? [];
+  const parsed = parseUpstreamUrl(address);
+  if (parsed.kind === 'valid' && api !== undefined) Object.assign(parsed.url, { api });
+  return parsed;
 }
 
 /** Parses the URL of an upstream. If it is invalid, `problem` says how to fix it. */

@@ -91,7 +91,7 @@ async function start(
     allowed: (call) => governed.runaways.allowed(call),
   });
   await watchPolicies(settings, parts, { ...governed, metrics, lifecycle, kept });
-  const { upstreams, close } = openUpstreams(settings, parts.providers, parts.upstreams, log);
+  const { upstreams, providers, close } = openUpstreams(settings, parts.providers, parts.upstreams, log);
   lifecycle.onStop('upstreams', close, CLOSE_GRACE_MS);
   const shared = await shareForCalls(settings, parts, { ...governed, clock, lifecycle, telemetry, records });
   const views = createOwnViews({
@@ -103,7 +103,7 @@ async function start(
   const proxy = new HttpProxy({
     ...shared,
     meter: createModelMeter(kept.estimator, priceOf, settings.strictCaps),
-    ...{ priceOf, userTokens, upstreams, providers: parts.providers, log, own: views },
+    ...{ priceOf, userTokens, upstreams, providers, log, own: views },
     maxBodyBytes: settings.maxBody,
     ...{ runaways: governed.runaways, clientSeen: past?.clientSeen },
     person: withHistory(governed.person, records.history),

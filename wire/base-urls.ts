@@ -1,11 +1,25 @@
 // The base URL variables that point an agent to its sidecar, and the provider addresses behind them.
 
+import type { UpstreamUrl } from '../runtime/name-parsers.ts';
+
 /** A provider whose base URL the sidecar overrides. */
 export type ProviderAddress = {
   /** The name in paths, policies and records. */
   readonly name: string;
-  /** The base URL that calls are forwarded to, unless the environment sets another one. */
-  readonly url: URL;
+  /** The base URL that calls are forwarded to, unless the environment sets another one. Absent if it has none. */
+  readonly url?: URL;
+  /**
+   * Makes the provider optional: its base URL is overridden only for an agent that uses it, and only if it is certain
+   * where the calls went before. An agent uses it if it sets a base URL variable or one of these variables.
+   */
+  readonly usedIfSet?: readonly string[];
+  /** How SDKs build the base URL from other variables, such as a region. Wins over `url`. Only with `usedIfSet`. */
+  readonly derivedUrl?: {
+    /** Must hold no secrets, because injection copies them to the sidecar. */
+    readonly variables: readonly string[];
+    /** Undefined if the variables do not determine a URL. */
+    toUrl(env: Variables): URL | undefined;
+  };
   /** Variables that SDKs read a base URL from, in order of precedence. */
   readonly baseUrlVariables: readonly string[];
   /** The variable that SDKs read the key from. */
@@ -21,6 +35,12 @@ export type ProviderAddress = {
   readonly isKnownByHost?: boolean;
 };
 
+/** Environment variables. */
+export type Variables = Readonly<Record<string, string | undefined>>;
+
+/** The upstreams that the user named, with `--upstream` or its annotation. */
+export type NamedUpstreams = ReadonlyMap<string, UpstreamUrl>;
+
 /** Hosts that must not go through the proxy in the environment. */
 const LOOPBACK = ['127.0.0.1', 'localhost', '::1'];
 
@@ -28,6 +48,31 @@ const LOOPBACK = ['127.0.0.1', 'localhost', '::1'];
  * By provider, the name of the address that an agent's calls go to. Providers that are not listed are not overridden.
  */
 export type ChosenAddresses = Readonly<Record<string, string>>;
+
+/** The providers that are overridden for every agent. */
+export function standardProviders<Provider extends ProviderAddress>(
+  providers: readonly Provider[],
+): Provider[] {
+  return providers.filter(({ usedIfSet }) => usedIfSet === undefined);
+}
+
+/**
+ * Leaves out each optional provider whose name the user gave to another service. Such a name keeps its meaning:
+ * `groq=URL` is a plain HTTP service, and only `groq=groq+URL` is the provider.
+ */
+export function providersBeside<Provider extends ProviderAddress>(
+  providers: readonly Provider[],
+  named: NamedUpstreams = new Map(),
+): Provider[] {
+  const isTaken = (provider: Provider): boolean =>
+    [...named].some(([name, { api }]) => providerOf([provider], name) !== undefined && api !== provider.name);
+  return providers.filter((provider) => provider.usedIfSet === undefined || !isTaken(provider));
+}
+
+/** Where the SDKs of a provider go if no base URL is set; undefined if that is unknown. */
+export function usualUrl({ url, derivedUrl }: ProviderAddress, env: Variables): URL | undefined {
+  return derivedUrl?.toUrl(env) ?? url;
+}
 
 /** The usual address of each provider. */
 export function usualAddresses(providers: readonly ProviderAddress[]): ChosenAddresses {
@@ -50,7 +95,7 @@ export function agentUrl(origin: string, agent: string, run?: string): string {
 export function baseUrls(
   providers: readonly ProviderAddress[],
   base: string,
-  addresses = usualAddresses(providers),
+  addresses = usualAddresses(standardProviders(providers)),
 ): Readonly<Record<string, string>> {
   const urls = providers.flatMap(({ name, baseUrlVariables, version, isVersionInBaseUrl }) => {
     const address = addresses[name];
@@ -81,14 +126,30 @@ export function providerOf<Provider extends ProviderAddress>(
   return providers.find((each) => each.name === provider);
 }
 
+/** Returns a problem if the calls to a named upstream could not be read as the user expects. */
+export function upstreamProblem(
+  providers: readonly ProviderAddress[],
+  name: string,
+  url: UpstreamUrl,
+): string | undefined {
+  if (url.api === undefined) return disguiseProblem(standardProviders(providers), name, url);
+  const names = providers.map((each) => each.name);
+  if (!names.includes(url.api))
+    return `the upstream ${name} has the unknown API ${url.api}: write one of ${names.join(', ')}`;
+  const standard = providerOf(standardProviders(providers), name)?.name ?? url.api;
+  return standard === url.api
+    ? undefined
+    : `the upstream ${name} speaks ${url.api}, but has the name of ${standard}: give it another name`;
+}
+
 /** Returns a problem if an upstream is a provider under another name. Its tokens would then not be counted. */
-export function disguiseProblem(
+function disguiseProblem(
   providers: readonly ProviderAddress[],
   name: string,
   { hostname }: URL,
 ): string | undefined {
   const provider = providers.find(
-    ({ url, isKnownByHost }) => url.hostname === hostname && !isKnownByHost,
+    ({ url, isKnownByHost }) => url?.hostname === hostname && !isKnownByHost,
   )?.name;
   return provider === undefined || providerOf(providers, name)?.name === provider
     ? undefined

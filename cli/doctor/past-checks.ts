@@ -2,6 +2,7 @@
 
 import { newestTraffic } from '../../operator/kube/pods/calls-past.ts';
 import { PROVIDERS } from '../../sidecar/protocol/providers.ts';
+import { standardProviders } from '../../wire/base-urls.ts';
 import type { PodTraffic, Sighting } from '../../wire/pod-traffic.ts';
 import { toDuration } from '../terminal/duration.ts';
 import type { Check, CheckFinding, ClusterSnapshot } from './check.ts';
@@ -50,7 +51,9 @@ const unused: Check = {
 
 export const PAST_CHECKS: readonly Check[] = [past, mayGoPast, unused];
 
-const BASE_URLS = PROVIDERS.map(({ baseUrlVariables }) => baseUrlVariables[0]).join(' or ');
+const BASE_URLS = standardProviders(PROVIDERS)
+  .map(({ baseUrlVariables }) => baseUrlVariables[0])
+  .join(' or ');
 
 function toFix({ upstream }: Sighting): string {
   const variable = PROVIDERS.find(({ name }) => name === upstream)?.baseUrlVariables[0];

@@ -6,10 +6,11 @@ import type { UsageRow } from '../../sidecar/records/usage-totals.ts';
 import type { SidecarSettings } from '../../sidecar/settings/settings.ts';
 import type { Sidecar } from '../../sidecar/sidecar.ts';
 import type { BudgetFolder } from '../../sidecar/usage-store/persistent-usage.ts';
-import { agentUrl, RUN_ID } from '../../wire/base-urls.ts';
+import { agentUrl, type ProviderAddress, RUN_ID } from '../../wire/base-urls.ts';
 import { CALL_PORT, HEALTH_PORT } from '../../wire/ports.ts';
 import type { Terminal } from '../command/command.ts';
 import { NO_STATE, userStateFolder } from '../command/state-folder.ts';
+import { overriddenProviders } from '../serve/environment.ts';
 import { KeptDecisions } from '../serve/kept-decisions.ts';
 import { LimitNotes } from '../serve/limit-notes.ts';
 import { publishRunAddress } from '../serve/run-address.ts';
@@ -26,6 +27,8 @@ export type CommandGovernor =
       readonly url: string;
       /** The address of its gRPC API; undefined if it serves none. */
       readonly grpcTarget: string | undefined;
+      /** The providers whose base URLs point at it. */
+      readonly providers: readonly ProviderAddress[];
       readonly heading: string;
       /** The policies that this process read from files at its start. */
       readonly policies: readonly Policy[];
@@ -64,12 +67,13 @@ async function joinOrStart(
   if (settings.join !== undefined) {
     const result = await join(settings.join, agent, { env: terminal.env, version });
     if (result.kind === 'rejected') return { kind: 'none', problems: result.problems };
-    const { usage } = result.joined;
+    const { usage, providers } = result.joined;
     return {
       kind: 'found',
       origin: settings.join.origin,
       url: agentUrl(settings.join.origin, agent, `run-${randomBytes(8).toString('hex')}`),
       grpcTarget: undefined,
+      providers,
       heading: `what ${agent} spent`,
       policies: [],
       leave: usage,
@@ -108,8 +112,8 @@ async function joinOrStart(
     // The run id is the pod name, so that calls over gRPC belong to the same session.
     url: agentUrl(origin, agent, RUN_ID.test(pod) ? pod : undefined),
     grpcTarget: own.grpcTarget,
-    heading: 'who spent what',
-    ...{ sidecar: own, policies: started.policies },
+    providers: overriddenProviders(terminal.env, settings.upstreams),
+    ...{ heading: 'who spent what', sidecar: own, policies: started.policies },
     leave: async () => {
       await own.close();
       kept.end();

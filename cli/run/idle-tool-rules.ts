@@ -8,7 +8,7 @@ import { fieldsForToolServers, TOOLS_PAGE } from '../../core/policy/warnings/too
 import { PROVIDERS } from '../../sidecar/protocol/providers.ts';
 import { agentLabels } from '../../sidecar/settings/agent-labels.ts';
 import type { SidecarSettings } from '../../sidecar/settings/settings.ts';
-import { providerOf } from '../../wire/base-urls.ts';
+import { providerOf, standardProviders } from '../../wire/base-urls.ts';
 
 /** One warning line for each such rule in the policy files of the run; '' if there is none. */
 export function describeIdleToolRules(policies: readonly Policy[], settings: SidecarSettings): string {
@@ -40,7 +40,7 @@ export function findIdleFields(
   given: readonly string[],
   unless: string | undefined,
 ): string[] {
-  if (given.some((name) => providerOf(PROVIDERS, name) === undefined)) return [];
+  if (given.some((name) => providerOf(standardProviders(PROVIDERS), name) === undefined)) return [];
   const fields = unless === undefined ? [] : fieldsForToolServers(policy);
   return [
     ...fields.map((field) => `${field} applies to nothing here, unless ${unless}`),

@@ -4,13 +4,18 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import { isMap } from '../../core/common/plain-value.ts';
 import { type SettingParser, url } from '../../runtime/setting-parsers.ts';
-import { PROVIDERS } from '../../sidecar/protocol/providers.ts';
 import type { UsageRow } from '../../sidecar/records/usage-totals.ts';
 import { DEFAULT_ORIGIN } from '../../sidecar/settings/settings.ts';
 import type { AboutView, UsageView } from '../../sidecar/views/own-views.ts';
-import { agentUrl, type ProviderAddress, RUN_ID, RUN_PREFIX } from '../../wire/base-urls.ts';
+import {
+  agentUrl,
+  type ProviderAddress,
+  RUN_ID,
+  RUN_PREFIX,
+  standardProviders,
+} from '../../wire/base-urls.ts';
 import { getView } from '../command/view-client.ts';
-import { ownUpstreams } from '../serve/environment.ts';
+import { overriddenProviders, ownUpstreams } from '../serve/environment.ts';
 
 /** The only address that a sidecar listens on. Another program could be listening on any other loopback address. */
 const LOOPBACK = '127.0.0.1';
@@ -46,6 +51,8 @@ export function loopbackUrl(): SettingParser<URL> {
 
 /** A sidecar that was joined as one agent. */
 export type JoinedSidecar = {
+  /** The providers that it forwards to the same upstreams as before. */
+  readonly providers: readonly ProviderAddress[];
   /**
    * The agent's usage since it joined, including other processes of that name. Undefined if the sidecar is unavailable.
    */
@@ -84,12 +91,14 @@ export async function join(
   // All builds between two releases have the same version, so also check that run ids are understood.
   if ((await getView(new URL(agentUrl(base.origin, agent, 'any')), '/v1/about')).kind === 'rejected')
     return rejected(`the sidecar at ${base.origin} is an earlier build of flyball: restart it with this one`);
-  const problems = PROVIDERS.flatMap((provider) =>
-    divertedTo(about.upstreams[provider.name], provider, own.urls.get(provider.name) ?? provider.url),
-  );
+  const diverted = (provider: ProviderAddress): string[] =>
+    divertedTo(about.upstreams[provider.name], provider, own.urls.get(provider.name));
+  const used = overriddenProviders(env);
+  const problems = standardProviders(used).flatMap(diverted);
   if (problems.length > 0) return rejected(...problems);
   const before = await readUsage(asAgent);
-  return { kind: 'joined', joined: { usage: () => usageSince(asAgent, before) } };
+  const providers = used.filter((provider) => diverted(provider).length === 0);
+  return { kind: 'joined', joined: { providers, usage: () => usageSince(asAgent, before) } };
 }
 
 function rejected(...problems: readonly string[]): JoinResult {
@@ -106,9 +115,9 @@ function toAbout(body: unknown): AboutView | undefined {
 function divertedTo(
   there: string | undefined,
   { name, baseUrlVariables: [variable = ''] }: ProviderAddress,
-  url: URL,
+  url: URL | undefined,
 ): string[] {
-  const here = url.href.replace(/\/+$/, '');
+  const here = url?.href.replace(/\/+$/, '');
   if (there === here) return [];
   return [
     `calls to ${name} went to ${here} and would go to ${there}: set ${variable}=${there} to agree, ` +

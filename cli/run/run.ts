@@ -111,7 +111,7 @@ export const run: Command<typeof TABLE> = {
     if (settings.open && governor.sidecar) await openPage(governor.sidecar, beside);
     terminal.err(describeIdleToolRules(governor.policies, settings));
     const environment = geminiEnvironment(invocation.rest, terminal, {
-      ...governedEnvironment(terminal.env, governor.url),
+      ...governedEnvironment(terminal.env, governor.url, governor.providers),
       ...grpcEnvironment(governor.grpcTarget),
     });
     const env = invocation.settings.clientLimits ? clientLimitsEnvironment(environment) : environment;

@@ -2,9 +2,12 @@
 
 import { PROVIDERS } from '../../sidecar/protocol/providers.ts';
 import type { UsageRow } from '../../sidecar/records/usage-totals.ts';
+import { standardProviders } from '../../wire/base-urls.ts';
 import { setupHintOf } from '../../wire/clients.ts';
 
-const VARIABLES = PROVIDERS.flatMap(({ baseUrlVariables }) => baseUrlVariables.slice(0, 1));
+const VARIABLES = standardProviders(PROVIDERS).flatMap(({ baseUrlVariables }) =>
+  baseUrlVariables.slice(0, 1),
+);
 
 /** Says how to point the agent at the sidecar; '' if any call arrived. */
 export function describeUngoverned(words: readonly string[], usage: readonly UsageRow[]): string {

@@ -3,30 +3,63 @@
 
 import { parseUpstreamUrl } from '../../runtime/name-parsers.ts';
 import { PROVIDERS } from '../../sidecar/protocol/providers.ts';
-import { addressOf, baseUrls, withLoopback } from '../../wire/base-urls.ts';
+import {
+  addressOf,
+  baseUrls,
+  type NamedUpstreams,
+  type ProviderAddress,
+  providersBeside,
+  usualAddresses,
+  usualUrl,
+  withLoopback,
+} from '../../wire/base-urls.ts';
 import { knownEnvironments } from '../../wire/container-variables.ts';
 import { withoutNoticeSecrets } from '../../wire/notices/notice-settings.ts';
 
-const BASE_URL_VARIABLES = PROVIDERS.flatMap(({ baseUrlVariables }) => baseUrlVariables);
+const URL_VARIABLES = PROVIDERS.flatMap(({ baseUrlVariables, derivedUrl }) => [
+  ...baseUrlVariables,
+  ...(derivedUrl?.variables ?? []),
+]);
 
 export type OwnUpstreams =
   | { readonly kind: 'found'; readonly urls: ReadonlyMap<string, URL> }
   | { readonly kind: 'invalid'; readonly problems: readonly string[] };
 
 /**
- * The base URLs that the environment already sets, by provider. They stay the upstreams, so that prompts and keys go to
- * the same hosts as before.
+ * Where the SDKs of each provider go in this environment. These URLs stay the upstreams, so that prompts and keys go to
+ * the same hosts as before. An optional provider is left out if its URL is not certain.
  */
 export function ownUpstreams(env: NodeJS.ProcessEnv): OwnUpstreams {
   const urls = new Map<string, URL>();
   const problems: string[] = [];
-  for (const { name, baseUrlVariables, version, isVersionInBaseUrl } of PROVIDERS) {
-    const found = baseUrlOf(env, baseUrlVariables);
-    if (found.kind === 'invalid') problems.push(found.problem);
-    else if (found.kind === 'valid')
-      urls.set(name, isVersionInBaseUrl ? found.url : withoutVersion(found.url, version));
+  for (const provider of PROVIDERS) {
+    const found = urlOf(provider, env);
+    if (found.kind === 'valid') urls.set(provider.name, found.url);
+    else if (found.kind === 'invalid' && provider.usedIfSet === undefined) problems.push(found.problem);
   }
   return problems.length > 0 ? { kind: 'invalid', problems } : { kind: 'found', urls };
+}
+
+/** The providers whose base URLs are overridden for a command: the standard ones, and those that it uses. */
+export function overriddenProviders(env: NodeJS.ProcessEnv, named?: NamedUpstreams): ProviderAddress[] {
+  return providersBeside(PROVIDERS, named).filter(
+    (provider) =>
+      provider.usedIfSet === undefined ||
+      named?.has(provider.name) ||
+      (isUsed(provider, env) && urlOf(provider, env).kind === 'valid'),
+  );
+}
+
+function isUsed({ baseUrlVariables, usedIfSet = [] }: ProviderAddress, env: NodeJS.ProcessEnv): boolean {
+  return [...baseUrlVariables, ...usedIfSet].some((name) => (env[name] ?? '') !== '');
+}
+
+function urlOf(provider: ProviderAddress, env: NodeJS.ProcessEnv): BaseUrl {
+  const found = baseUrlOf(env, provider.baseUrlVariables);
+  if (found.kind === 'valid' && !provider.isVersionInBaseUrl)
+    return { kind: 'valid', url: withoutVersion(found.url, provider.version) };
+  const url = found.kind === 'unset' ? usualUrl(provider, env) : undefined;
+  return url === undefined ? found : { kind: 'valid', url };
 }
 
 type BaseUrl =
@@ -52,14 +85,13 @@ function baseUrlOf(env: NodeJS.ProcessEnv, names: readonly string[]): BaseUrl {
 export function allUpstreams(env: NodeJS.ProcessEnv, containers: number): OwnUpstreams {
   const urls = new Map<string, URL>();
   const problems: string[] = [];
-  for (const [container, known] of knownEnvironments(env, containers, BASE_URL_VARIABLES).entries()) {
+  for (const [container, known] of knownEnvironments(env, containers, URL_VARIABLES).entries()) {
     const own = ownUpstreams(known);
     if (own.kind === 'invalid') {
       problems.push(...own.problems);
       continue;
     }
-    for (const { name, url } of PROVIDERS)
-      urls.set(container === 0 ? name : addressOf(name, container), own.urls.get(name) ?? url);
+    for (const [name, url] of own.urls) urls.set(container === 0 ? name : addressOf(name, container), url);
   }
   return problems.length > 0 ? { kind: 'invalid', problems } : { kind: 'found', urls };
 }
@@ -68,10 +100,14 @@ export function allUpstreams(env: NodeJS.ProcessEnv, containers: number): OwnUps
  * The environment for the command. It has base URLs below `base`, has loopback in NO_PROXY, and lacks the secrets for
  * notices.
  */
-export function governedEnvironment(env: NodeJS.ProcessEnv, base: string): NodeJS.ProcessEnv {
+export function governedEnvironment(
+  env: NodeJS.ProcessEnv,
+  base: string,
+  providers: readonly ProviderAddress[],
+): NodeJS.ProcessEnv {
   return {
     ...withoutNoticeSecrets(env),
-    ...baseUrls(PROVIDERS, base),
+    ...baseUrls(providers, base, usualAddresses(providers)),
     NO_PROXY: withLoopback(env.NO_PROXY ?? env.no_proxy),
     no_proxy: withLoopback(env.no_proxy ?? env.NO_PROXY),
   };

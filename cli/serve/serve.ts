@@ -6,7 +6,7 @@ import type { SettingsOf } from '../../runtime/settings.ts';
 import { PROVIDERS } from '../../sidecar/protocol/providers.ts';
 import { SIDECAR_SETTINGS } from '../../sidecar/settings/settings.ts';
 import type { Sidecar } from '../../sidecar/sidecar.ts';
-import { agentUrl, baseUrls } from '../../wire/base-urls.ts';
+import { agentUrl, baseUrls, standardProviders } from '../../wire/base-urls.ts';
 import { type Command, EXIT, type Terminal } from '../command/command.ts';
 import { untilStopped } from '../command/stop-signal.ts';
 import { CONFIRMATION } from '../confirm/shown-code.ts';
@@ -113,7 +113,7 @@ function describeServing({ port, healthPort, grpcTarget }: Sidecar, page: string
     ...(page === undefined ? [] : [`The page is at ${page}`]),
     'Point an agent at it, NAME being its own:',
     `  flyball run --join ${origin} --agent NAME -- COMMAND`,
-    ...PROVIDERS.map(({ baseUrlVariables: [name = ''] }) => `  ${name}=${urls[name]}`),
+    ...standardProviders(PROVIDERS).map(({ baseUrlVariables: [name = ''] }) => `  ${name}=${urls[name]}`),
     ...Object.entries(grpcEnvironment(grpcTarget)).map(([name, value]) => `  ${name}=${value}`),
     '',
   ].join('\n');

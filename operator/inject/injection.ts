@@ -1,7 +1,13 @@
 // Injects the sidecar: takes a pod, and returns a JSON patch.
 
 import { type LabelSet, NAMESPACE_NAME_LABEL } from '../../core/policy/value/selector.ts';
-import { addressOf, disguiseProblem, type ProviderAddress } from '../../wire/base-urls.ts';
+import {
+  addressOf,
+  type NamedUpstreams,
+  type ProviderAddress,
+  providersBeside,
+  upstreamProblem,
+} from '../../wire/base-urls.ts';
 import { KEY_PLACEHOLDER } from '../../wire/key-placeholder.ts';
 import { agentNameOf } from './agent-name.ts';
 import {
@@ -15,7 +21,7 @@ import type { InjectionSettings } from './injection-settings.ts';
 import { type JsonPatchOperation, pointer } from './json-patch.ts';
 import { type ProviderRoute, type RoutedContainer, takeKeys } from './key-custody.ts';
 import { type NamespaceBounds, NO_BOUNDS } from './namespace-bounds.ts';
-import { type OwnVariables, ownBaseUrls, ownProxy } from './own-variables.ts';
+import { type OwnVariables, ownAddress, ownProxy, usesProvider } from './own-variables.ts';
 import type { Container, EnvVariable, Pod } from './pod.ts';
 import { POD_KEYS, type ReadPodKeys, readPodKey, readPodKeys, settingVariables } from './pod-keys.ts';
 import { takeCas } from './private-cas.ts';
@@ -104,11 +110,11 @@ function findObstacle({ metadata, spec }: Pod, { namespace }: InjectionPlace): I
 /** Rejects upstreams with which the sidecar would not start, before the pod exists. */
 function findDisguise(
   { metadata }: Pod,
-  upstreams: ReadonlyMap<string, URL> = new Map(),
+  upstreams: NamedUpstreams = new Map(),
   providers: readonly ProviderAddress[],
 ): Injection | undefined {
   const problem = [...upstreams]
-    .map(([name, url]) => disguiseProblem(providers, name, url))
+    .map(([name, url]) => upstreamProblem(providers, name, url))
     .find((each) => each !== undefined);
   if (problem === undefined) return undefined;
   const { key } = POD_KEYS.upstreams;
@@ -137,7 +143,7 @@ function inject(
   const originals = new ContainerVariables();
   const { led, additions } = patchContainers(
     pod,
-    settings.providers,
+    providersBeside(settings.providers, podKeys.values.upstreams),
     { ...podKeys.values, agent },
     originals,
   );
@@ -195,7 +201,7 @@ function patchContainers(
 ) {
   const route = ({ path, container }: ContainerPlace) => ({
     ...{ path, container },
-    ...routeProviders(container, providers, podKeys.upstreams, originals),
+    ...routeProviders(container, usedBy(container, providers, podKeys), podKeys.upstreams, originals),
   });
   const inits = placesOf('initContainers', spec.initContainers ?? []).map(route);
   const containers = [...placesOf('containers', spec.containers).map(route), ...inits];
@@ -240,6 +246,21 @@ function placesOf(list: string, containers: readonly Container[]): ContainerPlac
   return containers.map((container, position) => ({ path: ['spec', list, position], container }));
 }
 
+/** The standard providers, and the optional ones that the container or an annotation names. */
+function usedBy(
+  container: Container,
+  providers: readonly ProviderAddress[],
+  { upstreams, providerKeys }: ValidPodKeys['values'],
+): ProviderAddress[] {
+  return providers.filter(
+    (provider) =>
+      provider.usedIfSet === undefined ||
+      upstreams?.has(provider.name) ||
+      providerKeys?.has(provider.name) ||
+      usesProvider(container, provider),
+  );
+}
+
 /** Chooses for each provider the sidecar address that forwards to the container's original base URL. */
 function routeProviders(
   container: Container,
@@ -259,8 +280,8 @@ function routeProviders(
     const isAnnotated = upstreams?.has(provider.name) === true;
     const own: OwnVariables = isAnnotated
       ? { kind: 'known', variables: [] }
-      : ownBaseUrls(container, provider, SIDECAR_ORIGIN);
-    return { provider: provider.name, own };
+      : ownAddress(container, provider, SIDECAR_ORIGIN);
+    return { provider: provider.name, own, api: provider.usedIfSet === undefined ? '' : `${provider.name}+` };
   });
   const variables = providers.flatMap(({ own }) => (own.kind === 'known' ? own.variables : []));
   const all = [...variables, ...proxy.variables];
@@ -268,7 +289,7 @@ function routeProviders(
   const addresses: Record<string, string> = {};
   const routes: Record<string, ProviderRoute> = {};
   const warnings: string[] = [];
-  for (const { provider, own } of providers) {
+  for (const { provider, own, api } of providers) {
     const usual = { address: provider, baseUrl: '' };
     if (own.kind === 'known') {
       const further = { address: addressOf(provider, number), baseUrl: JSON.stringify(own.variables) };
@@ -276,7 +297,7 @@ function routeProviders(
       addresses[provider] = routes[provider].address;
     } else if (own.problem === undefined) routes[provider] = usual;
     else {
-      const fix = `say where they go in the annotation ${POD_KEYS.upstreams.key} of the pod: ${provider}=URL`;
+      const fix = `say where they go in the annotation ${POD_KEYS.upstreams.key} of the pod: ${provider}=${api}URL`;
       warnings.push(`${notGoverned(container, provider)} ${own.problem}; ${fix}`);
     }
   }

@@ -18,8 +18,39 @@ export type OwnVariables =
   /** The container must stay unchanged. `problem` is undefined if the user intended that. */
   | { readonly kind: 'unknown'; readonly problem: string | undefined };
 
+/** Whether the container itself names a variable of an optional provider. What `envFrom` holds cannot be known. */
+export function usesProvider(
+  { env }: Container,
+  { baseUrlVariables, usedIfSet = [] }: ProviderAddress,
+): boolean {
+  const names = [...baseUrlVariables, ...usedIfSet];
+  return names.some((name) => isSet(env, name));
+}
+
+function isSet(env: Container['env'], name: string): boolean {
+  const own = env?.findLast((variable) => variable.name === name);
+  return Boolean(own?.value) || own?.valueFrom !== undefined;
+}
+
+/** The variables that say where the calls to one provider go. `sidecar` is the sidecar's origin. */
+export function ownAddress(container: Container, provider: ProviderAddress, sidecar: string): OwnVariables {
+  const { url, derivedUrl, baseUrlVariables } = provider;
+  const own = ownBaseUrls(container, provider, sidecar);
+  if (own.kind === 'unknown' || baseUrlVariables.some((name) => isSet(container.env, name))) return own;
+  const parts = variablesOf(container, derivedUrl?.variables ?? []);
+  const problem = firstProblem(parts, referenceProblem);
+  if (problem !== undefined) return { kind: 'unknown', problem };
+  const named = parts.filter(([name]) => isSet(container.env, name));
+  const values = Object.fromEntries(named.map(([name, [first]]) => [name, first?.value]));
+  const isKnown =
+    Object.values(values).includes(undefined) || (derivedUrl?.toUrl(values) ?? url) !== undefined;
+  if (isKnown) return { kind: 'known', variables: [...own.variables, ...parts] };
+  const names = [baseUrlVariables[0], ...(derivedUrl?.variables ?? [])].join(' or ');
+  return { kind: 'unknown', problem: `its env has no address in ${names}` };
+}
+
 /** The base URLs for one provider. `sidecar` is the sidecar's origin, which a user may have set by hand. */
-export function ownBaseUrls(
+function ownBaseUrls(
   container: Container,
   { baseUrlVariables }: Pick<ProviderAddress, 'baseUrlVariables'>,
   sidecar: string,

@@ -2,7 +2,7 @@
 
 import { isIP } from 'node:net';
 import { isLoopback } from '../../runtime/loopback.ts';
-import { providerOf } from '../../wire/base-urls.ts';
+import { providerOf, standardProviders } from '../../wire/base-urls.ts';
 import type { Provider } from '../protocol/providers.ts';
 import type { UpstreamProxy } from '../upstream/proxy-dispatcher.ts';
 import type { Upstream } from '../upstream/upstream.ts';
@@ -42,15 +42,16 @@ export function toPodRoutes(
     .map(endpointOf);
   const configured = upstreams.map((upstream) => ({ upstream, ...endpointOf(new URL(upstream.origin)) }));
   const gateways = configured.filter(({ upstream }) => providers.some((each) => each === upstream.service));
-  const usual = providers.map(({ name, url, ownNetworks = [] }): Destination => {
+  const usual = standardProviders(providers).flatMap(({ name, url, ownNetworks = [] }): Destination[] => {
+    if (url === undefined) return [];
     const { address, port } = endpointOf(url);
-    return { upstream: name, host: address, port, isAlone: false, networks: ownNetworks };
+    return [{ upstream: name, host: address, port, isAlone: false, networks: ownNetworks }];
   });
   // A server in the pod is also called by its own probes, and a proxy leads to any site.
   const outside = configured
     .filter(({ address }) => !isLoopback(address))
     .filter(({ address, port }) => !proxies.some((each) => each.address === address && each.port === port))
-    .filter(({ upstream }) => !providers.some(({ url }) => url.origin === upstream.origin))
+    .filter(({ upstream }) => !providers.some(({ url }) => url?.origin === upstream.origin))
     .map(({ upstream, address, port }) => ({
       upstream: providerOf(providers, upstream.name)?.name ?? upstream.name,
       ...{ host: address, port, isAlone: isAloneAt(upstream, address, port), networks: [] },

@@ -8,7 +8,8 @@
 //    - Optional: `tools` for rules on the model's tool calls, and `turns` to detect runaways in a conversation.
 //    test/sidecar/protocol/parrot/protocol.ts is a complete example in one file.
 // 2. Add a row to `PROVIDERS`. The sidecar's routes, and the variables that `flyball run` and pod injection set, come
-//    from this row. With steps 1 and 2, request and token limits work.
+//    from this row. Give it `usedIfSet`, so that agents that do not use it keep their environment. With steps 1 and 2,
+//    request and token limits work.
 // 3. Add prices: list the provider in `OWN_MODELS` in scripts/renew-prices.py, and run `make prices`. Under a USD
 //    limit, a model without a price is denied (MODEL_WITHOUT_PRICE).
 // 4. Add its error format to `renderDialects` and `renderExamples` in signals-reference.ts, for docs/signals.md.

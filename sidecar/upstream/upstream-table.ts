@@ -1,8 +1,9 @@
 // Opens all upstreams of a sidecar: the providers, and those that the user configured.
 
 import type { Log } from '../../runtime/log.ts';
+import type { UpstreamUrl } from '../../runtime/name-parsers.ts';
 import { Problem } from '../../runtime/problem.ts';
-import { disguiseProblem, providerOf } from '../../wire/base-urls.ts';
+import { providerOf, providersBeside, upstreamProblem } from '../../wire/base-urls.ts';
 import { knownEnvironments, PROXY_VARIABLES } from '../../wire/container-variables.ts';
 import { OTHER_SERVICE, type Provider } from '../protocol/providers.ts';
 import type { SidecarSettings } from '../settings/settings.ts';
@@ -15,6 +16,8 @@ import { createUpstream, type Upstream } from './upstream.ts';
 /** The upstreams by name. `close` closes their connections. */
 export type UpstreamTable = {
   readonly upstreams: ReadonlyMap<string, Upstream>;
+  /** The providers whose names no other upstream has taken. */
+  readonly providers: readonly Provider[];
   close(): Promise<void>;
 };
 
@@ -25,7 +28,7 @@ export type UpstreamTable = {
  */
 export function openUpstreams(
   settings: SidecarSettings,
-  providers: readonly Provider[],
+  known: readonly Provider[],
   builtIn: ReadonlyMap<string, URL>,
   log: Pick<Log, 'warn'>,
 ): UpstreamTable {
@@ -41,11 +44,19 @@ export function openUpstreams(
     podCas: settings.podCas === undefined ? undefined : new PodCas(settings.podCas.split(':'), log),
     proxy: findProxy(settings),
   };
-  const usual = providers.map(({ name, url }) => [name, url] as const);
-  for (const [name, url] of new Map([...usual, ...builtIn, ...(settings.upstreams ?? [])])) {
-    const disguise = disguiseProblem(providers, name, url);
-    if (disguise !== undefined) throw new Problem('INVALID', disguise);
-    const service = providerOf(providers, name) ?? providerAt(providers, url) ?? OTHER_SERVICE;
+  const providers = providersBeside(known, settings.upstreams);
+  const usual = providers.flatMap(({ name, url }) => (url === undefined ? [] : [[name, url] as const]));
+  const own = [...builtIn].filter(([name]) => providerOf(known, name) === providerOf(providers, name));
+  for (const [name, url] of new Map<string, UpstreamUrl>([...usual, ...own, ...(settings.upstreams ?? [])])) {
+    // The variable of an optional provider may name any host: its calls are read there too.
+    const isOwn = url.api === undefined && providerOf(providers, name)?.usedIfSet !== undefined;
+    const problem = isOwn ? undefined : upstreamProblem(known, name, url);
+    if (problem !== undefined) throw new Problem('INVALID', problem);
+    const service =
+      providerOf(known, url.api ?? '') ??
+      providerOf(providers, name) ??
+      providerAt(providers, url) ??
+      OTHER_SERVICE;
     const upstream = createUpstream(name, url, service, {
       ...options,
       dispatcher: dispatchers.get(url.origin),
@@ -57,6 +68,7 @@ export function openUpstreams(
     giveKey(upstreams, providers, { address, file }, log);
   return {
     upstreams,
+    providers,
     close: async () => {
       await Promise.all([...dispatchers.values()].map((dispatcher) => dispatcher.destroy()));
     },
@@ -86,7 +98,7 @@ function giveKey(
 }
 
 function providerAt(providers: readonly Provider[], { hostname }: URL): Provider | undefined {
-  return providers.find(({ url, isKnownByHost }) => isKnownByHost && url.hostname === hostname);
+  return providers.find(({ url, isKnownByHost }) => isKnownByHost && url?.hostname === hostname);
 }
 
 /** The proxy from the sidecar's environment. In a pod, the proxy of the first container that has one. */

@@ -98,7 +98,7 @@ function destination(env: Record<string, string>, variable: string): string {
     Object.entries(BASE_URLS_OF).find(([, variables]) => variables.includes(variable)) ?? [];
   const names = [variable, ...all];
   const url = names.map((name) => env[name]).find((value) => value !== undefined && value !== '');
-  const address = (url ?? PROVIDERS.find(({ name }) => name === provider)?.url.href ?? '').replace(
+  const address = (url ?? PROVIDERS.find(({ name }) => name === provider)?.url?.href ?? '').replace(
     /\/+$/,
     '',
   );
