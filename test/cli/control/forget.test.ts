@@ -54,10 +54,13 @@ describe('flyball forget', () => {
   it('lists the instances of a name that several have, and takes the one that is named', async () => {
     await disconnect(await connect('twin', 'run-2', 'boot-7 net:[1]'), 'twin');
     await connect('twin', 'run-3');
-    const { code, out, err } = await until(
-      () => forget('default/twin'),
+    // Polls with an instance that does not exist: while only run-2 is stored, the bare name would forget it.
+    const unknown = await until(
+      () => forget('default/twin', '--instance', 'run-4'),
       (end) => end.out.includes(' ago') && end.out.includes('run-3'),
     );
+    expect(unknown.err).toContain('has the instance run-4');
+    const { code, out, err } = await forget('default/twin');
     expect([code, err]).toEqual([
       1,
       'flyball forget: 2 sidecars have the name default/twin. Choose one with --instance ID\n',
@@ -65,7 +68,6 @@ describe('flyball forget', () => {
     expect(out).toMatch(/^instance +agent +last seen +boot id and network\n/);
     expect(out).toMatch(/^run-2 +coder +\d+ s ago +boot-7 net:\[1\]$/m);
     expect(out).toMatch(/^run-3 +coder +now +unknown$/m);
-    expect((await forget('default/twin', '--instance', 'run-4')).err).toContain('has the instance run-4');
     expect((await forget('default/twin', '--instance', 'run-2')).code).toBe(0);
   });
 

@@ -122,7 +122,18 @@ describe.each([
   });
 
   it('lets one of several publishers win, and none whose claim is gone', async () => {
-    const registries = Array.from({ length: 8 }, () => open());
+    // All read before any writes. One that reads after the winner's write rightly publishes the next revision.
+    const allHaveRead = Promise.withResolvers<void>();
+    let writers = 0;
+    const racing: Store = {
+      ...store,
+      write: async (conditions, changes) => {
+        if (++writers === 8) allHaveRead.resolve();
+        await allHaveRead.promise;
+        return store.write(conditions, changes);
+      },
+    };
+    const registries = Array.from({ length: 8 }, () => open(racing));
     const results = await Promise.all(
       registries.map((registry, i) => registry.publish(by([documentOf('a', i + 1)]))),
     );

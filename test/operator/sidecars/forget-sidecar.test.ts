@@ -46,7 +46,7 @@ async function forget({ healthPort }: WorldReplica, name: string, instance?: str
 const forgetOnceGone = (replica: WorldReplica, name: string, instance?: string): Promise<ForgetReply> =>
   until(
     () => forget(replica, name, instance),
-    ({ outcome }) => outcome !== 'connected',
+    ({ outcome }) => outcome === 'forgotten',
   );
 
 const granted = (sidecar: AskingSidecar) =>
@@ -106,18 +106,17 @@ it('of several with one name only the instance is forgotten that is meant', asyn
   const [one, two] = [start('one', 'twin'), start('two', 'twin')];
   await until(replicas[0].view, (view) => view.sidecars.length === 2);
   one.disconnect();
-  const several = await until(
-    () => forget(replicas[0], 'twin'),
-    ({ sidecars: known }) => known.some(({ connectedTo }) => connectedTo.length === 0),
+  // Polls with an instance that does not exist: while only one is stored, the bare name would forget it.
+  const unknown = await until(
+    () => forget(replicas[0], 'twin', 'three'),
+    ({ sidecars: known }) => known.length === 2 && known.some(({ connectedTo }) => connectedTo.length === 0),
   );
+  expect(unknown.outcome).toBe('unknown');
+  const several = await forget(replicas[0], 'twin');
   expect([several.outcome, several.sidecars.map(({ instance }) => instance).sort()]).toEqual([
     'several',
     ['one', 'two'],
   ]);
-  expect(await forget(replicas[0], 'twin', 'three')).toMatchObject({
-    outcome: 'unknown',
-    sidecars: [{}, {}],
-  });
   expect(await forget(replicas[0], 'twin', 'two')).toMatchObject({ outcome: 'connected' });
   expect(await forget(replicas[0], 'twin', 'one')).toMatchObject({ outcome: 'forgotten' });
   await granted(two);
