@@ -11,15 +11,16 @@ import subprocess
 import sys
 import tempfile
 from datetime import date
+from decimal import Decimal
 from importlib.metadata import distributions
 from pathlib import Path
 
 # The name prefix of each provider's own models. Google also sells models of other providers.
 OWN_MODELS = {"openai": "", "anthropic": "claude", "google": "gemini"}
 
-# Charged by something other than text tokens, or long gone.
+# Sold by others, listed without the price of their audio, or long gone.
 LEFT_OUT = re.compile(
-    r"audio|image|banana|omni|live|realtime|robotics|transcribe|translate|tts|whisper|moderation|decision"
+    r"gpt-4o.*-audio|gpt-5.*-image|robotics|moderation|decision"
     r"|^(text-)?(ada|babbage|curie|davinci)|claude-(2|v)|gemini-(1|2\.0|pro|flash)|gpt-4(-32k|-vision|\.5|o:)|\.ft-|:thinking"
 )
 
@@ -42,6 +43,10 @@ PRICES = {
 }
 # These prices are published per thousand searches.
 SEARCHES = {"perWebSearch": "web_searches_kcount", "perFileSearch": "storage_searches_kcount"}
+MEDIUM_PRICES = {"inputPerMTok": "input_{}_mtok", "cachedInputPerMTok": "cache_{}_read_mtok", "outputPerMTok": "output_{}_mtok"}
+UNITS = {"perMCharacters": "input_mchars", "perAudioHour": "audio_hours"}
+# The sizes at which OpenAI sells a second of video at the model's plain price, and at that of litellm's `-high-res` entry.
+SORA_SIZES = {"": ["720x1280", "1280x720"], "-high-res": ["1024x1792", "1792x1024"]}
 
 
 def fetch(folder):
@@ -67,11 +72,52 @@ def base(price):
     return getattr(price, "base", price)
 
 
+def media_of(prices, text):
+    """The prices of audio, image and video tokens, where they differ from those of text."""
+    media = {}
+    for medium in ("audio", "image", "video"):
+        found = {name: getattr(prices, key.format(medium), None) for name, key in MEDIUM_PRICES.items()}
+        own = {name: usd(base(price)) for name, price in found.items() if price is not None}
+        if any(price != text.get(name) for name, price in own.items()):
+            media[medium] = own
+    return media
+
+
+def litellm_media(facts):
+    """The models for video and images that only litellm lists."""
+    models = {}
+    for key, fact in facts.items():
+        costs = {name: Decimal(str(cost)) for name, cost in fact.items() if "cost" in name and isinstance(cost, float)}
+        if re.fullmatch(r"(gemini|vertex_ai)/veo-.*", key):
+            sizes = dict.fromkeys(["720p", "1080p"], costs["output_cost_per_second"])
+            sizes |= {name.split("_")[-1]: cost for name, cost in costs.items() if name.startswith("output_cost_per_second_")}
+            models[key.split("/")[1]] = {"perVideoSecond": {size: usd(cost) for size, cost in sizes.items()}}
+        elif found := re.fullmatch(r"(sora-.*?)(-high-res|)", key):
+            sizes = dict.fromkeys(SORA_SIZES[found[2]], usd(costs["output_cost_per_video_per_second"]))
+            models.setdefault(found[1], {"perVideoSecond": {}})["perVideoSecond"] |= sizes
+        elif key.startswith("gpt-image-") and not DATE.search(key):
+            per_mtok = {name: usd(cost * 1_000_000) for name, cost in costs.items()}
+            models[key] = {
+                "inputPerMTok": per_mtok["input_cost_per_token"],
+                "cachedInputPerMTok": per_mtok["cache_read_input_token_cost"],
+                "outputPerMTok": per_mtok["output_cost_per_image_token"],
+                "image": {
+                    "inputPerMTok": per_mtok["input_cost_per_image_token"],
+                    "cachedInputPerMTok": per_mtok["cache_read_input_image_token_cost"],
+                },
+            }
+    return models
+
+
 def to_entry(model, facts, today):
     """One model in the form of the table."""
     prices = active_prices(model.prices, today) if isinstance(model.prices, list) else model.prices
     entry = {name: usd(base(getattr(prices, key))) for name, key in PRICES.items() if getattr(prices, key) is not None}
+    units = {name: usd(getattr(prices, key)) for name, key in UNITS.items() if getattr(prices, key, None) is not None}
+    if units and not entry:
+        return units
     entry.setdefault("outputPerMTok", "0")
+    entry |= units | media_of(prices, entry)
     # A tier that begins at the end of the model's current context window is obsolete.
     if hasattr(prices.input_mtok, "tiers") and prices.input_mtok.tiers[0].start != model.context_window:
         [step] = prices.input_mtok.tiers
@@ -119,7 +165,11 @@ def to_models(providers, facts, today):
         [main, *others] = [f"{name}*" if name.startswith("ft:") else name for name in names_of(model)]
         models[main] = entry
         models |= dict.fromkeys(others, main)
-    return models | OWN
+        # Realtime models share a price, but not the length of their answers.
+        for other in (name for name in others if "realtime" in name and name in facts):
+            own = to_entry(model, facts[other], today)
+            models[other] = main if own == entry else own
+    return litellm_media(facts) | models | OWN
 
 
 def write(target, models, versions, today):

@@ -1,7 +1,8 @@
 // `flyball prices [MODEL]`: prints the prices of models.
 
+import { MEDIA, type SoldUnit } from '../../core/call/usage.ts';
 import { toUsd } from '../../core/call/usd.ts';
-import { type Price, type PriceTable, priceOf } from '../../core/price/price-table.ts';
+import { ANY_VARIANT, type Price, type PriceTable, priceOf } from '../../core/price/price-table.ts';
 import { createSimilarPrices, pricesOf } from '../../core/price/similar-price.ts';
 import { Problem } from '../../runtime/problem.ts';
 import { readPrices } from '../../sidecar/meter/price-file.ts';
@@ -67,8 +68,9 @@ export const prices: Command<typeof TABLE> = {
 };
 
 function listOf(table: PriceTable): string {
-  const rows = pricesOf(table)
-    .toSorted(([a], [b]) => (a < b ? -1 : 1))
+  const sorted = pricesOf(table).toSorted(([a], [b]) => (a < b ? -1 : 1));
+  const rows = sorted
+    .filter(([, price]) => !price.isWithoutTokens)
     .map(([model, price]) => [
       model,
       toUsd(price.inputMicrosPerMTok),
@@ -78,10 +80,42 @@ function listOf(table: PriceTable): string {
       toUsd(price.outputMicrosPerMTok),
     ]);
   const head = ['model', 'input', 'cache read', 'cache write', 'for an hour', 'output'];
-  return lines(head, rows);
+  const units = sorted.flatMap(([model, price]) =>
+    unitRows(price).map(([unit, usd]) => [`${model}: ${unit}`, usd]),
+  );
+  return lines(head, rows) + (units.length === 0 ? '' : `\n${lines(['sold by the unit', 'USD'], units)}`);
+}
+
+const UNIT_NAMES: Readonly<Record<SoldUnit, string>> = {
+  character: 'a million characters',
+  audioMs: 'an hour of audio',
+  image: 'an image',
+  videoSecond: 'a second of video',
+};
+
+function unitRows({ unitMicros = {} }: Price): [what: string, usd: string][] {
+  return Object.entries(UNIT_NAMES).flatMap(([unit, name]) =>
+    [...(unitMicros[unit as SoldUnit] ?? [])].map(([variant, micros]): [string, string] => [
+      variant === ANY_VARIANT ? name : `${name}, ${variant}`,
+      toUsd(micros),
+    ]),
+  );
+}
+
+function mediaRows({ media }: Price): string[][] {
+  return MEDIA.flatMap((medium) => {
+    const price = media?.[medium];
+    if (price === undefined) return [];
+    return [
+      [`a million input tokens of ${medium}`, toUsd(price.inputMicrosPerMTok)],
+      ['  read from a cache', toUsd(price.cachedInputMicrosPerMTok)],
+      [`a million output tokens of ${medium}`, toUsd(price.outputMicrosPerMTok)],
+    ];
+  });
 }
 
 function detailsOf(model: string, price: Price): string {
+  if (price.isWithoutTokens) return lines([model, 'USD'], unitRows(price));
   const { longContext, tierInputMicrosPerMTok: tiers, maxOutputTokens, maxInputTokens } = price;
   const rows = [
     ['a million input tokens', toUsd(price.inputMicrosPerMTok)],
@@ -89,6 +123,8 @@ function detailsOf(model: string, price: Price): string {
     ['  written to a cache', toUsd(price.cacheWriteMicrosPerMTok)],
     ['  written to a cache for an hour', toUsd(price.hourCacheWriteMicrosPerMTok)],
     ['a million output tokens', toUsd(price.outputMicrosPerMTok)],
+    ...mediaRows(price),
+    ...unitRows(price),
   ];
   if (longContext !== undefined) {
     const { aboveInputTokens, inputMicrosPerMTok, outputMicrosPerMTok } = longContext;

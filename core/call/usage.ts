@@ -1,5 +1,23 @@
 // What a finished model call really used, as the provider reported it.
 
+/** What tokens may encode besides text. */
+export const MEDIA = ['audio', 'image', 'video'] as const;
+export type Medium = (typeof MEDIA)[number];
+
+/** Those of a call's tokens that encode one medium. They are included in the counts of the same names in `Usage`. */
+export type MediaTokens = Pick<Usage, 'inputTokens' | 'cacheReadTokens' | 'outputTokens'>;
+
+/** What providers sell besides tokens. */
+export type SoldUnit = 'character' | 'audioMs' | 'image' | 'videoSecond';
+
+/** An amount of such a unit. */
+export type Sold = {
+  readonly unit: SoldUnit;
+  readonly count: number;
+  /** The size or quality, if the price may depend on it: `1280x720`, `4k`, `hd 1024x1024`. */
+  readonly variant?: string | undefined;
+};
+
 /**
  * The token counts of one call, and the other facts that its price depends on. A usage that was not reported is
  * `undefined`, never zeros. An optional field is absent if the response does not report it.
@@ -13,6 +31,10 @@ export type Usage = {
   readonly outputTokens: number;
   /** Those of `cacheWriteTokens` that the cache keeps for an hour. */
   readonly hourCacheWriteTokens?: number | undefined;
+  /** The tokens that are not text, by medium. */
+  readonly media?: { readonly [Name in Medium]?: MediaTokens | undefined } | undefined;
+  /** What the call bought by the unit, in addition to its tokens. */
+  readonly sold?: Sold | undefined;
   /** Web searches that the provider ran and bills by use. */
   readonly webSearches?: number | undefined;
   /** File searches that the provider ran and bills by use. */

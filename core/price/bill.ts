@@ -2,6 +2,7 @@
 
 import { wholeInputTokens } from '../call/counted-tokens.ts';
 import type { Usage } from '../call/usage.ts';
+import { type PricedTokens, soldMicros, splitMedia } from './media-bill.ts';
 import type { Price } from './price-table.ts';
 
 const TOKENS_PER_MTOK = 1_000_000;
@@ -20,19 +21,36 @@ type Rates = Pick<
 /**
  * The exact cost of a usage in micro-dollars, rounded up once. Whole and at least 0; at most Number.MAX_SAFE_INTEGER,
  * where absurd counts are capped. Tier, region, long context, one-hour caching and searches count as the usage reports
- * them. A tier without its own price costs the same as the standard tier.
+ * them, and so do the tokens of each medium. A tier without its own price costs the same as the standard tier.
  */
 export function costMicros(price: Price, usage: Usage): number {
   const rates = ratesOf(price, usage);
+  if (usage.media === undefined || price.media === undefined) return sumMicros(price, rates, usage, 0);
+  const { text, input, output } = splitMedia(price, usage);
+  const media =
+    scaledSum(input, rates.inputMicrosPerMTok / price.inputMicrosPerMTok) +
+    scaledSum(output, rates.outputMicrosPerMTok / price.outputMicrosPerMTok);
+  return sumMicros(price, rates, text, media);
+}
+
+/** `scale` is not a number if text is free. */
+function scaledSum(parts: readonly PricedTokens[], scale: number): number {
+  const factor = Number.isFinite(scale) ? scale : 1;
+  return parts.reduce((sum, part) => sum + part.tokens * Math.round(part.microsPerMTok * factor), 0);
+}
+
+/** `media` is in millionths of a micro-dollar. */
+function sumMicros(price: Price, rates: Rates, usage: Usage, media: number): number {
   const hourWrites = Math.min(usage.hourCacheWriteTokens ?? 0, usage.cacheWriteTokens);
   const sum =
+    media +
     usage.inputTokens * rates.inputMicrosPerMTok +
     usage.cacheReadTokens * rates.cachedInputMicrosPerMTok +
     (usage.cacheWriteTokens - hourWrites) * rates.cacheWriteMicrosPerMTok +
     hourWrites * rates.hourCacheWriteMicrosPerMTok +
     usage.outputTokens * rates.outputMicrosPerMTok;
   const searches = searchMicros(price, usage);
-  if (sum > MOST) return Math.min(exactMicros(rates, usage, hourWrites) + searches, MOST);
+  if (sum > MOST) return Math.min(exactMicros(rates, usage, hourWrites, media) + searches, MOST);
   const rest = sum % TOKENS_PER_MTOK;
   return Math.min((sum - rest) / TOKENS_PER_MTOK + (rest > 0 ? 1 : 0) + searches, MOST);
 }
@@ -42,9 +60,10 @@ function searchMicros(price: Price, { webSearches = 0, fileSearches = 0 }: Usage
 }
 
 /** The cost of the tokens alone, for sums beyond the exact integers of a double: 9e9 tokens at a dollar per million. */
-function exactMicros(rates: Rates, usage: Usage, hourWrites: number): number {
+function exactMicros(rates: Rates, usage: Usage, hourWrites: number, media: number): number {
   const scale = BigInt(TOKENS_PER_MTOK);
   const sum =
+    BigInt(media) +
     BigInt(usage.inputTokens) * BigInt(rates.inputMicrosPerMTok) +
     BigInt(usage.cacheReadTokens) * BigInt(rates.cachedInputMicrosPerMTok) +
     BigInt(usage.cacheWriteTokens - hourWrites) * BigInt(rates.cacheWriteMicrosPerMTok) +
@@ -55,14 +74,21 @@ function exactMicros(rates: Rates, usage: Usage, hourWrites: number): number {
 
 /**
  * Like `costMicros`, for a call that the provider may have run in several parts, each priced by the model that served
- * it. `priceOf` gets that model's name from the response. Undefined if a price is missing.
+ * it, and for what it sold by the unit. `priceOf` gets that model's name from the response. Undefined if a price is
+ * missing.
  */
 export function billMicros(
   usage: Usage,
   priceOf: (served: string | undefined) => Price | undefined,
 ): number | undefined {
   const price = priceOf(usage.model);
-  if (price === undefined || usage.parts === undefined) return price && costMicros(price, usage);
+  if (price === undefined) return undefined;
+  if (usage.sold !== undefined) {
+    const sold = soldMicros(price, usage.sold);
+    return sold === undefined ? undefined : Math.min(sold + costMicros(price, usage), MOST);
+  }
+  if (price.isWithoutTokens) return undefined;
+  if (usage.parts === undefined) return costMicros(price, usage);
   let sum = searchMicros(price, usage);
   for (const part of usage.parts) {
     const served = priceOf(part.model ?? usage.model);

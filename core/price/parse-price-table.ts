@@ -1,11 +1,19 @@
 // Parses the JSON document of a price table: returns a valid table, or all its problems at once.
 
 import { MICROS_PER_USD } from '../call/unit.ts';
+import { MEDIA, type SoldUnit } from '../call/usage.ts';
 import { parseUsd } from '../call/usd.ts';
 import { isMap } from '../common/plain-value.ts';
 import type { PolicyProblem } from '../policy/policy.ts';
 import { shortJson } from '../policy/problem.ts';
-import { type LongContextPrice, type Price, type PriceTable, priceOf } from './price-table.ts';
+import {
+  ANY_VARIANT,
+  type LongContextPrice,
+  type MediumPrice,
+  type Price,
+  type PriceTable,
+  priceOf,
+} from './price-table.ts';
 
 /** One thing that is wrong with a price table; `path` is such as `models["gpt-4o"].inputPerMTok`. */
 export type PriceProblem = Omit<PolicyProblem, 'kind'>;
@@ -27,6 +35,14 @@ const MOST_MODELS = 10_000;
 const BUILT_IN = 'built-in';
 
 const TABLE_FIELDS = ['date', 'extends', 'models'];
+/** The field with the price of each unit. */
+const UNIT_FIELDS: Readonly<Record<SoldUnit, string>> = {
+  character: 'perMCharacters',
+  audioMs: 'perAudioHour',
+  image: 'perImage',
+  videoSecond: 'perVideoSecond',
+};
+const MEDIUM_FIELDS = ['inputPerMTok', 'cachedInputPerMTok', 'outputPerMTok'];
 const PRICE_FIELDS = [
   'inputPerMTok',
   'cachedInputPerMTok',
@@ -40,6 +56,8 @@ const PRICE_FIELDS = [
   'perFileSearch',
   'maxOutputTokens',
   'maxInputTokens',
+  ...MEDIA,
+  ...Object.values(UNIT_FIELDS),
 ];
 const LONG_CONTEXT_FIELDS = ['aboveInputTokens', 'inputPerMTok', 'outputPerMTok'];
 
@@ -131,6 +149,50 @@ class PriceReader {
   #model(path: string, raw: unknown): Price | undefined {
     if (!isMap(raw)) return this.#wrong(path, raw, 'must be an object with inputPerMTok and outputPerMTok');
     this.#onlyFields(path, raw, PRICE_FIELDS);
+    const units = this.#units(path, raw);
+    const isWithoutTokens = units && raw.inputPerMTok === undefined && raw.outputPerMTok === undefined;
+    const text = this.#text(path, isWithoutTokens ? { ...raw, inputPerMTok: '0', outputPerMTok: '0' } : raw);
+    const media = text && this.#media(path, raw, text);
+    return text && { ...text, ...media, ...units, ...(isWithoutTokens && { isWithoutTokens }) };
+  }
+
+  #units(path: string, raw: RawObject): Pick<Price, 'unitMicros'> | undefined {
+    const units = Object.entries(UNIT_FIELDS)
+      .filter(([, field]) => raw[field] !== undefined)
+      .map(([unit, field]) => [unit, this.#variants(path, raw, field)] as const);
+    return units.length === 0 ? undefined : { unitMicros: Object.fromEntries(units) };
+  }
+
+  /** One price, or an object with a price for each variant. */
+  #variants(path: string, raw: RawObject, field: string): ReadonlyMap<string, number> {
+    const value = raw[field];
+    if (!isMap(value)) return new Map([[ANY_VARIANT, this.#price(path, raw, field) ?? 0]]);
+    return new Map(
+      Object.keys(value).map((name) => [name, this.#price(`${path}.${field}`, value, name) ?? 0]),
+    );
+  }
+
+  #media(path: string, raw: RawObject, text: Price): Pick<Price, 'media'> | undefined {
+    const media = MEDIA.filter((name) => raw[name] !== undefined).map(
+      (name) => [name, this.#medium(`${path}.${name}`, raw[name], text)] as const,
+    );
+    return media.length === 0 ? undefined : { media: Object.fromEntries(media) };
+  }
+
+  #medium(path: string, raw: unknown, text: Price): MediumPrice {
+    if (!isMap(raw))
+      return this.#wrong(path, raw, `must be an object with any of ${MEDIUM_FIELDS.join(', ')}`) ?? text;
+    this.#onlyFields(path, raw, MEDIUM_FIELDS);
+    const input = this.#priceOr(undefined, path, raw, 'inputPerMTok');
+    const cachedInput = this.#priceOr(input, path, raw, 'cachedInputPerMTok');
+    return {
+      inputMicrosPerMTok: input ?? text.inputMicrosPerMTok,
+      cachedInputMicrosPerMTok: cachedInput ?? text.cachedInputMicrosPerMTok,
+      outputMicrosPerMTok: this.#priceOr(undefined, path, raw, 'outputPerMTok') ?? text.outputMicrosPerMTok,
+    };
+  }
+
+  #text(path: string, raw: RawObject): Price | undefined {
     const input = this.#price(path, raw, 'inputPerMTok');
     const output = this.#price(path, raw, 'outputPerMTok');
     const cachedInput = this.#priceOr(input, path, raw, 'cachedInputPerMTok');
@@ -200,7 +262,7 @@ class PriceReader {
     return raw[field] === undefined ? otherwise : this.#price(path, raw, field);
   }
 
-  /** Micro-dollars: per million tokens, or for one search. */
+  /** Micro-dollars: per million tokens, for one search, or for units. */
   #price(path: string, raw: RawObject, field: string): number | undefined {
     const value = raw[field];
     const micros = typeof value === 'string' ? parseUsd(value) : undefined;
@@ -208,7 +270,7 @@ class PriceReader {
     return this.#wrong(
       `${path}.${field}`,
       value,
-      'must be USD per million tokens, below a million, as a string with at most six decimals, like "2.50"',
+      `must be USD${/PerMTok/.test(path + field) ? ' per million tokens' : ''}, below a million, as a string with at most six decimals, like "2.50"`,
     );
   }
 

@@ -3,6 +3,8 @@
 // Prices are decimal strings in USD per million tokens, which is the same number as micro-dollars per token. They are
 // kept as whole micro-dollars per million tokens, so that a cost is a whole number divided once, at the end.
 
+import type { Medium, SoldUnit } from '../call/usage.ts';
+
 /** The price of one model. Whole micro-dollars per million tokens. */
 export type Price = {
   readonly inputMicrosPerMTok: number;
@@ -20,11 +22,29 @@ export type Price = {
   /** Whole micro-dollars for one search. */
   readonly webSearchMicros: number;
   readonly fileSearchMicros: number;
+  /** The media whose tokens do not cost the same as text. Absent if there are none. */
+  readonly media?: { readonly [Name in Medium]?: MediumPrice };
+  /**
+   * Whole micro-dollars for a million characters, an hour of audio, an image or a second of video, by variant. Absent
+   * if only tokens are sold.
+   */
+  readonly unitMicros?: { readonly [Unit in SoldUnit]?: ReadonlyMap<string, number> };
+  /** The model is sold by the unit alone. Its token prices are 0, and do not say what a token costs. */
+  readonly isWithoutTokens?: true;
   /** The most tokens of one response; undefined if not stated. */
   readonly maxOutputTokens: number | undefined;
   /** The most tokens of one prompt, cached or not; undefined if not stated. */
   readonly maxInputTokens: number | undefined;
 };
+
+/** The prices of the tokens of one medium. Tier, region and long context scale them as they scale text. */
+export type MediumPrice = Pick<
+  Price,
+  'inputMicrosPerMTok' | 'cachedInputMicrosPerMTok' | 'outputMicrosPerMTok'
+>;
+
+/** In `unitMicros`, stands for every variant that is not listed. */
+export const ANY_VARIANT = '*';
 
 export type LongContextPrice = {
   /** The threshold of a long prompt, counting cached and uncached input. */

@@ -8,6 +8,9 @@ export type SimilarPrice = { readonly model: string; readonly price: Price };
 /** Words that name a release stage, not a model. */
 const STAGES = new Set(['exp', 'latest', 'preview']);
 
+/** Words that name a model for one medium. Its prices say nothing about a model without that word. */
+const SPECIAL = /^(?:audio|banana|image|live|omni|realtime|transcribe|translate|tts|whisper)$/;
+
 /**
  * Finds the highest price in a model's family. The family is the models with the same words apart from version and date
  * (`gpt-7-mini` -> `gpt-5.4-mini`). Failing that, it is those with the longest common start (`claude-opus-6-max` -> any
@@ -28,6 +31,7 @@ export function createSimilarPrices(table: PriceTable): (model: string) => Simil
     for (const relative of dearestFirst) {
       const nearness = nearnessOf(words, relative.words);
       if (nearness <= nearest) continue;
+      if (relative.words.some((word) => SPECIAL.test(word) && !words.includes(word))) continue;
       nearest = nearness;
       found = relative.similar;
     }
@@ -60,5 +64,7 @@ function nearnessOf(words: readonly string[], others: readonly string[]): number
 }
 
 function costOf(price: Price): number {
-  return price.inputMicrosPerMTok + price.outputMicrosPerMTok;
+  const outputs = Object.values(price.media ?? {}).map((medium) => medium.outputMicrosPerMTok);
+  const units = Object.values(price.unitMicros ?? {}).flatMap((variants) => [...variants.values()]);
+  return price.inputMicrosPerMTok + Math.max(price.outputMicrosPerMTok, ...outputs, ...units);
 }

@@ -5,10 +5,14 @@ import type { InputTokens } from '../call/counted-tokens.ts';
 import { knownStrictOutput, type TokenEstimate } from '../call/token-estimate.ts';
 import type { Usage } from '../call/usage.ts';
 import { costMicros } from './bill.ts';
+import { inDearestMedia } from './media-bill.ts';
 import type { Price } from './price-table.ts';
 
 /** What is known of how a call will be served. */
-export type ServiceClass = Pick<Usage, 'tier' | 'isRegional'>;
+export type ServiceClass = Pick<Usage, 'tier' | 'isRegional'> & {
+  /** The input may have audio, images or video. */
+  readonly hasMediaInput?: boolean;
+};
 
 /**
  * The cost of an estimate in micro-dollars.
@@ -17,6 +21,7 @@ export type ServiceClass = Pick<Usage, 'tier' | 'isRegional'>;
  * - The known amounts take the lowest, since any token may be read from a cache. They ignore a tier that costs more
  *   than the standard one, because a busy tier may serve the call as standard.
  * - `knownStrict` includes the whole output cap if the caller set one.
+ * - Output takes the price of the model's most expensive medium. So does input with media, except in the known amounts.
  */
 export function spendOf(price: Price, estimate: TokenEstimate, service: ServiceClass = {}): SpendEstimate {
   const { learned, strict, known, typical } = estimate;
@@ -25,11 +30,11 @@ export function spendOf(price: Price, estimate: TokenEstimate, service: ServiceC
   const isDear = (price.tierInputMicrosPerMTok.get(service.tier ?? '') ?? 0) > price.inputMicrosPerMTok;
   const least = isDear ? { isRegional: service.isRegional } : service;
   return {
-    learned: costMicros(price, expected(typical, learned.output, service)),
-    typical: costMicros(price, expected(typical, typical.output, service)),
-    strict: costMicros(price, dearest(strict.input, strict.output, service)),
+    learned: estimatedMicros(price, expected(typical, learned.output, service), service),
+    typical: estimatedMicros(price, expected(typical, typical.output, service), service),
+    strict: estimatedMicros(price, dearest(strict.input, strict.output, service), service),
     knownLearned: costMicros(price, cheapest(known.input, known.output, least)),
-    knownStrict: costMicros(price, cheapest(known.input, knownStrictOutput(estimate), least)),
+    knownStrict: estimatedMicros(price, cheapest(known.input, knownStrictOutput(estimate), least), TEXT),
   };
 }
 
@@ -40,9 +45,16 @@ export function strictPriceOf(
   service: ServiceClass = {},
 ): OutputPrice {
   const dearest = dearestOf(price);
-  const inputMicros = costMicros(price, dearest(strict.input, 0, service));
-  const outputMicrosPerMTok = costMicros(price, dearest(strict.input, 1e6, service)) - inputMicros;
+  const inputMicros = estimatedMicros(price, dearest(strict.input, 0, service), service);
+  const outputMicrosPerMTok =
+    estimatedMicros(price, dearest(strict.input, 1e6, service), service) - inputMicros;
   return { inputMicros, outputMicrosPerMTok };
+}
+
+const TEXT: ServiceClass = {};
+
+function estimatedMicros(price: Price, usage: Usage, { hasMediaInput = false }: ServiceClass): number {
+  return costMicros(price, inDearestMedia(price, usage, hasMediaInput));
 }
 
 /** The most expensive kind of input. Any input may be written to a one-hour cache. */

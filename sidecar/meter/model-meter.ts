@@ -8,6 +8,7 @@ import type { EstimateInput, Estimator } from '../../core/estimate/estimator.ts'
 import type { InputFeatures } from '../../core/estimate/features.ts';
 import { seenOutputTokens } from '../../core/estimate/seen-output.ts';
 import { billMicros } from '../../core/price/bill.ts';
+import { inDearestMedia } from '../../core/price/media-bill.ts';
 import type { Price } from '../../core/price/price-table.ts';
 import { type ServiceClass, spendOf, strictPriceOf } from '../../core/price/spend.ts';
 import type { StrictCaps } from '../../wire/call-settings.ts';
@@ -26,7 +27,8 @@ export function createModelMeter(
     open: (call, request, agent) => {
       const { model, features, maxOutputTokens, tier, isUnbounded, conversation, previousAnswer } = call;
       const { body, stream, background, isRegional, output } = request;
-      const price = priceOf(model);
+      const listed = priceOf(model);
+      const price = listed?.isWithoutTokens ? undefined : listed;
       const input: EstimateInput = {
         agent,
         model,
@@ -39,7 +41,7 @@ export function createModelMeter(
       };
       const toSpend = (usage: Usage): number | undefined =>
         billMicros(isRegional ? { ...usage, isRegional } : usage, (served) => priceOf(model, served));
-      const service = { tier, isRegional };
+      const service = { tier, isRegional, hasMediaInput: features === undefined || features.media > 0 };
       return openCall(estimator, { price, service, toSpend }, input, {
         showsOutput: stream && !background,
         output: isLowering ? output : undefined,
@@ -75,8 +77,9 @@ function openCall(
     tokens: countedTokens(usage),
     spendMicros: toSpend(usage),
   });
+  const toGuess = (usage: Usage): MeteredUse => toUse(price ? inDearestMedia(price, usage, false) : usage);
   const toLearnedUse = (outputTokens: number): MeteredUse =>
-    toUse({
+    toGuess({
       inputTokens: estimate.typical.input,
       cacheReadTokens: estimate.typical.cacheReads,
       cacheWriteTokens: 0,
@@ -110,7 +113,7 @@ function openCall(
     guessed: (outputBytes, cut) => {
       // Gateways report an input of 0 until the end.
       const counted = cut !== undefined && wholeInputTokens(cut) > 0 ? cut : undefined;
-      return toUse({
+      return toGuess({
         ...cut,
         parts: undefined,
         tier: cut === undefined ? service.tier : cut.tier,
