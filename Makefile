@@ -40,7 +40,7 @@ demo-crowd: build ## start 1,000 agents at once against a model that accepts 100
 	@$(NODE) examples/crowd/main.ts
 
 .PHONY: test
-test: check .venv/.installed etcd ## run every check: types, style, dead code, generated files, tests, real SDKs; E2E=1 adds `make e2e`
+test: check .venv/.installed .cache/proof/envoy/.installed etcd ## run every check: types, style, dead code, generated files, tests, real SDKs; E2E=1 adds `make e2e`
 	vitest run --project parts $(if $(E2E),--project e2e)
 
 .PHONY: check
@@ -76,7 +76,7 @@ e2e-up: build etcd ## start a cluster with Flyball and agents, and leave it runn
 	@$(NODE) e2e/main.ts
 
 .PHONY: unit
-unit: build etcd ## run the tests without the SDK matrix; ONLY=test/core/bucket selects files, TEST=words selects tests by name
+unit: build etcd .cache/proof/envoy/.installed ## run the tests without the SDK matrix; ONLY=test/core/bucket selects files, TEST=words selects tests by name
 	vitest run --project parts $(or $(ONLY),--exclude 'test/sdk/**') $(if $(TEST),-t '$(TEST)')
 
 .PHONY: explore

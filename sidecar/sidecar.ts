@@ -121,7 +121,8 @@ async function start(
   await past?.start({ upstreams, control, ownPort: healthPort, hasCalled: () => activity().length > 0 });
   const port = await proxy.listen('127.0.0.1', settings.port);
   lifecycle.onStop('http proxy', () => proxy.close(settings.grace), settings.grace + CLOSE_GRACE_MS);
-  const grpc = await serveGrpc(settings, lifecycle, { ...shared, priceOf, standings: views.standings });
+  const { standings } = views;
+  const grpc = await serveGrpc(settings, lifecycle, { ...shared, priceOf, upstreams, standings });
   return {
     ...{ port, healthPort },
     grpcTarget: grpc?.target,

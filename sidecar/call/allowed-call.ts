@@ -21,6 +21,8 @@ export type AllowedCallFacts = Pick<DecidedCall, 'id' | 'call' | 'waited' | 'dec
 export type CallSettlement = Omit<SettledCall, 'id' | 'call' | 'chain' | 'durationMs'> & {
   /** By unit. A NaN counts as the reserved amount. Undefined: everything as reserved. */
   readonly actual: CostVector | undefined;
+  /** The sidecar did not see how the target answered, so adaptive limits learn nothing from the call. */
+  readonly isUnseen?: boolean;
 };
 
 const TARGET_ENDINGS: Readonly<Record<CallOutcome, TargetEnding>> = {
@@ -124,7 +126,8 @@ export class AllowedCall {
     const { governor, observer } = this.#context;
     const { id, call, decision } = this.#facts;
     const durationMs = this.ranMs;
-    this.watched?.end(TARGET_ENDINGS[use.outcome], use.actual, this.#allowedAtMs + durationMs);
+    const ending = use.isUnseen ? 'left' : TARGET_ENDINGS[use.outcome];
+    this.watched?.end(ending, use.actual, this.#allowedAtMs + durationMs);
     governor.settle(decision.reservation, use.actual);
     if (use.actual?.[UNIT_INDEX.Requests] === 0) this.#facts.undo?.();
     observer.settled({ ...use, id, call, chain: decision.chain, durationMs });

@@ -1,4 +1,4 @@
-// The gRPC port of the sidecar: the Limits service and the health service, on loopback and on a Unix socket.
+// The gRPC port of the sidecar: the Limits, Envoy rate limit and health services, on loopback and on a Unix socket.
 //
 // grpc-js handles the protocol. The sidecar owns the sockets (connections.ts), because a reservation ends with its
 // connection.
@@ -6,6 +6,7 @@
 import { createServer, type Server as NetServer, type Socket } from 'node:net';
 import { setTimeout as pause } from 'node:timers/promises';
 import { Server, ServerCredentials } from '@grpc/grpc-js';
+import { RateLimitService } from '../../proto/gen/envoy/service/ratelimit/v3/rls_pb.ts';
 import { LimitsService } from '../../proto/gen/flyball/v1/limits_service_pb.ts';
 import { Health } from '../../proto/gen/grpc/health/v1/health_pb.ts';
 import { listen } from '../../runtime/listen.ts';
@@ -13,11 +14,12 @@ import { addService } from '../../wire/service-definition.ts';
 import { DeniedCallers } from '../call/denied-callers.ts';
 import { OpenCalls } from '../call/open-calls.ts';
 import { Connections } from './connections.ts';
+import { createRateLimitService } from './envoy/rate-limit-service.ts';
 import type { GrpcContext } from './grpc-context.ts';
 import { createHealthService } from './health-service.ts';
 import { createLimitsService } from './limits-service.ts';
 import { ReservationRegistry } from './reservation-registry.ts';
-import type { ReserveCall } from './reserve-call.ts';
+import type { HeldRpc } from './reserve-call.ts';
 import { listenOnUnixSocket } from './unix-socket.ts';
 import { Watchers } from './watchers.ts';
 
@@ -60,7 +62,7 @@ export class GrpcServer {
   readonly #listeners: NetServer[] = [];
   readonly #reservations: ReservationRegistry;
   readonly #connections: Connections;
-  readonly #held = new OpenCalls<ReserveCall>();
+  readonly #held = new OpenCalls<HeldRpc>();
   readonly #watchers = new Watchers();
   #stopping = false;
   #onIdle: () => void = () => undefined;
@@ -71,24 +73,22 @@ export class GrpcServer {
       this.#reservations.connectionClosed(connection);
       this.#onIdle();
     });
-    addService(
-      this.#server,
-      LimitsService,
-      createLimitsService({
-        ...context,
-        reservations: this.#reservations,
-        connections: this.#connections,
-        deniedCallers: new DeniedCallers(),
-        held: this.#held,
-        watchers: this.#watchers,
-        isStopping: () => this.#stopping,
-      }),
-    );
+    const forCalls = {
+      ...context,
+      reservations: this.#reservations,
+      connections: this.#connections,
+      deniedCallers: new DeniedCallers(),
+      held: this.#held,
+      watchers: this.#watchers,
+      isStopping: () => this.#stopping,
+    };
+    addService(this.#server, LimitsService, createLimitsService(forCalls));
+    addService(this.#server, RateLimitService, createRateLimitService(forCalls));
     const isServing = (): boolean => context.governor.revision > 0 && !this.#stopping;
     addService(
       this.#server,
       Health,
-      createHealthService([LimitsService.typeName], isServing, this.#watchers),
+      createHealthService([LimitsService.typeName, RateLimitService.typeName], isServing, this.#watchers),
     );
   }
 

@@ -24,8 +24,11 @@ export type ReserveContext = GrpcContext &
   CallContext & {
     readonly reservations: ReservationRegistry;
     /** The calls that are held. */
-    readonly held: OpenCalls<ReserveCall>;
+    readonly held: OpenCalls<HeldRpc>;
   };
+
+/** An RPC whose call is held. `stop` denies it, because the process is shutting down. */
+export type HeldRpc = OpenCall & { stop(): void };
 
 /** A parsed request, and the callback for its response. */
 export type ReserveArguments = {
@@ -40,7 +43,7 @@ export type ReserveArguments = {
 };
 
 /** A call that has claimed room for a reservation. */
-export class ReserveCall implements OpenCall {
+export class ReserveCall implements HeldRpc {
   place = 0;
   readonly #context: ReserveContext;
   readonly #given: ReserveArguments;

@@ -279,7 +279,7 @@ function recordSettlement(
   const { metrics, decisionLogger, totals } = records;
   const { call, usage, spendMicros } = settled;
   const outcome = SETTLE_OUTCOME_OF[settled.outcome];
-  if (!call.isFromModel)
+  if (!call.isFromModel && !settled.isAddition)
     metrics.calls
       .at({ upstream: call.upstream, kind: call.kind, outcome, status: toStatusClass(settled.status) })
       .add(1);

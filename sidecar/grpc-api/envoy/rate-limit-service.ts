@@ -1,0 +1,155 @@
+// Envoy's rate limit service (docs/envoy.md). Envoy never says when a call ends, so each call is settled at once.
+
+import type { ServerUnaryCall } from '@grpc/grpc-js';
+import type { Call } from '../../../core/call/call.ts';
+import { NO_COST } from '../../../core/call/cost.ts';
+import type { Denial } from '../../../core/denial/denial.ts';
+import type {
+  RateLimitRequestSchema,
+  RateLimitResponse,
+  RateLimitService,
+} from '../../../proto/gen/envoy/service/ratelimit/v3/rls_pb.ts';
+import type { Handlers, Received } from '../../../wire/service-definition.ts';
+import { stopping } from '../../call/denials.ts';
+import type { CallerConnection } from '../../call/denied-callers.ts';
+import { deny, type RecordedDenial } from '../../call/deny.ts';
+import { holdBoundMs } from '../../call/hold-bound.ts';
+import { type CallResult, PendingCall } from '../../call/pending-call.ts';
+import { http } from '../../protocol/http/protocol.ts';
+import { unreadCall } from '../call-request.ts';
+import type { LimitsContext } from '../limits-service.ts';
+import { type HeldRpc, repeatableOf } from '../reserve-call.ts';
+import { type EnvoyCall, readEnvoyCall } from './envoy-call.ts';
+import { toAllowedResponse, toDeniedResponse } from './envoy-response.ts';
+
+type Rpc = ServerUnaryCall<Received<typeof RateLimitRequestSchema>, RateLimitResponse>;
+
+/** Creates the handler of ShouldRateLimit. */
+export function createRateLimitService(context: LimitsContext): Handlers<typeof RateLimitService> {
+  return {
+    shouldRateLimit: (rpc, reply) => {
+      const connection = context.connections.find(rpc.getPeer()) ?? CLOSED;
+      new RateLimitRpc(context, rpc, connection, (response) => reply(null, response)).start();
+    },
+  };
+}
+
+/** A report counts even if its connection has closed. */
+const CLOSED: CallerConnection = { id: 0, isOpen: false };
+
+/** One RPC, from its request to its response. */
+class RateLimitRpc implements HeldRpc {
+  place = 0;
+  readonly #context: LimitsContext;
+  readonly #rpc: Rpc;
+  readonly #connection: CallerConnection;
+  readonly #reply: (response: RateLimitResponse) => void;
+  #call: Call | undefined;
+  #pending: PendingCall | undefined;
+
+  constructor(
+    context: LimitsContext,
+    rpc: Rpc,
+    connection: CallerConnection,
+    reply: (response: RateLimitResponse) => void,
+  ) {
+    this.#context = context;
+    this.#rpc = rpc;
+    this.#connection = connection;
+    this.#reply = reply;
+  }
+
+  start(): void {
+    const read = readEnvoyCall(this.#rpc.request.message, this.#context);
+    if (read.kind === 'invalid') {
+      this.#deny(read.denial);
+      return;
+    }
+    this.#call = read.wanted.call;
+    this.#context.roster.take(this.#call.agent);
+    if (read.kind !== 'request') this.#checkAndCharge(read);
+    else if (this.#context.isStopping()) this.#deny(stopping(this.#connection.id));
+    else this.#decide(read);
+  }
+
+  stop(): void {
+    this.#endHold();
+    const recorded = this.#pending?.stop(stopping(this.#connection.id));
+    if (recorded !== undefined) this.#sendDenial(recorded);
+  }
+
+  #decide({ wanted, use }: EnvoyCall): void {
+    const { clock, held } = this.#context;
+    const timeoutMs = Number(this.#rpc.getDeadline()) - clock.wallMs();
+    const toRepeatable = () => repeatableOf(wanted.call, this.#connection, undefined);
+    const pending = new PendingCall(
+      this.#context,
+      { ...wanted, toRepeatable, maxHoldMs: holdBoundMs(timeoutMs) },
+      (result) => this.#conclude(result, use),
+    );
+    this.#pending = pending;
+    pending.start();
+    if (!pending.isHeld) return;
+    held.add(this);
+    this.#rpc.on('cancelled', () => {
+      this.#endHold();
+      pending.abandon();
+    });
+  }
+
+  #conclude(result: CallResult, use: EnvoyCall['use']): void {
+    this.#endHold();
+    if (result.kind === 'denied') {
+      this.#sendDenial(result.recorded);
+      return;
+    }
+    const { governor } = this.#context;
+    const { allowed } = result;
+    allowed.settle(use);
+    this.#reply(toAllowedResponse(this.#descriptors, governor.standings(allowed.chain), allowed.id));
+  }
+
+  /** Answers whether a call with these amounts would pass. The amounts of a report are charged either way. */
+  #checkAndCharge({ kind, wanted, use }: EnvoyCall): void {
+    const { governor, observer, nextDecisionId } = this.#context;
+    const request = { ...wanted, maxHoldMs: 0, callerHash: () => 0 };
+    const preview = governor.check(request);
+    const { chain } = preview;
+    if (kind === 'report') {
+      const cost = Array.from(NO_COST, (none, at) => use.actual[at] ?? none);
+      governor.charge({ ...request, cost, metering: 'complete', isUnbounded: false });
+      const added = { ...use, id: nextDecisionId(), call: wanted.call, durationMs: 0, isAddition: true };
+      if (chain !== undefined) observer.settled({ ...added, chain });
+    }
+    if (preview.kind !== 'deny')
+      this.#reply(toAllowedResponse(this.#descriptors, governor.standings(preview.chain)));
+    // The call of a report has run, so it is not recorded as denied.
+    else if (kind === 'report') this.#sendDenial({ denial: preview.denial, decisionId: '' });
+    else this.#deny(preview.denial);
+  }
+
+  #deny(denial: Denial): void {
+    const call = this.#call ?? unreadCall(this.#context.workload);
+    this.#sendDenial(deny(this.#context, { call, denial }));
+  }
+
+  /** In the error format of the upstream's API, so that its SDKs show the text. */
+  #sendDenial({ denial, decisionId }: RecordedDenial): void {
+    const { upstreams, clock } = this.#context;
+    const protocol = upstreams.get(this.#call?.upstream ?? '')?.service.protocol ?? http;
+    const response = protocol.toDenialResponse(denial, {
+      decisionId,
+      wallClockMs: clock.wallMs(),
+      attempt: 1,
+    });
+    this.#reply(toDeniedResponse(this.#descriptors, denial, response));
+  }
+
+  #endHold(): void {
+    if (this.#context.held.has(this)) this.#context.held.remove(this);
+  }
+
+  get #descriptors(): number {
+    return this.#rpc.request.message?.descriptors.length ?? 0;
+  }
+}
