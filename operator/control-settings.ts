@@ -1,6 +1,6 @@
 // The settings of a control plane replica, except those of etcd.
 
-import { hostPort, string } from '../runtime/setting-parsers.ts';
+import { hostPort, paths, string } from '../runtime/setting-parsers.ts';
 import type { SettingsOf, SettingsTable } from '../runtime/settings.ts';
 import { NOTICE_SETTINGS } from '../wire/notices/notice-settings.ts';
 import { WEBHOOK_SETTINGS } from './approvals/webhook-settings.ts';
@@ -9,8 +9,8 @@ export const CONTROL_SETTINGS = {
   policies: {
     flag: '--policies',
     env: 'FLYBALL_POLICIES',
-    parser: string('PATH'),
-    doc: 'A policy file, or a directory of .yaml, .yml and .json files. One replica publishes them; changes apply without a restart.',
+    parser: paths(),
+    doc: 'A policy file, or a directory of .yaml, .yml and .json files. The flag may be repeated. One replica publishes them; changes apply without a restart.',
   },
   actor: {
     flag: '--actor',

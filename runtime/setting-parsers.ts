@@ -16,6 +16,8 @@ export type SettingParser<T> = {
   readonly hint: string;
   /** True when neither the text nor the value may be shown anywhere. */
   readonly secret: boolean;
+  /** What joins the values of a flag that is given several times; a comma if absent. */
+  readonly separator?: string;
   /** Never throws. */
   parse(text: string): ParsedSetting<T>;
 };
@@ -183,6 +185,17 @@ export function string(form = 'TEXT'): SettingParser<string> {
     return /\p{Cc}/u.test(text) ? invalid(`has control characters; write ${hint}`) : valid(text);
   };
   return { form, hint, secret: false, parse };
+}
+
+/** One path for each time that the flag is given. A path may have commas, so line breaks separate them. */
+export function paths(): SettingParser<readonly string[]> {
+  const single = string('PATH');
+  const separator = '\n';
+  const parse = (text: string): ParsedSetting<readonly string[]> => {
+    const all = text.split(separator);
+    return all.map(single.parse).find((parsed) => parsed.kind === 'invalid') ?? valid(all);
+  };
+  return { ...single, separator, parse };
 }
 
 /** Program-generated text of any length. The code that uses the setting validates it. */

@@ -71,7 +71,7 @@ export function readSettings<const Table extends SettingsTable>(
     values[name] = undefined;
     if (given === undefined) continue;
     const parsed = row.parser.parse(given.text);
-    const shown = row.parser.secret ? HIDDEN : toPrintable(given.text, MAX_SHOWN);
+    const shown = row.parser.secret ? HIDDEN : toPrintable(withCommas(given.text, row), MAX_SHOWN);
     if (parsed.kind === 'valid') {
       values[name] = parsed.value;
       inUse.push({ name, origin: given.origin, text: shown });
@@ -84,6 +84,10 @@ export function readSettings<const Table extends SettingsTable>(
   if (problems.length > 0) return { kind: 'invalid', problems };
   // Each row put the value of its own parser, or undefined where it has no default, under its own name.
   return { kind: 'valid', settings: values as SettingsOf<Table>, inUse };
+}
+
+function withCommas(text: string, { parser }: SettingRow<unknown>): string {
+  return text.replaceAll(parser.separator ?? ',', ',');
 }
 
 const DEFAULT = 'default';

@@ -18,8 +18,8 @@ const BOOLEAN_FORM = boolean().form;
 
 /**
  * Parses `--flag value`, `--flag=value`, positional words, and everything after `--`. The values of a repeated flag are
- * joined with commas. A value that begins with two dashes needs the second form, so that a flag without its value does
- * not consume the next flag.
+ * joined with the separator of its parser. A value that begins with two dashes needs the second form, so that a flag
+ * without its value does not consume the next flag.
  */
 export function parseArguments(table: SettingsTable, args: readonly string[]): ParsedArguments {
   const separator = args.indexOf('--');
@@ -29,13 +29,17 @@ export function parseArguments(table: SettingsTable, args: readonly string[]): P
   const problems: string[] = [];
   for (let i = 0; i < own.length; i++) {
     const argument = own[i] as string;
-    if (!argument.startsWith('-')) {
+    if (argument === '-' || !argument.startsWith('-')) {
       words.push(argument);
       continue;
     }
     const flag = readFlag(table, argument, own[i + 1]);
     if (flag.kind === 'invalid') problems.push(flag.problem);
-    else flags.set(flag.name, [flags.get(flag.name) ?? [], flag.value].flat().join(','));
+    else
+      flags.set(
+        flag.name,
+        [flags.get(flag.name) ?? [], flag.value].flat().join(separatorOf(table, flag.name)),
+      );
     if (flag.tookNext) i++;
   }
   if (problems.length > 0) return { kind: 'invalid', problems };
@@ -46,6 +50,10 @@ export function parseArguments(table: SettingsTable, args: readonly string[]): P
     rest: separator < 0 ? [] : args.slice(separator + 1),
     wantsHelp: flags.has(HELP),
   };
+}
+
+function separatorOf(table: SettingsTable, name: string): string {
+  return Object.values(table).find(({ flag }) => flag === name)?.parser.separator ?? ',';
 }
 
 type ReadFlag =

@@ -77,16 +77,18 @@ function missingOf({ policies, etcd }: Control['settings'], words: readonly stri
 }
 
 async function start({ settings, terminal }: Control, confirmation: Confirmation) {
-  const { policies = '' } = settings;
+  const { policies = [] } = settings;
   const address = toEtcdAddress(settings);
   if (address === undefined) throw new Problem('INVALID', 'missing address of etcd: give --etcd URL');
   // Fail now on a wrong path. Later, a missing path only leaves the active policies unchanged.
-  await access(policies, constants.R_OK).catch((error: NodeJS.ErrnoException) => {
-    throw new Problem(
-      'INVALID',
-      `--policies ${policies} cannot be read (${error.code}): name a file or a directory`,
-    );
-  });
+  for (const path of policies) {
+    await access(path, constants.R_OK).catch((error: NodeJS.ErrnoException) => {
+      throw new Problem(
+        'INVALID',
+        `--policies ${path} cannot be read (${error.code}): name a file or a directory`,
+      );
+    });
+  }
   // Loaded lazily, to save memory in other commands.
   const { createEtcdStore } = await import('../../operator/store/etcd-store.ts');
   const { startReplica } = await import('../../operator/start-replica.ts');
@@ -116,7 +118,7 @@ async function start({ settings, terminal }: Control, confirmation: Confirmation
 
 function describeLoad(load: PolicyLoad): string {
   return load.kind === 'broken'
-    ? `flyball: the policies are not valid; the previous ones stay active:\n${describeProblems(load.problems)}`
+    ? `flyball: the policies are not valid; the previous ones stay active:\n${describeProblems(load)}`
     : load.warnings.map((warning) => `flyball: warning: ${warning}\n`).join('');
 }
 

@@ -35,9 +35,7 @@ export async function editConfigFiles({
   const policies = wrapper && settings.policies;
   const load = policies === undefined ? undefined : await createPolicyDirectory(policies).load();
   if (load?.kind === 'broken') {
-    terminal.err(
-      `flyball mcp: no file was changed: the policies are not valid:\n${describeProblems(load.problems)}`,
-    );
+    terminal.err(`flyball mcp: no file was changed: the policies are not valid:\n${describeProblems(load)}`);
     return EXIT.problems;
   }
   const isEdited = files.map((file) => {
@@ -64,9 +62,12 @@ function describeSidecar({ policies, join }: McpInvocation['settings']): string 
     : `Rates start again with each start of a server. To keep them, ${OWN_STATE}.\n`;
 }
 
-function toWrapper({ policies, join, agent }: McpInvocation['settings']): Wrapper {
-  const values = { '--policies': policies && resolve(policies), '--join': join?.origin, '--agent': agent };
-  const flags = Object.entries(values).flatMap(([flag, value]) => (value === undefined ? [] : [flag, value]));
+function toWrapper({ policies = [], join, agent }: McpInvocation['settings']): Wrapper {
+  const flags = [
+    ...policies.flatMap((path) => ['--policies', resolve(path)]),
+    ...(join === undefined ? [] : ['--join', join.origin]),
+    ...(agent === undefined ? [] : ['--agent', agent]),
+  ];
   return { command: FLYBALL, flags };
 }
 

@@ -53,7 +53,7 @@ export async function startOwnSidecar(
 
 /** Empty if the policies are not valid. The sidecar reports the problems when it starts. */
 async function readRules(settings: SidecarSettings): Promise<PolicySet> {
-  const load = await createPolicyDirectory(settings.policies ?? '', createProcessParser()).load();
+  const load = await createPolicyDirectory(settings.policies ?? [], createProcessParser()).load();
   return planPolicySet(load.kind === 'loaded' ? load.policies : [], agentLabels(settings), 1);
 }
 

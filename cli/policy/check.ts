@@ -1,12 +1,23 @@
 // `flyball check PATH`: validates policy files.
 
-import type { PolicyLoad, SourceProblem } from '../../core/policy/policy-source.ts';
+import type { PolicyLoad } from '../../core/policy/policy-source.ts';
 import { describeProblem } from '../../core/policy/problem.ts';
 import { toPrintable } from '../../runtime/printable.ts';
+import { boolean, paths } from '../../runtime/setting-parsers.ts';
 import { type Command, EXIT } from '../command/command.ts';
 import { readPolicyFiles } from './policy-directory.ts';
+import { STANDARD_INPUT } from './policy-files.ts';
 
-const TABLE = {} as const;
+const TABLE = {
+  policies: {
+    flag: '--policies',
+    parser: paths(),
+    doc: 'Check this path together with those of the other --policies, as run reads them. Each PATH is checked alone.',
+  },
+  json: { flag: '--json', parser: boolean(), default: 'false', doc: 'Print JSON.' },
+} as const;
+
+type BrokenLoad = Extract<PolicyLoad, { kind: 'broken' }>;
 
 /** Maximum length of the line for one problem. */
 const MAX_LINE = 4_096;
@@ -15,45 +26,72 @@ const MAX_LINE = 4_096;
 export const check: Command<typeof TABLE> = {
   name: 'check',
   summary: 'validate policies and list every problem',
-  usage: ['check PATH...'],
+  usage: ['check PATH... [--json]', 'check --policies PATH --policies PATH... [--json]'],
   description:
     'Reads policy files, or directories of them, as `run` does, and says everything that is wrong with them:\n' +
     'file and line, path, value, and what to write instead. A valid field that this version does not enforce is rejected too,\n' +
-    'because a limit that is accepted and ignored is worse than none.',
+    'because a limit that is accepted and ignored is worse than none. The PATH - is standard input.',
   examples: [
     ['flyball check policies/', 'all files of a directory'],
     ['flyball check policy.yaml && git push', 'exit code 1 when there is a problem'],
+    ['cat policy.yaml | flyball check - --json', 'from standard input, for a program'],
   ],
   table: TABLE,
-  run: async ({ words, terminal }) => {
-    if (words.length === 0) {
+  run: async ({ settings, words, terminal }) => {
+    const sources = [...new Set(words), ...(settings.policies === undefined ? [] : [settings.policies])];
+    if (sources.length === 0) {
       terminal.err('flyball check: missing argument PATH. For example: flyball check policies/\n');
       return EXIT.usage;
     }
-    let failed = false;
-    for (const path of words) {
-      const load = await readPolicyFiles(path);
-      terminal.out(describe(path, load));
-      failed ||= load.kind === 'broken';
+    const results: ReturnType<typeof toJson>[] = [];
+    for (const source of sources) {
+      const load = await readPolicyFiles(source);
+      const names = source === '-' ? [STANDARD_INPUT] : [source].flat();
+      results.push(toJson(names, load));
+      if (!settings.json) terminal.out(describe(names.join(', '), load));
     }
-    return failed ? EXIT.problems : EXIT.ok;
+    const valid = results.every((result) => result.valid);
+    if (settings.json) terminal.out(`${JSON.stringify({ valid, results }, toPrintableValue, 2)}\n`);
+    return valid ? EXIT.ok : EXIT.problems;
   },
 };
 
-function describe(path: string, load: PolicyLoad): string {
-  if (load.kind === 'broken') return describeProblems(load.problems);
-  const limits = load.policies.reduce((sum, policy) => sum + policy.limits.length, 0);
-  const warnings = load.warnings.map((warning) => `warning: ${toPrintable(warning, MAX_LINE)}\n`).join('');
-  return `${warnings}${path}: ${count(load.policies.length, 'policy', 'policies')} with ${count(limits, 'limit', 'limits')}, valid\n`;
+function toJson(paths: readonly string[], load: PolicyLoad) {
+  const policies = load.kind === 'loaded' ? load.policies : [];
+  const problems = load.kind === 'broken' ? load.problems : [];
+  return {
+    paths,
+    valid: load.kind === 'loaded',
+    policies: policies.map(({ namespace, name, limits }) => ({ namespace, name, limits: limits.length })),
+    problems: problems.map(({ where, path, value, message }) => {
+      const [, file = where, line] = /^(.*):(\d+)$/s.exec(where) ?? [];
+      return { file, line: line === undefined ? null : Number(line), field: path, value, message };
+    }),
+    warnings: load.warnings ?? [],
+  };
 }
 
-/** Every problem on a line of its own, and how many there are. */
-export function describeProblems(problems: readonly SourceProblem[]): string {
+function toPrintableValue(_key: string, value: unknown): unknown {
+  return typeof value === 'string' ? toPrintable(value, MAX_LINE) : value;
+}
+
+function describe(path: string, load: PolicyLoad): string {
+  if (load.kind === 'broken') return describeProblems(load);
+  const limits = load.policies.reduce((sum, policy) => sum + policy.limits.length, 0);
+  return `${describeWarnings(load)}${path}: ${count(load.policies.length, 'policy', 'policies')} with ${count(limits, 'limit', 'limits')}, valid\n`;
+}
+
+function describeWarnings({ warnings = [] }: PolicyLoad): string {
+  return warnings.map((warning) => `warning: ${toPrintable(warning, MAX_LINE)}\n`).join('');
+}
+
+/** Every warning and every problem on a line of its own, and how many problems there are. */
+export function describeProblems(load: BrokenLoad): string {
   // A policy may come from someone else, and contain terminal control sequences or bidirectional overrides.
-  const lines = problems.map(
+  const lines = load.problems.map(
     (problem) => `${toPrintable(`${problem.where}: ${describeProblem(problem)}`, MAX_LINE)}\n`,
   );
-  return `${lines.join('')}${count(problems.length, 'problem', 'problems')}\n`;
+  return `${describeWarnings(load)}${lines.join('')}${count(lines.length, 'problem', 'problems')}\n`;
 }
 
 function count(number: number, one: string, many: string): string {

@@ -52,7 +52,7 @@ function describeBroken(load: Extract<PolicyLoad, { kind: 'broken' }>, revision:
     revision === 0
       ? 'the policies are not valid'
       : `the changed policies are not valid; revision ${revision} stays active`;
-  return `flyball: ${what}:\n${describeProblems(load.problems)}`;
+  return `flyball: ${what}:\n${describeProblems(load)}`;
 }
 
 const UNSAVED_BUDGETS =

@@ -119,7 +119,7 @@ function toParts(
     version,
     source:
       settings.control === undefined
-        ? createPolicyDirectory(settings.policies ?? '', createProcessParser())
+        ? createPolicyDirectory(settings.policies ?? [], createProcessParser())
         : undefined,
     workload,
     log: createLog({

@@ -104,7 +104,7 @@ export const simulate: Command<typeof TABLE> = {
     const [path = '', ...moreLogs] = words;
     const load = await readPolicyFiles(path);
     if (load.kind === 'broken') {
-      terminal.err(describeProblems(load.problems));
+      terminal.err(describeProblems(load));
       return EXIT.problems;
     }
     let result: Result;

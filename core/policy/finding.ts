@@ -21,6 +21,14 @@ export function invalid(path: Path, message: string): Finding {
   return { path, message };
 }
 
+/**
+ * Creates a finding for a value that an earlier version accepted. It is an error for `check` and for an edit in a
+ * cluster. It is a warning, which ends in `meanwhile`, for a stored policy and for a file that a process loads.
+ */
+export function outdated(path: Path, message: string, meanwhile: string): Finding {
+  return { path, message, meanwhile };
+}
+
 /** The value at `path` in plain data; undefined if there is none. */
 export function valueAt(data: unknown, path: Path): unknown {
   let value = data;

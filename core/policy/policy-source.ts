@@ -27,7 +27,12 @@ export type PolicyLoad =
       readonly kept?: readonly string[];
       readonly warnings: readonly string[];
     }
-  | { readonly kind: 'broken'; readonly problems: readonly SourceProblem[] };
+  | {
+      readonly kind: 'broken';
+      readonly problems: readonly SourceProblem[];
+      /** What may explain the problems, such as files that were left out. */
+      readonly warnings?: readonly string[];
+    };
 
 /** A source of policies: a directory, the control plane, or a cluster. */
 export interface PolicySource {

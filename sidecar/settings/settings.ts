@@ -7,6 +7,7 @@ import {
   count,
   longText,
   oneOf,
+  paths,
   port,
   type SettingParser,
   secret,
@@ -64,8 +65,8 @@ export const SIDECAR_SETTINGS = {
   policies: {
     flag: '--policies',
     env: 'FLYBALL_POLICIES',
-    parser: string('PATH'),
-    doc: 'A policy file, or a directory of .yaml, .yml and .json files. Changes apply without a restart.',
+    parser: paths(),
+    doc: 'A policy file, or a directory of .yaml, .yml and .json files. The flag may be repeated. Changes apply without a restart.',
   },
   control: {
     flag: '--control',

@@ -3,7 +3,7 @@
 import { UNITS, type Unit } from '../../call/unit.ts';
 import { isTimeZone } from '../../common/calendar.ts';
 import { listOf, mapOf } from '../../common/plain-value.ts';
-import { type Finding, invalid, type Path } from '../finding.ts';
+import { type Finding, invalid, outdated, type Path } from '../finding.ts';
 import { parseAmount } from '../value/amount.ts';
 import { parseDuration } from '../value/duration.ts';
 import { checkLasting } from './budget-rules.ts';
@@ -141,7 +141,7 @@ function explainTimeZone(timeZone: string, path: Path): Finding {
   if (place === undefined || place === timeZone)
     return invalid(path, 'must be an IANA time zone such as Europe/Paris or UTC');
   const message = `is an abbreviation, which can mean several time zones: write a place such as ${place}`;
-  return { ...invalid(path, message), meanwhile: 'until then UTC counts' };
+  return outdated(path, message, 'until then UTC counts');
 }
 
 /** The IANA zone that Intl resolves an abbreviation such as PST to; undefined if Intl does not know the name. */

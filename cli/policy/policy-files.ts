@@ -1,0 +1,120 @@
+// Finds and reads the policy files at the paths that a user gave, and says what it leaves out.
+
+import type { Dirent } from 'node:fs';
+import { readdir, readFile, stat } from 'node:fs/promises';
+import { basename, extname, join, resolve } from 'node:path';
+import { fileProblem, type SourceProblem } from '../../core/policy/policy-source.ts';
+import { toPrintable } from '../../runtime/printable.ts';
+import { decodeText } from '../../runtime/text-file.ts';
+import type { PolicyFile } from './policy-yaml.ts';
+
+const EXTENSIONS = new Set(['.yaml', '.yml', '.json']);
+
+/** A name that was meant to be read: `a.YAML`, or `a.yaml.txt` from Notepad. */
+const NEAR_EXTENSION = /\.(?:ya?ml|json)(?:\.txt|\s+)?$/i;
+
+/** These bounds are far above any hand-written set of policies. */
+const MAX_FILES = 1_000;
+const MAX_FILE_BYTES = 1_024 * 1_024;
+/** Standard input may have all policies of a cluster, with their status. */
+const MAX_INPUT_BYTES = 16 * MAX_FILE_BYTES;
+
+const MAX_NAMES_SHOWN = 10;
+const MAX_NAME_LENGTH = 255;
+
+/** How messages name the path `-`. */
+export const STANDARD_INPUT = '<stdin>';
+
+/** What was found at some paths. */
+export type PolicyFiles = {
+  readonly files: readonly PolicyFile[];
+  /** Paths and files that could not be read. */
+  readonly problems: readonly SourceProblem[];
+  /** Sentences about the entries of directories that are not read, but may have been meant. */
+  readonly leftOut: readonly string[];
+};
+
+type Listing = { readonly names: readonly string[]; readonly leftOut: readonly string[] };
+
+/** Reads files, and the policy files of directories. A file that several paths name is read once. Never rejects. */
+export async function readFiles(paths: readonly string[]): Promise<PolicyFiles> {
+  const files = new Map<string, PolicyFile>();
+  const problems: SourceProblem[] = [];
+  const leftOut: string[] = [];
+  for (const path of new Set(paths)) {
+    // If a file vanished between listing and reading, the next poll tries again.
+    const fail = (error: unknown): undefined => void problems.push(toProblem(path, error));
+    const listing = await list(path).catch(fail);
+    leftOut.push(...(listing?.leftOut ?? []));
+    if (listing?.names.length === 0) problems.push(fileProblem(path, 'holds no .yaml, .yml or .json file'));
+    for (const name of listing?.names ?? []) {
+      const file = await read(name).catch(fail);
+      if (file !== undefined) files.set(resolve(name), file);
+    }
+  }
+  return { files: [...files.values()], problems, leftOut };
+}
+
+/** Reads standard input to its end, as one file. Never rejects. */
+export async function readStandardInput(): Promise<PolicyFiles> {
+  const name = STANDARD_INPUT;
+  const blocks: Buffer[] = [];
+  let size = 0;
+  try {
+    for await (const block of process.stdin as AsyncIterable<Buffer>) {
+      size += block.length;
+      if (size > MAX_INPUT_BYTES) throw new RangeError(`is larger than ${MAX_INPUT_BYTES} bytes`);
+      blocks.push(block);
+    }
+    return { files: [{ name, text: decodeText(Buffer.concat(blocks)) }], problems: [], leftOut: [] };
+  } catch (error) {
+    return { files: [], problems: [toProblem(name, error)], leftOut: [] };
+  }
+}
+
+/** A RangeError is a bound of this module, and its message is complete. */
+function toProblem(path: string, error: unknown): SourceProblem {
+  if (error instanceof RangeError) return fileProblem(path, error.message);
+  return fileProblem(path, `cannot be read: ${error instanceof Error ? error.message : 'unknown error'}`);
+}
+
+async function read(name: string): Promise<PolicyFile> {
+  if ((await stat(name)).size > MAX_FILE_BYTES)
+    throw new RangeError(`${basename(name)} is larger than ${MAX_FILE_BYTES} bytes`);
+  return { name, text: decodeText(await readFile(name)) };
+}
+
+async function list(path: string): Promise<Listing> {
+  if (!(await stat(path)).isDirectory()) return { names: [path], leftOut: [] };
+  const names: string[] = [];
+  const folders: string[] = [];
+  const misnamed: string[] = [];
+  for (const entry of await readdir(path, { withFileTypes: true })) {
+    const { name } = entry;
+    if (name.startsWith('.')) continue;
+    if (!entry.isDirectory() && EXTENSIONS.has(extname(name))) names.push(name);
+    else if (await isFolder(path, entry)) folders.push(`${name}/`);
+    else if (NEAR_EXTENSION.test(name)) misnamed.push(name);
+  }
+  if (names.length > MAX_FILES) throw new RangeError(`holds more than ${MAX_FILES} policy files`);
+  return {
+    names: names.sort().map((name) => join(path, name)),
+    leftOut: [
+      ...describeLeftOut(path, misnamed, 'a name must end in .yaml, .yml or .json, in small letters'),
+      ...describeLeftOut(path, folders, 'subfolders are not read; give each as a path of its own'),
+    ],
+  };
+}
+
+async function isFolder(directory: string, entry: Dirent): Promise<boolean> {
+  const target = entry.isSymbolicLink() ? await stat(join(directory, entry.name)).catch(() => entry) : entry;
+  return target.isDirectory();
+}
+
+function describeLeftOut(directory: string, names: readonly string[], reason: string): string[] {
+  if (names.length === 0) return [];
+  const shown = names.toSorted().slice(0, MAX_NAMES_SHOWN);
+  const list = shown.map((name) => toPrintable(name, MAX_NAME_LENGTH)).join(', ');
+  const more = names.length > shown.length ? ` and ${names.length - shown.length} more` : '';
+  return [`${directory}: ${list}${more} ${names.length === 1 ? 'is' : 'are'} left out: ${reason}`];
+}

@@ -1,0 +1,68 @@
+// Finds and names the characters of a text that a reader cannot see, and the traces of bytes that were not UTF-8.
+
+export type OddCharacter = {
+  /** Its index in the text. */
+  readonly at: number;
+  /** What it is and what to do, as the object of "has". It quotes nothing of the text, which may be a secret. */
+  readonly description: string;
+};
+
+/** What decoders put in the place of bytes that are no text. */
+export const NOT_UTF8 = '\uFFFD';
+
+/** Joiners and variation selectors are part of emoji and of several scripts, so they count only after ASCII. */
+const ODD =
+  /(?![\t\n\r ]|(?<=\P{ASCII})(?:\u200C|\u200D|\p{Variation_Selector}))[\p{Cc}\p{Z}\p{Default_Ignorable_Code_Point}\uFFFD]/gu;
+
+const NAMES: Readonly<Record<string, string>> = {
+  '000C': 'form feed',
+  '001A': 'end-of-file mark of DOS',
+  '001B': 'escape, as in coloured output',
+  '0085': 'next line',
+  '00A0': 'no-break space',
+  '00AD': 'soft hyphen',
+  '2002': 'en space',
+  '2003': 'em space',
+  '2007': 'figure space',
+  '2009': 'thin space',
+  '200B': 'zero-width space',
+  '200C': 'zero-width non-joiner',
+  '200D': 'zero-width joiner',
+  '200E': 'left-to-right mark',
+  '200F': 'right-to-left mark',
+  '2028': 'line separator',
+  '2029': 'paragraph separator',
+  '202A': 'left-to-right embedding',
+  '202C': 'end of a change of direction',
+  '202E': 'right-to-left override',
+  '202F': 'narrow no-break space',
+  '2060': 'word joiner',
+  '3000': 'ideographic space',
+  FEFF: 'byte order mark',
+};
+
+/** Yields them in order. */
+export function* findOddCharacters(text: string): Generator<OddCharacter> {
+  for (const { 0: character, index } of text.matchAll(ODD))
+    yield { at: index, description: describe(character) };
+}
+
+/**
+ * The end of a message about a text that was not understood: `; line 3 has ...` for its first odd character, or '' if
+ * there is none.
+ */
+export function oddCharacterHint(text: string): string {
+  const [first] = findOddCharacters(text);
+  if (first === undefined) return '';
+  return `; line ${text.slice(0, first.at).split(/\r\n?|\n/).length} has ${first.description}`;
+}
+
+function describe(character: string): string {
+  if (character === NOT_UTF8) return 'bytes that are not UTF-8, perhaps Windows-1252: save the file as UTF-8';
+  if (character === '\0')
+    return 'zero bytes, as in a binary file or in mixed encodings: save the file as UTF-8';
+  const code = (character.codePointAt(0) ?? 0).toString(16).toUpperCase().padStart(4, '0');
+  const name = NAMES[code] === undefined ? '' : ` (${NAMES[code]})`;
+  const fix = /\p{Zs}/u.test(character) ? 'replace it with a plain space' : 'remove it';
+  return `the invisible character U+${code}${name}: ${fix}`;
+}

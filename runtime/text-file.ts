@@ -1,0 +1,40 @@
+// Reads a text file as editors and shells save it: UTF-8 or UTF-16, with or without byte order marks, with any line
+// ends. Every file that a user gives to Flyball is decoded here.
+
+import { readFileSync } from 'node:fs';
+import { readFile } from 'node:fs/promises';
+
+export type TextEncoding = 'utf-8' | 'utf-16le' | 'utf-16be';
+
+/** The encoding by the first two bytes: a byte order mark, or the zero byte of an ASCII character in UTF-16. */
+export function encodingOf([first, second]: Uint8Array): TextEncoding {
+  if (second === undefined || first === second) return 'utf-8';
+  if (second === 0 || (first === 0xff && second === 0xfe)) return 'utf-16le';
+  return first === 0 || (first === 0xfe && second === 0xff) ? 'utf-16be' : 'utf-8';
+}
+
+/**
+ * The characters of a file, with its byte order marks and line ends. Bytes that are no text become U+FFFD, which
+ * `findOddCharacters` reports. Never throws.
+ */
+export function decodeText(bytes: Buffer): string {
+  const encoding = encodingOf(bytes);
+  return encoding === 'utf-8'
+    ? bytes.toString()
+    : new TextDecoder(encoding, { ignoreBOM: true }).decode(bytes);
+}
+
+/** Ends every line with LF, and removes the byte order marks that begin a line, as `cat` leaves them. */
+export function toPlainText(text: string): string {
+  return text.replace(/\r\n?/g, '\n').replace(/(?<![^\n])\uFEFF+/g, '');
+}
+
+/** The plain text of a file. Rejects with the system's error. */
+export async function readTextFile(path: string): Promise<string> {
+  return toPlainText(decodeText(await readFile(path)));
+}
+
+/** Like `readTextFile`. Throws the system's error. */
+export function readTextFileSync(path: string): string {
+  return toPlainText(decodeText(readFileSync(path)));
+}
