@@ -28,6 +28,10 @@ export type DecideRequest = {
   readonly output?: OutputCap | undefined;
   /** The provider does work that no cap bounds, such as running tools. A strict limit cannot be enforced then. */
   readonly isUnbounded?: boolean | undefined;
+  /** Why the cost is unreadable or unbounded, and the fix. One sentence, which replaces the general one in a denial. */
+  readonly why?: string | undefined;
+  /** The call costs dollars but no tokens, so a limit on tokens allows it only beside a limit in USD. */
+  readonly isWithoutTokens?: boolean | undefined;
   /** The longest hold that the client's own deadline allows, in milliseconds. */
   readonly maxHoldMs: number;
   /**

@@ -2,9 +2,10 @@
 
 import { windowSecondsOf } from '../bucket/bucket-shape.ts';
 import { type Call, UNREADABLE_ARGS } from '../call/call.ts';
-import type { CallCost, Metering } from '../call/cost.ts';
+import type { CallCost } from '../call/cost.ts';
 import { METERED_UNITS, type Unit } from '../call/unit.ts';
 import type { Chain } from '../chain/chain.ts';
+import type { DecideRequest } from '../chain/decide-request.ts';
 import type { Demand } from '../chain/demand-calculator.ts';
 import { type Denial, policyLabel, type Reason, type Violation } from '../denial/denial.ts';
 import { classOfWait } from '../denial/retry-after.ts';
@@ -90,9 +91,8 @@ export function denyForbidden(chain: Chain, call: Call, cost: CallCost, mode: Mo
 /** Denies a call whose cost is unknown in a unit that a limit counts. */
 export function denyUnmetered(
   chain: Chain,
-  metering: Metering,
+  { metering, why, call }: Pick<DecideRequest, 'metering' | 'why' | 'call'>,
   mode: Mode,
-  model: string,
 ): Denial | undefined {
   if (metering === 'complete') return undefined;
   const isUnknown = (unit: Unit): boolean =>
@@ -104,17 +104,29 @@ export function denyUnmetered(
     ? forbidden(
         'ROUTE_NOT_METERED',
         violations,
-        `The limit counts ${rule.unit}, which cannot be read from this route: use one that is metered (chat completions, responses, embeddings, messages).`,
+        why ??
+          `The limit counts ${rule.unit}, which cannot be read from this route: use one that is metered (chat completions, responses, embeddings, messages).`,
       )
     : forbidden(
         'MODEL_WITHOUT_PRICE',
         violations,
-        `The limit counts USD, and no price is known for the model ${quoted(model)}: add it to the price table (--prices).`,
+        `The limit counts USD, and no price is known for the model ${quoted(call.model)}: add it to the price table (--prices).`,
       );
 }
 
+/** Denies a call that costs dollars but no tokens, if only limits on tokens would stand for its cost. */
+export function denyWithoutTokens(chain: Chain, mode: Mode): Denial | undefined {
+  const isShadow = mode === 'Shadow';
+  const { rules } = chain.whole ?? chain;
+  if (rules.some(({ unit, shadow }) => unit === 'USD' && (isShadow || !shadow))) return undefined;
+  const rule = rules.find(({ unit, shadow }) => shadow === isShadow && METERED_UNITS.has(unit));
+  if (rule === undefined) return undefined;
+  const detail = `The limit counts ${rule.unit}, and this model is billed by the image, second or character: add a limit in USD that matches the call.`;
+  return forbidden('ROUTE_NOT_METERED', [toViolation(rule, 0, 0)], detail);
+}
+
 /** Denies a call under a strict limit if no output cap bounds its cost. */
-export function denyUnbounded(chain: Chain, mode: Mode): Denial | undefined {
+export function denyUnbounded(chain: Chain, mode: Mode, why?: string): Denial | undefined {
   const rule = chain.rules.find(
     ({ unit, reserve, shadow }) =>
       reserve === 'Strict' && METERED_UNITS.has(unit) && shadow === (mode === 'Shadow'),
@@ -123,7 +135,7 @@ export function denyUnbounded(chain: Chain, mode: Mode): Denial | undefined {
   const detail =
     'The provider does more within the call than its cap bounds (tools such as web search, or compaction), and the limit is strict: ' +
     'leave that out, or give the limit `reserve: Learned`.';
-  return forbidden('COST_NOT_BOUNDED', [toViolation(rule, 0, 0)], detail);
+  return forbidden('COST_NOT_BOUNDED', [toViolation(rule, 0, 0)], why ?? detail);
 }
 
 /** A client-supplied name, truncated and sanitized for a message. */

@@ -5,15 +5,16 @@ import type { DecideRequest } from '../chain/decide-request.ts';
 import type { Denial } from '../denial/denial.ts';
 import type { Mode } from '../policy/policy.ts';
 import { denyUnsummed } from './argument-sum.ts';
-import { denyForbidden, denyUnbounded, denyUnmetered } from './deny.ts';
+import { denyForbidden, denyUnbounded, denyUnmetered, denyWithoutTokens } from './deny.ts';
 
 /** The denial by the rules of this mode that no wait can change, if any. */
 export function findPermanentDenial(request: DecideRequest, chain: Chain, mode: Mode): Denial | undefined {
-  const { call, cost, metering, isUnbounded } = request;
+  const { call, cost, isUnbounded, isWithoutTokens, why } = request;
   return (
     denyForbidden(chain, call, cost, mode) ??
     denyUnsummed(request, chain, mode) ??
-    denyUnmetered(chain, metering, mode, call.model) ??
-    (isUnbounded ? denyUnbounded(chain, mode) : undefined)
+    denyUnmetered(chain, request, mode) ??
+    (isWithoutTokens ? denyWithoutTokens(chain, mode) : undefined) ??
+    (isUnbounded ? denyUnbounded(chain, mode, why) : undefined)
   );
 }

@@ -242,6 +242,8 @@ export class AdmissionQueue {
       metering: request.metering,
       output: request.output,
       isUnbounded: request.isUnbounded,
+      why: request.why,
+      isWithoutTokens: request.isWithoutTokens,
       countedBy: request.countedBy,
       terms: request.terms,
       weightUnder: request.weightUnder,

@@ -14,7 +14,16 @@ export const MAX_HELD = 10_000;
 /** One held call. Compare by identity. */
 export type HeldCall = Pick<
   DecideRequest,
-  'call' | 'cost' | 'metering' | 'output' | 'isUnbounded' | 'countedBy' | 'terms' | 'weightUnder'
+  | 'call'
+  | 'cost'
+  | 'metering'
+  | 'output'
+  | 'isUnbounded'
+  | 'why'
+  | 'isWithoutTokens'
+  | 'countedBy'
+  | 'terms'
+  | 'weightUnder'
 > & {
   /** The identity by which the call shares the queue fairly. */
   readonly subject: FairnessSubject;

@@ -74,7 +74,7 @@ export function chargeOf(ended: EndedCall): CallCharge {
   return {
     ending: staysAsReserved(ended) ? undefined : toEnding(use),
     metered: use,
-    estimated: true,
+    estimated: !(metered.isExact && isSuccess(ended.status)),
     error: undefined,
     isCut,
   };
@@ -108,6 +108,10 @@ function isUnsentOrRedirected({ wasSent, status, ranMs }: EndedCall): boolean {
 function staysAsReserved({ outcome, status, reader, isBackground }: EndedCall): boolean {
   if (isBackground && reader?.usage() === undefined) return true;
   return outcome === 'complete' && status < 400 && (reader?.outputBytes ?? 0) === 0;
+}
+
+function isSuccess(status: number): boolean {
+  return status >= 200 && status < 300;
 }
 
 function toEnding({ tokens, spendMicros }: MeteredUse): CallEnding {

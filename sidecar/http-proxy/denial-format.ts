@@ -22,7 +22,8 @@ export function denialFormatOf(
   const named = upstreams.get(name)?.service.protocol;
   if (named !== undefined) return named.toDenialResponse;
   for (const { service } of upstreams.values()) {
-    if (routeOf(service, method, path).kind === 'metered') return service.protocol.toDenialResponse;
+    const { kind } = routeOf(service, method, path);
+    if (kind === 'metered' || kind === 'late') return service.protocol.toDenialResponse;
   }
   return http.toDenialResponse;
 }

@@ -132,6 +132,9 @@ export class Exchange implements OpenCall {
       case 'metered':
         this.#readModelCall(route.endpoint);
         return;
+      case 'late':
+        this.#loadEndpoint(route);
+        return;
       case 'report':
         this.#decideJobPoll(route);
         return;
@@ -165,6 +168,14 @@ export class Exchange implements OpenCall {
       else if (answer !== undefined) sendResponse(this.#request.messages.response, answer);
       else this.#decide({ facts: { ...NOT_READ, calls, body }, isUnreadable });
     });
+  }
+
+  /** Loads the code that reads a model call. Without it, the call's cost is unknown. */
+  #loadEndpoint({ load }: Extract<Route, { kind: 'late' }>): void {
+    void load().then(
+      (endpoint) => this.#ended && this.#readModelCall(endpoint),
+      () => this.#ended && this.#decide({ facts: NOT_READ, isUnreadable: true }),
+    );
   }
 
   /** Reads and parses the body of a model call. */

@@ -8,7 +8,7 @@ import { fieldValue } from '../http1/fields.ts';
 import type { Messages } from '../http1/request-handler.ts';
 import { decodeRequestBody, toCoding } from '../protocol/content-encoding.ts';
 import { scanOf } from '../protocol/json/json-outline.ts';
-import type { Endpoint, RequestFacts } from '../protocol/protocol.ts';
+import type { Endpoint, ParsedRequest, RequestFacts } from '../protocol/protocol.ts';
 import { type ReadTurn, readTurnInSteps } from '../protocol/turns/turn-reader.ts';
 
 export type ParsedBody =
@@ -56,9 +56,18 @@ export function readParsedBody(
     return;
   }
   const encoding = fieldValue(request.fields, 'content-encoding') ?? '';
+  const { endpoint } = reading;
+  const parseBody = (decoded: Buffer, sent: Buffer): Steps<ReadBody> =>
+    endpoint.parseContent === undefined
+      ? parse(decoded, sent, reading)
+      : asSent(
+          endpoint.parseContent(decoded, fieldValue(request.fields, 'content-type') ?? ''),
+          decoded,
+          sent,
+        );
   const decode = async (sent: Buffer): Promise<void> => {
     const decoded = await decodeRequestBody(sent, encoding, maxBytes);
-    if (decoded.kind === 'decoded') inSlices(parse(decoded.body, sent, reading), connection, done);
+    if (decoded.kind === 'decoded') inSlices(parseBody(decoded.body, sent), connection, done);
     else if (decoded.kind === 'too-large') done({ kind: 'too-large', body: sent });
     else done(denied(malformed(decoded.problem)));
   };
@@ -69,7 +78,7 @@ export function readParsedBody(
     if (isTooLarge) done({ kind: 'too-large', body: undefined });
     else
       inSlices(body.takeInSteps(), connection, (sent) => {
-        if (toCoding(encoding) === 'identity') inSlices(parse(sent, sent, reading), connection, done);
+        if (toCoding(encoding) === 'identity') inSlices(parseBody(sent, sent), connection, done);
         else void decode(sent);
       });
   }, maxBytes);
@@ -107,6 +116,13 @@ function* parse(
     turn,
     asking: facts.usageSplice && facts,
   };
+}
+
+/** Like `parse`, for a body that is never edited and has no turns. */
+function* asSent(steps: Steps<ParsedRequest>, decoded: Buffer, sent: Buffer): Steps<ReadBody> {
+  const parsed = yield* steps;
+  if (parsed.kind === 'invalid') return denied(malformed(parsed.problem));
+  return { kind: 'parsed', facts: { ...parsed.facts, body: sent }, decoded, turn: undefined };
 }
 
 function denied(denial: Denial): ReadBody {

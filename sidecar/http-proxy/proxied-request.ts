@@ -14,6 +14,7 @@ import type { ModelCaller } from '../model-tools/tool-decisions.ts';
 import type { McpBody } from '../protocol/mcp/message.ts';
 import { toMcpDenialResponse } from '../protocol/mcp/own-responses.ts';
 import type { CallFacts, HttpResponse } from '../protocol/protocol.ts';
+import { unmeteredRouteAt } from '../protocol/unmetered-routes.ts';
 import { EditedResponse } from '../response/edited-response.ts';
 import type { UpstreamTarget } from '../upstream/target.ts';
 import type { Upstream } from '../upstream/upstream.ts';
@@ -34,6 +35,10 @@ import { askUncompressed, toMcpTarget } from './upstream-request.ts';
 
 const REQUEST_COST = createRequestCost();
 const REPORT_COST = createReportCost();
+
+const UNREAD_TOOLS = {
+  why: 'A policy has rules on tools, and Flyball cannot read the tool calls in the answers of this route: use generateContent, or leave out `tools`.',
+};
 
 export class ProxiedRequest {
   messages: Messages;
@@ -127,12 +132,15 @@ export class ProxiedRequest {
     const cost = tool?.cost ?? metered?.cost ?? (job === undefined ? REQUEST_COST : REPORT_COST);
     const inputTokens = cost[LEARNED + UNIT_INDEX.InputTokens] ?? 0;
     const call = this.identify({ facts, isUnreadable, inputTokens, verifiedUser: this.verifiedUser });
+    const unread = this.#unreadCost(facts, isUnreadable);
     const hold = this.mcp ? MCP_HOLD : holdOf(service, headers);
     return {
       request: {
         call,
         cost,
-        metering: isUnreadable ? 'unreadable' : (metered?.metering ?? 'complete'),
+        metering: unread === undefined ? (metered?.metering ?? 'complete') : 'unreadable',
+        why: unread === undefined ? metered?.why : unread.why,
+        isWithoutTokens: metered?.isWithoutTokens,
         maxHoldMs: hold.maxHoldMs,
         isPatient: hold.isPatient,
         isHeldFirst: hold.isHeldFirst,
@@ -145,6 +153,12 @@ export class ProxiedRequest {
       },
       meters: { metered, tool, isRefunded: facts.isRefunded },
     };
+  }
+
+  /** Undefined if limits may count the call's cost. A call whose tool calls would escape their rules does not qualify. */
+  #unreadCost(facts: CallFacts, isUnreadable: boolean): { readonly why?: string } | undefined {
+    if (isUnreadable) return unmeteredRouteAt(this.target.path) ?? {};
+    return facts.hasUnreadTools && this.#context.governor.seesModelTools ? UNREAD_TOOLS : undefined;
   }
 
   identify(content: RequestContent): Call {

@@ -39,6 +39,11 @@ export interface MeteredModelCall {
   readonly output?: OutputCap | undefined;
   /** No cap bounds what it costs, so strict limits must deny it. */
   readonly isUnbounded?: boolean | undefined;
+  /** See `DecideRequest`. */
+  readonly why?: string | undefined;
+  readonly isWithoutTokens?: boolean;
+  /** The request fixes the cost, so `guessed` is no estimate once the provider has accepted the call. */
+  readonly isExact?: boolean;
   /**
    * Meters the provider's report and trains the estimator. `error` is undefined if the estimator cannot learn from the
    * report. `isCut`: the response ended at a cap that Flyball imposed.

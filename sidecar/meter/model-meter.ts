@@ -15,6 +15,7 @@ import type { StrictCaps } from '../../wire/call-settings.ts';
 import type { OutputField } from '../protocol/protocol.ts';
 import type { EstimateError, Meter, MeteredModelCall, MeteredUse } from './meter.ts';
 import type { PriceLookup } from './price-lookup.ts';
+import { openQuotedCall } from './quoted-call.ts';
 
 /** A meter that learns in `estimator` and takes prices from `priceOf`. */
 export function createModelMeter(
@@ -41,11 +42,13 @@ export function createModelMeter(
       };
       const toSpend = (usage: Usage): number | undefined =>
         billMicros(isRegional ? { ...usage, isRegional } : usage, (served) => priceOf(model, served));
+      if (call.quote !== undefined) return openQuotedCall(call.quote, listed, toSpend);
       const service = { tier, isRegional, hasMediaInput: features === undefined || features.media > 0 };
       return openCall(estimator, { price, service, toSpend }, input, {
         showsOutput: stream && !background,
         output: isLowering ? output : undefined,
-        isUnbounded: isLowering && isUnbounded,
+        isUnbounded: (isLowering && isUnbounded) || call.whyUnbounded !== undefined,
+        why: call.whyUnbounded,
       });
     },
   };
@@ -58,7 +61,7 @@ type CallPrice = {
   readonly toSpend: (usage: Usage) => number | undefined;
 };
 
-type CallShape = Pick<MeteredModelCall, 'isUnbounded'> & {
+type CallShape = Pick<MeteredModelCall, 'isUnbounded' | 'why'> & {
   /** All output is visible as it is generated. */
   readonly showsOutput: boolean;
   readonly output: OutputField | undefined;
@@ -69,7 +72,7 @@ function openCall(
   estimator: Estimator,
   { price, service, toSpend }: CallPrice,
   input: EstimateInput,
-  { showsOutput, output, isUnbounded }: CallShape,
+  { showsOutput, output, isUnbounded, why }: CallShape,
 ): MeteredModelCall {
   const estimate = estimator.estimate(input);
   const toUse = (usage: Usage): MeteredUse => ({
@@ -90,6 +93,7 @@ function openCall(
   return {
     cost: createModelCost(estimate, price && spendOf(price, estimate, service)),
     isUnbounded,
+    why,
     output: output && new EstimatedCap(estimator, { input, estimate, price, service }, output),
     metering: price === undefined ? 'without-price' : 'complete',
     reported: (usage, isCut) => {

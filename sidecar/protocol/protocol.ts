@@ -13,6 +13,7 @@ import type { Call, CallKind } from '../../core/call/call.ts';
 import type { Usage } from '../../core/call/usage.ts';
 import type { Denial } from '../../core/denial/denial.ts';
 import type { InputFeatures } from '../../core/estimate/features.ts';
+import type { Quote } from '../../core/price/quote.ts';
 import type { Steps } from '../../runtime/slices.ts';
 import type { DenialForm } from '../../wire/clients.ts';
 import type { Splice } from './json/body-splice.ts';
@@ -24,6 +25,8 @@ import type { TurnDialect } from './turns/turn-dialect.ts';
  * What a request path means.
  * - metered: the body contains calls, which `endpoint` parses. If the path names the model, the endpoint is created for
  *   that model.
+ * - late: metered too, by an endpoint whose code is loaded on first use. `billing` says for docs/routes.md what is
+ *   charged.
  * - free: counts as a request, but costs no tokens or dollars (model lists, count_tokens, reads).
  * - report: free, but the answer may report the usage of the background call `id`, in the format of `endpoint`.
  * - unparsed: any other route. With `paid`, it may cost tokens or dollars that cannot be read, so a token or USD limit
@@ -32,6 +35,7 @@ import type { TurnDialect } from './turns/turn-dialect.ts';
  */
 export type Route =
   | { readonly kind: 'metered'; readonly endpoint: Endpoint }
+  | { readonly kind: 'late'; readonly billing: string; load(): Promise<Endpoint> }
   | { readonly kind: 'free' }
   | { readonly kind: 'report'; readonly endpoint: Endpoint; readonly id: string }
   | { readonly kind: 'unparsed'; readonly paid: boolean; readonly tools?: readonly string[] }
@@ -65,6 +69,12 @@ export type CallFacts = {
   readonly tier?: string | undefined;
   /** The output cap does not bound the call's cost, because the provider runs tools or compacts the conversation. */
   readonly isUnbounded?: boolean;
+  /** Set if the cost is unbounded for another reason: one sentence with the cause and the fix. */
+  readonly whyUnbounded?: string | undefined;
+  /** What the call buys, if the request shows that. It replaces the token estimate. */
+  readonly quote?: Quote | undefined;
+  /** The call offers tools, but its endpoint cannot read the model's calls of them. */
+  readonly hasUnreadTools?: boolean;
   /** The composition of the input, for the token estimate; undefined if the input was not scanned. */
   readonly features: InputFeatures | undefined;
 };
@@ -180,6 +190,8 @@ export interface Endpoint {
    * not JSON.
    */
   parseInSteps?(scan: JsonScan): Steps<ParsedRequest>;
+  /** Used in place of both if the body may be a form, which only its content type can tell. */
+  parseContent?(body: Buffer, contentType: string): Steps<ParsedRequest>;
   createUsageReader(asked: Asked, head: AnswerHead): UsageReader;
   /** Absent if the endpoint's answers have no tool calls. */
   readonly tools?: ToolDialect;

@@ -27,11 +27,29 @@ const COUNTS: ReadonlySet<string> = new Set(['countTokens', 'countMessageTokens'
 const CHAT_PATH = /^\/v1(?:alpha|beta\d?)?(?:\/openai)?\/chat\/completions$/;
 const CHAT: Route = { kind: 'metered', endpoint: hostedChat((model) => model.replace(/^models\//, '')) };
 
+const INTERACTIONS_PATH = /^\/v1(?:alpha|beta\d?)?\/interactions$/;
+const INTERACTIONS: Route = {
+  kind: 'late',
+  billing: 'tokens; refused with `agent`, `environment` or `background`',
+  load: async () => (await import('./interactions/endpoint.ts')).interactions,
+};
+
 export function route(method: string, path: string): Route | undefined {
   if (method === 'PATCH') return FREE_PATCHES.some((free) => free.test(path)) ? FREE : undefined;
   if (method === 'POST' && CHAT_PATH.test(path)) return CHAT;
+  if (method === 'POST' && INTERACTIONS_PATH.test(path)) return INTERACTIONS;
   const [, model = '', call = ''] = (method === 'POST' && MODEL_CALL.exec(path)) || [];
   const endpoint = ENDPOINTS.get(call)?.(model);
   if (endpoint !== undefined) return { kind: 'metered', endpoint };
-  return COUNTS.has(call) ? FREE : undefined;
+  return COUNTS.has(call) ? FREE : predictRoute(model, call);
+}
+
+/** Other models have these methods too, with other bodies and prices. */
+function predictRoute(model: string, call: string): Route | undefined {
+  const load = () => import('./predict/endpoint.ts');
+  if (call === 'predict' && model.startsWith('imagen'))
+    return { kind: 'late', billing: 'by the image', load: async () => (await load()).imagen(model) };
+  if (call !== 'predictLongRunning' || !model.startsWith('veo')) return undefined;
+  const billing = 'by the second and resolution, when the job is accepted';
+  return { kind: 'late', billing, load: async () => (await load()).veo(model) };
 }

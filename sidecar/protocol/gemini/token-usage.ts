@@ -7,6 +7,7 @@ import type { JsonScan } from '../json/json-scan.ts';
 import { MAX_WORD_BYTES } from '../read-answer/answer-shape.ts';
 import { readTokens } from '../token-count.ts';
 import { laterUsage, type ReportPart, type UsageCollector } from '../usage-collector.ts';
+import { type ModalityCounts, readModalities, withModalities } from './media-tokens.ts';
 import { toTier } from './tier.ts';
 
 const OPEN_ARRAY = 0x5b;
@@ -19,7 +20,13 @@ const COUNTS = [
   'thoughtsTokenCount',
   'totalTokenCount',
 ] as const;
-const KEYS = new JsonKeyTable([...COUNTS, 'serviceTier']);
+const KEYS = new JsonKeyTable([
+  ...COUNTS,
+  'serviceTier',
+  'promptTokensDetails',
+  'cacheTokensDetails',
+  'candidatesTokensDetails',
+]);
 const GROUNDING_KEYS = new JsonKeyTable(['webSearchQueries']);
 
 type Counts = { [Name in (typeof COUNTS)[number]]?: number | undefined };
@@ -47,15 +54,20 @@ export class TokenUsage implements UsageCollector {
 
   private readTokens(scan: JsonScan): (() => void) | undefined {
     const counts: Counts = {};
+    const media: ModalityCounts = {};
     let tier: string | undefined;
     readFieldsIfObject(scan, KEYS, (name) => {
       if (name === 'serviceTier') tier = toTier(scan.readString(MAX_WORD_BYTES));
+      else if (name === 'promptTokensDetails') readModalities(scan, media, 'inputTokens');
+      else if (name === 'cacheTokensDetails') readModalities(scan, media, 'cacheReadTokens');
+      else if (name === 'candidatesTokensDetails') readModalities(scan, media, 'outputTokens');
       else counts[name] = readTokens(scan);
     });
     const isEmpty = COUNTS.every((name) => counts[name] === undefined);
     if (scan.problem !== undefined || isEmpty) return undefined;
     return () => {
-      this.tokens = { ...laterUsage(this.tokens, toUsage(counts)), tier: tier ?? this.tokens?.tier };
+      const usage = withModalities(toUsage(counts), media);
+      this.tokens = { ...laterUsage(this.tokens, usage), tier: tier ?? this.tokens?.tier };
     };
   }
 

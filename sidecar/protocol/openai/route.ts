@@ -17,6 +17,51 @@ const ENDPOINTS: ReadonlyMap<string, Endpoint> = new Map([
   ['/embeddings', embeddings],
 ]);
 
+const IMAGES: Route = {
+  kind: 'late',
+  billing: 'tokens of text and images; by the image if the model has such a price',
+  load: async () => (await import('./images/endpoint.ts')).images,
+};
+
+/** The endpoints for images, audio and video. */
+const MEDIA: ReadonlyMap<string, Route> = new Map<string, Route>([
+  ['/images/generations', IMAGES],
+  ['/images/edits', IMAGES],
+  ['/images/variations', IMAGES],
+  [
+    '/audio/speech',
+    {
+      kind: 'late',
+      billing: 'by the character; tokens with `stream_format: "sse"`',
+      load: async () => (await import('./audio/speech.ts')).speech,
+    },
+  ],
+  [
+    '/audio/transcriptions',
+    {
+      kind: 'late',
+      billing: 'by the second, or tokens of text and audio',
+      load: async () => (await import('./audio/transcription.ts')).transcriptions,
+    },
+  ],
+  [
+    '/audio/translations',
+    {
+      kind: 'late',
+      billing: 'by the second of a WAV or MP3 file',
+      load: async () => (await import('./audio/transcription.ts')).translations,
+    },
+  ],
+  [
+    '/videos',
+    {
+      kind: 'late',
+      billing: 'by the second and size, when the job is accepted',
+      load: async () => (await import('./videos/endpoint.ts')).videos,
+    },
+  ],
+]);
+
 /** A chat completion at Azure. The deployment chooses the model, whatever the body says. */
 const DEPLOYMENT = /^(?:\/openai)?\/deployments\/([\w.-]{1,256})\/chat\/completions$/;
 
@@ -33,7 +78,8 @@ export function route(method: string, path: string): Route | undefined {
   if (id !== undefined) return { kind: 'report', endpoint: responses, id };
   if (FREE_METHODS.has(method)) return SESSIONS.test(path) ? PAID : undefined;
   const endpoint = method === 'POST' ? (ENDPOINTS.get(path) ?? deploymentAt(path)) : undefined;
-  return endpoint && { kind: 'metered', endpoint };
+  if (endpoint !== undefined) return { kind: 'metered', endpoint };
+  return method === 'POST' ? MEDIA.get(path) : undefined;
 }
 
 function deploymentAt(path: string): Endpoint | undefined {

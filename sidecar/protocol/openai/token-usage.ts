@@ -1,14 +1,20 @@
 // Reads the usage of the OpenAI API. Chat completions and responses have different names for the same counts, and
 // gateways mix them.
 
-import type { Usage } from '../../../core/call/usage.ts';
+import type { MediaTokens, Medium, Usage } from '../../../core/call/usage.ts';
 import { readFieldsIfObject } from '../json/json-fields.ts';
 import { JsonKeyTable } from '../json/json-keys.ts';
 import type { JsonScan } from '../json/json-scan.ts';
 import { readTokens } from '../token-count.ts';
 import { laterUsage, type UsageCollector } from '../usage-collector.ts';
 
-const DETAIL_KEYS = new JsonKeyTable(['cached_tokens', 'cache_write_tokens', 'reasoning_tokens']);
+const DETAIL_KEYS = new JsonKeyTable([
+  'cached_tokens',
+  'cache_write_tokens',
+  'reasoning_tokens',
+  'audio_tokens',
+  'image_tokens',
+]);
 const USAGE_KEYS = new JsonKeyTable([
   // All input, including cache reads and cache writes.
   'prompt_tokens',
@@ -23,11 +29,15 @@ const USAGE_KEYS = new JsonKeyTable([
   'prompt_cache_hit_tokens',
   'prompt_tokens_details',
   'input_tokens_details',
+  // As transcriptions spell it.
+  'input_token_details',
   'completion_tokens_details',
   'output_tokens_details',
 ]);
 
 type Field = (typeof USAGE_KEYS | typeof DETAIL_KEYS)['names'][number];
+
+const NO_MEDIA: MediaTokens = { inputTokens: 0, cacheReadTokens: 0, outputTokens: 0 };
 
 /** Consumes a usage object. Returns undefined for any other value, or if it counts neither input nor output. */
 export type ReadUsage = (scan: JsonScan) => Usage | undefined;
@@ -40,6 +50,8 @@ type Counts = {
   cached: number;
   written: number;
   reasoning: number;
+  /** Undefined while all tokens are text. */
+  media: { [Name in Medium]?: MediaTokens } | undefined;
 };
 
 /** Collects the reports of one answer. The last one wins, except for counts of 0. */
@@ -64,7 +76,15 @@ export class LastUsage implements UsageCollector {
 
 /** See `ReadUsage`. If a count has two names, the larger value wins, because gateways fill the other with 0. */
 export function readTokenUsage(scan: JsonScan): Usage | undefined {
-  const counts: Counts = { input: -1, output: -1, total: -1, cached: 0, written: 0, reasoning: 0 };
+  const counts: Counts = {
+    input: -1,
+    output: -1,
+    total: -1,
+    cached: 0,
+    written: 0,
+    reasoning: 0,
+    media: undefined,
+  };
   readFieldsIfObject(scan, USAGE_KEYS, (field) => readField(scan, counts, field));
   const isEmpty = counts.input < 0 && counts.output < 0;
   return isEmpty || scan.problem !== undefined ? undefined : toUsage(counts);
@@ -94,8 +114,26 @@ function readField(scan: JsonScan, counts: Counts, field: Field): void {
       counts.written = readAbove(scan, counts.written);
       return;
     default:
-      readFieldsIfObject(scan, DETAIL_KEYS, (detail) => readField(scan, counts, detail));
+      readDetails(scan, counts, field === 'completion_tokens_details' || field === 'output_tokens_details');
   }
+}
+
+function readDetails(scan: JsonScan, counts: Counts, isOutput: boolean): void {
+  readFieldsIfObject(scan, DETAIL_KEYS, (detail) => {
+    if (detail !== 'audio_tokens' && detail !== 'image_tokens') {
+      readField(scan, counts, detail);
+      return;
+    }
+    const tokens = readTokens(scan);
+    if (!tokens) return;
+    const medium = detail === 'audio_tokens' ? 'audio' : 'image';
+    counts.media ??= {};
+    counts.media[medium] = {
+      ...NO_MEDIA,
+      ...counts.media[medium],
+      [isOutput ? 'outputTokens' : 'inputTokens']: tokens,
+    };
+  });
 }
 
 function readAbove(scan: JsonScan, known: number): number {
@@ -107,12 +145,13 @@ function toUsage(counts: Counts): Usage {
   const input = Math.max(0, counts.input);
   const cacheReadTokens = Math.min(counts.cached, input);
   const cacheWriteTokens = Math.min(counts.written, input - cacheReadTokens);
-  return {
+  const usage = {
     inputTokens: input - cacheReadTokens - cacheWriteTokens,
     cacheReadTokens,
     cacheWriteTokens,
     outputTokens: wholeOutput(counts),
   };
+  return counts.media === undefined ? usage : { ...usage, media: counts.media };
 }
 
 /**

@@ -1,0 +1,141 @@
+// The `Endpoint` for POST /interactions. Tool calls in its answers are not read.
+
+import { UNREADABLE_MODEL } from '../../../../core/call/call.ts';
+import { atOnce, type Steps } from '../../../../runtime/slices.ts';
+import { readObjectInSteps } from '../../json/json-fields.ts';
+import { JsonKeyTable } from '../../json/json-keys.ts';
+import { JsonScan } from '../../json/json-scan.ts';
+import { toModelCall } from '../../model-call.ts';
+import type { Endpoint, ParsedRequest, RequestFacts } from '../../protocol.ts';
+import { InputMeter } from '../../read-request/input-meter.ts';
+import {
+  readCount,
+  readFlag,
+  readId,
+  readIsGiven,
+  readModel,
+  readText,
+} from '../../read-request/request-fields.ts';
+import { parseBody, type RequestReader } from '../../read-request/request-reader.ts';
+import { toTier } from '../tier.ts';
+import { createUsageReader } from './usage.ts';
+
+const FIELDS = new JsonKeyTable([
+  'model',
+  'input',
+  'system_instruction',
+  'tools',
+  'response_format',
+  'generation_config',
+  'stream',
+  'service_tier',
+  'previous_interaction_id',
+  'cached_content',
+  'continuation_token',
+  'background',
+  'agent',
+  'environment',
+]);
+type Field = (typeof FIELDS.names)[number];
+const CONFIG_FIELDS = new JsonKeyTable(['max_output_tokens']);
+
+const RUNS_ON =
+  'An interaction with `agent`, `environment` or `background` runs on at the provider, where Flyball can neither see nor stop it: leave that out, or run it under an agent whose limits count only Requests.';
+const NO_CAP =
+  'Flyball cannot cap an interaction, and the limit is strict: set `generation_config.max_output_tokens`, or give the limit `reserve: Learned`.';
+
+export const interactions: Endpoint = {
+  parseRequest: (body) => atOnce(parseInSteps(new JsonScan(body))),
+  parseInSteps,
+  createUsageReader,
+};
+
+function parseInSteps(scan: JsonScan): Steps<ParsedRequest> {
+  return parseBody(scan, FIELDS, new InteractionRequest(scan));
+}
+
+/** The fields read so far. */
+class InteractionRequest implements RequestReader<Field> {
+  private readonly scan: JsonScan;
+  private readonly input: InputMeter;
+  private model = '';
+  private stream = false;
+  private tier: string | undefined = undefined;
+  private cap: number | undefined = undefined;
+  private previousAnswer: string | undefined = undefined;
+  private runsTools = false;
+  private runsOn = false;
+
+  constructor(scan: JsonScan) {
+    this.scan = scan;
+    this.input = new InputMeter(scan);
+  }
+
+  read(field: Field): Steps<unknown> | undefined {
+    const { scan, input } = this;
+    switch (field) {
+      case 'input':
+        return input.readMessages();
+      case 'system_instruction':
+        return input.readInstructions();
+      case 'tools':
+        return this.readTools();
+      case 'generation_config':
+        return readObjectInSteps(scan, CONFIG_FIELDS, () => {
+          this.cap = readCount(scan) || undefined;
+        });
+      case 'response_format':
+        input.readCode();
+        break;
+      case 'model':
+        this.model = readModel(scan).replace(/^models\//, '');
+        break;
+      case 'stream':
+        this.stream = readFlag(scan);
+        break;
+      case 'service_tier':
+        this.tier = toTier(readText(scan));
+        break;
+      case 'previous_interaction_id':
+        this.previousAnswer = readId(scan);
+        if (this.previousAnswer !== undefined) input.noteReference();
+        break;
+      case 'cached_content':
+      case 'continuation_token':
+        if (readIsGiven(scan)) input.noteReference();
+        break;
+      default:
+        if (field === 'background' ? readFlag(scan) : readIsGiven(scan)) this.runsOn = true;
+    }
+    return undefined;
+  }
+
+  facts(): RequestFacts {
+    const features = this.input.features();
+    const call = toModelCall({
+      model: this.runsOn && this.model === '' ? UNREADABLE_MODEL : this.model,
+      maxOutputTokens: this.cap,
+      tier: this.tier,
+      user: undefined,
+      session: undefined,
+      previousAnswer: this.previousAnswer,
+      features,
+      isUnbounded: this.runsTools,
+      whyUnbounded: this.cap === undefined ? NO_CAP : undefined,
+      hasUnreadTools: features.tools > 0,
+      quote: this.runsOn ? { why: RUNS_ON } : undefined,
+    });
+    return {
+      calls: [call],
+      stream: this.stream,
+      background: false,
+      body: this.scan.bytes,
+      isTiedToModel: true,
+    };
+  }
+
+  private *readTools(): Steps {
+    this.runsTools =
+      (yield* this.input.readTools((type) => type === 'function' || type === 'computer_use')) > 0;
+  }
+}

@@ -1,0 +1,69 @@
+// Makes an `Endpoint` of a function that reads the cost of a call from the fields of its request.
+
+import { UNREADABLE_MODEL } from '../../../core/call/call.ts';
+import type { Quote } from '../../../core/price/quote.ts';
+import { toPrintable } from '../../../runtime/printable.ts';
+import { atOnce, type Steps } from '../../../runtime/slices.ts';
+import { toModelCall } from '../model-call.ts';
+import type { Endpoint, ParsedRequest, UsageReader } from '../protocol.ts';
+import { toId } from '../read-request/request-fields.ts';
+import { createFieldReader, type FieldNames, type MediaFields } from './media-fields.ts';
+
+const MAX_MODEL_LENGTH = 256;
+
+/** What the fields of a request say. */
+export type MediaRequest = {
+  readonly model: string;
+  readonly quote: Quote;
+  readonly stream?: boolean;
+  readonly user?: string | undefined;
+};
+
+export type MediaApi<Name extends string> = FieldNames<Name> &
+  Pick<Endpoint, 'createUsageReader'> & {
+    /** Undefined if a field that sets the price has no valid value. */
+    read(fields: MediaFields<Name>): MediaRequest | undefined;
+  };
+
+const UNREADABLE: MediaRequest = {
+  model: UNREADABLE_MODEL,
+  quote: {
+    why: 'The body is not plain JSON or multipart/form-data with one valid value for each field, so its price cannot be read: send it as the official SDK does.',
+  },
+};
+
+/** No body is invalid: one that cannot be read is a call of unknown cost, which the provider may still accept. */
+export function mediaEndpoint<Name extends string>(api: MediaApi<Name>): Endpoint {
+  const readFields = createFieldReader(api);
+  function* parseContent(body: Buffer, contentType: string): Steps<ParsedRequest> {
+    const fields = yield* readFields(body, contentType);
+    const request = fields && api.read(fields);
+    const isReadable =
+      request !== undefined && toPrintable(request.model, MAX_MODEL_LENGTH) === request.model;
+    const { model, quote, stream = false, user = '' } = isReadable ? request : UNREADABLE;
+    const call = toModelCall({
+      model,
+      quote,
+      user: toId(user),
+      session: undefined,
+      maxOutputTokens: undefined,
+      features: undefined,
+    });
+    return { kind: 'parsed', facts: { calls: [call], stream, background: false, body, isTiedToModel: true } };
+  }
+  return {
+    parseContent,
+    parseRequest: (body) => atOnce(parseContent(body, '')),
+    createUsageReader: api.createUsageReader,
+  };
+}
+
+const EMPTY = Buffer.alloc(0);
+
+/** The reader of an answer that reports no usage, such as audio. */
+export const NO_REPORT: UsageReader = {
+  outputBytes: 0,
+  push: (chunk) => chunk,
+  end: () => EMPTY,
+  usage: () => undefined,
+};

@@ -1,0 +1,50 @@
+// Reads the usage from the answers of the audio API: tokens, or the seconds of a recording.
+
+import type { Usage } from '../../../../core/call/usage.ts';
+import { NO_TOKENS } from '../../../../core/price/quote.ts';
+import { readFieldsIfObject } from '../../json/json-fields.ts';
+import { JsonKeyTable } from '../../json/json-keys.ts';
+import type { JsonScan } from '../../json/json-scan.ts';
+import { KeySearch } from '../../json/key-search.ts';
+import { NO_REPORT } from '../../media/media-endpoint.ts';
+import type { AnswerHead, UsageReader } from '../../protocol.ts';
+import { AnswerReader } from '../../read-answer/answer-reader.ts';
+import { shapeOf } from '../../read-answer/answer-shape.ts';
+import { readerFor } from '../../read-answer/encoded-reader.ts';
+import { StreamReader, type StreamShape } from '../../read-answer/stream-reader.ts';
+import { LastUsage, readTokenUsage } from '../token-usage.ts';
+
+const ANSWER = shapeOf({ text: 'result', usage: 'usage', error: 'error' });
+const EVENT = shapeOf({ type: 'type', usage: 'usage', error: 'error' });
+const STREAM: StreamShape = {
+  event: EVENT,
+  longEvent: EVENT,
+  report: new KeySearch('usage'),
+  repeatsText: false,
+};
+
+const SECONDS = new JsonKeyTable(['seconds']);
+/** No file that an API takes is nearly as long. */
+const MAX_SECONDS = 10_000_000;
+
+/** Audio, plain text and subtitles report nothing. `spoken` is the side of the call that is audio. */
+export function createAudioReader(head: AnswerHead, spoken: 'inputTokens' | 'outputTokens'): UsageReader {
+  const report = new LastUsage((scan) => readUsage(scan, spoken));
+  const type = head.contentType.toLowerCase();
+  if (type.startsWith('text/event-stream')) return readerFor(head, new StreamReader(STREAM, report), false);
+  return type.includes('json') ? readerFor(head, new AnswerReader(ANSWER, report), false) : NO_REPORT;
+}
+
+function readUsage(scan: JsonScan, spoken: 'inputTokens' | 'outputTokens'): Usage | undefined {
+  const start = scan.pos;
+  const tokens = readTokenUsage(scan);
+  if (tokens !== undefined)
+    return { ...tokens, media: tokens.media ?? { audio: { ...NO_TOKENS, [spoken]: tokens[spoken] } } };
+  const again = scan.again(start, scan.pos);
+  let seconds = -1;
+  readFieldsIfObject(again, SECONDS, () => {
+    seconds = again.readNumber() ?? -1;
+  });
+  if (seconds < 0 || seconds > MAX_SECONDS) return undefined;
+  return { ...NO_TOKENS, sold: { unit: 'audioMs', count: Math.ceil(1_000 * seconds) } };
+}

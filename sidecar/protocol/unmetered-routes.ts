@@ -1,0 +1,75 @@
+// Why the cost of a paid route cannot be counted, and what to do instead. Denials and docs/routes.md quote these.
+
+const BY_REQUESTS = 'run it under an agent whose limits count only Requests';
+
+/** A kind of route, and one sentence with the cause and the fix. */
+export type UnmeteredRoute = { readonly name: string; readonly path: RegExp; readonly why: string };
+
+/** Providers name the same things alike, so a pattern matches the end of a path at any of them. The first match wins. */
+export const UNMETERED_ROUTES: readonly UnmeteredRoute[] = [
+  {
+    name: 'batch',
+    path: /\/(?:batches|batchPredictionJobs)$|:(?:batchGenerateContent|asyncBatchEmbedContent)$/,
+    why: `A batch reports its cost up to a day later, when no reservation is left to settle: send its requests one by one, or ${BY_REQUESTS}.`,
+  },
+  {
+    name: 'training',
+    path: /\/(?:fine_tuning\/jobs(?:\/[^/]+\/resume)?|tuningJobs|tunedModels)$/,
+    why: `Training is billed when it ends, by tokens or hours that the request does not show: ${BY_REQUESTS}.`,
+  },
+  {
+    name: 'grading',
+    path: /\/(?:evals\/[^/]+\/runs|graders\/run)$|:validateReinforcementTuningReward$/,
+    why: `The provider chooses how often the models of an evaluation run: call those models yourself, or ${BY_REQUESTS}.`,
+  },
+  {
+    name: 'storage',
+    path: /\/(?:cachedContents(?:\/[^/]+)?|vector_stores(?:\/[^/]+\/(?:files|file_batches))?)$/,
+    why: `Storage is billed by time, until it expires or is deleted: ${BY_REQUESTS}; calls that read from it are metered.`,
+  },
+  {
+    name: 'indexing',
+    path: /:(?:importFile|uploadToFileSearchStore)$/,
+    why: `The file is embedded later, and no answer reports those tokens: ${BY_REQUESTS}; calls that search it are metered.`,
+  },
+  {
+    name: 'search',
+    path: /\/vector_stores\/[^/]+\/search$/,
+    why: 'The answer of a search reports no usage: use the file_search tool of a response, which is metered.',
+  },
+  {
+    name: 'sandbox',
+    path: /\/(?:containers|environments(?:\/[^/]+\/files\/.+)?)$/,
+    why: `A sandbox is billed by the time that it runs, which no answer reports: ${BY_REQUESTS}.`,
+  },
+  {
+    name: 'client secret',
+    path: /\/(?:client_secrets|realtime\/(?:transcription_)?sessions|auth_tokens|chatkit\/sessions)$/,
+    why: `It returns a key with which a client calls the provider directly, past Flyball: make those calls through Flyball, or ${BY_REQUESTS}.`,
+  },
+  {
+    name: 'voice call',
+    path: /\/(?:realtime\/calls|live\/sessions)(?:\/[^/]+\/(?:accept|fork))?$/,
+    why: `The audio of a WebRTC or SIP call, and its usage, do not pass Flyball: use the realtime WebSocket, or ${BY_REQUESTS}.`,
+  },
+  {
+    name: 'hosted agent',
+    path: /\/(?:threads\/(?:[^/]+\/)?runs|sessions|automations|deployments|dreams|triggers)(?:\/[^/]+){0,2}$/,
+    why: `The provider runs the agent's model calls itself, so Flyball can neither see nor stop them: run the agent yourself, or ${BY_REQUESTS}.`,
+  },
+  {
+    name: 'video edit',
+    path: /\/videos\/(?:edits|extensions|characters|[^/]+\/remix)$/,
+    why: `The price depends on the model, size and length of a stored video, which the request does not show: create a new video, or ${BY_REQUESTS}.`,
+  },
+  {
+    name: 'no list price',
+    path: /\/(?:voices|decisions)$/,
+    why: `Flyball knows no price for this route: ${BY_REQUESTS}.`,
+  },
+];
+
+/** The kind of a paid route that is not metered; undefined if Flyball does not know it. `path` has no query. */
+export function unmeteredRouteAt(path: string): UnmeteredRoute | undefined {
+  return UNMETERED_ROUTES.find((route) => route.path.test(path));
+}
