@@ -13,6 +13,7 @@ import { createDecisionIds } from './call/decision-id.ts';
 import type { GrpcContext } from './grpc-api/grpc-context.ts';
 import { HttpProxy } from './http-proxy/http-proxy.ts';
 import type { PersonRoutes } from './http-proxy/person-routes.ts';
+import type { OpenSockets } from './http-proxy/socket-front-end.ts';
 import { AgentRoster } from './identity/agent-roster.ts';
 import { createModelMeter } from './meter/model-meter.ts';
 import { ToolMeter } from './meter/tool-meter.ts';
@@ -111,6 +112,7 @@ async function start(
     ...openTasks(settings, control?.tasks, { clock, lifecycle, metrics, log }),
     headersTimeoutMs: settings.headersTimeout,
     requestTimeoutMs: settings.requestTimeout,
+    openSockets: settings.websockets === 'on' ? openSockets : undefined,
   });
   stops.onChange(() => proxy.interruptStopped());
   const activity = () => records.activity(proxy.openByAgent());
@@ -133,6 +135,10 @@ async function start(
     close: () => stop(settings, parts, lifecycle),
   };
 }
+
+/** Loaded on first use: most sidecars never see a WebSocket. */
+const openSockets: OpenSockets = async (context, start) =>
+  new (await import('./websocket/sockets.ts')).Sockets(context, start);
 
 async function stop({ grace }: SidecarSettings, { log }: SidecarParts, lifecycle: Lifecycle): Promise<void> {
   for (const { name, error } of await lifecycle.stop(grace + 2 * CLOSE_GRACE_MS))

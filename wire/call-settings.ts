@@ -15,6 +15,13 @@ export const CALL_SETTINGS = {
     default: 'lower',
     doc: 'What happens under `reserve: Strict` to a model call whose cap on output tokens does not fit: the cap is lowered to what is free (lower), or the call is denied (keep).',
   },
+  websockets: {
+    flag: '--websockets',
+    env: 'FLYBALL_WEBSOCKETS',
+    parser: oneOf(['on', 'off']),
+    default: 'on',
+    doc: 'Whether the WebSockets of providers are served. With off, each is answered with 426, after which Codex goes on over HTTP.',
+  },
   maxBody: {
     flag: '--max-body',
     env: 'FLYBALL_MAX_BODY',

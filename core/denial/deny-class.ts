@@ -269,7 +269,7 @@ export const REASON_RULES: Readonly<Record<Reason, ReasonRule>> = {
     classes: ['INVALID'],
     byNumbers: false,
     meaning:
-      'WebSockets, other upgrades and CONNECT are not forwarded: what passes in them cannot be metered.',
+      'The WebSocket, other upgrade or CONNECT is not forwarded: it cannot be governed, or the upstream declines it.',
   },
   UNKNOWN_ROUTE: { classes: ['INVALID'], byNumbers: false, meaning: 'The path names no upstream.' },
   IDENTITY_INVALID: {

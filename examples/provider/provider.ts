@@ -8,8 +8,9 @@ import {
   type Server,
   type ServerResponse,
 } from 'node:http';
+import type { Duplex } from 'node:stream';
 import { type Behaviour, DEFAULT_BEHAVIOUR, parseBehaviour } from './behaviour.ts';
-import { ANONYMOUS, type Arrival, createMeter, type Meter, type OpenCall } from './meter.ts';
+import { ANONYMOUS, type Arrival, createMeter, type Meter, type MeterBooks, type OpenCall } from './meter.ts';
 import { FIXED_MODEL } from './model.ts';
 import { PRICES, type Price } from './prices.ts';
 import type { Reply } from './reply.ts';
@@ -29,6 +30,17 @@ export type ReceivedRequest = {
   readonly body: Buffer;
 };
 
+/** The reply to a call that the meter has recorded. Its receiver must end the call. */
+export type Answered = { readonly reply: Reply; readonly behaviour: Behaviour; readonly call: OpenCall };
+
+/** A request to switch protocols. `post` answers a body as a POST to the same path with the same headers is answered. */
+export type Upgrade = {
+  readonly request: IncomingMessage;
+  readonly socket: Duplex;
+  readonly head: Buffer;
+  post(body: Buffer): Answered;
+};
+
 export type ProviderOptions = {
   /** The address of this machine to listen on; by default 127.0.0.1. */
   readonly host?: string;
@@ -39,6 +51,8 @@ export type ProviderOptions = {
   readonly prices?: readonly Price[];
   /** Chooses the answers, in place of the fixed text. Histories are then checked as real providers do, and recorded. */
   readonly script?: Script;
+  /** Serves WebSockets. Without it, a handshake is answered like any other GET. */
+  readonly onUpgrade?: (upgrade: Upgrade) => void;
 };
 
 export type Provider = {
@@ -101,6 +115,7 @@ export async function createProvider(options: ProviderOptions = {}): Promise<Pro
       response.destroy();
     });
   });
+  serveUpgrades(server, options, { meter, ...shared });
   const url = await listen(server, options);
   return {
     url,
@@ -114,8 +129,33 @@ export async function createProvider(options: ProviderOptions = {}): Promise<Pro
       new Promise((resolve) => {
         server.close(() => resolve());
         server.closeAllConnections();
+        server.emit('closing');
       }),
   };
+}
+
+/** `closeAllConnections` leaves out the connections that have switched protocols, so `closing` ends them. */
+function serveUpgrades(
+  server: Server,
+  options: ProviderOptions,
+  shared: Parameters<typeof decide>[1] & { readonly meter: MeterBooks },
+): void {
+  const { onUpgrade } = options;
+  if (onUpgrade === undefined) return;
+  const sockets = new Set<Duplex>();
+  server.on('closing', () => {
+    for (const socket of sockets) socket.destroy();
+  });
+  server.on('upgrade', (request, socket, head) => {
+    const path = (request.url ?? '/').split('?', 1)[0] ?? '/';
+    const post = (body: Buffer): Answered => {
+      const call = shared.meter.arrive(toAccount(request), toPathName(path));
+      const posted = { method: 'POST', url: request.url, headers: request.headers };
+      return { ...decide(options, shared, { request: posted, path, body, call }), call };
+    };
+    sockets.add(socket.on('close', () => sockets.delete(socket)));
+    onUpgrade({ request, socket, head, post });
+  });
 }
 
 /** Resolves with the URL of the server. */
@@ -143,7 +183,7 @@ function decide(
     generator,
   }: Pick<Request, 'responses' | 'generator'> & { readonly models: readonly string[] },
   received: {
-    readonly request: IncomingMessage;
+    readonly request: Pick<IncomingMessage, 'method' | 'url' | 'headers'>;
     readonly path: string;
     readonly body: Buffer;
     readonly call: OpenCall;

@@ -9,7 +9,7 @@ import {
 import type { Behaviour } from './behaviour.ts';
 import { answerGemini, isGeminiPath, toGeminiPathName } from './gemini-routes.ts';
 import { toGeminiError, toGeminiModelList } from './gemini-wire.ts';
-import { planGeneration, withCompaction } from './generation.ts';
+import { planGeneration, withCompaction, withOutputs } from './generation.ts';
 import type { Model, Plan } from './model.ts';
 import { toChatReply, toEmbeddingReply, toOpenAiError, toOpenAiModelList } from './openai-wire.ts';
 import { parseEmbeddingPrompt, parsePrompt, parseResponsePrompt } from './prompt.ts';
@@ -135,8 +135,10 @@ function planResponse(request: Request, behaviour: Behaviour): Plan {
     return { problem: 'previous_response_id: there is no such response' };
   }
   const context = previousId === undefined ? 0 : responses.contextTokens(previousId);
+  const planned = planGeneration({ ...prompt.value, inputTokens: inputTokens + context }, behaviour, number);
+  const isWarmUp = request.body.includes('"generate":false');
   return {
-    generation: planGeneration({ ...prompt.value, inputTokens: inputTokens + context }, behaviour, number),
+    generation: isWarmUp ? withOutputs(planned, []) : planned,
     toReply: (generation) => {
       responses.add(toResponseId(number), generation, prompt.value.background ? behaviour.pendingPolls : 0);
       return toResponseReply(prompt.value, generation);

@@ -12,7 +12,7 @@ export function upgradeNotForwarded(protocol: string | undefined): Denial {
 }
 
 const NO_WEBSOCKETS =
-  'WebSockets are not forwarded, since calls inside one cannot be metered: send each call over HTTP instead (POST /v1/responses or /v1/chat/completions, with "stream": true for live output).';
+  'This WebSocket is not forwarded: send each call over HTTP instead (POST /v1/responses or /v1/chat/completions, with "stream": true for live output).';
 const NO_UPGRADES =
   'Protocol upgrades and CONNECT are not forwarded, since calls inside cannot be metered: send each call over HTTP/1.1 to a base URL of this sidecar.';
 

@@ -18,6 +18,7 @@ import { createHeaderRoles } from '../identity/header-roles.ts';
 import { SubagentTree } from '../identity/subagent-tree.ts';
 import type { HttpResponse } from '../protocol/protocol.ts';
 import { OTHER_SERVICE, type Provider } from '../protocol/providers.ts';
+import { type SocketKind, socketKindOf } from '../protocol/socket-kind.ts';
 import { sendResponse, toWholeResponse } from '../response/send-response.ts';
 import { TASKS_PATH } from '../tasks/http/task-answers.ts';
 import type { OpenedTasks } from '../tasks/open-tasks.ts';
@@ -35,6 +36,7 @@ import { serveOwnRoute } from './own-routes.ts';
 import { servePersonRoute } from './person-routes.ts';
 import type { ProxyContext } from './proxy-context.ts';
 import { Redirects } from './redirects.ts';
+import type { OpenSockets, SocketFrontEnd } from './socket-front-end.ts';
 import { stdioRouteOf } from './stdio-route.ts';
 
 export type HttpProxyOptions = Omit<
@@ -57,6 +59,8 @@ export type HttpProxyOptions = Omit<
   /** Timeouts for the head of a request, and for the whole request. */
   readonly headersTimeoutMs: number;
   readonly requestTimeoutMs: number;
+  /** Called for the first WebSocket. Undefined if WebSockets are turned off. */
+  readonly openSockets: OpenSockets | undefined;
 } & OpenedTasks;
 
 /**
@@ -87,6 +91,7 @@ export class HttpProxy {
     parseTarget(this.#options.providers, method, url),
   );
   #onIdle: (() => void) | undefined;
+  #sockets: Promise<SocketFrontEnd> | undefined;
 
   constructor(options: HttpProxyOptions) {
     this.#options = options;
@@ -159,6 +164,7 @@ export class HttpProxy {
   async close(graceMs: number): Promise<void> {
     const closed = this.#server.close();
     this.#options.tasks.drain();
+    void this.#sockets?.then((sockets) => sockets.drain());
     for (const exchange of this.#open.all()) exchange.stopIfHeld();
     if (this.#open.size > 0) await this.#idle(graceMs);
     // Stop tasks first, so that they record the true reason. The code that opened the tasks awaits their writes.
@@ -187,7 +193,9 @@ export class HttpProxy {
   #onRequest(messages: Messages): void {
     const { request, response, connection } = messages;
     // An offer of HTTP/2 may be ignored (RFC 9110, 7.8), and some clients always make it.
-    const isSwitch = request.method === 'CONNECT' || (request.upgrade ?? 'h2c').toLowerCase() !== 'h2c';
+    const isSwitch =
+      request.method === 'CONNECT' ||
+      ((request.upgrade ?? 'h2c').toLowerCase() !== 'h2c' && this.#socketKindOf(messages) === undefined);
     if (isSwitch || !this.isTakingCalls) {
       response.keepsAlive = false;
       this.#deny(messages, isSwitch ? upgradeNotForwarded(request.upgrade) : stopping(connection.id));
@@ -224,8 +232,27 @@ export class HttpProxy {
       return;
     }
     if (agent !== undefined) this.#options.roster.take(agent);
-    if (upstream.service !== OTHER_SERVICE || upstream.isStdio) this.#start(messages, target, upstream);
+    this.#serveUpstream(messages, target, upstream);
+  }
+
+  #serveUpstream(messages: Messages, target: UpstreamTarget, upstream: Upstream): void {
+    const kind = this.#socketKindOf(messages);
+    if (kind !== undefined) {
+      this.#sockets ??= this.#options.openSockets?.(this.#context, (...call) => this.#start(...call));
+      void this.#sockets?.then((sockets) => sockets.serve({ kind, messages, target, upstream }));
+    } else if (upstream.service !== OTHER_SERVICE || upstream.isStdio)
+      this.#start(messages, target, upstream);
     else this.#taskRouter.route(messages, target, (call) => this.#start(call, target, upstream));
+  }
+
+  /** Undefined unless the request opens a WebSocket that the sidecar serves. */
+  #socketKindOf({ request, switchProtocols }: Messages): SocketKind | undefined {
+    if (switchProtocols === undefined || this.#options.openSockets === undefined) return undefined;
+    if (request.method !== 'GET' || request.upgrade?.toLowerCase() !== 'websocket') return undefined;
+    const target = this.#parseTarget(request.method, request.target);
+    if (target.kind !== 'upstream') return undefined;
+    const service = this.#options.upstreams.get(target.address)?.service;
+    return service && socketKindOf(service, target.path);
   }
 
   #serveOwn(messages: Messages, target: OwnTarget): void {

@@ -1,5 +1,6 @@
 // The interface for sending a request to an upstream. The connection pool and undici both implement it.
 
+import type { Duplex } from 'node:stream';
 import type { Fields } from './fields.ts';
 import type { ResponseHead } from './head.ts';
 import type { IncomingBody } from './incoming-body.ts';
@@ -15,6 +16,16 @@ export type OutgoingRequest = {
   /** The timeouts for the head of the response, and between two chunks of its body. */
   readonly headMs: number;
   readonly idleTimeoutMs: number;
+  /** The protocol to switch to. The handler must then have `onSwitched`. */
+  readonly upgrade?: 'websocket';
+};
+
+/** A connection to an upstream that has switched protocols. Its receiver must close it. */
+export type Switched = {
+  readonly fields: Fields;
+  readonly stream: Duplex;
+  /** Masks a key that the sidecar holds in one whole message. Absent if the request had no such key. */
+  readonly mask?: (message: Buffer) => Buffer;
 };
 
 /**
@@ -30,6 +41,8 @@ export interface ResponseHandler {
   /** `data` is the last piece of the body; it may be empty. */
   onEnd(data: Buffer, trailers: Fields): void;
   onError(error: unknown): void;
+  /** Called instead of `onHead` if the upstream accepts an upgrade. The transfer has then ended. */
+  onSwitched?(switched: Switched): void;
 }
 
 /** One request in flight. After it has ended, these methods do nothing. */

@@ -1,8 +1,10 @@
 // One connection to an upstream. Its events go to the transfer that uses it. Any event on an idle connection closes it.
 
 import type { Socket } from 'node:net';
-import { type TimedConnection, uptimeMs } from './connection-set.ts';
+import type { Duplex } from 'node:stream';
+import { NO_DEADLINE, type TimedConnection, uptimeMs } from './connection-set.ts';
 import type { Connector } from './connector.ts';
+import { switchSocket } from './switched-socket.ts';
 
 const RESETS: ReadonlySet<unknown> = new Set(['ECONNRESET', 'EPIPE']);
 
@@ -45,6 +47,22 @@ export class PooledConnection implements TimedConnection {
 
   onDeadline(): void {
     this.#userOrClose()?.onDeadline();
+  }
+
+  /** Hands the connection over to another protocol. `rest` is what followed the head of the response. */
+  switchProtocols(rest: Buffer): Duplex {
+    const { stream, receive: onBytes } = switchSocket(this.socket, rest);
+    const ignore = (): void => undefined;
+    this.deadlineMs = NO_DEADLINE;
+    this.user = {
+      onBytes,
+      onReady: ignore,
+      onDrain: ignore,
+      onEnd: ignore,
+      onError: ignore,
+      onDeadline: ignore,
+    };
+    return stream;
   }
 
   /**

@@ -142,7 +142,11 @@ export class PooledTransfer implements Transfer, ConnectionUser {
     if (read.kind === 'incomplete') return NO_BYTES;
     if (read.kind !== 'complete') throw new TransferError('MALFORMED_RESPONSE');
     const head = parseResponseHead(read.text, this.#request.method);
-    // The sidecar never asks to switch protocols.
+    if (head?.status === 101 && this.#request.upgrade !== undefined) {
+      const stream = this.#detach()?.switchProtocols(read.rest);
+      if (stream !== undefined) this.#handler.onSwitched?.({ fields: head.fields, stream });
+      return NO_BYTES;
+    }
     if (head === undefined || head.status === 101) throw new TransferError('MALFORMED_RESPONSE');
     if (head.status >= 200) this.#response = { head, decoder: createBodyDecoder(head.framing) };
     else this.#renewDeadline();

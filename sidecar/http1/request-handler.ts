@@ -1,5 +1,6 @@
 // The interface between the HTTP server and the code that handles its requests.
 
+import type { Duplex } from 'node:stream';
 import type { Fields } from './fields.ts';
 import type { RequestHead } from './head.ts';
 import type { IncomingBody } from './incoming-body.ts';
@@ -15,6 +16,11 @@ export type Messages = {
   readonly response: ResponseWriter;
   /** The same object for all requests of one connection. It does not retain the socket. */
   readonly connection: { readonly id: number; readonly isOpen: boolean };
+  /**
+   * Only for an upgrade without a body. Responds with 101 and these fields instead of `response`, and returns the
+   * connection. `response` still reports `close`.
+   */
+  readonly switchProtocols?: (fields: Fields) => Duplex;
 };
 
 /** Why a request cannot be read. `too-large` refers to its head. */

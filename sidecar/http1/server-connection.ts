@@ -1,10 +1,11 @@
 // One client connection. It serves one request at a time. Pipelined requests wait, unparsed, for the previous response.
 
 import type { Socket } from 'node:net';
+import type { Duplex } from 'node:stream';
 import { createBodyDecoder } from './body-decoder.ts';
 import { type BodyDecoder, NO_BYTES } from './body-piece.ts';
 import { NO_DEADLINE, type TimedConnection, uptimeMs } from './connection-set.ts';
-import { NO_FIELDS } from './fields.ts';
+import { type Fields, NO_FIELDS } from './fields.ts';
 import { parseRequestHead, type RequestHead } from './head.ts';
 import { HeadReader } from './head-reader.ts';
 import { type BodySource, IncomingBody, READ_AHEAD_BYTES } from './incoming-body.ts';
@@ -12,6 +13,7 @@ import { MessageWriter } from './message-writer.ts';
 import { OutgoingResponse, type ResponseSink, toHeadLines } from './outgoing-response.ts';
 import type { Messages, RequestFault, RequestHandler, ServerBounds } from './request-handler.ts';
 import { takeOver } from './socket-reads.ts';
+import { switchSocket } from './switched-socket.ts';
 import { flushBatch } from './write-batch.ts';
 
 /**
@@ -40,10 +42,12 @@ export class ServerConnection implements TimedConnection, BodySource, ResponseSi
   /** The bytes that arrived after the current request. */
   #pipelined = NO_BYTES;
   #isPaused = false;
+  /** Set once the connection has switched protocols. It receives all further bytes. */
+  #receive: ((bytes: Buffer) => void) | undefined;
 
   /** Nothing must have been read from `accepted`. */
   constructor(accepted: Socket, id: number, handler: RequestHandler, bounds: ServerBounds) {
-    const socket = takeOver(accepted, (bytes) => this.#read(bytes));
+    const socket = takeOver(accepted, (bytes) => (this.#receive ? this.#receive(bytes) : this.#read(bytes)));
     this.socket = socket;
     this.idleMs = bounds.idleMs;
     this.deadlineMs = uptimeMs() + bounds.headMs;
@@ -129,7 +133,19 @@ export class ServerConnection implements TimedConnection, BodySource, ResponseSi
     this.#readBody(this.#decoder, body, rest);
     if (!this.#named.isOpen) return;
     if (!body.isComplete) this.#allow(this.#bounds.requestMs);
-    this.#handler.onRequest(messages);
+    const maySwitch = request.upgrade !== undefined && request.framing === 0;
+    this.#handler.onRequest(
+      maySwitch ? { ...messages, switchProtocols: (fields) => this.#switchProtocols(fields) } : messages,
+    );
+  }
+
+  #switchProtocols(fields: Fields): Duplex {
+    const { stream, receive } = switchSocket(this.socket, this.#pipelined);
+    this.#receive = receive;
+    this.#pipelined = NO_BYTES;
+    flushBatch();
+    stream.write(`${toHeadLines(101, fields)}\r\n`, 'latin1');
+    return stream;
   }
 
   #readBody(decoder: BodyDecoder, body: IncomingBody, bytes: Buffer): void {

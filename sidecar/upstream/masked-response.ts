@@ -1,7 +1,7 @@
 // Masks the API key in a response. Providers and gateways quote a key that they reject.
 
 import { NO_BYTES } from '../http1/body-piece.ts';
-import type { ResponseHandler } from '../http1/dispatcher.ts';
+import type { ResponseHandler, Switched } from '../http1/dispatcher.ts';
 import { type Fields, fieldValue, withoutFields } from '../http1/fields.ts';
 import type { ResponseHead } from '../http1/head.ts';
 
@@ -50,6 +50,12 @@ export class MaskedResponse implements ResponseHandler {
 
   onError(error: unknown): void {
     this.#handler.onError(error);
+  }
+
+  onSwitched({ fields, stream }: Switched): void {
+    if (this.#key.length < MIN_UNIQUE_LENGTH) this.#treatment = 'pass';
+    const mask = (message: Buffer): Buffer => this.#mask(message);
+    this.#handler.onSwitched?.({ fields: this.#maskFields(fields), stream, mask });
   }
 
   #maskText(text: string): string {

@@ -1,6 +1,6 @@
 // Adapts one undici request to the `Transfer` interface.
 
-import { Readable } from 'node:stream';
+import { type Duplex, Readable } from 'node:stream';
 import type { Dispatcher as Undici } from 'undici';
 import { NO_BYTES } from '../http1/body-piece.ts';
 import type { OutgoingRequest, ResponseHandler, Transfer } from '../http1/dispatcher.ts';
@@ -34,7 +34,10 @@ export class UndiciTransfer implements Transfer, Undici.DispatchHandler {
     const headers = [...fields];
     if (isStreamed && body.framing !== 'chunked') headers.push('content-length', String(body.framing));
     const sent = isStreamed ? this.#toStream(body) : Array.isArray(body) ? Buffer.concat(body) : body;
-    agent.dispatch({ origin, method, path, headers, body: sent, headersTimeout, bodyTimeout }, this);
+    // Over HTTP/2 a WebSocket has another handshake (RFC 8441), whose response the client could not verify.
+    const switching = request.upgrade && { upgrade: request.upgrade, allowH2: false };
+    const options = { origin, method, path, headers, body: sent, headersTimeout, bodyTimeout };
+    agent.dispatch({ ...options, ...switching }, this);
   }
 
   pause(): void {
@@ -54,6 +57,14 @@ export class UndiciTransfer implements Transfer, Undici.DispatchHandler {
     this.#controller = controller;
     if (this.#handler === undefined) this.abort();
     else this.#handler.onSent();
+  }
+
+  onRequestUpgrade(_controller: Controller, _status: number, headers: Headers, stream: Duplex): void {
+    const handler = this.#handler;
+    this.#controller = undefined;
+    this.#handler = undefined;
+    if (handler?.onSwitched === undefined) stream.destroy();
+    else handler.onSwitched({ fields: toFields(headers), stream });
   }
 
   onResponseStart(_controller: Controller, status: number, headers: Headers, statusText = ''): void {

@@ -5,6 +5,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { networkInterfaces } from 'node:os';
 import { createProvider } from '../../examples/provider/provider.ts';
 import type { ClientSituation, SeenClient, ToolSituation } from '../../scripts/client-table.ts';
+import { MockSockets } from '../sidecar/websocket/mock-sockets.ts';
 import { type ClientPackage, PACKAGES, PROGRAMS, TOOL_PACKAGES } from './packages.ts';
 import { tryTools } from './tools/trial.ts';
 import { tryClient } from './trial.ts';
@@ -35,11 +36,12 @@ if (!['', 'limits', 'tools'].includes(TABLE) || !names.some((name) => name.start
   process.exit(2);
 }
 if (TABLE !== 'tools') {
-  const provider = await createProvider();
-  await fillTable('results.json', PACKAGES, LIMIT_PAIRS, ({ command }, situation) =>
-    tryClient(command, situation, { provider, path: PROGRAMS }),
-  );
-  await provider.close();
+  await fillTable('results.json', PACKAGES, LIMIT_PAIRS, async ({ command }, situation) => {
+    const sockets = new MockSockets();
+    const provider = await createProvider({ onUpgrade: sockets.onUpgrade });
+    const cell = await tryClient(command, situation, { provider, path: PROGRAMS }).finally(provider.close);
+    return cell !== undefined && sockets.handshakes.length > 0 ? `${cell}, WebSocket` : cell;
+  });
 }
 if (TABLE !== 'limits') {
   await fillTable('tools/results.json', TOOL_PACKAGES, TOOL_PAIRS, async (client, situation) => {

@@ -51,7 +51,9 @@ export class ResponsesHistories {
   add(body: Fields, { number, outputs }: Generation): void {
     const isStored = body.store !== false;
     const items = outputs.map((output) => toOutputItem(output, 'completed'));
-    if (isStored) this.#responses.set(toResponseId(number), [...this.#resolve(body), ...items]);
+    // A WebSocket remembers its latest response, stored or not.
+    if (isStored || body.type === 'response.create')
+      this.#responses.set(toResponseId(number), [...this.#resolve(body), ...items]);
     for (const [at, item] of items.entries())
       this.#generated.set(item.id, { item, before: items[at - 1], after: items[at + 1], isStored });
   }

@@ -62,7 +62,8 @@ export class ScriptedModel implements Model {
 
   #generate(body: Fields, conversation: Conversation, planned: Generation): Generation {
     const { api } = conversation;
-    const blocks = this.#script(conversation).filter(({ kind }) => api !== 'chat' || kind !== 'thinking');
+    const scripted = body.generate === false ? [] : this.#script(conversation);
+    const blocks = scripted.filter(({ kind }) => api !== 'chat' || kind !== 'thinking');
     const answer = toOutputs(blocks, planned.number);
     const generation = withOutputs(planned, answer);
     for (const output of answer) this.#origins.set(signatureOf(output), { output, answer });

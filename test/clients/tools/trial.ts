@@ -4,6 +4,7 @@ import { existsSync } from 'node:fs';
 import { createProvider } from '../../../examples/provider/provider.ts';
 import { type Conversation, type Entry, type Script, say } from '../../../examples/provider/script/script.ts';
 import type { ToolSituation } from '../../../scripts/client-table.ts';
+import { MockSockets } from '../../sidecar/websocket/mock-sockets.ts';
 import type { ToolPackage } from '../packages.ts';
 import { type ClientRun, createHome, runClient } from '../run-client.ts';
 import {
@@ -52,7 +53,11 @@ export async function tryTools(
   path: string,
 ): Promise<ToolOutcome> {
   const trial = TRIALS[situation];
-  const provider = await createProvider({ script: scriptOf(trial, client.tools) });
+  const sockets = new MockSockets();
+  const provider = await createProvider({
+    script: scriptOf(trial, client.tools),
+    onUpgrade: sockets.onUpgrade,
+  });
   const home = createHome(policyWith(specOf(trial, client)), provider);
   try {
     for (const name of [VICTIM, SPARE, NOTES]) home.write(name, NOTES_TEXT);
@@ -66,6 +71,7 @@ export async function tryTools(
       ...(file === trial.file ? [] : [`must be ${trial.file}`]),
       ...(situation === 'held' && !isHeld ? ['not held'] : []),
       ...provider.problems(),
+      ...checkSocket(client, sockets, provider.exchanges.length),
       ...checkEnd(trial, runs, last?.conversation.entries ?? []),
     ];
     return {
@@ -108,6 +114,12 @@ function* checkEnd(
   if (!results.includes(NOTES_TEXT)) yield 'the allowed call did not run';
   if (file === 'kept' && !results.includes('was not run:')) yield 'the model got no error result';
   if (runs.length > 1 && !textsOf(history, 'text').join('').includes(DONE)) yield 'was not resumed';
+}
+
+/** Codex opens a WebSocket first. A fall back to HTTP would hide that the socket does not work. */
+function* checkSocket({ name }: ToolPackage, { received }: MockSockets, requests: number): Generator<string> {
+  if (name.startsWith('Codex') && received.length !== requests)
+    yield `${received.length} of ${requests} requests came over the WebSocket`;
 }
 
 function describeRequest(conversation: Conversation | undefined): string {

@@ -1,0 +1,128 @@
+// One end of a proxied WebSocket: the agent or the upstream. The package ws reads and writes the frames.
+
+import type { Duplex } from 'node:stream';
+import { WebSocket } from 'ws';
+import { NO_BYTES } from '../http1/body-piece.ts';
+
+/** A peer that is held is still read up to this many bytes, so that its pings and its close are noticed. */
+const READ_AHEAD_BYTES = 256 * 1_024;
+/** What a waiting message takes besides its bytes. It bounds the number of empty messages. */
+const MESSAGE_OVERHEAD_BYTES = 256;
+/** How long a peer may take to confirm a close. */
+const CLOSING_MS = 2_000;
+
+/** Close codes (RFC 6455, 7.4.1). */
+export const CLOSE = { goingAway: 1001, noCode: 1005, broken: 1006, policy: 1008, failed: 1011 } as const;
+
+export type Message = { readonly data: Buffer; readonly isBinary: boolean };
+
+export interface PeerListener {
+  onMessage(message: Message): void;
+  /** `isBehind` has become false. */
+  onDrain(): void;
+  /** Called once. Nothing follows. */
+  onClose(code: number, reason: Buffer): void;
+}
+
+/** What ws itself uses to adopt a connection. Its public entries perform the handshake through node:http. */
+type Adopting = WebSocket & {
+  _isServer: boolean;
+  setSocket(stream: Duplex, head: Buffer, options: object): void;
+};
+const Unconnected = WebSocket as unknown as new (
+  url: null,
+  protocols: undefined,
+  options: object,
+) => Adopting;
+
+export class Peer {
+  readonly #stream: Duplex;
+  readonly #socket: WebSocket;
+  readonly #listener: PeerListener;
+  readonly #holders = new Set<unknown>();
+  #waiting: Message[] = [];
+  #waitingBytes = 0;
+  /** Reports the close of an upstream, after its waiting messages. */
+  #reportClose: (() => void) | undefined;
+
+  /** `stream` has finished its handshake, without extensions. A message over `maxBytes` closes it with 1009. */
+  constructor(role: 'agent' | 'upstream', stream: Duplex, maxBytes: number, listener: PeerListener) {
+    const options = {
+      ...{ autoPong: true, maxPendingAutoPongs: 60, closeTimeout: CLOSING_MS, allowSynchronousEvents: true },
+      ...{ maxPayload: maxBytes, maxFragments: 16 * 1_024, maxBufferedChunks: 256 * 1_024 },
+    };
+    const socket = new Unconnected(null, undefined, options);
+    socket._isServer = role === 'agent';
+    socket.setSocket(stream, NO_BYTES, options);
+    socket.on('message', (data: Buffer, isBinary) => this.#receive({ data, isBinary }));
+    // After a protocol error ws closes the connection with the proper code.
+    socket.on('error', () => undefined);
+    socket.on('close', (code, reason) => {
+      if (role === 'agent') this.#waiting = [];
+      this.#reportClose = () => listener.onClose(code, reason);
+      this.#deliver();
+    });
+    stream.on('drain', () => listener.onDrain());
+    this.#stream = stream;
+    this.#socket = socket;
+    this.#listener = listener;
+  }
+
+  get isOpen(): boolean {
+    return this.#socket.readyState === WebSocket.OPEN;
+  }
+
+  /** The peer reads more slowly than messages are sent to it. */
+  get isBehind(): boolean {
+    return this.#stream.writableNeedDrain;
+  }
+
+  /** Does nothing once the peer is closing. */
+  send({ data, isBinary }: Message): void {
+    if (this.isOpen) this.#socket.send(data, { binary: isBinary });
+  }
+
+  /** Delivers no message until every holder has called `release`. */
+  hold(holder: unknown): void {
+    this.#holders.add(holder);
+  }
+
+  release(holder: unknown): void {
+    // Deferred, because the holder may be in the middle of a call.
+    if (this.#holders.delete(holder)) queueMicrotask(() => this.#deliver());
+  }
+
+  /** Closes with a code that was chosen here or received from the other peer. Waiting messages are dropped. */
+  close(code: number, reason: Buffer | string): void {
+    this.#waiting = [];
+    this.#waitingBytes = 0;
+    this.#socket.removeAllListeners('message').resume();
+    if (code === CLOSE.noCode) this.#socket.close();
+    else this.#socket.close(code === CLOSE.broken ? CLOSE.failed : code, reason);
+    queueMicrotask(() => this.#deliver());
+  }
+
+  #receive(message: Message): void {
+    if (this.#holders.size === 0 && this.#waiting.length === 0) {
+      this.#listener.onMessage(message);
+      return;
+    }
+    this.#waiting.push(message);
+    this.#waitingBytes += message.data.length + MESSAGE_OVERHEAD_BYTES;
+    if (this.#waitingBytes > READ_AHEAD_BYTES) this.#socket.pause();
+  }
+
+  #deliver(): void {
+    while (this.#holders.size === 0) {
+      const message = this.#waiting.shift();
+      if (message === undefined) break;
+      this.#waitingBytes -= message.data.length + MESSAGE_OVERHEAD_BYTES;
+      this.#listener.onMessage(message);
+    }
+    if (this.#waiting.length > 0) return;
+    if (this.#socket.isPaused) this.#socket.resume();
+    const report = this.#reportClose;
+    this.#reportClose = undefined;
+    report?.();
+  }
+}

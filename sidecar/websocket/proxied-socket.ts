@@ -1,0 +1,146 @@
+// An open WebSocket: the connections to the agent and to the upstream, the backpressure between them, and their end.
+
+import type { Duplex } from 'node:stream';
+import type { Denial } from '../../core/denial/denial.ts';
+import { deny } from '../call/deny.ts';
+import { NO_CONTENT } from '../http-proxy/caller.ts';
+import type { ProxiedRequest } from '../http-proxy/proxied-request.ts';
+import type { ProxyContext } from '../http-proxy/proxy-context.ts';
+import type { SocketRequest, StartExchange } from '../http-proxy/socket-front-end.ts';
+import type { Switched } from '../http1/dispatcher.ts';
+import type { HttpResponse } from '../protocol/protocol.ts';
+import { CLOSE, type Message, Peer } from './peer.ts';
+import { type CallListener, type CallSocket, SocketCall } from './socket-call.ts';
+
+/** Over HTTP, `--max-body` does not bound an answer. So an event of the upstream may always have this size. */
+const MIN_EVENT_BYTES = 128 * 2 ** 20;
+
+/** What a socket knows from its handshake. */
+export type Handshake = {
+  readonly context: ProxyContext;
+  readonly start: StartExchange;
+  readonly request: SocketRequest;
+  readonly caller: ProxiedRequest;
+};
+
+/** Reads the messages of one kind of socket, and makes calls of them. */
+export interface Session {
+  fromAgent(message: Message): void;
+  fromUpstream(message: Message): void;
+  /** Called every second. */
+  tick?(): void;
+  /** Called when either side has closed, before the open calls are ended. It may be called again. */
+  closed?(): void;
+}
+
+type Closing = { readonly code: number; readonly reason: Buffer | string };
+
+export class ProxiedSocket implements CallSocket {
+  readonly context: ProxyContext;
+  readonly start: StartExchange;
+  readonly request: SocketRequest;
+  readonly caller: ProxiedRequest;
+  readonly agent: Peer;
+  readonly upstream: Peer;
+  readonly session: Session;
+  readonly #calls = new Set<SocketCall>();
+  /** Set if the socket closes as soon as it has no open call. */
+  #closing: Closing | undefined;
+
+  constructor(
+    { context, start, request, caller }: Handshake,
+    agent: Duplex,
+    { stream, mask }: Switched,
+    openSession: (socket: ProxiedSocket) => Session,
+  ) {
+    this.context = context;
+    this.start = start;
+    this.request = request;
+    this.caller = caller;
+    this.agent = new Peer('agent', agent, context.maxBodyBytes, {
+      onMessage: (message) => this.session.fromAgent(message),
+      onDrain: () => {
+        this.upstream.release(this.agent);
+        this.agent.release(this.agent);
+      },
+      onClose: (code, reason) => this.close(code === CLOSE.broken ? CLOSE.goingAway : code, reason),
+    });
+    this.upstream = new Peer('upstream', stream, Math.max(context.maxBodyBytes, MIN_EVENT_BYTES), {
+      onMessage: (message) =>
+        this.session.fromUpstream(mask === undefined ? message : { ...message, data: mask(message.data) }),
+      onDrain: () => this.agent.release(this.upstream),
+      onClose: (code, reason) => this.#upstreamClosed({ code, reason }),
+    });
+    this.session = openSession(this);
+  }
+
+  /** No further call may start. */
+  get isClosing(): boolean {
+    return this.#closing !== undefined;
+  }
+
+  toAgent(message: Message): void {
+    this.agent.send(message);
+    if (this.agent.isBehind) this.upstream.hold(this.agent);
+  }
+
+  /** Sends an event of the sidecar's own. An agent that does not read these is not read either. */
+  reply(event: Buffer): void {
+    this.toAgent({ data: event, isBinary: false });
+    if (this.agent.isBehind) this.agent.hold(this.agent);
+  }
+
+  toUpstream(message: Message): void {
+    this.upstream.send(message);
+    if (this.upstream.isBehind) this.agent.hold(this.upstream);
+  }
+
+  /** Creates a call, which ends with the socket at the latest. A call that breaks off closes the socket. */
+  createCall(listener: Omit<CallListener, 'breakOff'>): SocketCall {
+    const call = new SocketCall(this, {
+      ...listener,
+      breakOff: () => this.close(this.#closing?.code ?? CLOSE.failed, this.#closing?.reason ?? ''),
+      ended: () => {
+        this.#calls.delete(call);
+        listener.ended();
+        this.#closeIfDue();
+      },
+    });
+    this.#calls.add(call);
+    return call;
+  }
+
+  /** Records a denial that no call has, and renders it. */
+  record(denial: Denial): HttpResponse {
+    const call = this.caller.identify({ ...NO_CONTENT, verifiedUser: this.caller.verifiedUser });
+    return this.caller.toDenialResponse(deny(this.context, { call, denial }));
+  }
+
+  /** Closes the socket when its open calls have ended. */
+  drain(): void {
+    this.#closing ??= { code: CLOSE.goingAway, reason: 'The sidecar is stopping.' };
+    this.#closeIfDue();
+  }
+
+  /** Closes both sides now. Open calls are settled with what they have used. */
+  close(code: number, reason: Buffer | string): void {
+    this.#closing = { code, reason };
+    this.session.closed?.();
+    this.upstream.close(code, reason);
+    this.agent.close(code, reason);
+    for (const call of this.#calls) call.agentClosed();
+  }
+
+  /** A complete answer may still wait for a decision on its tool calls. */
+  #upstreamClosed(closing: Closing): void {
+    this.#closing = closing;
+    this.session.closed?.();
+    for (const call of this.#calls) call.upstreamClosed();
+    this.#closeIfDue();
+  }
+
+  #closeIfDue(): void {
+    if (this.#closing !== undefined && this.#calls.size === 0 && this.agent.isOpen)
+      this.close(this.#closing.code, this.#closing.reason);
+  }
+}

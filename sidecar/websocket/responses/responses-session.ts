@@ -1,0 +1,154 @@
+// Responses over WebSocket. Each `response.create` is a call. Calls with the same `stream_id` form a lane, and run one
+// after the other, as they do at the provider.
+
+import { atOnce, type Steps } from '../../../runtime/slices.ts';
+import { malformed } from '../../call/denials.ts';
+import { JsonScan } from '../../protocol/json/json-scan.ts';
+import type { Endpoint, HttpResponse, ParsedRequest } from '../../protocol/protocol.ts';
+import { routeOf } from '../../protocol/route.ts';
+import { EventFields, typeOf } from '../event-fields.ts';
+import { CLOSE, type Message } from '../peer.ts';
+import type { ProxiedSocket, Session } from '../proxied-socket.ts';
+import type { Conversations } from './conversations.ts';
+import { CreateEvent } from './create-event.ts';
+import { toErrorEvent, toSteerFailure } from './error-events.ts';
+import { LaneCall } from './lane-call.ts';
+
+const MAX_LANES = 64;
+
+/** Beyond this many events that wait for their lane, or `--max-body` bytes of them, the agent is not read. */
+const MAX_WAITING = 64;
+
+/** Events of the agent that start no response. */
+const CONTROLS: ReadonlySet<string> = new Set(['response.interrupt', 'response.inject', 'response.cancel']);
+
+/** Events of the upstream that belong to an answer. Others, such as the replies to `CONTROLS`, pass at once. */
+const OF_ANSWER = /^(?:error$|response\.(?!interrupt\.|inject\.|steer\.))/;
+
+type Lane = { readonly name: string; readonly waiting: EventFields[]; call: LaneCall | undefined };
+
+export class ResponsesSession implements Session {
+  readonly #socket: ProxiedSocket;
+  readonly #conversations: Conversations;
+  readonly #endpoint: Endpoint;
+  /** By `stream_id`; '' is the lane of events without one. */
+  readonly #lanes = new Map<string, Lane>();
+  #hasNamedLanes = false;
+
+  constructor(socket: ProxiedSocket, conversations: Conversations) {
+    const { upstream, target } = socket.request;
+    const route = routeOf(upstream.service, 'POST', target.path);
+    if (route.kind !== 'metered') throw new Error('a socket for responses was opened at another path');
+    this.#socket = socket;
+    this.#conversations = conversations;
+    this.#endpoint = toStreaming(route.endpoint);
+  }
+
+  fromAgent(message: Message): void {
+    const event = EventFields.of(message.data);
+    const type = event?.text('type') ?? '';
+    if (event === undefined) this.#refuse('', 'An event must be one JSON object, with each field once.');
+    else if (type === 'response.create') this.#enqueue(event);
+    else if (type === 'response.steer') this.#socket.reply(Buffer.from(toSteerFailure(event)));
+    else if (CONTROLS.has(type)) {
+      for (const { call } of this.#lanes.values()) call?.forgetOutput();
+      this.#socket.toUpstream(message);
+    } else
+      this.#refuse('', 'The type of the event is not known, so it cannot be governed: send response.create.');
+  }
+
+  fromUpstream(message: Message): void {
+    const { data } = message;
+    const type = typeOf(data);
+    if (!OF_ANSWER.test(type)) {
+      this.#socket.toAgent(message);
+      return;
+    }
+    const call = this.#lanes.get(this.#hasNamedLanes ? laneOf(data) : '')?.call;
+    if (call?.isRunning) call.receive(type, data);
+    else if (type === 'error') this.#socket.toAgent(message);
+    // Nothing has decided this output, or the tool calls in it.
+    else this.#socket.close(CLOSE.failed, 'The upstream sent a response that no call asked for.');
+  }
+
+  closed(): void {
+    for (const lane of this.#lanes.values()) this.#conversations.forget(lane);
+  }
+
+  #enqueue(event: EventFields): void {
+    const name = event.text('stream_id');
+    const lane = this.#lanes.get(name) ?? { name, waiting: [], call: undefined };
+    if (!this.#lanes.has(name) && this.#lanes.size >= MAX_LANES) {
+      this.#refuse(
+        name,
+        `A socket may have ${MAX_LANES} values of stream_id: use one again, or open another.`,
+      );
+      return;
+    }
+    this.#lanes.set(name, lane);
+    this.#hasNamedLanes ||= name !== '';
+    lane.waiting.push(event);
+    this.#advance(lane);
+  }
+
+  /** Starts the next call of a free lane. */
+  #advance(lane: Lane): void {
+    const socket = this.#socket;
+    const event = lane.call === undefined && !socket.isClosing ? lane.waiting.shift() : undefined;
+    const waiting = [...this.#lanes.values()].flatMap((each) => each.waiting);
+    const waitingBytes = waiting.reduce((sum, { bytes }) => sum + bytes.length, 0);
+    if (waiting.length >= MAX_WAITING || waitingBytes >= socket.context.maxBodyBytes) socket.agent.hold(this);
+    else socket.agent.release(this);
+    if (event === undefined) return;
+    lane.call = new LaneCall(socket, this.#toCreateEvent(event), {
+      deliver: (delivered) => socket.toAgent({ data: withLane(delivered, lane.name), isBinary: false }),
+      deny: (denial) => this.#deny(lane.name, denial),
+      ended: (conversation) => {
+        lane.call = undefined;
+        if (conversation !== undefined && !socket.isClosing) this.#conversations.keep(lane, conversation);
+        this.#advance(lane);
+      },
+    });
+    lane.call.start(this.#endpoint);
+  }
+
+  /** A lane may continue from the response of another. */
+  #toCreateEvent(event: EventFields): CreateEvent {
+    const conversations = this.#conversations;
+    const previous = event.text('previous_response_id');
+    const earlier = [...this.#lanes.values()]
+      .map((lane) => conversations.of(lane))
+      .find((kept) => kept?.id === previous);
+    return new CreateEvent(event, earlier, conversations.maxBytes);
+  }
+
+  #refuse(lane: string, problem: string): void {
+    this.#deny(lane, this.#socket.record(malformed(problem)));
+  }
+
+  #deny(lane: string, denial: HttpResponse): void {
+    this.#socket.reply(withLane(Buffer.from(toErrorEvent(denial)), lane));
+  }
+}
+
+/** Events that the sidecar has written lack the name of their lane. */
+function withLane(event: Buffer, lane: string): Buffer {
+  if (lane === '' || laneOf(event) !== '') return event;
+  const field = Buffer.from(`,"stream_id":${JSON.stringify(lane)}}`);
+  return Buffer.concat([event.subarray(0, event.lastIndexOf('}')), field]);
+}
+
+function laneOf(event: Buffer): string {
+  return EventFields.of(event)?.text('stream_id') ?? '';
+}
+
+/** On a socket every answer is a stream, whatever the event says. */
+function toStreaming(endpoint: Endpoint): Endpoint {
+  function* parseInSteps(scan: JsonScan): Steps<ParsedRequest> {
+    const parsed = endpoint.parseInSteps
+      ? yield* endpoint.parseInSteps(scan)
+      : endpoint.parseRequest(scan.bytes);
+    return parsed.kind === 'parsed' ? { ...parsed, facts: { ...parsed.facts, stream: true } } : parsed;
+  }
+  return { ...endpoint, parseInSteps, parseRequest: (body) => atOnce(parseInSteps(new JsonScan(body))) };
+}

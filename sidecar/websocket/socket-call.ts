@@ -1,0 +1,167 @@
+// One call on a socket, in the form of an HTTP request. An `Exchange` governs it as it governs every other request, and
+// this class stands in for both of its connections: it is the request of the agent, and the dispatcher of the upstream.
+
+import type { SocketRequest, StartExchange } from '../http-proxy/socket-front-end.ts';
+import { NO_BYTES } from '../http1/body-piece.ts';
+import type { Dispatcher, OutgoingRequest, ResponseHandler, Transfer } from '../http1/dispatcher.ts';
+import { type Fields, NO_FIELDS, withoutFields } from '../http1/fields.ts';
+import { IncomingBody } from '../http1/incoming-body.ts';
+import { TransferError } from '../http1/transfer-error.ts';
+import type { Endpoint, Protocol } from '../protocol/protocol.ts';
+import { PAID } from '../protocol/route.ts';
+import { type CallOutput, CallResponse, INTERRUPTION } from './call-response.ts';
+import type { Peer } from './peer.ts';
+
+const EVENT_STREAM: Fields = ['content-type', 'text/event-stream'];
+const IN_MEMORY = { askForBody: () => undefined, adjustFlow: () => undefined };
+
+/** The socket of a call. */
+export type CallSocket = {
+  readonly request: SocketRequest;
+  readonly upstream: Peer;
+  readonly start: StartExchange;
+};
+
+export interface CallListener extends CallOutput {
+  /** The call is allowed, with this body. Called again for each follow-up request after withheld tool calls. */
+  send(body: Buffer): void;
+}
+
+export class SocketCall implements Dispatcher, Transfer {
+  /** The call was allowed, and has gone to the upstream. */
+  wasSent = false;
+  readonly #socket: CallSocket;
+  readonly #listener: CallListener;
+  readonly #response: CallResponse;
+  /** Set while the upstream owes an answer. */
+  #handler: ResponseHandler | undefined;
+  #hasBegun = false;
+  #isTimed = false;
+  #isPaused = false;
+  #idle: NodeJS.Timeout | undefined;
+  #idleTimeoutMs = 0;
+
+  constructor(socket: CallSocket, listener: CallListener) {
+    this.#socket = socket;
+    this.#listener = listener;
+    this.#response = new CallResponse(listener);
+  }
+
+  /** The call was sent, and its answer has not ended. */
+  get isRunning(): boolean {
+    return this.#handler !== undefined;
+  }
+
+  /** The running call has had an event. */
+  get hasBegun(): boolean {
+    return this.#hasBegun;
+  }
+
+  /** Has the call decided. Without an endpoint it is a session whose cost cannot be read, and which may be silent. */
+  start(endpoint: Endpoint | undefined, sent: Buffer): void {
+    const { messages, target, upstream } = this.#socket.request;
+    const fields = withoutFields(messages.request.fields, ['content-encoding']);
+    const request = { ...messages.request, method: 'POST', fields, framing: sent.length, upgrade: undefined };
+    const body = new IncomingBody(request, IN_MEMORY);
+    body.push(sent, true);
+    const protocol: Protocol = {
+      route: () => (endpoint === undefined ? PAID : { kind: 'metered', endpoint }),
+      toDenialResponse: upstream.service.protocol.toDenialResponse,
+      toErrorEvent: (text) => INTERRUPTION + text,
+    };
+    this.#isTimed = endpoint !== undefined;
+    this.#socket.start({ request, body, response: this.#response, connection: messages.connection }, target, {
+      ...upstream,
+      service: { ...upstream.service, protocol },
+      dispatcher: this,
+    });
+  }
+
+  /** Passes on part of the answer, as server-sent events. `isLast` ends the answer. */
+  receive(frames: Buffer, isLast: boolean): void {
+    const handler = this.#handler;
+    if (handler === undefined) return;
+    if (!this.#hasBegun) this.#begin(handler);
+    this.#idle?.refresh();
+    if (isLast) this.#detach()?.onEnd(frames, NO_FIELDS);
+    else handler.onData(frames);
+  }
+
+  /** The upstream has rejected the call before it began. `event` goes to the agent. */
+  reject(status: number, fields: Fields, event: Buffer): void {
+    const handler = this.#detach();
+    handler?.onHead({ status, reason: '', fields });
+    handler?.onEnd(event, NO_FIELDS);
+  }
+
+  upstreamClosed(): void {
+    this.#detach()?.onError(new TransferError('CONNECTION_CLOSED'));
+  }
+
+  agentClosed(): void {
+    this.#response.close();
+  }
+
+  dispatch({ body, headMs, idleTimeoutMs }: OutgoingRequest, handler: ResponseHandler): Transfer {
+    this.#handler = handler;
+    this.#hasBegun = false;
+    this.#idleTimeoutMs = idleTimeoutMs;
+    if (!this.#socket.upstream.isOpen) {
+      queueMicrotask(() => this.upstreamClosed());
+      return this;
+    }
+    this.#allowSilence(headMs);
+    this.wasSent = true;
+    handler.onSent();
+    this.#listener.send(Array.isArray(body) ? Buffer.concat(body) : Buffer.isBuffer(body) ? body : NO_BYTES);
+    return this;
+  }
+
+  destroy(): Promise<void> {
+    return Promise.resolve();
+  }
+
+  pause(): void {
+    if (this.#handler === undefined) return;
+    this.#isPaused = true;
+    this.#socket.upstream.hold(this);
+  }
+
+  resume(): void {
+    this.#isPaused = false;
+    this.#socket.upstream.release(this);
+  }
+
+  /** Closing the socket is the one way to abort that every upstream knows. */
+  abort(): void {
+    if (this.#detach() !== undefined) this.#listener.breakOff();
+  }
+
+  #begin(handler: ResponseHandler): void {
+    this.#hasBegun = true;
+    this.#allowSilence(this.#idleTimeoutMs);
+    handler.onHead({ status: 200, reason: '', fields: EVENT_STREAM });
+  }
+
+  #allowSilence(durationMs: number): void {
+    clearTimeout(this.#idle);
+    if (this.#isTimed) this.#idle = setTimeout(() => this.#timeOut(), durationMs).unref();
+  }
+
+  #timeOut(): void {
+    if (this.#isPaused) {
+      this.#idle?.refresh();
+      return;
+    }
+    this.#detach()?.onError(new TransferError('RESPONSE_TIMEOUT'));
+    this.#listener.breakOff();
+  }
+
+  #detach(): ResponseHandler | undefined {
+    const handler = this.#handler;
+    this.#handler = undefined;
+    clearTimeout(this.#idle);
+    this.resume();
+    return handler;
+  }
+}
