@@ -92,7 +92,7 @@ async function start(
     allowed: (call) => governed.runaways.allowed(call),
   });
   await watchPolicies(settings, parts, { ...governed, metrics, lifecycle, kept });
-  const { upstreams, close } = openUpstreams(settings, parts.providers, parts.upstreams, log);
+  const { upstreams, providers, close } = openUpstreams(settings, parts.providers, parts.upstreams, log);
   lifecycle.onStop('upstreams', close, CLOSE_GRACE_MS);
   const shared = await shareForCalls(settings, parts, { ...governed, clock, lifecycle, telemetry, records });
   const views = createOwnViews({
@@ -104,7 +104,7 @@ async function start(
   const proxy = new HttpProxy({
     ...shared,
     meter: createModelMeter(kept.estimator, priceOf, settings.strictCaps),
-    ...{ priceOf, userTokens, upstreams, providers: parts.providers, log, own: views },
+    ...{ priceOf, userTokens, upstreams, providers, log, own: views },
     maxBodyBytes: settings.maxBody,
     ...{ runaways: governed.runaways, clientSeen: past?.clientSeen },
     person: withHistory(governed.person, records.history),
@@ -123,7 +123,8 @@ async function start(
   await past?.start({ upstreams, control, ownPort: healthPort, hasCalled: () => activity().length > 0 });
   const port = await proxy.listen('127.0.0.1', settings.port);
   lifecycle.onStop('http proxy', () => proxy.close(settings.grace), settings.grace + CLOSE_GRACE_MS);
-  const grpc = await serveGrpc(settings, lifecycle, { ...shared, priceOf, standings: views.standings });
+  const { standings } = views;
+  const grpc = await serveGrpc(settings, lifecycle, { ...shared, priceOf, upstreams, standings });
   return {
     ...{ port, healthPort },
     grpcTarget: grpc?.target,
