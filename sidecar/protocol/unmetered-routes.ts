@@ -9,7 +9,7 @@ export type UnmeteredRoute = { readonly name: string; readonly path: RegExp; rea
 export const UNMETERED_ROUTES: readonly UnmeteredRoute[] = [
   {
     name: 'batch',
-    path: /\/(?:batches|batchPredictionJobs)$|:(?:batchGenerateContent|asyncBatchEmbedContent)$/,
+    path: /\/(?:batches|batch\/jobs|batchPredictionJobs)$|:(?:batchGenerateContent|asyncBatchEmbedContent)$/,
     why: `A batch reports its cost up to a day later, when no reservation is left to settle: send its requests one by one, or ${BY_REQUESTS}.`,
   },
   {
@@ -19,7 +19,7 @@ export const UNMETERED_ROUTES: readonly UnmeteredRoute[] = [
   },
   {
     name: 'grading',
-    path: /\/(?:evals\/[^/]+\/runs|graders\/run)$|:validateReinforcementTuningReward$/,
+    path: /\/(?:evals\/[^/]+\/runs|graders\/run|live-judging)$|:validateReinforcementTuningReward$/,
     why: `The provider chooses how often the models of an evaluation run: call those models yourself, or ${BY_REQUESTS}.`,
   },
   {
@@ -29,8 +29,8 @@ export const UNMETERED_ROUTES: readonly UnmeteredRoute[] = [
   },
   {
     name: 'indexing',
-    path: /:(?:importFile|uploadToFileSearchStore)$/,
-    why: `The file is embedded later, and no answer reports those tokens: ${BY_REQUESTS}; calls that search it are metered.`,
+    path: /:(?:importFile|uploadToFileSearchStore)$|\/libraries\/[^/]+\/documents$/,
+    why: `The file is embedded later, and no answer reports those tokens: ${BY_REQUESTS}.`,
   },
   {
     name: 'search',
@@ -44,17 +44,22 @@ export const UNMETERED_ROUTES: readonly UnmeteredRoute[] = [
   },
   {
     name: 'client secret',
-    path: /\/(?:client_secrets|realtime\/(?:transcription_)?sessions|auth_tokens|chatkit\/sessions)$/,
+    path: /\/(?:client_secrets|realtime\/(?:transcription_)?sessions|auth_tokens|(?:chatkit|client)\/sessions)$/,
     why: `It returns a key with which a client calls the provider directly, past Flyball: make those calls through Flyball, or ${BY_REQUESTS}.`,
   },
   {
     name: 'voice call',
-    path: /\/(?:realtime\/calls|live\/sessions)(?:\/[^/]+\/(?:accept|fork))?$/,
+    path: /\/realtime\/calls(?:\/[^/]+\/accept)?$/,
     why: `The audio of a WebRTC or SIP call, and its usage, do not pass Flyball: use the realtime WebSocket, or ${BY_REQUESTS}.`,
   },
   {
+    name: 'live session',
+    path: /\/(?:realtime\/translations|live\/sessions(?:\/[^/]+\/\w+)?)$|\bBidiGenerate\w+$/,
+    why: `Flyball does not read the usage of this kind of session: use OpenAI's realtime WebSocket, or ${BY_REQUESTS}.`,
+  },
+  {
     name: 'hosted agent',
-    path: /\/(?:threads\/(?:[^/]+\/)?runs|sessions|automations|deployments|dreams|triggers)(?:\/[^/]+){0,2}$/,
+    path: /\/(?:threads\/(?:[^/]+\/)?runs|sessions|automations|v1\/deployments|dreams|triggers|conversations|workflows|interns)(?:\/[^/]+){0,3}$/,
     why: `The provider runs the agent's model calls itself, so Flyball can neither see nor stop them: run the agent yourself, or ${BY_REQUESTS}.`,
   },
   {
@@ -63,9 +68,19 @@ export const UNMETERED_ROUTES: readonly UnmeteredRoute[] = [
     why: `The price depends on the model, size and length of a stored video, which the request does not show: create a new video, or ${BY_REQUESTS}.`,
   },
   {
-    name: 'no list price',
-    path: /\/(?:voices|decisions)$/,
-    why: `Flyball knows no price for this route: ${BY_REQUESTS}.`,
+    name: 'later result',
+    path: /\/(?:async-invoke|videos(?:\/generations)?)$/,
+    why: `The job is billed when it ends, and Flyball cannot read its price from this request: ${BY_REQUESTS}.`,
+  },
+  {
+    name: 'preset',
+    path: /\/presets\/[^/]+\/(?:chat\/completions|messages|responses)$/,
+    why: 'The path names a preset, whose model Flyball cannot see: call the route without the preset, and name the model.',
+  },
+  {
+    name: 'no price',
+    path: /\/(?:voices|decisions|ocr|moderations|classifications|rerank|score|images|invoke|apply)$/,
+    why: `Flyball has no price for what this route sells, and does not read its answers: ${BY_REQUESTS}.`,
   },
 ];
 

@@ -141,7 +141,7 @@ describe('limits and metrics have what the provider bills', () => {
     const { response } = await openai.videos.create({ prompt: 'otter' }).withResponse();
     const { decision, settle } = await readRecord(governed, response);
     expect(decision).toMatchObject({ model: 'sora-2' });
-    expect(settle).toMatchObject({ spendUsd: '0.40', estimated: false });
+    expect(settle).toMatchObject({ costMicros: 400_000, estimated: false });
   });
 
   it('which is nothing for a request that it rejects', async () => {

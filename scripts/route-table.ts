@@ -1,0 +1,83 @@
+// Renders the generated part of docs/routes.md: what the sidecar does with each paid route of each provider.
+
+import { PROVIDERS, type Provider } from '../sidecar/protocol/providers.ts';
+import { routeOf } from '../sidecar/protocol/route.ts';
+import { type SocketKind, socketKindOf } from '../sidecar/protocol/socket-kind.ts';
+import { UNMETERED_ROUTES, unmeteredRouteAt } from '../sidecar/protocol/unmetered-routes.ts';
+import { SDK_ROUTES } from './sdk-routes.ts';
+
+const BEGIN = '<!-- Generated from here on by `make generate`. -->';
+
+const SOCKETS: Readonly<Record<Exclude<SocketKind, 'unread'>, string>> = {
+  responses: 'tokens of each `response.create`',
+  realtime: 'tokens of text, audio and images of each response',
+};
+
+/** The page with its generated part renewed. Throws for a provider without routes, or a refusal without a reason. */
+export function renderRoutesPage(page: string): string {
+  const reasons = UNMETERED_ROUTES.map(({ name, why }) => `| ${name} | ${why} |`);
+  const parts = [
+    BEGIN,
+    '## Why a route is refused',
+    ['| kind | the denial says |', '|---|---|', ...reasons].join('\n'),
+    ...PROVIDERS.flatMap(renderProvider),
+  ];
+  return `${page.slice(0, page.indexOf(BEGIN))}${parts.join('\n\n')}\n`;
+}
+
+function renderProvider(provider: Provider): string[] {
+  const known = SDK_ROUTES[provider.name];
+  if (known === undefined) throw new Error(`add the routes of ${provider.name} to scripts/sdk-routes.ts`);
+  const rows = [
+    ...unique(known.routes()).map((route) => [route, treatmentOf(provider, route)]),
+    ...unique(known.sockets?.() ?? []).map((path) => [
+      `WebSocket ${path}`,
+      socketTreatmentOf(provider, path),
+    ]),
+  ].filter(([, treatment]) => treatment !== undefined);
+  const isRefused = ([, treatment]: (string | undefined)[]): number =>
+    Number(!treatment?.startsWith('metered'));
+  const lines = rows
+    .toSorted((a, b) => isRefused(a) - isRefused(b))
+    .map(([route, what]) => `| \`${route}\` | ${what} |`);
+  return [
+    `## ${provider.name}`,
+    `From ${known.source}.`,
+    ['| route | under a limit on tokens or dollars |', '|---|---|', ...lines].join('\n'),
+  ];
+}
+
+/** Undefined for a route that costs nothing. */
+function treatmentOf(provider: Provider, written: string): string | undefined {
+  const [method = '', path = ''] = written.split(' ');
+  const route = routeOf(provider, method, path);
+  switch (route.kind) {
+    case 'metered':
+      return 'metered: tokens';
+    case 'late':
+      return `metered: ${route.billing}`;
+    case 'invalid':
+      return `never forwarded. ${route.problem}`;
+    case 'unparsed':
+      return route.paid ? refusalAt(path) : undefined;
+    default:
+      return undefined;
+  }
+}
+
+function socketTreatmentOf(provider: Provider, path: string): string {
+  const kind = socketKindOf(provider, path);
+  if (kind === undefined) return 'never forwarded';
+  return kind === 'unread' ? refusalAt(path) : `metered: ${SOCKETS[kind]}`;
+}
+
+function refusalAt(path: string): string {
+  const known = unmeteredRouteAt(path);
+  if (known === undefined)
+    throw new Error(`meter ${path}, or add it to a free-posts.ts or to unmetered-routes.ts`);
+  return `refused: [${known.name}](#why-a-route-is-refused)`;
+}
+
+function unique(routes: readonly string[]): string[] {
+  return [...new Set(routes)].sort();
+}
