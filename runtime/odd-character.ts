@@ -47,14 +47,18 @@ export function* findOddCharacters(text: string): Generator<OddCharacter> {
     yield { at: index, description: describe(character) };
 }
 
-/**
- * The end of a message about a text that was not understood: `; line 3 has ...` for its first odd character, or '' if
- * there is none.
- */
-export function oddCharacterHint(text: string): string {
+/** `line 3 has ...` for the first odd character; undefined if there is none. `name` says of which text. */
+export function describeFirstOdd(text: string, name?: string): string | undefined {
   const [first] = findOddCharacters(text);
-  if (first === undefined) return '';
-  return `; line ${text.slice(0, first.at).split(/\r\n?|\n/).length} has ${first.description}`;
+  if (first === undefined) return undefined;
+  const line = text.slice(0, first.at).split(/\r\n?|\n/).length;
+  return `line ${line}${name === undefined ? '' : ` of ${name}`} has ${first.description}`;
+}
+
+/** The same as the end of a message about a text that was not understood: `; line 3 has ...`, or ''. */
+export function oddCharacterHint(text: string, name?: string): string {
+  const odd = describeFirstOdd(text, name);
+  return odd === undefined ? '' : `; ${odd}`;
 }
 
 function describe(character: string): string {

@@ -4,7 +4,7 @@
 import { readFileSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 
-export type TextEncoding = 'utf-8' | 'utf-16le' | 'utf-16be';
+type TextEncoding = 'utf-8' | 'utf-16le' | 'utf-16be';
 
 /** The encoding by the first two bytes: a byte order mark, or the zero byte of an ASCII character in UTF-16. */
 export function encodingOf([first, second]: Uint8Array): TextEncoding {
@@ -24,9 +24,21 @@ export function decodeText(bytes: Buffer): string {
     : new TextDecoder(encoding, { ignoreBOM: true }).decode(bytes);
 }
 
-/** Ends every line with LF, and removes the byte order marks that begin a line, as `cat` leaves them. */
+/** The reverse of `decodeText`, for a file that is written back. */
+export function encodeText(text: string, encoding: TextEncoding): Buffer {
+  if (encoding === 'utf-8') return Buffer.from(text);
+  const bytes = Buffer.from(text, 'utf16le');
+  return encoding === 'utf-16le' ? bytes : bytes.swap16();
+}
+
+/** Replaces a line end CR with LF, and removes the byte order marks that begin a line, as `cat` leaves them. */
+export function toPlainLines(text: string): string {
+  return text.replace(/\r(?!\n)/g, '\n').replace(/(?<![^\n])\uFEFF+/g, '');
+}
+
+/** Like `toPlainLines`, and CRLF becomes LF too. */
 export function toPlainText(text: string): string {
-  return text.replace(/\r\n?/g, '\n').replace(/(?<![^\n])\uFEFF+/g, '');
+  return toPlainLines(text).replaceAll('\r\n', '\n');
 }
 
 /** The plain text of a file. Rejects with the system's error. */

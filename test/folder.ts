@@ -8,15 +8,15 @@ export type Folder = {
   readonly path: string;
   /** The path of a file in it, whether it exists or not. */
   pathOf(name: string): string;
-  write(name: string, text: string): void;
+  write(name: string, text: string | Buffer): void;
   remove(): void;
 };
 
 /** A new folder with these files, by their names. */
-export function createFolder(files: Readonly<Record<string, string>> = {}): Folder {
+export function createFolder(files: Readonly<Record<string, string | Buffer>> = {}): Folder {
   const path = mkdtempSync(join(tmpdir(), 'flyball-test-'));
   const pathOf = (name: string): string => join(path, name);
-  const write = (name: string, text: string): void => writeFileSync(pathOf(name), text);
+  const write = (name: string, text: string | Buffer): void => writeFileSync(pathOf(name), text);
   for (const [name, text] of Object.entries(files)) write(name, text);
   return { path, pathOf, write, remove: () => rmSync(path, { recursive: true, force: true }) };
 }

@@ -10,7 +10,8 @@ import { policyLabel } from '../../core/denial/denial.ts';
 import { WEIGHTS } from '../../core/policy/priority.ts';
 import { toAmountOf } from '../../core/policy/value/amount.ts';
 import { Problem, toProblem } from '../../runtime/problem.ts';
-import { string, url } from '../../runtime/setting-parsers.ts';
+import { paths, url } from '../../runtime/setting-parsers.ts';
+import { isDecisionId } from '../../sidecar/call/decision-id.ts';
 import type { LogEntry } from '../../sidecar/records/decision-log.ts';
 import { readLogFile } from '../../sidecar/records/log-file.ts';
 import type { DecisionLine, LimitLine, SettleLine } from '../../sidecar/records/log-line.ts';
@@ -23,7 +24,11 @@ import { toDuration } from '../terminal/duration.ts';
 import { describeModelChange } from '../terminal/model-change-words.ts';
 
 const TABLE = {
-  from: { flag: '--from', parser: string('FILE'), doc: 'A decision log, written by --decision-log.' },
+  from: {
+    flag: '--from',
+    parser: { ...paths(), form: 'FILE' },
+    doc: 'A decision log, written by --decision-log. More may follow: its rotated parts, compressed or not.',
+  },
   url: {
     flag: '--url',
     env: 'FLYBALL_URL',
@@ -37,7 +42,7 @@ const TABLE = {
 export const explain: Command<typeof TABLE> = {
   name: 'explain',
   summary: 'why a call was allowed, held or denied',
-  usage: ['explain ID [--from FILE | --url URL]'],
+  usage: ['explain ID [--from FILE... | --url URL]'],
   description:
     'Every response has the header flyball-decision with the id of its decision. This command shows which policy,\n' +
     'limit and revision decided it, for which key, with which numbers, and what the call used in the end.',
@@ -47,14 +52,16 @@ export const explain: Command<typeof TABLE> = {
   ],
   table: TABLE,
   run: async ({ settings, given, words, terminal }) => {
-    const [id] = words;
-    if (id === undefined || words.length > 1) {
+    const id = words.find(isDecisionId) ?? words[0];
+    const parts = words.filter((word) => word !== id);
+    const from = settings.from?.concat(parts);
+    if (id === undefined || (from === undefined && parts.length > 0)) {
       terminal.err('flyball explain: missing argument ID: give the value of the header flyball-decision\n');
       return EXIT.usage;
     }
     try {
       const find = (): Promise<LogEntry | undefined> => {
-        if (settings.from !== undefined) return readLogFile(settings.from, id);
+        if (from !== undefined) return readLogFile(from, id);
         return given.has('url')
           ? fetchDecision(settings.url, id)
           : findAnywhere(settings.url, id, terminal.env);
@@ -65,7 +72,7 @@ export const explain: Command<typeof TABLE> = {
         return EXIT.ok;
       }
       terminal.err(
-        `flyball explain: no decision ${id} ${settings.from === undefined ? 'is remembered; older ones are in the decision log (--from FILE)' : `in ${settings.from}`}\n`,
+        `flyball explain: no decision ${id} ${from === undefined ? 'is remembered; older ones are in the decision log (--from FILE)' : `in ${from.join(', ')}`}\n`,
       );
       return EXIT.problems;
     } catch (error) {

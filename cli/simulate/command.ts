@@ -146,7 +146,7 @@ async function ofLogs(paths: readonly string[], options: Parameters<typeof repla
   if (replay !== undefined)
     return { report: toReplayReport(replay, options), json: toReplayJson(replay, options) };
   return {
-    problem: `there is no allowed call in ${paths.join(', ')}; give a file that --decision-log wrote while an agent worked, not compressed`,
+    problem: `there is no allowed call in ${paths.join(', ')}; give a file that --decision-log wrote while an agent worked`,
   };
 }
 

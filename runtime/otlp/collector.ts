@@ -1,7 +1,6 @@
 // The connection to an OpenTelemetry collector: endpoint, resource attributes and timeouts.
 
 import { randomUUID } from 'node:crypto';
-import { readFileSync } from 'node:fs';
 import type { Attributes } from '@opentelemetry/api';
 import { type ExportResult, ExportResultCode, getNumberFromEnv, getStringFromEnv } from '@opentelemetry/core';
 import {
@@ -12,6 +11,7 @@ import {
 } from '@opentelemetry/resources';
 import type { Log } from '../log.ts';
 import { Problem } from '../problem.ts';
+import { readTextFileSync } from '../text-file.ts';
 
 /** Short, because an exporter's retry timers keep the process alive for this long. */
 const USUAL_TIMEOUT_MS = 2_000;
@@ -124,7 +124,7 @@ function readPem(signal: Signal, kind: string): Buffer | undefined {
   ]) {
     const file = getStringFromEnv(variable);
     try {
-      if (file !== undefined) return readFileSync(file);
+      if (file !== undefined) return Buffer.from(readTextFileSync(file));
     } catch (error) {
       throw new Problem('INVALID', `${variable}: the file ${file} cannot be read`, error);
     }

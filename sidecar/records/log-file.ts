@@ -1,29 +1,34 @@
 // Reads decision log files: one decision for `flyball explain ID --from FILE`, or all lines. A file may be huge, still
 // growing, and mixed with other output, which is skipped. Memory use stays at one block and one line.
 
-import { createReadStream } from 'node:fs';
+import { parseJsonText } from '../../core/common/json-text.ts';
+import { mapOf } from '../../core/common/plain-value.ts';
 import { Problem } from '../../runtime/problem.ts';
 import { isDecisionId } from '../call/decision-id.ts';
 import type { LogEntry } from './decision-log.ts';
-import { type DecisionLine, type LogLine, parseLogLine, type SettleLine } from './log-line.ts';
+import { readLogBlocks } from './log-blocks.ts';
+import { type DecisionLine, type LogLine, parseLogLine, type SettleLine, toLogLine } from './log-line.ts';
 
-const BLOCK_BYTES = 256 * 1_024;
 /** No decision log line is longer than this. Longer lines are skipped. */
 const MAX_LINE_BYTES = 64 * 1_024;
 const LINE_BREAK = 0x0a;
 
 /**
- * Finds the decision with that id and its settlement, if any. Undefined if the file has no such decision. Reads up to
- * the settlement, or to the end. Throws a Problem: INVALID for a malformed id, NOT_FOUND for an unreadable file.
+ * Finds the decision with that id and its settlement, if any. Undefined if the log has no such decision. `parts`: one
+ * file, or rotated parts in any order. Reads up to the settlement, or to the end. Throws a Problem: INVALID for a
+ * malformed id, and those of `readLogBlocks`.
  */
-export async function readLogFile(path: string, id: string): Promise<LogEntry | undefined> {
+export async function readLogFile(
+  parts: string | readonly string[],
+  id: string,
+): Promise<LogEntry | undefined> {
   if (!isDecisionId(id)) {
     throw new Problem('INVALID', 'not a decision id: copy the 26 characters of the header flyball-decision');
   }
   let decision: DecisionLine | undefined;
   let settle: SettleLine | undefined;
-  for await (const line of linesWith(path, id)) {
-    const parsed = parseLogLine(line);
+  for await (const line of linesOfAll([parts].flat(), id)) {
+    const parsed = parseRecord(line);
     if (parsed?.id !== id) continue;
     if (parsed.event === 'decision') decision ??= parsed;
     else settle ??= parsed;
@@ -32,19 +37,32 @@ export async function readLogFile(path: string, id: string): Promise<LogEntry | 
   return decision === undefined ? undefined : { decision, settle };
 }
 
+async function* linesOfAll(paths: readonly string[], text: string): AsyncGenerator<string> {
+  for (const path of paths) yield* linesWith(path, text);
+}
+
 /** How a decision log line begins. */
-const LINE_START = /"event":"(?:decision|settle)"/;
+const LINE_START = /"event\\?"\s*:\s*\\?"(?:decision|settle)\\?"/;
 
 /**
  * Yields every decision log line of a file, in order. `broken` is called for each line that begins like one but cannot
- * be parsed. Throws a Problem (NOT_FOUND) for an unreadable file.
+ * be parsed. Throws the Problems of `readLogBlocks`.
  */
 export async function* readLogLines(path: string, broken?: () => void): AsyncGenerator<LogLine> {
-  for await (const line of linesWith(path, '"event":"')) {
-    const parsed = parseLogLine(line);
+  for await (const line of linesWith(path, '"event')) {
+    const parsed = parseRecord(line);
     if (parsed !== undefined) yield parsed;
     else if (LINE_START.test(line)) broken?.();
   }
+}
+
+/** A line as Flyball wrote it, or a field of the record that Docker or a log collector has put around it. */
+function parseRecord(line: string): LogLine | undefined {
+  const parsed = parseLogLine(line);
+  if (parsed !== undefined) return parsed;
+  return Object.values(mapOf(parseJsonText(line.slice(Math.max(0, line.indexOf('{'))))))
+    .map((field) => (typeof field === 'string' ? parseLogLine(field) : toLogLine(field)))
+    .find((inner) => inner !== undefined);
 }
 
 /** Yields the lines that contain `text`, without their line breaks. */
@@ -52,7 +70,7 @@ async function* linesWith(path: string, text: string): AsyncGenerator<string> {
   const needle = Buffer.from(text);
   /** The unfinished line at the end of the previous block. Undefined while an overlong line is skipped. */
   let rest: Buffer | undefined = Buffer.alloc(0);
-  for await (const block of readBlocks(path)) {
+  for await (const block of readLogBlocks(path)) {
     const data: Buffer = rest === undefined ? afterLineBreak(block) : Buffer.concat([rest, block]);
     const lastBreak = data.lastIndexOf(LINE_BREAK);
     yield* matches(data.subarray(0, lastBreak + 1), needle);
@@ -76,18 +94,5 @@ function* matches(lines: Buffer, needle: Buffer): Generator<string> {
     const end = lineBreak === -1 ? lines.length : lineBreak;
     if (end - start <= MAX_LINE_BYTES) yield lines.toString('utf8', start, end);
     from = end;
-  }
-}
-
-async function* readBlocks(path: string): AsyncGenerator<Buffer> {
-  try {
-    // A stream without an encoding yields Buffers, which its type does not say.
-    yield* createReadStream(path, { highWaterMark: BLOCK_BYTES }) as AsyncIterable<Buffer>;
-  } catch (error) {
-    throw new Problem(
-      'NOT_FOUND',
-      `cannot read the decision log ${path}: check the path and its permissions`,
-      error,
-    );
   }
 }

@@ -222,7 +222,11 @@ const SETTLE_FIELDS: Readonly<Record<keyof SettleLine, FieldType>> = {
  * Returns undefined for anything but a complete decision log line. Never throws.
  */
 export function parseLogLine(line: string): LogLine | undefined {
-  const raw = parseJsonText(line.slice(Math.max(0, line.indexOf('{'))));
+  return toLogLine(parseJsonText(line.slice(Math.max(0, line.indexOf('{')))));
+}
+
+/** Like `parseLogLine`, for JSON that has been parsed. */
+export function toLogLine(raw: unknown): LogLine | undefined {
   if (!isMap(raw) || typeof raw.id !== 'string' || !isDecisionId(raw.id)) return undefined;
   if (raw.event === 'settle') {
     // `pick` checked each field's type. Values of enumerations are accepted as the writing process wrote them.

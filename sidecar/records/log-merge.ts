@@ -7,21 +7,20 @@ import type { LogLine } from './log-line.ts';
 type Head = { readonly lines: AsyncGenerator<LogLine>; line: LogLine };
 
 /**
- * Yields the lines of all files in time order; each file must itself be in order. Throws a Problem (NOT_FOUND) for an
- * unreadable file. For `broken`, see `readLogLines`.
+ * Yields the lines of all files in time order; each file must itself be in order. A line that several files have,
+ * as overlapping copies do, is yielded once. For `broken` and for what it throws, see `readLogLines`.
  */
 export async function* mergeLogFiles(paths: readonly string[], broken?: () => void): AsyncGenerator<LogLine> {
   const heads: Head[] = [];
+  const isCopy = createCopyCheck(heads);
   try {
     for (const path of new Set(paths)) {
       const lines = readLogLines(path, broken);
       const first = await lines.next();
       if (first.done !== true) heads.push({ lines, line: first.value });
     }
-    for (;;) {
-      const head = earliestOf(heads);
-      if (head === undefined) return;
-      yield head.line;
+    for (let head = earliestOf(heads); head !== undefined; head = earliestOf(heads)) {
+      if (!isCopy(head)) yield head.line;
       const next = await head.lines.next();
       if (next.done === true) heads.splice(heads.indexOf(head), 1);
       else head.line = next.value;
@@ -29,6 +28,24 @@ export async function* mergeLogFiles(paths: readonly string[], broken?: () => vo
   } finally {
     for (const { lines } of heads) await lines.return(undefined);
   }
+}
+
+/** Copies of a line have the same time, so they follow each other closely. */
+const RECENT_LINES = 4_096;
+
+/** Returns a function that says whether the next line of a file has recently come from another file. */
+function createCopyCheck(heads: readonly Head[]): (head: Head) => boolean {
+  let recent = new Map<string, Head>();
+  let older = recent;
+  return (head) => {
+    if (heads.length === 1 && recent.size === 0) return false;
+    const key = `${head.line.id} ${head.line.event} ${head.line.ts}`;
+    const first = recent.get(key) ?? older.get(key);
+    if (first !== undefined) return first !== head;
+    if (recent.size >= RECENT_LINES) [older, recent] = [recent, new Map()];
+    recent.set(key, head);
+    return false;
+  };
 }
 
 /** The file with the earliest next line. On a tie, the file that was named first. */
