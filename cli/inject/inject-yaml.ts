@@ -1,9 +1,11 @@
-// Injects sidecars into the workloads of a YAML text. Documents without an injection stay unchanged, byte for byte.
+// Injects sidecars into the workloads of a YAML text. Documents without an injection stay unchanged, except for byte
+// order marks and the line end CR.
 
-import { type Document, isSeq, parseAllDocuments, visit } from 'yaml';
+import { type Document, isAlias, isScalar, isSeq, visit } from 'yaml';
+import { parseJsonText } from '../../core/common/json-text.ts';
 import type { Injection } from '../../operator/inject/injection.ts';
 import { type JsonPatchOperation, stepsOf } from '../../operator/inject/json-patch.ts';
-import { KUBECTL_SCHEMA } from '../policy/kubectl-schema.ts';
+import { describeError, readDocuments, type YamlDocument } from '../policy/yaml-document.ts';
 import { type FoundPod, findPods } from './workloads.ts';
 
 /** What was decided about one pod. */
@@ -16,34 +18,51 @@ export type InjectedYaml =
 
 /** Puts sidecars into all pods of the text for which `inject` gives a patch. Comments stay. */
 export function injectYaml(text: string, inject: (found: FoundPod) => Injection): InjectedYaml {
-  const documents = parseAllDocuments(text, KUBECTL_SCHEMA);
-  if (!Array.isArray(documents)) return { kind: 'read', text, pods: [] };
-  const problems = documents.flatMap(({ errors }) => errors.map(({ message }) => message));
+  const documents = readDocuments(text);
+  if (documents.length === 0) return { kind: 'read', text, pods: [] };
+  const problems = documents.flatMap(problemsOf);
   if (problems.length > 0) return { kind: 'invalid', problems };
   const pods: InjectedPod[] = [];
-  let end = 0;
   const parts = documents.map((document) => {
-    const written = text.slice(end, document.range[2]);
-    end = document.range[2];
-    const decided = findPods(document.toJS()).map((found) => ({ found, injection: inject(found) }));
+    const decided = findPods(document.parsed.toJS()).map((found) => ({ found, injection: inject(found) }));
     pods.push(...decided);
-    return injectDocument(document, written, decided);
+    return injectDocument(document, decided);
   });
-  return { kind: 'read', text: parts.join('') + text.slice(end), pods };
+  return { kind: 'read', text: parts.join(''), pods };
 }
 
-function injectDocument(document: Document, written: string, pods: readonly InjectedPod[]): string {
+function problemsOf(document: YamlDocument): string[] {
+  const { parsed, positionAt } = document;
+  if (parsed.errors.length > 0) return parsed.errors.map((error) => describeError(document, error));
+  try {
+    parsed.toJS();
+    return [];
+  } catch (error) {
+    // The library finds wrong aliases and merges only now.
+    const { line } = positionAt(parsed.range[0]);
+    return [`the document at line ${line}: ${error instanceof Error ? error.message : error}`];
+  }
+}
+
+function injectDocument({ parsed, text, span }: YamlDocument, pods: readonly InjectedPod[]): string {
+  const written = text.slice(...span);
   const changes = pods.flatMap(({ found, injection }) =>
     injection.kind === 'injected' ? injection.patch.map((change) => ({ path: found.path, change })) : [],
   );
   if (changes.length === 0) return written;
-  const changed = hasAlias(document) ? withoutAliases(document) : document;
+  const changed = hasAlias(parsed) ? withoutAliases(parsed) : parsed;
   for (const { path, change } of changes) apply(changed, path, change);
   // White space before the document's marker is not part of the document, so it is copied.
   const before = /^\s*/.exec(written)?.[0] ?? '';
-  return (
-    before + changed.toString({ lineWidth: 0, flowCollectionPadding: false, indentSeq: !isFlush(written) })
-  );
+  // kubectl reads a file that begins with a brace as JSON, so JSON must stay JSON.
+  if (parseJsonText(written) !== undefined) return `${before}${JSON.stringify(changed.toJS(), toExact, 2)}\n`;
+  const options = { lineWidth: 0, flowCollectionPadding: false, indentSeq: !isFlush(written) };
+  return before + changed.toString(options) + text.slice(parsed.range[2], span[1]);
+}
+
+function toExact(_key: string, value: unknown): unknown {
+  // TypeScript does not declare `rawJSON` yet.
+  return typeof value === 'bigint' ? Reflect.get(JSON, 'rawJSON')(String(value)) : value;
 }
 
 function apply(
@@ -62,12 +81,13 @@ function isFlush(text: string): boolean {
   return /^( *)[^\s#-][^\n]*:[ \t]*\n\1- /m.test(text);
 }
 
+/** A merge key counts too: a path does not lead through it. */
 function hasAlias(document: Document): boolean {
   let found = false;
   visit(document, {
-    Alias: () => {
-      found = true;
-      return visit.BREAK;
+    Node: (_, node) => {
+      found = isAlias(node) || (isScalar(node) && typeof node.value === 'symbol');
+      return found ? visit.BREAK : undefined;
     },
   });
   return found;

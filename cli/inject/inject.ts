@@ -1,7 +1,7 @@
 // `flyball inject -f FILE`: adds the sidecar to workloads before they are applied, using the code of the webhook.
 
 import { readFile } from 'node:fs/promises';
-import { text } from 'node:stream/consumers';
+import { buffer } from 'node:stream/consumers';
 import { type InjectionPlace, injectSidecar } from '../../operator/inject/injection.ts';
 import {
   INJECTION_SETTINGS,
@@ -10,9 +10,11 @@ import {
 } from '../../operator/inject/injection-settings.ts';
 import { POD_KEYS } from '../../operator/inject/pod-keys.ts';
 import { name } from '../../runtime/name-parsers.ts';
+import { describeFirstOdd } from '../../runtime/odd-character.ts';
 import { toPrintable } from '../../runtime/printable.ts';
 import { Problem } from '../../runtime/problem.ts';
 import { string } from '../../runtime/setting-parsers.ts';
+import { decodeText, toPlainLines } from '../../runtime/text-file.ts';
 import { PROVIDERS } from '../../sidecar/protocol/providers.ts';
 import { SIDECAR_SETTINGS } from '../../sidecar/settings/settings.ts';
 import { type Command, EXIT, type Terminal } from '../command/command.ts';
@@ -100,13 +102,15 @@ export async function injectFile(
   terminal: Terminal,
   { settings, placeOf }: InjectionTarget,
 ): Promise<number> {
-  const injected = injectYaml(await read(file), ({ pod, namespace: named }) => {
+  const text = await read(file);
+  const injected = injectYaml(text, ({ pod, namespace: named }) => {
     const { namespaceLabels, ...place } = placeOf(named);
     const labels = { [POD_KEYS.injectLabel.key]: 'enabled', ...namespaceLabels };
     return injectSidecar(pod, { ...place, namespaceLabels: labels }, settings);
   });
   const messages = injected.kind === 'invalid' ? injected.problems : injected.pods.flatMap(describe);
-  for (const line of messages) terminal.err(`flyball inject: ${toPrintable(line, MAX_LINE)}\n`);
+  for (const line of [...describeOddCharacter(text), ...messages])
+    terminal.err(`flyball inject: ${toPrintable(line, MAX_LINE)}\n`);
   if (injected.kind === 'invalid' || injected.pods.some(isRejected)) return EXIT.problems;
   terminal.out(injected.text);
   return EXIT.ok;
@@ -114,10 +118,16 @@ export async function injectFile(
 
 async function read(file: string): Promise<string> {
   try {
-    return await (file === '-' ? text(process.stdin) : readFile(file, 'utf8'));
+    return decodeText(await (file === '-' ? buffer(process.stdin) : readFile(file)));
   } catch (error) {
     throw new Problem('INVALID', `the file ${file} cannot be read`, error);
   }
+}
+
+/** kubectl passes such characters on, and a ConfigMap may need them. */
+function describeOddCharacter(text: string): string[] {
+  const odd = describeFirstOdd(toPlainLines(text));
+  return odd === undefined ? [] : [`warning: ${odd}`];
 }
 
 function isRejected({ injection }: InjectedPod): boolean {

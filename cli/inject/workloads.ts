@@ -2,6 +2,7 @@
 
 import { isMap } from '../../core/common/plain-value.ts';
 import type { Pod } from '../../operator/inject/pod.ts';
+import { itemsOf } from '../policy/resource-list.ts';
 
 /** A pod or a pod template, with its path in the resource. */
 export type FoundPod = {
@@ -25,11 +26,12 @@ const POD_PATHS: Readonly<Record<string, readonly string[]>> = {
   'batch/v1 CronJob': ['spec', 'jobTemplate', 'spec', 'template'],
 };
 
-/** Every pod of a resource or of a List. Resources without a pod or without containers are skipped. */
+/** Every pod of a resource or of a list. Resources without a pod or without containers are skipped. */
 export function findPods(resource: unknown): FoundPod[] {
   if (!isMap(resource)) return [];
-  const { apiVersion, kind, items } = resource;
-  if (apiVersion === 'v1' && kind === 'List' && Array.isArray(items))
+  const { apiVersion, kind } = resource;
+  const items = itemsOf(resource);
+  if (items !== undefined)
     return items.flatMap((item, position) =>
       findPods(item).map((found) => ({ ...found, path: ['items', position, ...found.path] })),
     );

@@ -2,7 +2,8 @@
 // dates. kubectl uses go-yaml 2: https://github.com/yaml/go-yaml/blob/v2/resolve.go
 
 import { Scalar, type ScalarTag, type Tags } from 'yaml';
-import { mapTag, seqTag, stringifyString, stringTag } from 'yaml/util';
+import { mapTag, seqTag, stringifyString, stringTag, type ToJSContext, toJS } from 'yaml/util';
+import { isMap } from '../../core/common/plain-value.ts';
 
 /** Characters that go-yaml rejects or treats as line breaks. */
 const NOT_PLAIN = /[\x7f-\x9f\u2028\u2029]/g;
@@ -20,9 +21,52 @@ const text: ScalarTag = {
   },
 };
 
+/** A merge key whose value cannot be merged. */
+export class MergeError extends Error {
+  readonly key: Scalar;
+
+  constructor(key: Scalar) {
+    super('the value of << must be a map or a list of maps, such as *base');
+    this.key = key;
+  }
+}
+
+/** In go-yaml a merge replaces the keys before it. In the specification and in the library it does not. */
+export class MergeKey extends Scalar<symbol> {
+  /** The keys that it has replaced. Set when the document is converted to data. */
+  replaced: readonly string[] = [];
+
+  constructor() {
+    super(Symbol('<<'));
+  }
+
+  override addToJSMap = (context: ToJSContext | undefined, map: object, value: unknown): void => {
+    const sources: unknown[] = [toJS(value, '', context)].flat().reverse();
+    if (!sources.every(isMap)) throw new MergeError(this);
+    this.replaced = Object.keys(map).filter((key) => sources.some((source) => Object.hasOwn(source, key)));
+    // An assignment would take the key `__proto__` for the prototype.
+    for (const source of sources) Object.defineProperties(map, Object.getOwnPropertyDescriptors(source));
+  };
+}
+
+const merge: ScalarTag = {
+  tag: 'tag:yaml.org,2002:merge',
+  default: 'key',
+  test: /^<<$/,
+  identify: (value) => typeof value === 'symbol',
+  stringify: () => '<<',
+  resolve: () => new MergeKey(),
+};
+
+/** go-yaml drops the underscores of whatever begins with a digit or a sign. `~` stands for any number of them. */
+const WHOLE = /^(?:[-+]~)?(?:0~[xX]~[\da-fA-F][\da-fA-F_]*|0~[bB]~[01][01_]*|0~[oO]~[0-7][0-7_]*|\d[\d_]*)$/;
+const DECIMAL = /^(?:(?:[-+]~)?\d[\d_]*(?:\.[\d_]*)?|[-+]~\.~\d[\d_]*)(?:[eE]~(?:[-+]~)?\d[\d_]*)?$/;
+const FRACTION = /^\.\d+(?:_\d+)*(?:[eE][-+]?\d+(?:_\d+)*)?$/;
+const NOT_FINITE = /^(?:[-+]?\.(?:inf|Inf|INF)|\.(?:nan|NaN|NAN))$/;
+
 /** A number, boolean or null is written back exactly as it was spelled in the source. */
 const TAGS: Tags = [
-  ...[mapTag, seqTag, text],
+  ...[mapTag, seqTag, text, merge],
   toTag(
     'null',
     /^(?:~|null|Null|NULL)?$/,
@@ -35,22 +79,12 @@ const TAGS: Tags = [
     (value) => typeof value === 'boolean',
     (text) => /^(?:y|t|on)/i.test(text),
   ),
-  toTag(
-    'int',
-    /^[-+]?(?:0[xX]_*[\da-fA-F][\da-fA-F_]*|0[bB]_*[01][01_]*|0[oO]_*[0-7][0-7_]*|\d[\d_]*)$/,
-    (value) => typeof value === 'bigint' || Number.isInteger(value),
-    toWholeNumber,
-  ),
-  toTag(
-    'float',
-    /^[-+]?(?:(?:\d[\d_]*(?:\.[\d_]*)?|\.\d[\d_]*)(?:[eE][-+]?\d[\d_]*)?|\.(?:inf|Inf|INF|nan|NaN|NAN))$/,
-    (value) => typeof value === 'number',
-    (text) => Number(text.replaceAll('_', '')),
-  ),
+  toTag('int', anyOf(WHOLE), (value) => typeof value === 'bigint' || Number.isInteger(value), toWholeNumber),
+  toTag('float', anyOf(DECIMAL, FRACTION, NOT_FINITE), (value) => typeof value === 'number', toFloat),
 ];
 
 /** Options of `yaml` for documents that are read, changed and written for kubectl. */
-export const KUBECTL_SCHEMA = { schema: 'kubectl', customTags: TAGS, merge: true };
+export const KUBECTL_SCHEMA = { schema: 'kubectl', customTags: TAGS, merge: false };
 
 function toTag(
   name: string,
@@ -62,10 +96,23 @@ function toTag(
   return { tag: `tag:yaml.org,2002:${name}`, default: true, test, identify, resolve, stringify };
 }
 
-/** Returns a bigint if a number would lose precision. */
-function toWholeNumber(text: string): number | bigint {
-  const digits = text.replaceAll(/^[-+]|_/g, '').replace(/^0(?=[0-7]+$)/, '0o');
-  const exact = BigInt(digits) * (text.startsWith('-') ? -1n : 1n);
-  const number = Number(exact);
-  return Number.isSafeInteger(number) ? number : exact;
+function anyOf(...forms: readonly RegExp[]): RegExp {
+  return new RegExp(forms.map(({ source }) => source.replaceAll('~', '_*')).join('|'));
+}
+
+/** Returns a bigint if a number would lose precision. Beyond 64 bits only decimal digits are still a number. */
+function toWholeNumber(text: string): number | bigint | string {
+  const digits = text.replaceAll(/^[-+]|_/g, '');
+  const size = BigInt(digits.replace(/^0(?=[0-7]+$)/, '0o'));
+  const isNegative = text.startsWith('-');
+  if (size > (isNegative ? 2n ** 63n : 2n ** 64n - 1n)) return /^\d+$/.test(digits) ? toFloat(text) : text;
+  const exact = isNegative ? -size : size;
+  return Number.isSafeInteger(Number(exact)) ? Number(exact) : exact;
+}
+
+/** A number that is too large for a float stays text. */
+function toFloat(text: string): number | string {
+  if (NOT_FINITE.test(text)) return Number(text.replace(/\.inf/i, 'Infinity'));
+  const number = Number(text.replaceAll('_', ''));
+  return Number.isFinite(number) ? number : text;
 }

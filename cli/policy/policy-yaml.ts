@@ -1,182 +1,124 @@
 // Parses the text of policy files into policies, or lists every problem with its file and line.
 
-import { type Document, isNode, isScalar, LineCounter, parseAllDocuments, visit } from 'yaml';
+import { isNode, isScalar, type Node } from 'yaml';
 import { type PolicyAge, parsePolicies } from '../../core/policy/parse.ts';
-import type { Policy } from '../../core/policy/policy.ts';
+import type { ParsedPolicy, PolicyProblem } from '../../core/policy/policy.ts';
 import { fileProblem, type PolicyLoad, type SourceProblem } from '../../core/policy/policy-source.ts';
+import { MAX_PROBLEMS } from '../../core/policy/problem.ts';
+import { findPolicyResources, type PolicyDocument, type PolicyResource } from './policy-resources.ts';
+import { isCause, lineOf, type YamlFinding } from './yaml-finding.ts';
 
-/** Aliases that one YAML document may expand to. */
-const MAX_EXPANSION = 100;
-/** Maximum aliases in one YAML document. The library resolves each alias with a linear search. */
-const MAX_ALIASES = 1_000;
-const MAX_ALIAS_NAME = 64;
-
-/** `name`: its path as the user gave it. */
+/** `name`: its path as the user gave it. `text`: as `decodeText` returns it. */
 export type PolicyFile = { readonly name: string; readonly text: string };
 
-type ReadDocument = {
-  readonly file: PolicyFile;
-  readonly document: Document.Parsed;
-  readonly lines: LineCounter;
-};
+/** A resource, and where it is. */
+type Source = PolicyResource & { readonly name: string; readonly document: PolicyDocument };
+
+type Report = { readonly problems: readonly SourceProblem[]; readonly warnings: readonly string[] };
 
 /** Parses files that become active together. The result is `broken` if any file has a problem. */
 export function parsePolicyFiles(files: readonly PolicyFile[], age: PolicyAge): PolicyLoad {
-  const read = files.flatMap(documentsOf);
-  const written = read.filter(({ document }) => document.errors.length > 0 || document.contents !== null);
-  const empty = files.filter((file) => !written.some((one) => one.file === file));
+  const read = files.map(({ name, text }) => ({ name, ...findPolicyResources(text) }));
+  const groups = read.flatMap(({ name, documents }) =>
+    documents.map((document) =>
+      document.resources.map((resource): Source => ({ ...resource, name, document })),
+    ),
+  );
+  const sources = groups.flat();
+  const data = sources.map((source) => source.data);
+  const parsed = parsePolicies(data, age);
+  let next = 0;
+  const reports = groups.map((group) => {
+    // One result for each resource, in their order.
+    const results = group.map((source) => ({ source, parsed: parsed[next++] as ParsedPolicy }));
+    return reportDocument(results, sources, age);
+  });
   const problems = [
-    ...empty.map(({ name }) => fileProblem(name, 'holds no policy: write one, or remove the file')),
-    ...read.flatMap(syntaxProblems),
+    ...read.flatMap(({ name, documents, errors }) =>
+      documents.length + errors.length === 0
+        ? [fileProblem(name, 'holds no policy: write one, or remove the file')]
+        : toProblems(name, errors),
+    ),
+    ...reports.flatMap((report) => report.problems),
   ];
-  const documents = written.filter((one) => syntaxProblems(one).length === 0);
-  const plain = documents.map(({ document }) => toPlain(document));
-  const policies: Policy[] = [];
-  const warnings: string[] = [];
-  parsePolicies(plain, age).forEach((parsed, i) => {
-    const source = documents[i] as ReadDocument; // One result for each document, in their order.
-    const tagged = tagProblems(source);
-    if (tagged.length > 0 && (age === 'new' || parsed.kind === 'invalid')) {
-      problems.push(...tagged);
-      return;
-    }
-    if (parsed.kind === 'invalid') {
-      problems.push(
-        ...parsed.problems.map((problem) => ({
-          ...problem,
-          message: withFileNames(problem.message, documents),
-          where: whereOf(source, problem.path),
-        })),
-      );
-      return;
-    }
-    policies.push(parsed.policy);
-    warnings.push(...tagged.map(({ where }) => `${where}: ${TAG_HINT}; ${TAG_MEANWHILE}`));
-    warnings.push(...parsed.warnings.map((warning) => `${source.file.name}: ${warning}`));
-  });
-  if (problems.length > 0) return { kind: 'broken', problems };
-  return { kind: 'loaded', policies, documents: plain.map((document) => JSON.stringify(document)), warnings };
+  const warnings = reports.flatMap((report) => report.warnings);
+  if (problems.length > 0) return { kind: 'broken', problems, warnings };
+  const valid = parsed.filter((result) => result.kind === 'valid');
+  return {
+    kind: 'loaded',
+    policies: valid.map(({ policy }) => policy),
+    documents: data.map((document) => JSON.stringify(document)),
+    warnings: [
+      ...warnings,
+      ...valid.flatMap((result, i) => result.warnings.map((warning) => `${sources[i]?.name}: ${warning}`)),
+    ],
+  };
 }
 
-function documentsOf(file: PolicyFile): readonly ReadDocument[] {
-  const lines = new LineCounter();
-  const documents = parseAllDocuments(file.text, {
-    lineCounter: lines,
-    prettyErrors: true,
-    // The library's check is quadratic, so `keyProblems` does it instead.
-    uniqueKeys: false,
-  });
-  return Array.isArray(documents) ? documents.map((document) => ({ file, document, lines })) : [];
+type Result = { readonly source: Source; readonly parsed: ParsedPolicy };
+
+/** The problems of the resources of one document, and its findings as problems or warnings. */
+function reportDocument(results: readonly Result[], sources: readonly Source[], age: PolicyAge): Report {
+  const [first] = results;
+  if (first === undefined) return { problems: [], warnings: [] };
+  const { name, document } = first.source;
+  const invalid = results.flatMap(({ source, parsed }) =>
+    parsed.kind === 'invalid' ? parsed.problems.map((problem) => locate(problem, source, sources)) : [],
+  );
+  const causes = document.findings.filter(isCause);
+  if (invalid.length > 0 && causes.length > 0) return { problems: toProblems(name, causes), warnings: [] };
+  const isError = ({ kind }: YamlFinding): boolean => kind === 'outdated' && age === 'new';
+  const warnings = bounded(document.findings.filter((finding) => !isError(finding))).map(
+    (finding) =>
+      `${name}:${finding.line}: ${finding.message}${finding.kind === 'outdated' ? `; ${finding.meanwhile}` : ''}`,
+  );
+  return { problems: [...toProblems(name, document.findings.filter(isError)), ...invalid], warnings };
 }
 
-/** Plain data of a document without syntax problems. */
-function toPlain(document: Document.Parsed): unknown {
-  return document.toJS({ maxAliasCount: MAX_EXPANSION });
+function toProblems(name: string, findings: readonly YamlFinding[]): SourceProblem[] {
+  return bounded(findings).map(({ line, message }) => fileProblem(`${name}:${line}`, message));
 }
 
-function syntaxProblems(source: ReadDocument): SourceProblem[] {
-  const { document } = source;
-  // After an unquoted tag, the parser's other errors would only mislead.
-  const tagged = document.errors.length > 0 ? tagProblems(source) : [];
-  if (tagged.length > 0) return tagged;
-  const errors = document.errors.map((error) => {
-    const hint = error.code === 'BAD_ALIAS' ? `: ${QUOTE_HINT} "*"` : '';
-    return syntaxProblem(source, error.pos[0], `${error.message.split(/:?\n/, 1)[0] ?? ''}${hint}`);
-  });
-  if (errors.length > 0) return errors;
-  const repeated = keyProblems(source);
-  return repeated.length > 0 ? repeated : aliasProblems(source);
+/** At most MAX_PROBLEMS findings, and one that counts the rest. */
+function bounded(findings: readonly YamlFinding[]): readonly YamlFinding[] {
+  const next = findings[MAX_PROBLEMS];
+  if (next === undefined) return findings;
+  const message = `and ${findings.length - MAX_PROBLEMS} more: fix the first ${MAX_PROBLEMS} and check again`;
+  return [...findings.slice(0, MAX_PROBLEMS), { kind: 'warning', line: next.line, message }];
 }
 
-const TAG_HINT = `a text that begins with "!" must be quoted, as in '!has(call.args.to)'`;
-const TAG_MEANWHILE =
-  'until then it is read without the "!" and what is joined to it, so a condition may mean its opposite';
-
-/** The tags that name types of YAML: `!!str` and the like. */
-const TYPE_TAG = /^tag:yaml\.org,2002:(?:str|int|float|bool|null|map|seq)$/;
-
-/** Unquoted, `!a && b` is the text `b` with a tag in YAML, and `! a` is `a`. A condition would lose its negation. */
-function tagProblems(source: ReadDocument): SourceProblem[] {
-  const problems: SourceProblem[] = [];
-  visit(source.document, {
-    Value: (_, { tag, range }) => {
-      if (tag !== undefined && !TYPE_TAG.test(tag))
-        problems.push(syntaxProblem(source, range?.[0] ?? 0, TAG_HINT));
-    },
-  });
-  return problems;
+function locate(problem: PolicyProblem, source: Source, sources: readonly Source[]): SourceProblem {
+  const node = nodeAt(source, problem.path);
+  const message = `${withFileNames(problem.message, sources)}${quoteHint(node)}`;
+  return { ...problem, message, where: whereOf(source, node) };
 }
 
-/** Finds duplicate keys. A reviewer might read one value while the parser uses the other. */
-function keyProblems(source: ReadDocument): SourceProblem[] {
-  const problems: SourceProblem[] = [];
-  visit(source.document, {
-    Map: (_, { items }) => {
-      const seen = new Set<unknown>();
-      for (const { key } of items) {
-        if (!isScalar(key)) continue;
-        if (seen.has(key.value))
-          problems.push(syntaxProblem(source, key.range?.[0] ?? 0, 'Map keys must be unique'));
-        seen.add(key.value);
-      }
-    },
-  });
-  return problems;
-}
-
-const QUOTE_HINT = 'a text that begins with "*" must be quoted:';
-
-/** Unquoted, `*_delete` is a YAML alias for a value with the anchor `&_delete`. */
-function aliasProblems(source: ReadDocument): SourceProblem[] {
-  const { document } = source;
-  const problems: SourceProblem[] = [];
-  // `alias.resolve` would go through the whole document for each alias.
-  const anchors = new Set<string | undefined>();
-  let aliases = 0;
-  visit(document, {
-    Value: (_, { anchor }) => {
-      anchors.add(anchor);
-    },
-    Alias: (_, alias) => {
-      aliases += 1;
-      if (anchors.has(alias.source)) return;
-      const name = alias.source.slice(0, MAX_ALIAS_NAME);
-      const message = `*${name} names nothing; ${QUOTE_HINT} "*${name}"`;
-      problems.push(syntaxProblem(source, alias.range?.[0] ?? 0, message));
-    },
-  });
-  if (problems.length > 0) return problems;
-  if (aliases > MAX_ALIASES)
-    return [syntaxProblem(source, 0, `it has more than ${MAX_ALIASES} aliases: write them out`)];
-  try {
-    toPlain(document);
-    return [];
-  } catch {
-    return [
-      syntaxProblem(source, 0, `its aliases stand for more than ${MAX_EXPANSION} values: write them out`),
-    ];
-  }
-}
-
-function syntaxProblem({ file, lines }: ReadDocument, at: number, message: string): SourceProblem {
-  const where = `${file.name}:${lines.linePos(at).line}`;
-  return { where, path: '', value: '', message: `is not valid YAML: ${message}` };
+/** `name: no` is reported as `name = false`, which the file does not say. */
+function quoteHint(node: Node | null): string {
+  if (!isScalar(node) || typeof node.value !== 'boolean' || /^(?:true|false)$/i.test(node.source ?? ''))
+    return '';
+  return `; as for kubectl, ${node.source} is ${node.value}: for the text write "${node.source}"`;
 }
 
 /** Replaces "document N of this set" in a message with the file and line of that document. */
-function withFileNames(message: string, documents: readonly ReadDocument[]): string {
+function withFileNames(message: string, sources: readonly Source[]): string {
   return message.replace(/document (\d+) of this set/, (counted, position: string) => {
-    const other = documents[Number(position) - 1];
-    return other === undefined ? counted : `the policy at ${whereOf(other, 'metadata.name')}`;
+    const other = sources[Number(position) - 1];
+    return other === undefined ? counted : `the policy at ${whereOf(other, nodeAt(other, 'metadata.name'))}`;
   });
 }
 
-/** The line of the deepest part of the path that the file has. */
-function whereOf({ file, document, lines }: ReadDocument, path: string): string {
-  const keys = path.split(/[.[\]]+/).filter((key) => key !== '');
+function whereOf({ name, document }: Source, node: Node | null): string {
+  return `${name}:${lineOf(document.document, node)}`;
+}
+
+/** The deepest part of the path that the file has. */
+function nodeAt({ document, path: start }: Source, path: string): Node | null {
+  const { parsed } = document.document;
+  const keys = [...start, ...path.split(/[.[\]]+/).filter((key) => key !== '')];
   for (let length = keys.length; length > 0; length--) {
-    const node = document.getIn(keys.slice(0, length), true);
-    if (isNode(node) && node.range) return `${file.name}:${lines.linePos(node.range[0]).line}`;
+    const node = parsed.getIn(keys.slice(0, length), true);
+    if (isNode(node) && node.range) return node;
   }
-  return `${file.name}:${lines.linePos(document.contents?.range[0] ?? 0).line}`;
+  return parsed.contents;
 }

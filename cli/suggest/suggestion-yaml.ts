@@ -1,10 +1,12 @@
 // Renders suggested limits as a YAML policy, with a comment on the origin of each number.
 
+import { stringify } from 'yaml';
 import type { Unit } from '../../core/call/unit.ts';
 import type { KeyKind } from '../../core/suggest/observed-call.ts';
 import { roundUp, writeAmount } from '../../core/suggest/readable-amount.ts';
 import type { SuggestedLimit, SuggestedRate } from '../../core/suggest/suggestion.ts';
 import type { UseDistribution } from '../../core/suggest/use-profile.ts';
+import { KUBECTL_SCHEMA } from '../policy/kubectl-schema.ts';
 
 /** With fewer windows than this, the 99th percentile equals the maximum. */
 const THIN_WINDOWS = 100;
@@ -27,7 +29,9 @@ const NAMESPACE = /^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$/;
 
 /** Renders one policy. `origin` becomes its first comment. */
 export function suggestionYaml(tenant: string, limits: readonly SuggestedLimit[], origin: string): string {
-  const namespace = NAMESPACE.test(tenant) ? `, namespace: ${tenant}` : '';
+  const namespace = NAMESPACE.test(tenant)
+    ? `, namespace: ${stringify(tenant, KUBECTL_SCHEMA).trimEnd()}`
+    : '';
   return [
     `# ${origin}`,
     '# A number is the 99th percentile of what one key used in a window, over the windows in which it was active, of the',

@@ -1,11 +1,16 @@
 import { execFile } from 'node:child_process';
 import { describe, expect, it } from 'vitest';
+import { injectYaml } from '../../../cli/inject/inject-yaml.ts';
+import { injectSidecar } from '../../../operator/inject/injection.ts';
+import { decodeText } from '../../../runtime/text-file.ts';
+import { injectionSettings, PLACE } from '../../operator/inject/settings.ts';
+import { SAVED_FORMS } from '../../saved-forms.ts';
 import { type Finished, FLYBALL } from '../flyball.ts';
 
 const IMAGE = ['--sidecar-image', 'example.com/flyball:1'];
 const CONTROL = ['--sidecar-control', 'https://flyball.flyball.svc:15590'];
 
-function inject(words: readonly string[], input: string): Promise<Finished> {
+function inject(words: readonly string[], input: string | Buffer): Promise<Finished> {
   return new Promise((resolve) => {
     const child = execFile(FLYBALL, ['inject', ...words], (error, out, err) =>
       resolve({ code: error === null ? 0 : Number(error.code), out, err }),
@@ -24,7 +29,31 @@ describe('flyball inject', () => {
     expect(out).toContain('image: example.com/flyball:1');
   });
 
+  it.each(SAVED_FORMS)('reads a file in %s as a clean one', (_form, save) => {
+    const read = (text: string) =>
+      injectYaml(text, (found) => injectSidecar(found.pod, PLACE, injectionSettings()));
+    const clean = `---\n${pod('note: ü')}`;
+    expect(read(decodeText(save(clean)))).toEqual(read(clean));
+  });
+
+  it('reads UTF-16 and the lists of the API server, and names an invisible character', async () => {
+    const list =
+      'apiVersion: v1\nkind: PodList\nitems:\n- {metadata: {name: a\u200b}, spec: {containers: [{name: b}]}}\n';
+    const { code, err } = await inject(
+      ['-f', '-', ...IMAGE, ...CONTROL],
+      Buffer.from(`\ufeff${list}`, 'utf16le'),
+    );
+    expect(code).toBe(0);
+    expect(err).toMatch(/warning: line 4 has the invisible character U\+200B.*\n.*Pod a: injected/);
+  });
+
   it.each([
+    {
+      what: 'an alias without its anchor',
+      ends: [1, 'the document at line 1: '],
+      words: [...IMAGE, ...CONTROL],
+      input: pod('a: *b'),
+    },
     {
       what: 'an annotation that is not valid',
       ends: [1, 'Pod coder: rejected'],

@@ -81,6 +81,33 @@ describe('flyball check', () => {
     expect([end.code, /b\.yaml:\d+: metadata/.test(end.out)]).toEqual([1, true]);
   });
 
+  it('reads standard input, and prints JSON', async () => {
+    const good = await flyball(['check', '-', '--json'], { input: GOOD });
+    const policies = [{ namespace: 'default', name: 'test', limits: 1 }];
+    expect([good.code, JSON.parse(good.out)]).toEqual([
+      0,
+      { valid: true, results: [{ paths: ['<stdin>'], valid: true, policies, problems: [], warnings: [] }] },
+    ]);
+    const file = folder.pathOf('broken.yaml');
+    const broken = await flyball(['check', '--json', file]);
+    expect([broken.code, JSON.parse(broken.out).valid]).toEqual([1, false]);
+    expect(JSON.parse(broken.out).results[0].problems[2]).toEqual({
+      ...{ file, line: 10, field: 'spec.priority', value: '"Medium"' },
+      message: expect.stringContaining('one of Critical'),
+    });
+  });
+
+  it('checks each PATH alone, and all of --policies together', async () => {
+    folder.write('same,name.yaml', GOOD);
+    const [a, b] = [folder.pathOf('good.yaml'), folder.pathOf('same,name.yaml')];
+    expect((await flyball(['check', a, b])).code).toBe(0);
+    const together = await flyball(['check', '--policies', a, '--policies', b]);
+    expect([together.code, together.out]).toEqual([
+      1,
+      expect.stringMatching(/same,name\.yaml:3: .*good\.yaml:3 too/),
+    ]);
+  });
+
   it('says that an empty directory holds nothing', async () => {
     const empty = createFolder();
     const end = await flyball(['check', empty.path]);

@@ -108,7 +108,7 @@ describe('a problem of policy files', () => {
 
   // A quadratic check would block the process for minutes.
   it.each([
-    ['keys', (i: number) => `k${i}: x\n`, 'more than 20000 values'],
+    ['keys', (i: number) => `${i === 0 ? 'spec' : `k${i}`}: x\n`, 'more than 20000 values'],
     ['aliases', (i: number) => `- &a${i} x\n- *a${i}\n`, 'more than 1000 aliases'],
   ])('is found in a large file that is all %s', async (_, lineOf, message) => {
     const lines = Array.from({ length: 40_000 }, (_, i) => lineOf(i));

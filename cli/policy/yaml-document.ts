@@ -1,0 +1,84 @@
+// Reads the documents of a text as kubectl does: YAML with `---` between them, or one JSON object after the other.
+
+import { type Document, isScalar, LineCounter, parseAllDocuments, type YAMLError } from 'yaml';
+import { parseJsonText } from '../../core/common/json-text.ts';
+import { toPlainLines } from '../../runtime/text-file.ts';
+import { KUBECTL_SCHEMA } from './kubectl-schema.ts';
+
+export type YamlDocument = {
+  readonly parsed: Document.Parsed;
+  /** The text that the ranges of `parsed` refer to. In YAML, all documents of a file have the same. */
+  readonly text: string;
+  /** The part of `text` from the end of the previous document to the end of this one, or of the text. */
+  readonly span: readonly [start: number, end: number];
+  /** The position in the file of an index of `text`. */
+  positionAt(at: number): { readonly line: number; readonly col: number };
+};
+
+type ParseOptions = NonNullable<Parameters<typeof parseAllDocuments>[1]>;
+
+/** All documents, also empty ones and those with errors. `text` may have byte order marks and any line ends. */
+export function readDocuments(text: string, options: ParseOptions = {}): YamlDocument[] {
+  const plain = toPlainLines(text);
+  let linesBefore = 0;
+  return (splitJsonStream(plain) ?? [plain]).flatMap((part) => {
+    const documents = parseDocuments(toPlainLines(part), { ...KUBECTL_SCHEMA, ...options }, linesBefore);
+    linesBefore += part.split('\n').length - 1;
+    return documents;
+  });
+}
+
+/** The documents of exactly this text, by the rules of the library and of `options`. */
+export function parseDocuments(text: string, options: ParseOptions, linesBefore = 0): YamlDocument[] {
+  const lineCounter = new LineCounter();
+  const positionAt: YamlDocument['positionAt'] = (at) => {
+    const { line, col } = lineCounter.linePos(at);
+    return { line: linesBefore + line, col };
+  };
+  // The library makes an Error for each unknown tag. Their stacks and excerpts would take most of the time.
+  const { stackTraceLimit } = Error;
+  Error.stackTraceLimit = 0;
+  try {
+    const all = parseAllDocuments(text, { ...options, lineCounter, prettyErrors: false, logLevel: 'error' });
+    const endOf = (i: number): number => (i === all.length - 1 ? text.length : (all[i]?.range[2] ?? 0));
+    return [...all].map((parsed, i) => ({ parsed, text, span: [endOf(i - 1), endOf(i)], positionAt }));
+  } finally {
+    Error.stackTraceLimit = stackTraceLimit;
+  }
+}
+
+/** Whether a document has only comments or `null`. kubectl skips it. */
+export function isEmpty({ parsed: { errors, contents } }: YamlDocument): boolean {
+  return errors.length === 0 && (contents === null || (isScalar(contents) && contents.value === null));
+}
+
+/** A syntax error as one line, with its position. */
+export function describeError({ positionAt }: YamlDocument, { message, pos }: YAMLError): string {
+  const { line, col } = positionAt(pos[0]);
+  return `${message.split('\n', 1)[0]} at line ${line}, column ${col}`;
+}
+
+/** Cuts a text of several JSON objects behind each but the last. Undefined for any other text. */
+function splitJsonStream(text: string): string[] | undefined {
+  if (!/^\s*\{\s*["}]/.test(text)) return undefined;
+  const starts = [0, ...endsOfObjects(text).slice(0, -1)];
+  const parts = starts.map((start, i) => text.slice(start, starts[i + 1]));
+  // The last may be cut off, which its own error then says.
+  const isJson = (part: string, i: number): boolean =>
+    i === parts.length - 1 ? /^\s*\{/.test(part) : parseJsonText(part.trim()) !== undefined;
+  return parts.length > 1 && parts.every(isJson) ? parts : undefined;
+}
+
+/** Where each outermost object ends. One that is not closed ends with the text. */
+function endsOfObjects(text: string): number[] {
+  const ends: number[] = [];
+  let depth = 0;
+  let isInText = false;
+  for (const { 0: mark, index } of text.matchAll(/\\.|["{}]/g)) {
+    if (mark === '"') isInText = !isInText;
+    if (isInText) continue;
+    if (mark === '{') depth += 1;
+    if (mark === '}' && --depth === 0) ends.push(index + 1);
+  }
+  return depth === 0 ? ends : [...ends, text.length];
+}

@@ -1,0 +1,231 @@
+// Findings about the YAML of a document, before it is read as a policy: syntax, tags, keys, aliases and characters.
+
+import { isAlias, isMap, isScalar, type Node, Scalar, visit, type YAMLMap } from 'yaml';
+import { shortJson } from '../../core/policy/problem.ts';
+import { findOddCharacters, NOT_UTF8 } from '../../runtime/odd-character.ts';
+import { MergeError, MergeKey } from './kubectl-schema.ts';
+import { describeError, type YamlDocument } from './yaml-document.ts';
+
+/** Aliases that one YAML document may expand to. */
+const MAX_EXPANSION = 100;
+/** Maximum aliases in one YAML document. The library resolves each alias with a linear search. */
+const MAX_ALIASES = 1_000;
+const MAX_NAME = 64;
+
+/**
+ * - `error`: the document cannot be read.
+ * - `outdated`: an earlier version accepted it. An error in a new policy; in a stored one a warning that ends in
+ *   `meanwhile`. If it `misleads` and the policy is invalid, it is the cause, and the other problems are not shown.
+ * - `warning`: valid, but perhaps not meant.
+ */
+export type YamlFinding = { readonly line: number; readonly message: string } & (
+  | { readonly kind: 'error' | 'warning' }
+  | { readonly kind: 'outdated'; readonly meanwhile: string; readonly misleads: boolean }
+);
+
+export type ExaminedDocument = {
+  readonly document: YamlDocument;
+  /** Keys and values, in the order of the text. */
+  readonly scalars: readonly Scalar[];
+  /** Plain data; undefined if there is a finding of the kind `error`. */
+  readonly data: unknown;
+  readonly findings: readonly YamlFinding[];
+};
+
+type Nodes = {
+  readonly document: YamlDocument;
+  readonly all: readonly Node[];
+  readonly scalars: readonly Scalar[];
+  /** The values of fields that are written for people. */
+  readonly prose: ReadonlySet<unknown>;
+};
+
+/** Reads the data of a document that was parsed without the library's check for repeated keys. */
+export function examineDocument(document: YamlDocument): ExaminedDocument {
+  const nodes = nodesOf(document);
+  const { scalars } = nodes;
+  const findings = [...characterFindings(nodes), ...tagFindings(nodes)];
+  const read = toData(nodes);
+  if ('data' in read)
+    return { document, scalars, data: read.data, findings: [...findings, ...mergeFindings(nodes)] };
+  // After an unquoted tag or an invisible character, the parser's other errors would only mislead.
+  const causes = findings.filter(isCause);
+  const errors = (causes.length > 0 ? causes : read.errors).map(
+    ({ line, message }): YamlFinding => ({ kind: 'error', line, message }),
+  );
+  return { document, scalars, data: undefined, findings: errors };
+}
+
+/** Whether a finding explains the other problems of its document. */
+export function isCause(finding: YamlFinding): boolean {
+  return finding.kind === 'outdated' && finding.misleads;
+}
+
+/** The line of the file on which a node begins. */
+export function lineOf({ positionAt }: YamlDocument, node: Node | null): number {
+  return positionAt(node?.range?.[0] ?? 0).line;
+}
+
+function nodesOf(document: YamlDocument): Nodes {
+  const all: Node[] = [];
+  const prose = new Set<unknown>();
+  visit(document.parsed, {
+    Node: (_, node) => void all.push(node),
+    Pair: (_, { key, value }) => {
+      const name = isScalar(key) ? key.value : undefined;
+      if (name === 'reason') prose.add(value);
+      if (name === 'annotations' && isMap(value)) for (const item of value.items) prose.add(item.value);
+    },
+  });
+  return { document, all, scalars: all.filter((node) => isScalar(node)), prose };
+}
+
+type Located = Pick<YamlFinding, 'line' | 'message'>;
+
+function notYaml(line: number, message: string): Located {
+  return { line, message: `is not valid YAML: ${message}` };
+}
+
+function toData(nodes: Nodes): { readonly data: unknown } | { readonly errors: readonly Located[] } {
+  const { document } = nodes;
+  for (const find of [syntaxErrors, keyErrors, aliasErrors]) {
+    const errors = find(nodes);
+    if (errors.length > 0) return { errors };
+  }
+  // JSON has no bigint, and no field of a policy needs one.
+  for (const scalar of nodes.scalars)
+    if (typeof scalar.value === 'bigint') scalar.value = Number(scalar.value);
+  try {
+    return { data: document.parsed.toJS({ maxAliasCount: MAX_EXPANSION }) };
+  } catch (error) {
+    if (error instanceof MergeError) return { errors: [notYaml(lineOf(document, error.key), error.message)] };
+    const message = `its aliases stand for more than ${MAX_EXPANSION} values: write them out`;
+    return { errors: [notYaml(lineOf(document, document.parsed.contents), message)] };
+  }
+}
+
+const QUOTE_HINT = 'a text that begins with "*" must be quoted:';
+
+function syntaxErrors({ document }: Nodes): Located[] {
+  return document.parsed.errors.map((error) => {
+    const hint = error.code === 'BAD_ALIAS' ? `: ${QUOTE_HINT} "*"` : '';
+    return notYaml(document.positionAt(error.pos[0]).line, `${describeError(document, error)}${hint}`);
+  });
+}
+
+/** Finds duplicate keys. A reviewer might read one value while the parser uses the other. */
+function keyErrors({ document, all }: Nodes): Located[] {
+  const repeated = all.filter((node) => isMap(node)).flatMap(repeatedKeys);
+  const next = repeated.find(({ value }) => value === 'apiVersion');
+  if (next !== undefined)
+    return [notYaml(lineOf(document, next), 'a second resource begins here: put a line --- before it')];
+  return repeated.map((key) => notYaml(lineOf(document, key), 'Map keys must be unique'));
+}
+
+function repeatedKeys({ items }: YAMLMap): Scalar[] {
+  const seen = new Set<unknown>();
+  const keys = items.map(({ key }) => key).filter((key) => isScalar(key));
+  return keys.filter(({ value }) => seen.size === seen.add(value).size);
+}
+
+/** Unquoted, `*_delete` is a YAML alias for a value with the anchor `&_delete`. */
+function aliasErrors({ document, all }: Nodes): Located[] {
+  const errors: Located[] = [];
+  // `alias.resolve` would go through the whole document for each alias.
+  const anchors = new Set<string | undefined>();
+  for (const node of all) {
+    if (!isAlias(node)) anchors.add(node.anchor);
+    else if (!anchors.has(node.source)) {
+      const name = node.source.slice(0, MAX_NAME);
+      errors.push(notYaml(lineOf(document, node), `*${name} names nothing; ${QUOTE_HINT} "*${name}"`));
+    }
+  }
+  if (errors.length > 0 || all.filter(isAlias).length <= MAX_ALIASES) return errors;
+  const message = `it has more than ${MAX_ALIASES} aliases: write them out`;
+  return [notYaml(lineOf(document, document.parsed.contents), message)];
+}
+
+const TAG_HINT = `a text that begins with "!" must be quoted, as in '!has(call.args.to)'`;
+const TAG_MEANWHILE =
+  'until then it is read without the "!" and what is joined to it, so a condition may mean its opposite';
+
+/** The tags that name types of YAML: `!!str` and the like. */
+const TYPE_TAG = /^tag:yaml\.org,2002:(?:str|int|float|bool|null|map|seq)$/;
+
+/** Unquoted, `!a && b` is the text `b` with a tag in YAML, and `! a` is `a`. A condition would lose its negation. */
+function tagFindings({ document, all }: Nodes): YamlFinding[] {
+  const tagged = all.filter(({ tag }) => tag !== undefined && !TYPE_TAG.test(tag));
+  return [...new Set(tagged.map((node) => lineOf(document, node)))].map((line) => ({
+    ...notYaml(line, TAG_HINT),
+    ...{ kind: 'outdated', meanwhile: TAG_MEANWHILE, misleads: true },
+  }));
+}
+
+/** For kubectl, unlike the YAML specification, `<<` replaces the fields above it. */
+function mergeFindings({ document, scalars }: Nodes): YamlFinding[] {
+  return scalars.flatMap((key): YamlFinding[] => {
+    if (!(key instanceof MergeKey) || key.replaced.length === 0) return [];
+    const message = `as for kubectl, << replaces the fields ${shortJson(key.replaced)} above it: to keep them, write << first`;
+    return [{ kind: 'warning', line: lineOf(document, key), message }];
+  });
+}
+
+/** What kubectl rejects or takes for a line break, and what has lost its meaning. Other characters do no harm. */
+const NOT_IN_PROSE = new RegExp(`[\\p{Cc}\\p{Zl}\\p{Zp}${NOT_UTF8}]`, 'u');
+
+/** One finding for each odd character, however often it occurs. */
+function characterFindings(nodes: Nodes): YamlFinding[] {
+  const { text, span, positionAt } = nodes.document;
+  const placeOf = createPlaces(nodes);
+  const found = new Map<string, { at: number; count: number; place: Place; description: string }>();
+  for (const { at: offset, description } of findOddCharacters(text.slice(...span))) {
+    const at = span[0] + offset;
+    const place = placeOf(at);
+    if (place === 'prose' && !NOT_IN_PROSE.test(text.charAt(at))) continue;
+    const first = found.get(place + description) ?? { at, count: 0, place, description };
+    first.count += 1;
+    found.set(place + description, first);
+  }
+  return [...found.values()].map(({ at, count, place, description }) => {
+    const { line } = positionAt(at);
+    const message = `has ${description}${count > 1 ? ` (and ${count - 1} more from here on)` : ''}`;
+    if (place === 'prose') return { kind: 'warning', line, message };
+    const meanwhile = 'until then it is part of the text, which may never match';
+    return { kind: 'outdated', line, message, meanwhile, misleads: place === 'bare' };
+  });
+}
+
+/** `prose`: a comment, or a value for people. `bare`: without quotes, where it may have changed the structure. */
+type Place = 'prose' | 'quoted' | 'bare';
+
+/** Returns a function from an index to its place. The indexes must not decrease. */
+function createPlaces({ document: { text, span }, scalars, prose }: Nodes): (at: number) => Place {
+  const scalarAt = createCursor(scalars, ({ range }) => range ?? [0, 0]);
+  const comments = [...text.slice(...span).matchAll(/(?<![^ \t\n\uFEFF])#[^\n]*/g)];
+  const commentAt = createCursor(comments, ({ 0: { length }, index }) => [index, index + length]);
+  return (at) => {
+    const scalar = scalarAt(at);
+    if (scalar !== undefined) return placeOfScalar(scalar, prose);
+    return commentAt(at - span[0]) === undefined ? 'bare' : 'prose';
+  };
+}
+
+/** Returns a function from an index to the item whose range has it. Items and indexes must be in order. */
+function createCursor<Item>(
+  items: readonly Item[],
+  rangeOf: (item: Item) => readonly [start: number, end: number, ...number[]],
+): (at: number) => Item | undefined {
+  let next = 0;
+  return (at) => {
+    for (let item = items[next]; item !== undefined; item = items[++next]) {
+      const [start, end] = rangeOf(item);
+      if (at < end) return start <= at ? item : undefined;
+    }
+    return undefined;
+  };
+}
+
+function placeOfScalar(scalar: Scalar, prose: Nodes['prose']): Place {
+  if (prose.has(scalar)) return 'prose';
+  return scalar.type === Scalar.PLAIN ? 'bare' : 'quoted';
+}

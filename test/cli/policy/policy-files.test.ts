@@ -1,0 +1,207 @@
+// Policy files as people save them. test/kube/inject-yaml.test.ts compares the YAML with kubectl's.
+
+import { mkdirSync, symlinkSync } from 'node:fs';
+import { describe, expect, it, onTestFinished } from 'vitest';
+import { createPolicyDirectory, readPolicyFiles } from '../../../cli/policy/policy-directory.ts';
+import type { PolicyLoad } from '../../../core/policy/policy-source.ts';
+import { createFolder, type Folder } from '../../folder.ts';
+import { SAVED_FORMS } from '../../saved-forms.ts';
+import { flyball } from '../flyball.ts';
+
+type Files = Parameters<typeof createFolder>[0];
+
+const policy = (rate = 'limit: 8, window: 1m', name = 'a'): string => `apiVersion: flyball.dev/v1alpha1
+kind: RateLimitPolicy
+metadata: {name: ${name}}
+spec:
+  limits:
+  - {name: calls, unit: Requests, rates: [{${rate}}]}
+`;
+const [A, B] = [policy(), policy(undefined, 'b')];
+const json = (name: string): object => ({
+  ...{ apiVersion: 'flyball.dev/v1alpha1', kind: 'RateLimitPolicy', metadata: { name } },
+  spec: { limits: [{ name: 'calls', unit: 'Requests', rates: [{ limit: 8, window: '1m' }] }] },
+});
+const item = (text: string): string => `- ${text.trimEnd().replaceAll('\n', '\n  ')}\n`;
+
+function folderOf(files: Files): Folder {
+  const folder = createFolder(files);
+  onTestFinished(() => folder.remove());
+  return folder;
+}
+
+function summarise(load: PolicyLoad, { path }: Folder) {
+  const short = (line: string): string => line.replaceAll(`${path}/`, '').replace(path, '.');
+  return {
+    documents: load.kind === 'loaded' ? load.documents.map((document) => JSON.parse(document)) : [],
+    problems: load.kind === 'broken' ? load.problems.map((one) => short(`${one.where}: ${one.message}`)) : [],
+    warnings: (load.warnings ?? []).map(short),
+  };
+}
+
+/** What `check` finds in a file, and what `run` makes of it. */
+async function read(text: string | Buffer) {
+  const folder = folderOf({ 'a.yaml': text });
+  return {
+    checked: summarise(await readPolicyFiles(folder.path), folder),
+    loaded: summarise(await createPolicyDirectory(folder.path).load(), folder),
+  };
+}
+
+describe('a policy file gives the same policies as a clean one', () => {
+  const clean = { documents: [json('a'), json('b')], problems: [], warnings: [] };
+
+  it.each(SAVED_FORMS)('in %s', async (_form, save) => {
+    expect(await read(save(`# Grüße\n${A}---\n${B}`))).toEqual({ checked: clean, loaded: clean });
+  });
+
+  it.each([
+    ['--- at both ends', `---\n${A}---\n${B}---\n`],
+    ['documents that have only comments', `# one\n---\n# two\n---\n${A}---\nnull\n---\n${B}...\n`],
+    ['kind: List', `apiVersion: v1\nkind: List\nitems:\n${item(A)}${item(B)}`],
+    [
+      'the list of the API server',
+      `apiVersion: flyball.dev/v1alpha1\nkind: RateLimitPolicyList\nitems:\n${item(A.slice(A.indexOf('meta')))}${item(B)}`,
+    ],
+    ['JSON on two lines', `${JSON.stringify(json('a'))}\n${JSON.stringify(json('b'))}\n`],
+    [
+      'JSON joined by cat',
+      ['a', 'b'].map((name) => `\ufeff${JSON.stringify(json(name), null, '\t')}`).join(''),
+    ],
+    ['a merge key', `${policy('<<: {limit: 1, window: 1m}, limit: 8')}---\n${B}`],
+    ['numbers of YAML 1.1', `${policy('limit: 0b1_000, window: 1m')}---\n${B}`],
+    ['invisible characters in a comment', `# a\u00a0b\u200b\n${A}---\n${B}`],
+  ])('with %s', async (_what, text) => {
+    expect(await read(text)).toEqual({ checked: clean, loaded: clean });
+  });
+
+  it('with yes for true', async () => {
+    const strict = (word: string) => read(policy(`limit: 8, window: 1m, strict: ${word}`));
+    expect(await strict('yes')).toEqual(await strict('true'));
+  });
+});
+
+describe('what an earlier version accepted keeps its meaning, and check gives the fix', () => {
+  const tools = (list: string): string => `${A}  restrictedTools: [${list}]\n`;
+
+  it.each([
+    [policy('limit: 010, window: 1m'), '"limit":10', /^a\.yaml:6: kubectl reads 010 as 8, .* write 10 or 8$/],
+    [policy(undefined, 'no'), '"name":"no"', /^a\.yaml:3: kubectl reads no as false, .* write "no"$/],
+    [tools('1_0'), '["1_0"]', /^a\.yaml:7: kubectl reads 1_0 as 10, .* write "1_0"$/],
+    [`${policy('limit: 010, window: 1m')}---\n`, '"limit":10', /^a\.yaml:6: kubectl reads 010/],
+    [`${A}# old\r  mode: Shadow\n`, '"1m"}]}]}}', /^a\.yaml:7: kubectl reads the file otherwise/],
+    [`%YAML 1.1\n---\n${policy('limit: 1:30, window: 1m')}`, '"limit":90', /^a\.yaml:8: .* write 90$/],
+    [tools('"drop\u200b_*"'), 'drop\u200b_*', /^a\.yaml:7: has .* U\+200B \(zero-width space\): remove it$/],
+    [Buffer.from(tools('lösche'), 'latin1'), 'l\ufffdsche', /^a\.yaml:7: has bytes that are not UTF-8/],
+  ])('case %#', async (text, meaning, problem) => {
+    const { checked, loaded } = await read(text);
+    expect(checked.problems).toEqual([expect.stringMatching(problem)]);
+    expect(JSON.stringify(loaded.documents)).toContain(meaning);
+    expect(loaded.warnings).toContainEqual(expect.stringContaining(`${checked.problems[0]}; until then `));
+  });
+});
+
+describe('a valid file gets a warning', () => {
+  it.each([
+    [policy('limit: 010, window: 1m, strict: no'), /^a\.yaml:6: 010 is octal.* counts as 8/],
+    [policy('limit: 5, <<: {limit: 8, window: 1m}'), /^a\.yaml:6: .*<< replaces the fields \["limit"\]/],
+    [Buffer.from(`${A}# Grüße\n`, 'latin1'), /^a\.yaml:7: has bytes that are not UTF-8/],
+  ])('case %#', async (text, warning) => {
+    const { checked } = await read(text);
+    expect(checked.documents[0].spec.limits[0].rates[0].limit).toBe(8);
+    expect(checked.warnings).toEqual([expect.stringMatching(warning)]);
+  });
+});
+
+describe('one line names the cause', () => {
+  const PNG = Buffer.from('89504e470d0a1a0a0000000d49484452', 'hex');
+
+  it.each([
+    ['a no-break space', A.replace('unit: ', 'unit:\u00a0'), /^a\.yaml:6: has .*U\+00A0 \(no-break space\)/],
+    ['indentation from a web page', A.replaceAll('  ', '\u00a0\u00a0'), /^a\.yaml:5: has .*U\+00A0.*3 more/],
+    ['a mark inside a line', `${A.trimEnd()}\ufeff---\n${B}`, /^a\.yaml:6: has .*byte order mark/],
+    [
+      'UTF-16 behind UTF-8',
+      Buffer.concat([Buffer.from(A), Buffer.from('a: 1', 'utf16le')]),
+      /:7: has zero bytes/,
+    ],
+    ['cat without ---', A + B, /^a\.yaml:7: .*put a line --- before it/],
+    [
+      'a word that is a boolean',
+      policy('limit: 8, window: 1m, strict: no', 'on'),
+      /:3: .*for the text write "on"/,
+    ],
+    ['a merge of a number', policy('<<: 8'), /^a\.yaml:6: .*<< must be a map/],
+    [
+      'an item of a list',
+      `kind: List\nitems:\n${item(A)}${item(policy('limit: 8, window: 1x', 'b'))}`,
+      /^a\.yaml:14: /,
+    ],
+    [
+      'JSON that is cut off',
+      `${JSON.stringify(json('a'))}\n{"kind": "RateLimitPolicy"`,
+      /^a\.yaml:2: is not valid/,
+    ],
+    [
+      'other resources',
+      `${A}---\nkind: Service\n---\nkind: Pod\n`,
+      /:8: is no policy \(the first of 2.*"Service"/,
+    ],
+    [
+      'settings',
+      '{"name": "x", "version": "1", "private": true}',
+      /^a\.yaml:1: is no policy: it has no kind/,
+    ],
+    ['an empty list', 'apiVersion: v1\nkind: List\nitems: []\n', /^a\.yaml: holds no policy/],
+    ['a picture', PNG, /^a\.yaml:1: is no policy: it is not text/],
+    ['a README', `# Flyball\n\n${'a: b: c\n'.repeat(20)}`, /^a\.yaml:3: is not valid YAML/],
+    ['100,000 tags', `kind: RateLimitPolicy\nx: [${'!a ,'.repeat(100_000)}]`, /^a\.yaml:2: .*must be quoted/],
+  ])('of %s', async (_what, text, problem) => {
+    expect((await readPolicyFilesOf(text)).problems).toEqual([expect.stringMatching(problem)]);
+  });
+
+  async function readPolicyFilesOf(text: string | Buffer) {
+    const folder = folderOf({ 'a.yaml': text });
+    return summarise(await readPolicyFiles(folder.path), folder);
+  }
+});
+
+describe('a directory', () => {
+  it('says what it leaves out, also if nothing else is there', async () => {
+    const folder = folderOf({ 'b.YAML': B, 'c.yaml.txt': B, 'README.md': '', 'd.yaml.bak': B });
+    for (const name of ['team', '..data']) mkdirSync(folder.pathOf(name));
+    symlinkSync('..data', folder.pathOf('linked'));
+    const warnings = [
+      expect.stringMatching(/^\.: b\.YAML, c\.yaml\.txt are left out: a name must end in/),
+      expect.stringMatching(/^\.: linked\/, team\/ are left out: subfolders/),
+    ];
+    expect(summarise(await readPolicyFiles(folder.path), folder).warnings).toEqual(warnings);
+    folder.write('a.yaml', A);
+    const load = await createPolicyDirectory(folder.path).load();
+    expect(summarise(load, folder)).toEqual({ documents: [json('a')], problems: [], warnings });
+  });
+
+  it('has a line for each file that is no policy', async () => {
+    const folder = folderOf({
+      'a.yaml': A,
+      'big.json': ' '.repeat(2 ** 20 + 1),
+      'kustomization.yaml': 'resources: []',
+    });
+    expect(summarise(await readPolicyFiles(folder.path), folder).problems).toEqual([
+      expect.stringContaining('big.json is larger than'),
+      expect.stringContaining('kustomization.yaml:1: is no policy'),
+    ]);
+  });
+});
+
+it('run loads each --policies, and a file that two of them name once', async () => {
+  const [one, two] = [
+    folderOf({ 'a,1.yaml': A }),
+    folderOf({ 'b.yaml': policy('limit: 010, window: 1m', 'b') }),
+  ];
+  const paths = [one.pathOf('a,1.yaml'), one.path, two.path].flatMap((path) => ['--policies', path]);
+  const agent = 'fetch(process.env.FLYBALL_URL + "/v1/limits").then((r) => r.text()).then(console.log)';
+  const end = await flyball(['run', ...paths, '--port', '0', '--', process.execPath, '-e', agent]);
+  expect(end.err).toMatch(/warning: .*b\.yaml:6: kubectl reads 010 as 8.*until then it counts as 10/);
+  expect(JSON.parse(end.out).limits).toMatchObject([{ quota: 8 }, { quota: 10 }]);
+});
