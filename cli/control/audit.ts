@@ -1,6 +1,5 @@
 // `flyball audit list|verify`: shows who changed which policy when, and verifies that the record is intact.
 
-import { readFile } from 'node:fs/promises';
 import { entriesOf, readAuditLog, verifyAuditLog } from '../../operator/registry/audit-log.ts';
 import type { AuditEntry, PolicyChange } from '../../operator/registry/registry-layout.ts';
 import { ETCD_SETTINGS, toEtcdAddress } from '../../operator/store/etcd-settings.ts';
@@ -8,6 +7,7 @@ import { createClock } from '../../runtime/clock.ts';
 import { toPrintable } from '../../runtime/printable.ts';
 import { Problem } from '../../runtime/problem.ts';
 import { boolean, string } from '../../runtime/setting-parsers.ts';
+import { readTextFile } from '../../runtime/text-file.ts';
 import { type Command, EXIT, type Invocation } from '../command/command.ts';
 import { reportingProblems } from '../command/problem-command.ts';
 import { tableLines } from '../terminal/table.ts';
@@ -86,7 +86,7 @@ async function readLines(settings: Invocation<typeof TABLE>['settings']): Promis
 /** Rejects with a Problem (INVALID) when the file cannot be read. */
 export async function readExport(file: string): Promise<readonly string[]> {
   try {
-    return (await readFile(file, 'utf8')).split('\n').filter((line) => line !== '');
+    return (await readTextFile(file)).split('\n').filter((line) => line !== '');
   } catch (error) {
     throw new Problem('INVALID', `cannot read ${file}: give a file that \`audit list --json\` wrote`, error);
   }

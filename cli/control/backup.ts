@@ -1,6 +1,5 @@
 // `flyball backup save|restore`: saves the control plane's data in etcd to a file, and restores it.
 
-import { readFile } from 'node:fs/promises';
 import type { Backup } from '../../operator/backup/backup.ts';
 import type { EtcdAddress } from '../../operator/store/etcd-client.ts';
 import { ETCD_SETTINGS, toEtcdAddress } from '../../operator/store/etcd-settings.ts';
@@ -8,6 +7,7 @@ import type { Store } from '../../operator/store/store.ts';
 import { createClock } from '../../runtime/clock.ts';
 import { Problem } from '../../runtime/problem.ts';
 import { count, type SettingParser } from '../../runtime/setting-parsers.ts';
+import { readTextFile } from '../../runtime/text-file.ts';
 import { replaceFile } from '../../sidecar/state-file/replace-file.ts';
 import { type Command, EXIT, type Invocation, type Terminal } from '../command/command.ts';
 import { reportingProblems } from '../command/problem-command.ts';
@@ -143,7 +143,7 @@ async function save(store: Store, file: string): Promise<string> {
 
 async function readBackup(file: string): Promise<Backup> {
   const { parseBackup } = await import('../../operator/backup/backup.ts');
-  const text = await readFile(file, 'utf8').catch((error: NodeJS.ErrnoException) => {
+  const text = await readTextFile(file).catch((error: NodeJS.ErrnoException) => {
     throw new Problem(
       'INVALID',
       `cannot read ${file} (${error.code}): give a file that \`backup save\` wrote`,

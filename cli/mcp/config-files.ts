@@ -1,6 +1,5 @@
 // Reads and writes the files for `flyball mcp wrap` and `unwrap`.
 
-import { isUtf8 } from 'node:buffer';
 import { randomUUID } from 'node:crypto';
 import {
   chmodSync,
@@ -14,8 +13,10 @@ import {
 } from 'node:fs';
 import { resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { oddCharacterHint } from '../../runtime/odd-character.ts';
 import { toPrintable } from '../../runtime/printable.ts';
 import { Problem } from '../../runtime/problem.ts';
+import { decodeText, encodeText, encodingOf } from '../../runtime/text-file.ts';
 import { EXIT } from '../command/command.ts';
 import { describeProblems } from '../policy/check.ts';
 import { createPolicyDirectory } from '../policy/policy-directory.ts';
@@ -74,23 +75,25 @@ function toWrapper({ policies = [], join, agent }: McpInvocation['settings']): W
 /** Without a wrapper it unwraps. */
 function editFile(file: string, wrapper: Wrapper | undefined): EditedConfig['servers'] {
   const bytes = readFileSync(file);
-  if (!isUtf8(bytes)) throw new Problem('INVALID', 'it is not UTF-8');
-  const before = bytes.toString();
+  const encoding = encodingOf(bytes);
+  const before = decodeText(bytes);
+  if (!encodeText(before, encoding).equals(bytes))
+    throw new Problem('INVALID', `it is not UTF-8${oddCharacterHint(before)}`);
   const format = file.toLowerCase().endsWith('.toml') ? 'toml' : 'json';
   const { text, servers } =
     wrapper === undefined ? unwrapConfig(before, format) : wrapConfig(before, format, wrapper);
   if (servers.length === 0)
     throw new Problem('INVALID', 'it has no servers under mcpServers, servers or mcp_servers');
-  if (text !== before) replaceText(realpathSync(file), text);
+  if (text !== before) replaceBytes(realpathSync(file), encodeText(text, encoding));
   return servers;
 }
 
 /** Replaces the file atomically. Owner and mode are preserved, because these files hold keys. */
-function replaceText(path: string, text: string): void {
+function replaceBytes(path: string, bytes: Buffer): void {
   const { mode, uid, gid } = statSync(path);
   const written = `${path}.${randomUUID()}`;
   try {
-    writeFileSync(written, text, { flag: 'wx', mode: 0o600, flush: true });
+    writeFileSync(written, bytes, { flag: 'wx', mode: 0o600, flush: true });
     chownSync(written, uid, gid);
     chmodSync(written, mode);
     renameSync(written, path);

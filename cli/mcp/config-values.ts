@@ -1,7 +1,9 @@
 // Finds the offsets of the values in a configuration file, so that one can be replaced without changing any other
 // character. It parses JSON with comments and TOML, which differ in their tokens and in TOML's table headers.
 
+import { oddCharacterHint } from '../../runtime/odd-character.ts';
 import { Problem } from '../../runtime/problem.ts';
+import { toPlainLines } from '../../runtime/text-file.ts';
 
 export type ConfigFormat = 'json' | 'toml';
 
@@ -22,14 +24,14 @@ const QUOTED = /"[^"\\\n]*(?:\\.[^"\\\n]*)*"/y;
 
 const TOKENS = {
   json: {
-    space: /(?:\s+|\/\/[^\n]*|\/\*.*?\*\/)*/sy,
+    space: /(?:\s+|\/\/[^\r\n]*|\/\*.*?\*\/)*/sy,
     key: QUOTED,
     assign: ':',
     string: QUOTED,
     other: /true|false|null|-?\d[\d.eE+-]*/y,
   },
   toml: {
-    space: /(?:\s+|#[^\n]*)*/y,
+    space: /(?:\s+|#[^\r\n]*)*/y,
     key: new RegExp(`${QUOTED.source}|'[^'\\n]*'|[\\w-]+`, 'y'),
     assign: '=',
     string: new RegExp(`"""(?:[^\\\\]|\\\\.)*?"{3,5}|'''.*?'{3,5}|${QUOTED.source}|'[^'\\n]*'`, 'sy'),
@@ -139,8 +141,11 @@ class ValueReader {
   }
 
   #fail(expected: string): never {
-    const line = this.#text.slice(0, this.#at).split('\n').length;
-    throw new Problem('INVALID', `line ${line} is not ${this.#format.toUpperCase()}: expected ${expected}`);
+    const line = this.#text.slice(0, this.#at).split(/\r\n?|\n/).length;
+    throw new Problem(
+      'INVALID',
+      `line ${line} is not ${this.#format.toUpperCase()}: expected ${expected}${oddCharacterHint(toPlainLines(this.#text))}`,
+    );
   }
 }
 

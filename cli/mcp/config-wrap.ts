@@ -80,7 +80,7 @@ export function unwrapConfig(text: string, format: ConfigFormat): EditedConfig {
 /** Removes the beginning of a list up to `last`, and the comma behind it. A comment before that comma stays. */
 function removeWords(text: string, list: ConfigValue, last: ConfigValue): Replacement {
   const rest = text.slice(last.end, list.end);
-  const [, gap = '', comma = ''] = /^((?:\s|(?:#|\/\/)[^\n]*|\/\*.*?\*\/)*)(, ?)?/s.exec(rest) ?? [];
+  const [, gap = '', comma = ''] = /^((?:\s|(?:#|\/\/)[^\r\n]*|\/\*.*?\*\/)*)(, ?)?/s.exec(rest) ?? [];
   return { start: list.start + 1, end: last.end + gap.length + comma.length, text: gap };
 }
 
@@ -141,7 +141,7 @@ function originalOf({ command, words }: Server): ConfigValue | undefined {
 /** The text between the value of `command` and the value of a new `args`. A TOML key may be dotted. */
 function argsKey(text: string, format: ConfigFormat, { keyStart, start, isInline }: ConfigValue): string {
   if (format === 'json') return ', "args": ';
-  const lineEnd = text.includes('\r\n') ? '\r\n' : '\n';
+  const lineEnd = text.includes('\r\n') ? '\r\n' : (/[\r\n]/.exec(text)?.[0] ?? '\n');
   return `${isInline ? ', ' : lineEnd}${text.slice(keyStart, start).replace(/[^.]*$/, 'args = ')}`;
 }
 

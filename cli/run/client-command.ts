@@ -2,11 +2,12 @@
 // file of the user is changed, and the calls still go to the same upstream.
 
 import { spawnSync } from 'node:child_process';
-import { accessSync, constants, readFileSync } from 'node:fs';
+import { accessSync, constants } from 'node:fs';
 import { homedir } from 'node:os';
 import { delimiter, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { parseUpstreamUrl } from '../../runtime/name-parsers.ts';
+import { readTextFileSync } from '../../runtime/text-file.ts';
 import { PROVIDERS } from '../../sidecar/protocol/providers.ts';
 import type { SidecarSettings } from '../../sidecar/settings/settings.ts';
 import { addressOf, baseUrls } from '../../wire/base-urls.ts';
@@ -137,7 +138,7 @@ function sameUrl(a: URL, b: URL): boolean {
 /** The text of a file; '' if it cannot be read. */
 export function readText(file: string): string {
   try {
-    return readFileSync(file, 'utf8');
+    return readTextFileSync(file);
   } catch {
     return ''; // Most users have none.
   }

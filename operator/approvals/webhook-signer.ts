@@ -1,10 +1,11 @@
 // Signs and verifies messages according to Standard Webhooks 1.0: https://www.standardwebhooks.com
 
 import { timingSafeEqual } from 'node:crypto';
-import { readFile } from 'node:fs/promises';
 import type { IncomingHttpHeaders } from 'node:http';
 import type { Clock } from '../../runtime/clock.ts';
+import { oddCharacterHint } from '../../runtime/odd-character.ts';
 import { Problem } from '../../runtime/problem.ts';
+import { readTextFile } from '../../runtime/text-file.ts';
 import { signWebhook, toSignatures } from '../../runtime/webhook.ts';
 import { parseWebhookKeys } from '../../runtime/webhook-keys.ts';
 
@@ -48,11 +49,12 @@ export class WebhookSigner {
   }
 
   async #keys(): Promise<Buffer[]> {
-    const keys = parseWebhookKeys((await readFile(this.#file, 'utf8').catch(() => '')).trim().split(/\s+/));
+    const text = await readTextFile(this.#file).catch(() => '');
+    const keys = parseWebhookKeys(text.trim().split(/\s+/));
     if (keys === undefined)
       throw new Problem(
         'INVALID',
-        `--approval-key-file ${this.#file} must be readable and hold keys, one a line: whsec_ and the output of openssl rand -base64 32`,
+        `--approval-key-file ${this.#file} must be readable and hold keys, one a line: whsec_ and the output of openssl rand -base64 32${oddCharacterHint(text)}`,
       );
     return keys;
   }

@@ -1,5 +1,6 @@
 // A backup of Flyball's keys in etcd, and its file format: a header line, then one line for each key.
 
+import { oddCharacterHint } from '../../runtime/odd-character.ts';
 import { Problem } from '../../runtime/problem.ts';
 import { digestOf } from '../../wire/digest.ts';
 import { BOOKS } from '../approvals/stored-books.ts';
@@ -64,7 +65,10 @@ export function parseBackup(text: string, name: string): Backup {
   });
   const takenMs = Date.parse(taken);
   if (digest !== digestOf([taken, ...lines]) || entries.length < lines.length || Number.isNaN(takenMs))
-    throw new Problem('INVALID', `${name} was cut off or changed: give another backup`);
+    throw new Problem(
+      'INVALID',
+      `${name} was cut off or changed: give another backup${oddCharacterHint(text)}`,
+    );
   return { takenMs, entries };
 }
 

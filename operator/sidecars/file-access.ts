@@ -1,13 +1,14 @@
 // Authenticates sidecars outside Kubernetes: by certificate, by token, or by a loopback address.
 
 import { hash, timingSafeEqual } from 'node:crypto';
-import { readFile } from 'node:fs/promises';
 import { createServer as createTcpServer, type Server, type Socket } from 'node:net';
 import { createSecureContext, createServer as createTlsServer, type TlsOptions } from 'node:tls';
 import type { Metadata } from '@grpc/grpc-js';
 import type { Log } from '../../runtime/log.ts';
 import { isLoopback } from '../../runtime/loopback.ts';
+import { describeFirstOdd, oddCharacterHint } from '../../runtime/odd-character.ts';
 import { Problem } from '../../runtime/problem.ts';
+import { readTextFile } from '../../runtime/text-file.ts';
 import type { ControlSettings } from '../control-settings.ts';
 import { type SidecarAccess, TLS_PORT, toToken } from './sidecar-access.ts';
 
@@ -48,7 +49,10 @@ export class FileAccess implements SidecarAccess {
   static async open(settings: AccessSettings, log: Log): Promise<FileAccess> {
     const problem = problemOf(settings);
     if (problem !== undefined) throw new Problem('INVALID', problem);
-    return new FileAccess(settings, await readCredentials(settings), log);
+    const credentials = await readCredentials(settings);
+    const odd = describeFirstOdd((await read(settings.tokenFile)) ?? '', settings.tokenFile);
+    if (odd !== undefined) log.warn(`a token may never match: ${odd}`);
+    return new FileAccess(settings, credentials, log);
   }
 
   createServer(accept: (socket: Socket) => void): Server {
@@ -113,7 +117,7 @@ async function readCredentials(settings: AccessSettings): Promise<Credentials> {
 async function read(file: string | undefined): Promise<string | undefined> {
   if (file === undefined) return undefined;
   try {
-    return await readFile(file, 'utf8');
+    return await readTextFile(file);
   } catch (error) {
     throw new Problem('INVALID', `the file ${file} cannot be read`, error);
   }
@@ -124,7 +128,7 @@ function toTls(cert: string, key: string, ca: string | undefined): TlsOptions {
   try {
     createSecureContext(files);
   } catch (error) {
-    const message = 'the files of --tls-cert, --tls-key and --tls-ca are no certificates and key that fit';
+    const message = `the files of --tls-cert, --tls-key and --tls-ca are no certificates and key that fit${oddCharacterHint(cert, '--tls-cert')}${oddCharacterHint(key, '--tls-key')}`;
     throw new Problem('INVALID', message, error);
   }
   return {
@@ -143,7 +147,7 @@ function toTokens(text: string, file = ''): readonly Buffer[] {
   if (tokens.length === 0 || tokens.some((token) => token.length < MIN_TOKEN))
     throw new Problem(
       'INVALID',
-      `the file ${file} must hold tokens of at least ${MIN_TOKEN} characters, one a line`,
+      `the file ${file} must hold tokens of at least ${MIN_TOKEN} characters, one a line${oddCharacterHint(text)}`,
     );
   return tokens.map(digestOf);
 }

@@ -1,9 +1,9 @@
 // The settings for etcd. The settings reader, `--help` and docs/settings.md are generated from this table.
 
-import { readFileSync } from 'node:fs';
 import { Problem } from '../../runtime/problem.ts';
 import { type SettingParser, secret, string, urls } from '../../runtime/setting-parsers.ts';
 import type { SettingsOf, SettingsTable } from '../../runtime/settings.ts';
+import { readTextFileSync } from '../../runtime/text-file.ts';
 import type { EtcdAddress } from './etcd-client.ts';
 
 /** Addresses of the members of one etcd. */
@@ -86,7 +86,7 @@ function together<A, B>(a: A | undefined, b: B | undefined, names: string): read
 
 function readPem(file: string): Buffer {
   try {
-    return readFileSync(file);
+    return Buffer.from(readTextFileSync(file));
   } catch (error) {
     throw new Problem('INVALID', `cannot read ${file}: give a PEM file that this user may read`, error);
   }

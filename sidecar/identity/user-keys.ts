@@ -1,11 +1,12 @@
 // Reads the public keys with which user tokens are verified.
 
 import { createPublicKey, type KeyObject } from 'node:crypto';
-import { readFile } from 'node:fs/promises';
 // A maintained library, because home-made verifiers often trust what a token says about its own algorithm.
 import type { JSONWebKeySet, JWK, JWTVerifyGetKey, JWTVerifyOptions, JWTVerifyResult } from 'jose';
 import { isMap } from '../../core/common/plain-value.ts';
+import { oddCharacterHint } from '../../runtime/odd-character.ts';
 import { Problem } from '../../runtime/problem.ts';
+import { readTextFile } from '../../runtime/text-file.ts';
 
 /** Signatures that only the holder of a private key can make: neither shared secrets nor `none`. */
 const ALGORITHMS = {
@@ -29,7 +30,7 @@ export interface UserKeys {
  * be read, and for keys that are not public or too weak.
  */
 export async function readUserKeys(file: string): Promise<UserKeys> {
-  const text = await readFile(file, 'utf8').catch((error: unknown) => {
+  const text = await readTextFile(file).catch((error: unknown) => {
     throw new Problem('INVALID', `the user keys ${file} cannot be read`, error);
   });
   return parseUserKeys(text, file);
@@ -57,14 +58,17 @@ export function parseUserKeys(text: string, file: string): UserKeys {
 function toPublicKey(text: string, file: string): { key: KeyObject; algorithms: readonly string[] } {
   const blocks = text.match(/-----BEGIN [A-Z0-9 ]+-----/g) ?? [];
   if (blocks.length !== 1)
-    throw unfit(file, `has ${blocks.length} PEM blocks: keep one public key, or write a JSON Web Key Set`);
+    throw unfit(
+      file,
+      `has ${blocks.length} PEM blocks: keep one public key, or write a JSON Web Key Set${oddCharacterHint(text)}`,
+    );
   if (blocks[0]?.includes('PRIVATE')) throw unfit(file, PRIVATE);
   try {
     return checked(createPublicKey(text), file);
   } catch (error) {
     throw error instanceof Problem
       ? error
-      : unfit(file, 'is no public key in PEM and no JSON Web Key Set', error);
+      : unfit(file, `is no public key in PEM and no JSON Web Key Set${oddCharacterHint(text)}`, error);
   }
 }
 
@@ -73,7 +77,7 @@ function toKeySet(text: string, file: string): JSONWebKeySet {
   try {
     set = JSON.parse(text);
   } catch (error) {
-    throw unfit(file, 'is not valid JSON', error);
+    throw unfit(file, `is not valid JSON${oddCharacterHint(text)}`, error);
   }
   const keys: unknown = isMap(set) ? set.keys : undefined;
   if (!Array.isArray(keys) || keys.length === 0 || keys.length > MAX_KEYS)

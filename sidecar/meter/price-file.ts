@@ -1,20 +1,18 @@
 // Reads a sidecar's price table: the built-in list prices, or a file that extends or replaces them.
 
-import { readFile } from 'node:fs/promises';
 import { parsePriceTable } from '../../core/price/parse-price-table.ts';
 import type { PriceTable } from '../../core/price/price-table.ts';
 import { LIST_PRICES } from '../../core/price/prices.ts';
+import { oddCharacterHint } from '../../runtime/odd-character.ts';
 import { Problem } from '../../runtime/problem.ts';
-
-/** Some Windows editors write this at the start of a file. */
-const BYTE_ORDER_MARK = /^\uFEFF/;
+import { readTextFile, toPlainText } from '../../runtime/text-file.ts';
 
 /**
  * Reads the table in this file; undefined = the built-in one. Throws a Problem (INVALID) if it is not a price table.
  */
 export async function readPrices(file: string | undefined): Promise<PriceTable> {
   if (file === undefined) return builtInPrices();
-  const text = await readFile(file, 'utf8').catch((error: unknown) => {
+  const text = await readTextFile(file).catch((error: unknown) => {
     const isMissing = (error as { code?: unknown }).code === 'ENOENT';
     throw new Problem(
       'INVALID',
@@ -26,14 +24,19 @@ export async function readPrices(file: string | undefined): Promise<PriceTable> 
 }
 
 /** Like `readPrices`, for the text of such a file. `name` names its origin in error messages. */
-export function parsePrices(text: string, name: string): PriceTable {
+export function parsePrices(written: string, name: string): PriceTable {
+  const text = toPlainText(written);
   let raw: unknown;
   try {
-    raw = JSON.parse(text.replace(BYTE_ORDER_MARK, ''));
+    raw = JSON.parse(text);
   } catch (error) {
-    throw new Problem('INVALID', `the price table ${name} cannot be read as JSON`, error);
+    throw new Problem(
+      'INVALID',
+      `the price table ${name} cannot be read as JSON${oddCharacterHint(text)}`,
+      error,
+    );
   }
-  return parse(raw, name, builtInPrices());
+  return parse(raw, name, builtInPrices(), oddCharacterHint(text));
 }
 
 /** The list prices of this version. */
@@ -41,9 +44,9 @@ export function builtInPrices(): PriceTable {
   return parse(LIST_PRICES, '(built in)');
 }
 
-function parse(raw: unknown, name: string, builtIn?: PriceTable): PriceTable {
+function parse(raw: unknown, name: string, builtIn?: PriceTable, hint = ''): PriceTable {
   const parsed = parsePriceTable(raw, builtIn);
   if (parsed.kind === 'valid') return parsed.table;
   const problems = parsed.problems.map(({ path, message }) => `${path}: ${message}`);
-  throw new Problem('INVALID', `the price table ${name} is not valid:\n${problems.join('\n')}`);
+  throw new Problem('INVALID', `the price table ${name} is not valid${hint}:\n${problems.join('\n')}`);
 }

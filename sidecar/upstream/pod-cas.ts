@@ -1,9 +1,10 @@
 // Reads a pod's private CA certificates from files and folders in its volumes. They may appear late, for example from
 // an init container, and they may be rotated.
 
-import { readdirSync, readFileSync, type Stats, statSync } from 'node:fs';
+import { readdirSync, type Stats, statSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Log } from '../../runtime/log.ts';
+import { readTextFileSync } from '../../runtime/text-file.ts';
 
 const CERTIFICATE = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g;
 
@@ -79,7 +80,7 @@ function certificatesIn(file: string): string[] {
   // Reading a pipe would block every call.
   if (stats?.isFile() !== true || stats.size > MAX_FILE_BYTES) return [];
   try {
-    return readFileSync(file, 'latin1').match(CERTIFICATE) ?? [];
+    return readTextFileSync(file).match(CERTIFICATE) ?? [];
   } catch {
     return [];
   }

@@ -1,8 +1,9 @@
 // Reads a provider's API key from the file into which kubelet mounts an entry of a Secret.
 
-import { readFileSync } from 'node:fs';
 import { basename, dirname } from 'node:path';
 import type { Log } from '../../runtime/log.ts';
+import { oddCharacterHint } from '../../runtime/odd-character.ts';
+import { readTextFileSync } from '../../runtime/text-file.ts';
 
 /** The key, or one sentence on why it is missing. The sentence never quotes the file's content. */
 export type ReadKey =
@@ -43,14 +44,14 @@ export class ProviderKey {
     const [secret, entry] = [basename(dirname(this.#file)), basename(this.#file)];
     return text === undefined
       ? `create the Secret ${secret} with the entry ${entry} in the namespace of the pod, which needs no restart`
-      : `the entry ${entry} of the Secret ${secret} must hold the key alone, as one word of ASCII`;
+      : `the entry ${entry} of the Secret ${secret} must hold the key alone, as one word of ASCII${oddCharacterHint(text)}`;
   }
 }
 
 /** Trims the line break that `echo` and editors add. */
 function readText(file: string): string | undefined {
   try {
-    return readFileSync(file, 'utf8').trim();
+    return readTextFileSync(file).trim();
   } catch {
     return undefined;
   }

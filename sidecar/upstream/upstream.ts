@@ -1,7 +1,7 @@
 // An upstream is a service behind the sidecar: its name, its address and its protocol.
 
-import { readFileSync } from 'node:fs';
 import { Problem } from '../../runtime/problem.ts';
+import { readTextFileSync } from '../../runtime/text-file.ts';
 import { ConnectionPool } from '../http1/connection-pool.ts';
 import type { Dispatcher } from '../http1/dispatcher.ts';
 import { McpEndpoints } from '../protocol/mcp/endpoints.ts';
@@ -104,7 +104,7 @@ function trustedWith(certificates: readonly string[]): string[] | undefined {
 
 function readCaFile(caFile: string): string {
   try {
-    return readFileSync(caFile, 'utf8');
+    return readTextFileSync(caFile);
   } catch (error) {
     throw new Problem('INVALID', `the certificates ${caFile} cannot be read`, error);
   }

@@ -1,11 +1,12 @@
 // Reads the operator's cluster and user from kubeconfig files, or from the service account files of its pod.
 
-import { readFile } from 'node:fs/promises';
 import { delimiter, dirname, resolve } from 'node:path';
 import type { Cluster, User } from '@kubernetes/client-node';
 import { parse } from 'yaml';
 import { listOf, mapOf } from '../../../core/common/plain-value.ts';
+import { oddCharacterHint } from '../../../runtime/odd-character.ts';
 import { Problem } from '../../../runtime/problem.ts';
+import { readTextFile } from '../../../runtime/text-file.ts';
 import type { ApiAddress } from './api-address.ts';
 import { KubeConfig } from './kubernetes-library.ts';
 
@@ -59,9 +60,13 @@ async function loadFile(path: string): Promise<KubeconfigFile> {
   try {
     config.loadFromString(text);
     config.makePathsAbsolute(folder);
-    return { config, folder, users: mapOf(parse(text, { logLevel: 'error' })).users };
+    return { config, folder, users: mapOf(parse(text, { logLevel: 'error', merge: true })).users };
   } catch (error) {
-    throw new Problem('INVALID', `${path} is no kubeconfig: \`kubectl config view\` says why`, error);
+    throw new Problem(
+      'INVALID',
+      `${path} is no kubeconfig: \`kubectl config view\` says why${oddCharacterHint(text)}`,
+      error,
+    );
   }
 }
 
@@ -84,7 +89,7 @@ async function complete(user: User, { folder, users }: KubeconfigFile): Promise<
 
 async function read(file: string, fix: string): Promise<string> {
   try {
-    return await readFile(file, 'utf8');
+    return await readTextFile(file);
   } catch (error) {
     throw new Problem('INVALID', `the file ${file} cannot be read: ${fix}`, error);
   }

@@ -1,9 +1,9 @@
 // The `oidc` auth provider of a kubeconfig: an ID token, renewed with a refresh token. The library's own renewal always
 // throws in 2.0.2 (docs/adr/0045-kubernetes-client.md).
 
-import { readFile } from 'node:fs/promises';
 import { Agent } from 'undici';
 import { mapOf } from '../../../core/common/plain-value.ts';
+import { readTextFile } from '../../../runtime/text-file.ts';
 
 /** `config` of the auth provider. */
 type OidcConfig = Readonly<Record<string, string | undefined>>;
@@ -31,7 +31,7 @@ export class OidcLogin {
   async idToken(): Promise<string> {
     if (endMsOf(this.#idToken) > Date.now() + MARGIN_MS) return this.#idToken;
     const { 'idp-certificate-authority': file, 'idp-certificate-authority-data': data } = this.#config;
-    const ca = file === undefined ? data && Buffer.from(data, 'base64') : await readFile(file);
+    const ca = file === undefined ? data && Buffer.from(data, 'base64') : await readTextFile(file);
     const agent = new Agent({ connect: ca ? { ca } : {} });
     try {
       await this.#refresh(agent);

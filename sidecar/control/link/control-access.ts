@@ -1,11 +1,12 @@
 // Reads the credentials with which a sidecar and the control plane authenticate each other.
 
-import { readFile } from 'node:fs/promises';
 import { isIP } from 'node:net';
 import { checkServerIdentity, type PeerCertificate } from 'node:tls';
 import { type ChannelCredentials, type ChannelOptions, credentials, Metadata } from '@grpc/grpc-js';
 import { isLoopback } from '../../../runtime/loopback.ts';
+import { oddCharacterHint } from '../../../runtime/odd-character.ts';
 import { Problem } from '../../../runtime/problem.ts';
+import { readTextFile } from '../../../runtime/text-file.ts';
 import { hostOf } from '../../settings/control-addresses.ts';
 import type { SidecarSettings } from '../../settings/settings.ts';
 
@@ -31,9 +32,19 @@ export async function readAccess(
     throw new Problem('FORBIDDEN', 'a replica on another machine is reached by https:// alone');
   const metadata = new Metadata();
   const token = await read(files.controlToken);
-  if (token !== null) metadata.set('authorization', `Bearer ${token.toString('latin1').trim()}`);
+  if (token !== null)
+    metadata.set('authorization', `Bearer ${toToken(token.toString(), files.controlToken)}`);
   if (!isEncrypted) return { credentials: credentials.createInsecure(), metadata, options: {} };
   return { ...(await readCertificates(files, hostOf(address))), metadata };
+}
+
+function toToken(text: string, path = ''): string {
+  const token = text.trim();
+  if (/^[ -~]*$/.test(token)) return token;
+  throw new Problem(
+    'INVALID',
+    `the file ${path} must hold one token, as one line of ASCII${oddCharacterHint(text)}`,
+  );
 }
 
 async function readCertificates(
@@ -54,7 +65,7 @@ async function readCertificates(
   try {
     return { credentials: credentials.createSsl(ca, key, cert, verify), options };
   } catch (error) {
-    const message = 'the files of --control-ca, --control-cert and --control-key are no certificates and key';
+    const message = `the files of --control-ca, --control-cert and --control-key are no certificates and key${oddCharacterHint(`${cert}`, '--control-cert')}${oddCharacterHint(`${key}`, '--control-key')}`;
     throw new Problem('INVALID', message, error);
   }
 }
@@ -62,7 +73,7 @@ async function readCertificates(
 async function read(path: string | undefined): Promise<Buffer | null> {
   if (path === undefined) return null;
   try {
-    return await readFile(path);
+    return Buffer.from(await readTextFile(path));
   } catch (error) {
     throw new Problem('INVALID', `the file ${path} cannot be read`, error);
   }

@@ -6,11 +6,12 @@ import { fileURLToPath } from 'node:url';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { createFolder, type Folder } from '../../folder.ts';
 import { MAIL_POLICY, rpcResult, toolCall } from '../../mcp/messages.ts';
+import { SAVED_FORMS } from '../../saved-forms.ts';
 import { policyOf, startGoverned } from '../../sidecar/governed.ts';
 import { FLYBALL, flyball, runWords, startFlyball } from '../flyball.ts';
 import { CONFIGS } from './configs.ts';
 
-function folderOf(files: Readonly<Record<string, string>>): Folder {
+function folderOf(files: Readonly<Record<string, string | Buffer>>): Folder {
   const folder = createFolder(files);
   onTestFinished(() => folder.remove());
   return folder;
@@ -75,6 +76,33 @@ describe('flyball mcp wrap', () => {
     const { err } = await flyball(['mcp', 'wrap', ...flag, file], { env });
     expect(err).toMatch(flag[0] === '--join' ? 'flyball serve at http://127.0.0.1:1 ' : 'start again');
     expect(JSON.parse(read(file)).servers.a.args).toEqual(['mcp', '--name', 'a', ...flag, '--', 'cat']);
+  });
+
+  it('keeps the encoding and the line ends of each file', async () => {
+    const saved = SAVED_FORMS.map(([, save]) => save(`// Grüße\n${CAT}\n`));
+    const { pathOf } = folderOf(Object.fromEntries(saved.entries()));
+    const files = saved.map((_, i) => pathOf(`${i}`));
+    expect((await flyball(['mcp', 'wrap', ...files])).out.match(/a: wrapped/g)).toHaveLength(files.length);
+    expect((await flyball(['mcp', 'unwrap', ...files])).out.match(/a: unwrapped/g)).toHaveLength(
+      files.length,
+    );
+    expect(files.map((file) => readFileSync(file))).toEqual(saved);
+  });
+
+  it('names the line of bytes that are not UTF-8', async () => {
+    const file = folderOf({ 'a.json': Buffer.from(`${CAT}\n// Grüße`, 'latin1') }).pathOf('a.json');
+    expect((await flyball(['mcp', 'wrap', file])).err).toContain('line 2 has bytes that are not UTF-8');
+  });
+
+  it('passes on each --policies', async () => {
+    const { pathOf } = folderOf({
+      'a,b.yaml': MAIL_POLICY,
+      'c.yaml': policyOf([]).replace('test', 'c').replace('limits:', 'restrictedTools: [x]'),
+      'm.json': CAT,
+    });
+    const flags = ['--policies', pathOf('a,b.yaml'), '--policies', pathOf('c.yaml')];
+    expect((await flyball(['mcp', 'wrap', ...flags, pathOf('m.json')])).code).toBe(0);
+    expect(JSON.parse(read(pathOf('m.json'))).servers.a.args.slice(3, 7)).toEqual(flags);
   });
 
   it('knows TOML by its extension in any letter case', async () => {
