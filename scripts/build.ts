@@ -1,6 +1,15 @@
 // Builds what bin/flyball runs. Run: node scripts/build.ts
 
 import { join } from 'node:path';
+import { build } from 'rolldown';
 import { writeDist } from './bundle/write-dist.ts';
 
-await writeDist(join(import.meta.dirname, '..'));
+const ROOT = join(import.meta.dirname, '..');
+
+await writeDist(ROOT);
+// An installed package cannot run the mock from its sources: Node strips no types below node_modules.
+await build({
+  input: join(ROOT, 'examples/provider/main.ts'),
+  platform: 'node',
+  output: { file: join(ROOT, 'dist/mock-provider.mjs'), codeSplitting: false },
+});

@@ -1,11 +1,11 @@
-// Starts the mock provider by hand: node_modules/.bin/node examples/provider/main.ts --port 4010
+// Starts the mock provider by hand: bin/flyball-mock --port 4010
 
 import { parseArgs } from 'node:util';
 import { createProvider } from './provider.ts';
 
 const HELP = `A mock of the APIs of OpenAI, Anthropic and Gemini that counts every call and its usage.
 
-  node_modules/.bin/node examples/provider/main.ts [--port 4010] [--host 127.0.0.1]
+  flyball-mock [--port 4010] [--host 127.0.0.1]
 
 Every setting is a request header, for example (see examples/provider/behaviour.ts and fault.ts):
   x-provider-output-tokens: 200    x-provider-event-delay-ms: 50    x-provider-status: 429

@@ -1,61 +1,96 @@
-import { execFileSync } from 'node:child_process';
-import { readdirSync } from 'node:fs';
-import { fileURLToPath } from 'node:url';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { createProvider, type Provider } from '../../examples/provider/provider.ts';
+// Flyball as a project installs it: from a git URL, and from a packed file.
+
+import { execFile } from 'node:child_process';
+import { existsSync, globSync, readdirSync, readFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { promisify } from 'node:util';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { createFolder, type Folder } from '../folder.ts';
 import { policyOf } from '../sidecar/governed.ts';
-import { type Finished, flyball, nodeCommand, runWords } from './flyball.ts';
+import { flyball, nodeCommand, runWords, startFlyball } from './flyball.ts';
 
-const ROOT = fileURLToPath(new URL('../..', import.meta.url));
+const ROOT = join(import.meta.dirname, '../..');
 const INSTALL_TIMEOUT_MS = 480_000;
 
-let folder: Folder;
-let provider: Provider;
-beforeAll(async () => {
-  provider = await createProvider();
-  folder = createFolder({
-    'policy.yaml': policyOf(['{name: calls, unit: Requests, rates: [{limit: 5, window: 1m}]}']),
-  });
-  // Packed as `npm install git+URL` does: from a clone of the last commit, in which nothing is built yet.
-  const pack = ['pack', '--silent', '--pack-destination', folder.path, `git+file://${ROOT}`];
-  const packed = execFileSync('npm', pack, { encoding: 'utf8', timeout: INSTALL_TIMEOUT_MS });
-  execFileSync('npm', ['install', '--silent', '--no-save', `${folder.path}/${packed.trim()}`], {
-    cwd: folder.path,
-    timeout: INSTALL_TIMEOUT_MS,
-  });
-}, INSTALL_TIMEOUT_MS);
-afterAll(async () => {
-  await provider.close();
-  folder.remove();
-});
-
-function installed(words: readonly string[]): Promise<Finished> {
-  return flyball(words, {
-    file: `${folder.path}/node_modules/.bin/flyball`,
-    env: { OPENAI_BASE_URL: provider.openaiBaseUrl },
-  });
+async function npm(cwd: string, ...words: readonly string[]): Promise<string> {
+  const options = { cwd, timeout: INSTALL_TIMEOUT_MS };
+  return (await promisify(execFile)('npm', ['--loglevel=error', ...words], options)).stdout.trim();
 }
 
-describe('the package of a git repository, installed in an empty directory', () => {
-  it('checks policies', async () => {
-    const end = await installed(['check', folder.pathOf('policy.yaml')]);
-    expect([end.code, end.err]).toEqual([0, '']);
+/** From a clone of the last commit, in which nothing is built yet. */
+const fromGit = (project: string) => npm(project, 'install', `git+file://${ROOT}`);
+
+/** Without scripts, as pnpm and bun install. Packing without them keeps the build that other tests are running. */
+async function fromFile(project: string): Promise<string> {
+  const file = await npm(ROOT, 'pack', '--ignore-scripts', '--pack-destination', project);
+  return npm(project, 'install', '--ignore-scripts', `./${file}`);
+}
+
+const CALL_TWICE = `for (const _ of [1, 2]) {
+  const body = JSON.stringify({ model: 'gpt-4o', messages: [{ role: 'user', content: 'Hello' }] });
+  const headers = { authorization: 'Bearer any', 'content-type': 'application/json' };
+  console.log((await fetch(process.env.OPENAI_BASE_URL + '/chat/completions', { method: 'POST', headers, body })).status);
+}`;
+
+describe.each([
+  ['a git URL', fromGit],
+  ['a packed file, without install scripts', fromFile],
+])('the package, installed from %s', (_, install) => {
+  let project: Folder;
+  beforeAll(async () => {
+    project = createFolder({
+      'package.json': '{}',
+      'policy.yaml': policyOf(['{name: calls, unit: Requests, budget: {limit: 1, period: Total}}']),
+    });
+    await install(project.path);
+  }, INSTALL_TIMEOUT_MS);
+  afterAll(() => project.remove());
+
+  const bin = (name: string): string => project.pathOf(`node_modules/.bin/${name}`);
+  const packaged = (path: string): string => project.pathOf(`node_modules/flyball/${path}`);
+
+  it('fetches its Node at most once, and says so on standard error alone', async () => {
+    const check = () => flyball(['check', project.pathOf('policy.yaml')], { file: bin('flyball') });
+    const [first, second] = [await check(), await check()];
+    expect(first.err.includes('installing its own Node')).toBe(install === fromFile);
+    expect(second).toEqual({ code: 0, out: first.out, err: '' });
+  });
+
+  it('leaves the project its own Node, and adds no other package', () => {
+    expect(readdirSync(bin('')).sort()).toEqual(['flyball', 'flyball-mock', 'kubectl-flyball']);
+    expect(globSync('*', { cwd: project.pathOf('node_modules') })).toEqual(['flyball']);
+  });
+
+  it('governs a command that calls its mock provider', async () => {
+    const mock = startFlyball(['--port', '0'], { file: bin('flyball-mock') });
+    onTestFinished(() => void mock.process.kill());
+    const env = { OPENAI_BASE_URL: /OPENAI_BASE_URL=(\S+)/.exec(await mock.printed('meter:'))?.[1] };
+    const words = runWords(project.pathOf('policy.yaml'), [], nodeCommand(CALL_TWICE));
+    expect(await flyball(words, { file: bin('flyball'), env })).toMatchObject({ code: 0, out: '200\n429\n' });
   });
 
   it('is a plugin of kubectl', async () => {
-    const file = `${folder.path}/node_modules/.bin/kubectl-flyball`;
-    expect((await flyball(['--help'], { file })).out).toContain('`kubectl flyball COMMAND --help`');
+    const { out } = await flyball(['--help'], { file: bin('kubectl-flyball') });
+    expect(out).toContain('`kubectl flyball COMMAND --help`');
   });
 
-  it('has the files of the page', () => {
-    const files = readdirSync(`${folder.path}/node_modules/flyball/dist/dashboard`);
-    expect(files.sort()).toEqual(['index.html', 'page.css', 'page.js']);
+  it('has the files of the page, and the licences of the bundled packages', () => {
+    expect(readdirSync(packaged('dist/dashboard')).sort()).toEqual(['index.html', 'page.css', 'page.js']);
+    const licenses = readFileSync(packaged('dist/bundle/licenses.txt'), 'utf8');
+    expect(licenses).toMatch(/^## zod [\d.]+ \(MIT\)\n\nMIT License/m);
   });
 
-  it('governs a command', async () => {
-    const script = `const r = await fetch(process.env.OPENAI_BASE_URL + '/models'); console.log(r.status, r.headers.has('flyball-decision'))`;
-    const end = await installed(runWords(folder.pathOf('policy.yaml'), [], nodeCommand(script)));
-    expect([end.code, end.out]).toEqual([0, '200 true\n']);
+  it('has every file that its pages link to, or that a command for users names', () => {
+    const missing = globSync(['*.md', 'docs/**/*.md'], { cwd: packaged('') }).flatMap((page) => {
+      const text = readFileSync(packaged(page), 'utf8');
+      const links = [...text.matchAll(/\]\(([^)#:]+)[)#]/g)].map(([, to = '']) => join(dirname(page), to));
+      const commands = (text.match(/^```sh\n.*?^```/gms) ?? []).join();
+      const named = commands.match(
+        /(?<![\w/.-])(?:bin|examples|helm|crds|proto|scripts|deploy|clients)\/[\w./-]*/g,
+      );
+      const inCheckout = (named ?? []).filter((path) => existsSync(join(ROOT, path)));
+      return [...links, ...inCheckout].filter((path) => !existsSync(packaged(path)));
+    });
+    expect(missing).toEqual([]);
   });
 });
