@@ -13,12 +13,12 @@ const SOCKETS: Readonly<Record<Exclude<SocketKind, 'unread'>, string>> = {
   realtime: 'tokens of text, audio and images of each response',
 };
 
-/** The page with its generated part renewed. Throws for a provider without routes, or a refusal without a reason. */
+/** The page with its generated part renewed. Throws for a provider without routes, or a denial without a reason. */
 export function renderRoutesPage(page: string): string {
   const reasons = UNMETERED_ROUTES.map(({ name, why }) => `| ${name} | ${why} |`);
   const parts = [
     BEGIN,
-    '## Why a route is refused',
+    '## Why a route is denied',
     ['| kind | the denial says |', '|---|---|', ...reasons].join('\n'),
     ...PROVIDERS.flatMap(renderProvider),
   ];
@@ -35,10 +35,10 @@ function renderProvider(provider: Provider): string[] {
       socketTreatmentOf(provider, path),
     ]),
   ].filter(([, treatment]) => treatment !== undefined);
-  const isRefused = ([, treatment]: (string | undefined)[]): number =>
+  const isDenied = ([, treatment]: (string | undefined)[]): number =>
     Number(!treatment?.startsWith('metered'));
   const lines = rows
-    .toSorted((a, b) => isRefused(a) - isRefused(b))
+    .toSorted((a, b) => isDenied(a) - isDenied(b))
     .map(([route, what]) => `| \`${route}\` | ${what} |`);
   return [
     `## ${provider.name}`,
@@ -59,7 +59,7 @@ function treatmentOf(provider: Provider, written: string): string | undefined {
     case 'invalid':
       return `never forwarded. ${route.problem}`;
     case 'unparsed':
-      return route.paid ? refusalAt(path) : undefined;
+      return route.paid ? denialAt(path) : undefined;
     default:
       return undefined;
   }
@@ -68,14 +68,14 @@ function treatmentOf(provider: Provider, written: string): string | undefined {
 function socketTreatmentOf(provider: Provider, path: string): string {
   const kind = socketKindOf(provider, path);
   if (kind === undefined) return 'never forwarded';
-  return kind === 'unread' ? refusalAt(path) : `metered: ${SOCKETS[kind]}`;
+  return kind === 'unread' ? denialAt(path) : `metered: ${SOCKETS[kind]}`;
 }
 
-function refusalAt(path: string): string {
+function denialAt(path: string): string {
   const known = unmeteredRouteAt(path);
   if (known === undefined)
     throw new Error(`meter ${path}, or add it to a free-posts.ts or to unmetered-routes.ts`);
-  return `refused: [${known.name}](#why-a-route-is-refused)`;
+  return `denied: [${known.name}](#why-a-route-is-denied)`;
 }
 
 function unique(routes: readonly string[]): string[] {

@@ -18,6 +18,7 @@
 //    - texts in sidecar/settings/settings.ts, sidecar/http-proxy/http-proxy.ts, operator/inject/pod-keys.ts,
 //      cli/run/run.ts and scripts/generate-injection-docs.ts
 //    - its rate limit headers, if it has its own, in sidecar/adaptive/target-answer.ts
+//    - its routes in scripts/sdk-routes.ts, for docs/routes.md
 // 6. Test it as test/sidecar/protocol/new-provider.test.ts does.
 
 import type { ProviderAddress } from '../../wire/base-urls.ts';

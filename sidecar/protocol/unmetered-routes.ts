@@ -1,6 +1,6 @@
 // Why the cost of a paid route cannot be counted, and what to do instead. Denials and docs/routes.md quote these.
 
-const BY_REQUESTS = 'run it under an agent whose limits count only Requests';
+const BY_REQUESTS = 'limit this agent only in Requests';
 
 /** A kind of route, and one sentence with the cause and the fix. */
 export type UnmeteredRoute = { readonly name: string; readonly path: RegExp; readonly why: string };
@@ -45,7 +45,7 @@ export const UNMETERED_ROUTES: readonly UnmeteredRoute[] = [
   {
     name: 'client secret',
     path: /\/(?:client_secrets|realtime\/(?:transcription_)?sessions|auth_tokens|(?:chatkit|client)\/sessions)$/,
-    why: `It returns a key with which a client calls the provider directly, past Flyball: make those calls through Flyball, or ${BY_REQUESTS}.`,
+    why: `It returns a key for calls that do not pass Flyball: make those calls through Flyball, or ${BY_REQUESTS}.`,
   },
   {
     name: 'voice call',
@@ -65,7 +65,7 @@ export const UNMETERED_ROUTES: readonly UnmeteredRoute[] = [
   {
     name: 'video edit',
     path: /\/videos\/(?:edits|extensions|characters|[^/]+\/remix)$/,
-    why: `The price depends on the model, size and length of a stored video, which the request does not show: create a new video, or ${BY_REQUESTS}.`,
+    why: `The price depends on a stored video, which the request does not show: create a new video, or ${BY_REQUESTS}.`,
   },
   {
     name: 'later result',

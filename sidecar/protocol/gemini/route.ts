@@ -30,7 +30,7 @@ const CHAT: Route = { kind: 'metered', endpoint: hostedChat((model) => model.rep
 const INTERACTIONS_PATH = /^\/v1(?:alpha|beta\d?)?\/interactions$/;
 const INTERACTIONS: Route = {
   kind: 'late',
-  billing: 'tokens; refused with `agent`, `environment` or `background`',
+  billing: 'tokens; denied with `agent`, `environment` or `background`',
   load: async () => (await import('./interactions/endpoint.ts')).interactions,
 };
 

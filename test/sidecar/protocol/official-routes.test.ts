@@ -7,6 +7,7 @@ import { renderRoutesPage } from '../../../scripts/route-table.ts';
 import { SDK_ROUTES } from '../../../scripts/sdk-routes.ts';
 import { PROVIDERS } from '../../../sidecar/protocol/providers.ts';
 import { routeOf } from '../../../sidecar/protocol/route.ts';
+import { UNMETERED_ROUTES } from '../../../sidecar/protocol/unmetered-routes.ts';
 import { expectGolden } from '../../golden-file.ts';
 
 const PAGE = readFileSync(new URL('../../../docs/routes.md', import.meta.url), 'utf8');
@@ -46,8 +47,12 @@ describe.each(kinds)('the official SDK of $name', ({ name, routes }) => {
   });
 });
 
-it('docs/routes.md says what the code does, and each refusal has a reason of its own', () => {
+it('docs/routes.md says what the code does, and each denial has a reason of its own', () => {
   expect(renderRoutesPage(PAGE)).toBe(PAGE);
+});
+
+it('a denial has room for the whole reason', () => {
+  expect(UNMETERED_ROUTES.filter(({ why }) => `The limit counts OutputTokens. ${why}`.length > 200)).toEqual([]);
 });
 
 it('the routes that write for free are those that were found to be free', () => {

@@ -40,7 +40,7 @@ type Field = (typeof FIELDS.names)[number];
 const CONFIG_FIELDS = new JsonKeyTable(['max_output_tokens']);
 
 const RUNS_ON =
-  'An interaction with `agent`, `environment` or `background` runs on at the provider, where Flyball can neither see nor stop it: leave that out, or run it under an agent whose limits count only Requests.';
+  'An interaction with `agent`, `environment` or `background` runs on at the provider, unseen: leave that out, or limit this agent only in Requests.';
 const NO_CAP =
   'Flyball cannot cap an interaction, and the limit is strict: set `generation_config.max_output_tokens`, or give the limit `reserve: Learned`.';
 

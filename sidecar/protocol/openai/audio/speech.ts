@@ -14,7 +14,7 @@ const SPOKEN_PER_BYTE = { expected: 1.4, most: 4 };
 const SLOWEST = 0.25;
 
 const NO_USAGE =
-  'Speech as plain audio reports no tokens, and this model has no price by the character: set `stream_format: "sse"`, or use a model with `perMCharacters` in the price table.';
+  'Speech as plain audio reports no tokens, and this model has no price by the character: set `stream_format: "sse"`, or add `perMCharacters` (--prices).';
 const NO_CAP =
   'No field bounds the audio tokens of speech, and the limit is strict: use a model that is billed by the character, or give the limit `reserve: Learned`.';
 

@@ -17,7 +17,7 @@ const BYTES_PER_S = { usual: 16_000, least: 750 };
 const TOKENS_PER_S = { expected: { audio: 17, text: 4 }, most: { audio: 25, text: 15 } };
 
 const NO_USAGE =
-  'The answer will report no usage, and only the length of WAV and MP3 files for a model that is billed by the second can be measured: ask for a transcription with `response_format: "json"`, or send such a file.';
+  'The answer will report no usage: ask for a transcription with `response_format: "json"`, or send WAV or MP3 to a model that is billed by the second.';
 const NO_LENGTH =
   'Only the length of WAV and MP3 files can be measured, and the limit is strict: send such a file, or give the limit `reserve: Learned`.';
 const NO_CAP =

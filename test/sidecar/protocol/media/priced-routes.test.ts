@@ -169,7 +169,7 @@ describe('a strict budget', () => {
     expect(provider.meter.bodies).toHaveLength(1);
   });
 
-  it.each(Object.entries(UNBOUNDED))('refuses what no field bounds: %s', async (_name, call) => {
+  it.each(Object.entries(UNBOUNDED))('denies what no field bounds: %s', async (_name, call) => {
     await start([dollars('100', STRICT)]);
     await expect(call()).rejects.toThrow(/and the limit is strict: .*reserve: Learned/);
     expect(provider.meter.bodies).toEqual([]);
@@ -186,7 +186,7 @@ it('a budget holds when many images are asked for at once', async () => {
   expect(provider.meter.micros).toBeLessThanOrEqual(1_000_000);
 });
 
-describe('a call whose cost cannot be known is refused with its own reason', () => {
+describe('a call whose cost cannot be known is denied with its own reason', () => {
   const anthropic = (): Anthropic => new Anthropic({ baseURL: governed.anthropicBaseUrl, apiKey: 'key' });
   const batch = { completion_window: '24h', endpoint: '/v1/responses', input_file_id: 'file-1' } as const;
 
@@ -212,7 +212,7 @@ describe('a call whose cost cannot be known is refused with its own reason', () 
     [
       'subtitles of an unknown length',
       () => openai.audio.transcriptions.create({ model: 'whisper-1', file: webm(), response_format: 'srt' }),
-      /WAV and MP3/,
+      /WAV or MP3 to a model that is billed by the second/,
     ],
     [
       'a size without a price',
@@ -266,7 +266,7 @@ describe('a body', () => {
     ['another boundary than its header', formOf('4'), `${TYPE}x`],
     ['a number that is none', '{"seconds":"1e1"}', 'application/json'],
     ['no JSON', '{', 'application/json'],
-  ])('with %s is refused under a limit in dollars, and passes without one', async (_name, body, type) => {
+  ])('with %s is denied under a limit in dollars, and passes without one', async (_name, body, type) => {
     await start([dollars('100')]);
     expect(await (await post(`${governed.openaiBaseUrl}/videos`, body, type)).text()).toContain(
       'one valid value',
