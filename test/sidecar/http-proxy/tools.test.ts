@@ -140,9 +140,9 @@ describe('a limit that matches tools', () => {
 
 describe('a paid route that cannot be read', () => {
   const PAID = [
-    '/openai/v1/images/generations',
-    '/openai/v1/images/edits',
-    '/openai/v1/audio/speech',
+    '/openai/v1/videos/edits',
+    '/openai/v1/vector_stores',
+    '/openai/v1/audio/voices',
     '/openai/v1/fine_tuning/jobs',
     '/openai/v1/batches',
     '/openai/v1/made/up',
@@ -257,7 +257,7 @@ describe('Shadow', () => {
     ['a paid route that cannot be read', 'USD', '"10.00"'],
   ])('denies nothing: %s under %s', async (_name, unit, amount) => {
     await start([`{name: s, unit: ${unit}, mode: Shadow, rates: [{limit: ${amount}, window: 744h}]}`]);
-    const answer = await askRaw('/openai/v1/images/generations');
+    const answer = await askRaw('/openai/v1/batches');
     expect(answer.status).toBe(404);
     expect(governed.provider.meter.total().calls).toBe(1);
     const { decision } = await readRecord(governed, answer);

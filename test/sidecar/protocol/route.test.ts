@@ -12,6 +12,7 @@ const CHAT: Route = { kind: 'metered', endpoint: chat };
 const MESSAGES: Route = { kind: 'metered', endpoint: messages };
 const RESPONSES: Route = { kind: 'metered', endpoint: responses };
 const EMBEDDINGS: Route = { kind: 'metered', endpoint: embeddings };
+const LATE: Route = { kind: 'late', billing: expect.any(String), load: expect.any(Function) };
 const REPORT: Route = { kind: 'report', endpoint: responses, id: 'resp_1' };
 const FREE: Route = { kind: 'free' };
 const PAID: Route = { kind: 'unparsed', paid: true };
@@ -53,16 +54,16 @@ const OPENAI: readonly (readonly [method: string, path: string, route: Route])[]
   ['POST', '/v1/vector_stores/vs_1/file_batches/vsfb_1/cancel', FREE],
   ['POST', '/v1/vector_stores', PAID],
   ['POST', '/v1/vector_stores/vs_1/files', PAID],
-  ['POST', '/v1/images/edits', PAID],
-  ['POST', '/v1/images/variations', PAID],
-  ['POST', '/v1/audio/transcriptions', PAID],
-  ['POST', '/v1/videos', PAID],
+  ['POST', '/v1/images/edits', LATE],
+  ['POST', '/v1/images/variations', LATE],
+  ['POST', '/v1/audio/transcriptions', LATE],
+  ['POST', '/v1/videos', LATE],
   ['POST', '/v1/containers', PAID],
   ['POST', '/v1/realtime/client_secrets', PAID],
   ['POST', '/v1/agents/sessions', PAID],
   ['POST', '/v1/completions', CHAT],
-  ['POST', '/v1/images/generations', PAID],
-  ['POST', '/v1/audio/speech', PAID],
+  ['POST', '/v1/images/generations', LATE],
+  ['POST', '/v1/audio/speech', LATE],
   ['POST', '/v1/batches', PAID],
   ['POST', '/v1/threads/runs', PAID],
   ['POST', '/v1/vector_stores/vs_1/search', PAID],
@@ -108,9 +109,9 @@ const GEMINI: typeof OPENAI = [
   ['POST', '/v1beta/tunedModels', PAID],
   ['POST', '/v1beta/fileSearchStores/s1:importFile', PAID],
   ['POST', '/v1beta/models/gemini-4-neon:batchGenerateContent', PAID],
-  ['POST', '/v1beta/models/imagen-5:predict', PAID],
-  ['POST', '/v1beta/models/veo-5:predictLongRunning', PAID],
-  ['POST', '/v1beta/interactions', PAID],
+  ['POST', '/v1beta/models/imagen-5:predict', LATE],
+  ['POST', '/v1beta/models/veo-5:predictLongRunning', LATE],
+  ['POST', '/v1beta/interactions', LATE],
   ['POST', '/v1beta/openai/images/generations', PAID],
   ['POST', '/v1beta/models/gemini-4-neon%3AgenerateContent', PAID],
   ['POST', '/v1beta/models/gemini-4-neon;a:generateContent', PAID],
