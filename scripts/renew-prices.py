@@ -20,7 +20,7 @@ OWN_MODELS = {"openai": "", "anthropic": "claude", "google": "gemini"}
 
 # Sold by others, listed without the price of their audio, or long gone.
 LEFT_OUT = re.compile(
-    r"gpt-4o.*-audio|gpt-5.*-image|robotics|moderation|decision"
+    r"gpt-4o.*-audio|gpt-5.*-image|robotics|moderation"
     r"|^(text-)?(ada|babbage|curie|davinci)|claude-(2|v)|gemini-(1|2\.0|pro|flash)|gpt-4(-32k|-vision|\.5|o:)|\.ft-|:thinking"
 )
 

@@ -35,6 +35,8 @@ export type Usage = {
   readonly media?: { readonly [Name in Medium]?: MediaTokens | undefined } | undefined;
   /** What the call bought by the unit, in addition to its tokens. */
   readonly sold?: Sold | undefined;
+  /** The tokens of a second model, which drew images for a tool. They are not among the counts above. */
+  readonly imageTool?: Usage | undefined;
   /** Web searches that the provider ran and bills by use. */
   readonly webSearches?: number | undefined;
   /** File searches that the provider ran and bills by use. */

@@ -95,6 +95,7 @@ export const LIST_PRICES = {
     "gemini-4-live": {"inputPerMTok": "0.75", "outputPerMTok": "4.5", "audio": {"inputPerMTok": "3", "outputPerMTok": "12"}, "image": {"inputPerMTok": "1"}, "video": {"inputPerMTok": "1"}, "perWebSearch": "0.014", "maxOutputTokens": 65536, "maxInputTokens": 131072},
     "gemini-4-neon": {"inputPerMTok": "3", "cachedInputPerMTok": "0.15", "outputPerMTok": "15", "tierInputPerMTok": {"batch": "1.5", "flex": "1.5", "priority": "5.4"}, "perWebSearch": "0.014", "maxOutputTokens": 1048576, "maxInputTokens": 1048576},
     "gemini-4-neon-preview": "gemini-4-neon",
+    "gemini-decision-1": {"inputPerMTok": "0.1", "outputPerMTok": "0", "maxInputTokens": 262144},
     "gemini-embedding-001": {"inputPerMTok": "0.15", "outputPerMTok": "0", "maxInputTokens": 2048},
     "gemini-embedding-2": {"inputPerMTok": "0.2", "outputPerMTok": "0", "audio": {"inputPerMTok": "6.5"}, "image": {"inputPerMTok": "0.45"}, "video": {"inputPerMTok": "12"}, "tierInputPerMTok": {"batch": "0.1"}, "maxInputTokens": 8192},
     "gemini-embedding-2-preview": "gemini-embedding-2",

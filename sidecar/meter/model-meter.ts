@@ -44,13 +44,31 @@ export function createModelMeter(
         billMicros(isRegional ? { ...usage, isRegional } : usage, (served) => priceOf(model, served));
       if (call.quote !== undefined) return openQuotedCall(call.quote, listed, toSpend);
       const service = { tier, isRegional, hasMediaInput: features === undefined || features.media > 0 };
-      return openCall(estimator, { price, service, toSpend }, input, {
-        showsOutput: stream && !background,
-        output: isLowering ? output : undefined,
-        isUnbounded: (isLowering && isUnbounded) || call.whyUnbounded !== undefined,
-        why: call.whyUnbounded,
-      });
+      return openCall(
+        estimator,
+        { price, service, toSpend: withImageTool(toSpend, priceOf, call.imageModel) },
+        input,
+        {
+          showsOutput: stream && !background,
+          output: isLowering ? output : undefined,
+          isUnbounded: (isLowering && isUnbounded) || call.whyUnbounded !== undefined,
+          why: call.whyUnbounded,
+        },
+      );
     },
+  };
+}
+
+/** Adds what the images of a tool cost. If the request names no model for them, they cost as much as ChatGPT's. */
+function withImageTool(
+  toSpend: CallPrice['toSpend'],
+  priceOf: PriceLookup,
+  imageModel = 'chatgpt-image-latest',
+): CallPrice['toSpend'] {
+  return (usage) => {
+    const micros = toSpend(usage);
+    if (micros === undefined || usage.imageTool === undefined) return micros;
+    return micros + (billMicros(usage.imageTool, () => priceOf(imageModel)) ?? 0);
   };
 }
 

@@ -73,6 +73,8 @@ export type CallFacts = {
   readonly whyUnbounded?: string | undefined;
   /** What the call buys, if the request shows that. It replaces the token estimate. */
   readonly quote?: Quote | undefined;
+  /** The model that the request chose for `Usage.imageTool`. */
+  readonly imageModel?: string | undefined;
   /** The call offers tools, but its endpoint cannot read the model's calls of them. */
   readonly hasUnreadTools?: boolean;
   /** The composition of the input, for the token estimate; undefined if the input was not scanned. */

@@ -34,11 +34,20 @@ const INTERACTIONS: Route = {
   load: async () => (await import('./interactions/endpoint.ts')).interactions,
 };
 
+const DECISIONS_PATH = /^\/v1(?:alpha|beta\d?)?\/decisions$/;
+const DECISIONS: Route = {
+  kind: 'late',
+  billing: 'tokens',
+  load: async () => (await import('./interactions/endpoint.ts')).decisions,
+};
+
 export function route(method: string, path: string): Route | undefined {
   if (method === 'PATCH') return FREE_PATCHES.some((free) => free.test(path)) ? FREE : undefined;
-  if (method === 'POST' && CHAT_PATH.test(path)) return CHAT;
-  if (method === 'POST' && INTERACTIONS_PATH.test(path)) return INTERACTIONS;
-  const [, model = '', call = ''] = (method === 'POST' && MODEL_CALL.exec(path)) || [];
+  if (method !== 'POST') return undefined;
+  if (CHAT_PATH.test(path)) return CHAT;
+  if (INTERACTIONS_PATH.test(path)) return INTERACTIONS;
+  if (DECISIONS_PATH.test(path)) return DECISIONS;
+  const [, model = '', call = ''] = MODEL_CALL.exec(path) ?? [];
   const endpoint = ENDPOINTS.get(call)?.(model);
   if (endpoint !== undefined) return { kind: 'metered', endpoint };
   return COUNTS.has(call) ? FREE : predictRoute(model, call);

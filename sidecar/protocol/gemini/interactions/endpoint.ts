@@ -1,4 +1,4 @@
-// The `Endpoint` for POST /interactions. Tool calls in its answers are not read.
+// The `Endpoint`s for POST /interactions and /decisions, which has a part of its format. Tool calls in their answers are not read.
 
 import { UNREADABLE_MODEL } from '../../../../core/call/call.ts';
 import { atOnce, type Steps } from '../../../../runtime/slices.ts';
@@ -26,6 +26,7 @@ const FIELDS = new JsonKeyTable([
   'system_instruction',
   'tools',
   'response_format',
+  'questions',
   'generation_config',
   'stream',
   'service_tier',
@@ -44,14 +45,18 @@ const RUNS_ON =
 const NO_CAP =
   'Flyball cannot cap an interaction, and the limit is strict: set `generation_config.max_output_tokens`, or give the limit `reserve: Learned`.';
 
-export const interactions: Endpoint = {
-  parseRequest: (body) => atOnce(parseInSteps(new JsonScan(body))),
-  parseInSteps,
-  createUsageReader,
-};
+export const interactions = endpointOf(undefined);
+/** A decision has no output tokens. */
+export const decisions = endpointOf(0);
 
-function parseInSteps(scan: JsonScan): Steps<ParsedRequest> {
-  return parseBody(scan, FIELDS, new InteractionRequest(scan));
+function endpointOf(cap: number | undefined): Endpoint {
+  const parseInSteps = (scan: JsonScan): Steps<ParsedRequest> =>
+    parseBody(scan, FIELDS, new InteractionRequest(scan, cap));
+  return {
+    parseRequest: (body) => atOnce(parseInSteps(new JsonScan(body))),
+    parseInSteps,
+    createUsageReader,
+  };
 }
 
 /** The fields read so far. */
@@ -61,13 +66,14 @@ class InteractionRequest implements RequestReader<Field> {
   private model = '';
   private stream = false;
   private tier: string | undefined = undefined;
-  private cap: number | undefined = undefined;
+  private cap: number | undefined;
   private previousAnswer: string | undefined = undefined;
   private runsTools = false;
   private runsOn = false;
 
-  constructor(scan: JsonScan) {
+  constructor(scan: JsonScan, cap: number | undefined) {
     this.scan = scan;
+    this.cap = cap;
     this.input = new InputMeter(scan);
   }
 
@@ -85,6 +91,7 @@ class InteractionRequest implements RequestReader<Field> {
           this.cap = readCount(scan) || undefined;
         });
       case 'response_format':
+      case 'questions':
         input.readCode();
         break;
       case 'model':

@@ -12,6 +12,7 @@ import { createEitherReader } from '../../read-answer/either-reader.ts';
 import { StreamReader, type StreamShape } from '../../read-answer/stream-reader.ts';
 import type { ReportPart, UsageCollector } from '../../usage-collector.ts';
 import { readTokenUsage } from '../token-usage.ts';
+import { readImageUsage } from './image-usage.ts';
 import { addUsage } from './usage-sum.ts';
 
 const ANSWER = shapeOf({ data: 'result', usage: 'usage', svg_usage: 'tools', error: 'error' });
@@ -24,7 +25,6 @@ const STREAM: StreamShape = {
 };
 
 const MODEL = new JsonKeyTable(['model']);
-const OUTPUT_DETAILS = new KeySearch('output_tokens_details');
 
 /** A reader for one answer, plain or streamed. */
 export function createUsageReader(asked: Asked, head: AnswerHead): UsageReader {
@@ -46,7 +46,7 @@ class ImageUsage implements UsageCollector {
 
   read(scan: JsonScan, part: ReportPart): (() => void) | undefined {
     const start = scan.pos;
-    const usage = readTokenUsage(scan);
+    const usage = part === 'tools' ? readTokenUsage(scan) : readImageUsage(scan);
     if (usage === undefined) return undefined;
     if (part === 'tools') {
       const model = modelIn(scan.again(start, scan.pos));
@@ -54,9 +54,8 @@ class ImageUsage implements UsageCollector {
         this.written = { ...usage, model };
       };
     }
-    const drawn = OUTPUT_DETAILS.find(scan.bytes, start, scan.pos) < 0 ? withImageOutput(usage) : usage;
     return () => {
-      this.drawn = this.drawn === undefined ? drawn : addUsage(this.drawn, drawn);
+      this.drawn = this.drawn === undefined ? usage : addUsage(this.drawn, usage);
     };
   }
 }
@@ -67,15 +66,4 @@ function modelIn(scan: JsonScan): string | undefined {
     model = scan.readString(MAX_WORD_BYTES);
   });
   return model;
-}
-
-/** Without details, all output is image. */
-function withImageOutput(usage: Usage): Usage {
-  const image = {
-    inputTokens: 0,
-    cacheReadTokens: 0,
-    ...usage.media?.image,
-    outputTokens: usage.outputTokens,
-  };
-  return { ...usage, media: { image } };
 }

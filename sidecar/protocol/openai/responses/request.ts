@@ -12,6 +12,7 @@ import { readFlag, readId, readModel, readText } from '../../read-request/reques
 import { parseBody, type RequestReader } from '../../read-request/request-reader.ts';
 import { CALLER_FIELDS, CallerFields } from '../caller-fields.ts';
 import { readConversation } from './conversation.ts';
+import { imageModelIn } from './image-model.ts';
 
 const FIELDS = new JsonKeyTable([
   'model',
@@ -75,6 +76,7 @@ class ResponsesRequest implements RequestReader<Field> {
   private tier: string | undefined = undefined;
   private hasStoredPrompt = false;
   private runsTools = false;
+  private imageModel: string | undefined = undefined;
 
   constructor(scan: JsonScan) {
     this.scan = scan;
@@ -135,6 +137,7 @@ class ResponsesRequest implements RequestReader<Field> {
       model: this.model === '' && this.hasStoredPrompt ? UNREADABLE_MODEL : this.model,
       maxOutputTokens: this.cap.tokens,
       isUnbounded: this.runsTools,
+      imageModel: this.imageModel,
       tier: this.tier,
       user: this.caller.user,
       session: this.caller.session ?? this.conversation,
@@ -162,6 +165,14 @@ class ResponsesRequest implements RequestReader<Field> {
   }
 
   private *readTools(): Steps {
-    this.runsTools = (yield* this.input.readTools((type) => RUN_BY_CALLER.has(type))) > 0;
+    const { scan } = this;
+    const start = scan.pos;
+    let draws = false;
+    const isRunByCaller = (type: string): boolean => {
+      draws ||= type === 'image_generation';
+      return RUN_BY_CALLER.has(type);
+    };
+    this.runsTools = (yield* this.input.readTools(isRunByCaller)) > 0;
+    if (draws) this.imageModel = yield* imageModelIn(scan.again(start, scan.pos));
   }
 }

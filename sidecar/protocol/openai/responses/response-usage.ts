@@ -9,18 +9,20 @@ import { type SearchCount, shapeOf } from '../../read-answer/answer-shape.ts';
 import type { StreamShape } from '../../read-answer/stream-reader.ts';
 import { readTokens } from '../../token-count.ts';
 import { laterUsage, type ReportPart, type UsageCollector } from '../../usage-collector.ts';
+import { readImageUsage } from '../images/image-usage.ts';
 import { readTokenUsage } from '../token-usage.ts';
 
-const TOOLS = new JsonKeyTable(['web_search']);
+const TOOLS = new JsonKeyTable(['web_search', 'image_gen']);
 const SEARCHES = new JsonKeyTable(['num_requests']);
 
-/** The last reported tokens, and the web searches that are billed in addition. */
+/** The last reported tokens, and the web searches and images that are billed in addition. */
 export class ResponseUsage implements UsageCollector {
   private tokens: Usage | undefined = undefined;
   private webSearches: number | undefined = undefined;
+  private imageTool: Usage | undefined = undefined;
 
   get usage(): Usage | undefined {
-    return this.tokens && { ...this.tokens, webSearches: this.webSearches };
+    return this.tokens && { ...this.tokens, webSearches: this.webSearches, imageTool: this.imageTool };
   }
 
   read(scan: JsonScan, part: ReportPart): (() => void) | undefined {
@@ -37,14 +39,18 @@ export class ResponseUsage implements UsageCollector {
 
   private readTools(scan: JsonScan): (() => void) | undefined {
     let webSearches: number | undefined;
-    readFieldsIfObject(scan, TOOLS, () =>
-      readFieldsIfObject(scan, SEARCHES, () => {
-        webSearches = readTokens(scan);
-      }),
-    );
-    if (scan.problem !== undefined || webSearches === undefined) return undefined;
+    let images: Usage | undefined;
+    readFieldsIfObject(scan, TOOLS, (tool) => {
+      if (tool === 'image_gen') images = readImageUsage(scan);
+      else
+        readFieldsIfObject(scan, SEARCHES, () => {
+          webSearches = readTokens(scan);
+        });
+    });
+    if (scan.problem !== undefined) return undefined;
     return () => {
-      this.webSearches = webSearches;
+      this.webSearches = webSearches ?? this.webSearches;
+      if (images?.outputTokens) this.imageTool = images;
     };
   }
 }

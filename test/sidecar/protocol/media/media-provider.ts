@@ -160,6 +160,25 @@ function audioChat(): Reply {
   };
 }
 
+/** The tokens of the tool are billed, but are not those of the response. */
+function drawingResponse({ tools }: Fields): Reply {
+  const drawn = {
+    input_tokens: 40,
+    input_tokens_details: { image_tokens: 0, text_tokens: 40 },
+    output_tokens: 1_756,
+  };
+  const json = {
+    id: 'resp_1',
+    status: 'completed',
+    model: 'gpt-5',
+    output: [{ type: 'image_generation_call', result: PICTURE }],
+    usage: { input_tokens: 80, output_tokens: 20 },
+    tool_usage: { image_gen: drawn, web_search: { num_requests: 0 } },
+  };
+  const [text, , , image] = need(IMAGE_PRICES[tools.at(-1).model], 'model');
+  return { micros: 80 * 1.25 + 20 * 10 + 40 * text + 1_756 * image, tokens: 100, json };
+}
+
 function geminiImage(isStream: boolean): Reply {
   const json = {
     candidates: [
@@ -241,6 +260,11 @@ const ROUTES: readonly (readonly [end: string, answer: (fields: Fields) => Reply
   ['flash-image:generateContent', () => geminiImage(false)],
   ['flash-image:streamGenerateContent', () => geminiImage(true)],
   ['/interactions', interaction],
+  [
+    '/decisions',
+    () => ({ micros: 50, tokens: 500, json: { answers: {}, usage: { total_input_tokens: 500 } } }),
+  ],
+  ['/responses', drawingResponse],
   [':predictLongRunning', veo],
   [
     ':predict',

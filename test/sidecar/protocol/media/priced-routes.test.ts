@@ -102,6 +102,8 @@ const BOUNDED: Record<string, () => Promise<unknown>> = {
       resolution: '4k',
     }),
   'images of Imagen': () => predict('imagen-4.0-generate-001:predict', {}),
+  'a decision of Gemini': () =>
+    google.decisions.create({ model: 'gemini-decision-1', input: 'Hello', questions: {} }),
   'an image of Gemini': () => google.models.generateContent(PAINTER),
   'a streamed image of Gemini': () => drain(google.models.generateContentStream(PAINTER)),
 };
@@ -120,12 +122,24 @@ const UNBOUNDED: Record<string, () => Promise<unknown>> = {
   'a streamed interaction': () => drain(google.interactions.create({ ...INTERACTION, stream: true })),
 };
 
+const drawingResponse = (): Promise<unknown> =>
+  openai.responses.create({
+    model: 'gpt-5',
+    input: 'An otter',
+    tools: [{ type: 'web_search' }, { type: 'image_generation', model: 'gpt-image-2' }],
+  });
+
 const audioChat = (): Promise<unknown> =>
   openai.chat.completions.create({ model: 'gpt-audio', messages: [{ role: 'user', content: 'Sing' }] });
 
-describe('limits and metrics have what the provider bills', () => {
+describe('limits, metrics and usage have what the provider bills', () => {
   it.each(
-    Object.entries({ ...BOUNDED, ...UNBOUNDED, 'a chat with audio': audioChat }),
+    Object.entries({
+      ...BOUNDED,
+      ...UNBOUNDED,
+      'a chat with audio': audioChat,
+      'a response that draws': drawingResponse,
+    }),
   )('%s', async (_name, call) => {
     await start([TOKENS, dollars('100')]);
     await call();
@@ -134,6 +148,7 @@ describe('limits and metrics have what the provider bills', () => {
     expect(micros).toBeGreaterThan(0);
     expect(await readUsed(governed)).toEqual({ tokens, dollars: micros });
     expect(await readMetric(governed, 'flyball_spend_micros_total')).toBe(micros);
+    expect(await (await fetch(`${governed.url}/v1/usage`)).text()).toContain(String(micros));
   });
 
   it('and so has the decision log, where a price from the request is no estimate', async () => {
