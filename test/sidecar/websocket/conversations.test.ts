@@ -13,7 +13,7 @@ const RESTRICTED = policyOf([TOKENS], '  restrictedTools: [delete_file]\n');
 const DELETE = call('delete_file', { path: 'a' });
 
 /** The next event of an agent that has run the tools of this response. */
-function after({ response }: Event, more: object = {}): object {
+function nextEvent({ response }: Event, more: object = {}): object {
   const results = response.output
     .filter(({ type }: Event) => type === 'function_call')
     .map(({ call_id }: Event) => ({ type: 'function_call_output', call_id, output: 'no new output' }));
@@ -35,7 +35,7 @@ describe.each([
     });
     const agent = await connect(world);
     let last = await agent.ask({ ...UNSTORED, ...more });
-    for (let turn = 0; turn < 2; turn++) last = await agent.ask(after(last, more));
+    for (let turn = 0; turn < 2; turn++) last = await agent.ask(nextEvent(last, more));
     expect(last.type).toBe('response.completed');
     expect(agent.texts.join()).not.toContain('"name":"delete_file"');
     expect(new Set(agent.texts.map((text) => JSON.parse(text).stream_id)).size).toBe(1);
@@ -58,7 +58,7 @@ describe('on a socket', () => {
     const first = await agent.ask(UNSTORED);
     expect(agent.texts).toEqual(world.sockets.sent);
     world.change(RESTRICTED);
-    const { response } = await agent.ask(after(first));
+    const { response } = await agent.ask(nextEvent(first));
     expect(response.output.map(({ type }: Event) => type)).toEqual(['message', 'message']);
     expect(world.provider.problems()).toEqual([]);
   });
@@ -83,7 +83,7 @@ describe('on a socket', () => {
     const world = await startWorld({ policies, provider: { behaviour: { outputTokens: 1_500 } } });
     const agent = await connect(world);
     const first = await agent.ask({ ...UNSTORED, model: 'gpt-5' });
-    const second = await agent.ask(after(first, { model: 'gpt-5' }));
+    const second = await agent.ask(nextEvent(first, { model: 'gpt-5' }));
     expect([first.response.model, second.response.model]).toEqual(['gpt-5', 'gpt-5-mini']);
     const sent = JSON.parse(world.sockets.received[1] ?? '');
     expect(sent).toMatchObject({ previous_response_id: null, input: { length: 3 } });
@@ -94,7 +94,8 @@ describe('on a socket', () => {
     const world = await startWorld({ policies: watching('Alert'), provider: { script } });
     const agent = await connect(world);
     let last = await agent.ask(UNSTORED);
-    for (let turn = 0; turn < 40 && world.runaways.length === 0; turn++) last = await agent.ask(after(last));
+    for (let turn = 0; turn < 40 && world.runaways.length === 0; turn++)
+      last = await agent.ask(nextEvent(last));
     expect(world.runaways.join()).toContain('learned nothing new in 8 calls');
   });
 
@@ -102,8 +103,8 @@ describe('on a socket', () => {
     const world = await startWorld();
     const agent = await connect(world.provider, '/v1/responses');
     const first = await agent.ask(UNSTORED);
-    await agent.ask(after(first));
-    expect((await agent.ask(after(first))).error.code).toBe('previous_response_not_found');
+    await agent.ask(nextEvent(first));
+    expect((await agent.ask(nextEvent(first))).error.code).toBe('previous_response_not_found');
   });
 });
 

@@ -20,7 +20,7 @@ const POLICIES = policyOf([
   limitOf('long', 'unit: Requests, rates: [{limit: 1, window: 30m}]'),
   limitOf('spent', 'unit: Requests, budget: {limit: 1, period: Total}'),
   limitOf('never', 'unit: Requests, rates: [{limit: 0, window: 1h}]'),
-  limitOf('large', 'unit: InputTokens, reserve: Strict, rates: [{limit: 1, window: 1h}]'),
+  limitOf('large', 'unit: OutputTokens, reserve: Strict, rates: [{limit: 1, window: 1h}]'),
   limitOf('gpt-realtime', 'unit: Requests, budget: {limit: 1, period: Total}'),
 ]);
 const MODELS = ['short', 'short', 'long', 'long', 'spent', 'spent', 'never', 'large'];
