@@ -80,7 +80,8 @@ export function parseResponsePrompt(body: Buffer): Parsed<ResponsePrompt> {
   const previousId = parsed.value.previous_response_id;
   if (typeof model !== 'string' || model === '') return invalid('model: a non-empty string is required');
   const items: readonly unknown[] = typeof input === 'string' ? [{ content: input }] : toItems(input);
-  if (items.length === 0) return invalid('input: a string or a non-empty array is required');
+  const mayBeEmpty = parsed.value.generate === false || typeof previousId === 'string';
+  if (items.length === 0 && !mayBeEmpty) return invalid('input: a string or a non-empty array is required');
   if (cap !== undefined && cap !== null && !isPositiveInteger(cap)) {
     return invalid('max_output_tokens: a whole number of at least 1 is required');
   }

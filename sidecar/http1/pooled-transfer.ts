@@ -142,9 +142,13 @@ export class PooledTransfer implements Transfer, ConnectionUser {
     if (read.kind === 'incomplete') return NO_BYTES;
     if (read.kind !== 'complete') throw new TransferError('MALFORMED_RESPONSE');
     const head = parseResponseHead(read.text, this.#request.method);
-    if (head?.status === 101 && this.#request.upgrade !== undefined) {
+    if (
+      head?.status === 101 &&
+      this.#handler.onSwitched !== undefined &&
+      this.#request.upgrade !== undefined
+    ) {
       const stream = this.#detach()?.switchProtocols(read.rest);
-      if (stream !== undefined) this.#handler.onSwitched?.({ fields: head.fields, stream });
+      if (stream !== undefined) this.#handler.onSwitched({ fields: head.fields, stream });
       return NO_BYTES;
     }
     if (head === undefined || head.status === 101) throw new TransferError('MALFORMED_RESPONSE');

@@ -12,7 +12,8 @@ import { routeOf } from './route.ts';
 export type SocketKind = 'responses' | 'realtime' | 'unread';
 
 /** OpenAI's translations and live sessions, and Gemini Live. */
-const UNREAD = /\/realtime\/translations$|\/live\/sessions(?:\/[\w-]+\/(?:attach|fork))?$|\.BidiGenerate\w+$/;
+const UNREAD =
+  /\/realtime\/translations$|\/live\/sessions(?:\/[\w-]+\/(?:attach|fork))?$|[./]BidiGenerate\w+$/;
 
 /** Undefined if a WebSocket at this path is not served. `path` has no query. */
 export function socketKindOf(service: Service, path: string): SocketKind | undefined {

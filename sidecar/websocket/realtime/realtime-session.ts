@@ -25,7 +25,9 @@ type OpenResponse = { readonly call: SocketCall; readonly metered: RealtimeCall;
 
 export class RealtimeSession implements Session {
   readonly #socket: ProxiedSocket;
-  #model: string;
+  readonly #model: string;
+  /** The model as the provider names it. It decides the price, while rules match the name that the agent gave. */
+  #servedModel: string | undefined;
   #transcriptionModel: string | undefined;
   #previousId: string | undefined;
   /** Sent, oldest first. */
@@ -150,14 +152,14 @@ export class RealtimeSession implements Session {
     const open = this.#running.get(id);
     this.#running.delete(id);
     this.#previousId = id || this.#previousId;
-    open?.metered.reader.finish(response);
+    open?.metered.reader.finish(response, this.#servedModel);
     open?.call.receive(NO_BYTES, true);
   }
 
   /** The provider names the model behind a deployment, and the model that transcribes. */
   #readSession({ model, audio, input_audio_transcription: earlierForm }: JsonObject): void {
     const transcription = mapOf(mapOf(mapOf(audio).input).transcription ?? earlierForm);
-    this.#model = textOf(model) || this.#model;
+    this.#servedModel = textOf(model) || this.#servedModel;
     this.#transcriptionModel = textOf(transcription.model) || undefined;
     if (this.#transcriptionModel !== undefined)
       closeIfForbidden(this.#socket, new RealtimeCall(this.#socket.context, this.#transcriptionModel));

@@ -27,9 +27,9 @@ export class RealtimeUsage implements UsageReader {
   }
 
   /** Takes the object with the final `usage`: a response, or the event of a transcription. */
-  finish({ id, usage, status }: JsonObject): void {
+  finish({ id, usage, status }: JsonObject, model?: string): void {
     const counted = toUsage(usage);
-    this.#usage = counted && { ...counted, id: typeof id === 'string' ? id : undefined };
+    this.#usage = counted && { ...counted, model, id: typeof id === 'string' ? id : undefined };
     this.ending = counted === undefined && status === 'failed' ? 'failed' : 'whole';
   }
 

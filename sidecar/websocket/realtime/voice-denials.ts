@@ -48,7 +48,8 @@ export function toRealtimeError({ body }: HttpResponse, eventId = ''): string {
 
 /** Sends the denial and closes with 1008. Gemini Live has no error event: its clients show the reason of the close. */
 export function closeDenied(socket: ProxiedSocket, response: HttpResponse): void {
-  if (!socket.request.target.path.includes('.Bidi')) socket.reply(Buffer.from(toRealtimeError(response)));
+  if (!socket.request.target.path.includes('BidiGenerate'))
+    socket.reply(Buffer.from(toRealtimeError(response)));
   socket.close(
     CLOSE.policy,
     textOf(errorOf(response.body).message)

@@ -1,15 +1,35 @@
 // The error events of Responses over WebSocket. They carry the status and the headers that HTTP would have had.
 
+import { CODEX } from '../../../wire/clients.ts';
 import type { Fields } from '../../http1/fields.ts';
-import { mapOf, numberOf, parseJson } from '../../protocol/json/json.ts';
+import { type JsonObject, mapOf, numberOf, parseJson } from '../../protocol/json/json.ts';
 import type { HttpResponse } from '../../protocol/protocol.ts';
 import type { EventFields } from '../event-fields.ts';
 
-/** Codex reads `headers` beside the error, and the SDKs declare them within it. */
-export function toErrorEvent({ status, headers: given, body }: HttpResponse): string {
+/**
+ * Renders a denial. Codex reads `headers` beside the error, and the SDKs declare them within it.
+ *
+ * Codex (seen with 0.177) needs two other forms. It gives up after an error with 429, but waits after a response that
+ * has failed with the same error. It repeats a call twelve times after 403, and not at all after 400.
+ */
+export function toErrorEvent({ status, headers: given, body }: HttpResponse, userAgent = ''): string {
   const headers = Object.fromEntries(given);
-  const error = { ...mapOf(mapOf(parseJson(Buffer.from(body))).error), headers };
-  return JSON.stringify({ type: 'error', status, error, headers });
+  const error: JsonObject = { ...mapOf(mapOf(parseJson(Buffer.from(body))).error), headers };
+  const isCodex = CODEX.userAgent.test(userAgent);
+  if (isCodex && error.code === 'rate_limit_exceeded') {
+    const response = {
+      id: `resp_${headers['flyball-decision']}`,
+      object: 'response',
+      status: 'failed',
+      error,
+    };
+    return JSON.stringify({
+      type: 'response.failed',
+      sequence_number: 0,
+      response: { ...response, output: [] },
+    });
+  }
+  return JSON.stringify({ type: 'error', status: isCodex && status === 403 ? 400 : status, error, headers });
 }
 
 /** The status and the headers in an upstream's error event. The status is undefined if it has none. */

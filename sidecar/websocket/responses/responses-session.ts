@@ -3,6 +3,7 @@
 
 import { atOnce, type Steps } from '../../../runtime/slices.ts';
 import { malformed } from '../../call/denials.ts';
+import { CLIENT_HEADER } from '../../identity/header-roles.ts';
 import { JsonScan } from '../../protocol/json/json-scan.ts';
 import type { Endpoint, HttpResponse, ParsedRequest } from '../../protocol/protocol.ts';
 import { routeOf } from '../../protocol/route.ts';
@@ -127,7 +128,8 @@ export class ResponsesSession implements Session {
   }
 
   #deny(lane: string, denial: HttpResponse): void {
-    this.#socket.reply(withLane(Buffer.from(toErrorEvent(denial)), lane));
+    const event = toErrorEvent(denial, this.#socket.caller.headers.single.get(CLIENT_HEADER));
+    this.#socket.reply(withLane(Buffer.from(event), lane));
   }
 }
 

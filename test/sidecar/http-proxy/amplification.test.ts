@@ -211,10 +211,7 @@ const SMALL: readonly Hostile[] = [
   ['garbage', Buffer.from('\x16\x03\x01garbage\r\n\r\n')],
   ['a foreign host', Buffer.from('GET / HTTP/1.1\r\nHost: evil.com\r\nConnection: close\r\n\r\n')],
   ['a tunnel', Buffer.from('CONNECT evil.com:443 HTTP/1.1\r\nHost: evil.com\r\n\r\n')],
-  [
-    'a WebSocket',
-    Buffer.from(head('GET /openai/v1/realtime', ['Connection: upgrade', 'Upgrade: websocket'])),
-  ],
+  ['a WebSocket', Buffer.from(head('GET /openai/v1/models', ['Connection: upgrade', 'Upgrade: websocket']))],
   ['two lengths', Buffer.from(head(CHAT, ['Content-Length: 2', 'Content-Length: 3']))],
   ['two users', Buffer.from(head('GET /upstream/tools/a', ['flyball-user: a', 'flyball-user: b']))],
   ['a length of 200 MB', Buffer.from(head(CHAT, [`Content-Length: ${200 * MIB}`, 'Expect: 100-continue']))],

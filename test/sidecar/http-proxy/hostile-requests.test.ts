@@ -209,7 +209,7 @@ describe('a request that cannot be governed', () => {
   it.each([
     [
       'that wants a WebSocket',
-      rawRequest('GET /openai/v1/realtime', [
+      rawRequest('GET /openai/v1/chat/completions', [
         'Connection: upgrade',
         'Upgrade: websocket',
         'Sec-WebSocket-Version: 13',

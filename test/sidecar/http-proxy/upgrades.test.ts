@@ -1,4 +1,4 @@
-// Upgrades are denied, in the format of the API that was meant, with what to do instead.
+// Upgrades that are not served are denied, in the format of the API that was meant, with what to do instead.
 
 import OpenAI from 'openai';
 import { OpenAIRealtimeWebSocket } from 'openai/realtime/websocket';
@@ -13,6 +13,7 @@ beforeAll(async () => {
   governed = await startGoverned({
     policies: policyOf(['{name: calls, unit: Requests, rates: [{limit: 1000, window: 1m}]}']),
     upstreams: { tools: '/tools' },
+    settings: { websockets: 'off' },
   });
 });
 afterAll(() => governed.close());

@@ -100,7 +100,7 @@ it.each([false, true])('a socket trusts a private CA; through a proxy: %s', asyn
   const untrusting = await startWorld({ settings: { upstreams } });
   expect((await refusalOf(untrusting)).body).toContain('certificate');
 
-  const world = await startWorld({ settings: { upstreams, upstreamCa: authority.caFile } });
+  const world = await startWorld({ settings: { upstreams, upstreamCa: authority.certFile } });
   expect((await (await connect(world)).ask()).type).toBe('response.completed');
   expect(tunnels > 0).toBe(isProxied);
 });

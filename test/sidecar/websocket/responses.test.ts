@@ -120,6 +120,21 @@ describe('a denial', () => {
     expect(world.sockets.received).toHaveLength(2);
   });
 
+  it('has the forms after which Codex waits, or stops at once', async () => {
+    const limits = [
+      '{name: calls, unit: Requests, rates: [{limit: 1, window: 50s}], onLimit: {action: Deny}}',
+      '{name: never, unit: Requests, match: {models: [gpt-5]}, rates: [{limit: 0, window: 1h}]}',
+    ];
+    const world = await startWorld({ policies: policyOf(limits) });
+    const agent = await connect(world, RESPONSES, { 'user-agent': 'codex_exec/0.177.3' });
+    await agent.ask();
+    expect((await agent.ask()).response).toMatchObject({
+      status: 'failed',
+      error: { code: 'rate_limit_exceeded', message: expect.stringMatching(/try again in [\d.]+s/) },
+    });
+    expect(await agent.ask({ ...CREATE, model: 'gpt-5' })).toMatchObject({ status: 400 });
+  });
+
   it('of the provider passes as it is, and costs no tokens', async () => {
     const world = await startWorld({ provider: { behaviour: { status: 429 } } });
     const agent = await connect(world);
