@@ -10,7 +10,8 @@ import type { EventFields } from '../event-fields.ts';
  * Renders a denial. Codex reads `headers` beside the error, and the SDKs declare them within it.
  *
  * Codex (seen with 0.177) needs two other forms. It gives up after an error with 429, but waits after a response that
- * has failed with the same error. It repeats a call twelve times after 403, and not at all after 400.
+ * has failed with the same error. It repeats a call twelve times after 403, and not at all after 400,
+ * whose whole event it prints.
  */
 export function toErrorEvent({ status, headers: given, body }: HttpResponse, userAgent = ''): string {
   const headers = Object.fromEntries(given);
@@ -29,7 +30,13 @@ export function toErrorEvent({ status, headers: given, body }: HttpResponse, use
       response: { ...response, output: [] },
     });
   }
-  return JSON.stringify({ type: 'error', status: isCodex && status === 403 ? 400 : status, error, headers });
+  if (isCodex && status === 403)
+    return JSON.stringify({
+      type: 'error',
+      status: 400,
+      error: { code: error.code, message: error.message },
+    });
+  return JSON.stringify({ type: 'error', status, error, headers });
 }
 
 /** The status and the headers in an upstream's error event. The status is undefined if it has none. */

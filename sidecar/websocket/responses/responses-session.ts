@@ -14,6 +14,7 @@ import type { Conversations } from './conversations.ts';
 import { CreateEvent } from './create-event.ts';
 import { toErrorEvent, toSteerFailure } from './error-events.ts';
 import { LaneCall } from './lane-call.ts';
+import { isCostlyWarmUp, WARM_UP_SKIPPED } from './warm-up.ts';
 
 const MAX_LANES = 64;
 
@@ -77,6 +78,10 @@ export class ResponsesSession implements Session {
   }
 
   #enqueue(event: EventFields): void {
+    if (isCostlyWarmUp(this.#socket, this.#endpoint, event)) {
+      this.#socket.reply(Buffer.from(WARM_UP_SKIPPED));
+      return;
+    }
     const name = event.text('stream_id');
     const lane = this.#lanes.get(name) ?? { name, waiting: [], call: undefined };
     if (!this.#lanes.has(name) && this.#lanes.size >= MAX_LANES) {

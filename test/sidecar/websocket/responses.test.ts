@@ -103,6 +103,22 @@ describe('a response.create', () => {
   });
 });
 
+describe('a warm-up', () => {
+  const Calls = '{name: calls, unit: Requests, budget: {limit: 1, period: Total}}';
+
+  it.each([
+    ['of Codex is sent and charged under a limit on tokens', 'codex_exec/0.177.3', TOKENS, 1],
+    ['of Codex leaves a limit on requests to the real call', 'codex_exec/0.177.3', Calls, 0],
+    ['of another agent is a request', 'OpenAI/Python', Calls, 1],
+  ])('%s', async (_rule, client, limit, sent) => {
+    const world = await startWorld({ policies: policyOf([limit]) });
+    const agent = await connect(world, RESPONSES, { 'user-agent': client });
+    await agent.ask({ ...CREATE, generate: false });
+    await untilNothingOpen(world);
+    expect([world.sockets.received.length, world.sidecar.usage()[0]?.admitted ?? 0]).toEqual([sent, sent]);
+  });
+});
+
 describe('a denial', () => {
   it('is an error event with status, headers and lane, and the socket stays usable', async () => {
     const limit =
