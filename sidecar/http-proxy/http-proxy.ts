@@ -60,7 +60,7 @@ export type HttpProxyOptions = Omit<
   readonly headersTimeoutMs: number;
   readonly requestTimeoutMs: number;
   /** Called for the first WebSocket. Undefined if WebSockets are turned off. */
-  readonly openSockets: OpenSockets | undefined;
+  readonly openSockets?: OpenSockets | undefined;
 } & OpenedTasks;
 
 /**

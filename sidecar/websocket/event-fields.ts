@@ -3,7 +3,7 @@
 import { scanAgain } from '../protocol/json/json-outline.ts';
 
 /** The bytes of a value in its event. */
-export type Span = { readonly start: number; readonly end: number };
+export type ValueSpan = { readonly start: number; readonly end: number };
 
 /** Longer than any type, id or model name. */
 const MAX_TEXT_BYTES = 1_024;
@@ -13,9 +13,9 @@ const MAX_FIELDS = 256;
 
 export class EventFields {
   readonly bytes: Buffer;
-  readonly #spans: ReadonlyMap<string, Span>;
+  readonly #spans: ReadonlyMap<string, ValueSpan>;
 
-  private constructor(bytes: Buffer, spans: ReadonlyMap<string, Span>) {
+  private constructor(bytes: Buffer, spans: ReadonlyMap<string, ValueSpan>) {
     this.bytes = bytes;
     this.#spans = spans;
   }
@@ -26,7 +26,7 @@ export class EventFields {
    */
   static of(bytes: Buffer): EventFields | undefined {
     const scan = scanAgain(bytes);
-    const spans = new Map<string, Span>();
+    const spans = new Map<string, ValueSpan>();
     if (!scan.enterObject()) return undefined;
     while (scan.nextKey()) {
       const name = scan.keyText()?.toUpperCase().toLowerCase();
@@ -39,7 +39,7 @@ export class EventFields {
     return scan.atEnd() ? new EventFields(bytes, spans) : undefined;
   }
 
-  span(name: string): Span | undefined {
+  span(name: string): ValueSpan | undefined {
     return this.#spans.get(name);
   }
 

@@ -9,8 +9,8 @@ import type { ProxyContext } from '../http-proxy/proxy-context.ts';
 import type { SocketRequest, StartExchange } from '../http-proxy/socket-front-end.ts';
 import type { Switched } from '../http1/dispatcher.ts';
 import type { HttpResponse } from '../protocol/protocol.ts';
-import { CLOSE, type Message, Peer } from './peer.ts';
-import { type CallListener, type CallSocket, SocketCall } from './socket-call.ts';
+import { type CallSocket, SocketCall, type SocketCallListener } from './socket-call.ts';
+import { CLOSE, type Message, SocketPeer } from './socket-peer.ts';
 
 /** Over HTTP, `--max-body` does not bound an answer. So an event of the upstream may always have this size. */
 const MIN_EVENT_BYTES = 128 * 2 ** 20;
@@ -40,8 +40,8 @@ export class ProxiedSocket implements CallSocket {
   readonly start: StartExchange;
   readonly request: SocketRequest;
   readonly caller: ProxiedRequest;
-  readonly agent: Peer;
-  readonly upstream: Peer;
+  readonly agent: SocketPeer;
+  readonly upstream: SocketPeer;
   readonly session: Session;
   readonly #calls = new Set<SocketCall>();
   /** Set if the socket closes as soon as it has no open call. */
@@ -57,7 +57,7 @@ export class ProxiedSocket implements CallSocket {
     this.start = start;
     this.request = request;
     this.caller = caller;
-    this.agent = new Peer('agent', agent, context.maxBodyBytes, {
+    this.agent = new SocketPeer('agent', agent, context.maxBodyBytes, {
       onMessage: (message) => this.session.fromAgent(message),
       onDrain: () => {
         this.upstream.release(this.agent);
@@ -65,7 +65,7 @@ export class ProxiedSocket implements CallSocket {
       },
       onClose: (code, reason) => this.close(code === CLOSE.broken ? CLOSE.goingAway : code, reason),
     });
-    this.upstream = new Peer('upstream', stream, Math.max(context.maxBodyBytes, MIN_EVENT_BYTES), {
+    this.upstream = new SocketPeer('upstream', stream, Math.max(context.maxBodyBytes, MIN_EVENT_BYTES), {
       onMessage: (message) =>
         this.session.fromUpstream(mask === undefined ? message : { ...message, data: mask(message.data) }),
       onDrain: () => this.agent.release(this.upstream),
@@ -96,7 +96,7 @@ export class ProxiedSocket implements CallSocket {
   }
 
   /** Creates a call, which ends with the socket at the latest. A call that breaks off closes the socket. */
-  createCall(listener: Omit<CallListener, 'breakOff'>): SocketCall {
+  createCall(listener: Omit<SocketCallListener, 'breakOff'>): SocketCall {
     const call = new SocketCall(this, {
       ...listener,
       breakOff: () => this.close(this.#closing?.code ?? CLOSE.failed, this.#closing?.reason ?? ''),

@@ -10,7 +10,7 @@ import { TransferError } from '../http1/transfer-error.ts';
 import type { Endpoint, Protocol } from '../protocol/protocol.ts';
 import { PAID } from '../protocol/route.ts';
 import { type CallOutput, CallResponse, INTERRUPTION } from './call-response.ts';
-import type { Peer } from './peer.ts';
+import type { SocketPeer } from './socket-peer.ts';
 
 const EVENT_STREAM: Fields = ['content-type', 'text/event-stream'];
 const IN_MEMORY = { askForBody: () => undefined, adjustFlow: () => undefined };
@@ -18,11 +18,11 @@ const IN_MEMORY = { askForBody: () => undefined, adjustFlow: () => undefined };
 /** The socket of a call. */
 export type CallSocket = {
   readonly request: SocketRequest;
-  readonly upstream: Peer;
+  readonly upstream: SocketPeer;
   readonly start: StartExchange;
 };
 
-export interface CallListener extends CallOutput {
+export interface SocketCallListener extends CallOutput {
   /** The call is allowed, with this body. Called again for each follow-up request after withheld tool calls. */
   send(body: Buffer): void;
 }
@@ -31,7 +31,7 @@ export class SocketCall implements Dispatcher, Transfer {
   /** The call was allowed, and has gone to the upstream. */
   wasSent = false;
   readonly #socket: CallSocket;
-  readonly #listener: CallListener;
+  readonly #listener: SocketCallListener;
   readonly #response: CallResponse;
   /** Set while the upstream owes an answer. */
   #handler: ResponseHandler | undefined;
@@ -41,7 +41,7 @@ export class SocketCall implements Dispatcher, Transfer {
   #idle: NodeJS.Timeout | undefined;
   #idleTimeoutMs = 0;
 
-  constructor(socket: CallSocket, listener: CallListener) {
+  constructor(socket: CallSocket, listener: SocketCallListener) {
     this.#socket = socket;
     this.#listener = listener;
     this.#response = new CallResponse(listener);
@@ -65,8 +65,8 @@ export class SocketCall implements Dispatcher, Transfer {
     const body = new IncomingBody(request, IN_MEMORY);
     body.push(sent, true);
     const protocol: Protocol = {
+      ...upstream.service.protocol,
       route: () => (endpoint === undefined ? PAID : { kind: 'metered', endpoint }),
-      toDenialResponse: upstream.service.protocol.toDenialResponse,
       toErrorEvent: (text) => INTERRUPTION + text,
     };
     this.#isTimed = endpoint !== undefined;

@@ -8,7 +8,7 @@ import type { ResponseHead } from '../http1/head.ts';
 import { TransferError } from '../http1/transfer-error.ts';
 import type { Handshake } from './proxied-socket.ts';
 
-/** The most bytes of a refusal that are passed on. */
+/** The most bytes of an error response that are passed on. */
 const MAX_REFUSAL_BYTES = 64 * 1_024;
 
 export type HandshakeResult =

@@ -9,9 +9,9 @@ import { NO_FIELDS } from '../../http1/fields.ts';
 import { type JsonObject, mapOf, parseJson, textOf } from '../../protocol/json/json.ts';
 import type { HttpResponse } from '../../protocol/protocol.ts';
 import { EventFields, typeOf } from '../event-fields.ts';
-import type { Message } from '../peer.ts';
 import type { ProxiedSocket, Session } from '../proxied-socket.ts';
 import type { SocketCall } from '../socket-call.ts';
+import type { Message } from '../socket-peer.ts';
 import { RealtimeCall } from './realtime-call.ts';
 import { closeDenied, closeIfForbidden, toolDenialOf, toRealtimeError } from './voice-denials.ts';
 

@@ -1,9 +1,9 @@
 // A voice session whose cost cannot be read. It is one call from open to close, and its messages pass as they are.
 
 import { NO_BYTES } from '../../http1/body-piece.ts';
-import type { Message } from '../peer.ts';
 import type { ProxiedSocket, Session } from '../proxied-socket.ts';
 import type { SocketCall } from '../socket-call.ts';
+import type { Message } from '../socket-peer.ts';
 import { RealtimeCall } from './realtime-call.ts';
 import { closeDenied, closeIfForbidden } from './voice-denials.ts';
 

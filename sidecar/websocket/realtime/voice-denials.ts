@@ -4,8 +4,8 @@ import type { Denial } from '../../../core/denial/denial.ts';
 import { denial } from '../../call/denials.ts';
 import { mapOf, parseJson, textOf } from '../../protocol/json/json.ts';
 import type { HttpResponse } from '../../protocol/protocol.ts';
-import { CLOSE } from '../peer.ts';
 import type { Handshake, ProxiedSocket } from '../proxied-socket.ts';
+import { CLOSE } from '../socket-peer.ts';
 import type { RealtimeCall } from './realtime-call.ts';
 
 /** A close frame holds 123 bytes of text (RFC 6455, 5.5). */

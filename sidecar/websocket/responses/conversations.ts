@@ -2,7 +2,7 @@
 // Runaway detection, tool rules and cheaper models need the whole history, so the sidecar keeps it in memory.
 
 /** A conversation up to and including one response. */
-export type Conversation = {
+export type KeptConversation = {
   /** The id of that response, as the agent knows it. */
   readonly id: string;
   /** Its items as the agent knows them: JSON objects with commas between them. */
@@ -18,7 +18,7 @@ export class Conversations {
   /** The most bytes of one conversation. */
   readonly maxBytes: number;
   readonly #maxTotalBytes: number;
-  readonly #byLane = new Map<object, Conversation>();
+  readonly #byLane = new Map<object, KeptConversation>();
   #bytes = 0;
 
   constructor(maxBytes: number, maxTotalBytes: number) {
@@ -26,11 +26,11 @@ export class Conversations {
     this.#maxTotalBytes = maxTotalBytes;
   }
 
-  of(lane: object): Conversation | undefined {
+  of(lane: object): KeptConversation | undefined {
     return this.#byLane.get(lane);
   }
 
-  keep(lane: object, conversation: Conversation): void {
+  keep(lane: object, conversation: KeptConversation): void {
     this.forget(lane);
     if (conversation.items.length > this.maxBytes) return;
     this.#byLane.set(lane, conversation);

@@ -3,8 +3,8 @@
 import { NO_BYTES } from '../../http1/body-piece.ts';
 import { type JsonObject, mapsOf } from '../../protocol/json/json.ts';
 import { RequestDocument } from '../../protocol/tool-calls/request-document.ts';
-import { EventFields, type Span } from '../event-fields.ts';
-import type { Conversation } from './conversations.ts';
+import { EventFields, type ValueSpan } from '../event-fields.ts';
+import type { KeptConversation } from './conversations.ts';
 
 const QUOTE = 0x22;
 const OPEN_ARRAY = 0x5b;
@@ -13,14 +13,14 @@ const PREVIOUS = 'previous_response_id';
 export class CreateEvent {
   /** The event as an agent would send it over HTTP. */
   readonly whole: Buffer;
-  /** See `Conversation`. */
+  /** See `KeptConversation`. */
   readonly root: string;
   readonly #given: EventFields;
   /** The conversation that `whole` starts with. */
-  readonly #earlier: Conversation | undefined;
+  readonly #earlier: KeptConversation | undefined;
 
   /** `earlier` is the conversation that the event continues. It is left out if `whole` would exceed `maxBytes`. */
-  constructor(given: EventFields, earlier: Conversation | undefined, maxBytes: number) {
+  constructor(given: EventFields, earlier: KeptConversation | undefined, maxBytes: number) {
     const isList = given.span('input') === undefined || itemsOf(given) !== undefined;
     const whole =
       earlier && isList ? withInput(given, earlier.root, [earlier.items, itemsOf(given)]) : undefined;
@@ -94,7 +94,7 @@ function withInput(
   if (previousAt === undefined) return undefined;
   const inputAt = event.span('input');
   const input = [Buffer.from(inputAt ? '[' : ',"input":['), joinItems(lists), Buffer.from(']')];
-  const edits: [Span, Buffer[]][] = [
+  const edits: [ValueSpan, Buffer[]][] = [
     [previousAt, [Buffer.from(previous)]],
     [inputAt ?? { start: previousAt.end, end: previousAt.end }, input],
   ];

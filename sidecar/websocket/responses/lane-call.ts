@@ -7,7 +7,7 @@ import { EventFields, typeOf } from '../event-fields.ts';
 import { toFrame } from '../event-frames.ts';
 import type { ProxiedSocket } from '../proxied-socket.ts';
 import type { SocketCall } from '../socket-call.ts';
-import type { Conversation } from './conversations.ts';
+import type { KeptConversation } from './conversations.ts';
 import { type CreateEvent, listItems } from './create-event.ts';
 import { readErrorEvent } from './error-events.ts';
 
@@ -27,7 +27,7 @@ export type CallLane = {
   deliver(event: Buffer): void;
   deny(denial: HttpResponse): void;
   /** Called once. `conversation` is undefined unless the agent can continue from a response. */
-  ended(conversation: Conversation | undefined): void;
+  ended(conversation: KeptConversation | undefined): void;
 };
 
 export class LaneCall {

@@ -8,8 +8,8 @@ import { JsonScan } from '../../protocol/json/json-scan.ts';
 import type { Endpoint, HttpResponse, ParsedRequest } from '../../protocol/protocol.ts';
 import { routeOf } from '../../protocol/route.ts';
 import { EventFields, typeOf } from '../event-fields.ts';
-import { CLOSE, type Message } from '../peer.ts';
 import type { ProxiedSocket, Session } from '../proxied-socket.ts';
+import { CLOSE, type Message } from '../socket-peer.ts';
 import type { Conversations } from './conversations.ts';
 import { CreateEvent } from './create-event.ts';
 import { toErrorEvent, toSteerFailure } from './error-events.ts';
@@ -24,8 +24,11 @@ const MAX_WAITING = 64;
 /** Events of the agent that start no response. */
 const CONTROLS: ReadonlySet<string> = new Set(['response.interrupt', 'response.inject', 'response.cancel']);
 
-/** Events of the upstream that belong to an answer. Others, such as the replies to `CONTROLS`, pass at once. */
-const OF_ANSWER = /^(?:error$|response\.(?!interrupt\.|inject\.|steer\.))/;
+/**
+ * Events of the upstream that belong to an answer, or whose type cannot be read. Others, such as the replies to
+ * `CONTROLS`, pass at once.
+ */
+const OF_ANSWER = /^(?:$|error$|response\.(?!interrupt\.|inject\.|steer\.))/;
 
 type Lane = { readonly name: string; readonly waiting: EventFields[]; call: LaneCall | undefined };
 

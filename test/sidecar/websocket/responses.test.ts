@@ -1,6 +1,8 @@
 // Responses over WebSocket: each response.create is a call like the POST.
 
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished } from 'vitest';
+import { ControlWorld } from '../../operator/control-world.ts';
+import { readiness } from '../control/controlled.ts';
 import { policyOf } from '../governed.ts';
 import { readGauges, readUsed, untilHeld, untilNothingOpen } from '../http-proxy/books.ts';
 import { until } from '../until.ts';
@@ -84,6 +86,39 @@ describe('a response.create', () => {
       input: [{ role: 'user', content: 'on' }],
     });
     expect(world.provider.meter.total().outputTokens).toBe(1_000);
+  });
+
+  it('is charged its output while it runs', async () => {
+    const limit = '{name: output, unit: OutputTokens, budget: {limit: 1M, period: Total}}';
+    const world = await startWorld({ policies: policyOf([limit]) });
+    const delta = JSON.stringify({ type: 'response.output_text.delta', delta: 'word '.repeat(40_000) });
+    world.sockets.serve = (socket) => socket.on('message', () => socket.send(delta));
+    (await connect(world)).send(CREATE);
+    await until(
+      () => readUsed(world),
+      ({ output = 0 }) => output > 30_000,
+    );
+    expect(world.sidecar.openCalls).toBe(1);
+  });
+
+  it('counts in a limit that two sidecars share', async () => {
+    const plane = new ControlWorld();
+    onTestFinished(() => plane.close());
+    const { address } = await plane.start(
+      policyOf(['{name: calls, unit: Requests, budget: {limit: 3, period: Total}}']),
+    );
+    const settings = { control: { addresses: [address], isEncrypted: false } };
+    const types: string[] = [];
+    for (const pod of ['one', 'two']) {
+      const world = await startWorld({ policies: undefined, settings, workload: { pod } });
+      await until(
+        () => readiness(world),
+        ({ status }) => status === 200,
+      );
+      const agent = await connect(world);
+      for (let count = 0; count < 2; count++) types.push((await agent.ask()).type);
+    }
+    expect(types).toEqual([...Array(3).fill('response.completed'), 'error']);
   });
 
   it('runs beside those of other lanes, and after those of its own', async () => {
@@ -219,9 +254,12 @@ describe('a socket ends', () => {
     expect(await (await connect(world)).closed).toEqual([4_321, 'an hour is over']);
   });
 
-  it('before output that no call asked for reaches the agent', async () => {
+  it.each([
+    '{"type":"response.output_item.done","item":{}}',
+    '{"item":{},"item":{},"type":"response.output_item.done"}',
+  ])('before output that no call asked for reaches the agent: %s', async (event) => {
     const world = await startWorld();
-    world.sockets.serve = (socket) => socket.send('{"type":"response.output_item.done","item":{}}');
+    world.sockets.serve = (socket) => socket.send(event);
     const agent = await connect(world);
     expect((await agent.closed)[0]).toBe(1011);
     expect(agent.texts).toEqual([]);

@@ -35,7 +35,7 @@ const Unconnected = WebSocket as unknown as new (
   options: object,
 ) => Adopting;
 
-export class Peer {
+export class SocketPeer {
   readonly #stream: Duplex;
   readonly #socket: WebSocket;
   readonly #listener: PeerListener;
