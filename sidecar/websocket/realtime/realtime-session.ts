@@ -13,11 +13,13 @@ import type { ProxiedSocket, Session } from '../proxied-socket.ts';
 import type { SocketCall } from '../socket-call.ts';
 import type { Message } from '../socket-peer.ts';
 import { RealtimeCall } from './realtime-call.ts';
+import { ToolGate } from './tool-gate.ts';
 import { closeDenied, closeIfForbidden, toolDenialOf, toRealtimeError } from './voice-denials.ts';
 
 /** With this many responses that the provider has not yet announced, the agent is not read. */
 const MAX_UNANNOUNCED = 64;
 
+const CREATE: Message = { data: Buffer.from('{"type":"response.create"}'), isBinary: false };
 const AUDIO_DELTA = /^response\.(?:output_)?audio\.delta$/;
 const RESPONSE_ID = /"response_id": ?"([^"]*)"/;
 
@@ -26,6 +28,7 @@ type OpenResponse = { readonly call: SocketCall; readonly metered: RealtimeCall;
 export class RealtimeSession implements Session {
   readonly #socket: ProxiedSocket;
   readonly #model: string;
+  readonly #tools: ToolGate;
   /** The model as the provider names it. It decides the price, while rules match the name that the agent gave. */
   #servedModel: string | undefined;
   #transcriptionModel: string | undefined;
@@ -37,6 +40,7 @@ export class RealtimeSession implements Session {
   constructor(socket: ProxiedSocket, model: string) {
     this.#socket = socket;
     this.#model = model;
+    this.#tools = new ToolGate(socket, model, () => this.#create(CREATE, ''));
   }
 
   fromAgent(message: Message): void {
@@ -53,14 +57,20 @@ export class RealtimeSession implements Session {
     const socket = this.#socket;
     const { data } = message;
     const type = typeOf(data);
-    const toolDenial = toolDenialOf(socket.context);
+    // The provider runs the tools of MCP servers itself. It lists them before it calls any.
+    const toolDenial = type.includes('mcp_') ? toolDenialOf(socket.context) : undefined;
     if (toolDenial !== undefined) closeDenied(socket, socket.record(toolDenial));
     else if (type === 'response.created') this.#announce(message);
     else {
-      socket.toAgent(message);
+      this.#tools.pass(type, message);
       if (type.startsWith('response.') && type.endsWith('.delta')) this.#readDelta(type, data);
       else this.#read(type, mapOf(parseJson(data)), data);
     }
+  }
+
+  closed(): void {
+    this.#tools.close();
+    this.#socket.upstream.release(this.#tools);
   }
 
   tick(): void {
@@ -98,7 +108,7 @@ export class RealtimeSession implements Session {
     const id = textOf(mapOf(mapOf(parseJson(message.data)).response).id);
     const begin = (response: OpenResponse): void => {
       this.#running.set(id, response);
-      socket.toAgent(message);
+      this.#tools.pass('response.created', message);
     };
     const asked = this.#unannounced.shift();
     if (asked !== undefined) {

@@ -5,7 +5,7 @@ import type { ProxiedSocket, Session } from '../proxied-socket.ts';
 import type { SocketCall } from '../socket-call.ts';
 import type { Message } from '../socket-peer.ts';
 import { RealtimeCall } from './realtime-call.ts';
-import { closeDenied, closeIfForbidden } from './voice-denials.ts';
+import { closeDenied, closeIfForbidden, toolDenialOf } from './voice-denials.ts';
 
 export class UnreadSession implements Session {
   readonly #socket: ProxiedSocket;
@@ -34,7 +34,10 @@ export class UnreadSession implements Session {
   }
 
   fromUpstream(message: Message): void {
-    this.#socket.toAgent(message);
+    const socket = this.#socket;
+    const toolDenial = toolDenialOf(socket.context);
+    if (toolDenial === undefined) socket.toAgent(message);
+    else closeDenied(socket, socket.record(toolDenial));
   }
 
   tick(): void {

@@ -14,10 +14,10 @@ const MAX_REASON_LENGTH = 123;
 const TOOLS_UNGOVERNED = denial(
   'INVALID',
   'UPGRADE_NOT_FORWARDED',
-  'A rule on tools is enforced, and the tool calls of a voice session cannot be withheld: run this agent without such a rule, or send its calls over HTTP.',
+  'A rule on tools is enforced, and the tool calls of this session cannot be withheld: use realtime with function tools alone, or run this agent without such a rule.',
 );
 
-/** Undefined unless the tool calls in a session would escape a rule. */
+/** Undefined unless tool calls that the sidecar cannot withhold would escape a rule. */
 export function toolDenialOf({ governor }: Handshake['context']): Denial | undefined {
   return governor.seesModelTools && governor.enforcesTools ? TOOLS_UNGOVERNED : undefined;
 }
@@ -28,15 +28,14 @@ export function previewDenialOf(
   call: RealtimeCall,
 ): Denial | undefined {
   const preview = socket.context.governor.check({ ...call.toRequest(socket), callerHash: () => 0 });
-  return preview.kind === 'deny' ? preview.denial : toolDenialOf(socket.context);
+  return preview.kind === 'deny' ? preview.denial : undefined;
 }
 
 /** Ends the session if such a call is forbidden, by a stop or by a policy that came later. */
 export function closeIfForbidden(socket: ProxiedSocket, call: RealtimeCall): void {
   if (socket.isClosing) return;
   const found = previewDenialOf(socket, call);
-  const reason = found?.class === 'FORBIDDEN' ? found : toolDenialOf(socket.context);
-  if (reason !== undefined) closeDenied(socket, socket.record(reason));
+  if (found?.class === 'FORBIDDEN') closeDenied(socket, socket.record(found));
 }
 
 /** The `error` event of the realtime API. `eventId` is that of the agent's event that is denied. */

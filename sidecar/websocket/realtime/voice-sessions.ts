@@ -6,11 +6,14 @@ import type { Handshake, ProxiedSocket, Session } from '../proxied-socket.ts';
 import { RealtimeCall } from './realtime-call.ts';
 import { RealtimeSession } from './realtime-session.ts';
 import { UnreadSession } from './unread-session.ts';
-import { previewDenialOf } from './voice-denials.ts';
+import { previewDenialOf, toolDenialOf } from './voice-denials.ts';
 
 /** Why the session must not open: its first call would be denied. */
 export function voiceDenialOf(handshake: Handshake): Denial | undefined {
-  return previewDenialOf(handshake, new RealtimeCall(handshake.context, modelOf(handshake.request)));
+  const { context, request } = handshake;
+  const model = modelOf(request);
+  const denial = previewDenialOf(handshake, new RealtimeCall(context, model));
+  return denial ?? (model === undefined ? toolDenialOf(context) : undefined);
 }
 
 export function openVoiceSession(socket: ProxiedSocket): Session {

@@ -2,6 +2,7 @@
 
 import { once } from 'node:events';
 import { describe, expect, it } from 'vitest';
+import { PERSON, payments, personAt, untilParked } from '../approvals/world.ts';
 import { policyOf } from '../governed.ts';
 import { readUsed, untilHeld, untilNothingOpen } from '../http-proxy/books.ts';
 import { until } from '../until.ts';
@@ -13,6 +14,10 @@ const CREATE = { type: 'response.create', event_id: 'mine' };
 const SPEAK = { type: 'input_audio_buffer.append', audio: END_OF_SPEECH };
 const ONCE = '{name: once, unit: Requests, budget: {limit: 1, period: Total}}';
 const CALLS = '{name: calls, unit: Requests, budget: {limit: 100, period: Total}}';
+
+const RESTRICTED = policyOf([CALLS], '  restrictedTools: [delete_file]\n');
+
+const calling = (tools: string) => ({ ...CREATE, response: { instructions: `call ${tools}` } });
 
 const transcribing = (model: string) => ({
   type: 'session.update',
@@ -97,6 +102,47 @@ describe('a realtime response', () => {
   });
 });
 
+describe('a tool call in a realtime response', () => {
+  it('that is restricted never reaches the agent, and the model goes on with the error', async () => {
+    const world = await startWorld({ policies: RESTRICTED });
+    const agent = await connect(world, REALTIME);
+    expect((await agent.ask(calling('delete_file'))).response.output).toEqual([]);
+    expect((await agent.last()).response).toMatchObject({ id: 'resp_2', status: 'completed' });
+    expect(agent.texts.join()).not.toContain('delete_file');
+    expect(JSON.parse(world.sockets.received[1] ?? '').item).toMatchObject({
+      ...{ type: 'function_call_output', call_id: 'call_delete_file' },
+      output: expect.stringContaining('TOOL_RESTRICTED'),
+    });
+  });
+
+  it('that is allowed passes beside a restricted one, and the agent starts the next response', async () => {
+    const world = await startWorld({ policies: RESTRICTED });
+    const agent = await connect(world, REALTIME);
+    expect((await agent.ask(calling('delete_file read_file'))).response.output).toMatchObject([
+      { name: 'read_file' },
+    ]);
+    expect(agent.texts.filter((text) => text.includes('read_file'))).toHaveLength(6);
+    expect((await agent.ask(CREATE)).error.code).toBe('missing_tool_output');
+    expect(world.sockets.realtime.responses).toBe(1);
+  });
+
+  it('waits for a person, and an agent that leaves meanwhile leaves nothing behind', async () => {
+    const world = await startWorld({ policies: payments(), parts: PERSON });
+    const patient = { 'x-stainless-timeout': '600' };
+    const agent = await connect(world, REALTIME, patient);
+    agent.send(calling('make_payment'));
+    await untilParked(world, 1);
+    expect(agent.texts.join()).not.toContain('make_payment');
+    await personAt(world.url).answerNext(true);
+    expect((await agent.last()).response.output).toMatchObject([{ name: 'make_payment' }]);
+    const leaving = await connect(world, REALTIME, patient);
+    leaving.send(calling('make_payment'));
+    await untilParked(world, 1);
+    leaving.socket.terminate();
+    await untilParked(world, 0);
+  });
+});
+
 describe('a realtime session', () => {
   it.each([
     ['a model without a price', DOLLARS, 'model=unheard-of', 'MODEL_WITHOUT_PRICE'],
@@ -120,13 +166,12 @@ describe('a realtime session', () => {
     expect((await agent.ask(transcribing('unheard-of'))).error.flyball.reason).toBe('MODEL_WITHOUT_PRICE');
   });
 
-  it('ends when a rule on tools appears, and no other opens', async () => {
-    const world = await startWorld();
+  it('ends if the provider would run tools under a rule on tools', async () => {
+    const world = await startWorld({ policies: RESTRICTED });
+    world.sockets.serve = (socket) => socket.send('{"type":"mcp_list_tools.in_progress"}');
     const agent = await connect(world, REALTIME);
-    world.change(policyOf([TOKENS], '  restrictedTools: [delete_file]\n'));
-    expect((await agent.ask(CREATE)).error.flyball.reason).toBe('UPGRADE_NOT_FORWARDED');
+    expect((await agent.last()).error.flyball.reason).toBe('UPGRADE_NOT_FORWARDED');
     expect((await agent.closed)[0]).toBe(1008);
-    expect((await refusalOf(world, REALTIME)).status).toBe(426);
   });
 
   it('that the provider refuses gets the answer of the provider', async () => {
@@ -136,6 +181,15 @@ describe('a realtime session', () => {
 
 describe('Gemini Live', () => {
   const Live = '/gemini/ws/google.ai.generativelanguage.v1beta.GenerativeService.BidiGenerateContent';
+
+  it('ends when a rule on tools appears, and no other session opens', async () => {
+    const world = await startWorld({ policies: policyOf([CALLS]) });
+    const agent = await connect(world, Live);
+    world.change(RESTRICTED);
+    agent.send({ setup: {} });
+    expect(await agent.closed).toEqual([1008, expect.stringContaining('A rule on tools')]);
+    expect((await refusalOf(world, Live)).status).toBe(426);
+  });
 
   it('passes as one request, until a limit on tokens appears', async () => {
     const world = await startWorld({ policies: policyOf([CALLS]) });
