@@ -236,8 +236,8 @@ generated: generate ## fail if generated code or a generated page was out of dat
 # Prices change: update the table before a release. Needs Python with pip.
 .PHONY: prices
 prices: node_modules/.installed ## update the built-in price table from published price lists
-	python3 scripts/renew-prices.py core/price/prices.ts
-	biome check core/price/prices.ts
+	python3 scripts/renew-prices.py core/price/prices.ts core/price/seller-prices.ts
+	biome check core/price/prices.ts core/price/seller-prices.ts
 
 .PHONY: format
 format: node_modules/.installed ## format the sources

@@ -1,4 +1,4 @@
-"""Regenerates the built-in price table: python3 scripts/renew-prices.py core/price/prices.ts
+"""Regenerates the built-in price table: python3 scripts/renew-prices.py core/price/prices.ts core/price/seller-prices.ts
 
 Prices come from genai-prices, what that does not hold (most input and output, surcharges for one region) from litellm. pip brings
 both into a folder that is gone afterwards, and nothing of them runs but their data. Only models that the table is asked
@@ -17,6 +17,13 @@ from pathlib import Path
 
 # The name prefix of each provider's own models. Google also sells models of other providers.
 OWN_MODELS = {"openai": "", "anthropic": "claude", "google": "gemini"}
+
+# The sellers with a price list of their own: by the name in genai-prices, the name in providers.ts.
+SELLERS = {"groq": "groq", "mistral": "mistral", "openrouter": "openrouter", "x-ai": "xai"}
+# Without variants, and without the models that cost there what they cost at their makers.
+OF_OPENROUTER = re.compile(r"(?!openai/(?!gpt-oss)|anthropic/|google/gemini|openrouter/)\w[^:]*/[^:]+")
+# The embedding models that only Vertex AI has.
+OF_VERTEX = ["text-embedding-004", "text-embedding-005", "text-multilingual-embedding-002"]
 
 # Sold by others, listed without the price of their audio, or long gone.
 LEFT_OUT = re.compile(
@@ -172,6 +179,53 @@ def to_models(providers, facts, today):
     return litellm_media(facts) | models | OWN
 
 
+def to_seller_models(provider, facts, today):
+    """Like `to_models`, for one of SELLERS."""
+    seller = SELLERS[provider.id]
+    models = {}
+    for model in provider.models:
+        if seller == "openrouter" and not OF_OPENROUTER.fullmatch(model.id):
+            continue
+        prices = active_prices(model.prices, today) if isinstance(model.prices, list) else model.prices
+        if prices is None or prices.input_mtok is None or re.search(r"voice|voxtral", model.id):
+            continue
+        if seller == "openrouter":
+            rates = {"inputPerMTok": prices.input_mtok, "outputPerMTok": prices.output_mtok or Decimal(0)}
+            models[model.id] = {name: usd(round(base(rate), 6)) for name, rate in rates.items()}
+            continue
+        [main, *others] = names_of(model)
+        models[main] = to_entry(model, facts.get(f"{seller}/{model.id}", {}), today)
+        models |= {other: main for other in others if other not in models and "x-ai/" not in other}
+    # genai-prices lacks some aliases, whose names would find an older model.
+    latest = [key.split("/", 1)[1] for key in facts if re.fullmatch(rf"{seller}/(?!voxtral).*-latest", key)]
+    found = {name: litellm_entry(facts[f"{seller}/{name}"]) for name in latest if name not in models}
+    return models | {name: entry for name, entry in found.items() if entry}
+
+
+def litellm_entry(fact):
+    """The token prices in an entry of litellm; empty if it has none."""
+    keys = {"inputPerMTok": "input_cost_per_token", "cachedInputPerMTok": "cache_read_input_token_cost", "outputPerMTok": "output_cost_per_token"}
+    entry = {name: usd(Decimal(str(fact[key])) * 1_000_000) for name, key in keys.items() if key in fact}
+    return {"outputPerMTok": "0"} | entry if "inputPerMTok" in entry else {}
+
+
+def write_sellers(target, sellers, versions):
+    def to_text(models):
+        return ",\n".join(json.dumps({name: entry}, separators=(",", ":"))[1:-1] for name, entry in sorted(models.items()))
+
+    lists = "\n".join(f"  {seller}: `{{\n{to_text(models)}\n}}`," for seller, models in sorted(sellers.items()))
+    Path(target).write_text(f"""\
+// List prices of the sellers of models: data, not knowledge. `make prices` wrote this file from
+// genai-prices {versions["genai-prices"]} (Copyright (c) Pydantic Services Inc.) and litellm {versions["litellm"]} (Copyright (c) Berri AI),
+// both under the MIT licence, whose text is in docs/third-party-licenses.md.
+
+/** By seller, the `models` of a price table. They are JSON texts, so that only those in use become objects. */
+export const SELLER_PRICES: Readonly<Record<string, string>> = {{
+{lists}
+}};
+""")
+
+
 def write(target, models, versions, today):
     lines = "\n".join(f"    {json.dumps(name)}: {json.dumps(entry)}," for name, entry in sorted(models.items()))
     Path(target).write_text(f"""\
@@ -190,7 +244,7 @@ export const LIST_PRICES = {{
 """)
 
 
-def main(target):
+def main(target, sellers_target):
     today = date.today()
     with tempfile.TemporaryDirectory() as folder:
         fetch(folder)
@@ -200,6 +254,9 @@ def main(target):
         facts = OWN_FACTS | json.loads(Path(folder, "litellm/model_prices_and_context_window_backup.json").read_text())
         versions = {found.metadata["Name"]: found.version for found in distributions(path=[folder])}
         write(target, to_models(providers, facts, today), versions, today)
+        sellers = {SELLERS[each.id]: to_seller_models(each, facts, today) for each in providers if each.id in SELLERS}
+        sellers["vertex"] = {name: litellm_entry(facts[name]) for name in OF_VERTEX}
+        write_sellers(sellers_target, sellers, versions)
 
 
 main(*sys.argv[1:])

@@ -10,9 +10,10 @@ export type ProviderAddress = {
   readonly url?: URL;
   /**
    * Makes the provider optional: its base URL is overridden only for an agent that uses it, and only if it is certain
-   * where the calls went before. An agent uses it if it sets a base URL variable or one of these variables.
+   * where the calls went before. An agent uses it if it sets a base URL variable, one of these variables, or all
+   * variables of one of these lists.
    */
-  readonly usedIfSet?: readonly string[];
+  readonly usedIfSet?: readonly (string | readonly string[])[];
   /** How SDKs build the base URL from other variables, such as a region. Wins over `url`. Only with `usedIfSet`. */
   readonly derivedUrl?: {
     /** Must hold no secrets, because injection copies them to the sidecar. */
@@ -22,8 +23,12 @@ export type ProviderAddress = {
   };
   /** Variables that SDKs read a base URL from, in order of precedence. */
   readonly baseUrlVariables: readonly string[];
-  /** The variable that SDKs read the key from. */
-  readonly keyVariable: string;
+  /** Set if SDKs disagree about how much of the path a base URL has. `isVersionInBaseUrl` is then false. */
+  readonly looseUrls?: LooseUrls;
+  /** The variable that SDKs read the key from. Absent if it takes only short-lived tokens. */
+  readonly keyVariable?: string;
+  /** Matches the image of its server, whose container is left alone. */
+  readonly serverImage?: RegExp;
   /** The prefix of its paths, such as `/v1`. */
   readonly version: string;
   /** Whether base URLs end in the version. Otherwise SDKs append it. */
@@ -34,6 +39,22 @@ export type ProviderAddress = {
    */
   readonly isKnownByHost?: boolean;
 };
+
+/** The base URLs of a provider, if they may or may not end in its version. */
+export type LooseUrls = {
+  /** The paths that start at the root of the API. Any other path is appended to the base URL. */
+  readonly rootPaths: RegExp;
+  /** By variable, what follows the address if the user has not set that variable. */
+  readonly endings?: Readonly<Record<string, string>>;
+  /** Completes a value that is not a URL. Undefined if it is the address at which a server listens. */
+  complete?(value: string): string | undefined;
+};
+
+/**
+ * An ending that is not forwarded. Google's Python SDK drops the project and the whole path of a call, unless its base
+ * URL ends like a host of Google.
+ */
+export const GOOGLE_ENDING = '/.googleapis.com';
 
 /** Environment variables. */
 export type Variables = Readonly<Record<string, string | undefined>>;
@@ -91,19 +112,51 @@ export function agentUrl(origin: string, agent: string, run?: string): string {
   return `${origin}${run === undefined ? '' : RUN_PREFIX + run}/@${agent}`;
 }
 
+/** Whether these variables show that an agent uses an optional provider. */
+export function isUsed({ baseUrlVariables, usedIfSet = [] }: ProviderAddress, env: Variables): boolean {
+  return [...baseUrlVariables, ...usedIfSet].some((names) => [names].flat().every((name) => env[name]));
+}
+
+/** A base URL without trailing slashes and, if SDKs disagree about it, without the version. */
+export function rootOf({ looseUrls, version }: ProviderAddress, value: string): string {
+  const url = (looseUrls?.complete?.(value) ?? value).replace(/\/+$/, '');
+  return looseUrls !== undefined && url.endsWith(version) ? url.slice(0, -version.length) : url;
+}
+
+/** What an agent had before its base URLs were overridden. */
+export type OwnSettings = { readonly env: Variables; readonly named?: NamedUpstreams | undefined };
+
 /** The variables that point SDKs to the sidecar. `base` is an `agentUrl`. */
 export function baseUrls(
   providers: readonly ProviderAddress[],
   base: string,
   addresses = usualAddresses(standardProviders(providers)),
+  own: OwnSettings = { env: {} },
 ): Readonly<Record<string, string>> {
-  const urls = providers.flatMap(({ name, baseUrlVariables, version, isVersionInBaseUrl }) => {
-    const address = addresses[name];
+  const urls = providers.flatMap((provider) => {
+    const address = addresses[provider.name];
     if (address === undefined) return [];
-    const url = `${base}/${address}${isVersionInBaseUrl ? version : ''}`;
-    return baseUrlVariables.map((variable) => [variable, url] as const);
+    return endingsOf(provider, own).map(
+      ([variable, ending]) => [variable, `${base}/${address}${ending}`] as const,
+    );
   });
   return { ...Object.fromEntries(urls), FLYBALL_URL: base };
+}
+
+/** The variables to set, each with what follows the provider's address. */
+function endingsOf(provider: ProviderAddress, { env, named }: OwnSettings): (readonly [string, string])[] {
+  const { name, baseUrlVariables, looseUrls, version, isVersionInBaseUrl } = provider;
+  if (looseUrls === undefined)
+    return baseUrlVariables.map((variable) => [variable, isVersionInBaseUrl ? version : '']);
+  // SDKs that read one of the other variables did not call the host in this one.
+  const set = named?.has(name) ? [] : baseUrlVariables.filter((variable) => env[variable]);
+  return (set.length > 0 ? set : baseUrlVariables).map((variable) => {
+    const usual = looseUrls.endings?.[variable] ?? '';
+    const value = env[variable]?.replace(/\/+$/, '');
+    if (!value || (usual === GOOGLE_ENDING && value.endsWith(usual.slice(1)))) return [variable, usual];
+    // Some SDKs choose their API by the ending.
+    return [variable, value.endsWith(version) ? version : ''];
+  });
 }
 
 /** Adds the loopback hosts to a NO_PROXY list. */
@@ -134,12 +187,9 @@ export function upstreamProblem(
 ): string | undefined {
   if (url.api === undefined) return disguiseProblem(standardProviders(providers), name, url);
   const names = providers.map((each) => each.name);
-  if (!names.includes(url.api))
-    return `the upstream ${name} has the unknown API ${url.api}: write one of ${names.join(', ')}`;
-  const standard = providerOf(standardProviders(providers), name)?.name ?? url.api;
-  return standard === url.api
+  return names.includes(url.api)
     ? undefined
-    : `the upstream ${name} speaks ${url.api}, but has the name of ${standard}: give it another name`;
+    : `the upstream ${name} has the unknown API "${url.api}": write one of ${names.join(', ')}`;
 }
 
 /** Returns a problem if an upstream is a provider under another name. Its tokens would then not be counted. */

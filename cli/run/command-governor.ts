@@ -29,6 +29,8 @@ export type CommandGovernor =
       readonly grpcTarget: string | undefined;
       /** The providers whose base URLs point at it. */
       readonly providers: readonly ProviderAddress[];
+      /** Lines about the providers that the command uses and a joined sidecar does not govern. */
+      readonly warnings: string;
       readonly heading: string;
       /** The policies that this process read from files at its start. */
       readonly policies: readonly Policy[];
@@ -67,13 +69,12 @@ async function joinOrStart(
   if (settings.join !== undefined) {
     const result = await join(settings.join, agent, { env: terminal.env, version });
     if (result.kind === 'rejected') return { kind: 'none', problems: result.problems };
-    const { usage, providers } = result.joined;
+    const { usage, providers, warnings } = result.joined;
     return {
       kind: 'found',
       origin: settings.join.origin,
       url: agentUrl(settings.join.origin, agent, `run-${randomBytes(8).toString('hex')}`),
-      grpcTarget: undefined,
-      providers,
+      ...{ grpcTarget: undefined, providers, warnings },
       heading: `what ${agent} spent`,
       policies: [],
       leave: usage,
@@ -113,7 +114,7 @@ async function joinOrStart(
     url: agentUrl(origin, agent, RUN_ID.test(pod) ? pod : undefined),
     grpcTarget: own.grpcTarget,
     providers: overriddenProviders(terminal.env, settings.upstreams),
-    ...{ heading: 'who spent what', sidecar: own, policies: started.policies },
+    ...{ warnings: '', heading: 'who spent what', sidecar: own, policies: started.policies },
     leave: async () => {
       await own.close();
       kept.end();

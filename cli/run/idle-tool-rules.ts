@@ -24,11 +24,20 @@ export function describeIdleToolRules(policies: readonly Policy[], settings: Sid
 function warnAboutRun(policy: Policy, { upstreams, grpcPort, grpcSocket }: SidecarSettings): string[] {
   const given = [...(upstreams?.keys() ?? [])];
   const hasGrpc = grpcPort !== undefined || grpcSocket !== undefined;
-  const idle = findIdleFields(policy, given, hasGrpc ? undefined : 'the agent starts servers by flyball mcp');
+  const idle = findIdleFields(
+    policy,
+    withoutApis(upstreams),
+    hasGrpc ? undefined : 'the agent starts servers by flyball mcp',
+  );
   return [
     ...idle.map((sentence) => `${sentence}: no --upstream names a tool server`),
     ...findUnknownUpstreams(policy, given),
   ];
+}
+
+/** The names of the upstreams that may be tool servers. */
+function withoutApis(upstreams: SidecarSettings['upstreams']): string[] {
+  return [...(upstreams ?? [])].flatMap(([name, { api }]) => (api === undefined ? name : []));
 }
 
 /**

@@ -53,6 +53,8 @@ export function loopbackUrl(): SettingParser<URL> {
 export type JoinedSidecar = {
   /** The providers that it forwards to the same upstreams as before. */
   readonly providers: readonly ProviderAddress[];
+  /** One line for each other provider that the command uses. */
+  readonly warnings: string;
   /**
    * The agent's usage since it joined, including other processes of that name. Undefined if the sidecar is unavailable.
    */
@@ -97,8 +99,19 @@ export async function join(
   const problems = standardProviders(used).flatMap(diverted);
   if (problems.length > 0) return rejected(...problems);
   const before = await readUsage(asAgent);
-  const providers = used.filter((provider) => diverted(provider).length === 0);
-  return { kind: 'joined', joined: { providers, usage: () => usageSince(asAgent, before) } };
+  const isServed = (provider: ProviderAddress): boolean =>
+    diverted(provider).length === 0 && (about.providers?.includes(provider.name) ?? !provider.usedIfSet);
+  const providers = used.filter(isServed);
+  const warnings = used
+    .filter((provider) => !isServed(provider))
+    .map(({ name }) => describeUnserved(name, own.urls.get(name)))
+    .join('');
+  return { kind: 'joined', joined: { providers, warnings, usage: () => usageSince(asAgent, before) } };
+}
+
+function describeUnserved(name: string, url: URL | undefined): string {
+  const fix = `start flyball serve with --upstream ${name}=${name}+${url?.href.replace(/\/+$/, '')}`;
+  return `flyball: warning: calls to ${name} are not governed, because the sidecar has another address: ${fix}\n`;
 }
 
 function rejected(...problems: readonly string[]): JoinResult {

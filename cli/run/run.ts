@@ -3,11 +3,12 @@
 import { basename } from 'node:path';
 import { boolean } from '../../runtime/setting-parsers.ts';
 import type { SettingsOf } from '../../runtime/settings.ts';
+import { PROVIDERS } from '../../sidecar/protocol/providers.ts';
 import type { UsageRow } from '../../sidecar/records/usage-totals.ts';
 import { SIDECAR_SETTINGS } from '../../sidecar/settings/settings.ts';
 import { type Command, EXIT, type Invocation } from '../command/command.ts';
 import { CONFIRMATION } from '../confirm/shown-code.ts';
-import { governedEnvironment, grpcEnvironment } from '../serve/environment.ts';
+import { describeUnclearProviders, governedEnvironment, grpcEnvironment } from '../serve/environment.ts';
 import { OPEN, openPage, pageProblem } from '../serve/local-page.ts';
 import { settingsProblem } from '../serve/settings-problem.ts';
 import { renderSummary, SUMMARY } from '../serve/summary.ts';
@@ -20,6 +21,8 @@ import { geminiEnvironment } from './gemini-cli.ts';
 import { describeIdleToolRules } from './idle-tool-rules.ts';
 import { loopbackUrl } from './join.ts';
 import { describeUngoverned } from './ungoverned.ts';
+
+const OPTIONAL_NAMES = PROVIDERS.flatMap(({ name, usedIfSet }) => (usedIfSet ? name : [])).join(', ');
 
 const TABLE = {
   ...SIDECAR_SETTINGS,
@@ -63,6 +66,7 @@ export const run: Command<typeof TABLE> = {
   description:
     'Starts a sidecar on this machine, points the SDKs of COMMAND at it (OPENAI_BASE_URL, ANTHROPIC_BASE_URL,\n' +
     'GOOGLE_GEMINI_BASE_URL), runs COMMAND, says which limit holds or denies a call, and prints at the end who spent what.\n' +
+    `These providers are governed too if the environment has their variables (docs/providers.md):\n${OPTIONAL_NAMES}.\n` +
     'COMMAND needs no change; its exit code and its signals pass through. A base URL that is already set stays the\n' +
     'upstream. Tools that are called over HTTP are reached at $FLYBALL_URL/upstream/NAME/... once --upstream NAME=URL is\n' +
     'given; programs that do not use HTTP call the gRPC API at $FLYBALL_GRPC once --grpc-port or --grpc-socket is given. Policies\n' +
@@ -79,6 +83,10 @@ export const run: Command<typeof TABLE> = {
     [
       'flyball run --policies p.yaml --upstream mail=http://127.0.0.1:9000 -- ./agent',
       'a tool server with limits',
+    ],
+    [
+      'flyball run --policies p.yaml --upstream openai=vllm+http://gpu:8000/v1 -- ./agent',
+      'a model on your own GPU',
     ],
     ['flyball run --join http://127.0.0.1:15580 -- python agent.py', 'the limits of a flyball serve'],
   ],
@@ -109,9 +117,13 @@ export const run: Command<typeof TABLE> = {
       return EXIT.failed;
     }
     if (settings.open && governor.sidecar) await openPage(governor.sidecar, beside);
-    terminal.err(describeIdleToolRules(governor.policies, settings));
+    terminal.err(
+      describeIdleToolRules(governor.policies, settings) +
+        describeUnclearProviders(terminal.env, settings.upstreams) +
+        governor.warnings,
+    );
     const environment = geminiEnvironment(invocation.rest, terminal, {
-      ...governedEnvironment(terminal.env, governor.url, governor.providers),
+      ...governedEnvironment(terminal.env, governor.url, governor.providers, settings.upstreams),
       ...grpcEnvironment(governor.grpcTarget),
     });
     const env = invocation.settings.clientLimits ? clientLimitsEnvironment(environment) : environment;

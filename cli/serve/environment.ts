@@ -6,9 +6,11 @@ import { PROVIDERS } from '../../sidecar/protocol/providers.ts';
 import {
   addressOf,
   baseUrls,
+  isUsed,
   type NamedUpstreams,
   type ProviderAddress,
   providersBeside,
+  rootOf,
   usualAddresses,
   usualUrl,
   withLoopback,
@@ -50,13 +52,22 @@ export function overriddenProviders(env: NodeJS.ProcessEnv, named?: NamedUpstrea
   );
 }
 
-function isUsed({ baseUrlVariables, usedIfSet = [] }: ProviderAddress, env: NodeJS.ProcessEnv): boolean {
-  return [...baseUrlVariables, ...usedIfSet].some((name) => (env[name] ?? '') !== '');
+/** One warning line for each provider that the command uses, but whose earlier address is not certain. */
+export function describeUnclearProviders(env: NodeJS.ProcessEnv, named?: NamedUpstreams): string {
+  const unnamed = providersBeside(PROVIDERS, named).filter(({ name }) => !named?.has(name));
+  const lines = unnamed.map((provider) => {
+    const { name } = provider;
+    const found = urlOf(provider, env);
+    if (found.kind !== 'invalid') return '';
+    const fix = `say where they go with --upstream ${name}=${name}+URL`;
+    return `flyball: warning: calls to ${name} are not governed: ${found.problem}; or ${fix}\n`;
+  });
+  return lines.join('');
 }
 
 function urlOf(provider: ProviderAddress, env: NodeJS.ProcessEnv): BaseUrl {
-  const found = baseUrlOf(env, provider.baseUrlVariables);
-  if (found.kind === 'valid' && !provider.isVersionInBaseUrl)
+  const found = baseUrlOf(provider, env);
+  if (found.kind === 'valid' && !provider.isVersionInBaseUrl && provider.looseUrls === undefined)
     return { kind: 'valid', url: withoutVersion(found.url, provider.version) };
   const url = found.kind === 'unset' ? usualUrl(provider, env) : undefined;
   return url === undefined ? found : { kind: 'valid', url };
@@ -67,14 +78,22 @@ type BaseUrl =
   | { readonly kind: 'invalid'; readonly problem: string }
   | { readonly kind: 'unset' };
 
-function baseUrlOf(env: NodeJS.ProcessEnv, names: readonly string[]): BaseUrl {
-  const set = names.filter((name) => (env[name] ?? '') !== '');
-  const [name] = set;
+function baseUrlOf(provider: ProviderAddress, env: NodeJS.ProcessEnv): BaseUrl {
+  const { baseUrlVariables, looseUrls, version } = provider;
+  const set = baseUrlVariables.filter((name) => (env[name] ?? '') !== '');
+  const name = set.find((each) => trimmed(env[each] ?? '').endsWith(version)) ?? set[0];
   if (name === undefined) return { kind: 'unset' };
-  if (new Set(set.map((each) => trimmed(env[each] ?? ''))).size > 1) {
+  const complete = looseUrls?.complete ?? ((value: string) => value);
+  const listening = set.find((each) => complete(env[each] ?? '') === undefined);
+  if (listening !== undefined)
+    return {
+      kind: 'invalid',
+      problem: `${listening} is where a server listens; set it to the URL of that server`,
+    };
+  if (new Set(set.map((each) => rootOf(provider, env[each] ?? ''))).size > 1) {
     return { kind: 'invalid', problem: `${set.join(' and ')} name different addresses; unset one of them` };
   }
-  const parsed = parseUpstreamUrl(env[name] ?? '');
+  const parsed = parseUpstreamUrl(complete(env[name] ?? '') ?? '');
   return parsed.kind === 'valid' ? parsed : { kind: 'invalid', problem: `${name} ${parsed.problem}` };
 }
 
@@ -104,10 +123,11 @@ export function governedEnvironment(
   env: NodeJS.ProcessEnv,
   base: string,
   providers: readonly ProviderAddress[],
+  named?: NamedUpstreams,
 ): NodeJS.ProcessEnv {
   return {
     ...withoutNoticeSecrets(env),
-    ...baseUrls(providers, base, usualAddresses(providers)),
+    ...baseUrls(providers, base, usualAddresses(providers), { env, named }),
     NO_PROXY: withLoopback(env.NO_PROXY ?? env.no_proxy),
     no_proxy: withLoopback(env.no_proxy ?? env.NO_PROXY),
   };

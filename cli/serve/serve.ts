@@ -114,6 +114,7 @@ function describeServing({ port, healthPort, grpcTarget }: Sidecar, page: string
     'Point an agent at it, NAME being its own:',
     `  flyball run --join ${origin} --agent NAME -- COMMAND`,
     ...standardProviders(PROVIDERS).map(({ baseUrlVariables: [name = ''] }) => `  ${name}=${urls[name]}`),
+    `  other providers: ${origin}/@NAME/PROVIDER (docs/providers.md)`,
     ...Object.entries(grpcEnvironment(grpcTarget)).map(([name, value]) => `  ${name}=${value}`),
     '',
   ].join('\n');

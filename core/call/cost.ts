@@ -121,6 +121,14 @@ export function createToolCost(time: ToolTime): CallCost {
   return cost;
 }
 
+/** `cost`, and the time of `timed`: the cost of a call to a model on the user's own machines. */
+export function withComputeTime(cost: CallCost, timed: CallCost): CallCost {
+  const both = Array.from(cost);
+  for (const block of STRENGTHS)
+    both[block + UNIT_INDEX.ComputeSeconds] = timed[block + UNIT_INDEX.ComputeSeconds] ?? 0;
+  return both;
+}
+
 /** The cost of a model call. `spend` is undefined if the model has no price. */
 export function createModelCost(estimate: TokenEstimate, spend: SpendEstimate | undefined): CallCost {
   // A plain array: a typed array of this size lives outside the heap, and one per call slows the garbage collector.

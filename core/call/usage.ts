@@ -39,6 +39,8 @@ export type Usage = {
   readonly webSearches?: number | undefined;
   /** File searches that the provider ran and bills by use. */
   readonly fileSearches?: number | undefined;
+  /** The cost that the response reports, in whole micro-dollars. Only that of some sellers is believed. */
+  readonly reportedMicros?: number | undefined;
   /** The id of the response, by which a later call can continue from it. */
   readonly id?: string | undefined;
   /** The model that served the call, as the response names it. */

@@ -118,7 +118,7 @@ export class Engine {
   #track(row: ReservationRow, { timed, chargeAt }: Chain, cost: CallCost): ReservationId {
     const reservation = this.#reservations.idOf(row);
     const [at] = timed;
-    // Only tool calls cost time.
+    // Only tool calls, and calls to models on the user's own machines, cost time.
     if (at !== undefined && (cost[chargeAt[at] as number] as number) > 0) this.#running.add(reservation);
     return reservation;
   }

@@ -41,5 +41,12 @@ export function actualOf(ending: CallEnding): CostVector {
   return actual;
 }
 
+/** Like `actualOf`, for a model call that also costs its time. Without an ending, all other units stay as reserved. */
+export function timedActualOf(ending: CallEnding | undefined, ranMs: number): CostVector {
+  const actual = ending === undefined ? createCostVector().fill(Number.NaN) : actualOf(ending);
+  if (ending?.kind !== 'unsent') actual[UNIT_INDEX.ComputeSeconds] = ranMs;
+  return actual;
+}
+
 /** The use of a call that was never sent. Do not modify it. */
 export const UNSENT: CostVector = actualOf({ kind: 'unsent' });

@@ -155,7 +155,7 @@ export const REASON_RULES: Readonly<Record<Reason, ReasonRule>> = {
   COMPUTE_RATE_EXCEEDED: {
     classes: BY_WAIT,
     byNumbers: true,
-    meaning: 'Tools have run too long in the window of a limit.',
+    meaning: 'Tools, or models on your own machines, have run too long in the window of a limit.',
   },
   CONCURRENCY_EXCEEDED: { classes: BY_WAIT, byNumbers: true, meaning: 'Too many calls are running at once.' },
   SESSIONS_EXCEEDED: {

@@ -4,12 +4,14 @@ import {
   agentUrl,
   baseUrls,
   type ChosenAddresses,
+  type NamedUpstreams,
   type ProviderAddress,
   withLoopback,
 } from '../../wire/base-urls.ts';
 import { setupHintOf } from '../../wire/clients.ts';
 import { CALL_PORT, GRPC_PORT } from '../../wire/ports.ts';
 import { type JsonPatchOperation, pointer } from './json-patch.ts';
+import { namedVariables } from './own-variables.ts';
 import type { Container } from './pod.ts';
 
 /** Where containers of the pod find the sidecar. */
@@ -22,6 +24,7 @@ const RUN = { name: 'FLYBALL_RUN', valueFrom: { fieldRef: { fieldPath: 'metadata
 export type SidecarTarget = {
   readonly agent: string;
   readonly addresses: ChosenAddresses;
+  readonly named?: NamedUpstreams | undefined;
 };
 
 export type Environment = {
@@ -33,10 +36,12 @@ export type Environment = {
 export function governedVariables(
   container: Container,
   providers: readonly ProviderAddress[],
-  { agent, addresses }: SidecarTarget,
+  { agent, addresses, named }: SidecarTarget,
 ): Environment {
   const base = agentUrl(SIDECAR_ORIGIN, agent, hasOwnRun(container.env) ? undefined : `$(${RUN.name})`);
-  const variables = new Map(Object.entries(baseUrls(providers, base, addresses)));
+  const variables = new Map(
+    Object.entries(baseUrls(providers, base, addresses, { env: namedVariables(container), named })),
+  );
   variables.set('FLYBALL_GRPC', `127.0.0.1:${GRPC_PORT}`);
   const unled = describeUnled(container);
   const hosts = withoutProxy(container);

@@ -3,6 +3,7 @@
 import { type LabelSet, NAMESPACE_NAME_LABEL } from '../../core/policy/value/selector.ts';
 import {
   addressOf,
+  isUsed,
   type NamedUpstreams,
   type ProviderAddress,
   providersBeside,
@@ -21,7 +22,7 @@ import type { InjectionSettings } from './injection-settings.ts';
 import { type JsonPatchOperation, pointer } from './json-patch.ts';
 import { type ProviderRoute, type RoutedContainer, takeKeys } from './key-custody.ts';
 import { type NamespaceBounds, NO_BOUNDS } from './namespace-bounds.ts';
-import { type OwnVariables, ownAddress, ownProxy, usesProvider } from './own-variables.ts';
+import { isServerOf, namedVariables, type OwnVariables, ownAddress, ownProxy } from './own-variables.ts';
 import type { Container, EnvVariable, Pod } from './pod.ts';
 import { POD_KEYS, type ReadPodKeys, readPodKey, readPodKeys, settingVariables } from './pod-keys.ts';
 import { takeCas } from './private-cas.ts';
@@ -66,7 +67,10 @@ export function injectSidecar(pod: Pod, place: InjectionPlace, settings: Injecti
   return (
     findObstacle(pod, place) ??
     findDisguise(pod, podKeys.values.upstreams, settings.providers) ??
-    findUnknownProvider(podKeys.values.providerKeys, settings.providers) ??
+    findUnknownProvider(
+      podKeys.values.providerKeys,
+      providersBeside(settings.providers, podKeys.values.upstreams),
+    ) ??
     inject(pod, place, settings, podKeys)
   );
 }
@@ -126,7 +130,7 @@ function findUnknownProvider(
   keys: ReadonlyMap<string, unknown> = new Map(),
   providers: readonly ProviderAddress[],
 ): Injection | undefined {
-  const names = providers.map(({ name }) => name);
+  const names = providers.flatMap(({ name, keyVariable }) => (keyVariable === undefined ? [] : name));
   if ([...keys.keys()].every((name) => names.includes(name))) return undefined;
   const problem = `the annotation ${POD_KEYS.providerKeys.key} names an unknown provider; write one of ${names.join(', ')}`;
   return { kind: 'refused', problem };
@@ -214,7 +218,11 @@ function patchContainers(
   );
   const led = containers.map((routed) => {
     const { path, container, addresses, warnings } = routed;
-    const governed = governedVariables(container, providers, { agent: podKeys.agent, addresses });
+    const governed = governedVariables(container, providers, {
+      agent: podKeys.agent,
+      addresses,
+      named: podKeys.upstreams,
+    });
     const placeholders = keys.placeholdersOf(routed).map((name) => [name, KEY_PLACEHOLDER] as const);
     return {
       patch: setVariables(path, container, new Map([...governed.variables, ...placeholders])),
@@ -252,13 +260,11 @@ function usedBy(
   providers: readonly ProviderAddress[],
   { upstreams, providerKeys }: ValidPodKeys['values'],
 ): ProviderAddress[] {
-  return providers.filter(
-    (provider) =>
-      provider.usedIfSet === undefined ||
-      upstreams?.has(provider.name) ||
-      providerKeys?.has(provider.name) ||
-      usesProvider(container, provider),
-  );
+  const env = namedVariables(container);
+  const isNamed = ({ name }: ProviderAddress) => upstreams?.has(name) || providerKeys?.has(name);
+  return providers
+    .filter((provider) => provider.usedIfSet === undefined || isNamed(provider) || isUsed(provider, env))
+    .filter((provider) => !isServerOf(container, provider));
 }
 
 /** Chooses for each provider the sidecar address that forwards to the container's original base URL. */

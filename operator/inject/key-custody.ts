@@ -51,7 +51,7 @@ export type KeyRequest = {
 export function takeKeys({ entries, providers, containers, volumes }: KeyRequest): KeyCustody {
   const keys = providers.flatMap((provider): Key[] => {
     const { name: secret, entry = provider.keyVariable } = entries.get(provider.name) ?? {};
-    if (secret === undefined) return [];
+    if (secret === undefined || entry === undefined) return [];
     const key = { provider, secret, entry };
     return [{ ...key, route: routeOf(key, containers) }];
   });
@@ -101,7 +101,7 @@ function describeUnused({ provider: { name }, route }: Key): string[] {
 function placeholdersOf(key: Key, { container, routes }: RoutedContainer): string[] {
   const { name, keyVariable } = key.provider;
   const route = routes[name];
-  if (route === undefined) return [];
+  if (route === undefined || keyVariable === undefined) return [];
   const own = variablesOf(key, container);
   if (own.length > 0) return own;
   return route.baseUrl === key.route?.baseUrl ? [keyVariable] : [];

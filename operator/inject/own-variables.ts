@@ -2,7 +2,7 @@
 // afterwards, so a variable whose value cannot be determined is left unchanged.
 
 import { parseUpstreamUrl } from '../../runtime/name-parsers.ts';
-import type { ProviderAddress } from '../../wire/base-urls.ts';
+import { type ProviderAddress, rootOf, type Variables } from '../../wire/base-urls.ts';
 import { PROXY_VARIABLES } from '../../wire/container-variables.ts';
 import type { Container, EnvSource, EnvVariable } from './pod.ts';
 
@@ -18,13 +18,25 @@ export type OwnVariables =
   /** The container must stay unchanged. `problem` is undefined if the user intended that. */
   | { readonly kind: 'unknown'; readonly problem: string | undefined };
 
-/** Whether the container itself names a variable of an optional provider. What `envFrom` holds cannot be known. */
-export function usesProvider(
-  { env }: Container,
-  { baseUrlVariables, usedIfSet = [] }: ProviderAddress,
-): boolean {
-  const names = [...baseUrlVariables, ...usedIfSet];
-  return names.some((name) => isSet(env, name));
+/** Stands for a value that only the cluster knows. */
+const REFERENCE = '?';
+
+/** The variables that the container itself names. What `envFrom` holds cannot be known. */
+export function namedVariables({ env }: Container): Variables {
+  return Object.fromEntries(
+    (env ?? []).map(({ name, value, valueFrom }) => [name, valueFrom ? REFERENCE : value]),
+  );
+}
+
+/** Whether the container is the provider's server, which reads from the same variable where to listen. */
+export function isServerOf(container: Container, provider: ProviderAddress): boolean {
+  const { serverImage, looseUrls, baseUrlVariables } = provider;
+  const env = namedVariables(container);
+  const listens = (value = ''): boolean => value !== '' && looseUrls?.complete?.(value) === undefined;
+  return (
+    serverImage !== undefined &&
+    (serverImage.test(container.image ?? '') || baseUrlVariables.some((name) => listens(env[name])))
+  );
 }
 
 function isSet(env: Container['env'], name: string): boolean {
@@ -50,18 +62,18 @@ export function ownAddress(container: Container, provider: ProviderAddress, side
 }
 
 /** The base URLs for one provider. `sidecar` is the sidecar's origin, which a user may have set by hand. */
-function ownBaseUrls(
-  container: Container,
-  { baseUrlVariables }: Pick<ProviderAddress, 'baseUrlVariables'>,
-  sidecar: string,
-): OwnVariables {
-  const variables = variablesOf(container, baseUrlVariables);
+function ownBaseUrls(container: Container, provider: ProviderAddress, sidecar: string): OwnVariables {
+  const { baseUrlVariables, looseUrls, usedIfSet } = provider;
+  // These alone are overridden, so the others do not matter.
+  const named = looseUrls === undefined ? [] : baseUrlVariables.filter((name) => isSet(container.env, name));
+  const variables = variablesOf(container, named.length > 0 ? named : baseUrlVariables);
   const values = variables.flatMap(([, definitions]) => definitions.flatMap(({ value }) => value ?? []));
-  if (values.some((value) => value.startsWith(`${sidecar}/`))) return { kind: 'unknown', problem: undefined };
-  const problem = firstProblem(variables, baseUrlProblem);
+  const starts = usedIfSet === undefined ? [`${sidecar}/`] : [`${sidecar}/`, '$(FLYBALL_URL)'];
+  if (values.some((value) => starts.some((start) => value.startsWith(start))))
+    return { kind: 'unknown', problem: undefined };
+  const problem = firstProblem(variables, (definition) => baseUrlProblem(definition, provider));
   if (problem !== undefined) return { kind: 'unknown', problem };
-  if (new Set(values.map((value) => value.replace(/\/+$/, ''))).size <= 1)
-    return { kind: 'known', variables };
+  if (new Set(values.map((value) => rootOf(provider, value))).size <= 1) return { kind: 'known', variables };
   const names = variables.map(([name]) => name).join(' and ');
   return { kind: 'unknown', problem: `${names} name different addresses` };
 }
@@ -113,10 +125,10 @@ function firstProblem(
   return undefined;
 }
 
-function baseUrlProblem(definition: Definition): string | undefined {
+function baseUrlProblem(definition: Definition, { looseUrls }: ProviderAddress): string | undefined {
   const problem = referenceProblem(definition);
   if (problem !== undefined || definition.value === undefined) return problem;
-  const parsed = parseUpstreamUrl(definition.value);
+  const parsed = parseUpstreamUrl(looseUrls?.complete?.(definition.value) ?? definition.value);
   return parsed.kind === 'invalid' ? parsed.problem : undefined;
 }
 

@@ -56,14 +56,14 @@ export const POD_KEYS = {
     kind: 'annotation',
     parser: { ...upstreams(), hint: 'one or more with commas, such as mail=http://mail.tools:9000' },
     otherwise: 'none',
-    doc: 'Tool servers, reached at $FLYBALL_URL/upstream/NAME/. The names openai, anthropic and gemini set the base URL of that provider for all containers.',
+    doc: 'Tool servers, reached at $FLYBALL_URL/upstream/NAME/. The names openai, anthropic and gemini set the base URL of that provider for all containers. NAME=API+URL is a [model server](providers.md#name-an-upstream).',
   },
   providerKeys: {
     key: `${PREFIX}provider-keys`,
     kind: 'annotation',
     parser: secretEntries(),
     otherwise: 'the agent has its keys',
-    doc: 'Keys of openai, anthropic and gemini that the sidecar alone gets. The agent holds a placeholder: [provider keys](provider-keys.md).',
+    doc: 'Keys of [providers](providers.md) that the sidecar alone gets. The agent holds a placeholder: [provider keys](provider-keys.md).',
   },
   upstreamCa: {
     key: `${PREFIX}upstream-ca`,

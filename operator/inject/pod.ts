@@ -56,6 +56,7 @@ export type Resources = { readonly requests?: Quantities | null; readonly limits
 
 export type Container = {
   readonly name: string;
+  readonly image?: string;
   readonly restartPolicy?: string;
   readonly resources?: Resources | null;
   readonly command?: readonly string[] | null;

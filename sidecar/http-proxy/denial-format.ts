@@ -18,11 +18,14 @@ export function denialFormatOf(
   url: string,
 ): Protocol['toDenialResponse'] {
   const path = url.split('?', 1)[0] ?? '';
-  const name = /^(?:\/run\/[^/]*)?(?:\/@[^/]*)?(?:\/upstream)?\/([^/]*)/.exec(path)?.[1] ?? '';
+  const [, name = '', below = ''] =
+    /^(?:\/run\/[^/]*)?(?:\/@[^/]*)?(?:\/upstream)?\/([^/]*)(.*)/.exec(path) ?? [];
   const named = upstreams.get(name)?.service.protocol;
-  if (named !== undefined) return named.toDenialResponse;
+  if (named !== undefined)
+    return (denial, context) => named.toDenialResponse(denial, { ...context, path: below });
   for (const { service } of upstreams.values()) {
-    if (routeOf(service, method, path).kind === 'metered') return service.protocol.toDenialResponse;
+    if (routeOf(service, method, path).kind === 'metered')
+      return (denial, context) => service.protocol.toDenialResponse(denial, { ...context, path });
   }
   return http.toDenialResponse;
 }

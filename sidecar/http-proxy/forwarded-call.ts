@@ -1,7 +1,7 @@
 // Tops up and settles one allowed call, from the usage in its answer. It keeps no bytes of the request or the answer,
 // so it can be kept after its exchange has ended.
 
-import { actualOf } from '../../core/decide/settlement.ts';
+import { actualOf, timedActualOf } from '../../core/decide/settlement.ts';
 import type { AllowedCall } from '../call/allowed-call.ts';
 import type { MeteredModelCall } from '../meter/meter.ts';
 import type { MeteredTool } from '../meter/tool-meter.ts';
@@ -16,6 +16,8 @@ export type CallMeters = {
   readonly metered: MeteredModelCall | undefined;
   /** Undefined if this is not a tool call. */
   readonly tool: MeteredTool | undefined;
+  /** Undefined unless the call runs a model on the user's own machines, and so costs its time. */
+  readonly timed?: MeteredTool | undefined;
   /** See `CallFacts.isRefunded`. */
   readonly isRefunded?: (() => boolean) | undefined;
 };
@@ -50,14 +52,14 @@ export class ForwardedCall {
 
   /** Settles the call. Call this once. */
   settle(end: CallEnd): void {
-    const { metered, tool, isRefunded } = this.#meters;
+    const { metered, tool, timed, isRefunded } = this.#meters;
     const { outcome, status, failure } = end;
     const { ranMs } = this.allowed;
-    if (status > 0 && status < 400) tool?.ran(ranMs);
+    if (status > 0 && status < 400) (tool ?? timed)?.ran(ranMs);
     const wasSent = end.wasSent && isRefunded?.() !== true;
     const use = chargeOf({ ...end, wasSent, metered, ranMs: tool && ranMs, outputCap: this.#outputCap });
     this.allowed.settle({
-      actual: use.ending && actualOf(use.ending),
+      actual: timed === undefined ? use.ending && actualOf(use.ending) : timedActualOf(use.ending, ranMs),
       outcome,
       status: failure?.status ?? status,
       failure: failure?.reason,

@@ -23,6 +23,7 @@ import { sendResponse, toWholeResponse } from '../response/send-response.ts';
 import { TASKS_PATH } from '../tasks/http/task-answers.ts';
 import type { OpenedTasks } from '../tasks/open-tasks.ts';
 import { TaskRouter } from '../tasks/task-router.ts';
+import { withAzureDetour } from '../upstream/azure-detour.ts';
 import { type OwnTarget, parseTarget, type UpstreamTarget } from '../upstream/target.ts';
 import type { Upstream } from '../upstream/upstream.ts';
 import { BackgroundJobs } from './background-jobs.ts';
@@ -88,7 +89,7 @@ export class HttpProxy {
   readonly #toppingUp: NodeJS.Timeout;
   readonly #unreadModels = new Set<Upstream>();
   readonly #parseTarget = rememberLast((method: string, url: string) =>
-    parseTarget(this.#options.providers, method, url),
+    withAzureDetour(parseTarget(this.#options.providers, method, url), this.#options),
   );
   #onIdle: (() => void) | undefined;
   #sockets: Promise<SocketFrontEnd> | undefined;
@@ -313,7 +314,7 @@ const NO_TARGET = { upstream: UNKNOWN, service: OTHER_SERVICE, method: '', path:
 const UNKNOWN_UPSTREAM = 'There is no upstream of this name; add it with --upstream NAME=URL.';
 
 const UNREAD_MODEL =
-  'rules on tools do not apply to the answers of this upstream: if it serves models, name it openai, anthropic or gemini';
+  'rules on tools do not apply to the answers of this upstream: if it serves models, name it openai, anthropic or gemini, or write NAME=API+URL';
 
 const FAULTS: Readonly<Record<RequestFault, string>> = {
   malformed: 'The request is not well-formed HTTP/1.1.',

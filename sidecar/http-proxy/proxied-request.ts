@@ -1,7 +1,7 @@
 // The state of one request to an upstream: who calls, what its calls cost, and the format of its denials.
 
 import type { Call } from '../../core/call/call.ts';
-import { createReportCost, createRequestCost, LEARNED } from '../../core/call/cost.ts';
+import { createReportCost, createRequestCost, LEARNED, withComputeTime } from '../../core/call/cost.ts';
 import { UNIT_INDEX } from '../../core/call/unit.ts';
 import { hashString } from '../../core/common/hash-string.ts';
 import { clientOfCall } from '../../wire/clients.ts';
@@ -10,6 +10,7 @@ import type { RepeatableCall } from '../call/denied-callers.ts';
 import type { RecordedDenial } from '../call/deny.ts';
 import type { Messages, ResponseWriter } from '../http1/request-handler.ts';
 import { CLIENT_HEADER } from '../identity/header-roles.ts';
+import type { MeteredTool } from '../meter/tool-meter.ts';
 import type { ModelCaller } from '../model-tools/tool-decisions.ts';
 import type { McpBody } from '../protocol/mcp/message.ts';
 import { toMcpDenialResponse } from '../protocol/mcp/own-responses.ts';
@@ -118,13 +119,15 @@ export class ProxiedRequest {
   /** Estimates the cost of one of the request's calls, and prepares it for the decision. */
   meter(facts: CallFacts, { facts: request, isUnreadable = false, job }: ReadRequest): MeteredRequest {
     const { meter, tools } = this.#context;
-    const { service, isRegional } = this.upstream;
+    const { service, isRegional, seller } = this.upstream;
     const headers = this.headers.single;
     const [name] = facts.tools;
     const metered =
-      facts.kind === 'LLM' ? meter.open(facts, { ...request, isRegional }, this.agent) : undefined;
+      facts.kind === 'LLM' ? meter.open(facts, { isRegional, ...request, seller }, this.agent) : undefined;
     const tool = name === undefined ? undefined : tools.open(this.target.upstream, name);
-    const cost = tool?.cost ?? metered?.cost ?? (job === undefined ? REQUEST_COST : REPORT_COST);
+    const timed = this.#timeOf(facts, isUnreadable);
+    const untimed = tool?.cost ?? metered?.cost ?? (job === undefined ? REQUEST_COST : REPORT_COST);
+    const cost = timed === undefined ? untimed : withComputeTime(untimed, timed.cost);
     const inputTokens = cost[LEARNED + UNIT_INDEX.InputTokens] ?? 0;
     const call = this.identify({ facts, isUnreadable, inputTokens, verifiedUser: this.verifiedUser });
     const hold = this.mcp ? MCP_HOLD : holdOf(service, headers);
@@ -143,8 +146,14 @@ export class ProxiedRequest {
         target: this.mcp && (facts.kind === 'Tool' || facts.pathTool) ? undefined : this.target.pathAndQuery,
         toRepeatable: () => this.#toRepeatable(call, request.body),
       },
-      meters: { metered, tool, isRefunded: facts.isRefunded },
+      meters: { metered, tool, timed, isRefunded: facts.isRefunded },
     };
+  }
+
+  /** Undefined unless the call may run a model on the user's own machines. */
+  #timeOf({ kind, model }: CallFacts, isUnreadable: boolean): MeteredTool | undefined {
+    const isTimed = this.upstream.seller?.billing === 'time' && (kind === 'LLM' || isUnreadable);
+    return isTimed ? this.#context.tools.open(this.target.upstream, model) : undefined;
   }
 
   identify(content: RequestContent): Call {
@@ -162,7 +171,8 @@ export class ProxiedRequest {
     const wallClockMs = this.#context.clock.wallMs();
     if (this.mcp) return toMcpDenialResponse(this.mcp, denial, { decisionId, wallClockMs, attempt });
     const form = clientOfCall(this.headers.single.get(CLIENT_HEADER))?.denials?.[denial.class];
-    return service.protocol.toDenialResponse(denial, { decisionId, wallClockMs, attempt, form });
+    const { path } = this.target;
+    return service.protocol.toDenialResponse(denial, { decisionId, wallClockMs, attempt, form, path });
   }
 
   /** Renders a denial response as the last event of a stream. */

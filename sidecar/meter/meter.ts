@@ -3,7 +3,7 @@
 import type { CallCost, Metering, OutputCap } from '../../core/call/cost.ts';
 import type { CountedTokens } from '../../core/call/counted-tokens.ts';
 import type { Usage } from '../../core/call/usage.ts';
-import type { CallFacts, RequestFacts } from '../protocol/protocol.ts';
+import type { CallFacts, RequestFacts, Seller } from '../protocol/protocol.ts';
 
 /** What a model call used in the end. */
 export type MeteredUse = {
@@ -63,6 +63,7 @@ export type MeterRequestFacts = Pick<RequestFacts, 'stream' | 'background' | 'ou
   readonly body: { readonly length: number } | undefined;
   /** It goes to an endpoint that keeps calls in one region, for a surcharge. */
   readonly isRegional: boolean;
+  readonly seller?: Seller | undefined;
 };
 
 /** Prices and estimates calls. */

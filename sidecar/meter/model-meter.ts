@@ -26,8 +26,8 @@ export function createModelMeter(
   return {
     open: (call, request, agent) => {
       const { model, features, maxOutputTokens, tier, isUnbounded, conversation, previousAnswer } = call;
-      const { body, stream, background, isRegional, output } = request;
-      const listed = priceOf(model);
+      const { body, stream, background, isRegional, output, seller } = request;
+      const listed = priceOf(model, undefined, seller);
       const price = listed?.isWithoutTokens ? undefined : listed;
       const input: EstimateInput = {
         agent,
@@ -40,7 +40,8 @@ export function createModelMeter(
         modelMaxOutputTokens: price?.maxOutputTokens,
       };
       const toSpend = (usage: Usage): number | undefined =>
-        billMicros(isRegional ? { ...usage, isRegional } : usage, (served) => priceOf(model, served));
+        (seller?.billing === 'reported' ? usage.reportedMicros : undefined) ??
+        billMicros(isRegional ? { ...usage, isRegional } : usage, (served) => priceOf(model, served, seller));
       const service = { tier, isRegional, hasMediaInput: features === undefined || features.media > 0 };
       return openCall(estimator, { price, service, toSpend }, input, {
         showsOutput: stream && !background,

@@ -4,6 +4,7 @@ import { readFile } from 'node:fs/promises';
 import { parsePriceTable } from '../../core/price/parse-price-table.ts';
 import type { PriceTable } from '../../core/price/price-table.ts';
 import { LIST_PRICES } from '../../core/price/prices.ts';
+import { SELLER_PRICES } from '../../core/price/seller-prices.ts';
 import { Problem } from '../../runtime/problem.ts';
 
 /** Some Windows editors write this at the start of a file. */
@@ -36,13 +37,22 @@ export function parsePrices(text: string, name: string): PriceTable {
   return parse(raw, name, builtInPrices());
 }
 
-/** The list prices of this version. */
+let builtIn: PriceTable | undefined;
+
+/** The list prices of this version, always as the same object. */
 export function builtInPrices(): PriceTable {
-  return parse(LIST_PRICES, '(built in)');
+  builtIn ??= parse(LIST_PRICES, '(built in)');
+  return builtIn;
 }
 
-function parse(raw: unknown, name: string, builtIn?: PriceTable): PriceTable {
-  const parsed = parsePriceTable(raw, builtIn);
+/** The list prices of one seller; undefined if it has none. Each call parses them. */
+export function sellerPrices(seller: string): PriceTable | undefined {
+  const text = SELLER_PRICES[seller];
+  return text === undefined ? undefined : parse({ date: LIST_PRICES.date, models: JSON.parse(text) }, seller);
+}
+
+function parse(raw: unknown, name: string, extended?: PriceTable): PriceTable {
+  const parsed = parsePriceTable(raw, extended);
   if (parsed.kind === 'valid') return parsed.table;
   const problems = parsed.problems.map(({ path, message }) => `${path}: ${message}`);
   throw new Problem('INVALID', `the price table ${name} is not valid:\n${problems.join('\n')}`);

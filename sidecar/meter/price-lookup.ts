@@ -4,12 +4,14 @@ import { UNREADABLE_MODEL } from '../../core/call/call.ts';
 import { type Price, type PriceTable, priceOf } from '../../core/price/price-table.ts';
 import { createSimilarPrices } from '../../core/price/similar-price.ts';
 import type { Log } from '../../runtime/log.ts';
+import type { Seller } from '../protocol/protocol.ts';
+import { SellerPrices } from './seller-prices.ts';
 
 /**
  * The price of a call to `model`, or of the model that `served` it once that is known. Undefined if neither has a
  * price. A custom price for `model` wins over a built-in one for `served`, and any listed price wins over a guess.
  */
-export type PriceLookup = (model: string, served?: string) => Price | undefined;
+export type PriceLookup = (model: string, served?: string, seller?: Seller) => Price | undefined;
 
 /**
  * How a model that is not in the table is priced. `family`: as the most expensive of its family. `deny`: it has no
@@ -58,7 +60,16 @@ export function createPriceLookup(prices: PriceTable, unpriced: UnpricedModels, 
     return similar.price;
   });
 
-  return (model, served = model) => {
+  let sellers: SellerPrices | undefined;
+  return (model, served = model, seller = undefined) => {
+    if (seller !== undefined) {
+      sellers ??= new SellerPrices(prices, {
+        listed: (name) => find(name)?.price,
+        guessed: guess,
+        mayGuess: unpriced === 'family',
+      });
+      return sellers.priceOf(seller, model, served);
+    }
     const asked = find(model);
     const answered = served === model ? asked : find(served);
     if (answered === undefined) return asked?.price ?? guess(served) ?? guess(model);

@@ -18,8 +18,10 @@ export type DenialDialect = {
 /** Name and value of a header, the name in lower case. */
 export type Header = HttpResponse['headers'][number];
 
-/** A `DenialForm` changes only `error`. Problem details have no such field. */
-type DialectBody = { readonly error?: Readonly<Record<string, unknown>> } & Readonly<Record<string, unknown>>;
+/** A `DenialForm` changes only an `error` object. Problem details have no such field. */
+type DialectBody = { readonly error?: string | Readonly<Record<string, unknown>> } & Readonly<
+  Record<string, unknown>
+>;
 
 /**
  * Applies a client's `form` to the dialect. Everything else is unchanged, so programs can parse the denial as usual.
@@ -46,6 +48,7 @@ export function applyForm(
     ],
     toBody: (fitted) => {
       const body = dialect.toBody(fitted);
+      if (typeof body.error === 'string') return body;
       // Google's errors repeat the status.
       const code = typeof body.error?.code === 'number' && { code: status };
       return { ...body, error: { ...body.error, ...code, ...(type !== undefined && { type }), ...reset } };

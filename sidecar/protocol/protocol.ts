@@ -87,6 +87,8 @@ export type RequestFacts = {
   readonly usageSplice?: Splice | undefined;
   /** The request refers to something stored at the provider that no other model can use. */
   readonly isTiedToModel?: boolean;
+  /** The request keeps the call in one region, at a surcharge. Absent if the upstream decides that. */
+  readonly isRegional?: boolean;
   /** The output cap, which the sidecar can lower; absent if the body cannot be edited or the call has no output. */
   readonly output?: OutputField | undefined;
 };
@@ -167,6 +169,8 @@ export type DenialContext = {
   readonly wallClockMs: number;
   /** X-Stainless-Retry-Count + 1, or 1. */
   readonly attempt: number;
+  /** The path of the request at its upstream, for a server with several APIs; absent if it is not known. */
+  readonly path?: string;
   /** The changes that this client needs to display the text; absent for the standard format. */
   readonly form?: DenialForm | undefined;
 };
@@ -212,6 +216,19 @@ export type OutputField = {
   toSplices(tokens: number): readonly Splice[];
 };
 
+/** Who bills the calls to an upstream, if the name of a model does not determine its price. */
+export type Seller = {
+  /** The name of its price list. In a price file, `NAME/MODEL` is the price of a model at this seller. */
+  readonly name: string;
+  /**
+   * - list: by its price list.
+   * - reported: answers report their cost. The list is for the estimate.
+   * - deployment: requests name a deployment, and only answers name the model.
+   * - time: it runs on the user's machines. Calls cost ComputeSeconds, and no dollars unless a price file says so.
+   */
+  readonly billing: 'list' | 'reported' | 'deployment' | 'time';
+};
+
 /** The protocol of an upstream, and the conventions of its clients. Header names are in lower case. */
 export type Service = {
   readonly protocol: Protocol;
@@ -231,6 +248,10 @@ export type Service = {
   readonly retryCountHeader: string;
   /** Hosts that keep calls in one region, at a surcharge. Absent if the answers report the region themselves. */
   readonly regionalHosts?: RegExp;
+  /** Set if requests to `globalOrigin` belong at the host of the region that their path names. */
+  readonly regions?: { readonly globalOrigin: string; originOf(target: string): string };
+  /** Creates the seller of an upstream at this URL. Absent if the name of a model determines its price. */
+  sellerAt?(url: URL): Seller;
   /** The provider's `gen_ai.provider.name` in OpenTelemetry, if that differs from its name. */
   readonly genAiName?: string;
 };

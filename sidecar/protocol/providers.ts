@@ -20,15 +20,22 @@
 //    - its rate limit headers, if it has its own, in sidecar/adaptive/target-answer.ts
 // 6. Test it as test/sidecar/protocol/new-provider.test.ts does.
 
-import type { ProviderAddress } from '../../wire/base-urls.ts';
+import { GOOGLE_ENDING, type ProviderAddress } from '../../wire/base-urls.ts';
 import { FREE_POSTS as anthropicFreePosts } from './anthropic/free-posts.ts';
 import { anthropic } from './anthropic/protocol.ts';
+import { azure } from './azure/protocol.ts';
+import { compatible } from './compatible/protocol.ts';
 import { FREE_POSTS as geminiFreePosts } from './gemini/free-posts.ts';
 import { gemini } from './gemini/protocol.ts';
 import { http } from './http/protocol.ts';
+import { completeHost } from './ollama/host.ts';
+import { ollama } from './ollama/protocol.ts';
 import { FREE_POSTS as openaiFreePosts } from './openai/free-posts.ts';
 import { openai } from './openai/protocol.ts';
 import type { Service } from './protocol.ts';
+import { routePatterns } from './route-patterns.ts';
+import { vertex } from './vertex/protocol.ts';
+import { REGIONS } from './vertex/regions.ts';
 
 /** A model provider. The sidecar overrides its base URL, so that SDKs send their calls to the sidecar. */
 export type Provider = ProviderAddress &
@@ -59,6 +66,28 @@ const SESSION_HEADERS = [
   'x-session-id',
   'flyball-session',
 ] as const;
+
+/** What the servers that are compatible with OpenAI's API have in common. */
+const COMPATIBLE = {
+  isVersionInBaseUrl: false,
+  version: '/v1',
+  sessionNames: [CLAUDE_CODE, ...SESSION_HEADERS, IN_BODY, MCP],
+  keyHeaders: ['authorization', 'x-api-key'],
+  ...STAINLESS,
+} as const;
+
+const BELOW_V1 = /^\/v1\//;
+
+/** What the two rows of Vertex AI have in common. */
+const VERTEX = {
+  isVersionInBaseUrl: false,
+  version: '/v1',
+  freePosts: [],
+  regions: REGIONS,
+  sellerAt: () => ({ name: 'vertex', billing: 'list' }) as const,
+  genAiName: 'gcp.vertex_ai',
+  protocol: vertex,
+} as const;
 
 export const PROVIDERS: readonly Provider[] = [
   {
@@ -108,6 +137,132 @@ export const PROVIDERS: readonly Provider[] = [
     retryCountHeader: STAINLESS.retryCountHeader,
     genAiName: 'gcp.gemini',
     protocol: gemini,
+  },
+  {
+    name: 'vertex',
+    ...VERTEX,
+    url: new URL(REGIONS.globalOrigin),
+    baseUrlVariables: ['GOOGLE_VERTEX_BASE_URL'],
+    // With a base URL, the Python SDK no longer takes the project from the default credentials.
+    usedIfSet: [
+      'GOOGLE_CLOUD_PROJECT',
+      ['GOOGLE_GENAI_USE_VERTEXAI', 'GOOGLE_API_KEY'],
+      ['GOOGLE_GENAI_USE_ENTERPRISE', 'GOOGLE_API_KEY'],
+    ],
+    looseUrls: { rootPaths: BELOW_V1, endings: { GOOGLE_VERTEX_BASE_URL: GOOGLE_ENDING } },
+    keyVariable: 'GOOGLE_API_KEY',
+    sessionNames: [...SESSION_HEADERS, IN_BODY, MCP],
+    keyHeaders: ['x-goog-api-key', 'authorization'],
+    keyParameter: 'key',
+    timeoutHeaders: ['x-server-timeout', ...STAINLESS.timeoutHeaders],
+    retryCountHeader: STAINLESS.retryCountHeader,
+  },
+  {
+    name: 'vertex-anthropic',
+    ...VERTEX,
+    url: new URL(`${REGIONS.globalOrigin}/v1`),
+    baseUrlVariables: ['ANTHROPIC_VERTEX_BASE_URL'],
+    usedIfSet: ['ANTHROPIC_VERTEX_PROJECT_ID', 'CLOUD_ML_REGION', 'CLAUDE_CODE_USE_VERTEX'],
+    looseUrls: { rootPaths: BELOW_V1, endings: { ANTHROPIC_VERTEX_BASE_URL: '/v1' } },
+    sessionNames: [CLAUDE_CODE, IN_BODY, ...SESSION_HEADERS, MCP],
+    keyHeaders: ['authorization'],
+    ...STAINLESS,
+  },
+  {
+    name: 'azure',
+    ...COMPATIBLE,
+    baseUrlVariables: ['AZURE_OPENAI_ENDPOINT', 'AZURE_API_BASE'],
+    usedIfSet: [],
+    looseUrls: { rootPaths: /^\/(?:openai|anthropic)\// },
+    keyVariable: 'AZURE_OPENAI_API_KEY',
+    version: '/openai/v1',
+    freePosts: [],
+    keyHeaders: ['api-key', ...COMPATIBLE.keyHeaders],
+    sellerAt: () => ({ name: 'azure', billing: 'deployment' }),
+    genAiName: 'azure.ai.openai',
+    protocol: azure,
+  },
+  {
+    name: 'groq',
+    ...COMPATIBLE,
+    url: new URL('https://api.groq.com/openai/v1'),
+    baseUrlVariables: ['GROQ_BASE_URL', 'GROQ_API_BASE'],
+    usedIfSet: ['GROQ_API_KEY'],
+    looseUrls: { rootPaths: /^\/(?:openai\/)?v1\// },
+    keyVariable: 'GROQ_API_KEY',
+    version: '/openai/v1',
+    freePosts: routePatterns('/files', '/batches/ID/cancel'),
+    sellerAt: () => ({ name: 'groq', billing: 'list' }),
+    protocol: compatible({ alwaysReportsUsage: true }),
+  },
+  {
+    name: 'mistral',
+    ...COMPATIBLE,
+    url: new URL('https://api.mistral.ai/v1'),
+    baseUrlVariables: ['MISTRAL_BASE_URL', 'MISTRAL_API_BASE'],
+    usedIfSet: ['MISTRAL_API_KEY'],
+    looseUrls: { rootPaths: BELOW_V1, endings: { MISTRAL_BASE_URL: '/v1', MISTRAL_API_BASE: '/v1' } },
+    keyVariable: 'MISTRAL_API_KEY',
+    freePosts: routePatterns('/agents', '/files', '/batch/jobs/ID/cancel', '/fine_tuning/jobs/ID/cancel'),
+    sellerAt: () => ({ name: 'mistral', billing: 'list' }),
+    genAiName: 'mistral_ai',
+    protocol: compatible({
+      alwaysReportsUsage: true,
+      chatPaths: ['/fim/completions', '/agents/completions'],
+    }),
+  },
+  {
+    name: 'openrouter',
+    ...COMPATIBLE,
+    url: new URL('https://openrouter.ai/api/v1'),
+    baseUrlVariables: ['OPENROUTER_API_BASE'],
+    usedIfSet: ['OPENROUTER_API_KEY'],
+    looseUrls: { rootPaths: BELOW_V1, endings: { OPENROUTER_API_BASE: '/v1' } },
+    keyVariable: 'OPENROUTER_API_KEY',
+    freePosts: routePatterns('/files', '/batches/ID/cancel', '/generation/feedback'),
+    sellerAt: () => ({ name: 'openrouter', billing: 'reported' }),
+    protocol: compatible({ alwaysReportsUsage: true }),
+  },
+  {
+    name: 'xai',
+    ...COMPATIBLE,
+    url: new URL('https://api.x.ai/v1'),
+    baseUrlVariables: ['XAI_API_BASE'],
+    usedIfSet: ['XAI_API_KEY'],
+    looseUrls: { rootPaths: BELOW_V1, endings: { XAI_API_BASE: '/v1' } },
+    keyVariable: 'XAI_API_KEY',
+    freePosts: routePatterns('/files', '/tokenize-text'),
+    sellerAt: () => ({ name: 'xai', billing: 'reported' }),
+    genAiName: 'x_ai',
+    protocol: compatible(),
+  },
+  {
+    name: 'ollama',
+    ...COMPATIBLE,
+    url: new URL('http://127.0.0.1:11434/v1'),
+    baseUrlVariables: ['OLLAMA_HOST', 'OLLAMA_API_BASE', 'OLLAMA_BASE_URL'],
+    usedIfSet: [],
+    looseUrls: {
+      rootPaths: /^\/(?:v1|api)\/|^\/?$/,
+      endings: { OLLAMA_BASE_URL: '/v1' },
+      complete: completeHost,
+    },
+    keyVariable: 'OLLAMA_API_KEY',
+    serverImage: /(?:^|\/)ollama(?:[:@]|$)/,
+    freePosts: routePatterns('/api/(?:show|pull|push|copy|create|me)', '/api/blobs/sha256[:-]ID'),
+    sellerAt: ({ hostname }) => ({ name: 'ollama', billing: hostname === 'ollama.com' ? 'list' : 'time' }),
+    protocol: ollama,
+  },
+  {
+    name: 'vllm',
+    ...COMPATIBLE,
+    baseUrlVariables: ['VLLM_BASE_URL', 'HOSTED_VLLM_API_BASE'],
+    usedIfSet: [],
+    looseUrls: { rootPaths: BELOW_V1, endings: { VLLM_BASE_URL: '/v1', HOSTED_VLLM_API_BASE: '/v1' } },
+    keyVariable: 'VLLM_API_KEY',
+    freePosts: routePatterns('/tokenize', '/detokenize'),
+    sellerAt: () => ({ name: 'vllm', billing: 'time' }),
+    protocol: compatible(),
   },
 ];
 

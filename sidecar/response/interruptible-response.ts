@@ -12,6 +12,9 @@ const CARRIAGE_RETURN = 0x0d;
 /** Line feeds that end an event. */
 const EVENT_END = 2;
 
+/** A stream with one event on each line. */
+const JSON_LINES = /^application\/x-ndjson/i;
+
 /** How long to wait for the rest of a partly sent event. */
 const REST_OF_EVENT_MS = 250;
 
@@ -29,6 +32,8 @@ export class InterruptibleResponse implements ResponseWriter {
   #fields: Fields | undefined;
   /** The number of line feeds at the end of the written bytes, ignoring carriage returns. */
   #lineFeeds = EVENT_END;
+  /** The number of line feeds that end an event of this response. */
+  #eventEnd = EVENT_END;
   #closing: Closing | undefined;
   #isOver = false;
 
@@ -64,6 +69,7 @@ export class InterruptibleResponse implements ResponseWriter {
    */
   interrupt({ answer, event }: Interruption, ended: () => void): void {
     if (this.#fields !== undefined && isEventStream(this.#fields)) {
+      if (JSON_LINES.test(fieldValue(this.#fields, 'content-type') ?? '')) this.#eventEnd = 1;
       const timer = setTimeout(() => this.destroy(), REST_OF_EVENT_MS);
       this.#closing = { event, timer, ended };
       this.#closeBehind(Buffer.alloc(0));
@@ -121,10 +127,10 @@ export class InterruptibleResponse implements ResponseWriter {
   /** Writes the bytes that belong to the current event. When that event is complete, ends with the error event. */
   #closeBehind(data: Buffer): void {
     let end = 0;
-    for (; end < data.length && this.#lineFeeds < EVENT_END; end++)
+    for (; end < data.length && this.#lineFeeds < this.#eventEnd; end++)
       this.#lineFeeds = lineFeedsBehind(this.#lineFeeds, data.subarray(end, end + 1));
     if (end > 0) this.#out.write(data.subarray(0, end));
-    if (this.#lineFeeds < EVENT_END) return;
+    if (this.#lineFeeds < this.#eventEnd) return;
     // A separate chunk, because Google's JavaScript client detects an error only there.
     this.#out.end(Buffer.from(this.#closing?.event ?? ''));
     this.#finish();
@@ -142,7 +148,7 @@ export class InterruptibleResponse implements ResponseWriter {
 /** Whether this is an event stream to which an event can be appended. */
 function isEventStream(fields: Fields): boolean {
   return (
-    /^text\/event-stream/i.test(fieldValue(fields, 'content-type') ?? '') &&
+    /^(?:text\/event-stream|application\/x-ndjson)/i.test(fieldValue(fields, 'content-type') ?? '') &&
     toCoding(fieldValue(fields, 'content-encoding') ?? '') === 'identity' &&
     fieldValue(fields, 'content-length') === undefined
   );

@@ -177,7 +177,7 @@ export const SIDECAR_SETTINGS = {
     flag: '--upstream',
     env: 'FLYBALL_UPSTREAMS',
     parser: upstreams(),
-    doc: 'Services reached at /upstream/NAME/; the names openai, anthropic and gemini replace the built-in addresses.',
+    doc: 'Services reached at /upstream/NAME/; the names openai, anthropic and gemini replace the built-in addresses. NAME=API+URL is a model server with the API of that provider, such as fast=vllm+http://gpu:8000/v1.',
   },
   containers: {
     env: 'FLYBALL_CONTAINERS',

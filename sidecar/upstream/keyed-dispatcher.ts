@@ -72,7 +72,7 @@ function withoutKeyParameter(
 }
 
 /** Fails asynchronously, because the caller records its call after dispatching it. */
-function failSoon(handler: ResponseHandler, error: Error): Transfer {
+export function failSoon(handler: ResponseHandler, error: Error): Transfer {
   const failing = setImmediate(() => handler.onError(error));
   return { pause: () => undefined, resume: () => undefined, abort: () => clearImmediate(failing) };
 }

@@ -3,7 +3,14 @@
 
 import { MAX_PATH_LENGTH } from '../../core/call/call.ts';
 import { NAME } from '../../runtime/name-parsers.ts';
-import { type ProviderAddress, providerOf, RUN_ID, RUN_PREFIX } from '../../wire/base-urls.ts';
+import {
+  GOOGLE_ENDING,
+  type LooseUrls,
+  type ProviderAddress,
+  providerOf,
+  RUN_ID,
+  RUN_PREFIX,
+} from '../../wire/base-urls.ts';
 import { FREE_METHODS } from '../protocol/route.ts';
 import type { UpstreamPaths } from './upstream.ts';
 
@@ -144,7 +151,8 @@ function providerLocation(
   provider: ProviderAddress,
   { address, below, isRead }: ProviderPath,
 ): UpstreamLocation | undefined {
-  const { name: upstream, version, isVersionInBaseUrl } = provider;
+  const { name: upstream, version, isVersionInBaseUrl, looseUrls } = provider;
+  if (looseUrls !== undefined) return looseLocation({ upstream, address }, looseUrls, below);
   const hasVersion = below === version || below.startsWith(`${version}/`);
   if (isVersionInBaseUrl && hasVersion)
     return { upstream, address, path: below, below: 'base', sent: below.slice(version.length) };
@@ -161,6 +169,16 @@ function providerLocation(
   // Older clients omit the version, but the provider requires it.
   const path = version + below;
   return { upstream, address, path, below: 'base', sent: path };
+}
+
+/** Every path belongs to such a provider, and is forwarded as the client wrote it. */
+function looseLocation(
+  names: Pick<UpstreamLocation, 'upstream' | 'address'>,
+  { rootPaths }: LooseUrls,
+  path: string,
+): UpstreamLocation {
+  const sent = path.startsWith(`${GOOGLE_ENDING}/`) ? path.slice(GOOGLE_ENDING.length) : path;
+  return { ...names, path: sent || '/', below: rootPaths.test(sent) ? 'root' : 'base', sent };
 }
 
 /** Parses `/NAME/...`. Returns a sentence if the name is invalid, and undefined if the path is empty. */

@@ -5,6 +5,7 @@ import type { UpstreamUrl } from '../../runtime/name-parsers.ts';
 import { Problem } from '../../runtime/problem.ts';
 import { providerOf, providersBeside, upstreamProblem } from '../../wire/base-urls.ts';
 import { knownEnvironments, PROXY_VARIABLES } from '../../wire/container-variables.ts';
+import type { Service } from '../protocol/protocol.ts';
 import { OTHER_SERVICE, type Provider } from '../protocol/providers.ts';
 import type { SidecarSettings } from '../settings/settings.ts';
 import { KeyedDispatcher } from './keyed-dispatcher.ts';
@@ -48,20 +49,13 @@ export function openUpstreams(
   const usual = providers.flatMap(({ name, url }) => (url === undefined ? [] : [[name, url] as const]));
   const own = [...builtIn].filter(([name]) => providerOf(known, name) === providerOf(providers, name));
   for (const [name, url] of new Map<string, UpstreamUrl>([...usual, ...own, ...(settings.upstreams ?? [])])) {
-    // The variable of an optional provider may name any host: its calls are read there too.
-    const isOwn = url.api === undefined && providerOf(providers, name)?.usedIfSet !== undefined;
-    const problem = isOwn ? undefined : upstreamProblem(known, name, url);
-    if (problem !== undefined) throw new Problem('INVALID', problem);
-    const service =
-      providerOf(known, url.api ?? '') ??
-      providerOf(providers, name) ??
-      providerAt(providers, url) ??
-      OTHER_SERVICE;
+    const service = serviceOf({ known, providers }, name, url);
+    const pool = service.regions?.globalOrigin === url.origin ? `regions of ${url.origin}` : url.origin;
     const upstream = createUpstream(name, url, service, {
       ...options,
-      dispatcher: dispatchers.get(url.origin),
+      dispatcher: dispatchers.get(pool),
     });
-    dispatchers.set(url.origin, upstream.dispatcher);
+    dispatchers.set(pool, upstream.dispatcher);
     upstreams.set(name, upstream);
   }
   for (const [address, file] of settings.providerKeys ?? [])
@@ -73,6 +67,20 @@ export function openUpstreams(
       await Promise.all([...dispatchers.values()].map((dispatcher) => dispatcher.destroy()));
     },
   };
+}
+
+/** `providers` are those of `known` that have their names. */
+function serviceOf(
+  { known, providers }: Readonly<Record<'known' | 'providers', readonly Provider[]>>,
+  name: string,
+  url: UpstreamUrl,
+): Service {
+  const named = providerOf(providers, name);
+  // The variable of an optional provider may name any host: its calls are read there too.
+  const isOwn = url.api === undefined && named?.usedIfSet !== undefined;
+  const problem = isOwn ? undefined : upstreamProblem(known, name, url);
+  if (problem !== undefined) throw new Problem('INVALID', problem);
+  return providerOf(known, url.api ?? '') ?? named ?? providerAt(providers, url) ?? OTHER_SERVICE;
 }
 
 /** Gives the key to every name of this provider that has the same URL as `address`, and to no other upstream. */

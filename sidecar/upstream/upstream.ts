@@ -5,9 +5,10 @@ import { Problem } from '../../runtime/problem.ts';
 import { ConnectionPool } from '../http1/connection-pool.ts';
 import type { Dispatcher } from '../http1/dispatcher.ts';
 import { McpEndpoints } from '../protocol/mcp/endpoints.ts';
-import type { Service } from '../protocol/protocol.ts';
+import type { Seller, Service } from '../protocol/protocol.ts';
 import type { PodCas } from './pod-cas.ts';
 import { createProxyDispatcher, type UpstreamProxy } from './proxy-dispatcher.ts';
+import { RegionalDispatcher } from './regional-dispatcher.ts';
 import { TrustingDispatcher } from './trusting-dispatcher.ts';
 
 /** One service that calls are forwarded to. */
@@ -22,6 +23,8 @@ export type Upstream = {
   readonly timeouts: Pick<UpstreamTimeouts, 'headersMs' | 'bodyMs'>;
   /** The provider bills a surcharge for keeping calls in one region. */
   readonly isRegional: boolean;
+  /** How its models are priced; undefined if by their names alone. Each upstream has its own object. */
+  readonly seller?: Seller | undefined;
   /** The upstream is a stand-in for a stdio server that the client runs (http-proxy/stdio-route.ts). */
   readonly isStdio: boolean;
   readonly mcpEndpoints: McpEndpoints;
@@ -67,7 +70,7 @@ const MAX_CONNECTION_AGE_MS = 60_000;
 
 /** Creates an upstream. `url` must be http or https, without credentials, query or fragment. */
 export function createUpstream(name: string, url: URL, service: Service, options: UpstreamOptions): Upstream {
-  const { timeouts, dispatcher = createDispatcher(url, options) } = options;
+  const { timeouts, dispatcher = createRegional(url, service, options) } = options;
   const base = url.pathname.replace(/\/+$/, '');
   const root = base.endsWith(service.version) ? base.slice(0, base.length - service.version.length) : base;
   return {
@@ -76,9 +79,19 @@ export function createUpstream(name: string, url: URL, service: Service, options
     path: url.pathname,
     paths: { base, root, origin: '' },
     isRegional: service.regionalHosts?.test(url.hostname) ?? false,
+    seller: service.sellerAt?.(url),
     isStdio: false,
     mcpEndpoints: new McpEndpoints(`${name} ${url.href}`),
   };
+}
+
+function createRegional(url: URL, { regions }: Service, options: UpstreamOptions): Dispatcher {
+  if (regions?.globalOrigin !== url.origin) return createDispatcher(url, options);
+  // Fails now, and not in a call, if the certificates or the proxy cannot be read.
+  const global = createDispatcher(url, options);
+  return new RegionalDispatcher(regions.originOf, (at) =>
+    at.origin === url.origin ? global : createDispatcher(at, options),
+  );
 }
 
 function createDispatcher(url: URL, { timeouts, caFile, podCas, proxy }: UpstreamOptions): Dispatcher {

@@ -6,6 +6,7 @@ import type { Clock } from '../../runtime/clock.ts';
 import type { Governor } from '../call/governor.ts';
 import type { OpenCount } from '../call/open-calls.ts';
 import type { Workload } from '../identity/identity.ts';
+import { OTHER_SERVICE } from '../protocol/providers.ts';
 import type { LogEntry } from '../records/decision-log.ts';
 import type { UsageRow } from '../records/usage-totals.ts';
 import type { Upstream } from '../upstream/upstream.ts';
@@ -28,6 +29,8 @@ export type AboutView = {
   readonly pod: string;
   /** Where calls are forwarded to, by the name of the upstream. No credentials. */
   readonly upstreams: Readonly<Record<string, string>>;
+  /** The upstreams that speak the API of a model provider. Earlier builds omit it. */
+  readonly providers?: readonly string[];
 };
 
 /** What one agent used since the sidecar started: `GET /v1/usage`. */
@@ -92,6 +95,9 @@ export function createOwnViews(sources: ViewSources): OwnViews {
       pod: workload.pod,
       upstreams: Object.fromEntries(
         [...sources.upstreams].map(([name, { origin, paths }]) => [name, origin + paths.base]),
+      ),
+      providers: [...sources.upstreams].flatMap(([name, { service }]) =>
+        service === OTHER_SERVICE ? [] : name,
       ),
     }),
     limits: (query) => toLimitsView(governor, workload, query, namesOf(query.agent)),

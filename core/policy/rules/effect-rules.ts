@@ -13,9 +13,6 @@ type Fields = Readonly<Record<string, unknown>>;
 /** Units in which every call costs exactly one, so `reserve` has no effect. */
 const COUNTED: ReadonlySet<Unit> = new Set(['Requests', 'ToolCalls', 'Concurrency']);
 
-/** Units that only tool calls use. */
-const TOOL_UNITS: ReadonlySet<Unit> = new Set(['ToolCalls', 'ComputeSeconds']);
-
 /** Findings for the fields of a raw limit that can have no effect. `unit` is undefined if it is invalid. */
 export function checkEffects(limit: Fields, unit: Unit | undefined, path: Path): Finding[] {
   return [
@@ -58,7 +55,7 @@ function hasOnly(kinds: unknown, these: readonly CallKind[]): boolean {
 }
 
 function checkToolUnit(match: Fields, unit: Unit | undefined, path: Path): Finding[] {
-  if (unit === undefined || !TOOL_UNITS.has(unit)) return [];
+  if (unit !== 'ToolCalls') return [];
   if (hasOnly(match.kinds, ['LLM'])) {
     const message = `has nothing to count with unit ${unit}, which only tools cost: add Tool or count Requests`;
     return [invalid([...path, 'kinds'], message)];

@@ -14,7 +14,8 @@ import type { Resource } from '../api/resource.ts';
  */
 export type PodRole = 'opted-in' | 'opted-out' | 'system' | 'agent' | 'database' | 'unknown';
 
-const PROVIDER_VARIABLE = /(?:^|_)(?:OPENAI|ANTHROPIC|GEMINI)_/;
+const PROVIDER_VARIABLE =
+  /(?:^|_)(?:OPENAI|ANTHROPIC|GEMINI|GROQ|MISTRAL|OPENROUTER|XAI|GENAI|VERTEX)_|^(?:OLLAMA|VLLM)_BASE_URL$/;
 
 /** The last part of the name of an image. Whole names only: `postgres-agent` may well be an agent. */
 const DATABASE_IMAGES: ReadonlySet<string> = new Set([

@@ -19,7 +19,7 @@ const COUNTS = [
   'thoughtsTokenCount',
   'totalTokenCount',
 ] as const;
-const KEYS = new JsonKeyTable([...COUNTS, 'serviceTier']);
+const KEYS = new JsonKeyTable([...COUNTS, 'serviceTier', 'trafficType']);
 const GROUNDING_KEYS = new JsonKeyTable(['webSearchQueries']);
 
 type Counts = { [Name in (typeof COUNTS)[number]]?: number | undefined };
@@ -49,7 +49,8 @@ export class TokenUsage implements UsageCollector {
     const counts: Counts = {};
     let tier: string | undefined;
     readFieldsIfObject(scan, KEYS, (name) => {
-      if (name === 'serviceTier') tier = toTier(scan.readString(MAX_WORD_BYTES));
+      if (name === 'serviceTier' || name === 'trafficType')
+        tier = toTier(scan.readString(MAX_WORD_BYTES)) ?? tier;
       else counts[name] = readTokens(scan);
     });
     const isEmpty = COUNTS.every((name) => counts[name] === undefined);

@@ -7,6 +7,7 @@ import { JsonKeyTable } from '../json/json-keys.ts';
 import type { JsonScan } from '../json/json-scan.ts';
 import { readTokens } from '../token-count.ts';
 import { laterUsage, type UsageCollector } from '../usage-collector.ts';
+import { COST_FIELDS, ReportedCost } from './reported-cost.ts';
 
 const DETAIL_KEYS = new JsonKeyTable(['cached_tokens', 'cache_write_tokens', 'reasoning_tokens']);
 const USAGE_KEYS = new JsonKeyTable([
@@ -25,6 +26,7 @@ const USAGE_KEYS = new JsonKeyTable([
   'input_tokens_details',
   'completion_tokens_details',
   'output_tokens_details',
+  ...COST_FIELDS,
 ]);
 
 type Field = (typeof USAGE_KEYS | typeof DETAIL_KEYS)['names'][number];
@@ -40,6 +42,7 @@ type Counts = {
   cached: number;
   written: number;
   reasoning: number;
+  cost?: ReportedCost;
 };
 
 /** Collects the reports of one answer. The last one wins, except for counts of 0. */
@@ -67,7 +70,8 @@ export function readTokenUsage(scan: JsonScan): Usage | undefined {
   const counts: Counts = { input: -1, output: -1, total: -1, cached: 0, written: 0, reasoning: 0 };
   readFieldsIfObject(scan, USAGE_KEYS, (field) => readField(scan, counts, field));
   const isEmpty = counts.input < 0 && counts.output < 0;
-  return isEmpty || scan.problem !== undefined ? undefined : toUsage(counts);
+  if (isEmpty || scan.problem !== undefined) return undefined;
+  return counts.cost?.addTo(toUsage(counts)) ?? toUsage(counts);
 }
 
 function readField(scan: JsonScan, counts: Counts, field: Field): void {
@@ -92,6 +96,13 @@ function readField(scan: JsonScan, counts: Counts, field: Field): void {
       return;
     case 'cache_write_tokens':
       counts.written = readAbove(scan, counts.written);
+      return;
+    case 'cost':
+    case 'cost_details':
+    case 'is_byok':
+    case 'cost_in_usd_ticks':
+      counts.cost ??= new ReportedCost();
+      counts.cost.read(scan, field);
       return;
     default:
       readFieldsIfObject(scan, DETAIL_KEYS, (detail) => readField(scan, counts, detail));

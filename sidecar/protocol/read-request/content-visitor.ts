@@ -27,6 +27,7 @@ const TREATMENTS: readonly (readonly [key: string, treatment: Treatment])[] = [
   ['args', 'code'],
   ['response', 'code'],
   ['image_url', 'media'],
+  ['images', 'media'],
   ['video_url', 'media'],
   ['audio_url', 'media'],
   ['input_audio', 'media'],

@@ -82,6 +82,20 @@ export class InputMeter {
     return isGiven;
   }
 
+  /** Consumes a list of images. */
+  *readMedia(): Steps {
+    const { scan } = this;
+    if (scan.peek() !== OPEN_ARRAY) {
+      scan.skip();
+      return;
+    }
+    scan.enterArray();
+    while (scan.nextItem() && scan.skip()) {
+      this.visitor.media += 1;
+      if (scan.isDue()) yield;
+    }
+  }
+
   /** Counts input that the body only refers to. */
   noteReference(): void {
     this.references += 1;

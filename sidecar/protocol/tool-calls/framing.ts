@@ -29,6 +29,7 @@ export interface EventFraming {
 export function framingOf(start: string, dialect: ToolDialect): EventFraming | undefined {
   const first = /[^\s\xef\xbb\xbf]/.exec(start)?.[0];
   if (first === undefined) return undefined;
+  if (dialect.hasJsonLines) return JSON_LINES;
   if (first === '{') return ONE_OBJECT;
   return first === '[' ? new JsonList() : new EventStream(dialect);
 }
@@ -56,6 +57,18 @@ const ONE_OBJECT: EventFraming = {
   dataOf: fromBrace,
   isLast: () => false,
   write: (event, given) => given ?? toData(event),
+};
+
+/** A plain answer is one line, which may lack its line feed. */
+const JSON_LINES: EventFraming = {
+  keepAlive: ' ',
+  cut: (piece) => piece.lastIndexOf('\n') + 1,
+  endsFrame: (piece) => piece.endsWith('\n'),
+  split: (text) => text.split(/(?<=\n)/).filter((line) => line !== ''),
+  // A line from inside an object is invalid JSON too, so that a call that spans lines cannot pass unchecked.
+  dataOf: (frame) => (/^\s*(?:\{|$)/.test(frame) ? frame : '{'),
+  isLast: () => false,
+  write: (event, given) => (given?.endsWith('\n') ? given : `${toData(event)}\n`),
 };
 
 /** A line end and an empty line. A CR after CRLF waits for its LF. */

@@ -122,6 +122,8 @@ export interface ToolDialect {
   readonly keepAlive: string;
   /** The API's events have a line `event: TYPE`. */
   readonly namesEvents: boolean;
+  /** The API's streams have a JSON object on each line, and no server-sent events. */
+  readonly hasJsonLines?: boolean;
   createReader(providerCalls?: ProviderCalls): ToolCallReader;
   /** `answerId` is the id that the agent knows. `callsBefore` is the number of calls that it has already received. */
   createRewriter(answerId: string, callsBefore: number): AnswerRewriter;

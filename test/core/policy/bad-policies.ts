@@ -171,7 +171,6 @@ const EFFECT_ROWS: readonly BadPolicy[] = [
   ['dollars have cached input', withLimit({ unit: 'USD', rates: [{ limit: '5', window: '1h' }], cacheReads: 'Ignore' }), 'spec.limits[0].cacheReads', '"Ignore"', 'has no effect with unit USD, which uses the price of cached tokens: remove it'],
   ['a slot is one slot', withLimit({ ...noRates, max: 5, reserve: 'Strict' }), 'spec.limits[0].reserve', '"Strict"', 'has no effect with unit Concurrency'],
   ['model calls are no tool calls', withLimit({ unit: 'ToolCalls', match: { kinds: ['LLM'] } }), 'spec.limits[0].match.kinds', '["LLM"]', 'has nothing to count with unit ToolCalls, which only tools cost: add Tool or count Requests'],
-  ['model calls cost no compute time', withLimit({ unit: 'ComputeSeconds', match: { kinds: ['LLM'] } }), 'spec.limits[0].match.kinds', '["LLM"]', 'has nothing to count with unit ComputeSeconds'],
   ['tool calls have no model', withLimit({ unit: 'ToolCalls', match: { models: ['m'] } }), 'spec.limits[0].match.models', '["m"]', 'has no effect with unit ToolCalls, since tools have no model: remove it'],
   ['a tool call is one tool call', withLimit({ unit: 'ToolCalls', reserve: 'Strict' }), 'spec.limits[0].reserve', '"Strict"', 'has no effect with unit ToolCalls'],
   ['strict sets aside the most', withLimit({ unit: 'TotalTokens', reserve: 'Learned', rates: [rate, { limit: 9, window: '1h', strict: true }] }), 'spec.limits[0].reserve', '"Learned"', 'must not be Learned beside strict'],

@@ -14,6 +14,10 @@ const OPEN_ARRAY = 0x5b;
 const CONTENT = new JsonKeyTable(['content']);
 /** Each item of `requests` is a body of embedContent. */
 const REQUESTS = new JsonKeyTable(['requests']);
+/** On Vertex AI, each item of `instances` has a `content` too. */
+const INSTANCES = new JsonKeyTable(['instances']);
+
+type Field = 'content' | 'requests' | 'instances';
 
 /** Parses a request to embed one text. It has no output, so its cap is 0. */
 export function parseInSteps(scan: JsonScan, model: string): Steps<ParsedRequest> {
@@ -35,7 +39,12 @@ export function parseBatch(body: Buffer, model: string): ParsedRequest {
   return atOnce(parseBatchInSteps(new JsonScan(body), model));
 }
 
-class EmbeddingRequest implements RequestReader<'content' | 'requests'> {
+/** Parses the body of `predict` on Vertex AI. The estimate counts each instance as one message. */
+export function parseInstancesInSteps(scan: JsonScan, model: string): Steps<ParsedRequest> {
+  return parseBody(scan, INSTANCES, new EmbeddingRequest(scan, model));
+}
+
+class EmbeddingRequest implements RequestReader<Field> {
   private readonly scan: JsonScan;
   private readonly input: InputMeter;
   private readonly model: string;
@@ -46,7 +55,7 @@ class EmbeddingRequest implements RequestReader<'content' | 'requests'> {
     this.model = model;
   }
 
-  *read(field: 'content' | 'requests'): Steps {
+  *read(field: Field): Steps {
     const { scan, input } = this;
     if (field === 'content' || scan.peek() !== OPEN_ARRAY) {
       yield* input.readMessages();

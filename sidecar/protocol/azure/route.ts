@@ -1,0 +1,38 @@
+// Maps the paths of Azure OpenAI to routes. They are OpenAI's, below `/openai`, `/openai/v1` or a deployment.
+
+import { route as anthropicRoute } from '../anthropic/route.ts';
+import { changeFacts, changeModel } from '../changed-endpoint.ts';
+import { chat } from '../openai/chat/endpoint.ts';
+import { FREE_POSTS } from '../openai/free-posts.ts';
+import { route as openaiRoute } from '../openai/route.ts';
+import type { Route } from '../protocol.ts';
+import { OutputFields } from '../read-request/output-field.ts';
+
+const FREE: Route = { kind: 'free' };
+
+/** `/models` is the prefix of the other models in a Foundry resource. */
+const PATH =
+  /^(?:\/openai|\/models(?=\/(?:chat|embeddings)))?(?:\/v1|\/deployments\/([\w.-]{1,256}))?(\/.+)$/;
+
+const ANTHROPIC = '/anthropic/v1';
+
+/** The name of a deployment does not show whether its model rejects `max_tokens`. All accept the newer field. */
+const CHAT: Route = {
+  kind: 'metered',
+  endpoint: changeFacts(chat, (facts) => {
+    const { output } = facts;
+    if (output instanceof OutputFields && output.tokens === undefined) output.name = 'max_completion_tokens';
+    return facts;
+  }),
+};
+
+/** A deployment in the path chooses the model, whatever the body says. */
+export function route(method: string, given: string): Route | undefined {
+  if (given.startsWith(`${ANTHROPIC}/`)) return anthropicRoute(method, given.slice(ANTHROPIC.length));
+  const [, deployment, path = ''] = PATH.exec(given) ?? [];
+  const found = method === 'POST' && path === '/chat/completions' ? CHAT : openaiRoute(method, path);
+  if (found === undefined)
+    return method === 'POST' && FREE_POSTS.some((free) => free.test(path)) ? FREE : undefined;
+  if (found.kind !== 'metered' || deployment === undefined) return found;
+  return { ...found, endpoint: changeModel(found.endpoint, () => deployment) };
+}

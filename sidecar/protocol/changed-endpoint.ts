@@ -1,0 +1,32 @@
+// Adapts an endpoint to a host that serves the same API with other rules.
+
+import type { Endpoint, ParsedRequest, RequestFacts } from './protocol.ts';
+
+/** The same endpoint, with the facts of each request changed. The body is not changed. */
+export function changeFacts(endpoint: Endpoint, change: (facts: RequestFacts) => RequestFacts): Endpoint {
+  const changed = (parsed: ParsedRequest): ParsedRequest =>
+    parsed.kind === 'invalid' ? parsed : { kind: 'parsed', facts: change(parsed.facts) };
+  const { parseRequest, parseInSteps } = endpoint;
+  return {
+    ...endpoint,
+    parseRequest: (...given) => changed(parseRequest(...given)),
+    ...(parseInSteps && {
+      *parseInSteps(...given) {
+        return changed(yield* parseInSteps(...given));
+      },
+    }),
+  };
+}
+
+/** `toModel` maps the model in the body ('' if absent) to the name that limits and prices use. */
+export function changeModel(endpoint: Endpoint, toModel: (written: string) => string): Endpoint {
+  return changeFacts(endpoint, (facts) => ({
+    ...facts,
+    calls: facts.calls.map((call) => ({ ...call, model: toModel(call.model) })),
+  }));
+}
+
+/** For a server that reports usage in every stream. Some reject the option that asks for it. */
+export function withoutUsageOption(endpoint: Endpoint): Endpoint {
+  return changeFacts(endpoint, (facts) => ({ ...facts, usageSplice: undefined }));
+}

@@ -1,0 +1,37 @@
+// Maps the paths of a server that is compatible with OpenAI's API to routes.
+
+import { messages } from '../anthropic/messages/endpoint.ts';
+import { withoutUsageOption } from '../changed-endpoint.ts';
+import { chat } from '../openai/chat/endpoint.ts';
+import { route as openaiRoute } from '../openai/route.ts';
+import type { Protocol, Route } from '../protocol.ts';
+
+/** How a server differs from OpenAI. */
+export type ServerRoutes = {
+  /** Its streams report usage without being asked. */
+  readonly alwaysReportsUsage?: boolean;
+  /** Further paths, without the version, that have the format of chat completions. */
+  readonly chatPaths?: readonly string[];
+};
+
+const FREE: Route = { kind: 'free' };
+const MESSAGES: Route = { kind: 'metered', endpoint: messages };
+const COUNTS: ReadonlySet<string> = new Set(['/messages/count_tokens', '/responses/input_tokens']);
+
+/** `routeOf` has removed the server's own version. The address of OpenAI or Anthropic always has this one. */
+const VERSION = /^\/v1(?=\/)/;
+
+export function createRoute({ alwaysReportsUsage, chatPaths = [] }: ServerRoutes): Protocol['route'] {
+  const completion: Route = {
+    kind: 'metered',
+    endpoint: alwaysReportsUsage ? withoutUsageOption(chat) : chat,
+  };
+  const completions = new Set(['/chat/completions', '/completions', ...chatPaths]);
+  return (method, given) => {
+    const path = given.replace(VERSION, '');
+    if (method !== 'POST') return openaiRoute(method, path);
+    if (completions.has(path)) return completion;
+    if (path === '/messages') return MESSAGES;
+    return COUNTS.has(path) ? FREE : openaiRoute(method, path);
+  };
+}

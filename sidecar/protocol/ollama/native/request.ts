@@ -1,0 +1,135 @@
+// Parses the cost from the bodies of Ollama's own API, in one pass and without copying.
+
+import type { Steps } from '../../../../runtime/slices.ts';
+import type { Splice } from '../../json/body-splice.ts';
+import { readFields } from '../../json/json-fields.ts';
+import { JsonKeyTable } from '../../json/json-keys.ts';
+import type { JsonScan } from '../../json/json-scan.ts';
+import { toModelCall } from '../../model-call.ts';
+import type { OutputField, ParsedRequest, RequestFacts } from '../../protocol.ts';
+import { InputMeter } from '../../read-request/input-meter.ts';
+import { OutputFields } from '../../read-request/output-field.ts';
+import { readFlag, readModel, takeNull } from '../../read-request/request-fields.ts';
+import { parseBody, type RequestReader } from '../../read-request/request-reader.ts';
+
+const OPEN_OBJECT = 0x7b;
+
+const FIELDS = new JsonKeyTable([
+  'model',
+  'stream',
+  'options',
+  'messages',
+  'prompt',
+  'suffix',
+  'system',
+  'template',
+  'input',
+  'context',
+  'images',
+  'tools',
+  'format',
+]);
+type Field = (typeof FIELDS.names)[number];
+
+const CAP = 'num_predict';
+const OPTIONS = new JsonKeyTable([CAP]);
+
+/** Answers are streamed unless the request says otherwise. The output cap is `options.num_predict`. */
+export function parseInSteps(scan: JsonScan, hasOutput: boolean): Steps<ParsedRequest> {
+  return parseBody(scan, FIELDS, new NativeRequest(scan, hasOutput));
+}
+
+class NativeRequest implements RequestReader<Field> {
+  private readonly scan: JsonScan;
+  private readonly hasOutput: boolean;
+  private readonly input: InputMeter;
+  private readonly cap: OutputFields;
+  private model = '';
+  private stream = true;
+  /** Where `options` is, if it is not an object. */
+  private otherOptions: Omit<Splice, 'inserted'> | undefined = undefined;
+
+  constructor(scan: JsonScan, hasOutput: boolean) {
+    this.scan = scan;
+    this.hasOutput = hasOutput;
+    this.input = new InputMeter(scan);
+    this.cap = new OutputFields(scan);
+    this.cap.name = CAP;
+  }
+
+  read(field: Field): Steps<unknown> | undefined {
+    const { scan, input } = this;
+    switch (field) {
+      case 'model':
+        this.model = readModel(scan);
+        break;
+      case 'stream':
+        this.stream = takeNull(scan) || readFlag(scan);
+        break;
+      case 'options':
+        this.readOptions();
+        break;
+      case 'messages':
+        return input.readMessages();
+      case 'prompt':
+      case 'input':
+      case 'context':
+        return input.readTexts();
+      case 'suffix':
+      case 'system':
+      case 'template':
+        return input.readText();
+      case 'images':
+        return input.readMedia();
+      case 'tools':
+        return input.readTools();
+      case 'format':
+        input.readCode();
+    }
+    return undefined;
+  }
+
+  facts(closingBrace: number): RequestFacts {
+    const hasOutput = this.hasOutput;
+    const call = toModelCall({
+      model: this.model,
+      // Ollama reads 0 as no cap.
+      maxOutputTokens: hasOutput ? this.cap.tokens || undefined : 0,
+      user: undefined,
+      session: undefined,
+      features: this.input.features(),
+    });
+    return {
+      calls: [call],
+      stream: hasOutput && this.stream,
+      background: false,
+      body: this.scan.bytes,
+      itemBounds: this.input.itemBounds,
+      output: hasOutput ? this.toOutput(closingBrace) : undefined,
+    };
+  }
+
+  private readOptions(): void {
+    const { scan, cap } = this;
+    const isObject = scan.peek() === OPEN_OBJECT;
+    const at = scan.pos;
+    if (isObject) {
+      cap.added = { at: at + 1, before: `"${CAP}":`, after: scan.isEmpty() ? '' : ',' };
+      readFields(scan, OPTIONS, () => cap.read());
+    } else if (scan.skip()) this.otherOptions = { at, removedBytes: scan.pos - at };
+  }
+
+  private toOutput(closingBrace: number): OutputField | undefined {
+    const { cap } = this;
+    const otherOptions = this.otherOptions;
+    // Without a model there may be no member to append to, and Ollama rejects the call.
+    if (this.model === '') return undefined;
+    cap.added ??= { at: closingBrace, before: `,"options":{"${CAP}":`, after: '}' };
+    if (otherOptions === undefined) return cap;
+    return {
+      answers: 1,
+      least: 1,
+      toSplices: (tokens) => [{ ...otherOptions, inserted: `{"${CAP}":${tokens}}` }],
+    };
+  }
+}

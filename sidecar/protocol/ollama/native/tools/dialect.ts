@@ -1,0 +1,29 @@
+// The `ToolDialect` of Ollama's own chat. Its requests have the form of chat completions, with arguments as objects.
+
+import { mapOf } from '../../../json/json.ts';
+import { askAgain, restore } from '../../../openai/chat/tools/history.ts';
+import { filterOffers } from '../../../openai/chat/tools/offers.ts';
+import { type ToolDialect, toMarker } from '../../../tool-calls/tool-dialect.ts';
+import { MessageReader } from './reader.ts';
+import { MessageRewriter } from './rewriter.ts';
+
+export const tools: ToolDialect = {
+  name: 'ollama/chat',
+  marker: toMarker(/tool_calls"/),
+  // Clients parse each line, also an empty one. A space becomes part of the next.
+  keepAlive: ' ',
+  namesEvents: false,
+  hasJsonLines: true,
+  createReader: () => new MessageReader(),
+  createRewriter: () => new MessageRewriter(),
+  toResult: (call, content) => ({
+    role: 'tool',
+    tool_name: mapOf(call.function).name,
+    tool_call_id: call.id,
+    content,
+  }),
+  toStored: (call) => ({ ...call, function: { ...mapOf(call.function), arguments: {} } }),
+  signatureOf: () => '',
+  wantsJson: (request) => Boolean(request.get('format')),
+  ...{ restore, askAgain, filterOffers },
+};

@@ -1,0 +1,61 @@
+// Maps the paths of Vertex AI to routes. It serves Gemini, models of other publishers in their own formats, and chat
+// completions. In express mode, paths have no project and no location.
+
+import { messages } from '../anthropic/messages/endpoint.ts';
+import { changeFacts, changeModel, withoutUsageOption } from '../changed-endpoint.ts';
+import { route as geminiRoute } from '../gemini/route.ts';
+import { chat } from '../openai/chat/endpoint.ts';
+import { hostedChat } from '../openai/chat/hosted-chat.ts';
+import type { Endpoint, Route } from '../protocol.ts';
+import { predictEmbeddings } from './embeddings/endpoint.ts';
+
+const FREE: Route = { kind: 'free' };
+
+/** The location, and the path below it. `routeOf` has removed `/v1`. */
+const PATH = /^(?:\/v1(?:beta1)?)?(?:\/projects\/[\w.:-]+\/locations\/([\w-]+))?(\/.+)$/;
+
+/** A publisher's model, or an endpoint with a tuned one, and the method. */
+const MODEL_CALL = /^\/(?:publishers\/([\w-]+)\/models|(endpoints))\/((?:[\w.@-]|%40){1,200}):([a-zA-Z]+)$/;
+
+const CHAT_PATH = /^\/endpoints\/[\w-]+\/chat\/completions$/;
+const CHAT = metered(hostedChat((model) => model.replace(/^google\//, '')));
+
+/** These methods run no model. */
+const FREE_POST =
+  /^\/(?:(?:publishers\/[\w-]+\/models|endpoints)\/\w[\w.@-]*:(?:countTokens|computeTokens|fetchPredictOperation)|(?:batchPrediction|tuning)Jobs\/[\w-]+:cancel)$/;
+
+/** The models whose `predict` embeds text. */
+const EMBEDS_TEXT = /^(?:text|gemini)[\w-]*embedding/;
+
+export function route(method: string, given: string): Route | undefined {
+  if (method !== 'POST') return undefined;
+  const [, location = 'global', path = ''] = PATH.exec(given) ?? [];
+  if (CHAT_PATH.test(path)) return CHAT;
+  const [, publisher = 'google', endpoints, name, call = ''] = MODEL_CALL.exec(path) ?? [];
+  if (FREE_POST.test(path)) return FREE;
+  if (name === undefined) return undefined;
+  const model = name.replaceAll('%40', '@');
+  if (call === 'rawPredict' || call === 'streamRawPredict') return rawRoute(publisher, model, location);
+  if (call === 'predict' && EMBEDS_TEXT.test(model)) return metered(predictEmbeddings(model));
+  const found = geminiRoute(method, `/v1/models/${model}:${call}`);
+  return endpoints === undefined ? found : tunedRoute(found, `endpoints/${model}`);
+}
+
+function tunedRoute(found: Route | undefined, name: string): Route | undefined {
+  return found?.kind === 'metered' ? { ...found, endpoint: changeModel(found.endpoint, () => name) } : found;
+}
+
+/** The body and the answer have the format of the publisher's own API. */
+function rawRoute(publisher: string, model: string, location: string): Route | undefined {
+  if (publisher === 'mistralai') return metered(withoutUsageOption(changeModel(chat, () => model)));
+  if (publisher !== 'anthropic') return undefined;
+  if (model === 'count-tokens') return FREE;
+  const named = changeModel(messages, () => model);
+  return metered(
+    location === 'global' ? named : changeFacts(named, (facts) => ({ ...facts, isRegional: true })),
+  );
+}
+
+function metered(endpoint: Endpoint): Route {
+  return { kind: 'metered', endpoint };
+}

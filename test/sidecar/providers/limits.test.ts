@@ -1,0 +1,174 @@
+// What is special about limits at the optional providers: time on one's own machines, prices, and Ollama's own API.
+
+import { request } from 'node:http';
+import { Ollama } from 'ollama';
+import { describe, expect, it } from 'vitest';
+import { DEAD_UPSTREAM, policyOf } from '../governed.ts';
+import { readGauges, readUsed, untilNothingOpen } from '../http-proxy/books.ts';
+import { until } from '../until.ts';
+import { SDKS } from './sdks.ts';
+import { post, startWorld } from './world.ts';
+
+const chat = (content: string, more: object = {}) => ({
+  model: 'qwen3',
+  messages: [{ role: 'user', content }],
+  ...more,
+});
+
+const GPU =
+  '{name: gpu, match: {models: ["qwen*"]}, per: [], unit: ComputeSeconds, budget: {limit: 1, period: Total}}';
+const TOKENS = '{name: tokens, per: [], unit: TotalTokens, budget: {limit: 1000M, period: Total}}';
+
+describe('ComputeSeconds', () => {
+  it('count the time of a call to a model on own machines while it runs, and deny the next one', async () => {
+    const world = await startWorld({ policies: policyOf([GPU]), named: 'fast=vllm+MOCK/vllm/v1' });
+    const stalled = await post(
+      `${world.url}/upstream/fast/chat/completions`,
+      chat('please stall', { stream: true }),
+    );
+    await until(
+      () => readUsed(world),
+      (used) => Object.values(used).some((amount) => amount > 1_000),
+    );
+    await stalled.body?.cancel();
+    await untilNothingOpen(world);
+    const denied = await post(`${world.env.OLLAMA_HOST}/api/chat`, chat('hi'));
+    expect([denied.status, await denied.text()]).toEqual([429, expect.stringContaining('compute seconds')]);
+  });
+
+  it('count nothing for a hosted model', async () => {
+    const world = await startWorld({ policies: policyOf([GPU]) });
+    await (await post(`${world.env.XAI_API_BASE}/chat/completions`, chat('hi'))).text();
+    await untilNothingOpen(world);
+    expect(Object.values(await readUsed(world))).toEqual([0]);
+  });
+});
+
+describe('an upstream with the name of an optional provider', () => {
+  const NO_TOOL =
+    '{name: x, match: {tools: [chat]}, per: [], unit: ToolCalls, rates: [{limit: 0, window: 1h}]}';
+
+  it.each([
+    ['groq=MOCK/groq/openai/v1', 403],
+    ['groq=groq+MOCK/groq/openai/v1', 200],
+  ])('%s is a tool server unless it names its API', async (named, status) => {
+    const world = await startWorld({ policies: policyOf([NO_TOOL]), named });
+    expect((await post(`${world.url}/upstream/groq/chat/completions`, chat('hi'))).status).toBe(status);
+  });
+});
+
+it('the address of OpenAI may speak another API, and is then priced as that', async () => {
+  const usd = '{name: usd, per: [], unit: USD, budget: {limit: "1", period: Total}}';
+  const world = await startWorld({ policies: policyOf([usd]), named: 'openai=groq+MOCK/groq/openai/v1' });
+  await (
+    await post(`${world.openaiBaseUrl}/chat/completions`, chat('hi', { model: 'openai/gpt-oss-120b' }))
+  ).text();
+  await untilNothingOpen(world);
+  expect(world.sidecar.usage()).toMatchObject([{ upstream: 'openai', spendMicros: 27 }]);
+});
+
+describe('a strict limit lowers the output cap of Ollama', () => {
+  it.each([
+    undefined,
+    null,
+    {},
+    { seed: 1 },
+    { num_predict: -1 },
+    { num_predict: 0 },
+  ])('with the options %j', async (options) => {
+    const strict =
+      '{name: out, per: [], unit: OutputTokens, reserve: Strict, budget: {limit: 900, period: Total}}';
+    const world = await startWorld({ policies: policyOf([strict]) });
+    await (await post(`${world.env.OLLAMA_HOST}/api/chat`, chat('hi', { options }))).text();
+    expect(JSON.parse(world.hosts.calls[0]?.body ?? '')).toEqual(
+      chat('hi', { options: { ...options, num_predict: 900 } }),
+    );
+  });
+});
+
+it('a stop ends a stream of Ollama with an error that its client shows', async () => {
+  const world = await startWorld({ policies: policyOf([TOKENS]) });
+  const lines = await new Ollama({ host: world.env.OLLAMA_HOST ?? '' }).chat({
+    ...chat('please stall'),
+    stream: true,
+  });
+  const read = async (): Promise<void> => {
+    for await (const _ of lines) world.change(policyOf([TOKENS], '  stop: {reason: enough}\n'));
+  };
+  await expect(read()).rejects.toThrow(/enough/);
+});
+
+it.each([
+  ['INVALID', 400, { model: 7 as never }, {}],
+  ['UNAUTHENTICATED', 401, {}, { path: '/@stranger' }],
+  ['UPSTREAM_FAILED', 502, {}, { named: `ollama=ollama+${DEAD_UPSTREAM}` }],
+])('the client of Ollama shows a denial of the class %s as text', async (_class, status, more, where: {
+  path?: string;
+  named?: string;
+}) => {
+  const workload = { agents: new Set(['known']) };
+  const world = await startWorld({ policies: policyOf([TOKENS]), workload, ...where });
+  const client = new Ollama({ host: `${world.url}${where.path ?? ''}/ollama` });
+  await expect(client.chat(chat('hi', more))).rejects.toMatchObject({
+    status_code: status,
+    error: expect.any(String),
+  });
+});
+
+it.each(
+  SDKS.filter(({ name }) => /^(?:Groq|Azure with a key|.* in global)$/.test(name)),
+)('$name waits out a throttled call', async (sdk) => {
+  const rate = '{name: x, per: [], unit: Requests, rates: [{limit: 1, window: 1s}], onLimit: {action: Deny}}';
+  const world = await startWorld({ policies: policyOf([rate]) });
+  const ask = () => sdk.said({ env: world.env, prompt: 'hi', stream: false });
+  expect(await Promise.all([ask(), ask()])).toEqual([
+    expect.stringContaining('hello'),
+    expect.stringContaining('hello'),
+  ]);
+});
+
+/** Each protocol gets this share of the aborts. ABORTS=10000 runs the full number on each. */
+const ABORTS = Number(process.env.ABORTS ?? 1_000);
+
+it.each([
+  ['/ollama/api/chat', chat('please stall')],
+  [
+    '/vertex/v1/publishers/google/models/gemini-2.5-flash:streamGenerateContent',
+    { contents: 'please stall' },
+  ],
+  [
+    '/vertex/v1/publishers/anthropic/models/claude:streamRawPredict',
+    { anthropic_version: 'please stall', stream: true },
+  ],
+  ['/azure/openai/deployments/prod/chat/completions?api-version=1', chat('please stall', { stream: true })],
+  ['/vllm/v1/chat/completions', chat('please stall', { stream: true })],
+])(`${ABORTS} aborted streams at %s leave every gauge at zero`, { timeout: 240_000 }, async (path, body) => {
+  const limits = [
+    TOKENS,
+    GPU.replace('limit: 1,', 'limit: 1M,'),
+    '{name: slots, unit: Concurrency, max: 20}',
+  ];
+  const world = await startWorld({ policies: policyOf(limits, '  restrictedTools: [delete_file]\n') });
+  const abort = (isAtOnce: boolean): Promise<void> =>
+    new Promise((resolve) => {
+      const call = request(world.url + path, {
+        method: 'POST',
+        agent: false,
+        headers: { authorization: 'Bearer test-key' },
+      });
+      call.on('error', () => undefined).on('close', resolve);
+      call.on('response', (response) =>
+        response.on('error', () => undefined).on('data', () => call.destroy()),
+      );
+      call.end(JSON.stringify(body), () => isAtOnce && call.destroy());
+    });
+  let left = ABORTS;
+  const work = async (): Promise<void> => {
+    while (left-- > 0) await abort(left % 3 === 0);
+  };
+  await Promise.all(Array.from({ length: 32 }, work));
+  await until(world.hosts.open, (open) => open === 0);
+  await untilNothingOpen(world);
+  expect(await readGauges(world)).toEqual([0, 0, 0]);
+  expect(world.hosts.calls.filter(({ status }) => status === 200).length).toBeGreaterThan(ABORTS / 2);
+});

@@ -1,0 +1,139 @@
+// The official SDKs of the optional providers, through a real sidecar.
+
+import { Ollama } from 'ollama';
+import { AzureOpenAI } from 'openai';
+import { describe, expect, it } from 'vitest';
+import { PROVIDERS } from '../../../sidecar/protocol/providers.ts';
+import { DEAD_UPSTREAM, policyOf } from '../governed.ts';
+import { untilNothingOpen } from '../http-proxy/books.ts';
+import { KEY, startHosts } from './hosts.ts';
+import { azureOf, claudeOf, genAiOf, SDKS } from './sdks.ts';
+import { ownVariables, post, startWorld, type World } from './world.ts';
+
+const BUDGETS = [
+  '{name: input, per: [], unit: InputTokens, budget: {limit: 1M, period: Total}}',
+  '{name: output, per: [], unit: OutputTokens, budget: {limit: 1M, period: Total}}',
+  '{name: usd, per: [], unit: USD, budget: {limit: "100", period: Total}}',
+];
+
+async function spentIn(world: World): Promise<readonly number[]> {
+  await untilNothingOpen(world);
+  const rows = world.sidecar.usage();
+  return (['inputTokens', 'outputTokens', 'spendMicros'] as const).map((name) =>
+    rows.reduce((sum, row) => sum + row[name], 0),
+  );
+}
+
+describe.each(SDKS)('$name', (sdk) => {
+  it('gets the answer that it gets without Flyball, and is charged the tokens and the price of the provider', async () => {
+    const world = await startWorld({ policies: policyOf(BUDGETS) });
+    const { calls } = world.hosts;
+    const direct = { ...ownVariables(world.hosts.url), AZURE_OPENAI_ENDPOINT: `${world.hosts.url}/azure` };
+    const withoutHeaders = (text: string): string => text.replaceAll(/"headers":\{.*?\}/g, '');
+    for (const stream of [false, true]) {
+      const said = await sdk.said({ env: world.env, prompt: 'hi', stream });
+      expect(withoutHeaders(said)).toBe(
+        withoutHeaders(await sdk.said({ env: direct, prompt: 'hi', stream })),
+      );
+      const [governed, plain] = calls.splice(0).map(({ url, body }) => url + body);
+      expect(governed?.replace(',"stream_options":{"include_usage":true}', '')).toBe(plain);
+    }
+    expect(await spentIn(world)).toEqual([200, 40, 2 * sdk.micros]);
+  });
+
+  it('never sees a restricted tool call: the model is told why, and answers again', async () => {
+    const world = await startWorld({ policies: policyOf(BUDGETS, '  restrictedTools: [delete_file]\n') });
+    for (const stream of [false, true]) {
+      const said = await sdk.said({ env: world.env, prompt: 'please delete it', stream });
+      expect(said).toContain('The tool delete_file was not run');
+      expect(said).toContain('lo"');
+      expect(said).not.toContain('/etc/passwd');
+      expect(world.hosts.calls.splice(0).map(({ status }) => status)).toEqual([200, 200]);
+    }
+    expect((await spentIn(world)).slice(0, 2)).toEqual([400, 80]);
+  });
+
+  it.each([
+    ['EXHAUSTED', 429, '{name: x, per: [], unit: Requests, budget: {limit: 1, period: Total}}'],
+    [
+      'DEFERRED',
+      429,
+      '{name: x, per: [], unit: Requests, rates: [{limit: 1, window: 1h}], onLimit: {action: Deny}}',
+    ],
+    [
+      'FORBIDDEN',
+      403,
+      '{name: x, match: {models: ["*"]}, per: [], unit: Requests, rates: [{limit: 0, window: 1h}]}',
+    ],
+    [
+      'TOO_LARGE',
+      413,
+      '{name: x, per: [], unit: InputTokens, cacheReads: Count, rates: [{limit: 200, window: 1h}]}',
+    ],
+  ])('shows a denial of the class %s, and does not retry', async (_class, status, limit) => {
+    const world = await startWorld({ policies: policyOf([limit]) });
+    if (status === 429) await sdk.said({ env: world.env, prompt: 'hi', stream: false });
+    const error = await sdk
+      .said({ env: world.env, prompt: 'word '.repeat(9_000), stream: true })
+      .catch((e) => e);
+    expect([error.status ?? error.status_code, error.message]).toEqual([
+      status,
+      expect.stringContaining('test'),
+    ]);
+    expect(world.sidecar.usage().reduce((sum, { refused }) => sum + refused, 0)).toBe(1);
+  });
+});
+
+it('embeddings, generate and responses are charged what the provider counts', async () => {
+  const world = await startWorld({ policies: policyOf(BUDGETS) });
+  const { env } = world;
+  const ollama = new Ollama({ host: env.OLLAMA_HOST ?? '' });
+  const calls = [
+    [
+      () => genAiOf(env, 'us').models.embedContent({ model: 'text-embedding-005', contents: ['a', 'b'] }),
+      0,
+      10,
+    ],
+    [() => azureOf(env).embeddings.create({ model: 'vectors', input: 'a', encoding_format: 'float' }), 0, 2],
+    [() => azureOf(env).completions.create({ model: 'prod', prompt: 'a' }), 20, 27],
+    [() => azureOf(env).responses.create({ model: 'prod', input: 'a' }), 20, 27],
+    [() => post(`${env.OPENROUTER_API_BASE}/embeddings`, { model: 'acme/new', input: 'a' }), 0, 777],
+    [() => post(`${env.MISTRAL_BASE_URL}/fim/completions`, { model: 'codestral-2508', prompt: 'a' }), 20, 48],
+    [() => post(`${env.OLLAMA_HOST}/v1/messages`, { model: 'qwen3', max_tokens: 9, messages: [] }), 20, 0],
+    [() => ollama.embed({ model: 'nomic', input: ['a', 'b'] }), 0, 0],
+    [() => ollama.generate({ model: 'qwen3', prompt: 'a' }), 20, 0],
+  ] as const;
+  for (const [call, output, micros] of calls) {
+    const before = await spentIn(world);
+    await call();
+    expect((await spentIn(world)).map((sum, at) => sum - (before[at] ?? 0))).toEqual([100, output, micros]);
+  }
+  await claudeOf(env, 'global').messages.countTokens({ model: 'claude-opus-4-6', messages: [] });
+  expect((await spentIn(world))[0]).toBe(100 * calls.length);
+});
+
+it('AzureOpenAI, which prefers the OPENAI_BASE_URL that Flyball sets, still reaches Azure', async () => {
+  const providers = PROVIDERS.map((each) =>
+    each.name === 'openai' ? { ...each, url: DEAD_UPSTREAM, isKnownByHost: true } : each,
+  );
+  const world = await startWorld({ policies: policyOf(BUDGETS), providers });
+  const client = new AzureOpenAI({
+    baseURL: world.env.OPENAI_BASE_URL,
+    apiKey: KEY,
+    apiVersion: '2024-10-21',
+  });
+  await client.chat.completions.create({ model: 'prod', messages: [] });
+  expect(await spentIn(world)).toEqual([100, 20, 27]);
+  expect(world.sidecar.usage()).toMatchObject([{ upstream: 'azure' }]);
+});
+
+it('the mock rejects a wrong path, key or field', async () => {
+  const hosts = await startHosts();
+  const statuses = await Promise.all([
+    post(`${hosts.url}/groq/v1/chat/completions`, {}),
+    post(`${hosts.url}/xai/v1/chat/completions`, {}, { authorization: 'Bearer other' }),
+    post(`${hosts.url}/mistral/v1/chat/completions`, { stream_options: {} }),
+    post(`${hosts.url}/azure/openai/deployments/prod/chat/completions`, {}),
+  ]).finally(hosts.close);
+  expect(statuses.map(({ status }) => status)).toEqual([404, 401, 422, 404]);
+});
