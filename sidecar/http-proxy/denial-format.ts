@@ -24,7 +24,8 @@ export function denialFormatOf(
   if (named !== undefined)
     return (denial, context) => named.toDenialResponse(denial, { ...context, path: below });
   for (const { service } of upstreams.values()) {
-    if (routeOf(service, method, path).kind === 'metered')
+    const { kind } = routeOf(service, method, path);
+    if (kind === 'metered' || kind === 'late')
       return (denial, context) => service.protocol.toDenialResponse(denial, { ...context, path });
   }
   return http.toDenialResponse;

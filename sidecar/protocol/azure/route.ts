@@ -1,7 +1,7 @@
 // Maps the paths of Azure OpenAI to routes. They are OpenAI's, below `/openai`, `/openai/v1` or a deployment.
 
 import { route as anthropicRoute } from '../anthropic/route.ts';
-import { changeFacts, changeModel } from '../changed-endpoint.ts';
+import { changeFacts, routeToModel } from '../changed-endpoint.ts';
 import { chat } from '../openai/chat/endpoint.ts';
 import { FREE_POSTS } from '../openai/free-posts.ts';
 import { route as openaiRoute } from '../openai/route.ts';
@@ -33,6 +33,5 @@ export function route(method: string, given: string): Route | undefined {
   const found = method === 'POST' && path === '/chat/completions' ? CHAT : openaiRoute(method, path);
   if (found === undefined)
     return method === 'POST' && FREE_POSTS.some((free) => free.test(path)) ? FREE : undefined;
-  if (found.kind !== 'metered' || deployment === undefined) return found;
-  return { ...found, endpoint: changeModel(found.endpoint, () => deployment) };
+  return deployment === undefined ? found : routeToModel(found, deployment);
 }

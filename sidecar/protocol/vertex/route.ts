@@ -2,7 +2,7 @@
 // completions. In express mode, paths have no project and no location.
 
 import { messages } from '../anthropic/messages/endpoint.ts';
-import { changeFacts, changeModel, withoutUsageOption } from '../changed-endpoint.ts';
+import { changeFacts, changeModel, routeToModel, withoutUsageOption } from '../changed-endpoint.ts';
 import { route as geminiRoute } from '../gemini/route.ts';
 import { chat } from '../openai/chat/endpoint.ts';
 import { hostedChat } from '../openai/chat/hosted-chat.ts';
@@ -38,11 +38,7 @@ export function route(method: string, given: string): Route | undefined {
   if (call === 'rawPredict' || call === 'streamRawPredict') return rawRoute(publisher, model, location);
   if (call === 'predict' && EMBEDS_TEXT.test(model)) return metered(predictEmbeddings(model));
   const found = geminiRoute(method, `/v1/models/${model}:${call}`);
-  return endpoints === undefined ? found : tunedRoute(found, `endpoints/${model}`);
-}
-
-function tunedRoute(found: Route | undefined, name: string): Route | undefined {
-  return found?.kind === 'metered' ? { ...found, endpoint: changeModel(found.endpoint, () => name) } : found;
+  return endpoints === undefined ? found : routeToModel(found, `endpoints/${model}`);
 }
 
 /** The body and the answer have the format of the publisher's own API. */

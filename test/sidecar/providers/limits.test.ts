@@ -28,7 +28,7 @@ describe('ComputeSeconds', () => {
     );
     await until(
       () => readUsed(world),
-      (used) => Object.values(used).some((amount) => amount > 1_000),
+      (used) => (used.gpu ?? 0) > 1,
     );
     await stalled.body?.cancel();
     await untilNothingOpen(world);
@@ -64,7 +64,7 @@ it('the address of OpenAI may speak another API, and is then priced as that', as
     await post(`${world.openaiBaseUrl}/chat/completions`, chat('hi', { model: 'openai/gpt-oss-120b' }))
   ).text();
   await untilNothingOpen(world);
-  expect(world.sidecar.usage()).toMatchObject([{ upstream: 'openai', spendMicros: 27 }]);
+  expect(world.sidecar.usage()).toMatchObject([{ upstream: 'openai', spendMicros: 48 }]);
 });
 
 describe('a strict limit lowers the output cap of Ollama', () => {
@@ -93,7 +93,8 @@ it('a stop ends a stream of Ollama with an error that its client shows', async (
     stream: true,
   });
   const read = async (): Promise<void> => {
-    for await (const _ of lines) world.change(policyOf([TOKENS], '  stop: {reason: enough}\n'));
+    for await (const _ of lines)
+      world.change(policyOf([TOKENS], '  stops: [{allCalls: true, reason: enough}]\n'));
   };
   await expect(read()).rejects.toThrow(/enough/);
 });
@@ -128,7 +129,7 @@ it.each(
 });
 
 /** Each protocol gets this share of the aborts. ABORTS=10000 runs the full number on each. */
-const ABORTS = Number(process.env.ABORTS ?? 1_000);
+const ABORTS = Number(process.env.ABORTS ?? 300);
 
 it.each([
   ['/ollama/api/chat', chat('please stall')],

@@ -65,11 +65,7 @@ describe.each(SDKS)('$name', (sdk) => {
       403,
       '{name: x, match: {models: ["*"]}, per: [], unit: Requests, rates: [{limit: 0, window: 1h}]}',
     ],
-    [
-      'TOO_LARGE',
-      413,
-      '{name: x, per: [], unit: InputTokens, cacheReads: Count, rates: [{limit: 200, window: 1h}]}',
-    ],
+    ['TOO_LARGE', 413, '{name: x, per: [], unit: InputTokens, rates: [{limit: 5, window: 1h}]}'],
   ])('shows a denial of the class %s, and does not retry', async (_class, status, limit) => {
     const world = await startWorld({ policies: policyOf([limit]) });
     if (status === 429) await sdk.said({ env: world.env, prompt: 'hi', stream: false });
