@@ -18,12 +18,15 @@ export function denialFormatOf(
   url: string,
 ): Protocol['toDenialResponse'] {
   const path = url.split('?', 1)[0] ?? '';
-  const name = /^(?:\/run\/[^/]*)?(?:\/@[^/]*)?(?:\/upstream)?\/([^/]*)/.exec(path)?.[1] ?? '';
+  const [, name = '', below = ''] =
+    /^(?:\/run\/[^/]*)?(?:\/@[^/]*)?(?:\/upstream)?\/([^/]*)(.*)/.exec(path) ?? [];
   const named = upstreams.get(name)?.service.protocol;
-  if (named !== undefined) return named.toDenialResponse;
+  if (named !== undefined)
+    return (denial, context) => named.toDenialResponse(denial, { ...context, path: below });
   for (const { service } of upstreams.values()) {
     const { kind } = routeOf(service, method, path);
-    if (kind === 'metered' || kind === 'late') return service.protocol.toDenialResponse;
+    if (kind === 'metered' || kind === 'late')
+      return (denial, context) => service.protocol.toDenialResponse(denial, { ...context, path });
   }
   return http.toDenialResponse;
 }
