@@ -1,5 +1,6 @@
 // Sets up the part of a sidecar that decides: the governor, stops, runaway detection, approvals and the policy watch.
 
+import { planLenders } from '../core/policy/borrowed-rules.ts';
 import { planPolicySet, planStops } from '../core/policy/plan.ts';
 import type { PolicyLoad } from '../core/policy/policy-source.ts';
 import { planAnomaly } from '../core/runaway/anomaly-plan.ts';
@@ -107,7 +108,7 @@ export async function watchPolicies(
       stops.set('policies', planStops(load.policies, agent, revision, reach));
       const before = governor.priorities;
       targets.approvals.apply(planned);
-      governor.apply(planned);
+      governor.apply(planned, control && planLenders(load.policies, agent, revision));
       targets.runaways.apply(planAnomaly(load.policies, agent, revision, reach));
       targets.edits.take(load, revision);
       logPriorities(log, before, governor.priorities);

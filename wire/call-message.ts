@@ -30,5 +30,6 @@ export function readCall(field: string, message: AskMessage): SharedCall {
     model: readId(`${field}.model`, message.model),
     upstream: readId(`${field}.upstream`, message.upstream),
     pod: readId(`${field}.pod`, message.pod),
+    ...(message.podSession && { podSession: true }),
   };
 }

@@ -4,6 +4,7 @@ import type { Call } from '../call/call.ts';
 import { periodAt } from '../common/calendar.ts';
 import { sumsOf } from '../decide/argument-sum.ts';
 import { OVERFLOW_DETAIL } from '../decide/deny.ts';
+import { isOfPayer } from '../decide/payer-call.ts';
 import { type Denial, policyLabel, type Violation } from '../denial/denial.ts';
 import type { BudgetAct } from '../extra/budget-act.ts';
 import { bucketOfCall, partsOfRule } from '../extra/budget-name.ts';
@@ -27,6 +28,8 @@ export function toBudgetQuestion(
 ): Question | undefined {
   // Keys in the overflow bucket have no bucket of their own to raise.
   if (reason !== 'BUDGET_EXHAUSTED' || binding === undefined || detail === OVERFLOW_DETAIL) return undefined;
+  // An extra amount would go to the agent's own bucket. The payer is asked when it calls itself.
+  if (isOfPayer(detail)) return undefined;
   const ruleOf = ({ limit, policy }: Violation): LimitRule | undefined =>
     rules.find((each) => each.limit === limit && policyLabel(policyOf(each)) === policyLabel(policy));
   const endOf = ({ shape: { calendar } }: LimitRule): number =>

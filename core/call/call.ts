@@ -1,5 +1,7 @@
 // A call: what an agent wants to do, who makes it, and its estimated size.
 
+import type { Delegation } from './delegation.ts';
+
 /** LLM = a metered model call, Tool = a call known to be a tool call, HTTP = any other request. */
 export const CALL_KINDS = ['LLM', 'Tool', 'HTTP'] as const;
 export type CallKind = (typeof CALL_KINDS)[number];
@@ -57,6 +59,12 @@ export type Call = {
   readonly run?: string | undefined;
   /** Undefined for a main agent, or if the client does not report subagents. */
   readonly subagent?: Subagent | undefined;
+  /** Set if the agent makes the call for an agent that called it. */
+  readonly delegation?: Delegation | undefined;
+  /** Set if this is a call as it counts for a payer: the ids of the only rules that may apply. Tool rules do not. */
+  readonly payerRules?: readonly string[] | undefined;
+  /** True if the session is the pod of a payer, which need not be `pod`. */
+  readonly podSession?: boolean;
   /** The tool. For HTTP calls, the first path segment after the upstream; UNKNOWN for LLM calls. */
   readonly tool: string;
   /**

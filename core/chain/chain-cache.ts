@@ -54,6 +54,7 @@ export class ChainCache {
 
   /** The chain of this call. Slots in it are valid until the key table's generation changes. */
   chainOf(call: Call, nowMs: number): Chain {
+    if (call.payerRules !== undefined) return this.#buildForPayer(call.payerRules, call, nowMs);
     if (this.#generation !== this.#keys.generation) this.#clear();
     return this.#newer.find(this.#parts, call) ?? this.#remember(call, nowMs);
   }
@@ -98,9 +99,18 @@ export class ChainCache {
 
   #build(call: Call, nowMs: number): Chain {
     const rules = this.#policySet.rules.filter(
-      (rule) => matches(rule, call) && this.#conditionOf(rule)?.(call) !== false,
+      (rule) => rule.isBorrowed !== true && this.#applies(rule, call),
     );
     return this.#toChain(rules, call, nowMs);
+  }
+
+  #buildForPayer(ids: readonly string[], call: Call, nowMs: number): Chain {
+    const rules = this.#policySet.rules.filter((rule) => ids.includes(rule.id) && this.#applies(rule, call));
+    return { ...this.#toChain(rules, call, nowMs), forbiddenBy: undefined, shadowForbiddenBy: undefined };
+  }
+
+  #applies(rule: LimitRule, call: Call): boolean {
+    return matches(rule, call) && this.#conditionOf(rule)?.(call) !== false;
   }
 
   #toChain(rules: readonly LimitRule[], call: Call, nowMs: number): Chain {

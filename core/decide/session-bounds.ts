@@ -33,7 +33,7 @@ export class SessionBounds {
   /** The denial by a rule of this mode, if any. Tool calls in a model's response pass: their model call was allowed. */
   denialOf(call: Call, mode: Mode, wallMs: number): Denial | undefined {
     if (call.isFromModel === true) return undefined;
-    const depth = call.subagent?.depth ?? 0;
+    const depth = (call.subagent?.depth ?? 0) + (call.delegation?.depth ?? 0);
     const ageMs = wallMs - (this.#beganAtMs.get(keyOf(call)) ?? wallMs);
     for (const { policy, mode: own, maxSubagentDepth = depth, maxAgeMs } of this.#rules) {
       if (own !== mode) continue;

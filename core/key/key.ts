@@ -88,7 +88,7 @@ function isClientSupplied(part: KeyPart, call: Call): boolean {
   if (!CLIENT_SUPPLIED_PARTS.has(part) || call[part] === UNKNOWN) return false;
   if (part === 'agent') return !call.agentListed;
   if (part === 'user') return !call.userVerified;
-  return part !== 'session' || call.session !== call.pod;
+  return part !== 'session' || (call.session !== call.pod && call.podSession !== true);
 }
 
 /** A string that identifies a key within its pool. */

@@ -68,6 +68,8 @@ export type LimitRule = {
   readonly failureMode: FailureMode;
   /** Set on the one rule of a limit that shrinks when its targets are in trouble. */
   readonly adaptive?: Adaptive;
+  /** The rule is another agent's. It applies only to the calls that are made for that agent. */
+  readonly isBorrowed?: true;
   /** The `resetAfterIdle` of a budget. */
   readonly idleMs?: number;
   /**

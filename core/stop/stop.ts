@@ -19,9 +19,15 @@ export function findStop(
   for (const stop of stops) {
     const { runaway } = stop.target;
     if (runaway !== undefined && runaways?.includes(runaway) !== true) continue;
-    if (stop.untilMs > (found?.untilMs ?? wallMs) && covers(stop.target, call)) found = stop;
+    if (stop.untilMs > (found?.untilMs ?? wallMs) && reaches(stop.target, call)) found = stop;
   }
   return found;
+}
+
+/** A stop of an agent also stops the work that others do for it. */
+function reaches(target: StopTarget, call: Call): boolean {
+  if (covers(target, call)) return true;
+  return call.delegation?.payers.some((payer) => covers(target, { ...call, ...payer })) === true;
 }
 
 function covers({ namespace, agent, user, session, tool }: StopTarget, call: Call): boolean {

@@ -26,6 +26,7 @@ const CHECKS: Readonly<Record<keyof Task, Check>> = {
   ),
   upstream: isText,
   tool: isText,
+  remoteId: optional(isText),
   fingerprint: optional(isText),
   isReplayed: oneOf([true, false]),
   callback: optional(isText),

@@ -14,6 +14,10 @@ const STATE_TEXTS: Readonly<Record<Task['state'], string>> = {
 
 const REASON_TEXTS: ReadonlyMap<string | undefined, string> = new Map([
   ['WORKER_LOST', 'The process that ran the task has stopped.'],
+  ['AWAITS_INPUT', 'The agent waits for input: send it a message for its task.'],
+  ['AWAITS_AUTH', 'The agent waits for credentials.'],
+  ['REMOTE_REJECTED', 'The agent has rejected the task.'],
+  ['REMOTE_LOST', 'The agent no longer shows its task.'],
   ['INTERRUPTED', 'A stop has ended the call: report it.'],
   [
     'RESULT_TOO_LARGE',

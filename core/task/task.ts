@@ -53,6 +53,8 @@ export type Task = TaskKey &
     readonly state: OpenState | FinalState;
     readonly upstream: string;
     readonly tool: string;
+    /** The id of the task at the agent that runs it, if it is an A2A task. */
+    readonly remoteId?: string | undefined;
     /** A digest of the request, keyed with its idempotency key. */
     readonly fingerprint?: string | undefined;
     /** True if the request was retried, so that another caller knows the id. */

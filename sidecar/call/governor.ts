@@ -6,6 +6,7 @@
 import { AdaptiveLimits, STEP_MS } from '../../core/adaptive/adaptive-limits.ts';
 import type { Call } from '../../core/call/call.ts';
 import { LEARNED, NO_COST } from '../../core/call/cost.ts';
+import type { Delegation } from '../../core/call/delegation.ts';
 import { type CostVector, VECTOR_LENGTH } from '../../core/call/unit.ts';
 import type { Chain } from '../../core/chain/chain.ts';
 import type { DecideRequest, SharedTerms } from '../../core/chain/decide-request.ts';
@@ -13,12 +14,14 @@ import type { ReservationId } from '../../core/chain/engine.ts';
 import { Decider, type DeciderBounds } from '../../core/decide/decider.ts';
 import { type FinalDecision, isFinal, type Preview } from '../../core/decide/decision.ts';
 import { SessionBounds } from '../../core/decide/session-bounds.ts';
+import { UNSENT } from '../../core/decide/settlement.ts';
 import { type RestrictedTool, type TaskTimes, ToolPolicies } from '../../core/decide/tool-policies.ts';
 import { type Denial, policyLabel } from '../../core/denial/denial.ts';
 import { type BudgetAct, type BudgetResult, isDone } from '../../core/extra/budget-act.ts';
 import type { BucketName } from '../../core/key/durable-use.ts';
 import type { ShareHolder } from '../../core/lease/sidecar/share-holder.ts';
 import { SidecarShares } from '../../core/lease/sidecar/sidecar-shares.ts';
+import type { Lenders } from '../../core/policy/borrowed-rules.ts';
 import { type LimitRule, type PolicySet, policyOf } from '../../core/policy/plan.ts';
 import type { Mode } from '../../core/policy/policy.ts';
 import { NORMAL, type Priorities } from '../../core/policy/priority.ts';
@@ -26,12 +29,14 @@ import type { Stop } from '../../core/policy/stop-rule.ts';
 import type { Standing, Warning } from '../../core/view/standing.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import { ActiveStops, type StopSource } from './active-stops.ts';
+import { BorrowedPolicies } from './borrowed-policies.ts';
 import { CountedCalls } from './counted-calls.ts';
 import { DeciderClock } from './decider-clock.ts';
+import { DelegatedCalls } from './delegated-calls.ts';
 import type { SharedLimits } from './shared-limits.ts';
 import { pastOf, UsePersistence, type UseStorage } from './use-persistence.ts';
 import type { Waited } from './waited.ts';
-import { toTerms } from './waiting-call.ts';
+import { toTerms, type WaitingCall } from './waiting-call.ts';
 import { type Hold, WaitingCalls } from './waiting-calls.ts';
 
 /** `spreads`: lease shares of shared limits instead of reserving each call (docs/adr/0021-local-shares.md). */
@@ -63,6 +68,13 @@ export class Governor {
   readonly #adaptive: AdaptiveLimits;
   readonly #stops: ActiveStops;
   readonly #sessions = new SessionBounds();
+  readonly #delegated = new DelegatedCalls({
+    decide: (request, decided) => this.#decideLimits(request, decided),
+    release: (reservation) => this.settle(reservation, UNSENT),
+    rules: () => this.#decider.policySet?.rules ?? [],
+    stopOf: (call) => this.#stops.denialOf(call),
+  });
+  readonly #borrowed = new BorrowedPolicies();
   #tools = new ToolPolicies({ rules: [], tools: [] });
   #hasCheaperModels = false;
 
@@ -97,7 +109,12 @@ export class Governor {
     if (this.#sessions.isOn) this.#sessions.begin(request.call, this.#clock.wallMs());
     const denial = this.#stops.denialOf(request.call) ?? this.sessionDenialOf(request.call, 'Enforce');
     if (denial !== undefined) return { kind: 'deny', denial };
+    return request.call.delegation === undefined
+      ? this.#decideLimits(request, decided)
+      : this.#delegated.decide(request, decided);
+  }
 
+  #decideLimits(request: DecideRequest, decided: WaitingCall['decided']): FinalDecision | Hold {
     const nowMs = this.#now();
     const decision = this.#persistence.locked(() => this.#decider.decide(request, nowMs));
     if (isFinal(decision)) return this.#persistence.onceSaved(decision, request.callerHash);
@@ -124,6 +141,11 @@ export class Governor {
    * and shares of this process are charged.
    */
   charge(request: DecideRequest, calls = 1): void {
+    this.#delegated.chargeAll(request.call, (call) => this.#chargeOne({ ...request, call }, calls));
+  }
+
+  /** Returns the rules that apply. */
+  #chargeOne(request: DecideRequest, calls: number): readonly LimitRule[] {
     const actual = Array.from(request.cost, (units) => units * calls).slice(LEARNED, LEARNED + VECTOR_LENGTH);
     // A call that reserves nothing is allowed at every level. Settling it then charges the whole use.
     const free = { ...request, cost: NO_COST, maxHoldMs: 0 };
@@ -134,10 +156,11 @@ export class Governor {
       this.settle(reservation, actual);
     };
     // Always reserve at the owners: a share would accept a free call even before it has a bucket for the debt.
-    const rules = this.check(free).chain?.rules.filter(({ shared }) => shared) ?? [];
+    const all = this.check(free).chain?.rules ?? [];
+    const rules = all.filter(({ shared }) => shared);
     if (rules.length === 0) {
       chargeHere();
-      return;
+      return all;
     }
     this.#owners?.reserve(free, rules, (answer) => {
       if (answer.kind === 'granted') {
@@ -147,12 +170,14 @@ export class Governor {
       }
       chargeHere(answer.kind === 'granted' ? toTerms(undefined, rules, answer) : undefined);
     });
+    return all;
   }
 
   // Open calls
 
   /** Ends a reservation and charges the actual use; undefined means as reserved. False if it had already ended. */
   settle(reservation: ReservationId, actual: CostVector | undefined): boolean {
+    for (const ofPayer of this.#delegated.take(reservation)) this.settle(ofPayer, actual);
     const settled = this.#persistence.locked(() => this.#decider.settle(reservation, actual, this.#now()));
     this.#waiting.settleGrants(reservation, actual);
     this.#persistence.save();
@@ -162,6 +187,7 @@ export class Governor {
 
   /** Reports what an open call has used so far, and the amounts to hold under learned limits. Both are cumulative. */
   topUp(reservation: ReservationId, usedSoFar: CostVector, held = usedSoFar): void {
+    for (const ofPayer of this.#delegated.besides(reservation)) this.topUp(ofPayer, usedSoFar, held);
     this.#persistence.locked(() => this.#decider.topUp(reservation, usedSoFar, this.#now(), held));
     this.#waiting.topUpGrants(reservation, usedSoFar, held);
     this.#persistence.save();
@@ -169,13 +195,24 @@ export class Governor {
 
   /** Moves the deadline of an open reservation to `ttlMs` from now. False if it had already ended. */
   renew(reservation: ReservationId, ttlMs: number): boolean {
+    for (const ofPayer of this.#delegated.besides(reservation)) this.renew(ofPayer, ttlMs);
     return this.#decider.renew(reservation, ttlMs, this.#clock.nowMs());
   }
 
   // Changing policies, stops and budgets
 
-  /** Activates a policy set at once, for held calls too. */
-  apply(policySet: PolicySet): void {
+  /** Activates a policy set at once, for held calls too. `lenders`: the policies of agents that may call this one. */
+  apply(policySet: PolicySet, lenders?: Lenders): void {
+    this.#activate(this.#borrowed.apply(policySet, lenders));
+  }
+
+  /** Activates the limits of these payers. Call it before a call that is made for them is read. */
+  borrowFor(delegation: Delegation): void {
+    const grown = this.#borrowed.add(delegation);
+    if (grown !== undefined) this.#activate(grown);
+  }
+
+  #activate(policySet: PolicySet): void {
     this.#persistence.loadShared();
     // This applies the policies to the decider too.
     this.#adaptive.apply(policySet, this.#now());
@@ -210,9 +247,9 @@ export class Governor {
     return this.#decider.policySet?.revision ?? 0;
   }
 
-  /** The active rules; empty before the first policies. */
+  /** The active rules of this process's agents; empty before the first policies. */
   get rules(): readonly LimitRule[] {
-    return this.#decider.policySet?.rules ?? [];
+    return this.#borrowed.without(this.#decider.policySet?.rules ?? []);
   }
 
   /** The priorities of this process's agents. */
@@ -223,7 +260,7 @@ export class Governor {
   /** The active policies by label, each with the revision since which it is active. */
   get policies(): ReadonlyMap<string, number> {
     const set = this.#decider.policySet;
-    const rules = [...(set?.rules ?? []), ...(set?.tools ?? [])];
+    const rules = [...this.rules, ...(set?.tools ?? [])];
     const names = [...rules.map(policyOf), ...(set?.sessions ?? []).map(({ policy }) => policy)];
     return new Map(names.map((name) => [policyLabel(name), name.revision]));
   }
@@ -345,7 +382,10 @@ export class Governor {
     // The wall clock may have been adjusted, which changes the waits for the end of a period.
     this.#decider.setWallClock(nowMs, this.#clock.wallMs());
     const overdue = this.#persistence.locked(() => this.#decider.sweep(nowMs));
-    for (const reservation of overdue) this.#waiting.settleGrants(reservation, undefined);
+    for (const reservation of overdue) {
+      this.#waiting.settleGrants(reservation, undefined);
+      for (const ofPayer of this.#delegated.take(reservation)) this.settle(ofPayer, undefined);
+    }
     this.#persistence.save();
     this.#waiting.wakeIfHeld();
   }

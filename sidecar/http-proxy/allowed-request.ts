@@ -6,6 +6,7 @@ import type { AllowedCall } from '../call/allowed-call.ts';
 import { CLIENT_LIMITS } from '../identity/header-roles.ts';
 import type { Splice } from '../protocol/json/body-splice.ts';
 import type { Upstream } from '../upstream/upstream.ts';
+import { toRelay } from './agent-relay.ts';
 import { idleTimeoutMs } from './caller.ts';
 import { restoreKey } from './client-limits.ts';
 import { ForwardedCall } from './forwarded-call.ts';
@@ -19,9 +20,10 @@ import { askingForUsage, toUpstreamRequest } from './upstream-request.ts';
 /** Creates the forwarding of an allowed request. Nothing is sent until its `start` is called. */
 export function createForwarding(
   context: ProxyContext,
-  { messages, upstream, target, headers, trace }: ProxiedRequest,
+  proxied: ProxiedRequest,
   { read, calls, result, toDenialResponse }: AllowedRequest,
 ): Forwarding {
+  const { messages, upstream, target, headers, trace } = proxied;
   const { facts, endpoint, job } = read;
   const { allowed, decisionId } = result;
   const cap = sentCapOf(facts, allowed);
@@ -42,6 +44,7 @@ export function createForwarding(
     target,
     request,
     toAskingRequest: splice && (() => askingForUsage(request, sent, splice)),
+    relay: toRelay(context, proxied, allowed[0]?.call),
     decisionId,
     // `allowed` and `calls` have the same order.
     calls: allowed.map(
@@ -60,8 +63,8 @@ export function createForwarding(
 }
 
 /**
- * Whether a stream must report its usage: a limit counts tokens or dollars, and the upstream has not rejected that
- * option before.
+ * Whether a stream must report its usage: a limit counts tokens or dollars, or a payer's may, and the upstream has not
+ * rejected that option before.
  */
 export function needsUsage(
   context: ProxyContext,
@@ -69,8 +72,10 @@ export function needsUsage(
   allowed: readonly AllowedCall[],
 ): boolean {
   if (context.usageRejectedBy.has(upstream)) return false;
-  return allowed.some(({ chain }) =>
-    (chain.whole ?? chain).rules.some(({ unit }) => METERED_UNITS.has(unit)),
+  return allowed.some(
+    ({ chain, call }) =>
+      call.delegation !== undefined ||
+      (chain.whole ?? chain).rules.some(({ unit }) => METERED_UNITS.has(unit)),
   );
 }
 

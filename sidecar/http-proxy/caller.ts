@@ -36,6 +36,7 @@ export const NO_CONTENT: RequestContent = {
 export type CalledTarget = {
   readonly agent: string | undefined;
   readonly run?: string | undefined;
+  readonly delegation?: Call['delegation'];
   readonly upstream: string;
   readonly service: Pick<Service, 'sessionNames'>;
   readonly method: string;
@@ -60,7 +61,7 @@ export type RequestContent = {
 export function identify(
   { workload, families }: { readonly workload: Workload; readonly families: SubagentTree },
   headers: ReadonlyMap<string, string>,
-  { agent, run, upstream, service, method, path }: CalledTarget,
+  { agent, run, delegation, upstream, service, method, path }: CalledTarget,
   { facts, isUnreadable, inputTokens, verifiedUser }: RequestContent,
 ): Call {
   const tools = facts.tools.length === 0 ? NO_TOOLS : facts.tools.map(cleanId);
@@ -69,7 +70,10 @@ export function identify(
     verifiedUser,
     said: headers.get('flyball-user') ?? facts.user,
   });
-  const named = cleanId(sessionOf(service.sessionNames, headers, facts.session) ?? run ?? workload.pod);
+  // Not the payer's own session, whose slots the payer may fill with its messages.
+  const served = delegation && `${delegation.payers[0].session}/${caller.agent}`;
+  const said = sessionOf(service.sessionNames, headers, facts.session);
+  const named = cleanId(said ?? served ?? run ?? workload.pod);
   const member = families.memberOf(caller.agent, named, headers);
   return {
     kind: facts.kind,
@@ -81,6 +85,7 @@ export function identify(
     session: member?.session ?? named,
     run,
     subagent: member?.subagent,
+    delegation,
     tool: tools[0] ?? UNKNOWN,
     toolNames: tools,
     pathTool: facts.pathTool,

@@ -1,7 +1,8 @@
 // One request on its way through the sidecar. Start here to follow a call.
 //
 // The methods of `Exchange` are in the order in which a request passes them:
-// 1. Identify and route: `start` verifies the user, and `#route` finds out what the path means.
+// 1. Identify and route: `start` verifies the user, `#findPayers` finds the agents that it works for, and `#route`
+//    finds out what the path means.
 // 2. Read the body: `#readToolCall` or `#readModelCall`. A model call then passes `#checkConversation`, which detects
 //    runaways, and `#applyToolRules`. Other routes go straight to step 3.
 // 3. Decide: `#decide` estimates the cost and detects repeated calls, `#chooseModel` may switch to a cheaper model, and
@@ -33,6 +34,7 @@ import { JudgedCall } from '../runaways/judged-call.ts';
 import { RepeatedCall } from '../runaways/repeated-call.ts';
 import type { UpstreamTarget } from '../upstream/target.ts';
 import type { Upstream } from '../upstream/upstream.ts';
+import { findDelegation } from './a2a/find-delegation.ts';
 import { createForwarding, needsUsage } from './allowed-request.ts';
 import { holdOf, NO_CONTENT, NO_FACTS } from './caller.ts';
 import { chooseModel } from './cheaper-models/model-choice.ts';
@@ -105,12 +107,13 @@ export class Exchange implements OpenCall {
     this.#ended = ended;
     this.#request.messages.response.on('close', () => this.#end('client-abort'));
     const { repeated, single } = this.#request.headers;
-    if (repeated === undefined) proveUser(this.#context.userTokens, single, (proof) => this.#route(proof));
+    if (repeated === undefined)
+      proveUser(this.#context.userTokens, single, (proof) => this.#findPayers(proof));
     else this.#deny(repeatedHeader(repeated));
   }
 
-  /** Routes the request, once the user token, if there is one, has been checked. */
-  #route(proof: UserProof): void {
+  /** Looks up the delegation that the request names, once the user token, if there is one, has been checked. */
+  #findPayers(proof: UserProof): void {
     // Verifying a token is asynchronous, so the client may have disconnected.
     if (this.#ended === undefined) return;
     if (proof.kind === 'refused') {
@@ -118,6 +121,19 @@ export class Exchange implements OpenCall {
       return;
     }
     if (proof.kind === 'verified') this.#request.verifiedUser = proof.user;
+    const baggage = this.#request.headers.single.get('baggage');
+    if (baggage === undefined) this.#route();
+    else
+      findDelegation(this.#context.delegations, baggage, ({ delegation, denial }) => {
+        if (this.#ended === undefined) return;
+        this.#request.delegation = delegation;
+        if (delegation !== undefined) this.#context.governor.borrowFor(delegation);
+        if (denial === undefined) this.#route();
+        else this.#deny(denial);
+      });
+  }
+
+  #route(): void {
     const { upstream, messages, target } = this.#request;
     const { followed }: RedirectTarget = target;
     if (followed !== undefined && messages.request.method === 'GET') {

@@ -5,7 +5,7 @@ import type { Denial } from '../../core/denial/denial.ts';
 import { WatchedAnswer } from '../adaptive/watched-answer.ts';
 import type { CallOutcome } from '../call/call-observer.ts';
 import type { RecordedDenial } from '../call/deny.ts';
-import type { OutgoingRequest, ResponseHandler, Transfer } from '../http1/dispatcher.ts';
+import type { Dispatcher, OutgoingRequest, ResponseHandler, Transfer } from '../http1/dispatcher.ts';
 import type { Fields } from '../http1/fields.ts';
 import type { ResponseHead } from '../http1/head.ts';
 import type { Messages } from '../http1/request-handler.ts';
@@ -17,7 +17,7 @@ import type { Upstream } from '../upstream/upstream.ts';
 import { upstreamFailed } from '../upstream/upstream-error.ts';
 import { isRedirect, type UpstreamFailure } from './call-charge.ts';
 import { showLimits } from './client-limits.ts';
-import type { ForwardedCall } from './forwarded-call.ts';
+import type { CallEnd, ForwardedCall } from './forwarded-call.ts';
 import { readAnswerHeaders } from './header-pass.ts';
 import { appendLimitHeaders } from './limit-headers.ts';
 import type { ProxyContext } from './proxy-context.ts';
@@ -32,6 +32,14 @@ const MAX_INFORMATIONAL = 16;
 /** The statuses with which servers reject an unknown field. */
 const UNKNOWN_FIELD: ReadonlySet<number> = new Set([400, 422]);
 
+/** Sends a request in place of the upstream's dispatcher, for a protocol whose calls may outlast their responses. */
+export interface CallRelay extends Pick<Dispatcher, 'dispatch'> {
+  /** Why it did not send the request. Set before `onError` is called. */
+  readonly denial: Denial | undefined;
+  /** Called when the response has ended. True: the relay settles the call later. */
+  keep(call: ForwardedCall, end: CallEnd): boolean;
+}
+
 /** Everything that is needed to forward one request. */
 export type ForwardedRequest = {
   readonly messages: Messages;
@@ -43,6 +51,7 @@ export type ForwardedRequest = {
    * kept.
    */
   readonly toAskingRequest: (() => OutgoingRequest) | undefined;
+  readonly relay?: CallRelay | undefined;
   readonly decisionId: string;
   readonly calls: readonly ForwardedCall[];
   /** Undefined if this is not a model call. */
@@ -97,8 +106,8 @@ export class Forwarding implements ResponseHandler {
 
   /** Sends the request. */
   start(): void {
-    const { upstream, request, toAskingRequest, calls } = this.#forwarded;
-    this.#transfer = upstream.dispatcher.dispatch(toAskingRequest?.() ?? request, this);
+    const { upstream, request, toAskingRequest, calls, relay } = this.#forwarded;
+    this.#transfer = (relay ?? upstream.dispatcher).dispatch(toAskingRequest?.() ?? request, this);
     for (const { allowed } of calls) allowed.record();
   }
 
@@ -264,7 +273,7 @@ export class Forwarding implements ResponseHandler {
   /** Responds with an error if the upstream failed before its response started. */
   #fail(error: unknown): void {
     const { decisionId, toDenialResponse } = this.#forwarded;
-    const denial: Denial = upstreamFailed(error, this.#wasSent);
+    const denial: Denial = this.#forwarded.relay?.denial ?? upstreamFailed(error, this.#wasSent);
     const answer = toDenialResponse({ denial, decisionId });
     this.#settle('upstream-failed', { reason: denial.reason, status: answer.status });
     sendResponse(this.#response, answer);
@@ -297,6 +306,7 @@ export class Forwarding implements ResponseHandler {
       failure,
     };
     for (const call of calls) {
+      if (this.#forwarded.relay?.keep(call, end)) continue;
       const owner = { upstream: upstream.name, agent: call.allowed.call.agent };
       if (!isBackground || !this.#context.jobs.keep(owner, call, end)) call.settle(end);
     }

@@ -7,7 +7,7 @@ import { type HeaderRoles, ROLES, type Role } from '../identity/header-roles.ts'
 export type RequestHeaders = {
   /** Alternating names and values for the upstream. */
   readonly forwarded: string[];
-  /** By lower-case name: the headers that may occur only once, and the header that identifies the client. */
+  /** By lower-case name: the headers that may occur only once, those of the client, and Flyball's baggage. */
   readonly single: ReadonlyMap<string, string>;
   /** The first header that occurred twice although it may occur only once; undefined if there is none. */
   readonly repeated: { readonly name: string; readonly role: 'identity' | 'reading' } | undefined;
@@ -67,7 +67,13 @@ class RequestPass implements RequestHeaders {
       this.single.set(lower, role === 'identity' ? detached(value) : value);
     }
     if (role === 'client') this.single.set(lower, detached(value));
+    if (role === 'baggage') this.#noteBaggage(value);
     if (!isToken && !isNotForwarded(lower, role, this.#named)) this.#forward(name, value, role);
+  }
+
+  #noteBaggage(value: string): void {
+    if (value.includes('flyball.'))
+      this.single.set('baggage', `${this.single.get('baggage') ?? ''},${value}`);
   }
 
   #forward(name: string, value: string, role: Role | undefined): void {

@@ -24,6 +24,7 @@ import type { OpenedTasks } from '../tasks/open-tasks.ts';
 import { TaskRouter } from '../tasks/task-router.ts';
 import { type OwnTarget, parseTarget, type UpstreamTarget } from '../upstream/target.ts';
 import type { Upstream } from '../upstream/upstream.ts';
+import { AgentCards } from './a2a/agent-cards.ts';
 import { BackgroundJobs } from './background-jobs.ts';
 import { identify, NO_CONTENT } from './caller.ts';
 import { denialFormatOf } from './denial-format.ts';
@@ -43,6 +44,7 @@ export type HttpProxyOptions = Omit<
   | 'jobs'
   | 'headerRoles'
   | 'redirects'
+  | 'cards'
   | 'families'
   | 'usageRejectedBy'
   | 'warnOfUnreadModel'
@@ -96,6 +98,7 @@ export class HttpProxy {
       jobs: new BackgroundJobs(options.clock),
       heldBodies: new HeldBodies(maxHeldBytes(options.maxBodyBytes)),
       redirects: new Redirects(options.log),
+      cards: new AgentCards(options.upstreams, options.log),
       families: new SubagentTree(),
       usageRejectedBy: new WeakSet(),
       warnOfUnreadModel: (upstream) => this.#warnOfUnreadModel(upstream),

@@ -11,12 +11,16 @@ import type { RecordedDenial } from '../call/deny.ts';
 import type { Messages, ResponseWriter } from '../http1/request-handler.ts';
 import { CLIENT_HEADER } from '../identity/header-roles.ts';
 import type { ModelCaller } from '../model-tools/tool-decisions.ts';
+import { toA2aDenialResponse } from '../protocol/a2a/denial-response.ts';
+import type { A2aRequest } from '../protocol/a2a/request.ts';
 import type { McpBody } from '../protocol/mcp/message.ts';
 import { toMcpDenialResponse } from '../protocol/mcp/own-responses.ts';
 import type { CallFacts, HttpResponse } from '../protocol/protocol.ts';
+import { OTHER_SERVICE } from '../protocol/providers.ts';
 import { EditedResponse } from '../response/edited-response.ts';
 import type { UpstreamTarget } from '../upstream/target.ts';
 import type { Upstream } from '../upstream/upstream.ts';
+import { A2aCall, toA2aCost } from './a2a/a2a-call.ts';
 import {
   holdOf,
   identify,
@@ -43,6 +47,9 @@ export class ProxiedRequest {
   verifiedUser: string | undefined;
   /** Undefined unless the request is MCP. */
   mcp: McpBody | undefined;
+  /** Undefined unless the request is A2A. */
+  a2a: A2aRequest | undefined;
+  delegation: Call['delegation'];
   /** Undefined unless the request is sampled for tracing. */
   trace: CallTrace | undefined;
   readonly #context: ProxyContext;
@@ -92,7 +99,9 @@ export class ProxiedRequest {
     const identify = (facts: CallFacts): Call => this.identify({ ...NO_CONTENT, facts, verifiedUser });
     new ToolRequestReader(this.#context, { messages, upstream, target, pathNames, identify }).read((read) => {
       this.mcp = read.mcp;
-      if (read.mcp !== undefined) this.target = toMcpTarget(messages, upstream, target);
+      this.a2a = read.a2a;
+      if (read.a2a !== undefined) askUncompressed(this.headers);
+      if ((read.mcp ?? read.a2a) !== undefined) this.target = toMcpTarget(messages, upstream, target);
       if (read.mcp !== undefined)
         this.trace = this.#context.tracing?.ofRequest(messages.request.fields, upstream, read.mcp);
       if (read.edit !== undefined)
@@ -131,7 +140,7 @@ export class ProxiedRequest {
     return {
       request: {
         call,
-        cost,
+        cost: toA2aCost(this.a2a, cost),
         metering: isUnreadable ? 'unreadable' : (metered?.metering ?? 'complete'),
         maxHoldMs: hold.maxHoldMs,
         isPatient: hold.isPatient,
@@ -150,7 +159,8 @@ export class ProxiedRequest {
   identify(content: RequestContent): Call {
     const { agent, run, upstream, path } = this.target;
     const { service } = this.upstream;
-    const target = { agent, run, upstream, service, method: this.messages.request.method, path };
+    const { method } = this.messages.request;
+    const target = { agent, run, delegation: this.delegation, upstream, service, method, path };
     const call = identify(this.#context, this.headers.single, target, content);
     return this.trace === undefined ? call : { ...call, trace: this.trace };
   }
@@ -161,6 +171,11 @@ export class ProxiedRequest {
     const attempt = 1 + (retryCountOf(service, this.headers.single) ?? 0);
     const wallClockMs = this.#context.clock.wallMs();
     if (this.mcp) return toMcpDenialResponse(this.mcp, denial, { decisionId, wallClockMs, attempt });
+    const a2a =
+      this.a2a ??
+      new A2aCall(this.upstream.a2aEndpoints, this.messages.request, this.target.path, '').claimed;
+    if (a2a && service === OTHER_SERVICE)
+      return toA2aDenialResponse(a2a, denial, { decisionId, wallClockMs, attempt });
     const form = clientOfCall(this.headers.single.get(CLIENT_HEADER))?.denials?.[denial.class];
     return service.protocol.toDenialResponse(denial, { decisionId, wallClockMs, attempt, form });
   }

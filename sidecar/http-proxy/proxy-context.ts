@@ -8,8 +8,10 @@ import type { Meter } from '../meter/meter.ts';
 import type { PriceLookup } from '../meter/price-lookup.ts';
 import type { RecordStore } from '../model-tools/record-store.ts';
 import type { RunawayWatch } from '../runaways/runaway-watch.ts';
+import type { OpenedTasks } from '../tasks/open-tasks.ts';
 import type { Upstream } from '../upstream/upstream.ts';
 import type { OwnRoutes } from '../views/own-views.ts';
+import type { AgentCards } from './a2a/agent-cards.ts';
 import type { BackgroundJobs } from './background-jobs.ts';
 import type { HeldBodies } from './held-bodies.ts';
 import type { Cancellation } from './mcp-cancellation.ts';
@@ -33,6 +35,9 @@ export type ProxyContext = CallContext & {
   readonly jobs: BackgroundJobs;
   readonly heldBodies: HeldBodies;
   readonly redirects: Redirects;
+  readonly cards: AgentCards;
+  readonly delegations: OpenedTasks['delegations'];
+  readonly remoteTasks: OpenedTasks['remoteTasks'];
   readonly families: SubagentTree;
   /** Upstreams that reject the option to report usage in a stream. */
   readonly usageRejectedBy: WeakSet<Upstream>;

@@ -10,6 +10,7 @@ import { NO_BYTES } from '../http1/body-piece.ts';
 import type { Dispatcher, OutgoingRequest, ResponseHandler } from '../http1/dispatcher.ts';
 import { NO_FIELDS } from '../http1/fields.ts';
 import { IncomingBody } from '../http1/incoming-body.ts';
+import { A2aEndpoints } from '../protocol/a2a/endpoints.ts';
 import { McpEndpoints } from '../protocol/mcp/endpoints.ts';
 import { OTHER_SERVICE } from '../protocol/providers.ts';
 import type { RequestTarget, UpstreamTarget } from '../upstream/target.ts';
@@ -25,6 +26,7 @@ const STAND_IN: Omit<Upstream, 'name' | 'dispatcher'> = {
   timeouts: { headersMs: undefined, bodyMs: undefined },
   isRegional: false,
   isStdio: true,
+  a2aEndpoints: new A2aEndpoints(''),
   mcpEndpoints: new McpEndpoints('mcp'),
 };
 

@@ -9,6 +9,7 @@ import type { LimitRule } from '../../core/policy/plan.ts';
 import { inSlices, type Steps } from '../../runtime/slices.ts';
 import { malformed } from '../call/denials.ts';
 import type { Messages } from '../http1/request-handler.ts';
+import type { A2aRequest } from '../protocol/a2a/request.ts';
 import { MAX_KEYS, mayBeJson } from '../protocol/http/json-body.ts';
 import { isUsualMcpPath } from '../protocol/mcp/endpoints.ts';
 import { acceptsEvents, contradictsBody, hasMcpHeader, resumesStream } from '../protocol/mcp/headers.ts';
@@ -28,6 +29,7 @@ import { editLists, isMcpResult } from '../protocol/mcp/results.ts';
 import type { CallFacts, HttpResponse } from '../protocol/protocol.ts';
 import type { UpstreamTarget } from '../upstream/target.ts';
 import type { Upstream } from '../upstream/upstream.ts';
+import { A2aCall } from './a2a/a2a-call.ts';
 import { NO_FACTS } from './caller.ts';
 import type { ProxyContext } from './proxy-context.ts';
 import { argumentsOf, readToolBody, type ToolBody } from './tool-body.ts';
@@ -51,6 +53,8 @@ export type ToolRequest = {
   readonly body?: Buffer | undefined;
   /** Absent for plain HTTP. */
   readonly mcp?: McpBody;
+  /** Absent unless the request is A2A. */
+  readonly a2a?: A2aRequest;
   /** If `denial` or `answer` is set, the sidecar responds itself and the governor is not called. */
   readonly denial?: Denial;
   readonly answer?: HttpResponse;
@@ -71,12 +75,14 @@ export class ToolRequestReader {
   readonly #query: string;
   /** The facts of the call if the request is plain HTTP. */
   readonly #pathFacts: CallFacts;
+  readonly #a2a: A2aCall;
 
   constructor(context: ProxyContext, head: ToolHead) {
     this.#context = context;
     this.#head = head;
     this.#query = /\?.*/.exec(head.target.pathAndQuery)?.[0] ?? '';
     this.#pathFacts = { ...NO_FACTS, tools: head.pathNames };
+    this.#a2a = new A2aCall(head.upstream.a2aEndpoints, head.messages.request, head.target.path, this.#query);
   }
 
   /**
@@ -90,10 +96,10 @@ export class ToolRequestReader {
     if (framing === 0) {
       const isOfSession =
         (method === 'GET' || method === 'DELETE') && (this.#isEndpoint() || hasMcpHeader(fields));
-      done(isOfSession ? this.#toMcpRequest(NO_MESSAGES, undefined) : { calls: [this.#pathFacts] });
+      done(isOfSession ? this.#toMcpRequest(NO_MESSAGES, undefined) : this.#toPlainRequest(undefined));
     } else if (messages.body.isWithheld && this.#isDecidedByHead())
       done({ calls: [{ ...this.#pathFacts, args: UNREADABLE_ARGS }] });
-    else if (governor.limitsTools || this.#expectsMcp() || acceptsEvents(fields))
+    else if (governor.limitsTools || this.#expectsMcp() || acceptsEvents(fields) || this.#a2a.needsBody)
       readToolBody(messages, { maxBytes, mayBeDuplex: framing === 'chunked' && !this.#mayBeMcp() }, (body) =>
         inSlices(this.#toRequest(body), messages.connection, done),
       );
@@ -124,7 +130,7 @@ export class ToolRequestReader {
    */
   #isDecidedByHead(): boolean {
     const { framing, fields } = this.#head.messages.request;
-    if (this.#mayBeMcp() || acceptsEvents(fields)) return false;
+    if (this.#mayBeMcp() || acceptsEvents(fields) || this.#a2a.needsBody) return false;
     if (framing !== 'chunked' && framing > this.#context.maxBodyBytes) return true;
     return this.#isPathRestricted();
   }
@@ -136,7 +142,19 @@ export class ToolRequestReader {
     const { governor, maxBodyBytes } = this.#context;
     if (read.kind === 'unreadable' && governor.enforcesTools && (yield* this.#mayHideCall(body)))
       return { calls: [], denial: unreadableMessage(maxBodyBytes) };
-    return { calls: [this.#toPlainFacts(body)], body: body.sent };
+    return this.#toPlainRequest(body);
+  }
+
+  /** A call of the path. If it is A2A it has a session, or is a read and may be free. */
+  #toPlainRequest(body: ToolBody | undefined): ToolRequest {
+    const facts = this.#toPlainFacts(body);
+    const a2a = this.#a2a.read(body?.json);
+    if (a2a === undefined) return { calls: [facts], body: body?.sent };
+    const { governor, cards } = this.#context;
+    const { messages, upstream, target, identify } = this.#head;
+    const isFree = !this.#isPathNamed() && this.#a2a.isFree(a2a, governor, () => identify(facts));
+    const edit = a2a.operation === 'card' ? cards.toEdit(messages.request, upstream, target) : undefined;
+    return { calls: isFree ? [] : [{ ...facts, session: a2a.contextId }], body: body?.sent, a2a, edit };
   }
 
   /** Whether the messages are specific to MCP. Other services use JSON-RPC too. */

@@ -114,7 +114,7 @@ export const PROVIDERS: readonly Provider[] = [
 export const OTHER_SERVICE: Service = {
   version: '',
   freePosts: [],
-  sessionNames: [CLAUDE_CODE, ...SESSION_HEADERS, MCP],
+  sessionNames: [CLAUDE_CODE, ...SESSION_HEADERS, MCP, IN_BODY],
   keyHeaders: [],
   ...STAINLESS,
   protocol: http,

@@ -5,6 +5,8 @@ import { SWEEP_MS } from '../../core/task/task-store.ts';
 import type { Lifecycle } from '../../runtime/lifecycle.ts';
 import { Problem } from '../../runtime/problem.ts';
 import type { SidecarSettings } from '../settings/settings.ts';
+import { Delegations } from './a2a/delegations.ts';
+import { RemoteTasks } from './a2a/remote-tasks.ts';
 import { SqliteTaskStore } from './store/sqlite-task-store.ts';
 import { TaskRecords, type TaskRecordsContext, type TaskStorage } from './store/task-records.ts';
 import { Tasks } from './tasks.ts';
@@ -12,6 +14,8 @@ import { Webhooks } from './webhooks.ts';
 
 export type OpenedTasks = {
   readonly tasks: Tasks;
+  readonly remoteTasks: RemoteTasks;
+  readonly delegations: Delegations;
   /** The URLs that a caller may name. */
   readonly callbacks: readonly string[];
 };
@@ -53,5 +57,10 @@ export function openTasks(
     await webhooks?.close();
   };
   lifecycle.onStop('tasks', close, CLOSE_GRACE_MS);
-  return { tasks, callbacks };
+  return {
+    tasks,
+    callbacks,
+    remoteTasks: new RemoteTasks(tasks),
+    delegations: new Delegations(shared, clock),
+  };
 }

@@ -1,6 +1,5 @@
 // Routes the HTTP requests that concern tasks: identifies the caller and picks the protocol.
 
-import { hash } from 'node:crypto';
 import { Problem, toProblem } from '../../runtime/problem.ts';
 import type { CallContext } from '../call/call-context.ts';
 import { fieldValue } from '../http1/fields.ts';
@@ -18,6 +17,7 @@ import { toProblemAnswer } from './http/task-answers.ts';
 import { answerTaskRoute } from './http/task-routes.ts';
 import { mcpTasks } from './mcp/protocol.ts';
 import type { OpenedTasks } from './open-tasks.ts';
+import { taskCallerOf } from './task-caller.ts';
 import { MAX_REQUEST_BYTES, type ServedIntent, toCallHead } from './task-protocol.ts';
 import type { StartCall } from './task-request.ts';
 import type { Submission } from './tasks.ts';
@@ -99,7 +99,6 @@ export class TaskRouter {
     }
   }
 
-  /** An unverified user is a different caller from a verified user of the same name. */
   async #callerOf({ request }: Messages, named: string | undefined): Promise<string> {
     const { workload, userTokens } = this.#options;
     const get = (name: string): string | undefined => fieldValue(request.fields, name);
@@ -108,7 +107,7 @@ export class TaskRouter {
     const verifiedUser = proof.kind === 'verified' ? proof.user : undefined;
     const { user, userVerified } = userOf(workload, { verifiedUser, said: get('flyball-user') });
     const { agent } = agentOf(workload, named);
-    return hash('sha256', JSON.stringify([workload.tenant, agent, user, userVerified])).slice(0, 32);
+    return taskCallerOf({ tenant: workload.tenant, agent, user, userVerified });
   }
 
   #callbackOf({ request }: Messages): string | undefined {

@@ -34,6 +34,9 @@ export type Submission = Pick<TaskPlan, 'caller' | 'upstream' | 'callback'> & {
   readonly startCall: StartCall;
 };
 
+/** A task that this process keeps open. */
+export type OpenTask = Pick<RunningTask, 'task' | 'unstoredEnd' | 'abort' | 'drain' | 'interruptIfStopped'>;
+
 const MAX_OPEN = 1_000;
 const MAX_WATCHERS = 1_000;
 
@@ -54,7 +57,7 @@ export class Tasks {
   readonly records: TaskRecords;
   readonly clock: Clock;
   readonly #log: Log;
-  readonly #running = new Map<string, RunningTask>();
+  readonly #running = new Map<string, OpenTask>();
   readonly #budget: MemoryBudget = { freeBytes: MEMORY_BYTES };
   /** Open tasks, including those whose first write is under way. */
   #open = 0;
@@ -86,6 +89,18 @@ export class Tasks {
     const answer = submission.request.toAccepted(this.#kept(await this.#current(replayed)));
     const headers = [...answer.headers, ['idempotency-replayed', 'true'] as const];
     sendResponse(submission.messages.response, { ...answer, headers });
+  }
+
+  /** Counts a task that runs elsewhere among the open ones, until the result is called. Undefined if there is no room. */
+  adopt(open: OpenTask): (() => void) | undefined {
+    if (this.#isStopping || this.#open >= MAX_OPEN) return undefined;
+    const { id } = open.task;
+    this.#open += 1;
+    this.#running.set(id, open);
+    return () => {
+      this.#open -= 1;
+      this.#running.delete(id);
+    };
   }
 
   async get(key: TaskKey): Promise<Task> {
@@ -210,7 +225,7 @@ export class Tasks {
     };
   }
 
-  #runningOf({ caller, id }: TaskKey): RunningTask | undefined {
+  #runningOf({ caller, id }: TaskKey): OpenTask | undefined {
     const running = this.#running.get(id);
     return running?.task.caller === caller ? running : undefined;
   }

@@ -4,6 +4,7 @@ import { readFileSync } from 'node:fs';
 import { Problem } from '../../runtime/problem.ts';
 import { ConnectionPool } from '../http1/connection-pool.ts';
 import type { Dispatcher } from '../http1/dispatcher.ts';
+import { A2aEndpoints } from '../protocol/a2a/endpoints.ts';
 import { McpEndpoints } from '../protocol/mcp/endpoints.ts';
 import type { Service } from '../protocol/protocol.ts';
 import type { PodCas } from './pod-cas.ts';
@@ -25,6 +26,7 @@ export type Upstream = {
   /** The upstream is a stand-in for a stdio server that the client runs (http-proxy/stdio-route.ts). */
   readonly isStdio: boolean;
   readonly mcpEndpoints: McpEndpoints;
+  readonly a2aEndpoints: A2aEndpoints;
   readonly dispatcher: Dispatcher;
 };
 
@@ -78,6 +80,7 @@ export function createUpstream(name: string, url: URL, service: Service, options
     isRegional: service.regionalHosts?.test(url.hostname) ?? false,
     isStdio: false,
     mcpEndpoints: new McpEndpoints(`${name} ${url.href}`),
+    a2aEndpoints: new A2aEndpoints(`${name} ${url.href}`),
   };
 }
 

@@ -15,6 +15,7 @@ export type SharedCall = Pick<
   | 'model'
   | 'upstream'
   | 'pod'
+  | 'podSession'
 >;
 
 /** Keeps the fields that bucket keys are made of. Arguments and paths stay in the sidecar. */
@@ -30,6 +31,8 @@ export function toSharedCall({
   args,
   run,
   subagent,
+  delegation,
+  payerRules,
   ...rest
 }: Call): SharedCall {
   return rest;
@@ -38,7 +41,7 @@ export function toSharedCall({
 /** Fills in the other fields with defaults. Avoids spreading, which is slow: this runs several times per request. */
 export function toWholeCall(call: SharedCall): Call {
   const { tenant, agent, agentListed, user, userVerified, session, tool, model, upstream, pod } = call;
-  return {
+  const whole: Call = {
     kind: 'HTTP',
     tenant,
     agent,
@@ -57,4 +60,5 @@ export function toWholeCall(call: SharedCall): Call {
     maxOutputTokens: 0,
     args: undefined,
   };
+  return call.podSession === true ? { ...whole, podSession: true } : whole;
 }

@@ -80,6 +80,8 @@ export function callFor(
   };
   if (![call.user, ...values].every((value) => CLEAN_ID.test(value))) return undefined;
   return [true, false]
-    .map((agentListed) => toWholeCall({ ...call, agentListed }))
+    .flatMap((agentListed) =>
+      [false, true].map((podSession) => toWholeCall({ ...call, agentListed, podSession })),
+    )
     .find((each) => bucketOf(rule, each).join('\n') === bucket.join('\n'));
 }

@@ -23,6 +23,7 @@ export function toView({ tasks, agent }: ViewContext, task: Task, body?: Buffer)
     statusMessage: tasks.statusMessageOf(task),
     upstream: task.upstream,
     tool: task.tool,
+    remoteTaskId: task.remoteId,
     durable: isDurable,
     createdAt: new Date(task.createdMs).toISOString(),
     lastUpdatedAt: new Date(task.updatedMs).toISOString(),

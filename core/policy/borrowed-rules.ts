@@ -1,0 +1,23 @@
+// The limits of other agents of a namespace. A sidecar enforces them on the calls that its agent makes for those agents.
+
+import { policyLabel } from '../denial/denial.ts';
+import { isShareable, type LimitRule, type Selectable, selects, toRules } from './plan.ts';
+import type { Policy } from './policy.ts';
+
+/** Plans the rules of a policy, by its label. */
+export type Lenders = ReadonlyMap<string, () => readonly LimitRule[]>;
+
+/** The policies that may select another agent of this agent's namespace, but do not select this one. */
+export function planLenders(policies: readonly Policy[], agent: Selectable, revision: number): Lenders {
+  const others = policies.filter(
+    (policy) => !selects(policy, agent, 'cluster') && selects({ ...policy, selector: [] }, agent, 'cluster'),
+  );
+  return new Map(others.map((policy) => [policyLabel(policy), () => toBorrowed(policy, revision)]));
+}
+
+/** Only the amounts are borrowed. The agent's models, and its pace towards them, stay its own. */
+function toBorrowed(policy: Policy, revision: number): LimitRule[] {
+  return policy.limits
+    .flatMap((limit) => toRules(policy, limit, revision, isShareable(limit)))
+    .map(({ adaptive, cheaperModels, ...rule }) => ({ ...rule, isBorrowed: true }));
+}

@@ -1,0 +1,117 @@
+import fc from 'fast-check';
+import { expect, test } from 'vitest';
+import { CLEAN_ID } from '../../../core/call/call.ts';
+import { malformed } from '../../../sidecar/call/denials.ts';
+import { type A2aNews, readNews } from '../../../sidecar/protocol/a2a/answer.ts';
+import { routeCard } from '../../../sidecar/protocol/a2a/card.ts';
+import { toA2aDenialResponse } from '../../../sidecar/protocol/a2a/denial-response.ts';
+import { readRestRequest, readRpcRequest } from '../../../sidecar/protocol/a2a/request.ts';
+import { NewsReader } from '../../../sidecar/tasks/a2a/news-reader.ts';
+import { parseDelegation } from '../../../sidecar/tasks/a2a/stored-delegation.ts';
+
+const anyText = fc.string({
+  unit: fc.constantFrom('a', '"', '\n', '\ud800', 'é', '/', '%'),
+  maxLength: 300,
+  size: 'max',
+});
+const toBytes = (value: unknown): Buffer => Buffer.from(JSON.stringify(value));
+
+/** Mostly the given value, else any. */
+const or = <T>(usual: fc.Arbitrary<T>) =>
+  fc.oneof({ arbitrary: usual, weight: 4 }, fc.jsonValue({ maxDepth: 2 }));
+const some = (fields: Record<string, fc.Arbitrary<unknown>>) => or(fc.record(fields, { requiredKeys: [] }));
+
+test('any JSON-RPC request that is read as A2A can be denied in valid JSON of at most 2 KiB', () => {
+  const body = some({
+    id: or(anyText),
+    method: or(fc.constantFrom('SendMessage', 'tasks/get', 'constructor')),
+    params: some({ tenant: or(anyText), message: some({ contextId: or(anyText) }) }),
+  });
+  fc.assert(
+    fc.property(body, (value) => {
+      const head = { method: 'POST', path: '/', query: '', version: undefined };
+      const request = readRpcRequest(head, { value, repeatDepth: Number.POSITIVE_INFINITY });
+      if (request === undefined) return;
+      const context = { decisionId: 'd', wallClockMs: 0, attempt: 1 };
+      const { body: text } = toA2aDenialResponse(request, malformed('No.'), context);
+      expect(JSON.parse(text).id).toEqual(JSON.parse(JSON.stringify(request.id)));
+      expect(text.length).toBeLessThanOrEqual(2_048);
+    }),
+  );
+});
+
+test('no path that ends like a message is taken for a read', () => {
+  const path = fc.string({
+    unit: fc.constantFrom('/tasks', '/a', ':cancel', '/message:send', '/MESSAGE%3Astream', '/'),
+  });
+  fc.assert(
+    fc.property(path, (text) => {
+      const request = readRestRequest({ method: 'POST', path: text, query: '', version: '1.0' });
+      expect(request?.operation === 'send').toBe(/(send|stream)\/?$/.test(text));
+      expect(text.startsWith(request?.base ?? '')).toBe(true);
+    }),
+  );
+});
+
+test('a stream gives the news of its events however it is split, with ids that fit into a URL', () => {
+  const task = some({
+    id: or(anyText),
+    status: some({ state: or(fc.constantFrom('working', 'TASK_STATE_CANCELLED')) }),
+  });
+  const event = fc.oneof(
+    task,
+    some({ task }),
+    some({ result: some({ statusUpdate: task }), error: some({}) }),
+  );
+  fc.assert(
+    fc.property(fc.array(event), fc.integer({ min: 1, max: 50 }), (events, size) => {
+      const seen: A2aNews[] = [];
+      const head = { status: 200, reason: '', fields: ['content-type', 'text/event-stream'] };
+      const reader = new NewsReader(head, (news) => seen.push(news));
+      const bytes = Buffer.from(events.map((each) => `data: ${JSON.stringify(each)}\r\n\r\n`).join(''));
+      for (let at = 0; at < bytes.length; at += size) reader.push(bytes.subarray(at, at + size));
+      reader.end(Buffer.alloc(0));
+      expect(seen).toEqual(events.flatMap((each) => readNews(toBytes(each)) ?? []));
+      for (const news of seen) if (news.kind === 'task') expect(encodeURIComponent(news.id)).not.toBe('');
+    }),
+  );
+});
+
+test('no interface of a routed card leads past the sidecar', () => {
+  const url = or(fc.constantFrom('http://near', 'http://far'));
+  const binding = or(fc.constantFrom('JSONRPC', 'HTTP+JSON', 'GRPC'));
+  const list = or(fc.array(some({ url, protocolBinding: binding, transport: binding, tenant: or(anyText) })));
+  const card = fc.record(
+    {
+      capabilities: some({}),
+      url,
+      preferredTransport: binding,
+      supportedInterfaces: list,
+      additionalInterfaces: list,
+    },
+    { requiredKeys: ['capabilities'] },
+  );
+  fc.assert(
+    fc.property(card, (value) => {
+      const routed = routeCard(toBytes(value), (text) =>
+        text === 'http://near' ? 'http://sidecar' : undefined,
+      );
+      if (routed.kind !== 'routed') return;
+      expect(String(routed.bytes)).toContain('http://sidecar');
+      expect(String(routed.bytes)).not.toMatch(/"url":"http:\/\/(near|far)/);
+    }),
+  );
+});
+
+test('a stored delegation with any values is rejected, or has only payers that can be keys', () => {
+  const id = or(fc.oneof(fc.constant('a'), anyText));
+  const payer = or(fc.record({ agent: id, user: id, session: id, policies: or(fc.array(id)) }));
+  fc.assert(
+    fc.property(some({ payers: or(fc.array(payer, { maxLength: 2 })), depth: or(fc.nat(3)) }), (value) => {
+      const { payers = [], depth = 1 } = parseDelegation(JSON.stringify(value)) ?? {};
+      expect(depth).toBeGreaterThan(0);
+      for (const { agent, user, session } of payers)
+        for (const text of [agent, user, session]) expect(text).toMatch(CLEAN_ID);
+    }),
+  );
+});

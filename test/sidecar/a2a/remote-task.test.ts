@@ -1,0 +1,102 @@
+// The ends of a remote task that take too long for a real clock.
+
+import { afterEach, beforeEach, expect, it, vi } from 'vitest';
+import { MAX_TTL_MS } from '../../../core/task/task.ts';
+import type { Clock } from '../../../runtime/clock.ts';
+import { createTelemetry } from '../../../runtime/telemetry.ts';
+import { createMetrics } from '../../../sidecar/metrics.ts';
+import type { A2aNews } from '../../../sidecar/protocol/a2a/answer.ts';
+import { Delegations } from '../../../sidecar/tasks/a2a/delegations.ts';
+import { RemoteTasks } from '../../../sidecar/tasks/a2a/remote-tasks.ts';
+import { LINGER_MS } from '../../../sidecar/tasks/a2a/stored-delegation.ts';
+import { SqliteTaskStore } from '../../../sidecar/tasks/store/sqlite-task-store.ts';
+import { TaskRecords } from '../../../sidecar/tasks/store/task-records.ts';
+import { Tasks } from '../../../sidecar/tasks/tasks.ts';
+import { SILENT } from '../../silent-log.ts';
+
+const CALLER = 'c'.repeat(32);
+const WORKING: A2aNews = { kind: 'task', id: 't', state: 'working' };
+const clock: Clock = { nowMs: () => Date.now(), wallMs: () => Date.now() };
+
+beforeEach(() => void vi.useFakeTimers());
+afterEach(() => void vi.useRealTimers());
+
+function createStorage() {
+  return {
+    store: new SqliteTaskStore(undefined, clock),
+    worker: { place: 'a', instance: 'b' },
+    isDurable: true,
+  };
+}
+
+function follow(answer: A2aNews | undefined) {
+  const context = { clock, log: SILENT, metrics: createMetrics(createTelemetry(clock)) };
+  const tasks = new Tasks(new TaskRecords(createStorage(), context), context);
+  const seen = { verbs: new Set<string>(), settled: 0 };
+  const ask = async (verb: string): Promise<A2aNews | undefined> => {
+    seen.verbs.add(verb);
+    return answer;
+  };
+  new RemoteTasks(tasks).follow('/rpc', {
+    ...{ caller: CALLER, upstream: 'researcher', tool: 'rpc', remoteId: 't', agent: { ask } },
+    ...{ isStopped: () => false, renew: () => undefined, settle: () => ++seen.settled },
+  });
+  return { tasks, seen };
+}
+
+it('a task whose agent is silent keeps its slot for a minute, and no longer', async () => {
+  const { tasks, seen } = follow(undefined);
+  await vi.advanceTimersByTimeAsync(59_000);
+  expect(seen.settled).toBe(0);
+  await vi.advanceTimersByTimeAsync(10_000);
+  expect([seen.settled, tasks.open]).toEqual([1, 0]);
+  expect(await tasks.list(CALLER)).toMatchObject([{ state: 'failed', reason: 'REMOTE_LOST' }]);
+});
+
+it('a task that never ends is cancelled after a day', async () => {
+  const { tasks, seen } = follow(WORKING);
+  await vi.advanceTimersByTimeAsync(120_000);
+  expect(seen).toEqual({ verbs: new Set(['get']), settled: 0 });
+  vi.setSystemTime(Date.now() + MAX_TTL_MS);
+  await vi.advanceTimersByTimeAsync(1_000);
+  expect([seen, tasks.open]).toEqual([{ verbs: new Set(['get', 'cancel']), settled: 1 }, 0]);
+});
+
+it('a task that another pod cancels is cancelled at its agent within 11 s', async () => {
+  const { tasks, seen } = follow(WORKING);
+  const context = { clock, log: SILENT, metrics: createMetrics(createTelemetry(clock)) };
+  const storage = { ...tasks.records.storage, worker: { place: 'other', instance: 'c' } };
+  const other = new Tasks(new TaskRecords(storage, context), context);
+  await vi.advanceTimersByTimeAsync(1_000);
+  for (const task of await other.list(CALLER)) await other.cancel(task);
+  await vi.advanceTimersByTimeAsync(11_000);
+  expect(seen.verbs).toContain('cancel');
+});
+
+it('a sidecar that stops settles the call, and leaves the task to its agent', async () => {
+  const { tasks, seen } = follow(WORKING);
+  await tasks.stop();
+  expect(seen).toEqual({ verbs: new Set(), settled: 1 });
+  expect(await tasks.list(CALLER)).toMatchObject([{ state: 'failed', reason: 'WORKER_LOST' }]);
+});
+
+it('a delegation is found elsewhere as long as it is open, and for a while if its end was not seen', async () => {
+  const storage = createStorage();
+  const [here, there] = [new Delegations(storage, clock), new Delegations(storage, clock)];
+  const payer = {
+    agent: 'a',
+    agentListed: true,
+    user: 'u',
+    userVerified: true,
+    session: 's',
+    podSession: false,
+  };
+  const { member, close } = here.open({ payers: [payer], depth: 1 }, () => ['default/test']);
+  await vi.advanceTimersByTimeAsync(5 * LINGER_MS);
+  close(false);
+  await vi.advanceTimersByTimeAsync(LINGER_MS - 1);
+  expect(await here.find(member)).toEqual({ payers: [payer], depth: 1 });
+  expect(await there.find(member)).toEqual({ payers: [{ ...payer, policies: ['default/test'] }], depth: 1 });
+  await vi.advanceTimersByTimeAsync(LINGER_MS);
+  expect([await here.find(member), await there.find(member)]).toEqual([undefined, undefined]);
+});

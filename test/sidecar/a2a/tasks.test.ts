@@ -1,0 +1,159 @@
+// Tasks of an agent on the official server, begun by the official client.
+
+import { TaskState } from '@a2a-js/sdk';
+import { describe, expect, it } from 'vitest';
+import { type Governed, policyOf } from '../governed.ts';
+import { readGauges, readUsed, untilNothingOpen } from '../http-proxy/books.ts';
+import { until } from '../until.ts';
+import { type AgentOptions, startAgent } from './agent.ts';
+import { type Binding, begin, connect, DIALECTS, govern, listTasks, toMessage } from './world.ts';
+
+const SLOT = '{name: slot, unit: Concurrency, max: 1, onLimit: {action: Deny}}';
+const TIME = '{name: time, unit: ComputeSeconds, budget: {limit: 1000, period: Total}}';
+const STOPPED = policyOf([SLOT], '  stops: [{agent: agent}]\n');
+
+async function start(options: AgentOptions = {}, binding: Binding = 'JSONRPC', limits = [SLOT]) {
+  const agent = await startAgent(options);
+  const governed = await govern(policyOf(limits), { researcher: agent.url });
+  return { agent, governed, client: await connect(`${governed.url}/upstream/researcher`, binding) };
+}
+
+async function untilEnded({ url }: Governed) {
+  const [task] = await until(
+    () => listTasks(url),
+    ([newest]) => newest !== undefined && newest.status !== 'running',
+  );
+  return task;
+}
+
+async function cancel({ url }: Governed) {
+  const [task] = await listTasks(url);
+  return (await fetch(url + task?.links.cancel, { method: 'POST' })).json();
+}
+
+describe.each(DIALECTS)('in %s %s', (binding, version) => {
+  it('a task keeps its slot until the agent ends it, although no client asks', async () => {
+    const { agent, governed, client } = await start({ version }, binding);
+    const { id } = await begin(client);
+    expect(await listTasks(governed.url)).toMatchObject([
+      { status: 'running', remoteTaskId: id, upstream: 'researcher' },
+    ]);
+    await expect(begin(client)).rejects.toThrow(/slot/);
+    agent.jobs[0]?.end('COMPLETED');
+    expect(await untilEnded(governed)).toMatchObject({ status: 'succeeded', executed: true });
+    expect(await readGauges(governed)).toEqual([0, 0, 0]);
+    expect(agent.jobs).toHaveLength(1);
+  });
+
+  it(':cancel cancels the task at the agent', async () => {
+    const { agent, governed, client } = await start({ version }, binding);
+    await begin(client);
+    expect(await cancel(governed)).toMatchObject({ task: { status: 'cancelled', executed: null } });
+    await untilNothingOpen(governed);
+    expect(agent.jobs).toMatchObject([{ isCancelled: true }]);
+  });
+
+  it('a stop ends a stream with an error, and cancels its task', async () => {
+    const { agent, governed, client } = await start({ version }, binding);
+    const stream = client.sendMessageStream(toMessage('go'));
+    await stream.next();
+    governed.change(STOPPED);
+    await expect(stream.next()).rejects.toThrow(/Stopped by the policy test/);
+    expect(await untilEnded(governed)).toMatchObject({ status: 'failed', reason: 'INTERRUPTED' });
+    await untilNothingOpen(governed);
+    expect(agent.jobs).toMatchObject([{ isCancelled: true }]);
+  });
+});
+
+it.each([
+  ['FAILED', { status: 'tool_failed', executed: true }],
+  ['REJECTED', { status: 'tool_failed', reason: 'REMOTE_REJECTED' }],
+  ['CANCELED', { status: 'cancelled' }],
+  ['INPUT_REQUIRED', { status: 'succeeded', reason: 'AWAITS_INPUT' }],
+  ['AUTH_REQUIRED', { status: 'succeeded', reason: 'AWAITS_AUTH' }],
+])('the slot is free when the client reads the state %s', async (state, shown) => {
+  const { agent, governed, client } = await start();
+  const { id } = await begin(client);
+  agent.jobs[0]?.end(state);
+  await until(
+    () => client.getTask({ id, tenant: '' }),
+    ({ status }) => status?.state !== TaskState.TASK_STATE_WORKING,
+  );
+  expect(await readGauges(governed)).toEqual([0, 0, 0]);
+  expect(await untilEnded(governed)).toMatchObject(shown);
+});
+
+it('a stream that is read to its end leaves no task', async () => {
+  const { agent, governed, client } = await start();
+  const events = [];
+  for await (const { payload } of client.sendMessageStream(toMessage('go'))) {
+    events.push(payload?.$case);
+    agent.jobs[0]?.end('COMPLETED');
+  }
+  expect(events).toEqual(['task', 'statusUpdate']);
+  await untilNothingOpen(governed);
+  expect(await listTasks(governed.url)).toEqual([]);
+});
+
+it('a task whose stream is left is charged its time until it ends', async () => {
+  const { agent, governed, client } = await start({}, 'JSONRPC', [SLOT, TIME]);
+  const leaving = new AbortController();
+  await client.sendMessageStream(toMessage('go'), { signal: leaving.signal }).next();
+  leaving.abort();
+  await until(
+    () => listTasks(governed.url),
+    ({ length }) => length === 1,
+  );
+  const { time: before = 0 } = await readUsed(governed);
+  await until(
+    () => readUsed(governed),
+    ({ time = 0 }) => time > before,
+  );
+  agent.jobs[0]?.end('COMPLETED');
+  await untilNothingOpen(governed);
+});
+
+it('a stop cancels a task, and its client can still read it', async () => {
+  const { governed, client } = await start();
+  const { id } = await begin(client);
+  governed.change(STOPPED);
+  await untilNothingOpen(governed);
+  expect((await client.getTask({ id, tenant: '' })).status?.state).toBe(TaskState.TASK_STATE_CANCELED);
+});
+
+it('a cancellation that the agent ignores gains no slot', async () => {
+  const { agent, governed, client } = await start({ ignoresCancellations: true });
+  await begin(client);
+  await cancel(governed);
+  await until(
+    () => agent.jobs[0]?.isCancelled,
+    (isCancelled) => isCancelled === true,
+  );
+  await expect(begin(client)).rejects.toThrow(/slot/);
+  agent.jobs[0]?.end('COMPLETED');
+  await untilNothingOpen(governed);
+  expect(await listTasks(governed.url)).toMatchObject([{ status: 'cancelled' }]);
+});
+
+it.each([
+  'JSONRPC',
+  'HTTP+JSON',
+] as const)('a task that its agent forgets frees its slot in %s', async (binding) => {
+  const { agent, governed, client } = await start({}, binding);
+  await begin(client);
+  agent.forget();
+  expect(await untilEnded(governed)).toMatchObject({
+    status: 'failed',
+    reason: 'REMOTE_LOST',
+    executed: null,
+  });
+  expect(await readGauges(governed)).toEqual([0, 0, 0]);
+});
+
+it('a read that a policy counts needs no slot', async () => {
+  const onPath = '{name: slot, match: {tools: [rpc]}, unit: Concurrency, max: 1, onLimit: {action: Deny}}';
+  const { client } = await start({}, 'JSONRPC', [onPath]);
+  const { id } = await begin(client);
+  expect(await client.getTask({ id, tenant: '' })).toMatchObject({ id });
+  await expect(begin(client)).rejects.toThrow(/slot/);
+});

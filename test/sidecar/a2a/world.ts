@@ -1,0 +1,70 @@
+// Sidecars in front of agents, and the official client that calls through them.
+
+import { randomUUID } from 'node:crypto';
+import { type Message, SendMessageRequest, type Task } from '@a2a-js/sdk';
+import {
+  type Client,
+  ClientFactory,
+  DefaultAgentCardResolver,
+  JsonRpcTransportFactory,
+  RestTransportFactory,
+} from '@a2a-js/sdk/client';
+import { onTestFinished } from 'vitest';
+import type { TaskView } from '../../../sidecar/tasks/http/task-answers.ts';
+import { type Governed, type GovernedOptions, startGoverned } from '../governed.ts';
+
+export type Binding = 'JSONRPC' | 'HTTP+JSON';
+
+export const DIALECTS = [
+  ['JSONRPC', '1.0'],
+  ['HTTP+JSON', '1.0'],
+  ['JSONRPC', '0.3'],
+  ['HTTP+JSON', '0.3'],
+] as const;
+
+/** A sidecar with these upstreams, by name and URL. It ends with the test. */
+export async function govern(
+  policies: string | undefined,
+  urls: Readonly<Record<string, string>>,
+  options: Partial<GovernedOptions> = {},
+): Promise<Governed> {
+  const upstreams = new Map(Object.entries(urls).map(([name, url]) => [name, new URL(url)]));
+  const governed = await startGoverned({ policies, ...options, parts: { upstreams } });
+  onTestFinished(() => governed.close());
+  return governed;
+}
+
+/** The client for the card below this URL. It sends these headers with each request. */
+export function connect(url: string, binding: Binding = 'JSONRPC', headers: object = {}): Promise<Client> {
+  const fetchImpl: typeof fetch = (input, init) =>
+    fetch(input, { ...init, headers: { ...init?.headers, ...headers } });
+  const options = { legacyCompat: { enabled: true }, fetchImpl };
+  return new ClientFactory({
+    transports: [
+      binding === 'JSONRPC' ? new JsonRpcTransportFactory(options) : new RestTransportFactory(options),
+    ],
+    cardResolver: new DefaultAgentCardResolver(options),
+  }).createFromUrl(`${url}/`);
+}
+
+export function toMessage(text: string, fields: object = {}, returnImmediately = false): SendMessageRequest {
+  return SendMessageRequest.fromJSON({
+    message: { messageId: randomUUID(), role: 'ROLE_USER', parts: [{ text }], ...fields },
+    configuration: { returnImmediately },
+  });
+}
+
+/** Resolves to the text of the reply. */
+export async function ask(client: Client, text: string, fields: object = {}): Promise<string> {
+  const { parts } = (await client.sendMessage(toMessage(text, fields))) as Message;
+  return String(parts[0]?.content?.value);
+}
+
+/** Begins a task, and resolves while it runs. */
+export async function begin(client: Client, fields: object = {}): Promise<Task> {
+  return (await client.sendMessage(toMessage('begin', fields, true))) as Task;
+}
+
+export async function listTasks(url: string): Promise<readonly TaskView[]> {
+  return ((await (await fetch(`${url}/v1/tasks`)).json()) as { tasks: TaskView[] }).tasks;
+}
