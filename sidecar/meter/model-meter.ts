@@ -8,12 +8,14 @@ import type { EstimateInput, Estimator } from '../../core/estimate/estimator.ts'
 import type { InputFeatures } from '../../core/estimate/features.ts';
 import { seenOutputTokens } from '../../core/estimate/seen-output.ts';
 import { billMicros } from '../../core/price/bill.ts';
+import { inDearestMedia } from '../../core/price/media-bill.ts';
 import type { Price } from '../../core/price/price-table.ts';
 import { type ServiceClass, spendOf, strictPriceOf } from '../../core/price/spend.ts';
 import type { StrictCaps } from '../../wire/call-settings.ts';
 import type { OutputField } from '../protocol/protocol.ts';
 import type { EstimateError, Meter, MeteredModelCall, MeteredUse } from './meter.ts';
 import type { PriceLookup } from './price-lookup.ts';
+import { openQuotedCall } from './quoted-call.ts';
 
 /** A meter that learns in `estimator` and takes prices from `priceOf`. */
 export function createModelMeter(
@@ -26,7 +28,8 @@ export function createModelMeter(
     open: (call, request, agent) => {
       const { model, features, maxOutputTokens, tier, isUnbounded, conversation, previousAnswer } = call;
       const { body, stream, background, isRegional, output } = request;
-      const price = priceOf(model);
+      const listed = priceOf(model);
+      const price = listed?.isWithoutTokens ? undefined : listed;
       const input: EstimateInput = {
         agent,
         model,
@@ -39,11 +42,13 @@ export function createModelMeter(
       };
       const toSpend = (usage: Usage): number | undefined =>
         billMicros(isRegional ? { ...usage, isRegional } : usage, (served) => priceOf(model, served));
-      const service = { tier, isRegional };
+      if (call.quote !== undefined) return openQuotedCall(call.quote, listed, toSpend);
+      const service = { tier, isRegional, hasMediaInput: features === undefined || features.media > 0 };
       return openCall(estimator, { price, service, toSpend }, input, {
         showsOutput: stream && !background,
         output: isLowering ? output : undefined,
-        isUnbounded: isLowering && isUnbounded,
+        isUnbounded: (isLowering && isUnbounded) || call.whyUnbounded !== undefined,
+        why: call.whyUnbounded,
       });
     },
   };
@@ -56,7 +61,7 @@ type CallPrice = {
   readonly toSpend: (usage: Usage) => number | undefined;
 };
 
-type CallShape = Pick<MeteredModelCall, 'isUnbounded'> & {
+type CallShape = Pick<MeteredModelCall, 'isUnbounded' | 'why'> & {
   /** All output is visible as it is generated. */
   readonly showsOutput: boolean;
   readonly output: OutputField | undefined;
@@ -67,7 +72,7 @@ function openCall(
   estimator: Estimator,
   { price, service, toSpend }: CallPrice,
   input: EstimateInput,
-  { showsOutput, output, isUnbounded }: CallShape,
+  { showsOutput, output, isUnbounded, why }: CallShape,
 ): MeteredModelCall {
   const estimate = estimator.estimate(input);
   const toUse = (usage: Usage): MeteredUse => ({
@@ -75,8 +80,9 @@ function openCall(
     tokens: countedTokens(usage),
     spendMicros: toSpend(usage),
   });
+  const toGuess = (usage: Usage): MeteredUse => toUse(price ? inDearestMedia(price, usage, false) : usage);
   const toLearnedUse = (outputTokens: number): MeteredUse =>
-    toUse({
+    toGuess({
       inputTokens: estimate.typical.input,
       cacheReadTokens: estimate.typical.cacheReads,
       cacheWriteTokens: 0,
@@ -87,6 +93,7 @@ function openCall(
   return {
     cost: createModelCost(estimate, price && spendOf(price, estimate, service)),
     isUnbounded,
+    why,
     output: output && new EstimatedCap(estimator, { input, estimate, price, service }, output),
     metering: price === undefined ? 'without-price' : 'complete',
     reported: (usage, isCut) => {
@@ -110,7 +117,7 @@ function openCall(
     guessed: (outputBytes, cut) => {
       // Gateways report an input of 0 until the end.
       const counted = cut !== undefined && wholeInputTokens(cut) > 0 ? cut : undefined;
-      return toUse({
+      return toGuess({
         ...cut,
         parts: undefined,
         tier: cut === undefined ? service.tier : cut.tier,
