@@ -26,6 +26,7 @@ import { TaskRouter } from '../tasks/task-router.ts';
 import { withAzureDetour } from '../upstream/azure-detour.ts';
 import { type OwnTarget, parseTarget, type UpstreamTarget } from '../upstream/target.ts';
 import type { Upstream } from '../upstream/upstream.ts';
+import { AgentCards } from './a2a/agent-cards.ts';
 import { BackgroundJobs } from './background-jobs.ts';
 import { identify, NO_CONTENT } from './caller.ts';
 import { denialFormatOf } from './denial-format.ts';
@@ -46,6 +47,7 @@ export type HttpProxyOptions = Omit<
   | 'jobs'
   | 'headerRoles'
   | 'redirects'
+  | 'cards'
   | 'families'
   | 'usageRejectedBy'
   | 'warnOfUnreadModel'
@@ -102,6 +104,7 @@ export class HttpProxy {
       jobs: new BackgroundJobs(options.clock),
       heldBodies: new HeldBodies(maxHeldBytes(options.maxBodyBytes)),
       redirects: new Redirects(options.log),
+      cards: new AgentCards(options.upstreams, options.log),
       families: new SubagentTree(),
       usageRejectedBy: new WeakSet(),
       warnOfUnreadModel: (upstream) => this.#warnOfUnreadModel(upstream),
