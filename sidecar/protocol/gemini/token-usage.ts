@@ -23,6 +23,7 @@ const COUNTS = [
 const KEYS = new JsonKeyTable([
   ...COUNTS,
   'serviceTier',
+  'trafficType',
   'promptTokensDetails',
   'cacheTokensDetails',
   'candidatesTokensDetails',
@@ -57,7 +58,8 @@ export class TokenUsage implements UsageCollector {
     const media: ModalityCounts = {};
     let tier: string | undefined;
     readFieldsIfObject(scan, KEYS, (name) => {
-      if (name === 'serviceTier') tier = toTier(scan.readString(MAX_WORD_BYTES));
+      if (name === 'serviceTier' || name === 'trafficType')
+        tier = toTier(scan.readString(MAX_WORD_BYTES)) ?? tier;
       else if (name === 'promptTokensDetails') readModalities(scan, media, 'inputTokens');
       else if (name === 'cacheTokensDetails') readModalities(scan, media, 'cacheReadTokens');
       else if (name === 'candidatesTokensDetails') readModalities(scan, media, 'outputTokens');

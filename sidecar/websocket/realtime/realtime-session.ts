@@ -9,15 +9,17 @@ import { NO_FIELDS } from '../../http1/fields.ts';
 import { type JsonObject, mapOf, parseJson, textOf } from '../../protocol/json/json.ts';
 import type { HttpResponse } from '../../protocol/protocol.ts';
 import { EventFields, typeOf } from '../event-fields.ts';
-import type { Message } from '../peer.ts';
 import type { ProxiedSocket, Session } from '../proxied-socket.ts';
 import type { SocketCall } from '../socket-call.ts';
+import type { Message } from '../socket-peer.ts';
 import { RealtimeCall } from './realtime-call.ts';
+import { ToolGate } from './tool-gate.ts';
 import { closeDenied, closeIfForbidden, toolDenialOf, toRealtimeError } from './voice-denials.ts';
 
 /** With this many responses that the provider has not yet announced, the agent is not read. */
 const MAX_UNANNOUNCED = 64;
 
+const CREATE: Message = { data: Buffer.from('{"type":"response.create"}'), isBinary: false };
 const AUDIO_DELTA = /^response\.(?:output_)?audio\.delta$/;
 const RESPONSE_ID = /"response_id": ?"([^"]*)"/;
 
@@ -25,7 +27,10 @@ type OpenResponse = { readonly call: SocketCall; readonly metered: RealtimeCall;
 
 export class RealtimeSession implements Session {
   readonly #socket: ProxiedSocket;
-  #model: string;
+  readonly #model: string;
+  readonly #tools: ToolGate;
+  /** The model as the provider names it. It decides the price, while rules match the name that the agent gave. */
+  #servedModel: string | undefined;
   #transcriptionModel: string | undefined;
   #previousId: string | undefined;
   /** Sent, oldest first. */
@@ -35,6 +40,7 @@ export class RealtimeSession implements Session {
   constructor(socket: ProxiedSocket, model: string) {
     this.#socket = socket;
     this.#model = model;
+    this.#tools = new ToolGate(socket, model, () => this.#create(CREATE, ''));
   }
 
   fromAgent(message: Message): void {
@@ -51,14 +57,20 @@ export class RealtimeSession implements Session {
     const socket = this.#socket;
     const { data } = message;
     const type = typeOf(data);
-    const toolDenial = toolDenialOf(socket.context);
+    // The provider runs the tools of MCP servers itself. It lists them before it calls any.
+    const toolDenial = type.includes('mcp_') ? toolDenialOf(socket.context) : undefined;
     if (toolDenial !== undefined) closeDenied(socket, socket.record(toolDenial));
     else if (type === 'response.created') this.#announce(message);
     else {
-      socket.toAgent(message);
+      this.#tools.pass(type, message);
       if (type.startsWith('response.') && type.endsWith('.delta')) this.#readDelta(type, data);
       else this.#read(type, mapOf(parseJson(data)), data);
     }
+  }
+
+  closed(): void {
+    this.#tools.close();
+    this.#socket.upstream.release(this.#tools);
   }
 
   tick(): void {
@@ -96,7 +108,7 @@ export class RealtimeSession implements Session {
     const id = textOf(mapOf(mapOf(parseJson(message.data)).response).id);
     const begin = (response: OpenResponse): void => {
       this.#running.set(id, response);
-      socket.toAgent(message);
+      this.#tools.pass('response.created', message);
     };
     const asked = this.#unannounced.shift();
     if (asked !== undefined) {
@@ -150,14 +162,14 @@ export class RealtimeSession implements Session {
     const open = this.#running.get(id);
     this.#running.delete(id);
     this.#previousId = id || this.#previousId;
-    open?.metered.reader.finish(response);
+    open?.metered.reader.finish(response, this.#servedModel);
     open?.call.receive(NO_BYTES, true);
   }
 
   /** The provider names the model behind a deployment, and the model that transcribes. */
   #readSession({ model, audio, input_audio_transcription: earlierForm }: JsonObject): void {
     const transcription = mapOf(mapOf(mapOf(audio).input).transcription ?? earlierForm);
-    this.#model = textOf(model) || this.#model;
+    this.#servedModel = textOf(model) || this.#servedModel;
     this.#transcriptionModel = textOf(transcription.model) || undefined;
     if (this.#transcriptionModel !== undefined)
       closeIfForbidden(this.#socket, new RealtimeCall(this.#socket.context, this.#transcriptionModel));

@@ -3,16 +3,18 @@
 
 import { atOnce, type Steps } from '../../../runtime/slices.ts';
 import { malformed } from '../../call/denials.ts';
+import { CLIENT_HEADER } from '../../identity/header-roles.ts';
 import { JsonScan } from '../../protocol/json/json-scan.ts';
 import type { Endpoint, HttpResponse, ParsedRequest } from '../../protocol/protocol.ts';
 import { routeOf } from '../../protocol/route.ts';
 import { EventFields, typeOf } from '../event-fields.ts';
-import { CLOSE, type Message } from '../peer.ts';
 import type { ProxiedSocket, Session } from '../proxied-socket.ts';
+import { CLOSE, type Message } from '../socket-peer.ts';
 import type { Conversations } from './conversations.ts';
 import { CreateEvent } from './create-event.ts';
 import { toErrorEvent, toSteerFailure } from './error-events.ts';
 import { LaneCall } from './lane-call.ts';
+import { isCostlyWarmUp, WARM_UP_SKIPPED } from './warm-up.ts';
 
 const MAX_LANES = 64;
 
@@ -22,8 +24,11 @@ const MAX_WAITING = 64;
 /** Events of the agent that start no response. */
 const CONTROLS: ReadonlySet<string> = new Set(['response.interrupt', 'response.inject', 'response.cancel']);
 
-/** Events of the upstream that belong to an answer. Others, such as the replies to `CONTROLS`, pass at once. */
-const OF_ANSWER = /^(?:error$|response\.(?!interrupt\.|inject\.|steer\.))/;
+/**
+ * Events of the upstream that belong to an answer, or whose type cannot be read. Others, such as the replies to
+ * `CONTROLS`, pass at once.
+ */
+const OF_ANSWER = /^(?:$|error$|response\.(?!interrupt\.|inject\.|steer\.))/;
 
 type Lane = { readonly name: string; readonly waiting: EventFields[]; call: LaneCall | undefined };
 
@@ -76,6 +81,10 @@ export class ResponsesSession implements Session {
   }
 
   #enqueue(event: EventFields): void {
+    if (isCostlyWarmUp(this.#socket, this.#endpoint, event)) {
+      this.#socket.reply(Buffer.from(WARM_UP_SKIPPED));
+      return;
+    }
     const name = event.text('stream_id');
     const lane = this.#lanes.get(name) ?? { name, waiting: [], call: undefined };
     if (!this.#lanes.has(name) && this.#lanes.size >= MAX_LANES) {
@@ -127,7 +136,8 @@ export class ResponsesSession implements Session {
   }
 
   #deny(lane: string, denial: HttpResponse): void {
-    this.#socket.reply(withLane(Buffer.from(toErrorEvent(denial)), lane));
+    const event = toErrorEvent(denial, this.#socket.caller.headers.single.get(CLIENT_HEADER));
+    this.#socket.reply(withLane(Buffer.from(event), lane));
   }
 }
 
