@@ -1,6 +1,6 @@
 // Finds and names the characters of a text that a reader cannot see, and the traces of bytes that were not UTF-8.
 
-export type OddCharacter = {
+type OddCharacter = {
   /** Its index in the text. */
   readonly at: number;
   /** What it is and what to do, as the object of "has". It quotes nothing of the text, which may be a secret. */
@@ -9,10 +9,6 @@ export type OddCharacter = {
 
 /** What decoders put in the place of bytes that are no text. */
 export const NOT_UTF8 = '\uFFFD';
-
-/** Joiners and variation selectors are part of emoji and of several scripts, so they count only after ASCII. */
-const ODD =
-  /(?![\t\n\r ]|(?<=\P{ASCII})(?:\u200C|\u200D|\p{Variation_Selector}))[\p{Cc}\p{Z}\p{Default_Ignorable_Code_Point}\uFFFD]/gu;
 
 const NAMES: Readonly<Record<string, string>> = {
   '000C': 'form feed',
@@ -41,9 +37,12 @@ const NAMES: Readonly<Record<string, string>> = {
   FEFF: 'byte order mark',
 };
 
-/** Yields them in order. */
+/** Yields them in order. Joiners and variation selectors count only after ASCII: emoji and some scripts need them. */
 export function* findOddCharacters(text: string): Generator<OddCharacter> {
-  for (const { 0: character, index } of text.matchAll(ODD))
+  // Not a constant of the module, so that a sidecar at rest does not load these tables of Unicode.
+  const odd =
+    /(?![\t\n\r ]|(?<=\P{ASCII})(?:\u200C|\u200D|\p{Variation_Selector}))[\p{Cc}\p{Z}\p{Default_Ignorable_Code_Point}\uFFFD]/gu;
+  for (const { 0: character, index } of text.matchAll(odd))
     yield { at: index, description: describe(character) };
 }
 
@@ -51,14 +50,18 @@ export function* findOddCharacters(text: string): Generator<OddCharacter> {
 export function describeFirstOdd(text: string, name?: string): string | undefined {
   const [first] = findOddCharacters(text);
   if (first === undefined) return undefined;
-  const line = text.slice(0, first.at).split(/\r\n?|\n/).length;
-  return `line ${line}${name === undefined ? '' : ` of ${name}`} has ${first.description}`;
+  return `line ${lineAt(text, first.at)}${name === undefined ? '' : ` of ${name}`} has ${first.description}`;
 }
 
 /** The same as the end of a message about a text that was not understood: `; line 3 has ...`, or ''. */
 export function oddCharacterHint(text: string, name?: string): string {
   const odd = describeFirstOdd(text, name);
   return odd === undefined ? '' : `; ${odd}`;
+}
+
+/** The line of an index of the text, from 1. */
+export function lineAt(text: string, at: number): number {
+  return text.slice(0, at).split(/\r\n?|\n/).length;
 }
 
 function describe(character: string): string {

@@ -5,7 +5,7 @@ import { type Document, isAlias, isScalar, isSeq, visit } from 'yaml';
 import { parseJsonText } from '../../core/common/json-text.ts';
 import type { Injection } from '../../operator/inject/injection.ts';
 import { type JsonPatchOperation, stepsOf } from '../../operator/inject/json-patch.ts';
-import { describeError, readDocuments, type YamlDocument } from '../policy/yaml-document.ts';
+import { describeError, findCause, readDocuments, type YamlDocument } from '../policy/yaml-document.ts';
 import { type FoundPod, findPods } from './workloads.ts';
 
 /** What was decided about one pod. */
@@ -33,6 +33,8 @@ export function injectYaml(text: string, inject: (found: FoundPod) => Injection)
 
 function problemsOf(document: YamlDocument): string[] {
   const { parsed, positionAt } = document;
+  const cause = findCause(document);
+  if (cause !== undefined) return [`line ${cause.line} has ${cause.description}`];
   if (parsed.errors.length > 0) return parsed.errors.map((error) => describeError(document, error));
   try {
     parsed.toJS();

@@ -62,7 +62,11 @@ function toJson(paths: readonly string[], load: PolicyLoad) {
   return {
     paths,
     valid: load.kind === 'loaded',
-    policies: policies.map(({ namespace, name, limits }) => ({ namespace, name, limits: limits.length })),
+    policies: policies.map(({ namespace, name, limits }) => ({
+      namespace: namespace ?? null,
+      name,
+      limits: limits.length,
+    })),
     problems: problems.map(({ where, path, value, message }) => {
       const [, file = where, line] = /^(.*):(\d+)$/s.exec(where) ?? [];
       return { file, line: line === undefined ? null : Number(line), field: path, value, message };

@@ -8,13 +8,13 @@ import { itemsOf } from './resource-list.ts';
 import { type ExaminedDocument, isCause, lineOf, type YamlFinding } from './yaml-finding.ts';
 
 /** A resource that is meant as a policy. `path` leads to it in its document. */
-export type PolicyResource = { readonly data: unknown; readonly path: Path };
+export type FileResource = { readonly data: unknown; readonly path: Path };
 
-export type PolicyDocument = ExaminedDocument & { readonly resources: readonly PolicyResource[] };
+export type FileDocument = ExaminedDocument & { readonly resources: readonly FileResource[] };
 
 type FileResources = {
   /** The documents that have at least one such resource. */
-  readonly documents: readonly PolicyDocument[];
+  readonly documents: readonly FileDocument[];
   /** Why the other documents cannot be read. */
   readonly errors: readonly YamlFinding[];
 };
@@ -52,10 +52,10 @@ type Other = { readonly line: number; readonly data: unknown };
 function sortResources(
   examined: ExaminedDocument,
   isMeant: boolean,
-): { readonly document: PolicyDocument; readonly others: readonly Other[] } {
+): { readonly document: FileDocument; readonly others: readonly Other[] } {
   // An invisible character may hide `apiVersion` and `kind`.
   const isHidden = isMeant && examined.findings.some(isCause);
-  const isPolicy = ({ data }: PolicyResource): boolean => isHidden || isLikePolicy(data);
+  const isPolicy = ({ data }: FileResource): boolean => isHidden || isLikePolicy(data);
   const all = resourcesOf(examined.data);
   const line = lineOf(examined.document, examined.document.parsed.contents);
   return {
@@ -64,7 +64,7 @@ function sortResources(
   };
 }
 
-function resourcesOf(data: unknown): PolicyResource[] {
+function resourcesOf(data: unknown): FileResource[] {
   return itemsOf(data)?.map((item, i) => ({ data: item, path: ['items', i] })) ?? [{ data, path: [] }];
 }
 

@@ -5,14 +5,14 @@ import { type PolicyAge, parsePolicies } from '../../core/policy/parse.ts';
 import type { ParsedPolicy, PolicyProblem } from '../../core/policy/policy.ts';
 import { fileProblem, type PolicyLoad, type SourceProblem } from '../../core/policy/policy-source.ts';
 import { MAX_PROBLEMS } from '../../core/policy/problem.ts';
-import { findPolicyResources, type PolicyDocument, type PolicyResource } from './policy-resources.ts';
+import { type FileDocument, type FileResource, findPolicyResources } from './policy-resources.ts';
 import { isCause, lineOf, type YamlFinding } from './yaml-finding.ts';
 
 /** `name`: its path as the user gave it. `text`: as `decodeText` returns it. */
 export type PolicyFile = { readonly name: string; readonly text: string };
 
 /** A resource, and where it is. */
-type Source = PolicyResource & { readonly name: string; readonly document: PolicyDocument };
+type Source = FileResource & { readonly name: string; readonly document: FileDocument };
 
 type Report = { readonly problems: readonly SourceProblem[]; readonly warnings: readonly string[] };
 

@@ -2,6 +2,7 @@
 
 import { type Document, isScalar, LineCounter, parseAllDocuments, type YAMLError } from 'yaml';
 import { parseJsonText } from '../../core/common/json-text.ts';
+import { findSlip } from '../../runtime/syntax-hint.ts';
 import { toPlainLines } from '../../runtime/text-file.ts';
 import { KUBECTL_SCHEMA } from './kubectl-schema.ts';
 
@@ -50,6 +51,12 @@ export function parseDocuments(text: string, options: ParseOptions, linesBefore 
 /** Whether a document has only comments or `null`. kubectl skips it. */
 export function isEmpty({ parsed: { errors, contents } }: YamlDocument): boolean {
   return errors.length === 0 && (contents === null || (isScalar(contents) && contents.value === null));
+}
+
+/** One cause for all syntax errors of a document, if it is a usual one. */
+export function findCause({ parsed, text, span, positionAt }: YamlDocument): ReturnType<typeof findSlip> {
+  const slip = parsed.errors.length > 0 ? findSlip(text.slice(...span)) : undefined;
+  return slip && { ...slip, line: positionAt(span[0]).line - 1 + slip.line };
 }
 
 /** A syntax error as one line, with its position. */

@@ -4,7 +4,7 @@ import { isAlias, isMap, isScalar, type Node, Scalar, visit, type YAMLMap } from
 import { shortJson } from '../../core/policy/problem.ts';
 import { findOddCharacters, NOT_UTF8 } from '../../runtime/odd-character.ts';
 import { MergeError, MergeKey } from './kubectl-schema.ts';
-import { describeError, type YamlDocument } from './yaml-document.ts';
+import { describeError, findCause, type YamlDocument } from './yaml-document.ts';
 
 /** Aliases that one YAML document may expand to. */
 const MAX_EXPANSION = 100;
@@ -107,6 +107,8 @@ function toData(nodes: Nodes): { readonly data: unknown } | { readonly errors: r
 const QUOTE_HINT = 'a text that begins with "*" must be quoted:';
 
 function syntaxErrors({ document }: Nodes): Located[] {
+  const cause = findCause(document);
+  if (cause !== undefined) return [notYaml(cause.line, `it has ${cause.description}`)];
   return document.parsed.errors.map((error) => {
     const hint = error.code === 'BAD_ALIAS' ? `: ${QUOTE_HINT} "*"` : '';
     return notYaml(document.positionAt(error.pos[0]).line, `${describeError(document, error)}${hint}`);

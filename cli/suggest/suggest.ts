@@ -94,16 +94,18 @@ export async function suggestFrom(
   settings: SettingsOf<typeof SUGGEST_SETTINGS>,
   terminal: Terminal,
 ): Promise<number> {
-  const log = await observeLog(mergeLogFiles(paths));
+  let damaged = 0;
+  const log = await observeLog(mergeLogFiles(paths, () => void damaged++));
   const options = { ...settings, spanMs: log.lastMs - log.firstMs };
   const documents = new Map<string, string>();
-  const warnings: string[] = [];
+  const warnings = timeWarnings(log);
   for (const [tenant, profile] of log.profiles) {
     const limits = suggestLimits(profile, options);
     if (limits.length > 0) documents.set(tenant, suggestionYaml(tenant, limits, originOf(log, profile)));
     warnings.push(...warningsOf(profile, limits));
   }
-  if (documents.size > 0) warnings.push(...logWarnings(log));
+  // Beside a suggestion, the prediction counts the damaged lines.
+  warnings.push(...(documents.size > 0 ? logWarnings(log) : damageWarnings(damaged)));
   for (const warning of warnings) terminal.err(`${command}: warning: ${warning}\n`);
   if (documents.size === 0) {
     terminal.err(`${command}: ${empty}\n`);
@@ -165,6 +167,20 @@ function lossWarnings({ unsettled, keysLeftOut }: ProfileCounts): string[] {
       ? []
       : [`windows had more than 10000 keys; ${keysLeftOut} times a call was left out of one`]),
   ];
+}
+
+/** In seconds, this is the year 2001; and ten times as much is beyond any log. */
+const LEAST_SECONDS = 1e9;
+
+function timeWarnings({ firstMs, lastMs }: ObservedLog): string[] {
+  const isInSeconds = firstMs >= LEAST_SECONDS && lastMs < 10 * LEAST_SECONDS;
+  return isInSeconds ? ['the times of the log are in 1970: ts must be in milliseconds, not in seconds'] : [];
+}
+
+function damageWarnings(lines: number): string[] {
+  return lines === 0
+    ? []
+    : [`${lines} lines are left out: they are cut off, or a field is missing or has another type`];
 }
 
 /** Warnings about the log as a whole. */

@@ -6,6 +6,7 @@ import type { JSONWebKeySet, JWK, JWTVerifyGetKey, JWTVerifyOptions, JWTVerifyRe
 import { isMap } from '../../core/common/plain-value.ts';
 import { oddCharacterHint } from '../../runtime/odd-character.ts';
 import { Problem } from '../../runtime/problem.ts';
+import { jsonHint } from '../../runtime/syntax-hint.ts';
 import { readTextFile } from '../../runtime/text-file.ts';
 
 /** Signatures that only the holder of a private key can make: neither shared secrets nor `none`. */
@@ -77,7 +78,7 @@ function toKeySet(text: string, file: string): JSONWebKeySet {
   try {
     set = JSON.parse(text);
   } catch (error) {
-    throw unfit(file, `is not valid JSON${oddCharacterHint(text)}`, error);
+    throw unfit(file, `is not valid JSON${jsonHint(text, error)}`, error);
   }
   const keys: unknown = isMap(set) ? set.keys : undefined;
   if (!Array.isArray(keys) || keys.length === 0 || keys.length > MAX_KEYS)

@@ -5,6 +5,7 @@ import type { PriceTable } from '../../core/price/price-table.ts';
 import { LIST_PRICES } from '../../core/price/prices.ts';
 import { oddCharacterHint } from '../../runtime/odd-character.ts';
 import { Problem } from '../../runtime/problem.ts';
+import { jsonHint } from '../../runtime/syntax-hint.ts';
 import { readTextFile, toPlainText } from '../../runtime/text-file.ts';
 
 /**
@@ -32,7 +33,7 @@ export function parsePrices(written: string, name: string): PriceTable {
   } catch (error) {
     throw new Problem(
       'INVALID',
-      `the price table ${name} cannot be read as JSON${oddCharacterHint(text)}`,
+      `the price table ${name} cannot be read as JSON${jsonHint(text, error)}`,
       error,
     );
   }

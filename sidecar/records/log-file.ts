@@ -41,8 +41,8 @@ async function* linesOfAll(paths: readonly string[], text: string): AsyncGenerat
   for (const path of paths) yield* linesWith(path, text);
 }
 
-/** How a decision log line begins. */
-const LINE_START = /"event\\?"\s*:\s*\\?"(?:decision|settle)\\?"/;
+/** How a decision log line begins, also if its event was changed. */
+const LINE_START = /"event\\?"\s*:\s*\\?"(?:decision|settle)\\?"|"id"\s*:\s*"[0-9A-Z]{26}"\s*,\s*"ts"/;
 
 /**
  * Yields every decision log line of a file, in order. `broken` is called for each line that begins like one but cannot

@@ -98,9 +98,11 @@ describe('a file that is not understood', () => {
       /line 3 has bytes that are not UTF-8/,
     ],
     ['user keys', readUserKeys, KEY_SET.replace('  ', '\u2003'), /line 2 has .* U\+2003/],
+    ['a comma', readPrices, PRICES.replace('}}', '},}'), /line 3 has a comma before/],
+    ['a missing comma', readPrices, PRICES.replace(',\n', '\n'), /the error is in line 3/],
     ['a webhook key', sign, `\u200b${WEBHOOK_KEY}`, /line 1 has .* U\+200B/],
     ['a token', connect, `${TOKEN.trim()}\u2060`, /^(?!.*aaaa).*line 1 has .* U\+2060/],
-  ])('has its odd character named: %s', async (_what, read, content, message) => {
+  ])('has the cause named: %s', async (_what, read, content, message) => {
     await expect(read(fileOf(content))).rejects.toThrow(message);
   });
 

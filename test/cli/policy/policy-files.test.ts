@@ -153,6 +153,7 @@ describe('one line names the cause', () => {
       /^a\.yaml:1: is no policy: it has no kind/,
     ],
     ['an empty list', 'apiVersion: v1\nkind: List\nitems: []\n', /^a\.yaml: holds no policy/],
+    ['a code fence', `\`\`\`yaml\n${A}\`\`\`\n`, /^a\.yaml:1: .*code fence of Markdown/],
     ['a picture', PNG, /^a\.yaml:1: is no policy: it is not text/],
     ['a README', `# Flyball\n\n${'a: b: c\n'.repeat(20)}`, /^a\.yaml:3: is not valid YAML/],
     ['100,000 tags', `kind: RateLimitPolicy\nx: [${'!a ,'.repeat(100_000)}]`, /^a\.yaml:2: .*must be quoted/],

@@ -76,6 +76,16 @@ describe('a decision log', () => {
   });
 });
 
+it('flyball suggest warns of lines that a tool has damaged', async () => {
+  const inSeconds = linesOf(
+    JSON.stringify,
+    RECORDS.map((record) => ({ ...record, ts: record.ts / 1_000 })),
+  );
+  expect((await flyball(['suggest', fileOf(inSeconds)])).err).toContain('ts must be in milliseconds');
+  const renamed = fileOf(LOG.replaceAll('"decision"', '"DECISION"'));
+  expect((await flyball(['suggest', renamed])).err).toContain('600 lines are left out');
+});
+
 describe('rotated parts give the result of the whole log', () => {
   const whole = fileOf(LOG);
   // The first decision is in the old part, and its settlement in the new one.

@@ -1,0 +1,40 @@
+// Names the usual causes of a syntax error, where a parser would only say which token it did not expect.
+
+import { lineAt, oddCharacterHint } from './odd-character.ts';
+
+type Slip = readonly [pattern: RegExp, description: string];
+
+/** What is pasted along with YAML and JSON, and is neither. */
+const PASTED: readonly Slip[] = [
+  [/^```/m, 'a code fence of Markdown: remove the lines with ```'],
+  [/^[ \t]*\/[/*]/m, 'a comment that begins with a slash: remove it'],
+];
+
+const OF_JSON: readonly Slip[] = [
+  [/,\s*[}\]]/, 'a comma before a closing bracket: remove it'],
+  [/:[ \t]*-?(?:NaN|Infinity)\b/, 'NaN or Infinity: write a number'],
+  [/[“”]/, 'typographic quotes: write "'],
+];
+
+/** For a text with a syntax error: its likely line, and what that line has. Undefined if no usual cause is found. */
+export function findSlip(
+  text: string,
+  slips: readonly Slip[] = PASTED,
+): { readonly line: number; readonly description: string } | undefined {
+  for (const [pattern, description] of slips) {
+    const at = text.search(pattern);
+    if (at !== -1) return { line: lineAt(text, at), description };
+  }
+  return undefined;
+}
+
+/** The end of a message about a text that `JSON.parse` rejected with `error`, or ''. It quotes nothing of the text. */
+export function jsonHint(text: string, error: unknown): string {
+  if (text.trim() === '') return '; it is empty';
+  const odd = oddCharacterHint(text);
+  if (odd !== '') return odd;
+  const slip = findSlip(text, [...PASTED, ...OF_JSON]);
+  if (slip !== undefined) return `; line ${slip.line} has ${slip.description}`;
+  const line = /\(line (\d+) column \d+\)$/.exec(String(error))?.[1];
+  return line === undefined ? '' : `; the error is in line ${line}`;
+}
