@@ -166,6 +166,10 @@ it.each([
 it.each([
   [['control'], 'missing policies'],
   [['control', '--policies', 'x'], 'missing address of etcd'],
+  [
+    ['control', '--policies', '.', '--policies', 'a,b', '--etcd', 'http://127.0.0.1:1'],
+    '--policies a,b cannot be read',
+  ],
   [['control', 'policies/'], 'unexpected argument "policies/"'],
   [['control', '--policies', '.', '--etcd', 'http://127.0.0.1:1', '--listen', '0.0.0.0:0'], '--tls-cert'],
   [
