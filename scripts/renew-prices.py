@@ -199,7 +199,19 @@ def to_seller_models(provider, facts, today):
     # genai-prices lacks some aliases, whose names would find an older model.
     latest = [key.split("/", 1)[1] for key in facts if re.fullmatch(rf"{seller}/(?!voxtral).*-latest", key)]
     found = {name: litellm_entry(facts[f"{seller}/{name}"]) for name in latest if name not in models}
-    return models | {name: entry for name, entry in found.items() if entry}
+    return models | {name: entry for name, entry in found.items() if entry} | audio_models(seller, facts)
+
+
+def audio_models(seller, facts):
+    """A seller's models for speech by the character, and for transcripts by the second."""
+    units = {"input_cost_per_character": ("perMCharacters", 1_000_000), "input_cost_per_second": ("perAudioHour", 3_600)}
+    return {
+        key.split("/", 1)[1]: {field: usd(round(Decimal(str(fact[cost])) * count, 3))}
+        for key, fact in facts.items()
+        if key.startswith(f"{seller}/") and fact.get("mode") in ("audio_speech", "audio_transcription")
+        for cost, (field, count) in units.items()
+        if fact.get(cost)
+    }
 
 
 def litellm_entry(fact):

@@ -5,6 +5,8 @@
 /** By seller, the `models` of a price table. They are JSON texts, so that only those in use become objects. */
 export const SELLER_PRICES: Readonly<Record<string, string>> = {
   groq: `{
+"canopylabs/orpheus-arabic-saudi":{"perMCharacters":"40"},
+"canopylabs/orpheus-v1-english":{"perMCharacters":"22"},
 "deepseek-r1-distill-llama-70b":{"inputPerMTok":"0.75","outputPerMTok":"0.99"},
 "gemma-7b-it":{"inputPerMTok":"0.07","outputPerMTok":"0.07"},
 "gemma2-9b":"gemma2-9b-it",
@@ -39,7 +41,9 @@ export const SELLER_PRICES: Readonly<Record<string, string>> = {
 "openai/gpt-oss-safeguard-20b":{"inputPerMTok":"0.17","cachedInputPerMTok":"0.09","outputPerMTok":"0.36","maxOutputTokens":65536,"maxInputTokens":131072},
 "qwen/qwen3-32b":{"inputPerMTok":"0.29","outputPerMTok":"0.59"},
 "qwen/qwen3.6-27b":{"inputPerMTok":"0.6","outputPerMTok":"3"},
-"qwen/qwen3.8-27b":{"inputPerMTok":"0.8","outputPerMTok":"4","maxOutputTokens":16384,"maxInputTokens":131072}
+"qwen/qwen3.8-27b":{"inputPerMTok":"0.8","outputPerMTok":"4","maxOutputTokens":16384,"maxInputTokens":131072},
+"whisper-large-v3":{"perAudioHour":"0.111"},
+"whisper-large-v3-turbo":{"perAudioHour":"0.04"}
 }`,
   mistral: `{
 "codestral":{"inputPerMTok":"0.3","outputPerMTok":"0.9","tierInputPerMTok":{"batch":"0.15"}},
@@ -104,6 +108,24 @@ export const SELLER_PRICES: Readonly<Record<string, string>> = {
 "pixtral-12b":{"inputPerMTok":"0.15","outputPerMTok":"0.15"},
 "pixtral-large":{"inputPerMTok":"2","outputPerMTok":"6"},
 "pixtral-large-latest":{"outputPerMTok":"6","inputPerMTok":"2","cachedInputPerMTok":"0.2"},
+"voxtral-mini-2602":{"perAudioHour":"0.18"},
+"voxtral-mini-latest":{"perAudioHour":"0.18"},
+"voxtral-mini-realtime-2602":{"perAudioHour":"0.36"},
+"voxtral-mini-realtime-latest":{"perAudioHour":"0.36"},
+"voxtral-mini-transcribe-3":{"perAudioHour":"0.21"},
+"voxtral-mini-transcribe-3-0":{"perAudioHour":"0.21"},
+"voxtral-mini-transcribe-latest":{"perAudioHour":"0.21"},
+"voxtral-mini-transcribe-realtime-2602":{"perAudioHour":"0.36"},
+"voxtral-mini-transcribe-realtime-3":{"perAudioHour":"0.48"},
+"voxtral-mini-transcribe-realtime-3-0":{"perAudioHour":"0.48"},
+"voxtral-mini-transcribe-realtime-latest":{"perAudioHour":"0.48"},
+"voxtral-mini-tts-2603":{"perMCharacters":"16"},
+"voxtral-mini-tts-3":{"perMCharacters":"13"},
+"voxtral-mini-tts-3-0":{"perMCharacters":"13"},
+"voxtral-mini-tts-latest":{"perMCharacters":"13"},
+"voxtral-small-transcribe-3":{"perAudioHour":"0.24"},
+"voxtral-small-transcribe-3-0":{"perAudioHour":"0.24"},
+"voxtral-small-transcribe-latest":{"perAudioHour":"0.24"},
 "zai-glm-5-3":{"inputPerMTok":"1.4","cachedInputPerMTok":"0.14","outputPerMTok":"4.4","maxOutputTokens":131072,"maxInputTokens":1048576},
 "zai-glm-5-3-flash":{"inputPerMTok":"0.15","cachedInputPerMTok":"0.03","outputPerMTok":"0.5","maxOutputTokens":131072,"maxInputTokens":1048576},
 "zai-glm-5-4":{"inputPerMTok":"1.4","cachedInputPerMTok":"0.14","outputPerMTok":"4.4","tierInputPerMTok":{"batch":"0.7"},"maxOutputTokens":128000,"maxInputTokens":1048576},
@@ -609,6 +631,8 @@ export const SELLER_PRICES: Readonly<Record<string, string>> = {
 "grok-build-latest":{"outputPerMTok":"6","inputPerMTok":"2","cachedInputPerMTok":"0.3"},
 "grok-code-fast":"grok-code-fast-1",
 "grok-code-fast-1":{"inputPerMTok":"0.2","cachedInputPerMTok":"0.02","outputPerMTok":"1.5","maxOutputTokens":256000,"maxInputTokens":256000},
-"grok-latest":"grok-4.5"
+"grok-latest":"grok-4.5",
+"grok-voice-transcribe-1.0":{"perAudioHour":"0.1"},
+"grok-voice-transcribe-2.0":{"perAudioHour":"0.1"}
 }`,
 };

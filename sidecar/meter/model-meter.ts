@@ -28,7 +28,9 @@ export function createModelMeter(
     open: (call, request, agent) => {
       const { model, features, maxOutputTokens, tier, isUnbounded, conversation, previousAnswer } = call;
       const { body, stream, background, isRegional, output, seller } = request;
-      const listed = priceOf(model, undefined, seller);
+      // A family's price says little about an image or a second, and no answer will correct it.
+      const unpriced = call.quote && 'deny';
+      const listed = priceOf(model, undefined, seller, unpriced);
       const price = listed?.isWithoutTokens ? undefined : listed;
       const input: EstimateInput = {
         agent,
@@ -42,7 +44,9 @@ export function createModelMeter(
       };
       const toSpend = (usage: Usage): number | undefined =>
         (seller?.billing === 'reported' ? usage.reportedMicros : undefined) ??
-        billMicros(isRegional ? { ...usage, isRegional } : usage, (served) => priceOf(model, served, seller));
+        billMicros(isRegional ? { ...usage, isRegional } : usage, (served) =>
+          priceOf(model, served, seller, unpriced),
+        );
       if (call.quote !== undefined) return openQuotedCall(call.quote, listed, toSpend);
       const service = { tier, isRegional, hasMediaInput: features === undefined || features.media > 0 };
       return openCall(

@@ -10,8 +10,14 @@ import { SellerPrices } from './seller-prices.ts';
 /**
  * The price of a call to `model`, or of the model that `served` it once that is known. Undefined if neither has a
  * price. A custom price for `model` wins over a built-in one for `served`, and any listed price wins over a guess.
+ * With `deny`, no price is guessed.
  */
-export type PriceLookup = (model: string, served?: string, seller?: Seller) => Price | undefined;
+export type PriceLookup = (
+  model: string,
+  served?: string,
+  seller?: Seller,
+  unpriced?: 'deny',
+) => Price | undefined;
 
 /**
  * How a model that is not in the table is priced. `family`: as the most expensive of its family. `deny`: it has no
@@ -61,7 +67,7 @@ export function createPriceLookup(prices: PriceTable, unpriced: UnpricedModels, 
   });
 
   let sellers: SellerPrices | undefined;
-  return (model, served = model, seller = undefined) => {
+  const lookUp: PriceLookup = (model, served = model, seller = undefined) => {
     if (seller !== undefined) {
       sellers ??= new SellerPrices(prices, {
         listed: (name) => find(name)?.price,
@@ -74,6 +80,13 @@ export function createPriceLookup(prices: PriceTable, unpriced: UnpricedModels, 
     const answered = served === model ? asked : find(served);
     if (answered === undefined) return asked?.price ?? guess(served) ?? guess(model);
     return asked?.isOwn && !answered.isOwn ? asked.price : answered.price;
+  };
+  if (unpriced === 'deny') return lookUp;
+  let listedOnly: PriceLookup | undefined;
+  return (model, served, seller, rule) => {
+    if (rule === undefined) return lookUp(model, served, seller);
+    listedOnly ??= createPriceLookup(prices, rule, log);
+    return listedOnly(model, served, seller);
   };
 }
 

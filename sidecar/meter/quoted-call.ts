@@ -1,7 +1,7 @@
 // Meters a call whose request shows what it buys: images, speech, a transcript or a video.
 
 import { createModelCost, createRequestCost } from '../../core/call/cost.ts';
-import { countedTokens } from '../../core/call/counted-tokens.ts';
+import { countedTokens, wholeInputTokens } from '../../core/call/counted-tokens.ts';
 import type { Usage } from '../../core/call/usage.ts';
 import type { Price } from '../../core/price/price-table.ts';
 import { NO_TOKENS, type Purchase, purchaseOf, type Quote } from '../../core/price/quote.ts';
@@ -28,7 +28,8 @@ export function openQuotedCall(
   const toReported = (usage: Usage): MeteredUse => {
     const sold = purchase?.most.sold && (usage.sold ?? purchase.most.sold);
     // A report in units that the model is not sold by says nothing about its cost.
-    return sold === undefined && usage.sold !== undefined ? most : toUse({ ...usage, sold });
+    const isInOtherUnits = sold === undefined && usage.sold !== undefined && wholeInputTokens(usage) === 0;
+    return isInOtherUnits ? most : toUse({ ...usage, sold });
   };
   return {
     ...(purchase === undefined

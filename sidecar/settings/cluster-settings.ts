@@ -99,7 +99,7 @@ export async function watchClusterSettings(
     tokens = keys === undefined ? ownTokens : createUserTokens(cluster, keys, clock);
   });
   return {
-    priceOf: (model, served, seller) => priceOf(model, served, seller),
+    priceOf: (model, served, seller, rule) => priceOf(model, served, seller, rule),
     userTokens: {
       get header() {
         return tokens.header;
@@ -112,8 +112,8 @@ export async function watchClusterSettings(
 /** Without a table, uses the built-in one. That is loaded at the first lookup, because it takes a MiB. */
 function lookUpIn(table: PriceTable | undefined, unpriced: UnpricedModels, log: Log): PriceLookup {
   let priceOf: PriceLookup | undefined;
-  return (model, served, seller) => {
+  return (model, served, seller, rule) => {
     priceOf ??= createPriceLookup(table ?? builtInPrices(), unpriced, log);
-    return priceOf(model, served, seller);
+    return priceOf(model, served, seller, rule);
   };
 }

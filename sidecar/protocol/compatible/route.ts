@@ -32,6 +32,8 @@ export function createRoute({ alwaysReportsUsage, chatPaths = [] }: ServerRoutes
     if (method !== 'POST') return openaiRoute(method, path);
     if (completions.has(path)) return completion;
     if (path === '/messages') return MESSAGES;
+    // Each server has its own fields for the length and size of a video.
+    if (path === '/videos') return undefined;
     return COUNTS.has(path) ? FREE : openaiRoute(method, path);
   };
 }

@@ -24,11 +24,18 @@ const CHAT = metered(hostedChat((model) => model.replace(/^google\//, '')));
 const FREE_POST =
   /^\/(?:(?:publishers\/[\w-]+\/models|endpoints)\/\w[\w.@-]*:(?:countTokens|computeTokens|fetchPredictOperation)|(?:batchPrediction|tuning)Jobs\/[\w-]+:cancel)$/;
 
+/** A PATCH renames or describes it. */
+const TUNED_MODEL = /\/models\/[\w@-]+$/;
+
 /** The models whose `predict` embeds text. */
 const EMBEDS_TEXT = /^(?:text|gemini)[\w-]*embedding/;
 
 export function route(method: string, given: string): Route | undefined {
-  if (method !== 'POST') return undefined;
+  if (method === 'PATCH') return TUNED_MODEL.test(given) ? FREE : undefined;
+  return method === 'POST' ? postRoute(given) : undefined;
+}
+
+function postRoute(given: string): Route | undefined {
   const [, location = 'global', path = ''] = PATH.exec(given) ?? [];
   if (CHAT_PATH.test(path)) return CHAT;
   const [, publisher = 'google', endpoints, name, call = ''] = MODEL_CALL.exec(path) ?? [];
@@ -37,7 +44,7 @@ export function route(method: string, given: string): Route | undefined {
   const model = name.replaceAll('%40', '@');
   if (call === 'rawPredict' || call === 'streamRawPredict') return rawRoute(publisher, model, location);
   if (call === 'predict' && EMBEDS_TEXT.test(model)) return metered(predictEmbeddings(model));
-  const found = geminiRoute(method, `/v1/models/${model}:${call}`);
+  const found = geminiRoute('POST', `/v1/models/${model}:${call}`);
   return endpoints === undefined ? found : routeToModel(found, `endpoints/${model}`);
 }
 

@@ -18,6 +18,8 @@ const TOKENS_PER_S = { expected: { audio: 17, text: 4 }, most: { audio: 25, text
 
 const NO_USAGE =
   'The answer will report no usage: ask for a transcription with `response_format: "json"`, or send WAV or MP3 to a model that is billed by the second.';
+const NO_FILE =
+  'The request has no recording whose length can be estimated: upload it as the form field `file`.';
 const NO_LENGTH =
   'Only the length of WAV and MP3 files can be measured, and the limit is strict: send such a file, or give the limit `reserve: Learned`.';
 const NO_CAP =
@@ -30,10 +32,11 @@ export const translations = audioEndpoint(() => false);
 function audioEndpoint(reportsUsage: (format: string) => boolean): Endpoint {
   const read = (fields: MediaFields<Name>): MediaRequest | undefined => {
     const file = fields.get('file')?.bytes;
-    if (file === undefined) return undefined;
+    const model = wordOf(fields.get('model'), '');
+    if (file === undefined) return { model, quote: { why: NO_FILE } };
     const isReported = reportsUsage(wordOf(fields.get('response_format'), 'json'));
     return {
-      model: wordOf(fields.get('model'), ''),
+      model,
       quote: quoteOf(file, fields.get('prompt')?.bytes.length ?? 0, isReported),
       stream: wordOf(fields.get('stream'), '') === 'true',
     };

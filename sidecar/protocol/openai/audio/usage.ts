@@ -1,6 +1,6 @@
 // Reads the usage from the answers of the audio API: tokens, or the seconds of a recording.
 
-import type { Usage } from '../../../../core/call/usage.ts';
+import type { Sold, Usage } from '../../../../core/call/usage.ts';
 import { NO_TOKENS } from '../../../../core/price/quote.ts';
 import { readFieldsIfObject } from '../../json/json-fields.ts';
 import { JsonKeyTable } from '../../json/json-keys.ts';
@@ -23,7 +23,8 @@ const STREAM: StreamShape = {
   repeatsText: false,
 };
 
-const SECONDS = new JsonKeyTable(['seconds']);
+/** Mistral has the second name, beside its tokens. */
+const SECONDS = new JsonKeyTable(['seconds', 'prompt_audio_seconds']);
 /** No file that an API takes is nearly as long. */
 const MAX_SECONDS = 10_000_000;
 
@@ -38,13 +39,17 @@ export function createAudioReader(head: AnswerHead, spoken: 'inputTokens' | 'out
 function readUsage(scan: JsonScan, spoken: 'inputTokens' | 'outputTokens'): Usage | undefined {
   const start = scan.pos;
   const tokens = readTokenUsage(scan);
-  if (tokens !== undefined)
-    return { ...tokens, media: tokens.media ?? { audio: { ...NO_TOKENS, [spoken]: tokens[spoken] } } };
-  const again = scan.again(start, scan.pos);
+  const sold = readSeconds(scan.again(start, scan.pos));
+  if (tokens === undefined) return sold && { ...NO_TOKENS, sold };
+  return { ...tokens, sold, media: tokens.media ?? { audio: { ...NO_TOKENS, [spoken]: tokens[spoken] } } };
+}
+
+function readSeconds(scan: JsonScan): Sold | undefined {
   let seconds = -1;
-  readFieldsIfObject(again, SECONDS, () => {
-    seconds = again.readNumber() ?? -1;
+  readFieldsIfObject(scan, SECONDS, () => {
+    seconds = scan.readNumber() ?? seconds;
   });
-  if (seconds < 0 || seconds > MAX_SECONDS) return undefined;
-  return { ...NO_TOKENS, sold: { unit: 'audioMs', count: Math.ceil(1_000 * seconds) } };
+  return seconds < 0 || seconds > MAX_SECONDS
+    ? undefined
+    : { unit: 'audioMs', count: Math.ceil(1_000 * seconds) };
 }

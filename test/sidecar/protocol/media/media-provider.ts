@@ -47,7 +47,9 @@ function need<T>(value: T | undefined | false, what: string): T {
 }
 
 function image(fields: Fields, kind: string): Reply {
-  const { model, prompt, n = 1, quality = 'high', partial_images: partials = 0, stream } = fields;
+  // At Azure, `painter` is a deployment.
+  const model = fields.model === 'painter' ? 'gpt-image-2' : fields.model;
+  const { prompt, n = 1, quality = 'high', partial_images: partials = 0, stream } = fields;
   const [text, picture, written, drawn] = need(IMAGE_PRICES[model], 'model');
   need(n >= 1 && n <= 10, 'n');
   const textTokens = Math.ceil(need(prompt, 'prompt').length / 4);
@@ -109,6 +111,12 @@ function transcript(
   hasUsage: boolean,
 ): Reply {
   const seconds = Math.ceil(Number.parseFloat(need(file, 'file').name));
+  // Groq reports no usage, and bills $0.111 an hour.
+  if (model === 'whisper-large-v3') return { micros: (111_000 * seconds) / 3_600, json: { text: 'Hello.' } };
+  if (model === 'voxtral-mini-latest') {
+    const usage = { prompt_audio_seconds: seconds, prompt_tokens: 4, completion_tokens: 3, total_tokens: 7 };
+    return { micros: 50 * seconds, tokens: 7, json: { text: 'Hello.', usage } };
+  }
   if (model === 'whisper-1') {
     const json = { text: 'Hello.', ...(hasUsage && { usage: { type: 'duration', seconds } }) };
     return { micros: 100 * seconds, ...(format.endsWith('json') ? { json } : { text: 'Hello.' }) };

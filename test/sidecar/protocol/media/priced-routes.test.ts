@@ -6,7 +6,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import Anthropic from '@anthropic-ai/sdk';
 import { GoogleGenAI } from '@google/genai';
-import OpenAI from 'openai';
+import Groq from 'groq-sdk';
+import OpenAI, { AzureOpenAI } from 'openai';
 import { afterAll, afterEach, describe, expect, it } from 'vitest';
 import { type Governed, policyOf, startGoverned } from '../../governed.ts';
 import { readGauges, readMetric, readRecord, readUsed, untilNothingOpen } from '../../http-proxy/books.ts';
@@ -20,7 +21,11 @@ const STRICT = ', reserve: Strict';
 
 const folder = mkdtempSync(join(tmpdir(), 'flyball-media-'));
 const prices = join(folder, 'prices.json');
-const OWN_PRICES = { 'dall-e-2': { perImage: '0.02' }, 'imagen-*': { perImage: '0.04' } };
+const OWN_PRICES = {
+  'dall-e-2': { perImage: '0.02' },
+  'imagen-*': { perImage: '0.04' },
+  painter: 'gpt-image-2',
+};
 writeFileSync(prices, JSON.stringify({ extends: 'built-in', date: '2026-12-24', models: OWN_PRICES }));
 afterAll(() => rmSync(folder, { recursive: true }));
 
@@ -31,8 +36,17 @@ let google: GoogleGenAI;
 
 async function start(limits: readonly string[], rest = ''): Promise<void> {
   provider = await startMediaProvider();
-  const upstreams = new Map(['openai', 'anthropic', 'gemini'].map((name) => [name, new URL(provider.url)]));
-  governed = await startGoverned({ policies: policyOf(limits, rest), settings: { upstreams, prices } });
+  const upstreams = new Map(
+    ['openai', 'anthropic', 'gemini', 'vertex', 'azure', 'groq', 'mistral'].map((name) => [
+      name,
+      new URL(provider.url),
+    ]),
+  );
+  governed = await startGoverned({
+    policies: policyOf(limits, rest),
+    parts: { upstreams },
+    settings: { prices },
+  });
   openai = new OpenAI({ baseURL: governed.openaiBaseUrl, apiKey: 'key' });
   google = new GoogleGenAI({ apiKey: 'key', httpOptions: { baseUrl: governed.geminiBaseUrl } });
 }
@@ -59,6 +73,11 @@ function post(url: string, body: object | string, type = 'application/json'): Pr
 
 const predict = (call: string, parameters: object): Promise<Response> =>
   post(`${governed.geminiBaseUrl}/v1beta/models/${call}`, { instances: [{ prompt: 'otter' }], parameters });
+
+const vertex = (): GoogleGenAI =>
+  new GoogleGenAI({ vertexai: true, apiKey: 'key', httpOptions: { baseUrl: `${governed.url}/vertex` } });
+const azure = (deployment: string): OpenAI =>
+  new AzureOpenAI({ endpoint: `${governed.url}/azure`, apiKey: 'key', apiVersion: '2025-04-01', deployment });
 
 const OTTER = { model: 'gpt-image-2', prompt: 'An otter in a beret', size: '1024x1024' } as const;
 const SPEECH = { input: 'Grüße, 世界 🦦', voice: 'ash' } as const;
@@ -101,6 +120,23 @@ const BOUNDED: Record<string, () => Promise<unknown>> = {
       sampleCount: 2,
       resolution: '4k',
     }),
+  'a video at Vertex AI': () =>
+    vertex().models.generateVideos({
+      model: 'veo-3.1-generate-001',
+      source: { prompt: 'otter' },
+      config: { durationSeconds: 4 },
+    }),
+  'images at Vertex AI': () =>
+    vertex().models.generateImages({
+      model: 'imagen-4.0-generate-001',
+      prompt: 'otter',
+      config: { numberOfImages: 2 },
+    }),
+  'a transcription at Groq': () =>
+    new Groq({ baseURL: `${governed.url}/groq`, apiKey: 'key' }).audio.transcriptions.create({
+      model: 'whisper-large-v3',
+      file: mp3(),
+    }),
   'images of Imagen': () => predict('imagen-4.0-generate-001:predict', {}),
   'a decision of Gemini': () =>
     google.decisions.create({ model: 'gemini-decision-1', input: 'Hello', questions: {} }),
@@ -109,11 +145,16 @@ const BOUNDED: Record<string, () => Promise<unknown>> = {
 };
 
 const UNBOUNDED: Record<string, () => Promise<unknown>> = {
+  'an image of a deployment at Azure': () => azure('painter').images.generate({ ...OTTER, model: 'painter' }),
   'an SVG, which a second model writes': () => openai.images.generate({ ...OTTER, output_format: 'svg' }),
   'speech by tokens': async () =>
     (await openai.audio.speech.create({ ...SPEECH, model: 'gpt-4o-mini-tts', stream_format: 'sse' })).text(),
   'a transcription of a file that cannot be measured': () =>
     openai.audio.transcriptions.create({ model: 'whisper-1', file: webm() }),
+  'a transcription at Mistral': () =>
+    openai
+      .withOptions({ baseURL: `${governed.url}/mistral/v1` })
+      .audio.transcriptions.create({ model: 'voxtral-mini-latest', file: webm() }),
   'a transcription by tokens': () =>
     openai.audio.transcriptions.create({ model: 'gpt-4o-transcribe', file: wav() }),
   'a streamed transcription': () =>
@@ -218,6 +259,7 @@ describe('a call whose cost cannot be known is denied with its own reason', () =
       /up to a day later/,
     ],
     ['a cache of Gemini', () => google.caches.create({ model: 'gemini-2.5-flash' }), /billed by time/],
+    ['a deployment without a price', () => azure('other').images.generate(OTTER), /no price is known/],
     ['a remix', () => openai.videos.remix('video_1', { prompt: 'otter' }), /stored video/],
     [
       'speech without usage',
