@@ -52,7 +52,7 @@ export function overriddenProviders(env: NodeJS.ProcessEnv, named?: NamedUpstrea
   );
 }
 
-/** One warning line for each provider that the command uses, but whose earlier address is not certain. */
+/** One warning line for each provider that the command uses, but whose calls will not be read. */
 export function describeUnclearProviders(env: NodeJS.ProcessEnv, named?: NamedUpstreams): string {
   const unnamed = providersBeside(PROVIDERS, named).filter(({ name }) => !named?.has(name));
   const lines = unnamed.map((provider) => {
@@ -62,7 +62,14 @@ export function describeUnclearProviders(env: NodeJS.ProcessEnv, named?: NamedUp
     const fix = `say where they go with --upstream ${name}=${name}+URL`;
     return `flyball: warning: calls to ${name} are not governed: ${found.problem}; or ${fix}\n`;
   });
-  return lines.join('');
+  const plain = PROVIDERS.filter(
+    ({ name, usedIfSet }) => usedIfSet && named?.has(name) && !named.get(name)?.api,
+  );
+  const hints = plain.map(
+    ({ name }) =>
+      `flyball: warning: the upstream ${name} is a tool server: to count its tokens, write ${name}=${name}+URL\n`,
+  );
+  return [...lines, ...hints].join('');
 }
 
 function urlOf(provider: ProviderAddress, env: NodeJS.ProcessEnv): BaseUrl {

@@ -121,8 +121,9 @@ export function createToolCost(time: ToolTime): CallCost {
   return cost;
 }
 
-/** `cost`, and the time of `timed`: the cost of a call to a model on the user's own machines. */
-export function withComputeTime(cost: CallCost, timed: CallCost): CallCost {
+/** `cost`, and the time of `timed` if there is one: the cost of a call to a model on the user's own machines. */
+export function withComputeTime(cost: CallCost, timed: CallCost | undefined): CallCost {
+  if (timed === undefined) return cost;
   const both = Array.from(cost);
   for (const block of STRENGTHS)
     both[block + UNIT_INDEX.ComputeSeconds] = timed[block + UNIT_INDEX.ComputeSeconds] ?? 0;

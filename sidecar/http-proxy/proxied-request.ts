@@ -132,7 +132,7 @@ export class ProxiedRequest {
     const tool = name === undefined ? undefined : tools.open(this.target.upstream, name);
     const timed = this.#timeOf(facts, isUnreadable);
     const untimed = tool?.cost ?? metered?.cost ?? (job === undefined ? REQUEST_COST : REPORT_COST);
-    const cost = timed === undefined ? untimed : withComputeTime(untimed, timed.cost);
+    const cost = withComputeTime(untimed, timed?.cost);
     const inputTokens = cost[LEARNED + UNIT_INDEX.InputTokens] ?? 0;
     const call = this.identify({ facts, isUnreadable, inputTokens, verifiedUser: this.verifiedUser });
     const unread = this.#unreadCost(facts, isUnreadable);

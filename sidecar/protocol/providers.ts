@@ -10,13 +10,12 @@
 // 2. Add a row to `PROVIDERS`. The sidecar's routes, and the variables that `flyball run` and pod injection set, come
 //    from this row. Give it `usedIfSet`, so that agents that do not use it keep their environment. With steps 1 and 2,
 //    request and token limits work.
-// 3. Add prices: list the provider in `OWN_MODELS` in scripts/renew-prices.py, and run `make prices`. Under a USD
-//    limit, a model without a price is denied (MODEL_WITHOUT_PRICE).
+// 3. Add prices: list the provider in `SELLERS` in scripts/renew-prices.py, run `make prices`, and set `sellerAt`.
+//    Under a USD limit, a model without a price is denied (MODEL_WITHOUT_PRICE).
 // 4. Add its error format to `renderDialects` and `renderExamples` in signals-reference.ts, for docs/signals.md.
 // 5. Add its name where providers are listed by hand, and then run `make generate`:
 //    - `PROVIDER_VARIABLE` in operator/kube/pods/pod-role.ts, which recognizes agent pods by their variables
-//    - texts in sidecar/settings/settings.ts, sidecar/http-proxy/http-proxy.ts, operator/inject/pod-keys.ts,
-//      cli/run/run.ts and scripts/generate-injection-docs.ts
+//    - its row in docs/providers.md
 //    - its rate limit headers, if it has its own, in sidecar/adaptive/target-answer.ts
 // 6. Test it as test/sidecar/protocol/new-provider.test.ts does.
 

@@ -116,7 +116,7 @@ const CALLS: readonly (readonly [Env, string, string, string, string?])[] = [
 ];
 
 describe.each([onLaptop, inPod, fromSecret])('%o', (govern) => {
-  it.each(CALLS)('with %j, %s + %s goes through the sidecar to %s', (...[
+  it.for(CALLS)('with %j, %s + %s goes through the sidecar to %s', (...[
     env,
     variable,
     path,
@@ -142,7 +142,7 @@ const UNTOUCHED: readonly (readonly [Env, string, string?])[] = [
 ];
 
 describe.each([onLaptop, inPod])('%o', (govern) => {
-  it.each(UNTOUCHED)('with %j, leaves %s alone', (...[env, variable, flag]) => {
+  it.for(UNTOUCHED)('with %j, leaves %s alone', ([env, variable, flag]) => {
     expect(govern(env, flag).agent[variable]).toBe(env[variable]);
   });
 });
@@ -154,6 +154,11 @@ it('an address that is not certain gets a warning, and does not fail the run', (
     /^flyball: warning: calls to vllm are not governed.*vllm=vllm\+URL\n$/,
   );
   expect(inPod(env).warnings).toEqual([expect.stringMatching(/to vllm are not governed.*vllm=vllm\+URL$/)]);
+});
+
+it('a plain upstream with the name of a provider gets a hint', () => {
+  expect(describeUnclearProviders({}, namedOf('groq=https://gw.test'))).toContain('write groq=groq+URL');
+  expect(describeUnclearProviders({}, namedOf('groq=groq+https://gw.test'))).toBe('');
 });
 
 it('the container of an Ollama server keeps listening where it did', () => {

@@ -1,8 +1,12 @@
 // The official SDKs of the optional providers, through a real sidecar.
 
+import { execFile } from 'node:child_process';
+import { fileURLToPath } from 'node:url';
+import { promisify } from 'node:util';
 import { Ollama } from 'ollama';
 import { AzureOpenAI } from 'openai';
 import { describe, expect, it } from 'vitest';
+import { governedEnvironment, overriddenProviders } from '../../../cli/serve/environment.ts';
 import { PROVIDERS } from '../../../sidecar/protocol/providers.ts';
 import { DEAD_UPSTREAM, policyOf } from '../governed.ts';
 import { untilNothingOpen } from '../http-proxy/books.ts';
@@ -121,6 +125,27 @@ it('AzureOpenAI, which prefers the OPENAI_BASE_URL that Flyball sets, still reac
   await client.chat.completions.create({ model: 'prod', messages: [] });
   expect(await spentIn(world)).toEqual([100, 20, 27]);
   expect(world.sidecar.usage()).toMatchObject([{ upstream: 'azure' }]);
+});
+
+it.each([
+  [
+    { GOOGLE_CLOUD_PROJECT: 'acme', GOOGLE_CLOUD_LOCATION: 'europe-west4' },
+    '/projects/acme/locations/europe-west4',
+  ],
+  [{ GOOGLE_API_KEY: KEY }, ''],
+])("Google's Python SDK with only %j keeps its path, and is metered", async (variables, project) => {
+  const world = await startWorld({ policies: policyOf(BUDGETS) });
+  const own = { ...variables, GOOGLE_GENAI_USE_VERTEXAI: 'true', NO_GCE_CHECK: 'true' };
+  const env = governedEnvironment(own, world.url, overriddenProviders(own));
+  const pathOf = (name: string): string => fileURLToPath(new URL(name, import.meta.url));
+  const { stdout } = await promisify(execFile)(pathOf('../../../.venv/bin/python'), [pathOf('vertex.py')], {
+    env,
+  });
+  expect(stdout).toBe('hello\nhello\n');
+  expect(world.hosts.calls[0]?.url).toBe(
+    `/vertex/v1beta1${project}/publishers/google/models/gemini-2.5-flash:generateContent`,
+  );
+  expect(await spentIn(world)).toEqual([200, 40, 160]);
 });
 
 it('the mock rejects a wrong path, key or field', async () => {
