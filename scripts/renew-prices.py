@@ -27,7 +27,7 @@ OF_VERTEX = ["text-embedding-004", "text-embedding-005", "text-multilingual-embe
 
 # Sold by others, listed without the price of their audio, or long gone.
 LEFT_OUT = re.compile(
-    r"gpt-4o.*-audio|gpt-5.*-image|robotics|moderation|decision"
+    r"gpt-4o.*-audio|gpt-5.*-image|robotics|moderation"
     r"|^(text-)?(ada|babbage|curie|davinci)|claude-(2|v)|gemini-(1|2\.0|pro|flash)|gpt-4(-32k|-vision|\.5|o:)|\.ft-|:thinking"
 )
 

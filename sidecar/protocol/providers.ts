@@ -17,6 +17,7 @@
 //    - `PROVIDER_VARIABLE` in operator/kube/pods/pod-role.ts, which recognizes agent pods by their variables
 //    - its row in docs/providers.md
 //    - its rate limit headers, if it has its own, in sidecar/adaptive/target-answer.ts
+//    - its routes in scripts/sdk-routes.ts, for docs/routes.md
 // 6. Test it as test/sidecar/protocol/new-provider.test.ts does.
 
 import { GOOGLE_ENDING, type ProviderAddress } from '../../wire/base-urls.ts';
@@ -269,7 +270,7 @@ export const PROVIDERS: readonly Provider[] = [
 export const OTHER_SERVICE: Service = {
   version: '',
   freePosts: [],
-  sessionNames: [CLAUDE_CODE, ...SESSION_HEADERS, MCP],
+  sessionNames: [CLAUDE_CODE, ...SESSION_HEADERS, MCP, IN_BODY],
   keyHeaders: [],
   ...STAINLESS,
   protocol: http,
