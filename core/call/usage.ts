@@ -35,10 +35,14 @@ export type Usage = {
   readonly media?: { readonly [Name in Medium]?: MediaTokens | undefined } | undefined;
   /** What the call bought by the unit, in addition to its tokens. */
   readonly sold?: Sold | undefined;
+  /** The tokens of a second model, which drew images for a tool. They are not among the counts above. */
+  readonly imageTool?: Usage | undefined;
   /** Web searches that the provider ran and bills by use. */
   readonly webSearches?: number | undefined;
   /** File searches that the provider ran and bills by use. */
   readonly fileSearches?: number | undefined;
+  /** The cost that the response reports, in whole micro-dollars. Only that of some sellers is believed. */
+  readonly reportedMicros?: number | undefined;
   /** The id of the response, by which a later call can continue from it. */
   readonly id?: string | undefined;
   /** The model that served the call, as the response names it. */

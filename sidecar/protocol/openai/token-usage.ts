@@ -7,6 +7,7 @@ import { JsonKeyTable } from '../json/json-keys.ts';
 import type { JsonScan } from '../json/json-scan.ts';
 import { readTokens } from '../token-count.ts';
 import { laterUsage, type UsageCollector } from '../usage-collector.ts';
+import { COST_FIELDS, ReportedCost } from './reported-cost.ts';
 
 const DETAIL_KEYS = new JsonKeyTable([
   'cached_tokens',
@@ -33,6 +34,7 @@ const USAGE_KEYS = new JsonKeyTable([
   'input_token_details',
   'completion_tokens_details',
   'output_tokens_details',
+  ...COST_FIELDS,
 ]);
 
 type Field = (typeof USAGE_KEYS | typeof DETAIL_KEYS)['names'][number];
@@ -50,6 +52,7 @@ type Counts = {
   cached: number;
   written: number;
   reasoning: number;
+  cost?: ReportedCost;
   /** Undefined while all tokens are text. */
   media: { [Name in Medium]?: MediaTokens } | undefined;
 };
@@ -87,7 +90,8 @@ export function readTokenUsage(scan: JsonScan): Usage | undefined {
   };
   readFieldsIfObject(scan, USAGE_KEYS, (field) => readField(scan, counts, field));
   const isEmpty = counts.input < 0 && counts.output < 0;
-  return isEmpty || scan.problem !== undefined ? undefined : toUsage(counts);
+  if (isEmpty || scan.problem !== undefined) return undefined;
+  return counts.cost?.addTo(toUsage(counts)) ?? toUsage(counts);
 }
 
 function readField(scan: JsonScan, counts: Counts, field: Field): void {
@@ -112,6 +116,13 @@ function readField(scan: JsonScan, counts: Counts, field: Field): void {
       return;
     case 'cache_write_tokens':
       counts.written = readAbove(scan, counts.written);
+      return;
+    case 'cost':
+    case 'cost_details':
+    case 'is_byok':
+    case 'cost_in_usd_ticks':
+      counts.cost ??= new ReportedCost();
+      counts.cost.read(scan, field);
       return;
     default:
       readDetails(scan, counts, field === 'completion_tokens_details' || field === 'output_tokens_details');

@@ -102,6 +102,8 @@ const BOUNDED: Record<string, () => Promise<unknown>> = {
       resolution: '4k',
     }),
   'images of Imagen': () => predict('imagen-4.0-generate-001:predict', {}),
+  'a decision of Gemini': () =>
+    google.decisions.create({ model: 'gemini-decision-1', input: 'Hello', questions: {} }),
   'an image of Gemini': () => google.models.generateContent(PAINTER),
   'a streamed image of Gemini': () => drain(google.models.generateContentStream(PAINTER)),
 };
@@ -120,12 +122,24 @@ const UNBOUNDED: Record<string, () => Promise<unknown>> = {
   'a streamed interaction': () => drain(google.interactions.create({ ...INTERACTION, stream: true })),
 };
 
+const drawingResponse = (): Promise<unknown> =>
+  openai.responses.create({
+    model: 'gpt-5',
+    input: 'An otter',
+    tools: [{ type: 'web_search' }, { type: 'image_generation', model: 'gpt-image-2' }],
+  });
+
 const audioChat = (): Promise<unknown> =>
   openai.chat.completions.create({ model: 'gpt-audio', messages: [{ role: 'user', content: 'Sing' }] });
 
-describe('limits and metrics have what the provider bills', () => {
+describe('limits, metrics and usage have what the provider bills', () => {
   it.each(
-    Object.entries({ ...BOUNDED, ...UNBOUNDED, 'a chat with audio': audioChat }),
+    Object.entries({
+      ...BOUNDED,
+      ...UNBOUNDED,
+      'a chat with audio': audioChat,
+      'a response that draws': drawingResponse,
+    }),
   )('%s', async (_name, call) => {
     await start([TOKENS, dollars('100')]);
     await call();
@@ -134,6 +148,7 @@ describe('limits and metrics have what the provider bills', () => {
     expect(micros).toBeGreaterThan(0);
     expect(await readUsed(governed)).toEqual({ tokens, dollars: micros });
     expect(await readMetric(governed, 'flyball_spend_micros_total')).toBe(micros);
+    expect(await (await fetch(`${governed.url}/v1/usage`)).text()).toContain(String(micros));
   });
 
   it('and so has the decision log, where a price from the request is no estimate', async () => {
@@ -141,7 +156,7 @@ describe('limits and metrics have what the provider bills', () => {
     const { response } = await openai.videos.create({ prompt: 'otter' }).withResponse();
     const { decision, settle } = await readRecord(governed, response);
     expect(decision).toMatchObject({ model: 'sora-2' });
-    expect(settle).toMatchObject({ spendUsd: '0.40', estimated: false });
+    expect(settle).toMatchObject({ costMicros: 400_000, estimated: false });
   });
 
   it('which is nothing for a request that it rejects', async () => {
@@ -169,7 +184,7 @@ describe('a strict budget', () => {
     expect(provider.meter.bodies).toHaveLength(1);
   });
 
-  it.each(Object.entries(UNBOUNDED))('refuses what no field bounds: %s', async (_name, call) => {
+  it.each(Object.entries(UNBOUNDED))('denies what no field bounds: %s', async (_name, call) => {
     await start([dollars('100', STRICT)]);
     await expect(call()).rejects.toThrow(/and the limit is strict: .*reserve: Learned/);
     expect(provider.meter.bodies).toEqual([]);
@@ -186,7 +201,7 @@ it('a budget holds when many images are asked for at once', async () => {
   expect(provider.meter.micros).toBeLessThanOrEqual(1_000_000);
 });
 
-describe('a call whose cost cannot be known is refused with its own reason', () => {
+describe('a call whose cost cannot be known is denied with its own reason', () => {
   const anthropic = (): Anthropic => new Anthropic({ baseURL: governed.anthropicBaseUrl, apiKey: 'key' });
   const batch = { completion_window: '24h', endpoint: '/v1/responses', input_file_id: 'file-1' } as const;
 
@@ -212,7 +227,7 @@ describe('a call whose cost cannot be known is refused with its own reason', () 
     [
       'subtitles of an unknown length',
       () => openai.audio.transcriptions.create({ model: 'whisper-1', file: webm(), response_format: 'srt' }),
-      /WAV and MP3/,
+      /WAV or MP3 to a model that is billed by the second/,
     ],
     [
       'a size without a price',
@@ -266,7 +281,7 @@ describe('a body', () => {
     ['another boundary than its header', formOf('4'), `${TYPE}x`],
     ['a number that is none', '{"seconds":"1e1"}', 'application/json'],
     ['no JSON', '{', 'application/json'],
-  ])('with %s is refused under a limit in dollars, and passes without one', async (_name, body, type) => {
+  ])('with %s is denied under a limit in dollars, and passes without one', async (_name, body, type) => {
     await start([dollars('100')]);
     expect(await (await post(`${governed.openaiBaseUrl}/videos`, body, type)).text()).toContain(
       'one valid value',
