@@ -35,6 +35,7 @@ export const SETTINGS_IN_CLUSTER: Readonly<Record<keyof SidecarSettings, WayInCl
   userAudience: { value: 'sidecar.userAudience' },
   labels: { injected: 'the labels of the pod' },
   upstreams: { annotation: 'upstreams' },
+  forwardProxy: { annotation: 'forwardProxy' },
   containers: { injected: 'from the base URLs and proxies of the containers' },
   providerKeys: { annotation: 'providerKeys' },
   podCas: { annotation: 'upstreamCa' },

@@ -92,26 +92,24 @@ async function start(
     allowed: (call) => governed.runaways.allowed(call),
   });
   await watchPolicies(settings, parts, { ...governed, metrics, lifecycle, kept });
-  const { upstreams, providers, close } = openUpstreams(settings, parts.providers, parts.upstreams, log);
-  lifecycle.onStop('upstreams', close, CLOSE_GRACE_MS);
+  const { upstreams, providers, forward } = await openDestinations(settings, parts, lifecycle);
   const shared = await shareForCalls(settings, parts, { ...governed, clock, lifecycle, telemetry, records });
   const views = createOwnViews({
     ...{ version: parts.version, governor, workload: parts.workload, clock, upstreams },
-    ...{ usage: records.usage, decision: records.decision },
+    ...{ usage: records.usage, decision: records.decision, isForwardProxy: settings.forwardProxy },
     hasHistory: (governed.person && records.history) !== undefined,
     openByAgent: () => proxy.openByAgent(),
   });
   const proxy = new HttpProxy({
     ...shared,
     meter: createModelMeter(kept.estimator, priceOf, settings.strictCaps),
-    ...{ priceOf, userTokens, upstreams, providers, log, own: views },
+    ...{ priceOf, userTokens, upstreams, providers, forward, log, own: views },
     maxBodyBytes: settings.maxBody,
     ...{ runaways: governed.runaways, clientSeen: past?.clientSeen },
     person: withHistory(governed.person, records.history),
     withheld: new RecordStore(withheldFolder(settings, parts), clock, log),
     ...openTasks(settings, control?.tasks, { clock, lifecycle, metrics, log }),
-    headersTimeoutMs: settings.headersTimeout,
-    requestTimeoutMs: settings.requestTimeout,
+    ...{ headersTimeoutMs: settings.headersTimeout, requestTimeoutMs: settings.requestTimeout },
     openSockets: settings.websockets === 'on' ? openSockets : undefined,
   });
   stops.onChange(() => proxy.interruptStopped());
@@ -123,6 +121,7 @@ async function start(
   await past?.start({ upstreams, control, ownPort: healthPort, hasCalled: () => activity().length > 0 });
   const port = await proxy.listen('127.0.0.1', settings.port);
   lifecycle.onStop('http proxy', () => proxy.close(settings.grace), settings.grace + CLOSE_GRACE_MS);
+  forward?.checkNextHop(port);
   const { standings } = views;
   const grpc = await serveGrpc(settings, lifecycle, { ...shared, priceOf, upstreams, standings });
   return {
@@ -135,6 +134,16 @@ async function start(
     servePage: (options) => servePage(options, lifecycle, { ...governed, parts, clock, records, proxy }),
     close: () => stop(settings, parts, lifecycle),
   };
+}
+
+/** The upstreams, and the forward proxy for all other hosts. Its code is loaded only if it is turned on. */
+async function openDestinations(settings: SidecarSettings, parts: SidecarParts, lifecycle: Lifecycle) {
+  const table = openUpstreams(settings, parts.providers, parts.upstreams, parts.log);
+  lifecycle.onStop('upstreams', table.close, CLOSE_GRACE_MS);
+  if (!settings.forwardProxy) return { ...table, forward: undefined };
+  const forward = new (await import('./forward-proxy/forward-proxy.ts')).ForwardProxy(table);
+  lifecycle.onStop('forward proxy', () => forward.close(), CLOSE_GRACE_MS);
+  return { ...table, forward };
 }
 
 /** Loaded on first use: most sidecars never see a WebSocket. */

@@ -27,6 +27,8 @@ export type CommandGovernor =
       readonly url: string;
       /** The address of its gRPC API; undefined if it serves none. */
       readonly grpcTarget: string | undefined;
+      /** The URL of its forward proxy; undefined unless the command is to use it. */
+      readonly proxy: string | undefined;
       /** The providers whose base URLs point at it. */
       readonly providers: readonly ProviderAddress[];
       readonly heading: string;
@@ -60,25 +62,31 @@ export async function findGovernor(wish: GovernorOptions, agent: string): Promis
   return { ...governor, leave: () => governor.leave().finally(removeAddress) };
 }
 
-async function joinOrStart(
-  { settings, terminal, version }: GovernorOptions,
+async function joinSidecar(
+  base: URL,
+  { settings: { forwardProxy }, terminal, version }: GovernorOptions,
   agent: string,
 ): Promise<CommandGovernor> {
-  if (settings.join !== undefined) {
-    const result = await join(settings.join, agent, { env: terminal.env, version });
-    if (result.kind === 'rejected') return { kind: 'none', problems: result.problems };
-    const { usage, providers } = result.joined;
-    return {
-      kind: 'found',
-      origin: settings.join.origin,
-      url: agentUrl(settings.join.origin, agent, `run-${randomBytes(8).toString('hex')}`),
-      grpcTarget: undefined,
-      providers,
-      heading: `what ${agent} spent`,
-      policies: [],
-      leave: usage,
-    };
-  }
+  const result = await join(base, agent, { env: terminal.env, version, needsProxy: forwardProxy });
+  if (result.kind === 'rejected') return { kind: 'none', problems: result.problems };
+  const { usage, providers } = result.joined;
+  const run = `run-${randomBytes(8).toString('hex')}`;
+  return {
+    kind: 'found',
+    origin: base.origin,
+    url: agentUrl(base.origin, agent, run),
+    proxy: forwardProxy ? `http://${agent}:${run}@${base.host}` : undefined,
+    grpcTarget: undefined,
+    providers,
+    heading: `what ${agent} spent`,
+    policies: [],
+    leave: usage,
+  };
+}
+
+async function joinOrStart(wish: GovernorOptions, agent: string): Promise<CommandGovernor> {
+  const { settings, terminal, version } = wish;
+  if (settings.join !== undefined) return joinSidecar(settings.join, wish, agent);
   const folder = settings.state === NO_STATE ? undefined : userStateFolder(terminal.env);
   let sidecar: Sidecar | undefined;
   const kept = new KeptDecisions(folder, (id) => sidecar?.decision(id));
@@ -111,7 +119,7 @@ async function joinOrStart(
     origin,
     // The run id is the pod name, so that calls over gRPC belong to the same session.
     url: agentUrl(origin, agent, RUN_ID.test(pod) ? pod : undefined),
-    grpcTarget: own.grpcTarget,
+    ...{ grpcTarget: own.grpcTarget, proxy: settings.forwardProxy ? origin : undefined },
     providers: overriddenProviders(terminal.env, settings.upstreams),
     ...{ heading: 'who spent what', sidecar: own, policies: started.policies },
     leave: async () => {

@@ -12,6 +12,8 @@ import { providerOf, standardProviders } from '../../wire/base-urls.ts';
 
 /** One warning line for each such rule in the policy files of the run; '' if there is none. */
 export function describeIdleToolRules(policies: readonly Policy[], settings: SidecarSettings): string {
+  // Any host may then be a tool server, and an upstream.
+  if (settings.forwardProxy) return '';
   const selected = policies.filter((policy) => selects(policy, agentLabels(settings), 'process'));
   const lines = selected.flatMap((policy) =>
     warnAboutRun(policy, settings).map(

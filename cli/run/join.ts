@@ -68,7 +68,11 @@ export type JoinResult =
 export async function join(
   base: URL,
   agent: string,
-  { env, version }: { readonly env: NodeJS.ProcessEnv; readonly version: string },
+  {
+    env,
+    version,
+    needsProxy,
+  }: { readonly env: NodeJS.ProcessEnv; readonly version: string; readonly needsProxy?: boolean },
 ): Promise<JoinResult> {
   const own = ownUpstreams(env);
   if (own.kind === 'invalid') return rejected(...own.problems);
@@ -91,6 +95,8 @@ export async function join(
   // All builds between two releases have the same version, so also check that run ids are understood.
   if ((await getView(new URL(agentUrl(base.origin, agent, 'any')), '/v1/about')).kind === 'rejected')
     return rejected(`the sidecar at ${base.origin} is an earlier build of flyball: restart it with this one`);
+  if (needsProxy && !about.forwardProxy)
+    return rejected(`the sidecar at ${base.origin} is no forward proxy: restart it with --forward-proxy`);
   const diverted = (provider: ProviderAddress): string[] =>
     divertedTo(about.upstreams[provider.name], provider, own.urls.get(provider.name));
   const used = overriddenProviders(env);

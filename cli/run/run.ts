@@ -7,7 +7,7 @@ import type { UsageRow } from '../../sidecar/records/usage-totals.ts';
 import { SIDECAR_SETTINGS } from '../../sidecar/settings/settings.ts';
 import { type Command, EXIT, type Invocation } from '../command/command.ts';
 import { CONFIRMATION } from '../confirm/shown-code.ts';
-import { governedEnvironment, grpcEnvironment } from '../serve/environment.ts';
+import { governedEnvironment, grpcEnvironment, withForwardProxy } from '../serve/environment.ts';
 import { OPEN, openPage, pageProblem } from '../serve/local-page.ts';
 import { settingsProblem } from '../serve/settings-problem.ts';
 import { renderSummary, SUMMARY } from '../serve/summary.ts';
@@ -49,6 +49,7 @@ const JOIN_SETTINGS: ReadonlySet<keyof SettingsOf<typeof TABLE>> = new Set([
   'agent',
   'summary',
   'clientLimits',
+  'forwardProxy',
 ]);
 
 /** Governs one command. */
@@ -111,7 +112,10 @@ export const run: Command<typeof TABLE> = {
     if (settings.open && governor.sidecar) await openPage(governor.sidecar, beside);
     terminal.err(describeIdleToolRules(governor.policies, settings));
     const environment = geminiEnvironment(invocation.rest, terminal, {
-      ...governedEnvironment(terminal.env, governor.url, governor.providers),
+      ...withForwardProxy(
+        governedEnvironment(terminal.env, governor.url, governor.providers),
+        governor.proxy,
+      ),
       ...grpcEnvironment(governor.grpcTarget),
     });
     const env = invocation.settings.clientLimits ? clientLimitsEnvironment(environment) : environment;

@@ -14,6 +14,7 @@ import {
   withLoopback,
 } from '../../wire/base-urls.ts';
 import { knownEnvironments } from '../../wire/container-variables.ts';
+import { proxyVariables, withDirectHosts } from '../../wire/forward-proxy.ts';
 import { withoutNoticeSecrets } from '../../wire/notices/notice-settings.ts';
 
 const URL_VARIABLES = PROVIDERS.flatMap(({ baseUrlVariables, derivedUrl }) => [
@@ -111,6 +112,16 @@ export function governedEnvironment(
     NO_PROXY: withLoopback(env.NO_PROXY ?? env.no_proxy),
     no_proxy: withLoopback(env.no_proxy ?? env.NO_PROXY),
   };
+}
+
+/** A `governedEnvironment` whose calls to all other hosts go through the forward proxy at this URL. */
+export function withForwardProxy(env: NodeJS.ProcessEnv, proxy: string | undefined): NodeJS.ProcessEnv {
+  if (proxy === undefined) return env;
+  const direct = {
+    NO_PROXY: withDirectHosts(env.NO_PROXY ?? ''),
+    no_proxy: withDirectHosts(env.no_proxy ?? ''),
+  };
+  return { ...env, ...proxyVariables(proxy), ...direct };
 }
 
 /** The variable with the gRPC address of the sidecar; empty if it serves no gRPC. */

@@ -85,7 +85,7 @@ export const serve: Command<typeof TABLE> = {
 /** Resolves to the exit code. */
 async function serveUntilStopped(
   sidecar: Sidecar,
-  { pagePort, control, summary, podState }: SettingsOf<typeof TABLE>,
+  { pagePort, control, summary, podState, forwardProxy }: SettingsOf<typeof TABLE>,
   terminal: Terminal,
 ): Promise<number> {
   const page = pagePort === 'off' || control !== undefined ? undefined : await servePage(sidecar, pagePort);
@@ -97,7 +97,9 @@ async function serveUntilStopped(
   const stopped = untilStopped();
   // In a pod, injection has already set the agents' base URLs, and the control plane keeps the usage.
   const isInPod = podState !== undefined;
-  terminal.err(isInPod ? `listening on http://127.0.0.1:${sidecar.port}` : describeServing(sidecar, page));
+  terminal.err(
+    isInPod ? `listening on http://127.0.0.1:${sidecar.port}` : describeServing(sidecar, page, forwardProxy),
+  );
   await stopped;
   await sidecar.close();
   const ending = { heading: 'who spent what', exitCode: EXIT.ok };
@@ -105,16 +107,23 @@ async function serveUntilStopped(
   return EXIT.ok;
 }
 
-function describeServing({ port, healthPort, grpcTarget }: Sidecar, page: string | undefined): string {
+function describeServing(
+  { port, healthPort, grpcTarget }: Sidecar,
+  page: string | undefined,
+  isProxy: boolean,
+): string {
   const origin = `http://127.0.0.1:${port}`;
   const urls = baseUrls(PROVIDERS, agentUrl(origin, 'NAME'));
   return [
     `flyball serve: listening on ${origin}, metrics on http://127.0.0.1:${healthPort}/metrics`,
     ...(page === undefined ? [] : [`The page is at ${page}`]),
     'Point an agent at it, NAME being its own:',
-    `  flyball run --join ${origin} --agent NAME -- COMMAND`,
+    `  flyball run --join ${origin} --agent NAME ${isProxy ? '--forward-proxy ' : ''}-- COMMAND`,
     ...standardProviders(PROVIDERS).map(({ baseUrlVariables: [name = ''] }) => `  ${name}=${urls[name]}`),
     ...Object.entries(grpcEnvironment(grpcTarget)).map(([name, value]) => `  ${name}=${value}`),
+    ...(isProxy
+      ? [`  HTTP_PROXY and HTTPS_PROXY=http://NAME:RUN@127.0.0.1:${port}, with 127.0.0.1 in NO_PROXY`]
+      : []),
     '',
   ].join('\n');
 }

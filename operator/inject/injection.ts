@@ -17,6 +17,7 @@ import {
   setVariables,
 } from './container-environment.ts';
 import { ContainerVariables } from './container-variables.ts';
+import { forwardProxyVariables } from './forward-proxy.ts';
 import type { InjectionSettings } from './injection-settings.ts';
 import { type JsonPatchOperation, pointer } from './json-patch.ts';
 import { type ProviderRoute, type RoutedContainer, takeKeys } from './key-custody.ts';
@@ -215,10 +216,15 @@ function patchContainers(
   const led = containers.map((routed) => {
     const { path, container, addresses, warnings } = routed;
     const governed = governedVariables(container, providers, { agent: podKeys.agent, addresses });
+    const proxied = podKeys.forwardProxy ? forwardProxyVariables(container, governed.variables) : undefined;
     const placeholders = keys.placeholdersOf(routed).map((name) => [name, KEY_PLACEHOLDER] as const);
     return {
-      patch: setVariables(path, container, new Map([...governed.variables, ...placeholders])),
-      ungoverned: warnings,
+      patch: setVariables(
+        path,
+        container,
+        new Map([...governed.variables, ...(proxied?.variables ?? []), ...placeholders]),
+      ),
+      ungoverned: [...warnings, ...(proxied?.warnings ?? [])],
       warnings: governed.warnings,
     };
   });

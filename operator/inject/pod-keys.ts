@@ -65,6 +65,13 @@ export const POD_KEYS = {
     otherwise: 'the agent has its keys',
     doc: 'Keys of openai, anthropic and gemini that the sidecar alone gets. The agent holds a placeholder: [provider keys](provider-keys.md).',
   },
+  forwardProxy: {
+    key: `${PREFIX}forward-proxy`,
+    kind: 'annotation',
+    parser: boolean(),
+    otherwise: 'false',
+    doc: 'Calls to all other hosts go through the sidecar too, as [a forward proxy](forward-proxy.md).',
+  },
   upstreamCa: {
     key: `${PREFIX}upstream-ca`,
     kind: 'annotation',
@@ -154,7 +161,9 @@ export function readPodKey<T>(
 export function settingVariables({ metadata }: Pod): EnvVariable[] {
   const given = metadata?.annotations ?? {};
   const log = readPodKey(POD_KEYS.decisionLog, given);
+  const proxy = readPodKey(POD_KEYS.forwardProxy, given);
   return [
+    ...(proxy?.kind === 'valid' && proxy.value ? [{ name: 'FLYBALL_FORWARD_PROXY', value: 'true' }] : []),
     ...Object.values(CALL_SETTINGS).flatMap((row) => {
       const value = given[toAnnotation<unknown>(row).key];
       return value === undefined ? [] : [{ name: row.env, value }];

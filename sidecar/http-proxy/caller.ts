@@ -137,7 +137,7 @@ export const MCP_HOLD: ReturnType<typeof holdOf> = {
 };
 
 /** The idle timeout for an upstream if the client announces no timeout. */
-const DEFAULT_IDLE_TIMEOUT_MS = 20 * 60_000;
+export const DEFAULT_IDLE_TIMEOUT_MS = 20 * 60_000;
 const MAX_IDLE_TIMEOUT_MS = 24 * 60 * 60_000;
 
 /**

@@ -29,6 +29,7 @@ import { BackgroundJobs } from './background-jobs.ts';
 import { identify, NO_CONTENT } from './caller.ts';
 import { denialFormatOf } from './denial-format.ts';
 import { Exchange } from './exchange.ts';
+import type { ForwardFrontEnd, ForwardPort, OpenRequest } from './forward-front-end.ts';
 import { HeldBodies, maxHeldBytes } from './held-bodies.ts';
 import { unknownRoute, upgradeNotForwarded } from './http-denials.ts';
 import type { Cancellation } from './mcp-cancellation.ts';
@@ -61,6 +62,8 @@ export type HttpProxyOptions = Omit<
   readonly requestTimeoutMs: number;
   /** Called for the first WebSocket. Undefined if WebSockets are turned off. */
   readonly openSockets: OpenSockets | undefined;
+  /** Undefined unless the forward proxy is turned on. */
+  readonly forward?: ForwardFrontEnd | undefined;
 } & OpenedTasks;
 
 /**
@@ -84,7 +87,8 @@ export class HttpProxy {
   readonly #context: ProxyContext;
   readonly #server: HttpServer;
   readonly #taskRouter: TaskRouter;
-  readonly #open = new OpenCalls<Exchange>();
+  readonly #forwardPort: ForwardPort;
+  readonly #open = new OpenCalls<OpenRequest>();
   readonly #toppingUp: NodeJS.Timeout;
   readonly #unreadModels = new Set<Upstream>();
   readonly #parseTarget = rememberLast((method: string, url: string) =>
@@ -108,6 +112,13 @@ export class HttpProxy {
       headerRoles: createHeaderRoles([...options.providers, OTHER_SERVICE]),
     };
     this.#taskRouter = new TaskRouter(options);
+    this.#forwardPort = {
+      context: this.#context,
+      roster: options.roster,
+      serve: (messages, target, upstream) => this.#serveUpstream(messages, target, upstream),
+      start: (request) => this.#track(request),
+      deny: (messages, reason, agent) => this.#deny(messages, reason, agent),
+    };
     this.#server = new HttpServer(
       {
         onRequest: (messages) => this.#onRequest(messages),
@@ -191,6 +202,15 @@ export class HttpProxy {
   }
 
   #onRequest(messages: Messages): void {
+    const { forward } = this.#options;
+    if (forward === undefined) this.#serveRequest(messages);
+    else if (!this.isTakingCalls) {
+      messages.response.keepsAlive = false;
+      this.#deny(messages, stopping(messages.connection.id));
+    } else if (!forward.serve(messages, this.#forwardPort)) this.#serveRequest(messages);
+  }
+
+  #serveRequest(messages: Messages): void {
     const { request, response, connection } = messages;
     // An offer of HTTP/2 may be ignored (RFC 9110, 7.8), and some clients always make it.
     const isSwitch =
@@ -265,9 +285,13 @@ export class HttpProxy {
 
   #start(messages: Messages, target: UpstreamTarget, upstream: Upstream): Exchange {
     const exchange = new Exchange(this.#context, messages, target, upstream);
-    this.#open.add(exchange);
-    exchange.start(() => this.#ended(exchange));
+    this.#track(exchange);
     return exchange;
+  }
+
+  #track(request: OpenRequest): void {
+    this.#open.add(request);
+    request.start(() => this.#ended(request));
   }
 
   #warnOfUnreadModel(upstream: Upstream): void {
@@ -282,7 +306,7 @@ export class HttpProxy {
     for (const exchange of [...open.filter(({ isHeld }) => isHeld), ...open]) exchange.cancelIf(isCancelled);
   }
 
-  #ended(exchange: Exchange): void {
+  #ended(exchange: OpenRequest): void {
     this.#open.remove(exchange);
     if (this.#open.size === 0) this.#onIdle?.();
   }

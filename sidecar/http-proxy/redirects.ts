@@ -59,6 +59,8 @@ export class Redirects {
     { followed: _, ...target }: RedirectTarget,
     sent?: SentModelCall,
   ): string {
+    // Such a client follows the redirect through the forward proxy.
+    if (target.isAbsolute) return location;
     const from = origin + paths[target.below] + target.pathAndQuery;
     const url = URL.canParse(location, from) ? new URL(location, from) : undefined;
     if (url?.origin !== origin) {

@@ -1,5 +1,6 @@
 // The connection pool for one origin. It has as many connections as open calls, each with one request at a time.
 
+import type { LookupFunction } from 'node:net';
 import { ConnectionSet, uptimeMs } from './connection-set.ts';
 import { Connector } from './connector.ts';
 import type { Dispatcher, OutgoingRequest, ResponseHandler, Transfer } from './dispatcher.ts';
@@ -24,6 +25,8 @@ export type PoolOptions = {
   readonly maxHeadBytes: number;
   /** All certificates to trust, in PEM; undefined for Node's defaults. */
   readonly ca: string[] | undefined;
+  /** By default the system's resolver. */
+  readonly lookup?: LookupFunction | undefined;
 };
 
 export class ConnectionPool implements Dispatcher, ConnectionSource {
@@ -49,7 +52,7 @@ export class ConnectionPool implements Dispatcher, ConnectionSource {
     this.host = url.host;
     this.maxHeadBytes = options.maxHeadBytes;
     this.#options = options;
-    this.#connector = new Connector(url, options.ca);
+    this.#connector = new Connector(url, options.ca, options.lookup);
   }
 
   dispatch(request: OutgoingRequest, handler: ResponseHandler): Transfer {

@@ -1,6 +1,6 @@
 // Opens sockets to one origin. Its name is resolved again for each of them.
 
-import { connect, isIP, type OnReadOpts, type Socket } from 'node:net';
+import { connect, isIP, type LookupFunction, type OnReadOpts, type Socket } from 'node:net';
 import type { SecureContext } from 'node:tls';
 import { readsFor } from './socket-reads.ts';
 
@@ -8,17 +8,25 @@ import { readsFor } from './socket-reads.ts';
 const PROBE_AFTER_MS = 60_000;
 
 export class Connector {
-  readonly #address: { readonly host: string; readonly port: number };
+  readonly #address: {
+    readonly host: string;
+    readonly port: number;
+    readonly lookup: LookupFunction | undefined;
+  };
   readonly #isTls: boolean;
   readonly #ca: string[] | undefined;
   #context: SecureContext | undefined;
   #session: Buffer | undefined;
 
   /** `ca` is all certificates to trust, in PEM; undefined for Node's defaults. */
-  constructor({ protocol, hostname, port }: URL, ca: string[] | undefined) {
+  constructor({ protocol, hostname, port }: URL, ca: string[] | undefined, lookup?: LookupFunction) {
     this.#isTls = protocol === 'https:';
     const usualPort = this.#isTls ? 443 : 80;
-    this.#address = { host: hostname.replace(/^\[|\]$/g, ''), port: port === '' ? usualPort : Number(port) };
+    this.#address = {
+      host: hostname.replace(/^\[|\]$/g, ''),
+      port: port === '' ? usualPort : Number(port),
+      lookup,
+    };
     this.#ca = ca;
   }
 
@@ -34,11 +42,10 @@ export class Connector {
   #openTls(ready: () => void, onread: OnReadOpts): Socket {
     // An `import` would read all root certificates into the heap.
     const tls = process.getBuiltinModule('node:tls');
-    const { host, port } = this.#address;
+    const { host } = this.#address;
     this.#context ??= tls.createSecureContext({ ca: this.#ca });
     const options = {
-      host,
-      port,
+      ...this.#address,
       onread,
       secureContext: this.#context,
       session: this.#session,

@@ -21,6 +21,12 @@ export type Messages = {
    * connection. `response` still reports `close`.
    */
   readonly switchProtocols?: (fields: Fields) => Duplex;
+  /**
+   * Only for a CONNECT or an upgrade without a body. Like `switchProtocols`, but writes nothing. `isHttp` later gets the
+   * client's first bytes. If it returns true, the stream must be dropped: `response` reports `close`, and the
+   * connection serves these bytes as its next request.
+   */
+  readonly handOver?: (isHttp: (first: Buffer) => boolean) => Duplex;
 };
 
 /** Why a request cannot be read. `too-large` refers to its head. */

@@ -133,10 +133,34 @@ export class ServerConnection implements TimedConnection, BodySource, ResponseSi
     this.#readBody(this.#decoder, body, rest);
     if (!this.#named.isOpen) return;
     if (!body.isComplete) this.#allow(this.#bounds.requestMs);
-    const maySwitch = request.upgrade !== undefined && request.framing === 0;
-    this.#handler.onRequest(
-      maySwitch ? { ...messages, switchProtocols: (fields) => this.#switchProtocols(fields) } : messages,
-    );
+    const maySwitch =
+      (request.upgrade !== undefined || request.method === 'CONNECT') && request.framing === 0;
+    this.#handler.onRequest(maySwitch ? this.#withSwitches(messages) : messages);
+  }
+
+  #withSwitches(messages: Messages): Messages {
+    return {
+      ...messages,
+      switchProtocols: (fields) => this.#switchProtocols(fields),
+      handOver: (isHttp) => this.#handOver(isHttp),
+    };
+  }
+
+  #handOver(isHttp: (first: Buffer) => boolean): Duplex {
+    const { stream, receive } = switchSocket(this.socket, NO_BYTES);
+    const early = this.#pipelined;
+    const readFirst = (first: Buffer): void => {
+      this.#receive = isHttp(first) ? undefined : receive;
+      if (this.#receive === undefined) this.#release();
+      (this.#receive ?? this.#read).call(this, first);
+    };
+    this.#receive = readFirst;
+    this.#pipelined = NO_BYTES;
+    this.adjustFlow();
+    flushBatch();
+    // The caller first needs the stream.
+    if (early.length > 0) queueMicrotask(() => readFirst(early));
+    return stream;
   }
 
   #switchProtocols(fields: Fields): Duplex {

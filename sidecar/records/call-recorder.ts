@@ -22,6 +22,7 @@ import type { EstimateError } from '../meter/meter.ts';
 import { BAD_INPUT_REASONS, type Metrics, toStatusClass } from '../metrics.ts';
 import type { Binding, CallHistory } from './call-history.ts';
 import type { DecisionLogger } from './decision-log.ts';
+import { HostLabels } from './host-labels.ts';
 import type { DecisionOutcome, SettleOutcome } from './log-line.ts';
 import { ModelCounters } from './model-counters.ts';
 import type { UsageTotals } from './usage-totals.ts';
@@ -85,6 +86,7 @@ const UPSTREAM_FAILURES = [
 export class CallRecorder implements CallObserver {
   readonly #records: RecorderContext;
   readonly #counters: ModelCounters;
+  readonly #hosts = new HostLabels();
   #pending: (() => void)[] = [];
 
   constructor(records: RecorderContext) {
@@ -112,7 +114,11 @@ export class CallRecorder implements CallObserver {
     // Read now: the buckets have just been charged with the call's actual usage.
     const warnings = records.warnings(settled.chain);
     this.#later(() => {
-      recordSettlement(records, this.#counters, { settled, wallMs });
+      recordSettlement(records, this.#counters, {
+        settled,
+        wallMs,
+        upstream: this.#hosts.labelOf(settled.call),
+      });
       for (const warning of warnings) recordWarning(records, warning);
     });
   }
@@ -274,18 +280,19 @@ export function toTightest(
 function recordSettlement(
   records: RecorderContext,
   counters: ModelCounters,
-  { settled, wallMs }: { readonly settled: SettledCall; readonly wallMs: number },
+  {
+    settled,
+    wallMs,
+    upstream,
+  }: { readonly settled: SettledCall; readonly wallMs: number; readonly upstream: string },
 ): void {
   const { metrics, decisionLogger, totals } = records;
   const { call, usage, spendMicros } = settled;
   const outcome = SETTLE_OUTCOME_OF[settled.outcome];
   if (!call.isFromModel && !settled.isAddition)
-    metrics.calls
-      .at({ upstream: call.upstream, kind: call.kind, outcome, status: toStatusClass(settled.status) })
-      .add(1);
+    metrics.calls.at({ upstream, kind: call.kind, outcome, status: toStatusClass(settled.status) }).add(1);
   const failure = UPSTREAM_FAILURES.find(({ reason }) => reason === settled.failure);
-  if (failure !== undefined)
-    metrics.upstreamFailures.at({ upstream: call.upstream, reason: failure.label }).add(1);
+  if (failure !== undefined) metrics.upstreamFailures.at({ upstream, reason: failure.label }).add(1);
   if (settled.estimateError !== undefined) recordEstimate(metrics, settled.estimateError);
   if (usage !== undefined) counters.add(call, usage, spendMicros);
   if (settled.isCut) metrics.cutAnswers.at({ agent: call.agent, upstream: call.upstream }).add(1);

@@ -4,6 +4,7 @@ import { NAMESPACE_NAME_LABEL } from '../../core/policy/value/selector.ts';
 import { name, names, pairs, upstreams } from '../../runtime/name-parsers.ts';
 import { OTLP_SETTINGS } from '../../runtime/otlp/otlp-settings.ts';
 import {
+  boolean,
   count,
   longText,
   oneOf,
@@ -178,6 +179,13 @@ export const SIDECAR_SETTINGS = {
     env: 'FLYBALL_UPSTREAMS',
     parser: upstreams(),
     doc: 'Services reached at /upstream/NAME/; the names openai, anthropic and gemini replace the built-in addresses.',
+  },
+  forwardProxy: {
+    flag: '--forward-proxy',
+    env: 'FLYBALL_FORWARD_PROXY',
+    parser: boolean(),
+    default: 'false',
+    doc: 'Govern calls to all other hosts too, as the HTTP_PROXY and HTTPS_PROXY of the agent. See docs/forward-proxy.md.',
   },
   containers: {
     env: 'FLYBALL_CONTAINERS',

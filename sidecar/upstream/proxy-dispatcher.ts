@@ -51,7 +51,7 @@ export function createProxyDispatcher(
  * The scheme defaults to HTTP, as in Python. `socks5h` becomes `socks5`, because undici always lets a SOCKS proxy
  * resolve names.
  */
-function toProxyUrl(text: string): string {
+export function toProxyUrl(text: string): string {
   if (text === '') return text;
   const url = text.includes('://') ? text.replace(/^socks5h:/i, 'socks5:') : `http://${text}`;
   if (PROXY_SCHEME.test(URL.parse(url)?.protocol ?? '')) return url;
@@ -62,7 +62,7 @@ function toProxyUrl(text: string): string {
  * Whether the host is an address in one of the listed networks, such as 10.0.0.0/8. undici matches only names and
  * single addresses.
  */
-function isInNetworks(hostname: string, noProxy: string): boolean {
+export function isInNetworks(hostname: string, noProxy: string): boolean {
   const address = hostname.replace(/^\[|\]$/g, '');
   const version = isIP(address);
   if (version === 0) return false;

@@ -24,6 +24,8 @@ export type RequestTarget =
       readonly path: string;
       readonly below: keyof UpstreamPaths;
       readonly pathAndQuery: string;
+      /** The client named the upstream's own URL, through the forward proxy. It knows no path of the sidecar. */
+      readonly isAbsolute?: boolean;
     }
   /** One of the sidecar's own endpoints. `path` is the part after the run and the agent, for example `/v1/limits`. */
   | {

@@ -11,13 +11,15 @@ import { KeyedDispatcher } from './keyed-dispatcher.ts';
 import { PodCas } from './pod-cas.ts';
 import { ProviderKey } from './provider-key.ts';
 import type { UpstreamProxy } from './proxy-dispatcher.ts';
-import { createUpstream, type Upstream } from './upstream.ts';
+import { createUpstream, type Upstream, type UpstreamOptions } from './upstream.ts';
 
 /** The upstreams by name. `close` closes their connections. */
 export type UpstreamTable = {
   readonly upstreams: ReadonlyMap<string, Upstream>;
   /** The providers whose names no other upstream has taken. */
   readonly providers: readonly Provider[];
+  /** How they are reached. */
+  readonly options: UpstreamOptions;
   close(): Promise<void>;
 };
 
@@ -69,6 +71,7 @@ export function openUpstreams(
   return {
     upstreams,
     providers,
+    options,
     close: async () => {
       await Promise.all([...dispatchers.values()].map((dispatcher) => dispatcher.destroy()));
     },

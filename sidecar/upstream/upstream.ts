@@ -1,5 +1,6 @@
 // An upstream is a service behind the sidecar: its name, its address and its protocol.
 
+import type { LookupFunction } from 'node:net';
 import { Problem } from '../../runtime/problem.ts';
 import { readTextFileSync } from '../../runtime/text-file.ts';
 import { ConnectionPool } from '../http1/connection-pool.ts';
@@ -55,6 +56,8 @@ export type UpstreamOptions = {
   /** The pod's CAs, which are also trusted. */
   readonly podCas?: PodCas | undefined;
   readonly proxy: UpstreamProxy | undefined;
+  /** Resolves the upstream's name, unless a proxy does. By default the system's resolver. */
+  readonly lookup?: LookupFunction | undefined;
   /** The dispatcher of another upstream at the same origin, so that one server has one pool. */
   readonly dispatcher?: Dispatcher | undefined;
 };
@@ -81,7 +84,10 @@ export function createUpstream(name: string, url: URL, service: Service, options
   };
 }
 
-function createDispatcher(url: URL, { timeouts, caFile, podCas, proxy }: UpstreamOptions): Dispatcher {
+function createDispatcher(
+  url: URL,
+  { timeouts, caFile, podCas, proxy, lookup }: UpstreamOptions,
+): Dispatcher {
   const named = caFile === undefined ? [] : [readCaFile(caFile)];
   const open = (more: readonly string[]): Dispatcher => {
     const pool = {
@@ -89,11 +95,20 @@ function createDispatcher(url: URL, { timeouts, caFile, podCas, proxy }: Upstrea
       maxAgeMs: MAX_CONNECTION_AGE_MS,
       maxHeadBytes: MAX_HEAD_BYTES,
       ca: trustedWith([...named, ...more]),
+      lookup,
     };
     return proxy === undefined ? new ConnectionPool(url, pool) : createProxyDispatcher(url, proxy, pool);
   };
   const mayUseTls = url.protocol === 'https:' || proxy !== undefined;
   return podCas !== undefined && mayUseTls ? new TrustingDispatcher(podCas, open) : open([]);
+}
+
+/** All certificates that are trusted now; undefined for Node's defaults. */
+export function trustedBy({ caFile, podCas }: UpstreamOptions): string[] | undefined {
+  return trustedWith([
+    ...(caFile === undefined ? [] : [readCaFile(caFile)]),
+    ...(podCas?.certificates ?? []),
+  ]);
 }
 
 /** Adds the system's certificates, so that configuring a private CA does not distrust all others. */

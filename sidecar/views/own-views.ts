@@ -28,6 +28,8 @@ export type AboutView = {
   readonly pod: string;
   /** Where calls are forwarded to, by the name of the upstream. No credentials. */
   readonly upstreams: Readonly<Record<string, string>>;
+  /** Absent unless the forward proxy is turned on. */
+  readonly forwardProxy?: true;
 };
 
 /** What one agent used since the sidecar started: `GET /v1/usage`. */
@@ -47,6 +49,7 @@ export type ViewSources = {
   readonly clock: Clock;
   readonly upstreams: ReadonlyMap<string, Upstream>;
   readonly hasHistory: boolean;
+  readonly isForwardProxy: boolean;
   usage(): readonly UsageRow[];
   decision(id: string): LogEntry | undefined;
   openByAgent(): ReadonlyMap<string, OpenCount>;
@@ -88,6 +91,7 @@ export function createOwnViews(sources: ViewSources): OwnViews {
     about: (agent = workload.agent): AboutView => ({
       flyball: sources.version,
       agent,
+      ...(sources.isForwardProxy && { forwardProxy: true }),
       namespace: workload.tenant,
       pod: workload.pod,
       upstreams: Object.fromEntries(

@@ -26,7 +26,8 @@ const TOO_LARGE = `the body of a task may have ${MAX_REQUEST_BYTES} bytes; send 
 
 export const httpTasks: TaskProtocol = ({ tasks, governor, messages: { request }, target }) => {
   const { isAsync, waitMs, others } = parsePrefer(fieldValue(request.fields, 'prefer'));
-  if ((!isAsync && waitMs === undefined) || hasMcpHeader(request.fields)) return undefined;
+  if ((!isAsync && waitMs === undefined) || hasMcpHeader(request.fields) || target.isAbsolute)
+    return undefined;
   const names = toolNamesOf(target.path) ?? [];
   const terms = governor.longRunningOf(names);
   if (terms === undefined) return undefined;

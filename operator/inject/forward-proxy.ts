@@ -1,0 +1,35 @@
+// The variables that send a container's calls to all other hosts through the sidecar.
+
+import { proxyVariables, withDirectHosts } from '../../wire/forward-proxy.ts';
+import { type Environment, SIDECAR_ORIGIN } from './container-environment.ts';
+import { ownProxy } from './own-variables.ts';
+import type { Container } from './pod.ts';
+
+/** Kubelet fills in the address. A limit or a stop must not cut a pod off from its cluster. */
+const API_SERVER = [
+  '$(KUBERNETES_SERVICE_HOST)',
+  'kubernetes.default.svc',
+  'kubernetes.default.svc.cluster.local',
+];
+
+/** `governed` has the container's other new variables. A container whose proxy cannot be taken over keeps it. */
+export function forwardProxyVariables(container: Container, governed: Environment['variables']): Environment {
+  const problem = findProblem(container, governed);
+  if (problem !== undefined) {
+    const warning = `calls of the container ${container.name} to other hosts are not governed, because ${problem}`;
+    return { variables: new Map(), warnings: [warning] };
+  }
+  const direct = ['NO_PROXY', 'no_proxy'].map((name) => {
+    const list = governed.get(name) ?? '';
+    return [name, list === '$(NO_PROXY)' ? list : withDirectHosts(list, API_SERVER)] as const;
+  });
+  return { variables: new Map([...Object.entries(proxyVariables(SIDECAR_ORIGIN)), ...direct]), warnings: [] };
+}
+
+function findProblem(container: Container, governed: Environment['variables']): string | undefined {
+  const own = ownProxy(container);
+  if (own.kind === 'unknown') return `${own.problem}; take it whole from a Secret`;
+  if (!governed.has('NO_PROXY')) return 'NO_PROXY cannot be extended; give it as a value';
+  const hasAllProxy = container.env?.some(({ name }) => name.toUpperCase() === 'ALL_PROXY');
+  return hasAllProxy ? 'it has ALL_PROXY; use HTTP_PROXY and HTTPS_PROXY' : undefined;
+}

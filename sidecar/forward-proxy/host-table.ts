@@ -1,0 +1,143 @@
+// The hosts that the forward proxy has been asked for. Each counts as an upstream with the host's name, unless it is
+// one that the user has named.
+
+import type { Socket } from 'node:net';
+import type { Denial } from '../../core/denial/denial.ts';
+import { providerOf } from '../../wire/base-urls.ts';
+import { denial } from '../call/denials.ts';
+import { DEFAULT_IDLE_TIMEOUT_MS } from '../http-proxy/caller.ts';
+import { unknownRoute } from '../http-proxy/http-denials.ts';
+import { OTHER_SERVICE, type Provider } from '../protocol/providers.ts';
+import { createUpstream, type Upstream, type UpstreamOptions } from '../upstream/upstream.ts';
+import { CLOSED_HOST, createGuardedLookup, isClosedHost } from './address-guard.ts';
+import { type Destination, hostOf, portOf } from './destination.ts';
+import { dial, nextHopOf } from './next-hop.ts';
+
+/** The most hosts that are remembered. The least recently used is dropped, and its connections close when idle. */
+const MAX_HOSTS = 256;
+
+const LOOKUP = createGuardedLookup();
+
+const PROVIDER_HOST = denial(
+  'FORBIDDEN',
+  'ROUTE_NOT_METERED',
+  'This host serves models, and the forward proxy cannot count its tokens: call the base URL that Flyball has set for the provider, or add the host to NO_PROXY.',
+);
+
+/** One scheme, host and port. */
+export class ProxiedHost {
+  /** The upstream of its calls. */
+  readonly name: string;
+  /** Why nothing is forwarded to it, except below the URL of a named upstream. */
+  readonly denial: Denial | undefined;
+  /** Tunnels to it are expected to carry plain HTTP. */
+  isPlain: boolean;
+  readonly #destination: Destination;
+  readonly #options: UpstreamOptions;
+  readonly #providers: readonly Provider[];
+  /** The named upstreams at this host and port by address, the longest path first. */
+  readonly #named: readonly (readonly [string, Upstream])[];
+  #upstream: Upstream | undefined;
+
+  constructor(destination: Destination, { upstreams, providers, options }: HostSources) {
+    const { host, port } = destination;
+    this.#destination = destination;
+    this.#providers = providers;
+    this.#named = [...upstreams]
+      .filter(([, { origin }]) => hostOf(new URL(origin)) === host && portOf(new URL(origin)) === port)
+      .sort(([, a], [, b]) => b.paths.base.length - a.paths.base.length);
+    const named = this.#named.map(([, upstream]) => upstream);
+    const isProvider =
+      named.some(({ service }) => service !== OTHER_SERVICE) ||
+      (!isClosedHost(host) &&
+        providers.some(
+          ({ url, regionalHosts }) => (url && hostOf(url) === host) || regionalHosts?.test(host),
+        ));
+    this.name = named.at(-1)?.name ?? host;
+    if (isProvider) this.denial = PROVIDER_HOST;
+    else if (named.length === 0 && isClosedHost(host)) this.denial = unknownRoute(CLOSED_HOST);
+    this.isPlain = port === 80 || named.some(({ origin }) => origin.startsWith('http:'));
+    this.#options = named.length === 0 ? { ...options, lookup: LOOKUP } : options;
+  }
+
+  /** The host with its port, unless that is the usual one. */
+  get authority(): string {
+    return this.#destination.url.host;
+  }
+
+  /** How long a tunnel may be idle. */
+  get idleMs(): number {
+    return this.#options.timeouts.bodyMs ?? DEFAULT_IDLE_TIMEOUT_MS;
+  }
+
+  /** The named upstream whose URL has this path below it, and the rest of the path. */
+  findNamed(path: string): { name: string; upstream: Upstream; rest: string } | undefined {
+    for (const [address, upstream] of this.#named) {
+      const { base } = upstream.paths;
+      const isBelow = upstream.origin === this.#destination.url.origin && `${path}/`.startsWith(`${base}/`);
+      if (isBelow)
+        return {
+          name: providerOf(this.#providers, address)?.name ?? address,
+          upstream,
+          rest: path.slice(base.length),
+        };
+    }
+    return undefined;
+  }
+
+  /** The whole host as a tool server. */
+  get upstream(): Upstream {
+    if (this.#upstream !== undefined) return this.#upstream;
+    const { url } = this.#destination;
+    const { proxy } = this.#options;
+    const hasHop = this.#nextHop(url.protocol === 'http:') !== undefined;
+    this.#upstream = createUpstream(this.name, url, OTHER_SERVICE, {
+      ...this.#options,
+      // If undici read NO_PROXY in its own way, it might connect directly, without the guard.
+      proxy: hasHop && proxy ? { ...proxy, noProxy: '' } : undefined,
+    });
+    return this.#upstream;
+  }
+
+  /** See `dial`. */
+  dial(signal: AbortSignal): Promise<Socket> {
+    return dial(this.#destination, this.#options, this.#nextHop(false), signal);
+  }
+
+  async close(): Promise<void> {
+    await this.#upstream?.dispatcher.destroy();
+  }
+
+  #nextHop(isPlain: boolean): URL | undefined {
+    return nextHopOf(this.#options.proxy, this.#destination, isPlain);
+  }
+}
+
+/** What is known about hosts in advance, and how to reach them. */
+export type HostSources = {
+  readonly upstreams: ReadonlyMap<string, Upstream>;
+  readonly providers: readonly Provider[];
+  readonly options: UpstreamOptions;
+};
+
+export class HostTable {
+  readonly #sources: HostSources;
+  readonly #hosts = new Map<string, ProxiedHost>();
+
+  constructor(sources: HostSources) {
+    this.#sources = sources;
+  }
+
+  hostOf(destination: Destination): ProxiedHost {
+    const { origin } = destination.url;
+    const host = this.#hosts.get(origin) ?? new ProxiedHost(destination, this.#sources);
+    this.#hosts.delete(origin);
+    this.#hosts.set(origin, host);
+    if (this.#hosts.size > MAX_HOSTS) this.#hosts.delete(this.#hosts.keys().next().value ?? '');
+    return host;
+  }
+
+  async close(): Promise<void> {
+    await Promise.all([...this.#hosts.values()].map((host) => host.close()));
+  }
+}

@@ -1,0 +1,23 @@
+// The variables that send an agent's other HTTP calls through the forward proxy of its sidecar.
+
+/** Cloud SDKs get their credentials from these hosts, and the forward proxy does not connect to them. */
+const METADATA_HOSTS = [
+  '169.254.169.254',
+  '169.254.170.2',
+  '169.254.170.23',
+  '100.100.100.200',
+  'metadata.google.internal',
+];
+
+/** `proxy` is the URL of the sidecar. Programs read either spelling, and Node reads them only on request. */
+export function proxyVariables(proxy: string): Record<string, string> {
+  return {
+    ...{ HTTP_PROXY: proxy, HTTPS_PROXY: proxy, http_proxy: proxy, https_proxy: proxy },
+    NODE_USE_ENV_PROXY: '1',
+  };
+}
+
+/** Adds the hosts that must be reached directly to a NO_PROXY list that has the loopback hosts. */
+export function withDirectHosts(list: string, more: readonly string[] = []): string {
+  return [...new Set([...list.split(','), ...METADATA_HOSTS, ...more])].join(',');
+}
