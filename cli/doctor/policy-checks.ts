@@ -97,9 +97,14 @@ function findIdleRules(
   if (pods.length === 0) return [];
   const { key } = POD_KEYS.upstreams;
   const selected = new Set(pods.map(({ namespace, name }) => `${namespace}/${name}`));
-  const given = cluster.pods.flatMap(({ metadata: { namespace, name, annotations } }) => {
-    const read = readPodKey(POD_KEYS.upstreams, annotations ?? {});
-    return read?.kind === 'valid' && selected.has(`${namespace}/${name}`) ? [...read.value.keys()] : [];
+  const annotated = cluster.pods.flatMap(({ metadata: { namespace, name, annotations } }) =>
+    selected.has(`${namespace}/${name}`) ? [annotations ?? {}] : [],
+  );
+  // Behind a forward proxy any host may be a tool server, and an upstream.
+  if (annotated.some((annotations) => annotations[POD_KEYS.forwardProxy.key] === 'true')) return [];
+  const given = annotated.flatMap((annotations) => {
+    const read = readPodKey(POD_KEYS.upstreams, annotations);
+    return read?.kind === 'valid' ? [...read.value.keys()] : [];
   });
   const idleFields = findIdleFields(policy, given, 'its agents use gRPC or flyball mcp');
   return [

@@ -7,6 +7,7 @@ import { providerOf } from '../../wire/base-urls.ts';
 import { denial } from '../call/denials.ts';
 import { DEFAULT_IDLE_TIMEOUT_MS } from '../http-proxy/caller.ts';
 import { unknownRoute } from '../http-proxy/http-denials.ts';
+import { McpEndpoints } from '../protocol/mcp/endpoints.ts';
 import { OTHER_SERVICE, type Provider } from '../protocol/providers.ts';
 import { createUpstream, type Upstream, type UpstreamOptions } from '../upstream/upstream.ts';
 import { CLOSED_HOST, createGuardedLookup, isClosedHost } from './address-guard.ts';
@@ -91,11 +92,13 @@ export class ProxiedHost {
     const { url } = this.#destination;
     const { proxy } = this.#options;
     const hasHop = this.#nextHop(url.protocol === 'http:') !== undefined;
-    this.#upstream = createUpstream(this.name, url, OTHER_SERVICE, {
+    const upstream = createUpstream(this.name, url, OTHER_SERVICE, {
       ...this.#options,
       // If undici read NO_PROXY in its own way, it might connect directly, without the guard.
       proxy: hasHop && proxy ? { ...proxy, noProxy: '' } : undefined,
     });
+    // The client chose this name. If "mcp" in it made messages free, they would reach a host that a policy denies.
+    this.#upstream = { ...upstream, mcpEndpoints: new McpEndpoints('') };
     return this.#upstream;
   }
 

@@ -58,6 +58,14 @@ describe('plain HTTP through the forward proxy', () => {
     expect(seen).toHaveLength(1);
   });
 
+  it('sends a denied host not even the messages that MCP has for free', async () => {
+    const { ask, seen } = await startProxy(policyOf(['{name: no, unit: Concurrency, max: 0}']));
+    for (const method of ['tools/list', 'notifications/initialized'])
+      await ask('http://mcp.test/mcp', post({ jsonrpc: '2.0', id: 1, method }));
+    await ask('http://mcp.test/mcp', { headers: { 'mcp-session-id': 'a' } });
+    expect(seen).toEqual([]);
+  });
+
   it("counts as the named upstream whose URL it has, with a provider's tokens", async () => {
     const { ask, provider, sidecar } = await startProxy(policyOf([OPEN]));
     const asked = post(chatBody({}));

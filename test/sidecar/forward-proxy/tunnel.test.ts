@@ -41,10 +41,11 @@ describe('a tunnel', () => {
     );
     expect(Buffer.concat(received).equals(sent)).toBe(true);
 
-    const hasty = socket.destroy() && (await world.tunnel('a.test:443', '\r\nearly'));
+    socket.destroy();
+    const hasty = await world.tunnel('a.test:443', '\r\nearly');
     await until(
       () => [...world.tunnels].map(({ bytesWritten }) => bytesWritten),
-      (all) => all.includes(26),
+      (all) => all.includes('HTTP/1.1 200 OK\r\n\r\nearly\r\n'.length),
     );
     hasty.socket.destroy();
     await untilClosed(world);
