@@ -21,7 +21,7 @@ CLOSED.addAddress('fd20:ce::254', 'ipv6');
 export const CLOSED_HOST =
   'The forward proxy does not connect to loopback, link-local or metadata addresses: add the host to NO_PROXY, or name it with --upstream.';
 
-/** Whether a `Destination.host` is closed, as far as that is known without DNS. */
+/** Whether a `ProxyDestination.host` is closed, as far as that is known without DNS. */
 export function isClosedHost(host: string): boolean {
   const version = isIP(host);
   if (version === 0) return host === 'localhost' || host.endsWith('.localhost');

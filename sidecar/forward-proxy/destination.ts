@@ -4,7 +4,7 @@ import { NAME } from '../../runtime/name-parsers.ts';
 import { RUN_ID } from '../../wire/base-urls.ts';
 
 /** A host and a port, in one spelling: the one that is connected to, and that policies match. */
-export type Destination = {
+export type ProxyDestination = {
   /** In lower case, without a final dot or brackets. An IPv4 address is dotted and decimal. */
   readonly host: string;
   readonly port: number;
@@ -19,20 +19,20 @@ const AUTHORITY = /^(?:[\w.-]{1,254}|\[[\da-f:.]{2,45}\])(?::\d{1,5})?$/i;
 const ABSOLUTE = /^(https?):\/\/([^/?#]*)([/?][^#]*)?$/i;
 
 /** Parses the target of a CONNECT. Undefined unless it is HOST:PORT. */
-export function parseTunnelTarget(target: string): Destination | undefined {
+export function parseTunnelTarget(target: string): ProxyDestination | undefined {
   return /:\d+$/.test(target) ? toDestination('http', target) : undefined;
 }
 
 /** Undefined unless the target is an http or https URL without user and fragment. The path stays as it was sent. */
 export function parseAbsoluteTarget(
   target: string,
-): { readonly destination: Destination; readonly pathAndQuery: string } | undefined {
+): { readonly destination: ProxyDestination; readonly pathAndQuery: string } | undefined {
   const [, scheme, authority = '', rest = ''] = ABSOLUTE.exec(target) ?? [];
   const destination = scheme === undefined ? undefined : toDestination(scheme, authority);
   return destination && { destination, pathAndQuery: rest.startsWith('/') ? rest : `/${rest}` };
 }
 
-function toDestination(scheme: string, authority: string): Destination | undefined {
+function toDestination(scheme: string, authority: string): ProxyDestination | undefined {
   const url = AUTHORITY.test(authority) ? URL.parse(`${scheme}://${authority}`) : null;
   if (url === null || url.port === '0' || /^\.|\.\./.test(url.hostname)) return undefined;
   return { host: hostOf(url), port: portOf(url), url };

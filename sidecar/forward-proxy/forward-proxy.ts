@@ -12,9 +12,9 @@ import { OTHER_SERVICE } from '../protocol/providers.ts';
 import { toProxyUrl, type UpstreamProxy } from '../upstream/proxy-dispatcher.ts';
 import { parseTarget, type UpstreamTarget } from '../upstream/target.ts';
 import {
-  type Destination,
   hostOf,
   type ProxyCaller,
+  type ProxyDestination,
   parseAbsoluteTarget,
   parseCaller,
   parseTunnelTarget,
@@ -34,7 +34,7 @@ const BAD_URL = malformed('The target must be a URL of http or https, without a 
 const FIRST_BYTES_MS = 5_000;
 
 /** Who asks for which host. */
-type Asked = { readonly destination: Destination; readonly caller: ProxyCaller };
+type Asked = { readonly destination: ProxyDestination; readonly caller: ProxyCaller };
 
 export class ForwardProxy implements ForwardFrontEnd {
   readonly #sources: HostSources;

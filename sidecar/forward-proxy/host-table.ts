@@ -11,7 +11,7 @@ import { McpEndpoints } from '../protocol/mcp/endpoints.ts';
 import { OTHER_SERVICE, type Provider } from '../protocol/providers.ts';
 import { createUpstream, type Upstream, type UpstreamOptions } from '../upstream/upstream.ts';
 import { CLOSED_HOST, createGuardedLookup, isClosedHost } from './address-guard.ts';
-import { type Destination, hostOf, portOf } from './destination.ts';
+import { hostOf, type ProxyDestination, portOf } from './destination.ts';
 import { dial, nextHopOf } from './next-hop.ts';
 
 /** The most hosts that are remembered. The least recently used is dropped, and its connections close when idle. */
@@ -33,14 +33,14 @@ export class ProxiedHost {
   readonly denial: Denial | undefined;
   /** Tunnels to it are expected to carry plain HTTP. */
   isPlain: boolean;
-  readonly #destination: Destination;
+  readonly #destination: ProxyDestination;
   readonly #options: UpstreamOptions;
   readonly #providers: readonly Provider[];
   /** The named upstreams at this host and port by address, the longest path first. */
   readonly #named: readonly (readonly [string, Upstream])[];
   #upstream: Upstream | undefined;
 
-  constructor(destination: Destination, { upstreams, providers, options }: HostSources) {
+  constructor(destination: ProxyDestination, { upstreams, providers, options }: HostSources) {
     const { host, port } = destination;
     this.#destination = destination;
     this.#providers = providers;
@@ -131,7 +131,7 @@ export class HostTable {
     this.#sources = sources;
   }
 
-  hostOf(destination: Destination): ProxiedHost {
+  hostOf(destination: ProxyDestination): ProxiedHost {
     const { origin } = destination.url;
     const host = this.#hosts.get(origin) ?? new ProxiedHost(destination, this.#sources);
     this.#hosts.delete(origin);

@@ -6,14 +6,14 @@ import { TransferError } from '../http1/transfer-error.ts';
 import { isInNetworks, toProxyUrl, type UpstreamProxy } from '../upstream/proxy-dispatcher.ts';
 import { trustedBy, type UpstreamOptions } from '../upstream/upstream.ts';
 import { UnsentError } from '../upstream/upstream-error.ts';
-import type { Destination } from './destination.ts';
+import type { ProxyDestination } from './destination.ts';
 
 const NO_SOCKS = 'A tunnel cannot go through a SOCKS proxy: set HTTPS_PROXY to an HTTP proxy.';
 
 /** The proxy for this destination; undefined to connect directly. `isPlain`: the request is plain HTTP. */
 export function nextHopOf(
   proxy: UpstreamProxy | undefined,
-  destination: Destination,
+  destination: ProxyDestination,
   isPlain: boolean,
 ): URL | undefined {
   if (proxy === undefined || isExempt(destination, proxy.noProxy)) return undefined;
@@ -22,7 +22,7 @@ export function nextHopOf(
 }
 
 /** Reads NO_PROXY as curl does, and also accepts a port: a name covers its subdomains. */
-function isExempt({ host, port }: Destination, noProxy: string): boolean {
+function isExempt({ host, port }: ProxyDestination, noProxy: string): boolean {
   const covers = (entry: string): boolean => {
     const name = entry.replace(/^\*?\.|[[\]]/g, '');
     return entry === '*' || [host, `${host}:${port}`].some((own) => own === name || own.endsWith(`.${name}`));
@@ -37,7 +37,7 @@ function isExempt({ host, port }: Destination, noProxy: string): boolean {
 
 /** Resolves to a connected socket. Rejects with an error for `upstreamFailed`, also once `given` aborts. */
 export async function dial(
-  destination: Destination,
+  destination: ProxyDestination,
   options: UpstreamOptions,
   hop: URL | undefined,
   given: AbortSignal,
@@ -60,7 +60,7 @@ export async function dial(
 }
 
 function dialDirectly(
-  { host, url, port }: Destination,
+  { host, url, port }: ProxyDestination,
   { lookup }: UpstreamOptions,
   signal: AbortSignal,
 ): Promise<Socket> {
@@ -74,7 +74,7 @@ function dialDirectly(
 
 async function dialThrough(
   hop: URL,
-  { url, port }: Destination,
+  { url, port }: ProxyDestination,
   options: UpstreamOptions,
   signal: AbortSignal,
 ): Promise<Socket> {

@@ -16,7 +16,7 @@ import { identityInvalid, stopping } from '../call/denials.ts';
 import { deny, type RecordedDenial } from '../call/deny.ts';
 import { PendingCall } from '../call/pending-call.ts';
 import { holdOf, identify, NO_CONTENT, NO_FACTS } from '../http-proxy/caller.ts';
-import type { OpenRequest } from '../http-proxy/forward-front-end.ts';
+import type { TrackedRequest } from '../http-proxy/forward-front-end.ts';
 import { type RequestHeaders, readRequestHeaders } from '../http-proxy/header-pass.ts';
 import { appendLimitHeaders } from '../http-proxy/limit-headers.ts';
 import type { ProxyContext } from '../http-proxy/proxy-context.ts';
@@ -46,7 +46,7 @@ export type TunnelRequest = {
   isHttp(first: Buffer): boolean;
 };
 
-export class Tunnel implements OpenRequest {
+export class Tunnel implements TrackedRequest {
   place = 0;
   readonly #context: ProxyContext;
   readonly #given: TunnelRequest;

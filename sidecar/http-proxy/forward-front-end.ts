@@ -9,7 +9,7 @@ import type { Exchange } from './exchange.ts';
 import type { ProxyContext } from './proxy-context.ts';
 
 /** A request in progress, which the HTTP port tops up, interrupts and drains. */
-export type OpenRequest = Pick<
+export type TrackedRequest = Pick<
   Exchange,
   'place' | 'agent' | 'isHeld' | 'start' | 'topUp' | 'cancelIf' | 'interruptIfStopped' | 'stopIfHeld' | 'stop'
 >;
@@ -20,7 +20,7 @@ export type ForwardPort = {
   readonly roster: AgentRoster;
   /** Serves the request like one to a base URL. */
   serve(messages: Messages, target: UpstreamTarget, upstream: Upstream): void;
-  start(request: OpenRequest): void;
+  start(request: TrackedRequest): void;
   deny(messages: Messages, denial: Denial, agent?: string): void;
 };
 

@@ -29,7 +29,7 @@ import { BackgroundJobs } from './background-jobs.ts';
 import { identify, NO_CONTENT } from './caller.ts';
 import { denialFormatOf } from './denial-format.ts';
 import { Exchange } from './exchange.ts';
-import type { ForwardFrontEnd, ForwardPort, OpenRequest } from './forward-front-end.ts';
+import type { ForwardFrontEnd, ForwardPort, TrackedRequest } from './forward-front-end.ts';
 import { HeldBodies, maxHeldBytes } from './held-bodies.ts';
 import { unknownRoute, upgradeNotForwarded } from './http-denials.ts';
 import type { Cancellation } from './mcp-cancellation.ts';
@@ -88,7 +88,7 @@ export class HttpProxy {
   readonly #server: HttpServer;
   readonly #taskRouter: TaskRouter;
   readonly #forwardPort: ForwardPort;
-  readonly #open = new OpenCalls<OpenRequest>();
+  readonly #open = new OpenCalls<TrackedRequest>();
   readonly #toppingUp: NodeJS.Timeout;
   readonly #unreadModels = new Set<Upstream>();
   readonly #parseTarget = rememberLast((method: string, url: string) =>
@@ -289,7 +289,7 @@ export class HttpProxy {
     return exchange;
   }
 
-  #track(request: OpenRequest): void {
+  #track(request: TrackedRequest): void {
     this.#open.add(request);
     request.start(() => this.#ended(request));
   }
@@ -306,7 +306,7 @@ export class HttpProxy {
     for (const exchange of [...open.filter(({ isHeld }) => isHeld), ...open]) exchange.cancelIf(isCancelled);
   }
 
-  #ended(exchange: OpenRequest): void {
+  #ended(exchange: TrackedRequest): void {
     this.#open.remove(exchange);
     if (this.#open.size === 0) this.#onIdle?.();
   }
