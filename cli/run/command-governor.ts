@@ -31,6 +31,8 @@ export type CommandGovernor =
       readonly proxy: string | undefined;
       /** The providers whose base URLs point at it. */
       readonly providers: readonly ProviderAddress[];
+      /** Lines about the providers that the command uses and a joined sidecar does not govern. */
+      readonly warnings: string;
       readonly heading: string;
       /** The policies that this process read from files at its start. */
       readonly policies: readonly Policy[];
@@ -69,7 +71,7 @@ async function joinSidecar(
 ): Promise<CommandGovernor> {
   const result = await join(base, agent, { env: terminal.env, version, needsProxy: forwardProxy });
   if (result.kind === 'rejected') return { kind: 'none', problems: result.problems };
-  const { usage, providers } = result.joined;
+  const { usage, providers, warnings } = result.joined;
   const run = `run-${randomBytes(8).toString('hex')}`;
   return {
     kind: 'found',
@@ -78,6 +80,7 @@ async function joinSidecar(
     proxy: forwardProxy ? `http://${agent}:${run}@${base.host}` : undefined,
     grpcTarget: undefined,
     providers,
+    warnings,
     heading: `what ${agent} spent`,
     policies: [],
     leave: usage,
@@ -121,7 +124,7 @@ async function joinOrStart(wish: GovernorOptions, agent: string): Promise<Comman
     url: agentUrl(origin, agent, RUN_ID.test(pod) ? pod : undefined),
     ...{ grpcTarget: own.grpcTarget, proxy: settings.forwardProxy ? origin : undefined },
     providers: overriddenProviders(terminal.env, settings.upstreams),
-    ...{ heading: 'who spent what', sidecar: own, policies: started.policies },
+    ...{ warnings: '', heading: 'who spent what', sidecar: own, policies: started.policies },
     leave: async () => {
       await own.close();
       kept.end();

@@ -23,8 +23,10 @@ import { sendResponse, toWholeResponse } from '../response/send-response.ts';
 import { TASKS_PATH } from '../tasks/http/task-answers.ts';
 import type { OpenedTasks } from '../tasks/open-tasks.ts';
 import { TaskRouter } from '../tasks/task-router.ts';
+import { withAzureDetour } from '../upstream/azure-detour.ts';
 import { type OwnTarget, parseTarget, type UpstreamTarget } from '../upstream/target.ts';
 import type { Upstream } from '../upstream/upstream.ts';
+import { AgentCards } from './a2a/agent-cards.ts';
 import { BackgroundJobs } from './background-jobs.ts';
 import { identify, NO_CONTENT } from './caller.ts';
 import { denialFormatOf } from './denial-format.ts';
@@ -46,6 +48,7 @@ export type HttpProxyOptions = Omit<
   | 'jobs'
   | 'headerRoles'
   | 'redirects'
+  | 'cards'
   | 'families'
   | 'usageRejectedBy'
   | 'warnOfUnreadModel'
@@ -61,7 +64,7 @@ export type HttpProxyOptions = Omit<
   readonly headersTimeoutMs: number;
   readonly requestTimeoutMs: number;
   /** Called for the first WebSocket. Undefined if WebSockets are turned off. */
-  readonly openSockets: OpenSockets | undefined;
+  readonly openSockets?: OpenSockets | undefined;
   /** Undefined unless the forward proxy is turned on. */
   readonly forward?: ForwardFrontEnd | undefined;
 } & OpenedTasks;
@@ -92,7 +95,7 @@ export class HttpProxy {
   readonly #toppingUp: NodeJS.Timeout;
   readonly #unreadModels = new Set<Upstream>();
   readonly #parseTarget = rememberLast((method: string, url: string) =>
-    parseTarget(this.#options.providers, method, url),
+    withAzureDetour(parseTarget(this.#options.providers, method, url), this.#options),
   );
   #onIdle: (() => void) | undefined;
   #sockets: Promise<SocketFrontEnd> | undefined;
@@ -105,6 +108,7 @@ export class HttpProxy {
       jobs: new BackgroundJobs(options.clock),
       heldBodies: new HeldBodies(maxHeldBytes(options.maxBodyBytes)),
       redirects: new Redirects(options.log),
+      cards: new AgentCards(options.upstreams, options.log),
       families: new SubagentTree(),
       usageRejectedBy: new WeakSet(),
       warnOfUnreadModel: (upstream) => this.#warnOfUnreadModel(upstream),
@@ -337,7 +341,7 @@ const NO_TARGET = { upstream: UNKNOWN, service: OTHER_SERVICE, method: '', path:
 const UNKNOWN_UPSTREAM = 'There is no upstream of this name; add it with --upstream NAME=URL.';
 
 const UNREAD_MODEL =
-  'rules on tools do not apply to the answers of this upstream: if it serves models, name it openai, anthropic or gemini';
+  'rules on tools do not apply to the answers of this upstream: if it serves models, name it openai, anthropic or gemini, or write NAME=API+URL';
 
 const FAULTS: Readonly<Record<RequestFault, string>> = {
   malformed: 'The request is not well-formed HTTP/1.1.',
