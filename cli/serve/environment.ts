@@ -16,6 +16,7 @@ import {
   withLoopback,
 } from '../../wire/base-urls.ts';
 import { knownEnvironments } from '../../wire/container-variables.ts';
+import { proxyVariables, withDirectHosts } from '../../wire/forward-proxy.ts';
 import { withoutNoticeSecrets } from '../../wire/notices/notice-settings.ts';
 
 const URL_VARIABLES = PROVIDERS.flatMap(({ baseUrlVariables, derivedUrl }) => [
@@ -52,7 +53,7 @@ export function overriddenProviders(env: NodeJS.ProcessEnv, named?: NamedUpstrea
   );
 }
 
-/** One warning line for each provider that the command uses, but whose earlier address is not certain. */
+/** One warning line for each provider that the command uses, but whose calls will not be read. */
 export function describeUnclearProviders(env: NodeJS.ProcessEnv, named?: NamedUpstreams): string {
   const unnamed = providersBeside(PROVIDERS, named).filter(({ name }) => !named?.has(name));
   const lines = unnamed.map((provider) => {
@@ -62,7 +63,14 @@ export function describeUnclearProviders(env: NodeJS.ProcessEnv, named?: NamedUp
     const fix = `say where they go with --upstream ${name}=${name}+URL`;
     return `flyball: warning: calls to ${name} are not governed: ${found.problem}; or ${fix}\n`;
   });
-  return lines.join('');
+  const plain = PROVIDERS.filter(
+    ({ name, usedIfSet }) => usedIfSet && named?.has(name) && !named.get(name)?.api,
+  );
+  const hints = plain.map(
+    ({ name }) =>
+      `flyball: warning: the upstream ${name} is a tool server: to count its tokens, write ${name}=${name}+URL\n`,
+  );
+  return [...lines, ...hints].join('');
 }
 
 function urlOf(provider: ProviderAddress, env: NodeJS.ProcessEnv): BaseUrl {
@@ -131,6 +139,16 @@ export function governedEnvironment(
     NO_PROXY: withLoopback(env.NO_PROXY ?? env.no_proxy),
     no_proxy: withLoopback(env.no_proxy ?? env.NO_PROXY),
   };
+}
+
+/** A `governedEnvironment` whose calls to all other hosts go through the forward proxy at this URL. */
+export function withForwardProxy(env: NodeJS.ProcessEnv, proxy: string | undefined): NodeJS.ProcessEnv {
+  if (proxy === undefined) return env;
+  const direct = {
+    NO_PROXY: withDirectHosts(env.NO_PROXY ?? ''),
+    no_proxy: withDirectHosts(env.no_proxy ?? ''),
+  };
+  return { ...env, ...proxyVariables(proxy), ...direct };
 }
 
 /** The variable with the gRPC address of the sidecar; empty if it serves no gRPC. */

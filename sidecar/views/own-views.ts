@@ -31,6 +31,8 @@ export type AboutView = {
   readonly upstreams: Readonly<Record<string, string>>;
   /** The upstreams that speak the API of a model provider. Earlier builds omit it. */
   readonly providers?: readonly string[];
+  /** Absent unless the forward proxy is turned on. */
+  readonly forwardProxy?: true;
 };
 
 /** What one agent used since the sidecar started: `GET /v1/usage`. */
@@ -50,6 +52,7 @@ export type ViewSources = {
   readonly clock: Clock;
   readonly upstreams: ReadonlyMap<string, Upstream>;
   readonly hasHistory: boolean;
+  readonly isForwardProxy: boolean;
   usage(): readonly UsageRow[];
   decision(id: string): LogEntry | undefined;
   openByAgent(): ReadonlyMap<string, OpenCount>;
@@ -91,6 +94,7 @@ export function createOwnViews(sources: ViewSources): OwnViews {
     about: (agent = workload.agent): AboutView => ({
       flyball: sources.version,
       agent,
+      ...(sources.isForwardProxy && { forwardProxy: true }),
       namespace: workload.tenant,
       pod: workload.pod,
       upstreams: Object.fromEntries(
