@@ -63,7 +63,7 @@ const mp3 = (): File => new File([mp3Of(1_000)], '24s.mp3');
 const webm = (): File => new File([Buffer.alloc(40_000, 0x1a)], '9s.webm');
 
 async function drain(stream: Promise<AsyncIterable<unknown>>): Promise<void> {
-  await Array.fromAsync(await stream);
+  for await (const event of await stream) expect(event).toBeDefined();
 }
 
 function post(url: string, body: object | string, type = 'application/json'): Promise<Response> {
