@@ -16,7 +16,7 @@ export const CLOSE = { goingAway: 1001, noCode: 1005, broken: 1006, policy: 1008
 
 export type Message = { readonly data: Buffer; readonly isBinary: boolean };
 
-export interface PeerListener {
+interface PeerListener {
   onMessage(message: Message): void;
   /** `isBehind` has become false. */
   onDrain(): void;

@@ -8,6 +8,7 @@ import { UNKNOWN } from '../../core/call/call.ts';
 import type { Denial } from '../../core/denial/denial.ts';
 import { denial, identityInvalid, stopping } from '../call/denials.ts';
 import { deny } from '../call/deny.ts';
+import { findDelegation } from '../http-proxy/a2a/find-delegation.ts';
 import { NO_CONTENT } from '../http-proxy/caller.ts';
 import { readAnswerHeaders } from '../http-proxy/header-pass.ts';
 import { maxHeldBytes } from '../http-proxy/held-bodies.ts';
@@ -61,12 +62,15 @@ export class Sockets implements SocketFrontEnd {
     const context = this.#context;
     const caller = new ProxiedRequest(context, request.messages, request.target, request.upstream);
     proveUser(context.userTokens, caller.headers.single, (proof) => {
-      if (!request.messages.connection.isOpen) return;
       if (proof.kind === 'verified') caller.verifiedUser = proof.user;
-      const handshake = { context, start: this.#start, request, caller };
-      const refusal = identityDenialOf(caller, proof) ?? this.#denialOf(handshake);
-      if (refusal === undefined) this.#connect(handshake);
-      else refuse(handshake, refusal);
+      findDelegation(context.delegations, caller.headers.single.get('baggage') ?? '', (payers) => {
+        if (!request.messages.connection.isOpen) return;
+        caller.delegation = payers.delegation;
+        const handshake = { context, start: this.#start, request, caller };
+        const reason = identityDenialOf(caller, proof) ?? payers.denial ?? this.#denialOf(handshake);
+        if (reason === undefined) this.#connect(handshake);
+        else refuse(handshake, reason);
+      });
     });
   }
 
@@ -125,7 +129,7 @@ export class Sockets implements SocketFrontEnd {
       : openVoiceSession(socket);
   }
 
-  /** Whatever the cause, the answer is 426: only then does Codex go on over HTTP at once, where it gets the real error. */
+  /** Always 426: only then does Codex go on over HTTP at once, where it gets the real error. */
   #decline(upstream: Upstream, result: Exclude<HandshakeResult, { kind: 'switched' }>): Denial {
     const failure = result.kind === 'failed' ? upstreamFailed(result.error, result.wasSent) : undefined;
     const status = result.kind === 'refused' ? result.head.status : 0;

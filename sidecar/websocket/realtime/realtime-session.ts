@@ -1,7 +1,7 @@
 // OpenAI's realtime API. Each response is a call, and so is each transcription of the agent's audio.
 //
-// A `response.create` is decided before it is sent. A response that the provider starts, because it has detected the end
-// of speech, is decided when it is announced. Its events wait for that decision, and a denial ends the session.
+// A `response.create` is decided before it is sent. A response that the provider starts, because it has detected the
+// end of speech, is decided when it is announced. Its events wait for that decision, and a denial ends the session.
 
 import { malformed } from '../../call/denials.ts';
 import { NO_BYTES } from '../../http1/body-piece.ts';
@@ -79,7 +79,18 @@ export class RealtimeSession implements Session {
   }
 
   #toCall(): RealtimeCall {
-    return new RealtimeCall(this.#socket.context, this.#model, this.#previousId);
+    return new RealtimeCall(this.#socket, {
+      model: this.#model,
+      served: this.#servedModel,
+      previous: this.#previousId,
+    });
+  }
+
+  #toTranscription(): RealtimeCall {
+    return new RealtimeCall(this.#socket, {
+      model: this.#transcriptionModel,
+      served: this.#transcriptionModel,
+    });
   }
 
   /** Later events of the agent wait for the decision, so that their order is kept. */
@@ -169,14 +180,13 @@ export class RealtimeSession implements Session {
   /** The provider names the model behind a deployment, and the model that transcribes. */
   #readSession({ model, audio, input_audio_transcription: earlierForm }: JsonObject): void {
     const transcription = mapOf(mapOf(mapOf(audio).input).transcription ?? earlierForm);
-    this.#servedModel = textOf(model) || this.#servedModel;
+    this.#servedModel = textOf(model) || this.#servedModel || this.#model;
     this.#transcriptionModel = textOf(transcription.model) || undefined;
-    if (this.#transcriptionModel !== undefined)
-      closeIfForbidden(this.#socket, new RealtimeCall(this.#socket.context, this.#transcriptionModel));
+    if (this.#transcriptionModel !== undefined) closeIfForbidden(this.#socket, this.#toTranscription());
   }
 
   #transcribed(event: JsonObject): void {
-    const metered = new RealtimeCall(this.#socket.context, this.#transcriptionModel);
+    const metered = this.#toTranscription();
     metered.reader.finish(event);
     this.#adopt(metered, (call) => queueMicrotask(() => call.receive(NO_BYTES, true)));
   }

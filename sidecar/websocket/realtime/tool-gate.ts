@@ -1,5 +1,5 @@
-// Decides the tool calls of realtime responses before the agent sees them. From the first event of a tool call until its
-// response is done, all events wait here. A denied call is left out, and the model gets an error as its result.
+// Decides the tool calls of realtime responses before the agent sees them. From the first event of a tool call until
+// its response is done, all events wait here. A denied call is left out, and the model gets an error as its result.
 
 import { NO_FACTS } from '../../http-proxy/caller.ts';
 import { MAX_CALLS } from '../../model-tools/incoming-answer.ts';

@@ -16,7 +16,7 @@ export class UnreadSession implements Session {
   constructor(socket: ProxiedSocket) {
     const peers = [socket.agent, socket.upstream];
     this.#socket = socket;
-    this.#unread = new RealtimeCall(socket.context, undefined);
+    this.#unread = new RealtimeCall(socket, {});
     this.#call = socket.createCall({
       send: () => {
         for (const peer of peers) peer.release(this);

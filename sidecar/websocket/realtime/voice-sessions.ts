@@ -12,7 +12,7 @@ import { previewDenialOf, toolDenialOf } from './voice-denials.ts';
 export function voiceDenialOf(handshake: Handshake): Denial | undefined {
   const { context, request } = handshake;
   const model = modelOf(request);
-  const denial = previewDenialOf(handshake, new RealtimeCall(context, model));
+  const denial = previewDenialOf(handshake, new RealtimeCall(handshake, { model }));
   return denial ?? (model === undefined ? toolDenialOf(context) : undefined);
 }
 

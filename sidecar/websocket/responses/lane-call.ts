@@ -22,7 +22,7 @@ const LAST_TYPES: ReadonlySet<string> = new Set([
 const AFTER_ERROR_MS = 500;
 
 /** The lane of a call. */
-export type CallLane = {
+type CallLane = {
   /** Sends an event to the agent. */
   deliver(event: Buffer): void;
   deny(denial: HttpResponse): void;

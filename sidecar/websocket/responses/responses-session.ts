@@ -1,11 +1,10 @@
 // Responses over WebSocket. Each `response.create` is a call. Calls with the same `stream_id` form a lane, and run one
 // after the other, as they do at the provider.
 
-import { atOnce, type Steps } from '../../../runtime/slices.ts';
 import { malformed } from '../../call/denials.ts';
 import { CLIENT_HEADER } from '../../identity/header-roles.ts';
-import { JsonScan } from '../../protocol/json/json-scan.ts';
-import type { Endpoint, HttpResponse, ParsedRequest } from '../../protocol/protocol.ts';
+import { changeFacts } from '../../protocol/changed-endpoint.ts';
+import type { Endpoint, HttpResponse } from '../../protocol/protocol.ts';
 import { routeOf } from '../../protocol/route.ts';
 import { EventFields, typeOf } from '../event-fields.ts';
 import type { ProxiedSocket, Session } from '../proxied-socket.ts';
@@ -46,7 +45,8 @@ export class ResponsesSession implements Session {
     if (route.kind !== 'metered') throw new Error('a socket for responses was opened at another path');
     this.#socket = socket;
     this.#conversations = conversations;
-    this.#endpoint = toStreaming(route.endpoint);
+    // On a socket every answer is a stream, whatever the event says.
+    this.#endpoint = changeFacts(route.endpoint, (facts) => ({ ...facts, stream: true }));
   }
 
   fromAgent(message: Message): void {
@@ -150,15 +150,4 @@ function withLane(event: Buffer, lane: string): Buffer {
 
 function laneOf(event: Buffer): string {
   return EventFields.of(event)?.text('stream_id') ?? '';
-}
-
-/** On a socket every answer is a stream, whatever the event says. */
-function toStreaming(endpoint: Endpoint): Endpoint {
-  function* parseInSteps(scan: JsonScan): Steps<ParsedRequest> {
-    const parsed = endpoint.parseInSteps
-      ? yield* endpoint.parseInSteps(scan)
-      : endpoint.parseRequest(scan.bytes);
-    return parsed.kind === 'parsed' ? { ...parsed, facts: { ...parsed.facts, stream: true } } : parsed;
-  }
-  return { ...endpoint, parseInSteps, parseRequest: (body) => atOnce(parseInSteps(new JsonScan(body))) };
 }

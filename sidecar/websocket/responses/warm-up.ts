@@ -17,7 +17,7 @@ export const WARM_UP_SKIPPED = JSON.stringify({
   },
 });
 
-/** Whether this is a warm-up of Codex that would take a request, or a place in a queue, from the call that follows it. */
+/** Whether this is a warm-up of Codex that would take a request, or a place in a queue, from the next call. */
 export function isCostlyWarmUp(
   { context, caller }: Pick<Handshake, 'context' | 'caller'>,
   endpoint: Endpoint,

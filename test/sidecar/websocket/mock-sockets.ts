@@ -6,6 +6,9 @@ import type { Upgrade } from '../../../examples/provider/provider.ts';
 import { RealtimeSocket } from './mock-realtime.ts';
 import { ResponsesSocket } from './mock-responses.ts';
 
+/** The model behind every deployment. */
+const DEPLOYED = 'gpt-realtime';
+
 export class MockSockets {
   readonly handshakes: IncomingMessage[] = [];
   /** Every message that arrived, and every event of Responses that was sent, oldest first. */
@@ -33,7 +36,7 @@ export class MockSockets {
       if (this.serve !== undefined) this.serve(opened);
       else if (pathname.endsWith('/responses')) new ResponsesSocket(opened, post, this.sent);
       else if (pathname.endsWith('/realtime'))
-        new RealtimeSocket(opened, searchParams.get('model'), this.realtime);
+        new RealtimeSocket(opened, searchParams.get('model') ?? DEPLOYED, this.realtime);
       else opened.on('message', (message, binary) => opened.send(message, { binary }));
     });
   };

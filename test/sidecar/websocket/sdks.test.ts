@@ -8,7 +8,11 @@ import OpenAI from 'openai';
 import { OpenAIRealtimeWS } from 'openai/realtime/ws';
 import { ResponsesWS } from 'openai/resources/responses/ws';
 import { describe, expect, it, onTestFinished } from 'vitest';
+import { createProvider } from '../../../examples/provider/provider.ts';
 import { policyOf } from '../governed.ts';
+import { untilNothingOpen } from '../http-proxy/books.ts';
+import { RESPONSE_MICROS } from './mock-realtime.ts';
+import { MockSockets } from './mock-sockets.ts';
 import { type Event, startWorld } from './world.ts';
 
 const pathOf = (path: string): string => fileURLToPath(new URL(path, import.meta.url));
@@ -30,6 +34,18 @@ const OF_RESPONSES = [
   ...['403 permission_denied', '413 request_too_large'],
 ];
 const OF_REALTIME = ['response.done', 'insufficient_quota'];
+
+const PYTHON = pathOf('../../../.venv/bin/python');
+const AT_AZURE = `
+import sys, openai
+client = openai.AzureOpenAI(
+    api_key="key", azure_endpoint=sys.argv[1], api_version="2025-04-01-preview",
+    websocket_base_url=sys.argv[1].replace("http", "ws", 1) + "/openai",
+)
+with client.realtime.connect(model="voice") as connection:
+    connection.response.create()
+    next(event for event in connection if event.type in ("error", "response.done"))
+`;
 
 function summaryOf({ type, status, error }: Event): string {
   return type === 'error' ? `${status ?? ''} ${error.code}`.trim() : type;
@@ -75,8 +91,23 @@ describe('the Python SDK', () => {
   it('gets answers and denials as events of responses and of realtime', async () => {
     const world = await startWorld({ policies: POLICIES });
     const words = [pathOf('sdks.py'), world.openaiBaseUrl, ...MODELS];
-    const { stdout } = await promisify(execFile)(pathOf('../../../.venv/bin/python'), words, { env: {} });
+    const { stdout } = await promisify(execFile)(PYTHON, words, { env: {} });
     const events = stdout.trim().split('\n');
     expect(events.map((line) => summaryOf(JSON.parse(line)))).toEqual([...OF_RESPONSES, ...OF_REALTIME]);
+  });
+
+  it('reaches a deployment at Azure, which is charged at the prices of the model behind it', async () => {
+    const sockets = new MockSockets();
+    const azure = await createProvider({ onUpgrade: sockets.onUpgrade });
+    onTestFinished(azure.close);
+    const world = await startWorld({ settings: { upstreams: new Map([['azure', new URL(azure.url)]]) } });
+    await promisify(execFile)(PYTHON, ['-c', AT_AZURE, `${world.url}/azure`], { env: {} });
+    await untilNothingOpen(world);
+    expect(sockets.handshakes[0]?.url).toBe(
+      '/openai/realtime?api-version=2025-04-01-preview&deployment=voice',
+    );
+    expect(world.sidecar.usage()).toMatchObject([
+      { upstream: 'azure', subject: 'voice', spendMicros: RESPONSE_MICROS },
+    ]);
   });
 });
