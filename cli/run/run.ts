@@ -8,7 +8,7 @@ import type { UsageRow } from '../../sidecar/records/usage-totals.ts';
 import { SIDECAR_SETTINGS } from '../../sidecar/settings/settings.ts';
 import { type Command, EXIT, type Invocation } from '../command/command.ts';
 import { CONFIRMATION } from '../confirm/shown-code.ts';
-import { describeUnclearProviders, governedEnvironment, grpcEnvironment } from '../serve/environment.ts';
+import { describeUnclearProviders, governedEnvironment, grpcEnvironment, withForwardProxy } from '../serve/environment.ts';
 import { OPEN, openPage, pageProblem } from '../serve/local-page.ts';
 import { settingsProblem } from '../serve/settings-problem.ts';
 import { renderSummary, SUMMARY } from '../serve/summary.ts';
@@ -52,6 +52,7 @@ const JOIN_SETTINGS: ReadonlySet<keyof SettingsOf<typeof TABLE>> = new Set([
   'agent',
   'summary',
   'clientLimits',
+  'forwardProxy',
 ]);
 
 /** Governs one command. */
@@ -123,7 +124,10 @@ export const run: Command<typeof TABLE> = {
         governor.warnings,
     );
     const environment = geminiEnvironment(invocation.rest, terminal, {
-      ...governedEnvironment(terminal.env, governor.url, governor.providers, settings.upstreams),
+      ...withForwardProxy(
+        governedEnvironment(terminal.env, governor.url, governor.providers, settings.upstreams),
+        governor.proxy,
+      ),
       ...grpcEnvironment(governor.grpcTarget),
     });
     const env = invocation.settings.clientLimits ? clientLimitsEnvironment(environment) : environment;

@@ -6,6 +6,7 @@ import { LIST_PRICES } from '../../core/price/prices.ts';
 import { SELLER_PRICES } from '../../core/price/seller-prices.ts';
 import { oddCharacterHint } from '../../runtime/odd-character.ts';
 import { Problem } from '../../runtime/problem.ts';
+import { jsonHint } from '../../runtime/syntax-hint.ts';
 import { readTextFile, toPlainText } from '../../runtime/text-file.ts';
 
 /**
@@ -33,7 +34,7 @@ export function parsePrices(written: string, name: string): PriceTable {
   } catch (error) {
     throw new Problem(
       'INVALID',
-      `the price table ${name} cannot be read as JSON${oddCharacterHint(text)}`,
+      `the price table ${name} cannot be read as JSON${jsonHint(text, error)}`,
       error,
     );
   }
