@@ -100,7 +100,7 @@ describe('the Python SDK', () => {
     const sockets = new MockSockets();
     const azure = await createProvider({ onUpgrade: sockets.onUpgrade });
     onTestFinished(azure.close);
-    const world = await startWorld({ settings: { upstreams: new Map([['azure', new URL(azure.url)]]) } });
+    const world = await startWorld({ parts: { upstreams: new Map([['azure', new URL(azure.url)]]) } });
     await promisify(execFile)(PYTHON, ['-c', AT_AZURE, `${world.url}/azure`], { env: {} });
     await untilNothingOpen(world);
     expect(sockets.handshakes[0]?.url).toBe(
