@@ -116,7 +116,7 @@ const CALLS: readonly (readonly [Env, string, string, string, string?])[] = [
 ];
 
 describe.each([onLaptop, inPod, fromSecret])('%o', (govern) => {
-  it.for(CALLS)('with %j, %s + %s goes through the sidecar to %s', (...[
+  it.for(CALLS)('with %j, %s + %s goes through the sidecar to %s', ([
     env,
     variable,
     path,
