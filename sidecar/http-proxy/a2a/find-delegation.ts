@@ -8,7 +8,7 @@ import { denial } from '../../call/denials.ts';
 import type { Delegations, FoundDelegation } from '../../tasks/a2a/delegations.ts';
 
 /** With a denial, the request must not be made. */
-export type DelegationProof = { readonly delegation?: Delegation | undefined; readonly denial?: Denial };
+type DelegationProof = { readonly delegation?: Delegation | undefined; readonly denial?: Denial };
 
 const UNKNOWN_PAYERS = 'The call is made for another agent, and the control plane cannot say for which.';
 const TOO_DEEP = `At most ${MAX_DELEGATION_DEPTH} agents in a row may call each other.`;

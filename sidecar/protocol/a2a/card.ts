@@ -7,9 +7,9 @@ import { toId } from './request.ts';
 type Fields = Readonly<Record<string, unknown>>;
 
 /** Returns the URL at the sidecar for a URL of the card; undefined if the sidecar has no way there. */
-export type CardRoute = (url: string, tenant: string | undefined) => string | undefined;
+type CardRoute = (url: string, tenant: string | undefined) => string | undefined;
 
-export type RoutedCard =
+type RoutedCard =
   | { readonly kind: 'routed'; readonly bytes: Buffer }
   /** It is a card, but none of its interfaces can be reached through the sidecar. */
   | { readonly kind: 'unrouted' | 'no-card' };

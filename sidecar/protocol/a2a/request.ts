@@ -9,7 +9,7 @@ import type { JsonBody } from '../http/json-body.ts';
  * - card: reads the agent card.
  * - list: lists tasks, or reads or deletes the settings of their notifications.
  */
-export type A2aOperation = 'send' | 'task' | 'card' | 'list';
+type A2aOperation = 'send' | 'task' | 'card' | 'list';
 
 export type A2aRequest = {
   readonly operation: A2aOperation;
