@@ -1,10 +1,11 @@
 // The usage history in SQLite. Several processes may add to one file.
 
-import { mkdir, writeFile } from 'node:fs/promises';
+import { writeFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { DAY_MS } from '../core/history/coarse-sums.ts';
 import { HOUR_MS, type HourSum } from '../core/history/hour-sum.ts';
 import type { HistoryQuery, HistoryRow, Span, UsageHistory } from '../core/history/usage-history.ts';
+import { makeFolder } from '../runtime/make-folder.ts';
 import { Problem } from '../runtime/problem.ts';
 import {
   DAYS,
@@ -127,7 +128,7 @@ function inOrderOfLoss(days: readonly Day[], nowMs: number): { day: Day; grain: 
  */
 async function makeFile(file: string, isNeeded: boolean): Promise<void> {
   try {
-    await mkdir(dirname(file), { recursive: true, mode: 0o700 });
+    await makeFolder(dirname(file));
     // Never open an existing file: closing it would drop SQLite's locks on it.
     await writeFile(file, '', { mode: 0o600, flag: 'wx' });
   } catch (error) {

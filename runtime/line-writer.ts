@@ -14,6 +14,8 @@ export type LineWriterOptions = {
   readonly flushMs: number;
   /** The most bytes that may wait for a slow disk; further lines are dropped. Default 8 MiB. */
   readonly maxPendingBytes?: number;
+  /** Called for the first write that fails, and again only after one has succeeded. */
+  onFailure?(error: NodeJS.ErrnoException): void;
 };
 
 /** Writes whole lines in order. The bytes of two calls are never interleaved. */
@@ -23,8 +25,6 @@ export interface LineWriter {
    * destination is too slow, broken or closed. Never throws and never waits.
    */
   write(lines: string): boolean;
-  /** Writes the buffer synchronously, for a process that is about to exit. Never throws. */
-  flushSync(): void;
   /** Writes what is buffered and closes the file (not descriptors 1 and 2). Resolves within `graceMs` in any case. */
   close(graceMs: number): Promise<void>;
 }
@@ -37,6 +37,7 @@ const DEFAULT_PENDING_BYTES = 8 * 2 ** 20;
 export function createLineWriter(options: LineWriterOptions): LineWriter {
   let dropped = false;
   let closed = false;
+  let isFailing = false;
   let timer: NodeJS.Timeout | undefined;
   const stream = pino.destination({
     fd: open(options.to),
@@ -52,6 +53,11 @@ export function createLineWriter(options: LineWriterOptions): LineWriter {
   // reader of a pipe has closed it.
   stream.on('error', (error: NodeJS.ErrnoException) => {
     closed ||= error.code === 'EPIPE';
+    if (!isFailing) options.onFailure?.(error);
+    isFailing = true;
+  });
+  stream.on('write', () => {
+    isFailing = false;
   });
   const flush = (): void => {
     clearTimeout(timer);
@@ -66,15 +72,6 @@ export function createLineWriter(options: LineWriterOptions): LineWriter {
       // The stream's own periodic flush would write empty buffers for ever in an idle process.
       if (options.bufferBytes > 0) timer ??= setTimeout(flush, options.flushMs).unref();
       return !dropped;
-    },
-    flushSync() {
-      clearTimeout(timer);
-      if (closed) return;
-      try {
-        stream.flushSync();
-      } catch {
-        closed = true;
-      }
     },
     close(graceMs) {
       clearTimeout(timer);
@@ -93,7 +90,11 @@ function endWithin(stream: ReturnType<typeof pino.destination>, graceMs: number)
       resolve();
     };
     stream.once('close', done);
-    stream.once('error', done);
+    stream.once('error', () => {
+      // At exit pino would retry what is unwritten, for ever if the disk is full.
+      stream.destroy();
+      done();
+    });
     stream.end();
   });
 }

@@ -7,7 +7,7 @@ import type { StopAct } from '../core/stop/stop-act.ts';
 import type { Warning } from '../core/view/standing.ts';
 import type { Clock } from '../runtime/clock.ts';
 import type { Lifecycle } from '../runtime/lifecycle.ts';
-import type { Log } from '../runtime/log.ts';
+import type { Log, LogLevel } from '../runtime/log.ts';
 import type { Confirmation } from './identity/confirmation.ts';
 import type { Workload } from './identity/identity.ts';
 import type { Provider } from './protocol/providers.ts';
@@ -42,6 +42,8 @@ export type SidecarParts = {
   stopChanged?(stop: StopAct, isLifted: boolean): void;
   /** Called for each extra amount, reset and undo that this process applies. */
   budgetChanged?(act: BudgetAct, done: BudgetDone): void;
+  /** Called when a file cannot be written any more, and when budgets are saved again, with a sentence for people. */
+  savingChanged?(sentence: string, level: LogLevel): void;
   /** Called once for each runaway, and again when it is stopped, with a message for people. */
   runawayNoticed?(sentences: string): void;
   /** Called once for each approval request that a call waits for. The call's arguments are left out. */

@@ -82,7 +82,7 @@ async function start(
   const { log } = parts;
   const { metrics, telemetry } = createMetricsFor(clock);
   const past = openPastWatch(settings, parts, { clock, lifecycle, metrics });
-  const kept = openPersistentUsage(usageFolder(settings, parts), { clock, lifecycle, log, metrics });
+  const kept = openPersistentUsage(usageFolder(settings, parts), { ...parts, clock, lifecycle, metrics });
   const governed = await openGovernor(settings, parts, { clock, lifecycle, metrics, kept });
   const { governor, control, stops } = governed;
   const { priceOf, userTokens } = await watchClusterSettings(settings, control?.sent, clock, log);
@@ -170,7 +170,7 @@ function usageFolder(
 /** The usage history is saved beside the budgets. Under a control plane, the control plane stores both. */
 function toRecordOptions({ decisionLog, control, state }: SidecarSettings, parts: SidecarParts) {
   const historyStorage = control === undefined ? { folder: state ?? parts.budgets?.path } : undefined;
-  return { decisionLog, historyStorage, namespace: parts.workload.tenant, log: parts.log, listeners: parts };
+  return { decisionLog, historyStorage, namespace: parts.workload.tenant, listeners: parts };
 }
 
 /**

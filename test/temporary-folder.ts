@@ -1,11 +1,16 @@
 // A folder that lives as long as its test.
 
 import { onTestFinished } from 'vitest';
-import { createFolder } from './folder.ts';
+import { createFolder, type Folder } from './folder.ts';
+
+/** One with these files. */
+export function folderOf(files: Parameters<typeof createFolder>[0] = {}): Folder {
+  const folder = createFolder(files);
+  onTestFinished(folder.remove);
+  return folder;
+}
 
 /** The path of an empty one. */
 export function temporaryFolder(): string {
-  const { path, remove } = createFolder();
-  onTestFinished(remove);
-  return path;
+  return folderOf().path;
 }

@@ -1,8 +1,9 @@
 // A registry of this user's `run` and `serve` processes on this machine. Each keeps a file in the state folder while it
 // runs.
 
-import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { makeFolderSync } from '../../runtime/make-folder.ts';
 import { toPrintable } from '../../runtime/printable.ts';
 import { Problem } from '../../runtime/problem.ts';
 import { userStateFolder } from '../command/state-folder.ts';
@@ -20,7 +21,7 @@ export function listThisProcess(env: NodeJS.ProcessEnv, port: number, name: stri
   if (folder === undefined) return () => undefined;
   const file = join(folder, `${process.pid}-${port}`);
   try {
-    mkdirSync(folder, { recursive: true, mode: 0o700 });
+    makeFolderSync(folder);
     writeFileSync(file, name, { mode: 0o600 });
     return () => rmSync(file, { force: true });
   } catch {

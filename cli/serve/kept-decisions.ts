@@ -2,8 +2,9 @@
 // into two files of bounded size in the user's state folder. The files have the format of a decision log: no prompts,
 // arguments or keys.
 
-import { appendFileSync, existsSync, mkdirSync, renameSync, statSync } from 'node:fs';
+import { appendFileSync, existsSync, renameSync, statSync } from 'node:fs';
 import { join } from 'node:path';
+import { makeFolderSync } from '../../runtime/make-folder.ts';
 import type { LogEntry } from '../../sidecar/records/decision-log.ts';
 import { readLogFile } from '../../sidecar/records/log-file.ts';
 import type { LogLine } from '../../sidecar/records/log-line.ts';
@@ -59,7 +60,7 @@ export class KeptDecisions {
     if (this.#folder === undefined || lines.length === 0) return;
     const [newer, older] = FILES.map((name) => join(this.#folder ?? '', name)) as [string, string];
     try {
-      mkdirSync(this.#folder, { recursive: true, mode: 0o700 });
+      makeFolderSync(this.#folder);
       if ((statSync(newer, { throwIfNoEntry: false })?.size ?? 0) > MAX_FILE_BYTES) renameSync(newer, older);
       appendFileSync(newer, lines.map((line) => `${JSON.stringify(line)}\n`).join(''), { mode: 0o600 });
     } catch {

@@ -26,6 +26,7 @@ import { describeStop, describeTarget } from '../stop/stop-words.ts';
 import { writerOf } from '../terminal/terminal-writer.ts';
 import { allUpstreams } from './environment.ts';
 import { announcePolicies } from './policy-notes.ts';
+import { probeStateFolder } from './state-probe.ts';
 
 /** The options of `startStandalone`. */
 export type StandaloneOptions = {
@@ -62,20 +63,30 @@ export function podName({ pod, port }: Pick<SidecarSettings, 'pod' | 'port'>): s
 export async function startStandalone(standalone: StandaloneOptions): Promise<StandaloneStart> {
   const upstreams = allUpstreams(standalone.terminal.env, standalone.settings.containers);
   if (upstreams.kind === 'invalid') return { kind: 'failed', problems: upstreams.problems };
+  const state = standalone.settings.state === NO_STATE ? undefined : standalone.settings.state;
+  const hang = await probeStateFolder(state ?? standalone.budgets?.path);
+  if (hang !== undefined) return { kind: 'failed', problems: [hang] };
+  return startOnFreePorts(standalone, upstreams.urls, state);
+}
+
+async function startOnFreePorts(
+  standalone: StandaloneOptions,
+  upstreams: SidecarParts['upstreams'],
+  state: string | undefined,
+): Promise<StandaloneStart> {
   const announce = announcePolicies(standalone);
   let policies: readonly Policy[] = [];
   const policiesChanged: typeof announce = (load, revision) => {
     if (load.kind === 'loaded' && standalone.settings.control === undefined) policies = load.policies;
     announce(load, revision);
   };
-  const state = standalone.settings.state === NO_STATE ? undefined : standalone.settings.state;
   const confirmation = confirmationOf(standalone);
   const alert = standalone.terminal.alert ?? standalone.terminal.err;
   let failure: unknown;
   for (const ports of standalone.ports) {
     try {
       const parts: SidecarParts = {
-        ...toParts(standalone, upstreams.urls, policiesChanged),
+        ...toParts(standalone, upstreams, policiesChanged),
         budgets: standalone.budgets,
         confirmation,
         approvalAsked: (asked) =>
@@ -143,6 +154,7 @@ function toParts(
       ),
     approvalAnswered: (approval) => terminal.err(`flyball: ${describeAnswer(approval)}\n`),
     budgetChanged: (act, done) => terminal.err(`flyball: ${describeChange(act, done)}\n`),
+    savingChanged: (sentence, level) => terminal.err(`flyball: ${sentence}\n`, level),
     runawayNoticed: (sentences) => terminal.err(`flyball: ${sentences}\n`, 'warn'),
     policiesChanged,
   };

@@ -10,7 +10,6 @@ export function writerOf({ err, writeLog = err }: Terminal): LineWriter {
       writeLog(lines);
       return true;
     },
-    flushSync: () => undefined,
     close: () => Promise.resolve(),
   };
 }

@@ -4,7 +4,6 @@
 import { hash } from 'node:crypto';
 import {
   existsSync,
-  mkdirSync,
   readdirSync,
   readFileSync,
   renameSync,
@@ -16,6 +15,7 @@ import {
 import { join } from 'node:path';
 import type { Clock } from '../../runtime/clock.ts';
 import type { Log } from '../../runtime/log.ts';
+import { makeFolderSync } from '../../runtime/make-folder.ts';
 import { mapOf, parseExactly } from '../protocol/json/json.ts';
 
 const FORMAT = 1;
@@ -77,7 +77,7 @@ export class RecordStore {
     const folder = this.#folder;
     if (folder === undefined) return;
     this.#try(() => {
-      mkdirSync(folder, { recursive: true, mode: 0o700 });
+      makeFolderSync(folder);
       writeWhole(fileOf(folder, key), text);
       this.#diskBytes += sizeOf(text);
       if (this.#diskBytes > MAX_BYTES) this.#prune(folder);

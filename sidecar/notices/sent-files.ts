@@ -1,8 +1,9 @@
 // Records which notices the processes of one machine have sent: one file per notice, empty while it is being sent.
 
-import { mkdir, readdir, rm, stat, writeFile } from 'node:fs/promises';
+import { readdir, rm, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Clock } from '../../runtime/clock.ts';
+import { makeFolder } from '../../runtime/make-folder.ts';
 import {
   CLAIM_MS,
   MAX_SENT,
@@ -34,7 +35,7 @@ export class SentFiles implements SentNotices {
   }
 
   async #claim(path: string): Promise<NoticeClaim> {
-    await mkdir(this.#folder, { recursive: true, mode: 0o700 });
+    await makeFolder(this.#folder);
     const found = await stat(path).catch(() => undefined);
     if (found !== undefined && found.size > 0) return 'sent';
     if (found !== undefined && Math.abs(this.#clock.wallMs() - found.mtimeMs) < CLAIM_MS) return 'busy';

@@ -7,7 +7,7 @@ import type { Warning } from '../../core/view/standing.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import type { Lifecycle } from '../../runtime/lifecycle.ts';
 import { createLineWriter } from '../../runtime/line-writer.ts';
-import type { Log } from '../../runtime/log.ts';
+import type { LogLevel } from '../../runtime/log.ts';
 import { STANDARD_OUTPUT } from '../../wire/call-settings.ts';
 import type { Governor } from '../call/governor.ts';
 import type { OpenCount } from '../call/open-calls.ts';
@@ -42,7 +42,6 @@ export type CallRecordsContext = {
   readonly historyStorage: HistoryStorage | undefined;
   readonly namespace: string;
   readonly clock: Clock;
-  readonly log: Log;
   readonly governor: Governor;
   readonly metrics: Metrics;
   readonly lifecycle: Lifecycle;
@@ -54,18 +53,22 @@ export type CallRecordsContext = {
     limitWarned(warning: Warning): void;
     /** Called for each call that was not allowed at once, or that a Shadow policy would have limited. */
     callLimited?(call: LimitedCall): void;
+    /** Called when the history or the decision log cannot be written any more. */
+    savingChanged?(sentence: string, level: LogLevel): void;
   };
 };
 
 /** Opens the records. The lifecycle flushes and closes them. */
 export function openCallRecords(context: CallRecordsContext): CallRecords {
   const { clock, governor, metrics, lifecycle } = context;
-  const decisionLogger = openDecisionLogger(context);
+  const failed = (sentence: string): void => context.listeners.savingChanged?.(sentence, 'warn');
+  const decisionLogger = openDecisionLogger(context, failed);
   const totals = new UsageTotals();
   const calls = new CallHistory(context.namespace);
   const { historyStorage } = context;
   const history =
-    historyStorage && startHistorySaver(calls.sums, historyStorage, context, () => recorder.flush());
+    historyStorage &&
+    startHistorySaver(calls.sums, historyStorage, { ...context, failed }, () => recorder.flush());
   const recorder: CallRecorder = new CallRecorder({
     decisionLogger,
     metrics,
@@ -97,12 +100,10 @@ export function openCallRecords(context: CallRecordsContext): CallRecords {
   };
 }
 
-function openDecisionLogger({
-  decisionLog,
-  metrics,
-  lifecycle,
-  closeGraceMs,
-}: CallRecordsContext): DecisionLogger {
+function openDecisionLogger(
+  { decisionLog, metrics, lifecycle, closeGraceMs }: CallRecordsContext,
+  failed: (sentence: string) => void,
+): DecisionLogger {
   // A container's user may lack permission to open its standard output by path, so the descriptor is used.
   const writer =
     decisionLog === undefined
@@ -111,6 +112,10 @@ function openDecisionLogger({
           to: decisionLog === STANDARD_OUTPUT ? 1 : decisionLog,
           bufferBytes: 0,
           flushMs: DECISION_LOG_FLUSH_MS,
+          onFailure: ({ code }) =>
+            failed(
+              `the decision log ${decisionLog} cannot be written: ${code === 'ENOSPC' ? 'its disk is full; make room' : code} (lines may be lost; limits still hold)`,
+            ),
         });
   const decisionLogger = createDecisionLogger({
     write: writer && ((lines) => writer.write(lines)),

@@ -5,13 +5,16 @@ import type { HourSums } from '../../core/history/hour-sums.ts';
 import type { HistoryReader } from '../../core/history/usage-history.ts';
 import { HISTORY_FILE, openHistory } from '../../history/sqlite-history.ts';
 import type { Lifecycle } from '../../runtime/lifecycle.ts';
-import type { Log } from '../../runtime/log.ts';
 import { toProblem } from '../../runtime/problem.ts';
 
 /** Where the history is stored. Without a folder it is in memory and ends with the process. */
 export type HistoryStorage = { readonly folder: string | undefined };
 
-type Context = { readonly lifecycle: Lifecycle; readonly log: Log; readonly closeGraceMs: number };
+type Context = {
+  readonly lifecycle: Lifecycle;
+  readonly closeGraceMs: number;
+  failed(sentence: string): void;
+};
 
 /** The interval between saves, and so the most that a crash loses. */
 const SAVE_MS = 2_000;
@@ -26,7 +29,7 @@ const WAITING_ROWS = 1_000;
 export function startHistorySaver(
   sums: HourSums,
   { folder }: HistoryStorage,
-  { lifecycle, log, closeGraceMs }: Context,
+  { lifecycle, closeGraceMs, failed }: Context,
   record: () => void,
 ): HistoryReader {
   const history = openHistory(folder === undefined ? undefined : resolve(folder, HISTORY_FILE));
@@ -39,8 +42,7 @@ export function startHistorySaver(
       isFailing = false;
     } catch (error) {
       for (const sum of taken) sums.add(sum);
-      if (!isFailing)
-        log.warn('usage is not saved; limits still hold', { problem: toProblem(error).message });
+      if (!isFailing) failed(`${toProblem(error).message} (usage is not saved; limits still hold)`);
       isFailing = true;
     }
   };

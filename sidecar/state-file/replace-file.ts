@@ -1,12 +1,13 @@
 // Replaces a file atomically. After a crash of the process or the machine, the file has either the old or the new text.
 
-import { mkdir, open, rename, rm } from 'node:fs/promises';
+import { open, rename, rm } from 'node:fs/promises';
 import { dirname } from 'node:path';
+import { makeFolder } from '../../runtime/make-folder.ts';
 
 /** Replaces a file that only its owner may read, and creates its folder if needed. Only one writer at a time. */
 export async function replaceFile(path: string, text: string): Promise<void> {
   const written = `${path}.new`;
-  await mkdir(dirname(path), { recursive: true, mode: 0o700 });
+  await makeFolder(dirname(path));
   try {
     // A file left by a dead process may have other permissions.
     await rm(written, { force: true });

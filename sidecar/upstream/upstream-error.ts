@@ -56,6 +56,9 @@ function describeUnreachable(code: string, message: string): string {
   if (known !== undefined) return known;
   if (BAD_CERTIFICATE.test(code))
     return `The certificate of the upstream is not valid (${code}): check it with openssl verify, and the clock of this machine.`;
+  const [, status] = /^Proxy .*\((4\d\d)\)/.exec(message) ?? [];
+  if (status !== undefined)
+    return `The proxy in HTTPS_PROXY or HTTP_PROXY denies connections to the upstream (${status}): ask its owner to allow that host, or list the host in NO_PROXY.`;
   return message.startsWith('Proxy ') ? PROXY : 'No connection to the upstream could be made.';
 }
 

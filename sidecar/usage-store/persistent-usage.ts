@@ -7,7 +7,7 @@ import type { LimitRule } from '../../core/policy/plan.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import type { ReadinessCheck } from '../../runtime/health-server.ts';
 import type { Lifecycle } from '../../runtime/lifecycle.ts';
-import type { Log } from '../../runtime/log.ts';
+import type { LogLevel } from '../../runtime/log.ts';
 import { Problem, toProblem } from '../../runtime/problem.ts';
 import type { Metrics } from '../metrics.ts';
 import { readLearned, writeLearned } from './learned-file.ts';
@@ -38,17 +38,26 @@ export type PersistentUsage = {
   readonly checks: readonly ReadinessCheck[];
 };
 
+type Context = {
+  readonly clock: Clock;
+  readonly lifecycle: Lifecycle;
+  readonly metrics: Metrics;
+  savingChanged?(sentence: string, level: LogLevel): void;
+};
+
+const UNSAVED = 'usage cannot be saved, so budgets deny calls until it can';
+
 /** `place` is the process's own directory or the user's folder. Throws a Problem if an own directory cannot be used. */
 export function openPersistentUsage(
   place: string | BudgetFolder | undefined,
-  { clock, lifecycle, log, metrics }: { clock: Clock; lifecycle: Lifecycle; log: Log; metrics: Metrics },
+  { clock, lifecycle, metrics, savingChanged }: Context,
 ): PersistentUsage {
   const observer: SaverObserver = {
     failed: (error, isFirst) => {
       metrics.useWriteFailures.at({}).add(1);
-      if (isFirst) log.error('usage cannot be saved: budgets deny calls until it can', { error });
+      if (isFirst) savingChanged?.(`${UNSAVED}: ${toProblem(error).message}`, 'error');
     },
-    recovered: () => log.warn('usage is saved again'),
+    recovered: () => savingChanged?.('usage is saved again', 'warn'),
   };
   const store = typeof place === 'string' ? openSqliteUseStore(place) : undefined;
   const saving = store && new UseSaver(store, observer);

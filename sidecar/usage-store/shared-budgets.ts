@@ -54,7 +54,8 @@ export class SharedBudgets implements SharedSpending {
       this.#store?.end(due);
       return true;
     });
-    if (isSaved && this.#isFailing) {
+    // A step that writes nothing succeeds on a full disk too.
+    if (isSaved && due !== undefined && this.#isFailing) {
       this.#isFailing = false;
       this.#observer.recovered();
     }

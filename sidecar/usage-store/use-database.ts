@@ -1,7 +1,7 @@
 // Opens the SQLite state file and converts its rows. Node's built-in SQLite needs no installation, and is the embedded
 // store with the best-tested durability. Format 1 is the table `bucket_use`.
 
-import { chmodSync, mkdirSync, type Stats, statSync } from 'node:fs';
+import { chmodSync, type Stats, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import type { DatabaseSync } from 'node:sqlite';
 import type { Extras } from '../../core/bucket/extras.ts';
@@ -11,6 +11,7 @@ import { parseJsonText } from '../../core/common/json-text.ts';
 import { mapOf } from '../../core/common/plain-value.ts';
 import { isExtras } from '../../core/extra/change-extras.ts';
 import type { BucketName, UseRecord } from '../../core/key/durable-use.ts';
+import { makeFolderSync } from '../../runtime/make-folder.ts';
 import { Problem } from '../../runtime/problem.ts';
 
 /** "Flyb": marks a file as ours. */
@@ -94,7 +95,7 @@ export function openUseDatabase(directory: string, locking: string): UseDatabase
   // SQLite creates its write-ahead log before its mode could be changed, so the umask is set instead.
   const before = process.umask(OWNER_ONLY);
   try {
-    mkdirSync(directory, { recursive: true, mode: 0o700 });
+    makeFolderSync(directory);
     // The module takes memory, so it is loaded only when a file is opened.
     const { DatabaseSync } = process.getBuiltinModule('node:sqlite');
     const database = new DatabaseSync(file, { timeout: LOCK_WAIT_MS });

@@ -56,7 +56,7 @@ async function createWorld(limit = BUDGET) {
   const state = { nowMs: 0, stops: [] as StopAct[], rules, log: '', keysRead: 0 };
   const clock = { nowMs: () => state.nowMs, wallMs: () => NOON_MS + state.nowMs };
   const write = (line: string): boolean => Boolean(Object.assign(state, { log: state.log + line }));
-  const writer = { write, flushSync: () => undefined, close: () => Promise.resolve() };
+  const writer = { write, close: () => Promise.resolve() };
   const telemetry = createTelemetry(clock);
   const metrics = createInstruments(NOTICE_METRICS, telemetry);
   const limits: SenderParts['limits'] = {

@@ -42,14 +42,6 @@ describe('a line writer', () => {
     await writer.close(5_000);
   });
 
-  it('writes what is buffered at once when the process may not wait', async () => {
-    const writer = createLineWriter({ to: file, bufferBytes: 4_096, flushMs: 60_000 });
-    writer.write('last words\n');
-    writer.flushSync();
-    expect(readFileSync(file, 'utf8')).toBe('last words\n');
-    await writer.close(5_000);
-  });
-
   it('drops and says so when more waits than it may hold', async () => {
     const writer = createLineWriter({ to: file, bufferBytes: 4_096, flushMs: 60_000, maxPendingBytes: 100 });
     expect(writer.write(`${'x'.repeat(90)}\n`)).toBe(true);
@@ -64,7 +56,6 @@ describe('a line writer', () => {
     await writer.close(5_000);
     await writer.close(5_000);
     expect(writer.write('late\n')).toBe(false);
-    writer.flushSync();
     expect(readFileSync(file, 'utf8')).toBe('');
   });
 

@@ -16,7 +16,6 @@ function logInto(lines: string[], level: LogLevel = 'debug'): Log {
       lines.push(line);
       return true;
     },
-    flushSync: () => {},
     close: () => Promise.resolve(),
   };
   return createLog({ process: 'sidecar', level, writer });

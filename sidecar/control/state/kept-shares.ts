@@ -1,21 +1,13 @@
 // Saves the sidecar's allowances and shares across restarts, so that it can use them if it starts without an owner.
 
-import {
-  closeSync,
-  fsyncSync,
-  mkdirSync,
-  openSync,
-  readFileSync,
-  renameSync,
-  rmSync,
-  writeFileSync,
-} from 'node:fs';
+import { closeSync, fsyncSync, openSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { isMap } from '../../../core/common/plain-value.ts';
 import type { KeptEqualAllowance } from '../../../core/lease/sidecar/equal-allowance.ts';
 import type { KeptShare } from '../../../core/lease/sidecar/kept-share.ts';
 import type { KeptShares } from '../../../core/lease/sidecar/share-holder.ts';
 import type { Log } from '../../../runtime/log.ts';
+import { makeFolderSync } from '../../../runtime/make-folder.ts';
 import { isMissing } from '../../state-file/replace-file.ts';
 
 const FILE = 'control-parts.json';
@@ -54,7 +46,7 @@ export class KeptShareFile {
     this.#shards.set(shard, kept);
     const path = join(this.#folder, FILE);
     try {
-      mkdirSync(this.#folder, { recursive: true, mode: 0o700 });
+      makeFolderSync(this.#folder);
       writeFileSync(`${path}.new`, JSON.stringify({ format: FORMAT, shards: [...this.#shards] }), {
         mode: 0o600,
         flush,

@@ -3,9 +3,9 @@
 // Node has no file locks, so SQLite takes one. The system releases it however the process ends, and it works across
 // containers that share the folder.
 
-import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import type { DatabaseSync } from 'node:sqlite';
+import { makeFolderSync } from '../../../runtime/make-folder.ts';
 import { Problem } from '../../../runtime/problem.ts';
 import { LOCK_WAIT_MS, toStateProblem } from '../../usage-store/use-database.ts';
 
@@ -17,7 +17,7 @@ export function lockState(folder: string): () => void {
   const file = join(folder, 'control.lock');
   let lock: DatabaseSync | undefined;
   try {
-    mkdirSync(folder, { recursive: true, mode: 0o700 });
+    makeFolderSync(folder);
     // Loaded on demand, because the module takes memory.
     const sqlite = process.getBuiltinModule('node:sqlite');
     lock = new sqlite.DatabaseSync(file, { timeout: LOCK_WAIT_MS });

@@ -4,18 +4,12 @@ import { execFileSync } from 'node:child_process';
 import { chmodSync, lstatSync, readFileSync, statSync, symlinkSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { createFolder, type Folder } from '../../folder.ts';
 import { MAIL_POLICY, rpcResult, toolCall } from '../../mcp/messages.ts';
 import { SAVED_FORMS } from '../../saved-forms.ts';
 import { policyOf, startGoverned } from '../../sidecar/governed.ts';
+import { folderOf } from '../../temporary-folder.ts';
 import { FLYBALL, flyball, runWords, startFlyball } from '../flyball.ts';
 import { CONFIGS } from './configs.ts';
-
-function folderOf(files: Readonly<Record<string, string | Buffer>>): Folder {
-  const folder = createFolder(files);
-  onTestFinished(() => folder.remove());
-  return folder;
-}
 
 const CAT = '{"servers":{"a":{"command":"cat"}}}';
 

@@ -4,8 +4,9 @@ import { mkdirSync, symlinkSync } from 'node:fs';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { createPolicyDirectory, readPolicyFiles } from '../../../cli/policy/policy-directory.ts';
 import type { PolicyLoad } from '../../../core/policy/policy-source.ts';
-import { createFolder, type Folder } from '../../folder.ts';
+import type { createFolder, Folder } from '../../folder.ts';
 import { SAVED_FORMS } from '../../saved-forms.ts';
+import { folderOf } from '../../temporary-folder.ts';
 import { flyball } from '../flyball.ts';
 
 type Files = Parameters<typeof createFolder>[0];
@@ -23,12 +24,6 @@ const json = (name: string): object => ({
   spec: { limits: [{ name: 'calls', unit: 'Requests', rates: [{ limit: 8, window: '1m' }] }] },
 });
 const item = (text: string): string => `- ${text.trimEnd().replaceAll('\n', '\n  ')}\n`;
-
-function folderOf(files: Files): Folder {
-  const folder = createFolder(files);
-  onTestFinished(() => folder.remove());
-  return folder;
-}
 
 function summarise(load: PolicyLoad, { path }: Folder) {
   const short = (line: string): string => line.replaceAll(`${path}/`, '').replace(path, '.');

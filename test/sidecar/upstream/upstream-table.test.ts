@@ -84,11 +84,12 @@ describe('an upstream', () => {
   });
 
   it.each([
-    'https://far.example',
-    'http://far.example',
-  ])('behind a proxy that wants a password is rejected with what to write: %s', async (address) => {
-    const proxy = createProxy((_request, response) => response.writeHead(407).end());
-    proxy.on('connect', (_request, socket) => socket.end('HTTP/1.1 407 Login\r\n\r\n'));
+    ['https://far.example', 407, '(407): write them into HTTPS_PROXY'],
+    ['http://far.example', 407, '(407): write them into HTTPS_PROXY'],
+    ['https://far.example', 403, 'denies connections to the upstream (403): ask its owner'],
+  ])('at %s behind a proxy that answers %i is rejected with the fix', async (address, status, fix) => {
+    const proxy = createProxy((_request, response) => response.writeHead(status).end());
+    proxy.on('connect', (_request, socket) => socket.end(`HTTP/1.1 ${status} No\r\n\r\n`));
     await new Promise<void>((resolve) => proxy.listen(0, '127.0.0.1', resolve));
     const url = `http://127.0.0.1:${(proxy.address() as AddressInfo).port}`;
     vi.stubEnv('FLYBALL_1_HTTPS_PROXY', url);
@@ -100,7 +101,7 @@ describe('an upstream', () => {
     vi.unstubAllEnvs();
     const answer = await fetch(`${governed.url}/upstream/far/x`);
     expect([answer.status, answer.headers.get('flyball-reason')]).toEqual([502, 'UPSTREAM_UNREACHABLE']);
-    expect(await answer.text()).toContain('(407): write them into HTTPS_PROXY');
+    expect(await answer.text()).toContain(fix);
     proxy.close();
     proxy.closeAllConnections();
   });

@@ -1,0 +1,37 @@
+// Looks at the state folder before a sidecar opens it. The sidecar reads it synchronously, so a folder that hangs would
+// hang the process without a word.
+
+import { readdir } from 'node:fs/promises';
+import { join } from 'node:path';
+import { EXIT } from '../command/command.ts';
+
+/** Long enough for a network folder to be mounted on first use. */
+const ANSWER_MS = 10_000;
+
+const FIX = 'give another folder as --state DIR, or --state none';
+
+/**
+ * Resolves to one sentence if using the folder would hang. A folder that is missing or unreadable has no such problem.
+ * If the folder does not answer, the process exits with `EXIT.failed` once the caller has printed the sentence.
+ */
+export async function probeStateFolder(folder: string | undefined): Promise<string | undefined> {
+  if (folder === undefined) return undefined;
+  const silence = Promise.withResolvers<undefined>();
+  const timer = setTimeout(silence.resolve, ANSWER_MS);
+  const entries = await Promise.race([
+    readdir(folder, { withFileTypes: true }).catch(() => []),
+    silence.promise,
+  ]);
+  clearTimeout(timer);
+  if (entries === undefined) {
+    setImmediate(exitPastBlockedThread);
+    return `the state folder ${folder} has not answered for ${ANSWER_MS / 1_000} s; mend its mount, or ${FIX}`;
+  }
+  const pipe = entries.find((entry) => entry.isFIFO() && /\.(?:db|jsonl?)$/.test(entry.name));
+  return pipe && `${join(folder, pipe.name)} is a pipe, not a file; remove it, or ${FIX}`;
+}
+
+/** Node's own exit would wait for the thread that waits for the folder. */
+function exitPastBlockedThread(): void {
+  process.execve?.(process.execPath, [process.execPath, '--eval', `process.exit(${EXIT.failed})`], {});
+}

@@ -1,0 +1,34 @@
+// Creates a folder and its parents, for their owner alone. Node's `recursive` never returns if a file system answers
+// "no such file" below a parent that exists, as /proc does.
+
+import { mkdirSync, statSync } from 'node:fs';
+import { mkdir, stat } from 'node:fs/promises';
+import { dirname } from 'node:path';
+
+const OWNER_ONLY = { mode: 0o700 };
+
+/** Does nothing if the folder exists. Rejects with the system's error. */
+export async function makeFolder(path: string, hasParent = false): Promise<void> {
+  try {
+    await mkdir(path, OWNER_ONLY);
+  } catch (error) {
+    const { code } = error as NodeJS.ErrnoException;
+    if (code === 'EEXIST' && (await stat(path)).isDirectory()) return;
+    if (code !== 'ENOENT' || hasParent || dirname(path) === path) throw error;
+    await makeFolder(dirname(path));
+    await makeFolder(path, true);
+  }
+}
+
+/** Like `makeFolder`, but synchronous. */
+export function makeFolderSync(path: string, hasParent = false): void {
+  try {
+    mkdirSync(path, OWNER_ONLY);
+  } catch (error) {
+    const { code } = error as NodeJS.ErrnoException;
+    if (code === 'EEXIST' && statSync(path).isDirectory()) return;
+    if (code !== 'ENOENT' || hasParent || dirname(path) === path) throw error;
+    makeFolderSync(dirname(path));
+    makeFolderSync(path, true);
+  }
+}

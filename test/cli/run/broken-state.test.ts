@@ -1,0 +1,52 @@
+// `flyball run` where its files cannot be written: a plain sentence, and no hang.
+
+import { execFileSync } from 'node:child_process';
+import { expect, it, onTestFinished } from 'vitest';
+import { createProvider } from '../../../examples/provider/provider.ts';
+import { policyOf } from '../../sidecar/governed.ts';
+import { folderOf } from '../../temporary-folder.ts';
+import { FLYBALL, flyball, nodeCommand, runWords } from '../flyball.ts';
+
+const POLICY = policyOf(['{name: calls, unit: Requests, budget: {limit: 1000, period: Total}}']);
+
+it('says that a state folder cannot be made below /proc', async () => {
+  const { pathOf } = folderOf({ 'p.yaml': POLICY });
+  const end = await flyball(runWords(pathOf('p.yaml'), ['--state', '/proc/none/state'], ['true']));
+  expect(end.code).toBe(125);
+  expect(end.err).toMatch(/^flyball run: the state file \/proc\/none\/state\/use.db cannot be used: .*\n$/);
+});
+
+it('runs without saving if the folder of the user is below /proc', async () => {
+  const { pathOf } = folderOf({ 'p.yaml': POLICY });
+  const end = await flyball(runWords(pathOf('p.yaml'), [], ['true']), {
+    env: { XDG_STATE_HOME: '/proc/none' },
+  });
+  expect(end).toMatchObject({ code: 0, err: expect.stringContaining('/proc/none/flyball') });
+});
+
+it('names a pipe in the place of a state file', async () => {
+  const { path, pathOf } = folderOf({ 'p.yaml': POLICY });
+  execFileSync('mkfifo', [pathOf('learned.json')]);
+  const end = await flyball(runWords(pathOf('p.yaml'), ['--state', path], ['true']));
+  expect(end).toMatchObject({ code: 125, err: expect.stringMatching(/^[^\n]*learned.json is a pipe.*\n$/) });
+});
+
+it('says once what a full disk stops, in sentences, and still ends with its command', async () => {
+  const provider = await createProvider();
+  onTestFinished(() => provider.close());
+  const policy = folderOf({ 'p.yaml': POLICY }).pathOf('p.yaml');
+  const disk = folderOf({}).path;
+  const agent = nodeCommand(`import { writeFile } from 'node:fs/promises';
+    await writeFile('${disk}/filler', Buffer.alloc(2 ** 21)).catch(() => undefined);
+    for (let i = 0; i < 20; i++) await (await fetch(process.env.OPENAI_BASE_URL + '/models')).text();`);
+  const mount = `mount -t tmpfs -o size=1m none '${disk}' && exec "$0" "$@"`;
+  const run = runWords(policy, ['--decision-log', `${disk}/log`], agent);
+  const { code, err } = await flyball(['--map-root-user', '--mount', 'sh', '-c', mount, FLYBALL, ...run], {
+    file: 'unshare',
+    env: { XDG_STATE_HOME: disk, OPENAI_BASE_URL: provider.openaiBaseUrl },
+  });
+  expect(code).toBe(0);
+  expect(err.match(/^flyball: usage cannot be saved, .* is full; make room$/gm)).toHaveLength(1);
+  expect(err.match(/^flyball: the decision log .* its disk is full; make room/gm)).toHaveLength(1);
+  expect(err).not.toMatch(/^\{|saved again/m);
+});
