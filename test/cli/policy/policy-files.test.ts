@@ -1,15 +1,13 @@
 // Policy files as people save them. test/kube/inject-yaml.test.ts compares the YAML with kubectl's.
 
 import { mkdirSync, symlinkSync } from 'node:fs';
-import { describe, expect, it, onTestFinished } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { createPolicyDirectory, readPolicyFiles } from '../../../cli/policy/policy-directory.ts';
 import type { PolicyLoad } from '../../../core/policy/policy-source.ts';
-import type { createFolder, Folder } from '../../folder.ts';
+import type { Folder } from '../../folder.ts';
 import { SAVED_FORMS } from '../../saved-forms.ts';
 import { folderOf } from '../../temporary-folder.ts';
 import { flyball } from '../flyball.ts';
-
-type Files = Parameters<typeof createFolder>[0];
 
 const policy = (rate = 'limit: 8, window: 1m', name = 'a'): string => `apiVersion: flyball.dev/v1alpha1
 kind: RateLimitPolicy
