@@ -17,7 +17,7 @@ const FIX = 'give another folder as --state DIR, or --state none';
 export async function probeStateFolder(folder: string | undefined): Promise<string | undefined> {
   if (folder === undefined) return undefined;
   const silence = Promise.withResolvers<undefined>();
-  const timer = setTimeout(silence.resolve, ANSWER_MS);
+  const timer = setTimeout(() => silence.resolve(undefined), ANSWER_MS);
   const entries = await Promise.race([
     readdir(folder, { withFileTypes: true }).catch(() => []),
     silence.promise,
