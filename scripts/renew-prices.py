@@ -155,6 +155,29 @@ def names_of(model):
     return [name for name in names if DATE.sub("", name) == name or DATE.sub("", name) not in names]
 
 
+def bedrock_models(providers, facts, today):
+    """Bedrock's models, under the names of core/price/bedrock-names.ts. Revisions that differ in price keep their ids."""
+
+    def short(name):
+        return re.sub(r"^regional\.|(-\d{8})?(-v\d+(:\d+)?|-\d+:\d+)?$", "", name)
+
+    facts_by_name = {short(name): fact for name, fact in facts.items() if "bedrock" in fact.get("litellm_provider", "")}
+    models = {}
+    for model in next(provider for provider in providers if provider.id == "aws").models:
+        if "sonic" in model.id:
+            continue
+        name = short(model.id)
+        fact = facts_by_name.get(name, {})
+        entry = to_entry(model, {key: fact.get(key) for key in ("max_output_tokens", "max_input_tokens")}, today)
+        for tier in ("flex", "priority"):
+            if cost := fact.get(f"input_cost_per_token_{tier}"):
+                share = round(Decimal(cost / fact["input_cost_per_token"]), 2)
+                entry.setdefault("tierInputPerMTok", {})[tier] = usd(Decimal(entry["inputPerMTok"]) * share)
+        is_taken = models.get(name, entry)["inputPerMTok"] != entry["inputPerMTok"]
+        models[model.id if is_taken else name] = entry
+    return models
+
+
 def to_models(providers, facts, today):
     """Entries by name; a model's further names are the name of its entry."""
     models = {}
@@ -169,7 +192,7 @@ def to_models(providers, facts, today):
         for other in (name for name in others if "realtime" in name and name in facts):
             own = to_entry(model, facts[other], today)
             models[other] = main if own == entry else own
-    return litellm_media(facts) | models | OWN
+    return litellm_media(facts) | bedrock_models(providers, facts, today) | models | OWN
 
 
 def write(target, models, versions, today):

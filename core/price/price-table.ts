@@ -4,6 +4,7 @@
 // kept as whole micro-dollars per million tokens, so that a cost is a whole number divided once, at the end.
 
 import type { Medium, SoldUnit } from '../call/usage.ts';
+import { bedrockNames } from './bedrock-names.ts';
 
 /** The price of one model. Whole micro-dollars per million tokens. */
 export type Price = {
@@ -69,12 +70,14 @@ const DATED = /[-@](?:latest|\d{4}-\d{2}-\d{2}|\d{2}-\d{4}|\d{2}-\d{2}|\d{8}|\d{
 
 /**
  * The price of a model as callers write it: its own entry, else the entry of the name without date
- * (`gpt-4o-2024-11-20` -> `gpt-4o`), else the longest entry ending in `*` that the name begins with, else the same in the
- * table that is extended. Undefined for any other model: see `createSimilarPrices`.
+ * (`gpt-4o-2024-11-20` -> `gpt-4o`), else the longest entry ending in `*` that the name begins with, else an entry of
+ * `bedrockNames`, else the same in the table that is extended.
+ * Undefined for any other model: see `createSimilarPrices`.
  */
 export function priceOf(table: PriceTable, model: string): Price | undefined {
   const exact = table.models.get(model) ?? table.models.get(model.replace(DATED, ''));
   if (exact !== undefined) return exact;
   const prefixed = table.prefixes.find(([prefix]) => model.startsWith(prefix))?.[1];
-  return prefixed ?? (table.extended && priceOf(table.extended, model));
+  const [onBedrock] = bedrockNames(model).flatMap((name) => table.models.get(name) ?? []);
+  return prefixed ?? onBedrock ?? (table.extended && priceOf(table.extended, model));
 }

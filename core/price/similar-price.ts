@@ -1,5 +1,6 @@
 // A price for a model that the table does not know yet: new models come out faster than tables.
 
+import { bedrockNames } from './bedrock-names.ts';
 import { type Price, type PriceTable, priceOf } from './price-table.ts';
 
 /** The price of another model, and its name. */
@@ -49,7 +50,7 @@ export function pricesOf(table: PriceTable): readonly (readonly [model: string, 
 
 /** `gpt-4o-mini-2024-07-18` -> gpt, mini. */
 function wordsOf(name: string): readonly string[] {
-  return name
+  return (bedrockNames(name).at(-1) ?? name)
     .toLowerCase()
     .split(/[-_:@*]/)
     .filter((word) => /^[a-z]/.test(word) && !STAGES.has(word))
