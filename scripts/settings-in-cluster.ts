@@ -59,6 +59,7 @@ export const SETTINGS_IN_CLUSTER: Readonly<Record<keyof SidecarSettings, WayInCl
   otlpSignals: { value: 'otlp.signals' },
   traceRatio: { value: 'otlp.traceRatio' },
   strictCaps: { annotation: 'strictCaps' },
+  awsSigning: { annotation: 'awsSigning' },
   maxBody: { annotation: 'maxBody' },
   upstreamTimeout: { annotation: 'upstreamTimeout' },
   streamTimeout: { annotation: 'streamTimeout' },

@@ -104,7 +104,7 @@ async function start(
     ...shared,
     meter: createModelMeter(kept.estimator, priceOf, settings.strictCaps),
     ...{ priceOf, userTokens, upstreams, providers, log, own: views },
-    maxBodyBytes: settings.maxBody,
+    ...{ maxBodyBytes: settings.maxBody, signing: settings },
     ...{ runaways: governed.runaways, clientSeen: past?.clientSeen },
     person: withHistory(governed.person, records.history),
     withheld: new RecordStore(withheldFolder(settings, parts), clock, log),

@@ -20,6 +20,11 @@ export type ProviderAddress = {
     /** Undefined if the variables do not determine a URL. */
     toUrl(env: Variables): URL | undefined;
   };
+  /**
+   * Its clients may sign their calls, and the sidecar may be unable to sign in their place. So no variable counts as
+   * use: only the user's naming it does. Only with `usedIfSet`.
+   */
+  readonly isSigned?: boolean;
   /** Variables that SDKs read a base URL from, in order of precedence. */
   readonly baseUrlVariables: readonly string[];
   /** The variable that SDKs read the key from. */

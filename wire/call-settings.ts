@@ -15,6 +15,13 @@ export const CALL_SETTINGS = {
     default: 'lower',
     doc: 'What happens under `reserve: Strict` to a model call whose cap on output tokens does not fit: the cap is lowered to what is free (lower), or the call is denied (keep).',
   },
+  awsSigning: {
+    flag: '--aws-signing',
+    env: 'FLYBALL_AWS_SIGNING',
+    parser: oneOf(['verified', 'any']),
+    default: 'verified',
+    doc: 'Which signed calls to Bedrock the sidecar signs again: those signed with keys that it has too (verified), or all of them, with its own credentials (any). An unsigned call is never signed.',
+  },
   maxBody: {
     flag: '--max-body',
     env: 'FLYBALL_MAX_BODY',

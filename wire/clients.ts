@@ -125,6 +125,14 @@ export const CLIENTS: readonly Client[] = [
     isHeldFirst: true,
   },
   {
+    // They wait a few seconds at most before a retry, whatever a denial says. boto3 times out after 60 s.
+    name: 'AWS SDKs: boto3, JavaScript',
+    commands: [],
+    userAgent: /^(Boto3|Botocore|aws-sdk-js)\//,
+    holdMs: LIBRARY_HOLD_MS,
+    isHeldFirst: true,
+  },
+  {
     name: 'Mastra, and other programs that call the models of the Vercel AI SDK by themselves',
     commands: [],
     userAgent: /^ai-sdk-/,

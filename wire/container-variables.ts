@@ -10,6 +10,9 @@ export const PROXY_VARIABLES = [
   'no_proxy',
 ] as const;
 
+/** The keys with which a container signs its calls to AWS: the id, the secret and the session token. */
+export const AWS_KEY_VARIABLES = ['AWS_ACCESS_KEY_ID', 'AWS_SECRET_ACCESS_KEY', 'AWS_SESSION_TOKEN'] as const;
+
 /**
  * The sidecar's variable that holds the value of `name` in a container. Containers count from 1. If the value may come
  * from several sources, the first source that sets it wins.

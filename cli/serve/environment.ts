@@ -46,7 +46,7 @@ export function overriddenProviders(env: NodeJS.ProcessEnv, named?: NamedUpstrea
     (provider) =>
       provider.usedIfSet === undefined ||
       named?.has(provider.name) ||
-      (isUsed(provider, env) && urlOf(provider, env).kind === 'valid'),
+      (!provider.isSigned && isUsed(provider, env) && urlOf(provider, env).kind === 'valid'),
   );
 }
 

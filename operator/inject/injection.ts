@@ -21,7 +21,7 @@ import type { InjectionSettings } from './injection-settings.ts';
 import { type JsonPatchOperation, pointer } from './json-patch.ts';
 import { type ProviderRoute, type RoutedContainer, takeKeys } from './key-custody.ts';
 import { type NamespaceBounds, NO_BOUNDS } from './namespace-bounds.ts';
-import { type OwnVariables, ownAddress, ownProxy, usesProvider } from './own-variables.ts';
+import { type OwnVariables, ownAddress, ownAwsKeys, ownProxy, usesProvider } from './own-variables.ts';
 import type { Container, EnvVariable, Pod } from './pod.ts';
 import { POD_KEYS, type ReadPodKeys, readPodKey, readPodKeys, settingVariables } from './pod-keys.ts';
 import { takeCas } from './private-cas.ts';
@@ -257,7 +257,7 @@ function usedBy(
       provider.usedIfSet === undefined ||
       upstreams?.has(provider.name) ||
       providerKeys?.has(provider.name) ||
-      usesProvider(container, provider),
+      (!provider.isSigned && usesProvider(container, provider)),
   );
 }
 
@@ -284,7 +284,8 @@ function routeProviders(
     return { provider: provider.name, own, api: provider.usedIfSet === undefined ? '' : `${provider.name}+` };
   });
   const variables = providers.flatMap(({ own }) => (own.kind === 'known' ? own.variables : []));
-  const all = [...variables, ...proxy.variables];
+  const awsKeys = known.some(({ isSigned }) => isSigned) ? ownAwsKeys(container) : [];
+  const all = [...variables, ...proxy.variables, ...awsKeys];
   const number = all.length === 0 ? 0 : originals.numberOf(all);
   const addresses: Record<string, string> = {};
   const routes: Record<string, ProviderRoute> = {};

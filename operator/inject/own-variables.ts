@@ -3,7 +3,7 @@
 
 import { parseUpstreamUrl } from '../../runtime/name-parsers.ts';
 import type { ProviderAddress } from '../../wire/base-urls.ts';
-import { PROXY_VARIABLES } from '../../wire/container-variables.ts';
+import { AWS_KEY_VARIABLES, PROXY_VARIABLES } from '../../wire/container-variables.ts';
 import type { Container, EnvSource, EnvVariable } from './pod.ts';
 
 /** The value of a variable, or a reference to it. */
@@ -74,6 +74,12 @@ export function ownProxy(container: Container): OwnVariables {
     referenceProblem,
   );
   return problem === undefined ? { kind: 'known', variables } : { kind: 'unknown', problem };
+}
+
+/** The keys with which the sidecar checks and renews the container's signatures; none if they cannot be copied. */
+export function ownAwsKeys(container: Container): readonly OwnVariable[] {
+  const variables = variablesOf(container, AWS_KEY_VARIABLES);
+  return firstProblem(variables, referenceProblem) === undefined ? variables : [];
 }
 
 function variablesOf(container: Container, names: readonly string[]): OwnVariable[] {

@@ -86,6 +86,7 @@ export const POD_KEYS = {
     doc: `${CALL_SETTINGS.maxBody.doc} A pod may only raise it.`,
   }),
   strictCaps: toAnnotation(CALL_SETTINGS.strictCaps),
+  awsSigning: toAnnotation(CALL_SETTINGS.awsSigning),
   upstreamTimeout: toAnnotation(CALL_SETTINGS.upstreamTimeout),
   streamTimeout: toAnnotation(CALL_SETTINGS.streamTimeout),
   connectTimeout: toAnnotation(CALL_SETTINGS.connectTimeout),

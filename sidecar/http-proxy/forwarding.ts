@@ -9,6 +9,7 @@ import type { OutgoingRequest, ResponseHandler, Transfer } from '../http1/dispat
 import type { Fields } from '../http1/fields.ts';
 import type { ResponseHead } from '../http1/head.ts';
 import type { Messages } from '../http1/request-handler.ts';
+import { EVENT_STREAM_TYPE } from '../protocol/bedrock/event-stream/frame.ts';
 import type { AnswerHead, HttpResponse, UsageReader } from '../protocol/protocol.ts';
 import { whenRead } from '../protocol/when-read.ts';
 import { sendResponse } from '../response/send-response.ts';
@@ -168,7 +169,7 @@ export class Forwarding implements ResponseHandler {
     this.#watched?.head(this.#forwarded.request, status, fields);
     if (toAskingRequest !== undefined && !this.#asksForUsage && status < 400)
       this.#context.usageRejectedBy.add(upstream);
-    this.#reader = createReader({ status, contentType, contentEncoding }, this.#asksForUsage);
+    this.#reader = createReader({ status, contentType, contentEncoding, fields }, this.#asksForUsage);
     if (isRedirect(status)) this.#rewriteLocation(out);
     if (contentLength !== undefined && !this.#asksForUsage) out.push('content-length', contentLength);
     this.#appendOwn(out, status);
@@ -176,6 +177,7 @@ export class Forwarding implements ResponseHandler {
     if (!messages.body.isComplete) this.#response.keepsAlive = false;
     this.#response.begin(status, out, reason);
     // The head of a stream is flushed at once. The head of a plain answer is sent with its first bytes.
+    if (contentType === EVENT_STREAM_TYPE) this.#response.flushHead();
     if (!contentType.startsWith('text/event-stream')) return;
     this.#isOpenStream = contentLength === undefined;
     this.#response.flushHead();

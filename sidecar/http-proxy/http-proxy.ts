@@ -22,6 +22,7 @@ import { sendResponse, toWholeResponse } from '../response/send-response.ts';
 import { TASKS_PATH } from '../tasks/http/task-answers.ts';
 import type { OpenedTasks } from '../tasks/open-tasks.ts';
 import { TaskRouter } from '../tasks/task-router.ts';
+import type { SigningSettings } from '../upstream/aws/aws-signer.ts';
 import { type OwnTarget, parseTarget, type UpstreamTarget } from '../upstream/target.ts';
 import type { Upstream } from '../upstream/upstream.ts';
 import { BackgroundJobs } from './background-jobs.ts';
@@ -35,6 +36,7 @@ import { serveOwnRoute } from './own-routes.ts';
 import { servePersonRoute } from './person-routes.ts';
 import type { ProxyContext } from './proxy-context.ts';
 import { Redirects } from './redirects.ts';
+import { isSigned, SignedRequests } from './signed-requests.ts';
 import { stdioRouteOf } from './stdio-route.ts';
 
 export type HttpProxyOptions = Omit<
@@ -52,6 +54,7 @@ export type HttpProxyOptions = Omit<
   readonly log: Pick<Log, 'warn'>;
   readonly providers: readonly Provider[];
   readonly upstreams: ReadonlyMap<string, Upstream>;
+  readonly signing: SigningSettings;
   /** The agent names that are accepted in a path. */
   readonly roster: AgentRoster;
   /** Timeouts for the head of a request, and for the whole request. */
@@ -80,6 +83,7 @@ export class HttpProxy {
   readonly #context: ProxyContext;
   readonly #server: HttpServer;
   readonly #taskRouter: TaskRouter;
+  readonly #signed: SignedRequests;
   readonly #open = new OpenCalls<Exchange>();
   readonly #toppingUp: NodeJS.Timeout;
   readonly #unreadModels = new Set<Upstream>();
@@ -103,11 +107,14 @@ export class HttpProxy {
       headerRoles: createHeaderRoles([...options.providers, OTHER_SERVICE]),
     };
     this.#taskRouter = new TaskRouter(options);
+    this.#signed = new SignedRequests(options.signing, options.maxBodyBytes);
     this.#server = new HttpServer(
       {
         onRequest: (messages) => this.#onRequest(messages),
         onFault: (fault, request) =>
           toWholeResponse(this.#toDenialResponse(malformed(FAULTS[fault]), request)),
+        onHttp2: async (socket, handover) =>
+          new (await import('../http2/http2-connection.ts')).Http2Connection(socket, handover),
       },
       {
         maxHeadBytes: MAX_HEADER_BYTES,
@@ -224,7 +231,7 @@ export class HttpProxy {
       return;
     }
     if (agent !== undefined) this.#options.roster.take(agent);
-    if (upstream.service !== OTHER_SERVICE || upstream.isStdio) this.#start(messages, target, upstream);
+    if (upstream.service !== OTHER_SERVICE || upstream.isStdio) this.#admit(messages, target, upstream);
     else this.#taskRouter.route(messages, target, (call) => this.#start(call, target, upstream));
   }
 
@@ -241,6 +248,22 @@ export class HttpProxy {
     this.#open.add(exchange);
     exchange.start(() => this.#ended(exchange));
     return exchange;
+  }
+
+  /** Starts a request to a provider. One with an AWS signature is checked first. */
+  #admit(messages: Messages, target: UpstreamTarget, upstream: Upstream): void {
+    if (!isSigned(messages, upstream)) {
+      this.#start(messages, target, upstream);
+      return;
+    }
+    const denyCall = (reason: Denial): void => this.#deny(messages, reason, target.agent);
+    this.#signed.admit(messages, upstream, {
+      deny: denyCall,
+      start: (checked, signing) =>
+        this.isTakingCalls
+          ? this.#start(checked, target, signing)
+          : denyCall(stopping(messages.connection.id)),
+    });
   }
 
   #warnOfUnreadModel(upstream: Upstream): void {

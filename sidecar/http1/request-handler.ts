@@ -1,5 +1,6 @@
 // The interface between the HTTP server and the code that handles its requests.
 
+import type { Socket } from 'node:net';
 import type { Fields } from './fields.ts';
 import type { RequestHead } from './head.ts';
 import type { IncomingBody } from './incoming-body.ts';
@@ -31,6 +32,24 @@ export interface RequestHandler {
    * the head.
    */
   onFault(fault: RequestFault, request: RequestHead | undefined): WholeResponse;
+  /** Takes over a paused connection that starts with the preface of HTTP/2. If absent, the preface is malformed. */
+  onHttp2?(socket: Socket, handover: Handover): Promise<TakenConnection>;
+}
+
+/** What another protocol needs to serve a connection. `bytes` is all that has been read from it. */
+export type Handover = {
+  readonly id: number;
+  readonly bytes: Buffer;
+  readonly handler: RequestHandler;
+  readonly bounds: ServerBounds;
+};
+
+/** A connection that another protocol serves. */
+export interface TakenConnection {
+  /** No request is open. */
+  readonly isIdle: boolean;
+  /** Closes the connection after its open requests. */
+  finish(): void;
 }
 
 /** The size limit and the timeouts for clients. */

@@ -10,7 +10,13 @@ import { HeadReader } from './head-reader.ts';
 import { type BodySource, IncomingBody, READ_AHEAD_BYTES } from './incoming-body.ts';
 import { MessageWriter } from './message-writer.ts';
 import { OutgoingResponse, type ResponseSink, toHeadLines } from './outgoing-response.ts';
-import type { Messages, RequestFault, RequestHandler, ServerBounds } from './request-handler.ts';
+import type {
+  Messages,
+  RequestFault,
+  RequestHandler,
+  ServerBounds,
+  TakenConnection,
+} from './request-handler.ts';
 import { takeOver } from './socket-reads.ts';
 import { flushBatch } from './write-batch.ts';
 
@@ -23,6 +29,9 @@ const MAX_DROPPING_MS = 2_000;
 
 /** Added to the announced idle timeout, for a request that is already in transit. */
 const IDLE_MARGIN_MS = 1_000;
+
+/** The preface of HTTP/2 starts like a head (RFC 9113, 3.4). */
+const HTTP2_HEAD = 'PRI * HTTP/2.0\r\n\r\n';
 
 export class ServerConnection implements TimedConnection, BodySource, ResponseSink {
   readonly socket: Socket;
@@ -40,6 +49,8 @@ export class ServerConnection implements TimedConnection, BodySource, ResponseSi
   /** The bytes that arrived after the current request. */
   #pipelined = NO_BYTES;
   #isPaused = false;
+  /** Undefined unless the client speaks HTTP/2. */
+  #http2: TakenConnection | undefined;
 
   /** Nothing must have been read from `accepted`. */
   constructor(accepted: Socket, id: number, handler: RequestHandler, bounds: ServerBounds) {
@@ -59,12 +70,13 @@ export class ServerConnection implements TimedConnection, BodySource, ResponseSi
 
   /** No request has begun. */
   get isIdle(): boolean {
-    return this.#current === undefined && !this.#heads.hasBegun;
+    return this.#http2?.isIdle ?? (this.#current === undefined && !this.#heads.hasBegun);
   }
 
   /** Closes the connection after the current response, or now if there is none. */
   finish(): void {
-    if (this.#current === undefined) this.socket.destroy();
+    if (this.#http2?.isIdle === false) this.#http2.finish();
+    else if (this.#current === undefined) this.socket.destroy();
     else this.#current.response.keepsAlive = false;
   }
 
@@ -101,9 +113,27 @@ export class ServerConnection implements TimedConnection, BodySource, ResponseSi
 
   #readHead(bytes: Buffer): void {
     const read = this.#heads.read(bytes);
-    if (read.kind === 'complete') this.#begin(parseRequestHead(read.text), read.rest);
+    if (read.kind === 'complete' && read.text === HTTP2_HEAD) void this.#handOver(read.rest);
+    else if (read.kind === 'complete') this.#begin(parseRequestHead(read.text), read.rest);
     else if (read.kind !== 'incomplete') this.#fail(read.kind);
     else if (this.#heads.hasBegun) this.#allow(this.#bounds.headMs);
+  }
+
+  async #handOver(rest: Buffer): Promise<void> {
+    const [handler, bounds] = [this.#handler, this.#bounds];
+    if (handler.onHttp2 === undefined) {
+      this.#fail('malformed');
+      return;
+    }
+    this.socket.pause();
+    const bytes = Buffer.concat([Buffer.from(HTTP2_HEAD), rest]);
+    try {
+      this.#http2 = await handler.onHttp2(this.socket, { id: this.#named.id, bytes, handler, bounds });
+      this.deadlineMs = NO_DEADLINE;
+    } catch {
+      // The client has disconnected meanwhile.
+      this.socket.destroy();
+    }
   }
 
   /** Sets the deadline to `durationMs` after the first byte of the request. */

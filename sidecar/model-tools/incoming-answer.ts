@@ -133,7 +133,7 @@ export class IncomingAnswer {
   }
 
   #mayHaveCall(text: string): boolean {
-    return this.#open !== undefined || this.#dialect.marker.test(text);
+    return this.#open !== undefined || this.#dialect.marker.test(this.#framing?.reveal?.(text) ?? text);
   }
 
   #read(frame: string, framing: EventFraming, passages: Passage[]): void {

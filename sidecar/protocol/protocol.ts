@@ -151,6 +151,8 @@ export type AnswerHead = {
   readonly status: number;
   readonly contentType: string;
   readonly contentEncoding: string;
+  /** Alternating names and values, for an API that reports usage in headers. */
+  readonly fields?: readonly string[];
 };
 
 /** A complete HTTP response that the sidecar writes itself, such as a denial. */
@@ -225,6 +227,8 @@ export type Service = {
   readonly keyHeaders: readonly string[];
   /** A query parameter that may carry the key instead of the first of `keyHeaders`. */
   readonly keyParameter?: string;
+  /** Clients may sign their calls with AWS Signature Version 4, which the sidecar must then renew. */
+  readonly isSigned?: boolean;
   /** Headers in which clients send their timeout, in seconds. */
   readonly timeoutHeaders: readonly string[];
   /** The header in which clients send their retry count. */

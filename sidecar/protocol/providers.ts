@@ -23,6 +23,7 @@
 import type { ProviderAddress } from '../../wire/base-urls.ts';
 import { FREE_POSTS as anthropicFreePosts } from './anthropic/free-posts.ts';
 import { anthropic } from './anthropic/protocol.ts';
+import { bedrock } from './bedrock/protocol.ts';
 import { FREE_POSTS as geminiFreePosts } from './gemini/free-posts.ts';
 import { gemini } from './gemini/protocol.ts';
 import { http } from './http/protocol.ts';
@@ -59,6 +60,19 @@ const SESSION_HEADERS = [
   'x-session-id',
   'flyball-session',
 ] as const;
+
+/** What the endpoints of Amazon Bedrock share. Each region has its own, so the user names it. */
+const AT_AWS = {
+  usedIfSet: [],
+  isSigned: true,
+  keyVariable: 'AWS_BEARER_TOKEN_BEDROCK',
+  sessionNames: [CLAUDE_CODE, ...SESSION_HEADERS, IN_BODY, MCP],
+  keyHeaders: ['authorization', 'x-api-key'],
+  // Its answers may name a model as its maker does, whose price lacks the surcharge for a region.
+  regionalHosts: /^bedrock-mantle\./,
+  genAiName: 'aws.bedrock',
+  ...STAINLESS,
+} as const;
 
 export const PROVIDERS: readonly Provider[] = [
   {
@@ -108,6 +122,33 @@ export const PROVIDERS: readonly Provider[] = [
     retryCountHeader: STAINLESS.retryCountHeader,
     genAiName: 'gcp.gemini',
     protocol: gemini,
+  },
+  {
+    name: 'bedrock',
+    baseUrlVariables: ['AWS_ENDPOINT_URL_BEDROCK_RUNTIME', 'ANTHROPIC_BEDROCK_BASE_URL'],
+    isVersionInBaseUrl: false,
+    version: '',
+    freePosts: [],
+    ...AT_AWS,
+    protocol: bedrock,
+  },
+  {
+    name: 'bedrock-openai',
+    baseUrlVariables: ['AWS_BEDROCK_BASE_URL'],
+    isVersionInBaseUrl: true,
+    version: '/v1',
+    freePosts: openaiFreePosts,
+    ...AT_AWS,
+    protocol: openai,
+  },
+  {
+    name: 'bedrock-anthropic',
+    baseUrlVariables: ['ANTHROPIC_BEDROCK_MANTLE_BASE_URL'],
+    isVersionInBaseUrl: false,
+    version: '/v1',
+    freePosts: anthropicFreePosts,
+    ...AT_AWS,
+    protocol: anthropic,
   },
 ];
 

@@ -12,6 +12,7 @@ import {
 import { DENY_CLASS_RULES, executedOf, mayCarry, REASON_RULES } from '../../core/denial/deny-class.ts';
 import { toMessage } from '../../core/denial/message.ts';
 import * as anthropic from './anthropic/denial-response.ts';
+import * as bedrock from './bedrock/denial-response.ts';
 import * as gemini from './gemini/denial-response.ts';
 import * as http from './http/denial-response.ts';
 import * as openai from './openai/denial-response.ts';
@@ -126,6 +127,7 @@ function renderDialects(): string {
       'OpenAI: status, `type`, `code`',
       'Anthropic: status, `type`',
       'Gemini: status, `status`',
+      'Bedrock: status, exception',
       'plain HTTP: status, `type`',
     ],
     DENY_CLASSES.map((denyClass) => {
@@ -133,12 +135,14 @@ function renderDialects(): string {
       const inOpenai = bodyOf(openai.toDenialResponse(denial, CONTEXT)).error;
       const inAnthropic = bodyOf(anthropic.toDenialResponse(denial, CONTEXT)).error;
       const inGemini = bodyOf(gemini.toDenialResponse(denial, CONTEXT)).error;
+      const inBedrock = bodyOf(bedrock.toDenialResponse(denial, CONTEXT)).error;
       const inHttp = bodyOf(http.toDenialResponse(denial, CONTEXT));
       return [
         denyClass,
         `${statuses(denyClass, openai.toDenialResponse)} \`${inOpenai?.type}\` \`${inOpenai?.code}\``,
         `${statuses(denyClass, anthropic.toDenialResponse)} \`${inAnthropic?.type}\``,
         `${statuses(denyClass, gemini.toDenialResponse)} \`${inGemini?.status}\``,
+        `${statuses(denyClass, bedrock.toDenialResponse)} \`${inBedrock?.type}\``,
         `${statuses(denyClass, http.toDenialResponse)} \`${inHttp.type?.replace(/^.*#/, '…#')}\``,
       ];
     }),
@@ -173,6 +177,7 @@ function renderExamples(): string {
     `THROTTLED for an OpenAI SDK:\n\n${renderAnswer(openai.toDenialResponse(EXAMPLES.THROTTLED, CONTEXT))}`,
     `THROTTLED for an Anthropic SDK:\n\n${renderAnswer(anthropic.toDenialResponse(EXAMPLES.THROTTLED, CONTEXT))}`,
     `THROTTLED for a Google SDK:\n\n${renderAnswer(gemini.toDenialResponse(EXAMPLES.THROTTLED, CONTEXT))}`,
+    `THROTTLED for an AWS SDK:\n\n${renderAnswer(bedrock.toDenialResponse(EXAMPLES.THROTTLED, CONTEXT))}`,
     `THROTTLED for any other client:\n\n${renderAnswer(http.toDenialResponse(EXAMPLES.THROTTLED, CONTEXT))}`,
   ].join('\n');
 }

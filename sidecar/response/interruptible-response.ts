@@ -2,6 +2,9 @@
 
 import { type Fields, fieldValue } from '../http1/fields.ts';
 import type { ResponseWriter } from '../http1/request-handler.ts';
+import { toExceptionFrame } from '../protocol/bedrock/denial-response.ts';
+import { EVENT_STREAM_TYPE } from '../protocol/bedrock/event-stream/frame.ts';
+import { FrameCursor } from '../protocol/bedrock/event-stream/frame-cursor.ts';
 import { toCoding } from '../protocol/content-encoding.ts';
 import type { HttpResponse } from '../protocol/protocol.ts';
 import { sendResponse } from './send-response.ts';
@@ -15,10 +18,10 @@ const EVENT_END = 2;
 /** How long to wait for the rest of a partly sent event. */
 const REST_OF_EVENT_MS = 250;
 
-/** What the client gets: `answer` if no response has started, or `event` at the end of an event stream. */
+/** What the client gets: `answer` if no response has started, or `event` at the end of server-sent events. */
 export type Interruption = { readonly answer: HttpResponse; readonly event: string };
 
-type Closing = { readonly event: string; readonly timer: NodeJS.Timeout; ended(): void };
+type Closing = { readonly event: Buffer; readonly timer: NodeJS.Timeout; ended(): void };
 
 /** Passes everything through unchanged until `interrupt` is called. Field names are in lower case. */
 export class InterruptibleResponse implements ResponseWriter {
@@ -29,6 +32,8 @@ export class InterruptibleResponse implements ResponseWriter {
   #fields: Fields | undefined;
   /** The number of line feeds at the end of the written bytes, ignoring carriage returns. */
   #lineFeeds = EVENT_END;
+  /** Undefined unless the response is a binary event stream of Amazon. */
+  #frames: FrameCursor | undefined;
   #closing: Closing | undefined;
   #isOver = false;
 
@@ -65,7 +70,8 @@ export class InterruptibleResponse implements ResponseWriter {
   interrupt({ answer, event }: Interruption, ended: () => void): void {
     if (this.#fields !== undefined && isEventStream(this.#fields)) {
       const timer = setTimeout(() => this.destroy(), REST_OF_EVENT_MS);
-      this.#closing = { event, timer, ended };
+      const last = this.#frames === undefined ? Buffer.from(event) : toExceptionFrame(answer.body);
+      this.#closing = { event: last, timer, ended };
       this.#closeBehind(Buffer.alloc(0));
       return;
     }
@@ -78,6 +84,7 @@ export class InterruptibleResponse implements ResponseWriter {
   begin(status: number, fields: Fields, reason?: string): void {
     if (this.#isOver) return;
     this.#fields = fields;
+    if (fieldValue(fields, 'content-type') === EVENT_STREAM_TYPE) this.#frames = new FrameCursor();
     this.#out.begin(status, this.onHead?.(status, fields) ?? fields, reason);
   }
 
@@ -87,7 +94,8 @@ export class InterruptibleResponse implements ResponseWriter {
       this.#closeBehind(data);
       return;
     }
-    this.#lineFeeds = lineFeedsBehind(this.#lineFeeds, data);
+    if (this.#frames === undefined) this.#lineFeeds = lineFeedsBehind(this.#lineFeeds, data);
+    else this.#frames.pass(data);
     this.#out.write(data);
   }
 
@@ -120,14 +128,22 @@ export class InterruptibleResponse implements ResponseWriter {
 
   /** Writes the bytes that belong to the current event. When that event is complete, ends with the error event. */
   #closeBehind(data: Buffer): void {
+    const end = this.#endOfEvent(data);
+    const rest = end < 0 ? data : data.subarray(0, end);
+    if (rest.length > 0) this.#out.write(rest);
+    if (end < 0) return;
+    // A separate chunk, because Google's JavaScript client detects an error only there.
+    this.#out.end(this.#closing?.event ?? Buffer.alloc(0));
+    this.#finish();
+  }
+
+  /** Consumes `data` up to the end of the current event. Returns that offset; -1 if the event goes on. */
+  #endOfEvent(data: Buffer): number {
+    if (this.#frames !== undefined) return this.#frames.isBetweenFrames ? 0 : this.#frames.next(data, 0);
     let end = 0;
     for (; end < data.length && this.#lineFeeds < EVENT_END; end++)
       this.#lineFeeds = lineFeedsBehind(this.#lineFeeds, data.subarray(end, end + 1));
-    if (end > 0) this.#out.write(data.subarray(0, end));
-    if (this.#lineFeeds < EVENT_END) return;
-    // A separate chunk, because Google's JavaScript client detects an error only there.
-    this.#out.end(Buffer.from(this.#closing?.event ?? ''));
-    this.#finish();
+    return this.#lineFeeds < EVENT_END ? -1 : end;
   }
 
   #finish(): void {
@@ -141,8 +157,9 @@ export class InterruptibleResponse implements ResponseWriter {
 
 /** Whether this is an event stream to which an event can be appended. */
 function isEventStream(fields: Fields): boolean {
+  const type = fieldValue(fields, 'content-type') ?? '';
   return (
-    /^text\/event-stream/i.test(fieldValue(fields, 'content-type') ?? '') &&
+    (/^text\/event-stream/i.test(type) || type === EVENT_STREAM_TYPE) &&
     toCoding(fieldValue(fields, 'content-encoding') ?? '') === 'identity' &&
     fieldValue(fields, 'content-length') === undefined
   );

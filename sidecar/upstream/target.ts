@@ -4,6 +4,7 @@
 import { MAX_PATH_LENGTH } from '../../core/call/call.ts';
 import { NAME } from '../../runtime/name-parsers.ts';
 import { type ProviderAddress, providerOf, RUN_ID, RUN_PREFIX } from '../../wire/base-urls.ts';
+import { PATH_WITH_ARN } from '../protocol/bedrock/route.ts';
 import { FREE_METHODS } from '../protocol/route.ts';
 import type { UpstreamPaths } from './upstream.ts';
 
@@ -129,11 +130,13 @@ function locationOf(
 }
 
 /**
- * Whether the path may contain an id: only in a read or deletion at a provider. Tool and model calls are limited by
- * their paths.
+ * Whether the path may contain an id: only in a read or deletion at a provider, or as an ARN of Bedrock. Tool and model
+ * calls are limited by their paths.
  */
-function hasId(providers: Providers, method: string, { address }: UpstreamLocation): boolean {
-  return FREE_METHODS.has(method) && providerOf(providers, address) !== undefined;
+function hasId(providers: Providers, method: string, { address, path }: UpstreamLocation): boolean {
+  return (
+    (FREE_METHODS.has(method) && providerOf(providers, address) !== undefined) || PATH_WITH_ARN.test(path)
+  );
 }
 
 /** What follows the address of a provider in a path. */

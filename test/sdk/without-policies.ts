@@ -65,6 +65,7 @@ export async function startWithoutPolicies(dialect: Dialect): Promise<World> {
       decision: () => undefined,
       top: () => ({}),
     },
+    signing: { awsSigning: 'verified', containers: 0 },
     headersTimeoutMs: 5_000,
     requestTimeoutMs: 10_000,
   });

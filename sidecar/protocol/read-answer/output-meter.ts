@@ -9,13 +9,14 @@ const QUOTE = 0x22;
 const OPEN_OBJECT = 0x7b;
 const CLOSE_OBJECT = 0x7d;
 /**
- * The prefixes of deltas with a single string. Nearly all deltas of chat completions and Anthropic messages have one.
+ * The prefixes of deltas with a single string. Nearly all deltas of chat completions, messages and converse have one.
  */
 const USUAL_STARTS = [
   '{"content":"',
   '{"type":"text_delta","text":"',
   '{"type":"input_json_delta","partial_json":"',
   '{"type":"thinking_delta","thinking":"',
+  '{"text":"',
 ].map((text) => Buffer.from(text));
 const DELTA = new KeySearch('delta');
 const CHOICES = new KeySearch('choices');

@@ -21,10 +21,13 @@ export function bodyWithModel(body: Buffer, model: string): Buffer {
 }
 
 /**
- * Replaces the model in a Gemini-style path, with or without a query. Returns undefined if the path does not name
- * `from`.
+ * Replaces the model in a path of Gemini or Bedrock, with or without a query. Returns undefined if the path does not
+ * name `from`.
  */
 export function pathWithModel(path: string, from: string, to: string): string | undefined {
+  // Bedrock has no other place for a model, but several ways to write one.
+  if (path.startsWith('/model/'))
+    return path.replace(/^\/model\/[^?]+(?=\/)/, `/model/${encodeURIComponent(to)}`);
   const named = `/models/${from}:`;
   const at = path.indexOf(named);
   if (at < 0 || path.lastIndexOf('?', at) >= 0) return undefined;

@@ -10,10 +10,12 @@ export interface EventFraming {
   readonly keepAlive: string;
   /** Consumes the next piece of the body. Returns the offset at which its last frame ends; 0 if none ends in it. */
   cut(piece: string): number;
-  /** True only if a frame ends where this piece does, whatever came before it. */
+  /** True only if a frame ends where this piece does. The piece is not consumed. */
   endsFrame(piece: string): boolean;
   /** Splits a text that starts with a frame. The last frame may be incomplete. */
   split(text: string): string[];
+  /** The text of these frames in which to search for a marker. Absent if the frames show their data as it is. */
+  reveal?(text: string): string;
   /** The frame's data, usually JSON text. */
   dataOf(frame: string): string;
   /** Whether the frame is the body's terminator, and not an event. */
@@ -22,14 +24,18 @@ export interface EventFraming {
   write(event: JsonObject, given: string | undefined, isFirst: boolean): string;
 }
 
+/** A dialect whose streams may come in binary frames, which start with a zero byte. */
+export type FramedDialect = ToolDialect & { createBinaryFraming?(): EventFraming };
+
 /**
  * Detects the framing from the start of the body, which is more reliable than its content type. Undefined while the
  * body is blank.
  */
-export function framingOf(start: string, dialect: ToolDialect): EventFraming | undefined {
+export function framingOf(start: string, dialect: FramedDialect): EventFraming | undefined {
   const first = /[^\s\xef\xbb\xbf]/.exec(start)?.[0];
   if (first === undefined) return undefined;
   if (first === '{') return ONE_OBJECT;
+  if (first === '\0' && dialect.createBinaryFraming) return dialect.createBinaryFraming();
   return first === '[' ? new JsonList() : new EventStream(dialect);
 }
 

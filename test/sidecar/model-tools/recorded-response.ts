@@ -5,15 +5,20 @@ import type { ToolJudge } from '../../../sidecar/model-tools/answer-filter.ts';
 import { GuardedResponse } from '../../../sidecar/model-tools/guarded-response.ts';
 import type { ToolDialect } from '../../../sidecar/protocol/tool-calls/tool-dialect.ts';
 
-export function openGuarded(dialect: ToolDialect, decide: ToolJudge['decide'], isWatching = false) {
+export function recordWrites() {
   const writes: Buffer[] = [];
-  const failures: string[] = [];
   const nothing = (): void => undefined;
   const write = (data: Buffer): void => void writes.push(data);
   const out: ResponseWriter = {
     ...{ keepsAlive: true, hasBegun: true, isBehind: false, write, end: write },
     ...{ on: nothing, inform: nothing, begin: nothing, flushHead: nothing, destroy: nothing },
   };
+  return { out, writes };
+}
+
+export function openGuarded(dialect: ToolDialect, decide: ToolJudge['decide'], isWatching = false) {
+  const { out, writes } = recordWrites();
+  const failures: string[] = [];
   const fail = (cause: string): void => void failures.push(cause);
   const response = new GuardedResponse(out, {
     dialect,

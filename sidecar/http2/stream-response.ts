@@ -1,0 +1,99 @@
+// The response on one stream of HTTP/2.
+
+import type { OutgoingHttpHeaders, ServerHttp2Stream } from 'node:http2';
+import { type Fields, NO_FIELDS } from '../http1/fields.ts';
+import type { ResponseWriter, WholeResponse } from '../http1/request-handler.ts';
+
+/** HTTP/2 forbids the fields that belong to a connection (RFC 9113, 8.2.2). */
+const OF_CONNECTION =
+  /^(?:connection|upgrade|keep-alive|proxy-connection|te|transfer-encoding|http2-settings)$/;
+
+/** After the client has reset the stream, all writes are dropped. */
+export class StreamResponse implements ResponseWriter {
+  /** Has no effect: no other request depends on this stream. */
+  keepsAlive = true;
+  hasBegun = false;
+  readonly #stream: ServerHttp2Stream;
+  readonly #listeners = new Map<'close' | 'drain', () => void>();
+  #trailers = NO_FIELDS;
+
+  constructor(stream: ServerHttp2Stream) {
+    this.#stream = stream;
+    stream.on('drain', () => this.#listeners.get('drain')?.());
+    stream.once('close', () => this.#listeners.get('close')?.());
+    stream.once('wantTrailers', () => {
+      this.#attempt(() => stream.sendTrailers(toHeaders(this.#trailers)));
+      // The rest of a request that was answered early is not needed. Trailers are sent in the next turn.
+      if (!stream.state.remoteClose) setImmediate(() => stream.close());
+    });
+  }
+
+  get isBehind(): boolean {
+    return this.#stream.writableNeedDrain;
+  }
+
+  on(event: 'close' | 'drain', listener: () => void): void {
+    this.#listeners.set(event, listener);
+  }
+
+  inform(status: number, fields: Fields): void {
+    if (!this.hasBegun)
+      this.#attempt(() => this.#stream.additionalHeaders({ ...toHeaders(fields), ':status': status }));
+  }
+
+  begin(status: number, fields: Fields): void {
+    if (this.hasBegun) return;
+    this.hasBegun = true;
+    this.#attempt(() =>
+      this.#stream.respond({ ...toHeaders(fields), ':status': status }, { waitForTrailers: true }),
+    );
+  }
+
+  /** Node sends the head in this turn of the event loop. */
+  flushHead(): void {}
+
+  write(data: Buffer): void {
+    if (this.#stream.writable && data.length > 0) this.#stream.write(data);
+  }
+
+  end(data: Buffer, trailers = NO_FIELDS): void {
+    this.#trailers = trailers;
+    if (this.#stream.writable) this.#stream.end(data);
+  }
+
+  /** Resets the stream with an error, so that the client does not take what it has for the whole response. */
+  destroy(): void {
+    this.#stream.destroy(new Error('the response is incomplete'));
+  }
+
+  /** Ends the stream of a request that cannot be read: with this response, unless another has begun. */
+  fail({ status, fields, body }: WholeResponse): void {
+    if (this.hasBegun) {
+      this.destroy();
+      return;
+    }
+    this.begin(status, fields);
+    this.end(body);
+  }
+
+  /** Node throws for a stream that has closed, and for a status or a field that HTTP/2 does not allow. */
+  #attempt(send: () => void): void {
+    try {
+      send();
+    } catch {
+      this.destroy();
+    }
+  }
+}
+
+/** Node accepts many fields only once, so the values of a repeated field are joined. */
+function toHeaders(fields: Fields): OutgoingHttpHeaders {
+  const values = new Map<string, string[]>();
+  for (let at = 0; at + 1 < fields.length; at += 2) {
+    const name = fields[at]?.toLowerCase() ?? '';
+    if (!OF_CONNECTION.test(name)) values.set(name, [...(values.get(name) ?? []), fields[at + 1] ?? '']);
+  }
+  return Object.fromEntries(
+    Array.from(values, ([name, all]) => [name, name === 'set-cookie' ? all : all.join(', ')]),
+  );
+}

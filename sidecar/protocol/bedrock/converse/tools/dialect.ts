@@ -1,0 +1,20 @@
+// The `ToolDialect` of converse. The part of a call is its block, with the `id` by which withheld calls are told apart.
+
+import { isMap, mapOf } from '../../../json/json.ts';
+import { type ToolDialect, toMarker } from '../../../tool-calls/tool-dialect.ts';
+import { askAgain, restore, signatureOf, toResult, toStored } from './history.ts';
+import { filterOffers } from './offers.ts';
+import { ConverseReader } from './reader.ts';
+import { ConverseRewriter } from './rewriter.ts';
+
+export const tools: ToolDialect = {
+  name: 'bedrock/converse',
+  marker: toMarker(/toolUse"/),
+  // Its streams are never server-sent events.
+  keepAlive: '',
+  namesEvents: false,
+  createReader: (providerCalls) => new ConverseReader(providerCalls),
+  createRewriter: () => new ConverseRewriter(),
+  wantsJson: (request) => isMap(mapOf(request.get('outputConfig')).textFormat),
+  ...{ toResult, toStored, signatureOf, restore, askAgain, filterOffers },
+};

@@ -1,0 +1,78 @@
+// Rewrites an answer of converse, replacing each withheld call with a text block.
+
+import { isMap, type JsonObject, mapOf, numberOf } from '../../../json/json.ts';
+import { PartNumbers } from '../../../tool-calls/part-numbers.ts';
+import type { AnswerRewriter, Notices, ToolCall } from '../../../tool-calls/tool-dialect.ts';
+import { blocksOfAnswer } from './reader.ts';
+
+/** The text in place of each withheld block; undefined if it is removed without one. */
+type Texts = ReadonlyMap<number, string | undefined>;
+
+const BLOCK_EVENTS = ['contentBlockStart', 'contentBlockDelta', 'contentBlockStop'];
+
+export class ConverseRewriter implements AnswerRewriter {
+  readonly #numbers = new PartNumbers();
+  /** The blocks of plain answers. */
+  readonly #blocks: JsonObject[] = [];
+  #isFirst = true;
+  #closing: JsonObject[] = [];
+
+  rewrite(events: readonly JsonObject[], _calls: readonly ToolCall[], notices: Notices): JsonObject[] {
+    const texts: Texts = new Map(Array.from(notices, ([call, notice]) => [call.index, notice?.text]));
+    return events.flatMap((event) => {
+      const type = BLOCK_EVENTS.find((each) => isMap(event[each]));
+      if (type !== undefined) return this.#rewriteBlock(event, type, texts);
+      if (isMap(event.messageStart)) return this.#isFirst ? [event] : [];
+      if (!isMap(event.output ?? event.messageStop ?? event.metadata)) return [event];
+      this.#blocks.push(...withTexts(blocksOfAnswer(event), texts));
+      this.#closing.push(event);
+      return [];
+    });
+  }
+
+  goOn(): void {
+    this.#closing = [];
+    this.#isFirst = false;
+    this.#numbers.goOn();
+  }
+
+  end(hasCalls: boolean): JsonObject[] {
+    const withReason = (stop: JsonObject): JsonObject =>
+      stop.stopReason === 'tool_use' && !hasCalls ? { ...stop, stopReason: 'end_turn' } : stop;
+    return this.#closing.map((event) => {
+      if (isMap(event.messageStop)) return { ...event, messageStop: withReason(event.messageStop) };
+      if (!isMap(event.output)) return event;
+      const message = { ...mapOf(event.output.message), content: this.#blocks };
+      return { ...withReason(event), output: { ...event.output, message } };
+    });
+  }
+
+  #rewriteBlock(event: JsonObject, type: string, texts: Texts): JsonObject[] {
+    const payload = mapOf(event[type]);
+    const given = numberOf(payload.contentBlockIndex);
+    if (!texts.has(given)) {
+      const contentBlockIndex = this.#numbers.of(given);
+      return [contentBlockIndex === given ? event : { [type]: { ...payload, contentBlockIndex } }];
+    }
+    if (type !== 'contentBlockStart') return [];
+    const text = texts.get(given);
+    if (text === undefined) {
+      this.#numbers.leaveOut(given);
+      return [];
+    }
+    // A text block has no event that starts it.
+    const contentBlockIndex = this.#numbers.of(given);
+    return [
+      { contentBlockDelta: { contentBlockIndex, delta: { text } } },
+      { contentBlockStop: { contentBlockIndex } },
+    ];
+  }
+}
+
+function withTexts(blocks: readonly JsonObject[], texts: Texts): JsonObject[] {
+  return blocks.flatMap((block, index) => {
+    const text = texts.get(index);
+    if (text !== undefined) return [{ text }];
+    return texts.has(index) ? [] : [block];
+  });
+}

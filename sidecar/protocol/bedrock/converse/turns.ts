@@ -1,0 +1,36 @@
+// The `TurnDialect` of converse: how to read its history.
+
+import { isMap, type JsonObject, listOf, mapsOf, textOf } from '../../json/json.ts';
+import { type ConversationPiece, readsAsFailure, type TurnDialect } from '../../turns/turn-dialect.ts';
+
+export const turns: TurnDialect = {
+  piecesOf: ({ role, content }) =>
+    role === 'assistant'
+      ? [{ kind: 'answer' }, ...mapsOf(content).flatMap(toCalls)]
+      : // Cache points move from call to call.
+        mapsOf(content).flatMap((block) => (block.cachePoint === undefined ? ofCaller(block) : [])),
+  // Some models require roles to alternate.
+  note: {
+    kind: 'joined',
+    toItem: (text, last) =>
+      last.role === 'user' ? { ...last, content: [...listOf(last.content), { text }] } : undefined,
+  },
+  // The signature of reasoning covers the earlier messages, and later requests would lack the note.
+  barsNote: ({ messages, additionalModelRequestFields: more }) =>
+    /"(?:thinking|reasoning_config)":(?!\{"type":"disabled")/.test(JSON.stringify(more ?? {})) ||
+    mapsOf(messages).some(({ content }) => mapsOf(content).some((block) => isMap(block.reasoningContent))),
+};
+
+function toCalls({ toolUse }: JsonObject): ConversationPiece[] {
+  if (!isMap(toolUse)) return [];
+  return [{ kind: 'call', id: textOf(toolUse.toolUseId), tool: textOf(toolUse.name), args: toolUse.input }];
+}
+
+function ofCaller(block: JsonObject): ConversationPiece {
+  const { toolResult: result } = block;
+  if (!isMap(result)) return { kind: 'message', content: block.text ?? block, isOfUser: true };
+  const content = mapsOf(result.content).map((part) => part.text ?? part);
+  // Only some models accept a status.
+  const isFailure = result.status === undefined ? readsAsFailure(content) : result.status === 'error';
+  return { kind: 'result', id: textOf(result.toolUseId), content, isFailure };
+}

@@ -1,0 +1,56 @@
+// Reads the usage from the answers of converse and converse-stream.
+
+import type { Usage } from '../../../../core/call/usage.ts';
+import type { AnswerHead, Asked, UsageReader } from '../../protocol.ts';
+import { AnswerReader } from '../../read-answer/answer-reader.ts';
+import { shapeOf } from '../../read-answer/answer-shape.ts';
+import { readerFor } from '../../read-answer/encoded-reader.ts';
+import { isInFrames } from '../event-stream/answer-form.ts';
+import { FrameReader, type PayloadReader } from '../event-stream/frame-reader.ts';
+import { JsonPayloads } from '../event-stream/json-payloads.ts';
+import { BedrockUsage } from '../token-usage.ts';
+
+/** A plain answer, the `metadata` event, and a delta that is too long to buffer. */
+const ANSWER = shapeOf({
+  output: 'text',
+  delta: shapeOf({ text: 'text', toolUse: 'text', reasoningContent: shapeOf({ text: 'text' }) }),
+  usage: 'usage',
+  serviceTier: shapeOf({ type: 'tier' }),
+  trace: shapeOf({ promptRouter: shapeOf({ invokedModelId: 'model' }) }),
+});
+
+/** A reader for one answer, plain or streamed. */
+export function createUsageReader(asked: Asked, head: AnswerHead): UsageReader {
+  return readerFor(
+    head,
+    isInFrames(asked, head)
+      ? new FrameReader(new ConverseEvents())
+      : new AnswerReader(ANSWER, new BedrockUsage()),
+  );
+}
+
+/** Only the last event, `metadata`, has usage. */
+class ConverseEvents implements PayloadReader {
+  readonly #json = new JsonPayloads(new BedrockUsage());
+
+  get outputBytes(): number {
+    return this.#json.outputBytes;
+  }
+
+  get isWhole(): boolean {
+    return this.usage() !== undefined;
+  }
+
+  usage(): Usage | undefined {
+    return this.#json.usage();
+  }
+
+  read(type: string, bytes: Buffer, start: number, end: number): void {
+    if (type === 'contentBlockDelta') this.#json.addDelta(bytes, start, end);
+    else if (type === 'metadata') this.#json.parse(ANSWER, bytes, start, end);
+  }
+
+  readLong(): (piece: Buffer) => void {
+    return this.#json.parseLong(ANSWER);
+  }
+}

@@ -1,0 +1,45 @@
+// The event of invoke-with-response-stream: `{"bytes":"…"}`, with an event of the model's own API in base64.
+
+import { KeySearch } from '../../json/key-search.ts';
+
+export const CHUNK = 'chunk';
+
+const QUOTE = 0x22;
+const BYTES = new KeySearch('bytes');
+
+/** The model's event in the payload `bytes[start, end)`; empty if there is none. */
+export function decodeChunk(bytes: Buffer, start: number, end: number): Buffer {
+  const from = base64At(bytes, start, end);
+  const quote = bytes.indexOf(QUOTE, from);
+  return Buffer.from(bytes.toString('latin1', from, quote < 0 ? end : Math.min(quote, end)), 'base64');
+}
+
+/** Like `decodeChunk`, for a payload in pieces. The first piece has the key. */
+export function createChunkDecoder(take: (decoded: Buffer) => void): (piece: Buffer) => void {
+  /** The characters that do not yet make three bytes; undefined before the first piece. */
+  let carried: string | undefined;
+  let isOver = false;
+  return (piece) => {
+    if (isOver) return;
+    const from = carried === undefined ? base64At(piece, 0, piece.length) : 0;
+    const quote = piece.indexOf(QUOTE, from);
+    isOver = quote >= 0;
+    // JSON may escape a slash.
+    const text =
+      (carried ?? '') + piece.toString('latin1', from, isOver ? quote : piece.length).replaceAll('\\', '');
+    const length = isOver ? text.length : text.length - (text.length % 4);
+    carried = text.slice(length);
+    take(Buffer.from(text.slice(0, length), 'base64'));
+  };
+}
+
+/** The payload for an event of the model. */
+export function encodeChunk(json: string): string {
+  return `{"bytes":"${Buffer.from(json).toString('base64')}"}`;
+}
+
+/** The offset after the opening quote of the value; `end` if there is none. */
+function base64At(bytes: Buffer, start: number, end: number): number {
+  const key = BYTES.find(bytes, start, end);
+  return key < 0 ? end : Math.min(BYTES.valueOfFound(bytes, key, end) + 1, end);
+}

@@ -1,0 +1,43 @@
+// Follows the lengths of frames through a stream that arrives in pieces. It buffers nothing but a prelude.
+
+import { frameBytesAt, PRELUDE_BYTES } from './frame.ts';
+
+export class FrameCursor {
+  /** The stream has bytes that are no frame. No frame ends after them. */
+  isLost = false;
+  readonly #prelude = Buffer.alloc(PRELUDE_BYTES);
+  #seenBytes = 0;
+  /** The length of the current frame; 0 until its prelude is complete. */
+  #frameBytes = 0;
+
+  /** Every frame so far is complete. */
+  get isBetweenFrames(): boolean {
+    return this.#seenBytes === 0;
+  }
+
+  /** Consumes `bytes` from `from` to the end of the current frame. Returns that offset; -1 if the bytes end first. */
+  next(bytes: Buffer, from: number): number {
+    let at = from;
+    while (this.#seenBytes < PRELUDE_BYTES) {
+      if (at === bytes.length) return -1;
+      this.#prelude[this.#seenBytes++] = bytes[at++] ?? 0;
+    }
+    this.#frameBytes ||= frameBytesAt(this.#prelude, 0);
+    this.isLost = this.#frameBytes === 0;
+    const end = at + this.#frameBytes - this.#seenBytes;
+    if (this.isLost || end > bytes.length) {
+      this.#seenBytes += bytes.length - at;
+      return -1;
+    }
+    this.#seenBytes = 0;
+    this.#frameBytes = 0;
+    return end;
+  }
+
+  /** Consumes all bytes. Returns the offset at which the last frame ends; 0 if none ends in them. */
+  pass(bytes: Buffer): number {
+    let last = 0;
+    for (let end = this.next(bytes, 0); end >= 0; end = this.next(bytes, end)) last = end;
+    return last;
+  }
+}

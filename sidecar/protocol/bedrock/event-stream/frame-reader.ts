@@ -1,0 +1,117 @@
+// Reads an Amazon event stream while it arrives: its usage, the size of its text, and how it ends.
+
+import type { Usage } from '../../../../core/call/usage.ts';
+import type { AnswerEnd, UsageReader } from '../../protocol.ts';
+import { CHECKSUM_BYTES, eventTypeOf, FAILURE, PRELUDE_BYTES, payloadAt } from './frame.ts';
+import { FrameCursor } from './frame-cursor.ts';
+
+/** A longer frame that arrives in pieces is not buffered. */
+const MAX_KEPT_BYTES = 65_536;
+const EMPTY = Buffer.alloc(0);
+
+/** Reads the payloads of one API's events. Never throws. */
+export interface PayloadReader extends Pick<UsageReader, 'usage' | 'outputBytes'> {
+  /** The event with the final usage has been read. */
+  readonly isWhole: boolean;
+  /** Reads the payload `bytes[start, end)`. */
+  read(type: string, bytes: Buffer, start: number, end: number): void;
+  /** Starts a payload that is too long to buffer. Returns the function that takes its pieces, and the checksum. */
+  readLong(type: string): (piece: Buffer) => void;
+}
+
+/** Every byte passes unchanged. */
+export class FrameReader implements UsageReader {
+  isBlank = true;
+  readonly #payloads: PayloadReader;
+  readonly #cursor = new FrameCursor();
+  #hasFailed = false;
+  /** The start of an incomplete frame. */
+  #kept = EMPTY;
+  #keptBytes = 0;
+  #long: ((piece: Buffer) => void) | undefined;
+  /** The headers of the last frame, and its type. Nearly every frame has the same as the one before. */
+  #headers = EMPTY;
+  #type = '';
+
+  constructor(payloads: PayloadReader) {
+    this.#payloads = payloads;
+  }
+
+  get outputBytes(): number {
+    return this.#payloads.outputBytes;
+  }
+
+  get ending(): AnswerEnd {
+    if (this.#payloads.isWhole) return 'whole';
+    return this.#hasFailed ? 'failed' : 'open';
+  }
+
+  usage(): Usage | undefined {
+    return this.#payloads.usage();
+  }
+
+  push(chunk: Buffer): Buffer {
+    const cursor = this.#cursor;
+    this.isBlank &&= chunk.length === 0;
+    for (let at = 0; at < chunk.length && !cursor.isLost; ) {
+      const isStart = cursor.isBetweenFrames;
+      const end = cursor.next(chunk, at);
+      if (isStart && end >= 0) this.#read(chunk, at, end);
+      else if (!cursor.isLost) this.#add(chunk.subarray(at, end < 0 ? chunk.length : end), end >= 0);
+      at = end < 0 ? chunk.length : end;
+    }
+    return chunk;
+  }
+
+  end(): Buffer {
+    // Usage before the last event is only the initial one.
+    this.#hasFailed ||= this.usage() !== undefined;
+    return EMPTY;
+  }
+
+  #read(bytes: Buffer, start: number, end: number): void {
+    const payload = payloadAt(bytes, start);
+    this.#payloads.read(
+      this.#typeOf(bytes, start + PRELUDE_BYTES, payload),
+      bytes,
+      payload,
+      end - CHECKSUM_BYTES,
+    );
+  }
+
+  #add(piece: Buffer, isLast: boolean): void {
+    if (this.#long !== undefined) this.#long(piece);
+    else if (this.#keptBytes + piece.length > MAX_KEPT_BYTES) this.#beginLong(piece);
+    else this.#keep(piece);
+    if (!isLast) return;
+    if (this.#long === undefined) this.#read(this.#kept, 0, this.#keptBytes);
+    this.#long = undefined;
+    this.#keptBytes = 0;
+  }
+
+  #keep(piece: Buffer): void {
+    const needed = this.#keptBytes + piece.length;
+    if (needed > this.#kept.length)
+      this.#kept = Buffer.concat([this.#kept], Math.min(2 * needed, MAX_KEPT_BYTES));
+    this.#keptBytes += piece.copy(this.#kept, this.#keptBytes);
+  }
+
+  #beginLong(piece: Buffer): void {
+    const start = Buffer.concat([this.#kept.subarray(0, this.#keptBytes), piece]);
+    const payload = Math.min(payloadAt(start, 0), start.length);
+    this.#long = this.#payloads.readLong(this.#typeOf(start, PRELUDE_BYTES, payload));
+    this.#long(start.subarray(payload));
+  }
+
+  #typeOf(bytes: Buffer, start: number, end: number): string {
+    const known = this.#headers;
+    let same = 0;
+    if (known.length === end - start)
+      while (same < known.length && known[same] === bytes[start + same]) same++;
+    if (same === end - start && same > 0) return this.#type;
+    this.#headers = Buffer.from(bytes.subarray(start, Math.min(end, start + MAX_KEPT_BYTES)));
+    this.#type = eventTypeOf(this.#headers);
+    this.#hasFailed ||= this.#type === FAILURE;
+    return this.#type;
+  }
+}

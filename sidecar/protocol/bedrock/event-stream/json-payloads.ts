@@ -1,0 +1,57 @@
+// Reads the JSON events of one stream for their usage and the size of their text.
+
+import type { Usage } from '../../../../core/call/usage.ts';
+import { JsonScan } from '../../json/json-scan.ts';
+import { AnswerReader } from '../../read-answer/answer-reader.ts';
+import { type AnswerShape, readAnswer, type Words } from '../../read-answer/answer-shape.ts';
+import { OutputMeter } from '../../read-answer/output-meter.ts';
+import { type Served, servedUsage } from '../../served-usage.ts';
+import type { UsageCollector } from '../../usage-collector.ts';
+
+export class JsonPayloads {
+  /** The `type` of the last event that was parsed. */
+  lastType: string | undefined;
+  readonly #report: UsageCollector;
+  readonly #deltas = new OutputMeter();
+  #textBytes = 0;
+  #served: Served = {};
+
+  constructor(report: UsageCollector) {
+    this.#report = report;
+  }
+
+  get outputBytes(): number {
+    return this.#deltas.outputBytes + this.#textBytes;
+  }
+
+  usage(): Usage | undefined {
+    return servedUsage(this.#report.usage, this.#served);
+  }
+
+  /** Counts the text of the event's `delta`, without parsing the event. Returns false if it has none. */
+  addDelta(bytes: Buffer, start: number, end: number): boolean {
+    return this.#deltas.addEvent(bytes, start, end);
+  }
+
+  parse(shape: AnswerShape, bytes: Buffer, start: number, end: number): void {
+    const found = readAnswer(new JsonScan(bytes, start, end), shape, this.#report);
+    if (found !== undefined) this.#take(found.words, found.textBytes);
+  }
+
+  /** Like `parse`, for an event in pieces. Returns the function that takes them. */
+  parseLong(shape: AnswerShape): (piece: Buffer) => void {
+    const reader = new AnswerReader(shape, this.#report);
+    return (piece) => {
+      const before = reader.outputBytes;
+      reader.push(piece);
+      this.#take(reader.words, reader.outputBytes - before);
+    };
+  }
+
+  #take({ type, id, model, tier }: Words, textBytes: number): void {
+    const served = this.#served;
+    this.lastType = type;
+    this.#textBytes += textBytes;
+    this.#served = { id: id ?? served.id, model: model ?? served.model, tier: tier ?? served.tier };
+  }
+}

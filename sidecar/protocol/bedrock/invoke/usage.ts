@@ -1,0 +1,135 @@
+// Reads the usage from the answers of invoke and invoke-with-response-stream. Bedrock counts tokens for every family of
+// models: in headers of a plain answer, and in the last chunk of a stream. Anthropic's own `usage` says more (the
+// lifetime of cache writes, compaction), so it is preferred.
+
+import type { Usage } from '../../../../core/call/usage.ts';
+import { type Fields, fieldValue, NO_FIELDS } from '../../../http1/fields.ts';
+import { MessageUsage } from '../../anthropic/messages/message-usage.ts';
+import type { JsonScan } from '../../json/json-scan.ts';
+import { KeySearch } from '../../json/key-search.ts';
+import type { AnswerHead, Asked, UsageReader } from '../../protocol.ts';
+import { AnswerReader } from '../../read-answer/answer-reader.ts';
+import { type AnswerShape, type Part, shapeOf } from '../../read-answer/answer-shape.ts';
+import { readerFor } from '../../read-answer/encoded-reader.ts';
+import type { ReportPart, UsageCollector } from '../../usage-collector.ts';
+import { isInFrames } from '../event-stream/answer-form.ts';
+import { CHUNK, createChunkDecoder, decodeChunk } from '../event-stream/chunk.ts';
+import { FrameReader, type PayloadReader } from '../event-stream/frame-reader.ts';
+import { JsonPayloads } from '../event-stream/json-payloads.ts';
+import { BedrockUsage, toUsage } from '../token-usage.ts';
+
+const METRICS = 'amazon-bedrock-invocationMetrics';
+const REPORTS = [new KeySearch('usage'), new KeySearch(METRICS)];
+
+/** Where the families that have no `delta` put their text: Meta, Titan, Cohere, Mistral. */
+const TEXTS = { generation: 'text', outputText: 'text', text: 'text', outputs: 'text' } as const;
+
+type Shapes = { readonly plain: AnswerShape; readonly event: AnswerShape; readonly longEvent: AnswerShape };
+
+function shapesOf(model: Readonly<Record<string, Part>>): Shapes {
+  const message = { usage: 'usage', ...model } as const;
+  const event = {
+    ...TEXTS,
+    ...message,
+    type: 'type',
+    message: shapeOf(message),
+    [METRICS]: 'tools',
+  } as const;
+  return {
+    plain: shapeOf({
+      ...TEXTS,
+      ...message,
+      content: 'text',
+      output: 'text',
+      choices: 'text',
+      results: 'text',
+    }),
+    event: shapeOf(event),
+    longEvent: shapeOf({ ...event, delta: 'text', contentBlockDelta: 'text', choices: 'text' }),
+  };
+}
+
+/** An answer names its model as the maker does, and so without the profile on which Bedrock's price depends. */
+const OF_NAMED_MODEL = shapesOf({});
+const OF_HIDDEN_MODEL = shapesOf({ model: 'model' });
+
+/** A reader for one answer, plain or streamed. `isNamed` is false if the path does not show which model answers. */
+export function createUsageReader(isNamed: boolean, asked: Asked, head: AnswerHead): UsageReader {
+  const shapes = isNamed ? OF_NAMED_MODEL : OF_HIDDEN_MODEL;
+  const report = new InvokeUsage(head.fields ?? NO_FIELDS);
+  return readerFor(
+    head,
+    isInFrames(asked, head)
+      ? new FrameReader(new Chunks(shapes, report))
+      : new AnswerReader(shapes.plain, report),
+  );
+}
+
+class InvokeUsage implements UsageCollector {
+  readonly metrics = new BedrockUsage();
+  readonly #message = new MessageUsage();
+  readonly #tier: string | undefined;
+
+  constructor(fields: Fields) {
+    const count = (name: string): number | undefined => {
+      const value = fieldValue(fields, `x-amzn-bedrock-${name}-token-count`) ?? '';
+      return /^\d{1,15}$/.test(value) ? Number(value) : undefined;
+    };
+    this.#tier = fieldValue(fields, 'x-amzn-bedrock-service-tier')?.match(/^[a-z]{1,32}$/)?.[0];
+    this.metrics.usage = toUsage({
+      inputTokens: count('input'),
+      outputTokens: count('output'),
+      cacheReadTokens: count('cache-read-input'),
+      cacheWriteTokens: count('cache-write-input'),
+    });
+  }
+
+  get usage(): Usage | undefined {
+    const counted = this.metrics.usage;
+    const usage = this.#message.usage ?? counted;
+    if (usage === undefined) return undefined;
+    // A guardrail may end a stream before the model's last report.
+    const outputTokens = Math.max(usage.outputTokens, counted?.outputTokens ?? 0);
+    return { ...usage, outputTokens, tier: this.#tier ?? usage.tier };
+  }
+
+  read(scan: JsonScan, part: ReportPart): (() => void) | undefined {
+    return (part === 'usage' ? this.#message : this.metrics).read(scan);
+  }
+}
+
+class Chunks implements PayloadReader {
+  readonly #shapes: Shapes;
+  readonly #report: InvokeUsage;
+  readonly #json: JsonPayloads;
+
+  constructor(shapes: Shapes, report: InvokeUsage) {
+    this.#shapes = shapes;
+    this.#report = report;
+    this.#json = new JsonPayloads(report);
+  }
+
+  get outputBytes(): number {
+    return this.#json.outputBytes;
+  }
+
+  get isWhole(): boolean {
+    return this.#report.metrics.usage !== undefined || this.#json.lastType === 'message_stop';
+  }
+
+  usage(): Usage | undefined {
+    return this.#json.usage();
+  }
+
+  read(type: string, bytes: Buffer, start: number, end: number): void {
+    if (type !== CHUNK) return;
+    const event = decodeChunk(bytes, start, end);
+    const hasDelta = this.#json.addDelta(event, 0, event.length);
+    if (!hasDelta || REPORTS.some((key) => key.find(event, 0, event.length) >= 0))
+      this.#json.parse(this.#shapes.event, event, 0, event.length);
+  }
+
+  readLong(): (piece: Buffer) => void {
+    return createChunkDecoder(this.#json.parseLong(this.#shapes.longEvent));
+  }
+}

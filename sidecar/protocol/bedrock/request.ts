@@ -1,0 +1,152 @@
+// Parses the cost from the body of converse, or of invoke for a model that is not Anthropic's. It takes one pass and
+// copies nothing. The families of models use different fields, and none uses the field of another in a different sense.
+
+import type { Steps } from '../../../runtime/slices.ts';
+import { readObjectInSteps } from '../json/json-fields.ts';
+import { JsonKeyTable } from '../json/json-keys.ts';
+import type { JsonScan } from '../json/json-scan.ts';
+import { toModelCall } from '../model-call.ts';
+import type { ParsedRequest, RequestFacts } from '../protocol.ts';
+import { InputMeter } from '../read-request/input-meter.ts';
+import { OutputFields } from '../read-request/output-field.ts';
+import { readCount, readText } from '../read-request/request-fields.ts';
+import { parseBody, type RequestReader } from '../read-request/request-reader.ts';
+
+const OPEN_OBJECT = 0x7b;
+
+const TEXTS = ['prompt', 'inputText', 'texts', 'message', 'chat_history', 'preamble', 'documents'] as const;
+const CAPS = ['max_tokens', 'max_completion_tokens', 'max_gen_len'] as const;
+const FIELDS = new JsonKeyTable([
+  ...TEXTS,
+  ...CAPS,
+  'messages',
+  'system',
+  'promptVariables',
+  'tools',
+  'toolConfig',
+  'outputConfig',
+  'inferenceConfig',
+  'textGenerationConfig',
+  'additionalModelRequestFields',
+  'serviceTier',
+]);
+type Field = (typeof FIELDS.names)[number];
+
+const CONFIG_CAPS = new JsonKeyTable(['maxTokens', 'max_new_tokens', 'maxTokenCount']);
+const TOOLS = new JsonKeyTable(['tools']);
+const THINKING = new JsonKeyTable(['thinking', 'reasoning_config']);
+const BUDGET = new JsonKeyTable(['budget_tokens']);
+const TYPE = new JsonKeyTable(['type']);
+
+/** What the path says about a call. */
+export type CalledModel = {
+  readonly model: string;
+  readonly stream: boolean;
+  /** `converse`: the body may have `inferenceConfig`. `native`: its form is unknown. `embedding`: there is no output. */
+  readonly form: 'converse' | 'native' | 'embedding';
+};
+
+/** Parses a request. The body needs no edit, because Bedrock always reports usage. */
+export function parseInSteps(scan: JsonScan, called: CalledModel): Steps<ParsedRequest> {
+  return parseBody(scan, FIELDS, new BedrockRequest(scan, called));
+}
+
+/** The fields read so far. */
+class BedrockRequest implements RequestReader<Field> {
+  readonly #scan: JsonScan;
+  readonly #called: CalledModel;
+  readonly #input: InputMeter;
+  readonly #cap: OutputFields;
+  readonly #isEmpty: boolean;
+  #hasProviderTool = false;
+  #tier: string | undefined;
+
+  constructor(scan: JsonScan, called: CalledModel) {
+    this.#scan = scan;
+    this.#called = called;
+    this.#input = new InputMeter(scan);
+    this.#cap = new OutputFields(scan);
+    this.#isEmpty = scan.peek() === OPEN_OBJECT && scan.isEmpty();
+  }
+
+  read(field: Field): Steps<unknown> | undefined {
+    const [scan, input] = [this.#scan, this.#input];
+    switch (field) {
+      case 'messages':
+        return input.readMessages();
+      case 'system':
+        return input.readInstructions();
+      case 'promptVariables':
+        return input.readStoredPrompt();
+      case 'tools':
+        return input.readTools();
+      case 'toolConfig':
+        return readObjectInSteps(scan, TOOLS, () => this.#readTools());
+      case 'outputConfig':
+        input.readCode();
+        return undefined;
+      case 'max_tokens':
+      case 'max_completion_tokens':
+      case 'max_gen_len':
+        this.#cap.read();
+        return undefined;
+      case 'inferenceConfig':
+      case 'textGenerationConfig':
+        return this.#readConfig();
+      case 'additionalModelRequestFields':
+        return readObjectInSteps(scan, THINKING, () => this.#readThinking());
+      case 'serviceTier':
+        return readObjectInSteps(scan, TYPE, () => {
+          this.#tier = readText(scan);
+        });
+      default:
+        return input.readText();
+    }
+  }
+
+  facts(closingBrace: number): RequestFacts {
+    const { model, stream, form } = this.#called;
+    const cap = this.#cap;
+    const before = `${this.#isEmpty ? '' : ','}"inferenceConfig":{"maxTokens":`;
+    cap.added ??= { at: closingBrace, before, after: '}' };
+    const call = toModelCall({
+      model,
+      maxOutputTokens: form === 'embedding' ? 0 : cap.tokens,
+      isUnbounded: this.#hasProviderTool,
+      tier: this.#tier,
+      user: undefined,
+      session: undefined,
+      features: this.#input.features(),
+    });
+    return {
+      calls: [call],
+      stream,
+      background: false,
+      body: this.#scan.bytes,
+      itemBounds: this.#input.itemBounds,
+      output: form === 'converse' || cap.tokens !== undefined ? cap : undefined,
+    };
+  }
+
+  *#readTools(): Steps {
+    const scan = this.#scan;
+    const start = scan.pos;
+    yield* this.#input.readTools();
+    this.#hasProviderTool = scan.bytes.subarray(start, scan.pos).includes('"systemTool"');
+    if (this.#hasProviderTool) this.#input.noteReference();
+  }
+
+  #readConfig(): Steps {
+    const scan = this.#scan;
+    if (scan.peek() === OPEN_OBJECT)
+      this.#cap.added = { at: scan.pos + 1, before: '"maxTokens":', after: scan.isEmpty() ? '' : ',' };
+    return readObjectInSteps(scan, CONFIG_CAPS, () => this.#cap.read());
+  }
+
+  /** Claude requires a cap above its thinking budget. */
+  #readThinking(): Steps {
+    return readObjectInSteps(this.#scan, BUDGET, () => {
+      this.#cap.least = (readCount(this.#scan) ?? 0) + 1;
+    });
+  }
+}

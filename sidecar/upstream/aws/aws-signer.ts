@@ -1,0 +1,113 @@
+// Decides whether the sidecar signs a request again, and with which credentials. A signature covers host and path, so
+// the client's is worthless behind the sidecar. See docs/adr/0057-bedrock.md.
+
+import { timingSafeEqual } from 'node:crypto';
+import { AWS_KEY_VARIABLES, knownEnvironments } from '../../../wire/container-variables.ts';
+import { fieldValue } from '../../http1/fields.ts';
+import type { RequestHead } from '../../http1/head.ts';
+import type { SidecarSettings } from '../../settings/settings.ts';
+import type { Upstream } from '../upstream.ts';
+import {
+  type AwsKeys,
+  type ClientSignature,
+  hashBody,
+  readSignature,
+  type SignedParts,
+  sign,
+} from './signature.ts';
+import { type KeySource, SigningDispatcher } from './signing-dispatcher.ts';
+
+export type SigningSettings = Pick<SidecarSettings, 'awsSigning' | 'containers'>;
+
+/** The upstream that signs what follows from the request, or one sentence on why nothing is signed. */
+export type SigningResult =
+  | { readonly kind: 'signed'; readonly upstream: Upstream; readonly accessKeyId: string }
+  | { readonly kind: 'refused'; readonly problem: string };
+
+const SERVICES: ReadonlySet<string> = new Set(['bedrock', 'bedrock-mantle']);
+
+/** The region in the name of an endpoint of Bedrock: public, FIPS or in a VPC. */
+const REGION_IN_HOST = /(?:^|\.)bedrock[a-z-]*\.([a-z]{2,4}(?:-[a-z]+)+-\d+)\./;
+
+/** AWS accepts an older signature nowhere. */
+const MAX_AGE_MS = 15 * 60_000;
+
+const PROBLEMS = {
+  malformed: 'The Authorization header is not a signature of AWS Signature Version 4 for Bedrock.',
+  noKeys:
+    'The sidecar has no AWS credentials to sign the call with: give it those of the agent (variables, a profile or the role of the pod), or use a Bedrock API key.',
+  foreign:
+    'The call is signed with other AWS credentials than the sidecar has, as it is with a role or SSO: to sign such calls as the sidecar, set --aws-signing any (in a pod, the annotation flyball.dev/aws-signing).',
+  wrong: 'The signature of the call is wrong, or older than 15 minutes: check the secret key and the clock.',
+} as const;
+
+export class AwsSigner {
+  readonly #signsAny: boolean;
+  /** The keys in the variables of this process and of the pod's containers. */
+  readonly #written: readonly AwsKeys[];
+  #chain: Promise<KeySource> | undefined;
+
+  constructor({ awsSigning, containers }: SigningSettings) {
+    this.#signsAny = awsSigning === 'any';
+    this.#written = knownEnvironments(process.env, containers, AWS_KEY_VARIABLES).flatMap(keysIn);
+  }
+
+  /** `request` has a signature, and `body` is all of its body. Never rejects. */
+  async admit(request: RequestHead, body: Buffer, upstream: Upstream): Promise<SigningResult> {
+    const scope = readSignature(request.fields);
+    if (scope === undefined || !SERVICES.has(scope.service)) return refused(PROBLEMS.malformed);
+    const { host } = new URL(upstream.origin);
+    const region = REGION_IN_HOST.exec(host)?.[1] ?? scope.region;
+    if (region !== scope.region)
+      return refused(
+        `The call is signed for another region than ${region}: add an upstream for that region.`,
+      );
+    const given = { body, bodyHash: await hashBody(body) };
+    const parts = { ...request, host: fieldValue(request.fields, 'host') ?? '', bodyHash: given.bodyHash };
+    const keys = await this.#chooseKeys(parts, scope);
+    if (typeof keys === 'string') return refused(keys);
+    const dispatcher = new SigningDispatcher(upstream.dispatcher, { host, scope, keys, given });
+    return { kind: 'signed', upstream: { ...upstream, dispatcher }, accessKeyId: scope.accessKeyId };
+  }
+
+  /** The keys that the client has shown to have, or else with `any` the sidecar's own. A string is the problem. */
+  async #chooseKeys(parts: SignedParts, signature: ClientSignature): Promise<KeySource | string> {
+    const written = this.#written.find(({ accessKeyId }) => accessKeyId === signature.accessKeyId);
+    // With `any`, the keys of a container may be dummies.
+    if (written !== undefined && !this.#signsAny)
+      return (await isSignedWith(written, parts, signature))
+        ? () => Promise.resolve(written)
+        : PROBLEMS.wrong;
+    this.#chain ??= openChain(signature.region);
+    const chain = await this.#chain;
+    const own = await chain().catch(() => undefined);
+    if (own === undefined) return PROBLEMS.noKeys;
+    if (this.#signsAny) return chain;
+    if (own.accessKeyId !== signature.accessKeyId) return PROBLEMS.foreign;
+    return (await isSignedWith(own, parts, signature)) ? chain : PROBLEMS.wrong;
+  }
+}
+
+/** The credentials as every AWS SDK finds them. They are cached, and renewed before they expire. */
+async function openChain(region: string): Promise<KeySource> {
+  const { defaultProvider } = await import('@aws-sdk/credential-provider-node');
+  return defaultProvider({ clientConfig: { region } });
+}
+
+async function isSignedWith(keys: AwsKeys, parts: SignedParts, signature: ClientSignature): Promise<boolean> {
+  if (Math.abs(Date.now() - signature.date.getTime()) > MAX_AGE_MS) return false;
+  // A signature that leaves the host out could have been made for another server.
+  if (!signature.headerNames.some((name) => name === 'host' || name === ':authority')) return false;
+  const expected = fieldValue(await sign(parts, signature, keys, signature.date), 'authorization') ?? '';
+  return timingSafeEqual(Buffer.from(expected.slice(-signature.value.length)), Buffer.from(signature.value));
+}
+
+function keysIn(env: NodeJS.ProcessEnv): AwsKeys[] {
+  const [accessKeyId, secretAccessKey, sessionToken] = AWS_KEY_VARIABLES.map((name) => env[name]);
+  if (!accessKeyId || !secretAccessKey) return [];
+  return [{ accessKeyId, secretAccessKey, ...(sessionToken && { sessionToken }) }];
+}
+
+function refused(problem: string): SigningResult {
+  return { kind: 'refused', problem };
+}

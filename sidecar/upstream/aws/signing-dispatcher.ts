@@ -1,0 +1,77 @@
+// A dispatcher that signs each request for the upstream's host, after all edits of its path and body.
+
+import type { Dispatcher, OutgoingRequest, ResponseHandler, Transfer } from '../../http1/dispatcher.ts';
+import { fieldValue, withoutFields } from '../../http1/fields.ts';
+import { IncomingBody } from '../../http1/incoming-body.ts';
+import { UnsentError } from '../upstream-error.ts';
+import { type AwsKeys, BODY_HASH, hashBody, type SigningScope, sign } from './signature.ts';
+
+/** Gives the current keys of one identity. Rejects if there are none. */
+export type KeySource = () => Promise<AwsKeys>;
+
+/** How the requests that follow from one request of a client are signed. */
+export type Signing = {
+  readonly host: string;
+  readonly scope: SigningScope;
+  readonly keys: KeySource;
+  /** The client's body and its hash, which serves again unless the body is edited. */
+  readonly given: { readonly body: Buffer; readonly bodyHash: string };
+};
+
+const LOST_KEYS = 'The AWS credentials of the sidecar could not be renewed: log in again, or check its role.';
+
+/** A body that the sidecar has not read must have arrived completely. */
+export class SigningDispatcher implements Dispatcher {
+  readonly #inner: Dispatcher;
+  readonly #signing: Signing;
+
+  constructor(inner: Dispatcher, signing: Signing) {
+    this.#inner = inner;
+    this.#signing = signing;
+  }
+
+  dispatch(request: OutgoingRequest, handler: ResponseHandler): Transfer {
+    let transfer: Transfer | undefined;
+    let isAborted = false;
+    this.#sign(request).then(
+      (signed) => {
+        if (!isAborted) transfer = this.#inner.dispatch(signed, handler);
+      },
+      () => isAborted || handler.onError(new UnsentError(LOST_KEYS)),
+    );
+    return {
+      pause: () => transfer?.pause(),
+      resume: () => transfer?.resume(),
+      abort: () => {
+        isAborted = true;
+        transfer?.abort();
+      },
+    };
+  }
+
+  destroy(): Promise<void> {
+    return this.#inner.destroy();
+  }
+
+  async #sign(request: OutgoingRequest): Promise<OutgoingRequest> {
+    const { host, scope, keys, given } = this.#signing;
+    const read = request.body instanceof IncomingBody ? given.body : request.body;
+    const body = Array.isArray(read) ? Buffer.concat(read) : read;
+    const bodyHash = body === given.body ? given.bodyHash : await hashBody(body);
+    const fields = withoutFields(request.fields, [
+      'authorization',
+      'x-amz-date',
+      'x-amz-security-token',
+      BODY_HASH,
+    ]);
+    if (fieldValue(request.fields, BODY_HASH) !== undefined) fields.push(BODY_HASH, bodyHash);
+    const kept = scope.headerNames.filter((name) => fieldValue(fields, name) !== undefined);
+    const signature = await sign(
+      { method: request.method, host, target: request.target, fields, bodyHash },
+      { ...scope, headerNames: ['host', ...kept] },
+      await keys(),
+      new Date(),
+    );
+    return { ...request, body, fields: [...fields, ...signature] };
+  }
+}

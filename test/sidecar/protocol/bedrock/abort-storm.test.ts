@@ -1,0 +1,72 @@
+// No cancelled stream of Bedrock may leave anything behind: signed or not, on HTTP/2 or HTTP/1.1.
+
+import { once } from 'node:events';
+import { request } from 'node:http';
+import { type ClientHttp2Session, connect, constants } from 'node:http2';
+import { expect, it } from 'vitest';
+import { policyOf } from '../../governed.ts';
+import { readGauges, readMetric } from '../../http-proxy/books.ts';
+import { until } from '../../until.ts';
+import { CLAUDE, governBedrock, HELLO, ROOMY } from './governed-bedrock.ts';
+import { API_KEY, REGION } from './mock/signature.ts';
+
+const ABORTS = 10_000;
+const AT_ONCE = 64;
+const SLOTS = '{name: slots, unit: Concurrency, max: 50, onLimit: {action: Hold, maxWait: 30s}}';
+const BODY = JSON.stringify({ messages: HELLO.messages });
+const ACTIONS = ['converse-stream', 'invoke-with-response-stream'];
+const POINTS = ['sent', 'response', 'data'] as const;
+
+const SIGNED = {
+  authorization: `AWS4-HMAC-SHA256 Credential=dummy/20260101/${REGION}/bedrock/aws4_request, SignedHeaders=host, Signature=${'0'.repeat(64)}`,
+  'x-amz-date': '20260101T000000Z',
+};
+
+async function abortOnHttp2(session: ClientHttp2Session, path: string, point: string): Promise<void> {
+  const stream = session.request({ ':method': 'POST', ':path': path, ...SIGNED }).end(BODY);
+  await once(stream, point === 'sent' ? 'finish' : point);
+  stream.close(constants.NGHTTP2_CANCEL);
+  await once(stream.resume(), 'close');
+}
+
+function abortOnHttp1(url: string, point: string): Promise<void> {
+  return new Promise((resolve) => {
+    const call = request(url, {
+      method: 'POST',
+      agent: false,
+      headers: { authorization: `Bearer ${API_KEY}` },
+    });
+    call.on('error', () => undefined).on('close', resolve);
+    call.on('response', (response) =>
+      response.on('error', () => undefined).once('data', () => call.destroy()),
+    );
+    call.end(BODY, () => point === 'sent' && call.destroy());
+  });
+}
+
+it(`${ABORTS} aborted streams leave every gauge at zero`, { timeout: 240_000 }, async () => {
+  const { governed, mock } = await governBedrock({
+    policies: policyOf([ROOMY, SLOTS]),
+    settings: { awsSigning: 'any' },
+  });
+  mock.stallAtBytes = 500;
+  let left = ABORTS;
+  const work = async (): Promise<void> => {
+    const session = connect(governed.url);
+    while (left > 0) {
+      const at = left--;
+      const [path, point = ''] = [`/bedrock/model/${CLAUDE}/${ACTIONS[at % 2]}`, POINTS[at % 3]];
+      await (at % 5 === 0 ? abortOnHttp1(governed.url + path, point) : abortOnHttp2(session, path, point));
+    }
+    session.close();
+  };
+  await Promise.all(Array.from({ length: AT_ONCE }, work));
+  await until(
+    () => governed.sidecar.openCalls + mock.openStreams,
+    (open) => open === 0,
+  );
+  expect(await readMetric(governed, 'flyball_calls_total', { outcome: 'aborted' })).toBeGreaterThan(
+    0.6 * ABORTS,
+  );
+  expect(await readGauges(governed)).toEqual([0, 0, 0]);
+});

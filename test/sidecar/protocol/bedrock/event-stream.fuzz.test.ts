@@ -1,0 +1,227 @@
+// Streams of Bedrock, cut anywhere and damaged anywhere; and requests and paths of any shape.
+
+import fc from 'fast-check';
+import { describe, expect, it } from 'vitest';
+import { eventTypeOf, toFrame } from '../../../../sidecar/protocol/bedrock/event-stream/frame.ts';
+import { bedrock } from '../../../../sidecar/protocol/bedrock/protocol.ts';
+import { applySplices } from '../../../../sidecar/protocol/json/body-splice.ts';
+import type { Endpoint } from '../../../../sidecar/protocol/protocol.ts';
+import { readSignature } from '../../../../sidecar/upstream/aws/signature.ts';
+import { openGuarded } from '../../model-tools/recorded-response.ts';
+import { cutAt, inPieces } from '../cuts.ts';
+import { anthropicAnswer, CODEC, chunkOf, converseAnswer, frameOf, llamaAnswer } from './mock/answers.ts';
+
+const TOKENS = { input: 11, output: 22, cacheRead: 33, cacheWrite: 44 };
+const USAGE = { inputTokens: 11, outputTokens: 22, cacheReadTokens: 33, cacheWriteTokens: 44 };
+const PARTS = [
+  { reasoning: 'Hm }"\\' },
+  { text: 'Grüße "usage":{' },
+  { tool: 'read', id: 'a', input: { a: '¶' } },
+  { tool: 'delete_file', id: 'b', input: { a: '§' } },
+];
+
+function endpointAt(model: string, action: string): Endpoint {
+  const route = bedrock.route('POST', `/model/${model}/${action}`);
+  if (route?.kind !== 'metered') throw new Error(`${model} is not metered`);
+  return route.endpoint;
+}
+
+const CONVERSE = endpointAt('a.b', 'converse-stream');
+const invoking = (model: string): Endpoint => endpointAt(model, 'invoke-with-response-stream');
+const WITH_TOOLS = [
+  { endpoint: CONVERSE, bytes: Buffer.concat(converseAnswer(PARTS, TOKENS).frames) },
+  { endpoint: invoking('anthropic.claude'), bytes: Buffer.concat(anthropicAnswer(PARTS, TOKENS).frames) },
+  { endpoint: invoking('amazon.nova'), bytes: Buffer.concat(converseAnswer(PARTS, TOKENS, true).frames) },
+];
+const STREAMS = [
+  ...WITH_TOOLS,
+  { endpoint: invoking('meta.llama'), bytes: Buffer.concat(llamaAnswer(PARTS, TOKENS).frames) },
+];
+
+const offsets = fc.array(fc.nat(4_000), { maxLength: 40 }).map((all) => all.toSorted((a, b) => a - b));
+const damages = fc.array(fc.tuple(fc.nat(4_000), fc.nat(255)), { minLength: 1, maxLength: 5 });
+
+function damaged(bytes: Buffer, changes: readonly (readonly [number, number])[]): Buffer {
+  const copy = Buffer.from(bytes);
+  for (const [at, byte] of changes) copy[at % copy.length] = byte;
+  return copy;
+}
+
+function read(endpoint: Endpoint, pieces: readonly Buffer[]) {
+  const head = { status: 200, contentType: 'application/vnd.amazon.eventstream', contentEncoding: '' };
+  const reader = endpoint.createUsageReader({ stream: true, usageSpliced: false }, head);
+  for (const piece of pieces) expect(reader.push(piece)).toBe(piece);
+  reader.end();
+  return { usage: reader.usage(), ending: reader.ending, outputBytes: reader.outputBytes };
+}
+
+function filter({ tools }: Endpoint, pieces: readonly Buffer[], forbidden: string) {
+  if (tools === undefined) throw new Error('no dialect');
+  const notice = { id: '0', text: 'withheld' };
+  const guarded = openGuarded(tools, ({ names }, decided) =>
+    decided(names[0] === forbidden ? { notice } : undefined),
+  );
+  for (const piece of pieces) guarded.response.write(piece);
+  guarded.response.end(Buffer.alloc(0));
+  return { output: Buffer.concat(guarded.writes), failures: guarded.failures };
+}
+
+/** The events as AWS's codec reads them. It checks both checksums. */
+function decodeAll(bytes: Buffer): string {
+  if (bytes.length === 0) return '';
+  const payload = Buffer.from(CODEC.decode(bytes.subarray(0, bytes.readUInt32BE(0))).body).toString();
+  const inner = JSON.parse(payload).bytes;
+  return (
+    (inner ? Buffer.from(inner, 'base64').toString() : payload) +
+    decodeAll(bytes.subarray(bytes.readUInt32BE(0)))
+  );
+}
+
+describe('the usage of a stream', () => {
+  it('is the same however it is cut', () =>
+    fc.assert(
+      fc.property(fc.constantFrom(...STREAMS), offsets, ({ endpoint, bytes }, cuts) => {
+        const { outputBytes } = read(endpoint, [bytes]);
+        expect(read(endpoint, cutAt(bytes, cuts))).toMatchObject({
+          usage: USAGE,
+          ending: 'whole',
+          outputBytes,
+        });
+        expect(outputBytes).toBeGreaterThan(10);
+      }),
+    ));
+
+  it('is read from damaged bytes without an error, and alike however they are cut', () =>
+    fc.assert(
+      fc.property(fc.constantFrom(...STREAMS), damages, offsets, ({ endpoint, bytes }, changes, cuts) => {
+        const wrong = damaged(bytes, changes);
+        expect(read(endpoint, cutAt(wrong, cuts)).usage).toEqual(read(endpoint, [wrong]).usage);
+      }),
+    ));
+
+  it('is found in a frame that is too long to buffer', () => {
+    const text = 'a?>'.repeat(100_000);
+    const usage = {
+      inputTokens: 1,
+      outputTokens: 2,
+      cacheWriteInputTokens: 9,
+      cacheDetails: [{ ttl: '1h', inputTokens: 4 }],
+    };
+    const metadata = frameOf('metadata', {
+      trace: { guardrail: text },
+      usage,
+      serviceTier: { type: 'flex' },
+    });
+    expect(read(CONVERSE, inPieces(metadata, 9_999)).usage).toMatchObject({
+      outputTokens: 2,
+      hourCacheWriteTokens: 4,
+      tier: 'flex',
+    });
+    const chunk = chunkOf({
+      outputText: text,
+      'amazon-bedrock-invocationMetrics': { inputTokenCount: 1, outputTokenCount: 2 },
+    });
+    expect(read(invoking('amazon.titan'), inPieces(chunk, 9_999))).toMatchObject({
+      usage: { outputTokens: 2 },
+      outputBytes: text.length,
+    });
+  });
+
+  it('is not final after an exception, or if only the first event came', () => {
+    const [start = Buffer.alloc(0)] = anthropicAnswer(PARTS, TOKENS).frames;
+    expect(read(CONVERSE, [frameOf('throttlingException', { message: '' }, 'exception')]).ending).toBe(
+      'failed',
+    );
+    expect(read(invoking('anthropic.claude'), [start])).toMatchObject({
+      usage: { inputTokens: 11 },
+      ending: 'failed',
+    });
+  });
+});
+
+describe('under rules on tools, a stream', () => {
+  const streams = fc.constantFrom(...WITH_TOOLS);
+
+  it('keeps its bytes if all calls are allowed, and loses only a forbidden call, however it is cut', () =>
+    fc.assert(
+      fc.property(streams, offsets, ({ endpoint, bytes }, cuts) => {
+        expect(filter(endpoint, cutAt(bytes, cuts), 'none').output.equals(bytes)).toBe(true);
+        const events = decodeAll(filter(endpoint, cutAt(bytes, cuts), 'delete_file').output);
+        expect(events).toMatch(/"read".*withheld/);
+        expect(events).not.toContain('delete_file');
+      }),
+    ));
+
+  it('that is damaged passes unchanged, or is blocked with a reason of its own', () =>
+    fc.assert(
+      fc.property(streams, damages, offsets, ({ endpoint, bytes }, changes, cuts) => {
+        const wrong = damaged(bytes, changes);
+        const { output, failures } = filter(endpoint, cutAt(wrong, cuts), 'none');
+        expect(failures).not.toContain('it has an unexpected form');
+        expect(output.equals(failures.length === 0 ? wrong : wrong.subarray(0, output.length))).toBe(true);
+      }),
+    ));
+});
+
+it("a frame of the sidecar is read by AWS's codec, and headers of every type are read by the sidecar", () =>
+  fc.assert(
+    fc.property(
+      fc.stringMatching(/^\w{1,30}$/),
+      fc.json(),
+      fc.uint8Array({ maxLength: 50 }),
+      (type, json, value) => {
+        const { headers, body } = CODEC.decode(toFrame('event', type, json));
+        expect([headers[':event-type']?.value, Buffer.from(body).toString()]).toEqual([type, json]);
+        const frame = CODEC.encode({
+          headers: {
+            ...{
+              a: { type: 'boolean', value: true },
+              b: { type: 'byte', value: 1 },
+              c: { type: 'short', value: 1 },
+            },
+            ...{
+              d: { type: 'integer', value: 1 },
+              e: { type: 'binary', value },
+              f: { type: 'timestamp', value: new Date(0) },
+            },
+            ...headers,
+          },
+          body: new Uint8Array(),
+        });
+        expect(eventTypeOf(Buffer.from(frame.subarray(12, -4)))).toBe(type);
+        expect(eventTypeOf(Buffer.from(value))).toBeTypeOf('string');
+      },
+    ),
+  ));
+
+it('a request of any shape is parsed, and a lowered cap is the cap that is read back', () => {
+  const names =
+    'messages system toolConfig tools inferenceConfig maxTokens additionalModelRequestFields thinking budget_tokens serviceTier type prompt';
+  const key = fc.constantFrom(...names.split(' '));
+  const config = fc.dictionary(key, fc.oneof(fc.nat(), fc.anything({ key, maxDepth: 2 })));
+  fc.assert(
+    fc.property(
+      fc.dictionary(key, fc.anything({ key, maxDepth: 3 })),
+      fc.option(config, { nil: undefined }),
+      (fields, inferenceConfig) => {
+        const body = Buffer.from(JSON.stringify({ ...fields, inferenceConfig }));
+        const parsed = CONVERSE.parseRequest(body);
+        const splices = parsed.kind === 'parsed' ? parsed.facts.output?.toSplices(7) : undefined;
+        expect(JSON.parse(applySplices(body, splices ?? []).toString()).inferenceConfig.maxTokens).toBe(7);
+      },
+    ),
+  );
+});
+
+it('no text in a path or a signature throws', () =>
+  fc.assert(
+    fc.property(fc.string({ unit: 'binary-ascii' }), (text) => {
+      expect(bedrock.route('POST', `/model/a${text}/converse`)?.kind).toBeOneOf([
+        'metered',
+        'invalid',
+        undefined,
+      ]);
+      const authorization = `AWS4-HMAC-SHA256 Credential=a/20260101/b/c/aws4_request, SignedHeaders=host, Signature=${'0'.repeat(64)}`;
+      expect(readSignature(['authorization', authorization, 'x-amz-date', text])).toBeUndefined();
+    }),
+  ));

@@ -1,0 +1,146 @@
+import { AnthropicBedrock } from '@anthropic-ai/bedrock-sdk';
+import { InvokeModelWithBidirectionalStreamCommand } from '@aws-sdk/client-bedrock-runtime';
+import { describe, expect, it } from 'vitest';
+import { KEY_PLACEHOLDER } from '../../../../wire/key-placeholder.ts';
+import { createFolder } from '../../../folder.ts';
+import { awsEnvironment, converse, governBedrock, HELLO } from './governed-bedrock.ts';
+import { AGENT_KEYS, ROLE_KEYS } from './mock/signature.ts';
+
+const callersAt = ({ calls }: { calls: readonly { caller: string }[] }) => calls.map(({ caller }) => caller);
+const refusal = (words: string) => ({
+  name: 'UnrecognizedClientException',
+  message: expect.stringContaining(words),
+});
+
+describe('the mock', () => {
+  it('accepts what the SDK signs, and denies a wrong secret and a wrong conversation', async () => {
+    const { mock } = await governBedrock();
+    const ask = (awsSecretKey: string, body: object) =>
+      new AnthropicBedrock({ baseURL: mock.url, awsAccessKey: AGENT_KEYS.accessKeyId, awsSecretKey }).post(
+        '/model/a.b%3A0/converse',
+        { body },
+      );
+    await ask(AGENT_KEYS.secretAccessKey, HELLO);
+    await expect(ask('another', HELLO)).rejects.toThrow('does not match');
+    const twice = { messages: [...HELLO.messages, ...HELLO.messages] };
+    await expect(ask(AGENT_KEYS.secretAccessKey, twice)).rejects.toThrow('must alternate');
+    expect(callersAt(mock)).toEqual([AGENT_KEYS.accessKeyId]);
+  });
+});
+
+describe('by default, a call is signed again only with the keys that it was signed with', () => {
+  it('from variables, with a session token, and for a long body', async () => {
+    const { client, mock } = await governBedrock({ env: awsEnvironment(ROLE_KEYS) });
+    const long = { ...HELLO, system: [{ text: 'word '.repeat(200_000) }] };
+    await converse(client({ credentials: { ...ROLE_KEYS } }), long, true);
+    expect(callersAt(mock)).toEqual([ROLE_KEYS.accessKeyId]);
+  });
+
+  it('from a profile', async () => {
+    const { accessKeyId, secretAccessKey } = AGENT_KEYS;
+    const folder = createFolder({
+      keys: `[default]\naws_access_key_id=${accessKeyId}\naws_secret_access_key=${secretAccessKey}\n`,
+    });
+    const env = { ...awsEnvironment({}), AWS_SHARED_CREDENTIALS_FILE: folder.pathOf('keys') };
+    const { client, mock } = await governBedrock({ env });
+    await converse(client(), HELLO, false).finally(folder.remove);
+    expect(callersAt(mock)).toEqual([accessKeyId]);
+  });
+
+  it("of a pod's container, and not with the role of the sidecar", async () => {
+    const env = {
+      ...awsEnvironment(ROLE_KEYS),
+      FLYBALL_1_AWS_ACCESS_KEY_ID: AGENT_KEYS.accessKeyId,
+      FLYBALL_1_AWS_SECRET_ACCESS_KEY: AGENT_KEYS.secretAccessKey,
+    };
+    const { client, mock } = await governBedrock({ env, settings: { containers: 1 } });
+    await converse(client(), HELLO, false);
+    expect(callersAt(mock)).toEqual([AGENT_KEYS.accessKeyId]);
+  });
+
+  it.each([
+    ['other keys', { credentials: { ...ROLE_KEYS } }, '--aws-signing any'],
+    ['the id alone', { credentials: { ...AGENT_KEYS, secretAccessKey: 'another' } }, 'is wrong'],
+    ['an old signature', { systemClockOffset: -20 * 60_000, maxAttempts: 1 }, 'older than 15 minutes'],
+  ])('a call with %s is denied, and told why', async (_, config, words) => {
+    const { client, mock } = await governBedrock();
+    await expect(converse(client(config), HELLO, false)).rejects.toMatchObject(refusal(words));
+    expect(mock.calls).toEqual([]);
+  });
+
+  it('a body that was changed after signing is denied', async () => {
+    const { client, mock } = await governBedrock();
+    const changing = client();
+    changing.middlewareStack.add(
+      (next) => (args) => {
+        const request = args.request as { body: string | Uint8Array };
+        request.body = Buffer.from(request.body).toString().replace('hello', 'HELLO');
+        return next(args);
+      },
+      { step: 'deserialize' },
+    );
+    await expect(converse(changing, HELLO, false)).rejects.toMatchObject(refusal('is wrong'));
+    expect(mock.calls).toEqual([]);
+  });
+});
+
+describe('with --aws-signing any', () => {
+  const any = { env: awsEnvironment(ROLE_KEYS), settings: { awsSigning: 'any' } } as const;
+
+  it('a call with dummy keys is signed as the sidecar', async () => {
+    const { client, mock } = await governBedrock(any);
+    await converse(client({ credentials: { accessKeyId: 'dummy', secretAccessKey: 'dummy' } }), HELLO, false);
+    expect(callersAt(mock)).toEqual([ROLE_KEYS.accessKeyId]);
+  });
+
+  it.each([
+    {},
+    { authorization: 'Bearer wrong' },
+  ])('a call with the headers %o is not signed', async (headers) => {
+    const { endpoint } = await governBedrock(any);
+    const response = await fetch(`${endpoint}/model/a.b/converse`, { method: 'POST', headers, body: '{}' });
+    expect(response.headers.get('x-amzn-errortype')).toBe('InvalidSignatureException');
+  });
+
+  it('a signature for another service is denied', async () => {
+    const { endpoint } = await governBedrock(any);
+    const headers = {
+      authorization: `AWS4-HMAC-SHA256 Credential=a/20260101/eu-west-1/s3/aws4_request, SignedHeaders=host, Signature=${'0'.repeat(64)}`,
+      'x-amz-date': '20260101T000000Z',
+    };
+    expect((await fetch(`${endpoint}/async-invoke`, { headers })).status).toBe(401);
+  });
+});
+
+it.each(['verified', 'any'] as const)('a sidecar without credentials says so (%s)', async (awsSigning) => {
+  const { client } = await governBedrock({ env: awsEnvironment({}), settings: { awsSigning } });
+  await expect(converse(client(), HELLO, false)).rejects.toMatchObject(refusal('has no AWS credentials'));
+});
+
+it('a call that is signed for another region is not sent', async () => {
+  // The name ends in .localhost, and the port has no listener.
+  const url = Object.assign(new URL('http://bedrock-runtime.us-east-1.localhost:1'), { api: 'bedrock' });
+  const { client } = await governBedrock({ settings: { upstreams: new Map([['bedrock', url]]) } });
+  await expect(converse(client(), HELLO, false)).rejects.toMatchObject(
+    refusal('another region than us-east-1'),
+  );
+});
+
+it('a bidirectional stream is denied at once, with the reason', async () => {
+  const { client } = await governBedrock();
+  const body = (async function* () {
+    yield { chunk: { bytes: Buffer.from('{}') } };
+  })();
+  const command = new InvokeModelWithBidirectionalStreamCommand({ modelId: 'amazon.nova-sonic-v1:0', body });
+  await expect(client().send(command)).rejects.toThrow('the endpoint of Bedrock itself');
+});
+
+it('an API key that the sidecar holds replaces the placeholder', async () => {
+  const folder = createFolder({ key: 'bedrock-api-key-of-the-test' });
+  const { client, mock } = await governBedrock({
+    settings: { providerKeys: new Map([['bedrock', folder.pathOf('key')]]) },
+  });
+  const bearer = client({ token: { token: KEY_PLACEHOLDER }, authSchemePreference: ['httpBearerAuth'] });
+  await converse(bearer, HELLO, true).finally(folder.remove);
+  expect(callersAt(mock)).toEqual(['api-key']);
+});

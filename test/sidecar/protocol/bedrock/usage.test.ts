@@ -1,0 +1,142 @@
+import { AnthropicBedrock } from '@anthropic-ai/bedrock-sdk';
+import { CountTokensCommand } from '@aws-sdk/client-bedrock-runtime';
+import OpenAI from 'openai';
+import { describe, expect, it } from 'vitest';
+import { policyOf } from '../../governed.ts';
+import { readRecord, untilNothingOpen } from '../../http-proxy/books.ts';
+import { CLAUDE, converse, type GovernedBedrock, governBedrock, HELLO, invoke } from './governed-bedrock.ts';
+import { ANSWER } from './mock/bedrock.ts';
+import { API_KEY, REGION } from './mock/signature.ts';
+
+const MESSAGES = {
+  anthropic_version: 'bedrock-2023-05-31',
+  max_tokens: 99,
+  messages: [{ role: 'user', content: 'hi' }],
+};
+const ARN = `arn:aws:bedrock:${REGION}:123456789012:`;
+
+function post({ endpoint }: GovernedBedrock, path: string, body: string): Promise<Response> {
+  const headers = { authorization: `Bearer ${API_KEY}` };
+  return fetch(endpoint + path, { method: 'POST', headers, body });
+}
+
+/** The last call was charged as the mock has metered it, at these dollars for a million tokens of each kind. */
+async function expectCharged({ governed, mock }: GovernedBedrock, prices: readonly number[]): Promise<void> {
+  await untilNothingOpen(governed);
+  const { input = 0, output = 0, cacheRead = 0, cacheWrite = 0 } = mock.calls.at(-1)?.tokens ?? {};
+  const micros = [input, output, cacheRead, cacheWrite].reduce(
+    (sum, count, at) => sum + count * (prices[at] ?? 0),
+    0,
+  );
+  expect(governed.sidecar.usage()).toMatchObject([
+    {
+      admitted: 1,
+      inputTokens: input + cacheRead + cacheWrite,
+      outputTokens: output,
+      spendMicros: Math.ceil(micros - 1e-6),
+    },
+  ]);
+}
+
+const REGIONAL = [3.3, 16.5, 0.33, 4.125];
+const GLOBAL = [3, 15, 0.3, 3.75];
+
+describe.each([
+  false,
+  true,
+])("a call costs Bedrock's own counts at Bedrock's price (stream: %s)", (isStream) => {
+  it.each([
+    [CLAUDE, REGIONAL],
+    ['global.anthropic.claude-sonnet-4-5-20250929-v1:0', GLOBAL],
+    [`${ARN}inference-profile/${CLAUDE}`, REGIONAL],
+  ])('converse with %s', async (modelId, prices) => {
+    const bedrock = await governBedrock();
+    expect(JSON.stringify(await converse(bedrock.client(), { ...HELLO, modelId }, isStream))).toContain(
+      ANSWER,
+    );
+    await expectCharged(bedrock, prices);
+  });
+
+  it.each([
+    [CLAUDE, MESSAGES, REGIONAL],
+    [`${ARN}application-inference-profile/abc123`, MESSAGES, GLOBAL],
+    ['us.meta.llama3-3-70b-instruct-v1:0', { prompt: 'hi', max_gen_len: 9 }, [0.72, 0.72, 0.72, 0.72]],
+    ['us.amazon.nova-pro-v1:0', { messages: HELLO.messages }, [0.8, 3.2, 0.2, 0.8]],
+    ['openai.gpt-oss-120b-1:0', { messages: MESSAGES.messages }, [0.15, 0.6, 0.15, 0.15]],
+  ])('invoke with %s', async (modelId, body, prices) => {
+    const bedrock = await governBedrock();
+    await invoke(bedrock.client(), { modelId, ...body }, isStream);
+    await expectCharged(bedrock, prices);
+  });
+
+  it("Anthropic's SDK for Bedrock", async () => {
+    const bedrock = await governBedrock();
+    const { messages } = new AnthropicBedrock({ baseURL: bedrock.endpoint });
+    const request = { model: CLAUDE, max_tokens: 99, messages: [{ role: 'user' as const, content: 'hi' }] };
+    const { content } = await (isStream ? messages.stream(request).finalMessage() : messages.create(request));
+    expect(content).toMatchObject([{ text: ANSWER }]);
+    await expectCharged(bedrock, REGIONAL);
+  });
+});
+
+it.each(['/bedrock/openai/v1', '/bedrock-openai/v1'])("OpenAI's SDK is metered at %s", async (path) => {
+  const bedrock = await governBedrock();
+  const { chat } = new OpenAI({ baseURL: bedrock.governed.url + path, apiKey: API_KEY });
+  await chat.completions.create({
+    model: 'openai.gpt-oss-120b-1:0',
+    messages: [{ role: 'user', content: 'hi' }],
+  });
+  await expectCharged(bedrock, [0.15, 0.6, 0.15]);
+});
+
+it.each([
+  'converse',
+  'converse-stream',
+  'invoke',
+  'invoke-with-response-stream',
+])('%s passes byte for byte, also under a rule on tools', async (action) => {
+  const bedrock = await governBedrock({
+    policies: policyOf(['{name: a, unit: ToolCalls, rates: [{limit: 9, window: 1h}]}']),
+  });
+  bedrock.mock.script.push([{ text: 'Grüße' }, { tool: 'read', id: 't1', input: { a: '¶' } }]);
+  const [path, body] = [`/model/${encodeURIComponent(CLAUDE)}/${action}`, '{ "messages" : [], "x":1.0}\n'];
+  const received = Buffer.from(await (await post(bedrock, path, body)).arrayBuffer());
+  expect(bedrock.mock.calls).toMatchObject([{ path, body, sent: received }]);
+});
+
+it('a limit on a model also counts calls that name it by its ARN', async () => {
+  const limit =
+    '{name: none, match: {models: ["*anthropic.claude-sonnet-*"]}, unit: Requests, rates: [{limit: 0, window: 1h}]}';
+  const bedrock = await governBedrock({ policies: policyOf([limit]) });
+  const modelId = `arn:aws:bedrock:${REGION}::foundation-model/anthropic.claude-sonnet-4-20250514-v1:0`;
+  const response = await post(bedrock, `/model/${encodeURIComponent(modelId)}/converse`, '{}');
+  expect(JSON.stringify(await readRecord(bedrock.governed, response))).toContain(
+    '"anthropic.claude-sonnet-4-20250514-v1:0"',
+  );
+  expect(response.status).toBe(403);
+});
+
+it('under a limit on tokens, counting them is free, and what is not paid by tokens is denied', async () => {
+  const bedrock = await governBedrock();
+  const input = { converse: { messages: HELLO.messages } };
+  expect(await bedrock.client().send(new CountTokensCommand({ modelId: CLAUDE, input }))).toHaveProperty(
+    'inputTokens',
+  );
+  for (const path of [
+    '/model/amazon.nova-canvas-v1%3A0/invoke',
+    '/async-invoke',
+    '/guardrail/a/version/1/apply',
+  ])
+    expect((await post(bedrock, path, '{}')).headers.get('flyball-reason')).toBe('ROUTE_NOT_METERED');
+});
+
+it.each([
+  {},
+  { inferenceConfig: { temperature: 0 } },
+  { inferenceConfig: { maxTokens: 60_000 } },
+])('a strict limit lowers the cap of %o, and the edited body is signed', async (config) => {
+  const strict = '{name: out, unit: OutputTokens, reserve: Strict, budget: {limit: 5000, period: Total}}';
+  const bedrock = await governBedrock({ policies: policyOf([strict]) });
+  await converse(bedrock.client(), { ...HELLO, ...config }, false);
+  expect(JSON.parse(bedrock.mock.calls[0]?.body ?? '').inferenceConfig.maxTokens).toBeLessThanOrEqual(5_000);
+});
