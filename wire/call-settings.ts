@@ -22,6 +22,13 @@ export const CALL_SETTINGS = {
     default: 'verified',
     doc: 'Which signed calls to Bedrock the sidecar signs again: those signed with keys that it has too (verified), or all of them, with its own credentials (any). An unsigned call is never signed.',
   },
+  websockets: {
+    flag: '--websockets',
+    env: 'FLYBALL_WEBSOCKETS',
+    parser: oneOf(['on', 'off']),
+    default: 'on',
+    doc: 'Whether the WebSockets of providers are served. With off, each is answered with 426, after which Codex goes on over HTTP.',
+  },
   maxBody: {
     flag: '--max-body',
     env: 'FLYBALL_MAX_BODY',
