@@ -259,7 +259,8 @@ export class HttpProxy {
     const target = this.#parseTarget(request.method, request.target);
     if (target.kind !== 'upstream') return undefined;
     const service = this.#options.upstreams.get(target.address)?.service;
-    return service && socketKindOf(service, target.path);
+    // After a 426 the client calls over HTTP, where its signature is renewed.
+    return service && !isSigned(request, service) ? socketKindOf(service, target.path) : undefined;
   }
 
   #serveOwn(messages: Messages, target: OwnTarget): void {
@@ -279,7 +280,7 @@ export class HttpProxy {
 
   /** Starts a request to a provider. One with an AWS signature is checked first. */
   #admit(messages: Messages, target: UpstreamTarget, upstream: Upstream): void {
-    if (!isSigned(messages, upstream)) {
+    if (!isSigned(messages.request, upstream.service)) {
       this.#start(messages, target, upstream);
       return;
     }

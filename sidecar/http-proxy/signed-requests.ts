@@ -21,7 +21,7 @@ const SIGNED_EVENTS =
   'A request whose events are signed one by one is not forwarded: give this client the endpoint of Bedrock itself.';
 
 /** Whether the request must pass `SignedRequests`. Any other is forwarded as it is, and never signed. */
-export function isSigned({ request }: Messages, { service }: Upstream): boolean {
+export function isSigned(request: Messages['request'], service: Upstream['service']): boolean {
   return (
     service.isSigned === true && fieldValue(request.fields, 'authorization')?.startsWith('AWS4-') === true
   );

@@ -5,6 +5,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { networkInterfaces } from 'node:os';
 import { createProvider } from '../../examples/provider/provider.ts';
 import type { ClientSituation, SeenClient, ToolSituation } from '../../scripts/client-table.ts';
+import { startBedrock } from '../sidecar/protocol/bedrock/mock/bedrock.ts';
 import { MockSockets } from '../sidecar/websocket/mock-sockets.ts';
 import { type ClientPackage, PACKAGES, PROGRAMS, TOOL_PACKAGES } from './packages.ts';
 import { tryTools } from './tools/trial.ts';
@@ -36,10 +37,14 @@ if (!['', 'limits', 'tools'].includes(TABLE) || !names.some((name) => name.start
   process.exit(2);
 }
 if (TABLE !== 'tools') {
-  await fillTable('results.json', PACKAGES, LIMIT_PAIRS, async ({ command }, situation) => {
+  await fillTable('results.json', PACKAGES, LIMIT_PAIRS, async ({ name, command }, situation) => {
     const sockets = new MockSockets();
     const provider = await createProvider({ onUpgrade: sockets.onUpgrade });
-    const cell = await tryClient(command, situation, { provider, path: PROGRAMS }).finally(provider.close);
+    const bedrock = name.startsWith('Bedrock') ? await startBedrock() : undefined;
+    const surroundings = { provider, path: PROGRAMS, bedrockUrl: bedrock?.url };
+    const cell = await tryClient(command, situation, surroundings).finally(() =>
+      Promise.all([provider.close(), bedrock?.close()]),
+    );
     return cell !== undefined && sockets.handshakes.length > 0 ? `${cell}, WebSocket` : cell;
   });
 }

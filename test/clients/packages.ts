@@ -49,6 +49,15 @@ export const PACKAGES: readonly ClientPackage[] = [
     ...['run', '-m', 'openai/gpt-5-mini', 'hello'],
   ]),
   py('smolagents', 'smolagents', 'smolagents_model.py'),
+  program('Bedrock: Claude Code', '@anthropic-ai/claude-code', [
+    'env',
+    'CLAUDE_CODE_USE_BEDROCK=1',
+    CLAUDE,
+    '-p',
+    'hello',
+  ]),
+  py('Bedrock: LangChain, Python', 'langchain-aws', 'langchain_bedrock.py'),
+  js('Bedrock: Vercel AI SDK', '@ai-sdk/amazon-bedrock', 'vercel-bedrock.mjs'),
 ];
 
 const BY_NAME: Deleting = {

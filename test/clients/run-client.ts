@@ -6,12 +6,22 @@ import type { Provider } from '../../examples/provider/provider.ts';
 import type { UsageRow } from '../../sidecar/records/usage-totals.ts';
 import { FLYBALL, runWords } from '../cli/flyball.ts';
 import { createFolder, type Folder } from '../folder.ts';
+import { AGENT_KEYS, REGION } from '../sidecar/protocol/bedrock/mock/signature.ts';
 
 /** A client that runs for so long is stopped. */
 export const PATIENCE_MS = 120_000;
 
+const AT_AWS = {
+  ...{ AWS_ACCESS_KEY_ID: AGENT_KEYS.accessKeyId, AWS_SECRET_ACCESS_KEY: AGENT_KEYS.secretAccessKey },
+  ...{ AWS_REGION: REGION, AWS_DEFAULT_REGION: REGION, AWS_EC2_METADATA_DISABLED: 'true' },
+};
+
 /** `path` is put before the usual PATH. */
-export type Surroundings = { readonly provider: Provider; readonly path: string };
+export type Surroundings = {
+  readonly provider: Provider;
+  readonly path: string;
+  readonly bedrockUrl?: string | undefined;
+};
 
 export type ClientRun = {
   readonly exitCode: number;
@@ -37,9 +47,10 @@ export function createHome(policy: string, provider: Provider): Folder {
 export async function runClient(
   command: readonly string[],
   home: Folder,
-  { provider, path }: Surroundings,
+  { provider, path, bedrockUrl }: Surroundings,
 ): Promise<ClientRun> {
-  const child = spawn(FLYBALL, runWords(home.pathOf('policy.yaml'), ['--summary', 'json'], command), {
+  const flags = ['--summary', 'json', ...(bedrockUrl ? ['--upstream', `bedrock=bedrock+${bedrockUrl}`] : [])];
+  const child = spawn(FLYBALL, runWords(home.pathOf('policy.yaml'), flags, command), {
     cwd: home.path,
     // Nothing else of ours: no key, no account, no proxy.
     env: {
@@ -50,6 +61,7 @@ export async function runClient(
         CODEX_API_KEY: 'dummy',
         GEMINI_API_KEY: 'dummy',
       },
+      ...(bedrockUrl && AT_AWS),
       OPENAI_BASE_URL: provider.openaiBaseUrl,
       ANTHROPIC_BASE_URL: provider.anthropicBaseUrl,
       GOOGLE_GEMINI_BASE_URL: provider.geminiBaseUrl,

@@ -11,7 +11,7 @@ const PRIME = fileURLToPath(new URL('agents/prime.mjs', import.meta.url));
 const ANSWER = 'flow gate speed';
 
 /** Some clients name their session with a small model, too. */
-const MODELS = 'match: {models: [prime, gpt-5-mini, "gpt-6*", "claude-*"]}';
+const MODELS = 'match: {models: [prime, gpt-5-mini, "gpt-6*", "claude-*", "*anthropic.claude-*"]}';
 const DENY = 'onLimit: {action: Deny}';
 
 /** One limit each, that one call before the agent has used up. */

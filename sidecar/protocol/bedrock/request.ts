@@ -44,6 +44,8 @@ export type CalledModel = {
   readonly stream: boolean;
   /** `converse`: the body may have `inferenceConfig`. `native`: its form is unknown. `embedding`: there is no output. */
   readonly form: 'converse' | 'native' | 'embedding';
+  /** The tool calls in its answers cannot be read. */
+  readonly hidesCalls?: boolean;
 };
 
 /** Parses a request. The body needs no edit, because Bedrock always reports usage. */
@@ -105,7 +107,8 @@ class BedrockRequest implements RequestReader<Field> {
   }
 
   facts(closingBrace: number): RequestFacts {
-    const { model, stream, form } = this.#called;
+    const { model, stream, form, hidesCalls = false } = this.#called;
+    const features = this.#input.features();
     const cap = this.#cap;
     const before = `${this.#isEmpty ? '' : ','}"inferenceConfig":{"maxTokens":`;
     cap.added ??= { at: closingBrace, before, after: '}' };
@@ -116,7 +119,8 @@ class BedrockRequest implements RequestReader<Field> {
       tier: this.#tier,
       user: undefined,
       session: undefined,
-      features: this.#input.features(),
+      hasUnreadTools: hidesCalls && features.tools > 0,
+      features,
     });
     return {
       calls: [call],

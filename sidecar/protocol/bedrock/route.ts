@@ -2,9 +2,7 @@
 
 import { route as anthropicRoute } from '../anthropic/route.ts';
 import { route as openaiRoute } from '../openai/route.ts';
-import type { Endpoint, Route } from '../protocol.ts';
-import { converse } from './converse/endpoint.ts';
-import { invoke } from './invoke/endpoint.ts';
+import type { Route } from '../protocol.ts';
 import { modelOf } from './model-id.ts';
 
 const FREE: Route = { kind: 'free' };
@@ -22,12 +20,10 @@ const MODEL_CALL = /^\/model\/(.+)\/([a-z-]+)$/;
 /** The paths in which an ARN stands for a model or a guardrail. SDKs encode its slashes. */
 export const PATH_WITH_ARN = /^\/(?:model|guardrail)\/arn(?::|%3A)aws[^/]+(?:\/version\/\w+)?\/[a-z-]+$/i;
 
-const ENDPOINTS: ReadonlyMap<string, (model: string) => Endpoint> = new Map([
-  ['converse', (model) => converse(model, false)],
-  ['converse-stream', (model) => converse(model, true)],
-  ['invoke', (model) => invoke(model, false)],
-  ['invoke-with-response-stream', (model) => invoke(model, true)],
-]);
+const METERED = /^(?:converse|converse-stream|invoke|invoke-with-response-stream)$/;
+
+/** Undefined until the first model call. From then on routes are `metered`, as a switch to a cheaper model needs. */
+let loaded: typeof import('./endpoints.ts') | undefined;
 
 /** Models that are paid by the image, the second or the query. */
 const NOT_BY_TOKENS = /(?:^|\.)(?:stability|luma|twelvelabs)\.|nova-(?:canvas|reel)|-image-|\.rerank/;
@@ -50,8 +46,13 @@ function modelRoute(model: string | undefined, action: string): Route | undefine
   if (model === undefined) return NO_MODEL;
   if (action === 'count-tokens') return FREE;
   if (action === 'invoke-with-bidirectional-stream') return BOTH_WAYS;
-  const endpoint = NOT_BY_TOKENS.test(model) ? undefined : ENDPOINTS.get(action)?.(model);
-  return endpoint && { kind: 'metered', endpoint };
+  if (!METERED.test(action) || NOT_BY_TOKENS.test(model)) return undefined;
+  if (loaded !== undefined) return { kind: 'metered', endpoint: loaded.endpointOf(model, action) };
+  const load = async () => {
+    loaded ??= await import('./endpoints.ts');
+    return loaded.endpointOf(model, action);
+  };
+  return { kind: 'late', billing: 'tokens', load };
 }
 
 /** Whether clients of this path are those of OpenAI. */

@@ -129,9 +129,9 @@ describe('what is no HTTP/1.1', () => {
     expect(client.text().match(/HTTP\/1\.1 /g)).toHaveLength(1);
   });
 
-  it('may be HTTP/2, which ends at once', async () => {
+  it('may be a false start of HTTP/2, which ends at once', async () => {
     const client = open();
-    await client.send('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n');
+    await client.send('PRI * HTTP/2.0\r\n\r\nXX\r\n\r\n');
     await client.closed;
   });
 

@@ -24,7 +24,9 @@ const OF_OTHERS = { ...chat, tools: inFrames(chatTools, 'chunks') };
 /** The endpoint of one model, as a stream or not. A model that an ARN hides is expected to be Anthropic's. */
 export function invoke(model: string, stream: boolean): Endpoint {
   const maker = makerOf(model);
-  const called: CalledModel = { model, stream, form: model.includes('embed') ? 'embedding' : 'native' };
+  const form = model.includes('embed') ? 'embedding' : 'native';
+  // Cohere's models call tools in a form of their own.
+  const called: CalledModel = { model, stream, form, hidesCalls: maker === undefined || maker === 'cohere' };
   const parse = (scan: JsonScan): Steps<ParsedRequest> =>
     maker === 'anthropic' || (maker === undefined && scan.bytes.includes('"anthropic_version"'))
       ? parseOfAnthropic(scan, called)

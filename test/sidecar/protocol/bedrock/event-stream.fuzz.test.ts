@@ -2,6 +2,7 @@
 
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import { endpointOf } from '../../../../sidecar/protocol/bedrock/endpoints.ts';
 import { eventTypeOf, toFrame } from '../../../../sidecar/protocol/bedrock/event-stream/frame.ts';
 import { bedrock } from '../../../../sidecar/protocol/bedrock/protocol.ts';
 import { applySplices } from '../../../../sidecar/protocol/json/body-splice.ts';
@@ -20,14 +21,8 @@ const PARTS = [
   { tool: 'delete_file', id: 'b', input: { a: '§' } },
 ];
 
-function endpointAt(model: string, action: string): Endpoint {
-  const route = bedrock.route('POST', `/model/${model}/${action}`);
-  if (route?.kind !== 'metered') throw new Error(`${model} is not metered`);
-  return route.endpoint;
-}
-
-const CONVERSE = endpointAt('a.b', 'converse-stream');
-const invoking = (model: string): Endpoint => endpointAt(model, 'invoke-with-response-stream');
+const CONVERSE = endpointOf('a.b', 'converse-stream');
+const invoking = (model: string): Endpoint => endpointOf(model, 'invoke-with-response-stream');
 const WITH_TOOLS = [
   { endpoint: CONVERSE, bytes: Buffer.concat(converseAnswer(PARTS, TOKENS).frames) },
   { endpoint: invoking('anthropic.claude'), bytes: Buffer.concat(anthropicAnswer(PARTS, TOKENS).frames) },
@@ -217,7 +212,7 @@ it('no text in a path or a signature throws', () =>
   fc.assert(
     fc.property(fc.string({ unit: 'binary-ascii' }), (text) => {
       expect(bedrock.route('POST', `/model/a${text}/converse`)?.kind).toBeOneOf([
-        'metered',
+        'late',
         'invalid',
         undefined,
       ]);

@@ -170,3 +170,10 @@ it('a loop in converse gets a note that Bedrock accepts', async () => {
     ...[true, true],
   ]);
 });
+
+it('under a rule on tools, a call is denied if it offers tools to a model whose calls cannot be read', async () => {
+  const { client, mock } = await governBedrock(RESTRICTED);
+  const modelId = 'arn:aws:bedrock:eu-west-1:123456789012:application-inference-profile/abc123';
+  await expect(invoke(client(), { ...ASKING, modelId }, false)).rejects.toThrow('tools');
+  expect(mock.calls).toEqual([]);
+});

@@ -140,3 +140,12 @@ it.each([
   await converse(bedrock.client(), { ...HELLO, ...config }, false);
   expect(JSON.parse(bedrock.mock.calls[0]?.body ?? '').inferenceConfig.maxTokens).toBeLessThanOrEqual(5_000);
 });
+
+it('a budget switches to a cheaper model in the path, and that path is signed', async () => {
+  const cheaper = 'eu.anthropic.claude-haiku-4-5-20251001-v1:0';
+  const limit = `{name: a, unit: USD, budget: {limit: "1.00", period: Total}, cheaperModels: [{fromSpentPercent: 1, replace: "*claude-sonnet-*", with: "${cheaper}"}]}`;
+  const bedrock = await governBedrock({ policies: policyOf([limit]) });
+  const long = { ...HELLO, system: [{ text: 'word '.repeat(4_000) }] };
+  for (const _ of [1, 2]) await converse(bedrock.client(), long, false);
+  expect(bedrock.mock.calls.at(-1)?.path).toBe(`/model/${encodeURIComponent(cheaper)}/converse`);
+});

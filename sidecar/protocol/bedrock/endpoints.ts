@@ -1,0 +1,10 @@
+// The endpoints of Bedrock by the last segment of their paths. This file is loaded with the first call to one of them.
+
+import type { Endpoint } from '../protocol.ts';
+import { converse } from './converse/endpoint.ts';
+import { invoke } from './invoke/endpoint.ts';
+
+/** `action` is converse, converse-stream, invoke or invoke-with-response-stream. */
+export function endpointOf(model: string, action: string): Endpoint {
+  return (action.startsWith('converse') ? converse : invoke)(model, action.endsWith('stream'));
+}
