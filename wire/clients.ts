@@ -53,6 +53,8 @@ const USAGE_LIMIT: DenialForm = {
 
 /** Headers that Claude Code reads behind a gateway. Without them it shows that the limit is not the user's. */
 const OWN_LIMIT: DenialForm = {
+  // Also at Bedrock, where it takes a 400 for a model that is not available, and tries older ones.
+  status: 429,
   headers: {
     'anthropic-ratelimit-unified-status': 'rejected',
     'anthropic-ratelimit-unified-overage-disabled-reason': 'org_spend_cap_reached',
@@ -96,7 +98,7 @@ export const CLIENTS: readonly Client[] = [
     alsoConnectsTo: 'anthropic',
     // It replaces the text of a 413 with a message about images.
     denials: {
-      TOO_LARGE: { status: 429, type: 'billing_error', ...OWN_LIMIT },
+      TOO_LARGE: { type: 'billing_error', ...OWN_LIMIT },
       DEFERRED: OWN_LIMIT,
       EXHAUSTED: OWN_LIMIT,
     },
