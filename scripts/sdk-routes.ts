@@ -174,8 +174,13 @@ export const SDK_ROUTES: Readonly<Record<string, ProviderRoutes>> = {
     sockets: () => ['/openai/v1/responses', '/openai/v1/realtime'],
   },
   bedrock: {
-    source: 'the package `@aws-sdk/client-bedrock-runtime`',
-    routes: () => [...bedrock(), 'POST /model/stability.MODEL/invoke'],
+    source:
+      'the package `@aws-sdk/client-bedrock-runtime`, and the routes for clients of OpenAI and Anthropic',
+    routes: () => [
+      ...bedrock(),
+      'POST /model/stability.MODEL/invoke',
+      ...posts('', '/openai/v1/chat/completions /openai/v1/responses /anthropic/v1/messages'),
+    ],
   },
   'bedrock-openai': {
     source: 'a list of its routes',

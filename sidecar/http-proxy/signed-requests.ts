@@ -20,6 +20,11 @@ type Outcomes = {
 const SIGNED_EVENTS =
   'A request whose events are signed one by one is not forwarded: give this client the endpoint of Bedrock itself.';
 
+const NOT_LOADED = {
+  kind: 'refused',
+  problem: 'The sidecar cannot load its code for AWS signatures: restart it.',
+} as const;
+
 /** Whether the request must pass `SignedRequests`. Any other is forwarded as it is, and never signed. */
 export function isSigned(request: Messages['request'], service: Upstream['service']): boolean {
   return (
@@ -62,7 +67,9 @@ export class SignedRequests {
     this.#signer ??= import('../upstream/aws/aws-signer.ts').then(
       ({ AwsSigner }) => new AwsSigner(this.#settings),
     );
-    const result = await (await this.#signer).admit(request, sent, upstream);
+    const result = await this.#signer
+      .then((signer) => signer.admit(request, sent, upstream))
+      .catch(() => NOT_LOADED);
     if (!connection.isOpen) return;
     if (result.kind === 'refused') {
       outcomes.deny(identityInvalid(result.problem));

@@ -1,6 +1,7 @@
 // A cached price lookup by the model names that callers and providers use.
 
 import { UNREADABLE_MODEL } from '../../core/call/call.ts';
+import { bedrockNames } from '../../core/price/bedrock-names.ts';
 import { type Price, type PriceTable, priceOf } from '../../core/price/price-table.ts';
 import { createSimilarPrices } from '../../core/price/similar-price.ts';
 import type { Log } from '../../runtime/log.ts';
@@ -24,16 +25,17 @@ const MAX_REMEMBERED = 1_000;
 const MAX_LOGGED = 100;
 
 /** `isOwn`: from the file of the user, not from the built-in table that it extends. */
-type FoundPrice = { readonly price: Price; readonly isOwn: boolean };
+type FoundPrice = { readonly price: Price; readonly isOwn: boolean; readonly isOnBedrock: boolean };
 
 /** Looks prices up in this table. Logs one warning for each model that is charged at the price of another. */
 export function createPriceLookup(prices: PriceTable, unpriced: UnpricedModels, log: Log): PriceLookup {
   const own = { ...prices, extended: undefined };
   const find = remembered((model): FoundPrice | undefined => {
+    const isOnBedrock = bedrockNames(model).length > 0;
     const ownPrice = priceOf(own, model);
-    if (ownPrice !== undefined) return { price: ownPrice, isOwn: true };
+    if (ownPrice !== undefined) return { price: ownPrice, isOwn: true, isOnBedrock };
     const price = priceOf(prices, model);
-    return price && { price, isOwn: false };
+    return price && { price, isOwn: false, isOnBedrock };
   });
 
   let findSimilar: ReturnType<typeof createSimilarPrices> | undefined;
@@ -62,8 +64,13 @@ export function createPriceLookup(prices: PriceTable, unpriced: UnpricedModels, 
     const asked = find(model);
     const answered = served === model ? asked : find(served);
     if (answered === undefined) return asked?.price ?? guess(served) ?? guess(model);
-    return asked?.isOwn && !answered.isOwn ? asked.price : answered.price;
+    return asked !== undefined && isNearer(asked, answered) ? asked.price : answered.price;
   };
+}
+
+/** Whether the price of the model that was asked for wins. Bedrock's answers may name a model as its maker does. */
+function isNearer(asked: FoundPrice, answered: FoundPrice): boolean {
+  return !answered.isOwn && (asked.isOwn || (asked.isOnBedrock && !answered.isOnBedrock));
 }
 
 /** Memoizes a lookup, with a bounded cache. */

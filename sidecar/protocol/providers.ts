@@ -68,8 +68,6 @@ const AT_AWS = {
   keyVariable: 'AWS_BEARER_TOKEN_BEDROCK',
   sessionNames: [CLAUDE_CODE, ...SESSION_HEADERS, IN_BODY, MCP],
   keyHeaders: ['authorization', 'x-api-key'],
-  // Its answers may name a model as its maker does, whose price lacks the surcharge for a region.
-  regionalHosts: /^bedrock-mantle\./,
   genAiName: 'aws.bedrock',
   ...STAINLESS,
 } as const;

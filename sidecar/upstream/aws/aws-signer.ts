@@ -52,7 +52,7 @@ export class AwsSigner {
     this.#written = knownEnvironments(process.env, containers, AWS_KEY_VARIABLES).flatMap(keysIn);
   }
 
-  /** `request` has a signature, and `body` is all of its body. Never rejects. */
+  /** `request` has a signature, and `body` is all of its body. Rejects only if code cannot be loaded. */
   async admit(request: RequestHead, body: Buffer, upstream: Upstream): Promise<SigningResult> {
     const scope = readSignature(request.fields);
     if (scope === undefined || !SERVICES.has(scope.service)) return refused(PROBLEMS.malformed);

@@ -36,7 +36,7 @@ export function invoke(model: string, stream: boolean): Endpoint {
     ...(maker === 'anthropic' || maker === undefined ? OF_ANTHROPIC : ofOthers),
     parseRequest: (body) => atOnce(parse(new JsonScan(body))),
     parseInSteps: parse,
-    createUsageReader: (asked, head) => createUsageReader(maker !== undefined, asked, head),
+    createUsageReader,
   };
 }
 

@@ -9,7 +9,7 @@ import type { JsonScan } from '../../json/json-scan.ts';
 import { KeySearch } from '../../json/key-search.ts';
 import type { AnswerHead, Asked, UsageReader } from '../../protocol.ts';
 import { AnswerReader } from '../../read-answer/answer-reader.ts';
-import { type AnswerShape, type Part, shapeOf } from '../../read-answer/answer-shape.ts';
+import { shapeOf } from '../../read-answer/answer-shape.ts';
 import { readerFor } from '../../read-answer/encoded-reader.ts';
 import type { ReportPart, UsageCollector } from '../../usage-collector.ts';
 import { isInFrames } from '../event-stream/answer-form.ts';
@@ -24,44 +24,32 @@ const REPORTS = [new KeySearch('usage'), new KeySearch(METRICS)];
 /** Where the families that have no `delta` put their text: Meta, Titan, Cohere, Mistral. */
 const TEXTS = { generation: 'text', outputText: 'text', text: 'text', outputs: 'text' } as const;
 
-type Shapes = { readonly plain: AnswerShape; readonly event: AnswerShape; readonly longEvent: AnswerShape };
+const MESSAGE = { usage: 'usage', model: 'model' } as const;
+const OF_EVENT = {
+  ...TEXTS,
+  ...MESSAGE,
+  type: 'type',
+  message: shapeOf(MESSAGE),
+  [METRICS]: 'tools',
+} as const;
 
-function shapesOf(model: Readonly<Record<string, Part>>): Shapes {
-  const message = { usage: 'usage', ...model } as const;
-  const event = {
-    ...TEXTS,
-    ...message,
-    type: 'type',
-    message: shapeOf(message),
-    [METRICS]: 'tools',
-  } as const;
-  return {
-    plain: shapeOf({
-      ...TEXTS,
-      ...message,
-      content: 'text',
-      output: 'text',
-      choices: 'text',
-      results: 'text',
-    }),
-    event: shapeOf(event),
-    longEvent: shapeOf({ ...event, delta: 'text', contentBlockDelta: 'text', choices: 'text' }),
-  };
-}
+const ANSWER = shapeOf({
+  ...TEXTS,
+  ...MESSAGE,
+  content: 'text',
+  output: 'text',
+  choices: 'text',
+  results: 'text',
+});
+const EVENT = shapeOf(OF_EVENT);
+const LONG_EVENT = shapeOf({ ...OF_EVENT, delta: 'text', contentBlockDelta: 'text', choices: 'text' });
 
-/** An answer names its model as the maker does, and so without the profile on which Bedrock's price depends. */
-const OF_NAMED_MODEL = shapesOf({});
-const OF_HIDDEN_MODEL = shapesOf({ model: 'model' });
-
-/** A reader for one answer, plain or streamed. `isNamed` is false if the path does not show which model answers. */
-export function createUsageReader(isNamed: boolean, asked: Asked, head: AnswerHead): UsageReader {
-  const shapes = isNamed ? OF_NAMED_MODEL : OF_HIDDEN_MODEL;
+/** A reader for one answer, plain or streamed. */
+export function createUsageReader(asked: Asked, head: AnswerHead): UsageReader {
   const report = new InvokeUsage(head.fields ?? NO_FIELDS);
   return readerFor(
     head,
-    isInFrames(asked, head)
-      ? new FrameReader(new Chunks(shapes, report))
-      : new AnswerReader(shapes.plain, report),
+    isInFrames(asked, head) ? new FrameReader(new Chunks(report)) : new AnswerReader(ANSWER, report),
   );
 }
 
@@ -99,12 +87,10 @@ class InvokeUsage implements UsageCollector {
 }
 
 class Chunks implements PayloadReader {
-  readonly #shapes: Shapes;
   readonly #report: InvokeUsage;
   readonly #json: JsonPayloads;
 
-  constructor(shapes: Shapes, report: InvokeUsage) {
-    this.#shapes = shapes;
+  constructor(report: InvokeUsage) {
     this.#report = report;
     this.#json = new JsonPayloads(report);
   }
@@ -126,10 +112,10 @@ class Chunks implements PayloadReader {
     const event = decodeChunk(bytes, start, end);
     const hasDelta = this.#json.addDelta(event, 0, event.length);
     if (!hasDelta || REPORTS.some((key) => key.find(event, 0, event.length) >= 0))
-      this.#json.parse(this.#shapes.event, event, 0, event.length);
+      this.#json.parse(EVENT, event, 0, event.length);
   }
 
   readLong(): (piece: Buffer) => void {
-    return createChunkDecoder(this.#json.parseLong(this.#shapes.longEvent));
+    return createChunkDecoder(this.#json.parseLong(LONG_EVENT));
   }
 }

@@ -54,7 +54,11 @@ export async function governBedrock(options: Options = {}): Promise<GovernedBedr
   const governed = await startGoverned({
     policies: options.policies ?? policyOf([ROOMY]),
     settings: {
-      upstreams: new Map([at('bedrock'), at('bedrock-openai', '/openai/v1')]),
+      upstreams: new Map([
+        at('bedrock'),
+        at('bedrock-openai', '/openai/v1'),
+        at('bedrock-anthropic', '/anthropic'),
+      ]),
       ...options.settings,
     },
   });

@@ -1,6 +1,6 @@
-import { AnthropicBedrock } from '@anthropic-ai/bedrock-sdk';
+import { AnthropicBedrock, AnthropicBedrockMantle } from '@anthropic-ai/bedrock-sdk';
 import { CountTokensCommand } from '@aws-sdk/client-bedrock-runtime';
-import OpenAI from 'openai';
+import { BedrockOpenAI } from 'openai';
 import { describe, expect, it } from 'vitest';
 import { policyOf } from '../../governed.ts';
 import { readRecord, untilNothingOpen } from '../../http-proxy/books.ts';
@@ -81,7 +81,7 @@ describe.each([
 
 it.each(['/bedrock/openai/v1', '/bedrock-openai/v1'])("OpenAI's SDK is metered at %s", async (path) => {
   const bedrock = await governBedrock();
-  const { chat } = new OpenAI({ baseURL: bedrock.governed.url + path, apiKey: API_KEY });
+  const { chat } = new BedrockOpenAI({ baseURL: bedrock.governed.url + path, apiKey: API_KEY });
   await chat.completions.create({
     model: 'openai.gpt-oss-120b-1:0',
     messages: [{ role: 'user', content: 'hi' }],
@@ -148,4 +148,11 @@ it('a budget switches to a cheaper model in the path, and that path is signed', 
   const long = { ...HELLO, system: [{ text: 'word '.repeat(4_000) }] };
   for (const _ of [1, 2]) await converse(bedrock.client(), long, false);
   expect(bedrock.mock.calls.at(-1)?.path).toBe(`/model/${encodeURIComponent(cheaper)}/converse`);
+});
+
+it("Anthropic's SDK for Mantle is signed for, and pays Bedrock's price whatever the answer calls the model", async () => {
+  const bedrock = await governBedrock();
+  const { messages } = new AnthropicBedrockMantle({ baseURL: `${bedrock.governed.url}/bedrock-anthropic` });
+  await messages.create({ model: 'anthropic.claude-sonnet-4-5', max_tokens: 9, messages: [] });
+  await expectCharged(bedrock, REGIONAL);
 });

@@ -42,6 +42,9 @@ export type MockBedrock = {
 
 const CALL = /^\/model\/([^/]+)\/(converse|converse-stream|invoke|invoke-with-response-stream|count-tokens)$/;
 
+const CHAT = '/openai/v1/chat/completions';
+const MESSAGES = '/anthropic/v1/messages';
+
 export async function startBedrock(): Promise<MockBedrock> {
   const stalled = new Set<ServerResponse>();
   const server = createServer((request, response) => {
@@ -95,7 +98,7 @@ function answer(
     cacheRead: 20,
     cacheWrite: action ? 30 : 0,
   };
-  const { plain, frames } = answerOf(model, action, parts, tokens);
+  const { plain, frames } = answerOf(path === CHAT ? 'openai.' : model, action, parts, tokens);
   const isStream = action.endsWith('stream');
   const sent = isStream ? Buffer.concat(frames) : Buffer.from(JSON.stringify(plain));
   mock.calls.push({ caller, path, body: body.toString(), tokens, sent });
@@ -124,7 +127,7 @@ function stream(
 function problemOf(caller: string | undefined, path: string, action: string, body: Buffer) {
   if (caller === undefined)
     return [403, 'InvalidSignatureException', 'The signature does not match.'] as const;
-  if (action === '' && !path.startsWith('/openai/v1/chat/completions'))
+  if (action === '' && ![CHAT, MESSAGES].includes(path))
     return [404, 'UnknownOperationException', 'No such operation.'] as const;
   const invalid = action.startsWith('converse') ? converseProblem(JSON.parse(body.toString())) : undefined;
   return invalid === undefined ? undefined : ([400, 'ValidationException', invalid] as const);
@@ -135,9 +138,7 @@ function answerOf(model: string, action: string, parts: readonly Part[], tokens:
   if (action.startsWith('converse')) return converseAnswer(parts, tokens);
   if (model.includes('amazon.')) return converseAnswer(parts, tokens, true);
   if (model.includes('meta.')) return llamaAnswer(parts, tokens);
-  return model === '' || model.includes('openai.')
-    ? chatAnswer(parts, tokens)
-    : anthropicAnswer(parts, tokens);
+  return model.includes('openai.') ? chatAnswer(parts, tokens) : anthropicAnswer(parts, tokens);
 }
 
 function countHeaders({ input, output, cacheRead, cacheWrite }: Tokens): Record<string, number> {
