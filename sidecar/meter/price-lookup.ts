@@ -70,7 +70,7 @@ export function createPriceLookup(prices: PriceTable, unpriced: UnpricedModels, 
 
 /** Whether the price of the model that was asked for wins. Bedrock's answers may name a model as its maker does. */
 function isNearer(asked: FoundPrice, answered: FoundPrice): boolean {
-  return !answered.isOwn && (asked.isOwn || (asked.isOnBedrock && !answered.isOnBedrock));
+  return (asked.isOwn && !answered.isOwn) || (asked.isOnBedrock && !answered.isOnBedrock);
 }
 
 /** Memoizes a lookup, with a bounded cache. */
