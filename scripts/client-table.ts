@@ -76,10 +76,10 @@ function holdOf({ holdMs, isHeldFirst }: Client): string {
 }
 
 function denialsOf({ denials = {} }: Client): string {
-  const forms = Object.entries(denials).map(
-    ([denyClass, { status = '', type }]) =>
-      `${denyClass}: ${type === undefined ? 'further headers' : `${status} \`${type}\``.trim()}`,
-  );
+  const forms = Object.entries(denials).map(([denyClass, { status = '', type, statusAtBedrock }]) => {
+    if (statusAtBedrock !== undefined) return `${denyClass}: ${statusAtBedrock} at Bedrock`;
+    return `${denyClass}: ${type === undefined ? 'further headers' : `${status} \`${type}\``.trim()}`;
+  });
   return forms.length === 0 ? '-' : forms.join('; ');
 }
 

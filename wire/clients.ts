@@ -29,6 +29,8 @@ export type Client = {
 /** Replaces or adds to the usual form of a denial. */
 export type DenialForm = {
   readonly status?: number;
+  /** Replaces the status at Bedrock alone. */
+  readonly statusAtBedrock?: number;
   /** The `type` of the error. */
   readonly type?: string;
   /** Additional headers. */
@@ -60,6 +62,9 @@ const OWN_LIMIT: DenialForm = {
     'anthropic-ratelimit-unified-overage-disabled-reason': 'org_spend_cap_reached',
   },
 };
+
+/** After a 401 or 403 of Bedrock, Claude Code renews its credentials and retries for minutes, without a word. */
+const NOT_OF_CREDENTIALS: DenialForm = { statusAtBedrock: 400 };
 
 const STOPS: DenialForm = { status: 403, type: 'insufficient_quota' };
 
@@ -101,6 +106,8 @@ export const CLIENTS: readonly Client[] = [
       TOO_LARGE: { type: 'billing_error', ...OWN_LIMIT },
       DEFERRED: OWN_LIMIT,
       EXHAUSTED: OWN_LIMIT,
+      FORBIDDEN: NOT_OF_CREDENTIALS,
+      UNAUTHENTICATED: NOT_OF_CREDENTIALS,
     },
   },
   {

@@ -15,6 +15,9 @@ const CARRIAGE_RETURN = 0x0d;
 /** Line feeds that end an event. */
 const EVENT_END = 2;
 
+/** A stream with one event on each line. */
+const JSON_LINES = /^application\/x-ndjson/i;
+
 /** How long to wait for the rest of a partly sent event. */
 const REST_OF_EVENT_MS = 250;
 
@@ -34,6 +37,8 @@ export class InterruptibleResponse implements ResponseWriter {
   #lineFeeds = EVENT_END;
   /** Undefined unless the response is a binary event stream of Amazon. */
   #frames: FrameCursor | undefined;
+  /** The number of line feeds that end an event of this response. */
+  #eventEnd = EVENT_END;
   #closing: Closing | undefined;
   #isOver = false;
 
@@ -69,6 +74,7 @@ export class InterruptibleResponse implements ResponseWriter {
    */
   interrupt({ answer, event }: Interruption, ended: () => void): void {
     if (this.#fields !== undefined && isEventStream(this.#fields)) {
+      if (JSON_LINES.test(fieldValue(this.#fields, 'content-type') ?? '')) this.#eventEnd = 1;
       const timer = setTimeout(() => this.destroy(), REST_OF_EVENT_MS);
       const last = this.#frames === undefined ? Buffer.from(event) : toExceptionFrame(answer.body);
       this.#closing = { event: last, timer, ended };
@@ -141,9 +147,9 @@ export class InterruptibleResponse implements ResponseWriter {
   #endOfEvent(data: Buffer): number {
     if (this.#frames !== undefined) return this.#frames.isBetweenFrames ? 0 : this.#frames.next(data, 0);
     let end = 0;
-    for (; end < data.length && this.#lineFeeds < EVENT_END; end++)
+    for (; end < data.length && this.#lineFeeds < this.#eventEnd; end++)
       this.#lineFeeds = lineFeedsBehind(this.#lineFeeds, data.subarray(end, end + 1));
-    return this.#lineFeeds < EVENT_END ? -1 : end;
+    return this.#lineFeeds < this.#eventEnd ? -1 : end;
   }
 
   #finish(): void {
@@ -159,7 +165,7 @@ export class InterruptibleResponse implements ResponseWriter {
 function isEventStream(fields: Fields): boolean {
   const type = fieldValue(fields, 'content-type') ?? '';
   return (
-    (/^text\/event-stream/i.test(type) || type === EVENT_STREAM_TYPE) &&
+    (/^(?:text\/event-stream|application\/x-ndjson)/i.test(type) || type === EVENT_STREAM_TYPE) &&
     toCoding(fieldValue(fields, 'content-encoding') ?? '') === 'identity' &&
     fieldValue(fields, 'content-length') === undefined
   );

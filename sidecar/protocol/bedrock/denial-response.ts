@@ -29,7 +29,7 @@ export function toDenialResponse(denial: Denial, context: DenialContext): HttpRe
   const wait = status === 400 ? undefined : announcedWait(denial);
   const retry: Header[] = wait === undefined ? [] : [['x-amz-retry-after', String(wait.ms)]];
   return renderDenial(denial, context, {
-    status,
+    status: context.form?.statusAtBedrock ?? status,
     contentType: 'application/json',
     headers: [['x-amzn-errortype', type], ['x-amzn-requestid', context.decisionId], ...retry],
     toBody: (fitted) => {

@@ -1,7 +1,7 @@
 // How an agent finds the sidecar for Bedrock: under `flyball run`, and in a pod.
 
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { overriddenProviders } from '../../../../cli/serve/environment.ts';
+import { describeUnclearProviders, overriddenProviders } from '../../../../cli/serve/environment.ts';
 import { injectSidecar } from '../../../../operator/inject/injection.ts';
 import type { Pod } from '../../../../operator/inject/pod.ts';
 import { flyball, runWords } from '../../../cli/flyball.ts';
@@ -50,6 +50,13 @@ it('boto3 under flyball run is signed for and metered, with keys from a profile'
 it('a command keeps its variables for Bedrock unless the user names that API', () => {
   for (const named of [undefined, new Map([['bedrock', new URL(ENDPOINT)]])])
     expect(overriddenProviders(OWN, named).map(({ name }) => name)).not.toContain('bedrock');
+});
+
+it('a command that shows that it uses Bedrock is warned that it is not governed', () => {
+  expect(describeUnclearProviders({ CLAUDE_CODE_USE_BEDROCK: '1' })).toMatch(
+    /not governed: .* bedrock=bedrock\+URL\n$/,
+  );
+  expect(describeUnclearProviders({ AWS_REGION: 'eu-west-1' })).toBe('');
 });
 
 describe('a pod', () => {

@@ -16,6 +16,7 @@ import { until } from '../../until.ts';
 import { askBoto3, type Outcome } from './boto3.ts';
 import { CLAUDE, converse, governBedrock, HELLO, ROOMY } from './governed-bedrock.ts';
 import { CODEC, frameOf } from './mock/answers.ts';
+import { API_KEY } from './mock/signature.ts';
 
 /** The exception that ends the call; none if the SDK tries again. */
 const ENDS_WITH: Readonly<Record<DenyClass, string | undefined>> = {
@@ -148,4 +149,19 @@ it('a stop in the middle of a frame lets that frame end first', () => {
   response.write(Buffer.concat([frame.subarray(5), frame]));
   const { headers } = CODEC.decode(Buffer.concat(writes).subarray(frame.length));
   expect(headers[':exception-type']?.value).toBe('validationException');
+});
+
+it.each([
+  [400, '{name: none, unit: Requests, rates: [{limit: 0, window: 1h}]}'],
+  [429, '{name: once, unit: Requests, budget: {limit: 1, period: Total}}'],
+])('Claude Code gets %i, after which it shows the text, for %s', async (status, limit) => {
+  const { endpoint } = await governBedrock({ policies: policyOf([limit]) });
+  const ask = () =>
+    fetch(`${endpoint}/model/${CLAUDE}/invoke`, {
+      method: 'POST',
+      headers: { 'user-agent': 'claude-cli/2', authorization: `Bearer ${API_KEY}` },
+      body: '{}',
+    });
+  await (await ask()).text();
+  expect((await ask()).status).toBe(status);
 });
