@@ -82,7 +82,7 @@ async function start(
   const { log } = parts;
   const { metrics, telemetry } = createMetricsFor(clock);
   const past = openPastWatch(settings, parts, { clock, lifecycle, metrics });
-  const kept = openPersistentUsage(usageFolder(settings, parts), { clock, lifecycle, log, metrics });
+  const kept = openPersistentUsage(usageFolder(settings, parts), { ...parts, clock, lifecycle, metrics });
   const governed = await openGovernor(settings, parts, { clock, lifecycle, metrics, kept });
   const { governor, control, stops } = governed;
   const { priceOf, userTokens } = await watchClusterSettings(settings, control?.sent, clock, log);
@@ -92,26 +92,24 @@ async function start(
     allowed: (call) => governed.runaways.allowed(call),
   });
   await watchPolicies(settings, parts, { ...governed, metrics, lifecycle, kept });
-  const { upstreams, providers, close } = openUpstreams(settings, parts.providers, parts.upstreams, log);
-  lifecycle.onStop('upstreams', close, CLOSE_GRACE_MS);
+  const { upstreams, providers, forward } = await openDestinations(settings, parts, lifecycle);
   const shared = await shareForCalls(settings, parts, { ...governed, clock, lifecycle, telemetry, records });
   const views = createOwnViews({
     ...{ version: parts.version, governor, workload: parts.workload, clock, upstreams },
-    ...{ usage: records.usage, decision: records.decision },
+    ...{ usage: records.usage, decision: records.decision, isForwardProxy: settings.forwardProxy },
     hasHistory: (governed.person && records.history) !== undefined,
     openByAgent: () => proxy.openByAgent(),
   });
   const proxy = new HttpProxy({
     ...shared,
     meter: createModelMeter(kept.estimator, priceOf, settings.strictCaps),
-    ...{ priceOf, userTokens, upstreams, providers, log, own: views },
+    ...{ priceOf, userTokens, upstreams, providers, forward, log, own: views },
     ...{ maxBodyBytes: settings.maxBody, signing: settings },
     ...{ runaways: governed.runaways, clientSeen: past?.clientSeen },
     person: withHistory(governed.person, records.history),
     withheld: new RecordStore(withheldFolder(settings, parts), clock, log),
     ...openTasks(settings, control?.tasks, { clock, lifecycle, metrics, log }),
-    headersTimeoutMs: settings.headersTimeout,
-    requestTimeoutMs: settings.requestTimeout,
+    ...{ headersTimeoutMs: settings.headersTimeout, requestTimeoutMs: settings.requestTimeout },
     openSockets: settings.websockets === 'on' ? openSockets : undefined,
   });
   stops.onChange(() => proxy.interruptStopped());
@@ -123,6 +121,7 @@ async function start(
   await past?.start({ upstreams, control, ownPort: healthPort, hasCalled: () => activity().length > 0 });
   const port = await proxy.listen('127.0.0.1', settings.port);
   lifecycle.onStop('http proxy', () => proxy.close(settings.grace), settings.grace + CLOSE_GRACE_MS);
+  forward?.checkNextHop(port);
   const { standings } = views;
   const grpc = await serveGrpc(settings, lifecycle, { ...shared, priceOf, upstreams, standings });
   return {
@@ -135,6 +134,16 @@ async function start(
     servePage: (options) => servePage(options, lifecycle, { ...governed, parts, clock, records, proxy }),
     close: () => stop(settings, parts, lifecycle),
   };
+}
+
+/** The upstreams, and the forward proxy for all other hosts. Its code is loaded only if it is turned on. */
+async function openDestinations(settings: SidecarSettings, parts: SidecarParts, lifecycle: Lifecycle) {
+  const table = openUpstreams(settings, parts.providers, parts.upstreams, parts.log);
+  lifecycle.onStop('upstreams', table.close, CLOSE_GRACE_MS);
+  if (!settings.forwardProxy) return { ...table, forward: undefined };
+  const forward = new (await import('./forward-proxy/forward-proxy.ts')).ForwardProxy(table);
+  lifecycle.onStop('forward proxy', () => forward.close(), CLOSE_GRACE_MS);
+  return { ...table, forward };
 }
 
 /** Loaded on first use: most sidecars never see a WebSocket. */
@@ -161,7 +170,7 @@ function usageFolder(
 /** The usage history is saved beside the budgets. Under a control plane, the control plane stores both. */
 function toRecordOptions({ decisionLog, control, state }: SidecarSettings, parts: SidecarParts) {
   const historyStorage = control === undefined ? { folder: state ?? parts.budgets?.path } : undefined;
-  return { decisionLog, historyStorage, namespace: parts.workload.tenant, log: parts.log, listeners: parts };
+  return { decisionLog, historyStorage, namespace: parts.workload.tenant, listeners: parts };
 }
 
 /**

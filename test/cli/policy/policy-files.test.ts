@@ -4,8 +4,9 @@ import { mkdirSync, symlinkSync } from 'node:fs';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { createPolicyDirectory, readPolicyFiles } from '../../../cli/policy/policy-directory.ts';
 import type { PolicyLoad } from '../../../core/policy/policy-source.ts';
-import { createFolder, type Folder } from '../../folder.ts';
+import type { createFolder, Folder } from '../../folder.ts';
 import { SAVED_FORMS } from '../../saved-forms.ts';
+import { folderOf } from '../../temporary-folder.ts';
 import { flyball } from '../flyball.ts';
 
 type Files = Parameters<typeof createFolder>[0];
@@ -23,12 +24,6 @@ const json = (name: string): object => ({
   spec: { limits: [{ name: 'calls', unit: 'Requests', rates: [{ limit: 8, window: '1m' }] }] },
 });
 const item = (text: string): string => `- ${text.trimEnd().replaceAll('\n', '\n  ')}\n`;
-
-function folderOf(files: Files): Folder {
-  const folder = createFolder(files);
-  onTestFinished(() => folder.remove());
-  return folder;
-}
 
 function summarise(load: PolicyLoad, { path }: Folder) {
   const short = (line: string): string => line.replaceAll(`${path}/`, '').replace(path, '.');
@@ -153,6 +148,7 @@ describe('one line names the cause', () => {
       /^a\.yaml:1: is no policy: it has no kind/,
     ],
     ['an empty list', 'apiVersion: v1\nkind: List\nitems: []\n', /^a\.yaml: holds no policy/],
+    ['a code fence', `\`\`\`yaml\n${A}\`\`\`\n`, /^a\.yaml:1: .*code fence of Markdown/],
     ['a picture', PNG, /^a\.yaml:1: is no policy: it is not text/],
     ['a README', `# Flyball\n\n${'a: b: c\n'.repeat(20)}`, /^a\.yaml:3: is not valid YAML/],
     ['100,000 tags', `kind: RateLimitPolicy\nx: [${'!a ,'.repeat(100_000)}]`, /^a\.yaml:2: .*must be quoted/],

@@ -47,7 +47,9 @@ function need<T>(value: T | undefined | false, what: string): T {
 }
 
 function image(fields: Fields, kind: string): Reply {
-  const { model, prompt, n = 1, quality = 'high', partial_images: partials = 0, stream } = fields;
+  // At Azure, `painter` is a deployment.
+  const model = fields.model === 'painter' ? 'gpt-image-2' : fields.model;
+  const { prompt, n = 1, quality = 'high', partial_images: partials = 0, stream } = fields;
   const [text, picture, written, drawn] = need(IMAGE_PRICES[model], 'model');
   need(n >= 1 && n <= 10, 'n');
   const textTokens = Math.ceil(need(prompt, 'prompt').length / 4);
@@ -109,6 +111,12 @@ function transcript(
   hasUsage: boolean,
 ): Reply {
   const seconds = Math.ceil(Number.parseFloat(need(file, 'file').name));
+  // Groq reports no usage, and bills $0.111 an hour.
+  if (model === 'whisper-large-v3') return { micros: (111_000 * seconds) / 3_600, json: { text: 'Hello.' } };
+  if (model === 'voxtral-mini-latest') {
+    const usage = { prompt_audio_seconds: seconds, prompt_tokens: 4, completion_tokens: 3, total_tokens: 7 };
+    return { micros: 50 * seconds, tokens: 7, json: { text: 'Hello.', usage } };
+  }
   if (model === 'whisper-1') {
     const json = { text: 'Hello.', ...(hasUsage && { usage: { type: 'duration', seconds } }) };
     return { micros: 100 * seconds, ...(format.endsWith('json') ? { json } : { text: 'Hello.' }) };
@@ -158,6 +166,25 @@ function audioChat(): Reply {
     tokens: 350,
     json: { model: 'gpt-audio', choices, usage },
   };
+}
+
+/** The tokens of the tool are billed, but are not those of the response. */
+function drawingResponse({ tools }: Fields): Reply {
+  const drawn = {
+    input_tokens: 40,
+    input_tokens_details: { image_tokens: 0, text_tokens: 40 },
+    output_tokens: 1_756,
+  };
+  const json = {
+    id: 'resp_1',
+    status: 'completed',
+    model: 'gpt-5',
+    output: [{ type: 'image_generation_call', result: PICTURE }],
+    usage: { input_tokens: 80, output_tokens: 20 },
+    tool_usage: { image_gen: drawn, web_search: { num_requests: 0 } },
+  };
+  const [text, , , image] = need(IMAGE_PRICES[tools.at(-1).model], 'model');
+  return { micros: 80 * 1.25 + 20 * 10 + 40 * text + 1_756 * image, tokens: 100, json };
 }
 
 function geminiImage(isStream: boolean): Reply {
@@ -241,6 +268,11 @@ const ROUTES: readonly (readonly [end: string, answer: (fields: Fields) => Reply
   ['flash-image:generateContent', () => geminiImage(false)],
   ['flash-image:streamGenerateContent', () => geminiImage(true)],
   ['/interactions', interaction],
+  [
+    '/decisions',
+    () => ({ micros: 50, tokens: 500, json: { answers: {}, usage: { total_input_tokens: 500 } } }),
+  ],
+  ['/responses', drawingResponse],
   [':predictLongRunning', veo],
   [
     ':predict',

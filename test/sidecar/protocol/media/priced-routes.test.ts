@@ -6,7 +6,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import Anthropic from '@anthropic-ai/sdk';
 import { GoogleGenAI } from '@google/genai';
-import OpenAI from 'openai';
+import Groq from 'groq-sdk';
+import OpenAI, { AzureOpenAI } from 'openai';
 import { afterAll, afterEach, describe, expect, it } from 'vitest';
 import { type Governed, policyOf, startGoverned } from '../../governed.ts';
 import { readGauges, readMetric, readRecord, readUsed, untilNothingOpen } from '../../http-proxy/books.ts';
@@ -20,7 +21,11 @@ const STRICT = ', reserve: Strict';
 
 const folder = mkdtempSync(join(tmpdir(), 'flyball-media-'));
 const prices = join(folder, 'prices.json');
-const OWN_PRICES = { 'dall-e-2': { perImage: '0.02' }, 'imagen-*': { perImage: '0.04' } };
+const OWN_PRICES = {
+  'dall-e-2': { perImage: '0.02' },
+  'imagen-*': { perImage: '0.04' },
+  painter: 'gpt-image-2',
+};
 writeFileSync(prices, JSON.stringify({ extends: 'built-in', date: '2026-12-24', models: OWN_PRICES }));
 afterAll(() => rmSync(folder, { recursive: true }));
 
@@ -31,8 +36,17 @@ let google: GoogleGenAI;
 
 async function start(limits: readonly string[], rest = ''): Promise<void> {
   provider = await startMediaProvider();
-  const upstreams = new Map(['openai', 'anthropic', 'gemini'].map((name) => [name, new URL(provider.url)]));
-  governed = await startGoverned({ policies: policyOf(limits, rest), settings: { upstreams, prices } });
+  const upstreams = new Map(
+    ['openai', 'anthropic', 'gemini', 'vertex', 'azure', 'groq', 'mistral'].map((name) => [
+      name,
+      new URL(provider.url),
+    ]),
+  );
+  governed = await startGoverned({
+    policies: policyOf(limits, rest),
+    parts: { upstreams },
+    settings: { prices },
+  });
   openai = new OpenAI({ baseURL: governed.openaiBaseUrl, apiKey: 'key' });
   google = new GoogleGenAI({ apiKey: 'key', httpOptions: { baseUrl: governed.geminiBaseUrl } });
 }
@@ -59,6 +73,11 @@ function post(url: string, body: object | string, type = 'application/json'): Pr
 
 const predict = (call: string, parameters: object): Promise<Response> =>
   post(`${governed.geminiBaseUrl}/v1beta/models/${call}`, { instances: [{ prompt: 'otter' }], parameters });
+
+const vertex = (): GoogleGenAI =>
+  new GoogleGenAI({ vertexai: true, apiKey: 'key', httpOptions: { baseUrl: `${governed.url}/vertex` } });
+const azure = (deployment: string): OpenAI =>
+  new AzureOpenAI({ endpoint: `${governed.url}/azure`, apiKey: 'key', apiVersion: '2025-04-01', deployment });
 
 const OTTER = { model: 'gpt-image-2', prompt: 'An otter in a beret', size: '1024x1024' } as const;
 const SPEECH = { input: 'Grüße, 世界 🦦', voice: 'ash' } as const;
@@ -101,17 +120,41 @@ const BOUNDED: Record<string, () => Promise<unknown>> = {
       sampleCount: 2,
       resolution: '4k',
     }),
+  'a video at Vertex AI': () =>
+    vertex().models.generateVideos({
+      model: 'veo-3.1-generate-001',
+      source: { prompt: 'otter' },
+      config: { durationSeconds: 4 },
+    }),
+  'images at Vertex AI': () =>
+    vertex().models.generateImages({
+      model: 'imagen-4.0-generate-001',
+      prompt: 'otter',
+      config: { numberOfImages: 2 },
+    }),
+  'a transcription at Groq': () =>
+    new Groq({ baseURL: `${governed.url}/groq`, apiKey: 'key' }).audio.transcriptions.create({
+      model: 'whisper-large-v3',
+      file: mp3(),
+    }),
   'images of Imagen': () => predict('imagen-4.0-generate-001:predict', {}),
+  'a decision of Gemini': () =>
+    google.decisions.create({ model: 'gemini-decision-1', input: 'Hello', questions: {} }),
   'an image of Gemini': () => google.models.generateContent(PAINTER),
   'a streamed image of Gemini': () => drain(google.models.generateContentStream(PAINTER)),
 };
 
 const UNBOUNDED: Record<string, () => Promise<unknown>> = {
+  'an image of a deployment at Azure': () => azure('painter').images.generate({ ...OTTER, model: 'painter' }),
   'an SVG, which a second model writes': () => openai.images.generate({ ...OTTER, output_format: 'svg' }),
   'speech by tokens': async () =>
     (await openai.audio.speech.create({ ...SPEECH, model: 'gpt-4o-mini-tts', stream_format: 'sse' })).text(),
   'a transcription of a file that cannot be measured': () =>
     openai.audio.transcriptions.create({ model: 'whisper-1', file: webm() }),
+  'a transcription at Mistral': () =>
+    openai
+      .withOptions({ baseURL: `${governed.url}/mistral/v1` })
+      .audio.transcriptions.create({ model: 'voxtral-mini-latest', file: webm() }),
   'a transcription by tokens': () =>
     openai.audio.transcriptions.create({ model: 'gpt-4o-transcribe', file: wav() }),
   'a streamed transcription': () =>
@@ -120,12 +163,24 @@ const UNBOUNDED: Record<string, () => Promise<unknown>> = {
   'a streamed interaction': () => drain(google.interactions.create({ ...INTERACTION, stream: true })),
 };
 
+const drawingResponse = (): Promise<unknown> =>
+  openai.responses.create({
+    model: 'gpt-5',
+    input: 'An otter',
+    tools: [{ type: 'web_search' }, { type: 'image_generation', model: 'gpt-image-2' }],
+  });
+
 const audioChat = (): Promise<unknown> =>
   openai.chat.completions.create({ model: 'gpt-audio', messages: [{ role: 'user', content: 'Sing' }] });
 
-describe('limits and metrics have what the provider bills', () => {
+describe('limits, metrics and usage have what the provider bills', () => {
   it.each(
-    Object.entries({ ...BOUNDED, ...UNBOUNDED, 'a chat with audio': audioChat }),
+    Object.entries({
+      ...BOUNDED,
+      ...UNBOUNDED,
+      'a chat with audio': audioChat,
+      'a response that draws': drawingResponse,
+    }),
   )('%s', async (_name, call) => {
     await start([TOKENS, dollars('100')]);
     await call();
@@ -134,6 +189,7 @@ describe('limits and metrics have what the provider bills', () => {
     expect(micros).toBeGreaterThan(0);
     expect(await readUsed(governed)).toEqual({ tokens, dollars: micros });
     expect(await readMetric(governed, 'flyball_spend_micros_total')).toBe(micros);
+    expect(await (await fetch(`${governed.url}/v1/usage`)).text()).toContain(String(micros));
   });
 
   it('and so has the decision log, where a price from the request is no estimate', async () => {
@@ -169,7 +225,7 @@ describe('a strict budget', () => {
     expect(provider.meter.bodies).toHaveLength(1);
   });
 
-  it.each(Object.entries(UNBOUNDED))('refuses what no field bounds: %s', async (_name, call) => {
+  it.each(Object.entries(UNBOUNDED))('denies what no field bounds: %s', async (_name, call) => {
     await start([dollars('100', STRICT)]);
     await expect(call()).rejects.toThrow(/and the limit is strict: .*reserve: Learned/);
     expect(provider.meter.bodies).toEqual([]);
@@ -186,7 +242,7 @@ it('a budget holds when many images are asked for at once', async () => {
   expect(provider.meter.micros).toBeLessThanOrEqual(1_000_000);
 });
 
-describe('a call whose cost cannot be known is refused with its own reason', () => {
+describe('a call whose cost cannot be known is denied with its own reason', () => {
   const anthropic = (): Anthropic => new Anthropic({ baseURL: governed.anthropicBaseUrl, apiKey: 'key' });
   const batch = { completion_window: '24h', endpoint: '/v1/responses', input_file_id: 'file-1' } as const;
 
@@ -203,6 +259,7 @@ describe('a call whose cost cannot be known is refused with its own reason', () 
       /up to a day later/,
     ],
     ['a cache of Gemini', () => google.caches.create({ model: 'gemini-2.5-flash' }), /billed by time/],
+    ['a deployment without a price', () => azure('other').images.generate(OTTER), /no price is known/],
     ['a remix', () => openai.videos.remix('video_1', { prompt: 'otter' }), /stored video/],
     [
       'speech without usage',
@@ -212,7 +269,7 @@ describe('a call whose cost cannot be known is refused with its own reason', () 
     [
       'subtitles of an unknown length',
       () => openai.audio.transcriptions.create({ model: 'whisper-1', file: webm(), response_format: 'srt' }),
-      /WAV and MP3/,
+      /WAV or MP3 to a model that is billed by the second/,
     ],
     [
       'a size without a price',
@@ -266,7 +323,7 @@ describe('a body', () => {
     ['another boundary than its header', formOf('4'), `${TYPE}x`],
     ['a number that is none', '{"seconds":"1e1"}', 'application/json'],
     ['no JSON', '{', 'application/json'],
-  ])('with %s is refused under a limit in dollars, and passes without one', async (_name, body, type) => {
+  ])('with %s is denied under a limit in dollars, and passes without one', async (_name, body, type) => {
     await start([dollars('100')]);
     expect(await (await post(`${governed.openaiBaseUrl}/videos`, body, type)).text()).toContain(
       'one valid value',
