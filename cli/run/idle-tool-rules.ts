@@ -1,5 +1,6 @@
 // Warns about policy rules that cannot apply to any call, given the upstreams of a run.
 
+import { CALL_KINDS } from '../../core/call/call.ts';
 import { policyLabel } from '../../core/denial/denial.ts';
 import { selects } from '../../core/policy/plan.ts';
 import type { Policy } from '../../core/policy/policy.ts';
@@ -8,19 +9,27 @@ import { fieldsForToolServers, TOOLS_PAGE } from '../../core/policy/warnings/too
 import { PROVIDERS } from '../../sidecar/protocol/providers.ts';
 import { agentLabels } from '../../sidecar/settings/agent-labels.ts';
 import type { SidecarSettings } from '../../sidecar/settings/settings.ts';
-import { providerOf, standardProviders } from '../../wire/base-urls.ts';
+import { type ProviderAddress, providerOf, standardProviders } from '../../wire/base-urls.ts';
 
-/** One warning line for each such rule in the policy files of the run; '' if there is none. */
+/** One warning line for each such rule in the policy files of the run; '' if there is none. `used` are its providers. */
 export function describeIdleToolRules(policies: readonly Policy[], settings: SidecarSettings): string {
   // Any host may then be a tool server, and an upstream.
   if (settings.forwardProxy) return '';
   const selected = policies.filter((policy) => selects(policy, agentLabels(settings), 'process'));
   const lines = selected.flatMap((policy) =>
-    warnAboutRun(policy, settings).map(
+    warnAboutRun(hasOwnModels ? withTimedModels(policy) : policy, settings).map(
       (sentence) => `flyball: warning: ${policyLabel(policy)}: ${sentence}; see ${TOOLS_PAGE}\n`,
     ),
   );
   return lines.join('');
+}
+
+/** The policy, with its limits on ComputeSeconds saying that they also count model calls. */
+function withTimedModels(policy: Policy): Policy {
+  const limits = policy.limits.map((limit) =>
+    limit.unit === 'ComputeSeconds' ? { ...limit, match: { ...limit.match, kinds: limit.match.kinds ?? CALL_KINDS } } : limit,
+  );
+  return { ...policy, limits };
 }
 
 function warnAboutRun(policy: Policy, { upstreams, grpcPort, grpcSocket }: SidecarSettings): string[] {
@@ -28,7 +37,7 @@ function warnAboutRun(policy: Policy, { upstreams, grpcPort, grpcSocket }: Sidec
   const hasGrpc = grpcPort !== undefined || grpcSocket !== undefined;
   const idle = findIdleFields(
     policy,
-    withoutApis(upstreams),
+    toolServersOf(upstreams),
     hasGrpc ? undefined : 'the agent starts servers by flyball mcp',
   );
   return [
@@ -38,7 +47,7 @@ function warnAboutRun(policy: Policy, { upstreams, grpcPort, grpcSocket }: Sidec
 }
 
 /** The names of the upstreams that may be tool servers. */
-function withoutApis(upstreams: SidecarSettings['upstreams']): string[] {
+function toolServersOf(upstreams: SidecarSettings['upstreams']): string[] {
   return [...(upstreams ?? [])].flatMap(([name, { api }]) => (api === undefined ? name : []));
 }
 

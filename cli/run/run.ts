@@ -119,7 +119,7 @@ export const run: Command<typeof TABLE> = {
     }
     if (settings.open && governor.sidecar) await openPage(governor.sidecar, beside);
     terminal.err(
-      describeIdleToolRules(governor.policies, settings) +
+      describeIdleToolRules(governor.policies, settings, governor.providers) +
         describeUnclearProviders(terminal.env, settings.upstreams) +
         governor.warnings,
     );

@@ -18,8 +18,8 @@ export type GeneralPrices = {
 /** The most names for which something is remembered. It is bounded because callers choose the names. */
 const MAX_REMEMBERED = 1_000;
 
-/** Until an answer has named its model, an unknown one costs as much as the most expensive of this family. */
-const UNKNOWN_FAMILY = 'gpt-0';
+/** Until an answer has named its model or its cost, an unknown model costs as much as this expensive one. */
+const FOR_UNKNOWN = 'gpt-4';
 
 /** Azure's name for text-embedding-ada-002. */
 const ADA = 'ada';
@@ -53,7 +53,8 @@ export class SellerPrices {
     const listed = this.#listed(seller, actual) ?? this.#listed(seller, model);
     if (listed !== undefined) return listed;
     const guessed = this.#guessed(seller, actual) ?? this.#guessed(seller, model);
-    return guessed ?? (seller.billing === 'list' ? undefined : this.#general.guessed(UNKNOWN_FAMILY));
+    const isToldLater = seller.billing !== 'list' && this.#general.mayGuess;
+    return guessed ?? (isToldLater ? this.#general.listed(FOR_UNKNOWN) : undefined);
   }
 
   #ownPrice({ name }: Seller, model: string): Price | undefined {

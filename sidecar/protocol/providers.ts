@@ -193,7 +193,7 @@ export const PROVIDERS: readonly Provider[] = [
     version: '/openai/v1',
     freePosts: routePatterns('/files', '/batches/ID/cancel'),
     sellerAt: () => ({ name: 'groq', billing: 'list' }),
-    protocol: compatible({ alwaysReportsUsage: true }),
+    protocol: compatible({ alwaysReportsUsage: true, hasOtherVersion: true }),
   },
   {
     name: 'mistral',

@@ -42,8 +42,14 @@ export function fieldsForToolServers(policy: Policy): string[] {
   ];
 }
 
-/** Whether the limit counts only tool calls. With `per: [tool]`, or kinds besides Tool, it counts other calls too. */
+/**
+ * Whether the limit counts only tool calls. With `per: [tool]`, or kinds besides Tool, it counts other calls too.
+ * ComputeSeconds for an upstream or a model may be those of a model server.
+ */
 function isForToolsAlone({ unit, match: { kinds, ...match } }: Limit): boolean {
+  const mayMeanModels = match.models !== undefined || match.upstreams !== undefined || kinds?.includes('LLM');
+  if (unit === 'ComputeSeconds' && match.tools === undefined && kinds?.includes('LLM') !== false && mayMeanModels)
+    return false;
   return kinds?.every((kind) => kind === 'Tool') === true || speaksOfTools({ unit, per: [], match });
 }
 

@@ -10,6 +10,8 @@ import type { Protocol, Route } from '../protocol.ts';
 export type ServerRoutes = {
   /** Its streams report usage without being asked. */
   readonly alwaysReportsUsage?: boolean;
+  /** Its version is not `/v1`, which calls at the address of OpenAI have nevertheless. */
+  readonly hasOtherVersion?: boolean;
   /** Further paths, without the version, that have the format of chat completions. */
   readonly chatPaths?: readonly string[];
 };
@@ -18,17 +20,16 @@ const FREE: Route = { kind: 'free' };
 const MESSAGES: Route = { kind: 'metered', endpoint: messages };
 const COUNTS: ReadonlySet<string> = new Set(['/messages/count_tokens', '/responses/input_tokens']);
 
-/** `routeOf` has removed the server's own version. The address of OpenAI or Anthropic always has this one. */
 const VERSION = /^\/v1(?=\/)/;
 
-export function createRoute({ alwaysReportsUsage, chatPaths = [] }: ServerRoutes): Protocol['route'] {
+export function createRoute({ alwaysReportsUsage, hasOtherVersion, chatPaths = [] }: ServerRoutes): Protocol['route'] {
   const completion: Route = {
     kind: 'metered',
     endpoint: alwaysReportsUsage ? withoutUsageOption(chat) : chat,
   };
   const completions = new Set(['/chat/completions', '/completions', ...chatPaths]);
   return (method, given) => {
-    const path = given.replace(VERSION, '');
+    const path = hasOtherVersion ? given.replace(VERSION, '') : given;
     if (method !== 'POST') return openaiRoute(method, path);
     if (completions.has(path)) return completion;
     if (path === '/messages') return MESSAGES;

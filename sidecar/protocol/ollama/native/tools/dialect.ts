@@ -4,8 +4,8 @@ import { mapOf } from '../../../json/json.ts';
 import { askAgain, restore } from '../../../openai/chat/tools/history.ts';
 import { filterOffers } from '../../../openai/chat/tools/offers.ts';
 import { type ToolDialect, toMarker } from '../../../tool-calls/tool-dialect.ts';
-import { MessageReader } from './reader.ts';
-import { MessageRewriter } from './rewriter.ts';
+import { NativeChatReader } from './reader.ts';
+import { NativeChatRewriter } from './rewriter.ts';
 
 export const tools: ToolDialect = {
   name: 'ollama/chat',
@@ -14,8 +14,8 @@ export const tools: ToolDialect = {
   keepAlive: ' ',
   namesEvents: false,
   hasJsonLines: true,
-  createReader: () => new MessageReader(),
-  createRewriter: () => new MessageRewriter(),
+  createReader: () => new NativeChatReader(),
+  createRewriter: () => new NativeChatRewriter(),
   toResult: (call, content) => ({
     role: 'tool',
     tool_name: mapOf(call.function).name,

@@ -5,7 +5,7 @@ import { type JsonObject, mapOf, mapsOf, textOf, toArguments } from '../../../js
 import type { ModelAnswer, ToolCall, ToolCallReader } from '../../../tool-calls/tool-dialect.ts';
 
 /** The parts of the assembled answer are the message without its calls, and then each call. */
-export class MessageReader implements ToolCallReader {
+export class NativeChatReader implements ToolCallReader {
   readonly isInCall = false;
   readonly #calls: JsonObject[] = [];
   #content = '';

@@ -3,7 +3,7 @@
 import { isMap, type JsonObject, mapOf, mapsOf, textOf } from '../../../json/json.ts';
 import type { AnswerRewriter, Notices, ToolCall } from '../../../tool-calls/tool-dialect.ts';
 
-export class MessageRewriter implements AnswerRewriter {
+export class NativeChatRewriter implements AnswerRewriter {
   /** The line with `done`. A plain answer is such a line. */
   #closing: JsonObject[] = [];
   /** The content in the previous answer's closing line. It is sent with the next line. */
