@@ -50,10 +50,7 @@ export class ProxiedHost {
     const named = this.#named.map(([, upstream]) => upstream);
     const isProvider =
       named.some(({ service }) => service !== OTHER_SERVICE) ||
-      (!isClosedHost(host) &&
-        providers.some(
-          ({ url, regionalHosts }) => (url && hostOf(url) === host) || regionalHosts?.test(host),
-        ));
+      (!isClosedHost(host) && providers.some((provider) => isHostOf(provider, host)));
     this.name = named.at(-1)?.name ?? host;
     if (isProvider) this.denial = PROVIDER_HOST;
     else if (named.length === 0 && isClosedHost(host)) this.denial = unknownRoute(CLOSED_HOST);
@@ -114,6 +111,14 @@ export class ProxiedHost {
   #nextHop(isPlain: boolean): URL | undefined {
     return nextHopOf(this.#options.proxy, this.#destination, isPlain);
   }
+}
+
+/** A provider with `regions` puts the region before or after the first label of its usual host. */
+function isHostOf({ url, regionalHosts, regions }: Provider, host: string): boolean {
+  const usual = url === undefined ? '' : hostOf(url);
+  if (host === usual || regionalHosts?.test(host)) return true;
+  const [label = '', ...domain] = usual.split('.');
+  return regions !== undefined && host.endsWith(`.${domain.join('.')}`) && host.split(/[.-]/).includes(label);
 }
 
 /** What is known about hosts in advance, and how to reach them. */

@@ -100,7 +100,10 @@ function createRegional(url: URL, { regions }: Service, options: UpstreamOptions
   );
 }
 
-function createDispatcher(url: URL, { timeouts, caFile, podCas, proxy, lookup }: UpstreamOptions): Dispatcher {
+function createDispatcher(
+  url: URL,
+  { timeouts, caFile, podCas, proxy, lookup }: UpstreamOptions,
+): Dispatcher {
   const named = caFile === undefined ? [] : [readCaFile(caFile)];
   const open = (more: readonly string[]): Dispatcher => {
     const pool = {

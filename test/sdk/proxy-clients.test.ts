@@ -34,7 +34,7 @@ it('curl, fetch, httpx and urllib reach allowed hosts, and show the denial of ot
         `PATH="$PATH:/usr/sbin:/sbin"; ${setUp} && exec "$0" "$@"`,
       ],
       ...[FLYBALL, 'run', '--forward-proxy', '--policies', folder.pathOf('p.yaml'), '--', process.execPath],
-      ...[pathOf('proxy-clients-main.ts'), pathOf('../../.venv/bin/python'), certFile, keyFile, ...URLS],
+      ...[pathOf('drivers/proxy-clients.ts'), pathOf('../../.venv/bin/python'), certFile, keyFile, ...URLS],
     ],
     {
       file: 'unshare',

@@ -29,7 +29,7 @@ export class AgentCards {
   toEdit(
     { fields }: RequestHead,
     upstream: Upstream,
-    { run, agent }: UpstreamTarget,
+    { run, agent, isAbsolute }: UpstreamTarget,
   ): MessageEdit | undefined {
     const host = fieldValue(fields, 'host');
     if (host === undefined || fieldValue(fields, 'flyball-card') === 'original') return undefined;
@@ -39,6 +39,8 @@ export class AgentCards {
         const path = this.#route(URL.parse(url), tenant, upstream);
         return path && `http://${host}${caller}${path}`;
       });
+      // A client of the forward proxy reaches every URL through the sidecar. The card has only confirmed its endpoints.
+      if (isAbsolute) return bytes;
       if (card.kind === 'unrouted') this.#warn(upstream);
       return card.kind === 'routed' ? card.bytes : bytes;
     };

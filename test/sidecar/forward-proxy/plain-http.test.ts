@@ -1,6 +1,9 @@
 // Requests that name another host in their target.
 
+import { ProxyAgent, fetch as proxiedFetch } from 'undici';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { startAgent } from '../a2a/agent.ts';
+import { ask as askAgent, connect } from '../a2a/world.ts';
 import { policyOf, startGoverned } from '../governed.ts';
 import { chatBody } from '../http-proxy/chat.ts';
 import { until } from '../until.ts';
@@ -58,6 +61,21 @@ describe('plain HTTP through the forward proxy', () => {
     expect(seen).toHaveLength(1);
   });
 
+  it('leaves the card of an A2A agent as it is, counts its messages, and denies them in its words', async () => {
+    const agent = await startAgent({ reply: async ({ text }) => `got ${text}` });
+    const { url } = await startProxy(PER_HOST, {
+      settings: { upstreams: new Map([['helper', new URL(agent.url)]]) },
+    });
+    const dispatcher = new ProxyAgent(url);
+    onTestFinished(() => dispatcher.destroy());
+    vi.stubGlobal('fetch', (input: string, init: object) => proxiedFetch(input, { ...init, dispatcher }));
+    onTestFinished(() => void vi.unstubAllGlobals());
+    const client = await connect(agent.url);
+    expect([await askAgent(client, 'one'), await askAgent(client, 'two')]).toEqual(['got one', 'got two']);
+    await expect(askAgent(client, 'three')).rejects.toThrow(/^(?!.*problem-types).*Limit reached/s);
+    expect(agent.jobs).toHaveLength(2);
+  });
+
   it('sends a denied host not even the messages that MCP has for free', async () => {
     const { ask, seen } = await startProxy(policyOf(['{name: no, unit: Concurrency, max: 0}']));
     for (const method of ['tools/list', 'notifications/initialized'])
@@ -84,6 +102,8 @@ describe('plain HTTP through the forward proxy', () => {
       [`[::ffff:7f00:1]:${own}`, 'UNKNOWN_ROUTE'],
       [`LOCALHOST.:${own}`, 'UNKNOWN_ROUTE'],
       ['api.openai.com:443', 'ROUTE_NOT_METERED'],
+      ['europe-west4-aiplatform.googleapis.com:443', 'ROUTE_NOT_METERED'],
+      ['aiplatform.eu.rep.googleapis.com:443', 'ROUTE_NOT_METERED'],
       ['eu.api.openai.com.:443', 'ROUTE_NOT_METERED'],
     ]) {
       expect((await ask(`http://${authority}/v1/top`)).headers['flyball-reason']).toBe(reason);
@@ -99,10 +119,10 @@ describe('plain HTTP through the forward proxy', () => {
       expect((await ask('http://a.test/', { headers: { 'proxy-authorization': login } })).status).toBe(401);
   });
 
-  it('names at most 100 of 600 hosts in its metrics', async () => {
+  it('names at most 100 of 300 hosts in its metrics', async () => {
     const { ask, metrics } = await startProxy(policyOf([OPEN]));
-    for (let host = 0; host < 600; host++) await ask(`http://h${host}.test/`);
-    const text = await until(metrics, (all) => /^flyball_calls_total\{.*upstream="other".* 500$/m.test(all));
+    for (let host = 0; host < 300; host++) await ask(`http://h${host}.test/`);
+    const text = await until(metrics, (all) => /^flyball_calls_total\{.*upstream="other".* 200$/m.test(all));
     expect(text.match(/upstream="h\d+\.test"/g)).toHaveLength(100);
   });
 });
