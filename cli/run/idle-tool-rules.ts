@@ -11,11 +11,24 @@ import { agentLabels } from '../../sidecar/settings/agent-labels.ts';
 import type { SidecarSettings } from '../../sidecar/settings/settings.ts';
 import { type ProviderAddress, providerOf, standardProviders } from '../../wire/base-urls.ts';
 
-/** One warning line for each such rule in the policy files of the run; '' if there is none. `used` are its providers. */
-export function describeIdleToolRules(policies: readonly Policy[], settings: SidecarSettings): string {
+const OWN_MACHINE = new URL('http://localhost');
+
+/** One warning line for each such rule in the policies of a run with the providers `used`; '' if there is none. */
+export function describeIdleToolRules(
+  policies: readonly Policy[],
+  settings: SidecarSettings,
+  used: readonly ProviderAddress[] = [],
+): string {
   // Any host may then be a tool server, and an upstream.
   if (settings.forwardProxy) return '';
   const selected = policies.filter((policy) => selects(policy, agentLabels(settings), 'process'));
+  const apis = [
+    ...used.map(({ name }) => name),
+    ...[...(settings.upstreams?.values() ?? [])].map(({ api }) => api),
+  ];
+  const hasOwnModels = PROVIDERS.some(
+    ({ name, sellerAt }) => apis.includes(name) && sellerAt?.(OWN_MACHINE).billing === 'time',
+  );
   const lines = selected.flatMap((policy) =>
     warnAboutRun(hasOwnModels ? withTimedModels(policy) : policy, settings).map(
       (sentence) => `flyball: warning: ${policyLabel(policy)}: ${sentence}; see ${TOOLS_PAGE}\n`,
@@ -27,7 +40,9 @@ export function describeIdleToolRules(policies: readonly Policy[], settings: Sid
 /** The policy, with its limits on ComputeSeconds saying that they also count model calls. */
 function withTimedModels(policy: Policy): Policy {
   const limits = policy.limits.map((limit) =>
-    limit.unit === 'ComputeSeconds' ? { ...limit, match: { ...limit.match, kinds: limit.match.kinds ?? CALL_KINDS } } : limit,
+    limit.unit === 'ComputeSeconds'
+      ? { ...limit, match: { ...limit.match, kinds: limit.match.kinds ?? CALL_KINDS } }
+      : limit,
   );
   return { ...policy, limits };
 }

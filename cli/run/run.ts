@@ -8,7 +8,12 @@ import type { UsageRow } from '../../sidecar/records/usage-totals.ts';
 import { SIDECAR_SETTINGS } from '../../sidecar/settings/settings.ts';
 import { type Command, EXIT, type Invocation } from '../command/command.ts';
 import { CONFIRMATION } from '../confirm/shown-code.ts';
-import { describeUnclearProviders, governedEnvironment, grpcEnvironment, withForwardProxy } from '../serve/environment.ts';
+import {
+  describeUnclearProviders,
+  governedEnvironment,
+  grpcEnvironment,
+  withForwardProxy,
+} from '../serve/environment.ts';
 import { OPEN, openPage, pageProblem } from '../serve/local-page.ts';
 import { settingsProblem } from '../serve/settings-problem.ts';
 import { renderSummary, SUMMARY } from '../serve/summary.ts';

@@ -102,7 +102,15 @@ export class SellerPrices {
     if (this.#free !== undefined) return this.#free;
     const parsed = parsePriceTable({
       date: '2026-01-01',
-      models: { free: { inputPerMTok: '0', outputPerMTok: '0' } },
+      models: {
+        free: {
+          inputPerMTok: '0',
+          outputPerMTok: '0',
+          perMCharacters: '0',
+          perAudioHour: '0',
+          perImage: '0',
+        },
+      },
     });
     this.#free = parsed.kind === 'valid' ? parsed.table.models.get('free') : undefined;
     return this.#free;

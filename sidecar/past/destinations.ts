@@ -41,7 +41,9 @@ export function toPodRoutes(
     .flatMap((text = '') => URL.parse(text.includes('://') ? text : `http://${text}`) ?? [])
     .map(endpointOf);
   const configured = upstreams.map((upstream) => ({ upstream, ...endpointOf(new URL(upstream.origin)) }));
-  const gateways = configured.filter(({ upstream }) => providers.some((each) => each === upstream.service && each.url?.origin !== upstream.origin));
+  const gateways = configured.filter(({ upstream }) =>
+    providers.some((each) => each === upstream.service && each.url?.origin !== upstream.origin),
+  );
   const usual = standardProviders(providers).flatMap(({ name, url, ownNetworks = [] }): Destination[] => {
     if (url === undefined) return [];
     const { address, port } = endpointOf(url);

@@ -48,7 +48,12 @@ export function fieldsForToolServers(policy: Policy): string[] {
  */
 function isForToolsAlone({ unit, match: { kinds, ...match } }: Limit): boolean {
   const mayMeanModels = match.models !== undefined || match.upstreams !== undefined || kinds?.includes('LLM');
-  if (unit === 'ComputeSeconds' && match.tools === undefined && kinds?.includes('LLM') !== false && mayMeanModels)
+  if (
+    unit === 'ComputeSeconds' &&
+    match.tools === undefined &&
+    kinds?.includes('LLM') !== false &&
+    mayMeanModels
+  )
     return false;
   return kinds?.every((kind) => kind === 'Tool') === true || speaksOfTools({ unit, per: [], match });
 }

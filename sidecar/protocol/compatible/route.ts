@@ -22,7 +22,11 @@ const COUNTS: ReadonlySet<string> = new Set(['/messages/count_tokens', '/respons
 
 const VERSION = /^\/v1(?=\/)/;
 
-export function createRoute({ alwaysReportsUsage, hasOtherVersion, chatPaths = [] }: ServerRoutes): Protocol['route'] {
+export function createRoute({
+  alwaysReportsUsage,
+  hasOtherVersion,
+  chatPaths = [],
+}: ServerRoutes): Protocol['route'] {
   const completion: Route = {
     kind: 'metered',
     endpoint: alwaysReportsUsage ? withoutUsageOption(chat) : chat,

@@ -26,6 +26,13 @@ it('warns of an upstream that a limit names and the run has not, and of no other
   );
 });
 
+it('does not warn of ComputeSeconds if a model server costs them', async () => {
+  const policy = policyOf(['{name: a, unit: ComputeSeconds, rates: [{limit: 1, window: 1h}]}']);
+  const upstreams = new Map([['fast', Object.assign(new URL(DEAD_UPSTREAM), { api: 'vllm' })]]);
+  expect(await warningsOf(policy)).toContain('applies to nothing');
+  expect(await warningsOf(policy, { upstreams })).toBe('');
+});
+
 it.each([{}, { grpcPort: 0 }])('promises no tasks to stdio servers or gRPC callers: %j', async (settings) => {
   const warnings = await warningsOf(policyOf([limitAt('openai')], '  longRunning: [{tools: [a]}]'), settings);
   expect(warnings).toContain('spec.longRunning applies to nothing here: no --upstream');

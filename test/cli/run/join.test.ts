@@ -53,6 +53,15 @@ describe('joining', () => {
     }
   });
 
+  it('leaves an optional provider alone, with a warning, if its calls would go elsewhere', async () => {
+    const result = await joinAs('coder', {
+      env: { XAI_API_KEY: 'k', GROQ_BASE_URL: 'https://gateway.example' },
+    });
+    const joined = result.kind === 'joined' ? result.joined : undefined;
+    expect(joined?.providers.map(({ name }) => name)).toEqual(['openai', 'anthropic', 'gemini', 'xai']);
+    expect(joined?.warnings).toMatch(/^[^\n]*--upstream groq=groq\+https:..gateway.example\n$/);
+  });
+
   it('reads two ways of writing the same upstream as the same', async () => {
     const env = {
       OPENAI_BASE_URL: `${governed.provider.openaiBaseUrl}/`,
