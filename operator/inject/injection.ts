@@ -23,7 +23,14 @@ import type { InjectionSettings } from './injection-settings.ts';
 import { type JsonPatchOperation, pointer } from './json-patch.ts';
 import { type ProviderRoute, type RoutedContainer, takeKeys } from './key-custody.ts';
 import { type NamespaceBounds, NO_BOUNDS } from './namespace-bounds.ts';
-import { isServerOf, namedVariables, type OwnVariables, ownAddress, ownProxy } from './own-variables.ts';
+import {
+  isServerOf,
+  namedVariables,
+  type OwnVariables,
+  ownAddress,
+  ownAwsKeys,
+  ownProxy,
+} from './own-variables.ts';
 import type { Container, EnvVariable, Pod } from './pod.ts';
 import { POD_KEYS, type ReadPodKeys, readPodKey, readPodKeys, settingVariables } from './pod-keys.ts';
 import { takeCas } from './private-cas.ts';
@@ -269,7 +276,12 @@ function usedBy(
   const env = namedVariables(container);
   const isNamed = ({ name }: ProviderAddress) => upstreams?.has(name) || providerKeys?.has(name);
   return providers
-    .filter((provider) => provider.usedIfSet === undefined || isNamed(provider) || isUsed(provider, env))
+    .filter(
+      (provider) =>
+        provider.usedIfSet === undefined ||
+        isNamed(provider) ||
+        (!provider.isSigned && isUsed(provider, env)),
+    )
     .filter((provider) => !isServerOf(container, provider));
 }
 
@@ -296,7 +308,8 @@ function routeProviders(
     return { provider: provider.name, own, api: provider.usedIfSet === undefined ? '' : `${provider.name}+` };
   });
   const variables = providers.flatMap(({ own }) => (own.kind === 'known' ? own.variables : []));
-  const all = [...variables, ...proxy.variables];
+  const awsKeys = known.some(({ isSigned }) => isSigned) ? ownAwsKeys(container) : [];
+  const all = [...variables, ...proxy.variables, ...awsKeys];
   const number = all.length === 0 ? 0 : originals.numberOf(all);
   const addresses: Record<string, string> = {};
   const routes: Record<string, ProviderRoute> = {};

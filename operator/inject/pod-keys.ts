@@ -93,6 +93,7 @@ export const POD_KEYS = {
     doc: `${CALL_SETTINGS.maxBody.doc} A pod may only raise it.`,
   }),
   strictCaps: toAnnotation(CALL_SETTINGS.strictCaps),
+  awsSigning: toAnnotation(CALL_SETTINGS.awsSigning),
   websockets: toAnnotation(CALL_SETTINGS.websockets),
   upstreamTimeout: toAnnotation(CALL_SETTINGS.upstreamTimeout),
   streamTimeout: toAnnotation(CALL_SETTINGS.streamTimeout),

@@ -23,6 +23,7 @@ import { sendResponse, toWholeResponse } from '../response/send-response.ts';
 import { TASKS_PATH } from '../tasks/http/task-answers.ts';
 import type { OpenedTasks } from '../tasks/open-tasks.ts';
 import { TaskRouter } from '../tasks/task-router.ts';
+import type { SigningSettings } from '../upstream/aws/aws-signer.ts';
 import { withAzureDetour } from '../upstream/azure-detour.ts';
 import { type OwnTarget, parseTarget, type UpstreamTarget } from '../upstream/target.ts';
 import type { Upstream } from '../upstream/upstream.ts';
@@ -39,6 +40,7 @@ import { serveOwnRoute } from './own-routes.ts';
 import { servePersonRoute } from './person-routes.ts';
 import type { ProxyContext } from './proxy-context.ts';
 import { Redirects } from './redirects.ts';
+import { isSigned, SignedRequests } from './signed-requests.ts';
 import type { OpenSockets, SocketFrontEnd } from './socket-front-end.ts';
 import { stdioRouteOf } from './stdio-route.ts';
 
@@ -58,6 +60,7 @@ export type HttpProxyOptions = Omit<
   readonly log: Pick<Log, 'warn'>;
   readonly providers: readonly Provider[];
   readonly upstreams: ReadonlyMap<string, Upstream>;
+  readonly signing: SigningSettings;
   /** The agent names that are accepted in a path. */
   readonly roster: AgentRoster;
   /** Timeouts for the head of a request, and for the whole request. */
@@ -90,6 +93,7 @@ export class HttpProxy {
   readonly #context: ProxyContext;
   readonly #server: HttpServer;
   readonly #taskRouter: TaskRouter;
+  readonly #signed: SignedRequests;
   readonly #forwardPort: ForwardPort;
   readonly #open = new OpenCalls<TrackedRequest>();
   readonly #toppingUp: NodeJS.Timeout;
@@ -116,6 +120,7 @@ export class HttpProxy {
       headerRoles: createHeaderRoles([...options.providers, OTHER_SERVICE]),
     };
     this.#taskRouter = new TaskRouter(options);
+    this.#signed = new SignedRequests(options.signing, options.maxBodyBytes);
     this.#forwardPort = {
       context: this.#context,
       roster: options.roster,
@@ -128,6 +133,8 @@ export class HttpProxy {
         onRequest: (messages) => this.#onRequest(messages),
         onFault: (fault, request) =>
           toWholeResponse(this.#toDenialResponse(malformed(FAULTS[fault]), request)),
+        onHttp2: async (socket, handover) =>
+          new (await import('../http2/http2-connection.ts')).Http2Connection(socket, handover),
       },
       {
         maxHeadBytes: MAX_HEADER_BYTES,
@@ -265,7 +272,7 @@ export class HttpProxy {
       this.#sockets ??= this.#options.openSockets?.(this.#context, (...call) => this.#start(...call));
       void this.#sockets?.then((sockets) => sockets.serve({ kind, messages, target, upstream }));
     } else if (upstream.service !== OTHER_SERVICE || upstream.isStdio)
-      this.#start(messages, target, upstream);
+      this.#admit(messages, target, upstream);
     else this.#taskRouter.route(messages, target, (call) => this.#start(call, target, upstream));
   }
 
@@ -276,7 +283,8 @@ export class HttpProxy {
     const target = this.#parseTarget(request.method, request.target);
     if (target.kind !== 'upstream') return undefined;
     const service = this.#options.upstreams.get(target.address)?.service;
-    return service && socketKindOf(service, target.path);
+    // After a 426 the client calls over HTTP, where its signature is renewed.
+    return service && !isSigned(request, service) ? socketKindOf(service, target.path) : undefined;
   }
 
   #serveOwn(messages: Messages, target: OwnTarget): void {
@@ -291,6 +299,22 @@ export class HttpProxy {
     const exchange = new Exchange(this.#context, messages, target, upstream);
     this.#track(exchange);
     return exchange;
+  }
+
+  /** Starts a request to a provider. One with an AWS signature is checked first. */
+  #admit(messages: Messages, target: UpstreamTarget, upstream: Upstream): void {
+    if (!isSigned(messages.request, upstream.service)) {
+      this.#start(messages, target, upstream);
+      return;
+    }
+    const denyCall = (reason: Denial): void => this.#deny(messages, reason, target.agent);
+    this.#signed.admit(messages, upstream, {
+      deny: denyCall,
+      start: (checked, signing) =>
+        this.isTakingCalls
+          ? this.#start(checked, target, signing)
+          : denyCall(stopping(messages.connection.id)),
+    });
   }
 
   #track(request: TrackedRequest): void {

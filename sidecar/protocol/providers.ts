@@ -24,6 +24,7 @@ import { GOOGLE_ENDING, type ProviderAddress } from '../../wire/base-urls.ts';
 import { FREE_POSTS as anthropicFreePosts } from './anthropic/free-posts.ts';
 import { anthropic } from './anthropic/protocol.ts';
 import { azure } from './azure/protocol.ts';
+import { bedrock } from './bedrock/protocol.ts';
 import { compatible } from './compatible/protocol.ts';
 import { FREE_POSTS as geminiFreePosts } from './gemini/free-posts.ts';
 import { gemini } from './gemini/protocol.ts';
@@ -66,6 +67,17 @@ const SESSION_HEADERS = [
   'x-session-id',
   'flyball-session',
 ] as const;
+
+/** What the endpoints of Amazon Bedrock share. Each region has its own, so the user names it. */
+const AT_AWS = {
+  usedIfSet: [],
+  isSigned: true,
+  keyVariable: 'AWS_BEARER_TOKEN_BEDROCK',
+  sessionNames: [CLAUDE_CODE, ...SESSION_HEADERS, IN_BODY, MCP],
+  keyHeaders: ['authorization', 'x-api-key'],
+  genAiName: 'aws.bedrock',
+  ...STAINLESS,
+} as const;
 
 /** What the servers that are compatible with OpenAI's API have in common. */
 const COMPATIBLE = {
@@ -137,6 +149,34 @@ export const PROVIDERS: readonly Provider[] = [
     retryCountHeader: STAINLESS.retryCountHeader,
     genAiName: 'gcp.gemini',
     protocol: gemini,
+  },
+  {
+    name: 'bedrock',
+    baseUrlVariables: ['AWS_ENDPOINT_URL_BEDROCK_RUNTIME', 'ANTHROPIC_BEDROCK_BASE_URL'],
+    isVersionInBaseUrl: false,
+    version: '',
+    freePosts: [],
+    ...AT_AWS,
+    usedIfSet: ['AWS_BEARER_TOKEN_BEDROCK', 'CLAUDE_CODE_USE_BEDROCK'],
+    protocol: bedrock,
+  },
+  {
+    name: 'bedrock-openai',
+    baseUrlVariables: ['AWS_BEDROCK_BASE_URL'],
+    isVersionInBaseUrl: true,
+    version: '/v1',
+    freePosts: openaiFreePosts,
+    ...AT_AWS,
+    protocol: openai,
+  },
+  {
+    name: 'bedrock-anthropic',
+    baseUrlVariables: ['ANTHROPIC_BEDROCK_MANTLE_BASE_URL'],
+    isVersionInBaseUrl: false,
+    version: '/v1',
+    freePosts: anthropicFreePosts,
+    ...AT_AWS,
+    protocol: anthropic,
   },
   {
     name: 'vertex',

@@ -1,0 +1,61 @@
+// Maps the paths of Bedrock's runtime API to routes. The path names the model.
+
+import { route as anthropicRoute } from '../anthropic/route.ts';
+import { route as openaiRoute } from '../openai/route.ts';
+import type { Route } from '../protocol.ts';
+import { modelOf } from './model-id.ts';
+
+const FREE: Route = { kind: 'free' };
+const NO_MODEL: Route = {
+  kind: 'invalid',
+  problem: 'The path must name a model by its id or ARN, in at most 256 characters.',
+};
+const BOTH_WAYS: Route = {
+  kind: 'invalid',
+  problem: 'Bidirectional streams are not forwarded: give this client the endpoint of Bedrock itself.',
+};
+
+const MODEL_CALL = /^\/model\/(.+)\/([a-z-]+)$/;
+
+/** The paths in which an ARN stands for a model or a guardrail. SDKs encode its slashes. */
+export const PATH_WITH_ARN = /^\/(?:model|guardrail)\/arn(?::|%3A)aws[^/]+(?:\/version\/\w+)?\/[a-z-]+$/i;
+
+const METERED = /^(?:converse|converse-stream|invoke|invoke-with-response-stream)$/;
+
+/** Undefined until the first model call. From then on routes are `metered`, as a switch to a cheaper model needs. */
+let loaded: typeof import('./endpoints.ts') | undefined;
+
+/** Models that are paid by the image, the second or the query. */
+const NOT_BY_TOKENS = /(?:^|\.)(?:stability|luma|twelvelabs)\.|nova-(?:canvas|reel)|-image-|\.rerank/;
+
+/** The prefixes under which Bedrock serves the APIs of OpenAI and Anthropic. */
+const OF_OPENAI = /^(?:\/openai)?\/v1(?=\/)/;
+const OF_ANTHROPIC = /^\/anthropic\/v1(?=\/)/;
+
+export function route(method: string, path: string): Route | undefined {
+  if (OF_OPENAI.test(path)) return openaiRoute(method, path.replace(OF_OPENAI, ''));
+  if (OF_ANTHROPIC.test(path))
+    return path === '/anthropic/v1/messages/count_tokens'
+      ? FREE
+      : anthropicRoute(method, path.replace(OF_ANTHROPIC, ''));
+  const [, written, action = ''] = (method === 'POST' && MODEL_CALL.exec(path)) || [];
+  return written === undefined ? undefined : modelRoute(modelOf(written), action);
+}
+
+function modelRoute(model: string | undefined, action: string): Route | undefined {
+  if (model === undefined) return NO_MODEL;
+  if (action === 'count-tokens') return FREE;
+  if (action === 'invoke-with-bidirectional-stream') return BOTH_WAYS;
+  if (!METERED.test(action) || NOT_BY_TOKENS.test(model)) return undefined;
+  if (loaded !== undefined) return { kind: 'metered', endpoint: loaded.endpointOf(model, action) };
+  const load = async () => {
+    loaded ??= await import('./endpoints.ts');
+    return loaded.endpointOf(model, action);
+  };
+  return { kind: 'late', billing: 'tokens', load };
+}
+
+/** Whether clients of this path are those of OpenAI. */
+export function isOfOpenai(path: string): boolean {
+  return OF_OPENAI.test(path);
+}
