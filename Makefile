@@ -245,4 +245,4 @@ format: node_modules/.installed ## format the sources
 
 .PHONY: clean
 clean: ## remove what was built and installed
-	rm -rf dist node_modules .venv
+	rm -rf dist clients/typescript/dist node_modules .venv

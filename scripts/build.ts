@@ -1,6 +1,13 @@
-// Builds what bin/flyball runs. Run: node scripts/build.ts
+// Builds what bin/flyball runs, and the TypeScript client. Run: node scripts/build.ts
 
+import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';
 import { writeDist } from './bundle/write-dist.ts';
 
-await writeDist(join(import.meta.dirname, '..'));
+const ROOT = join(import.meta.dirname, '..');
+
+await writeDist(ROOT);
+execFileSync(process.execPath, ['node_modules/typescript/bin/tsc', '-b', 'clients/typescript'], {
+  cwd: ROOT,
+  stdio: 'inherit',
+});

@@ -23,6 +23,7 @@ const COPIED = [
   'sidecar',
   'operator',
   'cli',
+  'clients',
 ];
 
 let copy: string;
@@ -71,9 +72,15 @@ describe('the compiler rejects', () => {
       "export type { Store } from '../operator/store/store.ts';\n",
       /TS6059|TS6307/,
     ],
+    [
+      'clients/typescript/src',
+      'core',
+      "export { hashString } from '../../../core/common/hash-string.ts';\n",
+      /TS6059|TS6307/,
+    ],
     ['operator', 'the sidecar', "export type { Sidecar } from '../sidecar/sidecar.ts';\n", /TS6059|TS6307/],
   ])('in %s: %s', (folder, _breach, source, code) => {
-    expect(complaints(`${folder}/breach.ts`, source, tsc(folder))).toMatch(code);
+    expect(complaints(`${folder}/breach.ts`, source, tsc(folder.replace(/\/src$/, '')))).toMatch(code);
   });
 
   it('nothing in the tree as it is', () => {
@@ -85,6 +92,12 @@ describe('the linter rejects', () => {
   it.each([
     [
       'core',
+      'a library',
+      "import { z } from 'zod';\n\nexport const schema = z.string();\n",
+      'noRestrictedImports',
+    ],
+    [
+      'clients/typescript/src',
       'a library',
       "import { z } from 'zod';\n\nexport const schema = z.string();\n",
       'noRestrictedImports',

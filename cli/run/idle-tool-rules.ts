@@ -24,7 +24,11 @@ export function describeIdleToolRules(policies: readonly Policy[], settings: Sid
 function warnAboutRun(policy: Policy, { upstreams, grpcPort, grpcSocket }: SidecarSettings): string[] {
   const given = [...(upstreams?.keys() ?? [])];
   const hasGrpc = grpcPort !== undefined || grpcSocket !== undefined;
-  const idle = findIdleFields(policy, given, hasGrpc ? undefined : 'the agent starts servers by flyball mcp');
+  const idle = findIdleFields(
+    policy,
+    given,
+    hasGrpc ? undefined : 'the agent calls limited() or starts servers by flyball mcp',
+  );
   return [
     ...idle.map((sentence) => `${sentence}: no --upstream names a tool server`),
     ...findUnknownUpstreams(policy, given),

@@ -65,8 +65,8 @@ export const run: Command<typeof TABLE> = {
     'GOOGLE_GEMINI_BASE_URL), runs COMMAND, says which limit holds or denies a call, and prints at the end who spent what.\n' +
     'COMMAND needs no change; its exit code and its signals pass through. A base URL that is already set stays the\n' +
     'upstream. Tools that are called over HTTP are reached at $FLYBALL_URL/upstream/NAME/... once --upstream NAME=URL is\n' +
-    'given; programs that do not use HTTP call the gRPC API at $FLYBALL_GRPC once --grpc-port or --grpc-socket is given. Policies\n' +
-    'are read again when their files change.\n' +
+    'given; programs that do not use HTTP call the gRPC API at $FLYBALL_GRPC once --grpc-port or --grpc-socket is given, or\n' +
+    'wrap their functions in limited(): docs/clients.md. Policies are read again when their files change.\n' +
     'With --join no sidecar is started: the one of a flyball serve on this machine is used, so that several commands share\n' +
     'its limits. It must forward to where the calls of COMMAND went before.\n' +
     'Budget usage carries over to later runs: see flyball usage.',

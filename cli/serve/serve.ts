@@ -114,6 +114,7 @@ function describeServing({ port, healthPort, grpcTarget }: Sidecar, page: string
     'Point an agent at it, NAME being its own:',
     `  flyball run --join ${origin} --agent NAME -- COMMAND`,
     ...PROVIDERS.map(({ baseUrlVariables: [name = ''] }) => `  ${name}=${urls[name]}`),
+    `  FLYBALL_URL=${urls.FLYBALL_URL}`,
     ...Object.entries(grpcEnvironment(grpcTarget)).map(([name, value]) => `  ${name}=${value}`),
     '',
   ].join('\n');

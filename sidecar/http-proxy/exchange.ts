@@ -443,12 +443,13 @@ export class Exchange implements OpenCall {
     if (isCancelled(this.#request)) this.#endEarly('client-abort');
   }
 
-  /** Interrupts a call in flight if a stop matches it. A call to a stdio server cannot be interrupted. */
+  /** Interrupts a call in flight if a stop matches it. A call that the client runs cannot be interrupted. */
   interruptIfStopped(): void {
     this.#judged?.denyIfStopped();
     this.#repeated?.denyIfStopped();
     const forwarding = this.#forwarding;
-    if (forwarding === undefined || !this.#response.isOpen || this.#request.upstream.isStdio) return;
+    const { isStdio, declared } = this.#request.upstream;
+    if (forwarding === undefined || !this.#response.isOpen || isStdio || declared !== undefined) return;
     const stop = this.stoppedBy;
     if (stop === undefined) return;
     const answer = forwarding.reject(denyStopped(stop, 'INTERRUPTED'), this.#response.hasBegun);

@@ -5,6 +5,7 @@ import { actualOf } from '../../core/decide/settlement.ts';
 import type { AllowedCall } from '../call/allowed-call.ts';
 import type { MeteredModelCall } from '../meter/meter.ts';
 import type { MeteredTool } from '../meter/tool-meter.ts';
+import type { CallFacts } from '../protocol/protocol.ts';
 import { chargeOf, type EndedCall } from './call-charge.ts';
 
 /** How the call ended. */
@@ -18,6 +19,7 @@ export type CallMeters = {
   readonly tool: MeteredTool | undefined;
   /** See `CallFacts.isRefunded`. */
   readonly isRefunded?: (() => boolean) | undefined;
+  readonly reported?: CallFacts['reported'];
 };
 
 export class ForwardedCall {
@@ -66,6 +68,7 @@ export class ForwardedCall {
       estimated: use.estimated,
       estimateError: use.error,
       isCut: use.isCut,
+      ...(wasSent ? this.#meters.reported?.(ranMs) : undefined),
     });
   }
 }

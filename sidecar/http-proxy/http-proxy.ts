@@ -35,6 +35,7 @@ import { serveOwnRoute } from './own-routes.ts';
 import { servePersonRoute } from './person-routes.ts';
 import type { ProxyContext } from './proxy-context.ts';
 import { Redirects } from './redirects.ts';
+import { RESERVATION_SERVICE, RESERVATIONS_PATH, ReservationRoutes } from './reservation-routes.ts';
 import { stdioRouteOf } from './stdio-route.ts';
 
 export type HttpProxyOptions = Omit<
@@ -80,6 +81,7 @@ export class HttpProxy {
   readonly #context: ProxyContext;
   readonly #server: HttpServer;
   readonly #taskRouter: TaskRouter;
+  readonly #reservations = new ReservationRoutes();
   readonly #open = new OpenCalls<Exchange>();
   readonly #toppingUp: NodeJS.Timeout;
   readonly #unreadModels = new Set<Upstream>();
@@ -100,7 +102,7 @@ export class HttpProxy {
       usageRejectedBy: new WeakSet(),
       warnOfUnreadModel: (upstream) => this.#warnOfUnreadModel(upstream),
       cancel: (isCancelled) => this.#cancel(isCancelled),
-      headerRoles: createHeaderRoles([...options.providers, OTHER_SERVICE]),
+      headerRoles: createHeaderRoles([...options.providers, OTHER_SERVICE, RESERVATION_SERVICE]),
     };
     this.#taskRouter = new TaskRouter(options);
     this.#server = new HttpServer(
@@ -231,9 +233,15 @@ export class HttpProxy {
   #serveOwn(messages: Messages, target: OwnTarget): void {
     const { person } = this.#options;
     if (person !== undefined && servePersonRoute(person, messages)) return;
+    const deny = (reason: Denial): void => this.#deny(messages, reason, target.agent);
+    const start = (to: UpstreamTarget, upstream: Upstream): void => {
+      if (to.agent !== undefined) this.#options.roster.take(to.agent);
+      this.#start(messages, to, upstream);
+    };
     if (target.path.startsWith(TASKS_PATH)) this.#taskRouter.answer(messages, target);
-    else
-      serveOwnRoute(this.#options, messages, target, (reason) => this.#deny(messages, reason, target.agent));
+    else if (target.path.startsWith(RESERVATIONS_PATH))
+      this.#reservations.serve(messages, target, { start, deny });
+    else serveOwnRoute(this.#options, messages, target, deny);
   }
 
   #start(messages: Messages, target: UpstreamTarget, upstream: Upstream): Exchange {

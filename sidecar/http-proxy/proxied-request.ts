@@ -29,6 +29,7 @@ import {
 import { type RequestHeaders, readRequestHeaders } from './header-pass.ts';
 import type { ProxyContext } from './proxy-context.ts';
 import type { MeteredRequest, ReadRequest } from './read-request.ts';
+import { withPrice } from './tool-report.ts';
 import { type ToolRequest, ToolRequestReader } from './tool-request.ts';
 import { askUncompressed, toMcpTarget } from './upstream-request.ts';
 
@@ -124,7 +125,8 @@ export class ProxiedRequest {
     const metered =
       facts.kind === 'LLM' ? meter.open(facts, { ...request, isRegional }, this.agent) : undefined;
     const tool = name === undefined ? undefined : tools.open(this.target.upstream, name);
-    const cost = tool?.cost ?? metered?.cost ?? (job === undefined ? REQUEST_COST : REPORT_COST);
+    const toolCost = tool && facts.costUsd !== undefined ? withPrice(tool.cost, facts.costUsd) : tool?.cost;
+    const cost = toolCost ?? metered?.cost ?? (job === undefined ? REQUEST_COST : REPORT_COST);
     const inputTokens = cost[LEARNED + UNIT_INDEX.InputTokens] ?? 0;
     const call = this.identify({ facts, isUnreadable, inputTokens, verifiedUser: this.verifiedUser });
     const hold = this.mcp ? MCP_HOLD : holdOf(service, headers);
@@ -140,11 +142,16 @@ export class ProxiedRequest {
         personWaitMs: hold.personWaitMs,
         output: metered?.output,
         isUnbounded: metered?.isUnbounded,
-        target: this.mcp && (facts.kind === 'Tool' || facts.pathTool) ? undefined : this.target.pathAndQuery,
+        target: this.#isWholeWithoutPath(facts) ? undefined : this.target.pathAndQuery,
         toRepeatable: () => this.#toRepeatable(call, request.body),
       },
-      meters: { metered, tool, isRefunded: facts.isRefunded },
+      meters: { metered, tool, isRefunded: facts.isRefunded, reported: facts.reported },
     };
+  }
+
+  /** Whether the tool's name and arguments are the whole call, so that its path says nothing about it. */
+  #isWholeWithoutPath({ kind, pathTool }: CallFacts): boolean {
+    return this.mcp ? kind === 'Tool' || Boolean(pathTool) : this.upstream.declared !== undefined;
   }
 
   identify(content: RequestContent): Call {

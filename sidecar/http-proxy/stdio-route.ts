@@ -17,7 +17,8 @@ import type { Upstream } from '../upstream/upstream.ts';
 
 const ROUTE = /^\/v1\/mcp\/([^/]+)\/(request|response)$/;
 
-const STAND_IN: Omit<Upstream, 'name' | 'dispatcher'> = {
+/** An upstream that exists only in the sidecar. */
+export const STAND_IN: Omit<Upstream, 'name' | 'dispatcher'> = {
   service: OTHER_SERVICE,
   origin: '',
   path: '/',

@@ -76,7 +76,7 @@ export class ToolRequestReader {
     this.#context = context;
     this.#head = head;
     this.#query = /\?.*/.exec(head.target.pathAndQuery)?.[0] ?? '';
-    this.#pathFacts = { ...NO_FACTS, tools: head.pathNames };
+    this.#pathFacts = head.upstream.declared ?? { ...NO_FACTS, tools: head.pathNames };
   }
 
   /**
@@ -130,6 +130,8 @@ export class ToolRequestReader {
   }
 
   *#toRequest(body: ToolBody): Steps<ToolRequest> {
+    if (this.#head.upstream.declared !== undefined)
+      return { calls: [this.#toPlainFacts(body)], body: body.sent };
     const read = readMcp(body.json);
     if (read.kind === 'mcp' && (this.#expectsMcp() || this.#claimsMcp(read.body)))
       return this.#toMcpRequest(read.body, body);

@@ -100,6 +100,8 @@ function addServer(attributes: Attributes, call: Call, { upstream }: Transport):
     attributes['network.transport'] = 'pipe';
     return;
   }
+  // A tool that runs inside the caller has no server.
+  if (upstream.origin === '') return;
   const [, scheme, address = '', port] = /^(\w+):\/\/\[?(.*?)\]?(?::(\d+))?$/.exec(upstream.origin) ?? [];
   attributes['server.address'] = address;
   attributes['server.port'] = Number(port ?? (scheme === 'https' ? 443 : 80));

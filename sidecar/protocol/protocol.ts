@@ -10,6 +10,7 @@
 // An "answer" is what a model or tool returns. An `HttpResponse` is a response that the sidecar writes itself.
 
 import type { Call, CallKind } from '../../core/call/call.ts';
+import type { CostVector } from '../../core/call/unit.ts';
 import type { Usage } from '../../core/call/usage.ts';
 import type { Denial } from '../../core/denial/denial.ts';
 import type { InputFeatures } from '../../core/estimate/features.ts';
@@ -49,6 +50,10 @@ export type CallFacts = {
    * Called when the call ends. True if the answer showed that this was not a call of this tool, so it costs nothing.
    */
   readonly isRefunded?: (() => boolean) | undefined;
+  /** The price of a tool call, if its client declares one. */
+  readonly costUsd?: number | undefined;
+  /** Set if the client reports what the call used. Called when the call ends, with its run time. */
+  readonly reported?: ((ranMs: number) => ReportedCharge) | undefined;
   /** The arguments of a tool call; undefined if they are not read. */
   readonly args: Call['args'];
   /** The protocol's own field for the end user; undefined when absent. */
@@ -67,6 +72,13 @@ export type CallFacts = {
   readonly isUnbounded?: boolean;
   /** The composition of the input, for the token estimate; undefined if the input was not scanned. */
   readonly features: InputFeatures | undefined;
+};
+
+/** What a call is charged by its client's own report. */
+export type ReportedCharge = {
+  readonly actual: CostVector;
+  readonly usage: Usage | undefined;
+  readonly spendMicros: number | undefined;
 };
 
 /** The facts parsed from a request body. */

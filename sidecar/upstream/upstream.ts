@@ -5,7 +5,7 @@ import { Problem } from '../../runtime/problem.ts';
 import { ConnectionPool } from '../http1/connection-pool.ts';
 import type { Dispatcher } from '../http1/dispatcher.ts';
 import { McpEndpoints } from '../protocol/mcp/endpoints.ts';
-import type { Service } from '../protocol/protocol.ts';
+import type { CallFacts, Service } from '../protocol/protocol.ts';
 import type { PodCas } from './pod-cas.ts';
 import { createProxyDispatcher, type UpstreamProxy } from './proxy-dispatcher.ts';
 import { TrustingDispatcher } from './trusting-dispatcher.ts';
@@ -24,6 +24,8 @@ export type Upstream = {
   readonly isRegional: boolean;
   /** The upstream is a stand-in for a stdio server that the client runs (http-proxy/stdio-route.ts). */
   readonly isStdio: boolean;
+  /** Set if the upstream is a stand-in for this one call, which the client runs (http-proxy/reservation-routes.ts). */
+  readonly declared?: CallFacts;
   readonly mcpEndpoints: McpEndpoints;
   readonly dispatcher: Dispatcher;
 };

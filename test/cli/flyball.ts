@@ -31,15 +31,22 @@ export type Running = {
  */
 export function startFlyball(
   words: readonly string[],
-  options: { readonly env?: NodeJS.ProcessEnv; readonly file?: string; readonly input?: string } = {},
+  options: {
+    readonly env?: NodeJS.ProcessEnv;
+    readonly file?: string;
+    readonly input?: string;
+    /** Standard input stays open. */
+    readonly keepsInput?: boolean;
+  } = {},
 ): Running {
   const state = createFolder();
   const child = spawn(options.file ?? FLYBALL, words, {
     cwd: tmpdir(),
     env: { ...cleanEnvironment(), XDG_STATE_HOME: state.path, ...options.env },
-    stdio: [options.input === undefined ? 'ignore' : 'pipe', 'pipe', 'pipe'],
+    stdio: [options.input === undefined && !options.keepsInput ? 'ignore' : 'pipe', 'pipe', 'pipe'],
   }) as ChildProcessByStdio<Writable | null, Readable, Readable>;
-  child.stdin?.on('error', () => undefined).end(options.input);
+  child.stdin?.on('error', () => undefined);
+  if (!options.keepsInput) child.stdin?.end(options.input);
   const texts = { out: '', err: '' };
   const waiting = new Set<() => void>();
   const listen = (stream: NodeJS.ReadableStream, key: 'out' | 'err'): void => {

@@ -5,7 +5,8 @@ import { basename, join } from 'node:path';
 import { expect, it } from 'vitest';
 
 const ROOT = join(import.meta.dirname, '../..');
-const FOLDERS = 'core|runtime|wire|history|page|sidecar|operator|cli|test|e2e|bench|scripts|verify|examples';
+const FOLDERS =
+  'core|runtime|wire|history|page|sidecar|operator|cli|test|e2e|bench|scripts|verify|examples|clients';
 const PATH = new RegExp(`(?<=\`)(?:${FOLDERS})/[\\w./*-]*(?=\`)`, 'g');
 const FILE_NAME = /(?<=`)[\w-]+(?:\.test)?\.ts(?=`)/g;
 

@@ -30,7 +30,7 @@ export function warnAboutUpstreams({ limits }: Policy, names: readonly string[])
         const meant = didYouMean(glob, names);
         return (
           `spec.limits[${at}].match.upstreams has "${glob}", which matches no upstream here, ` +
-          `unless a server of flyball mcp or a gRPC caller takes such a name${meant === undefined ? '' : ` (did you mean "${meant}"?)`}`
+          `unless a server of flyball mcp, limited() or a gRPC caller takes such a name${meant === undefined ? '' : ` (did you mean "${meant}"?)`}`
         );
       }),
   );

@@ -44,7 +44,7 @@ const PROBLEMS_BY_STATUS: ReadonlyMap<number, Problem> = new Map([
 ]);
 
 /** Renders a denial as problem+json. The body is JSON of at most 2 KiB, and quotes nothing from the request. */
-export function toDenialResponse(denial: Denial, context: DenialContext): HttpResponse {
+export function toDenialResponse(denial: Denial, context: DenialContext, toText = toMessage): HttpResponse {
   const status = httpStatusOf(denial);
   // A `DenialForm` applies only to the error formats of model APIs.
   return renderDenial(
@@ -57,7 +57,7 @@ export function toDenialResponse(denial: Denial, context: DenialContext): HttpRe
       toBody: (fitted) => ({
         ...(PROBLEMS_BY_STATUS.get(status) ?? PROBLEMS[fitted.class]),
         status,
-        detail: toMessage(fitted),
+        detail: toText(fitted),
         instance: `urn:flyball:decision:${context.decisionId}`,
         ...toViolatedPolicies(fitted),
         flyball: toBackpressure(fitted, context),

@@ -1,0 +1,73 @@
+"""The error for a call that did not run."""
+
+import json
+
+
+class DeniedError(Exception):
+    """The function was not run. `str(error)` is written for a model: pass it on as the result of the tool.
+
+    Attributes:
+        deny_class: THROTTLED, DEFERRED, EXHAUSTED, TOO_LARGE, FORBIDDEN, INVALID, UNAUTHENTICATED or UNAVAILABLE.
+        reason: The cause, such as TOOL_RATE_EXCEEDED.
+        retryable: Whether the same call, unchanged, may pass later.
+        retry_after: A sufficient wait in seconds; None if none is known.
+        decision_id: For `flyball explain`; empty if no sidecar has decided.
+    """
+
+    # Pickle calls this with the message alone, and then restores the attributes.
+    def __init__(
+        self,
+        message: str,
+        *,
+        deny_class: str = "UNAVAILABLE",
+        reason: str = "",
+        retryable: bool = False,
+        retry_after: float | None = None,
+        decision_id: str = "",
+    ) -> None:
+        super().__init__(message)
+        self.deny_class = deny_class
+        self.reason = reason
+        self.retryable = retryable
+        self.retry_after = retry_after
+        self.decision_id = decision_id
+
+
+def parse_denial(body: bytes) -> DeniedError:
+    """The denial in the body of a response."""
+    try:
+        problem = json.loads(body)
+        facts = problem["flyball"]
+        return DeniedError(
+            problem["detail"],
+            deny_class=facts["class"],
+            reason=facts["reason"],
+            retryable=facts["retryable"],
+            retry_after=facts["retryAfterMs"] and facts["retryAfterMs"] / 1000,
+            decision_id=facts["decisionId"],
+        )
+    except (ValueError, KeyError, TypeError):
+        return sidecar_unreachable(ValueError("the reply is not that of a sidecar"))
+
+
+def sidecar_missing() -> DeniedError:
+    """The denial if the environment names no sidecar."""
+    return DeniedError(
+        "[UNAVAILABLE reason=SIDECAR_MISSING executed=false]\n"
+        "FLYBALL_URL is not set to the http:// address of a Flyball sidecar. The tool was NOT run. Stop and report it: "
+        "a person must start this program with flyball run, or set FLYBALL_OPTIONAL=true to run it without limits.",
+        reason="SIDECAR_MISSING",
+    )
+
+
+def sidecar_unreachable(cause: Exception) -> DeniedError:
+    """The denial if no sidecar answers."""
+    denial = DeniedError(
+        "[UNAVAILABLE reason=SIDECAR_UNREACHABLE executed=false]\n"
+        "No Flyball sidecar answers at FLYBALL_URL. The tool was NOT run. The arguments are correct; do not change "
+        "them. Do other work, or stop and report it.",
+        reason="SIDECAR_UNREACHABLE",
+        retryable=True,
+    )
+    denial.__cause__ = cause
+    return denial

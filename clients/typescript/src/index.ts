@@ -1,0 +1,5 @@
+// Puts tools that make no HTTP call under the limits of a Flyball sidecar. See docs/clients.md of Flyball.
+
+export { type Backpressure, DeniedError, type DenyClass } from './denied-error.ts';
+export { type LimitedOptions, limited } from './limited.ts';
+export { reportUsage, type Usage } from './usage.ts';

@@ -1,0 +1,56 @@
+// One request to the sidecar, on a connection of its own. `fetch` would take a proxy from the environment, and would
+// end a response that is silent for five minutes.
+
+import { type IncomingMessage, request } from 'node:http';
+
+export type PostOptions = {
+  readonly headers?: Readonly<Record<string, string>>;
+  readonly body: string;
+  /** Until the reply is complete. */
+  readonly timeoutMs: number;
+  readonly signal?: AbortSignal | undefined;
+};
+
+export type Reply = {
+  /** Set if the reply opens a reservation. Its connection then stays open until `close`. */
+  readonly reservationId: string | undefined;
+  readonly body: string;
+  close(): void;
+};
+
+/** A reply of the sidecar has at most 2 KiB. */
+const MAX_BODY_LENGTH = 65_536;
+
+/** Rejects if there is no complete reply. Throws at once if a header is invalid. */
+export function post(url: string, { headers, body, timeoutMs, signal }: PostOptions): Promise<Reply> {
+  const allHeaders = { 'content-type': 'application/json', ...headers };
+  const sent = request(url, { method: 'POST', headers: allHeaders, agent: false });
+  const close = (): void => void sent.destroy();
+  const timer = setTimeout(() => sent.destroy(new Error(`no reply within ${timeoutMs} ms`)), timeoutMs);
+  // Not the option `signal` of `request`: that would also end the reservation while its function still runs.
+  signal?.addEventListener('abort', close);
+  return new Promise<Reply>((resolve, reject) => {
+    sent.on('error', reject).on('response', (response) => {
+      response.on('error', reject);
+      const id = response.headers['reservation-id'];
+      if (response.statusCode === 201 && typeof id === 'string') {
+        response.resume().socket.unref();
+        resolve({ reservationId: id, body: '', close });
+      } else
+        readBody(response).then((text) => resolve({ reservationId: undefined, body: text, close }), reject);
+    });
+    sent.end(body);
+  }).finally(() => {
+    clearTimeout(timer);
+    signal?.removeEventListener('abort', close);
+  });
+}
+
+async function readBody(response: IncomingMessage): Promise<string> {
+  let text = '';
+  for await (const chunk of response.setEncoding('utf8')) {
+    text += chunk;
+    if (text.length > MAX_BODY_LENGTH) break;
+  }
+  return text;
+}
