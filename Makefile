@@ -40,7 +40,7 @@ demo-crowd: build ## start 1,000 agents at once against a model that accepts 100
 	@$(NODE) examples/crowd/main.ts
 
 .PHONY: test
-test: check .venv/.installed etcd ## run every check: types, style, dead code, generated files, tests, real SDKs; E2E=1 adds `make e2e`
+test: check .venv/.installed .cache/proof/envoy/.installed etcd ## run every check: types, style, dead code, generated files, tests, real SDKs; E2E=1 adds `make e2e`
 	vitest run --project parts $(if $(E2E),--project e2e)
 
 .PHONY: check
@@ -76,7 +76,7 @@ e2e-up: build etcd ## start a cluster with Flyball and agents, and leave it runn
 	@$(NODE) e2e/main.ts
 
 .PHONY: unit
-unit: build etcd ## run the tests without the SDK matrix; ONLY=test/core/bucket selects files, TEST=words selects tests by name
+unit: build etcd .cache/proof/envoy/.installed ## run the tests without the SDK matrix; ONLY=test/core/bucket selects files, TEST=words selects tests by name
 	vitest run --project parts $(or $(ONLY),--exclude 'test/sdk/**') $(if $(TEST),-t '$(TEST)')
 
 .PHONY: explore
@@ -236,8 +236,8 @@ generated: generate ## fail if generated code or a generated page was out of dat
 # Prices change: update the table before a release. Needs Python with pip.
 .PHONY: prices
 prices: node_modules/.installed ## update the built-in price table from published price lists
-	python3 scripts/renew-prices.py core/price/prices.ts
-	biome check core/price/prices.ts
+	python3 scripts/renew-prices.py core/price/prices.ts core/price/seller-prices.ts
+	biome check core/price/prices.ts core/price/seller-prices.ts
 
 .PHONY: format
 format: node_modules/.installed ## format the sources

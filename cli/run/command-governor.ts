@@ -6,10 +6,11 @@ import type { UsageRow } from '../../sidecar/records/usage-totals.ts';
 import type { SidecarSettings } from '../../sidecar/settings/settings.ts';
 import type { Sidecar } from '../../sidecar/sidecar.ts';
 import type { BudgetFolder } from '../../sidecar/usage-store/persistent-usage.ts';
-import { agentUrl, RUN_ID } from '../../wire/base-urls.ts';
+import { agentUrl, type ProviderAddress, RUN_ID } from '../../wire/base-urls.ts';
 import { CALL_PORT, HEALTH_PORT } from '../../wire/ports.ts';
 import type { Terminal } from '../command/command.ts';
 import { NO_STATE, userStateFolder } from '../command/state-folder.ts';
+import { overriddenProviders } from '../serve/environment.ts';
 import { KeptDecisions } from '../serve/kept-decisions.ts';
 import { LimitNotes } from '../serve/limit-notes.ts';
 import { publishRunAddress } from '../serve/run-address.ts';
@@ -26,6 +27,12 @@ export type CommandGovernor =
       readonly url: string;
       /** The address of its gRPC API; undefined if it serves none. */
       readonly grpcTarget: string | undefined;
+      /** The URL of its forward proxy; undefined unless the command is to use it. */
+      readonly proxy: string | undefined;
+      /** The providers whose base URLs point at it. */
+      readonly providers: readonly ProviderAddress[];
+      /** Lines about the providers that the command uses and a joined sidecar does not govern. */
+      readonly warnings: string;
       readonly heading: string;
       /** The policies that this process read from files at its start. */
       readonly policies: readonly Policy[];
@@ -57,24 +64,32 @@ export async function findGovernor(wish: GovernorOptions, agent: string): Promis
   return { ...governor, leave: () => governor.leave().finally(removeAddress) };
 }
 
-async function joinOrStart(
-  { settings, terminal, version }: GovernorOptions,
+async function joinSidecar(
+  base: URL,
+  { settings: { forwardProxy }, terminal, version }: GovernorOptions,
   agent: string,
 ): Promise<CommandGovernor> {
-  if (settings.join !== undefined) {
-    const result = await join(settings.join, agent, { env: terminal.env, version });
-    if (result.kind === 'rejected') return { kind: 'none', problems: result.problems };
-    const { usage } = result.joined;
-    return {
-      kind: 'found',
-      origin: settings.join.origin,
-      url: agentUrl(settings.join.origin, agent, `run-${randomBytes(8).toString('hex')}`),
-      grpcTarget: undefined,
-      heading: `what ${agent} spent`,
-      policies: [],
-      leave: usage,
-    };
-  }
+  const result = await join(base, agent, { env: terminal.env, version, needsProxy: forwardProxy });
+  if (result.kind === 'rejected') return { kind: 'none', problems: result.problems };
+  const { usage, providers, warnings } = result.joined;
+  const run = `run-${randomBytes(8).toString('hex')}`;
+  return {
+    kind: 'found',
+    origin: base.origin,
+    url: agentUrl(base.origin, agent, run),
+    proxy: forwardProxy ? `http://${agent}:${run}@${base.host}` : undefined,
+    grpcTarget: undefined,
+    providers,
+    warnings,
+    heading: `what ${agent} spent`,
+    policies: [],
+    leave: usage,
+  };
+}
+
+async function joinOrStart(wish: GovernorOptions, agent: string): Promise<CommandGovernor> {
+  const { settings, terminal, version } = wish;
+  if (settings.join !== undefined) return joinSidecar(settings.join, wish, agent);
   const folder = settings.state === NO_STATE ? undefined : userStateFolder(terminal.env);
   let sidecar: Sidecar | undefined;
   const kept = new KeptDecisions(folder, (id) => sidecar?.decision(id));
@@ -107,9 +122,9 @@ async function joinOrStart(
     origin,
     // The run id is the pod name, so that calls over gRPC belong to the same session.
     url: agentUrl(origin, agent, RUN_ID.test(pod) ? pod : undefined),
-    grpcTarget: own.grpcTarget,
-    heading: 'who spent what',
-    ...{ sidecar: own, policies: started.policies },
+    ...{ grpcTarget: own.grpcTarget, proxy: settings.forwardProxy ? origin : undefined },
+    providers: overriddenProviders(terminal.env, settings.upstreams),
+    ...{ warnings: '', heading: 'who spent what', sidecar: own, policies: started.policies },
     leave: async () => {
       await own.close();
       kept.end();

@@ -8,10 +8,12 @@ import { fieldsForToolServers, TOOLS_PAGE } from '../../core/policy/warnings/too
 import { PROVIDERS } from '../../sidecar/protocol/providers.ts';
 import { agentLabels } from '../../sidecar/settings/agent-labels.ts';
 import type { SidecarSettings } from '../../sidecar/settings/settings.ts';
-import { providerOf } from '../../wire/base-urls.ts';
+import { providerOf, standardProviders } from '../../wire/base-urls.ts';
 
 /** One warning line for each such rule in the policy files of the run; '' if there is none. */
 export function describeIdleToolRules(policies: readonly Policy[], settings: SidecarSettings): string {
+  // Any host may then be a tool server, and an upstream.
+  if (settings.forwardProxy) return '';
   const selected = policies.filter((policy) => selects(policy, agentLabels(settings), 'process'));
   const lines = selected.flatMap((policy) =>
     warnAboutRun(policy, settings).map(
@@ -26,13 +28,18 @@ function warnAboutRun(policy: Policy, { upstreams, grpcPort, grpcSocket }: Sidec
   const hasGrpc = grpcPort !== undefined || grpcSocket !== undefined;
   const idle = findIdleFields(
     policy,
-    given,
+    withoutApis(upstreams),
     hasGrpc ? undefined : 'the agent calls limited() or starts servers by flyball mcp',
   );
   return [
     ...idle.map((sentence) => `${sentence}: no --upstream names a tool server`),
     ...findUnknownUpstreams(policy, given),
   ];
+}
+
+/** The names of the upstreams that may be tool servers. */
+function withoutApis(upstreams: SidecarSettings['upstreams']): string[] {
+  return [...(upstreams ?? [])].flatMap(([name, { api }]) => (api === undefined ? name : []));
 }
 
 /**
@@ -44,7 +51,7 @@ export function findIdleFields(
   given: readonly string[],
   unless: string | undefined,
 ): string[] {
-  if (given.some((name) => providerOf(PROVIDERS, name) === undefined)) return [];
+  if (given.some((name) => providerOf(standardProviders(PROVIDERS), name) === undefined)) return [];
   const fields = unless === undefined ? [] : fieldsForToolServers(policy);
   return [
     ...fields.map((field) => `${field} applies to nothing here, unless ${unless}`),

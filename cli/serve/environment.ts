@@ -3,30 +3,82 @@
 
 import { parseUpstreamUrl } from '../../runtime/name-parsers.ts';
 import { PROVIDERS } from '../../sidecar/protocol/providers.ts';
-import { addressOf, baseUrls, withLoopback } from '../../wire/base-urls.ts';
+import {
+  addressOf,
+  baseUrls,
+  isUsed,
+  type NamedUpstreams,
+  type ProviderAddress,
+  providersBeside,
+  rootOf,
+  usualAddresses,
+  usualUrl,
+  withLoopback,
+} from '../../wire/base-urls.ts';
 import { knownEnvironments } from '../../wire/container-variables.ts';
+import { proxyVariables, withDirectHosts } from '../../wire/forward-proxy.ts';
 import { withoutNoticeSecrets } from '../../wire/notices/notice-settings.ts';
 
-const BASE_URL_VARIABLES = PROVIDERS.flatMap(({ baseUrlVariables }) => baseUrlVariables);
+const URL_VARIABLES = PROVIDERS.flatMap(({ baseUrlVariables, derivedUrl }) => [
+  ...baseUrlVariables,
+  ...(derivedUrl?.variables ?? []),
+]);
 
 export type OwnUpstreams =
   | { readonly kind: 'found'; readonly urls: ReadonlyMap<string, URL> }
   | { readonly kind: 'invalid'; readonly problems: readonly string[] };
 
 /**
- * The base URLs that the environment already sets, by provider. They stay the upstreams, so that prompts and keys go to
- * the same hosts as before.
+ * Where the SDKs of each provider go in this environment. These URLs stay the upstreams, so that prompts and keys go to
+ * the same hosts as before. An optional provider is left out if its URL is not certain.
  */
 export function ownUpstreams(env: NodeJS.ProcessEnv): OwnUpstreams {
   const urls = new Map<string, URL>();
   const problems: string[] = [];
-  for (const { name, baseUrlVariables, version, isVersionInBaseUrl } of PROVIDERS) {
-    const found = baseUrlOf(env, baseUrlVariables);
-    if (found.kind === 'invalid') problems.push(found.problem);
-    else if (found.kind === 'valid')
-      urls.set(name, isVersionInBaseUrl ? found.url : withoutVersion(found.url, version));
+  for (const provider of PROVIDERS) {
+    const found = urlOf(provider, env);
+    if (found.kind === 'valid') urls.set(provider.name, found.url);
+    else if (found.kind === 'invalid' && provider.usedIfSet === undefined) problems.push(found.problem);
   }
   return problems.length > 0 ? { kind: 'invalid', problems } : { kind: 'found', urls };
+}
+
+/** The providers whose base URLs are overridden for a command: the standard ones, and those that it uses. */
+export function overriddenProviders(env: NodeJS.ProcessEnv, named?: NamedUpstreams): ProviderAddress[] {
+  return providersBeside(PROVIDERS, named).filter(
+    (provider) =>
+      provider.usedIfSet === undefined ||
+      named?.has(provider.name) ||
+      (isUsed(provider, env) && urlOf(provider, env).kind === 'valid'),
+  );
+}
+
+/** One warning line for each provider that the command uses, but whose calls will not be read. */
+export function describeUnclearProviders(env: NodeJS.ProcessEnv, named?: NamedUpstreams): string {
+  const unnamed = providersBeside(PROVIDERS, named).filter(({ name }) => !named?.has(name));
+  const lines = unnamed.map((provider) => {
+    const { name } = provider;
+    const found = urlOf(provider, env);
+    if (found.kind !== 'invalid') return '';
+    const fix = `say where they go with --upstream ${name}=${name}+URL`;
+    return `flyball: warning: calls to ${name} are not governed: ${found.problem}; or ${fix}\n`;
+  });
+  const plain = PROVIDERS.filter(
+    ({ name, usedIfSet }) => usedIfSet && named?.has(name) && !named.get(name)?.api,
+  );
+  const hints = plain.map(
+    ({ name }) =>
+      `flyball: warning: the upstream ${name} is a tool server: to count its tokens, write ${name}=${name}+URL\n`,
+  );
+  return [...lines, ...hints].join('');
+}
+
+function urlOf(provider: ProviderAddress, env: NodeJS.ProcessEnv): BaseUrl {
+  const found = baseUrlOf(provider, env);
+  if (found.kind === 'valid' && !provider.isVersionInBaseUrl && provider.looseUrls === undefined)
+    return { kind: 'valid', url: withoutVersion(found.url, provider.version) };
+  const url = found.kind === 'unset' ? usualUrl(provider, env) : undefined;
+  return url === undefined ? found : { kind: 'valid', url };
 }
 
 type BaseUrl =
@@ -34,14 +86,22 @@ type BaseUrl =
   | { readonly kind: 'invalid'; readonly problem: string }
   | { readonly kind: 'unset' };
 
-function baseUrlOf(env: NodeJS.ProcessEnv, names: readonly string[]): BaseUrl {
-  const set = names.filter((name) => (env[name] ?? '') !== '');
-  const [name] = set;
+function baseUrlOf(provider: ProviderAddress, env: NodeJS.ProcessEnv): BaseUrl {
+  const { baseUrlVariables, looseUrls, version } = provider;
+  const set = baseUrlVariables.filter((name) => (env[name] ?? '') !== '');
+  const name = set.find((each) => trimmed(env[each] ?? '').endsWith(version)) ?? set[0];
   if (name === undefined) return { kind: 'unset' };
-  if (new Set(set.map((each) => trimmed(env[each] ?? ''))).size > 1) {
+  const complete = looseUrls?.complete ?? ((value: string) => value);
+  const listening = set.find((each) => complete(env[each] ?? '') === undefined);
+  if (listening !== undefined)
+    return {
+      kind: 'invalid',
+      problem: `${listening} is where a server listens; set it to the URL of that server`,
+    };
+  if (new Set(set.map((each) => rootOf(provider, env[each] ?? ''))).size > 1) {
     return { kind: 'invalid', problem: `${set.join(' and ')} name different addresses; unset one of them` };
   }
-  const parsed = parseUpstreamUrl(env[name] ?? '');
+  const parsed = parseUpstreamUrl(complete(env[name] ?? '') ?? '');
   return parsed.kind === 'valid' ? parsed : { kind: 'invalid', problem: `${name} ${parsed.problem}` };
 }
 
@@ -52,14 +112,13 @@ function baseUrlOf(env: NodeJS.ProcessEnv, names: readonly string[]): BaseUrl {
 export function allUpstreams(env: NodeJS.ProcessEnv, containers: number): OwnUpstreams {
   const urls = new Map<string, URL>();
   const problems: string[] = [];
-  for (const [container, known] of knownEnvironments(env, containers, BASE_URL_VARIABLES).entries()) {
+  for (const [container, known] of knownEnvironments(env, containers, URL_VARIABLES).entries()) {
     const own = ownUpstreams(known);
     if (own.kind === 'invalid') {
       problems.push(...own.problems);
       continue;
     }
-    for (const { name, url } of PROVIDERS)
-      urls.set(container === 0 ? name : addressOf(name, container), own.urls.get(name) ?? url);
+    for (const [name, url] of own.urls) urls.set(container === 0 ? name : addressOf(name, container), url);
   }
   return problems.length > 0 ? { kind: 'invalid', problems } : { kind: 'found', urls };
 }
@@ -68,13 +127,28 @@ export function allUpstreams(env: NodeJS.ProcessEnv, containers: number): OwnUps
  * The environment for the command. It has base URLs below `base`, has loopback in NO_PROXY, and lacks the secrets for
  * notices.
  */
-export function governedEnvironment(env: NodeJS.ProcessEnv, base: string): NodeJS.ProcessEnv {
+export function governedEnvironment(
+  env: NodeJS.ProcessEnv,
+  base: string,
+  providers: readonly ProviderAddress[],
+  named?: NamedUpstreams,
+): NodeJS.ProcessEnv {
   return {
     ...withoutNoticeSecrets(env),
-    ...baseUrls(PROVIDERS, base),
+    ...baseUrls(providers, base, usualAddresses(providers), { env, named }),
     NO_PROXY: withLoopback(env.NO_PROXY ?? env.no_proxy),
     no_proxy: withLoopback(env.no_proxy ?? env.NO_PROXY),
   };
+}
+
+/** A `governedEnvironment` whose calls to all other hosts go through the forward proxy at this URL. */
+export function withForwardProxy(env: NodeJS.ProcessEnv, proxy: string | undefined): NodeJS.ProcessEnv {
+  if (proxy === undefined) return env;
+  const direct = {
+    NO_PROXY: withDirectHosts(env.NO_PROXY ?? ''),
+    no_proxy: withDirectHosts(env.no_proxy ?? ''),
+  };
+  return { ...env, ...proxyVariables(proxy), ...direct };
 }
 
 /** The variable with the gRPC address of the sidecar; empty if it serves no gRPC. */

@@ -104,7 +104,7 @@ export const simulate: Command<typeof TABLE> = {
     const [path = '', ...moreLogs] = words;
     const load = await readPolicyFiles(path);
     if (load.kind === 'broken') {
-      terminal.err(describeProblems(load.problems));
+      terminal.err(describeProblems(load));
       return EXIT.problems;
     }
     let result: Result;
@@ -146,7 +146,7 @@ async function ofLogs(paths: readonly string[], options: Parameters<typeof repla
   if (replay !== undefined)
     return { report: toReplayReport(replay, options), json: toReplayJson(replay, options) };
   return {
-    problem: `there is no allowed call in ${paths.join(', ')}; give a file that --decision-log wrote while an agent worked, not compressed`,
+    problem: `there is no allowed call in ${paths.join(', ')}; give a file that --decision-log wrote while an agent worked`,
   };
 }
 

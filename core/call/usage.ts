@@ -1,5 +1,23 @@
 // What a finished model call really used, as the provider reported it.
 
+/** What tokens may encode besides text. */
+export const MEDIA = ['audio', 'image', 'video'] as const;
+export type Medium = (typeof MEDIA)[number];
+
+/** Those of a call's tokens that encode one medium. They are included in the counts of the same names in `Usage`. */
+export type MediaTokens = Pick<Usage, 'inputTokens' | 'cacheReadTokens' | 'outputTokens'>;
+
+/** What providers sell besides tokens. */
+export type SoldUnit = 'character' | 'audioMs' | 'image' | 'videoSecond';
+
+/** An amount of such a unit. */
+export type Sold = {
+  readonly unit: SoldUnit;
+  readonly count: number;
+  /** The size or quality, if the price may depend on it: `1280x720`, `4k`, `hd 1024x1024`. */
+  readonly variant?: string | undefined;
+};
+
 /**
  * The token counts of one call, and the other facts that its price depends on. A usage that was not reported is
  * `undefined`, never zeros. An optional field is absent if the response does not report it.
@@ -13,10 +31,18 @@ export type Usage = {
   readonly outputTokens: number;
   /** Those of `cacheWriteTokens` that the cache keeps for an hour. */
   readonly hourCacheWriteTokens?: number | undefined;
+  /** The tokens that are not text, by medium. */
+  readonly media?: { readonly [Name in Medium]?: MediaTokens | undefined } | undefined;
+  /** What the call bought by the unit, in addition to its tokens. */
+  readonly sold?: Sold | undefined;
+  /** The tokens of a second model, which drew images for a tool. They are not among the counts above. */
+  readonly imageTool?: Usage | undefined;
   /** Web searches that the provider ran and bills by use. */
   readonly webSearches?: number | undefined;
   /** File searches that the provider ran and bills by use. */
   readonly fileSearches?: number | undefined;
+  /** The cost that the response reports, in whole micro-dollars. Only that of some sellers is believed. */
+  readonly reportedMicros?: number | undefined;
   /** The id of the response, by which a later call can continue from it. */
   readonly id?: string | undefined;
   /** The model that served the call, as the response names it. */

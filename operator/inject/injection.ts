@@ -1,7 +1,14 @@
 // Injects the sidecar: takes a pod, and returns a JSON patch.
 
 import { type LabelSet, NAMESPACE_NAME_LABEL } from '../../core/policy/value/selector.ts';
-import { addressOf, disguiseProblem, type ProviderAddress } from '../../wire/base-urls.ts';
+import {
+  addressOf,
+  isUsed,
+  type NamedUpstreams,
+  type ProviderAddress,
+  providersBeside,
+  upstreamProblem,
+} from '../../wire/base-urls.ts';
 import { KEY_PLACEHOLDER } from '../../wire/key-placeholder.ts';
 import { agentNameOf } from './agent-name.ts';
 import {
@@ -11,11 +18,12 @@ import {
   setVariables,
 } from './container-environment.ts';
 import { ContainerVariables } from './container-variables.ts';
+import { forwardProxyVariables } from './forward-proxy.ts';
 import type { InjectionSettings } from './injection-settings.ts';
 import { type JsonPatchOperation, pointer } from './json-patch.ts';
 import { type ProviderRoute, type RoutedContainer, takeKeys } from './key-custody.ts';
 import { type NamespaceBounds, NO_BOUNDS } from './namespace-bounds.ts';
-import { type OwnVariables, ownBaseUrls, ownProxy } from './own-variables.ts';
+import { isServerOf, namedVariables, type OwnVariables, ownAddress, ownProxy } from './own-variables.ts';
 import type { Container, EnvVariable, Pod } from './pod.ts';
 import { POD_KEYS, type ReadPodKeys, readPodKey, readPodKeys, settingVariables } from './pod-keys.ts';
 import { takeCas } from './private-cas.ts';
@@ -60,7 +68,10 @@ export function injectSidecar(pod: Pod, place: InjectionPlace, settings: Injecti
   return (
     findObstacle(pod, place) ??
     findDisguise(pod, podKeys.values.upstreams, settings.providers) ??
-    findUnknownProvider(podKeys.values.providerKeys, settings.providers) ??
+    findUnknownProvider(
+      podKeys.values.providerKeys,
+      providersBeside(settings.providers, podKeys.values.upstreams),
+    ) ??
     inject(pod, place, settings, podKeys)
   );
 }
@@ -104,11 +115,11 @@ function findObstacle({ metadata, spec }: Pod, { namespace }: InjectionPlace): I
 /** Rejects upstreams with which the sidecar would not start, before the pod exists. */
 function findDisguise(
   { metadata }: Pod,
-  upstreams: ReadonlyMap<string, URL> = new Map(),
+  upstreams: NamedUpstreams = new Map(),
   providers: readonly ProviderAddress[],
 ): Injection | undefined {
   const problem = [...upstreams]
-    .map(([name, url]) => disguiseProblem(providers, name, url))
+    .map(([name, url]) => upstreamProblem(providers, name, url))
     .find((each) => each !== undefined);
   if (problem === undefined) return undefined;
   const { key } = POD_KEYS.upstreams;
@@ -120,7 +131,7 @@ function findUnknownProvider(
   keys: ReadonlyMap<string, unknown> = new Map(),
   providers: readonly ProviderAddress[],
 ): Injection | undefined {
-  const names = providers.map(({ name }) => name);
+  const names = providers.flatMap(({ name, keyVariable }) => (keyVariable === undefined ? [] : name));
   if ([...keys.keys()].every((name) => names.includes(name))) return undefined;
   const problem = `the annotation ${POD_KEYS.providerKeys.key} names an unknown provider; write one of ${names.join(', ')}`;
   return { kind: 'refused', problem };
@@ -137,7 +148,7 @@ function inject(
   const originals = new ContainerVariables();
   const { led, additions } = patchContainers(
     pod,
-    settings.providers,
+    providersBeside(settings.providers, podKeys.values.upstreams),
     { ...podKeys.values, agent },
     originals,
   );
@@ -195,7 +206,7 @@ function patchContainers(
 ) {
   const route = ({ path, container }: ContainerPlace) => ({
     ...{ path, container },
-    ...routeProviders(container, providers, podKeys.upstreams, originals),
+    ...routeProviders(container, usedBy(container, providers, podKeys), podKeys.upstreams, originals),
   });
   const inits = placesOf('initContainers', spec.initContainers ?? []).map(route);
   const containers = [...placesOf('containers', spec.containers).map(route), ...inits];
@@ -208,11 +219,20 @@ function patchContainers(
   );
   const led = containers.map((routed) => {
     const { path, container, addresses, warnings } = routed;
-    const governed = governedVariables(container, providers, { agent: podKeys.agent, addresses });
+    const governed = governedVariables(container, providers, {
+      agent: podKeys.agent,
+      addresses,
+      named: podKeys.upstreams,
+    });
+    const proxied = podKeys.forwardProxy ? forwardProxyVariables(container, governed.variables) : undefined;
     const placeholders = keys.placeholdersOf(routed).map((name) => [name, KEY_PLACEHOLDER] as const);
     return {
-      patch: setVariables(path, container, new Map([...governed.variables, ...placeholders])),
-      ungoverned: warnings,
+      patch: setVariables(
+        path,
+        container,
+        new Map([...governed.variables, ...(proxied?.variables ?? []), ...placeholders]),
+      ),
+      ungoverned: [...warnings, ...(proxied?.warnings ?? [])],
       warnings: governed.warnings,
     };
   });
@@ -240,6 +260,19 @@ function placesOf(list: string, containers: readonly Container[]): ContainerPlac
   return containers.map((container, position) => ({ path: ['spec', list, position], container }));
 }
 
+/** The standard providers, and the optional ones that the container or an annotation names. */
+function usedBy(
+  container: Container,
+  providers: readonly ProviderAddress[],
+  { upstreams, providerKeys }: ValidPodKeys['values'],
+): ProviderAddress[] {
+  const env = namedVariables(container);
+  const isNamed = ({ name }: ProviderAddress) => upstreams?.has(name) || providerKeys?.has(name);
+  return providers
+    .filter((provider) => provider.usedIfSet === undefined || isNamed(provider) || isUsed(provider, env))
+    .filter((provider) => !isServerOf(container, provider));
+}
+
 /** Chooses for each provider the sidecar address that forwards to the container's original base URL. */
 function routeProviders(
   container: Container,
@@ -259,8 +292,8 @@ function routeProviders(
     const isAnnotated = upstreams?.has(provider.name) === true;
     const own: OwnVariables = isAnnotated
       ? { kind: 'known', variables: [] }
-      : ownBaseUrls(container, provider, SIDECAR_ORIGIN);
-    return { provider: provider.name, own };
+      : ownAddress(container, provider, SIDECAR_ORIGIN);
+    return { provider: provider.name, own, api: provider.usedIfSet === undefined ? '' : `${provider.name}+` };
   });
   const variables = providers.flatMap(({ own }) => (own.kind === 'known' ? own.variables : []));
   const all = [...variables, ...proxy.variables];
@@ -268,7 +301,7 @@ function routeProviders(
   const addresses: Record<string, string> = {};
   const routes: Record<string, ProviderRoute> = {};
   const warnings: string[] = [];
-  for (const { provider, own } of providers) {
+  for (const { provider, own, api } of providers) {
     const usual = { address: provider, baseUrl: '' };
     if (own.kind === 'known') {
       const further = { address: addressOf(provider, number), baseUrl: JSON.stringify(own.variables) };
@@ -276,7 +309,7 @@ function routeProviders(
       addresses[provider] = routes[provider].address;
     } else if (own.problem === undefined) routes[provider] = usual;
     else {
-      const fix = `say where they go in the annotation ${POD_KEYS.upstreams.key} of the pod: ${provider}=URL`;
+      const fix = `say where they go in the annotation ${POD_KEYS.upstreams.key} of the pod: ${provider}=${api}URL`;
       warnings.push(`${notGoverned(container, provider)} ${own.problem}; ${fix}`);
     }
   }

@@ -56,14 +56,21 @@ export const POD_KEYS = {
     kind: 'annotation',
     parser: { ...upstreams(), hint: 'one or more with commas, such as mail=http://mail.tools:9000' },
     otherwise: 'none',
-    doc: 'Tool servers, reached at $FLYBALL_URL/upstream/NAME/. The names openai, anthropic and gemini set the base URL of that provider for all containers.',
+    doc: 'Tool servers, reached at $FLYBALL_URL/upstream/NAME/. The names openai, anthropic and gemini set the base URL of that provider for all containers. NAME=API+URL is a [model server](providers.md#name-an-upstream).',
   },
   providerKeys: {
     key: `${PREFIX}provider-keys`,
     kind: 'annotation',
     parser: secretEntries(),
     otherwise: 'the agent has its keys',
-    doc: 'Keys of openai, anthropic and gemini that the sidecar alone gets. The agent holds a placeholder: [provider keys](provider-keys.md).',
+    doc: 'Keys of [providers](providers.md) that the sidecar alone gets. The agent holds a placeholder: [provider keys](provider-keys.md).',
+  },
+  forwardProxy: {
+    key: `${PREFIX}forward-proxy`,
+    kind: 'annotation',
+    parser: boolean(),
+    otherwise: 'false',
+    doc: 'Calls to all other hosts go through the sidecar too, as [a forward proxy](forward-proxy.md).',
   },
   upstreamCa: {
     key: `${PREFIX}upstream-ca`,
@@ -86,6 +93,7 @@ export const POD_KEYS = {
     doc: `${CALL_SETTINGS.maxBody.doc} A pod may only raise it.`,
   }),
   strictCaps: toAnnotation(CALL_SETTINGS.strictCaps),
+  websockets: toAnnotation(CALL_SETTINGS.websockets),
   upstreamTimeout: toAnnotation(CALL_SETTINGS.upstreamTimeout),
   streamTimeout: toAnnotation(CALL_SETTINGS.streamTimeout),
   connectTimeout: toAnnotation(CALL_SETTINGS.connectTimeout),
@@ -154,7 +162,9 @@ export function readPodKey<T>(
 export function settingVariables({ metadata }: Pod): EnvVariable[] {
   const given = metadata?.annotations ?? {};
   const log = readPodKey(POD_KEYS.decisionLog, given);
+  const proxy = readPodKey(POD_KEYS.forwardProxy, given);
   return [
+    ...(proxy?.kind === 'valid' && proxy.value ? [{ name: 'FLYBALL_FORWARD_PROXY', value: 'true' }] : []),
     ...Object.values(CALL_SETTINGS).flatMap((row) => {
       const value = given[toAnnotation<unknown>(row).key];
       return value === undefined ? [] : [{ name: row.env, value }];

@@ -18,16 +18,20 @@ import { createHeaderRoles } from '../identity/header-roles.ts';
 import { SubagentTree } from '../identity/subagent-tree.ts';
 import type { HttpResponse } from '../protocol/protocol.ts';
 import { OTHER_SERVICE, type Provider } from '../protocol/providers.ts';
+import { type SocketKind, socketKindOf } from '../protocol/socket-kind.ts';
 import { sendResponse, toWholeResponse } from '../response/send-response.ts';
 import { TASKS_PATH } from '../tasks/http/task-answers.ts';
 import type { OpenedTasks } from '../tasks/open-tasks.ts';
 import { TaskRouter } from '../tasks/task-router.ts';
+import { withAzureDetour } from '../upstream/azure-detour.ts';
 import { type OwnTarget, parseTarget, type UpstreamTarget } from '../upstream/target.ts';
 import type { Upstream } from '../upstream/upstream.ts';
+import { AgentCards } from './a2a/agent-cards.ts';
 import { BackgroundJobs } from './background-jobs.ts';
 import { identify, NO_CONTENT } from './caller.ts';
 import { denialFormatOf } from './denial-format.ts';
 import { Exchange } from './exchange.ts';
+import type { ForwardFrontEnd, ForwardPort, TrackedRequest } from './forward-front-end.ts';
 import { HeldBodies, maxHeldBytes } from './held-bodies.ts';
 import { unknownRoute, upgradeNotForwarded } from './http-denials.ts';
 import type { Cancellation } from './mcp-cancellation.ts';
@@ -36,6 +40,7 @@ import { servePersonRoute } from './person-routes.ts';
 import type { ProxyContext } from './proxy-context.ts';
 import { Redirects } from './redirects.ts';
 import { RESERVATION_SERVICE, RESERVATIONS_PATH, ReservationRoutes } from './reservation-routes.ts';
+import type { OpenSockets, SocketFrontEnd } from './socket-front-end.ts';
 import { stdioRouteOf } from './stdio-route.ts';
 
 export type HttpProxyOptions = Omit<
@@ -44,6 +49,7 @@ export type HttpProxyOptions = Omit<
   | 'jobs'
   | 'headerRoles'
   | 'redirects'
+  | 'cards'
   | 'families'
   | 'usageRejectedBy'
   | 'warnOfUnreadModel'
@@ -58,6 +64,10 @@ export type HttpProxyOptions = Omit<
   /** Timeouts for the head of a request, and for the whole request. */
   readonly headersTimeoutMs: number;
   readonly requestTimeoutMs: number;
+  /** Called for the first WebSocket. Undefined if WebSockets are turned off. */
+  readonly openSockets?: OpenSockets | undefined;
+  /** Undefined unless the forward proxy is turned on. */
+  readonly forward?: ForwardFrontEnd | undefined;
 } & OpenedTasks;
 
 /**
@@ -82,13 +92,15 @@ export class HttpProxy {
   readonly #server: HttpServer;
   readonly #taskRouter: TaskRouter;
   readonly #reservations = new ReservationRoutes();
-  readonly #open = new OpenCalls<Exchange>();
+  readonly #forwardPort: ForwardPort;
+  readonly #open = new OpenCalls<TrackedRequest>();
   readonly #toppingUp: NodeJS.Timeout;
   readonly #unreadModels = new Set<Upstream>();
   readonly #parseTarget = rememberLast((method: string, url: string) =>
-    parseTarget(this.#options.providers, method, url),
+    withAzureDetour(parseTarget(this.#options.providers, method, url), this.#options),
   );
   #onIdle: (() => void) | undefined;
+  #sockets: Promise<SocketFrontEnd> | undefined;
 
   constructor(options: HttpProxyOptions) {
     this.#options = options;
@@ -98,6 +110,7 @@ export class HttpProxy {
       jobs: new BackgroundJobs(options.clock),
       heldBodies: new HeldBodies(maxHeldBytes(options.maxBodyBytes)),
       redirects: new Redirects(options.log),
+      cards: new AgentCards(options.upstreams, options.log),
       families: new SubagentTree(),
       usageRejectedBy: new WeakSet(),
       warnOfUnreadModel: (upstream) => this.#warnOfUnreadModel(upstream),
@@ -105,6 +118,13 @@ export class HttpProxy {
       headerRoles: createHeaderRoles([...options.providers, OTHER_SERVICE, RESERVATION_SERVICE]),
     };
     this.#taskRouter = new TaskRouter(options);
+    this.#forwardPort = {
+      context: this.#context,
+      roster: options.roster,
+      serve: (messages, target, upstream) => this.#serveUpstream(messages, target, upstream),
+      start: (request) => this.#track(request),
+      deny: (messages, reason, agent) => this.#deny(messages, reason, agent),
+    };
     this.#server = new HttpServer(
       {
         onRequest: (messages) => this.#onRequest(messages),
@@ -161,6 +181,7 @@ export class HttpProxy {
   async close(graceMs: number): Promise<void> {
     const closed = this.#server.close();
     this.#options.tasks.drain();
+    void this.#sockets?.then((sockets) => sockets.drain());
     for (const exchange of this.#open.all()) exchange.stopIfHeld();
     if (this.#open.size > 0) await this.#idle(graceMs);
     // Stop tasks first, so that they record the true reason. The code that opened the tasks awaits their writes.
@@ -187,9 +208,20 @@ export class HttpProxy {
   }
 
   #onRequest(messages: Messages): void {
+    const { forward } = this.#options;
+    if (forward === undefined) this.#serveRequest(messages);
+    else if (!this.isTakingCalls) {
+      messages.response.keepsAlive = false;
+      this.#deny(messages, stopping(messages.connection.id));
+    } else if (!forward.serve(messages, this.#forwardPort)) this.#serveRequest(messages);
+  }
+
+  #serveRequest(messages: Messages): void {
     const { request, response, connection } = messages;
     // An offer of HTTP/2 may be ignored (RFC 9110, 7.8), and some clients always make it.
-    const isSwitch = request.method === 'CONNECT' || (request.upgrade ?? 'h2c').toLowerCase() !== 'h2c';
+    const isSwitch =
+      request.method === 'CONNECT' ||
+      ((request.upgrade ?? 'h2c').toLowerCase() !== 'h2c' && this.#socketKindOf(messages) === undefined);
     if (isSwitch || !this.isTakingCalls) {
       response.keepsAlive = false;
       this.#deny(messages, isSwitch ? upgradeNotForwarded(request.upgrade) : stopping(connection.id));
@@ -226,8 +258,27 @@ export class HttpProxy {
       return;
     }
     if (agent !== undefined) this.#options.roster.take(agent);
-    if (upstream.service !== OTHER_SERVICE || upstream.isStdio) this.#start(messages, target, upstream);
+    this.#serveUpstream(messages, target, upstream);
+  }
+
+  #serveUpstream(messages: Messages, target: UpstreamTarget, upstream: Upstream): void {
+    const kind = this.#socketKindOf(messages);
+    if (kind !== undefined) {
+      this.#sockets ??= this.#options.openSockets?.(this.#context, (...call) => this.#start(...call));
+      void this.#sockets?.then((sockets) => sockets.serve({ kind, messages, target, upstream }));
+    } else if (upstream.service !== OTHER_SERVICE || upstream.isStdio)
+      this.#start(messages, target, upstream);
     else this.#taskRouter.route(messages, target, (call) => this.#start(call, target, upstream));
+  }
+
+  /** Undefined unless the request opens a WebSocket that the sidecar serves. */
+  #socketKindOf({ request, switchProtocols }: Messages): SocketKind | undefined {
+    if (switchProtocols === undefined || this.#options.openSockets === undefined) return undefined;
+    if (request.method !== 'GET' || request.upgrade?.toLowerCase() !== 'websocket') return undefined;
+    const target = this.#parseTarget(request.method, request.target);
+    if (target.kind !== 'upstream') return undefined;
+    const service = this.#options.upstreams.get(target.address)?.service;
+    return service && socketKindOf(service, target.path);
   }
 
   #serveOwn(messages: Messages, target: OwnTarget): void {
@@ -246,9 +297,13 @@ export class HttpProxy {
 
   #start(messages: Messages, target: UpstreamTarget, upstream: Upstream): Exchange {
     const exchange = new Exchange(this.#context, messages, target, upstream);
-    this.#open.add(exchange);
-    exchange.start(() => this.#ended(exchange));
+    this.#track(exchange);
     return exchange;
+  }
+
+  #track(request: TrackedRequest): void {
+    this.#open.add(request);
+    request.start(() => this.#ended(request));
   }
 
   #warnOfUnreadModel(upstream: Upstream): void {
@@ -263,7 +318,7 @@ export class HttpProxy {
     for (const exchange of [...open.filter(({ isHeld }) => isHeld), ...open]) exchange.cancelIf(isCancelled);
   }
 
-  #ended(exchange: Exchange): void {
+  #ended(exchange: TrackedRequest): void {
     this.#open.remove(exchange);
     if (this.#open.size === 0) this.#onIdle?.();
   }
@@ -294,7 +349,7 @@ const NO_TARGET = { upstream: UNKNOWN, service: OTHER_SERVICE, method: '', path:
 const UNKNOWN_UPSTREAM = 'There is no upstream of this name; add it with --upstream NAME=URL.';
 
 const UNREAD_MODEL =
-  'rules on tools do not apply to the answers of this upstream: if it serves models, name it openai, anthropic or gemini';
+  'rules on tools do not apply to the answers of this upstream: if it serves models, name it openai, anthropic or gemini, or write NAME=API+URL';
 
 const FAULTS: Readonly<Record<RequestFault, string>> = {
   malformed: 'The request is not well-formed HTTP/1.1.',

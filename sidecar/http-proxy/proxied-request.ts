@@ -1,7 +1,7 @@
 // The state of one request to an upstream: who calls, what its calls cost, and the format of its denials.
 
 import type { Call } from '../../core/call/call.ts';
-import { createReportCost, createRequestCost, LEARNED } from '../../core/call/cost.ts';
+import { createReportCost, createRequestCost, LEARNED, withComputeTime } from '../../core/call/cost.ts';
 import { UNIT_INDEX } from '../../core/call/unit.ts';
 import { hashString } from '../../core/common/hash-string.ts';
 import { clientOfCall } from '../../wire/clients.ts';
@@ -10,13 +10,19 @@ import type { RepeatableCall } from '../call/denied-callers.ts';
 import type { RecordedDenial } from '../call/deny.ts';
 import type { Messages, ResponseWriter } from '../http1/request-handler.ts';
 import { CLIENT_HEADER } from '../identity/header-roles.ts';
+import type { MeteredTool } from '../meter/tool-meter.ts';
 import type { ModelCaller } from '../model-tools/tool-decisions.ts';
+import { toA2aDenialResponse } from '../protocol/a2a/denial-response.ts';
+import type { A2aRequest } from '../protocol/a2a/request.ts';
 import type { McpBody } from '../protocol/mcp/message.ts';
 import { toMcpDenialResponse } from '../protocol/mcp/own-responses.ts';
 import type { CallFacts, HttpResponse } from '../protocol/protocol.ts';
+import { OTHER_SERVICE } from '../protocol/providers.ts';
+import { unmeteredRouteAt } from '../protocol/unmetered-routes.ts';
 import { EditedResponse } from '../response/edited-response.ts';
 import type { UpstreamTarget } from '../upstream/target.ts';
 import type { Upstream } from '../upstream/upstream.ts';
+import { A2aCall, toA2aCost } from './a2a/a2a-call.ts';
 import {
   holdOf,
   identify,
@@ -29,12 +35,16 @@ import {
 import { type RequestHeaders, readRequestHeaders } from './header-pass.ts';
 import type { ProxyContext } from './proxy-context.ts';
 import type { MeteredRequest, ReadRequest } from './read-request.ts';
-import { withPrice } from './tool-report.ts';
+import { toolCostOf } from './tool-report.ts';
 import { type ToolRequest, ToolRequestReader } from './tool-request.ts';
 import { askUncompressed, toMcpTarget } from './upstream-request.ts';
 
 const REQUEST_COST = createRequestCost();
 const REPORT_COST = createReportCost();
+
+const UNREAD_TOOLS = {
+  why: 'A policy has rules on tools, and Flyball cannot read the tool calls in the answers of this route: use generateContent, or leave out `tools`.',
+};
 
 export class ProxiedRequest {
   messages: Messages;
@@ -44,6 +54,9 @@ export class ProxiedRequest {
   verifiedUser: string | undefined;
   /** Undefined unless the request is MCP. */
   mcp: McpBody | undefined;
+  /** Undefined unless the request is A2A. */
+  a2a: A2aRequest | undefined;
+  delegation: Call['delegation'];
   /** Undefined unless the request is sampled for tracing. */
   trace: CallTrace | undefined;
   readonly #context: ProxyContext;
@@ -93,7 +106,9 @@ export class ProxiedRequest {
     const identify = (facts: CallFacts): Call => this.identify({ ...NO_CONTENT, facts, verifiedUser });
     new ToolRequestReader(this.#context, { messages, upstream, target, pathNames, identify }).read((read) => {
       this.mcp = read.mcp;
-      if (read.mcp !== undefined) this.target = toMcpTarget(messages, upstream, target);
+      this.a2a = read.a2a;
+      if (read.a2a !== undefined) askUncompressed(this.headers);
+      if ((read.mcp ?? read.a2a) !== undefined) this.target = toMcpTarget(messages, upstream, target);
       if (read.mcp !== undefined)
         this.trace = this.#context.tracing?.ofRequest(messages.request.fields, upstream, read.mcp);
       if (read.edit !== undefined)
@@ -119,22 +134,27 @@ export class ProxiedRequest {
   /** Estimates the cost of one of the request's calls, and prepares it for the decision. */
   meter(facts: CallFacts, { facts: request, isUnreadable = false, job }: ReadRequest): MeteredRequest {
     const { meter, tools } = this.#context;
-    const { service, isRegional } = this.upstream;
+    const { service, isRegional, seller } = this.upstream;
     const headers = this.headers.single;
     const [name] = facts.tools;
     const metered =
-      facts.kind === 'LLM' ? meter.open(facts, { ...request, isRegional }, this.agent) : undefined;
+      facts.kind === 'LLM' ? meter.open(facts, { isRegional, ...request, seller }, this.agent) : undefined;
     const tool = name === undefined ? undefined : tools.open(this.target.upstream, name);
-    const toolCost = tool && facts.costUsd !== undefined ? withPrice(tool.cost, facts.costUsd) : tool?.cost;
-    const cost = toolCost ?? metered?.cost ?? (job === undefined ? REQUEST_COST : REPORT_COST);
+    const timed = this.#timeOf(facts, isUnreadable);
+    const untimed =
+      toolCostOf(tool, facts) ?? metered?.cost ?? (job === undefined ? REQUEST_COST : REPORT_COST);
+    const cost = withComputeTime(untimed, timed?.cost);
     const inputTokens = cost[LEARNED + UNIT_INDEX.InputTokens] ?? 0;
     const call = this.identify({ facts, isUnreadable, inputTokens, verifiedUser: this.verifiedUser });
+    const unread = this.#unreadCost(facts, isUnreadable);
     const hold = this.mcp ? MCP_HOLD : holdOf(service, headers);
     return {
       request: {
         call,
-        cost,
-        metering: isUnreadable ? 'unreadable' : (metered?.metering ?? 'complete'),
+        cost: toA2aCost(this.a2a, cost),
+        metering: unread === undefined ? (metered?.metering ?? 'complete') : 'unreadable',
+        why: unread === undefined ? metered?.why : unread.why,
+        isWithoutTokens: metered?.isWithoutTokens,
         maxHoldMs: hold.maxHoldMs,
         isPatient: hold.isPatient,
         isHeldFirst: hold.isHeldFirst,
@@ -145,8 +165,20 @@ export class ProxiedRequest {
         target: this.#isWholeWithoutPath(facts) ? undefined : this.target.pathAndQuery,
         toRepeatable: () => this.#toRepeatable(call, request.body),
       },
-      meters: { metered, tool, isRefunded: facts.isRefunded, reported: facts.reported },
+      meters: { metered, tool, timed, isRefunded: facts.isRefunded, reported: facts.reported },
     };
+  }
+
+  /** Undefined unless the call may run a model on the user's own machines. */
+  #timeOf({ kind, model }: CallFacts, isUnreadable: boolean): MeteredTool | undefined {
+    const isTimed = this.upstream.seller?.billing === 'time' && (kind === 'LLM' || isUnreadable);
+    return isTimed ? this.#context.tools.open(this.target.upstream, model) : undefined;
+  }
+
+  /** Undefined if limits may count the call's cost. A call whose tool calls would escape their rules does not qualify. */
+  #unreadCost(facts: CallFacts, isUnreadable: boolean): { readonly why?: string } | undefined {
+    if (isUnreadable) return unmeteredRouteAt(this.target.path) ?? {};
+    return facts.hasUnreadTools && this.#context.governor.seesModelTools ? UNREAD_TOOLS : undefined;
   }
 
   /** Whether the tool's name and arguments are the whole call, so that its path says nothing about it. */
@@ -157,7 +189,8 @@ export class ProxiedRequest {
   identify(content: RequestContent): Call {
     const { agent, run, upstream, path } = this.target;
     const { service } = this.upstream;
-    const target = { agent, run, upstream, service, method: this.messages.request.method, path };
+    const { method } = this.messages.request;
+    const target = { agent, run, delegation: this.delegation, upstream, service, method, path };
     const call = identify(this.#context, this.headers.single, target, content);
     return this.trace === undefined ? call : { ...call, trace: this.trace };
   }
@@ -168,8 +201,14 @@ export class ProxiedRequest {
     const attempt = 1 + (retryCountOf(service, this.headers.single) ?? 0);
     const wallClockMs = this.#context.clock.wallMs();
     if (this.mcp) return toMcpDenialResponse(this.mcp, denial, { decisionId, wallClockMs, attempt });
+    const a2a =
+      this.a2a ??
+      new A2aCall(this.upstream.a2aEndpoints, this.messages.request, this.target.path, '').claimed;
+    if (a2a && service === OTHER_SERVICE)
+      return toA2aDenialResponse(a2a, denial, { decisionId, wallClockMs, attempt });
     const form = clientOfCall(this.headers.single.get(CLIENT_HEADER))?.denials?.[denial.class];
-    return service.protocol.toDenialResponse(denial, { decisionId, wallClockMs, attempt, form });
+    const { path } = this.target;
+    return service.protocol.toDenialResponse(denial, { decisionId, wallClockMs, attempt, form, path });
   }
 
   /** Renders a denial response as the last event of a stream. */

@@ -6,7 +6,8 @@ import { UNIT_INDEX } from '../../core/call/unit.ts';
 import { parseJsonText } from '../../core/common/json-text.ts';
 import { isMap } from '../../core/common/plain-value.ts';
 import { actualOf } from '../../core/decide/settlement.ts';
-import type { ReportedCharge } from '../protocol/protocol.ts';
+import type { MeteredTool } from '../meter/tool-meter.ts';
+import type { CallFacts, ReportedCharge } from '../protocol/protocol.ts';
 
 const OUTCOMES = ['complete', 'failed', 'cancelled'] as const;
 const AMOUNTS = ['computeMs', 'costUsd', 'inputTokens', 'outputTokens'] as const;
@@ -34,9 +35,10 @@ export function isAmount(value: unknown): boolean {
   return typeof value === 'number' && value >= 0 && value <= MAX_AMOUNT;
 }
 
-/** The cost of a tool call whose client has declared its price. */
-export function withPrice(tool: CallCost, costUsd: number): CallCost {
-  const cost = Array.from(tool);
+/** The cost of a tool call, with the price that its client has declared. Undefined for any other call. */
+export function toolCostOf(tool: MeteredTool | undefined, { costUsd }: CallFacts): CallCost | undefined {
+  if (tool === undefined || costUsd === undefined) return tool?.cost;
+  const cost = Array.from(tool.cost);
   for (const block of STRENGTHS) cost[block + UNIT_INDEX.USD] = toMicros(costUsd);
   return cost;
 }

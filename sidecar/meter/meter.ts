@@ -3,7 +3,7 @@
 import type { CallCost, Metering, OutputCap } from '../../core/call/cost.ts';
 import type { CountedTokens } from '../../core/call/counted-tokens.ts';
 import type { Usage } from '../../core/call/usage.ts';
-import type { CallFacts, RequestFacts } from '../protocol/protocol.ts';
+import type { CallFacts, RequestFacts, Seller } from '../protocol/protocol.ts';
 
 /** What a model call used in the end. */
 export type MeteredUse = {
@@ -39,6 +39,11 @@ export interface MeteredModelCall {
   readonly output?: OutputCap | undefined;
   /** No cap bounds what it costs, so strict limits must deny it. */
   readonly isUnbounded?: boolean | undefined;
+  /** See `DecideRequest`. */
+  readonly why?: string | undefined;
+  readonly isWithoutTokens?: boolean;
+  /** The request fixes the cost, so `guessed` is no estimate once the provider has accepted the call. */
+  readonly isExact?: boolean;
   /**
    * Meters the provider's report and trains the estimator. `error` is undefined if the estimator cannot learn from the
    * report. `isCut`: the response ended at a cap that Flyball imposed.
@@ -63,6 +68,7 @@ export type MeterRequestFacts = Pick<RequestFacts, 'stream' | 'background' | 'ou
   readonly body: { readonly length: number } | undefined;
   /** It goes to an endpoint that keeps calls in one region, for a surcharge. */
   readonly isRegional: boolean;
+  readonly seller?: Seller | undefined;
 };
 
 /** Prices and estimates calls. */

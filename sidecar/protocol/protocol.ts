@@ -14,6 +14,7 @@ import type { CostVector } from '../../core/call/unit.ts';
 import type { Usage } from '../../core/call/usage.ts';
 import type { Denial } from '../../core/denial/denial.ts';
 import type { InputFeatures } from '../../core/estimate/features.ts';
+import type { Quote } from '../../core/price/quote.ts';
 import type { Steps } from '../../runtime/slices.ts';
 import type { DenialForm } from '../../wire/clients.ts';
 import type { Splice } from './json/body-splice.ts';
@@ -25,6 +26,8 @@ import type { TurnDialect } from './turns/turn-dialect.ts';
  * What a request path means.
  * - metered: the body contains calls, which `endpoint` parses. If the path names the model, the endpoint is created for
  *   that model.
+ * - late: metered too, by an endpoint whose code is loaded on first use. `billing` says for docs/routes.md what is
+ *   charged.
  * - free: counts as a request, but costs no tokens or dollars (model lists, count_tokens, reads).
  * - report: free, but the answer may report the usage of the background call `id`, in the format of `endpoint`.
  * - unparsed: any other route. With `paid`, it may cost tokens or dollars that cannot be read, so a token or USD limit
@@ -33,6 +36,7 @@ import type { TurnDialect } from './turns/turn-dialect.ts';
  */
 export type Route =
   | { readonly kind: 'metered'; readonly endpoint: Endpoint }
+  | { readonly kind: 'late'; readonly billing: string; load(): Promise<Endpoint> }
   | { readonly kind: 'free' }
   | { readonly kind: 'report'; readonly endpoint: Endpoint; readonly id: string }
   | { readonly kind: 'unparsed'; readonly paid: boolean; readonly tools?: readonly string[] }
@@ -70,6 +74,14 @@ export type CallFacts = {
   readonly tier?: string | undefined;
   /** The output cap does not bound the call's cost, because the provider runs tools or compacts the conversation. */
   readonly isUnbounded?: boolean;
+  /** Set if the cost is unbounded for another reason: one sentence with the cause and the fix. */
+  readonly whyUnbounded?: string | undefined;
+  /** What the call buys, if the request shows that. It replaces the token estimate. */
+  readonly quote?: Quote | undefined;
+  /** The model that the request chose for `Usage.imageTool`. */
+  readonly imageModel?: string | undefined;
+  /** The call offers tools, but its endpoint cannot read the model's calls of them. */
+  readonly hasUnreadTools?: boolean;
   /** The composition of the input, for the token estimate; undefined if the input was not scanned. */
   readonly features: InputFeatures | undefined;
 };
@@ -99,6 +111,8 @@ export type RequestFacts = {
   readonly usageSplice?: Splice | undefined;
   /** The request refers to something stored at the provider that no other model can use. */
   readonly isTiedToModel?: boolean;
+  /** The request keeps the call in one region, at a surcharge. Absent if the upstream decides that. */
+  readonly isRegional?: boolean;
   /** The output cap, which the sidecar can lower; absent if the body cannot be edited or the call has no output. */
   readonly output?: OutputField | undefined;
 };
@@ -179,6 +193,8 @@ export type DenialContext = {
   readonly wallClockMs: number;
   /** X-Stainless-Retry-Count + 1, or 1. */
   readonly attempt: number;
+  /** The path of the request at its upstream, for a server with several APIs; absent if it is not known. */
+  readonly path?: string;
   /** The changes that this client needs to display the text; absent for the standard format. */
   readonly form?: DenialForm | undefined;
 };
@@ -192,6 +208,8 @@ export interface Endpoint {
    * not JSON.
    */
   parseInSteps?(scan: JsonScan): Steps<ParsedRequest>;
+  /** Used in place of both if the body may be a form, which only its content type can tell. */
+  parseContent?(body: Buffer, contentType: string): Steps<ParsedRequest>;
   createUsageReader(asked: Asked, head: AnswerHead): UsageReader;
   /** Absent if the endpoint's answers have no tool calls. */
   readonly tools?: ToolDialect;
@@ -224,6 +242,19 @@ export type OutputField = {
   toSplices(tokens: number): readonly Splice[];
 };
 
+/** Who bills the calls to an upstream, if the name of a model does not determine its price. */
+export type Seller = {
+  /** The name of its price list. In a price file, `NAME/MODEL` is the price of a model at this seller. */
+  readonly name: string;
+  /**
+   * - list: by its price list.
+   * - reported: answers report their cost. The list is for the estimate.
+   * - deployment: requests name a deployment, and only answers name the model.
+   * - time: it runs on the user's machines. Calls cost ComputeSeconds, and no dollars unless a price file says so.
+   */
+  readonly billing: 'list' | 'reported' | 'deployment' | 'time';
+};
+
 /** The protocol of an upstream, and the conventions of its clients. Header names are in lower case. */
 export type Service = {
   readonly protocol: Protocol;
@@ -243,6 +274,10 @@ export type Service = {
   readonly retryCountHeader: string;
   /** Hosts that keep calls in one region, at a surcharge. Absent if the answers report the region themselves. */
   readonly regionalHosts?: RegExp;
+  /** Set if requests to `globalOrigin` belong at the host of the region that their path names. */
+  readonly regions?: { readonly globalOrigin: string; originOf(target: string): string };
+  /** Creates the seller of an upstream at this URL. Absent if the name of a model determines its price. */
+  sellerAt?(url: URL): Seller;
   /** The provider's `gen_ai.provider.name` in OpenTelemetry, if that differs from its name. */
   readonly genAiName?: string;
 };

@@ -4,9 +4,11 @@ import { NAMESPACE_NAME_LABEL } from '../../core/policy/value/selector.ts';
 import { name, names, pairs, upstreams } from '../../runtime/name-parsers.ts';
 import { OTLP_SETTINGS } from '../../runtime/otlp/otlp-settings.ts';
 import {
+  boolean,
   count,
   longText,
   oneOf,
+  paths,
   port,
   type SettingParser,
   secret,
@@ -64,8 +66,8 @@ export const SIDECAR_SETTINGS = {
   policies: {
     flag: '--policies',
     env: 'FLYBALL_POLICIES',
-    parser: string('PATH'),
-    doc: 'A policy file, or a directory of .yaml, .yml and .json files. Changes apply without a restart.',
+    parser: paths(),
+    doc: 'A policy file, or a directory of .yaml, .yml and .json files. The flag may be repeated. Changes apply without a restart.',
   },
   control: {
     flag: '--control',
@@ -176,7 +178,14 @@ export const SIDECAR_SETTINGS = {
     flag: '--upstream',
     env: 'FLYBALL_UPSTREAMS',
     parser: upstreams(),
-    doc: 'Services reached at /upstream/NAME/; the names openai, anthropic and gemini replace the built-in addresses.',
+    doc: 'Services reached at /upstream/NAME/; the names openai, anthropic and gemini replace the built-in addresses. NAME=API+URL is a model server with the API of that provider, such as fast=vllm+http://gpu:8000/v1.',
+  },
+  forwardProxy: {
+    flag: '--forward-proxy',
+    env: 'FLYBALL_FORWARD_PROXY',
+    parser: boolean(),
+    default: 'false',
+    doc: 'Govern calls to all other hosts too, as the HTTP_PROXY and HTTPS_PROXY of the agent. See docs/forward-proxy.md.',
   },
   containers: {
     env: 'FLYBALL_CONTAINERS',

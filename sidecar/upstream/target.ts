@@ -3,7 +3,14 @@
 
 import { MAX_PATH_LENGTH } from '../../core/call/call.ts';
 import { NAME } from '../../runtime/name-parsers.ts';
-import { type ProviderAddress, providerOf, RUN_ID, RUN_PREFIX } from '../../wire/base-urls.ts';
+import {
+  GOOGLE_ENDING,
+  type LooseUrls,
+  type ProviderAddress,
+  providerOf,
+  RUN_ID,
+  RUN_PREFIX,
+} from '../../wire/base-urls.ts';
 import { FREE_METHODS } from '../protocol/route.ts';
 import type { UpstreamPaths } from './upstream.ts';
 
@@ -24,6 +31,8 @@ export type RequestTarget =
       readonly path: string;
       readonly below: keyof UpstreamPaths;
       readonly pathAndQuery: string;
+      /** The client named the upstream's own URL, through the forward proxy. It knows no path of the sidecar. */
+      readonly isAbsolute?: boolean;
     }
   /** One of the sidecar's own endpoints. `path` is the part after the run and the agent, for example `/v1/limits`. */
   | {
@@ -144,7 +153,8 @@ function providerLocation(
   provider: ProviderAddress,
   { address, below, isRead }: ProviderPath,
 ): UpstreamLocation | undefined {
-  const { name: upstream, version, isVersionInBaseUrl } = provider;
+  const { name: upstream, version, isVersionInBaseUrl, looseUrls } = provider;
+  if (looseUrls !== undefined) return looseLocation({ upstream, address }, looseUrls, below);
   const hasVersion = below === version || below.startsWith(`${version}/`);
   if (isVersionInBaseUrl && hasVersion)
     return { upstream, address, path: below, below: 'base', sent: below.slice(version.length) };
@@ -161,6 +171,16 @@ function providerLocation(
   // Older clients omit the version, but the provider requires it.
   const path = version + below;
   return { upstream, address, path, below: 'base', sent: path };
+}
+
+/** Every path belongs to such a provider, and is forwarded as the client wrote it. */
+function looseLocation(
+  names: Pick<UpstreamLocation, 'upstream' | 'address'>,
+  { rootPaths }: LooseUrls,
+  path: string,
+): UpstreamLocation {
+  const sent = path.startsWith(`${GOOGLE_ENDING}/`) ? path.slice(GOOGLE_ENDING.length) : path;
+  return { ...names, path: sent || '/', below: rootPaths.test(sent) ? 'root' : 'base', sent };
 }
 
 /** Parses `/NAME/...`. Returns a sentence if the name is invalid, and undefined if the path is empty. */

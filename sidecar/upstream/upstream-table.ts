@@ -1,20 +1,26 @@
 // Opens all upstreams of a sidecar: the providers, and those that the user configured.
 
 import type { Log } from '../../runtime/log.ts';
+import type { UpstreamUrl } from '../../runtime/name-parsers.ts';
 import { Problem } from '../../runtime/problem.ts';
-import { disguiseProblem, providerOf } from '../../wire/base-urls.ts';
+import { providerOf, providersBeside, upstreamProblem } from '../../wire/base-urls.ts';
 import { knownEnvironments, PROXY_VARIABLES } from '../../wire/container-variables.ts';
+import type { Service } from '../protocol/protocol.ts';
 import { OTHER_SERVICE, type Provider } from '../protocol/providers.ts';
 import type { SidecarSettings } from '../settings/settings.ts';
 import { KeyedDispatcher } from './keyed-dispatcher.ts';
 import { PodCas } from './pod-cas.ts';
 import { ProviderKey } from './provider-key.ts';
 import type { UpstreamProxy } from './proxy-dispatcher.ts';
-import { createUpstream, type Upstream } from './upstream.ts';
+import { createUpstream, type Upstream, type UpstreamOptions } from './upstream.ts';
 
 /** The upstreams by name. `close` closes their connections. */
 export type UpstreamTable = {
   readonly upstreams: ReadonlyMap<string, Upstream>;
+  /** The providers whose names no other upstream has taken. */
+  readonly providers: readonly Provider[];
+  /** How they are reached. */
+  readonly options: UpstreamOptions;
   close(): Promise<void>;
 };
 
@@ -25,7 +31,7 @@ export type UpstreamTable = {
  */
 export function openUpstreams(
   settings: SidecarSettings,
-  providers: readonly Provider[],
+  known: readonly Provider[],
   builtIn: ReadonlyMap<string, URL>,
   log: Pick<Log, 'warn'>,
 ): UpstreamTable {
@@ -41,26 +47,43 @@ export function openUpstreams(
     podCas: settings.podCas === undefined ? undefined : new PodCas(settings.podCas.split(':'), log),
     proxy: findProxy(settings),
   };
-  const usual = providers.map(({ name, url }) => [name, url] as const);
-  for (const [name, url] of new Map([...usual, ...builtIn, ...(settings.upstreams ?? [])])) {
-    const disguise = disguiseProblem(providers, name, url);
-    if (disguise !== undefined) throw new Problem('INVALID', disguise);
-    const service = providerOf(providers, name) ?? providerAt(providers, url) ?? OTHER_SERVICE;
+  const providers = providersBeside(known, settings.upstreams);
+  const usual = providers.flatMap(({ name, url }) => (url === undefined ? [] : [[name, url] as const]));
+  const own = [...builtIn].filter(([name]) => providerOf(known, name) === providerOf(providers, name));
+  for (const [name, url] of new Map<string, UpstreamUrl>([...usual, ...own, ...(settings.upstreams ?? [])])) {
+    const service = serviceOf({ known, providers }, name, url);
+    const pool = service.regions?.globalOrigin === url.origin ? `regions of ${url.origin}` : url.origin;
     const upstream = createUpstream(name, url, service, {
       ...options,
-      dispatcher: dispatchers.get(url.origin),
+      dispatcher: dispatchers.get(pool),
     });
-    dispatchers.set(url.origin, upstream.dispatcher);
+    dispatchers.set(pool, upstream.dispatcher);
     upstreams.set(name, upstream);
   }
   for (const [address, file] of settings.providerKeys ?? [])
     giveKey(upstreams, providers, { address, file }, log);
   return {
     upstreams,
+    providers,
+    options,
     close: async () => {
       await Promise.all([...dispatchers.values()].map((dispatcher) => dispatcher.destroy()));
     },
   };
+}
+
+/** `providers` are those of `known` that have their names. */
+function serviceOf(
+  { known, providers }: Readonly<Record<'known' | 'providers', readonly Provider[]>>,
+  name: string,
+  url: UpstreamUrl,
+): Service {
+  const named = providerOf(providers, name);
+  // The variable of an optional provider may name any host: its calls are read there too.
+  const isOwn = url.api === undefined && named?.usedIfSet !== undefined;
+  const problem = isOwn ? undefined : upstreamProblem(known, name, url);
+  if (problem !== undefined) throw new Problem('INVALID', problem);
+  return providerOf(known, url.api ?? '') ?? named ?? providerAt(providers, url) ?? OTHER_SERVICE;
 }
 
 /** Gives the key to every name of this provider that has the same URL as `address`, and to no other upstream. */
@@ -86,7 +109,7 @@ function giveKey(
 }
 
 function providerAt(providers: readonly Provider[], { hostname }: URL): Provider | undefined {
-  return providers.find(({ url, isKnownByHost }) => isKnownByHost && url.hostname === hostname);
+  return providers.find(({ url, isKnownByHost }) => isKnownByHost && url?.hostname === hostname);
 }
 
 /** The proxy from the sidecar's environment. In a pod, the proxy of the first container that has one. */

@@ -1,13 +1,16 @@
 // An upstream is a service behind the sidecar: its name, its address and its protocol.
 
-import { readFileSync } from 'node:fs';
+import type { LookupFunction } from 'node:net';
 import { Problem } from '../../runtime/problem.ts';
+import { readTextFileSync } from '../../runtime/text-file.ts';
 import { ConnectionPool } from '../http1/connection-pool.ts';
 import type { Dispatcher } from '../http1/dispatcher.ts';
+import { A2aEndpoints } from '../protocol/a2a/endpoints.ts';
 import { McpEndpoints } from '../protocol/mcp/endpoints.ts';
-import type { CallFacts, Service } from '../protocol/protocol.ts';
+import type { CallFacts, Seller, Service } from '../protocol/protocol.ts';
 import type { PodCas } from './pod-cas.ts';
 import { createProxyDispatcher, type UpstreamProxy } from './proxy-dispatcher.ts';
+import { RegionalDispatcher } from './regional-dispatcher.ts';
 import { TrustingDispatcher } from './trusting-dispatcher.ts';
 
 /** One service that calls are forwarded to. */
@@ -22,11 +25,14 @@ export type Upstream = {
   readonly timeouts: Pick<UpstreamTimeouts, 'headersMs' | 'bodyMs'>;
   /** The provider bills a surcharge for keeping calls in one region. */
   readonly isRegional: boolean;
+  /** How its models are priced; undefined if by their names alone. Each upstream has its own object. */
+  readonly seller?: Seller | undefined;
   /** The upstream is a stand-in for a stdio server that the client runs (http-proxy/stdio-route.ts). */
   readonly isStdio: boolean;
   /** Set if the upstream is a stand-in for this one call, which the client runs (http-proxy/reservation-routes.ts). */
   readonly declared?: CallFacts;
   readonly mcpEndpoints: McpEndpoints;
+  readonly a2aEndpoints: A2aEndpoints;
   readonly dispatcher: Dispatcher;
 };
 
@@ -57,6 +63,8 @@ export type UpstreamOptions = {
   /** The pod's CAs, which are also trusted. */
   readonly podCas?: PodCas | undefined;
   readonly proxy: UpstreamProxy | undefined;
+  /** Resolves the upstream's name, unless a proxy does. By default the system's resolver. */
+  readonly lookup?: LookupFunction | undefined;
   /** The dispatcher of another upstream at the same origin, so that one server has one pool. */
   readonly dispatcher?: Dispatcher | undefined;
 };
@@ -69,7 +77,7 @@ const MAX_CONNECTION_AGE_MS = 60_000;
 
 /** Creates an upstream. `url` must be http or https, without credentials, query or fragment. */
 export function createUpstream(name: string, url: URL, service: Service, options: UpstreamOptions): Upstream {
-  const { timeouts, dispatcher = createDispatcher(url, options) } = options;
+  const { timeouts, dispatcher = createRegional(url, service, options) } = options;
   const base = url.pathname.replace(/\/+$/, '');
   const root = base.endsWith(service.version) ? base.slice(0, base.length - service.version.length) : base;
   return {
@@ -78,12 +86,26 @@ export function createUpstream(name: string, url: URL, service: Service, options
     path: url.pathname,
     paths: { base, root, origin: '' },
     isRegional: service.regionalHosts?.test(url.hostname) ?? false,
+    seller: service.sellerAt?.(url),
     isStdio: false,
     mcpEndpoints: new McpEndpoints(`${name} ${url.href}`),
+    a2aEndpoints: new A2aEndpoints(`${name} ${url.href}`),
   };
 }
 
-function createDispatcher(url: URL, { timeouts, caFile, podCas, proxy }: UpstreamOptions): Dispatcher {
+function createRegional(url: URL, { regions }: Service, options: UpstreamOptions): Dispatcher {
+  if (regions?.globalOrigin !== url.origin) return createDispatcher(url, options);
+  // Fails now, and not in a call, if the certificates or the proxy cannot be read.
+  const global = createDispatcher(url, options);
+  return new RegionalDispatcher(regions.originOf, (at) =>
+    at.origin === url.origin ? global : createDispatcher(at, options),
+  );
+}
+
+function createDispatcher(
+  url: URL,
+  { timeouts, caFile, podCas, proxy, lookup }: UpstreamOptions,
+): Dispatcher {
   const named = caFile === undefined ? [] : [readCaFile(caFile)];
   const open = (more: readonly string[]): Dispatcher => {
     const pool = {
@@ -91,11 +113,20 @@ function createDispatcher(url: URL, { timeouts, caFile, podCas, proxy }: Upstrea
       maxAgeMs: MAX_CONNECTION_AGE_MS,
       maxHeadBytes: MAX_HEAD_BYTES,
       ca: trustedWith([...named, ...more]),
+      lookup,
     };
     return proxy === undefined ? new ConnectionPool(url, pool) : createProxyDispatcher(url, proxy, pool);
   };
   const mayUseTls = url.protocol === 'https:' || proxy !== undefined;
   return podCas !== undefined && mayUseTls ? new TrustingDispatcher(podCas, open) : open([]);
+}
+
+/** All certificates that are trusted now; undefined for Node's defaults. */
+export function trustedBy({ caFile, podCas }: UpstreamOptions): string[] | undefined {
+  return trustedWith([
+    ...(caFile === undefined ? [] : [readCaFile(caFile)]),
+    ...(podCas?.certificates ?? []),
+  ]);
 }
 
 /** Adds the system's certificates, so that configuring a private CA does not distrust all others. */
@@ -106,7 +137,7 @@ function trustedWith(certificates: readonly string[]): string[] | undefined {
 
 function readCaFile(caFile: string): string {
   try {
-    return readFileSync(caFile, 'utf8');
+    return readTextFileSync(caFile);
   } catch (error) {
     throw new Problem('INVALID', `the certificates ${caFile} cannot be read`, error);
   }

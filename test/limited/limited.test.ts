@@ -14,6 +14,7 @@ import {
   readUsed,
   untilHeld,
   untilNothingOpen,
+  untilOpen,
 } from '../sidecar/http-proxy/books.ts';
 import { start } from '../sidecar/model-tools/forms.ts';
 import { startSidecarProcess } from '../sidecar/sidecar-process.ts';
@@ -141,6 +142,7 @@ describe.each(CLIENTS)('%s', (client) => {
       DONE,
       { denied: { reason: 'BUDGET_EXHAUSTED' }, runs: 0 },
     ]);
+    await untilOpen(governed, 0);
     expect(await readUsed(governed)).toEqual({ calls: 4, time: 30, tokens: 30, spend: 1_500_000 });
     expect(await readMetric(governed, 'flyball_calls_total', { outcome: 'aborted' })).toBe(1);
   });
@@ -158,11 +160,11 @@ describe.each(CLIENTS)('%s', (client) => {
     if (client === 'Python') leaving.process.kill('SIGINT');
     else leaving.process.stdin?.write('x');
     expect(await resultsOf(leaving)).toEqual([{ error: 'cancelled', runs: 0 }]);
-    await untilHeld(governed, 0);
-    expect(await readGauges(governed)).toEqual([1, 0, 1]);
+    await untilOpen(governed, 1);
+    expect(await readUsed(governed)).toMatchObject({ slot: 1 });
     blocking.process.kill('SIGKILL');
-    await untilNothingOpen(governed);
-    expect(await readUsed(governed)).toMatchObject({ calls: 1 });
+    await untilOpen(governed, 0);
+    expect(await readUsed(governed)).toMatchObject({ slot: 0, calls: 1 });
   });
 
   it('returns the result if the sidecar ends meanwhile, denies the next call, and goes on with a new sidecar', async () => {
@@ -218,7 +220,7 @@ it.each([
   );
   running.process.stdin?.write('x');
   expect(await resultsOf(running)).toEqual([{ result: 10_000, runs: 1 }, DONE]);
-  expect(await readGauges(sidecar)).toEqual([0, 0, 0]);
+  await untilNothingOpen(sidecar);
 });
 
 it('each client throws UNAVAILABLE with its wait, if that passes the timeout', async () => {
@@ -273,7 +275,7 @@ describe('Python', () => {
     const governed = await govern([SLOT]);
     const running = project.start('Python', [{ tool: 'work', does: 'fork' }], { FLYBALL_URL: governed.url });
     await running.printed('running');
-    expect(await readGauges(governed)).toEqual([1, 0, 1]);
+    expect(await readUsed(governed)).toEqual({ slot: 1 });
     running.process.stdin?.write('x');
     expect(await resultsOf(running)).toEqual([DONE, DONE]);
   });
@@ -286,7 +288,7 @@ describe('Python', () => {
     const child = Number(/"pid": (\d+)/.exec(await running.printed('pid'))?.[1]);
     onTestFinished(() => void process.kill(child, 'SIGKILL'));
     running.process.kill('SIGKILL');
-    await untilNothingOpen(governed);
+    await untilOpen(governed, 0);
   });
 
   it('passes its own tests of signatures, arguments and damaged replies', async () => {

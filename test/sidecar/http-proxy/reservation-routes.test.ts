@@ -4,7 +4,7 @@ import { expect, it } from 'vitest';
 import { policyOf } from '../governed.ts';
 import { start } from '../model-tools/forms.ts';
 import { until } from '../until.ts';
-import { readGauges, readRecord, readUsed, untilNothingOpen } from './books.ts';
+import { readGauges, readRecord, readUsed, untilOpen } from './books.ts';
 
 const policies = policyOf([
   '{name: slot, match: {tools: [work]}, unit: Concurrency, max: 1}',
@@ -35,7 +35,7 @@ it('a reservation whose connection closes is forgotten, also if its body was too
   const governed = await start({ policies, settings: { maxBody: 1_024 } });
   const reserved = await post(`${governed.url}/v1/reservations?tool=work`, `"${'x'.repeat(500_000)}"`);
   await reserved.body?.cancel();
-  await untilNothingOpen(governed);
+  await untilOpen(governed, 0);
   const settle = `${governed.url}/v1/reservations/${reserved.headers.get('reservation-id')}`;
   expect([reserved.status, (await post(settle, '{"outcome":"complete"}')).status]).toEqual([201, 404]);
 });
