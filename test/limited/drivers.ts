@@ -1,6 +1,6 @@
 // A project outside the checkout that has installed both clients as docs/clients.md says, and programs that use them.
 
-import { cpSync } from 'node:fs';
+import { cpSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { scriptOf } from '../../e2e/manual.ts';
 import { type Finished, flyball, type Running, startFlyball } from '../cli/flyball.ts';
@@ -62,11 +62,15 @@ export class Project {
     FLYBALL_URL: undefined,
   };
 
-  /** Installs the clients from the packed Flyball. */
+  /** Installs the clients from what the package of Flyball has of them. */
   async install(): Promise<void> {
     for (const name of ['driver.mjs', 'driver.py'])
       cpSync(join(import.meta.dirname, name), this.folder.pathOf(name));
-    await this.shell(`tar -xzf "$(npm pack --silent --ignore-scripts '${ROOT}')"`);
+    // Without its scripts: `prepare` would build the checkout again while other tests run it.
+    const { name, version, files } = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8'));
+    cpSync(join(ROOT, 'clients'), this.folder.pathOf('source/clients'), { recursive: true });
+    this.folder.write('source/package.json', JSON.stringify({ name, version, files }));
+    await this.shell('tar -xzf "$(npm pack --silent ./source)"');
     await this.shell(scriptOf('docs/clients.md#install'), { FLYBALL: this.folder.pathOf('package') });
   }
 

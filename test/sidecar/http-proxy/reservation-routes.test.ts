@@ -4,7 +4,7 @@ import { expect, it } from 'vitest';
 import { policyOf } from '../governed.ts';
 import { start } from '../model-tools/forms.ts';
 import { until } from '../until.ts';
-import { readGauges, readRecord, readUsed, untilOpen } from './books.ts';
+import { readRecord, readUsed, untilOpen } from './books.ts';
 
 const policies = policyOf([
   '{name: slot, match: {tools: [work]}, unit: Concurrency, max: 1}',
@@ -24,7 +24,7 @@ it('a reservation is charged while it is open, and only its first valid report e
   );
   const wrong = ['', '{"outcome":"complete","costUsd":-1}', `{"outcome":"complete"${' '.repeat(2_000)}}`];
   for (const body of wrong) expect((await post(settle, body)).status).toBe(400);
-  expect([reserved.status, await readGauges(governed)]).toEqual([201, [1, 0, 1]]);
+  expect([reserved.status, governed.sidecar.openCalls]).toEqual([201, 1]);
   expect((await post(settle, '{"outcome":"complete","computeMs":7000}')).status).toBe(200);
   expect((await post(settle, '{"outcome":"complete","computeMs":9000}')).status).toBe(404);
   expect([await reserved.text(), await readUsed(governed)]).toEqual(['', { slot: 0, time: 7 }]);
@@ -38,6 +38,15 @@ it('a reservation whose connection closes is forgotten, also if its body was too
   await untilOpen(governed, 0);
   const settle = `${governed.url}/v1/reservations/${reserved.headers.get('reservation-id')}`;
   expect([reserved.status, (await post(settle, '{"outcome":"complete"}')).status]).toEqual([201, 404]);
+});
+
+it('a stop denies new calls, and leaves a running one its reservation', async () => {
+  const governed = await start({ policies });
+  const reserved = await post(`${governed.url}/v1/reservations?tool=work`);
+  governed.change(`${policies}  stops: [{tool: work}]\n`);
+  const denied = await post(`${governed.url}/v1/reservations?tool=work`);
+  const settle = `${governed.url}/v1/reservations/${reserved.headers.get('reservation-id')}`;
+  expect([denied.status, (await post(settle, '{"outcome":"complete"}')).status]).toEqual([403, 200]);
 });
 
 it('arguments that look like an MCP message do not change the tool', async () => {
