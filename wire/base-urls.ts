@@ -21,6 +21,11 @@ export type ProviderAddress = {
     /** Undefined if the variables do not determine a URL. */
     toUrl(env: Variables): URL | undefined;
   };
+  /**
+   * Its clients may sign their calls, and the sidecar may be unable to sign in their place. So it is overridden only if
+   * the user names it; its variables only bring a warning. Only with `usedIfSet`.
+   */
+  readonly isSigned?: boolean;
   /** Variables that SDKs read a base URL from, in order of precedence. */
   readonly baseUrlVariables: readonly string[];
   /** Set if SDKs disagree about how much of the path a base URL has. `isVersionInBaseUrl` is then false. */
