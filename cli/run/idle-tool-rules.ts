@@ -53,7 +53,7 @@ function warnAboutRun(policy: Policy, { upstreams, grpcPort, grpcSocket }: Sidec
   const idle = findIdleFields(
     policy,
     toolServersOf(upstreams),
-    hasGrpc ? undefined : 'the agent starts servers by flyball mcp',
+    hasGrpc ? undefined : 'the agent calls limited() or starts servers by flyball mcp',
   );
   return [
     ...idle.map((sentence) => `${sentence}: no --upstream names a tool server`),

@@ -81,7 +81,7 @@ export class ToolRequestReader {
     this.#context = context;
     this.#head = head;
     this.#query = /\?.*/.exec(head.target.pathAndQuery)?.[0] ?? '';
-    this.#pathFacts = { ...NO_FACTS, tools: head.pathNames };
+    this.#pathFacts = head.upstream.declared ?? { ...NO_FACTS, tools: head.pathNames };
     this.#a2a = new A2aCall(head.upstream.a2aEndpoints, head.messages.request, head.target.path, this.#query);
   }
 
@@ -136,6 +136,8 @@ export class ToolRequestReader {
   }
 
   *#toRequest(body: ToolBody): Steps<ToolRequest> {
+    if (this.#head.upstream.declared !== undefined)
+      return { calls: [this.#toPlainFacts(body)], body: body.sent };
     const read = readMcp(body.json);
     if (read.kind === 'mcp' && (this.#expectsMcp() || this.#claimsMcp(read.body)))
       return this.#toMcpRequest(read.body, body);
