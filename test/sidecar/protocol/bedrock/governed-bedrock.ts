@@ -96,7 +96,7 @@ export async function invoke(
   return (await collect(body)).map(({ chunk }) => parse(chunk?.bytes));
 }
 
-export async function collect<Event>(events: AsyncIterable<Event> | undefined): Promise<Event[]> {
+async function collect<Event>(events: AsyncIterable<Event> | undefined): Promise<Event[]> {
   const all: Event[] = [];
   for await (const event of events ?? []) all.push(event);
   return all;
