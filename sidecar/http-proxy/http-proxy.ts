@@ -24,7 +24,7 @@ import { TASKS_PATH } from '../tasks/http/task-answers.ts';
 import type { OpenedTasks } from '../tasks/open-tasks.ts';
 import { TaskRouter } from '../tasks/task-router.ts';
 import type { SigningSettings } from '../upstream/aws/aws-signer.ts';
-import { withAzureDetour } from '../upstream/azure-detour.ts';
+import { withDetour } from '../upstream/detour.ts';
 import { type OwnTarget, parseTarget, type UpstreamTarget } from '../upstream/target.ts';
 import type { Upstream } from '../upstream/upstream.ts';
 import { AgentCards } from './a2a/agent-cards.ts';
@@ -101,7 +101,7 @@ export class HttpProxy {
   readonly #toppingUp: NodeJS.Timeout;
   readonly #unreadModels = new Set<Upstream>();
   readonly #parseTarget = rememberLast((method: string, url: string) =>
-    withAzureDetour(parseTarget(this.#options.providers, method, url), this.#options),
+    withDetour(parseTarget(this.#options.providers, method, url), this.#options),
   );
   #onIdle: (() => void) | undefined;
   #sockets: Promise<SocketFrontEnd> | undefined;
