@@ -171,6 +171,19 @@ spec:
                         description: Which calls the limit counts; all given fields must match.
                         type: object
                         properties:
+                          agents:
+                            description: 'Agent names, as in `per: [agent]`; case-sensitive. Narrows the agents that the policy selects. The
+                              matching agents share the limit unless `per` has `agent`. If absent, all calls match.
+                              Example: "Agents" in docs/policy-reference.md.'
+                            type: array
+                            minItems: 1
+                            maxItems: 32
+                            x-kubernetes-list-type: set
+                            items:
+                              type: string
+                              pattern: ^[A-Za-z0-9._*?-]+$
+                              minLength: 1
+                              maxLength: 128
                           kinds:
                             description: Kinds of call. LLM is a model call whose cost is measured, HTTP is any other HTTP call, and Tool is a tool
                               call. A tool call over HTTP is both Tool and HTTP. Every call to an `/upstream/NAME` that
@@ -246,10 +259,11 @@ spec:
                             - upstream
                             - pod
                       unit:
-                        description: "What the limit counts. ToolCalls: one for each tool call. ComputeSeconds: the time from when a tool call
-                          is allowed until it ends, charged every second while it runs. Sessions: distinct sessions with
-                          an allowed call within the window; calls of an active session always pass. ArgumentSum: the
-                          sum of the values of `argument`; its amounts may be quoted decimal strings."
+                        description: "What the limit counts. ToolCalls: one for each tool call. ComputeSeconds: the time from when a tool call,
+                          or a call to Ollama or vLLM, is allowed until it ends, charged every second while it runs.
+                          Sessions: distinct sessions with an allowed call within the window; calls of an active session
+                          always pass. ArgumentSum: the sum of the values of `argument`; its amounts may be quoted
+                          decimal strings."
                         type: string
                         enum:
                           - Requests

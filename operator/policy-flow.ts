@@ -3,10 +3,10 @@
 // Every replica runs all five steps, but only the elected publisher writes to the registry in etcd. Owners and sidecars
 // receive policies from the registry alone, so all replicas enforce the same revision whatever their sources hold.
 
+import { LastGoodPolicies } from '../core/policy/last-good-policies.ts';
 import type { PolicyLoad } from '../core/policy/policy-source.ts';
+import { describeProblem } from '../core/policy/problem.ts';
 import type { Lifecycle } from '../runtime/lifecycle.ts';
-import { Problem } from '../runtime/problem.ts';
-import { parseDocuments } from './registry/policy-document.ts';
 import { Publisher } from './registry/publisher.ts';
 import { Registry, type RegistryState } from './registry/registry.ts';
 import type { PublishedPolicies } from './registry/registry-reader.ts';
@@ -30,6 +30,9 @@ export class PolicyFlow {
   readonly #options: ControlReplicaOptions;
   readonly #receivers: PolicyReceivers;
   readonly #registry: Registry;
+  readonly #lastGood = new LastGoodPolicies();
+  /** The warnings of the active revision, which were logged. */
+  #warnings: ReadonlySet<string> = new Set();
   #registryState: RegistryState | undefined;
 
   constructor(options: ControlReplicaOptions, receivers: PolicyReceivers) {
@@ -77,14 +80,20 @@ export class PolicyFlow {
 
   /** 3. Owners: the shards of this replica enforce the shared limits of the new revision. */
   #applyToOwners({ documents, revision }: PublishedPolicies): void {
-    const toProblem = (): Problem =>
-      new Problem('INVALID', `revision ${revision} has a policy that this version of flyball does not know`);
-    try {
-      this.#receivers.owners.apply(parseDocuments(documents, toProblem), revision);
-    } catch (error) {
-      // The flow continues: sidecars of a newer version may understand these policies.
-      this.#options.log.error('the newest policies are not enforced by this replica', { revision, error });
+    const { log } = this.#options;
+    const load = this.#lastGood.read(revision, documents);
+    // The flow continues in either case: sidecars of a newer version may understand these policies.
+    const [unread] = load.kind === 'broken' ? load.problems : (load.unread ?? []);
+    const problem = unread === undefined ? '' : `${unread.where}: ${describeProblem(unread)}`;
+    if (load.kind === 'broken') {
+      log.error('the newest policies are not enforced by this replica', { revision, problem });
+      return;
     }
+    if (problem !== '') log.error('this replica cannot read a policy, and enforces the others', { problem });
+    for (const warning of load.warnings)
+      if (!this.#warnings.has(warning)) log.warn('a stored policy must be changed', { problem: warning });
+    this.#warnings = new Set(load.warnings);
+    this.#receivers.owners.apply(load.policies, revision, problem !== '');
   }
 
   /** 4. Sidecars: each one receives the documents, parses them, and reports the revision that it enforces. */

@@ -34,10 +34,21 @@ export type SettingsOf<Table extends SettingsTable> = {
   readonly [Name in keyof Table]: ValueOf<Table[Name]>;
 };
 
+type SettingSpeller = (form: string, text: string) => readonly string[];
+
+/** The end of the problem of an invalid text: the valid ones that it may have meant. '' if there are none. */
+export function describeFix(parser: SettingParser<unknown>, text: string, spell?: SettingSpeller): string {
+  const spellings = parser.secret ? [] : (spell?.(parser.form, text) ?? []);
+  const valid = new Set(spellings.filter((each) => parser.parse(each).kind === 'valid'));
+  return valid.size === 0 ? '' : `; here write ${[...valid].join(' or ')}`;
+}
+
 /** Where texts come from: the command line and the environment; undefined = not given. */
 export type SettingsSource = {
   readonly flag: { get(name: string): string | undefined };
   readonly env: { get(name: string): string | undefined };
+  /** What an invalid text of this form may have meant. */
+  readonly spell?: SettingSpeller;
 };
 
 /** Where a value came from, for the line that a process writes at its start. Secrets show HIDDEN. */
@@ -78,7 +89,8 @@ export function readSettings<const Table extends SettingsTable>(
     } else if (given.origin === DEFAULT) {
       throw new Error(`the default of setting ${name} ${parsed.problem}`);
     } else {
-      problems.push(`${given.origin}: the value ${JSON.stringify(shown)} ${parsed.problem}`);
+      const fix = describeFix(row.parser, given.text, source.spell);
+      problems.push(`${given.origin}: the value ${JSON.stringify(shown)} ${parsed.problem}${fix}`);
     }
   }
   if (problems.length > 0) return { kind: 'invalid', problems };

@@ -112,7 +112,8 @@ export async function watchPolicies(
       targets.runaways.apply(planAnomaly(load.policies, agent, revision, reach));
       targets.edits.take(load, revision);
       logPriorities(log, before, governor.priorities);
-    } else metrics.policyLoadFailures.at({}).add(1);
+    }
+    if (load.kind === 'broken' || load.unread !== undefined) metrics.policyLoadFailures.at({}).add(1);
     policiesChanged(load, governor.revision);
   };
   if (control !== undefined) {

@@ -1,5 +1,6 @@
 // Runs a command line: finds the command, parses its settings and calls it.
 
+import { spellSetting } from '../../core/common/spelling.ts';
 import { isGiven, readSettings } from '../../runtime/settings.ts';
 import { parseArguments, suggestion } from './arguments.ts';
 import { EXIT, type Invocation, type Program, type Terminal } from './command.ts';
@@ -32,7 +33,7 @@ export async function runProgram(program: Program, args: readonly string[], host
   if (parsed.kind === 'invalid') return reportUsageErrors(called, parsed.problems, terminal);
   if (parsed.wantsHelp) return help(program, name, host);
   const env = { get: (variable: string) => process.env[variable] };
-  const read = readSettings(command.table, { flag: parsed.flag, env });
+  const read = readSettings(command.table, { flag: parsed.flag, env, spell: spellSetting });
   if (read.kind === 'invalid') return reportUsageErrors(called, read.problems, terminal);
   const given = new Map(read.inUse.filter(isGiven).map((setting) => [setting.name, setting.origin]));
   const { words, rest: afterDashes } = parsed;

@@ -16,6 +16,7 @@ import { untilStopped } from '../command/stop-signal.ts';
 import { systemUser } from '../command/system-user.ts';
 import { chooseConfirmation } from '../confirm/shown-code.ts';
 import { describeProblems } from '../policy/check.ts';
+import { withCheckedEdits } from '../policy/checked-edits.ts';
 import { createPolicyDirectory } from '../policy/policy-directory.ts';
 import { CONTROL_PAGE_SETTINGS, describePage, toControlPage } from './control-page.ts';
 
@@ -108,7 +109,7 @@ async function start({ settings, terminal }: Control, confirmation: Confirmation
     {
       access: await FileAccess.open(settings, log),
       store: createEtcdStore({ address, clock: createClock() }),
-      source: createPolicyDirectory(policies),
+      source: withCheckedEdits(createPolicyDirectory(policies)),
       log,
       page: toControlPage(settings.pagePort, confirmation),
       policiesRead: (load) => terminal.err(describeLoad(load)),
@@ -116,9 +117,11 @@ async function start({ settings, terminal }: Control, confirmation: Confirmation
   );
 }
 
+const OTHERS_PUBLISHED = 'flyball: the valid policies are published; none is removed until all are valid\n';
+
 function describeLoad(load: PolicyLoad): string {
   return load.kind === 'broken'
-    ? `flyball: the policies are not valid; the previous ones stay active:\n${describeProblems(load)}`
+    ? `flyball: the policies are not valid; the previous ones stay active:\n${describeProblems(load)}${load.documents?.length ? OTHERS_PUBLISHED : ''}`
     : load.warnings.map((warning) => `flyball: warning: ${warning}\n`).join('');
 }
 

@@ -89,6 +89,6 @@ async function toLoad(
     return { kind: 'broken', problems: [fileProblem(paths.join(', '), message)] };
   });
   const warnings = [...leftOut, ...(load.warnings ?? [])];
-  if (load.kind === 'broken') return { kind: 'broken', problems: [...problems, ...load.problems], warnings };
-  return problems.length > 0 ? { kind: 'broken', problems, warnings } : { ...load, warnings };
+  if (load.kind === 'broken') return { ...load, problems: [...problems, ...load.problems], warnings };
+  return problems.length > 0 ? { ...load, kind: 'broken', problems, warnings } : { ...load, warnings };
 }

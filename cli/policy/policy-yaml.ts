@@ -3,7 +3,12 @@
 import { isNode, isScalar, type Node } from 'yaml';
 import { type PolicyAge, parsePolicies } from '../../core/policy/parse.ts';
 import type { ParsedPolicy, PolicyProblem } from '../../core/policy/policy.ts';
-import { fileProblem, type PolicyLoad, type SourceProblem } from '../../core/policy/policy-source.ts';
+import {
+  fileProblem,
+  type OutdatedText,
+  type PolicyLoad,
+  type SourceProblem,
+} from '../../core/policy/policy-source.ts';
 import { MAX_PROBLEMS } from '../../core/policy/problem.ts';
 import { type FileDocument, type FileResource, findPolicyResources } from './policy-resources.ts';
 import { isCause, lineOf, type YamlFinding } from './yaml-finding.ts';
@@ -31,7 +36,10 @@ export function parsePolicyFiles(files: readonly PolicyFile[], age: PolicyAge): 
   const reports = groups.map((group) => {
     // One result for each resource, in their order.
     const results = group.map((source) => ({ source, parsed: parsed[next++] as ParsedPolicy }));
-    return reportDocument(results, sources, age);
+    return {
+      ...reportDocument(results, sources, age),
+      outdated: results.flatMap((one) => outdatedOf(one, sources)),
+    };
   });
   const problems = [
     ...read.flatMap(({ name, documents, errors }) =>
@@ -42,12 +50,15 @@ export function parsePolicyFiles(files: readonly PolicyFile[], age: PolicyAge): 
     ...reports.flatMap((report) => report.problems),
   ];
   const warnings = reports.flatMap((report) => report.warnings);
-  if (problems.length > 0) return { kind: 'broken', problems, warnings };
+  const outdated = reports.flatMap((report) => report.outdated);
+  const documents = data.filter((_, i) => parsed[i]?.kind === 'valid').map((one) => JSON.stringify(one));
+  const usable = { documents, ...(outdated.length > 0 && { outdated }) };
+  if (problems.length > 0) return { kind: 'broken', problems, warnings, ...usable };
   const valid = parsed.filter((result) => result.kind === 'valid');
   return {
     kind: 'loaded',
     policies: valid.map(({ policy }) => policy),
-    documents: data.map((document) => JSON.stringify(document)),
+    ...usable,
     warnings: [
       ...warnings,
       ...valid.flatMap((result, i) => result.warnings.map((warning) => `${sources[i]?.name}: ${warning}`)),
@@ -73,6 +84,16 @@ function reportDocument(results: readonly Result[], sources: readonly Source[], 
       `${name}:${finding.line}: ${finding.message}${finding.kind === 'outdated' ? `; ${finding.meanwhile}` : ''}`,
   );
   return { problems: [...toProblems(name, document.findings.filter(isError)), ...invalid], warnings };
+}
+
+/** What only earlier versions accepted in a valid resource. */
+function outdatedOf({ source, parsed }: Result, sources: readonly Source[]): OutdatedText[] {
+  if (parsed.kind === 'invalid') return [];
+  const ofYaml = source.document.findings.filter(({ kind }) => kind === 'outdated');
+  const ofPolicy = (parsed.outdated ?? []).map((problem) => locate(problem, source, sources));
+  const all = [...toProblems(source.name, ofYaml), ...ofPolicy];
+  const document = all.length === 0 ? '' : JSON.stringify(source.data);
+  return all.map((problem) => ({ ...problem, document }));
 }
 
 function toProblems(name: string, findings: readonly YamlFinding[]): SourceProblem[] {

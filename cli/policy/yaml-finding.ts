@@ -1,6 +1,7 @@
 // Findings about the YAML of a document, before it is read as a policy: syntax, tags, keys, aliases and characters.
 
 import { isAlias, isMap, isScalar, type Node, Scalar, visit, type YAMLMap } from 'yaml';
+import { readNumbers } from '../../core/common/spelling.ts';
 import { shortJson } from '../../core/policy/problem.ts';
 import { findOddCharacters, NOT_UTF8 } from '../../runtime/odd-character.ts';
 import { MergeError, MergeKey } from './kubectl-schema.ts';
@@ -44,7 +45,12 @@ type Nodes = {
 export function examineDocument(document: YamlDocument): ExaminedDocument {
   const nodes = nodesOf(document);
   const { scalars } = nodes;
-  const findings = [...characterFindings(nodes), ...tagFindings(nodes)];
+  const findings = [
+    ...characterFindings(nodes),
+    ...tagFindings(nodes),
+    ...commaFindings(nodes),
+    ...dotFindings(nodes),
+  ];
   const read = toData(nodes);
   if ('data' in read)
     return { document, scalars, data: read.data, findings: [...findings, ...mergeFindings(nodes)] };
@@ -161,6 +167,39 @@ function tagFindings({ document, all }: Nodes): YamlFinding[] {
     ...notYaml(line, TAG_HINT),
     ...{ kind: 'outdated', meanwhile: TAG_MEANWHILE, misleads: true },
   }));
+}
+
+/** In `{limit: 10,000}` the comma ends the value, and `000` is another field. */
+function commaFindings({ document, all }: Nodes): YamlFinding[] {
+  const values = all.flatMap((node) =>
+    isMap(node) && node.flow ? node.items.map(({ value }) => value) : [],
+  );
+  return values.flatMap((value): YamlFinding[] => {
+    if (!isScalar(value) || !value.range) return [];
+    const rest = document.text.slice(value.range[0], value.range[0] + MAX_NAME);
+    const [written] = /^\$?\d[\d.]*(?:,\d[\w.]*)+(?= *[,}])/.exec(rest) ?? [];
+    if (written === undefined) return [];
+    const [, digits, unit = ''] = /^(.*\d)(h|ms?|s)?$/.exec(written) ?? [];
+    const [number] = readNumbers(digits ?? written);
+    const fix = Number.isInteger(number)
+      ? `${number}${unit}`
+      : `"${written.replace(',', '.').replace('$', '')}"`;
+    const message = `the comma of ${written} ends the value inside {...}: write ${fix}`;
+    const line = lineOf(document, value);
+    return [{ kind: 'outdated', line, message, meanwhile: 'until then it is two fields', misleads: true }];
+  });
+}
+
+/** `10.000` is ten thousand in many countries. Only the text of the file tells it from 10. */
+function dotFindings({ document, scalars }: Nodes): YamlFinding[] {
+  return scalars.flatMap((scalar): YamlFinding[] => {
+    const { source, value } = scalar;
+    const [thousands, decimal] =
+      typeof value === 'number' && source?.includes('.') ? readNumbers(source) : [];
+    if (decimal === undefined) return [];
+    const message = `${source} counts as ${decimal}, because the dot begins decimals: for thousands write ${thousands}`;
+    return [{ kind: 'warning', line: lineOf(document, scalar), message }];
+  });
 }
 
 /** For kubectl, unlike the YAML specification, `<<` replaces the fields above it. */

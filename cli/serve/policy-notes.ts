@@ -3,8 +3,9 @@
 import { policyLabel } from '../../core/denial/denial.ts';
 import { type Selectable, selects } from '../../core/policy/plan.ts';
 import type { Policy } from '../../core/policy/policy.ts';
-import type { PolicyLoad } from '../../core/policy/policy-source.ts';
+import type { PolicyLoad, SourceProblem } from '../../core/policy/policy-source.ts';
 import { holdsFor, type LabelSet, type Selector, toSelectorText } from '../../core/policy/value/selector.ts';
+import { toPrintable } from '../../runtime/printable.ts';
 import { agentLabels } from '../../sidecar/settings/agent-labels.ts';
 import type { SidecarSettings } from '../../sidecar/settings/settings.ts';
 import type { SidecarParts } from '../../sidecar/sidecar-parts.ts';
@@ -30,13 +31,19 @@ export function announcePolicies({
 }: PolicyNotesOptions): SidecarParts['policiesChanged'] {
   let isFirstReported = false;
   let reportedRevision = 0;
+  let said: readonly string[] = [];
+  const announceReceived = (load: Extract<PolicyLoad, { kind: 'loaded' }>, revision: number): void => {
+    terminal.err(describeReceived(load, revision, { settings, said }));
+    if (load.unread !== undefined) terminal.err(describeUnread(load.unread), 'error');
+    said = load.warnings;
+  };
   return (load, revision) => {
     if (load.kind === 'broken') {
       terminal.err(describeBroken(load, revision), 'error');
       return;
     }
     if (settings.control !== undefined) {
-      if (revision !== reportedRevision) terminal.err(describeReceived(load, revision, settings));
+      if (revision !== reportedRevision) announceReceived(load, revision);
       reportedRevision = revision;
       return;
     }
@@ -55,6 +62,8 @@ function describeBroken(load: Extract<PolicyLoad, { kind: 'broken' }>, revision:
   return `flyball: ${what}:\n${describeProblems(load)}`;
 }
 
+const MAX_WARNING = 1_024;
+
 const UNSAVED_BUDGETS =
   'flyball: warning: budgets are reset at each start: give --state DIR to keep them across restarts\n';
 
@@ -62,15 +71,23 @@ function hasBudget({ limits }: Policy): boolean {
   return limits.some(({ bound }) => bound.kind === 'budget');
 }
 
-/** Prints only counts, because most policies of a control plane are for other sidecars. */
+function describeUnread(problems: readonly SourceProblem[]): string {
+  const what = 'some policies cannot be read; their last good versions stay active, if there are any';
+  return `flyball: ${what}:\n${describeProblems({ kind: 'broken', problems })}`;
+}
+
+/** Counts, and new warnings about its own policies. Most policies of a control plane are for other sidecars. */
 function describeReceived(
-  { policies }: Extract<PolicyLoad, { kind: 'loaded' }>,
+  { policies, warnings }: Extract<PolicyLoad, { kind: 'loaded' }>,
   revision: number,
-  settings: SidecarSettings,
+  { settings, said }: { readonly settings: SidecarSettings; readonly said: readonly string[] },
 ): string {
   const agent = agentLabels(settings);
-  const own = policies.filter((policy) => selects(policy, agent, 'cluster')).length;
-  return `flyball: revision ${revision} is active: ${own} of ${policies.length} policies are for this sidecar\n`;
+  const own = policies.filter((policy) => selects(policy, agent, 'cluster')).map(policyLabel);
+  const lines = warnings
+    .filter((warning) => own.includes(warning.slice(0, warning.indexOf(': '))) && !said.includes(warning))
+    .map((warning) => `flyball: warning: ${toPrintable(warning, MAX_WARNING)}\n`);
+  return `${lines.join('')}flyball: revision ${revision} is active: ${own.length} of ${policies.length} policies are for this sidecar\n`;
 }
 
 function describeLoaded(

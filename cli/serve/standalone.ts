@@ -20,6 +20,7 @@ import type { Terminal } from '../command/command.ts';
 import { NO_STATE, userStateFolder } from '../command/state-folder.ts';
 import { listThisProcess } from '../confirm/local-sidecars.ts';
 import { type ConfirmationSetting, chooseConfirmation, describeCode } from '../confirm/shown-code.ts';
+import { withCheckedEdits } from '../policy/checked-edits.ts';
 import { createPolicyDirectory } from '../policy/policy-directory.ts';
 import { createProcessParser } from '../policy-process/process-parser.ts';
 import { describeStop, describeTarget } from '../stop/stop-words.ts';
@@ -119,7 +120,7 @@ function toParts(
     version,
     source:
       settings.control === undefined
-        ? createPolicyDirectory(settings.policies ?? [], createProcessParser())
+        ? withCheckedEdits(createPolicyDirectory(settings.policies ?? [], createProcessParser()))
         : undefined,
     workload,
     log: createLog({

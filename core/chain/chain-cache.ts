@@ -5,7 +5,7 @@ import type { KeyTable } from '../key/key-table.ts';
 import { countsAgentTools, coversTool } from '../policy/agent-tools.ts';
 import type { LimitRule, PolicySet } from '../policy/plan.ts';
 import { type Restriction, restrictionsOf } from '../policy/restriction.ts';
-import { matchesGlob } from '../policy/value/glob.ts';
+import { matchesAny } from '../policy/value/glob.ts';
 import { type CallCondition, compileWhen } from '../policy/when/when.ts';
 import { type Chain, createChain } from './chain.ts';
 import {
@@ -137,6 +137,7 @@ function partsOf({ rules, tools }: PolicySet): readonly ChainPart[] {
   const parts = new Set<ChainPart>(rules.flatMap(({ per }) => per));
   // A verified user and an unverified user with the same name have different keys.
   if (parts.has('user') || parts.has('session')) parts.add('verifiedUser');
+  if (rules.some(({ match }) => match.agents !== undefined)) parts.add('agent');
   if (rules.some(({ match }) => match.kinds !== undefined)) parts.add('kind');
   if (rules.some(({ match }) => match.kinds?.includes('Tool'))) parts.add('isTool');
   // The model also marks a call as unreadable.
@@ -156,22 +157,19 @@ function conditionsOf({ rules }: PolicySet): ReadonlyMap<string, CallCondition> 
 function matches(rule: LimitRule, call: Call): boolean {
   if (call.isFromModel === true && !countsAgentTools(rule, rule.agentTools)) return false;
   if (rule.countsTenant?.(call.tenant) === false) return false;
-  const { kinds, tools, models, upstreams } = rule.match;
+  const { agents, kinds, tools, models, upstreams } = rule.match;
   // A limit applies if the model is unknown. Otherwise an unreadable route would bypass it.
   const isUnreadable = call.model === UNREADABLE_MODEL;
   return (
     (kinds === undefined || isOfKind(kinds, call) || (isUnreadable && kinds.includes('LLM'))) &&
     (tools === undefined || coversTool(tools, rule.agentTools, call)) &&
-    (models === undefined || isUnreadable || matchesAny(models, call.model)) &&
-    (upstreams === undefined || matchesAny(upstreams, call.upstream))
+    (isUnreadable || matchesAny(models, call.model)) &&
+    matchesAny(upstreams, call.upstream) &&
+    matchesAny(agents, call.agent)
   );
 }
 
 /** A tool call over HTTP is of both kinds: HTTP and Tool. */
 function isOfKind(kinds: readonly CallKind[], call: Call): boolean {
   return kinds.includes(call.kind) || (kinds.includes('Tool') && isTool(call));
-}
-
-function matchesAny(globs: readonly string[], text: string): boolean {
-  return globs.some((glob) => matchesGlob(glob, text));
 }

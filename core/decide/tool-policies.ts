@@ -83,7 +83,7 @@ export class ToolPolicies {
 }
 
 function globsOf(rules: readonly LimitRule[], tools: readonly ToolRule[]): ToolGlobs {
-  const zeros = rules.filter(({ quota, match }) => quota === 0 && match.when === undefined);
+  const zeros = rules.filter(({ quota, match }) => quota === 0 && (match.when ?? match.agents) === undefined);
   return {
     denied: [
       ...tools.flatMap(({ restricted }) => restricted),

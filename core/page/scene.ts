@@ -1,5 +1,6 @@
 // The page state as one viewer sees it. All views of one second are built from the same scene.
 
+import { matchesAny } from '../policy/value/glob.ts';
 import type { AgentActivity } from './agent-activity.ts';
 import { type BlockCause, findCauses, limitOfDecision } from './causes.ts';
 import type { AgentState, LimitRow } from './page-api.ts';
@@ -67,7 +68,12 @@ export class Scene {
     const found = new Set([
       ...limits.withValue('agent', name, namespace),
       ...(activity?.decisions.flatMap((each) => limitOfDecision(limits, activity, each) ?? []) ?? []),
-      ...(isAlone ? limits.all.filter((each) => each.namespace === namespace && isCommon(each.row)) : []),
+      ...(isAlone
+        ? limits.all.filter(
+            (each) =>
+              each.namespace === namespace && isCommon(each.row) && matchesAny(each.view.match.agents, name),
+          )
+        : []),
     ]);
     return [...found].map(({ row }) => row).sort((a, b) => shareOf(b) - shareOf(a));
   }

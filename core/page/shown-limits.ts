@@ -90,7 +90,7 @@ export function isCommon({ key, used }: LimitRow): boolean {
   return parts.length === 0 ? used > 0 : parts.join() === 'tenant';
 }
 
-/** Whether the limit counts calls of every kind, model and tool. */
+/** Whether the limit counts calls of every agent, kind, model and tool. */
 export function countsAll({ match }: KeyView): boolean {
   return Object.values(match).every((value) => value === undefined);
 }

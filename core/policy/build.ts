@@ -111,8 +111,9 @@ function buildLimit(limit: FilledLimit, policyMode: Mode): Limit {
   };
 }
 
-function buildMatch({ kinds, tools, models, upstreams, when }: FilledLimit['match']): Match {
+function buildMatch({ agents, kinds, tools, models, upstreams, when }: FilledLimit['match']): Match {
   return {
+    ...(agents === undefined ? {} : { agents }),
     ...(kinds === undefined ? {} : { kinds }),
     ...(tools === undefined ? {} : { tools }),
     ...(models === undefined ? {} : { models }),

@@ -3,7 +3,7 @@
 // schema library's functional variant needs half the memory of the one with methods (docs/adr/0002).
 
 import * as z from 'zod/mini';
-import { DURATION_PATTERN } from './value/duration.ts';
+import { DURATION_FORM, DURATION_PATTERN } from './value/duration.ts';
 
 /** The longest list in a policy, so that validating a whole policy stays cheap. */
 const MAX_ITEMS = 32;
@@ -82,15 +82,20 @@ export const annotations = z.record(
 );
 
 /** A Gateway API duration. */
-export const duration = text('a duration such as 500ms, 90s or 24h', 28, DURATION_PATTERN).check(
-  z.meta({ title: 'duration' }),
-);
+export const duration = text(DURATION_FORM, 28, DURATION_PATTERN).check(z.meta({ title: 'duration' }));
 
 /** A glob without the characters that only other kinds of pattern have. */
 export const glob = text(
   'a glob of at most 128 characters: * is any run of characters, ? is one, and no other is special',
   128,
   /^[^\s()[\]{}|^$\\]+$/,
+).check(z.meta({ title: 'glob' }));
+
+/** A glob that the name of an agent can match. */
+export const agentGlob = text(
+  'a glob of at most 128 letters, digits, dots, dashes, underscores, * and ?, such as review-*',
+  128,
+  /^[A-Za-z0-9._*?-]+$/,
 ).check(z.meta({ title: 'glob' }));
 
 const amountForm = {

@@ -8,6 +8,7 @@ import { CALL_KINDS, KEY_PARTS } from '../call/call.ts';
 import { UNITS } from '../call/unit.ts';
 import { PERIODS } from '../common/calendar.ts';
 import {
+  agentGlob,
   amount,
   annotations,
   clusterWritten,
@@ -117,6 +118,11 @@ const expression = text('a CEL expression of at most 1024 characters', MAX_SOURC
 );
 
 const match = z.strictObject({
+  agents: optional(
+    list(agentGlob, 'globs', 1).check(distinct),
+    'Agent names, as in `per: [agent]`; case-sensitive. Narrows the agents that the policy selects. The matching ' +
+      'agents share the limit unless `per` has `agent`. If absent, all calls match. Example: [Agents](#agents).',
+  ),
   kinds: optional(
     list(z.enum(CALL_KINDS), 'call kinds', 1, CALL_KINDS.length).check(distinct),
     'Kinds of call. LLM is a model call whose cost is measured, HTTP is any other HTTP call, and Tool is a ' +

@@ -2,7 +2,7 @@
 
 import { POLICY_KINDS, type PolicyKind } from './description.ts';
 import { didYouMean } from './did-you-mean.ts';
-import type { Path } from './finding.ts';
+import type { Finding, Path } from './finding.ts';
 import { type SchemaNode, schemaOf } from './json-schema.ts';
 
 /** Field names by place. A place is a path with `[]` for every list index: `spec.limits[].rates[]`. */
@@ -51,17 +51,19 @@ export function fieldsAt(kind: PolicyKind, place: string): readonly string[] {
  * The message for the unknown field `name` in the map at `place`. It suggests, in this order: a field of this map that
  * is one edit away, the place where such a field belongs, a similar field of this map, or all its fields.
  */
-export function explainUnknownField(kind: PolicyKind, place: string, name: string): string {
+export function explainUnknownField(kind: PolicyKind, place: string, name: string): Omit<Finding, 'path'> {
   const here = fieldsAt(kind, place);
+  const suggest = (meant: string) => ({ message: `is not a field here: did you mean ${meant}?`, meant });
   const slip = didYouMean(name, here, 1);
-  if (slip !== undefined) return `is not a field here: did you mean ${slip}?`;
+  if (slip !== undefined) return suggest(slip);
   const elsewhere = explainElsewhere(indexOf(kind), name);
-  if (elsewhere !== undefined) return elsewhere;
+  if (elsewhere !== undefined) return { message: elsewhere };
   const otherKind = POLICY_KINDS.find((other) => fieldsAt(other, place).includes(name));
-  if (otherKind !== undefined) return `is a field of ${otherKind} only: remove it`;
+  if (otherKind !== undefined) return { message: `is a field of ${otherKind} only: remove it` };
   const near = didYouMean(name, here);
-  if (near !== undefined) return `is not a field here: did you mean ${near}?`;
-  return `is not a field here: the fields are ${here.join(', ')}`;
+  return near === undefined
+    ? { message: `is not a field here: the fields are ${here.join(', ')}` }
+    : suggest(near);
 }
 
 /** Says where a field with this name, or a name one edit away, belongs. */

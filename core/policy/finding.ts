@@ -14,6 +14,10 @@ export type Finding = {
    * `until then UTC counts`. If absent, a stored policy is invalid too.
    */
   readonly meanwhile?: string;
+  /** The value is valid, but probably not meant. Only a warning, whatever the age of the policy. */
+  readonly isDoubt?: true;
+  /** For an unknown field: the field of the same map that was probably meant. */
+  readonly meant?: string;
 };
 
 /** Creates a finding for this path. */
@@ -27,6 +31,11 @@ export function invalid(path: Path, message: string): Finding {
  */
 export function outdated(path: Path, message: string, meanwhile: string): Finding {
   return { path, message, meanwhile };
+}
+
+/** Creates a finding for a value that is valid, but probably not meant. */
+export function doubtful(path: Path, message: string): Finding {
+  return { path, message, isDoubt: true };
 }
 
 /** The value at `path` in plain data; undefined if there is none. */

@@ -2,13 +2,12 @@
 
 import { isMap, mapOf } from '../common/plain-value.ts';
 import { buildPolicy } from './build.ts';
-import type { FilledPolicy } from './description.ts';
 import { type Finding, invalid } from './finding.ts';
+import { collectFindings, type Findings } from './findings.ts';
 import { copyPlainData } from './plain-data.ts';
 import type { ParsedPolicy } from './policy.ts';
-import { describeProblem, toProblem, toProblems } from './problem.ts';
-import { checkRules, kindOf } from './rules/rules.ts';
-import { checkShape } from './shape.ts';
+import { describeOutdated, describeProblem, toProblem, toProblems } from './problem.ts';
+import { kindOf } from './rules/rules.ts';
 import { findWarnings } from './warnings/warnings.ts';
 
 /**
@@ -17,12 +16,7 @@ import { findWarnings } from './warnings/warnings.ts';
  */
 export type PolicyAge = 'new' | 'stored';
 
-type Examined = {
-  readonly data: unknown;
-  readonly findings: readonly Finding[];
-  /** Present when the shape is right. */
-  readonly filled: FilledPolicy | undefined;
-};
+type Examined = Findings & { readonly data: unknown };
 
 /**
  * Parses one document as a YAML or JSON reader returns it. Reports all problems of shape and of cross-field rules in
@@ -58,31 +52,24 @@ function examine(document: unknown): Examined {
     const finding = invalid([], 'must be a map with the fields apiVersion, kind, metadata and spec');
     return { data, findings: [finding], filled: undefined };
   }
-  const shape = checkShape(kindOf(data), data);
-  // If a rule and the shape check report the same path, keep the rule's finding: it is more specific.
-  const findings = firstOfEachPlace([...copy.findings, ...checkRules(data), ...shape.findings]);
-  return { data, findings, filled: shape.filled };
-}
-
-function firstOfEachPlace(findings: readonly Finding[]): Finding[] {
-  const seen = new Set<string>();
-  return findings.filter(({ path }) => {
-    const place = JSON.stringify(path);
-    const isFirst = !seen.has(place);
-    seen.add(place);
-    return isFirst;
-  });
+  return { data, ...collectFindings(data, copy.findings) };
 }
 
 function conclude({ data, findings, filled }: Examined, age: PolicyAge): ParsedPolicy {
-  const isTolerated = ({ meanwhile }: Finding): boolean => age === 'stored' && meanwhile !== undefined;
-  if (!findings.every(isTolerated)) return { kind: 'invalid', problems: toProblems(findings, data) };
+  const errors = findings.filter(({ isDoubt }) => !isDoubt);
+  const outdated = errors.flatMap(({ meanwhile, ...finding }) =>
+    age === 'stored' && meanwhile !== undefined ? [{ ...toProblem(finding, data), meanwhile }] : [],
+  );
+  if (outdated.length < errors.length) return { kind: 'invalid', problems: toProblems(errors, data) };
   if (filled === undefined) throw new Error('a policy of the wrong shape has no finding');
   const policy = buildPolicy(filled);
-  const outdated = findings.map(
-    (finding) => `${describeProblem(toProblem(finding, data))}; ${finding.meanwhile}`,
-  );
-  return { kind: 'valid', policy, warnings: [...outdated, ...findWarnings(policy)] };
+  const doubts = findings.filter(({ isDoubt }) => isDoubt).map((doubt) => toProblem(doubt, data));
+  const warnings = [
+    ...outdated.map(describeOutdated),
+    ...doubts.map(describeProblem),
+    ...findWarnings(policy),
+  ];
+  return { kind: 'valid', policy, warnings, ...(outdated.length > 0 && { outdated }) };
 }
 
 function withFinding(examined: Examined, finding: Finding): Examined {
@@ -94,11 +81,13 @@ function repeated(first: number): Finding {
   return invalid(['metadata', 'name'], message);
 }
 
-/** Kind, namespace and name, as far as they are strings; undefined for a document without a name. */
-function identityOf(data: unknown): string | undefined {
+/** KIND/NAMESPACE/NAME or KIND/NAME, of a document of any shape; undefined if it has no name. */
+export function identityOf(data: unknown): string | undefined {
   const document = mapOf(data);
   const { name, namespace } = mapOf(document.metadata);
   if (typeof name !== 'string') return undefined;
   const kind = kindOf(document);
-  return JSON.stringify([kind, kind === 'RateLimitPolicy' ? (namespace ?? 'default') : '', name]);
+  if (kind !== 'RateLimitPolicy') return `${kind}/${name}`;
+  const place = namespace ?? 'default';
+  return `${kind}/${typeof place === 'string' ? place : ''}/${name}`;
 }

@@ -112,6 +112,8 @@ export type PolicySet = {
   readonly sessions?: readonly SessionRule[];
   /** The agent's priorities. Default: Normal. */
   readonly priorities?: Priorities;
+  /** For an owner: it cannot read some policy of the revision, so a sidecar may know limits that it does not. */
+  readonly isPartial?: boolean;
   /** For an owner: the priority rules of all agents. */
   readonly priorityRules?: readonly PriorityRule[];
 };

@@ -8,6 +8,9 @@ export type SourceProblem = PolicyProblem & {
   readonly where: string;
 };
 
+/** A value that only earlier versions accepted, and the JSON of the valid resource that has it. */
+export type OutdatedText = SourceProblem & { readonly document: string };
+
 /** A problem of a whole file. */
 export function fileProblem(path: string, message: string): SourceProblem {
   return { where: path, path: '', value: '', message };
@@ -26,12 +29,18 @@ export type PolicyLoad =
        */
       readonly kept?: readonly string[];
       readonly warnings: readonly string[];
+      readonly outdated?: readonly OutdatedText[];
+      /** Why some policies of a published revision cannot be read. The others are loaded. */
+      readonly unread?: readonly SourceProblem[];
     }
   | {
       readonly kind: 'broken';
       readonly problems: readonly SourceProblem[];
       /** What may explain the problems, such as files that were left out. */
       readonly warnings?: readonly string[];
+      /** The resources that are valid, as JSON. A replica publishes them. */
+      readonly documents?: readonly string[];
+      readonly outdated?: readonly OutdatedText[];
     };
 
 /** A source of policies: a directory, the control plane, or a cluster. */

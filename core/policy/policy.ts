@@ -31,6 +31,7 @@ export type Bound =
 
 /** Which calls a limit counts. All given fields must match; an absent field matches every call. Globs: * and ?. */
 export type Match = {
+  readonly agents?: readonly string[];
   readonly kinds?: readonly CallKind[];
   readonly tools?: readonly string[];
   readonly models?: readonly string[];
@@ -165,6 +166,15 @@ export type PolicyProblem = {
   readonly message: string;
 };
 
+/** A value that only earlier versions accepted, in a stored policy. `meanwhile` says what it does until it is changed. */
+export type OutdatedProblem = PolicyProblem & { readonly meanwhile: string };
+
 export type ParsedPolicy =
-  | { readonly kind: 'valid'; readonly policy: Policy; readonly warnings: readonly string[] }
+  | {
+      readonly kind: 'valid';
+      readonly policy: Policy;
+      readonly warnings: readonly string[];
+      /** Those of the warnings that are errors in a new policy. */
+      readonly outdated?: readonly OutdatedProblem[];
+    }
   | { readonly kind: 'invalid'; readonly problems: readonly PolicyProblem[] };

@@ -2,7 +2,7 @@
 
 import { isMap } from '../common/plain-value.ts';
 import { type Finding, type Path, valueAt } from './finding.ts';
-import type { PolicyProblem } from './policy.ts';
+import type { OutdatedProblem, PolicyProblem } from './policy.ts';
 
 /** The most problems that are listed. One last problem counts the rest. */
 export const MAX_PROBLEMS = 100;
@@ -45,6 +45,11 @@ function andMore(omitted: readonly Finding[]): PolicyProblem {
 export function describeProblem({ path, value, message }: PolicyProblem): string {
   const subject = [path, value === '' ? '' : `= ${value}`].filter((part) => part !== '').join(' ');
   return subject === '' ? message : `${subject}: ${message}`;
+}
+
+/** The warning about a value that only earlier versions accepted. */
+export function describeOutdated(problem: OutdatedProblem): string {
+  return `${describeProblem(problem)}; ${problem.meanwhile}`;
 }
 
 /** Maps a path to the position of each of its keys in the document; -1 for a missing key. Indexes each map once. */

@@ -2,11 +2,13 @@
 // as a finding.
 
 import type { core } from 'zod/mini';
+import { readNumbers, spellDurations, toFix } from '../common/spelling.ts';
 import { DESCRIPTIONS, type FilledPolicy, type PolicyKind } from './description.ts';
 import { didYouMean } from './did-you-mean.ts';
 import { explainUnknownField, fieldsAt, placeOf } from './fields.ts';
 import { type Finding, invalid, type Path, valueAt } from './finding.ts';
 import { MAX_PROBLEMS } from './problem.ts';
+import { DURATION_FORM, DURATION_PATTERN } from './value/duration.ts';
 
 /** `filled` has every fixed default filled in; it is undefined if there are findings. */
 export type Shape = { readonly findings: readonly Finding[]; readonly filled: FilledPolicy | undefined };
@@ -31,8 +33,8 @@ function explainUnknownFields(kind: PolicyKind, path: Path, names: readonly stri
   const place = placeOf(path);
   // Later fields of the map are never among the listed problems, so they need no suggestion.
   const explain = (name: string, position: number) =>
-    position < MAX_PROBLEMS ? explainUnknownField(kind, place, name) : 'is not a field here';
-  return names.map((name, position) => invalid([...path, name], explain(name, position)));
+    position < MAX_PROBLEMS ? explainUnknownField(kind, place, name) : { message: 'is not a field here' };
+  return names.map((name, position) => ({ path: [...path, name], ...explain(name, position) }));
 }
 
 function explainIssue(kind: PolicyKind, issue: core.$ZodIssue, path: Path, value: unknown): string {
@@ -40,7 +42,16 @@ function explainIssue(kind: PolicyKind, issue: core.$ZodIssue, path: Path, value
   if (value === undefined) return `is required: write ${form}`;
   if (value === null) return `must be ${form}, not empty: give a value or remove the field`;
   if (issue.code === 'invalid_key') return `has a bad key: write ${form}`;
-  return `must be ${form}${issue.code === 'invalid_value' ? hintFor(issue.values, value) : ''}`;
+  return `must be ${form}${issue.code === 'invalid_value' ? hintFor(issue.values, value) : toFix(spell(form, value))}`;
+}
+
+/** What to write for a duration or a whole number that is written otherwise. */
+function spell(form: string, value: unknown): string[] {
+  if (form === DURATION_FORM) return spellDurations(value).filter((text) => DURATION_PATTERN.test(text));
+  const [, min, max] = /^a whole number from (\d+) to (\d+)$/.exec(form) ?? [];
+  return readNumbers(value)
+    .filter((number) => Number.isInteger(number) && number >= Number(min) && number <= Number(max))
+    .map(String);
 }
 
 /** A noun phrase for the value that is expected at the path of an issue. */

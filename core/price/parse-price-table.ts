@@ -4,8 +4,10 @@ import { MICROS_PER_USD } from '../call/unit.ts';
 import { MEDIA, type SoldUnit } from '../call/usage.ts';
 import { parseUsd } from '../call/usd.ts';
 import { isMap } from '../common/plain-value.ts';
+import { toFix } from '../common/spelling.ts';
 import type { PolicyProblem } from '../policy/policy.ts';
 import { shortJson } from '../policy/problem.ts';
+import { spellAmounts } from '../policy/value/amount.ts';
 import {
   ANY_VARIANT,
   type LongContextPrice,
@@ -270,7 +272,7 @@ class PriceReader {
     return this.#wrong(
       `${path}.${field}`,
       value,
-      `must be USD${/PerMTok/.test(path + field) ? ' per million tokens' : ''}, below a million, as a string with at most six decimals, like "2.50"`,
+      `must be USD${/PerMTok/.test(path + field) ? ' per million tokens' : ''}, below a million, as a string with at most six decimals, like "2.50"${toFix(micros === undefined ? spellAmounts('USD', value) : [])}`,
     );
   }
 

@@ -1,10 +1,12 @@
 // The labels and annotations with which a pod configures its sidecar. All of them are declared here.
 
+import { spellSetting } from '../../core/common/spelling.ts';
 import { didYouMean } from '../../core/policy/did-you-mean.ts';
 import type { LabelSet } from '../../core/policy/value/selector.ts';
 import { name, upstreams } from '../../runtime/name-parsers.ts';
 import { boolean, bytes, oneOf, type SettingParser, urls } from '../../runtime/setting-parsers.ts';
 import type { SettingRow, SettingsOf } from '../../runtime/settings.ts';
+import { describeFix } from '../../runtime/settings.ts';
 import { CALL_SETTINGS, STANDARD_OUTPUT } from '../../wire/call-settings.ts';
 import { configMapEntry, secretEntries } from './entry-reference.ts';
 import type { EnvVariable, Pod } from './pod.ts';
@@ -155,7 +157,10 @@ export function readPodKey<T>(
   if (parsed.kind === 'valid') return parsed;
   const shown = typeof text === 'string' ? JSON.stringify(text) : text;
   const value = parser.secret ? 'the value' : `the value ${shown}`;
-  return { kind: 'invalid', problem: `the ${kind} ${key}: ${value} ${parsed.problem}` };
+  return {
+    kind: 'invalid',
+    problem: `the ${kind} ${key}: ${value} ${parsed.problem}${describeFix(parser, String(text), spellSetting)}`,
+  };
 }
 
 /** The settings that the valid annotations of a pod choose, as variables of its sidecar. */

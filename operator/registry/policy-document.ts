@@ -28,7 +28,17 @@ export function readDocuments(texts: readonly string[]): PolicyDocument[] {
     checkSize(document);
     return document;
   });
-  return documents.sort((a, b) => (a.policy < b.policy ? -1 : 1));
+  return sortDocuments(documents);
+}
+
+/** Sorted by policy id, as the registry keeps them. */
+export function sortDocuments(documents: readonly PolicyDocument[]): PolicyDocument[] {
+  return documents.toSorted((a, b) => (a.policy < b.policy ? -1 : 1));
+}
+
+/** A document that was published before, perhaps by another version. It is not validated again. */
+export function toPublishedDocument(text: string): PolicyDocument {
+  return { policy: idOfDocument(text), text, digest: digestOf([text]) };
 }
 
 /**

@@ -7,7 +7,7 @@ import type { Clock } from '../../runtime/clock.ts';
 import type { Log } from '../../runtime/log.ts';
 import { digestOf } from '../../wire/digest.ts';
 import { type Cluster, claimKey } from '../membership/cluster-layout.ts';
-import { idOfDocument, type PolicyDocument, readDocuments } from './policy-document.ts';
+import { type PolicyDocument, readDocuments, sortDocuments, toPublishedDocument } from './policy-document.ts';
 import { type PublishPlan, planPublishing } from './publish-plan.ts';
 import type { Registry, RegistryState } from './registry.ts';
 
@@ -22,11 +22,12 @@ export type PublisherOptions = {
   readonly source: Pick<PolicySource, 'authors'>;
 };
 
-/** How the source compares with the active policies. `broken`: the source is invalid. */
+/** How the source compares with the active policies. `broken`: the source is invalid, at least in part. */
 export type SourceState = 'unknown' | 'broken' | PublishPlan;
 
 type SourcePolicies = { readonly documents: readonly PolicyDocument[]; readonly digest: string };
-type Loaded = Extract<PolicyLoad, { kind: 'loaded' }>;
+/** The valid documents of a source. `kept` as in a load; `others`: a broken file may hold any policy that is missing. */
+type Loaded = { readonly documents: readonly string[]; readonly kept: readonly string[] | 'others' };
 
 /** Changes made while this replica was down are published only after this delay, in which other replicas can join. */
 const SETTLE_MS = 5_000;
@@ -71,7 +72,7 @@ export class Publisher {
     return this.#epoch !== undefined;
   }
 
-  /** Digest of the policies in the source; empty while the source is invalid. */
+  /** Digest of the policies in the source; empty while none of them is valid. */
   get digest(): string {
     return this.#source?.digest ?? '';
   }
@@ -80,9 +81,9 @@ export class Publisher {
   setSource(load: PolicyLoad, isEdited: boolean): void {
     this.#isEdited = isEdited;
     const before = this.#loaded;
-    this.#loaded = load.kind === 'loaded' ? load : undefined;
+    this.#loaded = toLoaded(load);
     // Most updates from a cluster change only a status.
-    if (!isDeepStrictEqual(textsOf(this.#loaded), textsOf(before))) this.#source = this.#readSource();
+    if (!isDeepStrictEqual(this.#loaded, before)) this.#source = this.#readSource();
     this.#reconcile();
   }
 
@@ -127,8 +128,8 @@ export class Publisher {
   #readSource(): SourcePolicies | undefined {
     if (this.#loaded === undefined) return undefined;
     try {
-      const texts = [...this.#loaded.documents, ...this.#keptTexts(this.#loaded.kept ?? [])];
-      const documents = readDocuments(texts);
+      const valid = readDocuments(this.#loaded.documents);
+      const documents = sortDocuments([...valid, ...this.#keptDocuments(this.#loaded.kept, valid)]);
       return { documents, digest: digestOf(documents.map(({ text }) => text)) };
     } catch (error) {
       this.#options.log.error('the policies cannot be published', { error });
@@ -136,10 +137,13 @@ export class Publisher {
     }
   }
 
-  /** The active documents of these policies. They stay active while the newer versions are invalid. */
-  #keptTexts(policies: readonly string[]): readonly string[] {
-    if (policies.length === 0 || this.#registry.kind !== 'current') return [];
-    return this.#registry.policies.documents.filter((text) => policies.includes(idOfDocument(text)));
+  /** The active documents that stay active while their newer versions are invalid. This version may not read them. */
+  #keptDocuments(kept: Loaded['kept'], valid: readonly PolicyDocument[]): readonly PolicyDocument[] {
+    if (kept.length === 0 || this.#registry.kind !== 'current') return [];
+    const replaced = new Set(valid.map(({ policy }) => policy));
+    return this.#registry.policies.documents
+      .map(toPublishedDocument)
+      .filter(({ policy }) => (kept === 'others' ? !replaced.has(policy) : kept.includes(policy)));
   }
 
   #reconcile(): void {
@@ -149,6 +153,7 @@ export class Publisher {
     // Another replica is the publisher, and its source lacks these policies.
     const isWaiting = plan === 'publish' && this.#epoch === undefined && this.#registry.kind === 'current';
     this.#state = isWaiting ? 'differs' : plan;
+    if (plan !== 'unknown' && this.#loaded?.kept === 'others') this.#state = 'broken';
     if (this.#state !== 'differs') this.#differsSinceMs = undefined;
     else this.#differsSinceMs ??= nowMs;
     this.#logDifference(this.#differsSinceMs !== undefined && nowMs - this.#differsSinceMs >= SETTLE_MS);
@@ -200,8 +205,10 @@ export class Publisher {
   }
 }
 
-function textsOf(load: Loaded | undefined): readonly unknown[] {
-  return [load?.documents, load?.kept];
+function toLoaded(load: PolicyLoad): Loaded | undefined {
+  if (load.kind === 'loaded') return { documents: load.documents, kept: load.kept ?? [] };
+  const { documents = [] } = load;
+  return documents.length === 0 ? undefined : { documents, kept: 'others' };
 }
 
 /**

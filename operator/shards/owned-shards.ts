@@ -16,7 +16,11 @@ import { OwnedShard, type OwnedShardOptions } from './owned-shard.ts';
 export type OwnedShardsOptions = Omit<OwnedShardOptions, 'shard' | 'epoch' | 'spreads' | 'bucketsElsewhere'>;
 
 /** The active policies, parsed. */
-type Planned = { readonly policies: readonly Policy[]; readonly revision: number };
+type Planned = {
+  readonly policies: readonly Policy[];
+  readonly revision: number;
+  readonly isPartial: boolean;
+};
 
 /** The owned shards by number. Views read them together, like the limits of one process. */
 export class OwnedShards implements LimitsSource {
@@ -70,10 +74,10 @@ export class OwnedShards implements LimitsSource {
     return this.#shards.get(shardOf(rule))?.standingsByKey(rule) ?? [];
   }
 
-  /** Activates the policies of this revision in every owned shard. */
-  apply(policies: readonly Policy[], revision: number): void {
-    this.#planned = { policies, revision };
-    for (const [shard, owned] of this.#shards) owned.apply(planShard(policies, shard, revision));
+  /** Activates the policies of this revision in every owned shard. `isPartial`: some could not be read. */
+  apply(policies: readonly Policy[], revision: number, isPartial = false): void {
+    this.#planned = { policies, revision, isPartial };
+    for (const [shard, owned] of this.#shards) this.#applyTo(owned, shard);
   }
 
   /** Undefined if this replica does not own the shard. */
@@ -90,8 +94,13 @@ export class OwnedShards implements LimitsSource {
     };
     const owned = new OwnedShard({ ...this.#options, shard, epoch, spreads, bucketsElsewhere });
     this.#shards.set(shard, owned);
-    if (this.#planned !== undefined)
-      owned.apply(planShard(this.#planned.policies, shard, this.#planned.revision));
+    this.#applyTo(owned, shard);
+  }
+
+  #applyTo(owned: OwnedShard, shard: number): void {
+    if (this.#planned === undefined) return;
+    const { policies, revision, isPartial } = this.#planned;
+    owned.apply({ ...planShard(policies, shard, revision), isPartial });
   }
 
   /** Releases the shard gracefully. Never rejects. */

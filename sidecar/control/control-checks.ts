@@ -39,12 +39,14 @@ function effectOf(revision: number, kept: KeptStart | undefined): string {
     : 'policies stay as they are';
 }
 
-/** Checks that the newest policies are active. A sidecar that cannot apply them keeps its previous ones. */
-export function checkNewest({ revision, problem }: AppliedPolicies): ReadinessCheck {
+/** Checks that the newest policies are active. `active` is the revision that is enforced, whole or in part. */
+export function checkNewest({ revision, problem }: AppliedPolicies, active: number): ReadinessCheck {
+  const state =
+    active === revision ? 'is active without the policies that cannot be read' : 'is not active here';
   const detail =
     problem === ''
       ? 'They are active.'
-      : `Revision ${revision} is not active here, and calls under limits that it has removed or renamed are denied. Is this flyball older than the control plane? ${problem}`;
+      : `Revision ${revision} ${state}, and calls under limits that it has removed or renamed are denied. Is this flyball older than the control plane? ${problem}`;
   return report('newest policies', problem === '', detail);
 }
 

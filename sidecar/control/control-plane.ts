@@ -101,7 +101,7 @@ export class ControlPlane {
     this.usage = new UsageReporter(() => this.#link?.streams ?? [], options.clock);
     this.#owners = new OwnerClient({
       clock: options.clock,
-      revision: () => this.#revision,
+      revision: () => this.#wholeRevision,
       priorities: () => this.#governor?.priorities ?? NORMAL,
       sharesOf: (shard) => this.#sharesOf(shard),
       streamOf: (shard) => this.#link?.streamOf(shard),
@@ -127,7 +127,7 @@ export class ControlPlane {
     const newest = this.#policies?.applied ?? { revision: 0, problem: '' };
     const kept = this.#kept && { file: this.#kept.path, revision: this.#keptRevision };
     const replicas = checkReplicas(this.#replicas, this.#revision, kept);
-    return [replicas, checkNewest(newest), checkOwners(this.#revision, this.#ownerless)];
+    return [replicas, checkNewest(newest, this.#revision), checkOwners(this.#revision, this.#ownerless)];
   }
 
   /**
@@ -208,6 +208,14 @@ export class ControlPlane {
     return this.#governor?.revision ?? 0;
   }
 
+  /**
+   * The revision to tell replicas: 0 if one of its policies cannot be read. An owner then denies calls under limits that
+   * it no longer has, and a replica sends the policies again, so that it learns of the problem.
+   */
+  get #wholeRevision(): number {
+    return this.#policies?.isPartial === true ? 0 : this.#revision;
+  }
+
   #sharesOf(shard: number): ShareHolder | undefined {
     if (this.#governor === undefined) throw new Error('nothing is shared before there are policies');
     const shares = this.#governor.sharesOf(shard);
@@ -242,7 +250,8 @@ export class ControlPlane {
   #take(policies: ControlPolicies, received: PolicyRevision, lineage: string): AppliedPolicies {
     const before = this.#revision;
     const applied = policies.take(received);
-    if (this.#revision > before) this.#kept?.keep({ ...received, lineage });
+    if (this.#revision > before)
+      this.#kept?.keep({ ...received, documents: policies.toKept(received), lineage });
     return applied;
   }
 
@@ -278,7 +287,7 @@ export class ControlPlane {
   #hello(): Hello {
     const { workload, version } = this.#options;
     const { pod, tenant, agent } = workload;
-    const revision = BigInt(this.#revision);
+    const revision = BigInt(this.#wholeRevision);
     const place = this.#lock?.id ?? '';
     return { instance: this.#instance, name: pod, namespace: tenant, agent, version, revision, place };
   }

@@ -1,12 +1,10 @@
 // Parses and applies the policies that the control plane sends. The revision never goes back.
 
-import { parseJsonText } from '../../core/common/json-text.ts';
-import { parsePolicies } from '../../core/policy/parse.ts';
-import type { Policy } from '../../core/policy/policy.ts';
+import { LastGoodPolicies } from '../../core/policy/last-good-policies.ts';
 import type { PolicyLoad, SourceProblem } from '../../core/policy/policy-source.ts';
 import type { PolicyRevision } from '../../wire/policies-message.ts';
 
-/** The result of applying the newest policies. `problem` explains why they are not active, or is '' if they are. */
+/** The result of applying the newest policies. `problem` explains why they are not all active, or is '' if they are. */
 export type AppliedPolicies = { readonly revision: number; readonly problem: string };
 
 /** Must activate the policies before it returns, unless they are broken. */
@@ -15,7 +13,10 @@ export type PolicyListener = (load: PolicyLoad, revision: number) => void;
 /** Tracks the newest policies that any replica has sent. */
 export class ControlPolicies {
   readonly #changed: PolicyListener;
+  readonly #lastGood = new LastGoodPolicies();
   #applied: AppliedPolicies = { revision: 0, problem: '' };
+  #active: readonly string[] = [];
+  #isPartial = false;
 
   /** `changed` is called once for each newer revision. */
   constructor(changed: PolicyListener) {
@@ -27,43 +28,44 @@ export class ControlPolicies {
     return this.#applied;
   }
 
+  /** Whether the active revision has a policy that this version cannot read. */
+  get isPartial(): boolean {
+    return this.#isPartial;
+  }
+
+  /** The documents to save for a later start: those received, then the last good versions that stand in for some. */
+  toKept({ documents }: PolicyRevision): readonly string[] {
+    return this.#isPartial ? [...new Set([...documents, ...this.#active])] : documents;
+  }
+
   /**
-   * Applies the policies that an earlier process saved. Returns false, and changes nothing, if they cannot be parsed.
+   * Applies the policies that an earlier process saved. Returns false, and changes nothing, if none can be parsed.
    */
   resume(kept: PolicyRevision): boolean {
-    const load = toLoad(kept);
+    const load = this.#lastGood.read(kept.revision, kept.documents);
     if (load.kind === 'broken') return false;
-    this.#changed(load, kept.revision);
-    this.#applied = { revision: kept.revision, problem: '' };
+    this.#apply(load, kept.revision);
     return true;
   }
 
   /** Applies what a replica has sent, if it is newer. All replicas send the same policies, some earlier than others. */
   take(received: PolicyRevision): AppliedPolicies {
-    if (received.revision > this.#applied.revision) {
-      const load = toLoad(received);
-      this.#changed(load, received.revision);
-      this.#applied = {
-        revision: received.revision,
-        problem: load.kind === 'broken' ? describe(load.problems) : '',
-      };
-    }
+    const { revision, documents } = received;
+    if (revision > this.#applied.revision) this.#apply(this.#lastGood.read(revision, documents), revision);
     return this.#applied;
   }
-}
 
-/** Drops warnings: the author of a policy has already seen them. */
-function toLoad({ revision, documents }: PolicyRevision): PolicyLoad {
-  const policies: Policy[] = [];
-  const problems: SourceProblem[] = [];
-  parsePolicies(documents.map(parseJsonText), 'stored').forEach((parsed, at) => {
-    const where = `revision ${revision}, document ${at + 1}`;
-    if (parsed.kind === 'valid') policies.push(parsed.policy);
-    else problems.push(...parsed.problems.map((problem) => ({ ...problem, where })));
-  });
-  return problems.length > 0
-    ? { kind: 'broken', problems }
-    : { kind: 'loaded', policies, documents, warnings: [] };
+  #apply(load: PolicyLoad, revision: number): void {
+    if (load.kind === 'loaded') {
+      this.#isPartial = load.unread !== undefined;
+      this.#active = load.documents;
+    }
+    this.#changed(load, revision);
+    this.#applied = {
+      revision,
+      problem: describe(load.kind === 'broken' ? load.problems : (load.unread ?? [])),
+    };
+  }
 }
 
 function describe(problems: readonly SourceProblem[]): string {

@@ -4,6 +4,7 @@ import { type Call, type KeyPart, UNKNOWN } from '../../core/call/call.ts';
 import { type Key, keyOf } from '../../core/key/key.ts';
 import { OVERFLOW } from '../../core/key/key-pool.ts';
 import type { LimitRule } from '../../core/policy/plan.ts';
+import { matchesAny } from '../../core/policy/value/glob.ts';
 import { type LimitsSource, type LimitView, toView } from '../../core/view/limit-view.ts';
 import type { KeyStanding, Standing } from '../../core/view/standing.ts';
 import { agentOf, cleanId, userOf, type Workload } from '../identity/identity.ts';
@@ -69,7 +70,9 @@ export function ownStandings(
   names: ReadonlySet<string>,
 ): OwnStanding[] {
   const requester = { call: toRequesterCall(workload, query), names };
-  return source.rules.flatMap((rule) => standingsOfRule(source, rule, requester));
+  return source.rules
+    .filter(({ match }) => matchesAny(match.agents, requester.call.agent))
+    .flatMap((rule) => standingsOfRule(source, rule, requester));
 }
 
 /** A placeholder call that carries only the requester's identity. */

@@ -192,6 +192,8 @@ describe.skipIf(!hasKubernetes())('an operator', () => {
     const { revision } = await sidecar.hear('policies');
     sidecar.say({ case: 'policiesApplied', value: { revision } });
     await enforced('Enforced');
+    sidecar.say({ case: 'policiesApplied', value: { revision, problem: 'it cannot read one' } });
+    await enforced('WaitingForSidecars');
     const refused = [
       await connect(token, 'b'),
       await connect(await tokenOf(pod, 'https://kubernetes.default.svc'), 'a'),

@@ -191,10 +191,11 @@ export class ReserveHandler {
 
   /**
    * Does the request name a removed limit because the sidecar has older policies? A current sidecar decides again by
-   * itself.
+   * itself, unless the limit is in a policy that this owner cannot read.
    */
   #isOutdated({ sidecar, request }: OpenRequest): boolean {
-    if (this.#sessions.get(sidecar)?.revision === this.#revision) return false;
+    const isPartial = this.#decider.policySet?.isPartial === true;
+    if (!isPartial && this.#sessions.get(sidecar)?.revision === this.#revision) return false;
     return request.rules.some((id) => !this.#rules.some((rule) => rule.id === id));
   }
 

@@ -53,7 +53,7 @@ tighten limits, and the order of policies and limits does not matter. A denied c
   them. Calls to model APIs name no tool. Each tool call in their responses is a separate call of kind Tool, with
   the model and upstream of that response.
 - A **name** has lower-case letters, digits and dashes (a policy's name also dots).
-- Unknown fields are errors.
+- Unknown fields are errors. So is [text that can never match](files.md#text-that-can-never-match).
 `;
 
 /** The meaning of each value of `per`. */
@@ -98,6 +98,28 @@ only in \`team-a\`. To stop a whole namespace, write \`stops: [{allCalls: true}]
 stops every selected namespace. More: [Stops](stops.md).
 `;
 
+const AGENTS = `## Agents
+
+\`\`\`yaml
+apiVersion: ${API_VERSION}
+kind: RateLimitPolicy
+metadata: {name: team}
+spec:
+  limits:
+  - {name: reviewers, match: {agents: ["review-*"]}, unit: USD, budget: {limit: "5.00", period: Day}}
+  - {name: everyone, unit: USD, budget: {limit: "50.00", period: Day}}
+\`\`\`
+
+The agents whose names begin with \`review-\` may spend $5.00 a day together. All agents, these included, may spend
+$50.00. \`selector\` chooses processes by their labels; \`match.agents\` chooses among the agents of those processes.
+
+- The name is the one that \`flyball top\` and the decision log show. An agent's own views leave out the limits of others.
+- A caller that chooses its name can choose one that does not match. Bound it by a limit without \`match.agents\`, or
+  list the allowed names with \`--agents\`.
+- A call that is [made for another agent](a2a.md) also counts under the limits that match that agent.
+- Earlier versions do not know the field: [upgrade first](compatibility.md#policies).
+`;
+
 const CLUSTER = `## Only in ClusterRateLimitPolicy
 
 A ClusterRateLimitPolicy governs the agents of every namespace that its \`namespaceSelector\` selects. It has no
@@ -135,6 +157,7 @@ export function renderReference(): string {
     INTRODUCTION,
     '## Fields\n',
     table(['field', 'type', 'default', 'description'], rows.map(fieldCells)),
+    AGENTS,
     renderTools(),
     STOPS,
     PRIORITIES,

@@ -1,10 +1,9 @@
 // Validates one limit: which bound goes with which unit, and the ranges of amounts and durations.
 
 import { UNITS, type Unit } from '../../call/unit.ts';
-import { isTimeZone } from '../../common/calendar.ts';
 import { listOf, mapOf } from '../../common/plain-value.ts';
-import { type Finding, invalid, outdated, type Path } from '../finding.ts';
-import { parseAmount } from '../value/amount.ts';
+import { doubtful, type Finding, invalid, type Path } from '../finding.ts';
+import { parseAmount, spellAmounts } from '../value/amount.ts';
 import { parseDuration } from '../value/duration.ts';
 import { checkLasting } from './budget-rules.ts';
 import { checkEffects } from './effect-rules.ts';
@@ -12,6 +11,7 @@ import { checkIdle } from './idle-rules.ts';
 import { checkSessions } from './session-rules.ts';
 import { checkStrict } from './strict-rules.ts';
 import { checkSum } from './sum-rules.ts';
+import { checkTimeZone } from './time-zone-rules.ts';
 
 type Fields = Readonly<Record<string, unknown>>;
 
@@ -39,7 +39,7 @@ export function checkLimit(limit: Fields, path: Path): Finding[] {
     ...checkAsk(limit, path),
     ...checkRepeats(limit.per, [...path, 'per']),
     ...checkRepeats(limit.warnAt, [...path, 'warnAt']),
-    ...(['kinds', 'tools', 'models', 'upstreams'] as const).flatMap((field) =>
+    ...(['agents', 'kinds', 'tools', 'models', 'upstreams'] as const).flatMap((field) =>
       checkRepeats(match[field], [...path, 'match', field]),
     ),
     ...checkEffects(limit, unit, path),
@@ -120,7 +120,15 @@ function checkAmount(fields: Fields, name: string, unit: Unit, path: Path): Find
   const raw = fields[name];
   if (typeof raw !== 'string' && typeof raw !== 'number') return [];
   const amount = parseAmount(unit, raw);
-  return amount.kind === 'invalid' ? [invalid([...path, name], amount.message)] : [];
+  if (amount.kind === 'invalid') return [invalid([...path, name], amount.message)];
+  const [thousands, decimal] = spellAmounts(unit, raw);
+  if (decimal === undefined) return [];
+  return [
+    doubtful(
+      [...path, name],
+      `counts as ${decimal}, because the dot begins decimals: write that, or ${thousands}`,
+    ),
+  ];
 }
 
 function checkBudget(budget: Fields, unit: Unit | undefined, path: Path): Finding[] {
@@ -130,27 +138,8 @@ function checkBudget(budget: Fields, unit: Unit | undefined, path: Path): Findin
     ...(budget.period === 'Total' && timeZone !== undefined
       ? [invalid([...path, 'timeZone'], 'has no effect with period Total, which never ends: remove it')]
       : []),
-    ...(typeof timeZone !== 'string' || isTimeZone(timeZone)
-      ? []
-      : [explainTimeZone(timeZone, [...path, 'timeZone'])]),
+    ...checkTimeZone(timeZone, [...path, 'timeZone']),
   ];
-}
-
-function explainTimeZone(timeZone: string, path: Path): Finding {
-  const place = placeOfAbbreviation(timeZone);
-  if (place === undefined || place === timeZone)
-    return invalid(path, 'must be an IANA time zone such as Europe/Paris or UTC');
-  const message = `is an abbreviation, which can mean several time zones: write a place such as ${place}`;
-  return outdated(path, message, 'until then UTC counts');
-}
-
-/** The IANA zone that Intl resolves an abbreviation such as PST to; undefined if Intl does not know the name. */
-function placeOfAbbreviation(name: string): string | undefined {
-  try {
-    return new Intl.DateTimeFormat('en', { timeZone: name }).resolvedOptions().timeZone;
-  } catch {
-    return undefined;
-  }
 }
 
 function checkAsk({ onLimit, budget }: Fields, path: Path): Finding[] {

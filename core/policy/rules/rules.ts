@@ -9,6 +9,7 @@ import { checkLimit } from './limit-rules.ts';
 import { checkSelector } from './selector-rules.ts';
 import { checkSessionBounds } from './session-rules.ts';
 import { checkStops } from './stop-rules.ts';
+import { checkTexts } from './text-rules.ts';
 import { checkTools } from './tool-rules.ts';
 import { checkWhens } from './when-rules.ts';
 
@@ -28,6 +29,7 @@ export function checkRules(document: Readonly<Record<string, unknown>>): Finding
     ...checkTools(spec),
     ...checkStops(spec),
     ...checkSessionBounds(spec.sessions),
+    ...checkTexts(document),
     ...checkWhens(spec),
   ];
 }

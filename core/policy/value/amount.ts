@@ -2,7 +2,8 @@
 
 import { MICROS_PER_USD, type Unit } from '../../call/unit.ts';
 import { parseUsd, toUsd } from '../../call/usd.ts';
-import { parseQuantity } from './quantity.ts';
+import { readNumbers, toFix } from '../../common/spelling.ts';
+import { parseQuantity, toQuantity } from './quantity.ts';
 
 /** The largest limit or burst, in smallest steps: sums of several stay exact in a double (2^53 is about 9e15). */
 export const MAX_STEPS = 1e15;
@@ -24,9 +25,20 @@ const STEPS_PER_NUMBER: Partial<Record<Unit, number>> = {
  */
 export function parseAmount(unit: Unit, raw: unknown): ParsedAmount {
   const steps = typeof raw === 'string' ? stepsOfText(unit, raw) : stepsOfNumber(unit, raw);
-  if (steps === undefined) return { kind: 'invalid', message: `must be ${formOf(unit)}` };
+  if (steps === undefined)
+    return { kind: 'invalid', message: `must be ${formOf(unit)}${toFix(spellAmounts(unit, raw))}` };
   if (steps > MAX_STEPS) return { kind: 'invalid', message: tooLarge(unit) };
   return { kind: 'amount', steps };
+}
+
+/** The valid amounts of `unit` that a value may mean, as a policy has them: `10k` for `10K`, `"5.00"` for `$5`. */
+export function spellAmounts(unit: Unit, raw: unknown): string[] {
+  return readNumbers(raw).flatMap((number) => {
+    const steps = Number((number * stepsPerNumber(unit)).toPrecision(15));
+    if (!Number.isInteger(steps) || steps > MAX_STEPS) return [];
+    if (unit === 'USD' || (unit === 'ArgumentSum' && !Number.isInteger(number))) return `"${toUsd(steps)}"`;
+    return Number.isInteger(number) ? toQuantity(number) : [];
+  });
 }
 
 /** Converts steps, which may be negative, to an amount: a decimal string for dollars, a number for other units. */

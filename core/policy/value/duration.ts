@@ -3,6 +3,9 @@
 /** Pattern of a duration: one to four parts of up to five digits, each with h, m, s or ms. */
 export const DURATION_PATTERN = /^([0-9]{1,5}(h|m|s|ms)){1,4}$/;
 
+/** What a duration is, after "must be". */
+export const DURATION_FORM = 'a duration such as 500ms, 90s or 24h';
+
 const MS_PER_UNIT: Readonly<Record<string, number>> = { h: 3_600_000, m: 60_000, s: 1_000, ms: 1 };
 
 /**

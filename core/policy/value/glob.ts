@@ -31,6 +31,11 @@ export function matchesGlob(glob: string, text: string): boolean {
   return at === glob.length;
 }
 
+/** Whether the text matches one of the globs. Without globs, as for an absent field of a match, every text does. */
+export function matchesAny(globs: readonly string[] | undefined, text: string): boolean {
+  return globs === undefined || globs.some((glob) => matchesGlob(glob, text));
+}
+
 /** Whether the glob contains `*` or `?`. */
 export function hasWildcard(glob: string): boolean {
   return /[*?]/.test(glob);

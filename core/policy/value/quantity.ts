@@ -13,3 +13,11 @@ export function parseQuantity(text: string): number | undefined {
   if (digits === undefined) return undefined;
   return Number(digits) * (MULTIPLES[suffix] ?? Number.NaN);
 }
+
+/** The shortest quantity for a whole number: 1500000 is `1500k`. */
+export function toQuantity(number: number): string {
+  const [suffix, multiple] = Object.entries(MULTIPLES).findLast(
+    ([, each]) => number > 0 && number % each === 0,
+  ) ?? ['', 1];
+  return `${number / multiple}${suffix}`;
+}

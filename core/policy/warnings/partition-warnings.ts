@@ -35,6 +35,7 @@ function bounds(limit: Limit, other: Limit, kind: CallKind): boolean {
     kindsOf(limit).includes(kind) &&
     (limit.match.when === undefined || limit.match.when === other.match.when) &&
     coversAll(limit.match.tools?.map(lower), other.match.tools?.map(lower)) &&
+    coversAll(limit.match.agents, other.match.agents) &&
     coversAll(limit.match.models, other.match.models) &&
     coversAll(limit.match.upstreams, other.match.upstreams)
   );

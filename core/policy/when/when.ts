@@ -107,6 +107,37 @@ function toolsIn(node: ASTNode): string[] {
     .flatMap(({ op, args }) => (op === 'value' && typeof args === 'string' ? [args] : []));
 }
 
+/**
+ * A text in an expression. `attribute` is what it is compared with, if that is an attribute itself. `isWhole`: it is
+ * compared with the whole value, not with a part of it.
+ */
+export type WrittenText = {
+  readonly text: string;
+  readonly attribute: string | undefined;
+  readonly isWhole: boolean;
+};
+
+/** All texts of an expression; undefined if it is invalid. */
+export function textsIn(source: string): WrittenText[] | undefined {
+  const expression = parseIfValid(source);
+  return expression && textsBelow(expression.ast);
+}
+
+function textsBelow(node: ASTNode): WrittenText[] {
+  const children = childrenOf(node).flatMap((child) => (child.op === 'list' ? child.args : [child]));
+  const isWhole = ['==', '!=', 'in'].includes(node.op);
+  const [attribute] = children.flatMap(({ op, args }) =>
+    (isWhole || node.op === 'rcall') && op === '.' && args[0].args === 'call' && args[1] !== 'args'
+      ? [args[1]]
+      : [],
+  );
+  return children.flatMap((child) =>
+    child.op === 'value' && typeof child.args === 'string'
+      ? [{ text: child.args, attribute, isWhole }]
+      : textsBelow(child),
+  );
+}
+
 function parseIfValid(source: string): ParseResult | undefined {
   try {
     return parse(source);

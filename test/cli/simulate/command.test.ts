@@ -21,6 +21,15 @@ describe('flyball simulate', () => {
     ]);
   });
 
+  it('counts only the agents that a limit matches', async () => {
+    const deniedOf = async (glob: string): Promise<unknown> => {
+      const policy = fileOf(POLICY.replace('unit:', `match: {agents: ["${glob}"]}, unit:`), 'p.yaml');
+      const { out } = await flyball(['simulate', policy, '--from', fileOf(logOf(TRAFFIC)), '--json']);
+      return JSON.parse(out).total.denied;
+    };
+    expect([await deniedOf('?*'), await deniedOf('nobody')]).toEqual([TRAFFIC.length - 10, 0]);
+  });
+
   it('prints the agent that it invents, and null for what never happens', async () => {
     const { code, out } = await flyball([
       'simulate',

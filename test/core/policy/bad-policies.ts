@@ -79,7 +79,7 @@ const SPEC_ROWS: readonly BadPolicy[] = [
   ['DoesNotExist takes no values', withExpression({ key: 'app', operator: 'DoesNotExist', values: ['a'] }), 'spec.selector.matchExpressions[0].values', '["a"]', 'remove it, or write operator: NotIn'],
   ['values are at most 32', withExpression({ key: 'app', operator: 'In', values: Array(33).fill('a') }), 'spec.selector.matchExpressions[0].values', '["a"', 'a list of 0 to 32 label values'],
   ['values are label values', withExpression({ key: 'app', operator: 'In', values: ['a b'] }), 'spec.selector.matchExpressions[0].values[0]', '"a b"', 'a label value'],
-  ['a value has its own spelling', withExpression({ key: 'app', operator: 'Exists', value: 'a' }), 'spec.selector.matchExpressions[0].value', '"a"', 'did you mean values?'],
+  ['a value has its own spelling', withExpression({ key: 'app', operator: 'In', value: ['a'] }), 'spec.selector.matchExpressions[0].value', '["a"]', 'did you mean values?'],
   ['a key is a label key', withExpression({ key: 'a b', operator: 'Exists' }), 'spec.selector.matchExpressions[0].key', '"a b"', 'must be a label key'],
   ['a namespaceSelector has the same rules', withNamespaceSelector({ matchExpressions: [{ key: 'team', operator: 'In' }] }), 'spec.namespaceSelector.matchExpressions[0]', '{"key"', 'needs values'],
   ['a namespaceSelector has labels', withNamespaceSelector({ matchLabels: { team: 5 } }), 'spec.namespaceSelector.matchLabels.team', '5', 'must be a quoted string'],

@@ -32,11 +32,11 @@ describe('policies of a control plane', () => {
   it.each([
     ['no JSON', '{', 'revision 2, document 2: '],
     ['no policy', '{"kind": "Pod"}', 'revision 2, document 2: '],
-  ])('are not taken, and the control plane is notified why, where a document is %s', (_, broken, why) => {
+  ])('are taken without a document that is %s, and the control plane is notified why', (_, broken, why) => {
     const { policies, taken } = follow();
     policies.take({ revision: 1, documents: [GOOD] });
     const { revision, problem } = policies.take({ revision: 2, documents: [GOOD, broken] });
-    expect([taken, revision]).toEqual([['loaded 1', 'broken 2'], 2]);
+    expect([taken, revision]).toEqual([['loaded 1', 'loaded 2'], 2]);
     expect(problem).toContain(why);
   });
 });

@@ -1,0 +1,55 @@
+// Reads the documents of a published revision one by one, so that one that cannot be read keeps no other from loading.
+
+import { parseJsonText } from '../common/json-text.ts';
+import { policyLabel } from '../denial/denial.ts';
+import { identityOf, parsePolicy } from './parse.ts';
+import type { Policy } from './policy.ts';
+import type { PolicyLoad, SourceProblem } from './policy-source.ts';
+import { describeOutdated } from './problem.ts';
+
+type Good = { readonly policy: Policy; readonly text: string; readonly warnings: readonly string[] };
+
+/** Remembers the last version of each policy that could be read. */
+export class LastGoodPolicies {
+  /** By identity; undefined before the first load. */
+  #good: ReadonlyMap<string | undefined, Good> | undefined;
+
+  /**
+   * The policies to enforce. For one that cannot be read, `unread` says why, and its last good version stands in, if
+   * there is one. The first good document of a policy counts. The load is broken if nothing is left of the documents.
+   * Each warning is about a value that only earlier versions accepted, and begins with the label of its policy.
+   */
+  read(revision: number, documents: readonly string[]): PolicyLoad {
+    const good = new Map<string | undefined, Good>();
+    const unread: SourceProblem[] = [];
+    const missed: (string | undefined)[] = [];
+    documents.forEach((text, at) => {
+      const document = parseJsonText(text);
+      const [identity, parsed] = [identityOf(document), parsePolicy(document, 'stored')];
+      if (good.has(identity)) return;
+      if (parsed.kind === 'valid') {
+        const { policy, outdated = [] } = parsed;
+        const warnings = outdated.map((each) => `${policyLabel(policy)}: ${describeOutdated(each)}`);
+        good.set(identity, { policy, text, warnings });
+        return;
+      }
+      missed.push(identity);
+      const where = `revision ${revision}, document ${at + 1}${identity === undefined ? '' : ` (${identity})`}`;
+      unread.push(...parsed.problems.map((problem) => ({ ...problem, where })));
+    });
+    for (const identity of missed) {
+      const last = good.get(identity) ?? this.#good?.get(identity);
+      if (last !== undefined) good.set(identity, last);
+    }
+    if (good.size === 0 && unread.length > 0) return { kind: 'broken', problems: unread };
+    this.#good = good;
+    const all = [...good.values()];
+    return {
+      kind: 'loaded',
+      policies: all.map(({ policy }) => policy),
+      documents: all.map(({ text }) => text),
+      warnings: all.flatMap(({ warnings }) => warnings),
+      ...(unread.length > 0 && { unread }),
+    };
+  }
+}

@@ -1,0 +1,137 @@
+// Finds text that is well-formed and can never match: pasted typography, and names in the wrong case (docs/adr/0065).
+
+import { CALL_KINDS } from '../../call/call.ts';
+import { findOddity, toBareText } from '../../common/plain-text.ts';
+import { isMap, mapOf } from '../../common/plain-value.ts';
+import { doubtful, type Finding, invalid, outdated, type Path } from '../finding.ts';
+import { hintFor, oneOf } from '../shape.ts';
+import { matchesGlob } from '../value/glob.ts';
+import { MAX_SOURCE_LENGTH, textsIn, type WrittenText } from '../when/when.ts';
+
+/** The upstreams that every sidecar has. */
+export const PROVIDER_NAMES: readonly string[] = [
+  ...[
+    'openai',
+    'anthropic',
+    'gemini',
+    'vertex',
+    'vertex-anthropic',
+    'azure',
+    'groq',
+    'mistral',
+    'openrouter',
+  ],
+  ...['xai', 'ollama', 'vllm', 'bedrock', 'bedrock-openai', 'bedrock-anthropic'],
+];
+
+/** Families whose makers write all names in lower case. Others, such as `Qwen/Qwen3-8B`, have capitals. */
+const LOWER_CASE_MODEL =
+  /^\*?(?:(?:openai|anthropic|google)[/.])?(?:gpt|chatgpt|o\d|claude|opus|sonnet|haiku|gemini|grok|text-embedding|dall-e|whisper)/i;
+
+/** What a text is compared with, by the field that holds it. Other fields hold names too. */
+const SUBJECTS: ReadonlyMap<unknown, string> = new Map([
+  ['upstreams', 'upstream'],
+  ['models', 'model'],
+  ['replace', 'model'],
+  ['with', 'model'],
+  ['user', 'user'],
+  ['session', 'session'],
+]);
+
+/** People and programs put any text there, such as the apostrophe of O’Brien. `undefined`: arguments. */
+const FREE_SUBJECTS: ReadonlySet<string | undefined> = new Set(['user', 'session', undefined]);
+
+const MEANWHILE = 'until then it is compared as it is written';
+
+type Flaw = { readonly message: string; readonly isCertain: boolean };
+
+/** Findings for every text of a document as written, except those that only people read. */
+export function checkTexts({ apiVersion, metadata, spec }: Readonly<Record<string, unknown>>): Finding[] {
+  const { name, namespace } = mapOf(metadata);
+  return checkValue({ apiVersion, metadata: { name, namespace }, spec }, []);
+}
+
+function checkValue(value: unknown, path: Path): Finding[] {
+  if (Array.isArray(value)) return value.flatMap((item, at) => checkValue(item, [...path, at]));
+  if (isMap(value)) return Object.entries(value).flatMap(([key, item]) => checkValue(item, [...path, key]));
+  if (typeof value !== 'string' || value.length > MAX_SOURCE_LENGTH) return [];
+  const field = path.findLast((key) => typeof key === 'string');
+  if (field === 'reason') return [];
+  if (field === 'when') return checkExpression(value, path);
+  // The key of a label may be any word, such as `models`.
+  const subject = path.at(-2) === 'matchLabels' ? undefined : SUBJECTS.get(field);
+  return toFindings([findFlawInName(value, subject ?? 'name')], path);
+}
+
+/** The flaws of one place make one finding, which is an error if one of them is certain. */
+function toFindings(found: readonly (Flaw | undefined)[], path: Path): Finding[] {
+  const flaws = found.filter((flaw) => flaw !== undefined);
+  if (flaws.length === 0) return [];
+  const message = [...new Set(flaws.map((flaw) => flaw.message))].join('; it ');
+  return [
+    flaws.some(({ isCertain }) => isCertain) ? outdated(path, message, MEANWHILE) : doubtful(path, message),
+  ];
+}
+
+function findFlawInName(text: string, subject: string): Flaw | undefined {
+  const oddity = findOddity(text);
+  const isQuoted = /^["'`].*["'`]$/.test(oddity?.plain ?? text);
+  if (oddity === undefined && !isQuoted) return findWrongCase(text, subject);
+  const bare = toBareText(text);
+  const fix = bare === '' ? 'remove it' : `write "${bare}"`;
+  return {
+    message: `has ${oddity?.what ?? 'quotes inside its quotes'}, which a name would need too: ${fix}`,
+    isCertain: isQuoted || !FREE_SUBJECTS.has(subject),
+  };
+}
+
+function findWrongCase(glob: string, subject: string | undefined): Flaw | undefined {
+  const lower = glob.toLowerCase();
+  if (lower === glob) return undefined;
+  const message = `has capitals, but the names of ${subject}s are case-sensitive: write "${lower}"`;
+  if (subject === 'upstream' && PROVIDER_NAMES.some((name) => matchesGlob(lower, name)))
+    // A pattern such as `A*` is as likely to mean the user's own upstreams.
+    return { message, isCertain: PROVIDER_NAMES.includes(lower.replaceAll('*', '')) };
+  // A deployment at Azure may have any name.
+  return subject === 'model' && LOWER_CASE_MODEL.test(glob) ? { message, isCertain: false } : undefined;
+}
+
+function checkExpression(source: string, path: Path): Finding[] {
+  const oddity = findOddity(source);
+  // Saves most expressions a second parse.
+  if (oddity === undefined && !/kind|method|upstream|model/.test(source)) return [];
+  const texts = textsIn(source);
+  if (texts !== undefined)
+    return toFindings(
+      texts.map((text) => findFlawInText(text, source)),
+      path,
+    );
+  if (oddity === undefined || textsIn(oddity.plain) === undefined) return [];
+  return [invalid(path, `has ${oddity.what}: write ${oddity.plain}`)];
+}
+
+function findFlawInText({ text, attribute, isWhole }: WrittenText, source: string): Flaw | undefined {
+  // A character that is written as an escape is meant.
+  const oddity = source.includes(text) ? findOddity(text) : undefined;
+  if (oddity !== undefined) {
+    const isFree = FREE_SUBJECTS.has(attribute);
+    const plain = JSON.stringify(isFree ? oddity.plain : toBareText(text));
+    return {
+      message: `has ${oddity.what} in a text: write ${plain}, or a \\u escape if the character is meant`,
+      isCertain: !isFree,
+    };
+  }
+  if (attribute === 'kind') return findWrongKind(text, isWhole);
+  if (attribute !== 'method' || text === text.toUpperCase()) return findWrongCase(text, attribute);
+  return {
+    message: `has "${text}", but methods are in capitals: write "${text.toUpperCase()}"`,
+    isCertain: true,
+  };
+}
+
+function findWrongKind(text: string, isWhole: boolean): Flaw | undefined {
+  if (text === '' || CALL_KINDS.some((kind) => (isWhole ? kind === text : kind.includes(text))))
+    return undefined;
+  const message = `has "${text}", but call.kind is ${oneOf(CALL_KINDS)}${hintFor(CALL_KINDS, text)}`;
+  return { message, isCertain: true };
+}

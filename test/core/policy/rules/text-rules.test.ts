@@ -1,0 +1,99 @@
+import { describe, expect, it } from 'vitest';
+import { parsePolicy } from '../../../../core/policy/parse.ts';
+import { describeProblem } from '../../../../core/policy/problem.ts';
+import { PROVIDER_NAMES } from '../../../../core/policy/rules/text-rules.ts';
+import { PROVIDERS } from '../../../../sidecar/protocol/providers.ts';
+import { problemsOf, withLimit, withSpec } from '../policies.ts';
+
+const tool = (glob: string) => withSpec({ restrictedTools: [glob] });
+const when = (source: string) => withLimit({ match: { when: source } });
+const zone = (timeZone: string) =>
+  withLimit({ rates: undefined, budget: { limit: 1, period: 'Day', timeZone } });
+
+const errorsOf = (document: unknown) => problemsOf(parsePolicy(document)).map(describeProblem);
+
+function warningsOf(document: unknown, age: 'new' | 'stored') {
+  const parsed = parsePolicy(document, age);
+  return parsed.kind === 'valid' ? parsed.warnings : parsed.problems;
+}
+
+describe('text that can never match is an error with its fix when new, and a warning when stored', () => {
+  it.each([
+    ['typographic quotes', tool('“delete_*”'), 'write "delete_*"'],
+    ['German quotes', tool('„delete_*“'), 'write "delete_*"'],
+    ['quotes in quotes', tool("'delete_*'"), 'write "delete_*"'],
+    ['a dash', tool('delete–file'), '(U+2013), which a name would need too: write "delete-file"'],
+    ['a zero-width space', tool('delete\u200b_*'), '(U+200B), which a name would need too: write "delete_*"'],
+    ['a Cyrillic letter', tool('d\u0435lete_*'), '(U+0435), which a name would need too: write "delete_*"'],
+    ['a wide star', tool('delete_＊'), 'write "delete_*"'],
+    ['a ligature', tool('delete_ﬁle'), 'write "delete_file"'],
+    [
+      'a separate accent',
+      tool('lo\u0308schen'),
+      '(U+0308), which a name would need too: write "l\u00f6schen"',
+    ],
+    ['a rule for approvals', withSpec({ requireApproval: [{ tools: ['‘pay’'] }] }), 'write "pay"'],
+    ['a stop', withSpec({ stops: [{ agent: 'code‑review' }] }), 'write "code-review"'],
+    ['a model', withLimit({ match: { models: ['gpt–4o'] } }), 'write "gpt-4o"'],
+    ['an upstream in capitals', withLimit({ match: { upstreams: ['OpenAI'] } }), 'write "openai"'],
+    ['a kind', when('call.kind == "llm"'), 'did you mean LLM?'],
+    ['a kind in a list', when('call.user == "a" && call.kind in ["LLM", "tool"]'), 'did you mean Tool?'],
+    ['a method', when('"post" != call.method'), 'write "POST"'],
+    ['an upstream in an expression', when('call.upstream == "Anthropic"'), 'write "anthropic"'],
+    ['a dash in an expression', when('call.model.startsWith("gpt–4")'), 'write "gpt-4"'],
+    ['PST', zone('PST'), 'such as America/Los_Angeles'],
+    ['BST', zone('BST'), 'such as Europe/London'],
+  ])('%s', (_, document, fix) => {
+    const errors = errorsOf(document);
+    expect(errors).toEqual([expect.stringContaining(fix)]);
+    expect(warningsOf(document, 'stored')).toContainEqual(
+      expect.stringContaining(`${errors[0]}; until then`),
+    );
+  });
+});
+
+it('a stored glob means what it meant', () => {
+  expect(parsePolicy(tool('“delete_*”'), 'stored')).toMatchObject({
+    policy: { restrictedTools: ['“delete_*”'] },
+  });
+});
+
+it.each([
+  [tool('“delete *”'), 'write "delete *"'],
+  [withLimit({ name: 'per–user' }), 'write "per-user"'],
+  [withLimit({ match: { agents: ['“coder”'] } }), 'write "coder"'],
+  [when('call.user == “ci”'), 'write call.user == "ci"'],
+  [zone('CEST'), 'such as Europe/Berlin'],
+])('what no version accepted is invalid when stored too, and has its fix: %#', (document, fix) => {
+  expect(problemsOf(parsePolicy(document, 'stored')).map(describeProblem)).toEqual([
+    expect.stringContaining(fix),
+  ]);
+});
+
+it.each([
+  [withLimit({ match: { models: ['GPT-4o-mini'] } }), 'write "gpt-4o-mini"'],
+  [
+    withSpec({ restrictedCalls: [{ tools: ['say'], when: 'call.args.text.contains("don’t")' }] }),
+    `write "don't"`,
+  ],
+  [withSpec({ stops: [{ user: 'O’Brien' }] }), `write "O'Brien"`],
+  [zone('EST'), 'such as America/New_York'],
+])('what may be meant is only a warning: %#', (document, fix) => {
+  expect(warningsOf(document, 'new')).toEqual([expect.stringContaining(fix)]);
+});
+
+it.each([
+  tool('l\u00f6schen'),
+  tool('удалить_*'),
+  tool('db_削除'),
+  withLimit({ match: { models: ['Qwen/Qwen3-8B'], upstreams: ['Mail'] } }),
+  withSpec({ stops: [{ agent: 'a', reason: '“too much” – sorry' }] }),
+  withSpec({ selector: { matchLabels: { upstreams: 'OpenAI' } } }),
+  when('call.model == "a\\u2013b" || call.kind.startsWith("L") || call.user == "llm"'),
+])('nothing is said of text that can match: %#', (document) => {
+  expect(warningsOf(document, 'new')).toEqual([]);
+});
+
+it('the name of every provider is known', () => {
+  expect(PROVIDER_NAMES).toEqual(expect.arrayContaining(PROVIDERS.map(({ name }) => name)));
+});

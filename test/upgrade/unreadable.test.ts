@@ -1,0 +1,109 @@
+// One policy that a process cannot read keeps no other from loading: at a sidecar, at an owner, and in a replica's files.
+
+import { rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, it, onTestFinished } from 'vitest';
+import { createPolicyDirectory } from '../../cli/policy/policy-directory.ts';
+import { toPublishedDocument } from '../../operator/registry/policy-document.ts';
+import { Registry } from '../../operator/registry/registry.ts';
+import { createMemoryStore } from '../../operator/store/memory-store.ts';
+import { createClock } from '../../runtime/clock.ts';
+import { ControlWorld } from '../operator/control-world.ts';
+import { call, readiness, startControlled, startScripted } from '../sidecar/control/controlled.ts';
+import type { Governed } from '../sidecar/governed.ts';
+import { until } from '../sidecar/until.ts';
+import { temporaryFolder } from '../temporary-folder.ts';
+
+const documentOf = (name: string, spec: object): string =>
+  JSON.stringify({ apiVersion: 'flyball.dev/v1alpha1', kind: 'RateLimitPolicy', metadata: { name }, spec });
+const denying = (name: string, rest = {}) => documentOf(name, { restrictedTools: [name], ...rest });
+const budget = (name: string) => ({
+  limits: [{ name, unit: 'Requests', budget: { limit: 1, period: 'Total' }, onLimit: { action: 'Deny' } }],
+});
+
+const LATER = { fieldOfLaterVersion: true };
+const TOOLS = { workload: { tenant: 'default' }, upstreams: { web: '/tools' } };
+
+async function deniedOf({ url }: Governed): Promise<string> {
+  const isDenied = async (tool: string) => (await fetch(`${url}/upstream/web/${tool}`)).status === 403;
+  const denied = await Promise.all(['a', 'b', 'c'].map(async (tool) => ((await isDenied(tool)) ? tool : '')));
+  return denied.join('');
+}
+
+function startWorld(): ControlWorld {
+  const world = new ControlWorld();
+  onTestFinished(() => world.close());
+  return world;
+}
+
+it('a sidecar loads the others and keeps the last good version, also after a restart', async () => {
+  const control = await startScripted(denying('a'));
+  const options = { ...TOOLS, settings: { state: temporaryFolder() } };
+  const first = await startControlled([control.address], options);
+  control.send([documentOf('a', LATER), denying('b'), denying('c', LATER)]);
+  await until(
+    () => deniedOf(first),
+    (denied) => denied === 'ab',
+  );
+  expect((await readiness(first)).details['newest policies']).toMatch(
+    /active without.*RateLimitPolicy\/default\/a/,
+  );
+  await first.close();
+  expect(await deniedOf(await startControlled([control.address], options))).toBe('ab');
+});
+
+it('a sidecar denies calls under a last good limit that its owner no longer has', async () => {
+  const control = await startScripted(documentOf('a', budget('old')));
+  const sidecar = await startControlled([control.address], TOOLS);
+  await control.publish(documentOf('a', budget('new')), [documentOf('a', LATER), denying('b')]);
+  await until(
+    () => readiness(sidecar),
+    ({ details }) => details['newest policies']?.includes('active without') === true,
+  );
+  control.advance(1_500);
+  expect((await call(sidecar)).headers.get('flyball-reason')).toBe('OWNER_MISSING');
+});
+
+it('an owner enforces the others, and a publisher keeps the one that it cannot read', async () => {
+  const world = startWorld();
+  const registry = new Registry(createMemoryStore(createClock(), world.keys), createClock());
+  const documents = [documentOf('a', LATER), denying('c')].map(toPublishedDocument);
+  await registry.publish({ documents, by: 'later', conditions: [] });
+  const load = {
+    kind: 'loaded',
+    policies: [],
+    warnings: [],
+    documents: [documentOf('b', budget('calls'))],
+    kept: ['RateLimitPolicy/default/a'],
+  } as const;
+  const replica = await world.start({
+    load: async () => load,
+    watch: (changed) => changed(load),
+    close: () => undefined,
+  });
+  await until(replica.view, ({ policies }) => policies?.revision === 2);
+  const sidecar = await startControlled([replica.address], TOOLS);
+  expect([(await call(sidecar)).status, (await call(sidecar)).status]).toEqual([200, 429]);
+  await until(replica.view, ({ sidecars }) => sidecars[0]?.problem.includes('default/a') === true);
+});
+
+it('a replica publishes the other files, and removes no policy while one is broken', async () => {
+  const folder = temporaryFolder();
+  const write = (name: string, text: string) => writeFileSync(join(folder, `${name}.yaml`), text);
+  write('a', denying('a'));
+  write('c', denying('c', LATER));
+  const replica = await startWorld().start(createPolicyDirectory(folder));
+  const sidecar = await startControlled([replica.address], TOOLS);
+  const untilDenied = (tools: string) =>
+    until(
+      () => deniedOf(sidecar),
+      (denied) => denied === tools,
+    );
+  await untilDenied('a');
+  write('a', 'kind: [RateLimitPolicy');
+  write('b', denying('b'));
+  await untilDenied('ab');
+  rmSync(join(folder, 'a.yaml'));
+  write('c', denying('c'));
+  await untilDenied('bc');
+});
