@@ -1,5 +1,6 @@
-// Builds what bin/flyball runs. Run: node scripts/build.ts
+// Builds what bin/flyball runs, and the TypeScript client. Run: node scripts/build.ts
 
+import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';
 import { build } from 'rolldown';
 import { writeDist } from './bundle/write-dist.ts';
@@ -12,4 +13,8 @@ await build({
   input: join(ROOT, 'examples/provider/main.ts'),
   platform: 'node',
   output: { file: join(ROOT, 'dist/mock-provider.mjs'), codeSplitting: false },
+});
+execFileSync(process.execPath, ['node_modules/typescript/bin/tsc', '-b', 'clients/typescript'], {
+  cwd: ROOT,
+  stdio: 'inherit',
 });

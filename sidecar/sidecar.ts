@@ -82,7 +82,7 @@ async function start(
   const { log } = parts;
   const { metrics, telemetry } = createMetricsFor(clock);
   const past = openPastWatch(settings, parts, { clock, lifecycle, metrics });
-  const kept = openPersistentUsage(usageFolder(settings, parts), { clock, lifecycle, log, metrics });
+  const kept = openPersistentUsage(usageFolder(settings, parts), { ...parts, clock, lifecycle, metrics });
   const governed = await openGovernor(settings, parts, { clock, lifecycle, metrics, kept });
   const { governor, control, stops } = governed;
   const { priceOf, userTokens } = await watchClusterSettings(settings, control?.sent, clock, log);
@@ -104,7 +104,7 @@ async function start(
     ...shared,
     meter: createModelMeter(kept.estimator, priceOf, settings.strictCaps),
     ...{ priceOf, userTokens, upstreams, providers, forward, log, own: views },
-    maxBodyBytes: settings.maxBody,
+    ...{ maxBodyBytes: settings.maxBody, signing: settings },
     ...{ runaways: governed.runaways, clientSeen: past?.clientSeen },
     person: withHistory(governed.person, records.history),
     withheld: new RecordStore(withheldFolder(settings, parts), clock, log),
@@ -170,7 +170,7 @@ function usageFolder(
 /** The usage history is saved beside the budgets. Under a control plane, the control plane stores both. */
 function toRecordOptions({ decisionLog, control, state }: SidecarSettings, parts: SidecarParts) {
   const historyStorage = control === undefined ? { folder: state ?? parts.budgets?.path } : undefined;
-  return { decisionLog, historyStorage, namespace: parts.workload.tenant, log: parts.log, listeners: parts };
+  return { decisionLog, historyStorage, namespace: parts.workload.tenant, listeners: parts };
 }
 
 /**

@@ -29,6 +29,8 @@ export type Client = {
 /** Replaces or adds to the usual form of a denial. */
 export type DenialForm = {
   readonly status?: number;
+  /** Replaces the status at Bedrock alone. */
+  readonly statusAtBedrock?: number;
   /** The `type` of the error. */
   readonly type?: string;
   /** Additional headers. */
@@ -53,11 +55,16 @@ const USAGE_LIMIT: DenialForm = {
 
 /** Headers that Claude Code reads behind a gateway. Without them it shows that the limit is not the user's. */
 const OWN_LIMIT: DenialForm = {
+  // Also at Bedrock, where it takes a 400 for a model that is not available, and tries older ones.
+  status: 429,
   headers: {
     'anthropic-ratelimit-unified-status': 'rejected',
     'anthropic-ratelimit-unified-overage-disabled-reason': 'org_spend_cap_reached',
   },
 };
+
+/** After a 401 or 403 of Bedrock, Claude Code renews its credentials and retries for minutes, without a word. */
+const NOT_OF_CREDENTIALS: DenialForm = { statusAtBedrock: 400 };
 
 const STOPS: DenialForm = { status: 403, type: 'insufficient_quota' };
 
@@ -96,9 +103,11 @@ export const CLIENTS: readonly Client[] = [
     alsoConnectsTo: 'anthropic',
     // It replaces the text of a 413 with a message about images.
     denials: {
-      TOO_LARGE: { status: 429, type: 'billing_error', ...OWN_LIMIT },
+      TOO_LARGE: { type: 'billing_error', ...OWN_LIMIT },
       DEFERRED: OWN_LIMIT,
       EXHAUSTED: OWN_LIMIT,
+      FORBIDDEN: NOT_OF_CREDENTIALS,
+      UNAUTHENTICATED: NOT_OF_CREDENTIALS,
     },
   },
   {
@@ -122,6 +131,14 @@ export const CLIENTS: readonly Client[] = [
     commands: [],
     userAgent: /^google-genai-sdk\//,
     holdMs: LONG_HOLD_MS,
+    isHeldFirst: true,
+  },
+  {
+    // They wait a few seconds at most before a retry, whatever a denial says. boto3 times out after 60 s.
+    name: 'AWS SDKs: boto3, JavaScript',
+    commands: [],
+    userAgent: /^(Boto3|Botocore|aws-sdk-js)\//,
+    holdMs: LIBRARY_HOLD_MS,
     isHeldFirst: true,
   },
   {

@@ -8,7 +8,12 @@ import type { UsageRow } from '../../sidecar/records/usage-totals.ts';
 import { SIDECAR_SETTINGS } from '../../sidecar/settings/settings.ts';
 import { type Command, EXIT, type Invocation } from '../command/command.ts';
 import { CONFIRMATION } from '../confirm/shown-code.ts';
-import { describeUnclearProviders, governedEnvironment, grpcEnvironment, withForwardProxy } from '../serve/environment.ts';
+import {
+  describeUnclearProviders,
+  governedEnvironment,
+  grpcEnvironment,
+  withForwardProxy,
+} from '../serve/environment.ts';
 import { OPEN, openPage, pageProblem } from '../serve/local-page.ts';
 import { settingsProblem } from '../serve/settings-problem.ts';
 import { renderSummary, SUMMARY } from '../serve/summary.ts';
@@ -70,8 +75,8 @@ export const run: Command<typeof TABLE> = {
     `These providers are governed too if the environment has their variables (docs/providers.md):\n${OPTIONAL_NAMES}.\n` +
     'COMMAND needs no change; its exit code and its signals pass through. A base URL that is already set stays the\n' +
     'upstream. Tools that are called over HTTP are reached at $FLYBALL_URL/upstream/NAME/... once --upstream NAME=URL is\n' +
-    'given; programs that do not use HTTP call the gRPC API at $FLYBALL_GRPC once --grpc-port or --grpc-socket is given. Policies\n' +
-    'are read again when their files change.\n' +
+    'given; programs that do not use HTTP call the gRPC API at $FLYBALL_GRPC once --grpc-port or --grpc-socket is given, or\n' +
+    'wrap their functions in limited(): docs/clients.md. Policies are read again when their files change.\n' +
     'With --join no sidecar is started: the one of a flyball serve on this machine is used, so that several commands share\n' +
     'its limits. It must forward to where the calls of COMMAND went before.\n' +
     'Budget usage carries over to later runs: see flyball usage.',
@@ -119,7 +124,7 @@ export const run: Command<typeof TABLE> = {
     }
     if (settings.open && governor.sidecar) await openPage(governor.sidecar, beside);
     terminal.err(
-      describeIdleToolRules(governor.policies, settings) +
+      describeIdleToolRules(governor.policies, settings, governor.providers) +
         describeUnclearProviders(terminal.env, settings.upstreams) +
         governor.warnings,
     );

@@ -49,7 +49,7 @@ export function overriddenProviders(env: NodeJS.ProcessEnv, named?: NamedUpstrea
     (provider) =>
       provider.usedIfSet === undefined ||
       named?.has(provider.name) ||
-      (isUsed(provider, env) && urlOf(provider, env).kind === 'valid'),
+      (!provider.isSigned && isUsed(provider, env) && urlOf(provider, env).kind === 'valid'),
   );
 }
 
@@ -58,9 +58,11 @@ export function describeUnclearProviders(env: NodeJS.ProcessEnv, named?: NamedUp
   const unnamed = providersBeside(PROVIDERS, named).filter(({ name }) => !named?.has(name));
   const lines = unnamed.map((provider) => {
     const { name } = provider;
+    const fix = `say where they go with --upstream ${name}=${name}+URL`;
+    if (provider.isSigned && isUsed(provider, env))
+      return `flyball: warning: calls to ${name} are not governed: ${fix}\n`;
     const found = urlOf(provider, env);
     if (found.kind !== 'invalid') return '';
-    const fix = `say where they go with --upstream ${name}=${name}+URL`;
     return `flyball: warning: calls to ${name} are not governed: ${found.problem}; or ${fix}\n`;
   });
   const plain = PROVIDERS.filter(

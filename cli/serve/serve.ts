@@ -121,6 +121,7 @@ function describeServing(
     `  flyball run --join ${origin} --agent NAME ${isProxy ? '--forward-proxy ' : ''}-- COMMAND`,
     ...standardProviders(PROVIDERS).map(({ baseUrlVariables: [name = ''] }) => `  ${name}=${urls[name]}`),
     `  other providers: ${origin}/@NAME/PROVIDER (docs/providers.md)`,
+    `  FLYBALL_URL=${urls.FLYBALL_URL}`,
     ...Object.entries(grpcEnvironment(grpcTarget)).map(([name, value]) => `  ${name}=${value}`),
     ...(isProxy
       ? [`  HTTP_PROXY and HTTPS_PROXY=http://NAME:RUN@127.0.0.1:${port}, with 127.0.0.1 in NO_PROXY`]

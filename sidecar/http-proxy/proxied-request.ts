@@ -35,6 +35,7 @@ import {
 import { type RequestHeaders, readRequestHeaders } from './header-pass.ts';
 import type { ProxyContext } from './proxy-context.ts';
 import type { MeteredRequest, ReadRequest } from './read-request.ts';
+import { toolCostOf } from './tool-report.ts';
 import { type ToolRequest, ToolRequestReader } from './tool-request.ts';
 import { askUncompressed, toMcpTarget } from './upstream-request.ts';
 
@@ -140,7 +141,8 @@ export class ProxiedRequest {
       facts.kind === 'LLM' ? meter.open(facts, { isRegional, ...request, seller }, this.agent) : undefined;
     const tool = name === undefined ? undefined : tools.open(this.target.upstream, name);
     const timed = this.#timeOf(facts, isUnreadable);
-    const untimed = tool?.cost ?? metered?.cost ?? (job === undefined ? REQUEST_COST : REPORT_COST);
+    const untimed =
+      toolCostOf(tool, facts) ?? metered?.cost ?? (job === undefined ? REQUEST_COST : REPORT_COST);
     const cost = withComputeTime(untimed, timed?.cost);
     const inputTokens = cost[LEARNED + UNIT_INDEX.InputTokens] ?? 0;
     const call = this.identify({ facts, isUnreadable, inputTokens, verifiedUser: this.verifiedUser });
@@ -160,10 +162,10 @@ export class ProxiedRequest {
         personWaitMs: hold.personWaitMs,
         output: metered?.output,
         isUnbounded: metered?.isUnbounded,
-        target: this.mcp && (facts.kind === 'Tool' || facts.pathTool) ? undefined : this.target.pathAndQuery,
+        target: this.#isWholeWithoutPath(facts) ? undefined : this.target.pathAndQuery,
         toRepeatable: () => this.#toRepeatable(call, request.body),
       },
-      meters: { metered, tool, timed, isRefunded: facts.isRefunded },
+      meters: { metered, tool, timed, isRefunded: facts.isRefunded, reported: facts.reported },
     };
   }
 
@@ -177,6 +179,11 @@ export class ProxiedRequest {
   #unreadCost(facts: CallFacts, isUnreadable: boolean): { readonly why?: string } | undefined {
     if (isUnreadable) return unmeteredRouteAt(this.target.path) ?? {};
     return facts.hasUnreadTools && this.#context.governor.seesModelTools ? UNREAD_TOOLS : undefined;
+  }
+
+  /** Whether the tool's name and arguments are the whole call, so that its path says nothing about it. */
+  #isWholeWithoutPath({ kind, pathTool }: CallFacts): boolean {
+    return this.mcp ? kind === 'Tool' || Boolean(pathTool) : this.upstream.declared !== undefined;
   }
 
   identify(content: RequestContent): Call {

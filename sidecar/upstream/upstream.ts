@@ -7,7 +7,7 @@ import { ConnectionPool } from '../http1/connection-pool.ts';
 import type { Dispatcher } from '../http1/dispatcher.ts';
 import { A2aEndpoints } from '../protocol/a2a/endpoints.ts';
 import { McpEndpoints } from '../protocol/mcp/endpoints.ts';
-import type { Seller, Service } from '../protocol/protocol.ts';
+import type { CallFacts, Seller, Service } from '../protocol/protocol.ts';
 import type { PodCas } from './pod-cas.ts';
 import { createProxyDispatcher, type UpstreamProxy } from './proxy-dispatcher.ts';
 import { RegionalDispatcher } from './regional-dispatcher.ts';
@@ -29,6 +29,8 @@ export type Upstream = {
   readonly seller?: Seller | undefined;
   /** The upstream is a stand-in for a stdio server that the client runs (http-proxy/stdio-route.ts). */
   readonly isStdio: boolean;
+  /** Set if the upstream is a stand-in for this one call, which the client runs (http-proxy/reservation-routes.ts). */
+  readonly declared?: CallFacts;
   readonly mcpEndpoints: McpEndpoints;
   readonly a2aEndpoints: A2aEndpoints;
   readonly dispatcher: Dispatcher;
@@ -100,7 +102,10 @@ function createRegional(url: URL, { regions }: Service, options: UpstreamOptions
   );
 }
 
-function createDispatcher(url: URL, { timeouts, caFile, podCas, proxy, lookup }: UpstreamOptions): Dispatcher {
+function createDispatcher(
+  url: URL,
+  { timeouts, caFile, podCas, proxy, lookup }: UpstreamOptions,
+): Dispatcher {
   const named = caFile === undefined ? [] : [readCaFile(caFile)];
   const open = (more: readonly string[]): Dispatcher => {
     const pool = {

@@ -1,14 +1,13 @@
 // Policy files as people save them. test/kube/inject-yaml.test.ts compares the YAML with kubectl's.
 
 import { mkdirSync, symlinkSync } from 'node:fs';
-import { describe, expect, it, onTestFinished } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { createPolicyDirectory, readPolicyFiles } from '../../../cli/policy/policy-directory.ts';
 import type { PolicyLoad } from '../../../core/policy/policy-source.ts';
-import { createFolder, type Folder } from '../../folder.ts';
+import type { Folder } from '../../folder.ts';
 import { SAVED_FORMS } from '../../saved-forms.ts';
+import { folderOf } from '../../temporary-folder.ts';
 import { flyball } from '../flyball.ts';
-
-type Files = Parameters<typeof createFolder>[0];
 
 const policy = (rate = 'limit: 8, window: 1m', name = 'a'): string => `apiVersion: flyball.dev/v1alpha1
 kind: RateLimitPolicy
@@ -23,12 +22,6 @@ const json = (name: string): object => ({
   spec: { limits: [{ name: 'calls', unit: 'Requests', rates: [{ limit: 8, window: '1m' }] }] },
 });
 const item = (text: string): string => `- ${text.trimEnd().replaceAll('\n', '\n  ')}\n`;
-
-function folderOf(files: Files): Folder {
-  const folder = createFolder(files);
-  onTestFinished(() => folder.remove());
-  return folder;
-}
 
 function summarise(load: PolicyLoad, { path }: Folder) {
   const short = (line: string): string => line.replaceAll(`${path}/`, '').replace(path, '.');
