@@ -33,6 +33,7 @@ export const HELP = {
   approvals: {
     name: 'approvals',
     summary: 'the calls and budgets that wait for a person',
+    group: 'intervene',
     description:
       'Lists the approval requests that can be answered: open ones with the arguments of their calls, and those whose answer can\n' +
       'still be changed. More: docs/approvals.md.',
@@ -40,6 +41,8 @@ export const HELP = {
   approve: {
     name: 'approve',
     summary: 'allow a tool call, or more of a budget',
+    group: 'intervene',
+    exitCodes: { 1: 'the request has ended, or its approval was used' },
     description:
       'A tool call passes once, with the arguments that were shown. A budget gets an extra amount for its current period. It also\n' +
       'replaces a denial. The exit code is 1 if the request has ended or is used.',
@@ -47,6 +50,8 @@ export const HELP = {
   deny: {
     name: 'deny',
     summary: 'deny a tool call, or more of a budget',
+    group: 'intervene',
+    exitCodes: { 1: 'the request has ended, or its approval was used' },
     description:
       'The call and its repeats are denied until the request ends. It also replaces an approval that no call has used.\n' +
       'The exit code is 1 if the request has ended or is used.',

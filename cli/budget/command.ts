@@ -32,6 +32,8 @@ const PLACE = {
 export const budget = reportingProblems('flyball', {
   name: 'budget',
   summary: 'add a one-time amount to a budget, or reset it',
+  group: 'intervene',
+  exitCodes: { 1: 'the change was rejected' },
   usage: toUsage('[--control URL]'),
   description: `${BUDGET_DESCRIPTION}\nA flyball run or serve that has the budget needs the code that its terminal showed. It is read from standard input.`,
   examples: [

@@ -36,11 +36,26 @@ export type Invocation<Table extends SettingsTable> = {
   readonly version: string;
 };
 
+/** The headings under which the help lists commands, in this order. */
+export const GROUPS = {
+  govern: 'Govern agents',
+  policies: 'Write policies',
+  observe: 'See what happens',
+  intervene: 'Stop and approve',
+  operate: 'Operate a cluster',
+  shell: 'Set up your shell',
+} as const;
+
+type ExitCode = (typeof EXIT)[keyof typeof EXIT];
+
 /** One command of `flyball`. */
 export type Command<Table extends SettingsTable = SettingsTable> = {
   readonly name: string;
   /** One line for the list of commands. */
   readonly summary: string;
+  readonly group: keyof typeof GROUPS;
+  /** What its exit codes mean. The help adds the usual meanings of 0, 2 and 125. */
+  readonly exitCodes?: { readonly [Code in ExitCode]?: string };
   /** The usage lines, without the name of the program. */
   readonly usage: readonly string[];
   /** The main text of the help. */

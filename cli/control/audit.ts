@@ -31,6 +31,8 @@ const TABLE = {
 export const audit: Command<typeof TABLE> = reportingProblems('flyball', {
   name: 'audit',
   summary: 'who changed which policy when, and proof that the record is intact',
+  group: 'observe',
+  exitCodes: { 1: 'verify: the record is broken or empty' },
   usage: ['audit list (--etcd URL | --from FILE) [--json]', 'audit verify (--etcd URL | --from FILE)'],
   description:
     'Every change of the policies in etcd is an entry: who, when, and which policies were added, changed or deleted. Each entry\n' +

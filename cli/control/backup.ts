@@ -43,6 +43,7 @@ export const BACKUP_SETTINGS = {
 export const BACKUP_HELP = {
   name: 'backup',
   summary: 'save budgets, audit record and usage from etcd, and restore them',
+  group: 'operate',
   description:
     '`save` writes all that the control plane keeps in etcd into a file, while it runs. `restore` replaces what etcd has with that;\n' +
     'stop the control plane first. Sidecars go on without a restart, and the audit record shows the gap. What budgets spent since\n' +

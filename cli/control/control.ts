@@ -25,6 +25,7 @@ const TABLE = { ...CONTROL_SETTINGS, ...CONTROL_PAGE_SETTINGS, ...ETCD_SETTINGS 
 export const control: Command<typeof TABLE> = {
   name: 'control',
   summary: 'a replica of the control plane: one set of limits for many sidecars',
+  group: 'operate',
   usage: ['control --policies PATH --etcd URL[,URL] [settings]'],
   description:
     'Starts a replica of the control plane in the foreground. Any number of them divide the work among themselves, and each takes\n' +

@@ -13,6 +13,7 @@ import { untilStopped } from '../command/stop-signal.ts';
 export const etcdMember: Command<Record<never, never>> = reportingProblems('flyball', {
   name: 'etcd-member',
   summary: "prepares a member of the chart's etcd for its start: `helm install` runs it",
+  group: 'operate',
   usage: ['etcd-member FILE -- FLAGS'],
   description:
     'Writes the flags of etcd into FILE, for `etcd --config-file`. A member that has lost its data is first replaced in its\n' +

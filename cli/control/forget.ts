@@ -29,6 +29,8 @@ const TABLE = {
 export const forget: Command<typeof TABLE> = {
   name: 'forget',
   summary: 'free the allowances and slots that a dead sidecar held',
+  group: 'operate',
+  exitCodes: { 1: 'the sidecar is connected or unknown, or several have this name' },
   usage: ['forget NAMESPACE/NAME --control URL [--instance ID]'],
   description:
     'If a sidecar disappears without shutting down, its allowances and slots stay reserved, because it may only be disconnected. If\n' +

@@ -19,6 +19,7 @@ const TABLE = { ...OPERATOR_SETTINGS, ...INJECTION_SETTINGS, ...API_SETTINGS, ..
 export const operator: Command<typeof TABLE> = {
   name: 'operator',
   summary: 'the control plane of a Kubernetes cluster: `helm install` runs it',
+  group: 'operate',
   usage: ['operator --etcd URL[,URL] --sidecar-image IMAGE --sidecar-control URL [settings]'],
   description:
     'Starts a replica of the control plane in a pod. As flyball control, with the policies that `kubectl apply` brings, and the\n' +

@@ -42,6 +42,8 @@ const TABLE = {
 export const explain: Command<typeof TABLE> = {
   name: 'explain',
   summary: 'why a call was allowed, held or denied',
+  group: 'observe',
+  exitCodes: { 1: 'there is no such decision' },
   usage: ['explain ID [--from FILE... | --url URL]'],
   description:
     'Every response has the header flyball-decision with the id of its decision. This command shows which policy,\n' +

@@ -53,6 +53,8 @@ type Settings = SettingsOf<typeof TABLE>;
 export const usage: Command<typeof TABLE> = {
   name: 'usage',
   summary: 'who spent what, and how much of each budget is used',
+  group: 'observe',
+  exitCodes: { 1: '--reset found no such budget' },
   usage: [
     'usage --since TIME [--by NAME,...] [--json | --csv | --focus] [--state DIR | --url URL | --control URL]',
     'usage [--state DIR] [--reset LIMIT|all]',

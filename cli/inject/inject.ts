@@ -46,6 +46,8 @@ const MAX_LINE = 4_096;
 export const inject: Command<typeof TABLE> = {
   name: 'inject',
   summary: 'put the sidecar into workloads of Kubernetes',
+  group: 'operate',
+  exitCodes: { 1: 'the file is not valid, or a workload was rejected' },
   usage: ['inject -f FILE|- --sidecar-image IMAGE --sidecar-control URL [settings]'],
   description:
     'Reads workloads and writes them with the sidecar in their pods, as the webhook does it in a namespace with the label\n' +

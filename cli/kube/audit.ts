@@ -10,6 +10,8 @@ import { withReadyOperator } from './ready-operator.ts';
 export const clusterAudit = clusterCommand({
   name: 'audit',
   summary: 'who changed which policy when, and proof that the record is intact',
+  group: 'observe',
+  exitCodes: { 1: 'verify: the record is broken or empty' },
   usage: ['audit list [--json]', 'audit verify [--from FILE]'],
   description:
     'Every change of the policies is an entry: who, when, and which policies were added, changed or deleted. Each has the\n' +

@@ -16,6 +16,8 @@ import { withReadyOperator } from './ready-operator.ts';
 export const clusterBudget = clusterCommand({
   name: 'budget',
   summary: 'add a one-time amount to a budget, or reset it',
+  group: 'intervene',
+  exitCodes: { 1: 'the change was rejected' },
   usage: toUsage('[-n NAMESPACE]'),
   description: `${BUDGET_DESCRIPTION}\nOf a ClusterRateLimitPolicy LIMIT is /POLICY/LIMIT. It needs the right to forward ports to an operator.`,
   examples: [

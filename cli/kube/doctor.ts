@@ -19,6 +19,8 @@ const MAX_LINE = 4_096;
 export const clusterDoctor = clusterCommand({
   name: 'doctor',
   summary: 'what is wrong with Flyball in this cluster, and the fix',
+  group: 'observe',
+  exitCodes: { 1: 'there is an error; warnings do not count' },
   usage: ['doctor [--json]', 'doctor --before-install [-n NAMESPACE] [--release NAME] [--json]'],
   description:
     `Runs ${CHECKS.length} checks and changes nothing. Each line says what is wrong, where, and how to fix it. A finding that\n` +

@@ -12,6 +12,7 @@ import { withPortForward } from './port-forward.ts';
 export const clusterExplain = clusterCommand({
   name: 'explain',
   summary: 'the limits of a pod, or why one of its calls was allowed, held or denied',
+  group: 'observe',
   usage: ['explain POD [-n NAMESPACE]', 'explain POD ID [-n NAMESPACE]'],
   description:
     'Queries the sidecar of a pod. Without an ID it shows the agents of the pod and the usage of its limits. ID is the\n' +

@@ -9,6 +9,8 @@ import { withReadyOperator } from './ready-operator.ts';
 export const clusterForget = clusterCommand({
   name: 'forget',
   summary: forget.summary,
+  group: 'operate',
+  exitCodes: { 1: 'the sidecar is connected or unknown, or several have this name' },
   usage: ['forget NAMESPACE/POD [--instance ID]'],
   description: `${forget.description} It needs the right to forward ports to an operator.`,
   examples: [['kubectl flyball forget agents/code-review-7d9f8', 'its node is off for good']],

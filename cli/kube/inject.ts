@@ -13,6 +13,8 @@ import { KUBECTL_SETTINGS, Kubectl, NAMESPACE_SETTING } from './kubectl.ts';
 export const clusterInject = clusterCommand({
   name: 'inject',
   summary: 'put the sidecar into workloads before they are applied',
+  group: 'operate',
+  exitCodes: { 1: 'the file is not valid, or a workload was rejected' },
   usage: ['inject -f FILE|- [-n NAMESPACE]'],
   description:
     'Reads workloads and writes them with the sidecar in their pods, as the webhook does it in a labelled namespace: with the\n' +

@@ -55,6 +55,7 @@ type Page = Invocation<typeof TABLE>;
 export const clusterPage = clusterCommand({
   name: 'page',
   summary: 'an expiring link to the page, also for people without kubectl',
+  group: 'observe',
   usage: ['page [-n NAMESPACE | -A] [--act] [--for DURATION] [--to NAME] [--forward]', 'page --revoke-all'],
   description:
     'Prints a link that signs in anyone who opens it. It is read-only unless you give --act, and never has more rights than you have.\n' +

@@ -60,6 +60,7 @@ function toResume(target: StopTarget): string {
 export const clusterStop = clusterCommand({
   name: 'stop',
   summary: 'stop an agent, user, session, tool or namespace now',
+  group: 'intervene',
   usage: ['stop TARGET [-n NAMESPACE | -A] [--for DURATION | --until TIME] [--reason TEXT]'],
   description:
     'Within a second after the operator receives the stop, open responses end, and held and new calls are denied with the reason.\n' +
@@ -82,6 +83,8 @@ export const clusterStop = clusterCommand({
 export const clusterResume = clusterCommand({
   name: 'resume',
   summary: 'lift a stop',
+  group: 'intervene',
+  exitCodes: { 1: 'there is no such stop' },
   usage: ['resume TARGET [-n NAMESPACE | -A]'],
   description:
     'Lifts the stop that was made with the same TARGET, and no other. The exit code is 1 if there is no such stop. A stop in a\n' +
@@ -94,6 +97,7 @@ export const clusterResume = clusterCommand({
 export const clusterStops = clusterCommand({
   name: 'stops',
   summary: 'what is stopped, and who stopped or resumed what',
+  group: 'intervene',
   usage: ['stops [--history] [--json]'],
   description:
     'Lists the stops that commands have made, in all namespaces. Stops of a policy are in its field `stops`.',

@@ -22,6 +22,8 @@ const AT_ONCE = 4;
 export const clusterSuggest = clusterCommand({
   name: 'suggest',
   summary: 'limits to start with, from the decision logs of pods',
+  group: 'policies',
+  exitCodes: { 1: 'the logs have no allowed call' },
   usage: ['suggest [-n NAMESPACE] [-l SELECTOR] [--headroom FACTOR] [--units UNIT,...] [--markdown]'],
   description:
     `As flyball suggest, from the logs of the pods with the annotation ${POD_KEYS.decisionLog.key}: "true". It needs the right\n` +

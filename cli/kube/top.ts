@@ -23,6 +23,7 @@ const TABLE = {
 export const clusterTop = clusterCommand({
   name: 'top',
   summary: 'live use: shared limits, and the share of each sidecar',
+  group: 'observe',
   usage: ['top [-n NAMESPACE] [--once] [--json]'],
   description:
     'Shows the limits that the pods of the cluster share, the most used first: their usage, the share of each sidecar, and\n' +

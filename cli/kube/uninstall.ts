@@ -16,6 +16,7 @@ const SWITCH = { parser: boolean(), default: 'false' } as const;
 export const clusterUninstall = clusterCommand({
   name: 'uninstall',
   summary: 'restart agents without their sidecars, then remove the control plane',
+  group: 'operate',
   usage: ['uninstall [--dry-run] [--yes] [--timeout DURATION]'],
   description:
     'Shows its steps and asks. Then it takes the labels off namespaces, restarts each workload that has sidecars, sets ENFORCED of\n' +

@@ -16,6 +16,7 @@ import { MAX_IMAGE, upgradePod } from './upgrade-pod.ts';
 export const clusterUpgrade = clusterCommand({
   name: 'upgrade',
   summary: 'give running sidecars the image of the control plane, without a restart of their agents',
+  group: 'operate',
   usage: ['upgrade [-n NAMESPACE | -A] [--dry-run] [--pause DURATION]'],
   description:
     'Pods keep the sidecar that they started with. This changes its image in the running pods of a namespace, one after the\n' +

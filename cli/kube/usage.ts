@@ -12,6 +12,7 @@ import { withReadyOperator } from './ready-operator.ts';
 export const clusterUsage = clusterCommand({
   name: 'usage',
   summary: 'who spent what',
+  group: 'observe',
   usage: ['usage [--since TIME] [--by NAME,...] [--json | --csv | --focus] [-n NAMESPACE | -A]'],
   description:
     'Shows what the agents of a namespace have used, by the days of this machine (TZ). It needs the right to forward ports to an\n' +

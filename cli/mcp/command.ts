@@ -16,6 +16,13 @@ const OF_WRAP: ReadonlySet<string> = new Set(['--policies', '--join', '--agent']
 export const mcp: Command<typeof MCP_SETTINGS> = {
   name: 'mcp',
   summary: 'govern the tools of MCP servers that speak over stdio',
+  group: 'govern',
+  exitCodes: {
+    0: 'success. The other exit codes of COMMAND pass through too',
+    1: 'wrap, unwrap: a file was not changed because of a problem',
+    126: 'COMMAND is not executable',
+    127: 'COMMAND was not found',
+  },
   usage: [
     'mcp [--name NAME] [settings] -- COMMAND [ARGUMENT...]',
     'mcp wrap [--policies PATH | --join URL] [--agent NAME] FILE...',

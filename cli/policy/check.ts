@@ -26,6 +26,8 @@ const MAX_LINE = 4_096;
 export const check: Command<typeof TABLE> = {
   name: 'check',
   summary: 'validate policies and list every problem',
+  group: 'policies',
+  exitCodes: { 1: 'a file has a problem, or cannot be read' },
   usage: ['check PATH... [--json]', 'check --policies PATH --policies PATH... [--json]'],
   description:
     'Reads policy files, or directories of them, as `run` does, and says everything that is wrong with them:\n' +

@@ -19,6 +19,8 @@ const TABLE = {
 export const prices: Command<typeof TABLE> = {
   name: 'prices',
   summary: 'what models cost: the price table in use',
+  group: 'policies',
+  exitCodes: { 1: 'MODEL has no price, or FILE is not valid' },
   usage: ['prices [MODEL] [--prices FILE]'],
   description:
     'Prints the prices by which run and serve count dollars: the built-in table with its date, or what FILE makes of it.\n' +

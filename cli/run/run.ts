@@ -64,6 +64,13 @@ const JOIN_SETTINGS: ReadonlySet<keyof SettingsOf<typeof TABLE>> = new Set([
 export const run: Command<typeof TABLE> = {
   name: 'run',
   summary: 'govern a command: limits for its model and tool calls',
+  group: 'govern',
+  exitCodes: {
+    0: 'COMMAND succeeded. Its other exit codes pass through too; 128+N means signal N',
+    125: 'Flyball failed, and COMMAND was not started',
+    126: 'COMMAND is not executable',
+    127: 'COMMAND was not found',
+  },
   usage: [
     'run --policies PATH [settings] -- COMMAND [ARGUMENT...]',
     'run --control URL[,URL] [settings] -- COMMAND [ARGUMENT...]',

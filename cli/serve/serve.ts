@@ -27,6 +27,7 @@ const TABLE = {
 export const serve: Command<typeof TABLE> = {
   name: 'serve',
   summary: 'a standalone sidecar: one set of limits for many agents',
+  group: 'govern',
   usage: ['serve --policies PATH [settings]', 'serve --control URL[,URL] [settings]'],
   description:
     'Starts a sidecar on this machine, in the foreground, for every agent that calls it: each has its name in the path of\n' +

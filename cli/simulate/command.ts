@@ -78,6 +78,8 @@ type Result = { readonly report: SimulationReport; readonly json: object } | { r
 export const simulate: Command<typeof TABLE> = {
   name: 'simulate',
   summary: 'what a policy would have held or denied, and what a runaway would cost',
+  group: 'policies',
+  exitCodes: { 1: 'a policy is not valid, or there is nothing to simulate' },
   usage: [
     'simulate POLICY --from LOG... [--json | --markdown]',
     'simulate POLICY --runaway [--model MODEL] [--json | --markdown]',

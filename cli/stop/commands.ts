@@ -34,6 +34,7 @@ function actorOf({
 export const stop = reportingProblems('flyball', {
   name: 'stop',
   summary: 'stop an agent, user, session, tool or namespace now',
+  group: 'intervene',
   usage: ['stop TARGET [--for DURATION | --until TIME] [--reason TEXT] [--control URL]'],
   description:
     'Within a second open responses end, and held and new calls are denied with the reason. The stop persists across restarts until\n' +
@@ -56,6 +57,8 @@ export const stop = reportingProblems('flyball', {
 export const resume = reportingProblems('flyball', {
   name: 'resume',
   summary: 'lift a stop',
+  group: 'intervene',
+  exitCodes: { 1: 'there is no such stop' },
   usage: ['resume TARGET [--control URL]'],
   description:
     'Lifts the stop that was made with the same TARGET, and no other: after resume --everything an agent that was stopped by its\n' +
@@ -72,6 +75,7 @@ export const resume = reportingProblems('flyball', {
 export const stops = reportingProblems('flyball', {
   name: 'stops',
   summary: 'what is stopped, and who stopped or resumed what',
+  group: 'intervene',
   usage: ['stops [--history] [--json] [--control URL]'],
   description: 'Lists the stops that flyball stop has made. Stops of a policy are in its field `stops`.',
   examples: [['flyball stops --history', 'every stop and resume, newest last']],

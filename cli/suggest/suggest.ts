@@ -48,6 +48,8 @@ export const SUGGEST_SETTINGS = {
 export const suggest: Command<typeof SUGGEST_SETTINGS> = {
   name: 'suggest',
   summary: 'limits to start with, from a decision log',
+  group: 'policies',
+  exitCodes: { 1: 'the logs have no allowed call' },
   usage: ['suggest FILE... [--headroom FACTOR] [--units UNIT,...] [--markdown]'],
   description:
     'Reads decision logs (--decision-log of run and serve; parts of one log, or several, in any order) and prints a\n' +

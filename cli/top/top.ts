@@ -53,6 +53,7 @@ const REFRESH_MS = 1_000;
 export const top: Command<typeof TABLE> = {
   name: 'top',
   summary: 'live use: limits, keys and agents',
+  group: 'observe',
   usage: ['top [--url URL] [--once] [--json]', 'top --control URL[,URL] [--once] [--json]'],
   description:
     'Shows the agents of a running sidecar and the usage of its limits, the most used first. It refreshes every second; Ctrl-C\n' +
