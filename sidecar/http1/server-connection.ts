@@ -117,13 +117,13 @@ export class ServerConnection implements TimedConnection, BodySource, ResponseSi
 
   #readHead(bytes: Buffer): void {
     const read = this.#heads.read(bytes);
-    if (read.kind === 'complete' && read.text === HTTP2_HEAD) void this.#handOver(read.rest);
+    if (read.kind === 'complete' && read.text === HTTP2_HEAD) void this.#switchToHttp2(read.rest);
     else if (read.kind === 'complete') this.#begin(parseRequestHead(read.text), read.rest);
     else if (read.kind !== 'incomplete') this.#fail(read.kind);
     else if (this.#heads.hasBegun) this.#allow(this.#bounds.headMs);
   }
 
-  async #handOver(rest: Buffer): Promise<void> {
+  async #switchToHttp2(rest: Buffer): Promise<void> {
     const [handler, bounds] = [this.#handler, this.#bounds];
     if (handler.onHttp2 === undefined) {
       this.#fail('malformed');
