@@ -61,7 +61,11 @@ export function parsePolicyFiles(files: readonly PolicyFile[], age: PolicyAge): 
     ...usable,
     warnings: [
       ...warnings,
-      ...valid.flatMap((result, i) => result.warnings.map((warning) => `${sources[i]?.name}: ${warning}`)),
+      ...valid.flatMap((result, i) =>
+        result.warnings
+          .filter((warning) => !isSaid(warning, sources[i]?.document))
+          .map((warning) => `${sources[i]?.name}: ${warning}`),
+      ),
     ],
   };
 }
@@ -74,7 +78,11 @@ function reportDocument(results: readonly Result[], sources: readonly Source[], 
   if (first === undefined) return { problems: [], warnings: [] };
   const { name, document } = first.source;
   const invalid = results.flatMap(({ source, parsed }) =>
-    parsed.kind === 'invalid' ? parsed.problems.map((problem) => locate(problem, source, sources)) : [],
+    parsed.kind === 'invalid'
+      ? parsed.problems
+          .filter(({ message }) => age === 'stored' || !isSaid(message, document))
+          .map((problem) => locate(problem, source, sources))
+      : [],
   );
   const causes = document.findings.filter(isCause);
   if (invalid.length > 0 && causes.length > 0) return { problems: toProblems(name, causes), warnings: [] };
@@ -84,6 +92,13 @@ function reportDocument(results: readonly Result[], sources: readonly Source[], 
       `${name}:${finding.line}: ${finding.message}${finding.kind === 'outdated' ? `; ${finding.meanwhile}` : ''}`,
   );
   return { problems: [...toProblems(name, document.findings.filter(isError)), ...invalid], warnings };
+}
+
+/** Whether the message is only about an invisible character that a finding of the YAML names too. */
+function isSaid(message: string, document: FileDocument | undefined): boolean {
+  const [, code] = /has an invisible character \((U\+\w+)\)(?! and)/.exec(message) ?? [];
+  if (code === undefined || document === undefined) return false;
+  return document.findings.some((finding) => finding.kind === 'outdated' && finding.message.includes(code));
 }
 
 /** What only earlier versions accepted in a valid resource. */

@@ -68,7 +68,7 @@ describe('parsePolicy rejects a document that breaks a rule:', () => {
 
   it.each([
     ['PST', 'America/Los_Angeles'],
-    ['IST', 'Asia/Calcutta'],
+    ['IST', 'Asia/Kolkata'],
     ['CST', 'America/Chicago'],
   ])('an abbreviated time zone, %s, which counts as UTC in a stored policy', (timeZone, place) => {
     const document = withLimit({ rates: undefined, budget: { limit: 5, period: 'Day', timeZone } });
