@@ -20,7 +20,7 @@ export const SIDECAR = [
   'page',
   'page-agents',
 ];
-const CONTROL = ['asks', 'shared-calls', 'policy-change', 'stop', 'sidecars', 'tasks', 'history'];
+const CONTROL = ['asks', 'shared-calls', 'policy-change', 'growth', 'stop', 'sidecars', 'tasks', 'history'];
 const CLUSTER = ['cluster', 'crowd'];
 
 export const ALL = [...SIDECAR, ...CONTROL, ...CLUSTER, 'runaways'];

@@ -4,7 +4,8 @@ import { execFileSync } from 'node:child_process';
 import type { Call } from '../core/call/call.ts';
 import { createRequestCost } from '../core/call/cost.ts';
 import type { FinalDecision } from '../core/decide/decision.ts';
-import { type PolicySet, planPolicySet } from '../core/policy/plan.ts';
+import type { PolicySet } from '../core/policy/plan.ts';
+import { planInSteps } from '../core/policy/plan-in-steps.ts';
 import type { PolicyLoad } from '../core/policy/policy-source.ts';
 import { NAMESPACE_NAME_LABEL } from '../core/policy/value/selector.ts';
 import { createClock } from '../runtime/clock.ts';
@@ -47,9 +48,9 @@ const clock = createClock();
 const settings = defaultSettings();
 
 /** Compiles the policies of a control plane as a sidecar does. */
-export function planPolicies(load: PolicyLoad, revision: number): PolicySet {
+export function planPolicies(load: PolicyLoad, revision: number): Generator<undefined, PolicySet> {
   if (load.kind === 'broken') throw new Error('the policies are not valid');
-  return planPolicySet(load.policies, LABELS, revision, 'cluster');
+  return planInSteps(load.policies, LABELS, revision, 'cluster');
 }
 
 /** One sidecar. */
@@ -80,9 +81,10 @@ export class FleetSidecar {
 
   /** Resolves once the policies of the control plane are active. */
   async connect(): Promise<void> {
-    await this.#plane.start(this.#governor, (load, revision) =>
-      this.#governor.apply(planPolicies(load, revision)),
-    );
+    const governor = this.#governor;
+    await this.#plane.start(governor, function* (load, revision) {
+      governor.apply(yield* planPolicies(load, revision));
+    });
     if (this.#governor.revision === 0) throw new Error(`${this.#name} has heard of no policies`);
   }
 

@@ -81,7 +81,7 @@ function connect(address: string, i: number, arrivals: Arrivals): ControlLink {
     lineage: '',
     keptIn: undefined,
     listener: {
-      policies: (received) => {
+      policies: async (received) => {
         if (received.revision > revision) arrivals.add(received);
         revision = received.revision;
         return { revision, problem: '' };
@@ -128,11 +128,14 @@ const stop = keepCalling(callers, { callsPerSecond: CALLS_PER_SECOND, lastsMs: 0
 const busy = await change(control, arrivals);
 stop();
 
-const compileMs = Array.from({ length: CHANGES }, () => {
+const compileMs: number[] = [];
+for (let i = 0; i < CHANGES; i++) {
   const startedMs = performance.now();
-  new ControlPolicies(planPolicies).take(arrivals.newest);
-  return performance.now() - startedMs;
-});
+  await new ControlPolicies(function* (load, revision) {
+    yield* planPolicies(load, revision);
+  }).take(arrivals.newest);
+  compileMs.push(performance.now() - startedMs);
+}
 console.log(`${SIDECARS} sidecars, ${POLICIES} policies of which one changes, ${CHANGES} times`);
 printTable(
   ['replica', 'first ms', 'p50 ms', 'p99 ms', 'last ms', 'all known ms'],

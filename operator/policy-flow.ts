@@ -7,6 +7,8 @@ import { LastGoodPolicies } from '../core/policy/last-good-policies.ts';
 import type { PolicyLoad } from '../core/policy/policy-source.ts';
 import { describeProblem } from '../core/policy/problem.ts';
 import type { Lifecycle } from '../runtime/lifecycle.ts';
+import type { Steps } from '../runtime/slices.ts';
+import { StepQueue } from '../runtime/step-queue.ts';
 import { Publisher } from './registry/publisher.ts';
 import { Registry, type RegistryState } from './registry/registry.ts';
 import type { PublishedPolicies } from './registry/registry-reader.ts';
@@ -33,6 +35,11 @@ export class PolicyFlow {
   readonly #lastGood = new LastGoodPolicies();
   /** The warnings of the active revision, which were logged. */
   #warnings: ReadonlySet<string> = new Set();
+  /** Many policies are parsed in steps, between which owners answer. Work that a newer one has overtaken is skipped. */
+  readonly #loads = new StepQueue();
+  readonly #revisions = new StepQueue();
+  #newestLoad: PolicyLoad | undefined;
+  #newestPolicies: PublishedPolicies | undefined;
   #registryState: RegistryState | undefined;
 
   constructor(options: ControlReplicaOptions, receivers: PolicyReceivers) {
@@ -48,19 +55,24 @@ export class PolicyFlow {
    */
   async start(lifecycle: Lifecycle, onLoad: (load: PolicyLoad) => void): Promise<void> {
     const { source } = this.#options;
-    const loaded = (load: PolicyLoad, isEdited: boolean): void => {
+    const loaded = (load: PolicyLoad, isEdited: boolean): Promise<void> => {
       onLoad(load);
-      this.#publish(load, isEdited);
+      this.#newestLoad = load;
+      return this.#loads.run(this.#publish(load, isEdited));
     };
-    loaded(await source.load(), false);
-    source.watch((load) => loaded(load, true));
+    await loaded(await source.load(), false);
+    source.watch((load) => void loaded(load, true));
+    for (const queue of [this.#loads, this.#revisions])
+      lifecycle.onStop('policy changes', () => queue.close(), 0);
     lifecycle.onStop('policy source', () => source.close(), 0);
     const stopWatching = this.#registry.watch((state) => this.#registryChanged(state));
     lifecycle.onStop('registry', stopWatching, 0);
   }
 
   /** 2. Publish: the publisher validates the policies, and writes them to the registry as a new revision. */
-  #publish(load: PolicyLoad, isEdited: boolean): void {
+  *#publish(load: PolicyLoad, isEdited: boolean): Steps {
+    if (load !== this.#newestLoad) return;
+    yield* this.publisher.prepare(load);
     this.publisher.setSource(load, isEdited);
     this.#receivers.announce(this.publisher.digest);
   }
@@ -73,15 +85,21 @@ export class PolicyFlow {
     this.#receivers.announce(this.publisher.digest);
     if (state.kind === 'doubtful') log.error('the registry failed verification', { problem: state.problem });
     if (state.kind !== 'current') return;
-    log.info('policies are active', { revision: state.policies.revision });
-    this.#applyToOwners(state.policies);
-    this.#sendToSidecars(state.policies);
+    this.#newestPolicies = state.policies;
+    void this.#revisions.run(this.#activate(state.policies));
+  }
+
+  *#activate(policies: PublishedPolicies): Steps {
+    if (policies !== this.#newestPolicies) return;
+    const load = yield* this.#lastGood.read(policies.revision, policies.documents);
+    this.#options.log.info('policies are active', { revision: policies.revision });
+    this.#applyToOwners(load, policies.revision);
+    this.#sendToSidecars(policies);
   }
 
   /** 3. Owners: the shards of this replica enforce the shared limits of the new revision. */
-  #applyToOwners({ documents, revision }: PublishedPolicies): void {
+  #applyToOwners(load: PolicyLoad, revision: number): void {
     const { log } = this.#options;
-    const load = this.#lastGood.read(revision, documents);
     // The flow continues in either case: sidecars of a newer version may understand these policies.
     const [unread] = load.kind === 'broken' ? load.problems : (load.unread ?? []);
     const problem = unread === undefined ? '' : `${unread.where}: ${describeProblem(unread)}`;

@@ -1,13 +1,16 @@
 // Sets up the part of a sidecar that decides: the governor, stops, runaway detection, approvals and the policy watch.
 
 import { planLenders } from '../core/policy/borrowed-rules.ts';
-import { planPolicySet, planStops } from '../core/policy/plan.ts';
+import { planStops } from '../core/policy/plan.ts';
+import { planInSteps } from '../core/policy/plan-in-steps.ts';
 import type { PolicyLoad } from '../core/policy/policy-source.ts';
 import { planAnomaly } from '../core/runaway/anomaly-plan.ts';
 import type { StopAct } from '../core/stop/stop-act.ts';
 import { joinRoutes } from '../runtime/health-server.ts';
 import type { Lifecycle } from '../runtime/lifecycle.ts';
 import { Problem } from '../runtime/problem.ts';
+import type { Steps } from '../runtime/slices.ts';
+import { StepQueue } from '../runtime/step-queue.ts';
 import { reportAdaptations } from './adaptive/adaptation-report.ts';
 import type { ApprovalGate } from './approvals/approval-gate.ts';
 import { openApprovals } from './approvals/open-approvals.ts';
@@ -99,31 +102,36 @@ export async function watchPolicies(
 ): Promise<void> {
   const { governor, metrics, lifecycle, control, kept, stops } = targets;
   const agent = agentLabels(settings);
-  const take = (load: PolicyLoad, revision: number): void => {
-    const reach = control === undefined ? 'process' : 'cluster';
+  const reach = control === undefined ? 'process' : 'cluster';
+  /** Calls are decided under the old policies until the last step. A change of files is the next revision. */
+  function* take(load: PolicyLoad, published?: number): Steps {
+    const revision = published ?? governor.revision + 1;
     if (load.kind === 'loaded') {
-      const planned = planPolicySet(load.policies, agent, revision, reach);
+      const lenders = control && planLenders(load.policies, agent, revision);
+      const planned = yield* planInSteps(load.policies, agent, revision, reach);
       kept.prepare(planned.rules, governor.revision === 0);
       // Stops are applied first, because the new limits may allow a held call.
       stops.set('policies', planStops(load.policies, agent, revision, reach));
       const before = governor.priorities;
       targets.approvals.apply(planned);
-      governor.apply(planned, control && planLenders(load.policies, agent, revision));
+      governor.apply(planned, lenders);
       targets.runaways.apply(planAnomaly(load.policies, agent, revision, reach));
       targets.edits.take(load, revision);
       logPriorities(log, before, governor.priorities);
     }
     if (load.kind === 'broken' || load.unread !== undefined) metrics.policyLoadFailures.at({}).add(1);
     policiesChanged(load, governor.revision);
-  };
+  }
   if (control !== undefined) {
     await control.start(governor, take);
     return;
   }
   if (source === undefined) throw new Error('a sidecar without policies and without a control plane');
   const first = await source.load();
-  take(first, 1);
+  const changes = new StepQueue();
+  await changes.run(take(first));
   if (first.kind === 'broken') throw new Problem('INVALID', 'the policies are not valid');
-  source.watch((load) => take(load, governor.revision + 1));
+  source.watch((load) => void changes.run(take(load)));
+  lifecycle.onStop('policy changes', () => changes.close(), 0);
   lifecycle.onStop('policy source', () => source.close(), 0);
 }

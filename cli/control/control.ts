@@ -18,6 +18,7 @@ import { chooseConfirmation } from '../confirm/shown-code.ts';
 import { describeProblems } from '../policy/check.ts';
 import { withCheckedEdits } from '../policy/checked-edits.ts';
 import { createPolicyDirectory } from '../policy/policy-directory.ts';
+import { createProcessParser } from '../policy-process/process-parser.ts';
 import { CONTROL_PAGE_SETTINGS, describePage, toControlPage } from './control-page.ts';
 
 const TABLE = { ...CONTROL_SETTINGS, ...CONTROL_PAGE_SETTINGS, ...ETCD_SETTINGS } as const;
@@ -110,7 +111,7 @@ async function start({ settings, terminal }: Control, confirmation: Confirmation
     {
       access: await FileAccess.open(settings, log),
       store: createEtcdStore({ address, clock: createClock() }),
-      source: withCheckedEdits(createPolicyDirectory(policies)),
+      source: withCheckedEdits(createPolicyDirectory(policies, createProcessParser())),
       log,
       page: toControlPage(settings.pagePort, confirmation),
       policiesRead: (load) => terminal.err(describeLoad(load)),

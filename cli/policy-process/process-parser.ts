@@ -3,15 +3,16 @@
 
 import { execFile } from 'node:child_process';
 import { join } from 'node:path';
-import { deserialize } from 'node:v8';
 import type { PolicyAge } from '../../core/policy/parse.ts';
-import type { PolicyLoad } from '../../core/policy/policy-source.ts';
+import { inSteps } from '../../runtime/in-steps.ts';
 import { pinBuild } from '../launcher/build-id.ts';
-import { type PolicyParser, parseInThisProcess } from '../policy/policy-directory.ts';
+import type { PolicyParser } from '../policy/parsed-files.ts';
+import { parseInThisProcess } from '../policy/policy-directory.ts';
 import type { PolicyFile } from '../policy/policy-yaml.ts';
+import { readParseReply } from './parse-reply.ts';
 
 /** The input of the child process. */
-export type ParseRequest = { readonly files: readonly PolicyFile[]; readonly age: PolicyAge };
+export type ParseRequest = { readonly groups: readonly (readonly PolicyFile[])[]; readonly age: PolicyAge };
 
 /** The bundled main.ts of this folder. */
 const PROGRAM = join(import.meta.dirname, 'policy-process.js');
@@ -23,21 +24,21 @@ const MAX_PARSING_MS = 60_000;
 export function createProcessParser(): PolicyParser {
   const isSameBuild = pinBuild(import.meta.dirname);
   let hasFailed = false;
-  return async (files, age) => {
-    if (hasFailed) return parseInThisProcess(files, age);
+  return async (groups, age) => {
+    if (hasFailed) return parseInThisProcess(groups, age);
     try {
-      const load = await parseInChild({ files, age });
+      const reply = await parseInChild({ groups, age });
       // After an upgrade, the child may return policies of a different shape.
-      if (isSameBuild()) return load;
+      if (isSameBuild()) return await inSteps(readParseReply(reply));
     } catch {
       hasFailed = true;
     }
-    return parseInThisProcess(files, age);
+    return parseInThisProcess(groups, age);
   };
 }
 
-async function parseInChild(request: ParseRequest): Promise<PolicyLoad> {
-  const answer = await new Promise<Buffer>((resolve, reject) => {
+function parseInChild(request: ParseRequest): Promise<Buffer> {
+  return new Promise((resolve, reject) => {
     const options = {
       // The child gets no API keys and no NODE_OPTIONS of the user.
       ...({ env: {}, encoding: 'buffer', maxBuffer: Number.POSITIVE_INFINITY } as const),
@@ -48,5 +49,4 @@ async function parseInChild(request: ParseRequest): Promise<PolicyLoad> {
     );
     stdin?.on('error', reject).end(JSON.stringify(request));
   });
-  return deserialize(answer) as PolicyLoad;
 }

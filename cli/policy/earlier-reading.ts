@@ -8,19 +8,16 @@ import { shortJson } from '../../core/policy/problem.ts';
 import { isEmpty, parseDocuments, readDocuments } from './yaml-document.ts';
 import { type ExaminedDocument, examineDocument, lineOf, type YamlFinding } from './yaml-finding.ts';
 
-/** The library's check is quadratic, so `examineDocument` does it instead. */
-const OPTIONS = { uniqueKeys: false };
-
 /** What changes the structure: a line end CR, a byte order mark inside, or a directive. */
 const OTHER_STRUCTURE = /\r(?!\n)|[\s\S]\uFEFF|^\uFEFF?%YAML/m;
 
 /** The documents of a policy file that are not empty: as kubectl reads them, or else with the meaning that they had. */
 export function readPolicyDocuments(text: string): readonly ExaminedDocument[] {
-  const now = readDocuments(text, OPTIONS)
+  const now = readDocuments(text)
     .filter((document) => !isEmpty(document))
     .map(examineDocument);
   if (!OTHER_STRUCTURE.test(text) && !now.some(({ scalars }) => scalars.some(mayDiffer))) return now;
-  const earlier = parseDocuments(text, OPTIONS)
+  const earlier = parseDocuments(text, {})
     .filter((document) => !isEmpty(document))
     .map(examineDocument);
   if (earlier.length !== now.length) return choose(now, earlier);

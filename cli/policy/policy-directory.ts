@@ -1,20 +1,29 @@
 // A source of policies that reads and polls files, and the YAML and JSON files of directories.
 
-import { createHash } from 'node:crypto';
-import type { PolicyAge } from '../../core/policy/parse.ts';
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import { isDeepStrictEqual } from 'node:util';
 import { fileProblem, type PolicyLoad, type PolicySource } from '../../core/policy/policy-source.ts';
+import { FileTexts } from './file-texts.ts';
+import { ParsedFiles, type PolicyParser } from './parsed-files.ts';
 import { type PolicyFiles, readFiles, readStandardInput } from './policy-files.ts';
-import type { PolicyFile } from './policy-yaml.ts';
+import type { ParsedGroup, PolicyFile } from './policy-yaml.ts';
 
 /** Changes are polled, which works on every file system and with the symlink swaps of mounted volumes. */
 const POLL_INTERVAL_MS = 250;
 
-/** A function with the contract of `parsePolicyFiles`. */
-export type PolicyParser = (files: readonly PolicyFile[], age: PolicyAge) => Promise<PolicyLoad>;
+/** Large folders are polled less often while nothing changes, so that the CPU at rest does not grow with them. */
+const REST_PER_FILE_MS = 1;
 
-/** Parses in this process. The parser's libraries then stay in memory. */
-export const parseInThisProcess: PolicyParser = async (files, age) =>
-  (await import('./policy-yaml.ts')).parsePolicyFiles(files, age);
+/** Parses in this process, one group in each turn of the event loop. The parser's libraries then stay in memory. */
+export const parseInThisProcess: PolicyParser = async (groups, age) => {
+  const { parsePolicyFiles } = await import('./policy-yaml.ts');
+  const parsed: ParsedGroup[] = [];
+  for (const files of groups) {
+    if (parsed.length > 0) await nextTurn();
+    parsed.push(parsePolicyFiles(files, age));
+  }
+  return parsed;
+};
 
 /** One file or directory, or several whose policies are active together. */
 type PolicyPaths = string | readonly string[];
@@ -26,65 +35,74 @@ type PolicyPaths = string | readonly string[];
 export async function readPolicyFiles(at: PolicyPaths): Promise<PolicyLoad> {
   const paths = [at].flat();
   const read = at === '-' ? await readStandardInput() : await readFiles(paths);
-  return toLoad(paths, read, 'new', parseInThisProcess);
+  return toLoad(
+    paths,
+    read,
+    async (files) => (await import('./policy-yaml.ts')).parsePolicyFiles(files, 'new').load,
+  );
 }
 
 /**
- * The policies at some paths, and their changes. A change is applied only after two polls have seen the same content,
- * because a half-written file may parse as a valid, shorter one.
+ * The policies at some paths, and their changes. Only changed files are read and parsed. A change is applied only after
+ * two polls have seen the same content, because a half-written file may parse as a valid, shorter one.
  */
 export function createPolicyDirectory(at: PolicyPaths, parse = parseInThisProcess): PolicySource {
   const paths = [at].flat();
-  let taken = '';
-  let seen = '';
+  const texts = new FileTexts();
+  const parsed = new ParsedFiles(parse);
+  let taken: PolicyFiles = { files: [], problems: [], leftOut: [] };
+  let seen = taken;
   let timer: NodeJS.Timeout | undefined;
-  let busy = false;
+  const take = (files: PolicyFiles): Promise<PolicyLoad> => {
+    taken = files;
+    seen = files;
+    return toLoad(paths, files, (all) => parsed.load(all));
+  };
   /** Returns the change to apply now; undefined if there is none. */
   const poll = async (): Promise<PolicyLoad | undefined> => {
-    const files = await readFiles(paths);
-    const digest = digestOf(files);
-    const isSettled = digest === seen;
-    seen = digest;
-    if (!isSettled || digest === taken) return undefined;
-    taken = digest;
-    return toLoad(paths, files, 'stored', parse);
+    const files = await readFiles(paths, texts);
+    const isSettled = isSame(files, seen);
+    seen = files;
+    if (!isSame(files, taken)) return isSettled ? take(files) : undefined;
+    taken = files;
+    return undefined;
+  };
+  const watch: PolicySource['watch'] = (changed) => {
+    const restMs = seen === taken ? seen.files.length * REST_PER_FILE_MS : 0;
+    const look = async (): Promise<void> => {
+      const load = await poll();
+      if (timer === undefined) return;
+      watch(changed);
+      if (load !== undefined) changed(load);
+    };
+    timer = setTimeout(() => void look(), Math.max(POLL_INTERVAL_MS, restMs)).unref();
   };
   return {
-    load: async () => {
-      const files = await readFiles(paths);
-      taken = digestOf(files);
-      seen = taken;
-      return toLoad(paths, files, 'stored', parse);
-    },
-    watch: (changed) => {
-      timer = setInterval(() => {
-        if (busy) return;
-        busy = true;
-        void poll().then((load) => {
-          busy = false;
-          if (load !== undefined && timer !== undefined) changed(load);
-        });
-      }, POLL_INTERVAL_MS).unref();
-    },
+    load: async () => take(await readFiles(paths, texts)),
+    watch,
     close: () => {
-      clearInterval(timer);
+      clearTimeout(timer);
       timer = undefined;
     },
   };
 }
 
-function digestOf(files: PolicyFiles): string {
-  return createHash('sha256').update(JSON.stringify(files)).digest('hex');
+/** Cheap for files that were not read again: their texts are the same strings. */
+function isSame(a: PolicyFiles, b: PolicyFiles): boolean {
+  return (
+    a.files.length === b.files.length &&
+    a.files.every(({ name, text }, at) => name === b.files[at]?.name && text === b.files[at]?.text) &&
+    isDeepStrictEqual([a.problems, a.leftOut], [b.problems, b.leftOut])
+  );
 }
 
 async function toLoad(
   paths: readonly string[],
   { files, problems, leftOut }: PolicyFiles,
-  age: PolicyAge,
-  parse: PolicyParser,
+  parse: (files: readonly PolicyFile[]) => Promise<PolicyLoad>,
 ): Promise<PolicyLoad> {
   if (files.length === 0) return { kind: 'broken', problems, warnings: leftOut };
-  const load = await parse(files, age).catch((error: unknown): PolicyLoad => {
+  const load = await parse(files).catch((error: unknown): PolicyLoad => {
     const message = `cannot be parsed: ${error instanceof Error ? error.message : 'unknown error'}`;
     return { kind: 'broken', problems: [fileProblem(paths.join(', '), message)] };
   });

@@ -1,11 +1,12 @@
 // Finds and reads the policy files at the paths that a user gave, and says what it leaves out.
 
 import type { Dirent } from 'node:fs';
-import { readdir, readFile, stat } from 'node:fs/promises';
-import { basename, extname, join, resolve } from 'node:path';
+import { readdir, stat } from 'node:fs/promises';
+import { extname, join, resolve } from 'node:path';
 import { fileProblem, type SourceProblem } from '../../core/policy/policy-source.ts';
 import { toPrintable } from '../../runtime/printable.ts';
 import { decodeText } from '../../runtime/text-file.ts';
+import { FileTexts, MAX_FILE_BYTES } from './file-texts.ts';
 import type { PolicyFile } from './policy-yaml.ts';
 
 const EXTENSIONS = new Set(['.yaml', '.yml', '.json']);
@@ -13,9 +14,8 @@ const EXTENSIONS = new Set(['.yaml', '.yml', '.json']);
 /** A name that was meant to be read: `a.YAML`, or `a.yaml.txt` from Notepad. */
 const NEAR_EXTENSION = /\.(?:ya?ml|json)(?:\.txt|\s+)?$/i;
 
-/** These bounds are far above any hand-written set of policies. */
+/** This bound is far above any hand-written set of policies. */
 const MAX_FILES = 1_000;
-const MAX_FILE_BYTES = 1_024 * 1_024;
 /** Standard input may have all policies of a cluster, with their status. */
 const MAX_INPUT_BYTES = 16 * MAX_FILE_BYTES;
 
@@ -36,8 +36,11 @@ export type PolicyFiles = {
 
 type Listing = { readonly names: readonly string[]; readonly leftOut: readonly string[] };
 
-/** Reads files, and the policy files of directories. A file that several paths name is read once. Never rejects. */
-export async function readFiles(paths: readonly string[]): Promise<PolicyFiles> {
+/**
+ * Reads files, and the policy files of directories. A file that several paths name counts once. `texts` knows what
+ * earlier calls have read. Never rejects.
+ */
+export async function readFiles(paths: readonly string[], texts = new FileTexts()): Promise<PolicyFiles> {
   const files = new Map<string, PolicyFile>();
   const problems: SourceProblem[] = [];
   const leftOut: string[] = [];
@@ -47,11 +50,12 @@ export async function readFiles(paths: readonly string[]): Promise<PolicyFiles> 
     const listing = await list(path).catch(fail);
     leftOut.push(...(listing?.leftOut ?? []));
     if (listing?.names.length === 0) problems.push(fileProblem(path, 'holds no .yaml, .yml or .json file'));
-    for (const name of listing?.names ?? []) {
-      const file = await read(name).catch(fail);
-      if (file !== undefined) files.set(resolve(name), file);
+    for (const read of await texts.readAll(listing?.names ?? [])) {
+      if (read.status === 'fulfilled') files.set(resolve(read.value.name), read.value);
+      else fail(read.reason);
     }
   }
+  texts.forgetOthers();
   return { files: [...files.values()], problems, leftOut };
 }
 
@@ -76,12 +80,6 @@ export async function readStandardInput(): Promise<PolicyFiles> {
 function toProblem(path: string, error: unknown): SourceProblem {
   if (error instanceof RangeError) return fileProblem(path, error.message);
   return fileProblem(path, `cannot be read: ${error instanceof Error ? error.message : 'unknown error'}`);
-}
-
-async function read(name: string): Promise<PolicyFile> {
-  if ((await stat(name)).size > MAX_FILE_BYTES)
-    throw new RangeError(`${basename(name)} is larger than ${MAX_FILE_BYTES} bytes`);
-  return { name, text: decodeText(await readFile(name)) };
 }
 
 async function list(path: string): Promise<Listing> {

@@ -1,7 +1,7 @@
 // Parses the text of policy files into policies, or lists every problem with its file and line.
 
 import { isNode, isScalar, type Node } from 'yaml';
-import { type PolicyAge, parsePolicies } from '../../core/policy/parse.ts';
+import { identityOf, type PolicyAge, parsePolicies } from '../../core/policy/parse.ts';
 import type { ParsedPolicy, PolicyProblem } from '../../core/policy/policy.ts';
 import {
   fileProblem,
@@ -21,9 +21,19 @@ type Source = FileResource & { readonly name: string; readonly document: FileDoc
 
 type Report = { readonly problems: readonly SourceProblem[]; readonly warnings: readonly string[] };
 
-/** Parses files that become active together. The result is `broken` if any file has a problem. */
-export function parsePolicyFiles(files: readonly PolicyFile[], age: PolicyAge): PolicyLoad {
+/** `identities`: of all policies in the files, also the invalid ones. */
+export type ParsedGroup = { readonly load: PolicyLoad; readonly identities: readonly string[] };
+
+/** Parses files that become active together. The load is `broken` if any file has a problem. */
+export function parsePolicyFiles(files: readonly PolicyFile[], age: PolicyAge): ParsedGroup {
   const read = files.map(({ name, text }) => ({ name, ...findPolicyResources(text) }));
+  const resources = read.flatMap(({ documents }) => documents).flatMap((document) => document.resources);
+  return { load: toLoad(read, age), identities: resources.flatMap(({ data }) => identityOf(data) ?? []) };
+}
+
+type ReadFile = ReturnType<typeof findPolicyResources> & { readonly name: string };
+
+function toLoad(read: readonly ReadFile[], age: PolicyAge): PolicyLoad {
   const groups = read.flatMap(({ name, documents }) =>
     documents.map((document) =>
       document.resources.map((resource): Source => ({ ...resource, name, document })),

@@ -1,6 +1,14 @@
 // Reads the documents of a text as kubectl does: YAML with `---` between them, or one JSON object after the other.
 
-import { type Document, isScalar, LineCounter, parseAllDocuments, type YAMLError } from 'yaml';
+import {
+  type Document,
+  isScalar,
+  LineCounter,
+  parseAllDocuments,
+  type Scalar,
+  type YAMLError,
+  type YAMLMap,
+} from 'yaml';
 import { parseJsonText } from '../../core/common/json-text.ts';
 import { findSlip } from '../../runtime/syntax-hint.ts';
 import { toPlainLines } from '../../runtime/text-file.ts';
@@ -19,17 +27,17 @@ export type YamlDocument = {
 type ParseOptions = NonNullable<Parameters<typeof parseAllDocuments>[1]>;
 
 /** All documents, also empty ones and those with errors. `text` may have byte order marks and any line ends. */
-export function readDocuments(text: string, options: ParseOptions = {}): YamlDocument[] {
+export function readDocuments(text: string): YamlDocument[] {
   const plain = toPlainLines(text);
   let linesBefore = 0;
   return (splitJsonStream(plain) ?? [plain]).flatMap((part) => {
-    const documents = parseDocuments(toPlainLines(part), { ...KUBECTL_SCHEMA, ...options }, linesBefore);
+    const documents = parseDocuments(toPlainLines(part), KUBECTL_SCHEMA, linesBefore);
     linesBefore += part.split('\n').length - 1;
     return documents;
   });
 }
 
-/** The documents of exactly this text, by the rules of the library and of `options`. */
+/** The documents of exactly this text, by the rules of the library and of `options`. See `repeatedKeys`. */
 export function parseDocuments(text: string, options: ParseOptions, linesBefore = 0): YamlDocument[] {
   const lineCounter = new LineCounter();
   const positionAt: YamlDocument['positionAt'] = (at) => {
@@ -40,12 +48,25 @@ export function parseDocuments(text: string, options: ParseOptions, linesBefore 
   const { stackTraceLimit } = Error;
   Error.stackTraceLimit = 0;
   try {
-    const all = parseAllDocuments(text, { ...options, lineCounter, prettyErrors: false, logLevel: 'error' });
+    const all = parseAllDocuments(text, {
+      ...options,
+      uniqueKeys: false,
+      lineCounter,
+      prettyErrors: false,
+      logLevel: 'error',
+    });
     const endOf = (i: number): number => (i === all.length - 1 ? text.length : (all[i]?.range[2] ?? 0));
     return [...all].map((parsed, i) => ({ parsed, text, span: [endOf(i - 1), endOf(i)], positionAt }));
   } finally {
     Error.stackTraceLimit = stackTraceLimit;
   }
+}
+
+/** The keys that a map has had before. They are not among a document's errors: the library's check is quadratic. */
+export function repeatedKeys({ items }: YAMLMap): Scalar[] {
+  const seen = new Set<unknown>();
+  const keys = items.map(({ key }) => key).filter((key) => isScalar(key));
+  return keys.filter(({ value }) => seen.size === seen.add(value).size);
 }
 
 /** Whether a document has only comments or `null`. kubectl skips it. */
@@ -60,7 +81,10 @@ export function findCause({ parsed, text, span, positionAt }: YamlDocument): Ret
 }
 
 /** A syntax error as one line, with its position. */
-export function describeError({ positionAt }: YamlDocument, { message, pos }: YAMLError): string {
+export function describeError(
+  { positionAt }: YamlDocument,
+  { message, pos }: Pick<YAMLError, 'message' | 'pos'>,
+): string {
   const { line, col } = positionAt(pos[0]);
   return `${message.split('\n', 1)[0]} at line ${line}, column ${col}`;
 }

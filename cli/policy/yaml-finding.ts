@@ -1,11 +1,11 @@
 // Findings about the YAML of a document, before it is read as a policy: syntax, tags, keys, aliases and characters.
 
-import { isAlias, isMap, isScalar, type Node, Scalar, visit, type YAMLMap } from 'yaml';
+import { isAlias, isMap, isScalar, type Node, Scalar, visit } from 'yaml';
 import { readNumbers } from '../../core/common/spelling.ts';
 import { shortJson } from '../../core/policy/problem.ts';
 import { findOddCharacters, NOT_UTF8 } from '../../runtime/odd-character.ts';
 import { MergeError, MergeKey } from './kubectl-schema.ts';
-import { describeError, findCause, type YamlDocument } from './yaml-document.ts';
+import { describeError, findCause, repeatedKeys, type YamlDocument } from './yaml-document.ts';
 
 /** Aliases that one YAML document may expand to. */
 const MAX_EXPANSION = 100;
@@ -128,12 +128,6 @@ function keyErrors({ document, all }: Nodes): Located[] {
   if (next !== undefined)
     return [notYaml(lineOf(document, next), 'a second resource begins here: put a line --- before it')];
   return repeated.map((key) => notYaml(lineOf(document, key), 'Map keys must be unique'));
-}
-
-function repeatedKeys({ items }: YAMLMap): Scalar[] {
-  const seen = new Set<unknown>();
-  const keys = items.map(({ key }) => key).filter((key) => isScalar(key));
-  return keys.filter(({ value }) => seen.size === seen.add(value).size);
 }
 
 /** Unquoted, `*_delete` is a YAML alias for a value with the anchor `&_delete`. */

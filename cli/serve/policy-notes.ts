@@ -31,11 +31,11 @@ export function announcePolicies({
 }: PolicyNotesOptions): SidecarParts['policiesChanged'] {
   let isFirstReported = false;
   let reportedRevision = 0;
-  let said: readonly string[] = [];
+  let said: ReadonlySet<string> = new Set();
   const announceReceived = (load: Extract<PolicyLoad, { kind: 'loaded' }>, revision: number): void => {
     terminal.err(describeReceived(load, revision, { settings, said }));
     if (load.unread !== undefined) terminal.err(describeUnread(load.unread), 'error');
-    said = load.warnings;
+    said = new Set(load.warnings);
   };
   return (load, revision) => {
     if (load.kind === 'broken') {
@@ -49,7 +49,7 @@ export function announcePolicies({
     }
     if (revision === 1 && isFirstReported) return;
     isFirstReported = true;
-    terminal.err(describeLoaded(load, { settings, budgets }));
+    terminal.err(describeLoaded(load, { settings, budgets }, revision));
     if (revision > 1) terminal.err(`flyball: policies changed, revision ${revision} is active\n`);
   };
 }
@@ -61,6 +61,9 @@ function describeBroken(load: Extract<PolicyLoad, { kind: 'broken' }>, revision:
       : `the changed policies are not valid; revision ${revision} stays active`;
   return `flyball: ${what}:\n${describeProblems(load)}`;
 }
+
+/** Warnings, and policies that select nothing, at each change. Calls wait while a terminal is written to. */
+const MAX_LINES_AGAIN = 100;
 
 const MAX_WARNING = 1_024;
 
@@ -80,30 +83,38 @@ function describeUnread(problems: readonly SourceProblem[]): string {
 function describeReceived(
   { policies, warnings }: Extract<PolicyLoad, { kind: 'loaded' }>,
   revision: number,
-  { settings, said }: { readonly settings: SidecarSettings; readonly said: readonly string[] },
+  { settings, said }: { readonly settings: SidecarSettings; readonly said: ReadonlySet<string> },
 ): string {
   const agent = agentLabels(settings);
-  const own = policies.filter((policy) => selects(policy, agent, 'cluster')).map(policyLabel);
+  const own = new Set(policies.filter((policy) => selects(policy, agent, 'cluster')).map(policyLabel));
   const lines = warnings
-    .filter((warning) => own.includes(warning.slice(0, warning.indexOf(': '))) && !said.includes(warning))
+    .filter((warning) => own.has(warning.slice(0, warning.indexOf(': '))) && !said.has(warning))
     .map((warning) => `flyball: warning: ${toPrintable(warning, MAX_WARNING)}\n`);
-  return `${lines.join('')}flyball: revision ${revision} is active: ${own.length} of ${policies.length} policies are for this sidecar\n`;
+  return `${lines.join('')}flyball: revision ${revision} is active: ${own.size} of ${policies.length} policies are for this sidecar\n`;
 }
 
 function describeLoaded(
   { policies, warnings }: Extract<PolicyLoad, { kind: 'loaded' }>,
   { settings, budgets }: Omit<PolicyNotesOptions, 'terminal'>,
+  revision: number,
 ): string {
+  const most = revision > 1 ? MAX_LINES_AGAIN : Number.POSITIVE_INFINITY;
   const agent = agentLabels(settings);
   const isUnsaved = settings.state === undefined && budgets === undefined;
   const idle = policies.filter((policy) => !selects(policy, agent, 'process'));
   return [
-    ...warnings.map((warning) => `flyball: warning: ${warning}\n`),
+    ...warnings.slice(0, most).map((warning) => `flyball: warning: ${warning}\n`),
+    warnings.length > most
+      ? `flyball: ${warnings.length - most} more warnings: flyball check lists all\n`
+      : '',
     ...(isUnsaved && policies.some(hasBudget) ? [UNSAVED_BUDGETS] : []),
-    ...idle.map(
-      (policy) =>
-        `flyball: the policy ${policyLabel(policy)} selects nothing here: ${missing(policy, agent).join('; ')}\n`,
-    ),
+    ...idle
+      .slice(0, most)
+      .map(
+        (policy) =>
+          `flyball: the policy ${policyLabel(policy)} selects nothing here: ${missing(policy, agent).join('; ')}\n`,
+      ),
+    idle.length > most ? `flyball: ${idle.length - most} more policies select nothing here\n` : '',
   ].join('');
 }
 

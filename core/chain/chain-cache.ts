@@ -61,8 +61,13 @@ export class ChainCache {
 
   /** The chain of exactly these rules, ignoring their `match`: for a reserve request at an owner. Skips unknown ids. */
   chainOfRules(ids: readonly string[], call: Call, nowMs: number): Chain {
-    const rules = this.#policySet.rules.filter(({ id }) => ids.includes(id));
+    const rules = this.#rulesOf(ids);
     return this.#toChain(rules, call, nowMs);
+  }
+
+  #rulesOf(ids: readonly string[]): LimitRule[] {
+    const wanted = new Set(ids);
+    return this.#policySet.rules.filter(({ id }) => wanted.has(id));
   }
 
   #remember(call: Call, nowMs: number): Chain {
@@ -105,7 +110,7 @@ export class ChainCache {
   }
 
   #buildForPayer(ids: readonly string[], call: Call, nowMs: number): Chain {
-    const rules = this.#policySet.rules.filter((rule) => ids.includes(rule.id) && this.#applies(rule, call));
+    const rules = this.#rulesOf(ids).filter((rule) => this.#applies(rule, call));
     return { ...this.#toChain(rules, call, nowMs), forbiddenBy: undefined, shadowForbiddenBy: undefined };
   }
 

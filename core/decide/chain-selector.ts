@@ -92,5 +92,6 @@ export function ungrantedRulesOf(
 ): readonly LimitRule[] {
   if (whole === undefined) return NO_RULES;
   const granted = terms?.kind === 'granted' ? terms.rules : undefined;
-  return whole.rules.filter((rule) => !rules.includes(rule) && !granted?.has(rule.id));
+  const local = new Set(rules);
+  return whole.rules.filter((rule) => !local.has(rule) && !granted?.has(rule.id));
 }

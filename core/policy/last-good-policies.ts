@@ -2,41 +2,63 @@
 
 import { parseJsonText } from '../common/json-text.ts';
 import { policyLabel } from '../denial/denial.ts';
+import { DocumentCache } from './document-cache.ts';
 import { identityOf, parsePolicy } from './parse.ts';
-import type { Policy } from './policy.ts';
+import type { Policy, PolicyProblem } from './policy.ts';
 import type { PolicyLoad, SourceProblem } from './policy-source.ts';
 import { describeOutdated } from './problem.ts';
 
 type Good = { readonly policy: Policy; readonly text: string; readonly warnings: readonly string[] };
 
+type Read = { readonly identity: string | undefined } & (
+  | Good
+  | { readonly problems: readonly PolicyProblem[] }
+);
+
+function readDocument(text: string): Read {
+  const document = parseJsonText(text);
+  const [identity, parsed] = [identityOf(document), parsePolicy(document, 'stored')];
+  if (parsed.kind === 'invalid') return { identity, problems: parsed.problems };
+  const { policy, outdated = [] } = parsed;
+  const warnings = outdated.map((each) => `${policyLabel(policy)}: ${describeOutdated(each)}`);
+  return { identity, policy, text, warnings };
+}
+
 /** Remembers the last version of each policy that could be read. */
 export class LastGoodPolicies {
   /** By identity; undefined before the first load. */
   #good: ReadonlyMap<string | undefined, Good> | undefined;
+  readonly #documents = new DocumentCache(readDocument);
 
   /**
    * The policies to enforce. For one that cannot be read, `unread` says why, and its last good version stands in, if
    * there is one. The first good document of a policy counts. The load is broken if nothing is left of the documents.
    * Each warning is about a value that only earlier versions accepted, and begins with the label of its policy.
+   * Only changed documents are parsed, in short steps.
    */
-  read(revision: number, documents: readonly string[]): PolicyLoad {
+  *read(revision: number, documents: readonly string[]): Generator<undefined, PolicyLoad> {
     const good = new Map<string | undefined, Good>();
     const unread: SourceProblem[] = [];
     const missed: (string | undefined)[] = [];
-    documents.forEach((text, at) => {
-      const document = parseJsonText(text);
-      const [identity, parsed] = [identityOf(document), parsePolicy(document, 'stored')];
-      if (good.has(identity)) return;
-      if (parsed.kind === 'valid') {
-        const { policy, outdated = [] } = parsed;
-        const warnings = outdated.map((each) => `${policyLabel(policy)}: ${describeOutdated(each)}`);
-        good.set(identity, { policy, text, warnings });
-        return;
+    for (const [at, read] of (yield* this.#documents.mapAll(documents)).entries()) {
+      const { identity } = read;
+      if (good.has(identity)) continue;
+      if ('policy' in read) {
+        good.set(identity, read);
+        continue;
       }
       missed.push(identity);
       const where = `revision ${revision}, document ${at + 1}${identity === undefined ? '' : ` (${identity})`}`;
-      unread.push(...parsed.problems.map((problem) => ({ ...problem, where })));
-    });
+      unread.push(...read.problems.map((problem) => ({ ...problem, where })));
+    }
+    return this.#conclude(good, missed, unread);
+  }
+
+  #conclude(
+    good: Map<string | undefined, Good>,
+    missed: readonly (string | undefined)[],
+    unread: readonly SourceProblem[],
+  ): PolicyLoad {
     for (const identity of missed) {
       const last = good.get(identity) ?? this.#good?.get(identity);
       if (last !== undefined) good.set(identity, last);

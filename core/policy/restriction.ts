@@ -67,7 +67,7 @@ function restrictCall(rule: ToolRule, { tools, when }: RestrictedCall, at: numbe
   const name = `restrictedCalls[${at}]`;
   // An expression that cannot be evaluated counts as true, and so does its negation. The negation may be too long or
   // too deep to be valid.
-  const opposite = `!(${when}\n)`;
+  const opposite = oppositeOf(when);
   const isInDoubt = readWhen(opposite).kind === 'valid' ? toCondition(opposite) : undefined;
   return {
     rule,
@@ -78,6 +78,11 @@ function restrictCall(rule: ToolRule, { tools, when }: RestrictedCall, at: numbe
     toCause: (call) =>
       isInDoubt === undefined ? name : `${name} ${isInDoubt(call) ? 'cannot be evaluated' : 'is true'}`,
   };
+}
+
+/** The negation of an expression, which may end in a comment. */
+export function oppositeOf(when: string): string {
+  return `!(${when}\n)`;
 }
 
 /** Compiles a condition. Missing arguments count as unreadable, so a condition that reads them is true. */

@@ -1,9 +1,11 @@
 // Parses policy documents. A published policy is one line of JSON, identified by its digest.
 
 import { mapOf } from '../../core/common/plain-value.ts';
+import { DocumentCache } from '../../core/policy/document-cache.ts';
 import { parsePolicies } from '../../core/policy/parse.ts';
 import type { Policy, PolicyProblem } from '../../core/policy/policy.ts';
 import { Problem } from '../../runtime/problem.ts';
+import { atOnce, type Steps } from '../../runtime/slices.ts';
 import { digestOf } from '../../wire/digest.ts';
 import { parseJsonMap } from '../store/json-map.ts';
 
@@ -29,6 +31,31 @@ export function readDocuments(texts: readonly string[]): PolicyDocument[] {
     return document;
   });
   return sortDocuments(documents);
+}
+
+/** `readDocuments` for the loads of one source. It validates only the texts that have changed. */
+export class DocumentReader {
+  /** One document for a valid text, and none for another. */
+  readonly #cache = new DocumentCache((text) => {
+    try {
+      return readDocuments([text]);
+    } catch {
+      return [];
+    }
+  });
+
+  /** Does the work of a later `read` in short steps. */
+  *prepare(texts: readonly string[]): Steps {
+    yield* this.#cache.mapAll(texts);
+  }
+
+  /** The contract is that of `readDocuments`. */
+  read(texts: readonly string[]): PolicyDocument[] {
+    const documents = atOnce(this.#cache.mapAll(texts)).flat();
+    const isValid = new Set(documents.map(({ policy }) => policy)).size === texts.length;
+    // The Problem names a position among all texts.
+    return isValid ? sortDocuments(documents) : readDocuments(texts);
+  }
 }
 
 /** Sorted by policy id, as the registry keeps them. */

@@ -5,9 +5,15 @@ import { isDeepStrictEqual } from 'node:util';
 import type { PolicyLoad, PolicySource } from '../../core/policy/policy-source.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import type { Log } from '../../runtime/log.ts';
+import type { Steps } from '../../runtime/slices.ts';
 import { digestOf } from '../../wire/digest.ts';
 import { type Cluster, claimKey } from '../membership/cluster-layout.ts';
-import { type PolicyDocument, readDocuments, sortDocuments, toPublishedDocument } from './policy-document.ts';
+import {
+  DocumentReader,
+  type PolicyDocument,
+  sortDocuments,
+  toPublishedDocument,
+} from './policy-document.ts';
 import { type PublishPlan, planPublishing } from './publish-plan.ts';
 import type { Registry, RegistryState } from './registry.ts';
 
@@ -39,6 +45,7 @@ export class Publisher {
   readonly #options: PublisherOptions;
   readonly #sinceMs: number;
   readonly #timer: NodeJS.Timeout;
+  readonly #reader = new DocumentReader();
   #loaded: Loaded | undefined;
   #source: SourcePolicies | undefined;
   #registry: RegistryState = { kind: 'empty' };
@@ -75,6 +82,11 @@ export class Publisher {
   /** Digest of the policies in the source; empty while none of them is valid. */
   get digest(): string {
     return this.#source?.digest ?? '';
+  }
+
+  /** Validates a load in short steps, so that `setSource` takes little time. */
+  prepare(load: PolicyLoad): Steps {
+    return this.#reader.prepare(load.documents ?? []);
   }
 
   /** Takes a load of the source. `isEdited`: the source changed while this replica was running. */
@@ -128,7 +140,7 @@ export class Publisher {
   #readSource(): SourcePolicies | undefined {
     if (this.#loaded === undefined) return undefined;
     try {
-      const valid = readDocuments(this.#loaded.documents);
+      const valid = this.#reader.read(this.#loaded.documents);
       const documents = sortDocuments([...valid, ...this.#keptDocuments(this.#loaded.kept, valid)]);
       return { documents, digest: digestOf(documents.map(({ text }) => text)) };
     } catch (error) {
@@ -140,10 +152,10 @@ export class Publisher {
   /** The active documents that stay active while their newer versions are invalid. This version may not read them. */
   #keptDocuments(kept: Loaded['kept'], valid: readonly PolicyDocument[]): readonly PolicyDocument[] {
     if (kept.length === 0 || this.#registry.kind !== 'current') return [];
-    const replaced = new Set(valid.map(({ policy }) => policy));
+    const named = new Set(kept === 'others' ? valid.map(({ policy }) => policy) : kept);
     return this.#registry.policies.documents
       .map(toPublishedDocument)
-      .filter(({ policy }) => (kept === 'others' ? !replaced.has(policy) : kept.includes(policy)));
+      .filter(({ policy }) => (kept === 'others' ? !named.has(policy) : named.has(policy)));
   }
 
   #reconcile(): void {

@@ -131,8 +131,8 @@ export class ControlPlane {
   }
 
   /**
-   * Connects, and calls `changed` whenever the policies change. `changed` must apply them to the governor before it
-   * returns. Resolves once the first policies, saved or new, are active, or after 5 s without any. Never rejects.
+   * Connects, and calls `changed` whenever the policies change. The last step of `changed` must apply them to the
+   * governor. Resolves once the first policies, saved or new, are active, or after 5 s without any. Never rejects.
    */
   async start(governor: PolicyConsumer, changed: PolicyListener): Promise<void> {
     this.#governor = governor;
@@ -146,10 +146,11 @@ export class ControlPlane {
     // Without saved policies the sidecar may join another registry. It allows nothing until it has that registry's
     // stops.
     if (kept !== undefined) await Promise.all([this.#stops.resume(), this.sent.resume()]);
+    const owners = this.#owners;
     await new Promise<void>((resolve) => {
-      const policies = new ControlPolicies((load, revision) => {
-        changed(load, revision);
-        this.#owners.expect(governor.rules);
+      const policies = new ControlPolicies(function* (load, revision) {
+        yield* changed(load, revision);
+        owners.expect(governor.rules);
         resolve();
       });
       this.#policies = policies;
@@ -186,6 +187,7 @@ export class ControlPlane {
   /** Notifies the control plane that this sidecar is leaving. Every call must have ended. Never rejects. */
   async close(): Promise<void> {
     clearTimeout(this.#startTimer);
+    this.#policies?.close();
     this.usage.close();
     this.#owners.leave();
     await Promise.all([this.#link?.close(), this.#kept?.close(), this.#stops.close(), this.sent.close()]);
@@ -247,12 +249,10 @@ export class ControlPlane {
   }
 
   /** Applies received policies, and saves them if they became active. */
-  #take(policies: ControlPolicies, received: PolicyRevision, lineage: string): AppliedPolicies {
-    const before = this.#revision;
-    const applied = policies.take(received);
-    if (this.#revision > before)
-      this.#kept?.keep({ ...received, documents: policies.toKept(received), lineage });
-    return applied;
+  #take(policies: ControlPolicies, received: PolicyRevision, lineage: string): Promise<AppliedPolicies> {
+    return policies.take(received, () =>
+      this.#kept?.keep({ ...received, documents: policies.toKept(received), lineage }),
+    );
   }
 
   #connect(policies: ControlPolicies, lineage: string): void {

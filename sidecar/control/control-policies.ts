@@ -2,23 +2,27 @@
 
 import { LastGoodPolicies } from '../../core/policy/last-good-policies.ts';
 import type { PolicyLoad, SourceProblem } from '../../core/policy/policy-source.ts';
+import { atOnce, type Steps } from '../../runtime/slices.ts';
+import { StepQueue } from '../../runtime/step-queue.ts';
 import type { PolicyRevision } from '../../wire/policies-message.ts';
 
 /** The result of applying the newest policies. `problem` explains why they are not all active, or is '' if they are. */
 export type AppliedPolicies = { readonly revision: number; readonly problem: string };
 
-/** Must activate the policies before it returns, unless they are broken. */
-export type PolicyListener = (load: PolicyLoad, revision: number) => void;
+/** Its last step must activate the policies, unless they are broken. */
+export type PolicyListener = (load: PolicyLoad, revision: number) => Steps;
 
 /** Tracks the newest policies that any replica has sent. */
 export class ControlPolicies {
   readonly #changed: PolicyListener;
   readonly #lastGood = new LastGoodPolicies();
+  readonly #queue = new StepQueue();
+  #newestRevision = 0;
   #applied: AppliedPolicies = { revision: 0, problem: '' };
   #active: readonly string[] = [];
   #isPartial = false;
 
-  /** `changed` is called once for each newer revision. */
+  /** `changed` is called once for each newer revision, unless a still newer one arrives while it waits. */
   constructor(changed: PolicyListener) {
     this.#changed = changed;
   }
@@ -42,25 +46,40 @@ export class ControlPolicies {
    * Applies the policies that an earlier process saved. Returns false, and changes nothing, if none can be parsed.
    */
   resume(kept: PolicyRevision): boolean {
-    const load = this.#lastGood.read(kept.revision, kept.documents);
+    const load = atOnce(this.#lastGood.read(kept.revision, kept.documents));
     if (load.kind === 'broken') return false;
-    this.#apply(load, kept.revision);
+    atOnce(this.#apply(load, kept.revision));
     return true;
   }
 
-  /** Applies what a replica has sent, if it is newer. All replicas send the same policies, some earlier than others. */
-  take(received: PolicyRevision): AppliedPolicies {
-    const { revision, documents } = received;
-    if (revision > this.#applied.revision) this.#apply(this.#lastGood.read(revision, documents), revision);
+  /**
+   * Applies what a replica has sent, if it is newer. All replicas send the same policies, some earlier than others. A
+   * large revision is applied in steps, between which calls are decided. `activated` is called in the last one.
+   */
+  async take(received: PolicyRevision, activated?: () => void): Promise<AppliedPolicies> {
+    this.#newestRevision = Math.max(this.#newestRevision, received.revision);
+    await this.#queue.run(this.#take(received, activated));
     return this.#applied;
   }
 
-  #apply(load: PolicyLoad, revision: number): void {
+  /** Drops the revisions that are not active yet. */
+  close(): void {
+    this.#queue.close();
+  }
+
+  *#take({ revision, documents }: PolicyRevision, activated: (() => void) | undefined): Steps {
+    if (revision <= this.#applied.revision || revision < this.#newestRevision) return;
+    const load = yield* this.#lastGood.read(revision, documents);
+    yield* this.#apply(load, revision);
+    if (load.kind === 'loaded') activated?.();
+  }
+
+  *#apply(load: PolicyLoad, revision: number): Steps {
+    yield* this.#changed(load, revision);
     if (load.kind === 'loaded') {
       this.#isPartial = load.unread !== undefined;
       this.#active = load.documents;
     }
-    this.#changed(load, revision);
     this.#applied = {
       revision,
       problem: describe(load.kind === 'broken' ? load.problems : (load.unread ?? [])),

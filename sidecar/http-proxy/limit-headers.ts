@@ -30,11 +30,12 @@ function tightest(standings: readonly Standing[]): readonly Standing[] {
   if (standings.length === 1) return standings;
   const picked: Standing[] = [];
   for (const standing of standings) insert(picked, standing);
-  return picked.length > MAX_LIMITS ? picked.slice(0, MAX_LIMITS) : picked;
+  return picked;
 }
 
-/** An insertion sort: most responses have few limits with similar usage, so an entry moves only a little. */
+/** An insertion sort that keeps only the first MAX_LIMITS, so the work for each limit is constant. */
 function insert(picked: Standing[], standing: Standing): void {
+  if (picked.length === MAX_LIMITS && (picked.at(-1)?.usedPercent ?? 0) >= standing.usedPercent) return;
   const same = indexOfLimit(picked, standing.rule);
   if (same >= 0) {
     if ((picked[same]?.usedPercent ?? 0) >= standing.usedPercent) return;
@@ -47,6 +48,7 @@ function insert(picked: Standing[], standing: Standing): void {
     picked[at] = before;
   }
   picked[at] = standing;
+  if (picked.length > MAX_LIMITS) picked.pop();
 }
 
 function indexOfLimit(picked: readonly Standing[], rule: LimitRule): number {

@@ -196,7 +196,8 @@ export class ReserveHandler {
   #isOutdated({ sidecar, request }: OpenRequest): boolean {
     const isPartial = this.#decider.policySet?.isPartial === true;
     if (!isPartial && this.#sessions.get(sidecar)?.revision === this.#revision) return false;
-    return request.rules.some((id) => !this.#rules.some((rule) => rule.id === id));
+    const active = new Set(this.#rules.map(({ id }) => id));
+    return request.rules.some((id) => !active.has(id));
   }
 
   #decide(open: OpenRequest, nowMs: number): void {

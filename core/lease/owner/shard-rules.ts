@@ -3,18 +3,36 @@
 
 import { isShareable, type PolicySet, toRules } from '../../policy/plan.ts';
 import type { Policy } from '../../policy/policy.ts';
-import { priorityRulesOf } from '../../policy/priority.ts';
+import { type PriorityRule, priorityRulesOf } from '../../policy/priority.ts';
 import { shardOf } from '../protocol/shard.ts';
 
 /** The rules of one shard, with the ids that sidecars know them by. */
 export function planShard(policies: readonly Policy[], shard: number, revision: number): PolicySet {
-  const own = policies.filter(({ namespace, name }) => shardOf({ namespace, policy: name }) === shard);
+  const { byShard, priorityRules } = divide(policies);
+  const own = byShard.get(shard) ?? [];
   return {
     revision,
     rules: own.flatMap((policy) =>
       policy.limits.filter(isShareable).flatMap((limit) => toRules(policy, limit, revision, false)),
     ),
     tools: [],
+    priorityRules,
+  };
+}
+
+type Division = {
+  readonly byShard: ReadonlyMap<number, readonly Policy[]>;
+  readonly priorityRules: readonly PriorityRule[];
+};
+
+/** All shards are planned from the same list. */
+const divisions = new WeakMap<readonly Policy[], Division>();
+
+function divide(policies: readonly Policy[]): Division {
+  const division = divisions.get(policies) ?? {
+    byShard: Map.groupBy(policies, ({ namespace, name }) => shardOf({ namespace, policy: name })),
     priorityRules: priorityRulesOf(policies),
   };
+  divisions.set(policies, division);
+  return division;
 }

@@ -84,7 +84,8 @@ export class Takeover {
 
   /** Records that these limits are active, so their buckets have taken the handed-over use. */
   claim(rules: readonly LimitRule[]): void {
-    this.#unclaimed = this.#unclaimed.filter(({ ruleId }) => !rules.some(({ id }) => id === ruleId));
+    const ids = new Set(rules.map(({ id }) => id));
+    this.#unclaimed = this.#unclaimed.filter(({ ruleId }) => !ids.has(ruleId));
   }
 
   /** The handed-over use that no limit has taken, for the next owner. Empty once those buckets would be full. */

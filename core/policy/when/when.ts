@@ -138,6 +138,28 @@ function textsBelow(node: ASTNode): WrittenText[] {
   );
 }
 
+/** The expressions of the last `prepareWhen`. This cache changes no result. */
+let prepared: ReadonlyMap<string, ParseResult> = new Map();
+
+/** A few milliseconds of parsing. */
+const CHARACTERS_AT_ONCE = 1_024;
+
+/** Parses expressions ahead, in short steps. The other functions then need not parse them, until the next call. */
+export function* prepareWhen(sources: Iterable<string>): Generator<undefined, void> {
+  const next = new Map<string, ParseResult>();
+  let characters = 0;
+  for (const source of sources) {
+    if (next.has(source)) continue;
+    characters += prepared.has(source) ? 1 : source.length;
+    const expression = parseIfValid(source);
+    if (expression !== undefined) next.set(source, expression);
+    if (characters < CHARACTERS_AT_ONCE) continue;
+    characters = 0;
+    yield;
+  }
+  prepared = next;
+}
+
 function parseIfValid(source: string): ParseResult | undefined {
   try {
     return parse(source);
@@ -174,6 +196,8 @@ function evaluate(expression: ParseResult, call: Call): unknown {
 
 /** Throws an error of the library for whatever is wrong with an expression. */
 function parse(source: string): ParseResult {
+  const known = prepared.get(source);
+  if (known !== undefined) return known;
   if (source.length > MAX_SOURCE_LENGTH)
     throw new ParseError(`it has more than ${MAX_SOURCE_LENGTH} characters`);
   const expression = environment().parse(source);

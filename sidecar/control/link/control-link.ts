@@ -17,8 +17,8 @@ import type { ControlMessage, Hello, ReplicaStream } from './replica-stream.ts';
 
 /** Receives the messages of the control plane. */
 export type ControlListener = {
-  /** `lineage` identifies the registry that the policies come from. */
-  policies(received: PolicyRevision, lineage: string): AppliedPolicies;
+  /** `lineage` identifies the registry that the policies come from. Rejecting ends the stream. */
+  policies(received: PolicyRevision, lineage: string): Promise<AppliedPolicies>;
   /** `list` is `Stops.list` of control_service.proto. Throwing a Problem ends the stream. */
   stops(list: string): void;
   reply(reply: OwnerReply): void;
@@ -148,12 +148,15 @@ export class ControlLink {
   #receive(message: ControlMessage, stream: ReplicaStream): void {
     const { listener } = this.#options;
     switch (message.case) {
-      case 'policies': {
-        const { revision, problem } = listener.policies(readPolicies(message.value), this.#lineage);
-        const value = { revision: BigInt(revision), problem };
-        stream.send({ message: { case: 'policiesApplied', value } });
+      case 'policies':
+        listener.policies(readPolicies(message.value), this.#lineage).then(
+          ({ revision, problem }) =>
+            stream.send({
+              message: { case: 'policiesApplied', value: { revision: BigInt(revision), problem } },
+            }),
+          (error: unknown) => stream.fail(error),
+        );
         return;
-      }
       case 'owners': {
         this.#take(message.value);
         const value = { revision: this.#owners.revision, asked: [...listener.asked()] };

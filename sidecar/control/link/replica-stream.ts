@@ -113,6 +113,11 @@ export class ReplicaStream {
     return this.#ended;
   }
 
+  /** Ends the stream because a message could not be handled. */
+  fail(error: unknown): void {
+    this.#cancel(toProblem(error));
+  }
+
   #cancelAfter(timeoutMs: number, problem?: Problem): void {
     clearTimeout(this.#timeout);
     this.#timeout = setTimeout(() => this.#cancel(problem), timeoutMs);
@@ -141,7 +146,7 @@ export class ReplicaStream {
         if (message.case !== undefined) this.#listener.received(message);
       } else throw new Problem('INVALID', 'the replica does not begin with one welcome');
     } catch (error) {
-      this.#cancel(toProblem(error));
+      this.fail(error);
     }
   }
 

@@ -36,7 +36,8 @@ async function follow(address: string, pod: string): Promise<Governor> {
   });
   const governor = new Governor({ ...BOUNDS, spreads: true }, clock, { shared: plane.limits });
   onTestFinished(() => plane.close().then(() => governor.close()));
-  await plane.start(governor, (load, revision) => {
+  await plane.start(governor, function* (load, revision) {
+    yield* [];
     if (load.kind === 'loaded')
       governor.apply(planPolicySet(load.policies, agentLabels(settings), revision, 'cluster'));
   });

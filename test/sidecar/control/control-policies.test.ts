@@ -17,14 +17,19 @@ const GOOD = JSON.stringify({
 
 function follow() {
   const taken: string[] = [];
-  const policies = new ControlPolicies((load, revision) => taken.push(`${load.kind} ${revision}`));
+  const policies = new ControlPolicies(function* (load, revision) {
+    yield* [];
+    taken.push(`${load.kind} ${revision}`);
+  });
   return { policies, taken };
 }
 
 describe('policies of a control plane', () => {
-  it('go forward only, whatever replicas send in which order', () => {
+  it('go forward only, whatever replicas send in which order', async () => {
     const { policies, taken } = follow();
-    const answers = [4, 4, 3, 7, 4].map((revision) => policies.take({ revision, documents: [GOOD] }));
+    const answers = [];
+    for (const revision of [4, 4, 3, 7, 4])
+      answers.push(await policies.take({ revision, documents: [GOOD] }));
     expect(taken).toEqual(['loaded 4', 'loaded 7']);
     expect(answers.map(({ revision }) => revision)).toEqual([4, 4, 4, 7, 7]);
   });
@@ -32,10 +37,10 @@ describe('policies of a control plane', () => {
   it.each([
     ['no JSON', '{', 'revision 2, document 2: '],
     ['no policy', '{"kind": "Pod"}', 'revision 2, document 2: '],
-  ])('are taken without a document that is %s, and the control plane is notified why', (_, broken, why) => {
+  ])('are taken without a document that is %s, and the control plane is notified why', async (_, broken, why) => {
     const { policies, taken } = follow();
-    policies.take({ revision: 1, documents: [GOOD] });
-    const { revision, problem } = policies.take({ revision: 2, documents: [GOOD, broken] });
+    await policies.take({ revision: 1, documents: [GOOD] });
+    const { revision, problem } = await policies.take({ revision: 2, documents: [GOOD, broken] });
     expect([taken, revision]).toEqual([['loaded 1', 'loaded 2'], 2]);
     expect(problem).toContain(why);
   });

@@ -1,0 +1,46 @@
+// The reply of the process that parses policy files. It is in pieces, so that it can be read in short steps.
+
+import { deserialize, serialize } from 'node:v8';
+import type { Policy } from '../../core/policy/policy.ts';
+import type { ParsedGroup } from '../policy/policy-yaml.ts';
+
+/** A group without its policies, and then those. V8 serialization is used because JSON cannot represent Infinity. */
+type Pieces = readonly [group: Buffer, ...policies: Buffer[]];
+
+const POLICIES_IN_PIECE = 100;
+
+/** A few milliseconds of work. */
+const BYTES_AT_ONCE = 128 * 1_024;
+
+/** The bytes to write to standard output. */
+export function toParseReply(groups: readonly ParsedGroup[]): Buffer {
+  return serialize(groups.map(toPieces));
+}
+
+function toPieces(group: ParsedGroup): Pieces {
+  if (group.load.kind === 'broken') return [serialize(group)];
+  const { policies } = group.load;
+  const pieces = Array.from({ length: Math.ceil(policies.length / POLICIES_IN_PIECE) }, (_, at) =>
+    serialize(policies.slice(at * POLICIES_IN_PIECE, (at + 1) * POLICIES_IN_PIECE)),
+  );
+  return [serialize({ ...group, load: { ...group.load, policies: [] } }), ...pieces];
+}
+
+/** The groups of a reply that the same build has made. */
+export function* readParseReply(reply: Buffer): Generator<undefined, ParsedGroup[]> {
+  const groups: ParsedGroup[] = [];
+  let bytes = 0;
+  for (const pieces of deserialize(reply) as Pieces[]) {
+    const values: unknown[] = [];
+    for (const piece of pieces) {
+      values.push(deserialize(piece));
+      bytes += piece.length;
+      if (bytes < BYTES_AT_ONCE) continue;
+      bytes = 0;
+      yield;
+    }
+    const [{ load, identities }, ...policies] = values as [ParsedGroup, ...Policy[][]];
+    groups.push({ identities, load: load.kind === 'loaded' ? { ...load, policies: policies.flat() } : load });
+  }
+  return groups;
+}

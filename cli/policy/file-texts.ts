@@ -1,0 +1,103 @@
+// The texts of policy files. A file is read again only if its size or times say that it may have changed
+// (docs/adr/0066).
+
+import { type Stats, stat } from 'node:fs';
+import { readFile } from 'node:fs/promises';
+import { basename } from 'node:path';
+import { promisify } from 'node:util';
+import { decodeText } from '../../runtime/text-file.ts';
+import type { PolicyFile } from './policy-yaml.ts';
+
+/** This bound is far above any hand-written policy file. */
+export const MAX_FILE_BYTES = 1_024 * 1_024;
+
+/** Two edits within one tick of a file system's clock get the same times. FAT's tick is 2 s, a kernel's 10 to 16 ms. */
+const COARSE_TICK_MS = 2_500;
+const FINE_TICK_MS = 100;
+
+/** A file system without fractions of seconds may have no real times at all. Its files are also read this often. */
+const COARSE_REREAD_MS = 60_000;
+
+/** The files in progress. More would keep other users of Node's four threads waiting, such as DNS lookups. */
+const AT_ONCE = 16;
+
+type Stamp = Pick<Stats, 'ino' | 'size' | 'mtimeMs' | 'ctimeMs'>;
+
+/** The port to the file system, and a monotonic clock. `stat` follows links. */
+export type FileSystem = {
+  stat(name: string): Promise<Stamp>;
+  read(name: string): Promise<Buffer>;
+  nowMs(): number;
+};
+
+/** `stat` of node:fs/promises takes more CPU. */
+export const LOCAL_FILE_SYSTEM: FileSystem = {
+  stat: promisify(stat),
+  read: (name) => readFile(name),
+  nowMs: () => performance.now(),
+};
+
+type Known = {
+  readonly file: PolicyFile;
+  readonly stamp: Stamp;
+  /** When this stamp was first seen. The file's own times are not compared with any clock, since they may be skewed. */
+  readonly seenAtMs: number;
+  /** When the last read began. */
+  readonly readAtMs: number;
+};
+
+/** Remembers the files of the last round. `forgetOthers` ends a round. */
+export class FileTexts {
+  readonly #system: FileSystem;
+  #before = new Map<string, Known>();
+  #now = new Map<string, Known>();
+
+  constructor(system = LOCAL_FILE_SYSTEM) {
+    this.#system = system;
+  }
+
+  /** One result for each name. A file whose text is unchanged is the same object as before. Never rejects. */
+  async readAll(names: readonly string[]): Promise<PromiseSettledResult<PolicyFile>[]> {
+    const results: PromiseSettledResult<PolicyFile>[] = [];
+    for (let at = 0; at < names.length; at += AT_ONCE)
+      results.push(
+        ...(await Promise.allSettled(names.slice(at, at + AT_ONCE).map((name) => this.#read(name)))),
+      );
+    return results;
+  }
+
+  /** Forgets the files that were not read since the last call. */
+  forgetOthers(): void {
+    this.#before = this.#now;
+    this.#now = new Map();
+  }
+
+  async #read(name: string): Promise<PolicyFile> {
+    const { ino, size, mtimeMs, ctimeMs } = await this.#system.stat(name);
+    if (size > MAX_FILE_BYTES)
+      throw new RangeError(`${basename(name)} is larger than ${MAX_FILE_BYTES} bytes`);
+    const stamp = { ino, size, mtimeMs, ctimeMs };
+    const nowMs = this.#system.nowMs();
+    const before = this.#before.get(name);
+    let known = before !== undefined && isSameStamp(before.stamp, stamp) ? before : undefined;
+    if (known === undefined || mayHideEdit(known, nowMs)) {
+      const text = decodeText(await this.#system.read(name));
+      const file = before?.file.text === text ? before.file : { name, text };
+      known = { file, stamp, seenAtMs: known?.seenAtMs ?? nowMs, readAtMs: nowMs };
+    }
+    this.#now.set(name, known);
+    return known.file;
+  }
+}
+
+function isSameStamp(a: Stamp, b: Stamp): boolean {
+  return a.ino === b.ino && a.size === b.size && a.mtimeMs === b.mtimeMs && a.ctimeMs === b.ctimeMs;
+}
+
+/** A stamp stands for its text only after a read that began when the stamp's tick was over. */
+function mayHideEdit({ stamp, seenAtMs, readAtMs }: Known, nowMs: number): boolean {
+  // Any program can set mtime, as tar does. Only the file system sets ctime.
+  const isCoarse = stamp.ctimeMs % 1_000 === 0;
+  const tickMs = isCoarse || stamp.mtimeMs % 1_000 === 0 ? COARSE_TICK_MS : FINE_TICK_MS;
+  return readAtMs < seenAtMs + tickMs || (isCoarse && nowMs >= readAtMs + COARSE_REREAD_MS);
+}

@@ -1,0 +1,65 @@
+// What policy files were parsed to. A file is parsed again only if it has changed (docs/adr/0066).
+
+import type { PolicyAge } from '../../core/policy/parse.ts';
+import type { PolicyLoad } from '../../core/policy/policy-source.ts';
+import type { ParsedGroup, PolicyFile } from './policy-yaml.ts';
+
+/** Applies `parsePolicyFiles` to each group of files. The results are in the order of the groups. */
+export type PolicyParser = (
+  groups: readonly (readonly PolicyFile[])[],
+  age: PolicyAge,
+) => Promise<ParsedGroup[]>;
+
+/** Knows a file by its object, as `FileTexts` returns it, and forgets it with that object. */
+export class ParsedFiles {
+  readonly #parse: PolicyParser;
+  readonly #known = new WeakMap<PolicyFile, ParsedGroup>();
+
+  constructor(parse: PolicyParser) {
+    this.#parse = parse;
+  }
+
+  /** The stored policies of these files together. Rejects if the parser does. */
+  async load(files: readonly PolicyFile[]): Promise<PolicyLoad> {
+    const changed = files.filter((file) => !this.#known.has(file));
+    const parsed = await this.#parseAll(changed.map((file) => [file]));
+    for (const [at, file] of changed.entries()) this.#known.set(file, parsed[at] as ParsedGroup);
+    // Only the message about a repeated name needs two files.
+    const clashing = this.#findClashing(files);
+    const together = await this.#parseAll(
+      clashing.size === 0 ? [] : [files.filter((file) => clashing.has(file))],
+    );
+    const alone = files.flatMap((file) => (clashing.has(file) ? [] : (this.#known.get(file) ?? [])));
+    return joinLoads([...alone, ...together].map(({ load }) => load));
+  }
+
+  async #parseAll(groups: readonly (readonly PolicyFile[])[]): Promise<ParsedGroup[]> {
+    return groups.length === 0 ? [] : this.#parse(groups, 'stored');
+  }
+
+  /** The files that have a policy of the same name as another file. */
+  #findClashing(files: readonly PolicyFile[]): ReadonlySet<PolicyFile> {
+    const firstFiles = new Map<string, PolicyFile>();
+    const clashing = new Set<PolicyFile>();
+    for (const file of files)
+      for (const identity of this.#known.get(file)?.identities ?? []) {
+        const first = firstFiles.get(identity);
+        if (first === undefined) firstFiles.set(identity, file);
+        else if (first !== file) clashing.add(first).add(file);
+      }
+    return clashing;
+  }
+}
+
+/** One load of all. If any is broken so is the result, and it has only the warnings of the broken ones. */
+function joinLoads(loads: readonly PolicyLoad[]): PolicyLoad {
+  const documents = loads.flatMap((load) => load.documents ?? []);
+  const outdated = loads.flatMap((load) => load.outdated ?? []);
+  const usable = { documents, ...(outdated.length > 0 && { outdated }) };
+  const broken = loads.filter((load) => load.kind === 'broken');
+  const warnings = (broken.length > 0 ? broken : loads).flatMap((load) => load.warnings ?? []);
+  if (broken.length > 0)
+    return { kind: 'broken', problems: broken.flatMap(({ problems }) => problems), warnings, ...usable };
+  const policies = loads.flatMap((load) => (load.kind === 'loaded' ? load.policies : []));
+  return { kind: 'loaded', policies, warnings, ...usable };
+}

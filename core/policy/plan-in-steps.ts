@@ -1,0 +1,41 @@
+// Plans many policies in short steps, between which calls are decided under the old ones (docs/adr/0066).
+
+import { type PolicySet, planPolicySet, type Reach, type Selectable, selects } from './plan.ts';
+import type { Policy } from './policy.ts';
+import { prioritiesOf, priorityRulesOf } from './priority.ts';
+import { oppositeOf } from './restriction.ts';
+import { prepareWhen } from './when/when.ts';
+
+/** At most 32 limits each, and usually few. */
+const POLICIES_AT_ONCE = 100;
+
+/** The result of `planPolicySet`, with its expressions parsed ahead. A small set takes one step. */
+export function* planInSteps(
+  policies: readonly Policy[],
+  agent: Selectable,
+  revision: number,
+  reach: Reach,
+): Generator<undefined, PolicySet> {
+  const selected = policies.filter((policy) => selects(policy, agent, reach));
+  const parts: PolicySet[] = [];
+  for (let at = 0; at < selected.length; at += POLICIES_AT_ONCE) {
+    if (at > 0) yield;
+    parts.push(planPolicySet(selected.slice(at, at + POLICIES_AT_ONCE), agent, revision, reach));
+  }
+  yield* prepareWhen(expressionsOf(selected));
+  return {
+    revision,
+    rules: parts.flatMap(({ rules }) => rules),
+    tools: parts.flatMap(({ tools }) => tools),
+    sessions: parts.flatMap(({ sessions = [] }) => sessions),
+    priorities: prioritiesOf(priorityRulesOf(selected)),
+  };
+}
+
+function* expressionsOf(policies: readonly Policy[]): Iterable<string> {
+  for (const { limits, restrictedCalls, requireApproval = [] } of policies) {
+    for (const { when } of [...limits.map(({ match }) => match), ...requireApproval])
+      if (when !== undefined) yield when;
+    for (const { when } of restrictedCalls) yield* [when, oppositeOf(when)];
+  }
+}

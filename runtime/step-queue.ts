@@ -1,0 +1,43 @@
+// Runs pieces of long work one after the other, each in steps, so that the event loop serves calls in between.
+
+import { inSteps } from './in-steps.ts';
+
+/** Work begins in the order in which it was given. */
+export class StepQueue {
+  /** The end of the last piece; undefined while there is no work. */
+  #last: Promise<unknown> | undefined;
+  #isClosed = false;
+
+  /**
+   * If no other work is in progress, the first step runs at once. Resolves when the work is done, or has been dropped
+   * by `close`. Rejects with what a step throws; later work still runs.
+   */
+  run(steps: Generator<undefined, void>): Promise<void> {
+    let isDone = false;
+    const begin = (): Promise<void> =>
+      inSteps(
+        this.#whileOpen(steps, () => {
+          isDone = true;
+        }),
+      );
+    const done = this.#last === undefined ? begin() : this.#last.then(begin);
+    if (isDone) return done;
+    const last = done
+      .catch(() => undefined)
+      .then(() => {
+        if (this.#last === last) this.#last = undefined;
+      });
+    this.#last = last;
+    return done.then();
+  }
+
+  /** Runs no further step. */
+  close(): void {
+    this.#isClosed = true;
+  }
+
+  *#whileOpen(steps: Generator<undefined, void>, ended: () => void): Generator<undefined, void> {
+    while (!this.#isClosed && steps.next().done !== true) yield;
+    ended();
+  }
+}
