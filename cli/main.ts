@@ -11,6 +11,7 @@ import { createProcessTerminal } from './terminal/process-terminal.ts';
 const COMMANDS = {
   run: async () => (await import('./run/run.ts')).run,
   serve: async () => (await import('./serve/serve.ts')).serve,
+  token: async () => (await import('./team/token.ts')).token,
   mcp: async () => (await import('./mcp/command.ts')).mcp,
   control: async () => (await import('./control/control.ts')).control,
   operator: async () => (await import('./control/operator.ts')).operator,

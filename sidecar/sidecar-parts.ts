@@ -10,8 +10,10 @@ import type { Lifecycle } from '../runtime/lifecycle.ts';
 import type { Log, LogLevel } from '../runtime/log.ts';
 import type { Confirmation } from './identity/confirmation.ts';
 import type { Workload } from './identity/identity.ts';
+import type { UserTokens } from './identity/user-tokens.ts';
 import type { Provider } from './protocol/providers.ts';
 import type { LimitedCall } from './records/call-recorder.ts';
+import type { UsageTotals } from './records/usage-totals.ts';
 import type { BudgetFolder } from './usage-store/persistent-usage.ts';
 
 /** Everything that a sidecar needs besides its settings. */
@@ -30,6 +32,8 @@ export type SidecarParts = {
    * Undefined: budgets are not saved.
    */
   readonly budgets?: BudgetFolder | undefined;
+  /** Set in a team server, whose gate proves users in its own way, and shows each of them their own totals. */
+  readonly team?: { readonly totals: UsageTotals; extendTokens(tokens: UserTokens): UserTokens } | undefined;
   /** Called when a bucket reaches a band of `warnAt`, once per band. */
   limitWarned(warning: Warning): void;
   /** Called for each call that was not allowed at once, or that a Shadow policy would have limited. */

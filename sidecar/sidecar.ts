@@ -55,6 +55,8 @@ export type Sidecar = {
    * control plane.
    */
   servePage(options: OwnPageOptions): Promise<number>;
+  /** Opens the decision log by its name again, after a rotation. No line is lost. Never throws. */
+  reopenLog(): void;
   /** Drains open calls within the grace period of its settings, and flushes all records. */
   close(): Promise<void>;
 };
@@ -103,7 +105,8 @@ async function start(
   const proxy = new HttpProxy({
     ...shared,
     meter: createModelMeter(kept.estimator, priceOf, settings.strictCaps),
-    ...{ priceOf, userTokens, upstreams, providers, forward, log, own: views },
+    ...{ priceOf, upstreams, providers, forward, log, own: views },
+    userTokens: parts.team?.extendTokens(userTokens) ?? userTokens,
     ...{ maxBodyBytes: settings.maxBody, signing: settings },
     ...{ runaways: governed.runaways, clientSeen: past?.clientSeen },
     person: withHistory(governed.person, records.history),
@@ -125,8 +128,7 @@ async function start(
   const { standings } = views;
   const grpc = await serveGrpc(settings, lifecycle, { ...shared, priceOf, upstreams, standings });
   return {
-    ...{ port, healthPort },
-    grpcTarget: grpc?.target,
+    ...{ port, healthPort, grpcTarget: grpc?.target, reopenLog: records.reopenLog },
     get openCalls() {
       return proxy.openCalls + (grpc?.openCalls() ?? 0);
     },
@@ -170,7 +172,8 @@ function usageFolder(
 /** The usage history is saved beside the budgets. Under a control plane, the control plane stores both. */
 function toRecordOptions({ decisionLog, control, state }: SidecarSettings, parts: SidecarParts) {
   const historyStorage = control === undefined ? { folder: state ?? parts.budgets?.path } : undefined;
-  return { decisionLog, historyStorage, namespace: parts.workload.tenant, listeners: parts };
+  const totals = parts.team?.totals;
+  return { decisionLog, historyStorage, totals, namespace: parts.workload.tenant, listeners: parts };
 }
 
 /**

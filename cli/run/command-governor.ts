@@ -2,6 +2,7 @@
 
 import { randomBytes } from 'node:crypto';
 import type { Policy } from '../../core/policy/policy.ts';
+import { toProblem } from '../../runtime/problem.ts';
 import type { UsageRow } from '../../sidecar/records/usage-totals.ts';
 import type { SidecarSettings } from '../../sidecar/settings/settings.ts';
 import type { Sidecar } from '../../sidecar/sidecar.ts';
@@ -16,6 +17,7 @@ import { LimitNotes } from '../serve/limit-notes.ts';
 import { publishRunAddress } from '../serve/run-address.ts';
 import { podName, type StandaloneOptions, startStandalone } from '../serve/standalone.ts';
 import type { SummaryForm } from '../serve/summary.ts';
+import type { MemberSettings } from '../team/settings.ts';
 import { join } from './join.ts';
 
 /** The sidecar that governs the command, or the problems that prevent it. */
@@ -31,7 +33,7 @@ export type CommandGovernor =
       readonly proxy: string | undefined;
       /** The providers whose base URLs point at it. */
       readonly providers: readonly ProviderAddress[];
-      /** Lines about the providers that the command uses and a joined sidecar does not govern. */
+      /** Lines about a joined sidecar: where prompts go, and which providers of the command it does not govern. */
       readonly warnings: string;
       readonly heading: string;
       /** The policies that this process read from files at its start. */
@@ -48,10 +50,11 @@ export type CommandGovernor =
 
 /** The options of `findGovernor`. */
 export type GovernorOptions = {
-  readonly settings: StandaloneOptions['settings'] & {
-    readonly join: URL | undefined;
-    readonly summary: SummaryForm;
-  };
+  readonly settings: StandaloneOptions['settings'] &
+    MemberSettings & {
+      readonly join: URL | undefined;
+      readonly summary: SummaryForm;
+    };
   readonly terminal: Terminal;
   readonly version: string;
 };
@@ -68,10 +71,13 @@ async function joinSidecar(
   base: URL,
   { settings: { forwardProxy }, terminal, version }: GovernorOptions,
   agent: string,
+  server?: URL,
 ): Promise<CommandGovernor> {
-  const result = await join(base, agent, { env: terminal.env, version, needsProxy: forwardProxy });
+  const result = await join(base, agent, { env: terminal.env, version, needsProxy: forwardProxy, server });
   if (result.kind === 'rejected') return { kind: 'none', problems: result.problems };
-  const { usage, providers, warnings } = result.joined;
+  const { usage, providers, warnings, upstreams } = result.joined;
+  const hosts = new Set(providers.map(({ name }) => URL.parse(upstreams[name] ?? '')?.host));
+  const route = `flyball: prompts, answers and API keys pass through ${server?.origin}, and go on to ${[...hosts].join(', ')}\n`;
   const run = `run-${randomBytes(8).toString('hex')}`;
   return {
     kind: 'found',
@@ -80,16 +86,31 @@ async function joinSidecar(
     proxy: forwardProxy ? `http://${agent}:${run}@${base.host}` : undefined,
     grpcTarget: undefined,
     providers,
-    warnings,
+    warnings: server === undefined ? warnings : route + warnings,
     heading: `what ${agent} spent`,
     policies: [],
     leave: usage,
   };
 }
 
+async function joinTeam(server: URL, wish: GovernorOptions, agent: string): Promise<CommandGovernor> {
+  const { settings, terminal } = wish;
+  const { startRelay } = await import('../team/relay.ts');
+  // With a JSON summary a program reads standard error, so no notes are printed.
+  const say = (sentence: string): unknown =>
+    settings.summary === 'text' && terminal.err(`flyball: ${sentence}\n`);
+  const relay = await startRelay(server, settings, say).catch(toProblem);
+  if (relay instanceof Error) return { kind: 'none', problems: [relay.message] };
+  const governor = await joinSidecar(relay.url, wish, agent, server);
+  if (governor.kind === 'found') return { ...governor, leave: () => governor.leave().finally(relay.close) };
+  relay.close();
+  return governor;
+}
+
 async function joinOrStart(wish: GovernorOptions, agent: string): Promise<CommandGovernor> {
   const { settings, terminal, version } = wish;
-  if (settings.join !== undefined) return joinSidecar(settings.join, wish, agent);
+  const { join: url } = settings;
+  if (url !== undefined) return (url.protocol === 'https:' ? joinTeam : joinSidecar)(url, wish, agent);
   const folder = settings.state === NO_STATE ? undefined : userStateFolder(terminal.env);
   let sidecar: Sidecar | undefined;
   const kept = new KeptDecisions(folder, (id) => sidecar?.decision(id));

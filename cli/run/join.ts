@@ -1,8 +1,9 @@
 // `flyball run --join URL`: uses the sidecar of a `flyball serve`. It will receive the command's prompts and keys. So
-// it must be on this machine, must be Flyball, and must forward to the same upstreams as before.
+// it must be on this machine or behind a relay, must be Flyball, and must forward to the same upstreams as before.
 
 import { setTimeout as pause } from 'node:timers/promises';
 import { isMap } from '../../core/common/plain-value.ts';
+import { isLoopback } from '../../runtime/loopback.ts';
 import { type SettingParser, url } from '../../runtime/setting-parsers.ts';
 import type { UsageRow } from '../../sidecar/records/usage-totals.ts';
 import { DEFAULT_ORIGIN } from '../../sidecar/settings/settings.ts';
@@ -49,10 +50,31 @@ export function loopbackUrl(): SettingParser<URL> {
   return { ...inner, hint, parse };
 }
 
+/** Like `loopbackUrl`, and also the address of a team server. */
+export function joinUrl(): SettingParser<URL> {
+  const local = loopbackUrl();
+  const parse: SettingParser<URL>['parse'] = (text) => {
+    const parsed = url(DEFAULT_ORIGIN).parse(text);
+    if (parsed.kind === 'invalid') return parsed;
+    const { protocol, hostname, href, origin } = parsed.value;
+    if (protocol === 'http:' && [LOOPBACK, 'localhost'].includes(hostname)) return local.parse(text);
+    if (protocol === 'http:') {
+      const problem = `is not on this machine; prompts and keys leave it only over TLS: write https://HOST:PORT, or ${local.hint}`;
+      return { kind: 'invalid', problem };
+    }
+    return href === `${origin}/`
+      ? parsed
+      : { kind: 'invalid', problem: `has a path; write ${origin}, and the name as --agent` };
+  };
+  return { ...local, hint: `${local.hint}, or https://HOST:PORT of a team server`, parse };
+}
+
 /** A sidecar that was joined as one agent. */
 export type JoinedSidecar = {
   /** The providers that it forwards to the same upstreams as before. */
   readonly providers: readonly ProviderAddress[];
+  /** Where it forwards calls, by the name of the upstream. */
+  readonly upstreams: AboutView['upstreams'];
   /** One line for each other provider that the command uses. */
   readonly warnings: string;
   /**
@@ -66,15 +88,19 @@ export type JoinResult =
   /** Each problem is one sentence. */
   | { readonly kind: 'rejected'; readonly problems: readonly string[] };
 
+type JoinOptions = {
+  readonly env: NodeJS.ProcessEnv;
+  readonly version: string;
+  readonly needsProxy?: boolean;
+  /** The team server for which `base` is the relay. */
+  readonly server?: URL | undefined;
+};
+
 /** Joins the sidecar at `base` as this agent, with the upstreams that the environment names. */
 export async function join(
   base: URL,
   agent: string,
-  {
-    env,
-    version,
-    needsProxy,
-  }: { readonly env: NodeJS.ProcessEnv; readonly version: string; readonly needsProxy?: boolean },
+  { env, version, needsProxy, server = base }: JoinOptions,
 ): Promise<JoinResult> {
   const own = ownUpstreams(env);
   if (own.kind === 'invalid') return rejected(...own.problems);
@@ -82,25 +108,28 @@ export async function join(
   const fetched = await getView(asAgent, '/v1/about');
   if (fetched.kind === 'rejected' && fetched.status === 401) {
     return rejected(
-      `the sidecar at ${base.origin} does not serve the agent ${agent}: add it to its --agents`,
+      `the sidecar at ${server.origin} does not serve the agent ${agent}: add it to its --agents`,
     );
   }
   const about = fetched.kind === 'answered' ? toAbout(fetched.body) : undefined;
   if (about === undefined) {
-    return rejected(`no flyball answers at ${base.origin}; start one with flyball serve --policies PATH`);
+    return rejected(`no flyball answers at ${server.origin}; start one with flyball serve --policies PATH`);
   }
   if (about.flyball !== version) {
+    const fix = server === base ? 'restart it with this version' : 'install that version';
     return rejected(
-      `the sidecar at ${base.origin} is flyball ${about.flyball}, this is ${version}: restart it with this version`,
+      `the sidecar at ${server.origin} is flyball ${about.flyball}, this is ${version}: ${fix}`,
     );
   }
   // All builds between two releases have the same version, so also check that run ids are understood.
   if ((await getView(new URL(agentUrl(base.origin, agent, 'any')), '/v1/about')).kind === 'rejected')
-    return rejected(`the sidecar at ${base.origin} is an earlier build of flyball: restart it with this one`);
+    return rejected(
+      `the sidecar at ${server.origin} is an earlier build of flyball: restart it with this one`,
+    );
   if (needsProxy && !about.forwardProxy)
     return rejected(`the sidecar at ${base.origin} is no forward proxy: restart it with --forward-proxy`);
   const diverted = (provider: ProviderAddress): string[] =>
-    divertedTo(about.upstreams[provider.name], provider, own.urls.get(provider.name));
+    divertedTo(about.upstreams[provider.name], provider, own.urls.get(provider.name), server);
   const used = overriddenProviders(env);
   const problems = standardProviders(used).flatMap(diverted);
   if (problems.length > 0) return rejected(...problems);
@@ -112,7 +141,11 @@ export async function join(
     .filter((provider) => !isServed(provider))
     .map(({ name }) => describeUnserved(name, own.urls.get(name)))
     .join('');
-  return { kind: 'joined', joined: { providers, warnings, usage: () => usageSince(asAgent, before) } };
+  const { upstreams } = about;
+  return {
+    kind: 'joined',
+    joined: { providers, upstreams, warnings, usage: () => usageSince(asAgent, before) },
+  };
 }
 
 function describeUnserved(name: string, url: URL | undefined): string {
@@ -135,13 +168,22 @@ function divertedTo(
   there: string | undefined,
   { name, baseUrlVariables: [variable = ''] }: ProviderAddress,
   url: URL | undefined,
+  server: URL,
 ): string[] {
   const here = url?.href.replace(/\/+$/, '');
+  if (there === here && url !== undefined && isHere(url) && !isHere(server))
+    return [
+      `calls to ${name} went to ${here} on this machine and would go to ${server.host}: set ${variable} to an address that is the same for both`,
+    ];
   if (there === here) return [];
   return [
     `calls to ${name} went to ${here} and would go to ${there}: set ${variable}=${there} to agree, ` +
       `or start flyball serve with --upstream ${name}=${here}`,
   ];
+}
+
+function isHere({ hostname }: URL): boolean {
+  return isLoopback(hostname.replace(/^\[|\]$/g, ''));
 }
 
 async function readUsage(asAgent: URL): Promise<UsageView | undefined> {

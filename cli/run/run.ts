@@ -17,6 +17,7 @@ import {
 import { OPEN, openPage, pageProblem } from '../serve/local-page.ts';
 import { settingsProblem } from '../serve/settings-problem.ts';
 import { renderSummary, SUMMARY } from '../serve/summary.ts';
+import { MEMBER_SETTINGS, memberProblem } from '../team/settings.ts';
 import { DrawnTerminal } from '../terminal/drawn-terminal.ts';
 import { type ChildEnd, exitCodeOf, runChild } from './child.ts';
 import { redirectClients } from './client-command.ts';
@@ -24,7 +25,7 @@ import { clientLimitsEnvironment, clientLimitsProblem } from './client-limits.ts
 import { findGovernor } from './command-governor.ts';
 import { geminiEnvironment } from './gemini-cli.ts';
 import { describeIdleToolRules } from './idle-tool-rules.ts';
-import { loopbackUrl } from './join.ts';
+import { joinUrl } from './join.ts';
 import { describeUngoverned } from './ungoverned.ts';
 
 const OPTIONAL_NAMES = PROVIDERS.flatMap(({ name, usedIfSet }) => (usedIfSet ? name : [])).join(', ');
@@ -34,9 +35,10 @@ const TABLE = {
   join: {
     flag: '--join',
     env: 'FLYBALL_JOIN',
-    parser: loopbackUrl(),
-    doc: 'Use the sidecar of this flyball serve, with its policies and settings, instead of one of its own.',
+    parser: joinUrl(),
+    doc: 'Use the sidecar of this flyball serve, with its policies and settings, instead of one of its own. With https:// it is a team server: prompts and keys then pass through that machine.',
   },
+  ...MEMBER_SETTINGS,
   clientLimits: {
     flag: '--client-limits',
     env: 'FLYBALL_CLIENT_LIMITS',
@@ -58,6 +60,10 @@ const JOIN_SETTINGS: ReadonlySet<keyof SettingsOf<typeof TABLE>> = new Set([
   'summary',
   'clientLimits',
   'forwardProxy',
+  'token',
+  'ca',
+  'cert',
+  'key',
 ]);
 
 /** Governs one command. */
@@ -75,6 +81,7 @@ export const run: Command<typeof TABLE> = {
     'run --policies PATH [settings] -- COMMAND [ARGUMENT...]',
     'run --control URL[,URL] [settings] -- COMMAND [ARGUMENT...]',
     'run --join URL [--agent NAME] -- COMMAND [ARGUMENT...]',
+    'run --join https://HOST --token FILE -- COMMAND [ARGUMENT...]',
   ],
   description:
     'Starts a sidecar on this machine, points the SDKs of COMMAND at it (OPENAI_BASE_URL, ANTHROPIC_BASE_URL,\n' +
@@ -84,7 +91,7 @@ export const run: Command<typeof TABLE> = {
     'upstream. Tools that are called over HTTP are reached at $FLYBALL_URL/upstream/NAME/... once --upstream NAME=URL is\n' +
     'given; programs that do not use HTTP call the gRPC API at $FLYBALL_GRPC once --grpc-port or --grpc-socket is given, or\n' +
     'wrap their functions in limited(): docs/clients.md. Policies are read again when their files change.\n' +
-    'With --join no sidecar is started: the one of a flyball serve on this machine is used, so that several commands share\n' +
+    'With --join no sidecar is started: the one of a flyball serve is used, so that several commands share\n' +
     'its limits. It must forward to where the calls of COMMAND went before.\n' +
     'Budget usage carries over to later runs: see flyball usage.',
   examples: [
@@ -156,6 +163,11 @@ function usageProblem({ settings, given, words, rest }: RunInvocation): string |
   if (words.length > 0) return `unexpected argument "${words[0]}". Put the command to run after --`;
   if (rest.length === 0)
     return 'missing argument COMMAND. For example: flyball run --policies policies/ -- python agent.py';
+  const isTeam = settings.join?.protocol === 'https:';
+  const problem = memberProblem(given, isTeam);
+  if (problem !== undefined) return problem;
+  if (isTeam && settings.forwardProxy)
+    return '--forward-proxy: a team server is no proxy for other machines; leave it out';
   if (settings.join === undefined)
     return settingsProblem(given) ?? pageProblem(settings.open ? '--open' : undefined, given);
   const foreign = [...given].filter(([name]) => !(JOIN_SETTINGS as ReadonlySet<string>).has(name));

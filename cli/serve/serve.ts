@@ -1,23 +1,25 @@
 // `flyball serve --policies PATH`: a standalone sidecar for any number of agents.
 
 import { UNKNOWN } from '../../core/call/call.ts';
-import { Problem } from '../../runtime/problem.ts';
+import { Problem, toProblem } from '../../runtime/problem.ts';
 import type { SettingsOf } from '../../runtime/settings.ts';
 import { PROVIDERS } from '../../sidecar/protocol/providers.ts';
 import { SIDECAR_SETTINGS } from '../../sidecar/settings/settings.ts';
 import type { Sidecar } from '../../sidecar/sidecar.ts';
 import { agentUrl, baseUrls, standardProviders } from '../../wire/base-urls.ts';
-import { type Command, EXIT, type Terminal } from '../command/command.ts';
+import { type Command, EXIT, type Invocation, type Terminal } from '../command/command.ts';
 import { untilStopped } from '../command/stop-signal.ts';
 import { CONFIRMATION } from '../confirm/shown-code.ts';
+import { SERVER_SETTINGS, serverProblem } from '../team/settings.ts';
 import { grpcEnvironment } from './environment.ts';
 import { PAGE_PORT, pageProblem, servePage } from './local-page.ts';
 import { settingsProblem } from './settings-problem.ts';
-import { podName, startStandalone } from './standalone.ts';
+import { podName, type StandaloneStart, startStandalone } from './standalone.ts';
 import { renderSummary, SUMMARY } from './summary.ts';
 
 const TABLE = {
   ...SIDECAR_SETTINGS,
+  ...SERVER_SETTINGS,
   pagePort: PAGE_PORT,
   confirmation: CONFIRMATION,
   summary: SUMMARY,
@@ -36,7 +38,8 @@ export const serve: Command<typeof TABLE> = {
     'Labels and the namespace are those of the whole process. Without --agents, up to 256 agent names\n' +
     'are served. Calls without a name in their path belong to the agent of --agent.\n' +
     'With --control the policies are those of a control plane (flyball control), and so are the limits: every sidecar that\n' +
-    'connects to it shares them.',
+    'connects to it shares them.\n' +
+    'With --listen it also serves other machines, over TLS and to known users alone: docs/team-server.md.',
   examples: [
     [
       'flyball serve --policies policies/',
@@ -55,37 +58,59 @@ export const serve: Command<typeof TABLE> = {
     }
     const problem =
       settingsProblem(given) ??
+      serverProblem(given) ??
       pageProblem(settings.pagePort === 'off' ? undefined : given.get('pagePort'), given);
     if (problem !== undefined) {
       terminal.err(`flyball serve: ${problem}\n`, 'error');
       return EXIT.usage;
     }
-    const agent = settings.agent ?? UNKNOWN;
-    const started = await startStandalone({
-      name: 'flyball serve',
-      settings,
-      workload: {
-        tenant: settings.namespace,
-        agent,
-        agents: settings.agents && new Set([agent, ...settings.agents]),
-        user: settings.user,
-        pod: podName(settings),
-      },
-      ports: [settings],
-      version,
-      terminal,
-    });
+    const started = await start({ settings, version, terminal }).catch(
+      (error: unknown): Start => ({ kind: 'failed', problems: [toProblem(error).message] }),
+    );
     if (started.kind === 'failed') {
       for (const problem of started.problems) terminal.err(`flyball serve: ${problem}\n`, 'error');
       return EXIT.failed;
     }
-    return serveUntilStopped(started.sidecar, settings, terminal);
+    return serveUntilStopped(started, settings, terminal);
   },
 };
 
+/** `lines` are about the port for other machines. */
+type Started = { readonly kind: 'started'; readonly sidecar: Sidecar; readonly lines?: string };
+type Start = Started | Extract<StandaloneStart, { kind: 'failed' }>;
+
+/** Starts the sidecar, and with --listen the team server around it. Throws the Problems of the latter. */
+async function start({
+  settings,
+  version,
+  terminal,
+}: Pick<Invocation<typeof TABLE>, 'settings' | 'version' | 'terminal'>): Promise<Start> {
+  const { listen, agent = UNKNOWN } = settings;
+  const team =
+    listen && (await (await import('../team/team-server.ts')).prepareTeamServer(listen, settings, terminal));
+  const started = await startStandalone({
+    name: 'flyball serve',
+    settings,
+    workload: {
+      tenant: settings.namespace,
+      agent,
+      agents: settings.agents && new Set([agent, ...settings.agents]),
+      user: settings.user,
+      pod: podName(settings),
+    },
+    ports: [settings],
+    version,
+    terminal,
+    team: team?.parts,
+  });
+  return started.kind === 'failed' || team === undefined
+    ? started
+    : { ...started, ...(await team.open(started.sidecar)) };
+}
+
 /** Resolves to the exit code. */
 async function serveUntilStopped(
-  sidecar: Sidecar,
+  { sidecar, lines = '' }: Started,
   { pagePort, control, summary, podState, forwardProxy }: SettingsOf<typeof TABLE>,
   terminal: Terminal,
 ): Promise<number> {
@@ -99,7 +124,9 @@ async function serveUntilStopped(
   // In a pod, injection has already set the agents' base URLs, and the control plane keeps the usage.
   const isInPod = podState !== undefined;
   terminal.err(
-    isInPod ? `listening on http://127.0.0.1:${sidecar.port}` : describeServing(sidecar, page, forwardProxy),
+    isInPod
+      ? `listening on http://127.0.0.1:${sidecar.port}`
+      : describeServing(sidecar, page, forwardProxy) + lines,
   );
   await stopped;
   await sidecar.close();

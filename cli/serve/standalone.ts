@@ -46,6 +46,8 @@ export type StandaloneOptions = {
   /** See SidecarParts. */
   readonly budgets?: BudgetFolder | undefined;
   /** See SidecarParts. */
+  readonly team?: SidecarParts['team'];
+  /** See SidecarParts. */
   callLimited?(call: LimitedCall): void;
 };
 
@@ -89,6 +91,7 @@ async function startOnFreePorts(
       const parts: SidecarParts = {
         ...toParts(standalone, upstreams, policiesChanged),
         budgets: standalone.budgets,
+        team: standalone.team,
         confirmation,
         approvalAsked: (asked) =>
           alert(`flyball: ${describeWaiting(asked, standalone.settings, confirmation)}\n`, 'warn'),

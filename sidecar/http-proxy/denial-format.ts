@@ -13,7 +13,7 @@ import type { Upstream } from '../upstream/upstream.ts';
  * - problem details
  */
 export function denialFormatOf(
-  upstreams: ReadonlyMap<string, Upstream>,
+  upstreams: ReadonlyMap<string, Pick<Upstream, 'service'>>,
   method: string,
   url: string,
 ): Protocol['toDenialResponse'] {

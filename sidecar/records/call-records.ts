@@ -6,8 +6,9 @@ import type { AgentActivity } from '../../core/page/agent-activity.ts';
 import type { Warning } from '../../core/view/standing.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import type { Lifecycle } from '../../runtime/lifecycle.ts';
-import { createLineWriter } from '../../runtime/line-writer.ts';
 import type { LogLevel } from '../../runtime/log.ts';
+import { toProblem } from '../../runtime/problem.ts';
+import { createReopeningWriter } from '../../runtime/reopening-writer.ts';
 import { STANDARD_OUTPUT } from '../../wire/call-settings.ts';
 import type { Governor } from '../call/governor.ts';
 import type { OpenCount } from '../call/open-calls.ts';
@@ -26,6 +27,8 @@ export type CallRecords = {
   readonly recorder: CallRecorder;
   usage(): readonly UsageRow[];
   decision(id: string): LogEntry | undefined;
+  /** See `Sidecar`. */
+  reopenLog(): void;
   /** Hourly sums that are not stored yet. Under a control plane, the usage reporter takes them. */
   readonly sums: HourSums;
   /** The usage history, including every call so far. Undefined if a control plane stores it. */
@@ -40,6 +43,8 @@ export type CallRecordsContext = {
   readonly decisionLog: string | undefined;
   /** Undefined if a control plane stores the history. */
   readonly historyStorage: HistoryStorage | undefined;
+  /** By default new ones. */
+  readonly totals?: UsageTotals | undefined;
   readonly namespace: string;
   readonly clock: Clock;
   readonly governor: Governor;
@@ -62,8 +67,8 @@ export type CallRecordsContext = {
 export function openCallRecords(context: CallRecordsContext): CallRecords {
   const { clock, governor, metrics, lifecycle } = context;
   const failed = (sentence: string): void => context.listeners.savingChanged?.(sentence, 'warn');
-  const decisionLogger = openDecisionLogger(context, failed);
-  const totals = new UsageTotals();
+  const { decisionLogger, reopenLog } = openDecisionLogger(context, failed);
+  const totals = context.totals ?? new UsageTotals();
   const calls = new CallHistory(context.namespace);
   const { historyStorage } = context;
   const history =
@@ -84,7 +89,7 @@ export function openCallRecords(context: CallRecordsContext): CallRecords {
   });
   lifecycle.onStop('call recorder', () => recorder.flush(), 0);
   return {
-    ...{ recorder, history, sums: calls.sums },
+    ...{ recorder, history, reopenLog, sums: calls.sums },
     activity: (openByAgent) => {
       recorder.flush();
       return calls.activity(openByAgent);
@@ -103,12 +108,12 @@ export function openCallRecords(context: CallRecordsContext): CallRecords {
 function openDecisionLogger(
   { decisionLog, metrics, lifecycle, closeGraceMs }: CallRecordsContext,
   failed: (sentence: string) => void,
-): DecisionLogger {
+): { readonly decisionLogger: DecisionLogger; reopenLog(): void } {
   // A container's user may lack permission to open its standard output by path, so the descriptor is used.
   const writer =
     decisionLog === undefined
       ? undefined
-      : createLineWriter({
+      : createReopeningWriter({
           to: decisionLog === STANDARD_OUTPUT ? 1 : decisionLog,
           bufferBytes: 0,
           flushMs: DECISION_LOG_FLUSH_MS,
@@ -131,5 +136,12 @@ function openDecisionLogger(
     },
     closeGraceMs,
   );
-  return decisionLogger;
+  const reopenLog = (): void => {
+    try {
+      writer?.reopen();
+    } catch (error) {
+      failed(`the decision log stays in its old file: ${toProblem(error).message}`);
+    }
+  };
+  return { decisionLogger, reopenLog };
 }

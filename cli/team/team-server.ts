@@ -1,0 +1,90 @@
+// `flyball serve --listen`: puts a gate for other machines in front of the sidecar.
+
+import { hostname } from 'node:os';
+import { UNKNOWN } from '../../core/call/call.ts';
+import { Problem } from '../../runtime/problem.ts';
+import { type HostPort, writeHostPort } from '../../runtime/setting-parsers.ts';
+import type { SidecarSettings } from '../../sidecar/settings/settings.ts';
+import type { Sidecar } from '../../sidecar/sidecar.ts';
+import type { SidecarParts } from '../../sidecar/sidecar-parts.ts';
+import type { AboutView } from '../../sidecar/views/own-views.ts';
+import type { Terminal } from '../command/command.ts';
+import { getView } from '../command/view-client.ts';
+import { Gate } from './gate.ts';
+import { MemberTotals } from './member-totals.ts';
+import { createMemberViews } from './member-views.ts';
+import { openMembership } from './membership.ts';
+import { toPems } from './pem-files.ts';
+import type { ServerSettings } from './settings.ts';
+import { UserPasses } from './user-passes.ts';
+import { watchFiles } from './watched-files.ts';
+
+type Settings = SidecarSettings & ServerSettings;
+
+export type TeamServer = {
+  /** The sidecar must be started with this. */
+  readonly parts: NonNullable<SidecarParts['team']>;
+  /**
+   * Serves other machines, until the returned sidecar is closed. `lines` say where prompts go. Closes the sidecar and
+   * throws a Problem if the address is not available.
+   */
+  open(sidecar: Sidecar): Promise<{ readonly sidecar: Sidecar; readonly lines: string }>;
+};
+
+/** Reads the credentials, and from now on reopens the decision log on SIGHUP. Throws a Problem (INVALID). */
+export async function prepareTeamServer(
+  address: HostPort,
+  settings: Settings,
+  terminal: Terminal,
+): Promise<TeamServer> {
+  let running: { readonly gate: Gate; readonly sidecar: Sidecar } | undefined;
+  // It stays to the end: a rotation during the drain must not end the process.
+  process.on('SIGHUP', () => running?.sidecar.reopenLog());
+  const stopped = new AbortController();
+  const say = (sentence: string): void => {
+    running?.gate.endRevoked();
+    terminal.err(`flyball: ${sentence}\n`);
+  };
+  const watching = { signal: stopped.signal, say };
+  const membership = await openMembership(settings, watching);
+  const files = [settings.tlsCert, settings.tlsKey, settings.clientCa];
+  const renew = (texts: readonly (string | undefined)[]) => {
+    const renewed = toPems(files, texts);
+    running?.gate.renew(renewed);
+    return renewed;
+  };
+  const pems = await watchFiles(files, renew, watching);
+  const [passes, totals] = [new UserPasses(), new MemberTotals()];
+  const open: TeamServer['open'] = async (sidecar) => {
+    const views = createMemberViews(sidecar, totals, settings.agent ?? UNKNOWN);
+    const gate = new Gate({ sidecarPort: sidecar.port, membership, passes, views }, pems.current);
+    running = { gate, sidecar };
+    const closeSidecar = sidecar.close;
+    const close = (): Promise<void> => gate.close(closeSidecar).finally(() => stopped.abort());
+    const port = await gate.listen(address).catch(async (error: NodeJS.ErrnoException) => {
+      await close();
+      const fix = 'choose an address of this machine and a free port above 1023';
+      throw new Problem(
+        'INVALID',
+        `--listen: cannot listen on ${writeHostPort(address)} (${error.code}): ${fix}`,
+      );
+    });
+    const lines = await describe({ ...address, port }, settings, sidecar);
+    return { sidecar: Object.assign(sidecar, { close }), lines };
+  };
+  return { parts: { totals, extendTokens: (tokens) => passes.extend(tokens) }, open };
+}
+
+async function describe({ host, port }: HostPort, settings: Settings, sidecar: Sidecar): Promise<string> {
+  const url = `https://${writeHostPort({ host: ['*', '0.0.0.0', '::'].includes(host) ? hostname() : host, port })}`;
+  const about = await getView(new URL(`http://127.0.0.1:${sidecar.port}`), '/v1/about');
+  const upstreams = about.kind === 'answered' ? (about.body as AboutView).upstreams : {}; // It is our own.
+  const credential = settings.userKeys === undefined ? '--cert FILE --key FILE' : '--token FILE';
+  return [
+    'The prompts, answers and API keys of the team pass through this machine, and go on to:',
+    ...Object.entries(upstreams).map(([name, upstream]) => `  ${name}: ${upstream}`),
+    `Other machines are served at ${url} (docs/team-server.md):`,
+    `  flyball run --join ${url} ${credential} -- COMMAND`,
+    '',
+  ].join('\n');
+}

@@ -1,0 +1,73 @@
+// `flyball token USER --key FILE`: signs a user token, for a team that has no identity provider.
+
+import { type KeyObject, randomUUID } from 'node:crypto';
+import { CLEAN_ID } from '../../core/call/call.ts';
+import { Problem, toProblem } from '../../runtime/problem.ts';
+import { count, string } from '../../runtime/setting-parsers.ts';
+import { readTextFile } from '../../runtime/text-file.ts';
+import { type Command, EXIT } from '../command/command.ts';
+import { toPrivateKey } from './pem-files.ts';
+
+const TABLE = {
+  key: {
+    flag: '--key',
+    parser: string('FILE'),
+    doc: 'The private key in PEM: Ed25519, ECDSA or RSA. Its public key is the --user-keys of the server.',
+  },
+  days: { flag: '--days', parser: count(1, 3_650), default: '90', doc: 'How long the token is valid.' },
+} as const;
+
+const ALGORITHMS: Readonly<Record<string, string>> = {
+  ...{ ed25519: 'EdDSA', rsa: 'RS256' },
+  ...{ prime256v1: 'ES256', secp384r1: 'ES384', secp521r1: 'ES512' },
+};
+
+/** Prints one token. */
+export const token: Command<typeof TABLE> = {
+  name: 'token',
+  summary: 'sign a token for a member of a team server',
+  group: 'govern',
+  usage: ['token USER --key FILE [--days N]'],
+  description:
+    'Prints a JSON Web Token that names USER, for flyball run --join https://HOST --token FILE. Its id goes to standard\n' +
+    'error: a line with it in the --revoked file of the server revokes this token. See docs/team-server.md.',
+  examples: [['flyball token alice --key signing.key > alice.token', 'valid for 90 days']],
+  table: TABLE,
+  run: async ({ settings: { key, days }, words, terminal }) => {
+    const [user = ''] = words;
+    if (words.length !== 1 || !CLEAN_ID.test(user) || key === undefined) {
+      terminal.err(
+        'flyball token: give one USER and --key FILE, as in: flyball token alice --key signing.key\n',
+      );
+      return EXIT.usage;
+    }
+    const claims = { sub: user, jti: randomUUID(), exp: Math.floor(Date.now() / 1_000) + days * 86_400 };
+    try {
+      const [signingKey, alg] = await readKey(key);
+      const { SignJWT } = await import('jose');
+      terminal.out(`${await new SignJWT(claims).setProtectedHeader({ alg }).sign(signingKey)}\n`);
+    } catch (error) {
+      terminal.err(`flyball token: ${toProblem(error).message}\n`);
+      return EXIT.failed;
+    }
+    const until = new Date(claims.exp * 1_000).toISOString().slice(0, 10);
+    terminal.err(
+      `flyball token: the token of ${user} has the id ${claims.jti} and is valid until ${until}\n`,
+    );
+    return EXIT.ok;
+  },
+};
+
+async function readKey(file: string): Promise<[KeyObject, algorithm: string]> {
+  const text = await readTextFile(file).catch((error: NodeJS.ErrnoException) => {
+    throw new Problem('INVALID', `${file} cannot be read (${error.code}): give the private key`, error);
+  });
+  const key = toPrivateKey(text, file);
+  const { namedCurve, modulusLength = 2_048 } = key.asymmetricKeyDetails ?? {};
+  const algorithm = ALGORITHMS[namedCurve ?? key.asymmetricKeyType ?? ''];
+  if (algorithm !== undefined && modulusLength >= 2_048) return [key, algorithm];
+  throw new Problem(
+    'INVALID',
+    `${file} cannot sign tokens: make a key with openssl genpkey -algorithm ed25519`,
+  );
+}
