@@ -8,7 +8,7 @@ spec:
     - name: member
       per: [user]
       unit: USD
-      budget: {limit: 20, period: Day}
+      budget: {limit: "20.00", period: Day}
     - name: all
       unit: USD
-      budget: {limit: 200, period: Day}
+      budget: {limit: "200.00", period: Day}

@@ -51,7 +51,7 @@ export type CommandGovernor =
 /** The options of `findGovernor`. */
 export type GovernorOptions = {
   readonly settings: StandaloneOptions['settings'] &
-    MemberSettings & {
+    Partial<MemberSettings> & {
       readonly join: URL | undefined;
       readonly summary: SummaryForm;
     };

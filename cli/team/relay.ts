@@ -48,7 +48,7 @@ type RelayContext = {
 /** Throws a Problem (INVALID) if a file cannot be used, or if the server is unavailable or rejects the member. */
 export async function startRelay(
   server: URL,
-  settings: MemberSettings,
+  settings: Partial<MemberSettings>,
   say: (sentence: string) => void,
   maxWaitMs = MAX_WAIT_MS,
 ): Promise<Relay> {

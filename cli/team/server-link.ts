@@ -28,7 +28,7 @@ export type ServerLink = {
 /** Throws a Problem (INVALID) if a file cannot be used, or if the server is unavailable or rejects the member. */
 export async function openServerLink(
   url: URL,
-  settings: MemberSettings,
+  settings: Partial<MemberSettings>,
   watching: Watching,
 ): Promise<ServerLink> {
   const token = await watchFiles([settings.token], ([text]) => toTokenField(text, settings.token), watching);

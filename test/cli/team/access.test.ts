@@ -1,0 +1,159 @@
+// Who may call a team server, as whom, and what stays local.
+
+import { execFileSync } from 'node:child_process';
+import { generateKeyPairSync } from 'node:crypto';
+import { copyFileSync, readFileSync } from 'node:fs';
+import type { IncomingMessage } from 'node:http';
+import { type RequestOptions, request } from 'node:https';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { createAuthority } from '../../certificate.ts';
+import { policyOf } from '../../sidecar/governed.ts';
+import { until } from '../../sidecar/until.ts';
+import { flyball } from '../flyball.ts';
+import { CHAT, chat, startTeam, statusOf, type Team } from './team.ts';
+
+const TWO_EACH = policyOf([
+  '{name: own, per: [user], unit: Requests, rates: [{limit: 2, window: 744h}], onLimit: {action: Deny}}',
+]);
+
+let team: Team;
+beforeAll(async () => {
+  team = await startTeam(TWO_EACH, ['--confirmation', 'none', '--forward-proxy']);
+});
+afterAll(() => team.close());
+
+const relayOf = async (user: string) => team.relay({ token: await team.tokenFile(user) });
+
+/** A request without a relay. */
+function direct(options: RequestOptions): Promise<IncomingMessage> {
+  const ca = readFileSync(team.authority.certFile);
+  return new Promise((resolve, reject) => {
+    request(team.url, { ca, agent: false, ...options }, (answer) => resolve(answer.resume()))
+      .on('error', reject)
+      .end();
+  });
+}
+
+describe('a member', () => {
+  it('is the user of its token, whatever its headers and bodies say', async () => {
+    const [ann, ben] = [await relayOf('ann'), await relayOf('ben')];
+    const bensToken = readFileSync(team.folder.pathOf('ben.token'), 'utf8');
+    expect(await statusOf(chat(ann.base, { 'flyball-user': 'ben' }))).toBe(401);
+    expect(await statusOf(chat(ann.base, {}, { ...CHAT, user: 'ben' }))).toBe(200);
+    expect(await statusOf(chat(ann.base, { 'flyball-user-token': bensToken }))).toBe(200);
+    expect(await statusOf(chat(ann.base))).toBe(429);
+    expect([await statusOf(chat(ben.base)), await statusOf(chat(ben.base))]).toEqual([200, 200]);
+  });
+
+  it('is the common name of its certificate, until its serial number is revoked', async () => {
+    const { certFile, keyFile } = team.authority.issue('cleo');
+    const { base } = await team.relay({ cert: certFile, key: keyFile });
+    const id = (await chat(base)).headers.get('flyball-decision');
+    expect(await (await fetch(`${base}/v1/decisions/${id}`)).json()).toMatchObject({
+      decision: { user: 'cleo', userVerified: true },
+    });
+    team.folder.write('revoked', execFileSync('openssl', ['x509', '-noout', '-serial', '-in', certFile]));
+    await until(
+      () => statusOf(fetch(`${base}/v1/limits`)),
+      (status) => status === 401,
+    );
+  });
+
+  it('sees only its own decisions and usage', async () => {
+    const [dora, emil] = [await relayOf('dora'), await relayOf('emil')];
+    const answer = await chat(dora.base);
+    await answer.text();
+    const path = `/v1/decisions/${answer.headers.get('flyball-decision')}`;
+    const statuses = [dora.base, emil.base, emil.origin].map((base) => statusOf(fetch(base + path)));
+    expect(await Promise.all(statuses)).toEqual([200, 404, 404]);
+    expect(await (await fetch(`${dora.base}/v1/usage`)).json()).toMatchObject({ usage: [{ admitted: 1 }] });
+    expect(await (await fetch(`${emil.base}/v1/usage`)).json()).toMatchObject({ usage: [] });
+  });
+
+  it.each([
+    ['GET', '/v1/top'],
+    ['GET', '/v1/stops'],
+    ['GET', '/v1/approvals'],
+    ['POST', '/v1/resume'],
+    ['POST', '/v1/approve'],
+  ])('cannot %s %s, which the machine of the server can', async (method, path) => {
+    const { origin } = await relayOf('finn');
+    const reasonAt = async (base: string) =>
+      (await fetch(base + path, { method, headers: { 'flyball-code': 'any' } })).headers.get('flyball-reason');
+    expect([await reasonAt(origin), await reasonAt(team.server.url)]).toEqual(['UNKNOWN_ROUTE', null]);
+  });
+
+  it('cannot use the forward proxy, or reach a local route by a path with dots', async () => {
+    const token = readFileSync(await team.tokenFile('gus'), 'utf8');
+    const headers = { host: '127.0.0.1', 'flyball-user-token': token };
+    const status = async (path: string) => (await direct({ path, headers, servername: '' })).statusCode;
+    const paths = ['/v1/about', `${team.provider.url}/tools/x`, '/v1/tasks/../stops', '/v1/tasks/%2e%2e/stops'];
+    expect(await Promise.all(paths.map(status))).toEqual([200, 400, 400, 400]);
+    await expect(direct({ method: 'CONNECT', path: new URL(team.provider.url).host, headers })).rejects.toThrow();
+  });
+
+  it('does not lend its token to a page in a browser', async () => {
+    const { base } = await relayOf('hana');
+    expect(await statusOf(chat(base, { origin: 'https://site.example' }))).toBe(400);
+  });
+});
+
+describe('the server rejects', () => {
+  it('a request without a credential, and one without TLS', async () => {
+    expect((await direct({ path: '/v1/about' })).statusCode).toBe(401);
+    await expect(fetch(`http://${team.url.host}/v1/about`)).rejects.toThrow();
+  });
+
+  it('an expired token, a token of another key, and a certificate of another CA', async () => {
+    const other = createAuthority();
+    onTestFinished(other.remove);
+    const { certFile: cert, keyFile: key } = other.issue('ida');
+    await expect(team.relay({ cert, key })).rejects.toThrow('The client certificate is not accepted');
+    const expired = await team.tokenFile('ida', { expires: '-1h' });
+    await expect(team.relay({ token: expired })).rejects.toThrow('The user token has expired');
+    const token = await team.tokenFile('ida', { key: generateKeyPairSync('ed25519').privateKey });
+    await expect(team.relay({ token })).rejects.toThrow('a signature that is not of the user keys');
+    await expect(team.relay({ token, ca: other.certFile })).rejects.toThrow('give its CA with --ca FILE');
+    await expect(team.relay({ token: key })).rejects.toThrow('holds no token');
+    await expect(team.relay({ token, ca: token })).rejects.toThrow('holds no certificate');
+  });
+
+  it('a revoked token at once, breaks off its stream, and accepts the next token in the same run', async () => {
+    const { base } = await relayOf('jo');
+    const stream = await chat(base, { 'x-provider-fault': 'stall:2' }, { ...CHAT, stream: true });
+    team.folder.write('revoked', Buffer.from('\ufeffid-of-jo  # lost laptop\r\n', 'utf16le'));
+    await expect(stream.text()).rejects.toThrow();
+    const denied = await chat(base);
+    expect([denied.status, await denied.json()]).toMatchObject([
+      401,
+      { error: { message: expect.stringContaining('Your access is revoked') } },
+    ]);
+    await team.tokenFile('jo', { id: 'second' });
+    await until(
+      () => statusOf(fetch(`${base}/v1/limits`)),
+      (status) => status === 200,
+    );
+  });
+});
+
+it('a renewed certificate is served without a restart, and half of a renewal changes nothing', async () => {
+  const { certFile, keyFile } = team.authority.issue('renewed', 'DNS:localhost');
+  const token = await team.tokenFile('kim');
+  copyFileSync(certFile, team.tls.certFile);
+  await team.server.said('give the two that belong together; the earlier content stays active');
+  expect(await statusOf(chat((await team.relay({ token })).base))).toBe(200);
+  copyFileSync(keyFile, team.tls.keyFile);
+  await team.server.said('server-key.pem read again');
+  await expect(team.relay({ token })).rejects.toThrow('its certificate is for another name');
+});
+
+it.each([
+  ['serve --policies p --listen 127.0.0.1:0 --user-keys k', 'only over TLS'],
+  ['serve --policies p --listen 127.0.0.1:0 --tls-cert c --tls-key k', 'only with tokens or client certificates'],
+  ['serve --policies p --revoked r', 'no effect without --listen'],
+  ['run --join http://team.example --token t -- true', 'only over TLS'],
+  ['run --join https://127.0.0.1:1 -- true', 'give --token FILE'],
+  ['run --join https://127.0.0.1:1 --token t --forward-proxy -- true', 'no proxy for other machines'],
+])('flyball %s does not start', async (line, sentence) => {
+  expect(await flyball(line.split(' '))).toMatchObject({ code: 2, err: expect.stringContaining(sentence) });
+});

@@ -1,0 +1,81 @@
+// A team server as a process, with its files, a mock provider, and relays in the test's own process.
+
+import { generateKeyPairSync, type KeyObject } from 'node:crypto';
+import { SignJWT } from 'jose';
+import { onTestFinished } from 'vitest';
+import { startRelay } from '../../../cli/team/relay.ts';
+import type { MemberSettings } from '../../../cli/team/settings.ts';
+import { createProvider, type ProviderOptions } from '../../../examples/provider/provider.ts';
+import { type Authority, createAuthority } from '../../certificate.ts';
+import { createFolder } from '../../folder.ts';
+import { startServe } from '../flyball.ts';
+
+export const CHAT = { model: 'gpt-5-mini', max_completion_tokens: 8, messages: [{ role: 'user', content: 'hello' }] };
+
+export type Team = Awaited<ReturnType<typeof startTeam>>;
+
+export function chat(base: string, headers: Record<string, string> = {}, body: object = CHAT): Promise<Response> {
+  const all = { 'content-type': 'application/json', ...headers };
+  return fetch(`${base}/openai/v1/chat/completions`, { method: 'POST', headers: all, body: JSON.stringify(body) });
+}
+
+/** Reads the answer to its end. */
+export async function statusOf(answer: Promise<Response>): Promise<number> {
+  const response = await answer;
+  await response.arrayBuffer();
+  return response.status;
+}
+
+export async function startTeam(policy: string, words: readonly string[] = [], options: ProviderOptions = {}) {
+  const provider = await createProvider(options);
+  const authority = createAuthority();
+  const tls = authority.issue('server');
+  const { publicKey, privateKey } = generateKeyPairSync('ed25519');
+  const keys = publicKey.export({ type: 'spki', format: 'pem' });
+  const folder = createFolder({ 'policy.yaml': policy, 'keys.pem': keys, revoked: '' });
+  const env = {
+    ...{ OPENAI_BASE_URL: provider.openaiBaseUrl, ANTHROPIC_BASE_URL: provider.anthropicBaseUrl },
+    GOOGLE_GEMINI_BASE_URL: provider.geminiBaseUrl,
+  };
+  const flags = [
+    ...['--policies', folder.pathOf('policy.yaml'), '--user-keys', folder.pathOf('keys.pem'), '--page-port', 'off'],
+    ...['--tls-cert', tls.certFile, '--tls-key', tls.keyFile, '--client-ca', authority.certFile],
+    ...['--revoked', folder.pathOf('revoked'), '--upstream', `tools=${provider.url}/tools`, ...words],
+  ];
+  const start = async (port: string) => {
+    const server = await startServe([...flags, '--listen', `127.0.0.1:${port}`], env);
+    const said = await server.said('-- COMMAND\n').then(() => server.said('are served at'));
+    return { server, url: new URL(/are served at (\S+)/.exec(said)?.[1] ?? '') };
+  };
+  const { server, url } = await start('0');
+  const team = {
+    ...{ provider, authority, tls, folder, env, server, url },
+    /** Writes the file USER.token, and returns its path. */
+    tokenFile: async (user: string, { id = `id-of-${user}`, expires = '1h', key = privateKey as KeyObject } = {}) => {
+      const token = new SignJWT({ sub: user, jti: id }).setProtectedHeader({ alg: 'EdDSA' });
+      folder.write(`${user}.token`, await token.setExpirationTime(expires).sign(key));
+      return folder.pathOf(`${user}.token`);
+    },
+    relay: (given: Partial<MemberSettings>, maxWaitMs?: number) => openRelay(url, authority, given, maxWaitMs),
+    /** Starts the next server on the same port, once this one has ended. */
+    startAgain: async () => {
+      await team.server.finished;
+      team.server = (await start(url.port)).server;
+    },
+    close: async () => {
+      team.server.process.kill('SIGKILL');
+      await team.server.finished;
+      await provider.close();
+      for (const each of [folder, authority]) each.remove();
+    },
+  };
+  return team;
+}
+
+/** `base` is that of the agent `coder`. */
+async function openRelay(url: URL, authority: Authority, given: Partial<MemberSettings>, maxWaitMs?: number) {
+  const said: string[] = [];
+  const relay = await startRelay(url, { ca: authority.certFile, ...given }, (line) => said.push(line), maxWaitMs);
+  onTestFinished(relay.close);
+  return { origin: relay.url.origin, base: `${relay.url.origin}/@coder`, said };
+}
