@@ -145,7 +145,17 @@ export function baseUrls(
       ([variable, ending]) => [variable, `${base}/${address}${ending}`] as const,
     );
   });
-  return { ...Object.fromEntries(urls), FLYBALL_URL: base };
+  const all = Object.fromEntries(urls);
+  if (addresses.vertex !== undefined && all[GEMINI_URL] !== undefined && selectsVertex(own.env))
+    all[GEMINI_URL] += GOOGLE_ENDING;
+  return { ...all, FLYBALL_URL: base };
+}
+
+const GEMINI_URL = 'GOOGLE_GEMINI_BASE_URL';
+
+/** Google's Python SDK then calls Vertex AI at the base URL of Gemini, which the user has not set. */
+function selectsVertex(env: Variables): boolean {
+  return Boolean(env.GOOGLE_GENAI_USE_VERTEXAI || env.GOOGLE_GENAI_USE_ENTERPRISE) && !env[GEMINI_URL];
 }
 
 /** The variables to set, each with what follows the provider's address. */

@@ -1,13 +1,18 @@
-// `AzureOpenAI` of the JavaScript SDK prefers OPENAI_BASE_URL, which the sidecar sets, to AZURE_OPENAI_ENDPOINT. Its
-// calls arrive at the address of OpenAI, but their prompts and keys are meant for Azure.
+// Some SDKs read the base URL of another provider, which the sidecar has set. Their calls arrive at that provider's
+// address, but their prompts and keys are meant for another host.
+// - `AzureOpenAI` of the JavaScript SDK prefers OPENAI_BASE_URL to AZURE_OPENAI_ENDPOINT.
+// - Google's Python SDK reads GOOGLE_GEMINI_BASE_URL if only a variable selects Vertex AI.
 
-import { providerOf } from '../../wire/base-urls.ts';
+import { GOOGLE_ENDING, providerOf } from '../../wire/base-urls.ts';
 import type { Provider } from '../protocol/providers.ts';
-import type { RequestTarget } from './target.ts';
+import type { RequestTarget, UpstreamTarget } from './target.ts';
 import type { Upstream } from './upstream.ts';
 
 /** Only Azure has this query parameter, and that client always sends it. */
 const API_VERSION = /[?&]api-version=/;
+
+/** The Gemini API has neither projects nor publishers. */
+const OF_VERTEX = /^\/v1\w*\/(?:projects|publishers)\//;
 
 const AMBIGUOUS = 'This call is for Azure, of which the pod has several: give AzureOpenAI a baseURL.';
 
@@ -16,13 +21,25 @@ type KnownUpstreams = {
   readonly upstreams: ReadonlyMap<string, Upstream>;
 };
 
-/** Sends such a call to Azure, unless the user set the address of OpenAI. Returns any other target unchanged. */
-export function withAzureDetour(
-  target: RequestTarget,
-  { providers, upstreams }: KnownUpstreams,
-): RequestTarget {
-  if (target.kind !== 'upstream' || target.upstream !== 'openai' || !API_VERSION.test(target.pathAndQuery))
-    return target;
+/** The target that such a call is meant for. Returns any other target unchanged. */
+export function withDetour(target: RequestTarget, known: KnownUpstreams): RequestTarget {
+  if (target.kind !== 'upstream') return target;
+  if (target.upstream === 'gemini' && target.path.startsWith(`${GOOGLE_ENDING}/`))
+    return toGoogle(target, known);
+  return target.upstream === 'openai' && API_VERSION.test(target.pathAndQuery)
+    ? toAzure(target, known)
+    : target;
+}
+
+function toGoogle(target: UpstreamTarget, { providers }: KnownUpstreams): RequestTarget {
+  const path = target.path.slice(GOOGLE_ENDING.length);
+  const plain = { ...target, path, pathAndQuery: target.pathAndQuery.slice(GOOGLE_ENDING.length) };
+  if (!OF_VERTEX.test(path) || providerOf(providers, 'vertex') === undefined) return plain;
+  return { ...plain, upstream: 'vertex', address: 'vertex', below: 'root' };
+}
+
+/** An address of OpenAI that the user set got these calls before, and keeps them. */
+function toAzure(target: UpstreamTarget, { providers, upstreams }: KnownUpstreams): RequestTarget {
   const usual = providerOf(providers, 'openai')?.url?.origin;
   if (target.below !== 'base' || upstreams.get(target.address)?.origin !== usual) return target;
   const all = [...upstreams.values()].filter(({ name }) => providerOf(providers, name)?.name === 'azure');

@@ -148,6 +148,16 @@ it.each([
   expect(await spentIn(world)).toEqual([200, 40, 160]);
 });
 
+it('a call of the Gemini API stays there, although a variable selects Vertex AI', async () => {
+  const world = await startWorld({ policies: policyOf(BUDGETS), named: 'gemini=MOCK/gemini' });
+  const own = { GOOGLE_CLOUD_PROJECT: 'acme', GOOGLE_GENAI_USE_VERTEXAI: 'true' };
+  const env = governedEnvironment(own, world.url, overriddenProviders(own));
+  await post(`${env.GOOGLE_GEMINI_BASE_URL}/v1beta/models/gemini-2.5-flash:generateContent`, {});
+  expect(world.hosts.calls).toMatchObject([
+    { url: '/gemini/v1beta/models/gemini-2.5-flash:generateContent' },
+  ]);
+});
+
 it('the mock rejects a wrong path, key or field', async () => {
   const hosts = await startHosts();
   const statuses = await Promise.all([
