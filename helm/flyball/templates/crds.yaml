@@ -176,6 +176,19 @@ spec:
                         description: Which calls the limit counts; all given fields must match.
                         type: object
                         properties:
+                          agents:
+                            description: 'Agent names, as in `per: [agent]`; case-sensitive. Narrows the agents that the policy selects. The
+                              matching agents share the limit unless `per` has `agent`. If absent, all calls match.
+                              Example: "Agents" in docs/policy-reference.md.'
+                            type: array
+                            minItems: 1
+                            maxItems: 32
+                            x-kubernetes-list-type: set
+                            items:
+                              type: string
+                              pattern: ^[A-Za-z0-9._*?-]+$
+                              minLength: 1
+                              maxLength: 128
                           kinds:
                             description: Kinds of call. LLM is a model call whose cost is measured, HTTP is any other HTTP call, and Tool is a tool
                               call. A tool call over HTTP is both Tool and HTTP. Every call to an `/upstream/NAME` that
@@ -1046,6 +1059,19 @@ spec:
                         description: Which calls the limit counts; all given fields must match.
                         type: object
                         properties:
+                          agents:
+                            description: 'Agent names, as in `per: [agent]`; case-sensitive. Narrows the agents that the policy selects. The
+                              matching agents share the limit unless `per` has `agent`. If absent, all calls match.
+                              Example: "Agents" in docs/policy-reference.md.'
+                            type: array
+                            minItems: 1
+                            maxItems: 32
+                            x-kubernetes-list-type: set
+                            items:
+                              type: string
+                              pattern: ^[A-Za-z0-9._*?-]+$
+                              minLength: 1
+                              maxLength: 128
                           kinds:
                             description: Kinds of call. LLM is a model call whose cost is measured, HTTP is any other HTTP call, and Tool is a tool
                               call. A tool call over HTTP is both Tool and HTTP. Every call to an `/upstream/NAME` that
