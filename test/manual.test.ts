@@ -9,7 +9,7 @@ const ROOT = join(import.meta.dirname, '..');
 
 const PAGES = [
   ...['kubernetes', 'operating', 'troubleshooting', 'backup', 'gitops'],
-  ...['resources', 'provider-keys', 'past-sidecar', 'outside-cluster'],
+  ...['resources', 'provider-keys', 'past-sidecar', 'outside-cluster', 'team-server'],
 ].map((name) => `docs/${name}.md`);
 
 const TESTS = globSync('{e2e,test}/**/*.test.ts', { cwd: ROOT })

@@ -3,7 +3,7 @@
 import { name } from '../../runtime/name-parsers.ts';
 import { SIDECAR_SETTINGS } from '../../sidecar/settings/settings.ts';
 import type { Invocation } from '../command/command.ts';
-import { loopbackUrl } from '../run/join.ts';
+import { joinUrl, loopbackUrl } from '../run/join.ts';
 
 const { policies, agent, user, labels, namespace, state } = SIDECAR_SETTINGS;
 
@@ -17,7 +17,8 @@ export const MCP_SETTINGS = {
   join: {
     flag: '--join',
     env: 'FLYBALL_JOIN',
-    parser: loopbackUrl(),
+    // The variable may be that of a run that has joined a team server.
+    parser: { ...joinUrl(), hint: loopbackUrl().hint },
     doc: 'Use the sidecar of this flyball serve.',
   },
   policies,

@@ -121,15 +121,24 @@ export class Gate {
     const route = memberRouteOf(request.method ?? '', request.url ?? '');
     if (route.kind === 'denied') return denyHop(hop, route.denial);
     if (route.kind !== 'passed') return this.#show(hop, member, route);
-    const open = { member, agent: route.agent, socket: request.socket };
-    this.#open.add(open);
-    response.once('close', () => this.#open.delete(open));
+    this.#track(hop, { member, agent: route.agent, socket: request.socket });
     if (request.headers.expect !== undefined && !hop.isSocket) {
       response.writeContinue();
       await once(request, 'readable');
     }
     if (this.#isStopping) this.#askToResend(hop);
     else if (!request.socket.destroyed) this.#pass(hop, member);
+  }
+
+  /** A request is open until its body is read too. Closing before that may lose its response in a reset. */
+  #track({ request, response }: Hop, open: OpenRequest): void {
+    const end = (): void => {
+      open.socket.off('close', end);
+      this.#open.delete(open);
+    };
+    this.#open.add(open);
+    open.socket.once('close', end);
+    response.once('finish', () => (request.complete ? end() : request.once('end', end)));
   }
 
   #show(hop: Hop, { user }: Member, route: Extract<MemberRoute, { kind: 'usage' | 'decision' }>): void {

@@ -75,11 +75,15 @@ describe('a member', () => {
     ['GET', '/v1/stops'],
     ['GET', '/v1/approvals'],
     ['POST', '/v1/resume'],
-    ['POST', '/v1/approve'],
+    ['POST', '/v1/approvals/approve'],
+    ['POST', '/v1/budget'],
+    ['GET', '/v1/history'],
   ])('cannot %s %s, which the machine of the server can', async (method, path) => {
     const { origin } = await relayOf('finn');
     const reasonAt = async (base: string) =>
-      (await fetch(base + path, { method, headers: { 'flyball-code': 'any' } })).headers.get('flyball-reason');
+      (await fetch(base + path, { method, headers: { 'flyball-code': 'any' } })).headers.get(
+        'flyball-reason',
+      );
     expect([await reasonAt(origin), await reasonAt(team.server.url)]).toEqual(['UNKNOWN_ROUTE', null]);
   });
 
@@ -87,9 +91,16 @@ describe('a member', () => {
     const token = readFileSync(await team.tokenFile('gus'), 'utf8');
     const headers = { host: '127.0.0.1', 'flyball-user-token': token };
     const status = async (path: string) => (await direct({ path, headers, servername: '' })).statusCode;
-    const paths = ['/v1/about', `${team.provider.url}/tools/x`, '/v1/tasks/../stops', '/v1/tasks/%2e%2e/stops'];
+    const paths = [
+      '/v1/about',
+      `${team.provider.url}/tools/x`,
+      '/v1/tasks/../stops',
+      '/v1/tasks/%2e%2e/stops',
+    ];
     expect(await Promise.all(paths.map(status))).toEqual([200, 400, 400, 400]);
-    await expect(direct({ method: 'CONNECT', path: new URL(team.provider.url).host, headers })).rejects.toThrow();
+    await expect(
+      direct({ method: 'CONNECT', path: new URL(team.provider.url).host, headers }),
+    ).rejects.toThrow();
   });
 
   it('does not lend its token to a page in a browser', async () => {
@@ -136,6 +147,23 @@ describe('the server rejects', () => {
   });
 });
 
+it('a key or a CA that is replaced admits nobody any more, even on an open connection', async () => {
+  const own = await startTeam(TWO_EACH);
+  const other = createAuthority();
+  onTestFinished(() => own.close().then(other.remove));
+  const { certFile: cert, keyFile: key } = own.authority.issue('lea');
+  own.folder.write('ca.pem', readFileSync(own.authority.certFile));
+  const ca = own.folder.pathOf('ca.pem');
+  const relays = [await own.relay({ ca, cert, key }), await own.relay({ ca, token: await own.tokenFile('lea') })];
+  const statuses = () => Promise.all(relays.map(({ base }) => statusOf(fetch(`${base}/v1/limits`))));
+  expect(await statuses()).toEqual([200, 200]);
+  for (const file of [own.authority.certFile, own.folder.pathOf('keys.pem')]) {
+    copyFileSync(other.certFile, file);
+    await own.server.said(`${file} read again`);
+  }
+  expect(await statuses()).toEqual([401, 401]);
+});
+
 it('a renewed certificate is served without a restart, and half of a renewal changes nothing', async () => {
   const { certFile, keyFile } = team.authority.issue('renewed', 'DNS:localhost');
   const token = await team.tokenFile('kim');
@@ -149,7 +177,10 @@ it('a renewed certificate is served without a restart, and half of a renewal cha
 
 it.each([
   ['serve --policies p --listen 127.0.0.1:0 --user-keys k', 'only over TLS'],
-  ['serve --policies p --listen 127.0.0.1:0 --tls-cert c --tls-key k', 'only with tokens or client certificates'],
+  [
+    'serve --policies p --listen 127.0.0.1:0 --tls-cert c --tls-key k',
+    'only with tokens or client certificates',
+  ],
   ['serve --policies p --revoked r', 'no effect without --listen'],
   ['run --join http://team.example --token t -- true', 'only over TLS'],
   ['run --join https://127.0.0.1:1 -- true', 'give --token FILE'],

@@ -49,7 +49,8 @@ until curl -so /dev/null $OPENAI_BASE_URL/models; do sleep 0.05; done
 
 const UNDER_LOAD = `flyball run -- sh -c 'for each in 1 2 3; do python agent.py on & all="$all $!"; done
   for each in $all; do wait $each || exit 1; done' & load=$!
-for round in 1 2 3; do more_calls; ${scriptOf('docs/team-server.md#rotate-the-log')} done
+for round in 1 2 3; do more_calls; until [ -s /var/log/flyball/decisions.jsonl ]; do more_calls; done
+${scriptOf('docs/team-server.md#rotate-the-log')} done
 more_calls
 ${scriptOf('docs/team-server.md#restart')}
 more_calls; touch enough; wait $load
@@ -61,8 +62,14 @@ function containerScript(): string {
   const { user, env_file: envFile, volumes } = parse(read('compose.yaml')).services.flyball;
   expect(user).toBe(APP_START.user);
   const [, ...flags] = APP_START.command.map((word) => word.replace('/app', APP));
-  const command = [`${APP}/dist/node`, ...flags, ...JSON.parse(/^CMD (.*)/m.exec(read('Containerfile'))?.[1] ?? '')];
-  const mounts = volumes.map((volume: string) => volume.replace(/^(.*?):(.*?)(?::(ro))?$/, 'mount -o bind,$3 $1 $2;'));
+  const command = [
+    `${APP}/dist/node`,
+    ...flags,
+    ...JSON.parse(/^CMD (.*)/m.exec(read('Containerfile'))?.[1] ?? ''),
+  ];
+  const mounts = volumes.map((volume: string) =>
+    volume.replace(/^(.*?):(.*?)(?::(ro))?$/, 'mount -o bind,$3 $1 $2;'),
+  );
   const [uid, gid] = user.split(':');
   return `unshare -m sh -efc 'for path in /etc /opt /var/lib /var/log; do mount -o remount,bind,ro $path; done
     ${mounts.join(' ')} mount -o remount,bind,rw /var/lib/flyball; mount -o remount,bind,rw /var/log/flyball

@@ -6,7 +6,7 @@ import { policyOf } from '../../sidecar/governed.ts';
 import { until } from '../../sidecar/until.ts';
 import { CHAT, chat, startTeam, statusOf } from './team.ts';
 
-const SLOTS = policyOf(['{name: slots, unit: Concurrency, max: 3, onLimit: {maxWait: 5m}}']);
+const SLOTS = policyOf(['{name: slots, unit: Concurrency, max: 3, onLimit: {maxWait: 60s}}']);
 const PATIENT = { 'x-stainless-timeout': '600', 'x-provider-think-ms': '20' };
 
 async function startWithRelay(maxWaitMs?: number, policy = SLOTS) {
@@ -52,14 +52,15 @@ it('running, held and new calls all succeed over three restarts, each at the pro
 });
 
 it('a held MCP call is sent again', async () => {
-  const hourly = '{name: one, unit: Concurrency, max: 1, onLimit: {maxWait: 5m}}';
-  const { team, base } = await startWithRelay(undefined, policyOf([hourly]));
+  const oneSlot = '{name: one, unit: Concurrency, max: 1, onLimit: {maxWait: 60s}}';
+  const { team, base } = await startWithRelay(undefined, policyOf([oneSlot]));
   const headers = { 'content-type': 'application/json' };
-  const decide = () => fetch(`${base}/v1/mcp/office/request`, { method: 'POST', headers, body: toolCall('read') });
+  const decide = () =>
+    fetch(`${base}/v1/mcp/office/request`, { method: 'POST', headers, body: toolCall('read') });
   const [running, held] = [await decide(), decide()];
   await until(
     async () => (await fetch(`${team.server.url}/v1/top`)).text(),
-    (top) => top.includes('"heldCalls":1'),
+    (top) => top.includes('"heldNow":1'),
   );
   team.server.process.kill('SIGTERM');
   await until(
@@ -73,7 +74,9 @@ it('a held MCP call is sent again', async () => {
 
 it('a call that a crash interrupts is not sent again, and the next one waits for the server', async () => {
   const { team, arrived, base } = await startWithRelay();
-  const interrupted = chat(base, { 'x-call': 'first', 'x-provider-think-ms': '600000' }).catch(() => 'broken');
+  const interrupted = chat(base, { 'x-call': 'first', 'x-provider-think-ms': '600000' }).catch(
+    () => 'broken',
+  );
   await until(
     () => arrived.length,
     (count) => count === 1,

@@ -10,13 +10,25 @@ import { type Authority, createAuthority } from '../../certificate.ts';
 import { createFolder } from '../../folder.ts';
 import { startServe } from '../flyball.ts';
 
-export const CHAT = { model: 'gpt-5-mini', max_completion_tokens: 8, messages: [{ role: 'user', content: 'hello' }] };
+export const CHAT = {
+  model: 'gpt-5-mini',
+  max_completion_tokens: 8,
+  messages: [{ role: 'user', content: 'hello' }],
+};
 
 export type Team = Awaited<ReturnType<typeof startTeam>>;
 
-export function chat(base: string, headers: Record<string, string> = {}, body: object = CHAT): Promise<Response> {
+export function chat(
+  base: string,
+  headers: Record<string, string> = {},
+  body: object = CHAT,
+): Promise<Response> {
   const all = { 'content-type': 'application/json', ...headers };
-  return fetch(`${base}/openai/v1/chat/completions`, { method: 'POST', headers: all, body: JSON.stringify(body) });
+  return fetch(`${base}/openai/v1/chat/completions`, {
+    method: 'POST',
+    headers: all,
+    body: JSON.stringify(body),
+  });
 }
 
 /** Reads the answer to its end. */
@@ -26,7 +38,11 @@ export async function statusOf(answer: Promise<Response>): Promise<number> {
   return response.status;
 }
 
-export async function startTeam(policy: string, words: readonly string[] = [], options: ProviderOptions = {}) {
+export async function startTeam(
+  policy: string,
+  words: readonly string[] = [],
+  options: ProviderOptions = {},
+) {
   const provider = await createProvider(options);
   const authority = createAuthority();
   const tls = authority.issue('server');
@@ -38,7 +54,14 @@ export async function startTeam(policy: string, words: readonly string[] = [], o
     GOOGLE_GEMINI_BASE_URL: provider.geminiBaseUrl,
   };
   const flags = [
-    ...['--policies', folder.pathOf('policy.yaml'), '--user-keys', folder.pathOf('keys.pem'), '--page-port', 'off'],
+    ...[
+      '--policies',
+      folder.pathOf('policy.yaml'),
+      '--user-keys',
+      folder.pathOf('keys.pem'),
+      '--page-port',
+      'off',
+    ],
     ...['--tls-cert', tls.certFile, '--tls-key', tls.keyFile, '--client-ca', authority.certFile],
     ...['--revoked', folder.pathOf('revoked'), '--upstream', `tools=${provider.url}/tools`, ...words],
   ];
@@ -51,12 +74,16 @@ export async function startTeam(policy: string, words: readonly string[] = [], o
   const team = {
     ...{ provider, authority, tls, folder, env, server, url },
     /** Writes the file USER.token, and returns its path. */
-    tokenFile: async (user: string, { id = `id-of-${user}`, expires = '1h', key = privateKey as KeyObject } = {}) => {
+    tokenFile: async (
+      user: string,
+      { id = `id-of-${user}`, expires = '1h', key = privateKey as KeyObject } = {},
+    ) => {
       const token = new SignJWT({ sub: user, jti: id }).setProtectedHeader({ alg: 'EdDSA' });
       folder.write(`${user}.token`, await token.setExpirationTime(expires).sign(key));
       return folder.pathOf(`${user}.token`);
     },
-    relay: (given: Partial<MemberSettings>, maxWaitMs?: number) => openRelay(url, authority, given, maxWaitMs),
+    relay: (given: Partial<MemberSettings>, maxWaitMs?: number) =>
+      openRelay(url, authority, given, maxWaitMs),
     /** Starts the next server on the same port, once this one has ended. */
     startAgain: async () => {
       await team.server.finished;
@@ -75,7 +102,12 @@ export async function startTeam(policy: string, words: readonly string[] = [], o
 /** `base` is that of the agent `coder`. */
 async function openRelay(url: URL, authority: Authority, given: Partial<MemberSettings>, maxWaitMs?: number) {
   const said: string[] = [];
-  const relay = await startRelay(url, { ca: authority.certFile, ...given }, (line) => said.push(line), maxWaitMs);
+  const relay = await startRelay(
+    url,
+    { ca: authority.certFile, ...given },
+    (line) => said.push(line),
+    maxWaitMs,
+  );
   onTestFinished(relay.close);
   return { origin: relay.url.origin, base: `${relay.url.origin}/@coder`, said };
 }
