@@ -37,8 +37,8 @@ it('a stream that is also asked for its usage names one encoding', async () => {
 it('a model server under a name of its own is said once to be out of reach of rules on tools', async () => {
   const warned: unknown[] = [];
   const log = { ...SILENT, warn: (...line: unknown[]) => void warned.push(line) };
-  const governed = await start({ log, upstreams: { ollama: '' } });
-  const form = { ...PLAIN.chat, path: '/upstream/ollama/v1/chat/completions' };
+  const governed = await start({ log, upstreams: { local: '' } });
+  const form = { ...PLAIN.chat, path: '/upstream/local/v1/chat/completions' };
   for (const _ of [1, 2]) await (await post(governed, form)).text();
-  expect(warned).toEqual([[expect.stringContaining('name it openai'), { upstream: 'ollama' }]]);
+  expect(warned).toEqual([[expect.stringContaining('name it openai'), { upstream: 'local' }]]);
 });
