@@ -6,6 +6,7 @@ const HTTP = ['proxy', 'tls', 'streams', 'large-prompts', 'start'];
 /** The benchmarks that `make bench` runs. */
 export const SIDECAR = [
   ...HTTP,
+  'apis',
   'decision',
   'holds',
   'when',

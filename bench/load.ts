@@ -5,6 +5,7 @@ import { percentile } from './percentile.ts';
 import { type PinnedProcess, pinLoad } from './pinned-process.ts';
 import { RawClient, type Request } from './raw-client.ts';
 import { alternate, type Slices } from './slices.ts';
+import { SocketClient } from './socket-client.ts';
 
 /** Short, so that background activity on the machine affects all peers of a round equally. */
 const SLICE_SECONDS = 0.2;
@@ -26,13 +27,14 @@ export async function load(
   subject?: PinnedProcess,
 ): Promise<LoadResult> {
   pinLoad();
-  const clients = Array.from({ length: connections }, () => new RawClient(request));
+  const Client = request.url.protocol === 'ws:' ? SocketClient : RawClient;
+  const clients = Array.from({ length: connections }, () => new Client(request));
   await Promise.all(clients.map((client) => client.call()));
   const readCpuMicros = (): number => subject?.cpuMicros() ?? Number.NaN;
   const micros: number[] = [];
   const beforeMicros = readCpuMicros();
   const startedMs = performance.now();
-  const repeat = async (client: RawClient): Promise<void> => {
+  const repeat = async (client: RawClient | SocketClient): Promise<void> => {
     for (let nowMs = performance.now(); nowMs < startedMs + seconds * 1_000; ) {
       await client.call();
       const thenMs = performance.now();

@@ -7,6 +7,8 @@ import { connect, type Socket } from 'node:net';
 export type Request = {
   readonly url: URL;
   readonly body: string;
+  /** Added to the usual ones, or in their place. */
+  readonly headers?: Readonly<Record<string, string>>;
 };
 
 const HEAD_END = '\r\n\r\n';
@@ -28,10 +30,12 @@ export class RawClient {
   #onPiece: ((text: string) => void) | undefined;
   #onBroken: (() => void) | undefined;
 
-  constructor({ url, body }: Request) {
-    const headers = Object.entries(REQUEST_HEADERS).map(([name, value]) => `${name}: ${value}\r\n`);
+  constructor({ url, body, headers: own }: Request) {
+    const headers = Object.entries({ host: url.host, ...REQUEST_HEADERS, ...own }).map(
+      ([name, value]) => `${name}: ${value}\r\n`,
+    );
     this.#message = Buffer.from(
-      `POST ${url.pathname}${url.search} HTTP/1.1\r\nhost: ${url.host}\r\n${headers.join('')}` +
+      `POST ${url.pathname}${url.search} HTTP/1.1\r\n${headers.join('')}` +
         `content-length: ${Buffer.byteLength(body)}\r\n\r\n${body}`,
     );
     this.#socket = connect({ host: url.hostname, port: Number(url.port), noDelay: true });

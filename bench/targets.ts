@@ -1,9 +1,18 @@
 // The performance targets, by the name of the ratio. A ratio without a target is printed for information only.
 
+import { SAMPLES } from './apis/samples.ts';
+
 /** A bound on a ratio. */
 export type Target = { readonly kind: 'below' | 'at most' | 'at least'; readonly value: number };
 
+/** Each API has the targets of a chat completion: of a call, or of a stream. */
+const OF_APIS = [...SAMPLES.map(({ name }) => name), 'responses-socket'].map((name): [string, Target] => [
+  `${name.replace('-', '_')}_cpu_vs_undici`,
+  { kind: 'at most', value: /stream|socket/.test(name) ? 0.9 : 0.75 },
+]);
+
 export const TARGETS: Readonly<Record<string, Target>> = {
+  ...Object.fromEntries(OF_APIS),
   cpu_per_call_vs_envoy: { kind: 'below', value: 1 },
   runaways_cpu_per_call_vs_envoy: { kind: 'below', value: 1 },
   cpu_per_call_vs_undici: { kind: 'at most', value: 0.75 },
