@@ -13,7 +13,11 @@ const server = createServer({ noDelay: true }, (request, response) => {
   request.resume().once('end', () => {
     response.statusCode = pieces.length === 0 ? 404 : 200;
     response.setHeader('content-type', contentType);
-    for (const piece of pieces.slice(0, -1)) response.write(piece);
+    for (const piece of pieces.slice(0, -1)) {
+      response.write(piece);
+      // A packet for each piece, as a provider sends them.
+      response.socket?.uncork();
+    }
     response.end(pieces.at(-1));
   });
 });
