@@ -36,6 +36,15 @@ describe('flyball inject', () => {
     expect(read(decodeText(save(clean)))).toEqual(read(clean));
   });
 
+  // The library's own check would take minutes.
+  it('finds the one repeated key among 60,000', () => {
+    const keys = Array.from({ length: 60_000 }, (_, i) => `  k${i}: x\n`).join('');
+    const read = injectYaml(`data:\n${keys}  k7: y\n`, (found) =>
+      injectSidecar(found.pod, PLACE, injectionSettings()),
+    );
+    expect(read).toEqual({ kind: 'invalid', problems: ['Map keys must be unique at line 60002, column 3'] });
+  });
+
   it('reads UTF-16 and the lists of the API server, and names an invisible character', async () => {
     const list =
       'apiVersion: v1\nkind: PodList\nitems:\n- {metadata: {name: a\u200b}, spec: {containers: [{name: b}]}}\n';

@@ -34,6 +34,15 @@ describe('policies of a control plane', () => {
     expect(answers.map(({ revision }) => revision)).toEqual([4, 4, 4, 7, 7]);
   });
 
+  it('let other work run while many are parsed, and skip a revision that is overtaken', async () => {
+    const { policies, taken } = follow();
+    const documents = Array.from({ length: 500 }, (_, i) => GOOD.replace('"p"', `"p${i}"`));
+    setImmediate(() => taken.push('a call'));
+    const answers = await Promise.all([1, 2, 3].map((revision) => policies.take({ revision, documents })));
+    expect(taken).toEqual(['a call', 'loaded 1', 'loaded 3']);
+    expect(answers.at(-1)).toEqual({ revision: 3, problem: '' });
+  });
+
   it.each([
     ['no JSON', '{', 'revision 2, document 2: '],
     ['no policy', '{"kind": "Pod"}', 'revision 2, document 2: '],

@@ -34,6 +34,22 @@ describe('the limits of an answer', () => {
     expect(headersOf([])).toEqual([]);
   });
 
+  it('looks at each of 2,000 limits only a few times', () => {
+    let looks = 0;
+    const standings = Array.from({ length: 2_000 }, (_, i) => {
+      const { rule, ...rest } = toStanding({ limit: `l${i}`, usedPercent: i / 20, windowMs: 1_000 });
+      return {
+        ...rest,
+        get rule() {
+          looks += 1;
+          return rule;
+        },
+      };
+    });
+    appendLimitHeaders([], standings);
+    expect(looks).toBeLessThan(10 * standings.length);
+  });
+
   it('says of each limit what is left and when it is full again, and warns from its first band on', () => {
     const given = [
       { limit: 'calls', usedPercent: 10, windowMs: 60_000 },

@@ -127,6 +127,16 @@ describe('a changed directory', () => {
     expect(await readUsed(governed)).toEqual({ r: 2 });
   });
 
+  it('of thousands of policies is activated as a whole, and keeps what was used', async () => {
+    await write('a.yaml', limitOf(1));
+    await start();
+    expect([await ask(), await ask()]).toEqual([200, 429]);
+    const others = Array.from({ length: 2_000 }, (_, i) => limitOf(9).replace('test', `p${i}`));
+    await write('a.yaml', [...others, limitOf(2)].join('---\n'));
+    await untilChanged(2);
+    expect([await ask(), await ask()]).toEqual([200, 429]);
+  });
+
   it('is not taken while it is still being written', async () => {
     await write('a.yaml', limitOf(1));
     await start();
