@@ -20,6 +20,8 @@ import { cpuMicros } from './pinned-process.ts';
 import { printRatio, printTable } from './report.ts';
 
 const POLICIES_IN_FILE = 10;
+/** The registry holds about 6,000 policies, and fewer if all change at once. */
+const CONTROL_PART = 0.3;
 const SETTLE_MS = 2_000;
 const REST_MS = 3_000;
 const CALLS = 10;
@@ -163,12 +165,13 @@ await once(server, 'listening');
 const upstream = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
 const measure = async (files: number): Promise<Record<string, number>> => ({
   ...(await measureFiles(files, upstream)),
-  ...(await measureControl(files)),
+  ...(await measureControl(files * CONTROL_PART)),
   ...measureKeys(40 * files),
 });
 const [small, large] = [await measure(100), await measure(1_000)];
 const ratioOf = (name: string): number => (large[name] ?? 0) / (small[name] ?? 0);
 console.log('1x: 1,000 policies in 100 files. 10x: 10,000 policies in 1,000 files. All figures are CPU time');
+console.log('With a control plane: 300 and 3,000 policies');
 printTable(
   ['', '1x', '10x', '10x / 1x'],
   Object.keys(small).map((name) => [

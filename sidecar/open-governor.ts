@@ -108,14 +108,16 @@ export async function watchPolicies(
     const revision = published ?? governor.revision + 1;
     if (load.kind === 'loaded') {
       const lenders = control && planLenders(load.policies, agent, revision);
+      const stopped = planStops(load.policies, agent, revision, reach);
+      const anomaly = planAnomaly(load.policies, agent, revision, reach);
       const planned = yield* planInSteps(load.policies, agent, revision, reach);
       kept.prepare(planned.rules, governor.revision === 0);
       // Stops are applied first, because the new limits may allow a held call.
-      stops.set('policies', planStops(load.policies, agent, revision, reach));
+      stops.set('policies', stopped);
       const before = governor.priorities;
       targets.approvals.apply(planned);
       governor.apply(planned, lenders);
-      targets.runaways.apply(planAnomaly(load.policies, agent, revision, reach));
+      targets.runaways.apply(anomaly);
       targets.edits.take(load, revision);
       logPriorities(log, before, governor.priorities);
     }

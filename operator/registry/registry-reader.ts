@@ -37,6 +37,9 @@ export type RegistryReading = {
   readonly policies: PublishedPolicies;
 };
 
+/** Starting thousands of reads in one turn of the event loop would keep calls waiting. */
+const READS_AT_ONCE = 64;
+
 /** Remembers the newest state that it has read. */
 export class RegistryReader {
   readonly #store: Pick<Store, 'read'>;
@@ -106,7 +109,11 @@ export class RegistryReader {
     const { lineage, revision } = head;
     const { digest, gap } = await this.#entryOf(head);
     const active = Object.entries(head.policies).sort(([a], [b]) => (a < b ? -1 : 1));
-    const documents = await Promise.all(active.map(([policy, sha]) => this.#document(policy, sha)));
+    const documents: string[] = [];
+    for (let at = 0; at < active.length; at += READS_AT_ONCE) {
+      const some = active.slice(at, at + READS_AT_ONCE);
+      documents.push(...(await Promise.all(some.map(([policy, sha]) => this.#document(policy, sha)))));
+    }
     if (digestOf(documents) !== digest)
       throw doubt(`has active policies that differ from those of revision ${revision}`);
     this.#documents = new Map(active.map(([, sha], i) => [sha, documents[i] ?? '']));
