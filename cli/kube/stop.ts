@@ -5,7 +5,7 @@ import { Problem } from '../../runtime/problem.ts';
 import { boolean } from '../../runtime/setting-parsers.ts';
 import type { Invocation } from '../command/command.ts';
 import { LIST_FLAGS, liftStop, listStops, makeStop, type StopActor } from '../stop/stop-actions.ts';
-import { END_FLAGS, readEnd, readTarget, TARGET_FLAGS } from '../stop/stop-flags.ts';
+import { checkTyping, END_FLAGS, readEnd, readTarget, TARGET_FLAGS } from '../stop/stop-flags.ts';
 import { controlStops } from '../stop/stop-store.ts';
 import { toTargetFlags } from '../stop/stop-words.ts';
 import { clusterCommand } from './cluster-command.ts';
@@ -75,6 +75,7 @@ export const clusterStop = clusterCommand({
   ],
   table: { ...TARGET, ...END_FLAGS },
   run: async (invocation) => {
+    checkTyping(invocation.settings);
     const end = readEnd(invocation.settings, Date.now());
     return actOn(invocation, (actor, target) => makeStop(actor, { target, ...end }));
   },

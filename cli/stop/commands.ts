@@ -6,7 +6,7 @@ import type { Invocation } from '../command/command.ts';
 import { reportingProblems } from '../command/problem-command.ts';
 import { systemUser } from '../command/system-user.ts';
 import { LIST_FLAGS, liftStop, listStops, makeStop, type StopActor } from './stop-actions.ts';
-import { END_FLAGS, readEnd, readTarget, TARGET_FLAGS } from './stop-flags.ts';
+import { checkTyping, END_FLAGS, readEnd, readTarget, TARGET_FLAGS } from './stop-flags.ts';
 import { controlStops, machineStops } from './stop-store.ts';
 import { toTargetFlags } from './stop-words.ts';
 
@@ -49,6 +49,7 @@ export const stop = reportingProblems('flyball', {
   table: { ...TARGET_FLAGS, ...END_FLAGS, ...PLACE },
   run: async (invocation) => {
     const { settings, words, rest } = invocation;
+    checkTyping(settings);
     const wanted = { target: readTarget(settings, [...words, ...rest]), ...readEnd(settings, Date.now()) };
     return makeStop(actorOf(invocation), wanted);
   },

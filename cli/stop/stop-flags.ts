@@ -1,6 +1,7 @@
 // The flags that name the target and the end of a stop, and their validation.
 
 import { MAX_ID_LENGTH } from '../../core/call/call.ts';
+import { findOddity, toBareText } from '../../core/common/plain-text.ts';
 import { parseTimestamp } from '../../core/common/timestamp.ts';
 import { MAX_REASON_LENGTH, type Stop, type StopTarget, TARGET_PARTS } from '../../core/policy/stop-rule.ts';
 import { RUNAWAY_ID } from '../../core/runaway/quarantine.ts';
@@ -67,6 +68,19 @@ export function readTarget(flags: SettingsOf<typeof TARGET_FLAGS>, words: readon
     );
   for (const part of named) checkGlob(part, flags[part] ?? '');
   return Object.fromEntries(named.map((part) => [part, flags[part]]));
+}
+
+/**
+ * Throws a Problem (INVALID) for pasted typography, with which a stop would stop nothing. Only for a new stop: one that
+ * an earlier version made must still be lifted. Users and sessions may have any character.
+ */
+export function checkTyping(flags: SettingsOf<typeof TARGET_FLAGS>): void {
+  for (const part of ['namespace', 'agent', 'tool'] as const) {
+    const glob = flags[part] ?? '';
+    const oddity = findOddity(glob);
+    if (oddity !== undefined)
+      throw new Problem('INVALID', `--${part} has ${oddity.what}: write "${toBareText(glob)}"`);
+  }
 }
 
 /** Rejects a glob that cannot match what the user meant. A repeated flag arrives joined with a comma. */

@@ -64,6 +64,19 @@ it('a sidecar denies calls under a last good limit that its owner no longer has'
   expect((await call(sidecar)).headers.get('flyball-reason')).toBe('OWNER_MISSING');
 });
 
+it('an owner denies calls under a limit of a policy that it cannot read', async () => {
+  const control = await startScripted(documentOf('a', budget('old')));
+  const sidecar = await startControlled([control.address], TOOLS);
+  expect((await call(sidecar)).status).toBe(200);
+  control.send([documentOf('a', budget('new'))], true);
+  await until(
+    () => control.applied.length,
+    (count) => count === 2,
+  );
+  control.advance(1_500);
+  expect((await call(sidecar)).headers.get('flyball-reason')).toBe('OWNER_MISSING');
+});
+
 it('an owner enforces the others, and a publisher keeps the one that it cannot read', async () => {
   const world = startWorld();
   const registry = new Registry(createMemoryStore(createClock(), world.keys), createClock());

@@ -67,7 +67,7 @@ export class ClusterViewer {
     const traffic = newestTraffic(sidecars, ({ podUid }) => podUid);
     // Take the highest revision: a dead replica's entry may be outdated, and no sidecar goes back to older policies.
     // A sidecar with a problem has received its revision, but does not enforce all of it.
-    for (const { namespace, name, revision } of sidecars.filter(({ problem }) => problem === ''))
+    for (const { namespace, name, revision } of sidecars.filter(({ problem }) => !problem))
       enforced.set(`${namespace}/${name}`, Math.max(revision, enforced.get(`${namespace}/${name}`) ?? 0));
     const pods = [...watch.pods]
       .filter(([, { isRunning }]) => isRunning)

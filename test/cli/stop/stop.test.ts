@@ -116,6 +116,7 @@ it.each([
   [['coder'], 'write --agent coder'],
   [['--agent', 'a', '--reason', 'it', 'loops'], 'in quotes'],
   [['--agent', './bin/coder'], 'can match no agent'],
+  [['--tool', '“delete_*”'], 'write "delete_*"'],
   [['--runaway', 'coder'], 'is not an id'],
   [['--agent', 'a', '--agent', 'b'], 'one name or glob at a time'],
   [['--everything', '--agent', 'a'], 'does not go with --agent'],

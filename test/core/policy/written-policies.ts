@@ -165,7 +165,7 @@ type MatchFields = {
 /** Only model calls have models, tokens and dollars, and only other calls name tools: what asks for both counts nothing. */
 export function canCount(unit: Unit, { kinds, tools, models }: MatchFields): boolean {
   const isMetered = unit === 'USD' || unit.endsWith('Tokens');
-  const isOfTools = unit === 'ToolCalls' || unit === 'ComputeSeconds';
+  const isOfTools = unit === 'ToolCalls';
   if (isOfTools && models !== undefined) return false;
   const counted = (['LLM', 'HTTP', 'Tool'] as const).filter((kind) => kinds?.includes(kind) ?? true);
   return counted.some((kind) =>

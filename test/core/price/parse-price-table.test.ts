@@ -167,7 +167,7 @@ describe('a price table with problems', () => {
         path: 'models["a"].inputPerMTok',
         value: '1',
         message:
-          'must be USD per million tokens, below a million, as a string with at most six decimals, like "2.50"',
+          'must be USD per million tokens, below a million, as a string with at most six decimals, like "2.50"; here write "1.00"',
       },
       {
         path: 'models["a"].outputPerMTok',

@@ -99,12 +99,12 @@ export class ScriptedControl {
     this.send(sent ?? load.documents);
   }
 
-  /** Sends documents whatever they are. */
-  send(documents: readonly string[]): void {
+  /** Sends documents whatever they are. `isPartial`: the owners know that they could not read them all. */
+  send(documents: readonly string[], isPartial = false): void {
     this.#documents = documents;
     this.#revision += 1;
     for (const [shard, owner] of this.#owners)
-      owner.apply(planShard(this.#policies, shard, this.#revision), this.#now());
+      owner.apply({ ...planShard(this.#policies, shard, this.#revision), isPartial }, this.#now());
     for (const { stream } of this.#sessions) this.#sendPolicies(stream);
   }
 
