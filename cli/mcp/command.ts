@@ -42,7 +42,7 @@ export const mcp: Command<typeof MCP_SETTINGS> = {
   table: MCP_SETTINGS,
   run: async (given) => {
     const invocation = withOneSidecar(given);
-    const problem = wordsProblem(invocation) ?? flagsProblem(invocation);
+    const problem = wordsProblem(invocation) ?? flagsProblem(invocation) ?? teamProblem(invocation);
     if (problem !== undefined) {
       invocation.terminal.err(`flyball mcp: ${problem}\n`);
       return EXIT.usage;
@@ -88,6 +88,13 @@ function flagsProblem({ words: [action], given }: McpInvocation): string | undef
   }
   const unused = given.has('policies') ? undefined : WITH_POLICIES.find((name) => flags.has(name));
   return unused && `${flags.get(unused)} needs --policies; or give it to the sidecar that decides`;
+}
+
+/** A wrapped server could never start with the address of a team server. */
+function teamProblem({ words: [action], settings: { join } }: McpInvocation): string | undefined {
+  return action === 'wrap' && join?.protocol === 'https:'
+    ? `wrap without --join and FLYBALL_JOIN, and start the client under flyball run --join ${join.origin}`
+    : undefined;
 }
 
 async function runServer(invocation: McpInvocation): Promise<number> {

@@ -46,7 +46,9 @@ async function findOfServer(invocation: McpInvocation, ofAgent: URL | undefined)
     return own.kind === 'none' ? own : { ...own, bases: [new URL(own.origin)] };
   }
   if (join?.protocol === 'https:')
-    return none(`a team server is reached through a relay: start the client under flyball run --join ${join.origin}`);
+    return none(
+      `a team server is reached through a relay: start the client under flyball run --join ${join.origin}`,
+    );
   const origin = join?.origin ?? DEFAULT_ORIGIN;
   return connect(agent === undefined ? origin : `${origin}/@${agent}`);
 }

@@ -154,7 +154,10 @@ it('a key or a CA that is replaced admits nobody any more, even on an open conne
   const { certFile: cert, keyFile: key } = own.authority.issue('lea');
   own.folder.write('ca.pem', readFileSync(own.authority.certFile));
   const ca = own.folder.pathOf('ca.pem');
-  const relays = [await own.relay({ ca, cert, key }), await own.relay({ ca, token: await own.tokenFile('lea') })];
+  const relays = [
+    await own.relay({ ca, cert, key }),
+    await own.relay({ ca, token: await own.tokenFile('lea') }),
+  ];
   const statuses = () => Promise.all(relays.map(({ base }) => statusOf(fetch(`${base}/v1/limits`))));
   expect(await statuses()).toEqual([200, 200]);
   for (const file of [own.authority.certFile, own.folder.pathOf('keys.pem')]) {
@@ -183,6 +186,8 @@ it.each([
   ],
   ['serve --policies p --revoked r', 'no effect without --listen'],
   ['run --join http://team.example --token t -- true', 'only over TLS'],
+  ['mcp wrap --join https://127.0.0.1:1 none.json', 'start the client under flyball run --join'],
+  ['token alice', 'give one USER and --key FILE'],
   ['run --join https://127.0.0.1:1 -- true', 'give --token FILE'],
   ['run --join https://127.0.0.1:1 --token t --forward-proxy -- true', 'no proxy for other machines'],
 ])('flyball %s does not start', async (line, sentence) => {

@@ -76,7 +76,7 @@ function containerScript(): string {
     exec setpriv --reuid ${uid} --regid ${gid} --clear-groups env -i -C / $(grep -v "^#" ${envFile}) ${command.join(' ')}' \
     2>>/run/journal & container=$!
   curl -fs --retry 60 --retry-delay 1 --retry-all-errors http://127.0.0.1:15582/readyz
-  : > /etc/flyball/revoked; until flyball run -- python agent.py; do kill -0 $container; done
+  flyball run -- python agent.py
   kill $container; wait $container
   `;
 }
@@ -97,7 +97,7 @@ it('the guide leads to a server that loses no call and no line, as a service and
     UNDER_LOAD,
     scriptOf('docs/team-server.md#watch-and-stop'),
     scriptOf('docs/team-server.md#revoke'),
-    'while flyball run -- true; do :; done; systemctl stop flyball\n',
+    'while flyball run -- true; do :; done; systemctl stop flyball; : > /etc/flyball/revoked\n',
     scriptOf('docs/team-server.md#in-a-container'),
     containerScript(),
     'ls /var/log/flyball; zcat -f /var/log/flyball/* > lines',
