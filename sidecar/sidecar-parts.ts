@@ -23,6 +23,8 @@ export type SidecarParts = {
   /** The source of policies. Undefined if they come from a control plane. */
   readonly source: PolicySource | undefined;
   readonly workload: Workload;
+  /** Whether a policy has the name of this agent. Left out under a control plane. */
+  readonly namesAgent?: ((agent: string) => boolean) | undefined;
   readonly log: Log;
   readonly providers: readonly Provider[];
   /** The URLs of the built-in upstreams, by name. Settings may replace them. */

@@ -99,7 +99,7 @@ async function start(
   const views = createOwnViews({
     ...{ version: parts.version, governor, workload: parts.workload, clock, upstreams },
     ...{ usage: records.usage, decision: records.decision, isForwardProxy: settings.forwardProxy },
-    hasHistory: (governed.person && records.history) !== undefined,
+    ...{ hasHistory: (governed.person && records.history) !== undefined, namesAgent: parts.namesAgent },
     openByAgent: () => proxy.openByAgent(),
   });
   const proxy = new HttpProxy({

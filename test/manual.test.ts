@@ -9,6 +9,7 @@ const ROOT = join(import.meta.dirname, '..');
 
 const PAGES = [
   ...['kubernetes', 'operating', 'troubleshooting', 'backup', 'gitops'],
+  ...['first-steps', 'import', 'doctor'],
   ...['resources', 'provider-keys', 'past-sidecar', 'outside-cluster', 'team-server'],
 ].map((name) => `docs/${name}.md`);
 

@@ -9,7 +9,8 @@ import { toPrintable } from '../../runtime/printable.ts';
 
 const TIMEOUT_MS = 5_000;
 
-const THIS_MACHINE = /^(?:localhost|127(?:\.\d+){3}|\[::1])$/;
+/** The host names of loopback, as a URL has them. */
+export const THIS_MACHINE = /^(?:localhost|127(?:\.\d+){3}|\[::1])$/;
 
 /** Maximum length of a string in a response. */
 const MAX_TEXT = 1_024;

@@ -1,20 +1,15 @@
 // `kubectl flyball doctor`: finds the problems of an installation, or those that would prevent one, and prints their
 // fixes.
 
-import { toPrintable } from '../../runtime/printable.ts';
 import { Problem } from '../../runtime/problem.ts';
 import { boolean, string } from '../../runtime/setting-parsers.ts';
-import { EXIT, type Terminal } from '../command/command.ts';
 import { BEFORE_INSTALL_CHECKS } from '../doctor/before-install.ts';
-import { SEVERITY_LABELS } from '../doctor/check.ts';
-import { CHECKS, type Diagnosis, diagnose, runChecks } from '../doctor/checks.ts';
+import { CHECKS, diagnose, runChecks } from '../doctor/checks.ts';
+import { reportFindings } from '../doctor/report.ts';
 import { clusterCommand } from './cluster-command.ts';
 import { readInstallSnapshot } from './install-snapshot.ts';
 import { KUBECTL_SETTINGS, Kubectl, NAMESPACE_SETTING } from './kubectl.ts';
 import { readSnapshot } from './snapshot.ts';
-
-/** Maximum length of an output line. */
-const MAX_LINE = 4_096;
 
 export const clusterDoctor = clusterCommand({
   name: 'doctor',
@@ -71,27 +66,7 @@ export const clusterDoctor = clusterCommand({
     const found = beforeInstall
       ? runChecks(BEFORE_INSTALL_CHECKS, await readInstallSnapshot(kubectl, { namespace, release }))
       : diagnose(await readSnapshot(kubectl));
-    if (json) terminal.out(found.map((each) => `${JSON.stringify(each)}\n`).join(''));
-    else printCauses(found, terminal);
-    if (found.some(({ severity }) => severity === 'mistake')) return EXIT.problems;
-    terminal.err(`${(beforeInstall ? BEFORE_INSTALL_CHECKS : CHECKS).length} checks found no error\n`);
-    return EXIT.ok;
+    const checks = (beforeInstall ? BEFORE_INSTALL_CHECKS : CHECKS).length;
+    return reportFindings(found, { json, checks }, terminal);
   },
 });
-
-function printCauses(found: readonly Diagnosis[], terminal: Terminal): void {
-  const causes = found.filter(({ cause }) => cause === undefined);
-  terminal.out(causes.map((each) => `${describe(each)}\n`).join(''));
-  const leftOut = found.length - causes.length;
-  if (leftOut > 0)
-    terminal.err(`left out, because they follow from these: ${leftOut} more; --json lists them\n`);
-}
-
-/** The fix ends the line, so that it can be copied. */
-function describe({ check, severity, where, problem, note, fix }: Diagnosis): string {
-  const before = note === undefined ? '' : ` Note: ${note}.`;
-  return toPrintable(
-    `${SEVERITY_LABELS[severity]} ${check}: ${where}: ${problem}.${before} Fix: ${fix}`,
-    MAX_LINE,
-  );
-}

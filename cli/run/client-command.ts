@@ -101,12 +101,16 @@ const STATUS_MS = 5_000;
 function isChatGpt(program = '', env: NodeJS.ProcessEnv): boolean {
   if (env.CODEX_API_KEY) return false;
   const kept = readText(join(codexHome(env), 'auth.json'));
-  // Earlier versions write no `auth_mode`. They prefer an API key to an account.
-  if (kept !== '')
-    return /"auth_mode"\s*:\s*"chatgpt/.test(kept) || !/"(auth_mode|OPENAI_API_KEY)"\s*:\s*"/.test(kept);
+  if (kept !== '') return isChatGptSignIn(kept);
   const options = { env, encoding: 'utf8', timeout: STATUS_MS, killSignal: 'SIGKILL' } as const;
   const { stdout, stderr } = spawnSync(program, ['login', 'status'], options);
   return `${stdout}${stderr}`.includes('ChatGPT');
+}
+
+/** Whether the text of Codex's `auth.json` is of a ChatGPT account. */
+export function isChatGptSignIn(auth: string): boolean {
+  // Earlier versions write no `auth_mode`. They prefer an API key to an account.
+  return /"auth_mode"\s*:\s*"chatgpt/.test(auth) || !/"(auth_mode|OPENAI_API_KEY)"\s*:\s*"/.test(auth);
 }
 
 /** The base URL in the user's Codex configuration, or the default; undefined if it is not valid. */
@@ -118,7 +122,8 @@ function codexUrl(env: NodeJS.ProcessEnv): URL | undefined {
   return parsed.kind === 'valid' ? parsed.url : undefined;
 }
 
-function codexHome(env: NodeJS.ProcessEnv): string {
+/** The folder of the user's Codex configuration. */
+export function codexHome(env: NodeJS.ProcessEnv): string {
   return env.CODEX_HOME || join(env.HOME || homedir(), '.codex');
 }
 

@@ -11,6 +11,7 @@ import { agentUrl, type ProviderAddress, RUN_ID } from '../../wire/base-urls.ts'
 import { CALL_PORT, HEALTH_PORT } from '../../wire/ports.ts';
 import type { Terminal } from '../command/command.ts';
 import { NO_STATE, userStateFolder } from '../command/state-folder.ts';
+import { chooseAgentName } from '../naming/agent-name.ts';
 import { overriddenProviders } from '../serve/environment.ts';
 import { KeptDecisions } from '../serve/kept-decisions.ts';
 import { LimitNotes } from '../serve/limit-notes.ts';
@@ -65,6 +66,19 @@ export async function findGovernor(wish: GovernorOptions, agent: string): Promis
   if (governor.kind === 'none') return governor;
   const removeAddress = publishRunAddress(governor.url);
   return { ...governor, leave: () => governor.leave().finally(removeAddress) };
+}
+
+/** Like `findGovernor`, for the agent of this command line. Says so if the agent keeps its interpreter's name. */
+export async function findGovernorOf(
+  wish: GovernorOptions,
+  words: readonly string[],
+): Promise<CommandGovernor> {
+  const name = await chooseAgentName(words, wish.settings, wish.terminal.env);
+  if (name.kind === 'none') return name;
+  const governor = await findGovernor(wish, name.agent);
+  if (governor.kind === 'found' && name.note !== '' && wish.settings.summary === 'text')
+    wish.terminal.err(name.note);
+  return governor;
 }
 
 async function joinSidecar(

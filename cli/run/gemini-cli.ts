@@ -33,7 +33,8 @@ export function geminiEnvironment(
     : governed;
 }
 
-function hasSignIn(env: NodeJS.ProcessEnv, folder: string): boolean {
+/** Whether a variable or the settings of Gemini CLI choose a sign-in method. */
+export function hasSignIn(env: NodeJS.ProcessEnv, folder: string): boolean {
   const places = ['/etc/gemini-cli', join(env.HOME ?? '', '.gemini'), join(folder, '.gemini')];
   return (
     CHOICES.some((name) => env[name] === 'true') ||

@@ -1,6 +1,5 @@
 // `flyball run -- COMMAND...`: governs one command, with its own sidecar or with a shared one.
 
-import { basename } from 'node:path';
 import { boolean } from '../../runtime/setting-parsers.ts';
 import type { SettingsOf } from '../../runtime/settings.ts';
 import { PROVIDERS } from '../../sidecar/protocol/providers.ts';
@@ -22,7 +21,7 @@ import { DrawnTerminal } from '../terminal/drawn-terminal.ts';
 import { type ChildEnd, exitCodeOf, runChild } from './child.ts';
 import { redirectClients } from './client-command.ts';
 import { clientLimitsEnvironment, clientLimitsProblem } from './client-limits.ts';
-import { findGovernor } from './command-governor.ts';
+import { findGovernorOf } from './command-governor.ts';
 import { geminiEnvironment } from './gemini-cli.ts';
 import { describeIdleToolRules } from './idle-tool-rules.ts';
 import { joinUrl } from './join.ts';
@@ -120,7 +119,6 @@ export const run: Command<typeof TABLE> = {
       terminal.err(`flyball run: ${problem}\n`);
       return EXIT.usage;
     }
-    const agent = invocation.settings.agent ?? agentName(invocation.rest[0] ?? '');
     const isShared = invocation.settings.join !== undefined;
     const client = redirectClients(invocation.rest, terminal, { ...invocation.settings, isShared });
     const settings = { ...invocation.settings, ...client.settings };
@@ -130,7 +128,7 @@ export const run: Command<typeof TABLE> = {
       err: (text: string) => screen.say(text),
       alert: (text: string) => screen.alert(text),
     };
-    const governor = await findGovernor({ ...invocation, settings, terminal: beside }, agent);
+    const governor = await findGovernorOf({ ...invocation, settings, terminal: beside }, invocation.rest);
     if (governor.kind === 'none') {
       screen.end();
       for (const each of governor.problems) terminal.err(`flyball run: ${each}\n`);
@@ -174,15 +172,6 @@ function usageProblem({ settings, given, words, rest }: RunInvocation): string |
   if (foreign.length === 0) return undefined;
   const names = foreign.map(([, origin]) => origin).join(', ');
   return `${names}: with --join this is a setting of the joined sidecar; give it to flyball serve, and unset it here`;
-}
-
-/** The default agent name: the command without path and extension, made valid as a path segment. */
-function agentName(command: string): string {
-  const name = basename(command)
-    .replace(/\.[A-Za-z0-9]+$/, '')
-    .replace(/[^A-Za-z0-9._-]/g, '-')
-    .slice(0, 63);
-  return /^[A-Za-z0-9]/.test(name) ? name : 'agent';
 }
 
 function describeEnd(

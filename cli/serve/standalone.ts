@@ -2,6 +2,7 @@
 
 import { hostname } from 'node:os';
 import { policyLabel } from '../../core/denial/denial.ts';
+import { namesAgent } from '../../core/policy/named-agent.ts';
 import { policyOf } from '../../core/policy/plan.ts';
 import type { Policy } from '../../core/policy/policy.ts';
 import { createLog } from '../../runtime/log.ts';
@@ -93,6 +94,9 @@ async function startOnFreePorts(
         budgets: standalone.budgets,
         team: standalone.team,
         confirmation,
+        namesAgent: standalone.settings.control
+          ? undefined
+          : (agent) => policies.some((policy) => namesAgent(policy, agent)),
         approvalAsked: (asked) =>
           alert(`flyball: ${describeWaiting(asked, standalone.settings, confirmation)}\n`, 'warn'),
       };

@@ -122,7 +122,7 @@ export const SIDECAR_SETTINGS = {
     flag: '--agent',
     env: 'FLYBALL_AGENT',
     parser: name(),
-    doc: 'The agent of calls whose path names none; by default the name of the command (run), or unknown (serve).',
+    doc: 'The agent of calls whose path names none; by default the name of the command or its script (run), or unknown (serve).',
   },
   agents: {
     flag: '--agents',

@@ -61,7 +61,8 @@ function change({ database, file }: UseDatabase, act: BudgetAct, wallMs: number)
   return result;
 }
 
-function inOneStep<T>(directory: string, step: (opened: UseDatabase) => T): T {
+/** Runs `step` in one transaction. Throws as `listUse` does. */
+export function inOneStep<T>(directory: string, step: (opened: UseDatabase) => T): T {
   const opened = openUseDatabase(directory, '');
   try {
     opened.database.exec('BEGIN IMMEDIATE');

@@ -33,6 +33,8 @@ export type AboutView = {
   readonly providers?: readonly string[];
   /** Absent unless the forward proxy is turned on. */
   readonly forwardProxy?: true;
+  /** Whether a policy has the name of this agent. Absent if that is not known. */
+  readonly isNamedByPolicy?: boolean;
 };
 
 /** What one agent used since the sidecar started: `GET /v1/usage`. */
@@ -53,6 +55,7 @@ export type ViewSources = {
   readonly upstreams: ReadonlyMap<string, Upstream>;
   readonly hasHistory: boolean;
   readonly isForwardProxy: boolean;
+  readonly namesAgent?: ((agent: string) => boolean) | undefined;
   usage(): readonly UsageRow[];
   decision(id: string): LogEntry | undefined;
   openByAgent(): ReadonlyMap<string, OpenCount>;
@@ -95,6 +98,7 @@ export function createOwnViews(sources: ViewSources): OwnViews {
       flyball: sources.version,
       agent,
       ...(sources.isForwardProxy && { forwardProxy: true }),
+      ...(sources.namesAgent && { isNamedByPolicy: sources.namesAgent(agent) }),
       namespace: workload.tenant,
       pod: workload.pod,
       upstreams: Object.fromEntries(

@@ -5,6 +5,7 @@ import { existsSync, globSync, readdirSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { scriptOf } from '../../e2e/manual.ts';
 import { createFolder, type Folder } from '../folder.ts';
 import { policyOf } from '../sidecar/governed.ts';
 import { flyball, nodeCommand, runWords, startFlyball } from './flyball.ts';
@@ -18,7 +19,10 @@ async function npm(cwd: string, ...words: readonly string[]): Promise<string> {
 }
 
 /** From a clone of the last commit, in which nothing is built yet. */
-const fromGit = (project: string) => npm(project, 'install', `git+file://${ROOT}`);
+function fromGit(project: string): Promise<unknown> {
+  const script = scriptOf('docs/first-steps.md#install', { REPOSITORY: `file://${ROOT}` });
+  return promisify(execFile)('sh', ['-ec', script], { cwd: project, timeout: INSTALL_TIMEOUT_MS });
+}
 
 /** Without scripts, as pnpm and bun install. Packing without them keeps the build that other tests are running. */
 async function fromFile(project: string): Promise<string> {

@@ -1,0 +1,115 @@
+// `flyball doctor`: finds what would keep `flyball run` from governing an agent on this machine, and prints the fixes.
+
+import { existsSync } from 'node:fs';
+import { Problem, toProblem } from '../../../runtime/problem.ts';
+import { boolean } from '../../../runtime/setting-parsers.ts';
+import { SIDECAR_SETTINGS } from '../../../sidecar/settings/settings.ts';
+import type { Command, Invocation } from '../../command/command.ts';
+import { reportingProblems } from '../../command/problem-command.ts';
+import { readPolicyFiles } from '../../policy/policy-directory.ts';
+import { join, joinUrl } from '../../run/join.ts';
+import { probeStateFolder } from '../../serve/state-probe.ts';
+import { startRelay } from '../../team/relay.ts';
+import { MEMBER_SETTINGS, memberProblem } from '../../team/settings.ts';
+import { causesFirst } from '../causes.ts';
+import { reportFindings } from '../report.ts';
+import { CLIENT_CHECKS } from './client-checks.ts';
+import { ENVIRONMENT_CHECKS } from './environment-checks.ts';
+import { FILE_CHECKS, stateFolderOf } from './file-checks.ts';
+import type { Laptop } from './laptop.ts';
+import { SERVER_CHECKS } from './server-checks.ts';
+
+const CHECKS = [...FILE_CHECKS, ...SERVER_CHECKS, ...ENVIRONMENT_CHECKS, ...CLIENT_CHECKS];
+
+/** Where `flyball init` writes. */
+const USUAL_POLICIES = 'policies/';
+
+const { policies, labels, namespace, namespaceLabels, state, port, healthPort } = SIDECAR_SETTINGS;
+const { agent, upstreams, upstreamCa, prices } = SIDECAR_SETTINGS;
+
+const TABLE = {
+  connect: {
+    flag: '--connect',
+    parser: boolean(),
+    default: 'false',
+    doc: 'Also contact other hosts: a team server, or the upstreams in use. No API key is sent.',
+  },
+  json: { flag: '--json', parser: boolean(), default: 'false', doc: 'One line of JSON for each finding.' },
+  ...{
+    policies,
+    labels,
+    namespace,
+    namespaceLabels,
+    state,
+    port,
+    healthPort,
+    upstreams,
+    upstreamCa,
+    prices,
+    agent,
+  },
+  join: {
+    flag: '--join',
+    env: 'FLYBALL_JOIN',
+    parser: joinUrl(),
+    doc: 'The server that flyball run would join.',
+  },
+  ...MEMBER_SETTINGS,
+} as const;
+
+type DoctorInvocation = Invocation<typeof TABLE>;
+
+/** Prints the findings of all checks. The exit code is 1 if one is an error. */
+export const doctor: Command<typeof TABLE> = reportingProblems('flyball', {
+  name: 'doctor',
+  summary: 'what is wrong with Flyball on this machine, and the fix',
+  group: 'observe',
+  exitCodes: { 0: 'there is no error; there may be warnings', 1: 'there is an error' },
+  usage: ['doctor [--connect] [--json] [settings of run]'],
+  description:
+    'Checks policies, prices, the state folder, ports, running servers, base URLs,\n' +
+    'proxies, CAs, and clients that would bypass Flyball. Each line says what is\n' +
+    'wrong and how to fix it. Without --policies it reads policies/. It contacts no\n' +
+    'other host without --connect. docs/doctor.md lists the checks.',
+  examples: [
+    ['flyball doctor', 'this shell and this directory'],
+    ['flyball doctor --connect', 'can the providers be reached?'],
+  ],
+  table: TABLE,
+  run: async (invocation) => {
+    const { settings, given, words, terminal } = invocation;
+    const problem =
+      words.length > 0
+        ? `unexpected argument "${words[0]}". Give policies as --policies PATH`
+        : memberProblem(given, settings.join?.protocol === 'https:');
+    if (problem !== undefined) throw new Problem('INVALID', problem);
+    const laptop = await look(invocation);
+    const found = [];
+    // One after the other: two checks must not try the same port at once.
+    for (const { name, severity, find } of CHECKS)
+      found.push(...(await find(laptop)).map((finding) => ({ check: name, severity, ...finding })));
+    return reportFindings(causesFirst(found), { json: settings.json, checks: CHECKS.length }, terminal);
+  },
+});
+
+async function look(invocation: DoctorInvocation): Promise<Laptop> {
+  const { settings, version, terminal } = invocation;
+  const { env } = terminal;
+  const paths = settings.policies ?? (existsSync(USUAL_POLICIES) ? [USUAL_POLICIES] : undefined);
+  return {
+    ...{ settings, env, version, join: settings.join, mayConnect: settings.connect },
+    policies: paths && { paths, load: await readPolicyFiles(paths) },
+    hang: await probeStateFolder(stateFolderOf({ settings, env })),
+    tryJoin: (server) => tryJoin(server, invocation).catch((error) => [toProblem(error).message]),
+  };
+}
+
+async function tryJoin(
+  url: URL,
+  { settings, terminal, version }: DoctorInvocation,
+): Promise<readonly string[]> {
+  const relay = url.protocol === 'https:' ? await startRelay(url, settings, () => undefined) : undefined;
+  const options = { env: terminal.env, version, server: relay && url };
+  const result = await join(relay?.url ?? url, settings.agent ?? 'unknown', options).finally(relay?.close);
+  return result.kind === 'rejected' ? result.problems : [];
+}

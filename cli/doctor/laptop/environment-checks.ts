@@ -1,0 +1,143 @@
+// Checks of the way to the providers: base URLs, proxies and CAs. A URL may hold a password, so only hosts are shown.
+
+import { X509Certificate } from 'node:crypto';
+import { readTextFileSync } from '../../../runtime/text-file.ts';
+import { toProxyUrl } from '../../../sidecar/upstream/proxy-dispatcher.ts';
+import { toShellWord } from '../../command/shell-word.ts';
+import { THIS_MACHINE } from '../../command/view-client.ts';
+import { describeUnclearProviders, overriddenProviders, ownUpstreams } from '../../serve/environment.ts';
+import type { CheckFinding } from '../check.ts';
+import { fromMessage, type Laptop, type LaptopCheck } from './laptop.ts';
+
+const PROXIES = ['https_proxy', 'HTTPS_PROXY', 'http_proxy', 'HTTP_PROXY'];
+
+/** Python and curl read these. Flyball makes the connection in their place, and does not. */
+const CAS_OF_OTHERS = ['SSL_CERT_FILE', 'REQUESTS_CA_BUNDLE', 'CURL_CA_BUNDLE'];
+
+const PEM = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g;
+
+export const ENVIRONMENT_CHECKS: readonly LaptopCheck[] = [
+  {
+    name: 'base-url-invalid',
+    severity: 'mistake',
+    find: ({ env }) => {
+      const own = ownUpstreams(env);
+      const problems = own.kind === 'invalid' ? own.problems : [];
+      return problems.map((problem) => fromMessage('environment', problem, 'correct it, or unset it'));
+    },
+  },
+  { name: 'base-url-doubtful', severity: 'risk', find: findDoubtfulUrls },
+  {
+    name: 'provider-not-governed',
+    severity: 'risk',
+    find: ({ env, settings }) =>
+      (describeUnclearProviders(env, settings.upstreams).match(/(?<=^flyball: warning: ).+/gm) ?? []).map(
+        (line) => fromMessage('environment', line, 'see docs/providers.md'),
+      ),
+  },
+  {
+    name: 'proxy-invalid',
+    severity: 'mistake',
+    find: ({ env }) =>
+      PROXIES.filter((name) => !isProxy(env[name] ?? '')).map((where) => ({
+        where,
+        problem: 'it is not the URL of a proxy',
+        fix: `export ${where}=http://HOST:PORT`,
+      })),
+  },
+  { name: 'proxy-doubtful', severity: 'risk', find: findDoubtfulProxies },
+  { name: 'ca-invalid', severity: 'mistake', find: findInvalidCas },
+  { name: 'ca-doubtful', severity: 'risk', find: findDoubtfulCas },
+];
+
+/** The upstreams that the environment or a flag names, or whose provider has a key in the environment. */
+export function usedUpstreams({ env, settings }: Laptop): Map<string, URL> {
+  const own = ownUpstreams(env);
+  const used = overriddenProviders(env, settings.upstreams).flatMap(({ name, baseUrlVariables }) => {
+    const url = own.kind === 'found' ? own.urls.get(name) : undefined;
+    const isUsed = [...baseUrlVariables, `${name.toUpperCase()}_API_KEY`].some((variable) => env[variable]);
+    return url !== undefined && isUsed ? [[name, url] as const] : [];
+  });
+  return new Map([...used, ...(settings.upstreams ?? [])]);
+}
+
+/** The certificates of a PEM file; none if it cannot be read or one is damaged. */
+export function readCertificates(file: string | undefined): X509Certificate[] {
+  try {
+    const blocks = file ? readTextFileSync(file).match(PEM) : undefined;
+    return (blocks ?? []).map((pem) => new X509Certificate(pem));
+  } catch {
+    return [];
+  }
+}
+
+function findDoubtfulUrls(laptop: Laptop): CheckFinding[] {
+  return [...usedUpstreams(laptop)].flatMap(([name, { protocol, hostname, host, pathname }]) => {
+    const where = `the base URL of ${name}`;
+    const isHere = THIS_MACHINE.test(hostname);
+    if (isHere && pathname.includes('/@')) {
+      const problem = `it is that of a sidecar at ${host}, so calls pass two, and fail once that one has ended`;
+      return [{ where, problem, fix: 'unset it; to share a sidecar, use flyball run --join' }];
+    }
+    const problem = `keys and prompts go to ${host} without TLS`;
+    return protocol === 'http:' && !isHere ? [{ where, problem, fix: 'use an https:// address' }] : [];
+  });
+}
+
+function isProxy(text: string): boolean {
+  try {
+    toProxyUrl(text);
+    return true;
+  } catch {
+    return false;
+  }
+}
+
+function findDoubtfulProxies({ env }: Laptop): CheckFinding[] {
+  const all = ['ALL_PROXY', 'all_proxy'].find((name) => env[name]);
+  const found: CheckFinding[] = [];
+  if (all !== undefined && !env.HTTPS_PROXY && !env.https_proxy) {
+    const problem = 'Flyball does not read it, and connects to providers directly';
+    found.push({ where: all, problem, fix: `export HTTPS_PROXY="$${all}"` });
+  }
+  if (env.HTTPS_PROXY && env.https_proxy && env.HTTPS_PROXY !== env.https_proxy) {
+    const problem = 'https_proxy differs, and Flyball uses that one';
+    found.push({ where: 'HTTPS_PROXY', problem, fix: 'unset one of them' });
+  }
+  const direct = (env.no_proxy || env.NO_PROXY || '').split(/[\s,]+/);
+  if ((env.HTTP_PROXY || env.http_proxy || all) && !direct.includes('127.0.0.1') && !direct.includes('*')) {
+    const problem =
+      'it lacks 127.0.0.1, so an agent that flyball run did not start calls its sidecar through the proxy';
+    found.push({ where: 'NO_PROXY', problem, fix: 'add 127.0.0.1 to NO_PROXY and no_proxy' });
+  }
+  return found;
+}
+
+function findInvalidCas({ env, settings }: Laptop): CheckFinding[] {
+  const files = { '--upstream-ca': settings.upstreamCa, NODE_EXTRA_CA_CERTS: env.NODE_EXTRA_CA_CERTS };
+  return Object.entries(files).flatMap(([where, file]) => {
+    const certificates = readCertificates(file);
+    if (!file || certificates.some(({ validToDate }) => validToDate.getTime() > Date.now())) return [];
+    const problem =
+      certificates.length === 0
+        ? `${file} cannot be read as certificates in PEM`
+        : `every certificate in ${file} has expired`;
+    return [{ where, problem, fix: "name a file with your CA's current certificate" }];
+  });
+}
+
+function findDoubtfulCas({ env, settings }: Laptop): CheckFinding[] {
+  const found: CheckFinding[] = [];
+  const files = [settings.upstreamCa, env.NODE_EXTRA_CA_CERTS];
+  const where = CAS_OF_OTHERS.find((name) => env[name]);
+  if (where !== undefined && !files.some(Boolean)) {
+    const problem = 'Flyball connects to providers in place of the agent, and does not read it';
+    found.push({ where, problem, fix: `export FLYBALL_UPSTREAM_CA=${toShellWord(env[where] ?? '')}` });
+  }
+  if (env.NODE_TLS_REJECT_UNAUTHORIZED === '0') {
+    const name = 'NODE_TLS_REJECT_UNAUTHORIZED';
+    const fix = `unset ${name}, and give a private CA as --upstream-ca FILE`;
+    found.push({ where: name, problem: 'it turns off the check of certificates', fix });
+  }
+  return found;
+}

@@ -1,0 +1,173 @@
+// Checks of the files that a run reads and writes: policies, prices and the state folder.
+
+import { accessSync, constants, existsSync, statfsSync, statSync } from 'node:fs';
+import { dirname, resolve } from 'node:path';
+import { policyLabel } from '../../../core/denial/denial.ts';
+import { selects } from '../../../core/policy/plan.ts';
+import { describeProblem } from '../../../core/policy/problem.ts';
+import { activeAt } from '../../../core/stop/stop-act.ts';
+import { toProblem } from '../../../runtime/problem.ts';
+import { readPrices } from '../../../sidecar/meter/price-file.ts';
+import { agentLabels } from '../../../sidecar/settings/agent-labels.ts';
+import { replay, StopFile } from '../../../sidecar/stops/stop-file.ts';
+import { listUse } from '../../../sidecar/usage-store/use-list.ts';
+import { toShellWord } from '../../command/shell-word.ts';
+import { NO_STATE, userStateFolder } from '../../command/state-folder.ts';
+import { describeTarget } from '../../stop/stop-words.ts';
+import type { CheckFinding } from '../check.ts';
+import { fromMessage, type Laptop, type LaptopCheck } from './laptop.ts';
+
+const DAY_MS = 86_400_000;
+const OLD_PRICES_DAYS = 90;
+const LOW_DISK_BYTES = 64 * 2 ** 20;
+
+const OTHER_FOLDER = 'give another folder as --state DIR';
+
+export const FILE_CHECKS: readonly LaptopCheck[] = [
+  {
+    name: 'policy-invalid',
+    severity: 'mistake',
+    find: ({ policies }) =>
+      (policies?.load.kind === 'broken' ? policies.load.problems : []).map((problem) => ({
+        where: problem.where,
+        problem: describeProblem(problem),
+        fix: `correct it, and run ${checkCommand(policies?.paths)}`,
+      })),
+  },
+  {
+    name: 'policy-doubtful',
+    severity: 'risk',
+    find: ({ policies }) =>
+      (policies?.load.warnings ?? []).map((problem) => ({
+        where: 'policies',
+        problem,
+        fix: `correct it, and run ${checkCommand(policies?.paths)}`,
+      })),
+  },
+  {
+    name: 'no-policy',
+    severity: 'risk',
+    find: ({ policies, join }) =>
+      policies === undefined && join === undefined
+        ? [
+            {
+              where: 'policies/',
+              problem: 'there is none, and no --policies, so nothing is limited',
+              fix: 'flyball init',
+            },
+          ]
+        : [],
+  },
+  {
+    name: 'policy-selects-nothing',
+    severity: 'risk',
+    find: ({ policies, settings }) =>
+      (policies?.load.kind === 'loaded' ? policies.load.policies : [])
+        .filter((policy) => !selects(policy, agentLabels(settings), 'process'))
+        .map((policy) => ({
+          where: `policy ${policyLabel(policy)}`,
+          problem: 'its selectors ask for labels that this run does not have',
+          fix: 'give them to flyball run as --label KEY=VALUE or --namespace-label KEY=VALUE',
+        })),
+  },
+  {
+    name: 'prices-invalid',
+    severity: 'mistake',
+    find: ({ settings }) =>
+      readPrices(settings.prices).then(
+        () => [],
+        (error) => [
+          { where: '--prices', problem: toProblem(error).message, fix: 'correct it: see docs/prices.md' },
+        ],
+      ),
+  },
+  { name: 'prices-old', severity: 'risk', find: findOldPrices },
+  { name: 'state-unusable', severity: 'mistake', find: findUnusableState },
+  { name: 'disk-low', severity: 'risk', find: findLowDisk },
+  { name: 'stop-active', severity: 'risk', find: findStops },
+];
+
+/** Where `run` saves use; undefined if nowhere. */
+export function stateFolderOf({ settings, env }: Pick<Laptop, 'settings' | 'env'>): string | undefined {
+  return settings.state === NO_STATE ? undefined : (settings.state ?? userStateFolder(env));
+}
+
+function checkCommand(paths: readonly string[] = []): string {
+  return `flyball check ${paths.map(toShellWord).join(' ')}`;
+}
+
+async function findOldPrices({ settings }: Laptop): Promise<CheckFinding[]> {
+  const table = await readPrices(settings.prices).catch(() => undefined);
+  const days = Math.floor((Date.now() - Date.parse(table?.date ?? '')) / DAY_MS);
+  if (!(days > OLD_PRICES_DAYS)) return [];
+  return [
+    {
+      where: settings.prices ?? 'the built-in prices',
+      problem: `they are of ${table?.date}, ${days} days ago, so dollars may be counted wrongly`,
+      fix:
+        settings.prices === undefined
+          ? 'upgrade Flyball, or give --prices FILE'
+          : 'renew the prices and their date',
+    },
+  ];
+}
+
+function findUnusableState(laptop: Laptop): CheckFinding[] {
+  if (laptop.settings.state === NO_STATE) return [];
+  const where = stateFolderOf(laptop);
+  if (where === undefined)
+    return [
+      { where: 'state folder', problem: 'there is none, so budgets reset at each run', fix: 'set HOME' },
+    ];
+  if (laptop.hang !== undefined) return [fromMessage('state folder', laptop.hang, OTHER_FOLDER)];
+  const nearest = nearestExisting(where);
+  if (!statSync(nearest).isDirectory())
+    return [{ where, problem: `${nearest} is not a directory`, fix: `move it away, or ${OTHER_FOLDER}` }];
+  if (!isWritable(nearest))
+    return [
+      {
+        where,
+        problem: `this user may not write to ${nearest}`,
+        fix: `change its rights, or ${OTHER_FOLDER}`,
+      },
+    ];
+  try {
+    listUse(where);
+    return [];
+  } catch (error) {
+    return [fromMessage('state folder', toProblem(error).message, OTHER_FOLDER)];
+  }
+}
+
+function findLowDisk(laptop: Laptop): CheckFinding[] {
+  const where = stateFolderOf(laptop);
+  if (where === undefined || laptop.hang !== undefined || !isWritable(nearestExisting(where))) return [];
+  const { bavail, bsize } = statfsSync(nearestExisting(where));
+  if (bavail * bsize >= LOW_DISK_BYTES) return [];
+  const problem = `its disk has ${Math.floor((bavail * bsize) / 2 ** 20)} MiB left; on a full one, budgets deny calls`;
+  return [{ where, problem, fix: `make room, or ${OTHER_FOLDER}` }];
+}
+
+async function findStops({ env, hang }: Laptop): Promise<CheckFinding[]> {
+  const folder = userStateFolder(env);
+  const acts =
+    folder === undefined || hang !== undefined ? [] : await new StopFile(folder).read().catch(() => []);
+  return activeAt(replay(acts), Date.now()).map(({ target }) => ({
+    where: describeTarget(target),
+    problem: 'it is stopped, so its calls are denied',
+    fix: 'see flyball stops, and lift it with flyball resume',
+  }));
+}
+
+function nearestExisting(path: string): string {
+  return existsSync(path) ? path : nearestExisting(dirname(resolve(path)));
+}
+
+function isWritable(folder: string): boolean {
+  try {
+    accessSync(folder, constants.W_OK | constants.X_OK);
+    return true;
+  } catch {
+    return false;
+  }
+}

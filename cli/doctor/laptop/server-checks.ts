@@ -1,0 +1,131 @@
+// Checks of ports and servers. Other hosts are contacted only if the user asked for that.
+
+import { Agent as HttpAgent, request as httpRequest } from 'node:http';
+import { Agent as HttpsAgent, request as httpsRequest } from 'node:https';
+import { createServer } from 'node:net';
+import { getCACertificates } from 'node:tls';
+import { mapOf } from '../../../core/common/plain-value.ts';
+import { isInNetworks, toProxyUrl } from '../../../sidecar/upstream/proxy-dispatcher.ts';
+import { CALL_PORT, HEALTH_PORT } from '../../../wire/ports.ts';
+import { getView } from '../../command/view-client.ts';
+import { findLocalSidecars, type LocalSidecar } from '../../confirm/local-sidecars.ts';
+import type { CheckFinding } from '../check.ts';
+import { readCertificates, usedUpstreams } from './environment-checks.ts';
+import { fromMessage, type Laptop, type LaptopCheck } from './laptop.ts';
+
+const CONNECT_MS = 10_000;
+
+export const SERVER_CHECKS: readonly LaptopCheck[] = [
+  { name: 'port-taken', severity: 'mistake', find: (laptop) => findTakenPorts(laptop, false) },
+  { name: 'default-port-taken', severity: 'risk', find: (laptop) => findTakenPorts(laptop, true) },
+  {
+    name: 'server-doubtful',
+    severity: 'risk',
+    find: async (laptop) =>
+      (await Promise.all(sidecarsOf(laptop).map((each) => examine(each, laptop)))).flat(),
+  },
+  {
+    name: 'join-fails',
+    severity: 'mistake',
+    find: async ({ join, mayConnect, tryJoin }) => {
+      const problems =
+        join === undefined || (join.protocol === 'https:' && !mayConnect) ? [] : await tryJoin(join);
+      return problems.map((problem) =>
+        fromMessage(`--join ${join?.origin}`, problem, 'ask the owner of the server'),
+      );
+    },
+  },
+  {
+    name: 'join-not-tried',
+    severity: 'risk',
+    find: ({ join, mayConnect }) =>
+      join?.protocol === 'https:' && !mayConnect
+        ? [{ where: `--join ${join.origin}`, problem: 'that host was not contacted', fix: 'add --connect' }]
+        : [],
+  },
+  { name: 'upstream-unreachable', severity: 'mistake', find: findUnreachable },
+];
+
+function sidecarsOf({ env, hang }: Laptop): LocalSidecar[] {
+  return hang === undefined ? findLocalSidecars(env) : [];
+}
+
+async function findTakenPorts(laptop: Laptop, ofDefaults: boolean): Promise<CheckFinding[]> {
+  if (laptop.join !== undefined) return [];
+  const { port, healthPort } = laptop.settings;
+  const ports = [
+    { flag: '--port', port, isDefault: port === CALL_PORT },
+    { flag: '--health-port', port: healthPort, isDefault: healthPort === HEALTH_PORT },
+  ];
+  const owner = sidecarsOf(laptop).find(({ origin }) => Number(origin.port) === port);
+  const found: CheckFinding[] = [];
+  for (const each of ports.filter(({ isDefault }) => isDefault === ofDefaults)) {
+    if (await isFree(each.port)) continue;
+    const effect = ofDefaults
+      ? 'flyball run takes another, and flyball serve does not start'
+      : 'Flyball does not start';
+    const where = `port ${each.port}`;
+    if (owner === undefined || each.port !== port) {
+      found.push({ where, problem: `it is not free, so ${effect}`, fix: `give another ${each.flag}` });
+      continue;
+    }
+    const fix = `share its limits with flyball run --join ${owner.origin.origin}, or give other ports`;
+    return [{ where, problem: `${owner.name} has it, so ${effect}`, fix }];
+  }
+  return found;
+}
+
+function isFree(port: number): Promise<boolean> {
+  return new Promise((resolve) => {
+    const server = createServer().on('error', () => resolve(false));
+    server.listen(port, '127.0.0.1', () => server.close(() => resolve(true)));
+  });
+}
+
+async function examine({ origin, name, pid }: LocalSidecar, { version }: Laptop): Promise<CheckFinding[]> {
+  const about = await getView(origin, '/v1/about');
+  if (about.kind === 'unavailable')
+    return [{ where: name, problem: 'it does not answer', fix: `if it is suspended: kill -CONT ${pid}` }];
+  const theirs = about.kind === 'answered' ? mapOf(about.body).flyball : version;
+  const problem = `it is version ${theirs}, and this is ${version}, so it cannot be joined`;
+  return theirs === version ? [] : [{ where: name, problem, fix: 'restart it' }];
+}
+
+async function findUnreachable(laptop: Laptop): Promise<CheckFinding[]> {
+  // A joined server makes these connections itself.
+  if (!laptop.mayConnect || laptop.join !== undefined) return [];
+  const found = [...usedUpstreams(laptop)].map(async ([name, url]) => {
+    const code = await reach(url, laptop).catch((error: NodeJS.ErrnoException) => String(error.code));
+    const where = `upstream ${name} at ${url.host}`;
+    return code === undefined ? [] : [{ where, problem: `it cannot be reached (${code})`, fix: fixOf(code) }];
+  });
+  return (await Promise.all(found)).flat();
+}
+
+/** Sends HEAD without a key. Resolves to a code if a proxy wants a password, and rejects if nothing answers. */
+async function reach(url: URL, { env, settings }: Laptop): Promise<string | undefined> {
+  const variable = (name: string): string => env[name] || env[name.toUpperCase()] || '';
+  const proxyEnv = {
+    HTTPS_PROXY: toProxyUrl(variable('https_proxy') || variable('http_proxy')),
+    HTTP_PROXY: toProxyUrl(variable('http_proxy')),
+    NO_PROXY: isInNetworks(url.hostname, variable('no_proxy')) ? '*' : variable('no_proxy'),
+  };
+  const ca = [...getCACertificates(), ...readCertificates(settings.upstreamCa).map(String)];
+  const isTls = url.protocol === 'https:';
+  const agent = isTls ? new HttpsAgent({ proxyEnv, ca }) : new HttpAgent({ proxyEnv });
+  const options = { method: 'HEAD', agent, timeout: CONNECT_MS, signal: AbortSignal.timeout(CONNECT_MS) };
+  return new Promise<string | undefined>((resolve, reject) => {
+    const request = (isTls ? httpsRequest : httpRequest)(url.origin, options, ({ statusCode }) =>
+      resolve(statusCode === 407 ? 'PROXY_WANTS_PASSWORD' : undefined),
+    );
+    request.on('error', reject).end();
+  }).finally(() => agent.destroy());
+}
+
+function fixOf(code: string): string {
+  if (/CERT|SIGNATURE/.test(code))
+    return 'if its certificate is from a private CA, give that as --upstream-ca FILE';
+  if (code.includes('PROXY'))
+    return "check the proxy's password in HTTPS_PROXY, or ask its owner to allow this host";
+  return 'check the address, the network, and HTTPS_PROXY and NO_PROXY';
+}

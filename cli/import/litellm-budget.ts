@@ -1,0 +1,85 @@
+// Translates the duration of a LiteLLM budget, as `litellm_core_utils/duration_parser.py` reads it.
+
+import type { PeriodName } from '../../core/common/calendar.ts';
+import type { DraftLimit } from '../policy/policy-draft.ts';
+import type { SourceValue } from './source-value.ts';
+import { type Translation, toWritten } from './translation.ts';
+
+const DAY_SECONDS = 86_400;
+
+const WORDS: ReadonlyMap<string, string> = new Map([
+  ['hourly', '1h'],
+  ['daily', '1d'],
+  ['weekly', '7d'],
+  ['monthly', '30d'],
+]);
+
+const SECONDS: Readonly<Record<string, number>> = {
+  ...{ s: 1, m: 60, h: 3_600 },
+  ...{ d: DAY_SECONDS, w: 7 * DAY_SECONDS, mo: 30 * DAY_SECONDS },
+};
+
+/** LiteLLM too resets `7d` on Mondays, and `30d` on the first of a month. */
+const PERIODS: ReadonlyMap<number, PeriodName> = new Map([
+  [3_600, 'Hour'],
+  [DAY_SECONDS, 'Day'],
+  [7 * DAY_SECONDS, 'Week'],
+  [30 * DAY_SECONDS, 'Month'],
+  [90 * DAY_SECONDS, 'Quarter'],
+  [360 * DAY_SECONDS, 'Year'],
+  [365 * DAY_SECONDS, 'Year'],
+  [Number.POSITIVE_INFINITY, 'Total'],
+]);
+
+const LONGEST_WINDOW_SECONDS = 31 * DAY_SECONDS;
+
+/** A budget of the configuration. */
+export type SourceBudget = {
+  readonly limit: Pick<DraftLimit, 'name' | 'match' | 'per'>;
+  readonly micros: number;
+  readonly duration: SourceValue;
+  readonly timeZone: string | undefined;
+  /** The settings that it comes from. */
+  readonly from: readonly SourceValue[];
+};
+
+/** Infinity if the duration is not set; NaN if it is none. */
+export function secondsOf({ isSet, text = '' }: SourceValue): number {
+  if (!isSet) return Number.POSITIVE_INFINITY;
+  const [, count, unit = ''] = /^(\d+)(mo|[smhdw])/.exec(WORDS.get(text.trim().toLowerCase()) ?? text) ?? [];
+  return Number(count) * (SECONDS[unit] ?? Number.NaN);
+}
+
+/** Adds a budget if the duration is a period of the calendar, and else a rate. */
+export function addBudget(
+  { limit, micros, duration, timeZone, from }: SourceBudget,
+  translation: Translation,
+): void {
+  const seconds = secondsOf(duration);
+  const period = PERIODS.get(seconds);
+  const amount = toWritten('USD', micros);
+  if (period !== undefined) {
+    const budget = {
+      limit: amount,
+      period,
+      ...(timeZone !== undefined && period !== 'Total' && { timeZone }),
+    };
+    translation.add({ list: 'limits', entry: { ...limit, unit: 'USD', budget }, comments: [] }, from);
+  } else if (seconds > 0 && seconds <= LONGEST_WINDOW_SECONDS) {
+    const rates = [{ limit: amount, window: toWindow(seconds) }];
+    const comments = [
+      'This duration is no period of the calendar, so the amount refills evenly and does not reset.',
+    ];
+    translation.add({ list: 'limits', entry: { ...limit, unit: 'USD', rates }, comments }, from);
+  } else {
+    translation.leaveOut(
+      from,
+      'a budget needs a duration of up to 31d, or of 3mo or 12mo, such as 1d or 30d',
+    );
+  }
+}
+
+function toWindow(seconds: number): string {
+  if (seconds % 3_600 === 0) return `${seconds / 3_600}h`;
+  return seconds % 60 === 0 ? `${seconds / 60}m` : `${seconds}s`;
+}

@@ -1,0 +1,177 @@
+// Translates the limits in LiteLLM's `model_list`. Flyball does not choose among deployments, so the limit of a model
+// is the sum of the limits of its deployments.
+
+import type { Unit } from '../../core/call/unit.ts';
+import { hasWildcard, matchesGlob } from '../../core/policy/value/glob.ts';
+import { PROVIDERS } from '../../sidecar/protocol/providers.ts';
+import type { DraftLimit } from '../policy/policy-draft.ts';
+import { addBudget, secondsOf } from './litellm-budget.ts';
+import type { SourceValue } from './source-value.ts';
+import type { Translation } from './translation.ts';
+
+/** LiteLLM's providers that are other upstreams here than the one of their name. */
+const UPSTREAMS: ReadonlyMap<string, readonly string[]> = new Map([
+  ['vertex_ai', ['vertex', 'vertex-anthropic']],
+  ['bedrock', ['bedrock', 'bedrock-openai', 'bedrock-anthropic']],
+  ['hosted_vllm', ['vllm']],
+  ['ollama_chat', ['ollama']],
+]);
+
+/** Parts of a model's name that choose an API within a provider. */
+const ROUTE = /^(?:converse|invoke|responses)\//;
+
+type Measure = {
+  readonly key: string;
+  readonly limit: Pick<DraftLimit, 'unit' | 'cacheReads' | 'per'>;
+  bound(amount: number): Pick<DraftLimit, 'rates' | 'budget' | 'max'>;
+};
+
+const perMinute: Measure['bound'] = (limit) => ({ rates: [{ limit, window: '1m' }] });
+const perDay: Measure['bound'] = (limit) => ({ budget: { limit, period: 'Day' } });
+const ALL_TOKENS = { unit: 'TotalTokens', cacheReads: 'Count' } as const;
+
+const MEASURES: readonly Measure[] = [
+  { key: 'rpm', limit: { unit: 'Requests' }, bound: perMinute },
+  { key: 'tpm', limit: ALL_TOKENS, bound: perMinute },
+  { key: 'itpm', limit: { unit: 'InputTokens' }, bound: perMinute },
+  { key: 'otpm', limit: { unit: 'OutputTokens' }, bound: perMinute },
+  { key: 'rpd', limit: { unit: 'Requests' }, bound: perDay },
+  { key: 'tpd', limit: ALL_TOKENS, bound: perDay },
+  { key: 'max_parallel_requests', limit: { unit: 'Concurrency' }, bound: (max) => ({ max }) },
+  { key: 'default_api_key_rpm_limit', limit: { per: ['agent'], unit: 'Requests' }, bound: perMinute },
+  { key: 'default_api_key_tpm_limit', limit: { per: ['agent'], unit: 'TotalTokens' }, bound: perMinute },
+];
+
+/** The deployments that serve the calls of one `match`. */
+type ModelGroup = {
+  readonly name: string;
+  readonly match: NonNullable<DraftLimit['match']>;
+  readonly deployments: readonly SourceValue[];
+};
+
+/** The upstreams of one of LiteLLM's providers; undefined if Flyball has none. */
+export function upstreamsOf(provider: string): readonly string[] | undefined {
+  return (
+    UPSTREAMS.get(provider) ?? (PROVIDERS.some(({ name }) => name === provider) ? [provider] : undefined)
+  );
+}
+
+/** Adds the limits of all deployments. */
+export function translateModels(config: SourceValue, translation: Translation): void {
+  const atOnce = config.field('router_settings').field('default_max_parallel_requests');
+  for (const group of groupModels(config.field('model_list').children)) {
+    for (const measure of MEASURES) {
+      const values = group.deployments.map((deployment) => settingOf(deployment, measure.key, atOnce));
+      addMeasure(group, measure, values, translation);
+    }
+    addModelBudget(group, translation);
+  }
+}
+
+function settingOf(deployment: SourceValue, key: string, atOnce: SourceValue): SourceValue {
+  const own = (name: string): SourceValue | undefined =>
+    [deployment, deployment.field('litellm_params'), deployment.field('model_info')]
+      .map((place) => place.field(name))
+      .find(({ isSet }) => isSet);
+  // LiteLLM uses its default only for a deployment without rpm and tpm.
+  const usesDefault = key === 'max_parallel_requests' && !own('rpm') && !own('tpm');
+  return own(key) ?? (usesDefault ? atOnce : deployment.field(key));
+}
+
+/** A call may name LiteLLM's alias or the provider's model. Names with the same deployments share their limits. */
+function groupModels(deployments: readonly SourceValue[]): ModelGroup[] {
+  const byAlias = Map.groupBy(deployments, (deployment) => toGlob(deployment.field('model_name').text));
+  const byModel = Map.groupBy(deployments, (deployment) => modelOf(deployment).model);
+  const all = [...byAlias, ...[...byModel].filter(([name]) => name !== '*' && !byAlias.has(name))];
+  const exact = all.filter(([name]) => name !== '' && !hasWildcard(name));
+  const numbers = new Map(deployments.map((deployment, at) => [deployment, at]));
+  const alike = Map.groupBy(exact, ([, served]) => served.map((each) => numbers.get(each)).join());
+  const names = exact.map(([name]) => name);
+  const anyModel = Map.groupBy(byModel.get('*') ?? [], (deployment) => modelOf(deployment).provider);
+  return [
+    ...[...alike.values()].map((same) => {
+      const models = same.map(([name]) => name);
+      return { name: models[0] ?? '', match: { models }, deployments: same[0]?.[1] ?? [] };
+    }),
+    ...all
+      .filter(([name]) => hasWildcard(name))
+      .map(([name, served]) => ({ name, match: wildcardMatch(name, names), deployments: served })),
+    ...[...anyModel].flatMap(([provider, served]) => {
+      const upstreams = upstreamsOf(provider);
+      const match = upstreams && { ...wildcardMatch('*', names), upstreams };
+      return match ? [{ name: `upstream-${provider}`, match, deployments: served }] : [];
+    }),
+  ];
+}
+
+/** LiteLLM prefers an exact name to a wildcard. */
+function wildcardMatch(glob: string, exactNames: readonly string[]): ModelGroup['match'] {
+  const others = exactNames.filter((name) => matchesGlob(glob, name));
+  return { models: [glob], ...(others.length > 0 && { when: `!(call.model in ${JSON.stringify(others)})` }) };
+}
+
+function modelOf(deployment: SourceValue): { readonly provider: string; readonly model: string } {
+  const text = toGlob(deployment.field('litellm_params').field('model').text);
+  const slash = text.indexOf('/');
+  return { provider: text.slice(0, Math.max(0, slash)), model: text.slice(slash + 1).replace(ROUTE, '') };
+}
+
+/** '' for a name that comes from the environment. */
+function toGlob(name = ''): string {
+  return name.startsWith('os.environ/') ? '' : name;
+}
+
+function addMeasure(
+  { name, match }: ModelGroup,
+  { key, limit, bound }: Measure,
+  values: readonly SourceValue[],
+  translation: Translation,
+): void {
+  // A limit for each key is not one of a deployment: LiteLLM takes the lowest.
+  const amount =
+    limit.per === undefined
+      ? sumOf({ name, unit: limit.unit }, values, translation)
+      : Math.min(...values.flatMap((value) => translation.amountOf(value, limit.unit) ?? []));
+  if (amount === undefined || !Number.isFinite(amount)) return;
+  const entry = { name: `${name}-${key}`, match, ...limit, ...bound(amount) };
+  const isSum = limit.per === undefined && values.length > 1;
+  translation.add(
+    { list: 'limits', entry, comments: isSum ? [`The sum of ${values.length} deployments.`] : [] },
+    values,
+  );
+}
+
+function sumOf(
+  { name, unit }: { readonly name: string; readonly unit: Unit },
+  values: readonly SourceValue[],
+  translation: Translation,
+): number | undefined {
+  const amounts = values.flatMap((value) => translation.amountOf(value, unit) ?? []);
+  if (amounts.length === values.length) return amounts.reduce((sum, amount) => sum + amount, 0);
+  translation.leaveOut(
+    values,
+    `another deployment of ${name} has no such limit, so calls to that name have none`,
+  );
+  return undefined;
+}
+
+function addModelBudget({ name, match, deployments }: ModelGroup, translation: Translation): void {
+  const params = deployments.map((deployment) => deployment.field('litellm_params'));
+  const amounts = params.map((each) => each.field('max_budget'));
+  const durations = params.map((each) => each.field('budget_duration'));
+  const micros = sumOf({ name, unit: 'USD' }, amounts, translation);
+  const [duration] = durations;
+  if (micros === undefined || duration === undefined) return;
+  const from = [...amounts, ...durations];
+  if (durations.some(({ isSet }) => !isSet))
+    translation.leaveOut(from, 'LiteLLM ignores the budget of a deployment that has no budget_duration');
+  else if (new Set(durations.map(secondsOf)).size > 1)
+    translation.leaveOut(
+      from,
+      `the deployments of ${name} have budgets of different durations, which have no sum`,
+    );
+  else {
+    const limit = { name: `${name}-budget`, match };
+    addBudget({ limit, micros, duration, timeZone: undefined, from }, translation);
+  }
+}

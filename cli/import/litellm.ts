@@ -1,0 +1,174 @@
+// Translates the budgets and rate limits of a LiteLLM proxy's configuration. A virtual key becomes an agent.
+
+import type { Unit } from '../../core/call/unit.ts';
+import type { DraftLimit } from '../policy/policy-draft.ts';
+import { addBudget } from './litellm-budget.ts';
+import { translateModels, upstreamsOf } from './litellm-models.ts';
+import type { SourceValue } from './source-value.ts';
+import type { Translation } from './translation.ts';
+
+const SECTIONS = ['model_list', 'litellm_settings', 'router_settings', 'general_settings'];
+
+/** The keys that limit something. All other settings, credentials among them, are never looked at. */
+const LIMITING =
+  /budget|(?:^|_)[io]?[rt]p[md](?:_|$)|parallel_requests|rate_limit|priority_reservation|max_iterations|reset_time|_size_mb$/;
+
+/** By the first pattern that the keys of a setting match. */
+const REASONS: readonly (readonly [RegExp, string])[] = [
+  [/team/, 'Flyball has no teams: write a limit with match.agents for the agents of each team'],
+  [/tag_budget/, 'Flyball does not read the tags of a call: write a budget with match.agents or per: [user]'],
+  [/soft_budget|alert/, 'Flyball warns at percentages of a limit: write warnAt'],
+  [/budget_id/, "it names a budget in LiteLLM's database: write a budget with per: [user]"],
+  [/reset_time/, 'budgets reset at midnight here, in their timeZone'],
+  [/priority/, 'Flyball reserves no part of a limit: give each policy a priority'],
+  [/budget_duration/, 'its budget is not set or not imported'],
+];
+
+const TOKEN_UNITS: ReadonlyMap<string | undefined, Unit> = new Map([
+  ['input', 'InputTokens'],
+  ['output', 'OutputTokens'],
+]);
+
+type Scope = Pick<DraftLimit, 'name' | 'match' | 'per'>;
+
+/** The settings that limit one scope. */
+type ScopeSettings = Partial<Record<'budget' | 'duration' | 'rpm' | 'tpm' | 'atOnce', SourceValue>>;
+
+/** What a reader of the result must know. */
+export const LITELLM_NOTES = [
+  "The limits of single keys, users and teams are in LiteLLM's database, and so is what was spent. Neither is imported.",
+  'What LiteLLM gives to each key, each agent has here. Routing, credentials and other settings stay in LiteLLM.',
+  "A model's rpm and tpm are enforced here, also where LiteLLM only routes by them.",
+];
+
+/** Whether the document is such a configuration, or the values of LiteLLM's Helm chart. */
+export function isLiteLlm(root: SourceValue): boolean {
+  return configOf(root).field(...SECTIONS, 'include').isSet;
+}
+
+/** Adds the rules of the configuration, and leaves out its other limits. */
+export function translateLiteLlm(root: SourceValue, translation: Translation): void {
+  const config = configOf(root);
+  for (const [scope, settings] of scopesOf(config, translation)) {
+    addScopeBudget(config, scope, settings, translation);
+    addScopeRates(config, scope, settings, translation);
+  }
+  translateModels(config, translation);
+  translation.leaveOut([config.field('include')], 'other files are not read: import each of them too');
+  // Other top-level keys only hold anchors, which count where they are used.
+  for (const name of [...SECTIONS, 'agents', 'agent_list', 'mcp_servers'])
+    translation.leaveOutRest(config.field(name), reasonOf);
+}
+
+function configOf(root: SourceValue): SourceValue {
+  return root.field('proxy_config').isSet ? root.field('proxy_config') : root;
+}
+
+function reasonOf({ keys }: SourceValue): string | undefined {
+  const names = keys.filter((key) => typeof key === 'string');
+  // The budget for thinking is a parameter of a model.
+  if (!names.some((name) => LIMITING.test(name)) || /thinking|budget_tokens/i.test(names.join()))
+    return undefined;
+  return (
+    REASONS.find(([pattern]) => pattern.test(names.join()))?.[1] ?? 'it has no counterpart in this place'
+  );
+}
+
+function scopesOf(config: SourceValue, translation: Translation): (readonly [Scope, ScopeSettings])[] {
+  const own = config.field('litellm_settings');
+  const general = config.field('general_settings');
+  const user = settingsIn(own.field('default_internal_user_params'));
+  const userBudget = own.field('max_internal_user_budget', 'default_max_internal_user_budget');
+  const eachUser = { match: { when: 'call.user != ""' }, per: ['user'] } as const;
+  const isOff = translation.amountOf(own.field('max_budget'), 'USD') === 0;
+  if (isOff) translation.leaveOut([own.field('max_budget')], 'for LiteLLM, 0 means that there is no budget');
+  return [
+    [
+      { name: 'all' },
+      {
+        ...(!isOff && { budget: own.field('max_budget'), duration: own.field('budget_duration') }),
+        atOnce: general.field('global_max_parallel_requests'),
+      },
+    ],
+    [{ name: 'each-agent', per: ['agent'] }, settingsIn(own.field('default_key_generate_params'))],
+    [{ name: 'each-agent', per: ['agent'] }, { atOnce: general.field('max_parallel_requests') }],
+    [{ name: 'each-agent-at-most', per: ['agent'] }, settingsIn(own.field('upperbound_key_generate_params'))],
+    [
+      { name: 'each-user', ...eachUser },
+      {
+        ...user,
+        budget: user.budget.isSet ? user.budget : userBudget,
+        duration: user.duration.isSet ? user.duration : own.field('internal_user_budget_duration'),
+      },
+    ],
+    [{ name: 'each-end-user', ...eachUser }, { budget: own.field('max_end_user_budget') }],
+    ...providerScopes(config.field('router_settings').field('provider_budget_config'), translation),
+  ];
+}
+
+function settingsIn(block: SourceValue): Required<ScopeSettings> {
+  return {
+    budget: block.field('max_budget', 'budget_limit'),
+    duration: block.field('budget_duration', 'time_period'),
+    rpm: block.field('rpm_limit'),
+    tpm: block.field('tpm_limit'),
+    atOnce: block.field('max_parallel_requests'),
+  };
+}
+
+function providerScopes(budgets: SourceValue, translation: Translation): (readonly [Scope, ScopeSettings])[] {
+  return budgets.children.flatMap((provider) => {
+    const upstreams = upstreamsOf(provider.key);
+    const { budget, duration } = settingsIn(provider);
+    if (upstreams !== undefined)
+      return [
+        [
+          { name: provider.key, match: { upstreams } },
+          { budget, duration },
+        ],
+      ];
+    const fix = 'name it with --upstream NAME=openai+URL, and write a budget with match.upstreams';
+    translation.leaveOut([provider], `Flyball has no such provider: ${fix}`);
+    return [];
+  });
+}
+
+function addScopeBudget(
+  config: SourceValue,
+  scope: Scope,
+  { budget, duration = config.field('') }: ScopeSettings,
+  translation: Translation,
+): void {
+  const micros = budget && translation.amountOf(budget, 'USD');
+  if (budget === undefined || micros === undefined) return;
+  const timeZone = config.field('litellm_settings').field('timezone').text;
+  const limit = { ...scope, name: `${scope.name}-budget` };
+  addBudget({ limit, micros, duration, timeZone, from: [budget, duration] }, translation);
+}
+
+function addScopeRates(
+  config: SourceValue,
+  scope: Scope,
+  { rpm, tpm, atOnce }: ScopeSettings,
+  translation: Translation,
+): void {
+  const tokens = config.field('general_settings').field('token_rate_limit_type');
+  translation.use(tokens);
+  const rows = [
+    ['rpm', rpm, 'Requests'],
+    ['tpm', tpm, TOKEN_UNITS.get(tokens.text) ?? 'TotalTokens'],
+    ['at-once', atOnce, 'Concurrency'],
+  ] as const;
+  for (const [name, value, unit] of rows) {
+    const limit = value && translation.amountOf(value, unit);
+    if (value === undefined || limit === undefined) continue;
+    const entry: DraftLimit = {
+      name: `${scope.name}-${name}`,
+      match: { kinds: ['LLM'], ...scope.match },
+      ...(scope.per && { per: scope.per }),
+      unit,
+      ...(unit === 'Concurrency' ? { max: limit } : { rates: [{ limit, window: '1m' }] }),
+    };
+    translation.add({ list: 'limits', entry, comments: [] }, [value]);
+  }
+}

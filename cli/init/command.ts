@@ -1,0 +1,149 @@
+// `flyball init [PATH]`: writes a first policy.
+
+import { lstatSync, writeFileSync } from 'node:fs';
+import { basename, dirname, extname, join } from 'node:path';
+import { makeFolderSync } from '../../runtime/make-folder.ts';
+import { toPrintable } from '../../runtime/printable.ts';
+import { Problem } from '../../runtime/problem.ts';
+import { string } from '../../runtime/setting-parsers.ts';
+import { type Command, EXIT, type Invocation } from '../command/command.ts';
+import { reportingProblems } from '../command/problem-command.ts';
+import { toShellWord } from '../command/shell-word.ts';
+import { type DraftRule, findRuleProblem, renderComments, renderPolicies } from '../policy/policy-draft.ts';
+
+const NO_TOOLS = 'none';
+const MAX_LINE = 1_024;
+
+const TABLE = {
+  dailyUsd: {
+    flag: '--daily-usd',
+    parser: string('DOLLARS'),
+    default: '5',
+    doc: 'What all agents together may spend in a day.',
+  },
+  callsPerMinute: {
+    flag: '--calls-per-minute',
+    parser: string('COUNT'),
+    default: '60',
+    doc: 'How many model calls each agent may make in a minute.',
+  },
+  denyTools: {
+    flag: '--deny-tools',
+    parser: string('GLOB,...'),
+    default: NO_TOOLS,
+    doc: 'Tools that no agent may call.',
+  },
+} as const;
+
+type Question = {
+  readonly setting: keyof typeof TABLE;
+  readonly text: string;
+  rulesOf(answer: string): DraftRule[];
+};
+
+const QUESTIONS: readonly Question[] = [
+  { setting: 'dailyUsd', text: 'Dollars a day, for all agents together', rulesOf: budgetRules },
+  { setting: 'callsPerMinute', text: 'Model calls a minute, for each agent', rulesOf: rateRules },
+  { setting: 'denyTools', text: 'Tools to deny, such as send_email, delete_*', rulesOf: toolRules },
+];
+
+const HEAD = ['Edit this file at any time: a running flyball reads it again. flyball check finds mistakes.'];
+
+/** Writes one new file, and never changes one that exists. */
+export const init: Command<typeof TABLE> = reportingProblems('flyball', {
+  name: 'init',
+  summary: 'write a first policy',
+  group: 'policies',
+  exitCodes: { 1: 'the file exists' },
+  usage: ['init [PATH] [settings]'],
+  description:
+    'Writes a policy with a daily budget and a limit on calls. PATH is a file, or a\n' +
+    'directory for limits.yaml; by default policies/. On a terminal it asks for what\n' +
+    'no flag gives. Elsewhere it takes the defaults. It never overwrites a file.',
+  examples: [
+    ['flyball init', 'three questions'],
+    ['flyball init --daily-usd 20 < /dev/null', 'no questions'],
+  ],
+  table: TABLE,
+  run: async (invocation) => {
+    const { terminal, words } = invocation;
+    const [path = 'policies/', ...others] = words;
+    if (others.length > 0) throw new Problem('INVALID', `unexpected argument "${others[0]}": give one PATH`);
+    const file = /\.ya?ml$/.test(path) ? path : join(path, 'limits.yaml');
+    if (isTaken(file)) {
+      terminal.err(`flyball init: ${file} exists, and is left as it is: edit it, or give another PATH\n`);
+      return EXIT.problems;
+    }
+    const rules: DraftRule[] = [];
+    for (const question of QUESTIONS) rules.push(...(await ask(question, invocation)));
+    write(file, renderComments(HEAD) + renderPolicies(basename(file, extname(file)), rules));
+    const next = `flyball run --policies ${toShellWord(path)} -- python agent.py`;
+    terminal.out(`Wrote ${file}. Start your agent under it:\n  ${next}\n`);
+    return EXIT.ok;
+  },
+});
+
+/** Asks until the answer is valid. Throws a Problem for an invalid flag. */
+async function ask(
+  { setting, text, rulesOf }: Question,
+  { settings, given, terminal }: Invocation<typeof TABLE>,
+): Promise<DraftRule[]> {
+  const isAsked = !given.has(setting) && process.stdin.isTTY && terminal.isErrOnScreen();
+  for (;;) {
+    const typed = isAsked ? await terminal.readLine(`${text} [${settings[setting]}]: `) : '';
+    const rules = rulesOf(typed.trim() || settings[setting]);
+    const problem = rules.map(findRuleProblem).find((each) => each !== undefined);
+    if (problem === undefined) return rules;
+    if (!isAsked) throw new Problem('INVALID', toPrintable(`${TABLE[setting].flag}: ${problem}`, MAX_LINE));
+    terminal.err(`${toPrintable(problem, MAX_LINE)}\n`);
+  }
+}
+
+function budgetRules(answer: string): DraftRule[] {
+  const rule = (timeZone: string, limit: string): DraftRule => ({
+    list: 'limits',
+    entry: { name: 'daily-budget', unit: 'USD', budget: { limit, period: 'Day', timeZone } },
+    comments: [
+      'All agents and all runs share this amount. Models without a price are denied: see flyball prices.',
+    ],
+  });
+  const { timeZone = 'UTC' } = new Intl.DateTimeFormat().resolvedOptions();
+  const isUsable = findRuleProblem(rule(timeZone, '1')) === undefined;
+  return [rule(isUsable ? timeZone : 'UTC', answer.replace(/^\$\s*/, ''))];
+}
+
+function rateRules(answer: string): DraftRule[] {
+  const rates = [{ limit: /^\d{1,15}$/.test(answer) ? Number(answer) : answer, window: '1m' }];
+  return [
+    {
+      list: 'limits',
+      entry: { name: 'calls', match: { kinds: ['LLM'] }, per: ['agent'], unit: 'Requests', rates },
+      comments: ['Slows down an agent that loops. A call that does not fit is held for a moment, or denied.'],
+    },
+  ];
+}
+
+function toolRules(answer: string): DraftRule[] {
+  const tools = answer === NO_TOOLS ? [] : answer.split(/[\s,]+/).filter((tool) => tool !== '');
+  return [...new Set(tools)].map((entry) => ({ list: 'restrictedTools', entry, comments: [] }));
+}
+
+/** A link that leads nowhere counts too. */
+function isTaken(file: string): boolean {
+  try {
+    lstatSync(file);
+    return true;
+  } catch {
+    return false;
+  }
+}
+
+function write(file: string, text: string): void {
+  try {
+    makeFolderSync(dirname(file));
+    writeFileSync(file, text, { flag: 'wx' });
+  } catch (error) {
+    const { code } = error as NodeJS.ErrnoException;
+    throw new Problem('UNAVAILABLE', `cannot write ${file} (${code}): give another PATH`, error);
+  }
+}

@@ -1,0 +1,123 @@
+// Writes policies for people to read and edit. Whatever a value or a comment holds, it stays one value or comment.
+
+import { stringify } from 'yaml';
+import type { CallKind, KeyPart } from '../../core/call/call.ts';
+import type { Unit } from '../../core/call/unit.ts';
+import type { PeriodName } from '../../core/common/calendar.ts';
+import { isMap } from '../../core/common/plain-value.ts';
+import { describeProblem } from '../../core/policy/problem.ts';
+import { toPrintable } from '../../runtime/printable.ts';
+import { KUBECTL_SCHEMA } from './kubectl-schema.ts';
+import { parsePolicyFiles } from './policy-yaml.ts';
+
+/** A limit as a policy has it. */
+export type DraftLimit = {
+  readonly name: string;
+  readonly match?: {
+    readonly agents?: readonly string[];
+    readonly kinds?: readonly CallKind[];
+    readonly models?: readonly string[];
+    readonly upstreams?: readonly string[];
+    readonly when?: string;
+  };
+  readonly per?: readonly KeyPart[];
+  readonly unit: Unit;
+  readonly cacheReads?: 'Count';
+  readonly rates?: readonly { readonly limit: number | string; readonly window: string }[];
+  readonly budget?: {
+    readonly limit: number | string;
+    readonly period: PeriodName;
+    readonly timeZone?: string;
+  };
+  readonly max?: number;
+};
+
+/** One entry of a list in `spec`, with the comments above it. */
+export type DraftRule = { readonly comments: readonly string[] } & (
+  | { readonly list: 'limits'; readonly entry: DraftLimit }
+  | { readonly list: 'restrictedTools'; readonly entry: string }
+  | {
+      readonly list: 'restrictedCalls';
+      readonly entry: { readonly tools: readonly string[]; readonly when: string };
+    }
+);
+
+/** The most entries of a list in a policy. */
+const MAX_ENTRIES = 32;
+const MAX_NAME = 56;
+const MAX_COMMENT = 400;
+
+/** The rules as a policy, or as several if one cannot hold them. Names are made valid and unique. */
+export function renderPolicies(name: string, rules: readonly DraftRule[]): string {
+  const lists = [...Map.groupBy(withUniqueNames(rules), ({ list }) => list).values()];
+  const count = Math.ceil(Math.max(...lists.map(({ length }) => length)) / MAX_ENTRIES);
+  return Array.from({ length: count }, (_, at) =>
+    renderPolicy(
+      at === 0 ? toName(name) : `${toName(name)}-${at + 1}`,
+      lists.flatMap((list) => list.slice(at * MAX_ENTRIES, (at + 1) * MAX_ENTRIES)),
+    ),
+  ).join('---\n');
+}
+
+/** Why `flyball check` would reject this rule; undefined if it is valid. */
+export function findRuleProblem(rule: DraftRule): string | undefined {
+  const load = parsePolicyFiles([{ name: 'draft.yaml', text: renderPolicies('draft', [rule]) }], 'new');
+  const [problem] = load.kind === 'broken' ? load.problems : [];
+  return problem && describeProblem({ ...problem, path: problem.path.replace(/^spec\.\w+\[0\]\.?/, '') });
+}
+
+/** One line of comment for each text. */
+export function renderComments(texts: readonly string[], indent = ''): string {
+  return texts.map((text) => `${indent}# ${toPrintable(text, MAX_COMMENT)}\n`).join('');
+}
+
+function withUniqueNames(rules: readonly DraftRule[]): DraftRule[] {
+  const taken = new Set<string>();
+  return rules.map((rule) => {
+    if (rule.list !== 'limits') return rule;
+    const wanted = toName(rule.entry.name);
+    let name = wanted;
+    for (let number = 2; taken.has(name); number++) name = `${wanted}-${number}`;
+    taken.add(name);
+    return { ...rule, entry: { ...rule.entry, name } };
+  });
+}
+
+/** A long name keeps its end, which tells the limits of one model apart. */
+function toName(text: string): string {
+  const words = text.toLowerCase().replace(/[^a-z0-9]+/g, '-');
+  return words.slice(-MAX_NAME).replace(/^-|-$/g, '') || 'limits';
+}
+
+function renderPolicy(name: string, rules: readonly DraftRule[]): string {
+  const countsTools = rules.some((rule) => rule.list === 'limits' && rule.entry.unit === 'ToolCalls');
+  return [
+    'apiVersion: flyball.dev/v1alpha1\nkind: RateLimitPolicy\n',
+    `metadata: ${toFlow({ name })}\nspec:\n`,
+    countsTools ? '  governAgentTools: All # Tools that run inside the agent count too.\n' : '',
+    ...[...Map.groupBy(rules, ({ list }) => list)].map(
+      ([list, entries]) => `  ${list}:\n${entries.map(renderRule).join('')}`,
+    ),
+  ].join('');
+}
+
+function renderRule({ comments, entry }: DraftRule): string {
+  const lines = typeof entry === 'string' ? [toFlow(entry)] : toFields(entry);
+  return `${renderComments(comments, '  ')}  - ${lines.join('\n    ')}\n`;
+}
+
+/** Empty maps are left out. */
+function toFields(map: object): string[] {
+  return Object.entries(map)
+    .map(([key, value]) => `${key}: ${toFlow(value)}`)
+    .filter((field) => !field.endsWith(': {}'));
+}
+
+function toFlow(value: unknown): string {
+  if (Array.isArray(value)) return `[${value.map(toFlow).join(', ')}]`;
+  if (isMap(value)) return `{${toFields(value).join(', ')}}`;
+  if (typeof value !== 'string') return String(value);
+  // The library quotes the words that kubectl would read as something else, such as `no`.
+  if (/^(?:[A-Za-z][\w./-]*|\d+[smh])$/.test(value)) return stringify(value, KUBECTL_SCHEMA).trimEnd();
+  return /^[ -&(-~]*$/.test(value) && value.includes('"') ? `'${value}'` : JSON.stringify(value);
+}

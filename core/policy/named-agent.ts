@@ -1,0 +1,32 @@
+// Whether a policy may depend on the name of an agent. In doubt it does: under another name, the agent could escape it.
+
+import type { Policy } from './policy.ts';
+import type { StopTarget } from './stop-rule.ts';
+import { matchesGlob } from './value/glob.ts';
+
+/** Whether a glob, a stop, an expression or the selector of the policy has this name. */
+export function namesAgent(policy: Policy, agent: string): boolean {
+  const { limits, stops, selector, restrictedCalls, requireApproval = [] } = policy;
+  const conditions = [...limits.map(({ match }) => match), ...restrictedCalls, ...requireApproval];
+  return (
+    limits.some(({ match }) => match.agents?.some((glob) => isGlobFor(glob, agent))) ||
+    stops.some(({ target }) => stopsAgent(target, agent)) ||
+    selector.some((requirement) => 'values' in requirement && requirement.values.includes(agent)) ||
+    conditions.some(({ when }) => when !== undefined && comparesWith(when, agent))
+  );
+}
+
+/** Whether a stop is for this agent because of its name. */
+export function stopsAgent(target: StopTarget, agent: string): boolean {
+  return target.agent !== undefined && isGlobFor(target.agent, agent);
+}
+
+function isGlobFor(glob: string, agent: string): boolean {
+  return /[^*]/.test(glob) && matchesGlob(glob, agent);
+}
+
+/** A part of the name counts, for `startsWith` and the like. */
+function comparesWith(expression: string, agent: string): boolean {
+  const texts = [...expression.matchAll(/(?<=["'])[\w.-]+(?=["'])/g)];
+  return /\bagent\b/.test(expression) && texts.some(([text]) => agent.includes(text));
+}

@@ -1,0 +1,150 @@
+// `flyball doctor`. Each test has an environment of its own, whose only upstreams are servers of the test.
+
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { createServer } from 'node:https';
+import type { AddressInfo } from 'node:net';
+import { dirname } from 'node:path';
+import { expect, it, onTestFinished } from 'vitest';
+import type { Diagnosis } from '../../../cli/doctor/check.ts';
+import { doctor } from '../../../cli/doctor/laptop/command.ts';
+import { stop } from '../../../cli/stop/commands.ts';
+import { createCertificate } from '../../certificate.ts';
+import { policyOf } from '../../sidecar/governed.ts';
+import { folderOf } from '../../temporary-folder.ts';
+import { FLYBALL, flyball, startServe } from '../flyball.ts';
+import { invoke } from '../invoke.ts';
+import { startTeam } from '../team/team.ts';
+
+const CALLS = '{name: calls, unit: Requests, rates: [{limit: 10, window: 1m}]}';
+const pricesOf = (date: string): string =>
+  JSON.stringify({ date, models: { m: { inputPerMTok: '1', outputPerMTok: '1' } } });
+
+type Setup = {
+  readonly files?: Record<string, string>;
+  readonly env?: NodeJS.ProcessEnv;
+  readonly flags?: string;
+};
+
+/** `~` in a flag or variable is the home of the test. */
+function laptop(files: Setup['files'] = {}) {
+  const home = folderOf({ 'p.yaml': policyOf([CALLS]), 'prices.json': pricesOf('2999-01-01') });
+  for (const [name, text] of Object.entries(files)) {
+    mkdirSync(dirname(home.pathOf(name)), { recursive: true });
+    writeFileSync(home.pathOf(name), text, { mode: 0o755 });
+  }
+  const examine = async (flags = '', variables: NodeJS.ProcessEnv = {}) => {
+    const ports = flags.includes('--port') ? '' : '--port 0';
+    const words = `--json --policies ~/p.yaml --prices ~/prices.json --health-port 0 ${ports} ${flags}`;
+    const env = JSON.parse(JSON.stringify({ HOME: '~', ...variables }).replaceAll('~', home.path));
+    const end = await invoke(doctor, words.replaceAll('~', home.path).split(/ +/).filter(Boolean), env);
+    const found = end.out.split('\n').flatMap((line): Diagnosis[] => (line === '' ? [] : [JSON.parse(line)]));
+    return { ...end, found, checks: found.map(({ check }) => check) };
+  };
+  return { home, examine };
+}
+
+it('finds nothing on a sound laptop', async () => {
+  expect(await laptop().examine()).toMatchObject({
+    code: 0,
+    out: '',
+    err: expect.stringContaining('no error'),
+  });
+});
+
+it.each<[string, number, Setup]>([
+  ['policy-invalid', 1, { files: { 'p.yaml': policyOf([CALLS.replace('10', '10K')]) } }],
+  ['policy-doubtful', 0, { files: { 'p.yaml': policyOf([CALLS.replace('unit', 'per: [user], unit')]) } }],
+  [
+    'policy-selects-nothing',
+    0,
+    { files: { 'p.yaml': policyOf([CALLS], '  selector: {matchLabels: {a: b}}') } },
+  ],
+  ['prices-invalid', 1, { files: { 'prices.json': '[' } }],
+  ['prices-old', 0, { files: { 'prices.json': pricesOf('2020-01-01') } }],
+  ['state-unusable', 1, { flags: '--state ~/p.yaml/state' }],
+  ['state-unusable', 1, { files: { '.local/state/flyball/use.db': 'no database'.repeat(99) } }],
+  ['state-unusable', 1, { env: { HOME: '' } }],
+  ['base-url-invalid', 1, { env: { OPENAI_BASE_URL: 'https://me:SECRET@llm.example/v1' } }],
+  ['base-url-doubtful', 0, { env: { OPENAI_BASE_URL: 'http://127.0.0.1:1/@a/openai/v1' } }],
+  ['base-url-doubtful', 0, { env: { ANTHROPIC_BASE_URL: 'http://llm.example' } }],
+  ['provider-not-governed', 0, { env: { OLLAMA_HOST: '0.0.0.0' } }],
+  ['proxy-invalid', 1, { env: { HTTPS_PROXY: 'ftp://me:SECRET@proxy.example' } }],
+  ['proxy-doubtful', 0, { env: { HTTP_PROXY: 'http://me:SECRET@proxy.example' } }],
+  ['proxy-doubtful', 0, { env: { ALL_PROXY: 'socks5://me:SECRET@proxy.example', NO_PROXY: '127.0.0.1' } }],
+  ['ca-invalid', 1, { flags: '--upstream-ca ~/p.yaml' }],
+  ['ca-doubtful', 0, { env: { REQUESTS_CA_BUNDLE: '~/ca.pem' } }],
+  ['join-fails', 1, { flags: '--join http://127.0.0.1:1' }],
+  ['client-bypasses', 0, { files: { '.codex/auth.json': '{"auth_mode": "chatgpt", "tokens": "SECRET"}' } }],
+  ['client-bypasses', 0, { files: { '.codex/config.toml': 'model_provider = "mine"' } }],
+  ['client-bypasses', 0, { files: { '.claude/settings.json': '{"env": {"ANTHROPIC_BASE_URL": "SECRET"}}' } }],
+  ['client-bypasses', 0, { files: { 'bin/gemini': '' }, env: { PATH: '~/bin' } }],
+])('finds %s, with exit code %i, a fix and no secret: %j', async (check, code, { files, flags, env }) => {
+  const end = await laptop(files).examine(flags, env);
+  expect(end).toMatchObject({ code, checks: [check], found: [{ fix: expect.stringMatching(/\w/) }] });
+  expect(end.out).not.toContain('SECRET');
+  expect(readFileSync(new URL('../../../docs/doctor.md', import.meta.url), 'utf8')).toContain(`\`${check}\``);
+});
+
+it('reads the directory that it is run in', async () => {
+  const { home } = laptop({ '.env': 'export OPENAI_BASE_URL=https://SECRET.example\n' });
+  const script = `cd '${home.path}' && exec '${FLYBALL}' doctor --port 0 --health-port 0`;
+  const { out } = await flyball(['-c', script], { file: 'sh' });
+  expect(out).toMatch(/^warning no-policy: .* Fix: flyball init$/m);
+  expect(out).toMatch(/^warning base-url-in-file: \.env: .* Fix: export OPENAI_BASE_URL /m);
+});
+
+it('finds a stop, and a running server with its port and version', async () => {
+  const { home, examine } = laptop();
+  const env = { XDG_STATE_HOME: home.path };
+  const server = await startServe(['--policies', home.pathOf('p.yaml'), '--page-port', 'off'], env);
+  onTestFinished(() => void server.process.kill());
+  await invoke(stop, ['--agent', 'a'], env);
+  const end = await examine(`--port ${new URL(server.url).port}`, env);
+  expect(end.checks).toEqual(['port-taken', 'stop-active', 'server-doubtful']);
+  expect(end.found[0]?.fix).toContain(`--join ${server.url}`);
+});
+
+it('contacts an upstream only with --connect, sends no key, and names an untrusted CA', async () => {
+  const { home, examine } = laptop();
+  const { certFile, keyFile } = createCertificate(home, 'upstream', 'IP:127.0.0.1');
+  const seen: unknown[] = [];
+  const server = createServer(
+    { cert: readFileSync(certFile), key: readFileSync(keyFile) },
+    (request, response) => {
+      seen.push(request.headers.authorization);
+      response.end();
+    },
+  ).on('connection', () => seen.push('connection'));
+  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
+  onTestFinished(() => void server.close());
+  const { port } = server.address() as AddressInfo;
+  const env = { OPENAI_BASE_URL: `https://127.0.0.1:${port}/v1`, OPENAI_API_KEY: 'key' };
+  expect([(await examine('', env)).checks, seen]).toEqual([[], []]);
+  expect((await examine('--connect', env)).found).toMatchObject([
+    { fix: expect.stringContaining('--upstream-ca') },
+  ]);
+  expect((await examine(`--connect --upstream-ca ${certFile}`, env)).checks).toEqual([]);
+  expect(seen).toEqual(['connection', 'connection', undefined]);
+});
+
+it('joins a team server only with --connect', async () => {
+  const team = await startTeam(policyOf([CALLS]));
+  onTestFinished(team.close);
+  const checksWith = async (token: string, ...flags: string[]) => {
+    const words = [
+      'doctor',
+      '--join',
+      team.url.origin,
+      '--ca',
+      team.authority.certFile,
+      '--token',
+      token,
+      ...flags,
+    ];
+    return (await flyball(words, { env: team.env })).out.match(/join-[\w-]+/g);
+  };
+  const expired = await team.tokenFile('bob', { expires: '-1h' });
+  expect(await checksWith(expired)).toEqual(['join-not-tried']);
+  expect(await checksWith(expired, '--connect')).toEqual(['join-fails']);
+  expect(await checksWith(await team.tokenFile('ann'), '--connect')).toBeNull();
+});

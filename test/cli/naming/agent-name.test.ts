@@ -1,0 +1,125 @@
+// An interpreter's agent is named after its script, unless something has the old name.
+
+import { expect, it, onTestFinished } from 'vitest';
+import { chooseAgentName } from '../../../cli/naming/agent-name.ts';
+import { rename } from '../../../cli/naming/rename.ts';
+import { parsePolicyFiles } from '../../../cli/policy/policy-yaml.ts';
+import { stop } from '../../../cli/stop/commands.ts';
+import { namesAgent } from '../../../core/policy/named-agent.ts';
+import { scriptOf } from '../../../e2e/manual.ts';
+import { createProvider } from '../../../examples/provider/provider.ts';
+import { policyOf } from '../../sidecar/governed.ts';
+import { folderOf } from '../../temporary-folder.ts';
+import { flyball, runWords, startServe } from '../flyball.ts';
+import { invoke } from '../invoke.ts';
+import { chat, statusOf } from '../team/team.ts';
+
+const limit = (match = '{}'): string =>
+  `{name: calls, match: ${match}, per: [agent], unit: Requests, budget: {limit: 3, period: Total}}`;
+
+/** Prints its agent and the status of one call. */
+const SCRIPT = `
+  const body = JSON.stringify({ model: 'gpt-5-mini', messages: [{ role: 'user', content: 'hi' }] });
+  const { status } = await fetch(process.env.OPENAI_BASE_URL + '/chat/completions', { method: 'POST', body });
+  console.log(/@([^/]+)/.exec(process.env.FLYBALL_URL)[1], status);`;
+
+async function machine(policy = policyOf([limit()])) {
+  const provider = await createProvider();
+  onTestFinished(() => provider.close());
+  const folder = folderOf({ 'policy.yaml': policy, 'review.mjs': SCRIPT });
+  const env = { XDG_STATE_HOME: folder.path, OPENAI_BASE_URL: provider.openaiBaseUrl };
+  const policies = folder.pathOf('policy.yaml');
+  const command = [process.execPath, folder.pathOf('review.mjs')];
+  const own = {
+    agent: undefined,
+    policies: [policies],
+    control: undefined,
+    state: undefined,
+    join: undefined,
+  };
+  return {
+    ...{ folder, env },
+    run: (...flags: string[]) => flyball(runWords(policies, flags, command), { env }),
+    choose: (settings: Partial<Parameters<typeof chooseAgentName>[1]> = {}) =>
+      chooseAgentName(['python', 'review.py'], { ...own, ...settings }, env),
+    serve: async (...flags: string[]) => {
+      const server = await startServe(['--policies', policies, '--page-port', 'off', ...flags], env);
+      onTestFinished(() => void server.process.kill());
+      return new URL(server.url);
+    },
+  };
+}
+
+const kept = (cause: string) => ({ agent: 'python', note: expect.stringContaining(cause) });
+
+it('a script gets its own name, and keeps it when the old one is used later', async () => {
+  const { run } = await machine();
+  const first = await run();
+  expect(first.out).toBe('review 200\n');
+  expect(first.err).not.toContain('stays');
+  await run('--agent', 'node');
+  expect((await run()).out).toBe('review 200\n');
+});
+
+it.each([
+  ['the folder of all runs', false],
+  ['--state', true],
+])('use in %s keeps the old name, and the command in the line changes it with what was spent', async (_, isOwn) => {
+  const { run, folder, env } = await machine();
+  const flags = isOwn ? ['--state', folder.pathOf('own')] : [];
+  await run(...flags, '--agent', 'node');
+  const second = await run(...flags);
+  expect(second.out).toBe('node 200\n');
+  const words =
+    /^flyball: this agent stays "node".* run: flyball rename (.*)$/m.exec(second.err)?.[1]?.split(' ') ?? [];
+  // The second time must not charge it again.
+  for (const _time of [1, 2]) expect((await invoke(rename, words, env)).code).toBe(0);
+  expect([(await run(...flags)).out, (await run(...flags)).out]).toEqual(['review 200\n', 'review 429\n']);
+});
+
+it('the history alone keeps the old name, until the command of the manual is run', async () => {
+  const { run, choose, env } = await machine(policyOf(['{name: a, unit: Concurrency, max: 1}']));
+  await run('--agent', 'python');
+  expect(await choose()).toMatchObject(kept('its saved use'));
+  await invoke(rename, scriptOf('docs/identity.md#the-name-of-an-agent').trim().split(' ').slice(2), env);
+  expect(await choose()).toMatchObject({ agent: 'review', note: '' });
+});
+
+it('a stop, a policy and a control plane keep the old name', async () => {
+  const { choose, folder, env } = await machine();
+  expect(await choose({ control: [new URL('http://127.0.0.1:1')] })).toMatchObject(kept('--agent review'));
+  await invoke(stop, ['--agent', 'py*'], env);
+  expect(await choose()).toMatchObject(kept('a stop'));
+  folder.write('policy.yaml', policyOf([limit('{agents: [python]}')]));
+  expect(await choose()).toMatchObject(kept('the policy default/test'));
+});
+
+it('a joined server is asked for its use, stops, policies and agents', async () => {
+  const { choose, serve, env } = await machine();
+  const join = await serve();
+  expect(await choose({ join })).toMatchObject({ agent: 'review' });
+  await statusOf(chat(`${join.origin}/@python`));
+  await expect.poll(() => choose({ join })).toMatchObject(kept('while flyball serve is stopped'));
+  await invoke(stop, ['--agent', 'python'], env);
+  await expect.poll(() => choose({ join })).toMatchObject(kept('a stop'));
+  expect(await choose({ join: await serve('--agents', 'python') })).toMatchObject(kept('--agents'));
+  const named = await machine(policyOf([limit('{agents: [python]}')]));
+  expect(await named.choose({ join: await named.serve() })).toMatchObject(kept('a policy'));
+});
+
+it.each([
+  [limit('{agents: ["py*"]}'), '', true],
+  [limit(`{when: 'call.agent != "python"'}`), '', true],
+  [limit(`{when: "call.agent.startsWith('py')"}`), '', true],
+  [limit(), '  stops: [{agent: python}]', true],
+  [limit(), '  selector: {matchLabels: {app: python}}', true],
+  [limit(), `  restrictedCalls: [{tools: [a], when: 'call.agent in ["b", "python"]'}]`, true],
+  [limit(), `  requireApproval: [{tools: [a], when: 'call.agent == "python"'}]`, true],
+  [limit('{agents: ["*", review]}'), '', false],
+  [limit(`{tools: [python], when: 'call.user == "python"'}`), '', false],
+])('a policy with %s %s has the name python: %s', (written, rest, expected) => {
+  const load = parsePolicyFiles([{ name: 'p.yaml', text: policyOf([written], rest) }], 'new');
+  expect(load.kind === 'loaded' ? load.policies.map((policy) => namesAgent(policy, 'python')) : load).toEqual(
+    [expected],
+  );
+});

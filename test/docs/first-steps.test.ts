@@ -1,0 +1,44 @@
+// The commands of docs/first-steps.md, docs/doctor.md and docs/import.md. test/cli/pack.test.ts runs the installation.
+
+import { execFile } from 'node:child_process';
+import { readFileSync } from 'node:fs';
+import { delimiter, dirname } from 'node:path';
+import { promisify } from 'node:util';
+import { expect, it, onTestFinished } from 'vitest';
+import { scriptOf } from '../../e2e/manual.ts';
+import { FLYBALL, startFlyball } from '../cli/flyball.ts';
+import type { Folder } from '../folder.ts';
+import { folderOf } from '../temporary-folder.ts';
+
+const PATH = `${dirname(FLYBALL)}${delimiter}${process.env.PATH}`;
+
+/** The environment has no key and no base URL but those of the script. */
+function run(folder: Folder, script: string) {
+  const env = { PATH, HOME: folder.path, FLYBALL_PORT: '0', FLYBALL_HEALTH_PORT: '0' };
+  return promisify(execFile)('sh', ['-ec', script], { cwd: folder.path, env });
+}
+
+it('a new user gets from init to a first denial', async () => {
+  const start = scriptOf('docs/first-steps.md#start-a-mock-provider', { 4010: '0' });
+  const mock = startFlyball(['-c', `exec ${start}`], { file: 'sh', env: { PATH } });
+  onTestFinished(() => void mock.process.kill());
+  const port = /:(\d+)/.exec(await mock.printed('meter:'))?.[1] ?? '';
+  const steps = [
+    scriptOf('docs/first-steps.md#write-a-policy'),
+    scriptOf('docs/first-steps.md#write-an-agent'),
+    scriptOf('docs/first-steps.md#run-it', { 4010: port }),
+    scriptOf('docs/first-steps.md#see-what-was-spent'),
+    scriptOf('docs/doctor.md#run-it'),
+  ];
+  const { stdout, stderr } = await run(folderOf(), steps.join(''));
+  expect(stdout).toMatch(/valid\n.*1 200 ok\n2 200 ok\n3 200 ok\n4 429 [^\n]*try again.*\nhello +/is);
+  expect(stderr.match(/checks found no error/g)).toHaveLength(4);
+});
+
+it.each(['openclaw', 'litellm'])('the import of a configuration of %s passes check', async (name) => {
+  const folder = folderOf({
+    'config.yaml': readFileSync(new URL(`../cli/import/${name}-config.yaml`, import.meta.url)),
+  });
+  const { stdout } = await run(folder, scriptOf('docs/import.md#import-a-file'));
+  expect(stdout).toMatch(/^policies\/: 1 policy with \d+ limits, valid\n$/);
+});
