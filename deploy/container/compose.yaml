@@ -1,5 +1,5 @@
 # A team server: docs/team-server.md#in-a-container.
-# Tested: the command as its user, with these settings and mounts. Not run: a container engine.
+# Tested: the command as its user, with these settings and folders. Not run: a container engine.
 name: flyball
 services:
   flyball:
