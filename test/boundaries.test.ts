@@ -24,6 +24,7 @@ const COPIED = [
   'operator',
   'cli',
   'clients',
+  'deploy',
 ];
 
 let copy: string;

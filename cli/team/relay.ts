@@ -35,7 +35,7 @@ const CONTINUE_MS = 10_000;
 const HANDSHAKE_MS = 60_000;
 const MAX_KEPT_BYTES = 128 * 2 ** 20;
 
-export type Relay = { readonly url: URL; close(): void };
+export type TeamRelay = { readonly url: URL; close(): void };
 
 type RelayContext = {
   readonly link: ServerLink;
@@ -51,7 +51,7 @@ export async function startRelay(
   settings: Partial<MemberSettings>,
   say: (sentence: string) => void,
   maxWaitMs = MAX_WAIT_MS,
-): Promise<Relay> {
+): Promise<TeamRelay> {
   const stopped = new AbortController();
   const link = await openServerLink(server, settings, { signal: stopped.signal, say });
   let isWaiting = false;

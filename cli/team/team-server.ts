@@ -10,12 +10,12 @@ import type { SidecarParts } from '../../sidecar/sidecar-parts.ts';
 import type { AboutView } from '../../sidecar/views/own-views.ts';
 import type { Terminal } from '../command/command.ts';
 import { getView } from '../command/view-client.ts';
-import { Gate } from './gate.ts';
+import { openMemberAccess } from './member-access.ts';
 import { MemberTotals } from './member-totals.ts';
 import { createMemberViews } from './member-views.ts';
-import { openMembership } from './membership.ts';
 import { toPems } from './pem-files.ts';
 import type { ServerSettings } from './settings.ts';
+import { TeamGate } from './team-gate.ts';
 import { UserPasses } from './user-passes.ts';
 import { watchFiles } from './watched-files.ts';
 
@@ -37,7 +37,7 @@ export async function prepareTeamServer(
   settings: Settings,
   terminal: Terminal,
 ): Promise<TeamServer> {
-  let running: { readonly gate: Gate; readonly sidecar: Sidecar } | undefined;
+  let running: { readonly gate: TeamGate; readonly sidecar: Sidecar } | undefined;
   // It stays to the end: a rotation during the drain must not end the process.
   process.on('SIGHUP', () => running?.sidecar.reopenLog());
   const stopped = new AbortController();
@@ -46,7 +46,7 @@ export async function prepareTeamServer(
     terminal.err(`flyball: ${sentence}\n`);
   };
   const watching = { signal: stopped.signal, say };
-  const membership = await openMembership(settings, watching);
+  const access = await openMemberAccess(settings, watching);
   const files = [settings.tlsCert, settings.tlsKey, settings.clientCa];
   const renew = (texts: readonly (string | undefined)[]) => {
     const renewed = toPems(files, texts);
@@ -57,7 +57,7 @@ export async function prepareTeamServer(
   const [passes, totals] = [new UserPasses(), new MemberTotals()];
   const open: TeamServer['open'] = async (sidecar) => {
     const views = createMemberViews(sidecar, totals, settings.agent ?? UNKNOWN);
-    const gate = new Gate({ sidecarPort: sidecar.port, membership, passes, views }, pems.current);
+    const gate = new TeamGate({ sidecarPort: sidecar.port, access, passes, views }, pems.current);
     running = { gate, sidecar };
     const closeSidecar = sidecar.close;
     const close = (): Promise<void> => gate.close(closeSidecar).finally(() => stopped.abort());

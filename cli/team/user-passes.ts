@@ -3,7 +3,7 @@
 import { randomBytes, timingSafeEqual } from 'node:crypto';
 import type { UserTokens } from '../../sidecar/identity/user-tokens.ts';
 
-export type Pass = {
+export type UserPass = {
   /** The header that proves the user. */
   readonly field: readonly [name: string, value: string];
   /** Whether the sidecar has read the pass. It executes no call before that. */
@@ -37,7 +37,7 @@ export class UserPasses {
   }
 
   /** Throws before `extend`. */
-  issue(user: string): Pass {
+  issue(user: string): UserPass {
     if (this.#tokens === undefined) throw new Error('no sidecar accepts passes');
     const number = ++this.#count;
     this.#unread.add(number);

@@ -254,7 +254,7 @@ describe('flyball run --join', () => {
 
   it.each([
     'http://example.com:15580',
-    'https://127.0.0.1:15580',
+    'https://127.0.0.1:15580/@coder',
     'http://192.168.0.7:15580',
     'http://0.0.0.0:15580',
     'http://127.0.0.1.example.com',

@@ -54,7 +54,8 @@ describe('a member', () => {
     });
     team.folder.write('revoked', execFileSync('openssl', ['x509', '-noout', '-serial', '-in', certFile]));
     await until(
-      () => statusOf(fetch(`${base}/v1/limits`)),
+      // The revocation may break off the request that is open just then.
+      () => statusOf(fetch(`${base}/v1/limits`)).catch(() => 0),
       (status) => status === 401,
     );
   });

@@ -16,7 +16,7 @@ import { type Watching, watchFiles } from './watched-files.ts';
 /** `id` is the token's `jti`, or the certificate's serial number. */
 export type Member = { readonly user: string; readonly id: string | undefined };
 
-export type Membership = {
+export type MemberAccess = {
   /** The member who makes the request, or a sentence on why there is none. Never rejects. */
   memberOf(request: IncomingMessage): Promise<Member | string>;
   isRevoked(member: Member): boolean;
@@ -27,10 +27,10 @@ const NO_CREDENTIAL =
 const NO_TOKENS = 'This team server accepts no tokens: give --cert and --key instead of --token.';
 
 /** Follows the files of the user keys and of --revoked. Throws a Problem (INVALID) if one cannot be used. */
-export async function openMembership(
+export async function openMemberAccess(
   settings: SidecarSettings & ServerSettings,
   watching: Watching,
-): Promise<Membership> {
+): Promise<MemberAccess> {
   const clock = createClock();
   const { userKeys = '' } = settings;
   const tokens = await watchFiles(

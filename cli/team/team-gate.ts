@@ -23,9 +23,9 @@ import {
   serveHops,
   TOKEN_HEADER,
 } from './hop.ts';
+import type { Member, MemberAccess } from './member-access.ts';
 import { type MemberRoute, memberRouteOf } from './member-routes.ts';
 import type { MemberViews } from './member-views.ts';
-import type { Member, Membership } from './membership.ts';
 import type { Pems } from './pem-files.ts';
 import type { UserPasses } from './user-passes.ts';
 
@@ -39,17 +39,17 @@ const POLL_MS = 20;
 
 const RESEND = [RESEND_HEADER, 'true'];
 
-export type GateParts = {
+export type TeamGateParts = {
   readonly sidecarPort: number;
-  readonly membership: Membership;
+  readonly access: MemberAccess;
   readonly passes: UserPasses;
   readonly views: MemberViews;
 };
 
 type OpenRequest = { readonly member: Member; readonly agent: string | undefined; readonly socket: Socket };
 
-export class Gate {
-  readonly #parts: GateParts;
+export class TeamGate {
+  readonly #parts: TeamGateParts;
   readonly #server: Server;
   readonly #agent = new Agent({ keepAlive: true });
   readonly #sockets = new Set<Socket>();
@@ -59,7 +59,7 @@ export class Gate {
   #ca: string | undefined;
   #isStopping = false;
 
-  constructor(parts: GateParts, pems: Pems) {
+  constructor(parts: TeamGateParts, pems: Pems) {
     this.#parts = parts;
     this.#ca = pems.ca;
     this.#server = createServer({
@@ -91,8 +91,7 @@ export class Gate {
 
   /** Breaks off the open calls and WebSockets of members who are revoked now. */
   endRevoked(): void {
-    for (const { member, socket } of this.#open)
-      if (this.#parts.membership.isRevoked(member)) socket.destroy();
+    for (const { member, socket } of this.#open) if (this.#parts.access.isRevoked(member)) socket.destroy();
   }
 
   /** Takes no more calls, lets `closeSidecar` drain the open ones, and closes all connections. */
@@ -108,7 +107,7 @@ export class Gate {
 
   async #serve(hop: Hop): Promise<void> {
     const { request, response } = hop;
-    const member = await this.#parts.membership.memberOf(request);
+    const member = await this.#parts.access.memberOf(request);
     if (request.socket.destroyed) return;
     if (this.#isStopping || this.#caOf.get(request.socket) !== this.#ca) {
       response.shouldKeepAlive = false;
