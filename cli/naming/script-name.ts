@@ -130,7 +130,7 @@ function skipOptions(launcher: Launcher, args: readonly string[]): Target | unde
   if (has(launcher.module, option)) return toModule(value, rest);
   if (has(launcher.subcommands, word)) return skipOptions({ ...launcher, isDirect: true }, rest);
   if (has(launcher.valued, option) && value === '') return skipOptions(launcher, rest.slice(1));
-  if (/^[-+]|^\w+=/.test(word)) return skipOptions(launcher, rest);
+  if (/^[-+]|^\w+=(?!=)/.test(word)) return skipOptions(launcher, rest);
   return launcher.subcommands === undefined || launcher.isDirect ? { words: args } : undefined;
 }
 

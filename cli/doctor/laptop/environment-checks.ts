@@ -30,10 +30,7 @@ export const ENVIRONMENT_CHECKS: readonly LaptopCheck[] = [
   {
     name: 'provider-not-governed',
     severity: 'risk',
-    find: ({ env, settings }) =>
-      (describeUnclearProviders(env, settings.upstreams).match(/(?<=^flyball: warning: ).+/gm) ?? []).map(
-        (line) => fromMessage('environment', line, 'see docs/providers.md'),
-      ),
+    find: findUngoverned,
   },
   {
     name: 'proxy-invalid',
@@ -82,6 +79,13 @@ function findDoubtfulUrls(laptop: Laptop): CheckFinding[] {
     const problem = `keys and prompts go to ${host} without TLS`;
     return protocol === 'http:' && !isHere ? [{ where, problem, fix: 'use an https:// address' }] : [];
   });
+}
+
+function findUngoverned({ env, settings }: Laptop): CheckFinding[] {
+  // An invalid base URL is a finding of its own, and ends the run before these warnings.
+  if (ownUpstreams(env).kind === 'invalid') return [];
+  const lines = describeUnclearProviders(env, settings.upstreams).match(/(?<=^flyball: warning: ).+/gm) ?? [];
+  return lines.map((line) => fromMessage('environment', line, 'see docs/providers.md'));
 }
 
 function isProxy(text: string): boolean {
