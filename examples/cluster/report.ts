@@ -32,16 +32,7 @@ type Share = {
   readonly fair: number;
 };
 
-const HEAD = [
-  'limit',
-  'offered',
-  'arrived',
-  'capacity',
-  'over the limit',
-  'utilisation',
-  'longest pause',
-  'least served',
-];
+const HEAD = ['limit', 'offered', 'arrived', 'capacity', 'over', 'used', 'max pause', 'least served'];
 const SLICE_MS = 1_000;
 
 /** Renders two tables. `isKept` is true if no limit was exceeded. */

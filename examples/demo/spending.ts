@@ -56,19 +56,7 @@ export function findDifferences(rows: readonly Comparison[]): string[] {
   });
 }
 
-const HEAD = [
-  '',
-  'calls',
-  'held',
-  'denied',
-  'input tokens',
-  'output tokens',
-  'USD',
-  '  ',
-  'calls',
-  'tokens',
-  'USD',
-];
+const HEAD = ['', 'calls', 'held', 'denied', 'input', 'output', 'USD', 'calls', 'tokens', 'USD'];
 
 /** The final table of the provider's figures: the governed run on the left, the run without flyball on the right. */
 export function renderComparison(rows: readonly Comparison[]): string {
@@ -78,14 +66,13 @@ export function renderComparison(rows: readonly Comparison[]): string {
       String,
     ),
     toUsd(governed.costMicros),
-    '',
     String(without.calls),
     String(without.inputTokens + without.outputTokens),
     toUsd(without.costMicros),
   ]);
   const groups = [
-    { title: 'with flyball', fromColumn: 0 },
-    { title: 'without', fromColumn: 8 },
+    { title: 'with flyball (input and output in tokens)', fromColumn: 0 },
+    { title: 'without', fromColumn: 7 },
   ];
   return renderColumns(groups, [HEAD, ...cells]);
 }
