@@ -34,6 +34,8 @@ const COMMANDS = {
   prices: async () => (await import('./prices/prices.ts')).prices,
   backup: async () => (await import('./control/backup.ts')).backup,
   audit: async () => (await import('./control/audit.ts')).audit,
+  completion: async (): Promise<Command> =>
+    (await import('./completion/command.ts')).createCompletion(() => loadCommands(undefined)),
 };
 
 const FLYBALL: Omit<Program, 'commands'> = {

@@ -3,22 +3,15 @@
 import { boolean } from './setting-parsers.ts';
 import type { SettingRow, SettingsTable } from './settings.ts';
 
-const GAP = '  ';
-
 const BOOLEAN_FORM = boolean().form;
 
-/**
- * The options of `--help`: one line per row that has a flag, forms aligned, with the default and the variable.
- * The default of a secret is not shown. Ends without a line break.
- */
-export function renderSettingsHelp(table: SettingsTable): string {
+/** One flag in `--help`. `facts` has its default and its variable in brackets, or is empty. */
+type FlagHelp = { readonly typed: string; readonly doc: string; readonly facts: string };
+
+/** The options of `--help`: the rows that have a flag. The default of a secret is not shown. */
+export function describeFlags(table: SettingsTable): FlagHelp[] {
   const rows = Object.values(table).filter((row) => row.flag !== undefined);
-  const heads = rows.map(headOf);
-  const width = Math.max(0, ...heads.map((head) => head.length));
-  const lines = rows.map(
-    (row, index) => `${GAP}${(heads[index] ?? '').padEnd(width)}${GAP}${row.doc}${facts(row)}`,
-  );
-  return lines.join('\n');
+  return rows.map((row) => ({ typed: headOf(row), doc: row.doc, facts: facts(row) }));
 }
 
 /** The flag as the user types it. A boolean flag has no value. */
@@ -29,7 +22,7 @@ function headOf({ flag = '', short, parser }: SettingRow<unknown>): string {
 
 function facts(row: SettingRow<unknown>): string {
   const shown = [shownDefault(row), row.env].filter((fact) => fact !== undefined);
-  return shown.length === 0 ? '' : ` [${shown.join(', ')}]`;
+  return shown.length === 0 ? '' : `[${shown.join(', ')}]`;
 }
 
 function shownDefault(row: SettingRow<unknown>): string | undefined {

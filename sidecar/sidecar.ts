@@ -100,7 +100,7 @@ async function start(
     ...{ version: parts.version, governor, workload: parts.workload, clock, upstreams },
     ...{ usage: records.usage, decision: records.decision, isForwardProxy: settings.forwardProxy },
     hasHistory: (governed.person && records.history) !== undefined,
-    openByAgent: () => proxy.openByAgent(),
+    ...{ lastMinute: records.lastMinute, openByAgent: () => proxy.openByAgent() },
   });
   const proxy = new HttpProxy({
     ...shared,

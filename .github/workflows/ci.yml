@@ -8,7 +8,7 @@ jobs:
     timeout-minutes: 45
     steps:
       - uses: actions/checkout@v5
-      - run: sudo apt-get update && sudo apt-get install -y chromium prometheus prometheus-alertmanager
+      - run: sudo apt-get update && sudo apt-get install -y chromium prometheus prometheus-alertmanager zsh fish
       - run: make test
       - run: make demo
   # Lists changes of core/ that no test notices, and fails nothing.

@@ -14,6 +14,7 @@ import { Problem } from '../../runtime/problem.ts';
 import { boolean, string } from '../../runtime/setting-parsers.ts';
 import type { SettingsOf } from '../../runtime/settings.ts';
 import { EXIT, type Terminal } from '../command/command.ts';
+import { outStyle } from '../command/output-style.ts';
 import { tableLines } from '../terminal/table.ts';
 import type { BudgetMatches, BudgetStore } from './budget-store.ts';
 import { describeBucket, describeDone, describeFailure, HISTORY_HEAD, toHistoryRow } from './budget-words.ts';
@@ -130,7 +131,11 @@ async function listHistory({ store, terminal }: BudgetActor, { json }: Flags): P
   const records = await store.history();
   const lines = json
     ? records.map((record) => JSON.stringify(record))
-    : tableLines({ head: HISTORY_HEAD, words: HISTORY_HEAD.length }, records.map(toHistoryRow));
+    : tableLines(
+        { head: HISTORY_HEAD, words: HISTORY_HEAD.length },
+        records.map(toHistoryRow),
+        outStyle(terminal),
+      );
   if (records.length === 0) terminal.err('no budget has been changed\n');
   else terminal.out(`${lines.join('\n')}\n`);
   return EXIT.ok;

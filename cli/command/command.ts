@@ -16,6 +16,8 @@ export type Terminal = {
   alert?(text: string, level?: LogLevel): void;
   /** Whether standard error is a terminal, and not a file or a pipe. */
   isErrOnScreen(): boolean;
+  /** The width of the terminal of standard error: 0 if it is unknown, undefined if there is no terminal. */
+  errColumns?(): number | undefined;
   /** Reads the next line of standard input; '' at its end. The question is shown only if the input is a terminal. */
   readLine(question: string): Promise<string>;
   /** The current size of the terminal of standard output; undefined if it is not a terminal. */

@@ -1,23 +1,41 @@
-// Renders the help of a program and of its commands.
+// Renders the help of a program and of its commands, 80 columns wide.
 
-import { renderSettingsHelp } from '../../runtime/settings-reference.ts';
-import type { Command, Program } from './command.ts';
+import { describeFlags } from '../../runtime/settings-reference.ts';
+import { type Command, EXIT, GROUPS, type Program } from './command.ts';
+import { USUAL_COLUMNS as COLUMNS, type OutputStyle } from './output-style.ts';
+import { fillLines } from './wrap.ts';
 
 const INDENT = '  ';
+const FLAG_INDENT = INDENT.repeat(3);
+
+const USUAL_EXIT_CODES = {
+  [EXIT.ok]: 'success',
+  [EXIT.usage]: 'the command line is wrong',
+  [EXIT.failed]: 'Flyball failed, or could not reach or read what it needs',
+};
+
+type Paint = OutputStyle['paint'];
 
 /** `flyball --help`. */
-export function renderOverview({ name, purpose, start, commands }: Program, version: string): string {
+export function renderOverview(
+  { name, purpose, start, commands }: Program,
+  version: string,
+  paint: Paint,
+): string {
   const width = Math.max(...commands.map((command) => command.name.length));
+  const groups = Object.entries(GROUPS).flatMap(([group, title]) => {
+    const members = commands.filter((command) => command.group === group);
+    const lines = members.flatMap((command) => termLines(command.name, command.summary, width, paint));
+    return section(title, lines, paint);
+  });
+  const exitCodes = { [EXIT.problems]: 'the command found a problem, or not what was asked for' };
   return [
     `${name} ${version}: the governor for AI agents`,
     '',
-    purpose,
-    '',
-    'Commands:',
-    ...commands.map((command) => `${INDENT}${command.name.padEnd(width)}  ${command.summary}`),
-    '',
-    'Start with:',
-    `${INDENT}${start}`,
+    ...proseLines(purpose),
+    ...groups,
+    ...section('Exit codes', exitCodeLines(exitCodes, paint), paint),
+    ...section('Start with', [INDENT + start], paint),
     '',
     `\`${name} COMMAND --help\` shows a command with examples.`,
     '',
@@ -25,17 +43,71 @@ export function renderOverview({ name, purpose, start, commands }: Program, vers
 }
 
 /** `flyball COMMAND --help`. */
-export function renderHelp({ name }: Pick<Program, 'name'>, command: Command): string {
-  const settings = renderSettingsHelp(command.table);
-  const width = Math.max(...command.examples.map(([line]) => line.length));
+export function renderHelp({ name }: Pick<Program, 'name'>, command: Command, paint: Paint): string {
+  const usage = command.usage.flatMap((line, at) =>
+    fillLines(usageItems(line), COLUMNS, `${at === 0 ? 'Usage:' : '      '} ${name} `, ' '.repeat(11)),
+  );
+  const flags = describeFlags(command.table).flatMap(({ typed, doc, facts }) => [
+    INDENT + paint('cyan', typed),
+    ...fillLines([...doc.split(' '), ...factItems(facts)], COLUMNS, FLAG_INDENT),
+  ]);
+  const examples = command.examples.flatMap(([line, meaning]) => [
+    ...fillLines(meaning.split(' '), COLUMNS, `${INDENT}# `).map((comment) => paint('dim', comment)),
+    ...shellLines(line),
+  ]);
   return [
-    ...command.usage.map((usage, i) => `${i === 0 ? 'Usage:' : '      '} ${name} ${usage}`),
+    usage.join('\n').replace('Usage:', paint('bold', 'Usage:')),
     '',
-    command.description,
-    '',
-    'Examples:',
-    ...command.examples.map(([line, meaning]) => `${INDENT}${line.padEnd(width)}  # ${meaning}`),
-    ...(settings === '' ? [] : ['', 'Settings:', settings]),
+    ...proseLines(command.description),
+    ...section('Examples', examples, paint),
+    ...section('Settings', flags, paint),
+    ...section('Exit codes', exitCodeLines(command.exitCodes, paint), paint),
     '',
   ].join('\n');
+}
+
+function section(title: string, lines: readonly string[], paint: Paint): string[] {
+  return lines.length === 0 ? [] : ['', paint('bold', `${title}:`), ...lines];
+}
+
+function termLines(term: string, text: string, width: number, paint: Paint): string[] {
+  const head = `${INDENT}${term.padEnd(width)}  `;
+  const [first = '', ...others] = fillLines(text.split(' '), COLUMNS, head, ' '.repeat(head.length));
+  return [first.replace(term, paint('cyan', term)), ...others];
+}
+
+function exitCodeLines(own: Command['exitCodes'], paint: Paint): string[] {
+  return Object.entries({ ...USUAL_EXIT_CODES, ...own }).flatMap(([code, meaning]) =>
+    termLines(code, meaning, 3, paint),
+  );
+}
+
+/** A line break is kept after a sentence, and around an indented line. Any other one is only the width of the source. */
+function proseLines(text: string): string[] {
+  const paragraphs: string[] = [];
+  for (const line of text.split('\n')) {
+    const isContinued = /^\S.*[^.]$/.test(paragraphs.at(-1) ?? '') && /^\S/.test(line);
+    paragraphs.push(isContinued ? `${paragraphs.pop()} ${line}` : line);
+  }
+  return paragraphs.flatMap((paragraph) =>
+    fillLines(paragraph.trim().split(' '), COLUMNS, /^ */.exec(paragraph)?.[0]),
+  );
+}
+
+/** What is in brackets stays on one line. */
+function usageItems(line: string): string[] {
+  return line.match(/(?:\[[^\]]*\]|\S)+/g) ?? [];
+}
+
+function factItems(facts: string): string[] {
+  return FLAG_INDENT.length + facts.length > COLUMNS ? facts.split(' ') : [facts];
+}
+
+/** A long command goes on after a backslash, so that it can still be pasted. Quoted text and `--flag value` stay whole. */
+function shellLines(line: string): string[] {
+  if (INDENT.length + line.length <= COLUMNS) return [INDENT + line];
+  const words = line.match(/(?:--\S+ (?![-|]))?(?:'[^']*'|"[^"]*"|\S)+/g) ?? [];
+  return fillLines(words, COLUMNS - 2, INDENT, INDENT.repeat(2)).map((each, at, all) =>
+    at < all.length - 1 ? `${each} \\` : each,
+  );
 }

@@ -5,6 +5,7 @@ import { isGiven, readSettings } from '../../runtime/settings.ts';
 import { parseArguments, suggestion } from './arguments.ts';
 import { EXIT, type Invocation, type Program, type Terminal } from './command.ts';
 import { renderHelp, renderOverview } from './help.ts';
+import { outStyle } from './output-style.ts';
 
 /** What every command gets from the process that runs it. */
 type Host = Pick<Invocation<never>, 'terminal' | 'version'>;
@@ -42,7 +43,8 @@ export async function runProgram(program: Program, args: readonly string[], host
 
 function help(program: Program, name: string | undefined, { terminal, version }: Host): number {
   const command = program.commands.find((candidate) => candidate.name === name);
-  terminal.out(command === undefined ? renderOverview(program, version) : renderHelp(program, command));
+  const { paint } = outStyle(terminal);
+  terminal.out(command ? renderHelp(program, command, paint) : renderOverview(program, version, paint));
   return EXIT.ok;
 }
 

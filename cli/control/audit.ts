@@ -9,6 +9,7 @@ import { Problem } from '../../runtime/problem.ts';
 import { boolean, string } from '../../runtime/setting-parsers.ts';
 import { readTextFile } from '../../runtime/text-file.ts';
 import { type Command, EXIT, type Invocation } from '../command/command.ts';
+import { outStyle } from '../command/output-style.ts';
 import { reportingProblems } from '../command/problem-command.ts';
 import { tableLines } from '../terminal/table.ts';
 
@@ -100,6 +101,7 @@ function list({ settings, terminal }: Audit, lines: readonly string[]): number {
     : tableLines(
         { head: ['revision', 'at', 'by', 'what', 'policy'], words: 5 },
         entriesOf(lines).flatMap(rowsOf),
+        outStyle(terminal),
       );
   terminal.out(shown.map((line) => `${line}\n`).join(''));
   return EXIT.ok;

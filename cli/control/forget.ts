@@ -5,6 +5,7 @@ import type { ForgetReply, SidecarRun } from '../../operator/sidecars/forget-sid
 import { Problem } from '../../runtime/problem.ts';
 import { string, url } from '../../runtime/setting-parsers.ts';
 import { type Command, EXIT, type Terminal } from '../command/command.ts';
+import { outStyle } from '../command/output-style.ts';
 import { postAction } from '../command/view-client.ts';
 import { toDuration } from '../terminal/duration.ts';
 import { tableLines } from '../terminal/table.ts';
@@ -118,7 +119,7 @@ function show(
       terminal.err(
         `flyball forget: ${sidecars.length} sidecars have the name ${sidecar}. Choose one with --instance ID\n`,
       );
-      terminal.out(listOf(sidecars));
+      terminal.out(listOf(sidecars, terminal));
       return EXIT.problems;
     case 'unknown':
       terminal.err(
@@ -126,12 +127,12 @@ function show(
           ? `flyball forget: no replica knows a sidecar ${sidecar}: it holds nothing, or the name is another one; flyball top --control URL lists disconnected sidecars\n`
           : `flyball forget: no sidecar ${sidecar} has the instance ${instance}; these are known\n`,
       );
-      terminal.out(sidecars.length === 0 ? '' : listOf(sidecars));
+      terminal.out(sidecars.length === 0 ? '' : listOf(sidecars, terminal));
       return EXIT.problems;
   }
 }
 
-function listOf(sidecars: readonly SidecarRun[]): string {
+function listOf(sidecars: readonly SidecarRun[], terminal: Terminal): string {
   const rows = sidecars.map(({ instance, agent, connectedTo, silentMs, place }) => [
     ...[instance, agent],
     connectedTo.length > 0 ? 'now' : silentMs === undefined ? 'unknown' : `${toDuration(silentMs)} ago`,
@@ -140,6 +141,7 @@ function listOf(sidecars: readonly SidecarRun[]): string {
   const lines = tableLines(
     { head: ['instance', 'agent', 'last seen', 'boot id and network'], words: 4 },
     rows,
+    outStyle(terminal),
   );
   return `${lines.join('\n')}\n`;
 }

@@ -10,18 +10,28 @@ import { policyLabel } from '../../core/denial/denial.ts';
 import { WEIGHTS } from '../../core/policy/priority.ts';
 import { toAmountOf } from '../../core/policy/value/amount.ts';
 import { Problem, toProblem } from '../../runtime/problem.ts';
-import { paths, url } from '../../runtime/setting-parsers.ts';
+import { boolean, paths, url } from '../../runtime/setting-parsers.ts';
 import { isDecisionId } from '../../sidecar/call/decision-id.ts';
 import type { LogEntry } from '../../sidecar/records/decision-log.ts';
 import { readLogFile } from '../../sidecar/records/log-file.ts';
 import type { DecisionLine, LimitLine, SettleLine } from '../../sidecar/records/log-line.ts';
 import { DEFAULT_ORIGIN } from '../../sidecar/settings/settings.ts';
-import { type Command, EXIT } from '../command/command.ts';
+import { type Command, EXIT, type Terminal } from '../command/command.ts';
+import { outStyle, PLAIN } from '../command/output-style.ts';
 import { userStateFolder } from '../command/state-folder.ts';
 import { getView } from '../command/view-client.ts';
 import { findKeptDecision } from '../serve/kept-decisions.ts';
 import { toDuration } from '../terminal/duration.ts';
+import { toJsonText } from '../terminal/json.ts';
 import { describeModelChange } from '../terminal/model-change-words.ts';
+
+/** The setting that `flyball explain` and `kubectl flyball explain` have in common. */
+export const EXPLAIN_JSON = {
+  flag: '--json',
+  parser: boolean(),
+  default: 'false',
+  doc: 'Print JSON: a decision has the fields of the decision log.',
+} as const;
 
 const TABLE = {
   from: {
@@ -36,6 +46,7 @@ const TABLE = {
     default: DEFAULT_ORIGIN,
     doc: 'The running sidecar to ask; it remembers its last 10,000 decisions.',
   },
+  json: EXPLAIN_JSON,
 } as const;
 
 /** Resolves a decision id to policy, limit, revision, key and numbers. */
@@ -44,7 +55,7 @@ export const explain: Command<typeof TABLE> = {
   summary: 'why a call was allowed, held or denied',
   group: 'observe',
   exitCodes: { 1: 'there is no such decision' },
-  usage: ['explain ID [--from FILE... | --url URL]'],
+  usage: ['explain ID [--from FILE... | --url URL] [--json]'],
   description:
     'Every response has the header flyball-decision with the id of its decision. This command shows which policy,\n' +
     'limit and revision decided it, for which key, with which numbers, and what the call used in the end.',
@@ -70,7 +81,7 @@ export const explain: Command<typeof TABLE> = {
       };
       const entry = await find();
       if (entry !== undefined) {
-        terminal.out(describeDecision(entry));
+        printDecision(entry, settings.json, terminal);
         return EXIT.ok;
       }
       terminal.err(
@@ -125,12 +136,27 @@ const VERBS = {
   aborted: 'held until its caller left',
 } as const;
 
+const VERB_COLORS = {
+  allow: 'green',
+  hold: 'yellow',
+  deny: 'red',
+  shadow: 'yellow',
+  aborted: 'yellow',
+} as const;
+
+/** Prints a decision as lines of text, or as JSON. */
+export function printDecision(entry: LogEntry, asJson: boolean, terminal: Terminal): void {
+  const { decision, settle = null } = entry;
+  terminal.out(asJson ? toJsonText({ decision, settle }) : describeDecision(entry, outStyle(terminal)));
+}
+
 /** Renders a decision as lines of text. */
-export function describeDecision(entry: LogEntry): string {
+export function describeDecision(entry: LogEntry, { paint } = PLAIN): string {
   const { decision } = entry;
+  const verb = paint(VERB_COLORS[decision.outcome], VERBS[decision.outcome]);
   const lines = [
     `${decision.id}  ${new Date(decision.ts).toISOString()}`,
-    `${describeCall(decision)}: ${VERBS[decision.outcome]}${decision.class === '' ? '' : ` (${decision.class}, ${decision.reason})`}`,
+    `${describeCall(decision)}: ${verb}${decision.class === '' ? '' : ` (${decision.class}, ${decision.reason})`}`,
     `by revision ${decision.revision}, for agent ${decision.agent} in ${decision.tenant}, ${decision.userVerified ? 'verified user' : 'user'} ${decision.user}, session ${decision.session}`,
   ];
   lines.push(...describeLasting(decision));

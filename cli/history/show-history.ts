@@ -8,6 +8,7 @@ import { type Now, spanAt } from '../../core/history/time-span.ts';
 import type { HistoryQuery } from '../../core/history/usage-history.ts';
 import { type ReportRow, toHistoryGroups, toReport } from '../../core/history/usage-report.ts';
 import { EXIT, type Terminal } from '../command/command.ts';
+import { type OutputStyle, outStyle } from '../command/output-style.ts';
 import { tableLines } from '../terminal/table.ts';
 import { toCsv } from './csv.ts';
 import { toFocusCsv } from './focus.ts';
@@ -45,7 +46,9 @@ export async function showHistory(
     terminal.out(toCsv([[...request.groups, ...Object.keys(TITLES)], ...rows.map(toCells)]));
   else {
     const time = describeSpan(request, now);
-    terminal.out(rows.length === 0 ? toNothing(source, time) : toTable(rows, request, time));
+    terminal.out(
+      rows.length === 0 ? toNothing(source, time) : toTable(rows, request, time, outStyle(terminal)),
+    );
   }
   return EXIT.ok;
 }
@@ -97,7 +100,12 @@ function toNothing({ name, elsewhere }: HistorySource, time: string): string {
   return `No call is recorded ${name} ${time}.\n${elsewhere === undefined ? '' : `${elsewhere}\n`}`;
 }
 
-function toTable(rows: readonly ReportRow[], { groups }: UsageRequest, time: string): string {
+function toTable(
+  rows: readonly ReportRow[],
+  { groups }: UsageRequest,
+  time: string,
+  style: OutputStyle,
+): string {
   const total = { values: groups.map((_, at) => (at === 0 ? 'total' : '')), amounts: totalOf(rows) };
   const head = [...groups, ...Object.values(TITLES)];
   const isShown = (_: string, at: number): boolean =>
@@ -106,6 +114,7 @@ function toTable(rows: readonly ReportRow[], { groups }: UsageRequest, time: str
   const lines = tableLines(
     { head: head.filter(isShown), words: groups.length },
     shown.map((row) => toCells(row).filter(isShown)),
+    style,
   );
   const more = rows.length - MAX_TABLE_ROWS;
   const note = more > 0 ? [`The total has ${more} more rows: --csv prints all.`] : [];

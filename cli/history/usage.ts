@@ -15,6 +15,7 @@ import { createActId } from '../budget/budget-actions.ts';
 import { describeFailure } from '../budget/budget-words.ts';
 import { actOnFolder } from '../budget/machine-budgets.ts';
 import { type Command, EXIT, type Terminal } from '../command/command.ts';
+import { type OutputStyle, outStyle } from '../command/output-style.ts';
 import { userStateFolder } from '../command/state-folder.ts';
 import { systemUser } from '../command/system-user.ts';
 import { tableLines } from '../terminal/table.ts';
@@ -121,7 +122,11 @@ function readArguments(
 async function showBudgets(folder: string, settings: Settings, terminal: Terminal): Promise<number> {
   if (settings.reset !== undefined && !(await reset(folder, settings.reset, terminal))) return EXIT.problems;
   const budgets = budgetsIn(folder);
-  terminal.out(budgets.length === 0 ? `Nothing is used of any budget in ${folder}.\n` : render(budgets));
+  terminal.out(
+    budgets.length === 0
+      ? `Nothing is used of any budget in ${folder}.\n`
+      : render(budgets, outStyle(terminal)),
+  );
   if (terminal.isErrOnScreen()) terminal.err('Who spent what: flyball usage --since 7d\n');
   return EXIT.ok;
 }
@@ -162,7 +167,7 @@ function checkFolder(folder: string, given: string | undefined): void {
 }
 
 /** Extra amounts have their own column, so that the real usage stays visible. */
-function render(budgets: readonly UseRecord[]): string {
+function render(budgets: readonly UseRecord[], style: OutputStyle): string {
   const hasExtras = budgets.some(({ extras }) => extras !== undefined);
   const head = ['limit', 'key', 'used', 'of', ...(hasExtras ? ['extra'] : []), 'unit', 'until'];
   const rows = budgets.map((record) => {
@@ -174,7 +179,7 @@ function render(budgets: readonly UseRecord[]): string {
     const amounts = [used, mostAllowed, ...(hasExtras ? [extras?.units ?? 0] : [])];
     return [name, keyOf(record), ...amounts.map(amountOf), unit ?? '', until];
   });
-  return `${tableLines({ head, words: 2, lastWords: 2 }, rows).join('\n')}\n`;
+  return `${tableLines({ head, words: 2, lastWords: 2 }, rows, style).join('\n')}\n`;
 }
 
 /** The first two values of a key record how it was verified, and are not shown. */

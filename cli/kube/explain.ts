@@ -3,7 +3,7 @@
 import { Problem } from '../../runtime/problem.ts';
 import { CALL_PORT } from '../../wire/ports.ts';
 import { EXIT } from '../command/command.ts';
-import { describeDecision, fetchDecision } from '../explain/explain.ts';
+import { EXPLAIN_JSON, fetchDecision, printDecision } from '../explain/explain.ts';
 import { showTop, watchSidecar } from '../top/top.ts';
 import { clusterCommand } from './cluster-command.ts';
 import { KUBECTL_SETTINGS, Kubectl, NAMESPACE_SETTING } from './kubectl.ts';
@@ -13,7 +13,7 @@ export const clusterExplain = clusterCommand({
   name: 'explain',
   summary: 'the limits of a pod, or why one of its calls was allowed, held or denied',
   group: 'observe',
-  usage: ['explain POD [-n NAMESPACE]', 'explain POD ID [-n NAMESPACE]'],
+  usage: ['explain POD [-n NAMESPACE] [--json]', 'explain POD ID [-n NAMESPACE] [--json]'],
   description:
     'Queries the sidecar of a pod. Without an ID it shows the agents of the pod and the usage of its limits. ID is the\n' +
     'header flyball-decision of an answer: the sidecar remembers its last 10,000 decisions, and says which policy, limit and\n' +
@@ -22,8 +22,9 @@ export const clusterExplain = clusterCommand({
     ['kubectl flyball explain deployment/code-review -n agents', 'the limits that apply to it'],
     ['kubectl flyball explain code-review-7d9f8 01JD8ZK3Q6V7N2M5R8T0W4X1Y3 -n agents', 'one decision'],
   ],
-  table: { namespace: NAMESPACE_SETTING, ...KUBECTL_SETTINGS },
+  table: { namespace: NAMESPACE_SETTING, json: EXPLAIN_JSON, ...KUBECTL_SETTINGS },
   run: ({ settings, words, terminal }) => {
+    const { json } = settings;
     const [name, id] = words;
     if (name === undefined || words.length > 2)
       throw new Problem(
@@ -34,8 +35,7 @@ export const clusterExplain = clusterCommand({
     return withPortForward(new Kubectl(settings), forwarding, async (forward) => {
       const sidecar = forward.addressOf(CALL_PORT);
       if (id === undefined) {
-        if (await showTop(watchSidecar(sidecar, false), { once: true, json: false }, terminal))
-          return EXIT.ok;
+        if (await showTop(watchSidecar(sidecar, json), { once: true, json }, terminal)) return EXIT.ok;
         throw new Problem('UNAVAILABLE', `${name} has no sidecar that answers`);
       }
       const entry = await fetchDecision(sidecar, id);
@@ -44,7 +44,7 @@ export const clusterExplain = clusterCommand({
           'NOT_FOUND',
           `${name} remembers no decision ${id}: was it another pod, or long ago?`,
         );
-      terminal.out(describeDecision(entry));
+      printDecision(entry, json, terminal);
       return EXIT.ok;
     });
   },

@@ -2,6 +2,7 @@
 
 import type { KeyView } from '../../core/view/limit-view.ts';
 import type { AgentView, TopView } from '../../sidecar/views/top-view.ts';
+import { PLAIN } from '../command/output-style.ts';
 import { topPage } from '../top/top-page.ts';
 import type { AgentRate } from '../top/use-rates.ts';
 
@@ -46,12 +47,13 @@ export function toNamespaceView(
 }
 
 /** The page of a single sidecar, plus a line that says how many sidecars were read. */
-export function namespacePage(view: NamespaceView): readonly string[] {
+export function namespacePage(view: NamespaceView, style = PLAIN): readonly string[] {
   const { running, read } = view.sidecars;
   const rates = new Map(view.agents.map((each) => [each.agent, each]));
   const lines = topPage(
     { ...view, atMs: 0 },
     (agent) => rates.get(agent) ?? { callsPerSecond: 0, tokensPerMinute: 0 },
+    style,
   );
   const rest =
     read < running ? '; the others are not in these figures: kubectl flyball explain POD shows one' : '';

@@ -24,7 +24,9 @@ export const clusterSuggest = clusterCommand({
   summary: 'limits to start with, from the decision logs of pods',
   group: 'policies',
   exitCodes: { 1: 'the logs have no allowed call' },
-  usage: ['suggest [-n NAMESPACE] [-l SELECTOR] [--headroom FACTOR] [--units UNIT,...] [--markdown]'],
+  usage: [
+    'suggest [-n NAMESPACE] [-l SELECTOR] [--headroom FACTOR] [--units UNIT,...] [--json | --markdown]',
+  ],
   description:
     `As flyball suggest, from the logs of the pods with the annotation ${POD_KEYS.decisionLog.key}: "true". It needs the right\n` +
     'to read their logs. A node keeps only the newest 10 MiB of each, by default, and none of a pod that is gone: for a longer\n' +

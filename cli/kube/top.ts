@@ -3,7 +3,7 @@
 import { Problem } from '../../runtime/problem.ts';
 import { EXIT, type Invocation } from '../command/command.ts';
 import { OPERATOR_PORTS } from '../doctor/components.ts';
-import { pollControlPlane, SHOWN_SETTINGS, showTop, type TopPoll } from '../top/top.ts';
+import { pollControlPlane, SHOWN_SETTINGS, showTop, type TopWatch } from '../top/top.ts';
 import { clusterCommand } from './cluster-command.ts';
 import { findInstallation } from './installation.ts';
 import { KUBECTL_SETTINGS, Kubectl, NAMESPACE_SETTING } from './kubectl.ts';
@@ -41,7 +41,8 @@ export const clusterTop = clusterCommand({
     if (settings.namespace !== undefined) return showNamespace(settings.namespace, { settings, terminal });
     const operators = new Operators(new Kubectl(settings));
     try {
-      const poll = async () => pollControlPlane(await operators.addresses(), settings.json);
+      const poll: TopWatch = async (style) =>
+        pollControlPlane(await operators.addresses(), settings.json, style);
       if (await showTop(poll, settings, terminal)) return EXIT.ok;
       throw new Problem('UNAVAILABLE', 'no operator answers: kubectl flyball doctor says why');
     } finally {
@@ -55,10 +56,10 @@ async function showNamespace(
   { settings, terminal }: Pick<Invocation<typeof TABLE>, 'settings' | 'terminal'>,
 ): Promise<number> {
   const sidecars = new NamespaceSidecars(new Kubectl(settings), namespace);
-  const poll = async (): Promise<TopPoll> => {
+  const poll: TopWatch = async (style) => {
     const view = await sidecars.poll();
     if (view === undefined) return { kind: 'unavailable' };
-    return { kind: 'seen', lines: settings.json ? [JSON.stringify(view)] : namespacePage(view) };
+    return { kind: 'seen', lines: settings.json ? [JSON.stringify(view)] : namespacePage(view, style) };
   };
   try {
     if (await showTop(poll, settings, terminal)) return EXIT.ok;

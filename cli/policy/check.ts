@@ -5,6 +5,7 @@ import { describeProblem } from '../../core/policy/problem.ts';
 import { toPrintable } from '../../runtime/printable.ts';
 import { boolean, paths } from '../../runtime/setting-parsers.ts';
 import { type Command, EXIT } from '../command/command.ts';
+import { type OutputStyle, outStyle, PLAIN } from '../command/output-style.ts';
 import { readPolicyFiles } from './policy-directory.ts';
 import { STANDARD_INPUT } from './policy-files.ts';
 
@@ -50,7 +51,7 @@ export const check: Command<typeof TABLE> = {
       const load = await readPolicyFiles(source);
       const names = source === '-' ? [STANDARD_INPUT] : [source].flat();
       results.push(toJson(names, load));
-      if (!settings.json) terminal.out(describe(names.join(', '), load));
+      if (!settings.json) terminal.out(describe(names.join(', '), load, outStyle(terminal)));
     }
     const valid = results.every((result) => result.valid);
     if (settings.json) terminal.out(`${JSON.stringify({ valid, results }, toPrintableValue, 2)}\n`);
@@ -81,23 +82,25 @@ function toPrintableValue(_key: string, value: unknown): unknown {
   return typeof value === 'string' ? toPrintable(value, MAX_LINE) : value;
 }
 
-function describe(path: string, load: PolicyLoad): string {
-  if (load.kind === 'broken') return describeProblems(load);
+function describe(path: string, load: PolicyLoad, style: OutputStyle): string {
+  if (load.kind === 'broken') return describeProblems(load, style);
   const limits = load.policies.reduce((sum, policy) => sum + policy.limits.length, 0);
-  return `${describeWarnings(load)}${path}: ${count(load.policies.length, 'policy', 'policies')} with ${count(limits, 'limit', 'limits')}, valid\n`;
+  return `${describeWarnings(load, style)}${path}: ${count(load.policies.length, 'policy', 'policies')} with ${count(limits, 'limit', 'limits')}, ${style.paint('green', 'valid')}\n`;
 }
 
-function describeWarnings({ warnings = [] }: PolicyLoad): string {
-  return warnings.map((warning) => `warning: ${toPrintable(warning, MAX_LINE)}\n`).join('');
+function describeWarnings({ warnings = [] }: PolicyLoad, { paint }: OutputStyle): string {
+  return warnings
+    .map((warning) => `${paint('yellow', 'warning:')} ${toPrintable(warning, MAX_LINE)}\n`)
+    .join('');
 }
 
 /** Every warning and every problem on a line of its own, and how many problems there are. */
-export function describeProblems(load: BrokenLoad): string {
+export function describeProblems(load: BrokenLoad, style = PLAIN): string {
   // A policy may come from someone else, and contain terminal control sequences or bidirectional overrides.
   const lines = load.problems.map(
     (problem) => `${toPrintable(`${problem.where}: ${describeProblem(problem)}`, MAX_LINE)}\n`,
   );
-  return `${describeWarnings(load)}${lines.join('')}${count(lines.length, 'problem', 'problems')}\n`;
+  return `${describeWarnings(load, style)}${lines.join('')}${style.paint('red', count(lines.length, 'problem', 'problems'))}\n`;
 }
 
 function count(number: number, one: string, many: string): string {

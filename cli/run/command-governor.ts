@@ -138,6 +138,7 @@ async function joinOrStart(wish: GovernorOptions, agent: string): Promise<Comman
   const own = started.sidecar;
   sidecar = own;
   const origin = `http://127.0.0.1:${own.port}`;
+  for (const note of startNotes(settings, own.port)) say(`flyball: ${note}\n`);
   return {
     kind: 'found',
     origin,
@@ -152,6 +153,20 @@ async function joinOrStart(wish: GovernorOptions, agent: string): Promise<Comman
       return own.usage();
     },
   };
+}
+
+/** What the user may not expect of this run: that it limits nothing, and that other commands need its address. */
+function startNotes({ policies, control, port }: SidecarSettings, actualPort: number): string[] {
+  const isUnlimited = policies === undefined && control === undefined;
+  const isMoved = port !== 0 && port !== actualPort;
+  return [
+    ...(isUnlimited ? ['no policy, so calls are only measured; --policies PATH sets limits'] : []),
+    ...(isMoved
+      ? [
+          `the usual ports are taken, so this run has port ${actualPort}: flyball top --url http://127.0.0.1:${actualPort}`,
+        ]
+      : []),
+  ];
 }
 
 /** The default folder for budgets. Undefined with --state or --control, which decide where budgets are kept. */

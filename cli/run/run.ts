@@ -7,6 +7,7 @@ import { PROVIDERS } from '../../sidecar/protocol/providers.ts';
 import type { UsageRow } from '../../sidecar/records/usage-totals.ts';
 import { SIDECAR_SETTINGS } from '../../sidecar/settings/settings.ts';
 import { type Command, EXIT, type Invocation } from '../command/command.ts';
+import { errStyle } from '../command/output-style.ts';
 import { CONFIRMATION } from '../confirm/shown-code.ts';
 import {
   describeUnclearProviders,
@@ -78,7 +79,7 @@ export const run: Command<typeof TABLE> = {
     127: 'COMMAND was not found',
   },
   usage: [
-    'run --policies PATH [settings] -- COMMAND [ARGUMENT...]',
+    'run [--policies PATH] [settings] -- COMMAND [ARGUMENT...]',
     'run --control URL[,URL] [settings] -- COMMAND [ARGUMENT...]',
     'run --join URL [--agent NAME] -- COMMAND [ARGUMENT...]',
     'run --join https://HOST --token FILE -- COMMAND [ARGUMENT...]',
@@ -91,10 +92,12 @@ export const run: Command<typeof TABLE> = {
     'upstream. Tools that are called over HTTP are reached at $FLYBALL_URL/upstream/NAME/... once --upstream NAME=URL is\n' +
     'given; programs that do not use HTTP call the gRPC API at $FLYBALL_GRPC once --grpc-port or --grpc-socket is given, or\n' +
     'wrap their functions in limited(): docs/clients.md. Policies are read again when their files change.\n' +
+    'Without policies it only measures: no limit applies.\n' +
     'With --join no sidecar is started: the one of a flyball serve is used, so that several commands share\n' +
     'its limits. It must forward to where the calls of COMMAND went before.\n' +
     'Budget usage carries over to later runs: see flyball usage.',
   examples: [
+    ['flyball run -- python agent.py', 'what does this agent spend'],
     [
       'flyball run --policies policies/ -- python agent.py',
       'an agent on the SDK of OpenAI, Anthropic or Google',
@@ -159,7 +162,7 @@ export const run: Command<typeof TABLE> = {
   },
 };
 
-function usageProblem({ settings, given, words, rest }: RunInvocation): string | undefined {
+function usageProblem({ settings, given, words, rest, terminal }: RunInvocation): string | undefined {
   if (words.length > 0) return `unexpected argument "${words[0]}". Put the command to run after --`;
   if (rest.length === 0)
     return 'missing argument COMMAND. For example: flyball run --policies policies/ -- python agent.py';
@@ -168,8 +171,10 @@ function usageProblem({ settings, given, words, rest }: RunInvocation): string |
   if (problem !== undefined) return problem;
   if (isTeam && settings.forwardProxy)
     return '--forward-proxy: a team server is no proxy for other machines; leave it out';
+  // An empty variable is more likely a mistake in a script than the wish to run without limits.
+  const needsPolicies = terminal.env[TABLE.policies.env] === '';
   if (settings.join === undefined)
-    return settingsProblem(given) ?? pageProblem(settings.open ? '--open' : undefined, given);
+    return settingsProblem(given, needsPolicies) ?? pageProblem(settings.open ? '--open' : undefined, given);
   const foreign = [...given].filter(([name]) => !(JOIN_SETTINGS as ReadonlySet<string>).has(name));
   if (foreign.length === 0) return undefined;
   const names = foreign.map(([, origin]) => origin).join(', ');
@@ -186,7 +191,7 @@ function agentName(command: string): string {
 }
 
 function describeEnd(
-  { settings, rest }: RunInvocation,
+  { settings, rest, terminal }: RunInvocation,
   end: ChildEnd,
   { heading, usage }: { readonly heading: string; readonly usage: readonly UsageRow[] | undefined },
 ): string {
@@ -194,6 +199,11 @@ function describeEnd(
   if (usage === undefined) {
     return 'flyball run: the sidecar does not answer any more; its own summary says who spent what\n';
   }
-  const summary = renderSummary(settings.summary, usage, { heading, exitCode: exitCodeOf(end) });
+  const summary = renderSummary(
+    settings.summary,
+    usage,
+    { heading, exitCode: exitCodeOf(end) },
+    errStyle(terminal),
+  );
   return settings.summary === 'text' ? summary + describeUngoverned(rest, usage) : summary;
 }

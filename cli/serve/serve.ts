@@ -8,6 +8,7 @@ import { SIDECAR_SETTINGS } from '../../sidecar/settings/settings.ts';
 import type { Sidecar } from '../../sidecar/sidecar.ts';
 import { agentUrl, baseUrls, standardProviders } from '../../wire/base-urls.ts';
 import { type Command, EXIT, type Invocation, type Terminal } from '../command/command.ts';
+import { errStyle } from '../command/output-style.ts';
 import { untilStopped } from '../command/stop-signal.ts';
 import { CONFIRMATION } from '../confirm/shown-code.ts';
 import { SERVER_SETTINGS, serverProblem } from '../team/settings.ts';
@@ -131,7 +132,7 @@ async function serveUntilStopped(
   await stopped;
   await sidecar.close();
   const ending = { heading: 'who spent what', exitCode: EXIT.ok };
-  terminal.err(isInPod ? 'stopped' : renderSummary(summary, sidecar.usage(), ending));
+  terminal.err(isInPod ? 'stopped' : renderSummary(summary, sidecar.usage(), ending, errStyle(terminal)));
   return EXIT.ok;
 }
 

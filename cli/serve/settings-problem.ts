@@ -13,17 +13,20 @@ const FOR_CONTROL: ReadonlySet<string> = new Set(['controlCa', 'controlCert', 'c
 
 /**
  * The problem and its fix in one sentence; undefined if there is none. `given` maps each setting that the user set to
- * its flag or variable.
+ * its flag or variable. Without `needsPolicies`, neither policies nor a control plane must be given.
  */
-export function settingsProblem(given: ReadonlyMap<string, string>): string | undefined {
-  return sourceProblem(given) ?? tokenProblem(given);
+export function settingsProblem(
+  given: ReadonlyMap<string, string>,
+  needsPolicies = true,
+): string | undefined {
+  return sourceProblem(given, needsPolicies) ?? tokenProblem(given);
 }
 
-function sourceProblem(given: ReadonlyMap<string, string>): string | undefined {
+function sourceProblem(given: ReadonlyMap<string, string>, needsPolicies: boolean): string | undefined {
   if (given.has('control')) return controlProblem(given);
   const ineffective = originsOf(given, FOR_CONTROL);
   if (ineffective !== '') return `${ineffective}: this has no effect without --control URL; give it too`;
-  return given.has('policies')
+  return given.has('policies') || !needsPolicies
     ? undefined
     : 'missing policies: give --policies PATH, a file or a directory, or --control URL';
 }

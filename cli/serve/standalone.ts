@@ -4,6 +4,7 @@ import { hostname } from 'node:os';
 import { policyLabel } from '../../core/denial/denial.ts';
 import { policyOf } from '../../core/policy/plan.ts';
 import type { Policy } from '../../core/policy/policy.ts';
+import type { PolicySource } from '../../core/policy/policy-source.ts';
 import { createLog } from '../../runtime/log.ts';
 import { Problem } from '../../runtime/problem.ts';
 import type { Confirmation } from '../../sidecar/identity/confirmation.ts';
@@ -132,10 +133,7 @@ function toParts(
 ): SidecarParts {
   return {
     version,
-    source:
-      settings.control === undefined
-        ? withCheckedEdits(createPolicyDirectory(settings.policies ?? [], createProcessParser()))
-        : undefined,
+    source: settings.control === undefined ? sourceOf(settings) : undefined,
     workload,
     log: createLog({
       process: 'sidecar',
@@ -162,6 +160,13 @@ function toParts(
     runawayNoticed: (sentences) => terminal.err(`flyball: ${sentences}\n`, 'warn'),
     policiesChanged,
   };
+}
+
+/** Without paths there are no policies, and calls are only measured. */
+function sourceOf({ policies }: SidecarSettings): PolicySource {
+  if (policies !== undefined) return withCheckedEdits(createPolicyDirectory(policies, createProcessParser()));
+  const none = { kind: 'loaded', policies: [], documents: [], warnings: [] } as const;
+  return { load: () => Promise.resolve(none), watch: () => undefined, close: () => undefined };
 }
 
 /** The port that is already in use; undefined if the error has another cause. */

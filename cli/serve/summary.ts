@@ -2,6 +2,7 @@
 
 import { oneOf } from '../../runtime/setting-parsers.ts';
 import type { UsageRow } from '../../sidecar/records/usage-totals.ts';
+import type { OutputStyle } from '../command/output-style.ts';
 import { renderUsageTable } from '../terminal/usage-table.ts';
 
 /** The setting that chooses the form. */
@@ -20,6 +21,7 @@ export function renderSummary(
   form: SummaryForm,
   usage: readonly UsageRow[],
   { heading, exitCode }: { readonly heading: string; readonly exitCode: number },
+  style: OutputStyle,
 ): string {
   switch (form) {
     case 'none':
@@ -27,6 +29,6 @@ export function renderSummary(
     case 'json':
       return `${JSON.stringify({ exitCode, usage })}\n`;
     case 'text':
-      return `\nflyball: ${heading}\n${renderUsageTable(usage)}`;
+      return `\nflyball: ${heading}\n${renderUsageTable(usage, style)}`;
   }
 }

@@ -6,6 +6,7 @@ import { boolean, count, duration, string } from '../../runtime/setting-parsers.
 import type { PriceLookup } from '../../sidecar/meter/price-lookup.ts';
 import { SIDECAR_SETTINGS } from '../../sidecar/settings/settings.ts';
 import { type Command, EXIT, type Invocation } from '../command/command.ts';
+import { outStyle } from '../command/output-style.ts';
 import { describeProblems } from '../policy/check.ts';
 import { readPolicyFiles } from '../policy/policy-directory.ts';
 import { SDK_TIMEOUT_MS } from './client-holds.ts';
@@ -127,7 +128,8 @@ export const simulate: Command<typeof TABLE> = {
     if ('problem' in result) return fail(result.problem, EXIT.problems);
     if (settings.json)
       terminal.out(`${JSON.stringify(result.json, (_, value: unknown) => value ?? null, 2)}\n`);
-    else terminal.out((settings.markdown ? toMarkdown : toText)(result.report));
+    else
+      terminal.out(settings.markdown ? toMarkdown(result.report) : toText(result.report, outStyle(terminal)));
     return EXIT.ok;
   },
 };

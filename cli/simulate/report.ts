@@ -2,6 +2,8 @@
 // `quoted` and in the text columns of a table.
 
 import { toPrintable } from '../../runtime/printable.ts';
+import { PLAIN } from '../command/output-style.ts';
+import { wrapLine } from '../command/wrap.ts';
 import { type TableShape, tableLines } from '../terminal/table.ts';
 
 export type ReportBlock =
@@ -30,14 +32,16 @@ export function quoted(name: string): string {
   }\``;
 }
 
-export function toText({ headline, blocks }: SimulationReport): string {
+export function toText({ headline, blocks }: SimulationReport, style = PLAIN): string {
+  const wrap = (line: string): string[] => wrapLine(line, style.columns);
+  const bullet = (item: string): string => `- ${wrapLine(item, style.columns, '  ').join('\n').slice(2)}`;
   const parts = blocks.map((block) => {
-    if (block.kind === 'text') return [block.text];
+    if (block.kind === 'text') return wrap(block.text);
     if (block.kind === 'list')
-      return [`${block.title}:`, ...shown(block.items, (item) => `- ${item}`), ...rest(block.items)];
-    return [...tableLines(block, block.rows.slice(0, MAX_SHOWN)), ...rest(block.rows)];
+      return [`${block.title}:`, ...shown(block.items, bullet), ...rest(block.items)];
+    return [...tableLines(block, block.rows.slice(0, MAX_SHOWN), style), ...rest(block.rows)];
   });
-  return toParagraphs([[headline], ...parts]);
+  return toParagraphs([wrap(headline), ...parts]);
 }
 
 export function toMarkdown({ headline, blocks }: SimulationReport): string {

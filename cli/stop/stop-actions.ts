@@ -6,6 +6,7 @@ import { activeAt, type StopAct, toActData } from '../../core/stop/stop-act.ts';
 import { boolean } from '../../runtime/setting-parsers.ts';
 import type { SettingsOf } from '../../runtime/settings.ts';
 import { EXIT, type Terminal } from '../command/command.ts';
+import { outStyle } from '../command/output-style.ts';
 import { tableLines } from '../terminal/table.ts';
 import type { StopStore } from './stop-store.ts';
 import { describeStop, describeTarget } from './stop-words.ts';
@@ -77,7 +78,7 @@ export async function listStops(
     const head = ['at', 'by', 'act', 'target', 'until', 'reason'];
     const lines = json
       ? acts.map((act) => JSON.stringify(toActData(act)))
-      : tableLines({ head, words: head.length }, acts.map(toRow));
+      : tableLines({ head, words: head.length }, acts.map(toRow), outStyle(terminal));
     terminal.out(`${lines.join('\n')}\n`);
   }
   return EXIT.ok;

@@ -1,5 +1,6 @@
 // `flyball suggest FILE...`: limits to start with, from the decision log of a run.
 
+import { parse } from 'yaml';
 import type { Unit } from '../../core/call/unit.ts';
 import { type SuggestedLimit, suggestLimits, unitsLeftOut } from '../../core/suggest/suggestion.ts';
 import type { ProfileCounts, UseDistribution, UseProfile } from '../../core/suggest/use-profile.ts';
@@ -8,7 +9,10 @@ import { boolean, type SettingParser } from '../../runtime/setting-parsers.ts';
 import type { SettingsOf } from '../../runtime/settings.ts';
 import { mergeLogFiles } from '../../sidecar/records/log-merge.ts';
 import { type Command, EXIT, type Terminal } from '../command/command.ts';
+import { outStyle } from '../command/output-style.ts';
 import { type ObservedLog, observeLog } from '../simulate/observed-log.ts';
+import { toJsonText } from '../terminal/json.ts';
+import { toObservedJson } from './suggestion-json.ts';
 import { predictSuggested, suggestionMarkdown, withPrediction } from './suggestion-prediction.ts';
 import { isThin, suggestionYaml } from './suggestion-yaml.ts';
 
@@ -42,6 +46,12 @@ export const SUGGEST_SETTINGS = {
     default: 'false',
     doc: 'Print the policy and its predicted denials as Markdown, for a comment on a pull request.',
   },
+  json: {
+    flag: '--json',
+    parser: boolean(),
+    default: 'false',
+    doc: 'Print JSON: the policies, the usage behind each number, the prediction and the warnings.',
+  },
 } as const;
 
 /** Prints one policy for each namespace of the log. */
@@ -50,7 +60,7 @@ export const suggest: Command<typeof SUGGEST_SETTINGS> = {
   summary: 'limits to start with, from a decision log',
   group: 'policies',
   exitCodes: { 1: 'the logs have no allowed call' },
-  usage: ['suggest FILE... [--headroom FACTOR] [--units UNIT,...] [--markdown]'],
+  usage: ['suggest FILE... [--headroom FACTOR] [--units UNIT,...] [--json | --markdown]'],
   description:
     'Reads decision logs (--decision-log of run and serve; parts of one log, or several, in any order) and prints a\n' +
     'policy that would have denied about one window in a hundred: for each agent, and each user, tool and model of an agent\n' +
@@ -96,14 +106,20 @@ export async function suggestFrom(
   settings: SettingsOf<typeof SUGGEST_SETTINGS>,
   terminal: Terminal,
 ): Promise<number> {
+  if (settings.json && settings.markdown) {
+    terminal.err(`${command}: give either --json or --markdown\n`);
+    return EXIT.usage;
+  }
   let damaged = 0;
   const log = await observeLog(mergeLogFiles(paths, () => void damaged++));
   const options = { ...settings, spanMs: log.lastMs - log.firstMs };
   const documents = new Map<string, string>();
+  const observed: object[] = [];
   const warnings = timeWarnings(log);
   for (const [tenant, profile] of log.profiles) {
     const limits = suggestLimits(profile, options);
     if (limits.length > 0) documents.set(tenant, suggestionYaml(tenant, limits, originOf(log, profile)));
+    observed.push(...toObservedJson(tenant, limits));
     warnings.push(...warningsOf(profile, limits));
   }
   // Beside a suggestion, the prediction counts the damaged lines.
@@ -114,10 +130,12 @@ export async function suggestFrom(
     return EXIT.problems;
   }
   const yaml = [...documents.values()].join('---\n');
-  const prediction = await predictSuggested(documents, paths);
-  terminal.out(
-    settings.markdown ? suggestionMarkdown(yaml, prediction, warnings) : withPrediction(yaml, prediction),
-  );
+  const { report, json: prediction } = await predictSuggested(documents, paths);
+  if (settings.json) {
+    const policies = [...documents.values()].map((document): unknown => parse(document));
+    terminal.out(toJsonText({ policies, observed, prediction, warnings }));
+  } else if (settings.markdown) terminal.out(suggestionMarkdown(yaml, report, warnings));
+  else terminal.out(withPrediction(yaml, report, outStyle(terminal).columns));
   return EXIT.ok;
 }
 

@@ -2,10 +2,14 @@
 // agent.
 
 import { createInterface } from 'node:readline';
+import type { LogLevel } from '../../runtime/log.ts';
 import { EXIT, type Terminal } from '../command/command.ts';
+import { errStyle } from '../command/output-style.ts';
 
 /** Error codes of a write to a pipe or socket that its reader has closed. */
 const READER_LEFT: ReadonlySet<string | undefined> = new Set(['EPIPE', 'ECONNRESET']);
+
+const PREFIX = /(?<=^\n?)(?:kubectl )?flyball(?: [a-z-]+)?:(?: warning:)?/;
 
 /**
  * Output to a closed pipe is dropped, and a closed terminal has no size. Any other failure to write results, such as a
@@ -13,7 +17,7 @@ const READER_LEFT: ReadonlySet<string | undefined> = new Set(['EPIPE', 'ECONNRES
  */
 export function createProcessTerminal(): Terminal {
   let isOutBroken = false;
-  const err = (text: string): void => write(process.stderr, text, ignore);
+  const err: Terminal['err'] = (text, level) => write(process.stderr, paintMessage(text, level), ignore);
   const outFailed = ({ code, message }: NodeJS.ErrnoException): void => {
     if (isOutBroken) return;
     isOutBroken = true;
@@ -29,6 +33,7 @@ export function createProcessTerminal(): Terminal {
     out: (text) => write(process.stdout, text, outFailed),
     err,
     isErrOnScreen: () => process.stderr.isTTY === true,
+    errColumns,
     readLine: async (question) => {
       const { stdin } = process;
       if (stdin.isTTY) err(question);
@@ -44,6 +49,19 @@ export function createProcessTerminal(): Terminal {
       return isTTY && !isOutBroken ? { columns, rows } : undefined;
     },
   };
+}
+
+function errColumns(): number | undefined {
+  return process.stderr.isTTY ? process.stderr.columns : undefined;
+}
+
+/** Only the start of a message is Flyball's own for sure. */
+function paintMessage(text: string, level: LogLevel | undefined): string {
+  return text.replace(PREFIX, (prefix) => {
+    const isWarning = level === 'warn' || prefix.endsWith('warning:');
+    const format = level === 'error' ? 'red' : isWarning ? 'yellow' : 'bold';
+    return errStyle({ env: process.env, errColumns }).paint(format, prefix);
+  });
 }
 
 /**

@@ -1,7 +1,9 @@
 // Redraws a page in place on the alternate screen. It uses the xterm sequences (ECMA-48 and DEC private modes), which
 // all current terminals support.
 
+import { stripVTControlCharacters } from 'node:util';
 import type { Terminal } from '../command/command.ts';
+import { wrapLine } from '../command/wrap.ts';
 
 const ENTER = '\x1b[?1049h\x1b[?25l';
 const LEAVE = '\x1b[?25h\x1b[?1049l';
@@ -11,7 +13,7 @@ const CLEAR_BELOW = '\x1b[J';
 
 /** Draws whole pages. */
 export type Screen = {
-  /** Shows these lines, cut to the screen. */
+  /** Shows as many of these lines as fit the screen. Long ones are wrapped. */
   show(lines: readonly string[]): void;
   /** Restores the previous screen. */
   leave(): void;
@@ -23,12 +25,19 @@ export function takeScreen({ out, size }: Pick<Terminal, 'out' | 'size'>): Scree
   return {
     show: (lines) => {
       const { columns, rows } = sizeOf(size());
-      // A line break after the last line would scroll the screen.
-      const shown = lines.slice(0, rows).map((line) => line.slice(0, columns) + CLEAR_LINE);
-      out(HOME + shown.join('\r\n') + CLEAR_BELOW);
+      const shown = lines.flatMap((line) => drawLine(line, columns)).slice(0, rows);
+      // A line break after the last row would scroll the screen.
+      out(HOME + shown.join('\r\n') + (shown.length < rows ? `\r\n${CLEAR_BELOW}` : ''));
     },
     leave: () => out(LEAVE),
   };
+}
+
+/** After a full line the cursor stays on the last character, which clearing would erase. */
+function drawLine(line: string, columns: number): string[] {
+  const text = stripVTControlCharacters(line);
+  if (text.length > columns) return wrapLine(text, columns).flatMap((part) => drawLine(part, columns));
+  return [text.length < columns ? line + CLEAR_LINE : line];
 }
 
 /** A terminal that does not know its size reports 0. */

@@ -1,9 +1,17 @@
-// Renders text tables. Cells may contain client-supplied names, so every cell is made printable.
+// Renders text tables. Cells may contain client-supplied names, so every cell is made printable. A table that is too
+// wide is rearranged, and no cell is cut.
 
 import { toPrintable } from '../../runtime/printable.ts';
+import { type OutputStyle, PLAIN } from '../command/output-style.ts';
+import { fillLines, wrapLine } from '../command/wrap.ts';
 
 /** Longest text of a cell. */
 const MAX_CELL = 256;
+
+const GAP = '  ';
+
+/** The first column is not made narrower than this to keep other columns in the grid. */
+const MIN_FIRST_WIDTH = 24;
 
 /**
  * The column heads of a table. The first `words` and the last `lastWords` columns hold text and are left-aligned. The
@@ -15,23 +23,100 @@ export type TableShape = {
   readonly lastWords?: number;
 };
 
-/** The lines of a table: head, rule and rows, without trailing spaces. */
-export function tableLines(
-  { head, words, lastWords = 0 }: TableShape,
-  written: readonly (readonly string[])[],
-): string[] {
+type Column = {
+  /** Its place in a row. */
+  readonly at: number;
+  readonly title: string;
+  readonly kind: 'word' | 'number' | 'lastWord';
+  readonly width: number;
+};
+
+type Row = readonly string[];
+
+/**
+ * The lines of a table: head, rule and rows, without trailing spaces. If it is wider than the style allows, heads take
+ * several lines; then columns move below their row, as `title: value`; and a long first cell gets its own line.
+ */
+export function tableLines(shape: TableShape, written: readonly Row[], style: OutputStyle = PLAIN): string[] {
   const rows = written.map((row) => row.map((text) => toPrintable(text, MAX_CELL)));
-  const widths = head.map((title, column) =>
-    Math.max(title.length, ...rows.map((row) => row[column]?.length ?? 0)),
+  const all = columnsOf(shape, rows);
+  const grid = fitColumns(all, rows, style.columns);
+  const below = all.filter(({ at }) => !grid.some((column) => column.at === at));
+  const rule = gridLine(grid, ({ width }) => '-'.repeat(width));
+  return [
+    ...headLines(grid).map((line) => style.paint('bold', line)),
+    style.paint('dim', rule),
+    ...rows.flatMap((row) => [
+      ...rowLines(grid, row, style.columns),
+      ...linesBelow(below, row, style.columns),
+    ]),
+  ];
+}
+
+function columnsOf({ head, words, lastWords = 0 }: TableShape, rows: readonly Row[]): Column[] {
+  return head.map((title, at) => {
+    const kind = at < words ? 'word' : at < head.length - lastWords ? 'number' : 'lastWord';
+    return { at, title, kind, width: Math.max(title.length, widestCell(rows, at)) };
+  });
+}
+
+function widestCell(rows: readonly Row[], at: number): number {
+  return rows.reduce((widest, row) => Math.max(widest, row[at]?.length ?? 0), 0);
+}
+
+/** The columns that stay in the grid, with their widths. The first always stays. */
+function fitColumns(grid: readonly Column[], rows: readonly Row[], columns: number): readonly Column[] {
+  if (widthOf(grid) <= columns) return grid;
+  const narrow = grid.map((column) => {
+    const titleWords = column.title.split(' ').map(({ length }) => length);
+    return { ...column, width: Math.max(...titleWords, widestCell(rows, column.at)) };
+  });
+  const [first, ...others] = narrow;
+  if (first === undefined || widthOf(narrow) <= columns) return narrow;
+  const room = columns - (widthOf(narrow) - first.width);
+  const moved = nextToMove(others);
+  if (moved === undefined || (room >= MIN_FIRST_WIDTH && moved.kind !== 'lastWord'))
+    return [{ ...first, width: room }, ...others];
+  const staying = grid.filter(({ at }) => at !== moved.at);
+  return fitColumns(staying, rows, columns);
+}
+
+/** Figures are compared down their column, so they move last. */
+function nextToMove(columns: readonly Column[]): Column | undefined {
+  const [widestWord] = columns.filter(({ kind }) => kind === 'word').toSorted((a, b) => b.width - a.width);
+  return columns.findLast(({ kind }) => kind === 'lastWord') ?? widestWord ?? columns.at(-1);
+}
+
+function widthOf(grid: readonly Column[]): number {
+  return grid.reduce((sum, { width }) => sum + GAP.length + width, -GAP.length);
+}
+
+function gridLine(grid: readonly Column[], textOf: (column: Column) => string): string {
+  const cells = grid.map((column) =>
+    column.kind === 'number' ? textOf(column).padStart(column.width) : textOf(column).padEnd(column.width),
   );
-  const line = (cells: readonly string[]): string =>
-    cells
-      .map((text, column) => {
-        const width = widths[column] ?? 0;
-        const isWord = column < words || column >= head.length - lastWords;
-        return isWord ? text.padEnd(width) : text.padStart(width);
-      })
-      .join('  ')
-      .trimEnd();
-  return [head, widths.map((width) => '-'.repeat(width)), ...rows].map(line);
+  return cells.join(GAP).trimEnd();
+}
+
+/** Titles end on the line above the rule. */
+function headLines(grid: readonly Column[]): string[] {
+  const linesOf = ({ title, width }: Column): string[] => wrapLine(title, width);
+  const height = Math.max(...grid.map((column) => linesOf(column).length));
+  return Array.from({ length: height }, (_, line) =>
+    gridLine(grid, (column) => linesOf(column).at(line - height) ?? ''),
+  );
+}
+
+function rowLines(grid: readonly Column[], row: Row, columns: number): string[] {
+  const [name = ''] = row;
+  if (name.length <= (grid[0]?.width ?? 0)) return [gridLine(grid, ({ at }) => row[at] ?? '')];
+  const others = gridLine(grid, ({ at }) => (at === 0 ? '' : (row[at] ?? '')));
+  return [...wrapLine(name, columns), ...(others === '' ? [] : [others])];
+}
+
+function linesBelow(below: readonly Column[], row: Row, columns: number): string[] {
+  // With the space between two items, the trailing one makes a gap.
+  const items = below.flatMap(({ at, title }) => (row[at] ? [`${title}: ${row[at]} `] : []));
+  if (items.length === 0) return [];
+  return fillLines(items, columns, GAP).flatMap((line) => wrapLine(line.trimStart(), columns, GAP));
 }

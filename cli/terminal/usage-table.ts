@@ -2,6 +2,8 @@
 
 import { toUsd } from '../../core/call/usd.ts';
 import { sumUsage, type UsageRow, type UsageSum } from '../../sidecar/records/usage-totals.ts';
+import { PLAIN } from '../command/output-style.ts';
+import { wrapLine } from '../command/wrap.ts';
 import { tableLines } from './table.ts';
 
 type Column = { readonly title: string; textOf(row: UsageSum): string };
@@ -20,13 +22,13 @@ const WORDS = ['agent', 'upstream', 'model or tool'];
 /** Columns about the last call that was denied, or that a Shadow policy would have denied. */
 const LAST_WORDS = ['last reason', 'flyball explain'];
 
-const TOTAL_NOTE = 'The total of calls leaves out tools "asked by model"; the other totals include them.\n';
+const TOTAL_NOTE = 'The total of calls leaves out tools "asked by model"; the other totals include them.';
 
 /**
  * Renders the table, with a row of totals if there is more than one row. The columns for Shadow denials and for the
  * last denial appear only if they have values. Ends with a line break.
  */
-export function renderUsageTable(rows: readonly UsageRow[]): string {
+export function renderUsageTable(rows: readonly UsageRow[], style = PLAIN): string {
   if (rows.length === 0) return 'No calls were made through flyball.\n';
   const hasShadow = rows.some(({ wouldRefuse }) => wouldRefuse > 0);
   const hasDenial = rows.some(({ lastRefusal }) => lastRefusal !== undefined);
@@ -41,6 +43,8 @@ export function renderUsageTable(rows: readonly UsageRow[]): string {
   if (rows.length > 1)
     cells.push(['total', '', '', ...numbersOf(sumUsage(rows)), ...lastWords.map(() => '')]);
   const head = [...WORDS, ...numbers.map(({ title }) => title), ...lastWords];
-  const note = rows.length > 1 && rows.some(({ fromModel }) => fromModel) ? TOTAL_NOTE : '';
-  return `${tableLines({ head, words: WORDS.length, lastWords: lastWords.length }, cells).join('\n')}\n${note}`;
+  const note =
+    rows.length > 1 && rows.some(({ fromModel }) => fromModel) ? wrapLine(TOTAL_NOTE, style.columns) : [];
+  const lines = tableLines({ head, words: WORDS.length, lastWords: lastWords.length }, cells, style);
+  return `${[...lines, ...note].join('\n')}\n`;
 }

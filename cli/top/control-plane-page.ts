@@ -2,6 +2,7 @@
 
 import { SHARDS } from '../../core/lease/protocol/shard.ts';
 import type { KeyView } from '../../core/view/limit-view.ts';
+import { type OutputStyle, PLAIN } from '../command/output-style.ts';
 import { type TableShape, tableLines } from '../terminal/table.ts';
 import type { ControlPlaneView, ReplicaRow } from './control-plane-view.ts';
 import { forgetCommand } from './missing-sidecars.ts';
@@ -39,15 +40,15 @@ const MAX_ROWS = 15;
 const DISCONNECTED_MS = { calls: 3_000, share: 12_000 };
 
 /** Renders the page. `control` is the address to put into `flyball forget` commands; undefined in Kubernetes. */
-export function controlPlanePage(view: ControlPlaneView, control?: URL): string[] {
+export function controlPlanePage(view: ControlPlaneView, control?: URL, style = PLAIN): string[] {
   const { revision, replicas, ownerless } = view;
   return [
     ...etcdLines(view),
     `flyball control plane, revision ${revision}`,
     ...problemLines(view, control),
     '',
-    ...table(REPLICAS, replicas.map(replicaCells), 0, 'replicas'),
-    ...(ownerless === SHARDS ? [] : limitLines(view)),
+    ...table(REPLICAS, replicas.map(replicaCells), [0, 'replicas'], style),
+    ...(ownerless === SHARDS ? [] : limitLines(view, style)),
   ];
 }
 
@@ -63,7 +64,7 @@ function etcdLines({ withoutEtcd, ownerless }: ControlPlaneView): string[] {
 }
 
 /** The tables of shared limits and of the sidecars' shares, as the owners report them. */
-function limitLines(view: ControlPlaneView): string[] {
+function limitLines(view: ControlPlaneView, style: OutputStyle): string[] {
   const { limits, omittedKeys } = view;
   const holders = holderRows(view);
   const omittedHolders = view.omittedShares + view.omittedLeases;
@@ -71,22 +72,22 @@ function limitLines(view: ControlPlaneView): string[] {
     '',
     ...(limits.length === 0
       ? ['No shared limit is active here.']
-      : table(LIMITS, limits.map(sharedLimitCells), omittedKeys, 'less used keys')),
+      : table(LIMITS, limits.map(sharedLimitCells), [omittedKeys, 'less used keys'], style)),
     '',
     ...(holders.length === 0
       ? ['No call is open under these limits, and no share is leased to a sidecar.']
-      : table(HOLDERS, holders, omittedHolders, 'smaller shares')),
+      : table(HOLDERS, holders, [omittedHolders, 'smaller shares'], style)),
   ];
 }
 
 function table(
   shape: TableShape,
   rows: readonly (readonly string[])[],
-  omitted: number,
-  what: string,
+  [omitted, what]: readonly [omitted: number, what: string],
+  style: OutputStyle,
 ): string[] {
   const left = omitted + Math.max(0, rows.length - MAX_ROWS);
-  const lines = tableLines(shape, rows.slice(0, MAX_ROWS));
+  const lines = tableLines(shape, rows.slice(0, MAX_ROWS), style);
   return left === 0 ? lines : [...lines, `and ${left} ${what}`];
 }
 

@@ -5,6 +5,7 @@ import type { KeyView, LimitView } from '../../core/view/limit-view.ts';
 import type { ShareBound } from '../../operator/shares-view.ts';
 import { toPrintable } from '../../runtime/printable.ts';
 import type { AgentView, TopView } from '../../sidecar/views/top-view.ts';
+import { PLAIN } from '../command/output-style.ts';
 import { type TableShape, tableLines } from '../terminal/table.ts';
 import type { AgentRate } from './use-rates.ts';
 
@@ -21,7 +22,7 @@ const LIMITS: TableShape = {
 const MAX_VALUE = 40;
 
 /** Renders the page: a table of agents and a table of limits. */
-export function topPage(view: TopView, rateOf: (agent: string) => AgentRate): string[] {
+export function topPage(view: TopView, rateOf: (agent: string) => AgentRate, style = PLAIN): string[] {
   const { agents, limits, omittedKeys } = view;
   return [
     `flyball ${view.flyball}, namespace ${view.namespace}, revision ${view.revision}`,
@@ -31,9 +32,10 @@ export function topPage(view: TopView, rateOf: (agent: string) => AgentRate): st
       : tableLines(
           AGENTS,
           agents.map((agent) => agentCells(agent, rateOf(agent.agent))),
+          style,
         )),
     '',
-    ...(limits.length === 0 ? [nothingOf(view)] : tableLines(LIMITS, limits.map(limitCells))),
+    ...(limits.length === 0 ? [nothingOf(view)] : tableLines(LIMITS, limits.map(limitCells), style)),
     ...(omittedKeys === 0 ? [] : [`and ${omittedKeys} less used keys`]),
   ];
 }

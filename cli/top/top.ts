@@ -7,6 +7,7 @@ import type { SettingsOf } from '../../runtime/settings.ts';
 import { DEFAULT_ORIGIN } from '../../sidecar/settings/settings.ts';
 import type { TopView } from '../../sidecar/views/top-view.ts';
 import { type Command, EXIT, type Terminal } from '../command/command.ts';
+import { type OutputStyle, outStyle } from '../command/output-style.ts';
 import { untilStopped } from '../command/stop-signal.ts';
 import { getView } from '../command/view-client.ts';
 import { controlHistory, sidecarHistory } from '../history/history-source.ts';
@@ -37,7 +38,7 @@ const TABLE = {
     flag: '--once',
     parser: boolean(),
     default: 'false',
-    doc: 'Measure for one second, print once, and exit. This is the default if the output is not a terminal.',
+    doc: 'Print once, and exit. This is the default if the output is not a terminal.',
   },
   json: {
     flag: '--json',
@@ -57,7 +58,7 @@ export const top: Command<typeof TABLE> = {
   usage: ['top [--url URL] [--once] [--json]', 'top --control URL[,URL] [--once] [--json]'],
   description:
     'Shows the agents of a running sidecar and the usage of its limits, the most used first. It refreshes every second; Ctrl-C\n' +
-    'ends it. Rates are those of the last minute, or of the time since the command was started.\n' +
+    'ends it. Rates are what the sidecar counted in the last minute.\n' +
     'With --control it shows the shared limits: their usage, the share of each sidecar, and the disconnected sidecars.',
   examples: [
     ['flyball top', 'the sidecar on this machine'],
@@ -83,15 +84,16 @@ export const SHOWN_SETTINGS = { once: TABLE.once, json: TABLE.json } as const;
 
 /** Shows the page once, or until a stop signal arrives. Resolves to false if the first poll gets no answer. */
 export async function showTop(
-  watch: () => Promise<TopPoll>,
+  watch: TopWatch,
   { once, json }: SettingsOf<typeof SHOWN_SETTINGS>,
   terminal: Terminal,
 ): Promise<boolean> {
-  const first = await watch();
+  const first = await watch(outStyle(terminal));
   if (first.kind === 'unavailable') return false;
   if (once || terminal.size() === undefined) {
+    // Sidecars report to the control plane once a second, so the second poll has every call from before the first.
     await pause(REFRESH_MS);
-    const second = await watch();
+    const second = await watch(outStyle(terminal));
     terminal.out(`${(second.kind === 'seen' ? second : first).lines.join('\n')}\n`);
   } else if (json) await repeat(watch, terminal, (lines) => terminal.out(`${lines.join('\n')}\n`));
   else await showLive(watch, terminal);
@@ -99,15 +101,18 @@ export async function showTop(
 }
 
 /** The result of one poll. */
-export type TopPoll =
+type TopPoll =
   | { readonly kind: 'seen'; readonly lines: readonly string[] }
   | { readonly kind: 'unavailable' };
 
+/** Polls once, and renders the page in this style. */
+export type TopWatch = (style: OutputStyle) => Promise<TopPoll>;
+
 /** Returns a function that polls the sidecar once. */
-export function watchSidecar(base: URL, asJson: boolean): () => Promise<TopPoll> {
+export function watchSidecar(base: URL, asJson: boolean): TopWatch {
   const rates = new UseRates();
   const root = new URL('/', base);
-  return async () => {
+  return async (style) => {
     const view = await fetchTopView(root);
     if (view === undefined) return { kind: 'unavailable' };
     rates.add(view);
@@ -116,7 +121,7 @@ export function watchSidecar(base: URL, asJson: boolean): () => Promise<TopPoll>
       return {
         kind: 'seen',
         lines: withSpentToday(
-          topPage(view, (agent) => rates.of(agent)),
+          topPage(view, (agent) => rates.of(agent), style),
           today,
         ),
       };
@@ -131,14 +136,15 @@ export async function fetchTopView(root: URL): Promise<TopView | undefined> {
   return fetched.kind === 'answered' && isTopView(fetched.body) ? fetched.body : undefined;
 }
 
-function watchCluster(addresses: readonly URL[], asJson: boolean): () => Promise<TopPoll> {
-  return () => pollControlPlane(addresses, asJson, addresses[0]);
+function watchCluster(addresses: readonly URL[], asJson: boolean): TopWatch {
+  return (style) => pollControlPlane(addresses, asJson, style, addresses[0]);
 }
 
 /** Polls the replicas at these addresses once. For `control` see `controlPlanePage`. */
 export async function pollControlPlane(
   addresses: readonly URL[],
   asJson: boolean,
+  style: OutputStyle,
   control?: URL,
 ): Promise<TopPoll> {
   const view = await fetchControlPlane(addresses);
@@ -146,7 +152,7 @@ export async function pollControlPlane(
   let today: SpentToday | undefined;
   for (const address of addresses) today ??= await fetchSpentToday(controlHistory(address, TODAY_TIMEOUT_MS));
   if (asJson) return { kind: 'seen', lines: [JSON.stringify({ ...view, today })] };
-  return { kind: 'seen', lines: withSpentToday(controlPlanePage(view, control), today) };
+  return { kind: 'seen', lines: withSpentToday(controlPlanePage(view, control, style), today) };
 }
 
 function noSidecar({ origin }: URL): string {
@@ -168,7 +174,7 @@ function isTopView(body: unknown): body is TopView {
   );
 }
 
-async function showLive(watch: () => Promise<TopPoll>, terminal: Terminal): Promise<void> {
+async function showLive(watch: TopWatch, terminal: Terminal): Promise<void> {
   const screen = takeScreen(terminal);
   try {
     await repeat(watch, terminal, (lines) => screen.show(lines));
@@ -181,14 +187,14 @@ async function showLive(watch: () => Promise<TopPoll>, terminal: Terminal): Prom
  * Polls and shows the page every second, until a stop signal arrives or the terminal closes. A failed poll is retried.
  */
 async function repeat(
-  watch: () => Promise<TopPoll>,
+  watch: TopWatch,
   terminal: Terminal,
   show: (lines: readonly string[]) => void,
 ): Promise<void> {
   const stop = new AbortController();
   const stopped = untilStopped().then(() => stop.abort());
   while (!stop.signal.aborted && terminal.size() !== undefined) {
-    const seen = await watch();
+    const seen = await watch(outStyle(terminal));
     if (stop.signal.aborted) return;
     show(seen.kind === 'seen' ? seen.lines : [NO_RESPONSE]);
     const next = pause(REFRESH_MS, undefined, stop);

@@ -5,7 +5,7 @@ import type { AgentView, TopView } from '../../sidecar/views/top-view.ts';
 /** The current rates of one agent. */
 export type AgentRate = { readonly callsPerSecond: number; readonly tokensPerMinute: number };
 
-/** Rates are averaged over this time, or over the time since the first view if that is shorter. */
+/** Rates are averaged over this time. */
 const SPAN_MS = 60_000;
 
 /** The views of the last minute. */
@@ -22,18 +22,16 @@ export class UseRates {
     while ((this.#views[0]?.atMs ?? 0) < view.atMs - SPAN_MS) this.#views.shift();
   }
 
-  /** The rates of this agent, including denied calls. They are 0 until there are two views. */
+  /**
+   * The rates of this agent over the last minute, including denied calls. An earlier sidecar does not count that
+   * minute; then they have only what was used since the oldest view, which is never scaled up.
+   */
   of(agent: string): AgentRate {
-    const [oldest] = this.#views;
     const newest = this.#views.at(-1);
-    const spanMs = (newest?.atMs ?? 0) - (oldest?.atMs ?? 0);
-    if (spanMs <= 0) return { callsPerSecond: 0, tokensPerMinute: 0 };
-    const then = totalsOf(oldest, agent);
-    const now = totalsOf(newest, agent);
-    return {
-      callsPerSecond: ((now.calls - then.calls) * 1_000) / spanMs,
-      tokensPerMinute: ((now.tokens - then.tokens) * 60_000) / spanMs,
-    };
+    const [then, now] = [totalsOf(this.#views[0], agent), totalsOf(newest, agent)];
+    const { callsLastMinute = now.calls - then.calls, tokensLastMinute = now.tokens - then.tokens } =
+      newest?.agents.find((each) => each.agent === agent) ?? {};
+    return { callsPerSecond: (callsLastMinute * 1_000) / SPAN_MS, tokensPerMinute: tokensLastMinute };
   }
 }
 

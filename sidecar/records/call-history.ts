@@ -7,11 +7,12 @@ import { HourSums } from '../../core/history/hour-sums.ts';
 import type { AgentActivity, LimitedDecision } from '../../core/page/agent-activity.ts';
 import type { DecidedCall, SettledCall } from '../call/call-observer.ts';
 import type { OpenCount } from '../call/open-calls.ts';
+import { LastMinute, type MinuteUse } from './last-minute.ts';
 
 /** The limit that decided a call, or only the policy if no limit did. */
 export type Binding = { readonly policy: PolicyName; readonly limit?: string };
 
-type Agent = { lastAllowedMs: number; readonly decisions: LimitedDecision[] };
+type Agent = { lastAllowedMs: number; readonly decisions: LimitedDecision[]; readonly minute: LastMinute };
 
 const MAX_DECISIONS = 50;
 
@@ -28,6 +29,7 @@ export class CallHistory {
   decided(decided: DecidedCall, wallMs: number, binding: Binding | undefined): void {
     const { call, denial, waited } = decided;
     const [amounts, agent] = [this.#amountsOf(call, wallMs), this.#agentOf(call.agent)];
+    if (denial !== undefined || !call.isFromModel) agent.minute.add(wallMs, 1, 0);
     if (denial !== undefined) amounts.denied += 1;
     else if (call.isFromModel) amounts.askedTools += 1;
     else {
@@ -42,9 +44,17 @@ export class CallHistory {
   settled({ call, usage, spendMicros = 0 }: SettledCall, wallMs: number): void {
     if (usage === undefined && spendMicros === 0) return;
     const amounts = this.#amountsOf(call, wallMs);
-    amounts.inputTokens += usage === undefined ? 0 : wholeInputTokens(usage);
-    amounts.outputTokens += usage?.outputTokens ?? 0;
     amounts.spendMicros += spendMicros;
+    if (usage === undefined) return;
+    const inputTokens = wholeInputTokens(usage);
+    amounts.inputTokens += inputTokens;
+    amounts.outputTokens += usage.outputTokens;
+    this.#agentOf(call.agent).minute.add(wallMs, 0, inputTokens + usage.outputTokens);
+  }
+
+  /** Undefined for an agent that has made no call. */
+  lastMinute(agent: string, wallMs: number): MinuteUse | undefined {
+    return this.#agents.get(agent)?.minute.at(wallMs);
   }
 
   /** The activity of each agent that has made a call or has one open. */
@@ -66,7 +76,7 @@ export class CallHistory {
   #agentOf(name: string): Agent {
     const known = this.#agents.get(name);
     if (known !== undefined) return known;
-    const agent = { lastAllowedMs: 0, decisions: [] };
+    const agent = { lastAllowedMs: 0, decisions: [], minute: new LastMinute() };
     this.#agents.set(name, agent);
     return agent;
   }

@@ -17,6 +17,7 @@ import { CallHistory } from './call-history.ts';
 import { CallRecorder, type LimitedCall, type RecorderContext } from './call-recorder.ts';
 import { createDecisionLogger, type DecisionLogger, type LogEntry } from './decision-log.ts';
 import { type HistoryStorage, startHistorySaver } from './history-saver.ts';
+import type { MinuteUse } from './last-minute.ts';
 import { type UsageRow, UsageTotals } from './usage-totals.ts';
 
 const REMEMBERED_DECISIONS = 10_000;
@@ -26,6 +27,7 @@ const DECISION_LOG_FLUSH_MS = 200;
 export type CallRecords = {
   readonly recorder: CallRecorder;
   usage(): readonly UsageRow[];
+  lastMinute(agent: string): MinuteUse | undefined;
   decision(id: string): LogEntry | undefined;
   /** See `Sidecar`. */
   reopenLog(): void;
@@ -97,6 +99,10 @@ export function openCallRecords(context: CallRecordsContext): CallRecords {
     usage: () => {
       recorder.flush();
       return totals.rows();
+    },
+    lastMinute: (agent) => {
+      recorder.flush();
+      return calls.lastMinute(agent, clock.wallMs());
     },
     decision: (id) => {
       recorder.flush();

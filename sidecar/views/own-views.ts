@@ -8,6 +8,7 @@ import type { OpenCount } from '../call/open-calls.ts';
 import type { Workload } from '../identity/identity.ts';
 import { OTHER_SERVICE } from '../protocol/providers.ts';
 import type { LogEntry } from '../records/decision-log.ts';
+import type { MinuteUse } from '../records/last-minute.ts';
 import type { UsageRow } from '../records/usage-totals.ts';
 import type { Upstream } from '../upstream/upstream.ts';
 import {
@@ -54,6 +55,7 @@ export type ViewSources = {
   readonly hasHistory: boolean;
   readonly isForwardProxy: boolean;
   usage(): readonly UsageRow[];
+  lastMinute(agent: string): MinuteUse | undefined;
   decision(id: string): LogEntry | undefined;
   openByAgent(): ReadonlyMap<string, OpenCount>;
 };
@@ -132,7 +134,10 @@ function toTop(sources: ViewSources, atMs: number): TopView {
     revision: governor.revision,
     atMs,
     ...toAllLimits(governor),
-    agents: toAgentViews(usage(), openByAgent()),
+    agents: toAgentViews(usage(), openByAgent()).map((view) => ({
+      ...view,
+      ...sources.lastMinute(view.agent),
+    })),
     hasHistory,
   };
 }

@@ -3,15 +3,17 @@
 
 import type { MostUsed } from '../../core/view/limit-view.ts';
 import type { OpenCount } from '../call/open-calls.ts';
+import type { MinuteUse } from '../records/last-minute.ts';
 import { sumUsage, type UsageRow, type UsageSum } from '../records/usage-totals.ts';
 
-/** What one agent has done since the sidecar started, and what it does now. */
-export type AgentView = UsageSum & {
-  readonly agent: string;
-  /** Calls in progress: being read, held, or waiting for the end of their response. */
-  readonly openCalls: number;
-  readonly heldNow: number;
-};
+/** What one agent has done since the sidecar started, and what it does now. Earlier builds omit the last minute. */
+export type AgentView = UsageSum &
+  Partial<MinuteUse> & {
+    readonly agent: string;
+    /** Calls in progress: being read, held, or waiting for the end of their response. */
+    readonly openCalls: number;
+    readonly heldNow: number;
+  };
 
 export type TopView = MostUsed & {
   /** Version of the sidecar. */

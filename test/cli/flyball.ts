@@ -99,8 +99,10 @@ export function flyball(
 }
 
 function cleanEnvironment(): NodeJS.ProcessEnv {
-  const cleaned = { ...process.env };
+  const cleaned: NodeJS.ProcessEnv = { ...process.env, NO_COLOR: '1' };
   for (const name of [
+    'FORCE_COLOR',
+    'COLUMNS',
     'OPENAI_BASE_URL',
     'OPENAI_API_BASE',
     'ANTHROPIC_BASE_URL',

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { boolean, bytes, duration, oneOf, port, secret, string } from '../../runtime/setting-parsers.ts';
 import { readSettings, type SettingsSource, type SettingsTable } from '../../runtime/settings.ts';
-import { renderSettingsHelp, renderSettingsReference } from '../../runtime/settings-reference.ts';
+import { describeFlags, renderSettingsReference } from '../../runtime/settings-reference.ts';
 
 const TABLE = {
   port: { flag: '--port', env: 'FLYBALL_PORT', parser: port(), default: '15580', doc: 'Port for calls.' },
@@ -101,22 +101,20 @@ describe('reading settings', () => {
 });
 
 describe('what a person reads of settings', () => {
-  it('is one aligned line per flag', () => {
-    expect(renderSettingsHelp(TABLE)).toBe(
-      [
-        '  --port PORT             Port for calls. [default 15580, FLYBALL_PORT]',
-        '  --hold-max DURATION     Longest hold. [default 2s, FLYBALL_HOLD_MAX]',
-        '  --log-level debug|info  How much is logged. [default info]',
-        '  --agent NAME            Name of the agent.',
-      ].join('\n'),
-    );
+  it('is each flag with its form, its default and its variable', () => {
+    expect(describeFlags(TABLE).map(Object.values)).toEqual([
+      ['--port PORT', 'Port for calls.', '[default 15580, FLYBALL_PORT]'],
+      ['--hold-max DURATION', 'Longest hold.', '[default 2s, FLYBALL_HOLD_MAX]'],
+      ['--log-level debug|info', 'How much is logged.', '[default info]'],
+      ['--agent NAME', 'Name of the agent.', ''],
+    ]);
   });
 
   it('shows a flag that switches something on as it is typed: alone', () => {
     const table = {
       once: { flag: '--once', parser: boolean(), default: 'false', doc: 'Print once.' },
     } as const;
-    expect(renderSettingsHelp(table)).toBe('  --once  Print once.');
+    expect(describeFlags(table)).toEqual([{ typed: '--once', doc: 'Print once.', facts: '' }]);
   });
 
   it('explains a form for each setting where they take it differently', () => {

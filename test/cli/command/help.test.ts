@@ -1,33 +1,51 @@
 import { describe, expect, it } from 'vitest';
+import { KUBECTL_FLYBALL } from '../../../cli/kube/commands.ts';
 import { flyball } from '../flyball.ts';
 
-const COMMANDS = [
-  'run',
-  'serve',
-  'inject',
-  'check',
-  'explain',
-  'top',
-  'forget',
-  'usage',
-  'suggest',
-  'simulate',
-  'prices',
+const OVERVIEW = await flyball([]);
+
+/** Every command that the overview lists, so that a new one is checked too. */
+const COMMANDS = OVERVIEW.out.split('\nExit codes:')[0]?.match(/(?<=^ {2})[a-z][a-z-]*/gm) ?? [];
+
+const CALLS = [
+  ...COMMANDS.map((name) => [`flyball ${name}`, [name]] as const),
+  ...KUBECTL_FLYBALL.commands.map(({ name }) => [`kubectl flyball ${name}`, ['kube', name]] as const),
 ];
 
+function tooLong(text: string): string[] {
+  return text.split('\n').filter((line) => line.length > 80);
+}
+
 describe('help', () => {
-  it('without a command lists them all', async () => {
-    const end = await flyball([]);
-    expect(end.code).toBe(0);
-    for (const name of COMMANDS) expect(end.out).toMatch(new RegExp(`^  ${name}\\s`, 'm'));
+  it('without a command lists them by purpose, with the exit codes, in 80 columns', async () => {
+    expect(OVERVIEW.code).toBe(0);
+    expect(OVERVIEW.out).toMatch(
+      /^Govern agents:\n {2}run .*^Write policies:\n.*^ {2}check .*^Exit codes:\n/ms,
+    );
+    expect(COMMANDS).toEqual(expect.arrayContaining(['serve', 'top', 'stop', 'control', 'completion']));
+    expect(tooLong(OVERVIEW.out + (await flyball(['kube'])).out)).toEqual([]);
   });
 
-  it.each(COMMANDS)('of %s shows how it is typed, what it is for, and lines to copy', async (name) => {
-    const [asked, named] = await Promise.all([flyball([name, '--help']), flyball(['help', name])]);
-    expect([asked.code, asked.out]).toEqual([0, named.out]);
-    expect(asked.out).toMatch(new RegExp(`^Usage: flyball ${name} `));
-    expect(asked.out).toContain('\nExamples:\n');
-    expect(asked.out, 'a Markdown link').not.toContain('](');
+  it.each(CALLS)('of %s shows usage, examples and exit codes in 80 columns', async (called, words) => {
+    const { code, out } = await flyball([...words, '--help']);
+    expect([code, out.startsWith(`Usage: ${called} `), tooLong(out)]).toEqual([0, true, []]);
+    expect(out).toMatch(/\nExamples:\n {2}# .*\nExit codes:\n {2}0 .*\n {2}2 .*\n {2}125 /s);
+    expect(out, 'a Markdown link').not.toContain('](');
+  });
+
+  it('of a command has its own exit codes, and each flag with its default and its variable', async () => {
+    const [asked, named] = await Promise.all([flyball(['run', '--help']), flyball(['help', 'run'])]);
+    expect(asked.out).toBe(named.out);
+    expect(asked.out).toContain('\n  127  COMMAND was not found\n');
+    expect(asked.out).toMatch(/\n {2}--grace DURATION\n {6}Time for [^[]*\[default 10s, FLYBALL_GRACE]\n/);
+  });
+
+  it('breaks a long example so that a shell reads it as one command', async () => {
+    const { out } = await flyball(['run', '--help']);
+    expect(out).toContain(' \\\n');
+    expect(out.replace(/ \\\n +/g, ' ')).toContain(
+      '  flyball run --policies p.yaml --upstream openai=vllm+http://gpu:8000/v1 -- ./agent\n',
+    );
   });
 
   it('prints the version of the package', async () => {

@@ -41,6 +41,20 @@ describe('flyball explain', () => {
     expect(end.out).toContain(`${inputTokens} input and ${outputTokens} output tokens`);
   });
 
+  it('as JSON has the decision, and its settlement or null', async () => {
+    const [allowed, denied] = await Promise.all(
+      [ids.admitted, ids.refused].map(async (id) =>
+        JSON.parse((await flyball(['explain', id, '--url', governed.url, '--json'])).out),
+      ),
+    );
+    const { outputTokens } = governed.provider.meter.total();
+    expect(allowed).toMatchObject({ decision: { outcome: 'allow' }, settle: { status: 200, outputTokens } });
+    expect(denied).toMatchObject({
+      decision: { id: ids.refused, limits: [{ limit: 'calls' }] },
+      settle: null,
+    });
+  });
+
   it('names the period of a budget, not the seconds of none', async () => {
     const spent = await startGoverned({
       policies: policyOf([

@@ -2,6 +2,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
+import { readPrices } from '../../../sidecar/meter/price-file.ts';
 import { flyball } from '../flyball.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'flyball-prices-'));
@@ -30,6 +31,22 @@ describe('flyball prices', () => {
     expect(out).toMatch(/^my-model +1\.50 /m);
     expect(out.match(/^gpt-5 .*$/gm)).toEqual([expect.stringMatching(/^gpt-5 +1\.50 /)]);
     expect(out).toMatch(/^claude-sonnet-4-5 /m);
+  });
+
+  it('as JSON is a price file with the same prices', async () => {
+    const copy = fileOf('copy.json', (await flyball(['prices', '--json'])).out);
+    expect(await readPrices(copy)).toEqual(await readPrices(undefined));
+  });
+
+  it('as JSON names the model that an unknown one counts as, and escapes what would move the screen', async () => {
+    const model = 'claude-sonnet-99-\u009b\u202e';
+    const { out } = await flyball(['prices', model, '--json']);
+    expect(out).toMatch(/^[\n -~]+$/);
+    expect(JSON.parse(out)).toMatchObject({
+      model,
+      countsAs: expect.stringContaining('sonnet'),
+      price: { inputPerMTok: '3.00' },
+    });
   });
 
   it('of any other file prints that alone', async () => {

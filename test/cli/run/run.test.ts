@@ -3,7 +3,15 @@ import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { createProvider, type Provider } from '../../../examples/provider/provider.ts';
 import { createFolder, type Folder } from '../../folder.ts';
 import { policyOf } from '../../sidecar/governed.ts';
-import { type Finished, flyball, nodeCommand, type Running, runWords, startFlyball } from '../flyball.ts';
+import {
+  type Finished,
+  flyball,
+  nodeCommand,
+  type Running,
+  runWords,
+  startFlyball,
+  startOnTerminal,
+} from '../flyball.ts';
 
 const GENEROUS = policyOf(['{name: calls, unit: Requests, rates: [{limit: 1000, window: 1h}]}']);
 
@@ -189,6 +197,28 @@ describe('the summary', () => {
   });
 });
 
+describe('a run without policies', () => {
+  const words = ['run', '--port', '0', '--health-port', '0', '--agent', 'a-long-name-for-an-agent', '--'];
+
+  it('measures, says so, and fits its summary to 80 columns', async () => {
+    const env = { OPENAI_BASE_URL: provider.openaiBaseUrl };
+    const { code, out } = await startOnTerminal([...words, ...nodeCommand(ASK)], env).finished;
+    const { inputTokens, outputTokens } = provider.meter.total();
+    expect([code, out.includes('status 200')]).toEqual([0, true]);
+    expect(out).toContain('flyball: no policy, so calls are only measured; --policies PATH sets limits');
+    const summary = out.slice(out.indexOf('flyball: who spent what'));
+    expect(summary).toMatch(
+      new RegExp(`an-agent +openai +1 +0 +0 +${inputTokens} +${outputTokens} .*gpt-5-mini`, 's'),
+    );
+    expect(summary.split('\r\n').filter(({ length }) => length > 80)).toEqual([]);
+  });
+
+  it('does not start if the variable for policies is empty', async () => {
+    const { code, err } = await flyball([...words, 'true'], { env: { FLYBALL_POLICIES: '' } });
+    expect([code, err]).toEqual([2, expect.stringContaining('missing policies')]);
+  });
+});
+
 describe('two runs at once', () => {
   it('both govern: the second takes free ports when the usual ones are taken', async () => {
     const script = `process.on('SIGTERM', async () => {${ASK} process.exit(0)}); setInterval(() => {}, 1000); console.log('ready');`;
@@ -198,6 +228,9 @@ describe('two runs at once', () => {
       });
     const both = [start(), start()];
     await Promise.all(both.map((running) => running.printed('ready')));
+    const said = await Promise.any(both.map((running) => running.said('flyball top --url')));
+    const [, url = ''] = /has port \d+: flyball top --url (\S+)\n/.exec(said) ?? [];
+    expect(await (await fetch(`${url}/v1/top`)).json()).toMatchObject({ revision: 1 });
     for (const running of both) running.process.kill('SIGTERM');
     const ends = await Promise.all(both.map((running) => running.finished));
     expect(ends.map(({ out }) => out)).toEqual(['ready\nstatus 200 26\n', 'ready\nstatus 200 26\n']);
@@ -279,7 +312,6 @@ describe('a policy that selects nothing here', () => {
 describe('an error on the command line', () => {
   it.each([
     [['run'], 2, 'missing argument COMMAND'],
-    [['run', '--', 'true'], 2, 'missing policies'],
     [['run', '--polices', 'x', '--', 'true'], 2, 'did you mean --policies?'],
     [['run', 'agent.py', '--policies', 'x'], 2, 'after --'],
     [['run', '--policies', 'x', '--port', 'eighty', '--', 'true'], 2, '--port'],

@@ -103,6 +103,29 @@ describe('the suggested policy', () => {
     }
   });
 
+  it('as JSON has the policy of the YAML, the usage behind it, and the prediction of simulate', async () => {
+    const log = logOf(createTraffic(1, 1));
+    const [yaml, json] = await Promise.all([suggest(log), suggest(log, ['--json'])]);
+    const { policies, observed, prediction, warnings } = JSON.parse(json.out);
+    expect(policiesOf(JSON.stringify(policies[0]))).toEqual(policiesOf(yaml.out));
+    expect(observed[0]).toMatchObject({ limit: 'requests-per-agent', windowSeconds: 60 });
+    expect(yaml.out).toContain(`max ${observed[0].max} in ${observed[0].windows} windows`);
+    expect(json.err).toContain(`warning: ${warnings[0]}\n`);
+    const words = [
+      'simulate',
+      folder.pathOf('p.yaml'),
+      '--from',
+      folder.pathOf(`log-${logs}.jsonl`),
+      '--json',
+    ];
+    folder.write('p.yaml', yaml.out);
+    expect(prediction).toEqual(JSON.parse((await flyball(words)).out));
+  });
+
+  it('is not printed as JSON and Markdown at once', async () => {
+    expect(await suggest('', ['--json', '--markdown'])).toMatchObject({ code: 2, out: '' });
+  });
+
   it('bounds what is more: of three times the traffic it denies the busy minutes of every busy agent', async () => {
     const traffic = createTraffic(4, 9);
     const { out } = await suggest(logOf(traffic));

@@ -33,11 +33,11 @@ describe('flyball top --once', () => {
     const cells = out.split('\n').map((line) => line.split(/\s{2,}/));
     expect(cells.find(([first]) => first === 'coder')?.slice(0, 6)).toEqual([
       'coder',
-      '0.0',
+      expect.stringMatching(/^0\.[01]$/),
       '0',
       '0',
       '1',
-      '0',
+      expect.stringMatching(/^\d+$/),
     ]);
     const limits = cells.filter(([first]) => first === 'default/test');
     expect(limits[0]?.slice(1, 6)).toEqual(['calls', 'Requests/744h', 'agent=coder user=ann', '100 %', '0']);
@@ -71,10 +71,19 @@ describe('flyball top --once', () => {
       flyball: '0.0.0',
       namespace: 'default',
       agents: [
-        { agent: 'coder', admitted: 4, refused: 1, heldNow: 0, callsPerSecond: 0, tokensPerMinute: 0 },
+        { agent: 'coder', admitted: 4, refused: 1, heldNow: 0 },
         { agent: 'mailer', admitted: 1 },
       ],
     });
+  });
+
+  it('has the calls and tokens of the last minute, also from before it was started', async () => {
+    for (let i = 0; i < 3; i++)
+      await askChat({ openaiBaseUrl: `${governed.url}/@new/openai/v1` }, chatBody({}));
+    const { agents } = JSON.parse((await flyball(['top', '--url', governed.url, '--json'])).out);
+    const { inputTokens, outputTokens, callsPerSecond, tokensPerMinute } = agents.at(-1);
+    expect([callsPerSecond, tokensPerMinute]).toEqual([3 / 60, inputTokens + outputTokens]);
+    expect(tokensPerMinute).toBeGreaterThan(0);
   });
 
   it.each([

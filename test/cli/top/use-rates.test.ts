@@ -17,9 +17,9 @@ function ratesAfter(...views: readonly TopView[]): ReturnType<UseRates['of']> {
   return rates.of('a');
 }
 
-describe('rates', () => {
-  it('are what changed between two views, denied calls included', () => {
-    expect(ratesAfter(view(1_000, 3), view(3_000, 9))).toEqual({ callsPerSecond: 3, tokensPerMinute: 1_800 });
+describe('the rates of a sidecar that does not count its last minute', () => {
+  it('are what changed between two views, denied calls included, and never scaled up', () => {
+    expect(ratesAfter(view(1_000, 3), view(2_000, 9))).toEqual({ callsPerSecond: 0.1, tokensPerMinute: 60 });
   });
 
   it('are zero after one view, however much was used before it', () => {
@@ -27,7 +27,7 @@ describe('rates', () => {
   });
 
   it('count an agent that was not there from zero', () => {
-    expect(ratesAfter(view(0, 0), view(1_000, 2)).callsPerSecond).toBe(2);
+    expect(ratesAfter(view(0, 0), view(1_000, 2)).tokensPerMinute).toBe(20);
   });
 
   it('look back a minute and no further', () => {
@@ -39,6 +39,6 @@ describe('rates', () => {
   });
 
   it('are reset when another process answers', () => {
-    expect(ratesAfter(view(90_000, 900), view(500, 1), view(1_500, 2)).callsPerSecond).toBe(1);
+    expect(ratesAfter(view(90_000, 900), view(500, 1), view(1_500, 2)).tokensPerMinute).toBe(10);
   });
 });

@@ -1,0 +1,52 @@
+// The width and the colours of an output stream. A pipe gets neither, unless a variable asks for them.
+
+import { styleText } from 'node:util';
+import type { Terminal } from './command.ts';
+
+type TextFormat = 'bold' | 'dim' | 'cyan' | 'green' | 'yellow' | 'red';
+
+/** How text is laid out for one stream. */
+export type OutputStyle = {
+  /** The width that tables must fit. Infinite for a pipe, whose reader expects one line for each row. */
+  readonly columns: number;
+  /** Give it only Flyball's own words: no text of a user or a client gets a colour. */
+  paint(format: TextFormat, text: string): string;
+};
+
+/** The style of a pipe or a file. */
+export const PLAIN: OutputStyle = { columns: Number.POSITIVE_INFINITY, paint: (_, text) => text };
+
+/** The width of the help, and of a terminal that does not know its size. */
+export const USUAL_COLUMNS = 80;
+
+/** No table is readable in less. */
+const MIN_COLUMNS = 20;
+
+/** The style of standard output, at the terminal's current size. */
+export function outStyle({ env, size }: Pick<Terminal, 'env' | 'size'>): OutputStyle {
+  return styleOf(env, size()?.columns);
+}
+
+/** The style of standard error. */
+export function errStyle({ env, errColumns }: Pick<Terminal, 'env' | 'errColumns'>): OutputStyle {
+  return styleOf(env, errColumns?.());
+}
+
+/** `screenColumns` is undefined unless the stream is a terminal. */
+function styleOf(env: NodeJS.ProcessEnv, screenColumns: number | undefined): OutputStyle {
+  const isScreen = screenColumns !== undefined;
+  const asked = /^\d+$/.test(env.COLUMNS ?? '') ? Number(env.COLUMNS) : 0;
+  const columns = screenColumns || asked || (isScreen ? USUAL_COLUMNS : PLAIN.columns);
+  return { columns: Math.max(columns, MIN_COLUMNS), paint: hasColor(env, isScreen) ? paint : PLAIN.paint };
+}
+
+/** An empty variable counts as unset, as no-color.org and force-color.org define it. */
+function hasColor({ NO_COLOR, FORCE_COLOR, TERM }: NodeJS.ProcessEnv, isScreen: boolean): boolean {
+  if (NO_COLOR) return false;
+  if (FORCE_COLOR) return FORCE_COLOR !== '0' && FORCE_COLOR !== 'false';
+  return isScreen && Boolean(TERM) && TERM !== 'dumb';
+}
+
+function paint(format: TextFormat, text: string): string {
+  return styleText(format, text, { validateStream: false });
+}

@@ -1,0 +1,25 @@
+// Breaks text into lines.
+
+/**
+ * Fills lines of at most `columns` with the items, such as words. The first line begins with `first`, the others with
+ * `indent`. An item is never split, so one that is too long has a line of its own.
+ */
+export function fillLines(items: readonly string[], columns: number, first = '', indent = first): string[] {
+  const lines: string[] = [];
+  let line = first + (items[0] ?? '');
+  for (const item of items.slice(1)) {
+    if (line.length + 1 + item.length <= columns) line += ` ${item}`;
+    else {
+      lines.push(line);
+      line = indent + item;
+    }
+  }
+  return [...lines, line].map((each) => each.trimEnd());
+}
+
+/** Breaks one line at spaces, and inside a word only if that word alone is too long. */
+export function wrapLine(text: string, columns: number, indent = ''): string[] {
+  if (indent.length + text.length <= columns) return [indent + text];
+  const piece = new RegExp(`\\S{1,${columns - indent.length}}`, 'gu');
+  return fillLines(text.match(piece) ?? [], columns, indent);
+}

@@ -1,0 +1,41 @@
+// `flyball completion SHELL`: prints a script that completes commands, flags and their values.
+
+import { type Command, EXIT } from '../command/command.ts';
+import { bashScript } from './bash.ts';
+import { type CommandWords, toCommandWords } from './command-words.ts';
+import { fishScript } from './fish.ts';
+import { zshScript } from './zsh.ts';
+
+const SCRIPTS: ReadonlyMap<string, (commands: readonly CommandWords[]) => string> = new Map([
+  ['bash', bashScript],
+  ['zsh', zshScript],
+  ['fish', fishScript],
+]);
+
+/** `loadCommands` resolves to all commands, this one included. */
+export function createCompletion(loadCommands: () => Promise<readonly Command[]>): Command {
+  return {
+    name: 'completion',
+    summary: 'complete commands and flags with the Tab key',
+    group: 'shell',
+    usage: [...SCRIPTS.keys()].map((shell) => `completion ${shell}`),
+    description:
+      'Prints a script that completes the commands of flyball, their flags, and the values of flags. Load it when the\n' +
+      'shell starts, so that it fits the installed version.',
+    examples: [
+      ['eval "$(flyball completion bash)"', 'in ~/.bashrc'],
+      ['eval "$(flyball completion zsh)"', 'in ~/.zshrc, after compinit'],
+      ['flyball completion fish | source', 'in ~/.config/fish/config.fish'],
+    ],
+    table: {},
+    run: async ({ words, terminal }) => {
+      const script = words.length === 1 ? SCRIPTS.get(words[0] ?? '') : undefined;
+      if (script === undefined) {
+        terminal.err('flyball completion: give one shell: bash, zsh or fish\n');
+        return EXIT.usage;
+      }
+      terminal.out(script(toCommandWords(await loadCommands())));
+      return EXIT.ok;
+    },
+  };
+}

@@ -1,0 +1,52 @@
+// The completion script for zsh. It works both when it is evaluated and as the file `_flyball` in `$fpath`.
+
+import type { CommandWords, FlagWords } from './command-words.ts';
+
+/** What follows `--` is completed as a command line of its own. */
+export function zshScript(commands: readonly CommandWords[]): string {
+  return `#compdef flyball
+_flyball() {
+  local dashes=\${words[(i)--]}
+  if ((dashes < CURRENT)); then
+    shift $dashes words
+    ((CURRENT -= dashes))
+    _normal
+    return
+  fi
+  if ((CURRENT == 2)); then
+    local -a names=(
+${commands.map(({ name, summary }) => `      ${quoted(`${name}:${summary}`)}`).join('\n')}
+    )
+    if [[ $PREFIX == -* ]]; then compadd -- --help --version; else _describe command names; fi
+    return
+  fi
+  shift words
+  ((CURRENT--))
+  case $words[1] in
+${commands.map(commandCase).join('\n')}
+  esac
+}
+if [[ $funcstack[1] == _flyball ]]; then _flyball "$@"; else compdef _flyball flyball; fi
+`;
+}
+
+function commandCase({ name, verbs, takesFiles, flags }: CommandWords): string {
+  const specs = [
+    ...flags.flatMap(flagSpecs),
+    ...(verbs.length === 0 ? [] : [`1:argument:(${verbs.join(' ')})`]),
+    takesFiles ? '*:file:_files' : '*:argument: ',
+  ];
+  return `  ${name}) _arguments \\\n${specs.map((spec) => `    ${quoted(spec)}`).join(' \\\n')} ;;`;
+}
+
+function flagSpecs({ names, summary, value, choices }: FlagWords): string[] {
+  const about = `[${summary.replace(/[\\[\]:]/g, '\\$&')}]`;
+  if (value === 'none') return names.map((name) => name + about);
+  const action = value === 'file' ? '_files' : choices.length === 0 ? ' ' : `(${choices.join(' ')})`;
+  // The star lets a flag be given several times.
+  return names.map((name) => `*${name}=${about}:value:${action}`);
+}
+
+function quoted(text: string): string {
+  return `'${text.replaceAll("'", `'\\''`)}'`;
+}
