@@ -34,7 +34,7 @@ function commandCase({ name, verbs, takesFiles, flags }: CommandWords): string {
   const specs = [
     ...flags.flatMap(flagSpecs),
     ...(verbs.length === 0 ? [] : [`1:argument:(${verbs.join(' ')})`]),
-    takesFiles ? '*:file:_files' : '*:argument: ',
+    ...(takesFiles ? ['*:file:_files'] : []),
   ];
   return `  ${name}) _arguments \\\n${specs.map((spec) => `    ${quoted(spec)}`).join(' \\\n')} ;;`;
 }

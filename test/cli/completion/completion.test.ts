@@ -41,6 +41,8 @@ const CASES = [
   ['run -- whoam', 'run -- whoami'],
   ['run -- cat --polic', 'run -- cat --polic'],
   ['check --json lim', 'check --json limits.yaml'],
+  ['explain ID --js', 'explain ID --json'],
+  ['budget add a 1 --reas', 'budget add a 1 --reason'],
   ['backup rest', 'backup restore'],
   ['inject -f lim', 'inject -f limits.yaml'],
   ['completion z', 'completion zsh'],
