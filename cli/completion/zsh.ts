@@ -34,7 +34,8 @@ function commandCase({ name, verbs, takesFiles, flags }: CommandWords): string {
   const specs = [
     ...flags.flatMap(flagSpecs),
     ...(verbs.length === 0 ? [] : [`1:argument:(${verbs.join(' ')})`]),
-    ...(takesFiles ? ['*:file:_files'] : []),
+    // `false` offers nothing. An empty action would show a message, and keep zsh from inserting a flag.
+    takesFiles ? '*:file:_files' : '*:argument:false',
   ];
   return `  ${name}) _arguments \\\n${specs.map((spec) => `    ${quoted(spec)}`).join(' \\\n')} ;;`;
 }

@@ -208,7 +208,7 @@ describe('a run without policies', () => {
     expect(out).toContain('flyball: no policy, so calls are only measured; --policies PATH sets limits');
     const summary = out.slice(out.indexOf('flyball: who spent what'));
     expect(summary).toMatch(
-      new RegExp(`an-agent +openai +1 +0 +0 +${inputTokens} +${outputTokens} .*gpt-5-mini`, 's'),
+      new RegExp(`an-agent +1 +0 +0 +${inputTokens} +${outputTokens} .*openai .*gpt-5-mini`, 's'),
     );
     expect(summary.split('\r\n').filter(({ length }) => length > 80)).toEqual([]);
   });
