@@ -318,7 +318,7 @@ describe('an error on the command line', () => {
     [['run', '--policies', '/does/not/exist', '--', 'true'], 125, 'cannot be read'],
     [['run', '--policy', 'x', '--', 'true'], 2, 'did you mean --policies?'],
     [['run', '--state', '--policies', 'x', '--', 'true'], 2, '--state needs a value'],
-    [['check', '--policies', 'x'], 2, 'unknown flag --policies: this command has none'],
+    [['completion', '--policies', 'x'], 2, 'unknown flag --policies: this command has none'],
     [
       ['run', '--policies', 'x', '--user-issuer', 'y', '--user-claim', 'z', '--', 'true'],
       2,
