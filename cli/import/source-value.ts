@@ -4,7 +4,7 @@ import { isAlias, isMap as isMapNode, isNode, isScalar, isSeq } from 'yaml';
 import { isMap, listOf, mapOf } from '../../core/common/plain-value.ts';
 import { oddCharacterHint } from '../../runtime/odd-character.ts';
 import { Problem } from '../../runtime/problem.ts';
-import { readDocuments, type YamlDocument } from '../policy/yaml-document.ts';
+import { errorsOf, readDocuments, type YamlDocument } from '../policy/yaml-document.ts';
 
 /** Merge keys follow the specification, as in the programs that read these files, and not kubectl. */
 const AS_TEXT = { schema: 'failsafe', customTags: [], merge: true };
@@ -95,7 +95,7 @@ function placeOf({ document, node: written, line }: Place, key: string | number)
 /** The documents of a YAML or JSON text. Throws a Problem (INVALID) that quotes nothing of the text. */
 export function readSource(text: string): SourceValue[] {
   return readDocuments(text, AS_TEXT).map((document) => {
-    const [error] = document.parsed.errors;
+    const [error] = errorsOf(document);
     if (error !== undefined) {
       const cause = error.code.toLowerCase().replaceAll('_', ' ');
       const { line } = document.positionAt(error.pos[0]);

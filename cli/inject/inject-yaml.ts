@@ -1,15 +1,15 @@
 // Injects sidecars into the workloads of a YAML text. Documents without an injection stay unchanged, except for byte
 // order marks and the line end CR.
 
-import { type Document, isAlias, isScalar, isSeq, visit, type YAMLError } from 'yaml';
+import { type Document, isAlias, isScalar, isSeq, visit } from 'yaml';
 import { parseJsonText } from '../../core/common/json-text.ts';
 import type { Injection } from '../../operator/inject/injection.ts';
 import { type JsonPatchOperation, stepsOf } from '../../operator/inject/json-patch.ts';
 import {
   describeError,
+  errorsOf,
   findCause,
   readDocuments,
-  repeatedKeys,
   type YamlDocument,
 } from '../policy/yaml-document.ts';
 import { type FoundPod, findPods } from './workloads.ts';
@@ -41,13 +41,7 @@ function problemsOf(document: YamlDocument): string[] {
   const { parsed, positionAt } = document;
   const cause = findCause(document);
   if (cause !== undefined) return [`line ${cause.line} has ${cause.description}`];
-  const errors: Pick<YAMLError, 'message' | 'pos'>[] = [...parsed.errors];
-  visit(parsed, {
-    Map: (_, map) => {
-      for (const { range } of repeatedKeys(map))
-        errors.push({ message: 'Map keys must be unique', pos: [range?.[0] ?? 0, 0] });
-    },
-  });
+  const errors = errorsOf(document);
   if (errors.length > 0) return errors.map((error) => describeError(document, error));
   try {
     parsed.toJS();

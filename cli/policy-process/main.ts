@@ -2,9 +2,9 @@
 // standard output.
 
 import { readFileSync, writeFileSync } from 'node:fs';
-import { parsePolicyFiles } from '../policy/policy-yaml.ts';
+import { parseGroup } from '../policy/policy-yaml.ts';
 import { toParseReply } from './parse-reply.ts';
 import type { ParseRequest } from './process-parser.ts';
 
 const { groups, age } = JSON.parse(readFileSync(0, 'utf8')) as ParseRequest;
-writeFileSync(1, toParseReply(groups.map((files) => parsePolicyFiles(files, age))));
+writeFileSync(1, toParseReply(groups.map((files) => parseGroup(files, age))));

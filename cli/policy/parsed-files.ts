@@ -4,7 +4,7 @@ import type { PolicyAge } from '../../core/policy/parse.ts';
 import type { PolicyLoad } from '../../core/policy/policy-source.ts';
 import type { ParsedGroup, PolicyFile } from './policy-yaml.ts';
 
-/** Applies `parsePolicyFiles` to each group of files. The results are in the order of the groups. */
+/** Applies `parseGroup` to each group of files. The results are in the order of the groups. */
 export type PolicyParser = (
   groups: readonly (readonly PolicyFile[])[],
   age: PolicyAge,

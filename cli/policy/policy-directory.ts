@@ -16,11 +16,11 @@ const REST_PER_FILE_MS = 1;
 
 /** Parses in this process, one group in each turn of the event loop. The parser's libraries then stay in memory. */
 export const parseInThisProcess: PolicyParser = async (groups, age) => {
-  const { parsePolicyFiles } = await import('./policy-yaml.ts');
+  const { parseGroup } = await import('./policy-yaml.ts');
   const parsed: ParsedGroup[] = [];
   for (const files of groups) {
     if (parsed.length > 0) await nextTurn();
-    parsed.push(parsePolicyFiles(files, age));
+    parsed.push(parseGroup(files, age));
   }
   return parsed;
 };
@@ -35,10 +35,8 @@ type PolicyPaths = string | readonly string[];
 export async function readPolicyFiles(at: PolicyPaths): Promise<PolicyLoad> {
   const paths = [at].flat();
   const read = at === '-' ? await readStandardInput() : await readFiles(paths);
-  return toLoad(
-    paths,
-    read,
-    async (files) => (await import('./policy-yaml.ts')).parsePolicyFiles(files, 'new').load,
+  return toLoad(paths, read, async (files) =>
+    (await import('./policy-yaml.ts')).parsePolicyFiles(files, 'new'),
   );
 }
 

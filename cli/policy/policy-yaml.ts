@@ -24,14 +24,19 @@ type Report = { readonly problems: readonly SourceProblem[]; readonly warnings: 
 /** `identities`: of all policies in the files, also the invalid ones. */
 export type ParsedGroup = { readonly load: PolicyLoad; readonly identities: readonly string[] };
 
-/** Parses files that become active together. The load is `broken` if any file has a problem. */
-export function parsePolicyFiles(files: readonly PolicyFile[], age: PolicyAge): ParsedGroup {
+type ReadFile = ReturnType<typeof findPolicyResources> & { readonly name: string };
+
+/** Parses files that become active together. The result is `broken` if any file has a problem. */
+export function parsePolicyFiles(files: readonly PolicyFile[], age: PolicyAge): PolicyLoad {
+  return parseGroup(files, age).load;
+}
+
+/** Like `parsePolicyFiles`, for some of the files that become active together. */
+export function parseGroup(files: readonly PolicyFile[], age: PolicyAge): ParsedGroup {
   const read = files.map(({ name, text }) => ({ name, ...findPolicyResources(text) }));
   const resources = read.flatMap(({ documents }) => documents).flatMap((document) => document.resources);
   return { load: toLoad(read, age), identities: resources.flatMap(({ data }) => identityOf(data) ?? []) };
 }
-
-type ReadFile = ReturnType<typeof findPolicyResources> & { readonly name: string };
 
 function toLoad(read: readonly ReadFile[], age: PolicyAge): PolicyLoad {
   const groups = read.flatMap(({ name, documents }) =>

@@ -6,6 +6,7 @@ import {
   LineCounter,
   parseAllDocuments,
   type Scalar,
+  visit,
   type YAMLError,
   type YAMLMap,
 } from 'yaml';
@@ -24,20 +25,22 @@ export type YamlDocument = {
   positionAt(at: number): { readonly line: number; readonly col: number };
 };
 
+type YamlError = Pick<YAMLError, 'code' | 'message' | 'pos'>;
+
 type ParseOptions = NonNullable<Parameters<typeof parseAllDocuments>[1]>;
 
 /** All documents, also empty ones and those with errors. `text` may have byte order marks and any line ends. */
-export function readDocuments(text: string): YamlDocument[] {
+export function readDocuments(text: string, options: ParseOptions = {}): YamlDocument[] {
   const plain = toPlainLines(text);
   let linesBefore = 0;
   return (splitJsonStream(plain) ?? [plain]).flatMap((part) => {
-    const documents = parseDocuments(toPlainLines(part), KUBECTL_SCHEMA, linesBefore);
+    const documents = parseDocuments(toPlainLines(part), { ...KUBECTL_SCHEMA, ...options }, linesBefore);
     linesBefore += part.split('\n').length - 1;
     return documents;
   });
 }
 
-/** The documents of exactly this text, by the rules of the library and of `options`. See `repeatedKeys`. */
+/** The documents of exactly this text, by the rules of the library and of `options`. See `errorsOf`. */
 export function parseDocuments(text: string, options: ParseOptions, linesBefore = 0): YamlDocument[] {
   const lineCounter = new LineCounter();
   const positionAt: YamlDocument['positionAt'] = (at) => {
@@ -62,7 +65,23 @@ export function parseDocuments(text: string, options: ParseOptions, linesBefore 
   }
 }
 
-/** The keys that a map has had before. They are not among a document's errors: the library's check is quadratic. */
+/** The syntax errors and the repeated keys. The library's own check for those is off, because it is quadratic. */
+export function errorsOf({ parsed }: YamlDocument): YamlError[] {
+  const errors: YamlError[] = [...parsed.errors];
+  visit(parsed, {
+    Map: (_, map) => {
+      for (const { range } of repeatedKeys(map))
+        errors.push({
+          code: 'DUPLICATE_KEY',
+          message: 'Map keys must be unique',
+          pos: [range?.[0] ?? 0, range?.[1] ?? 0],
+        });
+    },
+  });
+  return errors;
+}
+
+/** The keys that a map has had before. */
 export function repeatedKeys({ items }: YAMLMap): Scalar[] {
   const seen = new Set<unknown>();
   const keys = items.map(({ key }) => key).filter((key) => isScalar(key));
@@ -81,10 +100,7 @@ export function findCause({ parsed, text, span, positionAt }: YamlDocument): Ret
 }
 
 /** A syntax error as one line, with its position. */
-export function describeError(
-  { positionAt }: YamlDocument,
-  { message, pos }: Pick<YAMLError, 'message' | 'pos'>,
-): string {
+export function describeError({ positionAt }: YamlDocument, { message, pos }: YamlError): string {
   const { line, col } = positionAt(pos[0]);
   return `${message.split('\n', 1)[0]} at line ${line}, column ${col}`;
 }

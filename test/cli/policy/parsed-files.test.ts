@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { ParsedFiles } from '../../../cli/policy/parsed-files.ts';
 import { parseInThisProcess } from '../../../cli/policy/policy-directory.ts';
-import { type PolicyFile, parsePolicyFiles } from '../../../cli/policy/policy-yaml.ts';
+import { type PolicyFile, parseGroup } from '../../../cli/policy/policy-yaml.ts';
 import { readParseReply, toParseReply } from '../../../cli/policy-process/parse-reply.ts';
 import { countSteps } from '../../count-steps.ts';
 import { policyOf } from '../../sidecar/governed.ts';
@@ -27,9 +27,9 @@ describe('files that are loaded again', () => {
     const take = follow();
     await take(A, B, C);
     const edited = fileOf('b', ['b'], '6');
-    const { load } = parsePolicyFiles([A, edited, C], 'stored');
+    const { load } = parseGroup([A, edited, C], 'stored');
     expect(await take(A, edited, C)).toEqual({ load, parsed: ['b'] });
-    expect(await take(A, C)).toEqual({ load: parsePolicyFiles([A, C], 'stored').load, parsed: [] });
+    expect(await take(A, C)).toEqual({ load: parseGroup([A, C], 'stored').load, parsed: [] });
   });
 
   it.each(['5', 'many'])('name the unchanged file that has the same policy, with max: %s', async (max) => {
@@ -37,7 +37,7 @@ describe('files that are loaded again', () => {
     await take(A, B, C);
     const twin = fileOf('c', ['a2'], max);
     const { load, parsed } = await take(A, B, twin);
-    const together = parsePolicyFiles([A, B, twin], 'stored').load;
+    const together = parseGroup([A, B, twin], 'stored').load;
     expect(load.kind === 'broken' && load.problems).toEqual(together.kind === 'broken' && together.problems);
     expect(JSON.stringify(load)).toContain('is the name of the policy at a:');
     expect(parsed).not.toContain('b');
@@ -47,9 +47,7 @@ describe('files that are loaded again', () => {
 
 it('the reply of the parsing process is read in steps, also for one large file', () => {
   const names = Array.from({ length: 600 }, (_, i) => `p${i}`);
-  const groups = [fileOf('a', names), fileOf('b', ['b'], 'many')].map((file) =>
-    parsePolicyFiles([file], 'stored'),
-  );
+  const groups = [fileOf('a', names), fileOf('b', ['b'], 'many')].map((file) => parseGroup([file], 'stored'));
   const { steps, result } = countSteps(readParseReply(toParseReply(groups)));
   expect(result).toEqual(groups);
   expect(steps).toBeGreaterThan(2);
