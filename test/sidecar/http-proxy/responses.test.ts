@@ -320,16 +320,16 @@ describe('embeddings', () => {
 });
 
 describe('a route that is paid and not metered', () => {
-  const images = (client: OpenAI) => client.images.generate({ model: 'gpt-image-1', prompt: 'a governor' });
+  const store = (client: OpenAI) => client.vectorStores.create({ name: 'notes' });
 
-  it('is denied under a limit that could not be kept, and says which routes can', async () => {
+  it('is denied under a limit that could not be kept, and says why', async () => {
     const client = await start();
-    const error: unknown = await images(client).catch((refused: unknown) => refused);
+    const error: unknown = await store(client).catch((refused: unknown) => refused);
     expect(error).toBeInstanceOf(OpenAI.PermissionDeniedError);
     expect(error).toMatchObject({
       error: {
         flyball: { reason: 'ROUTE_NOT_METERED' },
-        message: expect.stringMatching(/use one that is metered \(chat completions, responses, embeddings/),
+        message: expect.stringMatching(/The limit counts \w+\. .*stor/i),
       },
     });
     expect(governed.provider.meter.total().calls).toBe(0);
@@ -337,7 +337,7 @@ describe('a route that is paid and not metered', () => {
 
   it('is forwarded and counted where only requests are limited', async () => {
     const client = await start([LIMITS[0] ?? '']);
-    await expect(images(client)).rejects.toBeInstanceOf(OpenAI.NotFoundError);
+    await expect(store(client)).rejects.toBeInstanceOf(OpenAI.NotFoundError);
     expect((await client.models.list()).data.length).toBeGreaterThan(0);
     await untilClear(governed);
     expect(await readUsed(governed)).toEqual({ requests: 2 });
