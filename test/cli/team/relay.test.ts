@@ -66,6 +66,13 @@ it('flyball mcp in a joined run is governed by the server', async () => {
   expect(out.split('\n').filter((line) => line.includes('tools/call'))).toEqual([toolCall('read', {}, 2)]);
 });
 
+it('a limited function in a joined run is governed by the server', async () => {
+  const script = `import { limited } from '${new URL('../../../clients/typescript/src/index.ts', import.meta.url)}';
+    console.log(await limited('read', () => 'ran')(), await limited('delete_all', () => 'ran')().catch(String))`;
+  const { out } = await flyball([...joined(), '--', ...nodeCommand(script)], { env: team.env });
+  expect(out).toMatch(/^ran .*TOOL_RESTRICTED/);
+});
+
 it('calls for the loopback of the laptop are not sent to the loopback of the server', async () => {
   const { origin } = await team.relay({ token });
   const { flyball: version } = (await (await fetch(`${origin}/v1/about`)).json()) as { flyball: string };
