@@ -6,8 +6,8 @@ import { oddCharacterHint } from '../../runtime/odd-character.ts';
 import { Problem } from '../../runtime/problem.ts';
 import { readDocuments, type YamlDocument } from '../policy/yaml-document.ts';
 
-/** Merge keys follow the specification, as in the programs that read these files, and not kubectl. */
-const AS_TEXT = { schema: 'failsafe', customTags: [], merge: true };
+/** As for LiteLLM, and not as for kubectl, a key beside `<<` always wins. Of repeated keys the last one counts. */
+const AS_TEXT = { schema: 'failsafe', merge: true };
 
 const NULL = /^(?:|~|null|Null|NULL|None)$/;
 
@@ -80,7 +80,7 @@ export class SourceValue {
 function placeOf({ document, node: written, line }: Place, key: string | number): Place {
   const node = isAlias(written) ? written.resolve(document.parsed) : written;
   const pair = isMapNode(node)
-    ? node.items.find((item) => isScalar(item.key) && item.key.value === key)
+    ? node.items.findLast((item) => isScalar(item.key) && item.key.value === key)
     : undefined;
   const item = isSeq(node) ? node.items[Number(key)] : undefined;
   const start = pair?.key ?? item;

@@ -61,7 +61,7 @@ export function renderPolicies(name: string, rules: readonly DraftRule[]): strin
 
 /** Why `flyball check` would reject this rule; undefined if it is valid. */
 export function findRuleProblem(rule: DraftRule): string | undefined {
-  const load = parsePolicyFiles([{ name: 'draft.yaml', text: renderPolicies('draft', [rule]) }], 'new');
+  const { load } = parsePolicyFiles([{ name: 'draft.yaml', text: renderPolicies('draft', [rule]) }], 'new');
   const [problem] = load.kind === 'broken' ? load.problems : [];
   return problem && describeProblem({ ...problem, path: problem.path.replace(/^spec\.\w+\[0\]\.?/, '') });
 }

@@ -27,11 +27,11 @@ export type YamlDocument = {
 type ParseOptions = NonNullable<Parameters<typeof parseAllDocuments>[1]>;
 
 /** All documents, also empty ones and those with errors. `text` may have byte order marks and any line ends. */
-export function readDocuments(text: string): YamlDocument[] {
+export function readDocuments(text: string, schema: ParseOptions = KUBECTL_SCHEMA): YamlDocument[] {
   const plain = toPlainLines(text);
   let linesBefore = 0;
   return (splitJsonStream(plain) ?? [plain]).flatMap((part) => {
-    const documents = parseDocuments(toPlainLines(part), KUBECTL_SCHEMA, linesBefore);
+    const documents = parseDocuments(toPlainLines(part), schema, linesBefore);
     linesBefore += part.split('\n').length - 1;
     return documents;
   });

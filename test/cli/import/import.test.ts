@@ -19,7 +19,7 @@ async function imported(text: string | Buffer) {
 }
 
 async function policiesOf(text: string) {
-  const load = parsePolicyFiles([{ name: 'out.yaml', text: (await imported(text)).out }], 'new');
+  const { load } = parsePolicyFiles([{ name: 'out.yaml', text: (await imported(text)).out }], 'new');
   if (load.kind === 'broken') throw new Error(JSON.stringify(load.problems));
   return load.policies;
 }

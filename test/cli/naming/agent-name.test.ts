@@ -118,7 +118,7 @@ it.each([
   [limit('{agents: ["*", review]}'), '', false],
   [limit(`{tools: [python], when: 'call.user == "python"'}`), '', false],
 ])('a policy with %s %s has the name python: %s', (written, rest, expected) => {
-  const load = parsePolicyFiles([{ name: 'p.yaml', text: policyOf([written], rest) }], 'new');
+  const { load } = parsePolicyFiles([{ name: 'p.yaml', text: policyOf([written], rest) }], 'new');
   expect(load.kind === 'loaded' ? load.policies.map((policy) => namesAgent(policy, 'python')) : load).toEqual(
     [expected],
   );
