@@ -87,7 +87,9 @@ it('the history alone keeps the old name, until the command of the manual is run
 
 it('a stop, a policy and a control plane keep the old name', async () => {
   const { choose, folder, env } = await machine();
-  expect(await choose({ control: [new URL('http://127.0.0.1:1')] })).toMatchObject(kept('--agent review'));
+  expect(await choose({ control: { addresses: [], isEncrypted: false } })).toMatchObject(
+    kept('--agent review'),
+  );
   await invoke(stop, ['--agent', 'py*'], env);
   expect(await choose()).toMatchObject(kept('a stop'));
   folder.write('policy.yaml', policyOf([limit('{agents: [python]}')]));
