@@ -4,10 +4,10 @@ import { isAlias, isMap as isMapNode, isNode, isScalar, isSeq } from 'yaml';
 import { isMap, listOf, mapOf } from '../../core/common/plain-value.ts';
 import { oddCharacterHint } from '../../runtime/odd-character.ts';
 import { Problem } from '../../runtime/problem.ts';
-import { readDocuments, type YamlDocument } from '../policy/yaml-document.ts';
+import { errorsOf, readDocuments, type YamlDocument } from '../policy/yaml-document.ts';
 
-/** As for LiteLLM, and not as for kubectl, a key beside `<<` always wins. Of repeated keys the last one counts. */
-const AS_TEXT = { schema: 'failsafe', merge: true };
+/** As for LiteLLM, and not as for kubectl, a key beside `<<` always wins. */
+const AS_TEXT = { schema: 'failsafe', customTags: [], merge: true };
 
 const NULL = /^(?:|~|null|Null|NULL|None)$/;
 
@@ -80,7 +80,7 @@ export class SourceValue {
 function placeOf({ document, node: written, line }: Place, key: string | number): Place {
   const node = isAlias(written) ? written.resolve(document.parsed) : written;
   const pair = isMapNode(node)
-    ? node.items.findLast((item) => isScalar(item.key) && item.key.value === key)
+    ? node.items.find((item) => isScalar(item.key) && item.key.value === key)
     : undefined;
   const item = isSeq(node) ? node.items[Number(key)] : undefined;
   const start = pair?.key ?? item;
@@ -95,7 +95,7 @@ function placeOf({ document, node: written, line }: Place, key: string | number)
 /** The documents of a YAML or JSON text. Throws a Problem (INVALID) that quotes nothing of the text. */
 export function readSource(text: string): SourceValue[] {
   return readDocuments(text, AS_TEXT).map((document) => {
-    const [error] = document.parsed.errors;
+    const [error] = errorsOf(document);
     if (error !== undefined) {
       const cause = error.code.toLowerCase().replaceAll('_', ' ');
       const { line } = document.positionAt(error.pos[0]);
