@@ -6,7 +6,7 @@ import { oddCharacterHint } from '../../runtime/odd-character.ts';
 import { Problem } from '../../runtime/problem.ts';
 import { errorsOf, readDocuments, type YamlDocument } from '../policy/yaml-document.ts';
 
-/** Merge keys follow the specification, as in the programs that read these files, and not kubectl. */
+/** As for LiteLLM, and not as for kubectl, a key beside `<<` always wins. */
 const AS_TEXT = { schema: 'failsafe', customTags: [], merge: true };
 
 const NULL = /^(?:|~|null|Null|NULL|None)$/;
