@@ -104,7 +104,9 @@ export function denyUnmetered(
     ? forbidden(
         'ROUTE_NOT_METERED',
         violations,
-        why !== undefined ? `The limit counts ${rule.unit}. ${why}` : `The limit counts ${rule.unit}, which cannot be read from this route: use one that is metered (chat completions, responses, embeddings, messages).`,
+        why !== undefined
+          ? `The limit counts ${rule.unit}. ${why}`
+          : `The limit counts ${rule.unit}, which cannot be read from this route: use one that is metered (chat completions, responses, embeddings, messages).`,
       )
     : forbidden(
         'MODEL_WITHOUT_PRICE',

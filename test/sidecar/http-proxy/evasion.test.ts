@@ -47,9 +47,7 @@ describe('a paid route whose model cannot be read', () => {
     ],
   ])('is not the way around a limit on %s', async (_what, limit) => {
     const { openaiBaseUrl, provider } = await start(limit);
-    expect(await post(`${openaiBaseUrl}/batches`, { model: 'gpt-image-2', prompt: 'x' })).toBe(
-      403,
-    );
+    expect(await post(`${openaiBaseUrl}/batches`, { model: 'gpt-image-2', prompt: 'x' })).toBe(403);
     expect(provider.meter.total().calls).toBe(0);
   });
 });

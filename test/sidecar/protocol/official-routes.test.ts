@@ -52,7 +52,9 @@ it('docs/routes.md says what the code does, and each denial has a reason of its 
 });
 
 it('a denial has room for the whole reason', () => {
-  expect(UNMETERED_ROUTES.filter(({ why }) => `The limit counts OutputTokens. ${why}`.length > 200)).toEqual([]);
+  expect(UNMETERED_ROUTES.filter(({ why }) => `The limit counts OutputTokens. ${why}`.length > 200)).toEqual(
+    [],
+  );
 });
 
 it('the routes that write for free are those that were found to be free', () => {
