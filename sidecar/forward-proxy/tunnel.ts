@@ -12,7 +12,7 @@ import { httpStatusOf } from '../../core/denial/deny-class.ts';
 import { denyStopped } from '../../core/stop/stop.ts';
 import type { AllowedCall } from '../call/allowed-call.ts';
 import type { CallOutcome } from '../call/call-observer.ts';
-import { identityInvalid, stopping } from '../call/denials.ts';
+import { stopping } from '../call/denials.ts';
 import { deny, type RecordedDenial } from '../call/deny.ts';
 import { PendingCall } from '../call/pending-call.ts';
 import { holdOf, identify, NO_CONTENT, NO_FACTS } from '../http-proxy/caller.ts';
@@ -20,10 +20,10 @@ import type { TrackedRequest } from '../http-proxy/forward-front-end.ts';
 import { type RequestHeaders, readRequestHeaders } from '../http-proxy/header-pass.ts';
 import { appendLimitHeaders } from '../http-proxy/limit-headers.ts';
 import type { ProxyContext } from '../http-proxy/proxy-context.ts';
+import { type VerifiedCaller, verifyCaller } from '../http-proxy/verify-caller.ts';
 import { uptimeMs } from '../http1/connection-set.ts';
 import { toFieldLines } from '../http1/fields.ts';
 import type { Messages } from '../http1/request-handler.ts';
-import { proveUser, type UserProof } from '../identity/prove-user.ts';
 import { toolNamesOf } from '../protocol/http/tool-names.ts';
 import { OTHER_SERVICE } from '../protocol/providers.ts';
 import { sendResponse } from '../response/send-response.ts';
@@ -80,14 +80,14 @@ export class Tunnel implements TrackedRequest {
     const { response } = this.#given.messages;
     response.keepsAlive = false;
     response.on('close', () => this.#end(this.#sides ? 'complete' : 'client-abort'));
-    proveUser(this.#context.userTokens, this.#headers.single, (proof) => this.#decide(proof));
+    verifyCaller(this.#context, this.#headers, (verified) => this.#decide(verified));
   }
 
-  #decide(proof: UserProof): void {
+  #decide(verified: VerifiedCaller): void {
     if (this.#ended === undefined) return;
     const { host, messages, pathAndQuery } = this.#given;
-    const call = this.#identify(proof.kind === 'verified' ? proof.user : undefined);
-    const denial = proof.kind === 'refused' ? identityInvalid(proof.detail) : host.denial;
+    const call = this.#identify(verified);
+    const denial = verified.denial ?? host.denial;
     if (denial !== undefined) {
       this.#sendDenial(deny(this.#context, { call, denial }));
       return;
@@ -108,14 +108,14 @@ export class Tunnel implements TrackedRequest {
   }
 
   /** The tool of a CONNECT is its host. A WebSocket has a path, like any other request. */
-  #identify(verifiedUser: string | undefined): Call {
+  #identify({ verifiedUser, delegation }: VerifiedCaller): Call {
     const { host, caller, messages, pathAndQuery } = this.#given;
     const path = pathAndQuery?.split('?', 1)[0] ?? '';
     const tools = (path === '' ? undefined : toolNamesOf(path)) ?? [host.name];
     const { method } = messages.request;
     const target = { agent: caller.agent, run: caller.run, upstream: host.name, service: OTHER_SERVICE };
     const content = { ...NO_CONTENT, facts: { ...NO_FACTS, tools }, verifiedUser };
-    return identify(this.#context, this.#headers.single, { ...target, method, path }, content);
+    return identify(this.#context, this.#headers.single, { ...target, delegation, method, path }, content);
   }
 
   #dial(allowed: AllowedCall): void {

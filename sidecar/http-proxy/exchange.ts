@@ -1,8 +1,7 @@
 // One request on its way through the sidecar. Start here to follow a call.
 //
 // The methods of `Exchange` are in the order in which a request passes them:
-// 1. Identify and route: `start` verifies the user, `#findPayers` finds the agents that it works for, and `#route`
-//    finds out what the path means.
+// 1. Identify and route: `start` verifies the caller (verify-caller.ts), and `#route` finds out what the path means.
 // 2. Read the body: `#readToolCall` or `#readModelCall`. A model call then passes `#checkConversation`, which detects
 //    runaways, and `#applyToolRules`. Other routes go straight to step 3.
 // 3. Decide: `#decide` estimates the cost and detects repeated calls, `#chooseModel` may switch to a cheaper model, and
@@ -18,13 +17,12 @@ import type { Denial } from '../../core/denial/denial.ts';
 import type { Stop } from '../../core/policy/stop-rule.ts';
 import { denyStopped } from '../../core/stop/stop.ts';
 import type { CallContext } from '../call/call-context.ts';
-import { identityInvalid, malformed, stopping } from '../call/denials.ts';
+import { malformed, stopping } from '../call/denials.ts';
 import { deny, type RecordedDenial } from '../call/deny.ts';
 import type { OpenCall } from '../call/open-calls.ts';
 import { PendingCalls } from '../call/pending-calls.ts';
 import { NO_BYTES } from '../http1/body-piece.ts';
 import type { Messages } from '../http1/request-handler.ts';
-import { proveUser, type UserProof } from '../identity/prove-user.ts';
 import { ModelTurn } from '../model-tools/model-turn.ts';
 import type { CallFacts, Endpoint, HttpResponse, RequestFacts, Route } from '../protocol/protocol.ts';
 import { routeOf } from '../protocol/route.ts';
@@ -34,12 +32,11 @@ import { JudgedCall } from '../runaways/judged-call.ts';
 import { RepeatedCall } from '../runaways/repeated-call.ts';
 import type { UpstreamTarget } from '../upstream/target.ts';
 import type { Upstream } from '../upstream/upstream.ts';
-import { findDelegation } from './a2a/find-delegation.ts';
 import { createForwarding, needsUsage } from './allowed-request.ts';
 import { holdOf, NO_CONTENT, NO_FACTS } from './caller.ts';
 import { chooseModel } from './cheaper-models/model-choice.ts';
 import type { Forwarding } from './forwarding.ts';
-import { forOtherBody, type RequestHeaders } from './header-pass.ts';
+import { forOtherBody } from './header-pass.ts';
 import { bodyTooLarge, tooMuchHeld } from './http-denials.ts';
 import { type Cancellation, cancelledBy, isListening, NO_EVENTS } from './mcp-cancellation.ts';
 import { type ParsedBody, parseChanged, readParsedBody } from './parsed-body.ts';
@@ -47,6 +44,7 @@ import { ProxiedRequest } from './proxied-request.ts';
 import type { ProxyContext } from './proxy-context.ts';
 import { type AllowedRequest, type MeteredRequest, NOT_READ, type ReadRequest } from './read-request.ts';
 import type { RedirectedCall, RedirectTarget } from './redirects.ts';
+import { verifyCaller } from './verify-caller.ts';
 
 /** How many cancellations are kept for a request that is still being read. The oldest are dropped. */
 const MAX_EARLY_CANCELLATIONS = 64;
@@ -106,31 +104,13 @@ export class Exchange implements OpenCall {
   start(ended: () => void): void {
     this.#ended = ended;
     this.#request.messages.response.on('close', () => this.#end('client-abort'));
-    const { repeated, single } = this.#request.headers;
-    if (repeated === undefined)
-      proveUser(this.#context.userTokens, single, (proof) => this.#findPayers(proof));
-    else this.#deny(repeatedHeader(repeated));
-  }
-
-  /** Looks up the delegation that the request names, once the user token, if there is one, has been checked. */
-  #findPayers(proof: UserProof): void {
-    // Verifying a token is asynchronous, so the client may have disconnected.
-    if (this.#ended === undefined) return;
-    if (proof.kind === 'refused') {
-      this.#deny(identityInvalid(proof.detail));
-      return;
-    }
-    if (proof.kind === 'verified') this.#request.verifiedUser = proof.user;
-    const baggage = this.#request.headers.single.get('baggage');
-    if (baggage === undefined) this.#route();
-    else
-      findDelegation(this.#context.delegations, baggage, ({ delegation, denial }) => {
-        if (this.#ended === undefined) return;
-        this.#request.delegation = delegation;
-        if (delegation !== undefined) this.#context.governor.borrowFor(delegation);
-        if (denial === undefined) this.#route();
-        else this.#deny(denial);
-      });
+    verifyCaller(this.#context, this.#request.headers, ({ verifiedUser, delegation, denial }) => {
+      if (this.#ended === undefined) return;
+      this.#request.verifiedUser = verifiedUser;
+      this.#request.delegation = delegation;
+      if (denial === undefined) this.#route();
+      else this.#deny(denial);
+    });
   }
 
   #route(): void {
@@ -515,9 +495,4 @@ export class Exchange implements OpenCall {
     if (response.hasBegun) response.end(NO_BYTES);
     else sendResponse(response, NO_EVENTS);
   }
-}
-
-function repeatedHeader({ name, role }: NonNullable<RequestHeaders['repeated']>): Denial {
-  const detail = `The header ${name} must be sent once.`;
-  return role === 'identity' ? identityInvalid(detail) : malformed(detail);
 }

@@ -6,17 +6,16 @@
 
 import { UNKNOWN } from '../../core/call/call.ts';
 import type { Denial } from '../../core/denial/denial.ts';
-import { denial, identityInvalid, stopping } from '../call/denials.ts';
+import { denial, stopping } from '../call/denials.ts';
 import { deny } from '../call/deny.ts';
-import { findDelegation } from '../http-proxy/a2a/find-delegation.ts';
 import { NO_CONTENT } from '../http-proxy/caller.ts';
 import { readAnswerHeaders } from '../http-proxy/header-pass.ts';
 import { maxHeldBytes } from '../http-proxy/held-bodies.ts';
 import { ProxiedRequest } from '../http-proxy/proxied-request.ts';
 import type { ProxyContext } from '../http-proxy/proxy-context.ts';
 import type { SocketFrontEnd, SocketRequest, StartExchange } from '../http-proxy/socket-front-end.ts';
+import { verifyCaller } from '../http-proxy/verify-caller.ts';
 import type { Switched } from '../http1/dispatcher.ts';
-import { proveUser, type UserProof } from '../identity/prove-user.ts';
 import { sendResponse } from '../response/send-response.ts';
 import type { Upstream } from '../upstream/upstream.ts';
 import { upstreamFailed } from '../upstream/upstream-error.ts';
@@ -61,16 +60,14 @@ export class Sockets implements SocketFrontEnd {
   serve(request: SocketRequest): void {
     const context = this.#context;
     const caller = new ProxiedRequest(context, request.messages, request.target, request.upstream);
-    proveUser(context.userTokens, caller.headers.single, (proof) => {
-      if (proof.kind === 'verified') caller.verifiedUser = proof.user;
-      findDelegation(context.delegations, caller.headers.single.get('baggage') ?? '', (payers) => {
-        if (!request.messages.connection.isOpen) return;
-        caller.delegation = payers.delegation;
-        const handshake = { context, start: this.#start, request, caller };
-        const reason = identityDenialOf(caller, proof) ?? payers.denial ?? this.#denialOf(handshake);
-        if (reason === undefined) this.#connect(handshake);
-        else refuse(handshake, reason);
-      });
+    verifyCaller(context, caller.headers, (verified) => {
+      if (!request.messages.connection.isOpen) return;
+      caller.verifiedUser = verified.verifiedUser;
+      caller.delegation = verified.delegation;
+      const handshake = { context, start: this.#start, request, caller };
+      const reason = verified.denial ?? this.#denialOf(handshake);
+      if (reason === undefined) this.#connect(handshake);
+      else refuse(handshake, reason);
     });
   }
 
@@ -140,11 +137,6 @@ export class Sockets implements SocketFrontEnd {
       this.#declined.set(upstream, { untilMs: this.#context.clock.nowMs() + DECLINED_MS, denial: declined });
     return declined;
   }
-}
-
-function identityDenialOf({ headers: { repeated } }: ProxiedRequest, proof: UserProof): Denial | undefined {
-  if (repeated !== undefined) return identityInvalid(`The header ${repeated.name} must be sent once.`);
-  return proof.kind === 'refused' ? identityInvalid(proof.detail) : undefined;
 }
 
 function useHttp(cause: string): Denial {

@@ -3,6 +3,8 @@
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { describe, expect, it } from 'vitest';
+import { startAgent } from '../a2a/agent.ts';
+import { begin, connect } from '../a2a/world.ts';
 import { policyOf } from '../governed.ts';
 import { until } from '../until.ts';
 import { type ProxyWorld, RESULT, send, startProxy } from './world.ts';
@@ -89,6 +91,25 @@ describe('a tunnel', () => {
     }
     await tunnel('good.test:443');
     expect(seen.map(({ line }) => line)).toEqual(['CONNECT good.test:443']);
+  });
+
+  it('does not open for a request that names two users', async () => {
+    const { tunnel } = await startProxy(policyOf([CALLS]));
+    const { head } = await tunnel('a.test:443', 'flyball-user: ann\r\nflyball-user: bob\r\n');
+    expect(head).toContain('flyball-reason: IDENTITY_INVALID');
+  });
+
+  it('counts for the agent that has called over A2A, if its request has the baggage', async () => {
+    const agent = await startAgent({});
+    const one =
+      '{name: one, match: {upstreams: [a.test]}, per: [agent], unit: Requests, budget: {limit: 1, period: Total}}';
+    const upstreams = new Map([['helper', new URL(agent.url)]]);
+    const { tunnel, url } = await startProxy(policyOf([one]), { settings: { upstreams } });
+    const login = (name: string) => `proxy-authorization: Basic ${btoa(`${name}:`)}\r\n`;
+    await begin(await connect(`${url}/@planner/upstream/helper`));
+    const baggage = `baggage: ${agent.jobs[0]?.headers.baggage}\r\n`;
+    expect((await tunnel('a.test:443', login('helper') + baggage)).head).toContain(' 200 ');
+    expect((await tunnel('a.test:443', login('planner'))).head).toContain(' 429 ');
   });
 
   it('is cut by a stop', async () => {
