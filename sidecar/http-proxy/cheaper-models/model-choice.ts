@@ -156,7 +156,7 @@ class ModelChoice implements ModelReview {
       offer.with,
       asked.model,
       this.#taken?.offer.with ?? asked.model,
-    ].map((model) => priceOf(model));
+    ].map((model) => priceOf(model, undefined, this.#request.upstream.seller));
     if (!price || !ownPrice || !lastPrice || !isCheaper(price, lastPrice)) return undefined;
     const changed = forOtherModel(asked, this.#request.upstream, offer.with, price.maxOutputTokens);
     if (changed === undefined) return undefined;

@@ -44,6 +44,21 @@ describe('ComputeSeconds', () => {
   });
 });
 
+describe('a cheaper model', () => {
+  it('is chosen by the prices of the provider that is called', async () => {
+    const [dear, cheap] = ['llama-3.3-70b-versatile', 'llama-3.1-8b-instant'];
+    const cheaper = `cheaperModels: [{fromSpentPercent: 1, replace: ${dear}, with: ${cheap}}]`;
+    const budget = `{name: all, unit: USD, budget: {limit: "0.005", period: Total}, ${cheaper}}`;
+    const world = await startWorld({ policies: policyOf([budget]) });
+    for (let call = 0; call < 2; call++) {
+      const asked = chat('hi', { model: dear, max_tokens: 50 });
+      await (await post(`${world.env.GROQ_BASE_URL}/openai/v1/chat/completions`, asked)).text();
+      await untilNothingOpen(world);
+    }
+    expect(world.hosts.calls.map(({ body }) => JSON.parse(body).model)).toEqual([dear, cheap]);
+  });
+});
+
 describe('an upstream with the name of an optional provider', () => {
   const NO_TOOL =
     '{name: x, match: {tools: [chat]}, per: [], unit: ToolCalls, rates: [{limit: 0, window: 1h}]}';
