@@ -3,6 +3,7 @@
 import type { Log } from '../../runtime/log.ts';
 import type { UpstreamUrl } from '../../runtime/name-parsers.ts';
 import { Problem } from '../../runtime/problem.ts';
+import { readTextFileSync } from '../../runtime/text-file.ts';
 import { providerOf, providersBeside, upstreamProblem } from '../../wire/base-urls.ts';
 import { knownEnvironments, PROXY_VARIABLES } from '../../wire/container-variables.ts';
 import type { Service } from '../protocol/protocol.ts';
@@ -43,7 +44,7 @@ export function openUpstreams(
       headersMs: settings.upstreamTimeout,
       bodyMs: settings.streamTimeout,
     },
-    caFile: settings.upstreamCa,
+    cas: settings.upstreamCa === undefined ? [] : [readCaFile(settings.upstreamCa)],
     podCas: settings.podCas === undefined ? undefined : new PodCas(settings.podCas.split(':'), log),
     proxy: findProxy(settings),
   };
@@ -70,6 +71,15 @@ export function openUpstreams(
       await Promise.all([...dispatchers.values()].map((dispatcher) => dispatcher.destroy()));
     },
   };
+}
+
+/** Read once, because hosts and regions are opened during calls, when the file may be gone. */
+function readCaFile(caFile: string): string {
+  try {
+    return readTextFileSync(caFile);
+  } catch (error) {
+    throw new Problem('INVALID', `the certificates ${caFile} cannot be read`, error);
+  }
 }
 
 /** `providers` are those of `known` that have their names. */

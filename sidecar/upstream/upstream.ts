@@ -1,8 +1,6 @@
 // An upstream is a service behind the sidecar: its name, its address and its protocol.
 
 import type { LookupFunction } from 'node:net';
-import { Problem } from '../../runtime/problem.ts';
-import { readTextFileSync } from '../../runtime/text-file.ts';
 import { ConnectionPool } from '../http1/connection-pool.ts';
 import type { Dispatcher } from '../http1/dispatcher.ts';
 import { A2aEndpoints } from '../protocol/a2a/endpoints.ts';
@@ -58,8 +56,8 @@ export type UpstreamTimeouts = {
 /** What is needed to reach upstreams. */
 export type UpstreamOptions = {
   readonly timeouts: UpstreamTimeouts;
-  /** A file of PEM certificates to trust in addition to the system's; undefined if there is none. */
-  readonly caFile: string | undefined;
+  /** PEM certificates to trust in addition to the system's. */
+  readonly cas: readonly string[];
   /** The pod's CAs, which are also trusted. */
   readonly podCas?: PodCas | undefined;
   readonly proxy: UpstreamProxy | undefined;
@@ -95,24 +93,20 @@ export function createUpstream(name: string, url: URL, service: Service, options
 
 function createRegional(url: URL, { regions }: Service, options: UpstreamOptions): Dispatcher {
   if (regions?.globalOrigin !== url.origin) return createDispatcher(url, options);
-  // Fails now, and not in a call, if the certificates or the proxy cannot be read.
+  // Fails now, and not in a call, if the URL of the proxy is invalid.
   const global = createDispatcher(url, options);
   return new RegionalDispatcher(regions.originOf, (at) =>
     at.origin === url.origin ? global : createDispatcher(at, options),
   );
 }
 
-function createDispatcher(
-  url: URL,
-  { timeouts, caFile, podCas, proxy, lookup }: UpstreamOptions,
-): Dispatcher {
-  const named = caFile === undefined ? [] : [readCaFile(caFile)];
+function createDispatcher(url: URL, { timeouts, cas, podCas, proxy, lookup }: UpstreamOptions): Dispatcher {
   const open = (more: readonly string[]): Dispatcher => {
     const pool = {
       connectMs: timeouts.connectMs,
       maxAgeMs: MAX_CONNECTION_AGE_MS,
       maxHeadBytes: MAX_HEAD_BYTES,
-      ca: trustedWith([...named, ...more]),
+      ca: trustedWith([...cas, ...more]),
       lookup,
     };
     return proxy === undefined ? new ConnectionPool(url, pool) : createProxyDispatcher(url, proxy, pool);
@@ -122,23 +116,12 @@ function createDispatcher(
 }
 
 /** All certificates that are trusted now; undefined for Node's defaults. */
-export function trustedBy({ caFile, podCas }: UpstreamOptions): string[] | undefined {
-  return trustedWith([
-    ...(caFile === undefined ? [] : [readCaFile(caFile)]),
-    ...(podCas?.certificates ?? []),
-  ]);
+export function trustedBy({ cas, podCas }: UpstreamOptions): string[] | undefined {
+  return trustedWith([...cas, ...(podCas?.certificates ?? [])]);
 }
 
 /** Adds the system's certificates, so that configuring a private CA does not distrust all others. */
 function trustedWith(certificates: readonly string[]): string[] | undefined {
   if (certificates.length === 0) return undefined;
   return [...process.getBuiltinModule('node:tls').getCACertificates('default'), ...certificates];
-}
-
-function readCaFile(caFile: string): string {
-  try {
-    return readTextFileSync(caFile);
-  } catch (error) {
-    throw new Problem('INVALID', `the certificates ${caFile} cannot be read`, error);
-  }
 }

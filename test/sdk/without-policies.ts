@@ -35,7 +35,7 @@ export async function startWithoutPolicies(dialect: Dialect): Promise<World> {
   const url = new URL(dialect === 'openai' ? provider.openaiBaseUrl : provider.anthropicBaseUrl);
   const upstream = createUpstream(dialect, url, service, {
     timeouts: { connectMs: 1_000, headersMs: 10_000, bodyMs: 10_000 },
-    caFile: undefined,
+    cas: [],
     proxy: undefined,
   });
   const lifecycle = createLifecycle(clock);
