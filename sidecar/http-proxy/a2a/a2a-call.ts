@@ -74,13 +74,16 @@ export class A2aCall {
 
   /**
    * Whether the request makes no call. That needs the server's word that it speaks A2A there, and no policy that names
-   * the path or forbids it. A stop forbids no read: the client must be able to see its task end.
+   * the path or forbids it. A stop forbids no such read: the client must be able to see its task end. The public card
+   * is free without that word, and so not under a stop: any server can be asked for one.
    */
   isFree(request: A2aRequest, governor: Governor, toCall: () => Call): boolean {
     const { path, query } = this.#head;
     const isOwnCard = request.base === '' && query === '' && PUBLIC_CARD.test(path);
     if (request.operation === 'send' || !(isOwnCard || request.isOfEndpoint)) return false;
-    const { chain } = governor.check({ ...REQUEST, call: toCall() });
+    const call = toCall();
+    if (!request.isOfEndpoint && governor.stops.find(call) !== undefined) return false;
+    const { chain } = governor.check({ ...REQUEST, call });
     return chain !== undefined && chain.forbiddenBy === undefined && chain.zeros.length === 0;
   }
 }
