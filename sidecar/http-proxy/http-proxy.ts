@@ -88,6 +88,9 @@ const MAX_HEADER_BYTES = 16 * 1_024;
 /** How often the reservations of open calls are topped up. */
 const TOP_UP_INTERVAL_MS = 1_000;
 
+/** The most upstreams that UNREAD_MODEL names. It is bounded because clients of the forward proxy choose them. */
+const MAX_UNREAD_MODELS = 100;
+
 /** Serves one sidecar's HTTP port. */
 export class HttpProxy {
   readonly #options: HttpProxyOptions;
@@ -99,7 +102,7 @@ export class HttpProxy {
   readonly #forwardPort: ForwardPort;
   readonly #open = new OpenCalls<TrackedRequest>();
   readonly #toppingUp: NodeJS.Timeout;
-  readonly #unreadModels = new Set<Upstream>();
+  readonly #unreadModels = new Set<string>();
   readonly #parseTarget = rememberLast((method: string, url: string) =>
     withDetour(parseTarget(this.#options.providers, method, url), this.#options),
   );
@@ -330,10 +333,10 @@ export class HttpProxy {
     request.start(() => this.#ended(request));
   }
 
-  #warnOfUnreadModel(upstream: Upstream): void {
-    if (this.#unreadModels.has(upstream)) return;
-    this.#unreadModels.add(upstream);
-    this.#options.log.warn(UNREAD_MODEL, { upstream: upstream.name });
+  #warnOfUnreadModel({ name }: Upstream): void {
+    if (this.#unreadModels.has(name) || this.#unreadModels.size >= MAX_UNREAD_MODELS) return;
+    this.#unreadModels.add(name);
+    this.#options.log.warn(UNREAD_MODEL, { upstream: name });
   }
 
   #cancel(isCancelled: Cancellation): void {
