@@ -8,7 +8,6 @@ import type { ForwardFrontEnd, ForwardPort } from '../http-proxy/forward-front-e
 import { upgradeNotForwarded } from '../http-proxy/http-denials.ts';
 import { fieldValue, NO_FIELDS } from '../http1/fields.ts';
 import type { Messages } from '../http1/request-handler.ts';
-import { OTHER_SERVICE } from '../protocol/providers.ts';
 import { toProxyUrl, type UpstreamProxy } from '../upstream/proxy-dispatcher.ts';
 import { parseTarget, type UpstreamTarget } from '../upstream/target.ts';
 import {
@@ -147,8 +146,8 @@ export class ForwardProxy implements ForwardFrontEnd {
     }
     const upstream = named?.upstream ?? host.upstream;
     const path = (named?.rest ?? whole) || '/';
-    // Public URLs have all sorts of paths. An ambiguous one matters only if a limit depends on how it is read.
-    if (upstream.service !== OTHER_SERVICE || port.context.governor.enforcesTools) {
+    // Public URLs have all sorts of paths. An ambiguous one matters only if the tool or the upstream depends on it.
+    if (host.hasNamed || port.context.governor.enforcesTools) {
       const checked = parseTarget([], messages.request.method, `/upstream/host${path}`);
       if (checked.kind === 'invalid') {
         port.deny(messages, malformed(checked.problem), caller.agent);

@@ -68,6 +68,10 @@ export class ProxiedHost {
     return this.#options.timeouts.bodyMs ?? DEFAULT_IDLE_TIMEOUT_MS;
   }
 
+  get hasNamed(): boolean {
+    return this.#named.length > 0;
+  }
+
   /** The named upstream whose URL has this path below it, and the rest of the path. */
   findNamed(path: string): { name: string; upstream: Upstream; rest: string } | undefined {
     for (const [address, upstream] of this.#named) {

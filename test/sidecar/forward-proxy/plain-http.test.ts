@@ -2,6 +2,9 @@
 
 import { ProxyAgent, fetch as proxiedFetch } from 'undici';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { createCertificate } from '../../certificate.ts';
+import { createFolder } from '../../folder.ts';
+import { SILENT } from '../../silent-log.ts';
 import { startAgent } from '../a2a/agent.ts';
 import { ask as askAgent, connect } from '../a2a/world.ts';
 import { policyOf, startGoverned } from '../governed.ts';
@@ -93,6 +96,38 @@ describe('plain HTTP through the forward proxy', () => {
     expect(row).toMatchObject({ upstream: 'openai', outputTokens: provider.meter.total().outputTokens });
   });
 
+  it('cannot leave the URL of a named upstream by a path that its server reads differently', async () => {
+    const { ask, provider } = await startProxy(policyOf([OPEN]), { upstreams: { mail: '/tools' } });
+    const asked = post(chatBody({}));
+    const headers = { ...asked.headers, authorization: 'Bearer key' };
+    for (const path of ['/tools/../v1/chat/completions', '/tools/%2e%2e/v1/chat/completions'])
+      expect((await ask(provider.url + path, { ...asked, headers })).headers['flyball-reason']).toBe(
+        'MALFORMED_REQUEST',
+      );
+    expect(provider.meter.total().calls).toBe(0);
+  });
+
+  it('reaches no host under a stop, not even for its agent card', async () => {
+    const { ask, seen, change } = await startProxy(policyOf([OPEN]));
+    expect((await ask('http://a.test/.well-known/agent-card.json')).status).toBe(200);
+    change(policyOf([OPEN], '  stops: [{allCalls: true, reason: it leaks}]\n'));
+    await until(
+      () => ask('http://a.test/'),
+      ({ status }) => status === 403,
+    );
+    const before = seen.length;
+    expect((await ask('http://b.test/.well-known/agent-card.json')).status).toBe(403);
+    expect(seen).toHaveLength(before);
+  });
+
+  it('reaches a new host after the file of the CAs is gone', async () => {
+    const folder = createFolder();
+    const { certFile } = createCertificate(folder, 'company', 'DNS:localhost');
+    const { ask } = await startProxy(policyOf([OPEN]), { settings: { upstreamCa: certFile } });
+    folder.remove();
+    expect((await ask('http://a.test/')).body).toBe(RESULT);
+  });
+
   it("reaches neither the sidecar's own routes, nor a provider past its meter", async () => {
     const { ask, tunnel, seen, url } = await startProxy(policyOf([OPEN]));
     const own = new URL(url).port;
@@ -124,6 +159,14 @@ describe('plain HTTP through the forward proxy', () => {
     for (let host = 0; host < 300; host++) await ask(`http://h${host}.test/`);
     const text = await until(metrics, (all) => /^flyball_calls_total\{.*upstream="other".* 200$/m.test(all));
     expect(text.match(/upstream="h\d+\.test"/g)).toHaveLength(100);
+  });
+
+  it('warns of at most 100 of 150 hosts that seem to serve models', async () => {
+    const warned: string[] = [];
+    const log = { ...SILENT, warn: (message: string) => void warned.push(message) };
+    const { ask } = await startProxy(policyOf([OPEN], '  restrictedTools: [delete_file]\n'), { log });
+    for (let host = 0; host < 150; host++) await ask(`http://h${host}.test/messages`, post({}));
+    expect(warned.filter((message) => message.includes('if it serves models'))).toHaveLength(100);
   });
 });
 
