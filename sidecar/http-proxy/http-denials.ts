@@ -16,6 +16,13 @@ const NO_WEBSOCKETS =
 const NO_UPGRADES =
   'Protocol upgrades and CONNECT are not forwarded, since calls inside cannot be metered: send each call over HTTP/1.1 to a base URL of this sidecar.';
 
+/** Denies a WebSocket after the installation has changed under a running sidecar. */
+export const SOCKETS_NOT_LOADED = denial(
+  'INVALID',
+  'UPGRADE_NOT_FORWARDED',
+  'The sidecar cannot load its code for WebSockets: restart it, or send each call over HTTP.',
+);
+
 /** Denies a request for an unknown path. */
 export function unknownRoute(detail: string): Denial {
   return denial('INVALID', 'UNKNOWN_ROUTE', detail);

@@ -34,7 +34,7 @@ import { denialFormatOf } from './denial-format.ts';
 import { Exchange } from './exchange.ts';
 import type { ForwardFrontEnd, ForwardPort, TrackedRequest } from './forward-front-end.ts';
 import { HeldBodies, maxHeldBytes } from './held-bodies.ts';
-import { unknownRoute, upgradeNotForwarded } from './http-denials.ts';
+import { SOCKETS_NOT_LOADED, unknownRoute, upgradeNotForwarded } from './http-denials.ts';
 import type { Cancellation } from './mcp-cancellation.ts';
 import { serveOwnRoute } from './own-routes.ts';
 import { servePersonRoute } from './person-routes.ts';
@@ -42,7 +42,7 @@ import type { ProxyContext } from './proxy-context.ts';
 import { Redirects } from './redirects.ts';
 import { RESERVATION_SERVICE, RESERVATIONS_PATH, ReservationRoutes } from './reservation-routes.ts';
 import { isSigned, SignedRequests } from './signed-requests.ts';
-import type { OpenSockets, SocketFrontEnd } from './socket-front-end.ts';
+import type { OpenSockets, SocketFrontEnd, SocketRequest } from './socket-front-end.ts';
 import { stdioRouteOf } from './stdio-route.ts';
 
 export type HttpProxyOptions = Omit<
@@ -107,7 +107,8 @@ export class HttpProxy {
     withDetour(parseTarget(this.#options.providers, method, url), this.#options),
   );
   #onIdle: (() => void) | undefined;
-  #sockets: Promise<SocketFrontEnd> | undefined;
+  /** Set by the first WebSocket. Resolves to undefined if the code cannot be loaded. */
+  #sockets: Promise<SocketFrontEnd | undefined> | undefined;
 
   constructor(options: HttpProxyOptions) {
     this.#options = options;
@@ -191,7 +192,7 @@ export class HttpProxy {
   async close(graceMs: number): Promise<void> {
     const closed = this.#server.close();
     this.#options.tasks.drain();
-    void this.#sockets?.then((sockets) => sockets.drain());
+    void this.#sockets?.then((sockets) => sockets?.drain());
     for (const exchange of this.#open.all()) exchange.stopIfHeld();
     if (this.#open.size > 0) await this.#idle(graceMs);
     // Stop tasks first, so that they record the true reason. The code that opened the tasks awaits their writes.
@@ -273,12 +274,21 @@ export class HttpProxy {
 
   #serveUpstream(messages: Messages, target: UpstreamTarget, upstream: Upstream): void {
     const kind = this.#socketKindOf(messages);
-    if (kind !== undefined) {
-      this.#sockets ??= this.#options.openSockets?.(this.#context, (...call) => this.#start(...call));
-      void this.#sockets?.then((sockets) => sockets.serve({ kind, messages, target, upstream }));
-    } else if (upstream.service !== OTHER_SERVICE || upstream.isStdio)
-      this.#admit(messages, target, upstream);
+    if (kind !== undefined) void this.#serveSocket({ kind, messages, target, upstream });
+    else if (upstream.service !== OTHER_SERVICE || upstream.isStdio) this.#admit(messages, target, upstream);
     else this.#taskRouter.route(messages, target, (call) => this.#start(call, target, upstream));
+  }
+
+  async #serveSocket(request: SocketRequest): Promise<void> {
+    this.#sockets ??= this.#options
+      .openSockets?.(this.#context, (...call) => this.#start(...call))
+      .catch(() => undefined);
+    const sockets = await this.#sockets;
+    if (sockets !== undefined) sockets.serve(request);
+    else {
+      request.messages.response.keepsAlive = false;
+      this.#deny(request.messages, SOCKETS_NOT_LOADED, request.target.agent);
+    }
   }
 
   /** Undefined unless the request opens a WebSocket that the sidecar serves. */

@@ -7,7 +7,8 @@ import { describe, expect, it, onTestFinished } from 'vitest';
 import { BUILD_ID_FILE } from '../../cli/launcher/build-id.ts';
 import { SOURCE_LINES_ENDING, type SourceLines } from '../../cli/launcher/source-lines.ts';
 import { createFolder, type Folder } from '../folder.ts';
-import { policyOf } from '../sidecar/governed.ts';
+import { DEAD_UPSTREAM, policyOf } from '../sidecar/governed.ts';
+import { refusalOf } from '../sidecar/websocket/world.ts';
 import { flyball, type Running, runWords, startFlyball } from './flyball.ts';
 
 const ROOT = join(import.meta.dirname, '../..');
@@ -115,25 +116,42 @@ describe('a sidecar at rest', () => {
   });
 });
 
+/** `flyball run` from a copy of the installation, once its command has printed the sidecar's URL. */
+async function startCopy(flags: readonly string[] = []) {
+  const copy = createFolder({ 'policy.yaml': limitOf('models: [a]') });
+  for (const name of ['bin/flyball', 'package.json', 'dist/bundle'])
+    cpSync(join(ROOT, name), copy.pathOf(name), { recursive: true });
+  symlinkSync(join(ROOT, 'node_modules'), copy.pathOf('node_modules'));
+  const command = ['sh', '-c', 'echo "$FLYBALL_URL started"; exec sleep 600'];
+  const words = runWords(copy.pathOf('policy.yaml'), flags, command);
+  const running = startFlyball(words, { file: copy.pathOf('bin/flyball') });
+  onTestFinished(async () => {
+    running.process.kill();
+    await running.finished;
+    copy.remove();
+  });
+  const [url = ''] = /http\S+(?= started)/.exec(await running.printed('started')) ?? [];
+  return { copy, running, url };
+}
+
 describe('a sidecar whose installation is', () => {
   it.each([
     ['removed', (bundle: string) => rmSync(bundle, { recursive: true })],
     ['replaced by another version', (bundle: string) => writeFileSync(join(bundle, BUILD_ID_FILE), 'other')],
   ])('%s keeps its policies at an edit, and asks for a restart', async (_, change) => {
-    const copy = createFolder({ 'policy.yaml': limitOf('models: [a]') });
-    for (const name of ['bin/flyball', 'package.json', 'dist/bundle'])
-      cpSync(join(ROOT, name), copy.pathOf(name), { recursive: true });
-    symlinkSync(join(ROOT, 'node_modules'), copy.pathOf('node_modules'));
-    const words = runWords(copy.pathOf('policy.yaml'), [], ['sh', '-c', 'echo started; exec sleep 600']);
-    const running = startFlyball(words, { file: copy.pathOf('bin/flyball') });
-    onTestFinished(async () => {
-      running.process.kill();
-      await running.finished;
-      copy.remove();
-    });
-    await running.printed('started');
+    const { copy, running } = await startCopy();
     change(copy.pathOf('dist/bundle'));
     copy.write('policy.yaml', limitOf('models: [b]'));
     expect(await running.said('revision 1 stays')).toMatch(/^flyball: .* process started: restart it$/m);
+  });
+
+  it('replaced sends its first WebSocket to HTTP, and runs on', async () => {
+    const { copy, url } = await startCopy(['--upstream', `openai=${DEAD_UPSTREAM}`]);
+    copy.write(join('dist/bundle', BUILD_ID_FILE), 'other');
+    expect(await refusalOf({ url })).toMatchObject({
+      status: 426,
+      body: expect.stringContaining('restart it'),
+    });
+    expect((await fetch(`${url}/v1/limits`)).status).toBe(200);
   });
 });
