@@ -1,49 +1,23 @@
-// The sidecar's HTTP port, where every HTTP call enters. It serves the providers' base URLs, named upstreams and the
-// sidecar's own endpoints. Each request to an upstream becomes an `Exchange` (exchange.ts).
+// The sidecar's HTTP port, where every HTTP call enters. It keeps the calls in progress: tops them up, interrupts them
+// and drains them. request-router.ts finds out what each request is for.
 
-import { UNKNOWN } from '../../core/call/call.ts';
-import { rememberLast } from '../../core/common/remember-last.ts';
-import type { Denial } from '../../core/denial/denial.ts';
 import type { Log } from '../../runtime/log.ts';
-import { requestProblem } from '../../runtime/request-problem.ts';
-import { identityInvalid, malformed, stopping } from '../call/denials.ts';
 import { DeniedCallers } from '../call/denied-callers.ts';
-import { deny } from '../call/deny.ts';
 import { OpenCalls, type OpenCount } from '../call/open-calls.ts';
-import type { RequestHead } from '../http1/head.ts';
 import { HttpServer } from '../http1/http-server.ts';
-import type { Messages, RequestFault } from '../http1/request-handler.ts';
-import type { AgentRoster } from '../identity/agent-roster.ts';
 import { createHeaderRoles } from '../identity/header-roles.ts';
 import { SubagentTree } from '../identity/subagent-tree.ts';
-import type { HttpResponse } from '../protocol/protocol.ts';
-import { OTHER_SERVICE, type Provider } from '../protocol/providers.ts';
-import { type SocketKind, socketKindOf } from '../protocol/socket-kind.ts';
-import { sendResponse, toWholeResponse } from '../response/send-response.ts';
-import { TASKS_PATH } from '../tasks/http/task-answers.ts';
-import type { OpenedTasks } from '../tasks/open-tasks.ts';
-import { TaskRouter } from '../tasks/task-router.ts';
-import type { SigningSettings } from '../upstream/aws/aws-signer.ts';
-import { withDetour } from '../upstream/detour.ts';
-import { type OwnTarget, parseTarget, type UpstreamTarget } from '../upstream/target.ts';
+import { OTHER_SERVICE } from '../protocol/providers.ts';
 import type { Upstream } from '../upstream/upstream.ts';
 import { AgentCards } from './a2a/agent-cards.ts';
 import { BackgroundJobs } from './background-jobs.ts';
-import { identify, NO_CONTENT } from './caller.ts';
-import { denialFormatOf } from './denial-format.ts';
-import { Exchange } from './exchange.ts';
-import type { ForwardFrontEnd, ForwardPort, TrackedRequest } from './forward-front-end.ts';
+import type { TrackedRequest } from './forward-front-end.ts';
 import { HeldBodies, maxHeldBytes } from './held-bodies.ts';
-import { SOCKETS_NOT_LOADED, unknownRoute, upgradeNotForwarded } from './http-denials.ts';
 import type { Cancellation } from './mcp-cancellation.ts';
-import { serveOwnRoute } from './own-routes.ts';
-import { servePersonRoute } from './person-routes.ts';
 import type { ProxyContext } from './proxy-context.ts';
 import { Redirects } from './redirects.ts';
-import { RESERVATION_SERVICE, RESERVATIONS_PATH, ReservationRoutes } from './reservation-routes.ts';
-import { isSigned, SignedRequests } from './signed-requests.ts';
-import type { OpenSockets, SocketFrontEnd, SocketRequest } from './socket-front-end.ts';
-import { stdioRouteOf } from './stdio-route.ts';
+import { MAX_HEADER_BYTES, RequestRouter, type RouterOptions } from './request-router.ts';
+import { RESERVATION_SERVICE } from './reservation-routes.ts';
 
 export type HttpProxyOptions = Omit<
   ProxyContext,
@@ -59,19 +33,10 @@ export type HttpProxyOptions = Omit<
   | 'heldBodies'
 > & {
   readonly log: Pick<Log, 'warn'>;
-  readonly providers: readonly Provider[];
-  readonly upstreams: ReadonlyMap<string, Upstream>;
-  readonly signing: SigningSettings;
-  /** The agent names that are accepted in a path. */
-  readonly roster: AgentRoster;
   /** Timeouts for the head of a request, and for the whole request. */
   readonly headersTimeoutMs: number;
   readonly requestTimeoutMs: number;
-  /** Called for the first WebSocket. Undefined if WebSockets are turned off. */
-  readonly openSockets?: OpenSockets | undefined;
-  /** Undefined unless the forward proxy is turned on. */
-  readonly forward?: ForwardFrontEnd | undefined;
-} & OpenedTasks;
+} & RouterOptions;
 
 /**
  * At shutdown, the time to finish reading large answers so that their calls are settled. It usually takes milliseconds.
@@ -83,7 +48,6 @@ const LAST_RESPONSES_MS = 1_000;
 
 /** Long, because idle connections are cheap, and closing one just as the agent sends a request fails that request. */
 const KEEP_ALIVE_MS = 65_000;
-const MAX_HEADER_BYTES = 16 * 1_024;
 
 /** How often the reservations of open calls are topped up. */
 const TOP_UP_INTERVAL_MS = 1_000;
@@ -95,20 +59,12 @@ const MAX_UNREAD_MODELS = 100;
 export class HttpProxy {
   readonly #options: HttpProxyOptions;
   readonly #context: ProxyContext;
+  readonly #router: RequestRouter;
   readonly #server: HttpServer;
-  readonly #taskRouter: TaskRouter;
-  readonly #reservations = new ReservationRoutes();
-  readonly #signed: SignedRequests;
-  readonly #forwardPort: ForwardPort;
   readonly #open = new OpenCalls<TrackedRequest>();
   readonly #toppingUp: NodeJS.Timeout;
   readonly #unreadModels = new Set<string>();
-  readonly #parseTarget = rememberLast((method: string, url: string) =>
-    withDetour(parseTarget(this.#options.providers, method, url), this.#options),
-  );
   #onIdle: (() => void) | undefined;
-  /** Set by the first WebSocket. Resolves to undefined if the code cannot be loaded. */
-  #sockets: Promise<SocketFrontEnd | undefined> | undefined;
 
   constructor(options: HttpProxyOptions) {
     this.#options = options;
@@ -125,30 +81,16 @@ export class HttpProxy {
       cancel: (isCancelled) => this.#cancel(isCancelled),
       headerRoles: createHeaderRoles([...options.providers, OTHER_SERVICE, RESERVATION_SERVICE]),
     };
-    this.#taskRouter = new TaskRouter(options);
-    this.#signed = new SignedRequests(options.signing, options.maxBodyBytes);
-    this.#forwardPort = {
-      context: this.#context,
-      roster: options.roster,
-      serve: (messages, target, upstream) => this.#serveUpstream(messages, target, upstream),
-      start: (request) => this.#track(request),
-      deny: (messages, reason, agent) => this.#deny(messages, reason, agent),
-    };
-    this.#server = new HttpServer(
-      {
-        onRequest: (messages) => this.#onRequest(messages),
-        onFault: (fault, request) =>
-          toWholeResponse(this.#toDenialResponse(malformed(FAULTS[fault]), request)),
-        onHttp2: async (socket, handover) =>
-          new (await import('../http2/http2-connection.ts')).Http2Connection(socket, handover),
-      },
-      {
-        maxHeadBytes: MAX_HEADER_BYTES,
-        headMs: options.headersTimeoutMs,
-        requestMs: options.requestTimeoutMs,
-        idleMs: KEEP_ALIVE_MS,
-      },
-    );
+    this.#router = new RequestRouter(options, this.#context, {
+      isTakingCalls: () => this.isTakingCalls,
+      track: (request) => this.#track(request),
+    });
+    this.#server = new HttpServer(this.#router, {
+      maxHeadBytes: MAX_HEADER_BYTES,
+      headMs: options.headersTimeoutMs,
+      requestMs: options.requestTimeoutMs,
+      idleMs: KEEP_ALIVE_MS,
+    });
     this.#toppingUp = setInterval(() => {
       for (const exchange of this.#open.all()) exchange.topUp();
     }, TOP_UP_INTERVAL_MS).unref();
@@ -192,7 +134,7 @@ export class HttpProxy {
   async close(graceMs: number): Promise<void> {
     const closed = this.#server.close();
     this.#options.tasks.drain();
-    void this.#sockets?.then((sockets) => sockets?.drain());
+    this.#router.drain();
     for (const exchange of this.#open.all()) exchange.stopIfHeld();
     if (this.#open.size > 0) await this.#idle(graceMs);
     // Stop tasks first, so that they record the true reason. The code that opened the tasks awaits their writes.
@@ -218,126 +160,6 @@ export class HttpProxy {
     });
   }
 
-  #onRequest(messages: Messages): void {
-    const { forward } = this.#options;
-    if (forward === undefined) this.#serveRequest(messages);
-    else if (!this.isTakingCalls) {
-      messages.response.keepsAlive = false;
-      this.#deny(messages, stopping(messages.connection.id));
-    } else if (!forward.serve(messages, this.#forwardPort)) this.#serveRequest(messages);
-  }
-
-  #serveRequest(messages: Messages): void {
-    const { request, response, connection } = messages;
-    // An offer of HTTP/2 may be ignored (RFC 9110, 7.8), and some clients always make it.
-    const isSwitch =
-      request.method === 'CONNECT' ||
-      ((request.upgrade ?? 'h2c').toLowerCase() !== 'h2c' && this.#socketKindOf(messages) === undefined);
-    if (isSwitch || !this.isTakingCalls) {
-      response.keepsAlive = false;
-      this.#deny(messages, isSwitch ? upgradeNotForwarded(request.upgrade) : stopping(connection.id));
-      return;
-    }
-    const isMet = request.expectation === undefined || request.expectation === '100-continue';
-    const problem = isMet ? requestProblem(request.fields) : 'The Expect header may only say 100-continue.';
-    if (problem === undefined) this.#route(messages);
-    else this.#deny(messages, malformed(problem));
-  }
-
-  #route(messages: Messages): void {
-    const { method, target: url } = messages.request;
-    const parsed = this.#context.redirects.find(url) ?? this.#parseTarget(method, url);
-    const stdio = stdioRouteOf(method, parsed);
-    const target = stdio?.target ?? parsed;
-    if (target.kind === 'invalid') {
-      this.#deny(messages, malformed(target.problem));
-      return;
-    }
-    const { agent } = target;
-    const rosterProblem = agent && this.#options.roster.problemOf(agent);
-    if (rosterProblem !== undefined) {
-      this.#deny(messages, identityInvalid(rosterProblem));
-      return;
-    }
-    if (target.kind === 'own') {
-      this.#serveOwn(messages, target);
-      return;
-    }
-    const upstream = stdio?.upstream ?? this.#options.upstreams.get(target.address);
-    if (upstream === undefined) {
-      this.#deny(messages, unknownRoute(UNKNOWN_UPSTREAM), agent);
-      return;
-    }
-    if (agent !== undefined) this.#options.roster.take(agent);
-    this.#serveUpstream(messages, target, upstream);
-  }
-
-  #serveUpstream(messages: Messages, target: UpstreamTarget, upstream: Upstream): void {
-    const kind = this.#socketKindOf(messages);
-    if (kind !== undefined) void this.#serveSocket({ kind, messages, target, upstream });
-    else if (upstream.service !== OTHER_SERVICE || upstream.isStdio) this.#admit(messages, target, upstream);
-    else this.#taskRouter.route(messages, target, (call) => this.#start(call, target, upstream));
-  }
-
-  async #serveSocket(request: SocketRequest): Promise<void> {
-    this.#sockets ??= this.#options
-      .openSockets?.(this.#context, (...call) => this.#start(...call))
-      .catch(() => undefined);
-    const sockets = await this.#sockets;
-    if (sockets !== undefined) sockets.serve(request);
-    else {
-      request.messages.response.keepsAlive = false;
-      this.#deny(request.messages, SOCKETS_NOT_LOADED, request.target.agent);
-    }
-  }
-
-  /** Undefined unless the request opens a WebSocket that the sidecar serves. */
-  #socketKindOf({ request, switchProtocols }: Messages): SocketKind | undefined {
-    if (switchProtocols === undefined || this.#options.openSockets === undefined) return undefined;
-    if (request.method !== 'GET' || request.upgrade?.toLowerCase() !== 'websocket') return undefined;
-    const target = this.#parseTarget(request.method, request.target);
-    if (target.kind !== 'upstream') return undefined;
-    const service = this.#options.upstreams.get(target.address)?.service;
-    // After a 426 the client calls over HTTP, where its signature is renewed.
-    return service && !isSigned(request, service) ? socketKindOf(service, target.path) : undefined;
-  }
-
-  #serveOwn(messages: Messages, target: OwnTarget): void {
-    const { person } = this.#options;
-    if (person !== undefined && servePersonRoute(person, messages)) return;
-    const deny = (reason: Denial): void => this.#deny(messages, reason, target.agent);
-    const start = (to: UpstreamTarget, upstream: Upstream): void => {
-      if (to.agent !== undefined) this.#options.roster.take(to.agent);
-      this.#start(messages, to, upstream);
-    };
-    if (target.path.startsWith(TASKS_PATH)) this.#taskRouter.answer(messages, target);
-    else if (target.path.startsWith(RESERVATIONS_PATH))
-      this.#reservations.serve(messages, target, { start, deny });
-    else serveOwnRoute(this.#options, messages, target, deny);
-  }
-
-  #start(messages: Messages, target: UpstreamTarget, upstream: Upstream): Exchange {
-    const exchange = new Exchange(this.#context, messages, target, upstream);
-    this.#track(exchange);
-    return exchange;
-  }
-
-  /** Starts a request to a provider. One with an AWS signature is checked first. */
-  #admit(messages: Messages, target: UpstreamTarget, upstream: Upstream): void {
-    if (!isSigned(messages.request, upstream.service)) {
-      this.#start(messages, target, upstream);
-      return;
-    }
-    const denyCall = (reason: Denial): void => this.#deny(messages, reason, target.agent);
-    this.#signed.admit(messages, upstream, {
-      deny: denyCall,
-      start: (checked, signing) =>
-        this.isTakingCalls
-          ? this.#start(checked, target, signing)
-          : denyCall(stopping(messages.connection.id)),
-    });
-  }
-
   #track(request: TrackedRequest): void {
     this.#open.add(request);
     request.start(() => this.#ended(request));
@@ -359,37 +181,7 @@ export class HttpProxy {
     this.#open.remove(exchange);
     if (this.#open.size === 0) this.#onIdle?.();
   }
-
-  #deny({ request, response }: Messages, reason: Denial, agent?: string): void {
-    sendResponse(response, this.#toDenialResponse(reason, request, agent));
-  }
-
-  /**
-   * Denies a request that never became an exchange. The denial still gets a decision id and a line in the decision log.
-   */
-  #toDenialResponse(reason: Denial, request: RequestHead | undefined, agent?: string): HttpResponse {
-    const { clock } = this.#context;
-    const call = identify(this.#context, NO_HEADERS, { ...NO_TARGET, agent }, NO_CONTENT);
-    const { decisionId } = deny(this.#context, { call, denial: reason });
-    const toDenialResponse = denialFormatOf(
-      this.#options.upstreams,
-      request?.method ?? '',
-      request?.target ?? '',
-    );
-    return toDenialResponse(reason, { decisionId, wallClockMs: clock.wallMs(), attempt: 1 });
-  }
 }
-
-const NO_HEADERS: ReadonlyMap<string, string> = new Map();
-const NO_TARGET = { upstream: UNKNOWN, service: OTHER_SERVICE, method: '', path: '' };
-
-const UNKNOWN_UPSTREAM = 'There is no upstream of this name; add it with --upstream NAME=URL.';
 
 const UNREAD_MODEL =
   'rules on tools do not apply to the answers of this upstream: if it serves models, name it openai, anthropic or gemini, or write NAME=API+URL';
-
-const FAULTS: Readonly<Record<RequestFault, string>> = {
-  malformed: 'The request is not well-formed HTTP/1.1.',
-  'too-large': `The headers are larger than ${MAX_HEADER_BYTES} bytes.`,
-  'too-slow': 'The request did not arrive in time.',
-};
