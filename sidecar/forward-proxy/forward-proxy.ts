@@ -1,6 +1,7 @@
 // The forward proxy (docs/forward-proxy.md): the requests on the HTTP port that name another host. Plain HTTP becomes
 // an ordinary exchange with that host as its upstream. All else is a tunnel.
 
+import type { Denial } from '../../core/denial/denial.ts';
 import { isLoopback } from '../../runtime/loopback.ts';
 import { Problem } from '../../runtime/problem.ts';
 import { identityInvalid, malformed } from '../call/denials.ts';
@@ -8,6 +9,8 @@ import type { ForwardFrontEnd, ForwardPort } from '../http-proxy/forward-front-e
 import { upgradeNotForwarded } from '../http-proxy/http-denials.ts';
 import { fieldValue, NO_FIELDS } from '../http1/fields.ts';
 import type { Messages } from '../http1/request-handler.ts';
+import { OTHER_SERVICE } from '../protocol/providers.ts';
+import { routeOf } from '../protocol/route.ts';
 import { toProxyUrl, type UpstreamProxy } from '../upstream/proxy-dispatcher.ts';
 import { parseTarget, type UpstreamTarget } from '../upstream/target.ts';
 import {
@@ -19,7 +22,7 @@ import {
   parseTunnelTarget,
   portOf,
 } from './destination.ts';
-import { type HostSources, HostTable } from './host-table.ts';
+import { type HostSources, HostTable, type ProxiedHost } from './host-table.ts';
 import { Tunnel } from './tunnel.ts';
 import { beginsRequest, toEstablished } from './tunnel-head.ts';
 
@@ -125,9 +128,10 @@ export class ForwardProxy implements ForwardFrontEnd {
     if (upgrade === 'h2c') this.#exchange(messages, port, { destination, caller }, pathAndQuery);
     else if (isSocket && handOver !== undefined) {
       const host = this.#hosts.hostOf(destination);
-      port.start(
-        new Tunnel(port.context, { messages, handOver, host, caller, pathAndQuery, isHttp: () => false }),
-      );
+      const ambiguity = ambiguityOf(host, port, pathAndQuery.split('?', 1)[0] ?? '');
+      const socket = { messages, handOver, host, caller, pathAndQuery, isHttp: () => false };
+      if (ambiguity === undefined) port.start(new Tunnel(port.context, socket));
+      else port.deny(messages, ambiguity, caller.agent);
     } else port.deny(messages, upgradeNotForwarded(request.upgrade), caller.agent);
   }
 
@@ -146,13 +150,10 @@ export class ForwardProxy implements ForwardFrontEnd {
     }
     const upstream = named?.upstream ?? host.upstream;
     const path = (named?.rest ?? whole) || '/';
-    // Public URLs have all sorts of paths. An ambiguous one matters only if the tool or the upstream depends on it.
-    if (host.hasNamed || port.context.governor.enforcesTools) {
-      const checked = parseTarget([], messages.request.method, `/upstream/host${path}`);
-      if (checked.kind === 'invalid') {
-        port.deny(messages, malformed(checked.problem), caller.agent);
-        return;
-      }
+    const ambiguity = ambiguityOf(host, port, path);
+    if (ambiguity !== undefined) {
+      port.deny(messages, ambiguity, caller.agent);
+      return;
     }
     const { agent, run } = caller;
     const target: UpstreamTarget = {
@@ -162,6 +163,14 @@ export class ForwardProxy implements ForwardFrontEnd {
     };
     port.serve(messages, target, upstream);
   }
+}
+
+/** Public URLs have all sorts of paths. An ambiguous one is denied only if the tool or the upstream depends on it. */
+function ambiguityOf(host: ProxiedHost, { context }: ForwardPort, path: string): Denial | undefined {
+  if (!host.hasNamed && !context.governor.enforcesTools) return undefined;
+  const target = parseTarget([], 'GET', `/upstream/host${path}`);
+  const checked = target.kind === 'invalid' ? target : routeOf(OTHER_SERVICE, 'GET', path);
+  return checked.kind === 'invalid' ? malformed(checked.problem) : undefined;
 }
 
 /** Programs that read ALL_PROXY prefer HTTP_PROXY, which now names the sidecar. */

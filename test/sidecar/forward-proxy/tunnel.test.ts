@@ -164,5 +164,6 @@ describe('a tunnel', () => {
       'GET /feed?a HTTP/1.1\r\nhost: a.test\r\nconnection: Upgrade\r\nupgrade: websocket\r\nsec-websocket-key: abc\r\n\r\n',
     );
     expect(await open('/shell')).toMatch(/^HTTP\/1.1 403 /);
+    for (const path of ['/%2573hell', '/shell/%zz']) expect(await open(path)).toMatch(/^HTTP\/1.1 400 /);
   });
 });
