@@ -244,10 +244,12 @@ def litellm_entry(fact):
     return {"outputPerMTok": "0"} | entry if "inputPerMTok" in entry else {}
 
 
-def write_sellers(target, sellers, versions):
-    def to_text(models):
-        return ",\n".join(json.dumps({name: entry}, separators=(",", ":"))[1:-1] for name, entry in sorted(models.items()))
+def to_text(models):
+    """The members of a JSON object, one model a line."""
+    return ",\n".join(json.dumps({name: entry}, separators=(",", ":"))[1:-1] for name, entry in sorted(models.items()))
 
+
+def write_sellers(target, sellers, versions):
     lists = "\n".join(f"  {seller}: `{{\n{to_text(models)}\n}}`," for seller, models in sorted(sellers.items()))
     Path(target).write_text(f"""\
 // List prices of the sellers of models: data, not knowledge. `make prices` wrote this file from
@@ -262,20 +264,21 @@ export const SELLER_PRICES: Readonly<Record<string, string>> = {{
 
 
 def write(target, models, versions, today):
-    lines = "\n".join(f"    {json.dumps(name)}: {json.dumps(entry)}," for name, entry in sorted(models.items()))
     Path(target).write_text(f"""\
 // List prices of the models of OpenAI, Anthropic and Google: data, not knowledge. `make prices` wrote this file from
 // genai-prices {versions["genai-prices"]} (Copyright (c) Pydantic Services Inc.) and litellm {versions["litellm"]} (Copyright (c) Berri AI),
 // both under the MIT licence, whose text is in docs/third-party-licenses.md.
 
-/** The raw form that `parsePriceTable` reads: USD per million tokens. */
-export const LIST_PRICES = {{
-  date: '{today}',
-  // biome-ignore format: one model a line
-  models: {{
-{lines}
-  }},
-}};
+/** The raw form that `parsePriceTable` reads: USD per million tokens. Kept as JSON text until it is needed. */
+export function listPrices(): {{ readonly date: string; readonly models: Record<string, unknown> }} {{
+  return {{ date: LIST_DATE, models: JSON.parse(MODELS) }};
+}}
+
+export const LIST_DATE = '{today}';
+
+const MODELS = `{{
+{to_text(models)}
+}}`;
 """)
 
 

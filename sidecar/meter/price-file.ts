@@ -2,7 +2,7 @@
 
 import { parsePriceTable } from '../../core/price/parse-price-table.ts';
 import type { PriceTable } from '../../core/price/price-table.ts';
-import { LIST_PRICES } from '../../core/price/prices.ts';
+import { LIST_DATE, listPrices } from '../../core/price/prices.ts';
 import { SELLER_PRICES } from '../../core/price/seller-prices.ts';
 import { oddCharacterHint } from '../../runtime/odd-character.ts';
 import { Problem } from '../../runtime/problem.ts';
@@ -45,14 +45,14 @@ let builtIn: PriceTable | undefined;
 
 /** The list prices of this version, always as the same object. */
 export function builtInPrices(): PriceTable {
-  builtIn ??= parse(LIST_PRICES, '(built in)');
+  builtIn ??= parse(listPrices(), '(built in)');
   return builtIn;
 }
 
 /** The list prices of one seller; undefined if it has none. Each call parses them. */
 export function sellerPrices(seller: string): PriceTable | undefined {
   const text = SELLER_PRICES[seller];
-  return text === undefined ? undefined : parse({ date: LIST_PRICES.date, models: JSON.parse(text) }, seller);
+  return text === undefined ? undefined : parse({ date: LIST_DATE, models: JSON.parse(text) }, seller);
 }
 
 function parse(raw: unknown, name: string, extended?: PriceTable, hint = ''): PriceTable {

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { parsePriceTable } from '../../../core/price/parse-price-table.ts';
 import { type PriceTable, priceOf } from '../../../core/price/price-table.ts';
-import { LIST_PRICES } from '../../../core/price/prices.ts';
+import { listPrices } from '../../../core/price/prices.ts';
 import { createSimilarPrices } from '../../../core/price/similar-price.ts';
 
 function tableOf(raw: unknown, builtIn?: PriceTable): PriceTable {
@@ -10,7 +10,7 @@ function tableOf(raw: unknown, builtIn?: PriceTable): PriceTable {
   return parsed.table;
 }
 
-const BUILT_IN = tableOf(LIST_PRICES);
+const BUILT_IN = tableOf(listPrices());
 
 it.each([
   ['us.anthropic.claude-opus-4-6-v1', 'anthropic.claude-opus-4-6'],

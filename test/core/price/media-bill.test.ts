@@ -4,7 +4,7 @@ import type { Usage } from '../../../core/call/usage.ts';
 import { billMicros, costMicros } from '../../../core/price/bill.ts';
 import { parsePriceTable } from '../../../core/price/parse-price-table.ts';
 import { type Price, type PriceTable, priceOf } from '../../../core/price/price-table.ts';
-import { LIST_PRICES } from '../../../core/price/prices.ts';
+import { listPrices } from '../../../core/price/prices.ts';
 import { createSimilarPrices } from '../../../core/price/similar-price.ts';
 import { spendOf } from '../../../core/price/spend.ts';
 
@@ -16,7 +16,7 @@ function tableOf(raw: unknown): PriceTable {
   return parsed.table;
 }
 
-const LIST = tableOf(LIST_PRICES);
+const LIST = tableOf(listPrices());
 const bill = (model: string, usage: Partial<Usage>, table = LIST): number | undefined =>
   billMicros({ ...NONE, ...usage }, () => priceOf(table, model));
 const own = (m: unknown): PriceTable => tableOf({ date: '2026-12-24', models: { m } });

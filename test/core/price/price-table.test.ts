@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { parsePriceTable } from '../../../core/price/parse-price-table.ts';
 import { type PriceTable, priceOf } from '../../../core/price/price-table.ts';
-import { LIST_PRICES } from '../../../core/price/prices.ts';
+import { listPrices } from '../../../core/price/prices.ts';
 
 function valid(raw: unknown): PriceTable {
   const parsed = parsePriceTable(raw);
@@ -9,7 +9,7 @@ function valid(raw: unknown): PriceTable {
   return parsed.table;
 }
 
-const LIST = valid(LIST_PRICES);
+const LIST = valid(listPrices());
 
 /** Input price by name, in dollars per million tokens. */
 function inputDollars(table: PriceTable, model: string): number | undefined {
