@@ -34,12 +34,7 @@ export class JsonKeyTable<Name extends string = string> {
   constructor(names: readonly Name[]) {
     this.names = names;
     this.folded = names.map((name) => name.toLowerCase());
-    const longest = Math.max(...names.map((name) => name.length));
-    this.byLength = Array.from({ length: longest + 1 }, (_, length) =>
-      names.flatMap((name, index) =>
-        name.length === length ? [{ index, name: [...Buffer.from(name)] }] : [],
-      ),
-    );
+    this.byLength = groupByLength(names);
     this.spelling = names.every((name, index) => name === this.folded[index])
       ? 'in lower case'
       : 'as the API has them';
@@ -76,6 +71,17 @@ export class JsonKeyTable<Name extends string = string> {
     const index = this.folded.indexOf(folded);
     return index === NO_KEY || exact === this.names[index] ? index : LOOK_ALIKE;
   }
+}
+
+/** Over a hundred tables are built at the start, so this allocates only what is kept. */
+function groupByLength(names: readonly string[]): (readonly Candidate[])[] {
+  const groups: (readonly Candidate[])[] = [];
+  names.forEach((name, index) => {
+    while (groups.length <= name.length) groups.push(NONE);
+    const candidate = { index, name: name.split('').map((letter) => letter.charCodeAt(0)) };
+    groups[name.length] = (groups[name.length] ?? NONE).concat(candidate);
+  });
+  return groups;
 }
 
 /** 0 if the bytes at `start` are the name, CASE_BIT if they differ only in that bit, otherwise any other number. */

@@ -1,0 +1,28 @@
+// Exports constants as plain properties. Rolldown writes a getter for each, and a sidecar has hundreds of them.
+
+import type { Plugin } from 'rolldown';
+
+/** Matches rolldown's export of a variable. These are the last statements of a file. */
+const GETTER =
+  /^Object\.defineProperty\(exports, ["']([\w$]+)["'], \{\s+enumerable: true,\s+get: function ?\(\) \{\s+return ([\w$]+);\s+\}\s+\}\);$/gm;
+
+/** Matches a top-level declaration of a constant, function or class. Rolldown writes a class as a `var`. */
+const CONSTANT = /^(?:const |(?:async )?function\*? |var (?=[\w$]+ = class\b))([\w$]+)/gm;
+
+/** For a CommonJS bundle. Variables that may change keep their getters, and so do files with code of packages. */
+export const PLAIN_EXPORTS: Plugin = {
+  name: 'plain-exports',
+  renderChunk(code, { moduleIds }) {
+    if (moduleIds.some((id) => id.includes('/node_modules/'))) return null;
+    const constants = new Set(Array.from(code.matchAll(CONSTANT), ([, name]) => name));
+    const plain: string[] = [];
+    const rest = code.replace(GETTER, (getter, name: string, variable: string) => {
+      if (!constants.has(variable)) return getter;
+      plain.push(`${name}: ${variable}`);
+      return '';
+    });
+    if (plain.length === 0) return null;
+    // No line of a source moves, so no source map is needed. One statement for each would allocate 0.3 MiB more.
+    return { code: `${rest}\nObject.assign(exports, { ${plain.join(', ')} });`, map: null };
+  },
+};
