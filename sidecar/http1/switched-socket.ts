@@ -3,6 +3,9 @@
 import type { Socket } from 'node:net';
 import { Duplex } from 'node:stream';
 
+/** A WebSocket writes two pieces for each frame. Up to this size, a copy costs less than a write for each. */
+const MAX_JOINED_BYTES = 16 * 1_024;
+
 /** The owner of the socket must pass all bytes that it reads to `receive`. */
 type SwitchedSocket = { readonly stream: Duplex; receive(bytes: Buffer): void };
 
@@ -11,10 +14,11 @@ export function switchSocket(socket: Socket, rest: Buffer): SwitchedSocket {
   const stream = new Duplex({
     read: () => socket.resume(),
     writev: (pieces, done) => {
+      const chunks = joinShort(pieces.map(({ chunk }) => chunk));
       socket.cork();
       // A failed write closes the socket, and with it the stream.
-      for (const [at, { chunk }] of pieces.entries())
-        socket.write(chunk, at === pieces.length - 1 ? () => done() : undefined);
+      for (const [at, chunk] of chunks.entries())
+        socket.write(chunk, at === chunks.length - 1 ? () => done() : undefined);
       socket.uncork();
     },
     final: (done) => socket.end(() => done()),
@@ -29,4 +33,9 @@ export function switchSocket(socket: Socket, rest: Buffer): SwitchedSocket {
   socket.on('end', () => stream.push(null)).on('close', () => stream.destroy());
   if (rest.length > 0) receive(rest);
   return { stream, receive };
+}
+
+function joinShort(chunks: Buffer[]): Buffer[] {
+  const bytes = chunks.reduce((sum, { length }) => sum + length, 0);
+  return chunks.length > 1 && bytes <= MAX_JOINED_BYTES ? [Buffer.concat(chunks, bytes)] : chunks;
 }

@@ -1,6 +1,7 @@
 // Finds the top-level fields of an event without parsing their values.
 
 import { scanAgain } from '../protocol/json/json-outline.ts';
+import { startsWith } from '../protocol/json/json-tokens.ts';
 
 /** The bytes of a value in its event. */
 export type ValueSpan = { readonly start: number; readonly end: number };
@@ -57,7 +58,12 @@ export class EventFields {
 
 const LEADING_TYPE = /^\{"type":"([\w.]+)"/;
 
+/** Most events are of this type. Comparing bytes takes a third of the time of LEADING_TYPE. */
+const TEXT_DELTA = 'response.output_text.delta';
+const TEXT_DELTA_START = Buffer.from(`{"type":"${TEXT_DELTA}"`);
+
 /** The type of an event from an upstream; '' if it has none. Nearly all events start with it, and are not scanned. */
 export function typeOf(event: Buffer): string {
+  if (startsWith(event, 0, TEXT_DELTA_START)) return TEXT_DELTA;
   return LEADING_TYPE.exec(event.toString('latin1', 0, 96))?.[1] ?? EventFields.of(event)?.text('type') ?? '';
 }
