@@ -1,5 +1,6 @@
 // Parses the text of policy files into policies, or lists every problem with its file and line.
 
+import { isDeepStrictEqual } from 'node:util';
 import { isNode, isScalar, type Node } from 'yaml';
 import { identityOf, type PolicyAge, parsePolicies } from '../../core/policy/parse.ts';
 import type { ParsedPolicy, PolicyProblem } from '../../core/policy/policy.ts';
@@ -66,7 +67,7 @@ function toLoad(read: readonly ReadFile[], age: PolicyAge): PolicyLoad {
   ];
   const warnings = reports.flatMap((report) => report.warnings);
   const outdated = reports.flatMap((report) => report.outdated);
-  const documents = data.filter((_, i) => parsed[i]?.kind === 'valid').map((one) => JSON.stringify(one));
+  const documents = usableDocuments(data, parsed);
   const usable = { documents, ...(outdated.length > 0 && { outdated }) };
   if (problems.length > 0) return { kind: 'broken', problems, warnings, ...usable };
   const valid = parsed.filter((result) => result.kind === 'valid');
@@ -83,6 +84,16 @@ function toLoad(read: readonly ReadFile[], age: PolicyAge): PolicyLoad {
       ),
     ],
   };
+}
+
+/** The valid documents, without those whose name a different document has too: nobody knows which one is meant. */
+function usableDocuments(data: readonly unknown[], parsed: readonly ParsedPolicy[]): string[] {
+  const valid = new Map(
+    data.filter((_, i) => parsed[i]?.kind === 'valid').map((one) => [identityOf(one), one]),
+  );
+  for (const one of data.filter((_, i) => parsed[i]?.kind !== 'valid'))
+    if (!isDeepStrictEqual(one, valid.get(identityOf(one)))) valid.delete(identityOf(one));
+  return [...valid.values()].map((one) => JSON.stringify(one));
 }
 
 type Result = { readonly source: Source; readonly parsed: ParsedPolicy };

@@ -120,3 +120,21 @@ it('a replica publishes the other files, and removes no policy while one is brok
   write('c', denying('c'));
   await untilDenied('bc');
 });
+
+it('a second policy of the same name does not take the place of the published one', async () => {
+  const folder = temporaryFolder();
+  writeFileSync(join(folder, 'a.yaml'), denying('a'));
+  const replica = await startWorld().start(createPolicyDirectory(folder));
+  const sidecar = await startControlled([replica.address], TOOLS);
+  await until(
+    () => deniedOf(sidecar),
+    (denied) => denied === 'a',
+  );
+  // This file is read before a.yaml.
+  writeFileSync(join(folder, 'a copy.yaml'), `${denying('a', { restrictedTools: ['c'] })}\n${denying('b')}`);
+  const denied = await until(
+    () => deniedOf(sidecar),
+    (tools) => tools.includes('b'),
+  );
+  expect([denied.includes('c'), await deniedOf(sidecar)]).toEqual([false, 'ab']);
+});
