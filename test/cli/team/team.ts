@@ -8,6 +8,7 @@ import type { MemberSettings } from '../../../cli/team/settings.ts';
 import { createProvider, type ProviderOptions } from '../../../examples/provider/provider.ts';
 import { type Authority, createAuthority } from '../../certificate.ts';
 import { createFolder } from '../../folder.ts';
+import { freePorts } from '../../operator/store/etcd.ts';
 import { startServe } from '../flyball.ts';
 
 export const CHAT = {
@@ -70,7 +71,8 @@ export async function startTeam(
     const said = await server.said('-- COMMAND\n').then(() => server.said('are served at'));
     return { server, url: new URL(/are served at (\S+)/.exec(said)?.[1] ?? '') };
   };
-  const { server, url } = await start('0');
+  // Between two servers, a port that the system chose could be given to another test.
+  const { server, url } = await start(String((await freePorts(1))[0]));
   const team = {
     ...{ provider, authority, tls, folder, env, server, url },
     /** Writes the file USER.token, and returns its path. */
