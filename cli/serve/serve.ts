@@ -59,7 +59,7 @@ export const serve: Command<typeof TABLE> = {
     }
     const problem =
       settingsProblem(given) ??
-      serverProblem(given) ??
+      serverProblem(given, settings) ??
       pageProblem(settings.pagePort === 'off' ? undefined : given.get('pagePort'), given);
     if (problem !== undefined) {
       terminal.err(`flyball serve: ${problem}\n`, 'error');

@@ -2,6 +2,7 @@
 
 import { hostPort, string } from '../../runtime/setting-parsers.ts';
 import type { SettingsOf, SettingsTable } from '../../runtime/settings.ts';
+import type { SidecarSettings } from '../../sidecar/settings/settings.ts';
 
 export const SERVER_SETTINGS = {
   listen: {
@@ -69,9 +70,17 @@ export type MemberSettings = SettingsOf<typeof MEMBER_SETTINGS>;
 /** The flag or variable of each setting that the user gave. */
 type Given = ReadonlyMap<string, string>;
 
-/** One sentence if these settings would serve other machines without TLS or without a user, or have no effect. */
-export function serverProblem(given: Given): string | undefined {
+/**
+ * One sentence if these settings would serve other machines without TLS or without a user, would lend them AWS
+ * credentials, or have no effect.
+ */
+export function serverProblem(
+  given: Given,
+  { awsSigning }: Pick<SidecarSettings, 'awsSigning'>,
+): string | undefined {
   if (!given.has('listen')) return withoutEffect(given, SERVER_SETTINGS, '--listen HOST:PORT');
+  if (awsSigning === 'any')
+    return '--listen: with --aws-signing any, every member could call with the AWS credentials of this machine; leave it out, and let members use Bedrock API keys';
   if (!given.has('tlsCert') || !given.has('tlsKey'))
     return '--listen: other machines are served only over TLS; give --tls-cert FILE and --tls-key FILE';
   return given.has('userKeys') || given.has('clientCa')

@@ -185,6 +185,10 @@ it.each([
     'serve --policies p --listen 127.0.0.1:0 --tls-cert c --tls-key k',
     'only with tokens or client certificates',
   ],
+  [
+    'serve --policies p --listen 127.0.0.1:0 --tls-cert c --tls-key k --user-keys k --aws-signing any',
+    'every member could call with the AWS credentials of this machine',
+  ],
   ['serve --policies p --revoked r', 'no effect without --listen'],
   ['run --join http://team.example --token t -- true', 'only over TLS'],
   ['mcp wrap --join https://127.0.0.1:1 none.json', 'start the client under flyball run --join'],
