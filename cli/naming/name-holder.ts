@@ -35,12 +35,17 @@ const A_STOP: NameHolder = { kind: 'rule', what: 'a stop (see flyball stops)' };
 /** Rejects if a place cannot be read. */
 export async function findOwnHolder(places: NamePlaces, change: NameChange): Promise<NameHolder | undefined> {
   const { policies, stopFolder, useFolder } = places;
-  const policy = await findPolicy(policies, change.from);
-  if (policy !== undefined) return policy;
   // A stop file that cannot be read stops nobody.
   const acts = stopFolder === undefined ? [] : await new StopFile(stopFolder).read().catch(() => []);
-  if (isStopped(replay(acts), change.from)) return A_STOP;
-  if (useFolder === undefined || isRecorded(useFolder, change, 'named')) return undefined;
+  const stops = replay(acts);
+  const isOldStopped = isStopped(stops, change.from);
+  const hasOwnName = useFolder !== undefined && isRecorded(useFolder, change, 'named');
+  // The old name would end the script's stop.
+  if (hasOwnName && !isOldStopped && isStopped(stops, change.to)) return undefined;
+  const policy = await findPolicy(policies, change.from);
+  if (policy !== undefined) return policy;
+  if (isOldStopped) return A_STOP;
+  if (useFolder === undefined || hasOwnName) return undefined;
   const isUsed =
     listAgentUse(useFolder, change.from).length > 0 ||
     (await hasCalls(folderHistory(useFolder), change.from));
@@ -58,9 +63,10 @@ export async function findJoinedHolder(base: URL, { from, to }: NameChange): Pro
   if (wanted.kind === 'rejected') return { kind: 'rule', what: '--agents of flyball serve' };
   const isNamed = old.kind === 'answered' ? mapOf(old.body).isNamedByPolicy : undefined;
   if (isNamed === undefined || stops.kind !== 'answered') return { kind: 'unknown' };
+  const [acts, history] = [parseActs(stops.body), sidecarHistory(base)];
+  if (isStopped(acts, from)) return A_STOP;
+  if (isStopped(acts, to) && (await hasCalls(history, to))) return undefined;
   if (isNamed) return { kind: 'rule', what: 'a policy of flyball serve' };
-  if (isStopped(parseActs(stops.body), from)) return A_STOP;
-  const history = sidecarHistory(base);
   return (await hasCalls(history, from)) && !(await hasCalls(history, to)) ? { kind: 'use' } : undefined;
 }
 

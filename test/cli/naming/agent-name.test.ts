@@ -50,6 +50,9 @@ async function machine(policy = policyOf([limit()])) {
   };
 }
 
+/** By default `expect.poll` waits one second, which a busy machine may need for one request. */
+const PATIENT = { timeout: 50_000 };
+
 const kept = (cause: string) => ({ agent: 'python', note: expect.stringContaining(cause) });
 
 it('a script gets its own name, and keeps it when the old one is used later', async () => {
@@ -96,14 +99,25 @@ it('a stop, a policy and a control plane keep the old name', async () => {
   expect(await choose()).toMatchObject(kept('the policy default/test'));
 });
 
+it('a stopped script does not get away under the old name, alone or joined', async () => {
+  const { choose, serve, folder, env } = await machine();
+  await choose();
+  folder.write('policy.yaml', policyOf([limit('{agents: [python]}')]));
+  const join = await serve();
+  await statusOf(chat(`${join.origin}/@review`));
+  await invoke(stop, ['--agent', 'review'], env);
+  expect(await choose()).toMatchObject({ agent: 'review' });
+  await expect.poll(() => choose({ join }), PATIENT).toMatchObject({ agent: 'review' });
+});
+
 it('a joined server is asked for its use, stops, policies and agents', async () => {
   const { choose, serve, env } = await machine();
   const join = await serve();
   expect(await choose({ join })).toMatchObject({ agent: 'review' });
   await statusOf(chat(`${join.origin}/@python`));
-  await expect.poll(() => choose({ join })).toMatchObject(kept('while flyball serve is stopped'));
+  await expect.poll(() => choose({ join }), PATIENT).toMatchObject(kept('while flyball serve is stopped'));
   await invoke(stop, ['--agent', 'python'], env);
-  await expect.poll(() => choose({ join })).toMatchObject(kept('a stop'));
+  await expect.poll(() => choose({ join }), PATIENT).toMatchObject(kept('a stop'));
   expect(await choose({ join: await serve('--agents', 'python') })).toMatchObject(kept('--agents'));
   const named = await machine(policyOf([limit('{agents: [python]}')]));
   expect(await named.choose({ join: await named.serve() })).toMatchObject(kept('a policy'));
