@@ -71,7 +71,7 @@ export type MemberSettings = SettingsOf<typeof MEMBER_SETTINGS>;
 type Given = ReadonlyMap<string, string>;
 
 /**
- * One sentence if these settings would serve other machines without TLS or without a user, would lend them AWS
+ * One sentence if these settings would serve other machines without TLS or without a user, would give them AWS
  * credentials, or have no effect.
  */
 export function serverProblem(
