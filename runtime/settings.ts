@@ -66,6 +66,9 @@ export type ReadSettings<Table extends SettingsTable> =
 
 const MAX_SHOWN = 80;
 
+/** A token, a PEM block or a JSON object. As a path, it would be shown by the error that no such file exists. */
+const FILE_CONTENT = /^\s*(?:(?:Bearer )?eyJ[\w-]{8,}\.eyJ[\w-]{4,}\.|-----BEGIN |\{\s*")/;
+
 /**
  * Reads every row before it reports anything, so that one start shows all problems. An empty environment variable
  * counts as not set (manifests produce them); an empty flag does not. Throws only if a default does not parse.
@@ -82,8 +85,10 @@ export function readSettings<const Table extends SettingsTable>(
     values[name] = undefined;
     if (given === undefined) continue;
     const parsed = row.parser.parse(given.text);
-    const shown = row.parser.secret ? HIDDEN : toPrintable(withCommas(given.text, row), MAX_SHOWN);
-    if (parsed.kind === 'valid') {
+    const shown = toShown(given.text, row);
+    if (isFileContent(given.text, row)) {
+      problems.push(`${given.origin}: the value is the content of a file: save it in one, and give its path`);
+    } else if (parsed.kind === 'valid') {
       values[name] = parsed.value;
       inUse.push({ name, origin: given.origin, text: shown });
     } else if (given.origin === DEFAULT) {
@@ -98,8 +103,12 @@ export function readSettings<const Table extends SettingsTable>(
   return { kind: 'valid', settings: values as SettingsOf<Table>, inUse };
 }
 
-function withCommas(text: string, { parser }: SettingRow<unknown>): string {
-  return text.replaceAll(parser.separator ?? ',', ',');
+function isFileContent(text: string, { parser }: SettingRow<unknown>): boolean {
+  return parser.form === 'FILE' && FILE_CONTENT.test(text);
+}
+
+function toShown(text: string, { parser }: SettingRow<unknown>): string {
+  return parser.secret ? HIDDEN : toPrintable(text.replaceAll(parser.separator ?? ',', ','), MAX_SHOWN);
 }
 
 const DEFAULT = 'default';

@@ -75,7 +75,8 @@ function readFlag(table: SettingsTable, argument: string, next: string | undefin
   }
   if (inline !== undefined) return { kind: 'read', name, value: inline, tookNext: false };
   if (row.parser.form === BOOLEAN_FORM) return { kind: 'read', name, value: 'true', tookNext: false };
-  if (next === undefined || next.startsWith('--'))
+  // A PEM block is no flag, and the error for an unknown flag would show it.
+  if (next === undefined || /^--(?!---BEGIN )/.test(next))
     return { kind: 'invalid', problem: `${name} needs a value: ${row.parser.hint}`, tookNext: false };
   return { kind: 'read', name, value: next, tookNext: true };
 }

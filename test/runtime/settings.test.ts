@@ -44,6 +44,20 @@ describe('reading settings', () => {
     expect(both.kind === 'valid' && both.settings).toMatchObject({ port: 1, holdMax: 5_000 });
   });
 
+  it.each([
+    'eyJhbGciOiJFZERTQSJ9.eyJzdWIiOiJhIn0.SECRET',
+    'Bearer eyJhbGciOiJFZERTQSJ9.eyJzdWIiOiJhIn0.SECRET',
+    '-----BEGIN PRIVATE KEY-----\nSECRET\n-----END PRIVATE KEY-----',
+    '{"keys": [{"d": "SECRET"}]}',
+  ])('asks for a path where a credential stands for its file, and does not show it: %#', (text) => {
+    const table = { file: { env: 'FLYBALL_KEY', parser: string('FILE'), doc: 'A key.' } };
+    expect(readSettings(table, given({}, { FLYBALL_KEY: text }))).toEqual({
+      kind: 'invalid',
+      problems: ['FLYBALL_KEY: the value is the content of a file: save it in one, and give its path'],
+    });
+    expect(readSettings(table, given({}, { FLYBALL_KEY: 'eyJ.alice.token' })).kind).toBe('valid');
+  });
+
   it('takes an empty variable for none, but not an empty flag', () => {
     expect(readSettings(TABLE, given({}, { FLYBALL_PORT: '' })).kind).toBe('valid');
     expect(readSettings(TABLE, given({ '--port': '' })).kind).toBe('invalid');
