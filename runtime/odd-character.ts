@@ -55,6 +55,8 @@ export function describeFirstOdd(text: string, name?: string): string | undefine
 
 /** The same as the end of a message about a text that was not understood: `; line 3 has ...`, or ''. */
 export function oddCharacterHint(text: string, name?: string): string {
+  if (isDer(text))
+    return `; ${name ?? 'it'} is binary (DER or PKCS #12): convert it with openssl x509, openssl pkey or openssl pkcs12`;
   const odd = describeFirstOdd(text, name);
   return odd === undefined ? '' : `; ${odd}`;
 }
@@ -62,6 +64,11 @@ export function oddCharacterHint(text: string, name?: string): string {
 /** The line of an index of the text, from 1. */
 export function lineAt(text: string, at: number): number {
   return text.slice(0, at).split(/\r\n?|\n/).length;
+}
+
+/** ASN.1 begins with a sequence, whose tag is the character 0. The tag of an integer or of an OID soon follows. */
+function isDer(text: string): boolean {
+  return text.startsWith('0') && ['\u0002', '\u0006'].some((tag) => text.slice(0, 16).includes(tag));
 }
 
 function describe(character: string): string {

@@ -8,6 +8,12 @@ type Slip = readonly [pattern: RegExp, description: string];
 const PASTED: readonly Slip[] = [
   [/^```/m, 'a code fence of Markdown: remove the lines with ```'],
   [/^[ \t]*\/[/*]/m, 'a comment that begins with a slash: remove it'],
+  [/^<{7} /m, 'a merge conflict of git: keep one side, and remove the lines with <<<, === and >>>'],
+  [
+    /^[ \t]*[–—−•]-?(?:\s|$)/m,
+    'a typographic dash or a bullet: write - before an item, and --- between resources',
+  ],
+  [/^[ \t-]*\w+：/m, 'a wide colon (U+FF1A): write a plain colon and a space'],
 ];
 
 const OF_JSON: readonly Slip[] = [

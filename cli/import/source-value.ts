@@ -4,7 +4,7 @@ import { isAlias, isMap as isMapNode, isNode, isScalar, isSeq } from 'yaml';
 import { isMap, listOf, mapOf } from '../../core/common/plain-value.ts';
 import { oddCharacterHint } from '../../runtime/odd-character.ts';
 import { Problem } from '../../runtime/problem.ts';
-import { errorsOf, readDocuments, type YamlDocument } from '../policy/yaml-document.ts';
+import { errorsOf, findCause, readDocuments, type YamlDocument } from '../policy/yaml-document.ts';
 
 /** As for LiteLLM, and not as for kubectl, a key beside `<<` always wins. */
 const AS_TEXT = { schema: 'failsafe', customTags: [], merge: true };
@@ -95,6 +95,8 @@ function placeOf({ document, node: written, line }: Place, key: string | number)
 /** The documents of a YAML or JSON text. Throws a Problem (INVALID) that quotes nothing of the text. */
 export function readSource(text: string): SourceValue[] {
   return readDocuments(text, AS_TEXT).map((document) => {
+    const slip = findCause(document);
+    if (slip !== undefined) throw new Problem('INVALID', `line ${slip.line} has ${slip.description}`);
     const [error] = errorsOf(document);
     if (error !== undefined) {
       const cause = error.code.toLowerCase().replaceAll('_', ' ');

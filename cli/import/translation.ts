@@ -1,6 +1,7 @@
 // The rules that were made from a configuration, and the lines that have no counterpart.
 
 import type { Unit } from '../../core/call/unit.ts';
+import { readNumbers, toFix } from '../../core/common/spelling.ts';
 import { toAmountOf } from '../../core/policy/value/amount.ts';
 import { parseQuantity } from '../../core/policy/value/quantity.ts';
 import { type DraftRule, findRuleProblem } from '../policy/policy-draft.ts';
@@ -80,7 +81,9 @@ export function toWritten(unit: Unit, amount: number): number | string {
 function describeNoAmount(text: string, unit: Unit): string {
   if (/^(?:os\.environ\/|\$\{?[A-Za-z_])/.test(text))
     return 'it comes from the environment: write the number in its place';
+  const meant = readNumbers(text).filter((number) => unit === 'USD' || Number.isSafeInteger(number));
+  const fix = toFix(meant.map(String));
   return unit === 'USD'
-    ? 'it is no amount: write dollars such as 25 or 0.5'
-    : 'it is no whole number: write digits only, such as 10000';
+    ? `it is no amount: write dollars such as 25 or 0.5${fix}`
+    : `it is no whole number: write digits only, such as 10000${fix}`;
 }

@@ -69,6 +69,8 @@ export const init: Command<typeof TABLE> = reportingProblems('flyball', {
     const { terminal, words } = invocation;
     const [path = 'policies/', ...others] = words;
     if (others.length > 0) throw new Problem('INVALID', `unexpected argument "${others[0]}": give one PATH`);
+    if (/\.(?:json|ya?ml)$/i.test(path) && !/\.ya?ml$/.test(path))
+      throw new Problem('INVALID', `${path}: init writes YAML: end the name in .yaml, in small letters`);
     const file = /\.ya?ml$/.test(path) ? path : join(path, 'limits.yaml');
     if (isTaken(file)) {
       terminal.err(`flyball init: ${file} exists, and is left as it is: edit it, or give another PATH\n`);

@@ -113,7 +113,8 @@ export async function join(
   }
   const about = fetched.kind === 'answered' ? toAbout(fetched.body) : undefined;
   if (about === undefined) {
-    return rejected(`no flyball answers at ${server.origin}; start one with flyball serve --policies PATH`);
+    const fix = 'start one with flyball serve --policies PATH, or write https:// for a team server';
+    return rejected(`no flyball answers at ${server.origin}; ${fix}`);
   }
   if (about.flyball !== version) {
     const fix = server === base ? 'restart it with this version' : 'install that version';

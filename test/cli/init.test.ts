@@ -40,6 +40,12 @@ it('it overwrites no file, and follows no link', async () => {
   expect(existsSync(folder.pathOf('elsewhere'))).toBe(false);
 });
 
+it.each(['limits.json', 'limits.YAML'])('the name %s is not taken for a directory', async (name) => {
+  const path = folderOf().pathOf(name);
+  expect(await invoke(init, [path])).toMatchObject({ code: 2, err: expect.stringContaining('.yaml') });
+  expect(existsSync(path)).toBe(false);
+});
+
 it('a wrong flag is named, and nothing is written', async () => {
   const folder = folderOf();
   const end = await invoke(init, [folder.path, '--calls-per-minute', '10K']);

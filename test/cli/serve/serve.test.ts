@@ -280,6 +280,7 @@ describe('flyball run --join', () => {
     const { code, out, err } = await joinedRun('http://127.0.0.1:1', 'coder', ['echo', 'ran']).finished;
     expect([code, out]).toEqual([125, '']);
     expect(err).toContain('no flyball answers at http://127.0.0.1:1; start one with flyball serve');
+    expect(err).toContain('https:// for a team server');
   });
 
   it('does not send prompts elsewhere than before: the sidecar must have the same upstreams', async () => {

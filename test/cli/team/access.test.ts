@@ -130,6 +130,22 @@ describe('the server rejects', () => {
     await expect(team.relay({ token, ca: token })).rejects.toThrow('holds no certificate');
   });
 
+  it('a certificate or key in a binary form, and says how to convert it', async () => {
+    const der = generateKeyPairSync('ed25519').privateKey.export({ type: 'pkcs8', format: 'der' });
+    team.folder.write('binary', der);
+    const [token, binary] = [await team.tokenFile('ida'), team.folder.pathOf('binary')];
+    await expect(team.relay({ token, ca: binary })).rejects.toThrow(
+      /in PEM; it is binary.*openssl x509[^;]*$/,
+    );
+  });
+
+  it('a key in the place of its file, and does not show it', async () => {
+    const key = '-----BEGIN PRIVATE KEY-----\nSECRET\n-----END PRIVATE KEY-----';
+    const { code, err } = await flyball(['token', 'ida', '--key', key]);
+    expect([code, err]).toEqual([2, expect.stringContaining('--key: the value is the content of a file')]);
+    expect(err).not.toContain('SECRET');
+  });
+
   it('a revoked token at once, breaks off its stream, and accepts the next token in the same run', async () => {
     const { base } = await relayOf('jo');
     const stream = await chat(base, { 'x-provider-fault': 'stall:2' }, { ...CHAT, stream: true });
