@@ -45,14 +45,7 @@ export function isOpenClaw(root: SourceValue): boolean {
 export function translateOpenClaw(root: SourceValue, translation: Translation): void {
   const block = root.field('rate_limits');
   translateScope(block.field('global'), { name: 'global', limit: {} }, translation);
-  const sessions = block.field('sessions').children.flatMap((session) => {
-    // Sessions are a list of entries with names, or a map by name.
-    const name = session.field('name').text ?? session.key;
-    translation.use(session.field('name'));
-    if (name !== '') return [{ session, agent: toAgentName(name) }];
-    translation.leaveOut([session], 'the session has no name');
-    return [];
-  });
+  const sessions = readSessions(block.field('sessions'), translation);
   const named = [...new Set(sessions.map(({ agent }) => agent))].filter((agent) => agent !== DEFAULT);
   for (const { session, agent } of sessions) translateScope(session, scopeOf(agent, named), translation);
   translation.leaveOutRest(block, ({ key }) =>
@@ -60,6 +53,26 @@ export function translateOpenClaw(root: SourceValue, translation: Translation): 
       ? 'Flyball does not know which calls these are: for tools, write a limit with unit ToolCalls and match.tools'
       : 'Flyball has no such setting',
   );
+}
+
+/** Sessions are a list of entries with names, or a map by name. Leaves out those that get no agent of their own. */
+function readSessions(
+  list: SourceValue,
+  translation: Translation,
+): { session: SourceValue; agent: string }[] {
+  const nameByAgent = new Map<string, string>();
+  return list.children.flatMap((session) => {
+    const name = session.field('name').text ?? session.key;
+    translation.use(session.field('name'));
+    const agent = toAgentName(name);
+    if (name !== '' && (nameByAgent.get(agent) ?? name) === name) {
+      nameByAgent.set(agent, name);
+      return [{ session, agent }];
+    }
+    const taken = `another session is the agent "${agent}" too: name them with a-z, digits and dashes`;
+    translation.leaveOut([session], name === '' ? 'the session has no name' : taken);
+    return [];
+  });
 }
 
 function scopeOf(agent: string, named: readonly string[]): Scope {

@@ -149,6 +149,14 @@ it.each([
   expect(end.err).not.toContain('SECRET');
 });
 
+it('two sessions are never merged into one agent', async () => {
+  const sessions = ['Иван', 'Олег'].map((name, at) => ({ name, max_tokens_per_minute: 700 + at }));
+  const { out, err } = await imported(JSON.stringify({ rate_limits: { sessions } }));
+  expect(out).toContain('limit: 700');
+  expect(out).not.toContain('limit: 701');
+  expect(err).toMatch(/sessions\[1\] is not imported: .*another session is the agent "agent" too/);
+});
+
 it('names stay text, in values and in comments', async () => {
   const tools = ['no', '010', 'a:b#c', '*_all', 'x"y'];
   const sessions = [
