@@ -136,7 +136,10 @@ it.each([
   ['', /has neither/],
   ['litellm_settings: {max_budget: 0}', /0 means that there is no budget/],
   ['litellm_settings: {max_budget: 5, budget_duration: 60d}', /needs a duration/],
-  ['rate_limits: {global: {tokens_per_minute: 10.000}}', /no whole number/],
+  ['rate_limits: {global: {tokens_per_minute: 10.000}}', /no whole number.*here write 10000 or 10$/m],
+  ['rate_limits: {global: {tokens_per_minute: "40,000"}}', /here write 40000$/m],
+  ['litellm_settings: {max_budget: $5.50}', /here write 5.5$/m],
+  ['```yaml\nmodel_list: []\n```\n', /line 1 has a code fence/],
   ['rate_limits: {global: {tokens_per_minute: -1}}', /no whole number/],
   ['rate_limits: &a {global: *a}', /no limit that can be imported/],
   ['model_list: [{model_name: a, litellm_params: {model: a, max_budget: 1}}]', /LiteLLM ignores/],
@@ -144,6 +147,14 @@ it.each([
   const end = await imported(text);
   expect(end).toMatchObject({ code: 1, out: '', err: expect.stringMatching(cause) });
   expect(end.err).not.toContain('SECRET');
+});
+
+it('two sessions are never merged into one agent', async () => {
+  const sessions = ['Иван', 'Олег'].map((name, at) => ({ name, max_tokens_per_minute: 700 + at }));
+  const { out, err } = await imported(JSON.stringify({ rate_limits: { sessions } }));
+  expect(out).toContain('limit: 700');
+  expect(out).not.toContain('limit: 701');
+  expect(err).toMatch(/sessions\[1\] is not imported: .*another session is the agent "agent" too/);
 });
 
 it('names stay text, in values and in comments', async () => {
