@@ -23,7 +23,7 @@ export type ProviderAddress = {
   };
   /**
    * Its clients may sign their calls, and the sidecar may be unable to sign in their place. So it is overridden only if
-   * the user names it; its variables only bring a warning. Only with `usedIfSet`.
+   * the user names it, or if `findAwsDoubt` finds nothing. Only with `usedIfSet`.
    */
   readonly isSigned?: boolean;
   /** Variables that SDKs read a base URL from, in order of precedence. */
@@ -122,6 +122,24 @@ export function isUsed({ baseUrlVariables, usedIfSet = [] }: ProviderAddress, en
   return [...baseUrlVariables, ...usedIfSet].some((names) => [names].flat().every((name) => env[name]));
 }
 
+/** Why an agent might fail, or reach another host, if its calls to a signed provider went through the sidecar. */
+export type AwsDoubt = 'endpoint' | 'credentials' | 'certificates';
+
+/** Undefined if the variables name the endpoint, and hold an API key or keys with which the sidecar can sign too. */
+export function findAwsDoubt({ baseUrlVariables }: ProviderAddress, env: Variables): AwsDoubt | undefined {
+  // A region in the agent's code or profile would win over AWS_REGION.
+  if (!baseUrlVariables.some((name) => env[name])) return 'endpoint';
+  // Some SDKs prefer the profile to the keys.
+  const hasKeys = env.AWS_ACCESS_KEY_ID && env.AWS_SECRET_ACCESS_KEY && !env.AWS_PROFILE;
+  if (!hasKeys && !env.AWS_BEARER_TOKEN_BEDROCK) return 'credentials';
+  return env.AWS_CA_BUNDLE ? 'certificates' : undefined;
+}
+
+/** Whether an optional provider is overridden for an agent with these variables, although nobody has named it. */
+export function isOverriddenUnnamed(provider: ProviderAddress, env: Variables): boolean {
+  return provider.isSigned ? findAwsDoubt(provider, env) === undefined : isUsed(provider, env);
+}
+
 /** A base URL without trailing slashes and, if SDKs disagree about it, without the version. */
 export function rootOf({ looseUrls, version }: ProviderAddress, value: string): string {
   const url = (looseUrls?.complete?.(value) ?? value).replace(/\/+$/, '');
@@ -158,14 +176,18 @@ function selectsVertex(env: Variables): boolean {
   return Boolean(env.GOOGLE_GENAI_USE_VERTEXAI || env.GOOGLE_GENAI_USE_ENTERPRISE) && !env[GEMINI_URL];
 }
 
+/** If true, only the variables that an agent sets are overridden: SDKs that read another one called another host. */
+export function hasSeparateVariables({ looseUrls, isSigned }: ProviderAddress): boolean {
+  return looseUrls !== undefined || isSigned === true;
+}
+
 /** The variables to set, each with what follows the provider's address. */
 function endingsOf(provider: ProviderAddress, { env, named }: OwnSettings): (readonly [string, string])[] {
   const { name, baseUrlVariables, looseUrls, version, isVersionInBaseUrl } = provider;
-  if (looseUrls === undefined)
-    return baseUrlVariables.map((variable) => [variable, isVersionInBaseUrl ? version : '']);
-  // SDKs that read one of the other variables did not call the host in this one.
-  const set = named?.has(name) ? [] : baseUrlVariables.filter((variable) => env[variable]);
+  const areAll = named?.has(name) || !hasSeparateVariables(provider);
+  const set = areAll ? [] : baseUrlVariables.filter((variable) => env[variable]);
   return (set.length > 0 ? set : baseUrlVariables).map((variable) => {
+    if (looseUrls === undefined) return [variable, isVersionInBaseUrl ? version : ''];
     const usual = looseUrls.endings?.[variable] ?? '';
     const value = env[variable]?.replace(/\/+$/, '');
     if (!value || (usual === GOOGLE_ENDING && value.endsWith(usual.slice(1)))) return [variable, usual];

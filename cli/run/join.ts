@@ -16,7 +16,7 @@ import {
   standardProviders,
 } from '../../wire/base-urls.ts';
 import { getView } from '../command/view-client.ts';
-import { overriddenProviders, ownUpstreams } from '../serve/environment.ts';
+import { joinedProviders, ownUpstreams } from '../serve/environment.ts';
 
 /** The only address that a sidecar listens on. Another program could be listening on any other loopback address. */
 const LOOPBACK = '127.0.0.1';
@@ -130,7 +130,7 @@ export async function join(
     return rejected(`the sidecar at ${base.origin} is no forward proxy: restart it with --forward-proxy`);
   const diverted = (provider: ProviderAddress): string[] =>
     divertedTo(about.upstreams[provider.name], provider, own.urls.get(provider.name), server);
-  const used = overriddenProviders(env);
+  const used = joinedProviders(env);
   const problems = standardProviders(used).flatMap(diverted);
   if (problems.length > 0) return rejected(...problems);
   const before = await readUsage(asAgent);

@@ -139,7 +139,7 @@ export const run: Command<typeof TABLE> = {
     if (settings.open && governor.sidecar) await openPage(governor.sidecar, beside);
     terminal.err(
       describeIdleToolRules(governor.policies, settings, governor.providers) +
-        describeUnclearProviders(terminal.env, settings.upstreams) +
+        describeUnclearProviders(terminal.env, settings.upstreams, settings.join !== undefined) +
         governor.warnings,
     );
     const environment = geminiEnvironment(invocation.rest, terminal, {

@@ -4,8 +4,11 @@
 import { parseUpstreamUrl } from '../../runtime/name-parsers.ts';
 import { PROVIDERS } from '../../sidecar/protocol/providers.ts';
 import {
+  type AwsDoubt,
   addressOf,
   baseUrls,
+  findAwsDoubt,
+  isOverriddenUnnamed,
   isUsed,
   type NamedUpstreams,
   type ProviderAddress,
@@ -49,21 +52,34 @@ export function overriddenProviders(env: NodeJS.ProcessEnv, named?: NamedUpstrea
     (provider) =>
       provider.usedIfSet === undefined ||
       named?.has(provider.name) ||
-      (!provider.isSigned && isUsed(provider, env) && urlOf(provider, env).kind === 'valid'),
+      (isOverriddenUnnamed(provider, env) && urlOf(provider, env).kind === 'valid'),
   );
 }
 
+/** The same for a command that joins a sidecar, which may lack the command's keys for AWS. */
+export function joinedProviders(env: NodeJS.ProcessEnv): ProviderAddress[] {
+  return overriddenProviders(withoutAwsKeys(env));
+}
+
 /** One warning line for each provider that the command uses, but whose calls will not be read. */
-export function describeUnclearProviders(env: NodeJS.ProcessEnv, named?: NamedUpstreams): string {
+export function describeUnclearProviders(
+  env: NodeJS.ProcessEnv,
+  named?: NamedUpstreams,
+  isJoined = false,
+): string {
   const unnamed = providersBeside(PROVIDERS, named).filter(({ name }) => !named?.has(name));
-  const lines = unnamed.map((provider) => {
-    const { name } = provider;
-    const fix = `say where they go with --upstream ${name}=${name}+URL`;
-    if (provider.isSigned && isUsed(provider, env))
-      return `flyball: warning: calls to ${name} are not governed: ${fix}\n`;
-    const found = urlOf(provider, env);
-    if (found.kind !== 'invalid') return '';
-    return `flyball: warning: calls to ${name} are not governed: ${found.problem}; or ${fix}\n`;
+  const hasAwsEndpoint = PROVIDERS.some(
+    ({ name, isSigned, baseUrlVariables }) =>
+      isSigned && (named?.has(name) || baseUrlVariables.some((each) => env[each])),
+  );
+  // All endpoints of Bedrock take the same API key, so it shows no use of a further one.
+  const shown = unnamed.filter(
+    (provider) =>
+      !(provider.isSigned && hasAwsEndpoint) || isUsed(provider, { ...env, AWS_BEARER_TOKEN_BEDROCK: '' }),
+  );
+  const lines = shown.flatMap((provider) => {
+    const problem = findProblem(provider, isJoined ? withoutAwsKeys(env) : env, isJoined);
+    return problem === undefined ? [] : `flyball: warning: ${problem}\n`;
   });
   const plain = PROVIDERS.filter(
     ({ name, usedIfSet }) => usedIfSet && named?.has(name) && !named.get(name)?.api,
@@ -73,6 +89,46 @@ export function describeUnclearProviders(env: NodeJS.ProcessEnv, named?: NamedUp
       `flyball: warning: the upstream ${name} is a tool server: to count its tokens, write ${name}=${name}+URL\n`,
   );
   return [...lines, ...hints].join('');
+}
+
+function withoutAwsKeys(env: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
+  return { ...env, AWS_SECRET_ACCESS_KEY: undefined };
+}
+
+/** What else the user needs beside `--upstream`. */
+const AWS_FIXES: Readonly<Record<AwsDoubt, string>> = {
+  endpoint: '',
+  credentials: '; with a role or SSO, add --aws-signing any',
+  certificates: ', and give the file in AWS_CA_BUNDLE to --upstream-ca',
+};
+
+function findProblem(
+  provider: ProviderAddress,
+  env: NodeJS.ProcessEnv,
+  isJoined: boolean,
+): string | undefined {
+  const { name, isSigned, baseUrlVariables } = provider;
+  const found = urlOf(provider, env);
+  const url = found.kind === 'valid' ? trimmed(found.url.href) : likelyUrl(provider, env);
+  const fix = `say where they go with --upstream ${name}=${name}+${url}`;
+  const ungoverned = `calls to ${name} are not governed`;
+  if (found.kind === 'invalid') return `${ungoverned}: ${found.problem}; or ${fix}`;
+  if (!isSigned || !isUsed(provider, env)) return undefined;
+  const doubt = findAwsDoubt(provider, env);
+  const isClaudeLeft = name === 'bedrock' && env.CLAUDE_CODE_USE_BEDROCK && !env.ANTHROPIC_BEDROCK_BASE_URL;
+  if (doubt === undefined)
+    return isClaudeLeft
+      ? `calls of Claude Code to ${name} are not governed: set ANTHROPIC_BEDROCK_BASE_URL too`
+      : undefined;
+  const joinedFix = `give flyball serve --upstream ${name}=${name}+${url}, and set ${baseUrlVariables.join(' or ')} in the command: see docs/bedrock.md`;
+  return `${ungoverned}: ${isJoined ? joinedFix : fix + AWS_FIXES[doubt]}`;
+}
+
+/** For a hint only: the agent's code may choose another region. */
+function likelyUrl({ name }: ProviderAddress, env: NodeJS.ProcessEnv): string {
+  const region = env.AWS_REGION || env.AWS_DEFAULT_REGION || '';
+  const isPublic = name === 'bedrock' && /^(?!cn-)[a-z]{2}(?:-gov)?-[a-z]+-\d$/.test(region);
+  return isPublic ? `https://bedrock-runtime.${region}.amazonaws.com` : 'URL';
 }
 
 function urlOf(provider: ProviderAddress, env: NodeJS.ProcessEnv): BaseUrl {

@@ -3,7 +3,7 @@
 import { type LabelSet, NAMESPACE_NAME_LABEL } from '../../core/policy/value/selector.ts';
 import {
   addressOf,
-  isUsed,
+  isOverriddenUnnamed,
   type NamedUpstreams,
   type ProviderAddress,
   providersBeside,
@@ -278,9 +278,7 @@ function usedBy(
   return providers
     .filter(
       (provider) =>
-        provider.usedIfSet === undefined ||
-        isNamed(provider) ||
-        (!provider.isSigned && isUsed(provider, env)),
+        provider.usedIfSet === undefined || isNamed(provider) || isOverriddenUnnamed(provider, env),
     )
     .filter((provider) => !isServerOf(container, provider));
 }

@@ -2,7 +2,7 @@
 // afterwards, so a variable whose value cannot be determined is left unchanged.
 
 import { parseUpstreamUrl } from '../../runtime/name-parsers.ts';
-import { type ProviderAddress, rootOf, type Variables } from '../../wire/base-urls.ts';
+import { hasSeparateVariables, type ProviderAddress, rootOf, type Variables } from '../../wire/base-urls.ts';
 import { AWS_KEY_VARIABLES, PROXY_VARIABLES } from '../../wire/container-variables.ts';
 import type { Container, EnvSource, EnvVariable } from './pod.ts';
 
@@ -63,9 +63,11 @@ export function ownAddress(container: Container, provider: ProviderAddress, side
 
 /** The base URLs for one provider. `sidecar` is the sidecar's origin, which a user may have set by hand. */
 function ownBaseUrls(container: Container, provider: ProviderAddress, sidecar: string): OwnVariables {
-  const { baseUrlVariables, looseUrls, usedIfSet } = provider;
+  const { baseUrlVariables, usedIfSet } = provider;
   // These alone are overridden, so the others do not matter.
-  const named = looseUrls === undefined ? [] : baseUrlVariables.filter((name) => isSet(container.env, name));
+  const named = hasSeparateVariables(provider)
+    ? baseUrlVariables.filter((name) => isSet(container.env, name))
+    : [];
   const variables = variablesOf(container, named.length > 0 ? named : baseUrlVariables);
   const values = variables.flatMap(([, definitions]) => definitions.flatMap(({ value }) => value ?? []));
   const starts = usedIfSet === undefined ? [`${sidecar}/`] : [`${sidecar}/`, '$(FLYBALL_URL)'];

@@ -68,7 +68,7 @@ const SESSION_HEADERS = [
   'flyball-session',
 ] as const;
 
-/** What the endpoints of Amazon Bedrock share. Each region has its own, so the user names it. */
+/** What the endpoints of Amazon Bedrock share. Each region has its own, so there is no usual one. */
 const AT_AWS = {
   usedIfSet: [],
   isSigned: true,

@@ -29,6 +29,8 @@ const SERVICES: ReadonlySet<string> = new Set(['bedrock', 'bedrock-mantle']);
 /** The region in the name of an endpoint of Bedrock: public, FIPS or in a VPC. */
 const REGION_IN_HOST = /(?:^|\.)bedrock[a-z-]*\.([a-z]{2,4}(?:-[a-z]+)+-\d+)\./;
 
+const RUNTIME_HOST = /(?:^|\.)bedrock-runtime(?:-fips)?\./;
+
 /** AWS accepts an older signature nowhere. */
 const MAX_AGE_MS = 15 * 60_000;
 
@@ -66,7 +68,14 @@ export class AwsSigner {
     const parts = { ...request, host: fieldValue(request.fields, 'host') ?? '', bodyHash: given.bodyHash };
     const keys = await this.#chooseKeys(parts, scope);
     if (typeof keys === 'string') return refused(keys);
-    const dispatcher = new SigningDispatcher(upstream.dispatcher, { host, scope, keys, given });
+    // OpenAI's SDK takes the service from the host, and signs for Mantle at a host that it does not know.
+    const service = RUNTIME_HOST.test(host) ? 'bedrock' : scope.service;
+    const dispatcher = new SigningDispatcher(upstream.dispatcher, {
+      host,
+      scope: { ...scope, service },
+      keys,
+      given,
+    });
     return { kind: 'signed', upstream: { ...upstream, dispatcher }, accessKeyId: scope.accessKeyId };
   }
 

@@ -1,7 +1,12 @@
 // How an agent finds the sidecar for Bedrock: under `flyball run`, and in a pod.
 
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { describeUnclearProviders, overriddenProviders } from '../../../../cli/serve/environment.ts';
+import {
+  describeUnclearProviders,
+  governedEnvironment,
+  joinedProviders,
+  overriddenProviders,
+} from '../../../../cli/serve/environment.ts';
 import { injectSidecar } from '../../../../operator/inject/injection.ts';
 import type { Pod } from '../../../../operator/inject/pod.ts';
 import { flyball, runWords } from '../../../cli/flyball.ts';
@@ -47,23 +52,92 @@ it('boto3 under flyball run is signed for and metered, with keys from a profile'
   });
 });
 
-it('a command keeps its variables for Bedrock unless the user names that API', () => {
-  for (const named of [undefined, new Map([['bedrock', new URL(ENDPOINT)]])])
-    expect(overriddenProviders(OWN, named).map(({ name }) => name)).not.toContain('bedrock');
+it('boto3 that has an endpoint and keys in its variables is metered without a flag', async () => {
+  const mock = await startBedrock();
+  const folder = createFolder({ 'policy.yaml': policyOf([ROOMY]) });
+  onTestFinished(() => mock.close().finally(folder.remove));
+  const env = { ...awsEnvironment(), AWS_ENDPOINT_URL_BEDROCK_RUNTIME: mock.url };
+  const words = runWords(
+    folder.pathOf('policy.yaml'),
+    ['--summary', 'json'],
+    [...BOTO3_AGENT, `converse:${CLAUDE}`],
+  );
+  const { err } = await flyball(words, { env });
+  expect(JSON.parse(/\{"exitCode".*$/m.exec(err)?.[0] ?? err)).toMatchObject({
+    usage: [{ upstream: 'bedrock', admitted: 1, outputTokens: 7 }],
+  });
+  expect(err).not.toContain('not governed');
 });
 
-it('a command that shows that it uses Bedrock is warned that it is not governed', () => {
-  expect(describeUnclearProviders({ CLAUDE_CODE_USE_BEDROCK: '1' })).toMatch(
-    /not governed: .* bedrock=bedrock\+URL\n$/,
+const BASE = 'http://127.0.0.1:15580/@a';
+const KEYS = { AWS_ACCESS_KEY_ID: 'id', AWS_SECRET_ACCESS_KEY: 'secret' };
+
+/** The variables for Bedrock that `flyball run` changes. */
+function changed(env: NodeJS.ProcessEnv, providers = overriddenProviders(env)) {
+  const all = Object.entries(governedEnvironment(env, BASE, providers));
+  return Object.fromEntries(all.filter(([name, value]) => name.includes('BEDROCK') && value !== env[name]));
+}
+
+it.each([
+  ['AWS_ENDPOINT_URL_BEDROCK_RUNTIME', '/bedrock'],
+  ['ANTHROPIC_BEDROCK_BASE_URL', '/bedrock'],
+  ['AWS_BEDROCK_BASE_URL', '/bedrock-openai/v1'],
+  ['ANTHROPIC_BEDROCK_MANTLE_BASE_URL', '/bedrock-anthropic'],
+])('with an API key or keys, %s is overridden, and no variable that other SDKs read', (variable, path) => {
+  for (const keys of [KEYS, { AWS_BEARER_TOKEN_BEDROCK: 'key' }]) {
+    const env = { [variable]: ENDPOINT, ...keys };
+    expect(changed(env)).toEqual({ [variable]: BASE + path });
+    expect(describeUnclearProviders(env)).toBe('');
+  }
+});
+
+const AT = { AWS_ENDPOINT_URL_BEDROCK_RUNTIME: ENDPOINT };
+const FLAG = `--upstream bedrock=bedrock+${ENDPOINT}`;
+
+it.each([
+  ['its region may be in its code', { AWS_BEARER_TOKEN_BEDROCK: 'key', AWS_REGION: 'eu-west-1' }, FLAG],
+  ['it has no region', { CLAUDE_CODE_USE_BEDROCK: '1' }, 'bedrock=bedrock+URL'],
+  ['it may have a role', AT, `${FLAG}; with a role or SSO, add --aws-signing any`],
+  ['its profile may win over its keys', { ...AT, ...KEYS, AWS_PROFILE: 'sso' }, FLAG],
+  ['it trusts CAs of its own', { ...OWN, AWS_CA_BUNDLE: 'ca.pem' }, '--upstream-ca'],
+  [
+    'its endpoints differ',
+    { ...OWN, ANTHROPIC_BEDROCK_BASE_URL: 'https://other.test' },
+    'different addresses',
+  ],
+])('a command keeps its variables and is warned if %s', (_, env, fix) => {
+  expect(changed(env)).toEqual({});
+  expect(describeUnclearProviders(env)).toMatch(
+    /^flyball: warning: calls to bedrock are not governed: .*\n$/,
   );
-  expect(describeUnclearProviders({ AWS_REGION: 'eu-west-1' })).toBe('');
+  expect(describeUnclearProviders(env)).toContain(fix);
+});
+
+it('Claude Code is warned if only the variable of other SDKs is set', () => {
+  expect(describeUnclearProviders({ ...OWN, CLAUDE_CODE_USE_BEDROCK: '1' })).toMatch(
+    /Claude Code.* not governed/,
+  );
+});
+
+it('keys for AWS alone do not show that a command uses Bedrock', () => {
+  expect(describeUnclearProviders({ ...KEYS, AWS_REGION: 'eu-west-1' })).toBe('');
+});
+
+it('a command keeps its variables if bedrock is the name of a plain upstream', () => {
+  expect(changed(OWN, overriddenProviders(OWN, new Map([['bedrock', new URL(ENDPOINT)]])))).toEqual({});
+});
+
+it('a command that joins a sidecar is led there only with an API key, as that one may lack its keys', () => {
+  expect(changed(OWN, joinedProviders(OWN))).toEqual({ AWS_ENDPOINT_URL_BEDROCK_RUNTIME: `${BASE}/bedrock` });
+  expect(changed({ ...AT, ...KEYS }, joinedProviders({ ...AT, ...KEYS }))).toEqual({});
+  expect(describeUnclearProviders({ ...AT, ...KEYS }, undefined, true)).toContain(`flyball serve ${FLAG}`);
 });
 
 describe('a pod', () => {
   const DATA = { 'secret/aws': { AWS_ACCESS_KEY_ID: 'id', AWS_SECRET_ACCESS_KEY: 'secret' } };
 
-  function inject(annotations: Record<string, string>) {
-    const env = Object.entries(OWN).map(([name, value]) => ({ name, value }));
+  function inject(annotations: Record<string, string>, own: Record<string, string> = AT) {
+    const env = Object.entries(own).map(([name, value]) => ({ name, value }));
     const container = { name: 'agent', env, envFrom: [{ secretRef: { name: 'aws' } }] };
     const pod: Pod = { metadata: { annotations }, spec: { containers: [container] } };
     const injection = injectSidecar(pod, PLACE, injectionSettings());
@@ -71,10 +145,20 @@ describe('a pod', () => {
     return [...spec.containers, ...(spec.initContainers ?? [])].map((each) => environmentOf(each, DATA));
   }
 
-  it('keeps its variables and its keys to itself unless it names that API', () => {
+  it('keeps its variables and its keys to itself if it may have a role', () => {
     const [agent, sidecar] = inject({});
-    expect(agent).toMatchObject(OWN);
+    expect(agent).toMatchObject(AT);
     expect(Object.values(sidecar ?? { none: 'secret' })).not.toContain('secret');
+  });
+
+  it.each([OWN, { ...AT, ...KEYS }])('with an endpoint and a key is led to that endpoint: %o', (own) => {
+    const [agent, sidecar] = inject({}, own);
+    expect(agent?.AWS_ENDPOINT_URL_BEDROCK_RUNTIME).toMatch(/^http:\/\/127\.0\.0\.1:15580\/.*\/bedrock\.1$/);
+    expect(agent).not.toHaveProperty('ANTHROPIC_BEDROCK_BASE_URL');
+    expect(sidecar).toMatchObject({
+      FLYBALL_1_AWS_ENDPOINT_URL_BEDROCK_RUNTIME: ENDPOINT,
+      FLYBALL_1_AWS_ACCESS_KEY_ID: 'id',
+    });
   });
 
   it('that names it is led to the sidecar, which gets its keys', () => {

@@ -1,10 +1,13 @@
 import { AnthropicBedrock } from '@anthropic-ai/bedrock-sdk';
 import { InvokeModelWithBidirectionalStreamCommand } from '@aws-sdk/client-bedrock-runtime';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import type { OutgoingRequest } from '../../../../sidecar/http1/dispatcher.ts';
+import { AwsSigner } from '../../../../sidecar/upstream/aws/aws-signer.ts';
+import { hashBody, readSignature, sign } from '../../../../sidecar/upstream/aws/signature.ts';
 import { KEY_PLACEHOLDER } from '../../../../wire/key-placeholder.ts';
 import { createFolder } from '../../../folder.ts';
 import { awsEnvironment, converse, governBedrock, HELLO } from './governed-bedrock.ts';
-import { AGENT_KEYS, ROLE_KEYS } from './mock/signature.ts';
+import { AGENT_KEYS, REGION, ROLE_KEYS } from './mock/signature.ts';
 
 const callersAt = ({ calls }: { calls: readonly { caller: string }[] }) => calls.map(({ caller }) => caller);
 const refusal = (words: string) => ({
@@ -143,4 +146,26 @@ it('an API key that the sidecar holds replaces the placeholder', async () => {
   const bearer = client({ token: { token: KEY_PLACEHOLDER }, authSchemePreference: ['httpBearerAuth'] });
   await converse(bearer, HELLO, true).finally(folder.remove);
   expect(callersAt(mock)).toEqual(['api-key']);
+});
+
+it.each([
+  ['bedrock-runtime.eu-west-1.amazonaws.com', 'bedrock'],
+  ['vpce-1.bedrock-runtime.eu-west-1.vpce.amazonaws.com', 'bedrock'],
+  ['bedrock-mantle.eu-west-1.api.aws', 'bedrock-mantle'],
+])('a call that is signed for Mantle goes to %s signed for %s', async (host, service) => {
+  for (const [name, value] of Object.entries(awsEnvironment())) vi.stubEnv(name, value);
+  onTestFinished(() => void vi.unstubAllEnvs());
+  const body = Buffer.from('{}');
+  const head = { method: 'POST', target: '/openai/v1/responses', fields: ['host', 'sidecar'] };
+  const scope = { region: REGION, service: 'bedrock-mantle', headerNames: ['host'] };
+  const parts = { ...head, host: 'sidecar', bodyHash: await hashBody(body) };
+  const fields = [...head.fields, ...(await sign(parts, scope, AGENT_KEYS, new Date()))];
+  const sent = Promise.withResolvers<OutgoingRequest>();
+  // Nothing is sent to that host.
+  const upstream = { origin: `https://${host}`, dispatcher: { dispatch: sent.resolve } };
+  const signer = new AwsSigner({ awsSigning: 'verified', containers: 0 });
+  const result = await signer.admit({ ...head, fields } as never, body, upstream as never);
+  if (result.kind === 'refused') throw new Error(result.problem);
+  result.upstream.dispatcher.dispatch({ ...head, body } as never, { onError: sent.reject } as never);
+  expect(readSignature((await sent.promise).fields)).toMatchObject({ service });
 });
