@@ -15,6 +15,11 @@ import { CLOSE, type Message, SocketPeer } from './socket-peer.ts';
 /** Over HTTP, `--max-body` does not bound an answer. So an event of the upstream may always have this size. */
 const MIN_EVENT_BYTES = 128 * 2 ** 20;
 
+const BROKE_OFF =
+  'The upstream broke off: open a new socket. A call that was running may have been executed.';
+const TIMED_OUT = 'The upstream did not answer in time: open a new socket. The call may have been executed.';
+const ABORTED = 'A running call had to be aborted, which ends its socket: open a new one.';
+
 /** What a socket knows from its handshake. */
 export type Handshake = {
   readonly context: ProxyContext;
@@ -69,7 +74,8 @@ export class ProxiedSocket implements CallSocket {
       onMessage: (message) =>
         this.session.fromUpstream(mask === undefined ? message : { ...message, data: mask(message.data) }),
       onDrain: () => this.agent.release(this.upstream),
-      onClose: (code, reason) => this.#upstreamClosed({ code, reason }),
+      onClose: (code, reason) =>
+        this.#upstreamClosed({ code, reason: code === CLOSE.broken ? BROKE_OFF : reason }),
     });
     this.session = openSession(this);
   }
@@ -97,9 +103,13 @@ export class ProxiedSocket implements CallSocket {
 
   /** Creates a call, which ends with the socket at the latest. A call that breaks off closes the socket. */
   createCall(listener: Omit<SocketCallListener, 'breakOff'>): SocketCall {
-    const call = new SocketCall(this, {
+    const call: SocketCall = new SocketCall(this, {
       ...listener,
-      breakOff: () => this.close(this.#closing?.code ?? CLOSE.failed, this.#closing?.reason ?? ''),
+      breakOff: () =>
+        this.close(
+          this.#closing?.code ?? CLOSE.failed,
+          this.#closing?.reason ?? (call.hasTimedOut ? TIMED_OUT : ABORTED),
+        ),
       ended: () => {
         this.#calls.delete(call);
         listener.ended();

@@ -30,6 +30,8 @@ export interface SocketCallListener extends CallOutput {
 export class SocketCall implements Dispatcher, Transfer {
   /** The call was allowed, and has gone to the upstream. */
   wasSent = false;
+  /** The upstream was silent for too long. */
+  hasTimedOut = false;
   readonly #socket: CallSocket;
   readonly #listener: SocketCallListener;
   readonly #response: CallResponse;
@@ -153,6 +155,7 @@ export class SocketCall implements Dispatcher, Transfer {
       this.#idle?.refresh();
       return;
     }
+    this.hasTimedOut = true;
     this.#detach()?.onError(new TransferError('RESPONSE_TIMEOUT'));
     this.#listener.breakOff();
   }

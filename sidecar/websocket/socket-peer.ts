@@ -12,7 +12,14 @@ const MESSAGE_OVERHEAD_BYTES = 256;
 const CLOSING_MS = 2_000;
 
 /** Close codes (RFC 6455, 7.4.1). */
-export const CLOSE = { goingAway: 1001, noCode: 1005, broken: 1006, policy: 1008, failed: 1011 } as const;
+export const CLOSE = {
+  goingAway: 1001,
+  noCode: 1005,
+  broken: 1006,
+  policy: 1008,
+  tooLarge: 1009,
+  failed: 1011,
+} as const;
 
 export type Message = { readonly data: Buffer; readonly isBinary: boolean };
 
@@ -55,7 +62,10 @@ export class SocketPeer {
     socket._isServer = role === 'agent';
     socket.setSocket(stream, NO_BYTES, options);
     socket.on('message', (data: Buffer, isBinary) => this.#receive({ data, isBinary }));
-    // After a protocol error ws closes the connection with the proper code.
+    // After a protocol error ws closes the connection with the proper code, but without a reason.
+    const close = socket.close.bind(socket);
+    const tooLarge = `A message is larger than ${maxBytes} bytes: send less, or raise --max-body.`;
+    socket.close = (code, reason) => close(code, reason ?? (code === CLOSE.tooLarge ? tooLarge : undefined));
     socket.on('error', () => undefined);
     socket.on('close', (code, reason) => {
       if (role === 'agent') this.#waiting = [];

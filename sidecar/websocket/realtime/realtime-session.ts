@@ -120,6 +120,8 @@ export class RealtimeSession implements Session {
     const begin = (response: OpenResponse): void => {
       this.#running.set(id, response);
       this.#tools.pass('response.created', message);
+      // From here on the provider bills it, also if it breaks off. Deferred, because the call may be being sent.
+      queueMicrotask(() => response.call.receive(NO_BYTES, false));
     };
     const asked = this.#unannounced.shift();
     if (asked !== undefined) {

@@ -48,7 +48,7 @@ export class RealtimeUsage implements UsageReader {
 
 /** Cached tokens are part of `input_tokens`, and of the count of their medium. */
 function toUsage(usage: unknown): Usage | undefined {
-  if (!isMap(usage)) return undefined;
+  if (!isMap(usage) || !hasCounts(usage)) return undefined;
   const input = mapOf(usage.input_token_details);
   const output = mapOf(usage.output_token_details);
   const cached = mapOf(input.cached_tokens_details);
@@ -60,6 +60,16 @@ function toUsage(usage: unknown): Usage | undefined {
     media: { audio: ofMedium('audio_tokens'), image: ofMedium('image_tokens') },
     sold: usage.type === 'duration' ? { unit: 'audioMs', count: audioMs } : undefined,
   };
+}
+
+/** False for a report that no provider could mean. The estimate is charged then, as over HTTP. */
+function hasCounts({ type, seconds, input_tokens, output_tokens }: JsonObject): boolean {
+  const given = (type === 'duration' ? [seconds] : [input_tokens, output_tokens]).filter(
+    (each) => each !== undefined,
+  );
+  return (
+    given.length > 0 && given.every((each) => typeof each === 'number' && each >= 0 && each <= MAX_COUNT)
+  );
 }
 
 function toTokens(input: unknown, cached: unknown, output: unknown): MediaTokens {

@@ -45,12 +45,15 @@ export function toRealtimeError({ body }: HttpResponse, eventId = ''): string {
   return JSON.stringify({ type: 'error', event_id: id, error: { ...error, event_id: eventId || null } });
 }
 
-/** Sends the denial and closes with 1008. Gemini Live has no error event: its clients show the reason of the close. */
+/**
+ * Sends the denial and closes with 1008, or with 1011 if the upstream has failed. Gemini Live has no error event: its
+ * clients show the reason of the close.
+ */
 export function closeDenied(socket: ProxiedSocket, response: HttpResponse): void {
   if (!socket.request.target.path.includes('BidiGenerate'))
     socket.reply(Buffer.from(toRealtimeError(response)));
   socket.close(
-    CLOSE.policy,
+    response.status === 502 || response.status === 504 ? CLOSE.failed : CLOSE.policy,
     textOf(errorOf(response.body).message)
       .replace(/[^ -~]/g, '?')
       .slice(0, MAX_REASON_LENGTH),

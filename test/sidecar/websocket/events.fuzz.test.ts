@@ -63,15 +63,16 @@ it('a create event gets its whole history, and loses it again after an edit', ()
   );
 });
 
-it('any realtime usage gives whole counts that are not negative', () => {
+it('any realtime usage gives whole counts that are not negative, or none', () => {
   const count = fc.oneof(value, fc.double());
   const details = fc.record({ audio_tokens: count, cached_tokens: count, cached_tokens_details: value });
-  const usage = fc.record({ input_tokens: count, output_tokens: count, input_token_details: details });
+  const total = fc.oneof(count, fc.nat(), fc.nat());
+  const usage = fc.record({ input_tokens: total, output_tokens: total, input_token_details: details });
   fc.assert(
     fc.property(usage, (given) => {
       const reader = new RealtimeUsage();
       reader.finish({ usage: plain(given) });
-      const { inputTokens, cacheReadTokens, outputTokens, media } = reader.usage() ?? {};
+      const { inputTokens = 0, cacheReadTokens = 0, outputTokens = 0, media } = reader.usage() ?? {};
       for (const tokens of [inputTokens, cacheReadTokens, outputTokens, ...Object.values(media?.audio ?? {})])
         expect(Number.isSafeInteger(tokens) && Number(tokens) >= 0).toBe(true);
     }),

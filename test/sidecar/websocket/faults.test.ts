@@ -1,0 +1,67 @@
+// Upstreams that break off, stall or report nonsense on a socket: the call is still charged, and the agent learns why.
+
+import { describe, expect, it } from 'vitest';
+import type { WebSocket } from 'ws';
+import { readUsed, untilNothingOpen } from '../http-proxy/books.ts';
+import { CREATE, connect, RESPONSES, startWorld } from './world.ts';
+
+const REALTIME = '/openai/v1/realtime?model=gpt-realtime';
+const CREATED = JSON.stringify({ type: 'response.created', response: { id: 'resp_1' } });
+
+/** Sends one call to an upstream that answers it in this way. */
+async function ask(path: string, answer: (socket: WebSocket) => void, settings = {}) {
+  const world = await startWorld({ settings });
+  world.sockets.serve = (socket) => socket.on('message', () => answer(socket));
+  const agent = await connect(world, path);
+  agent.send(CREATE);
+  return { world, agent };
+}
+
+describe.each([RESPONSES, REALTIME])('a socket at %s closes with the cause', (path) => {
+  it('if its upstream breaks off before it has announced the response', async () => {
+    const { agent } = await ask(path, (socket) => socket.terminate());
+    expect(await agent.closed).toEqual([1011, expect.stringContaining('broke off')]);
+  });
+
+  it('if its upstream breaks off later, and the call is charged', async () => {
+    const { world, agent } = await ask(path, (socket) => socket.send(CREATED, () => socket.terminate()));
+    expect(await agent.closed).toEqual([1011, expect.stringContaining('broke off')]);
+    await untilNothingOpen(world);
+    expect((await readUsed(world)).tokens).toBeGreaterThan(0);
+  });
+
+  it('if its upstream stalls', async () => {
+    const settings = { streamTimeout: 50, upstreamTimeout: 3_000 };
+    const { agent } = await ask(path, (socket) => socket.send(CREATED), settings);
+    expect(await agent.closed).toEqual([1011, expect.stringContaining('in time')]);
+  });
+
+  it('if a message is too large', async () => {
+    const agent = await connect(await startWorld({ settings: { maxBody: 1_024 } }), path);
+    agent.send({ ...CREATE, input: 'a'.repeat(2_000) });
+    expect(await agent.closed).toEqual([1009, expect.stringContaining('--max-body')]);
+  });
+});
+
+it.each([
+  -1_000,
+  null,
+  'many',
+  1e30,
+  undefined,
+])('a realtime response whose counts are %s is charged its estimate', async (count) => {
+  const response = {
+    id: 'resp_1',
+    status: 'completed',
+    usage: { input_tokens: count, output_tokens: count },
+  };
+  const { world, agent } = await ask(REALTIME, (socket) => {
+    socket.send(CREATED);
+    socket.send(JSON.stringify({ type: 'response.done', response }));
+  });
+  await agent.last();
+  await untilNothingOpen(world);
+  const { tokens } = await readUsed(world);
+  expect(tokens).toBeGreaterThan(0);
+  expect(tokens).toBeLessThan(100_000);
+});
