@@ -81,6 +81,11 @@ export function describeUnclearProviders(
     const problem = findProblem(provider, isJoined ? withoutAwsKeys(env) : env, isJoined);
     return problem === undefined ? [] : `flyball: warning: ${problem}\n`;
   });
+  return lines.join('') + describePlainUpstreams(named);
+}
+
+/** One warning line for each upstream that has the name of a provider, but not its API. */
+export function describePlainUpstreams(named: NamedUpstreams | undefined): string {
   const plain = PROVIDERS.filter(
     ({ name, usedIfSet }) => usedIfSet && named?.has(name) && !named.get(name)?.api,
   );
@@ -88,7 +93,7 @@ export function describeUnclearProviders(
     ({ name }) =>
       `flyball: warning: the upstream ${name} is a tool server: to count its tokens, write ${name}=${name}+URL\n`,
   );
-  return [...lines, ...hints].join('');
+  return hints.join('');
 }
 
 function withoutAwsKeys(env: NodeJS.ProcessEnv): NodeJS.ProcessEnv {

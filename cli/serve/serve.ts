@@ -11,7 +11,7 @@ import { type Command, EXIT, type Invocation, type Terminal } from '../command/c
 import { untilStopped } from '../command/stop-signal.ts';
 import { CONFIRMATION } from '../confirm/shown-code.ts';
 import { SERVER_SETTINGS, serverProblem } from '../team/settings.ts';
-import { grpcEnvironment } from './environment.ts';
+import { describePlainUpstreams, grpcEnvironment } from './environment.ts';
 import { PAGE_PORT, pageProblem, servePage } from './local-page.ts';
 import { settingsProblem } from './settings-problem.ts';
 import { podName, type StandaloneStart, startStandalone } from './standalone.ts';
@@ -111,7 +111,7 @@ async function start({
 /** Resolves to the exit code. */
 async function serveUntilStopped(
   { sidecar, lines = '' }: Started,
-  { pagePort, control, summary, podState, forwardProxy }: SettingsOf<typeof TABLE>,
+  { pagePort, control, summary, podState, forwardProxy, upstreams }: SettingsOf<typeof TABLE>,
   terminal: Terminal,
 ): Promise<number> {
   const page = pagePort === 'off' || control !== undefined ? undefined : await servePage(sidecar, pagePort);
@@ -126,7 +126,7 @@ async function serveUntilStopped(
   terminal.err(
     isInPod
       ? `listening on http://127.0.0.1:${sidecar.port}`
-      : describeServing(sidecar, page, forwardProxy) + lines,
+      : describeServing(sidecar, page, forwardProxy) + lines + describePlainUpstreams(upstreams),
   );
   await stopped;
   await sidecar.close();

@@ -4,6 +4,7 @@ import { type LabelSet, NAMESPACE_NAME_LABEL } from '../../core/policy/value/sel
 import {
   addressOf,
   isOverriddenUnnamed,
+  isUsed,
   type NamedUpstreams,
   type ProviderAddress,
   providersBeside,
@@ -240,7 +241,7 @@ function patchContainers(
         new Map([...governed.variables, ...(proxied?.variables ?? []), ...placeholders]),
       ),
       ungoverned: [...warnings, ...(proxied?.warnings ?? [])],
-      warnings: governed.warnings,
+      warnings: [...governed.warnings, ...describeUnnamedAws(container, providers, podKeys)],
     };
   });
   return { led, additions: joinAdditions(keys, cas) };
@@ -281,6 +282,21 @@ function usedBy(
         provider.usedIfSet === undefined || isNamed(provider) || isOverriddenUnnamed(provider, env),
     )
     .filter((provider) => !isServerOf(container, provider));
+}
+
+/** Warns of a container that shows that it uses Bedrock, but none of whose endpoints there is overridden. */
+function describeUnnamedAws(
+  container: Container,
+  providers: readonly ProviderAddress[],
+  podKeys: ValidPodKeys['values'],
+): string[] {
+  const signed = providers.filter(({ isSigned }) => isSigned);
+  if (usedBy(container, signed, podKeys).length > 0) return [];
+  const { name } = signed.find((provider) => isUsed(provider, namedVariables(container))) ?? {};
+  const fix = `say where they go in the annotation ${POD_KEYS.upstreams.key}: ${name}=${name}+URL`;
+  return name === undefined
+    ? []
+    : [`${notGoverned(container, name)} its endpoint or credentials are not certain; ${fix}`];
 }
 
 /** Chooses for each provider the sidecar address that forwards to the container's original base URL. */

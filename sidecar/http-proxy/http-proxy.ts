@@ -17,7 +17,7 @@ import type { AgentRoster } from '../identity/agent-roster.ts';
 import { createHeaderRoles } from '../identity/header-roles.ts';
 import { SubagentTree } from '../identity/subagent-tree.ts';
 import type { HttpResponse } from '../protocol/protocol.ts';
-import { OTHER_SERVICE, type Provider } from '../protocol/providers.ts';
+import { OTHER_SERVICE, PROVIDERS, type Provider } from '../protocol/providers.ts';
 import { type SocketKind, socketKindOf } from '../protocol/socket-kind.ts';
 import { sendResponse, toWholeResponse } from '../response/send-response.ts';
 import { TASKS_PATH } from '../tasks/http/task-answers.ts';
@@ -261,7 +261,7 @@ export class HttpProxy {
     }
     const upstream = stdio?.upstream ?? this.#options.upstreams.get(target.address);
     if (upstream === undefined) {
-      this.#deny(messages, unknownRoute(UNKNOWN_UPSTREAM), agent);
+      this.#deny(messages, unknownRoute(describeMissing(target.address)), agent);
       return;
     }
     if (agent !== undefined) this.#options.roster.take(agent);
@@ -370,7 +370,12 @@ export class HttpProxy {
 const NO_HEADERS: ReadonlyMap<string, string> = new Map();
 const NO_TARGET = { upstream: UNKNOWN, service: OTHER_SERVICE, method: '', path: '' };
 
-const UNKNOWN_UPSTREAM = 'There is no upstream of this name; add it with --upstream NAME=URL.';
+function describeMissing(name: string): string {
+  const variable = PROVIDERS.find((provider) => provider.name === name)?.baseUrlVariables[0];
+  return variable === undefined
+    ? 'There is no upstream of this name; add it with --upstream NAME=URL.'
+    : `The sidecar has no address for ${name}: start it with --upstream ${name}=${name}+URL, or with ${variable} set.`;
+}
 
 const UNREAD_MODEL =
   'rules on tools do not apply to the answers of this upstream: if it serves models, name it openai, anthropic or gemini, or write NAME=API+URL';

@@ -1,12 +1,13 @@
 // The sidecar's own endpoints: an agent's view of itself, and the view of all agents in `/v1/top`.
 
 import type { Denial } from '../../core/denial/denial.ts';
-import type { ProviderAddress } from '../../wire/base-urls.ts';
+import { type ProviderAddress, providerOf, standardProviders } from '../../wire/base-urls.ts';
 import { identityInvalid } from '../call/denials.ts';
 import { fieldValue } from '../http1/fields.ts';
 import type { Messages, ResponseWriter } from '../http1/request-handler.ts';
 import { proveUser, type UserProof } from '../identity/prove-user.ts';
 import type { UserTokens } from '../identity/user-tokens.ts';
+import { PROVIDERS } from '../protocol/providers.ts';
 import { sendResponse, toJsonResponse } from '../response/send-response.ts';
 import type { OwnTarget } from '../upstream/target.ts';
 import type { ViewQuery } from '../views/limits-view.ts';
@@ -49,8 +50,16 @@ export function serveOwnRoute(
     return;
   }
   const view = isRead ? viewOf(own, target) : undefined;
-  if (view === undefined) deny(unknownRoute(`Known paths: ${providers.map(toPath).join('')}${OWN_PATHS}`));
+  if (view === undefined) deny(unknownRoute(describeUnknown(target.path, providers)));
   else sendJson(response, 200, view);
+}
+
+function describeUnknown(path: string, providers: readonly ProviderAddress[]): string {
+  const name = providerOf(PROVIDERS, path.split('/')[1] ?? '')?.name;
+  if (name !== undefined && providerOf(providers, name) === undefined)
+    return `The upstream ${name} is a tool server, at /upstream/${name}/: for a model server, write --upstream ${name}=${name}+URL.`;
+  // All providers would not fit into a denial.
+  return `Known paths: ${standardProviders(providers).map(toPath).join('')}/PROVIDER/..., ${OWN_PATHS}`;
 }
 
 function toPath({ name, version, isVersionInBaseUrl }: ProviderAddress): string {

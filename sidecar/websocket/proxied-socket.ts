@@ -1,6 +1,7 @@
 // An open WebSocket: the connections to the agent and to the upstream, the backpressure between them, and their end.
 
 import type { Duplex } from 'node:stream';
+import type { Call } from '../../core/call/call.ts';
 import type { Denial } from '../../core/denial/denial.ts';
 import { deny } from '../call/deny.ts';
 import { NO_CONTENT } from '../http-proxy/caller.ts';
@@ -120,9 +121,9 @@ export class ProxiedSocket implements CallSocket {
     return call;
   }
 
-  /** Records a denial that no call has, and renders it. */
-  record(denial: Denial): HttpResponse {
-    const call = this.caller.identify({ ...NO_CONTENT, verifiedUser: this.caller.verifiedUser });
+  /** Records a denial that no call has, and renders it. `next` is the call that it would hit, if that is known. */
+  record(denial: Denial, next?: Call): HttpResponse {
+    const call = next ?? this.caller.identify({ ...NO_CONTENT, verifiedUser: this.caller.verifiedUser });
     return this.caller.toDenialResponse(deny(this.context, { call, denial }));
   }
 

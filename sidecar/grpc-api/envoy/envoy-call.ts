@@ -19,6 +19,9 @@ import { FieldProblems } from '../field-problems.ts';
 import type { GrpcContext } from '../grpc-context.ts';
 import { type DescribedCall, type Hits, readDescriptors } from './descriptors.ts';
 
+const NO_REPORT =
+  'The proxy has not promised to report tokens: add a descriptor with the unit total_tokens and 0 hits, and report them when the call ends.';
+
 export type EnvoyCall = {
   /**
    * - request: it has hits of `requests`. It is decided, and charged only if it is allowed.
@@ -26,7 +29,7 @@ export type EnvoyCall = {
    * - check: it has no hits, and is charged nothing.
    */
   readonly kind: 'request' | 'report' | 'check';
-  readonly wanted: Pick<CallRequest, 'call' | 'cost' | 'metering' | 'isUnbounded'>;
+  readonly wanted: Pick<CallRequest, 'call' | 'cost' | 'metering' | 'isUnbounded' | 'why'>;
   readonly use: CallSettlement & { readonly actual: CostVector };
 };
 
@@ -59,7 +62,13 @@ export function readEnvoyCall(
   return {
     kind: kindOf(hits),
     // Envoy cannot lower the output cap of a call.
-    wanted: { call, cost: withRequests(cost, requests), metering, isUnbounded: call.kind === 'LLM' },
+    wanted: {
+      call,
+      cost: withRequests(cost, requests),
+      metering,
+      isUnbounded: call.kind === 'LLM',
+      why: metering === 'unreadable' ? NO_REPORT : undefined,
+    },
     use: { ...COMPLETE, actual, usage, spendMicros },
   };
 }

@@ -20,6 +20,10 @@ const REQUESTS = changeFacts(responses, ({ calls, body }) => ({
   calls: calls.map((call) => ({ ...call, isUnbounded: true })),
 }));
 
+const NO_MODEL =
+  'The usage of this kind of session is not read: open /realtime?model=NAME, or limit this agent only in Requests.';
+const NO_AUDIO_PRICE = 'The model has no price for audio: use a realtime model, or add the price (--prices).';
+
 let count = 0;
 
 export class RealtimeCall {
@@ -28,10 +32,12 @@ export class RealtimeCall {
   readonly body: Buffer;
   /** Undefined if the cost cannot be read. */
   readonly endpoint: Endpoint | undefined;
+  readonly #whyUnread: string;
 
   constructor(socket: KnownSocket, known: KnownCall) {
     const { model, previous } = known;
     count += 1;
+    this.#whyUnread = model === undefined ? NO_MODEL : NO_AUDIO_PRICE;
     this.body = Buffer.from(JSON.stringify({ count, model, previous_response_id: previous, input: '' }));
     this.endpoint = isReadable(socket, known)
       ? { parseRequest: REQUESTS.parseRequest, createUsageReader: () => this.reader }
@@ -42,7 +48,9 @@ export class RealtimeCall {
   toRequest({ caller }: Pick<Handshake, 'caller'>): CallRequest {
     const parsed = this.endpoint?.parseRequest(this.body);
     const facts = parsed?.kind === 'parsed' ? parsed.facts : NOT_READ;
-    return caller.meter(facts.calls[0] ?? NO_FACTS, { facts, isUnreadable: facts === NOT_READ }).request;
+    const isUnreadable = facts === NOT_READ;
+    const { request } = caller.meter(facts.calls[0] ?? NO_FACTS, { facts, isUnreadable });
+    return isUnreadable ? { ...request, why: request.why ?? this.#whyUnread } : request;
   }
 }
 

@@ -35,7 +35,7 @@ export function previewDenialOf(
 export function closeIfForbidden(socket: ProxiedSocket, call: RealtimeCall): void {
   if (socket.isClosing) return;
   const found = previewDenialOf(socket, call);
-  if (found?.class === 'FORBIDDEN') closeDenied(socket, socket.record(found));
+  if (found?.class === 'FORBIDDEN') closeDenied(socket, socket.record(found, call.toRequest(socket).call));
 }
 
 /** The `error` event of the realtime API. `eventId` is that of the agent's event that is denied. */

@@ -299,7 +299,7 @@ describe('an own path that does not exist', () => {
     expect(response.headers.get('flyball-reason')).toBe('UNKNOWN_ROUTE');
     expect(response.headers.get('flyball-origin')).toBe('flyball');
     expect(response.headers.get('flyball-decision')).not.toBeNull();
-    expect(await response.text()).toMatch(/openai\/v1|--upstream NAME=URL/);
+    expect(await response.text()).toMatch(/openai\/v1.* \/v1\/top\.|--upstream NAME=URL/);
     expect(governed.provider.meter.total().calls).toBe(0);
   });
 });

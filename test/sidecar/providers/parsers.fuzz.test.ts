@@ -71,6 +71,11 @@ it('the usage of an answer of Ollama is that of its last line, however it is cut
   );
 });
 
+it.each(['"12"', '-1', '1.5', 'null'])('an answer of Ollama whose count is %s reports no usage', (count) => {
+  const text = `{"response":"a","done":true,"prompt_eval_count":3,"eval_count":${count}}`;
+  expect(read(generate, [Buffer.from(text)]).usage()).toBeUndefined();
+});
+
 it('every tool call in an answer of Ollama is found, and every byte is passed on', () => {
   fc.assert(
     fc.property(withCuts(answers), ({ chunks, text, messages }) => {

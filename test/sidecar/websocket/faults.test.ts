@@ -2,8 +2,9 @@
 
 import { describe, expect, it } from 'vitest';
 import type { WebSocket } from 'ws';
+import { policyOf } from '../governed.ts';
 import { readUsed, untilNothingOpen } from '../http-proxy/books.ts';
-import { CREATE, connect, RESPONSES, startWorld } from './world.ts';
+import { CREATE, connect, RESPONSES, refusalOf, startWorld } from './world.ts';
 
 const REALTIME = '/openai/v1/realtime?model=gpt-realtime';
 const CREATED = JSON.stringify({ type: 'response.created', response: { id: 'resp_1' } });
@@ -64,4 +65,19 @@ it.each([
   const { tokens } = await readUsed(world);
   expect(tokens).toBeGreaterThan(0);
   expect(tokens).toBeLessThan(100_000);
+});
+
+it.each([
+  ['', '?model='],
+  ['?model=gpt-5-mini', 'price for audio'],
+])('a session at /realtime%s whose cost cannot be read is told the fix', async (query, fix) => {
+  expect((await refusalOf(await startWorld(), `/openai/v1/realtime${query}`)).body).toContain(fix);
+});
+
+it('a realtime session that a later policy ends is recorded under its model', async () => {
+  const world = await startWorld();
+  const agent = await connect(world, REALTIME);
+  world.change(policyOf(['{name: none, unit: Concurrency, max: 0}']));
+  await agent.closed;
+  expect(world.sidecar.usage()).toMatchObject([{ subject: 'gpt-realtime', refused: 1 }]);
 });

@@ -78,6 +78,8 @@ export class LinesReader implements UsageReader {
       this.isInString = true;
       if (this.expectsKey) this.key.begin(next);
       else if (this.member === 'error') this.ending = 'failed';
+      // A count that is text must not pass as 0.
+      else this.takeLiteral(byte);
     } else if (byte === COMMA) this.expectsKey = this.isInKnownObject;
     else if ((byte | BRACE_BIT) === OPEN_OBJECT) {
       this.depth += 1;

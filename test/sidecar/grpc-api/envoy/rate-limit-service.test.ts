@@ -82,6 +82,12 @@ describe('ShouldRateLimit', () => {
     await until(announced, (reason) => reason === 'COST_NOT_BOUNDED');
   });
 
+  it('says how a proxy promises to report tokens', async () => {
+    const world = await startWorld(policyOf([budget('tokens', 'TotalTokens', 100)]));
+    const { rawBody } = await send(world, [[MODEL]]).response;
+    expect(Buffer.from(rawBody).toString()).toContain('total_tokens and 0 hits');
+  });
+
   it.each<[string, Descriptor[], string]>([
     ['no descriptor', [], 'descriptors is empty'],
     ['two users', [[{ user: 'ann' }], [{ user: 'bob' }]], 'user has two values'],

@@ -161,6 +161,22 @@ describe('a pod', () => {
     });
   });
 
+  it('is warned if it shows that it uses Bedrock, and is not governed there', () => {
+    const warningsOf = (own: Record<string, string>) => {
+      const env = Object.entries(own).map(([name, value]) => ({ name, value }));
+      const injection = injectSidecar(
+        { spec: { containers: [{ name: 'agent', env }] } },
+        PLACE,
+        injectionSettings(),
+      );
+      return injection.kind === 'injected' && injection.warnings;
+    };
+    expect(warningsOf(AT)).toEqual([
+      expect.stringMatching(/to bedrock are not governed.* bedrock=bedrock\+URL/),
+    ]);
+    expect([warningsOf(OWN), warningsOf(KEYS)]).toEqual([[], []]);
+  });
+
   it('that names it is led to the sidecar, which gets its keys', () => {
     const [agent, sidecar] = inject({
       'flyball.dev/upstreams': `bedrock=bedrock+${ENDPOINT}`,

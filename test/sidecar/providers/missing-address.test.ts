@@ -1,0 +1,19 @@
+// What a user reads who calls a provider that the sidecar has no address for.
+
+import { expect, it, onTestFinished } from 'vitest';
+import { policyOf, startGoverned } from '../governed.ts';
+
+it.each([
+  'vllm',
+  'azure',
+  'bedrock',
+  'ollama',
+])('a call to %s names the flag that gives it an address', async (name) => {
+  const governed = await startGoverned({
+    policies: policyOf(['{name: slots, unit: Concurrency, max: 1}']),
+    settings: { upstreams: new Map([['ollama', new URL('http://127.0.0.1:9')]]) },
+  });
+  onTestFinished(() => governed.close());
+  const response = await fetch(`${governed.url}/${name}/v1/chat/completions`, { method: 'POST', body: '{}' });
+  expect(await response.text()).toContain(`--upstream ${name}=${name}+URL`);
+});
