@@ -132,7 +132,8 @@ export function findAwsDoubt({ baseUrlVariables }: ProviderAddress, env: Variabl
   // Some SDKs prefer the profile to the keys.
   const hasKeys = env.AWS_ACCESS_KEY_ID && env.AWS_SECRET_ACCESS_KEY && !env.AWS_PROFILE;
   if (!hasKeys && !env.AWS_BEARER_TOKEN_BEDROCK) return 'credentials';
-  return env.AWS_CA_BUNDLE ? 'certificates' : undefined;
+  const mayUseTls = baseUrlVariables.some((name) => env[name] && !env[name].startsWith('http://'));
+  return env.AWS_CA_BUNDLE && mayUseTls ? 'certificates' : undefined;
 }
 
 /** Whether an optional provider is overridden for an agent with these variables, although nobody has named it. */

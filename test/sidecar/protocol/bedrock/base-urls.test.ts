@@ -56,7 +56,11 @@ it('boto3 that has an endpoint and keys in its variables is metered without a fl
   const mock = await startBedrock();
   const folder = createFolder({ 'policy.yaml': policyOf([ROOMY]) });
   onTestFinished(() => mock.close().finally(folder.remove));
-  const env = { ...awsEnvironment(), AWS_ENDPOINT_URL_BEDROCK_RUNTIME: mock.url };
+  const env = {
+    ...awsEnvironment(),
+    AWS_ENDPOINT_URL_BEDROCK_RUNTIME: mock.url,
+    AWS_CA_BUNDLE: 'unused.pem',
+  };
   const words = runWords(
     folder.pathOf('policy.yaml'),
     ['--summary', 'json'],
