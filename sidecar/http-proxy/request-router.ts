@@ -19,7 +19,7 @@ import type {
 } from '../http1/request-handler.ts';
 import type { AgentRoster } from '../identity/agent-roster.ts';
 import type { HttpResponse } from '../protocol/protocol.ts';
-import { OTHER_SERVICE, type Provider } from '../protocol/providers.ts';
+import { OTHER_SERVICE, PROVIDERS, type Provider } from '../protocol/providers.ts';
 import { type SocketKind, socketKindOf } from '../protocol/socket-kind.ts';
 import { sendResponse, toWholeResponse } from '../response/send-response.ts';
 import { TASKS_PATH } from '../tasks/http/task-answers.ts';
@@ -152,7 +152,7 @@ export class RequestRouter implements RequestHandler {
     }
     const upstream = stdio?.upstream ?? this.#options.upstreams.get(target.address);
     if (upstream === undefined) {
-      this.#deny(messages, unknownRoute(UNKNOWN_UPSTREAM), agent);
+      this.#deny(messages, unknownRoute(describeMissing(target.address)), agent);
       return;
     }
     if (agent !== undefined) this.#options.roster.take(agent);
@@ -248,7 +248,12 @@ export class RequestRouter implements RequestHandler {
 const NO_HEADERS: ReadonlyMap<string, string> = new Map();
 const NO_TARGET = { upstream: UNKNOWN, service: OTHER_SERVICE, method: '', path: '' };
 
-const UNKNOWN_UPSTREAM = 'There is no upstream of this name; add it with --upstream NAME=URL.';
+function describeMissing(name: string): string {
+  const variable = PROVIDERS.find((provider) => provider.name === name)?.baseUrlVariables[0];
+  return variable === undefined
+    ? 'There is no upstream of this name; add it with --upstream NAME=URL.'
+    : `The sidecar has no address for ${name}: start it with --upstream ${name}=${name}+URL, or with ${variable} set.`;
+}
 
 const FAULTS: Readonly<Record<RequestFault, string>> = {
   malformed: 'The request is not well-formed HTTP/1.1.',

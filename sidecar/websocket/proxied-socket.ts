@@ -1,6 +1,7 @@
 // An open WebSocket: the connections to the agent and to the upstream, the backpressure between them, and their end.
 
 import type { Duplex } from 'node:stream';
+import type { Call } from '../../core/call/call.ts';
 import type { Denial } from '../../core/denial/denial.ts';
 import { deny } from '../call/deny.ts';
 import { NO_CONTENT } from '../http-proxy/caller.ts';
@@ -14,6 +15,11 @@ import { CLOSE, type Message, SocketPeer } from './socket-peer.ts';
 
 /** Over HTTP, `--max-body` does not bound an answer. So an event of the upstream may always have this size. */
 const MIN_EVENT_BYTES = 128 * 2 ** 20;
+
+const BROKE_OFF =
+  'The upstream broke off: open a new socket. A call that was running may have been executed.';
+const TIMED_OUT = 'The upstream did not answer in time: open a new socket. The call may have been executed.';
+const ABORTED = 'A running call had to be aborted, which ends its socket: open a new one.';
 
 /** What a socket knows from its handshake. */
 export type Handshake = {
@@ -69,7 +75,8 @@ export class ProxiedSocket implements CallSocket {
       onMessage: (message) =>
         this.session.fromUpstream(mask === undefined ? message : { ...message, data: mask(message.data) }),
       onDrain: () => this.agent.release(this.upstream),
-      onClose: (code, reason) => this.#upstreamClosed({ code, reason }),
+      onClose: (code, reason) =>
+        this.#upstreamClosed({ code, reason: code === CLOSE.broken ? BROKE_OFF : reason }),
     });
     this.session = openSession(this);
   }
@@ -97,9 +104,13 @@ export class ProxiedSocket implements CallSocket {
 
   /** Creates a call, which ends with the socket at the latest. A call that breaks off closes the socket. */
   createCall(listener: Omit<SocketCallListener, 'breakOff'>): SocketCall {
-    const call = new SocketCall(this, {
+    const call: SocketCall = new SocketCall(this, {
       ...listener,
-      breakOff: () => this.close(this.#closing?.code ?? CLOSE.failed, this.#closing?.reason ?? ''),
+      breakOff: () =>
+        this.close(
+          this.#closing?.code ?? CLOSE.failed,
+          this.#closing?.reason ?? (call.hasTimedOut ? TIMED_OUT : ABORTED),
+        ),
       ended: () => {
         this.#calls.delete(call);
         listener.ended();
@@ -110,9 +121,9 @@ export class ProxiedSocket implements CallSocket {
     return call;
   }
 
-  /** Records a denial that no call has, and renders it. */
-  record(denial: Denial): HttpResponse {
-    const call = this.caller.identify({ ...NO_CONTENT, verifiedUser: this.caller.verifiedUser });
+  /** Records a denial that no call has, and renders it. `next` is the call that it would hit, if that is known. */
+  record(denial: Denial, next?: Call): HttpResponse {
+    const call = next ?? this.caller.identify({ ...NO_CONTENT, verifiedUser: this.caller.verifiedUser });
     return this.caller.toDenialResponse(deny(this.context, { call, denial }));
   }
 
