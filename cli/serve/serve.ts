@@ -12,7 +12,7 @@ import { errStyle } from '../command/output-style.ts';
 import { untilStopped } from '../command/stop-signal.ts';
 import { CONFIRMATION } from '../confirm/shown-code.ts';
 import { SERVER_SETTINGS, serverProblem } from '../team/settings.ts';
-import { grpcEnvironment } from './environment.ts';
+import { describePlainUpstreams, grpcEnvironment } from './environment.ts';
 import { PAGE_PORT, pageProblem, servePage } from './local-page.ts';
 import { settingsProblem } from './settings-problem.ts';
 import { podName, type StandaloneStart, startStandalone } from './standalone.ts';
@@ -59,7 +59,7 @@ export const serve: Command<typeof TABLE> = {
     }
     const problem =
       settingsProblem(given) ??
-      serverProblem(given) ??
+      serverProblem(given, settings) ??
       pageProblem(settings.pagePort === 'off' ? undefined : given.get('pagePort'), given);
     if (problem !== undefined) {
       terminal.err(`flyball serve: ${problem}\n`, 'error');
@@ -112,7 +112,7 @@ async function start({
 /** Resolves to the exit code. */
 async function serveUntilStopped(
   { sidecar, lines = '' }: Started,
-  { pagePort, control, summary, podState, forwardProxy }: SettingsOf<typeof TABLE>,
+  { pagePort, control, summary, podState, forwardProxy, upstreams }: SettingsOf<typeof TABLE>,
   terminal: Terminal,
 ): Promise<number> {
   const page = pagePort === 'off' || control !== undefined ? undefined : await servePage(sidecar, pagePort);
@@ -127,7 +127,7 @@ async function serveUntilStopped(
   terminal.err(
     isInPod
       ? `listening on http://127.0.0.1:${sidecar.port}`
-      : describeServing(sidecar, page, forwardProxy) + lines,
+      : describeServing(sidecar, page, forwardProxy) + lines + describePlainUpstreams(upstreams),
   );
   await stopped;
   await sidecar.close();
