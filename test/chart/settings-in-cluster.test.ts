@@ -20,6 +20,7 @@ import { find, hasHelm, type Manifest, parse, template } from './chart.ts';
 const ANNOTATIONS: Partial<Record<keyof typeof POD_KEYS, string>> = {
   ...{ agent: 'coder', upstreams: 'mail=http://mail', taskWebhooks: 'http://agent/hooks' },
   ...{ providerKeys: 'openai=llm', upstreamCa: 'company', decisionLog: 'true', websockets: 'off' },
+  ...{ awsSigning: 'any', forwardProxy: 'true' },
   ...{ strictCaps: 'keep', maxBody: '64MiB', upstreamTimeout: '1s', streamTimeout: '2s' },
   ...{ connectTimeout: '3s', requestTimeout: '4s', headersTimeout: '6s', grace: '7s' },
 };

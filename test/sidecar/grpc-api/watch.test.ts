@@ -153,7 +153,7 @@ describe('Watch', () => {
 });
 
 describe('the health service', () => {
-  it('serves the API and everything, and knows nothing else', async () => {
+  it('serves both APIs and everything, and knows nothing else', async () => {
     const { client } = await startWorld(PER_USER);
     const { check, list } = Health.method;
     for (const service of ['', LimitsService.typeName]) {
@@ -165,6 +165,7 @@ describe('the health service', () => {
     expect(Object.keys((await client.send(list, {}).response).statuses)).toEqual([
       '',
       LimitsService.typeName,
+      'envoy.service.ratelimit.v3.RateLimitService',
     ]);
   });
 
