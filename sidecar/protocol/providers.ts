@@ -15,6 +15,7 @@
 // 4. Add its error format to `renderDialects` and `renderExamples` in signals-reference.ts, for docs/signals.md.
 // 5. Add its name where providers are listed by hand, and then run `make generate`:
 //    - `PROVIDER_VARIABLE` in operator/kube/pods/pod-role.ts, which recognizes agent pods by their variables
+//    - `PROVIDER_NAMES` in core/policy/rules/text-rules.ts, which reports a name in the wrong case
 //    - its row in docs/providers.md
 //    - its rate limit headers, if it has its own, in sidecar/adaptive/target-answer.ts
 //    - its routes in scripts/sdk-routes.ts, for docs/routes.md
