@@ -5,8 +5,8 @@
 // response on a socket is compared with the same events over HTTP.
 // Run: make bench ONLY=apis
 
-import { createHash, createHmac } from 'node:crypto';
 import { SignatureV4 } from '@smithy/signature-v4';
+import { Sha256 } from '../sidecar/upstream/aws/signature.ts';
 import { RESPONSES, SAMPLES, type Sample } from './apis/samples.ts';
 import { load } from './load.ts';
 import { startUpstreamsFlyball } from './peers/flyball.ts';
@@ -22,20 +22,6 @@ const SLICE_SECONDS = 0.2;
 const MANY = 32;
 
 const KEYS = { accessKeyId: 'AKIABENCH', secretAccessKey: 'bench' };
-
-/** The hash in the form that the signer needs. */
-class Sha256 {
-  readonly #hash;
-  constructor(key?: string | ArrayBuffer | ArrayBufferView) {
-    this.#hash = key === undefined ? createHash('sha256') : createHmac('sha256', key as string);
-  }
-  update(data: string | ArrayBuffer | ArrayBufferView): void {
-    this.#hash.update(data as string);
-  }
-  digest(): Promise<Uint8Array> {
-    return Promise.resolve(this.#hash.digest());
-  }
-}
 
 async function signed(request: Request): Promise<Request> {
   const { url, body } = request;

@@ -103,7 +103,7 @@ function toQuery(text = ''): Record<string, string[]> {
 }
 
 /** SHA-256, or its HMAC, in the form that the library takes. */
-class Sha256 {
+export class Sha256 {
   readonly #hash: ReturnType<typeof createHash | typeof createHmac>;
 
   constructor(secret?: string | ArrayBuffer | ArrayBufferView) {
