@@ -18,7 +18,7 @@ const sidecar = await startSidecar(
   {
     version: '0.0.0',
     source: createPolicyDirectory(plan.policyFile),
-    workload: WORKLOAD,
+    workload: { ...WORKLOAD, pod: plan.settings.pod ?? WORKLOAD.pod },
     log: createLog({
       process: 'sidecar',
       level: 'warn',

@@ -116,7 +116,7 @@ it('a stop ends a stream of Ollama with an error that its client shows', async (
 
 it.each([
   ['INVALID', 400, { model: 7 as never }, {}],
-  ['UNAUTHENTICATED', 401, {}, { path: '/@stranger' }],
+  ['UNAUTHENTICATED', 401, {}, { path: '/@unlisted' }],
   ['UPSTREAM_FAILED', 502, {}, { named: `ollama=ollama+${DEAD_UPSTREAM}` }],
 ])('the client of Ollama shows a denial of the class %s as text', async (_class, status, more, where: {
   path?: string;

@@ -144,6 +144,8 @@ it('policies for which a disk has no room are active, and those before stay kept
   const control = await startScripted(ONE);
   const folder = stateFolder();
   const settings = {
+    // Only one sidecar of a name gets its lock and writes control-place, and other tests run at the same time.
+    pod: crypto.randomUUID(),
     state: `${folder.path}/state`,
     control: { addresses: [control.address], isEncrypted: false },
   };
@@ -157,8 +159,7 @@ it('policies for which a disk has no room are active, and those before stay kept
   await until(sidecar.readiness, (said) => said.includes('Revision 2 is active.'));
   control.send([]);
   await until(revisionThere, (revision) => revision === 3);
-  // control-place is missing while a sidecar of another test holds the lock on the same name.
-  expect(readdirSync(state).filter((name) => name !== 'control-place')).toEqual([FILE, 'control.lock']);
+  expect(readdirSync(state)).toEqual(['control-place', FILE, 'control.lock']);
 });
 
 it('what is kept can be read by its owner alone', async () => {
