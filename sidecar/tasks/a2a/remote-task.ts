@@ -144,7 +144,9 @@ export class RemoteTask implements OpenTask {
     const { clock } = this.#tasks;
     const verb = this.#ending !== undefined && !this.#isCancelled ? 'cancel' : 'get';
     this.#askAtMs = Number.POSITIVE_INFINITY;
-    const news = await agent.ask(verb, remoteId);
+    const answer = await agent.ask(verb, remoteId);
+    // An answer about another task is no answer: it must neither free the slot nor keep it.
+    const news = answer?.kind === 'task' && answer.id !== remoteId ? undefined : answer;
     this.#isCancelled ||= verb === 'cancel' && news !== undefined;
     // Half a tick less, or the next tick but one would be the first that is late enough.
     this.#askAtMs = clock.nowMs() + pollIntervalMs(this.task, clock.wallMs()) - TICK_MS / 2;

@@ -53,6 +53,25 @@ it('a task whose agent is silent keeps its slot for a minute, and no longer', as
   expect(await tasks.list(CALLER)).toMatchObject([{ state: 'failed', reason: 'REMOTE_LOST' }]);
 });
 
+it.each([
+  'working',
+  'completed',
+] as const)('an answer that another task is %s says nothing about this one', async (state) => {
+  const { tasks, seen } = follow({ kind: 'task', id: 'other', state });
+  await vi.advanceTimersByTimeAsync(59_000);
+  expect(seen.settled).toBe(0);
+  await vi.advanceTimersByTimeAsync(10_000);
+  expect(await tasks.list(CALLER)).toMatchObject([{ state: 'failed', reason: 'REMOTE_LOST' }]);
+});
+
+it('a cancellation is repeated if its answer is about another task', async () => {
+  const { tasks, seen } = follow({ kind: 'task', id: 'other', state: 'canceled' });
+  await vi.advanceTimersByTimeAsync(500);
+  for (const task of await tasks.list(CALLER)) await tasks.cancel(task);
+  await vi.advanceTimersByTimeAsync(20_000);
+  expect(seen).toEqual({ verbs: new Set(['cancel']), settled: 0 });
+});
+
 it('a task that never ends is cancelled after a day', async () => {
   const { tasks, seen } = follow(WORKING);
   await vi.advanceTimersByTimeAsync(120_000);
