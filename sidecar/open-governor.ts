@@ -1,6 +1,6 @@
 // Sets up the part of a sidecar that decides: the governor, stops, runaway detection, approvals and the policy watch.
 
-import { planLenders } from '../core/policy/borrowed-rules.ts';
+import { planPayerPolicies } from '../core/policy/delegated-rules.ts';
 import { planStops } from '../core/policy/plan.ts';
 import { planInSteps } from '../core/policy/plan-in-steps.ts';
 import type { PolicyLoad } from '../core/policy/policy-source.ts';
@@ -107,7 +107,7 @@ export async function watchPolicies(
   function* take(load: PolicyLoad, published?: number): Steps {
     const revision = published ?? governor.revision + 1;
     if (load.kind === 'loaded') {
-      const lenders = control && planLenders(load.policies, agent, revision);
+      const payerPolicies = control && planPayerPolicies(load.policies, agent, revision);
       const stopped = planStops(load.policies, agent, revision, reach);
       const anomaly = planAnomaly(load.policies, agent, revision, reach);
       const planned = yield* planInSteps(load.policies, agent, revision, reach);
@@ -116,7 +116,7 @@ export async function watchPolicies(
       stops.set('policies', stopped);
       const before = governor.priorities;
       targets.approvals.apply(planned);
-      governor.apply(planned, lenders);
+      governor.apply(planned, payerPolicies);
       targets.runaways.apply(anomaly);
       targets.edits.take(load, revision);
       logPriorities(log, before, governor.priorities);

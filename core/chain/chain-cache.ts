@@ -104,7 +104,7 @@ export class ChainCache {
 
   #build(call: Call, nowMs: number): Chain {
     const rules = this.#policySet.rules.filter(
-      (rule) => rule.isBorrowed !== true && this.#applies(rule, call),
+      (rule) => rule.isDelegated !== true && this.#applies(rule, call),
     );
     return this.#toChain(rules, call, nowMs);
   }

@@ -23,7 +23,7 @@ export function toPayerCall(
 ): Call {
   const paid = { ...call, ...identity };
   const selectsPayer = (rule: LimitRule): boolean =>
-    policies?.includes(policyLabel(policyOf(rule))) ?? rule.isBorrowed !== true;
+    policies?.includes(policyLabel(policyOf(rule))) ?? rule.isDelegated !== true;
   const payerRules = rules.filter(
     (rule) => isPassedOn(rule) && selectsPayer(rule) && !charged.has(bucketIdOf(rule, paid)),
   );

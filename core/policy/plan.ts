@@ -69,7 +69,7 @@ export type LimitRule = {
   /** Set on the one rule of a limit that shrinks when its targets are in trouble. */
   readonly adaptive?: Adaptive;
   /** The rule is another agent's. It applies only to the calls that are made for that agent. */
-  readonly isBorrowed?: true;
+  readonly isDelegated?: true;
   /** The `resetAfterIdle` of a budget. */
   readonly idleMs?: number;
   /**

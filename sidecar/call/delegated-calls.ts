@@ -20,7 +20,7 @@ type DelegationPorts = {
   decide(request: DecideRequest, decided: Decided): FinalDecision | Hold;
   /** Ends the reservation of a call that is not sent. */
   release(reservation: ReservationId): void;
-  /** The active rules, borrowed ones included. */
+  /** The active rules, delegated ones included. */
   rules(): readonly LimitRule[];
   stopOf(call: Call): Denial | undefined;
 };

@@ -21,7 +21,7 @@ import { type BudgetAct, type BudgetResult, isDone } from '../../core/extra/budg
 import type { BucketName } from '../../core/key/durable-use.ts';
 import type { ShareHolder } from '../../core/lease/sidecar/share-holder.ts';
 import { SidecarShares } from '../../core/lease/sidecar/sidecar-shares.ts';
-import type { Lenders } from '../../core/policy/borrowed-rules.ts';
+import type { PayerPolicies } from '../../core/policy/delegated-rules.ts';
 import { type LimitRule, type PolicySet, policyOf } from '../../core/policy/plan.ts';
 import type { Mode } from '../../core/policy/policy.ts';
 import { NORMAL, type Priorities } from '../../core/policy/priority.ts';
@@ -29,10 +29,10 @@ import type { Stop } from '../../core/policy/stop-rule.ts';
 import type { Standing, Warning } from '../../core/view/standing.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import { ActiveStops, type StopSource } from './active-stops.ts';
-import { BorrowedPolicies } from './borrowed-policies.ts';
 import { CountedCalls } from './counted-calls.ts';
 import { DeciderClock } from './decider-clock.ts';
 import { DelegatedCalls } from './delegated-calls.ts';
+import { DelegatedPolicies } from './delegated-policies.ts';
 import type { SharedLimits } from './shared-limits.ts';
 import { pastOf, UsePersistence, type UseStorage } from './use-persistence.ts';
 import type { Waited } from './waited.ts';
@@ -74,7 +74,7 @@ export class Governor {
     rules: () => this.#decider.policySet?.rules ?? [],
     stopOf: (call) => this.#stops.denialOf(call),
   });
-  readonly #borrowed = new BorrowedPolicies();
+  readonly #delegatedPolicies = new DelegatedPolicies();
   #tools = new ToolPolicies({ rules: [], tools: [] });
   #hasCheaperModels = false;
 
@@ -201,14 +201,14 @@ export class Governor {
 
   // Changing policies, stops and budgets
 
-  /** Activates a policy set at once, for held calls too. `lenders`: the policies of agents that may call this one. */
-  apply(policySet: PolicySet, lenders?: Lenders): void {
-    this.#activate(this.#borrowed.apply(policySet, lenders));
+  /** Activates a policy set at once, for held calls too. `payerPolicies`: those of agents that may call this one. */
+  apply(policySet: PolicySet, payerPolicies?: PayerPolicies): void {
+    this.#activate(this.#delegatedPolicies.apply(policySet, payerPolicies));
   }
 
   /** Activates the limits of these payers. Call it before a call that is made for them is read. */
-  borrowFor(delegation: Delegation): void {
-    const grown = this.#borrowed.add(delegation);
+  activatePayers(delegation: Delegation): void {
+    const grown = this.#delegatedPolicies.add(delegation);
     if (grown !== undefined) this.#activate(grown);
   }
 
@@ -249,7 +249,7 @@ export class Governor {
 
   /** The active rules of this process's agents; empty before the first policies. */
   get rules(): readonly LimitRule[] {
-    return this.#borrowed.without(this.#decider.policySet?.rules ?? []);
+    return this.#delegatedPolicies.without(this.#decider.policySet?.rules ?? []);
   }
 
   /** The priorities of this process's agents. */

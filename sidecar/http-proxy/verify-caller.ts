@@ -37,7 +37,7 @@ export function verifyCaller(
     else if (baggage === undefined) done({ verifiedUser });
     else
       findDelegation(delegations, baggage, ({ delegation, denial }) => {
-        if (delegation !== undefined) governor.borrowFor(delegation);
+        if (delegation !== undefined) governor.activatePayers(delegation);
         done({ verifiedUser, delegation, denial });
       });
   });

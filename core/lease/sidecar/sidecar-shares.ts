@@ -29,7 +29,7 @@ export class SidecarShares implements SharedBuckets {
   }
 
   apply(rules: readonly LimitRule[], nowMs: number): void {
-    const spread = rules.filter((rule) => rule.shared && rule.isBorrowed !== true && isLeasable(rule));
+    const spread = rules.filter((rule) => rule.shared && rule.isDelegated !== true && isLeasable(rule));
     this.#byRule.clear();
     for (const rule of spread) this.#byRule.set(rule, this.of(shardOf(rule)));
     for (const holder of this.#holders.values())

@@ -5,19 +5,23 @@ import { isShareable, type LimitRule, type Selectable, selects, toRules } from '
 import type { Policy } from './policy.ts';
 
 /** Plans the rules of a policy, by its label. */
-export type Lenders = ReadonlyMap<string, () => readonly LimitRule[]>;
+export type PayerPolicies = ReadonlyMap<string, () => readonly LimitRule[]>;
 
 /** The policies that may select another agent of this agent's namespace, but do not select this one. */
-export function planLenders(policies: readonly Policy[], agent: Selectable, revision: number): Lenders {
+export function planPayerPolicies(
+  policies: readonly Policy[],
+  agent: Selectable,
+  revision: number,
+): PayerPolicies {
   const others = policies.filter(
     (policy) => !selects(policy, agent, 'cluster') && selects({ ...policy, selector: [] }, agent, 'cluster'),
   );
-  return new Map(others.map((policy) => [policyLabel(policy), () => toBorrowed(policy, revision)]));
+  return new Map(others.map((policy) => [policyLabel(policy), () => toDelegated(policy, revision)]));
 }
 
-/** Only the amounts are borrowed. The agent's models, and its pace towards them, stay its own. */
-function toBorrowed(policy: Policy, revision: number): LimitRule[] {
+/** Only the amounts apply. The agent's models, and its pace towards them, stay its own. */
+function toDelegated(policy: Policy, revision: number): LimitRule[] {
   return policy.limits
     .flatMap((limit) => toRules(policy, limit, revision, isShareable(limit)))
-    .map(({ adaptive, cheaperModels, ...rule }) => ({ ...rule, isBorrowed: true }));
+    .map(({ adaptive, cheaperModels, ...rule }) => ({ ...rule, isDelegated: true }));
 }
