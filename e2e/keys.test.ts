@@ -1,11 +1,11 @@
 // Private CAs, provider keys that only the sidecar has, prices and the decision log, in a namespace that enforces
-// injection. Each test builds on the previous ones.
+// injection. Each test builds on the previous ones. The protocols in pods share the cluster, and nothing else.
 
 import { execFileSync } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import { Installation } from './installation.ts';
 
 const PATIENCE = { timeout: 120_000, interval: 500 };
@@ -36,6 +36,7 @@ function writeFiles(): void {
 beforeAll(async () => {
   flyball = await Installation.create('flyball-keys', {
     'example.com/private-models:1': 'e2e/programs/private-models.ts',
+    'example.com/protocols:1': 'test/pods/main.ts',
   });
   await flyball.install('replicas=1');
   writeFiles();
@@ -114,6 +115,79 @@ async function latestKey(): Promise<string> {
   );
   return JSON.parse(meter).arrivals.at(-1).account;
 }
+
+describe('protocols in pods', { timeout: STEP_MS }, () => {
+  const inTeam = (...words: readonly string[]): Promise<string> => flyball.kubectl('-n', 'team', ...words);
+  const run = (agent: string, ...words: readonly string[]): Promise<string> =>
+    inTeam('exec', `deployment/${agent}`, '-c', 'agent', '--', 'node', '/app/main.js', ...words);
+  const callsOf = async (key: string): Promise<number> => (await flyball.meter()).accounts[key]?.calls ?? 0;
+  const servedBy = async (mock: string): Promise<unknown> => {
+    const served = '/api/v1/namespaces/models/services/mocks:8000/proxy/';
+    return JSON.parse(await flyball.kubectl('get', '--raw', served))[mock];
+  };
+
+  /** Repeats until it is served: a budget's owner may not be reachable at first. */
+  const callOnce = (agent: string, kind: string): Promise<void> =>
+    expect.poll(() => run(agent, 'call', kind, '1'), PATIENCE).toBe('served');
+  const callUntilDenied = (agent: string, kind: string, limit: string): Promise<void> =>
+    expect
+      .poll(() => run(agent, 'call', kind, '20'), PATIENCE)
+      .toMatch(new RegExp(`Budget used up .*${limit}`));
+
+  beforeAll(async () => {
+    // The API server may not reach the webhook yet.
+    await vi.waitFor(() => flyball.apply('protocols.yaml'), PATIENCE);
+    await flyball.kubectl('rollout', 'status', 'deployment', '-n', 'models', '--timeout=4m');
+    await inTeam('rollout', 'status', 'deployment', '--timeout=4m');
+    await inTeam('wait', '--for=condition=Enforced', 'frlp', '--all', '--timeout=2m');
+    // A Service routes a moment after its pod is ready, and a call that fails there may count.
+    const reach = 'fetch("http://mocks.models.svc:8000/").then(() => process.exit())';
+    await vi.waitFor(
+      () => inTeam('exec', 'deployment/planner', '-c', 'agent', '--', 'node', '-e', reach),
+      PATIENCE,
+    );
+  }, 900_000);
+
+  afterAll(() => flyball.kubectl('delete', 'namespace', 'team', '--wait=false', '--ignore-not-found'));
+
+  it("an agent that is called over A2A spends what is left of its caller's budget, and no more", async () => {
+    await callOnce('planner', 'openai');
+    await expect
+      .poll(() => run('planner', 'ask'), PATIENCE)
+      .toMatch(/Budget used up .*each-session.*an agent that called this one/);
+    await callUntilDenied('planner', 'openai', 'each-session');
+    expect([await callsOf('key-of-planner'), await callsOf('key-of-researcher')]).toEqual([1, 4]);
+    await callOnce('researcher', 'openai');
+  });
+
+  it('Bedrock accepts calls that are signed with keys from a Secret, up to a budget of two pods', async () => {
+    // A sidecar without the keys would look for others, at last at the machine's metadata service.
+    for (const agent of ['planner', 'worker']) {
+      const inSidecar = ['exec', `deployment/${agent}`, '-c', 'flyball', '--', 'node', '-p'];
+      const values = await inTeam(...inSidecar, 'Object.values(process.env).join()');
+      expect(values.split(/[,\n]/)).toEqual(expect.arrayContaining(['AKIDAGENT', 'secret-of-the-agent']));
+    }
+    await callOnce('planner', 'bedrock');
+    await callUntilDenied('worker', 'bedrock', 'of-bedrock');
+    await callUntilDenied('planner', 'bedrock', 'of-bedrock');
+    expect(await servedBy('bedrock')).toEqual(['AKIDAGENT', 'AKIDAGENT', 'AKIDAGENT']);
+  });
+
+  it('Responses over WebSocket are limited', async () => {
+    await callUntilDenied('worker', 'websocket', 'of-websocket');
+    expect(await servedBy('websocket')).toEqual(['response.create', 'response.create']);
+  });
+
+  it('plain HTTP through the forward proxy is limited', async () => {
+    await callUntilDenied('worker', 'http', 'of-host');
+    expect((await flyball.meter()).paths['/tools/search']?.calls).toBe(2);
+  });
+
+  it('Ollama is limited through its variable', async () => {
+    await callUntilDenied('worker', 'ollama', 'of-ollama');
+    expect(await servedBy('ollama')).toEqual(['/ollama/api/chat', '/ollama/api/chat']);
+  });
+});
 
 it('agents start in a namespace that enforces', async () => {
   // Until the API server reaches the webhook, the namespace takes no pod.
