@@ -2,6 +2,7 @@
 // the client's is worthless behind the sidecar. See docs/adr/0057-bedrock.md.
 
 import { timingSafeEqual } from 'node:crypto';
+import { rememberLast } from '../../../core/common/remember-last.ts';
 import { AWS_KEY_VARIABLES, knownEnvironments } from '../../../wire/container-variables.ts';
 import { fieldValue } from '../../http1/fields.ts';
 import type { RequestHead } from '../../http1/head.ts';
@@ -58,21 +59,25 @@ export class AwsSigner {
   async admit(request: RequestHead, body: Buffer, upstream: Upstream): Promise<SigningResult> {
     const scope = readSignature(request.fields);
     if (scope === undefined || !SERVICES.has(scope.service)) return refused(PROBLEMS.malformed);
-    const { host } = new URL(upstream.origin);
-    const region = REGION_IN_HOST.exec(host)?.[1] ?? scope.region;
+    const { host, region = scope.region, service = scope.service } = readOrigin(upstream.origin);
     if (region !== scope.region)
       return refused(
         `The call is signed for another region than ${region}: add an upstream for that region.`,
       );
     const given = { body, bodyHash: await hashBody(body) };
-    const parts = { ...request, host: fieldValue(request.fields, 'host') ?? '', bodyHash: given.bodyHash };
+    const { method, target, fields } = request;
+    const parts = {
+      method,
+      host: fieldValue(fields, 'host') ?? '',
+      target,
+      fields,
+      bodyHash: given.bodyHash,
+    };
     const keys = await this.#chooseKeys(parts, scope);
     if (typeof keys === 'string') return refused(keys);
-    // OpenAI's SDK takes the service from the host, and signs for Mantle at a host that it does not know.
-    const service = RUNTIME_HOST.test(host) ? 'bedrock' : scope.service;
     const dispatcher = new SigningDispatcher(upstream.dispatcher, {
       host,
-      scope: { ...scope, service },
+      scope: { region, service, headerNames: scope.headerNames },
       keys,
       given,
     });
@@ -84,18 +89,24 @@ export class AwsSigner {
     const written = this.#written.find(({ accessKeyId }) => accessKeyId === signature.accessKeyId);
     // With `any`, the keys of a container may be dummies.
     if (written !== undefined && !this.#signsAny)
-      return (await isSignedWith(written, parts, signature))
-        ? () => Promise.resolve(written)
-        : PROBLEMS.wrong;
+      return isSignedWith(written, parts, signature) ? () => Promise.resolve(written) : PROBLEMS.wrong;
     this.#chain ??= openChain(signature.region);
     const chain = await this.#chain;
     const own = await chain().catch(() => undefined);
     if (own === undefined) return PROBLEMS.noKeys;
     if (this.#signsAny) return chain;
     if (own.accessKeyId !== signature.accessKeyId) return PROBLEMS.foreign;
-    return (await isSignedWith(own, parts, signature)) ? chain : PROBLEMS.wrong;
+    return isSignedWith(own, parts, signature) ? chain : PROBLEMS.wrong;
   }
 }
+
+/** The region and the service are undefined unless the host shows them. */
+const readOrigin = rememberLast((origin: string) => {
+  const { host } = new URL(origin);
+  // OpenAI's SDK takes the service from the host, and signs for Mantle at a host that it does not know.
+  const service = RUNTIME_HOST.test(host) ? 'bedrock' : undefined;
+  return { host, region: REGION_IN_HOST.exec(host)?.[1], service };
+});
 
 /** The credentials as every AWS SDK finds them. They are cached, and renewed before they expire. */
 async function openChain(region: string): Promise<KeySource> {
@@ -103,11 +114,11 @@ async function openChain(region: string): Promise<KeySource> {
   return defaultProvider({ clientConfig: { region } });
 }
 
-async function isSignedWith(keys: AwsKeys, parts: SignedParts, signature: ClientSignature): Promise<boolean> {
-  if (Math.abs(Date.now() - signature.date.getTime()) > MAX_AGE_MS) return false;
+function isSignedWith(keys: AwsKeys, parts: SignedParts, signature: ClientSignature): boolean {
+  if (Math.abs(Date.now() - signature.wallMs) > MAX_AGE_MS) return false;
   // A signature that leaves the host out could have been made for another server.
   if (!signature.headerNames.some((name) => name === 'host' || name === ':authority')) return false;
-  const expected = fieldValue(await sign(parts, signature, keys, signature.date), 'authorization') ?? '';
+  const expected = fieldValue(sign(parts, signature, keys, signature.time), 'authorization') ?? '';
   return timingSafeEqual(Buffer.from(expected.slice(-signature.value.length)), Buffer.from(signature.value));
 }
 

@@ -1,7 +1,8 @@
-// AWS Signature Version 4: reads a client's signature, and computes signatures with AWS's own library.
+// AWS Signature Version 4: reads a client's signature, and computes signatures. AWS's own library is the reference
+// model of the tests. It takes longer than the rest of a call.
 
-import { createHash, createHmac, hash, webcrypto } from 'node:crypto';
-import { SignatureV4 } from '@smithy/signature-v4';
+import { createHmac, createSecretKey, hash, type KeyObject, webcrypto } from 'node:crypto';
+import { rememberLast } from '../../../core/common/remember-last.ts';
 import { type Fields, fieldValue } from '../../http1/fields.ts';
 
 export type AwsKeys = {
@@ -20,7 +21,9 @@ export type SigningScope = {
 
 export type ClientSignature = SigningScope & {
   readonly accessKeyId: string;
-  readonly date: Date;
+  /** As `x-amz-date` has it. */
+  readonly time: string;
+  readonly wallMs: number;
   /** 64 hexadecimal digits. */
   readonly value: string;
 };
@@ -37,9 +40,10 @@ export type SignedParts = {
 /** The header in which a client may repeat the hash of the body. */
 export const BODY_HASH = 'x-amz-content-sha256';
 
+const ALGORITHM = 'AWS4-HMAC-SHA256';
 const AUTHORIZATION =
   /^AWS4-HMAC-SHA256 Credential=([^/\s,]{1,128})\/\d{8}\/([a-z0-9-]{1,32})\/([a-z0-9-]{1,32})\/aws4_request, ?SignedHeaders=([\w:;.-]+), ?Signature=([0-9a-f]{64})$/;
-const DATE = /^(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d)Z$/;
+const TIME = /^(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d)Z$/;
 
 /** A larger body is hashed on another thread. */
 const MAX_HASHED_AT_ONCE_BYTES = 256 * 1_024;
@@ -48,10 +52,10 @@ const MAX_HASHED_AT_ONCE_BYTES = 256 * 1_024;
 export function readSignature(fields: Fields): ClientSignature | undefined {
   const [, accessKeyId = '', region = '', service = '', names = '', value] =
     AUTHORIZATION.exec(fieldValue(fields, 'authorization') ?? '') ?? [];
-  const written = fieldValue(fields, 'x-amz-date') ?? '';
-  const date = new Date(DATE.test(written) ? written.replace(DATE, '$1-$2-$3T$4:$5:$6Z') : Number.NaN);
-  if (value === undefined || Number.isNaN(date.getTime())) return undefined;
-  return { accessKeyId, region, service, headerNames: names.split(';'), date, value };
+  const time = fieldValue(fields, 'x-amz-date') ?? '';
+  const wallMs = parseTime(time);
+  if (value === undefined || Number.isNaN(wallMs)) return undefined;
+  return { accessKeyId, region, service, headerNames: names.split(';'), time, wallMs, value };
 }
 
 /** The SHA-256 of a body, in hexadecimal digits. */
@@ -60,62 +64,91 @@ export async function hashBody(body: Buffer): Promise<string> {
   return Buffer.from(await webcrypto.subtle.digest('SHA-256', body as Buffer<ArrayBuffer>)).toString('hex');
 }
 
-/** The headers that sign the request: `authorization`, `x-amz-date`, and the session token if the keys have one. */
-export async function sign(
-  request: SignedParts,
-  { region, service, headerNames }: SigningScope,
-  credentials: AwsKeys,
-  signingDate: Date,
-): Promise<Fields> {
-  const [path = '', query] = request.target.split(/\?(.*)/);
-  const signer = new SignatureV4({ credentials, region, service, sha256: Sha256, applyChecksum: false });
-  // The library takes the hash of the body from this header, whether it is signed or not.
-  const headers = { ...headersOf(request, headerNames), [BODY_HASH]: request.bodyHash };
-  const signed = await signer.sign(
-    { method: request.method, protocol: '', hostname: '', path, query: toQuery(query), headers },
-    {
-      signingDate,
-      signableHeaders: new Set(headerNames),
-      unsignableHeaders: new Set([BODY_HASH]),
-    },
-  );
-  return ['authorization', 'x-amz-date', 'x-amz-security-token'].flatMap((name) => {
-    const value = signed.headers[name];
-    return value === undefined ? [] : [name, value];
-  });
+/**
+ * The headers that sign the request: `authorization`, `x-amz-date`, and the session token if the keys have one. The last
+ * two are always covered.
+ */
+export function sign(request: SignedParts, scope: SigningScope, keys: AwsKeys, time: string): Fields {
+  const own = ['x-amz-date', time];
+  if (keys.sessionToken) own.push('x-amz-security-token', keys.sessionToken);
+  const { lines, names } = toCanonicalHeaders(request, scope.headerNames, own);
+  const canonical = `${request.method}\n${toCanonicalTarget(request.target)}\n${lines}\n${names}\n${request.bodyHash}`;
+  const purpose = `${time.slice(0, 8)}/${scope.region}/${scope.service}/aws4_request`;
+  const text = `${ALGORITHM}\n${time}\n${purpose}\n${hash('sha256', canonical)}`;
+  const value = createHmac('sha256', signingKey(keys, purpose)).update(text).digest('hex');
+  const credential = `Credential=${keys.accessKeyId}/${purpose}`;
+  return ['authorization', `${ALGORITHM} ${credential}, SignedHeaders=${names}, Signature=${value}`, ...own];
 }
 
-function headersOf({ host, fields }: SignedParts, names: readonly string[]): Record<string, string> {
+/** A time as `x-amz-date` has it. */
+export function toSigningTime(wallMs: number): string {
+  return formatSeconds(Math.floor(wallMs / 1_000));
+}
+
+const formatSeconds = rememberLast((seconds: number) =>
+  new Date(seconds * 1_000).toISOString().replaceAll(/[-:]|\.000/g, ''),
+);
+
+const parseTime = rememberLast((time: string) =>
+  TIME.test(time) ? Date.parse(time.replace(TIME, '$1-$2-$3T$4:$5:$6Z')) : Number.NaN,
+);
+
+/** The key that each identity derived last. Deriving one takes four HMACs, and it serves for a day. */
+const derived = new WeakMap<AwsKeys, { readonly purpose: string; readonly key: KeyObject }>();
+
+function signingKey(keys: AwsKeys, purpose: string): KeyObject {
+  const last = derived.get(keys);
+  if (last?.purpose === purpose) return last.key;
+  let bytes = Buffer.from(`AWS4${keys.secretAccessKey}`);
+  for (const part of purpose.split('/')) bytes = createHmac('sha256', bytes).update(part).digest();
+  const key = createSecretKey(bytes);
+  derived.set(keys, { purpose, key });
+  return key;
+}
+
+/** `own` replaces the request's headers of the same names. */
+function toCanonicalHeaders(request: SignedParts, covered: readonly string[], own: Fields) {
+  const values = valuesOf(request.fields, covered);
+  for (const name of covered) {
+    // A client of HTTP/2 signs the host under its name there.
+    if (name === 'host' || name === ':authority') values.set(name, request.host);
+    if (name === BODY_HASH) values.set(name, request.bodyHash);
+  }
+  for (let at = 0; at < own.length; at += 2) values.set(own[at] ?? '', own[at + 1] ?? '');
+  const names = [...values.keys()].sort();
+  let lines = '';
+  for (const name of names) lines += `${name}:${values.get(name)}\n`;
+  return { lines, names: names.join(';') };
+}
+
+function valuesOf(fields: Fields, names: readonly string[]): Map<string, string> {
   const values = new Map<string, string>();
   for (let at = 0; at < fields.length; at += 2) {
     const name = fields[at]?.toLowerCase() ?? '';
-    if (names.includes(name))
-      values.set(name, `${values.has(name) ? `${values.get(name)},` : ''}${fields[at + 1]}`);
+    if (!names.includes(name)) continue;
+    const value = (fields[at + 1] ?? '').trim().replaceAll(/\s+/g, ' ');
+    values.set(name, values.has(name) ? `${values.get(name)},${value}` : value);
   }
-  // A client of HTTP/2 signs the host under its name there.
-  for (const name of ['host', ':authority']) if (names.includes(name)) values.set(name, host);
-  return Object.fromEntries(values);
+  return values;
 }
 
-function toQuery(text = ''): Record<string, string[]> {
-  const parameters = new URLSearchParams(text);
-  return Object.fromEntries([...parameters.keys()].map((name) => [name, parameters.getAll(name)]));
-}
-
-/** SHA-256, or its HMAC, in the form that the library takes. */
-export class Sha256 {
-  readonly #hash: ReturnType<typeof createHash | typeof createHmac>;
-
-  constructor(secret?: string | ArrayBuffer | ArrayBufferView) {
-    this.#hash =
-      secret === undefined ? createHash('sha256') : createHmac('sha256', secret as string | Uint8Array);
+/** The path without empty and dot segments, encoded once more; then the sorted query. */
+const toCanonicalTarget = rememberLast((target: string): string => {
+  const [path = '', query] = target.split(/\?(.*)/);
+  const segments: string[] = [];
+  for (const segment of path.split('/')) {
+    if (segment === '..') segments.pop();
+    else if (segment !== '' && segment !== '.') segments.push(encode(segment));
   }
+  const end = segments.length > 0 && path.endsWith('/') ? '/' : '';
+  // A space sorts before all that `encode` writes, so a name comes before those that start with it.
+  const pairs = [...new URLSearchParams(query)].map(([name, value]) => `${encode(name)} ${encode(value)}`);
+  return `/${segments.join('/')}${end}\n${pairs.sort().join('&').replaceAll(' ', '=')}`;
+});
 
-  update(data: string | ArrayBuffer | ArrayBufferView): void {
-    this.#hash.update(data as string | Uint8Array); // The library passes nothing else.
-  }
-
-  digest(): Promise<Uint8Array> {
-    return Promise.resolve(this.#hash.digest());
-  }
+function encode(text: string): string {
+  return encodeURIComponent(text).replaceAll(
+    /[!'()*]/g,
+    (mark) => `%${mark.charCodeAt(0).toString(16).toUpperCase()}`,
+  );
 }

@@ -4,7 +4,7 @@ import type { Dispatcher, OutgoingRequest, ResponseHandler, Transfer } from '../
 import { fieldValue, withoutFields } from '../../http1/fields.ts';
 import { IncomingBody } from '../../http1/incoming-body.ts';
 import { UnsentError } from '../upstream-error.ts';
-import { type AwsKeys, BODY_HASH, hashBody, type SigningScope, sign } from './signature.ts';
+import { type AwsKeys, BODY_HASH, hashBody, type SigningScope, sign, toSigningTime } from './signature.ts';
 
 /** Gives the current keys of one identity. Rejects if there are none. */
 export type KeySource = () => Promise<AwsKeys>;
@@ -66,11 +66,11 @@ export class SigningDispatcher implements Dispatcher {
     ]);
     if (fieldValue(request.fields, BODY_HASH) !== undefined) fields.push(BODY_HASH, bodyHash);
     const kept = scope.headerNames.filter((name) => fieldValue(fields, name) !== undefined);
-    const signature = await sign(
+    const signature = sign(
       { method: request.method, host, target: request.target, fields, bodyHash },
-      { ...scope, headerNames: ['host', ...kept] },
+      { region: scope.region, service: scope.service, headerNames: ['host', ...kept] },
       await keys(),
-      new Date(),
+      toSigningTime(Date.now()),
     );
     return { ...request, body, fields: [...fields, ...signature] };
   }

@@ -3,7 +3,7 @@ import { InvokeModelWithBidirectionalStreamCommand } from '@aws-sdk/client-bedro
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import type { OutgoingRequest } from '../../../../sidecar/http1/dispatcher.ts';
 import { AwsSigner } from '../../../../sidecar/upstream/aws/aws-signer.ts';
-import { hashBody, readSignature, sign } from '../../../../sidecar/upstream/aws/signature.ts';
+import { hashBody, readSignature, sign, toSigningTime } from '../../../../sidecar/upstream/aws/signature.ts';
 import { KEY_PLACEHOLDER } from '../../../../wire/key-placeholder.ts';
 import { createFolder } from '../../../folder.ts';
 import { awsEnvironment, converse, governBedrock, HELLO } from './governed-bedrock.ts';
@@ -159,7 +159,7 @@ it.each([
   const head = { method: 'POST', target: '/openai/v1/responses', fields: ['host', 'sidecar'] };
   const scope = { region: REGION, service: 'bedrock-mantle', headerNames: ['host'] };
   const parts = { ...head, host: 'sidecar', bodyHash: await hashBody(body) };
-  const fields = [...head.fields, ...(await sign(parts, scope, AGENT_KEYS, new Date()))];
+  const fields = [...head.fields, ...sign(parts, scope, AGENT_KEYS, toSigningTime(Date.now()))];
   const sent = Promise.withResolvers<OutgoingRequest>();
   // Nothing is sent to that host.
   const upstream = { origin: `https://${host}`, dispatcher: { dispatch: sent.resolve } };
