@@ -2,6 +2,7 @@
 
 import type { Socket } from 'node:net';
 import { Duplex } from 'node:stream';
+import { breakOff, writeInBatch } from './write-batch.ts';
 
 /** A WebSocket writes two pieces for each frame. Up to this size, a copy costs less than a write for each. */
 const MAX_JOINED_BYTES = 16 * 1_024;
@@ -9,21 +10,23 @@ const MAX_JOINED_BYTES = 16 * 1_024;
 /** The owner of the socket must pass all bytes that it reads to `receive`. */
 type SwitchedSocket = { readonly stream: Duplex; receive(bytes: Buffer): void };
 
-/** The stream starts with `rest`, applies backpressure in both directions, and closes with the socket. */
+/**
+ * The stream starts with `rest`, applies backpressure in both directions, and closes with the socket. It writes text as
+ * latin1.
+ */
 export function switchSocket(socket: Socket, rest: Buffer): SwitchedSocket {
   const stream = new Duplex({
     read: () => socket.resume(),
-    writev: (pieces, done) => {
-      const chunks = joinShort(pieces.map(({ chunk }) => chunk));
-      socket.cork();
-      // A failed write closes the socket, and with it the stream.
-      for (const [at, chunk] of chunks.entries())
-        socket.write(chunk, at === chunks.length - 1 ? () => done() : undefined);
-      socket.uncork();
-    },
+    decodeStrings: false,
+    writev: (pieces, done) =>
+      write(
+        socket,
+        pieces.map(({ chunk }) => chunk),
+        () => done(),
+      ),
     final: (done) => socket.end(() => done()),
     destroy: (error, done) => {
-      socket.destroy();
+      breakOff(socket);
       done(error);
     },
   });
@@ -35,7 +38,14 @@ export function switchSocket(socket: Socket, rest: Buffer): SwitchedSocket {
   return { stream, receive };
 }
 
-function joinShort(chunks: Buffer[]): Buffer[] {
-  const bytes = chunks.reduce((sum, { length }) => sum + length, 0);
-  return chunks.length > 1 && bytes <= MAX_JOINED_BYTES ? [Buffer.concat(chunks, bytes)] : chunks;
+/** A failed write closes the socket, and with it the stream. */
+function write(socket: Socket, chunks: readonly (Buffer | string)[], written: () => void): void {
+  if (chunks.reduce((sum, { length }) => sum + length, 0) <= MAX_JOINED_BYTES) {
+    writeInBatch(socket, chunks.map((chunk) => chunk.toString('latin1')).join(''), written);
+    return;
+  }
+  socket.cork();
+  for (const [at, chunk] of chunks.entries())
+    socket.write(chunk, 'latin1', at === chunks.length - 1 ? written : undefined);
+  socket.uncork();
 }

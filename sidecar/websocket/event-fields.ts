@@ -59,7 +59,7 @@ export class EventFields {
 const LEADING_TYPE = /^\{"type":"([\w.]+)"/;
 
 /** Most events are of this type. Comparing bytes takes a third of the time of LEADING_TYPE. */
-const TEXT_DELTA = 'response.output_text.delta';
+export const TEXT_DELTA = 'response.output_text.delta';
 const TEXT_DELTA_START = Buffer.from(`{"type":"${TEXT_DELTA}"`);
 
 /** The type of an event from an upstream; '' if it has none. Nearly all events start with it, and are not scanned. */

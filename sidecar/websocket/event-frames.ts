@@ -3,20 +3,53 @@
 const LINE_FEED = 0x0a;
 const CARRIAGE_RETURN = 0x0d;
 const DATA = Buffer.from('data: ');
-const END = Buffer.from('\n\n');
+const END_BYTES = '\n\n'.length;
 
-/** The event with this message as its data. A carriage return, which JSON has only as white space, becomes a space. */
-export function toFrame(message: Buffer): Buffer {
-  if (!message.includes(LINE_FEED) && !message.includes(CARRIAGE_RETURN))
-    return Buffer.concat([DATA, message, END]);
+/** An event for each message. A carriage return, which JSON has only as white space, becomes a space. */
+export function toFrames(messages: readonly Buffer[]): Buffer {
+  let bytes = 0;
+  for (const { length } of messages) bytes += DATA.length + length + END_BYTES;
+  const frames = Buffer.allocUnsafe(bytes);
+  let at = 0;
+  for (const message of messages) {
+    frames.set(DATA, at);
+    frames.set(message, at + DATA.length);
+    at += DATA.length + message.length + END_BYTES;
+    frames[at - 2] = 0;
+    frames[at - 1] = 0;
+  }
+  // One search of all messages costs as much as that of a single one.
+  if (frames.includes(LINE_FEED) || frames.includes(CARRIAGE_RETURN))
+    return Buffer.concat(messages.map(toLines));
+  at = 0;
+  for (const { length } of messages) {
+    at += DATA.length + length + END_BYTES;
+    frames[at - 2] = LINE_FEED;
+    frames[at - 1] = LINE_FEED;
+  }
+  return frames;
+}
+
+function toLines(message: Buffer): Buffer {
   const lines = message.toString('latin1').replaceAll('\r', ' ').replaceAll('\n', '\ndata: ');
   return Buffer.from(`data: ${lines}\n\n`, 'latin1');
 }
 
-/** The data of each event. `frames` are whole events, as `toFrame` and the sidecar's own code write them. */
+/** The data of each event. `frames` are whole events, as `toFrames` and the sidecar's own code write them. */
 export function messagesOf(frames: Buffer): Buffer[] {
-  const isOneLine = frames.indexOf(LINE_FEED) === frames.length - END.length;
-  if (isOneLine && frames[0] === DATA[0]) return [frames.subarray(DATA.length, -END.length)];
+  const { buffer, byteOffset } = frames;
+  const messages: Buffer[] = [];
+  for (let at = 0; at < frames.length; ) {
+    const end = frames.indexOf(LINE_FEED, at);
+    if (frames[at] !== DATA[0] || frames[end + 1] !== LINE_FEED)
+      return [...messages, ...fromLines(frames.subarray(at))];
+    messages.push(Buffer.from(buffer, byteOffset + at + DATA.length, end - at - DATA.length));
+    at = end + END_BYTES;
+  }
+  return messages;
+}
+
+function fromLines(frames: Buffer): Buffer[] {
   return frames
     .toString('latin1')
     .split('\n\n')

@@ -10,8 +10,9 @@ import type { ProxyContext } from '../http-proxy/proxy-context.ts';
 import type { SocketRequest, StartExchange } from '../http-proxy/socket-front-end.ts';
 import type { Switched } from '../http1/dispatcher.ts';
 import type { HttpResponse } from '../protocol/protocol.ts';
+import type { Message } from './server-frames.ts';
 import { type CallSocket, SocketCall, type SocketCallListener } from './socket-call.ts';
-import { CLOSE, type Message, SocketPeer } from './socket-peer.ts';
+import { CLOSE, SocketPeer } from './socket-peer.ts';
 
 /** Over HTTP, `--max-body` does not bound an answer. So an event of the upstream may always have this size. */
 const MIN_EVENT_BYTES = 128 * 2 ** 20;
@@ -49,7 +50,8 @@ export class ProxiedSocket implements CallSocket {
   readonly agent: SocketPeer;
   readonly upstream: SocketPeer;
   readonly session: Session;
-  readonly #calls = new Set<SocketCall>();
+  /** Not a set: its outgrown tables stay in the old generation, and would retain calls that have ended. */
+  #calls: readonly SocketCall[] = [];
   /** Set if the socket closes as soon as it has no open call. */
   #closing: Closing | undefined;
 
@@ -105,19 +107,21 @@ export class ProxiedSocket implements CallSocket {
   /** Creates a call, which ends with the socket at the latest. A call that breaks off closes the socket. */
   createCall(listener: Omit<SocketCallListener, 'breakOff'>): SocketCall {
     const call: SocketCall = new SocketCall(this, {
-      ...listener,
+      send: listener.send,
+      deliver: listener.deliver,
+      deny: listener.deny,
       breakOff: () =>
         this.close(
           this.#closing?.code ?? CLOSE.failed,
           this.#closing?.reason ?? (call.hasTimedOut ? TIMED_OUT : ABORTED),
         ),
       ended: () => {
-        this.#calls.delete(call);
+        this.#calls = this.#calls.filter((open) => open !== call);
         listener.ended();
         this.#closeIfDue();
       },
     });
-    this.#calls.add(call);
+    this.#calls = [...this.#calls, call];
     return call;
   }
 
@@ -151,7 +155,7 @@ export class ProxiedSocket implements CallSocket {
   }
 
   #closeIfDue(): void {
-    if (this.#closing !== undefined && this.#calls.size === 0 && this.agent.isOpen)
+    if (this.#closing !== undefined && this.#calls.length === 0 && this.agent.isOpen)
       this.close(this.#closing.code, this.#closing.reason);
   }
 }

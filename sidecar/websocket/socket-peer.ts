@@ -3,6 +3,7 @@
 import type { Duplex } from 'node:stream';
 import { WebSocket } from 'ws';
 import { NO_BYTES } from '../http1/body-piece.ts';
+import { MAX_BATCH_BYTES, MAX_HEAD_BYTES, type Message, toServerFrames } from './server-frames.ts';
 
 /** A peer that is held is still read up to this many bytes, so that its pings and its close are noticed. */
 const READ_AHEAD_BYTES = 256 * 1_024;
@@ -21,7 +22,7 @@ export const CLOSE = {
   failed: 1011,
 } as const;
 
-export type Message = { readonly data: Buffer; readonly isBinary: boolean };
+type Role = 'agent' | 'upstream';
 
 interface PeerListener {
   onMessage(message: Message): void;
@@ -43,17 +44,21 @@ const Unconnected = WebSocket as unknown as new (
 ) => Adopting;
 
 export class SocketPeer {
+  readonly #role: Role;
   readonly #stream: Duplex;
   readonly #socket: WebSocket;
   readonly #listener: PeerListener;
   readonly #holders = new Set<unknown>();
   #waiting: Message[] = [];
   #waitingBytes = 0;
+  /** Short messages for an agent. Those of one read leave in one write. */
+  #unsent: Message[] = [];
+  #unsentBytes = 0;
   /** Reports the close of an upstream, after its waiting messages. */
   #reportClose: (() => void) | undefined;
 
   /** `stream` has finished its handshake, without extensions. A message over `maxBytes` closes it with 1009. */
-  constructor(role: 'agent' | 'upstream', stream: Duplex, maxBytes: number, listener: PeerListener) {
+  constructor(role: Role, stream: Duplex, maxBytes: number, listener: PeerListener) {
     const options = {
       ...{ autoPong: true, maxPendingAutoPongs: 60, closeTimeout: CLOSING_MS, allowSynchronousEvents: true },
       ...{ maxPayload: maxBytes, maxFragments: 16 * 1_024, maxBufferedChunks: 256 * 1_024 },
@@ -73,6 +78,7 @@ export class SocketPeer {
       this.#deliver();
     });
     stream.on('drain', () => listener.onDrain());
+    this.#role = role;
     this.#stream = stream;
     this.#socket = socket;
     this.#listener = listener;
@@ -88,8 +94,13 @@ export class SocketPeer {
   }
 
   /** Does nothing once the peer is closing. */
-  send({ data, isBinary }: Message): void {
-    if (this.isOpen) this.#socket.send(data, { binary: isBinary });
+  send(message: Message): void {
+    const bytes = MAX_HEAD_BYTES + message.data.length;
+    if (this.#unsentBytes + bytes > MAX_BATCH_BYTES) this.#flush();
+    if (this.#role === 'agent' && bytes <= MAX_BATCH_BYTES) {
+      if (this.#unsent.push(message) === 1) queueMicrotask(() => this.#flush());
+      this.#unsentBytes += bytes;
+    } else if (this.isOpen) this.#socket.send(message.data, { binary: message.isBinary });
   }
 
   /** Delivers no message until every holder has called `release`. */
@@ -104,12 +115,21 @@ export class SocketPeer {
 
   /** Closes with a code that was chosen here or received from the other peer. Waiting messages are dropped. */
   close(code: number, reason: Buffer | string): void {
+    this.#flush();
     this.#waiting = [];
     this.#waitingBytes = 0;
     this.#socket.removeAllListeners('message').resume();
     if (code === CLOSE.noCode) this.#socket.close();
     else this.#socket.close(code === CLOSE.broken ? CLOSE.failed : code, reason);
     queueMicrotask(() => this.#deliver());
+  }
+
+  #flush(): void {
+    const messages = this.#unsent;
+    if (messages.length === 0) return;
+    this.#unsent = [];
+    this.#unsentBytes = 0;
+    if (this.isOpen) this.#stream.write(toServerFrames(messages), 'latin1');
   }
 
   #receive(message: Message): void {

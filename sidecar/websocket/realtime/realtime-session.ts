@@ -10,8 +10,8 @@ import { type JsonObject, mapOf, parseJson, textOf } from '../../protocol/json/j
 import type { HttpResponse } from '../../protocol/protocol.ts';
 import { EventFields, typeOf } from '../event-fields.ts';
 import type { ProxiedSocket, Session } from '../proxied-socket.ts';
+import type { Message } from '../server-frames.ts';
 import type { SocketCall } from '../socket-call.ts';
-import type { Message } from '../socket-peer.ts';
 import { RealtimeCall } from './realtime-call.ts';
 import { ToolGate } from './tool-gate.ts';
 import { closeDenied, closeIfForbidden, toolDenialOf, toRealtimeError } from './voice-denials.ts';

@@ -8,7 +8,8 @@ import { type JsonObject, mapOf, mapsOf, parseJson, textOf } from '../../protoco
 import { toCall, toResult } from '../../protocol/openai/responses/tools/call-items.ts';
 import { toErrorText } from '../../protocol/tool-calls/notice.ts';
 import type { ProxiedSocket } from '../proxied-socket.ts';
-import { CLOSE, type Message } from '../socket-peer.ts';
+import type { Message } from '../server-frames.ts';
+import { CLOSE } from '../socket-peer.ts';
 
 /** The most responses in a row that the sidecar asks for. This bounds the cost of a model that insists. */
 const MAX_ASKED_AGAIN = 3;

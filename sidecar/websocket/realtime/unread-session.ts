@@ -2,8 +2,8 @@
 
 import { NO_BYTES } from '../../http1/body-piece.ts';
 import type { ProxiedSocket, Session } from '../proxied-socket.ts';
+import type { Message } from '../server-frames.ts';
 import type { SocketCall } from '../socket-call.ts';
-import type { Message } from '../socket-peer.ts';
 import { RealtimeCall } from './realtime-call.ts';
 import { closeDenied, closeIfForbidden, toolDenialOf } from './voice-denials.ts';
 

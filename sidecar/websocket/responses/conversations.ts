@@ -18,7 +18,8 @@ export class Conversations {
   /** The most bytes of one conversation. */
   readonly maxBytes: number;
   readonly #maxTotalBytes: number;
-  readonly #byLane = new Map<object, KeptConversation>();
+  /** In slots, which are emptied: the outgrown tables of a map stay in the old generation with all that they held. */
+  readonly #byLane = new Map<object, { kept: KeptConversation | undefined }>();
   #bytes = 0;
 
   constructor(maxBytes: number, maxTotalBytes: number) {
@@ -27,13 +28,13 @@ export class Conversations {
   }
 
   of(lane: object): KeptConversation | undefined {
-    return this.#byLane.get(lane);
+    return this.#byLane.get(lane)?.kept;
   }
 
   keep(lane: object, conversation: KeptConversation): void {
     this.forget(lane);
     if (conversation.items.length > this.maxBytes) return;
-    this.#byLane.set(lane, conversation);
+    this.#byLane.set(lane, { kept: conversation });
     this.#bytes += conversation.items.length;
     for (const oldest of this.#byLane.keys()) {
       if (this.#bytes <= this.#maxTotalBytes) break;
@@ -42,7 +43,10 @@ export class Conversations {
   }
 
   forget(lane: object): void {
-    this.#bytes -= this.#byLane.get(lane)?.items.length ?? 0;
+    const slot = this.#byLane.get(lane);
+    if (slot === undefined) return;
+    this.#bytes -= slot.kept?.items.length ?? 0;
+    slot.kept = undefined;
     this.#byLane.delete(lane);
   }
 }

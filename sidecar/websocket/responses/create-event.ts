@@ -8,6 +8,7 @@ import type { KeptConversation } from './conversations.ts';
 
 const QUOTE = 0x22;
 const OPEN_ARRAY = 0x5b;
+const COMMA = Buffer.from(',');
 const PREVIOUS = 'previous_response_id';
 
 export class CreateEvent {
@@ -78,10 +79,9 @@ function itemsAfter(first: Buffer, items: Buffer): Buffer | undefined {
 }
 
 function joinItems(lists: readonly (Buffer | undefined)[]): Buffer {
-  const comma = Buffer.from(',');
-  return Buffer.concat(
-    lists.flatMap((list) => (list === undefined || list.length === 0 ? [] : [comma, list])).slice(1),
-  );
+  const parts: Buffer[] = [];
+  for (const list of lists) if (list !== undefined && list.length > 0) parts.push(COMMA, list);
+  return Buffer.concat(parts.slice(1));
 }
 
 /** Replaces the previous response and the input. All other bytes stay. */

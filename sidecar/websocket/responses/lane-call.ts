@@ -3,8 +3,8 @@
 import { crc32 } from 'node:zlib';
 import { NO_BYTES } from '../../http1/body-piece.ts';
 import type { Endpoint, HttpResponse } from '../../protocol/protocol.ts';
-import { EventFields, typeOf } from '../event-fields.ts';
-import { toFrame } from '../event-frames.ts';
+import { EventFields, TEXT_DELTA, typeOf } from '../event-fields.ts';
+import { toFrames } from '../event-frames.ts';
 import type { ProxiedSocket } from '../proxied-socket.ts';
 import type { SocketCall } from '../socket-call.ts';
 import type { KeptConversation } from './conversations.ts';
@@ -80,17 +80,22 @@ export class LaneCall {
     const isLast = LAST_TYPES.has(type);
     if (isLast || type === ITEM_DONE) this.#receivedSum = crc32(event, this.#receivedSum);
     if (isLast) clearTimeout(this.#afterError);
-    this.#call.receive(toFrame(event), isLast);
+    this.#call.receive(toFrames([event]), isLast);
+  }
+
+  /** Takes events of the type `TEXT_DELTA`. */
+  receiveText(events: readonly Buffer[]): void {
+    this.#call.receive(toFrames(events), false);
   }
 
   #receiveError(event: Buffer): void {
     const call = this.#call;
     const { status, fields } = readErrorEvent(event);
     if (!call.hasBegun) call.reject(status ?? 400, fields, event);
-    else if (status !== undefined) call.receive(toFrame(event), true);
+    else if (status !== undefined) call.receive(toFrames([event]), true);
     else {
       this.#afterError ??= setTimeout(() => call.receive(NO_BYTES, true), AFTER_ERROR_MS);
-      call.receive(toFrame(event), false);
+      call.receive(toFrames([event]), false);
     }
   }
 
@@ -104,6 +109,7 @@ export class LaneCall {
   #deliver(event: Buffer): void {
     this.#lane.deliver(event);
     const type = typeOf(event);
+    if (type === TEXT_DELTA) return;
     if (type === ITEM_DONE || LAST_TYPES.has(type)) this.#deliveredSum = crc32(event, this.#deliveredSum);
     if (type === ITEM_DONE) this.#keep(EventFields.of(event)?.value('item') ?? NO_BYTES);
     else if (type === 'response.completed' || type === 'response.incomplete') this.#readLast(event);

@@ -6,9 +6,10 @@ import { CLIENT_HEADER } from '../../identity/header-roles.ts';
 import { changeFacts } from '../../protocol/changed-endpoint.ts';
 import type { Endpoint, HttpResponse } from '../../protocol/protocol.ts';
 import { routeOf } from '../../protocol/route.ts';
-import { EventFields, typeOf } from '../event-fields.ts';
+import { EventFields, TEXT_DELTA, typeOf } from '../event-fields.ts';
 import type { ProxiedSocket, Session } from '../proxied-socket.ts';
-import { CLOSE, type Message } from '../socket-peer.ts';
+import type { Message } from '../server-frames.ts';
+import { CLOSE } from '../socket-peer.ts';
 import type { Conversations } from './conversations.ts';
 import { CreateEvent } from './create-event.ts';
 import { toErrorEvent, toSteerFailure } from './error-events.ts';
@@ -37,7 +38,11 @@ export class ResponsesSession implements Session {
   readonly #endpoint: Endpoint;
   /** By `stream_id`; '' is the lane of events without one. */
   readonly #lanes = new Map<string, Lane>();
+  /** What waits in all lanes. */
+  readonly #waiting = { events: 0, bytes: 0 };
   #hasNamedLanes = false;
+  /** Text events of one call that came in one read. They pass its `Exchange` together, as they do over HTTP. */
+  #text: { readonly call: LaneCall; readonly events: Buffer[] } | undefined;
 
   constructor(socket: ProxiedSocket, conversations: Conversations) {
     const { upstream, target } = socket.request;
@@ -65,19 +70,31 @@ export class ResponsesSession implements Session {
   fromUpstream(message: Message): void {
     const { data } = message;
     const type = typeOf(data);
-    if (!OF_ANSWER.test(type)) {
-      this.#socket.toAgent(message);
-      return;
-    }
     const call = this.#lanes.get(this.#hasNamedLanes ? laneOf(data) : '')?.call;
-    if (call?.isRunning) call.receive(type, data);
+    if (type !== TEXT_DELTA || call !== this.#text?.call) this.#passText();
+    if (type === TEXT_DELTA && call?.isRunning) this.#collectText(call, data);
+    else if (!OF_ANSWER.test(type)) this.#socket.toAgent(message);
+    else if (call?.isRunning) call.receive(type, data);
     else if (type === 'error') this.#socket.toAgent(message);
     // Nothing has decided this output, or the tool calls in it.
     else this.#socket.close(CLOSE.failed, 'The upstream sent a response that no call asked for.');
   }
 
   closed(): void {
+    this.#passText();
     for (const lane of this.#lanes.values()) this.#conversations.forget(lane);
+  }
+
+  #collectText(call: LaneCall, event: Buffer): void {
+    if (this.#text === undefined) queueMicrotask(() => this.#passText());
+    this.#text ??= { call, events: [] };
+    this.#text.events.push(event);
+  }
+
+  #passText(): void {
+    const text = this.#text;
+    this.#text = undefined;
+    text?.call.receiveText(text.events);
   }
 
   #enqueue(event: EventFields): void {
@@ -97,6 +114,8 @@ export class ResponsesSession implements Session {
     this.#lanes.set(name, lane);
     this.#hasNamedLanes ||= name !== '';
     lane.waiting.push(event);
+    this.#waiting.events += 1;
+    this.#waiting.bytes += event.bytes.length;
     this.#advance(lane);
   }
 
@@ -104,9 +123,11 @@ export class ResponsesSession implements Session {
   #advance(lane: Lane): void {
     const socket = this.#socket;
     const event = lane.call === undefined && !socket.isClosing ? lane.waiting.shift() : undefined;
-    const waiting = [...this.#lanes.values()].flatMap((each) => each.waiting);
-    const waitingBytes = waiting.reduce((sum, { bytes }) => sum + bytes.length, 0);
-    if (waiting.length >= MAX_WAITING || waitingBytes >= socket.context.maxBodyBytes) socket.agent.hold(this);
+    const waiting = this.#waiting;
+    waiting.events -= event === undefined ? 0 : 1;
+    waiting.bytes -= event?.bytes.length ?? 0;
+    if (waiting.events >= MAX_WAITING || waiting.bytes >= socket.context.maxBodyBytes)
+      socket.agent.hold(this);
     else socket.agent.release(this);
     if (event === undefined) return;
     lane.call = new LaneCall(socket, this.#toCreateEvent(event), {

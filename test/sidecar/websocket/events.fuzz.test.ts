@@ -2,11 +2,16 @@
 
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
+import * as ws from 'ws';
 import { EventFields, typeOf } from '../../../sidecar/websocket/event-fields.ts';
-import { messagesOf, toFrame } from '../../../sidecar/websocket/event-frames.ts';
+import { messagesOf, toFrames } from '../../../sidecar/websocket/event-frames.ts';
 import { RealtimeUsage } from '../../../sidecar/websocket/realtime/realtime-usage.ts';
 import { CreateEvent, listItems } from '../../../sidecar/websocket/responses/create-event.ts';
 import { readErrorEvent } from '../../../sidecar/websocket/responses/error-events.ts';
+import { MAX_BATCH_BYTES, MAX_HEAD_BYTES, toServerFrames } from '../../../sidecar/websocket/server-frames.ts';
+
+/** The package exports it, and its types do not. */
+const { Sender } = ws as unknown as { Sender: { frame(data: Buffer, options: object): Buffer[] } };
 
 const value = fc.jsonValue({ maxDepth: 2 });
 const indent = fc.constantFrom(undefined, 1, '\t');
@@ -36,8 +41,22 @@ it('messages come out of their frames as they went in', () => {
   const message = fc.string({ unit: fc.constantFrom(...'data: \n{}ü'), minLength: 1 });
   fc.assert(
     fc.property(fc.array(message, { minLength: 1, maxLength: 4 }), (messages) => {
-      const frames = Buffer.concat(messages.map((text) => toFrame(Buffer.from(text))));
+      const frames = toFrames(messages.map((text) => Buffer.from(text)));
       expect(messagesOf(frames).map(String)).toEqual(messages);
+    }),
+  );
+});
+
+it('a batch has the frames that ws writes', () => {
+  const length = fc.oneof(fc.constantFrom(0, 125, 126, 127), fc.nat(MAX_BATCH_BYTES / 4 - MAX_HEAD_BYTES));
+  const message = fc.tuple(length, fc.nat(255), fc.boolean());
+  fc.assert(
+    fc.property(fc.array(message, { maxLength: 4 }), (given) => {
+      const batch = given.map(([bytes, byte, isBinary]) => ({ data: Buffer.alloc(bytes, byte), isBinary }));
+      const expected = batch.flatMap(({ data, isBinary }) =>
+        Sender.frame(data, { fin: true, opcode: isBinary ? 2 : 1 }),
+      );
+      expect(toServerFrames(batch)).toBe(Buffer.concat(expected).toString('latin1'));
     }),
   );
 });

@@ -44,6 +44,26 @@ describe.each([RESPONSES, REALTIME])('a socket at %s closes with the cause', (pa
   });
 });
 
+it('events of any size that arrive together reach the agent in their order, before the close', async () => {
+  const text = (length: number): string =>
+    JSON.stringify({ type: 'response.output_text.delta', delta: 'é'.repeat(length) });
+  const reply = JSON.stringify({ type: 'response.inject.created' });
+  const events = [
+    CREATED,
+    text(1),
+    reply,
+    text(2),
+    text(20_000),
+    ...Array.from({ length: 300 }, (_, at) => text(at)),
+  ];
+  const { agent } = await ask(RESPONSES, (socket) => {
+    for (const event of events) socket.send(event);
+    socket.close(4_000, 'gone');
+  });
+  expect(await agent.closed).toEqual([4_000, 'gone']);
+  expect(agent.texts).toEqual(events);
+});
+
 it.each([
   -1_000,
   null,
