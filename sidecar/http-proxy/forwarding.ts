@@ -9,8 +9,8 @@ import type { Dispatcher, OutgoingRequest, ResponseHandler, Transfer } from '../
 import type { Fields } from '../http1/fields.ts';
 import type { ResponseHead } from '../http1/head.ts';
 import type { Messages } from '../http1/request-handler.ts';
-import { EVENT_STREAM_TYPE } from '../protocol/bedrock/event-stream/frame.ts';
 import type { AnswerHead, HttpResponse, UsageReader } from '../protocol/protocol.ts';
+import { isStreamType } from '../protocol/stream-type.ts';
 import { whenRead } from '../protocol/when-read.ts';
 import { sendResponse } from '../response/send-response.ts';
 import type { UpstreamTarget } from '../upstream/target.ts';
@@ -186,9 +186,8 @@ export class Forwarding implements ResponseHandler {
     if (!messages.body.isComplete) this.#response.keepsAlive = false;
     this.#response.begin(status, out, reason);
     // The head of a stream is flushed at once. The head of a plain answer is sent with its first bytes.
-    if (contentType === EVENT_STREAM_TYPE) this.#response.flushHead();
-    if (!contentType.startsWith('text/event-stream')) return;
-    this.#isOpenStream = contentLength === undefined;
+    if (!isStreamType(contentType)) return;
+    this.#isOpenStream = contentLength === undefined && contentType.startsWith('text/event-stream');
     this.#response.flushHead();
   }
 

@@ -7,6 +7,7 @@ import { EVENT_STREAM_TYPE } from '../protocol/bedrock/event-stream/frame.ts';
 import { FrameCursor } from '../protocol/bedrock/event-stream/frame-cursor.ts';
 import { toCoding } from '../protocol/content-encoding.ts';
 import type { HttpResponse } from '../protocol/protocol.ts';
+import { isStreamType } from '../protocol/stream-type.ts';
 import { sendResponse } from './send-response.ts';
 
 const LINE_FEED = 0x0a;
@@ -163,9 +164,8 @@ export class InterruptibleResponse implements ResponseWriter {
 
 /** Whether this is an event stream to which an event can be appended. */
 function isEventStream(fields: Fields): boolean {
-  const type = fieldValue(fields, 'content-type') ?? '';
   return (
-    (/^(?:text\/event-stream|application\/x-ndjson)/i.test(type) || type === EVENT_STREAM_TYPE) &&
+    isStreamType(fieldValue(fields, 'content-type') ?? '') &&
     toCoding(fieldValue(fields, 'content-encoding') ?? '') === 'identity' &&
     fieldValue(fields, 'content-length') === undefined
   );
