@@ -1,90 +1,92 @@
 // What does a governed call cost in each API?
 //
-// A request of 1 KB through one flyball with the limits of `proxy`, against the same call through U (the barest proxy on
-// undici), 32 at once. A stream has 50 pieces of text. U forwards a signed call as it is. U has no WebSockets, so a
-// response on a socket is compared with the same events over HTTP.
-// Run: make bench ONLY=apis
+// The method of `proxy` and `streams`, for each API: a request of 1 KB through a fresh flyball with their limits, against
+// the same call through U (the barest proxy on undici). A stream has 50 pieces of text. U forwards a signed call as it
+// is, which AWS would reject. U has no WebSockets, so a response on a socket is compared with the same events over HTTP.
+// Run: make bench ONLY=apis; APIS=converse selects samples by a regular expression.
 
-import { SignatureV4 } from '@smithy/signature-v4';
-import { Sha256 } from '../sidecar/upstream/aws/signature.ts';
-import { RESPONSES, SAMPLES, type Sample } from './apis/samples.ts';
-import { load } from './load.ts';
-import { startUpstreamsFlyball } from './peers/flyball.ts';
+import { AWS_KEYS, toRequest } from './apis/sample-requests.ts';
+import { SAMPLES, type Sample } from './apis/samples.ts';
+import { FreshStarts } from './fresh-starts.ts';
+import { load, SLICE_SECONDS } from './load.ts';
+import { startFlyballWith } from './peers/flyball.ts';
 import { compiled, withoutProxies } from './peers/peer.ts';
-import { LOAD_CORE, SUBJECT_CORE, startPinned } from './pinned-process.ts';
+import { LOAD_CORE, type PinnedProcess, SUBJECT_CORE, startPinned } from './pinned-process.ts';
 import type { Request } from './raw-client.ts';
-import { printRatio, printTable } from './report.ts';
 import { alternate } from './slices.ts';
 
 const ROUNDS = 5;
-const WARM_UP_ROUNDS = 8;
-const SLICE_SECONDS = 0.2;
+const WARM_UP_SECONDS = 7;
 const MANY = 32;
 
-const KEYS = { accessKeyId: 'AKIABENCH', secretAccessKey: 'bench' };
+const samples = SAMPLES.filter(({ name }) => new RegExp(process.env.APIS ?? '').test(name));
+const env = {
+  ...withoutProxies(process.env),
+  AWS_ACCESS_KEY_ID: AWS_KEYS.accessKeyId,
+  AWS_SECRET_ACCESS_KEY: AWS_KEYS.secretAccessKey,
+};
+const startNode = (core: number, file: string, ...rest: string[]): Promise<PinnedProcess> =>
+  startPinned(core, [process.execPath, compiled(file), ...rest], env);
+const server = await startNode(LOAD_CORE, 'apis/sample-upstream.js');
+const socketServer = await startNode(LOAD_CORE, 'apis/sample-upstream.js', 'socket');
 
-async function signed(request: Request): Promise<Request> {
-  const { url, body } = request;
-  const signer = new SignatureV4({
-    credentials: KEYS,
-    region: 'us-east-1',
-    service: 'bedrock',
-    sha256: Sha256,
-  });
-  const { headers } = await signer.sign({
-    ...{ method: 'POST', protocol: url.protocol, hostname: url.hostname, path: url.pathname },
-    ...{ headers: { host: url.host }, body },
-  });
-  return { ...request, headers };
+type Peer = { readonly name: string; readonly request: Request; readonly subject: PinnedProcess };
+
+function loadInTurn(peers: readonly Peer[], connections: number, rounds: number) {
+  return alternate(peers, rounds, ({ request, subject }) =>
+    load(request, connections, SLICE_SECONDS, subject),
+  );
 }
 
-const env = withoutProxies(process.env);
-const server = await startPinned(LOAD_CORE, [process.execPath, compiled('apis/sample-upstream.js')]);
-const origin = server.firstLine;
-const relay = await startPinned(
-  SUBJECT_CORE,
-  [process.execPath, compiled('peers/undici-proxy.js'), origin],
-  env,
-);
-const flyball = await startUpstreamsFlyball(
-  SAMPLES.map(({ name, api }) => `${name}=${api && `${api}+`}${origin}/${name}`),
-  { ...env, AWS_ACCESS_KEY_ID: KEYS.accessKeyId, AWS_SECRET_ACCESS_KEY: KEYS.secretAccessKey },
-);
+function toBare({ name, path, request }: Sample, relay: PinnedProcess): Peer {
+  const url = new URL(`${relay.firstLine}/${name}${path}`);
+  return { name: 'undici', request: { url, body: JSON.stringify(request) }, subject: relay };
+}
 
-/** The same call for U and for flyball. */
-async function pairOf({ name, path, request }: Sample) {
-  const body = JSON.stringify(request);
-  const ours = { url: new URL(`${flyball.firstLine}/upstream/${name}${path}`), body };
-  const bare = { url: new URL(`${relay.firstLine}/${name}${path}`), body };
-  return { name, bare, ours: name.endsWith('-signed') ? await signed(ours) : ours };
+async function measure(sample: Sample, relay: PinnedProcess) {
+  const { name, api, way } = sample;
+  const origin = (way === 'socket' ? socketServer : server).firstLine;
+  const flags = ['--upstream', `${name}=${api && `${api}+`}${origin}/${name}`];
+  const subject = await startFlyballWith(way === 'proxy' ? [...flags, '--forward-proxy'] : flags, env);
+  try {
+    const ours = { name: 'flyball', request: toRequest(sample, subject.firstLine, origin), subject };
+    await loadInTurn([ours], MANY, WARM_UP_SECONDS / SLICE_SECONDS);
+    const peers = [toBare(sample, relay), ours];
+    return { many: await loadInTurn(peers, MANY, ROUNDS), one: await loadInTurn(peers, 1, ROUNDS) };
+  } finally {
+    await subject.stop();
+  }
+}
+
+/** U reads no body, so one serves all samples. It is warmed up with a call and a stream. */
+async function measureAll() {
+  const relay = await startNode(SUBJECT_CORE, 'peers/undici-proxy.js', server.firstLine);
+  const results = new Map<string, Awaited<ReturnType<typeof measure>>>();
+  try {
+    const warming = SAMPLES.slice(0, 2).map((sample) => toBare(sample, relay));
+    await loadInTurn(warming, MANY, WARM_UP_SECONDS / SLICE_SECONDS);
+    for (const sample of samples) results.set(sample.name, await measure(sample, relay));
+  } finally {
+    await relay.stop();
+  }
+  return results;
 }
 
 try {
-  const pairs = await Promise.all(SAMPLES.map(pairOf));
-  for (const { bare, ours } of pairs.filter(({ name }) => name === 'responses-stream')) {
-    const body = JSON.stringify({ type: 'response.create', ...RESPONSES.request });
-    const url = new URL(ours.url.href.replace('http', 'ws'));
-    pairs.push({ name: 'responses-socket', bare, ours: { url, body } });
-  }
-  const measure = ({ bare, ours }: (typeof pairs)[number], rounds: number) => {
-    const peers = [
-      { name: 'undici', request: bare, subject: relay },
-      { name: 'flyball', request: ours, subject: flyball },
-    ];
-    return alternate(peers, rounds, ({ request, subject }) => load(request, MANY, SLICE_SECONDS, subject));
-  };
-  for (const pair of pairs) await measure(pair, WARM_UP_ROUNDS);
-  const results = [];
-  for (const pair of pairs) results.push({ name: pair.name, slices: await measure(pair, ROUNDS) });
-  printTable(
-    ['CPU us/call', 'undici', 'flyball'],
-    results.map(({ name, slices }) => [
-      name,
-      ...['undici', 'flyball'].map((peer) => slices.median(peer, 'cpuMicros').toFixed(0)),
-    ]),
-  );
-  for (const { name, slices } of results)
-    printRatio(`${name.replace('-', '_')}_cpu_vs_undici`, slices.ratio('flyball', 'undici', 'cpuMicros'));
+  const starts = await FreshStarts.measure(3, measureAll);
+  const names = samples.map(({ name }) => name);
+  starts.printTable(`CPU us/call, ${MANY} at once; calls/s and the p50 of one at a time, in % of U`, names, {
+    undici: (start, name) => start.get(name)?.many.median('undici', 'cpuMicros') ?? Number.NaN,
+    flyball: (start, name) => start.get(name)?.many.median('flyball', 'cpuMicros') ?? Number.NaN,
+    'calls/s': (start, name) =>
+      100 * (start.get(name)?.many.ratio('flyball', 'undici', 'perSecond') ?? Number.NaN),
+    p50: (start, name) => 100 * (start.get(name)?.one.ratio('flyball', 'undici', 'p50Micros') ?? Number.NaN),
+  });
+  for (const name of names)
+    starts.printRatio(
+      `${name.replace('-', '_')}_cpu_vs_undici`,
+      (start) => start.get(name)?.many.ratio('flyball', 'undici', 'cpuMicros') ?? Number.NaN,
+    );
 } finally {
-  await Promise.all([server, relay, flyball].map((each) => each.stop()));
+  await Promise.all([server.stop(), socketServer.stop()]);
 }

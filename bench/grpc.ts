@@ -1,10 +1,15 @@
 // What does the gRPC API cost beyond gRPC itself?
 //
-// Check, and Reserve + Settle, through flyball with three limits, against an echo on grpc-js and one on node:http2 that read
+// Check, Reserve + Settle, and Envoy's ShouldRateLimit, through flyball with three limits, against an echo on grpc-js and one on node:http2 that read
 // and write the same messages with the same codec and decide nothing.
 // Run: npm run build, then npx --no-install node bench/grpc.ts
 
 import { create, toBinary } from '@bufbuild/protobuf';
+import {
+  RateLimitRequestSchema,
+  RateLimitResponse_Code,
+  RateLimitService,
+} from '../proto/gen/envoy/service/ratelimit/v3/rls_pb.ts';
 import {
   CheckRequestSchema,
   LimitsService,
@@ -12,7 +17,7 @@ import {
   SettleRequestSchema,
 } from '../proto/gen/flyball/v1/limits_service_pb.ts';
 import { startGrpcFlyball } from './peers/flyball.ts';
-import { CALL, USAGE } from './peers/grpc-samples.ts';
+import { CALL, DESCRIBED, USAGE } from './peers/grpc-samples.ts';
 import { compiled } from './peers/peer.ts';
 import { type PinnedProcess, SUBJECT_CORE, startPinned } from './pinned-process.ts';
 import { RawGrpcClient } from './raw-grpc-client.ts';
@@ -31,6 +36,7 @@ const SERVICE = `/${LimitsService.typeName}`;
 const CHECK = toBuffer(toBinary(CheckRequestSchema, create(CheckRequestSchema, { call: CALL })));
 const RESERVE = toBuffer(toBinary(ReserveRequestSchema, create(ReserveRequestSchema, { call: CALL })));
 const REPORT = toBuffer(toBinary(SettleRequestSchema, create(SettleRequestSchema, { usage: USAGE })));
+const DESCRIPTORS = toBuffer(toBinary(RateLimitRequestSchema, DESCRIBED));
 
 type Peer = {
   readonly name: string;
@@ -49,6 +55,12 @@ const reserveAndSettle: Work = async (client) => {
   // Both messages begin with the id of the reservation, as field 1.
   const id = reserved.subarray(0, 2 + (reserved[1] ?? 0));
   await client.call(`${SERVICE}/Settle`, Buffer.concat([id, REPORT]));
+};
+
+const shouldRateLimit: Work = async (client) => {
+  const answer = await client.call(`/${RateLimitService.typeName}/ShouldRateLimit`, DESCRIPTORS);
+  // A denial is no error of gRPC. The answer begins with its code, as field 1.
+  if (answer[1] !== RateLimitResponse_Code.OK) throw new Error(`not allowed: ${answer}`);
 };
 
 function toBuffer(bytes: Uint8Array): Buffer {
@@ -93,6 +105,7 @@ const peers = await Promise.all([
 try {
   await compare('Check', peers, check, 'check');
   await compare('Reserve + Settle', peers, reserveAndSettle, 'reserve_and_settle');
+  await compare('ShouldRateLimit', peers, shouldRateLimit, 'envoy');
 } finally {
   for (const { clients } of peers) for (const client of clients) client.close();
   await Promise.all(peers.map(({ process }) => process.stop()));

@@ -8,7 +8,7 @@ import { alternate, type Slices } from './slices.ts';
 import { SocketClient } from './socket-client.ts';
 
 /** Short, so that background activity on the machine affects all peers of a round equally. */
-const SLICE_SECONDS = 0.2;
+export const SLICE_SECONDS = 0.2;
 
 /** The result of one slice of load. Any status other than 200 ends the benchmark. */
 export type LoadResult = {

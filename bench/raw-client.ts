@@ -7,6 +7,8 @@ import { connect, type Socket } from 'node:net';
 export type Request = {
   readonly url: URL;
   readonly body: string;
+  /** The forward proxy that gets the request. */
+  readonly proxy?: URL;
   /** Added to the usual ones, or in their place. */
   readonly headers?: Readonly<Record<string, string>>;
 };
@@ -30,15 +32,16 @@ export class RawClient {
   #onPiece: ((text: string) => void) | undefined;
   #onBroken: (() => void) | undefined;
 
-  constructor({ url, body, headers: own }: Request) {
+  constructor({ url, body, proxy, headers: own }: Request) {
     const headers = Object.entries({ host: url.host, ...REQUEST_HEADERS, ...own }).map(
       ([name, value]) => `${name}: ${value}\r\n`,
     );
     this.#message = Buffer.from(
-      `POST ${url.pathname}${url.search} HTTP/1.1\r\n${headers.join('')}` +
+      `POST ${proxy ? url.origin : ''}${url.pathname}${url.search} HTTP/1.1\r\n${headers.join('')}` +
         `content-length: ${Buffer.byteLength(body)}\r\n\r\n${body}`,
     );
-    this.#socket = connect({ host: url.hostname, port: Number(url.port), noDelay: true });
+    const { hostname, port } = proxy ?? url;
+    this.#socket = connect({ host: hostname, port: Number(port), noDelay: true });
     this.#socket.on('data', (piece: Buffer) => this.#onPiece?.(piece.toString('latin1')));
     this.#socket.on('error', () => this.#socket.destroy());
     this.#socket.on('close', () => this.#onBroken?.());

@@ -6,9 +6,9 @@ import { SAMPLES } from './apis/samples.ts';
 export type Target = { readonly kind: 'below' | 'at most' | 'at least'; readonly value: number };
 
 /** Each API has the targets of a chat completion: of a call, or of a stream. */
-const OF_APIS = [...SAMPLES.map(({ name }) => name), 'responses-socket'].map((name): [string, Target] => [
+const OF_APIS = SAMPLES.map(({ name, pieces }): [string, Target] => [
   `${name.replace('-', '_')}_cpu_vs_undici`,
-  { kind: 'at most', value: /stream|socket/.test(name) ? 0.9 : 0.75 },
+  { kind: 'at most', value: pieces.length > 1 ? 0.9 : 0.75 },
 ]);
 
 export const TARGETS: Readonly<Record<string, Target>> = {
@@ -36,6 +36,7 @@ export const TARGETS: Readonly<Record<string, Target>> = {
   mcp_p50_c1_vs_undici: { kind: 'at most', value: 1.25 },
   grpc_check_per_second_vs_echo: { kind: 'at least', value: 0.85 },
   grpc_reserve_and_settle_per_second_vs_echo: { kind: 'at least', value: 0.85 },
+  grpc_envoy_per_second_vs_echo: { kind: 'at least', value: 0.85 },
   first_event_added_vs_1_ms: { kind: 'at most', value: 1 },
   last_event_added_vs_1_ms: { kind: 'at most', value: 1 },
   longest_block_100kb_vs_5_ms: { kind: 'at most', value: 1 },

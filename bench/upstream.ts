@@ -9,6 +9,7 @@ import { readFileSync } from 'node:fs';
 import { createServer, type Socket } from 'node:net';
 import { createServer as createTlsServer } from 'node:tls';
 import { serveUntilStdinEnds } from './pinned-main.ts';
+import { LAST_CHUNK, serveRaw, toChunk } from './raw-server.ts';
 
 /** Events of one stream, the usage event not counted. */
 const EVENTS = 50;
@@ -50,43 +51,12 @@ const CALL_EVENTS = [
 const USAGE_EVENT = toChunk(
   `data: ${JSON.stringify({ id: 'chatcmpl-bench', object: 'chat.completion.chunk', model: 'gpt-4o-mini', choices: [], usage: USAGE })}\n\ndata: [DONE]\n\n`,
 );
-const STREAM_END = Buffer.from('0\r\n\r\n');
-
-const HEAD_END = Buffer.from('\r\n\r\n');
-const NOTHING = Buffer.alloc(0);
 
 /** An event with one word. Its send time is in a field that protocol parsers ignore. */
 function toEvent(sentMicros: number, choice: object = WORD): Buffer {
   return toChunk(
     `data: ${JSON.stringify({ id: 'chatcmpl-bench', object: 'chat.completion.chunk', model: 'gpt-4o-mini', sentMicros, choices: [choice] })}\n\n`,
   );
-}
-
-function toChunk(text: string): Buffer {
-  return Buffer.from(`${text.length.toString(16)}\r\n${text}\r\n`);
-}
-
-/** Answers the requests of one connection, one at a time: no client here pipelines. */
-function serve(socket: Socket): void {
-  let held: Buffer = NOTHING;
-  let head = '';
-  let bodyLeft = 0;
-  socket.setNoDelay(true);
-  socket.on('error', () => socket.destroy());
-  socket.on('data', (chunk: Buffer) => {
-    if (head === '') {
-      held = held.length === 0 ? chunk : Buffer.concat([held, chunk]);
-      const headEnd = held.indexOf(HEAD_END);
-      if (headEnd < 0) return;
-      head = held.toString('latin1', 0, headEnd);
-      const length = Number(/\r\ncontent-length: *(\d+)/i.exec(head)?.[1] ?? 0);
-      bodyLeft = length - (held.length - headEnd - HEAD_END.length);
-      held = NOTHING;
-    } else bodyLeft -= chunk.length;
-    if (bodyLeft > 0) return;
-    answer(socket, head);
-    head = '';
-  });
 }
 
 function answer(socket: Socket, head: string): void {
@@ -100,7 +70,7 @@ function answer(socket: Socket, head: string): void {
   if (pace === '0') {
     for (let i = 0; i < EVENTS; i++) socket.write(CALL_EVENTS[i - words] ?? WORD_EVENT);
     socket.write(USAGE_EVENT);
-    socket.write(STREAM_END);
+    socket.write(LAST_CHUNK);
     return;
   }
   let sent = 0;
@@ -112,11 +82,12 @@ function answer(socket: Socket, head: string): void {
     }
     stop();
     socket.off('close', stop);
-    socket.write(Buffer.concat([USAGE_EVENT, STREAM_END]));
+    socket.write(Buffer.concat([USAGE_EVENT, LAST_CHUNK]));
   }, Number(pace));
   socket.once('close', stop);
 }
 
+const serve = (socket: Socket): void => serveRaw(socket, answer);
 const [cert, key] = process.argv.slice(2).map((file) => readFileSync(file));
 if (cert === undefined) serveUntilStdinEnds(createServer(serve));
 else serveUntilStdinEnds(createTlsServer({ cert, key }, serve), 'https');

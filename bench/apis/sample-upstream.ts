@@ -1,30 +1,47 @@
-// Answers each sample at /NAME/..., and the sample of Responses on any WebSocket. Ends when its standard input ends.
+// Answers each sample at /NAME/..., as cheaply as ../upstream.ts does. With the argument `socket` it answers the sample
+// of Responses on any WebSocket instead. Ends when its standard input ends.
 
-import { createServer } from 'node:http';
+import { createServer as createHttpServer } from 'node:http';
+import { createServer, type Server, type Socket } from 'node:net';
 import { WebSocketServer } from 'ws';
+import { toServerFrames } from '../../sidecar/websocket/server-frames.ts';
 import { serveUntilStdinEnds } from '../pinned-main.ts';
-import { RESPONSES, SAMPLES } from './samples.ts';
+import { LAST_CHUNK, serveRaw, toChunk } from '../raw-server.ts';
+import { RESPONSES, SAMPLES, type Sample } from './samples.ts';
 
-const BY_NAME = new Map(SAMPLES.map((sample) => [sample.name, sample]));
-const EVENTS = RESPONSES.events.map((event) => JSON.stringify(event));
+/** A write for each piece, as a provider sends them. */
+function toWrites({ contentType, pieces }: Sample): Buffer[] {
+  const head = (framing: string): Buffer =>
+    Buffer.from(
+      `HTTP/1.1 200 OK\r\ncontent-type: ${contentType}\r\n${framing}\r\nx-request-id: bench\r\n\r\n`,
+    );
+  if (pieces.length > 1) return [head('transfer-encoding: chunked'), ...pieces.map(toChunk), LAST_CHUNK];
+  const body = Buffer.from(pieces[0] ?? '');
+  return [Buffer.concat([head(`content-length: ${body.length}`), body])];
+}
 
-const server = createServer({ noDelay: true }, (request, response) => {
-  const { contentType = '', pieces = [] } = BY_NAME.get(request.url?.split('/')[1] ?? '') ?? {};
-  request.resume().once('end', () => {
-    response.statusCode = pieces.length === 0 ? 404 : 200;
-    response.setHeader('content-type', contentType);
-    for (const piece of pieces.slice(0, -1)) {
-      response.write(piece);
-      // A packet for each piece, as a provider sends them.
-      response.socket?.uncork();
-    }
-    response.end(pieces.at(-1));
+const WRITES = new Map(SAMPLES.map((sample) => [sample.name, toWrites(sample)]));
+
+function answer(socket: Socket, head: string): void {
+  const writes = WRITES.get(/^\S+ \/([\w-]+)/.exec(head)?.[1] ?? '');
+  if (writes === undefined) socket.destroy();
+  for (const bytes of writes ?? []) socket.write(bytes);
+}
+
+function createSocketServer(): Server {
+  const frames = RESPONSES.events.map((event) =>
+    toServerFrames([{ data: Buffer.from(JSON.stringify(event)), isBinary: false }]),
+  );
+  const server = createHttpServer({ noDelay: true });
+  new WebSocketServer({ server }).on('connection', (socket, request) => {
+    socket.on('error', () => socket.terminate());
+    socket.on('message', () => {
+      for (const frame of frames) request.socket.write(frame, 'latin1');
+    });
   });
-});
-new WebSocketServer({ server }).on('connection', (socket) => {
-  socket.on('error', () => socket.terminate());
-  socket.on('message', () => {
-    for (const event of EVENTS) socket.send(event);
-  });
-});
-serveUntilStdinEnds(server);
+  return server;
+}
+
+serveUntilStdinEnds(
+  process.argv[2] === 'socket' ? createSocketServer() : createServer((socket) => serveRaw(socket, answer)),
+);

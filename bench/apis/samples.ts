@@ -11,6 +11,8 @@ export type Sample = {
   readonly api: string;
   readonly path: string;
   readonly request: object;
+  /** How it reaches the sidecar, if not as plain HTTP to a base URL. */
+  readonly way?: 'signed' | 'socket' | 'proxy';
   readonly contentType: string;
   /** One piece is a whole answer; several are a stream. */
   readonly pieces: readonly (string | Uint8Array)[];
@@ -134,7 +136,7 @@ function bedrock(): Sample[] {
   const contentType = 'application/vnd.amazon.eventstream';
   return [
     { name: 'converse', ...call, path, ...answer },
-    { name: 'converse-signed', ...call, path, ...answer },
+    { name: 'converse-signed', ...call, path, ...answer, way: 'signed' },
     { name: 'converse-stream', ...call, path: `${path}-stream`, contentType, pieces },
   ];
 }
@@ -179,6 +181,12 @@ function a2a(): Sample[] {
   ];
 }
 
+const IMAGE: Sample = {
+  ...{ name: 'image', api: 'openai', path: '/images/generations' },
+  request: { model: 'gpt-image-1', size: '1024x1024', quality: 'low', prompt: PROMPT },
+  ...whole({ data: [{ b64_json: 'AAAA'.repeat(100) }], usage: RESPONSE.usage }),
+};
+
 export const SAMPLES: readonly Sample[] = [
   ...chat('chat', 'openai', '/chat/completions'),
   { name: 'responses', api: 'openai', path: '/responses', request: RESPONSES.request, ...whole(RESPONSE) },
@@ -186,10 +194,19 @@ export const SAMPLES: readonly Sample[] = [
     ...{ name: 'responses-stream', api: 'openai', path: '/responses', ...typed(RESPONSES.events) },
     request: { ...RESPONSES.request, stream: true },
   },
+  {
+    ...{ name: 'responses-socket', api: 'openai', path: '/responses', ...typed(RESPONSES.events) },
+    ...{ request: { type: 'response.create', ...RESPONSES.request }, way: 'socket' },
+  },
+  IMAGE,
   ...anthropic(),
   ...chat('deployment', 'azure', '/openai/deployments/mini/chat/completions'),
   ...vertex(),
   ...bedrock(),
   ...ollama(),
   ...a2a(),
+  {
+    ...{ name: 'forwarded', api: '', path: '/search', way: 'proxy' },
+    ...{ request: { query: PROMPT }, ...whole({ results: [TEXT] }) },
+  },
 ];

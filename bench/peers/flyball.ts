@@ -64,12 +64,9 @@ export function startToolFlyball(
   return startWithPolicies(policies, env, ['--upstream', `tools=${server}`], 'FLYBALL_URL');
 }
 
-/** Starts flyball in front of these upstreams, each as NAME=URL. `firstLine` is FLYBALL_URL of the command. */
-export function startUpstreamsFlyball(
-  upstreams: readonly string[],
-  env: NodeJS.ProcessEnv,
-): Promise<PinnedProcess> {
-  return startWithPolicies(POLICIES, env, ['--upstream', upstreams.join()], 'FLYBALL_URL');
+/** Starts flyball with these flags, which name its upstreams. `firstLine` is FLYBALL_URL of the command. */
+export function startFlyballWith(flags: readonly string[], env: NodeJS.ProcessEnv): Promise<PinnedProcess> {
+  return startWithPolicies(POLICIES, env, flags, 'FLYBALL_URL');
 }
 
 /** Starts flyball with its gRPC API. `firstLine` is FLYBALL_GRPC of the command. */

@@ -3,9 +3,10 @@
 
 import { create } from '@bufbuild/protobuf';
 import { Server, ServerCredentials } from '@grpc/grpc-js';
+import { RateLimitService } from '../../proto/gen/envoy/service/ratelimit/v3/rls_pb.ts';
 import { LimitsService, RenewResponseSchema } from '../../proto/gen/flyball/v1/limits_service_pb.ts';
 import { addService } from '../../wire/service-definition.ts';
-import { CHECKED, RESERVED, SETTLED } from './grpc-samples.ts';
+import { ALLOWED, CHECKED, RESERVED, SETTLED } from './grpc-samples.ts';
 
 const server = new Server({ 'grpc.enable_channelz': 0 });
 addService(server, LimitsService, {
@@ -15,6 +16,7 @@ addService(server, LimitsService, {
   check: (_rpc, reply) => reply(null, CHECKED),
   watch: (stream) => stream.end(),
 });
+addService(server, RateLimitService, { shouldRateLimit: (_rpc, reply) => reply(null, ALLOWED) });
 server.bindAsync('127.0.0.1:0', ServerCredentials.createInsecure(), (error, port) => {
   if (error !== null) throw error;
   console.log(`127.0.0.1:${port}`);

@@ -2,6 +2,12 @@
 // same fields and value lengths as flyball's, so every subject reads and writes the same number of bytes.
 
 import { create } from '@bufbuild/protobuf';
+import {
+  RateLimitResponse_Code as Code,
+  RateLimitRequestSchema,
+  RateLimitResponseSchema,
+  RateLimitResponse_RateLimit_Unit as TimeUnit,
+} from '../../proto/gen/envoy/service/ratelimit/v3/rls_pb.ts';
 import { CallKind } from '../../proto/gen/flyball/v1/call_pb.ts';
 import {
   CheckResponseSchema,
@@ -26,6 +32,15 @@ export const CALL = {
 /** The usage of that call. */
 export const USAGE = { inputTokens: 1_180n, outputTokens: 260n } as const;
 
+/** A call to a tool, as Envoy describes it. */
+export const DESCRIBED = create(RateLimitRequestSchema, {
+  domain: 'flyball',
+  descriptors: [
+    { entries: [{ key: 'user', value: CALL.user }] },
+    { entries: [{ key: 'tool', value: 'search' }] },
+  ],
+});
+
 const STANDINGS = [
   { limit: 'calls', unit: 'requests', quota: 100_000_000n, burst: 100_000_000n, remaining: 99_999_968n },
   {
@@ -49,4 +64,19 @@ export const CHECKED = create(CheckResponseSchema, {
   verdict: Verdict.ADMIT,
   limits: STANDINGS,
   revision: 1n,
+});
+const STATUS = {
+  code: Code.OK,
+  currentLimit: { name: 'bench/calls', requestsPerUnit: 100_000_000, unit: TimeUnit.MINUTE },
+  ...{ limitRemaining: 99_999_968, durationUntilReset: { seconds: 1n } },
+};
+export const ALLOWED = create(RateLimitResponseSchema, {
+  overallCode: Code.OK,
+  statuses: [STATUS, STATUS],
+  responseHeadersToAdd: Object.entries({
+    'flyball-decision': RESERVED.decisionId,
+    'ratelimit-policy':
+      '"bench/calls";q=100000000;qu="requests";w=60, "bench/tokens";q=100000000000;qu="flyball:total_tokens";w=60, "bench/at-once";q=1000;qu="concurrent-requests"',
+    ratelimit: '"bench/calls";r=99999968;t=1, "bench/tokens";r=100000000000;t=0, "bench/at-once";r=1000',
+  }).map(([key, value]) => ({ key, value })),
 });

@@ -4,8 +4,9 @@
 import { createServer, type IncomingHttpHeaders, type ServerHttp2Stream } from 'node:http2';
 import type { AddressInfo } from 'node:net';
 import { type DescMessage, fromBinary, type MessageShape, toBinary } from '@bufbuild/protobuf';
+import { RateLimitService } from '../../proto/gen/envoy/service/ratelimit/v3/rls_pb.ts';
 import { LimitsService } from '../../proto/gen/flyball/v1/limits_service_pb.ts';
-import { CHECKED, RESERVED, SETTLED } from './grpc-samples.ts';
+import { ALLOWED, CHECKED, RESERVED, SETTLED } from './grpc-samples.ts';
 
 const MESSAGE_HEAD_BYTES = 5;
 const HEADERS = { ':status': 200, 'content-type': 'application/grpc+proto' };
@@ -22,6 +23,10 @@ const METHODS: ReadonlyMap<string, Method> = new Map([
   [`/${LimitsService.typeName}/Reserve`, { ...reserve, answer: RESERVED }],
   [`/${LimitsService.typeName}/Settle`, { ...settle, answer: SETTLED }],
   [`/${LimitsService.typeName}/Check`, { ...check, answer: CHECKED }],
+  [
+    `/${RateLimitService.typeName}/ShouldRateLimit`,
+    { ...RateLimitService.method.shouldRateLimit, answer: ALLOWED },
+  ],
 ]);
 
 function answer(stream: ServerHttp2Stream, { input, output, answer: message }: Method, body: Buffer): void {
