@@ -38,6 +38,8 @@ export function programBundle(folder: string): BuildOptions {
         format: 'cjs',
         strict: true,
         exports: 'named',
+        // V8 would add a shortened name to the frames of a stack: `runProgram [as n]`.
+        minifyInternalExports: false,
         sourcemap: 'hidden',
         sourcemapExcludeSources: true,
       },

@@ -36,7 +36,7 @@ describe('the bundle', () => {
   it('names source file and line in the stack of an uncaught error', async () => {
     const env = preloading(`process.stdout.write = () => { throw new Error('broken'); };`);
     const { code, err } = await flyball(['--version'], { env });
-    const [, line = ''] = /runProgram\b.* \(cli\/command\/run-program\.ts:(\d+):\d+\)/.exec(err) ?? [];
+    const [, line = ''] = /runProgram \(cli\/command\/run-program\.ts:(\d+):\d+\)/.exec(err) ?? [];
     const source = readFileSync(new URL('../../cli/command/run-program.ts', import.meta.url), 'utf8').split(
       '\n',
     );
