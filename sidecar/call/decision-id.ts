@@ -2,7 +2,6 @@
 // process, and eight count the decisions. So the ids of a process sort in order, and no call needs randomness or a
 // clock.
 
-import { randomBytes } from 'node:crypto';
 import { ALPHABET, fromBase32, PAIRS, toBase32 } from '../../core/common/base32.ts';
 
 const TIME_LENGTH = 10;
@@ -16,10 +15,13 @@ export interface DecisionIds {
   next(): string;
 }
 
-/** `wallMs`: when this process started. `processPart`: a whole number below 2^40, random except in tests. */
+/**
+ * `wallMs`: when this process started. `processPart`: a whole number below 2^40, random except in tests. It keeps
+ * processes apart and is no secret, so it is not worth the memory of node:crypto.
+ */
 export function createDecisionIds(
   wallMs: number,
-  processPart: number = randomBytes(5).readUIntBE(0, 5),
+  processPart: number = Math.floor(Math.random() * 2 ** 40),
 ): DecisionIds {
   const start = toBase32(wallMs, TIME_LENGTH) + toBase32(processPart, PROCESS_LENGTH);
   let count = 0;

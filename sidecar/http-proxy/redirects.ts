@@ -36,8 +36,9 @@ export type RedirectedCall = ReadRequest & { readonly endpoint: Endpoint };
 export class Redirects {
   readonly #log: Pick<Log, 'warn'>;
   readonly #targets = new Map<string, RedirectTarget>();
-  readonly #secret = randomBytes(32);
   readonly #warned = new Set<string>();
+  /** Made for the first redirect, so that a sidecar starts without node:crypto. */
+  #secret: Buffer | undefined;
 
   constructor(log: Pick<Log, 'warn'>) {
     this.#log = log;
@@ -73,6 +74,7 @@ export class Redirects {
       return location;
     }
     const rewritten: UpstreamTarget = { ...target, below: 'origin', pathAndQuery: url.pathname + url.search };
+    this.#secret ??= randomBytes(32);
     // Equal redirects share a path, so that a burst of them does not evict its own first entries. A GET on that path
     // cannot distinguish them, and counts as the latest.
     const path = PREFIX + createHmac('sha256', this.#secret).update(JSON.stringify(rewritten)).digest('hex');

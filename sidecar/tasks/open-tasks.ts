@@ -1,7 +1,8 @@
 // Sets up the tasks of one sidecar: their store, webhooks and periodic sweep.
 
 import { randomUUID } from 'node:crypto';
-import { SWEEP_MS } from '../../core/task/task-store.ts';
+import type { WorkerId } from '../../core/task/task.ts';
+import { SWEEP_MS, type TaskStore } from '../../core/task/task-store.ts';
 import type { Lifecycle } from '../../runtime/lifecycle.ts';
 import { Problem } from '../../runtime/problem.ts';
 import type { SidecarSettings } from '../settings/settings.ts';
@@ -42,8 +43,7 @@ export function openTasks(
     throw new Problem('INVALID', `a URL of --task-webhook is longer than ${MAX_URL_LENGTH} characters`);
   const store = new SqliteTaskStore(state, clock);
   lifecycle.onStop('task store', () => store.close(), 0);
-  const own = { store, worker: { place: 'local', instance: randomUUID() }, isDurable: state !== undefined };
-  const records = new TaskRecords(shared ?? own, context);
+  const records = new TaskRecords(shared ?? toOwnStorage(store, state !== undefined), context);
   const tasks = new Tasks(records, context);
   metrics.openTasks.observe((set) => set({}, tasks.open));
   const webhooks = keys && new Webhooks(tasks, { ...context, callbacks, keys, namespace });
@@ -62,5 +62,18 @@ export function openTasks(
     callbacks,
     remoteTasks: new RemoteTasks(tasks),
     delegations: new Delegations(shared, clock),
+  };
+}
+
+/** The worker gets its id when that is first read, so that a sidecar starts without node:crypto. */
+function toOwnStorage(store: TaskStore, isDurable: boolean): TaskStorage {
+  let worker: WorkerId | undefined;
+  return {
+    store,
+    isDurable,
+    get worker() {
+      worker ??= { place: 'local', instance: randomUUID() };
+      return worker;
+    },
   };
 }

@@ -1,7 +1,16 @@
 // What `make build` makes of the sources, as bin/flyball runs it.
 
 import { isAscii } from 'node:buffer';
-import { cpSync, existsSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import {
+  cpSync,
+  existsSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { BUILD_ID_FILE } from '../../cli/launcher/build-id.ts';
@@ -69,7 +78,7 @@ async function startRun(policies: Folder, before = ''): Promise<Running> {
   return running;
 }
 
-/** The packages and the modules of Node that it has loaded. */
+/** What it has loaded: packages, Node's public modules and libraries, and bytes of the bundle. */
 async function loadedBy(running: Running) {
   running.process.kill('SIGUSR2');
   const [, list = ''] = /loaded (.*) listed/.exec(await running.said(' listed')) ?? [];
@@ -83,25 +92,33 @@ async function loadedBy(running: Running) {
     packages: [
       ...new Set(sources.flatMap((path) => /(?<=node_modules\/)(?:@[^/]+\/)?[^/]+/.exec(path) ?? [])),
     ],
-    ofNode: loaded.flatMap((name) => /(?<=^NativeModule ).*/.exec(name) ?? []),
+    ofNode: loaded.flatMap((name) => /(?<=^NativeModule )(?!internal\/(?!deps\/)|_).*/.exec(name) ?? []),
+    bytes: files.reduce((sum, file) => sum + statSync(file).size, 0),
   };
 }
 
 const limitOf = (match: string): string =>
   policyOf([`{name: calls, match: {${match}}, unit: Requests, rates: [{limit: 5, window: 1m}]}`]);
 
+// What fits in 64 MiB. Before you add to either, measure: see docs/adr/0053-memory-and-start.md.
+const MAX_BYTES_AT_REST = 1_620_000;
+const OF_NODE_AT_REST =
+  `async_hooks buffer child_process cluster dgram diagnostics_channel dns events fs fs/promises
+  http module net os path perf_hooks querystring stream stream/promises string_decoder timers url util util/types v8
+  vm`.split(/\s+/);
+
 describe('a sidecar at rest', () => {
-  it('has loaded no package and no large module of Node, also after its policies have changed', async () => {
+  it('has loaded no package and no more code than fits its memory, also after its policies have changed', async () => {
     const policies = createFolder({ 'policy.yaml': limitOf('models: [a]') });
     const running = await startRun(policies);
     policies.write('policy.yaml', limitOf('models: [b]'));
     await running.said('revision 2 is active');
-    const { packages, ofNode } = await loadedBy(running);
+    const { packages, ofNode, bytes } = await loadedBy(running);
     expect(packages).toEqual([]);
     expect(ofNode).toContain('net');
-    expect(ofNode.filter((name) => /^(?:tls|https|http2|zlib|worker_threads)$|undici/.test(name))).toEqual(
-      [],
-    );
+    expect(ofNode.filter((name) => !OF_NODE_AT_REST.includes(name))).toEqual([]);
+    expect(bytes).toBeGreaterThan(MAX_BYTES_AT_REST / 2);
+    expect(bytes).toBeLessThanOrEqual(MAX_BYTES_AT_REST);
   });
 
   it('has the library of expressions where a policy has one, and no other', async () => {
