@@ -103,7 +103,7 @@ const limitOf = (match: string): string =>
 // What fits in 64 MiB. Before you add to either, measure: see docs/adr/0053-memory-and-start.md.
 const MAX_BYTES_AT_REST = 1_620_000;
 const OF_NODE_AT_REST =
-  `async_hooks buffer child_process cluster dgram diagnostics_channel dns events fs fs/promises
+  `async_hooks buffer child_process cluster dgram diagnostics_channel events fs fs/promises
   http module net os path perf_hooks querystring stream stream/promises string_decoder timers url util util/types v8
   vm`.split(/\s+/);
 

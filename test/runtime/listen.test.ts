@@ -1,5 +1,5 @@
 import { connect, createServer } from 'node:net';
-import { expect, it } from 'vitest';
+import { expect, it, onTestFinished } from 'vitest';
 import { listen } from '../../runtime/listen.ts';
 
 it.each([
@@ -15,4 +15,15 @@ it.each([
   });
   server.close();
   expect(outcome).toBe(expected);
+});
+
+it('rejects a port that is taken with an error that names cause and port', async () => {
+  const first = createServer();
+  onTestFinished(() => void first.close());
+  const port = await listen(first, '127.0.0.1', 0);
+  await expect(listen(createServer(), '127.0.0.1', port)).rejects.toMatchObject({
+    code: 'EADDRINUSE',
+    port,
+    message: `listen EADDRINUSE: address already in use 127.0.0.1:${port}`,
+  });
 });
