@@ -34,7 +34,6 @@ export const USAGE = { inputTokens: 1_180n, outputTokens: 260n } as const;
 
 /** A call to a tool, as Envoy describes it. */
 export const DESCRIBED = create(RateLimitRequestSchema, {
-  domain: 'flyball',
   descriptors: [
     { entries: [{ key: 'user', value: CALL.user }] },
     { entries: [{ key: 'tool', value: 'search' }] },
