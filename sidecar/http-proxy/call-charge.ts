@@ -1,5 +1,7 @@
 // Works out what a call is charged when it ends, from what its HTTP exchange has shown.
 
+import { isPlausible } from '../../core/call/plausible-usage.ts';
+import type { Usage } from '../../core/call/usage.ts';
 import type { CallEnding } from '../../core/decide/settlement.ts';
 import type { Reason } from '../../core/denial/denial.ts';
 import type { CallOutcome } from '../call/call-observer.ts';
@@ -63,7 +65,7 @@ export function chargeOf(ended: EndedCall): CallCharge {
   if (isUnsentOrRedirected(ended)) return exact({ kind: 'unsent' });
   if (ranMs !== undefined) return exact({ kind: 'ran', ranMs });
   if (metered === undefined) return exact({ kind: 'counted' });
-  const usage = reader?.usage();
+  const usage = usageOf(reader);
   const isCut = (usage?.outputTokens ?? 0) >= outputCap;
   if (usage !== undefined && isFinal(ended)) {
     const { use, error } = metered.reported(usage, isCut);
@@ -78,6 +80,12 @@ export function chargeOf(ended: EndedCall): CallCharge {
     error: undefined,
     isCut,
   };
+}
+
+/** A report that cannot be true counts as none. */
+function usageOf(reader: UsageReader | undefined): Usage | undefined {
+  const usage = reader?.usage();
+  return usage !== undefined && isPlausible(usage) ? usage : undefined;
 }
 
 /** Whether the reported usage is final. */
@@ -106,7 +114,7 @@ function isUnsentOrRedirected({ wasSent, status, ranMs }: EndedCall): boolean {
 }
 
 function staysAsReserved({ outcome, status, reader, isBackground }: EndedCall): boolean {
-  if (isBackground && reader?.usage() === undefined) return true;
+  if (isBackground && usageOf(reader) === undefined) return true;
   return outcome === 'complete' && status < 400 && (reader?.outputBytes ?? 0) === 0;
 }
 

@@ -1,0 +1,29 @@
+// Tells a report that a faulty server has made up, such as the largest integer for "unknown". Charged as reported, it
+// would put a budget into a debt that is never paid off.
+
+import { MEDIA, type MediaTokens, type Usage } from './usage.ts';
+
+/** A hundred times the largest context window, and less than the largest 32-bit integer. */
+const MAX_COUNT = 1e9;
+const MAX_SEARCHES = 100_000;
+/** $10,000. */
+const MAX_MICROS = 1e10;
+
+/** False if any amount in the report is more than one call can use. */
+export function isPlausible(usage: Usage): boolean {
+  const { media, sold, imageTool, parts, webSearches = 0, fileSearches = 0, reportedMicros = 0 } = usage;
+  return (
+    hasPlausibleTokens(usage) &&
+    Math.max(usage.cacheWriteTokens, sold?.count ?? 0) <= MAX_COUNT &&
+    webSearches + fileSearches <= MAX_SEARCHES &&
+    reportedMicros <= MAX_MICROS &&
+    (media === undefined || MEDIA.every((medium) => hasPlausibleTokens(media[medium]))) &&
+    (imageTool === undefined || isPlausible(imageTool)) &&
+    (parts === undefined || parts.every(isPlausible))
+  );
+}
+
+function hasPlausibleTokens(tokens: MediaTokens | undefined): boolean {
+  if (tokens === undefined) return true;
+  return Math.max(tokens.inputTokens, tokens.cacheReadTokens, tokens.outputTokens) <= MAX_COUNT;
+}
