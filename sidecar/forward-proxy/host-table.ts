@@ -22,7 +22,7 @@ const LOOKUP = createGuardedLookup();
 const PROVIDER_HOST = denial(
   'FORBIDDEN',
   'ROUTE_NOT_METERED',
-  'This host serves models, and the forward proxy cannot count its tokens: call the base URL that Flyball has set for the provider, or add the host to NO_PROXY.',
+  'This host serves models, and the forward proxy cannot count its tokens: call the base URL that Flyball sets (give --upstream NAME=API+URL if it has set none), or add the host to NO_PROXY.',
 );
 
 /** One scheme, host and port. */
@@ -31,6 +31,8 @@ export class ProxiedHost {
   readonly name: string;
   /** Why nothing is forwarded to it, except below the URL of a named upstream. */
   readonly denial: Denial | undefined;
+  /** Set if it serves models: why limits on tokens and dollars deny its calls, and the fix. */
+  readonly whyUnmetered: string | undefined;
   /** Tunnels to it are expected to carry plain HTTP. */
   isPlain: boolean;
   readonly #destination: ProxyDestination;
@@ -54,6 +56,7 @@ export class ProxiedHost {
     this.name = named.at(-1)?.name ?? host;
     if (isProvider) this.denial = PROVIDER_HOST;
     else if (named.length === 0 && isClosedHost(host)) this.denial = unknownRoute(CLOSED_HOST);
+    this.whyUnmetered = named.length === 0 ? describeModelHost(providers, host) : undefined;
     this.isPlain = port === 80 || named.some(({ origin }) => origin.startsWith('http:'));
     this.#options = named.length === 0 ? { ...options, lookup: LOOKUP } : options;
   }
@@ -99,7 +102,7 @@ export class ProxiedHost {
       proxy: hasHop && proxy ? { ...proxy, noProxy: '' } : undefined,
     });
     // The client chose this name. If "mcp" in it made messages free, they would reach a host that a policy denies.
-    this.#upstream = { ...upstream, mcpEndpoints: new McpEndpoints('') };
+    this.#upstream = { ...upstream, mcpEndpoints: new McpEndpoints(''), whyUnmetered: this.whyUnmetered };
     return this.#upstream;
   }
 
@@ -123,6 +126,14 @@ function isHostOf({ url, regionalHosts, regions }: Provider, host: string): bool
   if (host === usual || regionalHosts?.test(host)) return true;
   const [label = '', ...domain] = usual.split('.');
   return regions !== undefined && host.endsWith(`.${domain.join('.')}`) && host.split(/[.-]/).includes(label);
+}
+
+/** Undefined unless the host is among the other hosts of a provider. */
+function describeModelHost(providers: readonly Provider[], host: string): string | undefined {
+  const { name, otherHosts } = providers.find((each) => each.otherHosts?.pattern.test(host)) ?? {};
+  if (otherHosts === undefined) return undefined;
+  const upstream = `${name}=${name}+https://${host}${otherHosts.path}`;
+  return `This host serves models, which are metered only with --upstream ${upstream}, or flyball.dev/upstreams in a pod.`;
 }
 
 /** What is known about hosts in advance, and how to reach them. */

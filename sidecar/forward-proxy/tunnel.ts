@@ -99,9 +99,13 @@ export class Tunnel implements TrackedRequest {
     });
     const hold = holdOf(OTHER_SERVICE, this.#headers.single);
     const target = host.authority + (pathAndQuery ?? '');
+    const why = host.whyUnmetered;
+    // Clients do not show the reason of a denied CONNECT.
+    if (why !== undefined) this.#context.warnOfUnreadModel(host);
+    const metering = why === undefined ? 'complete' : 'unreadable';
     this.#pending = new PendingCall(
       this.#context,
-      { call, cost: COST, metering: 'complete', toRepeatable, target, ...hold },
+      { call, cost: COST, metering, why, toRepeatable, target, ...hold },
       (result) => (result.kind === 'denied' ? this.#sendDenial(result.recorded) : this.#dial(result.allowed)),
     );
     this.#pending.start();
@@ -114,7 +118,8 @@ export class Tunnel implements TrackedRequest {
     const tools = (path === '' ? undefined : toolNamesOf(path)) ?? [host.name];
     const { method } = messages.request;
     const target = { agent: caller.agent, run: caller.run, upstream: host.name, service: OTHER_SERVICE };
-    const content = { ...NO_CONTENT, facts: { ...NO_FACTS, tools }, verifiedUser };
+    const isUnreadable = host.whyUnmetered !== undefined;
+    const content = { ...NO_CONTENT, facts: { ...NO_FACTS, tools }, isUnreadable, verifiedUser };
     return identify(this.#context, this.#headers.single, { ...target, delegation, method, path }, content);
   }
 

@@ -71,7 +71,7 @@ export function needsUsage(
   upstream: Upstream,
   allowed: readonly AllowedCall[],
 ): boolean {
-  if (context.usageRejectedBy.has(upstream)) return false;
+  if (context.usageRejectedBy.has(upstream.paths)) return false;
   return allowed.some(
     ({ chain, call }) =>
       call.delegation !== undefined ||

@@ -177,7 +177,7 @@ export class Forwarding implements ResponseHandler {
     this.#status = status;
     this.#watched?.head(this.#forwarded.request, status, fields);
     if (toAskingRequest !== undefined && !this.#asksForUsage && status < 400)
-      this.#context.usageRejectedBy.add(upstream);
+      this.#context.usageRejectedBy.add(upstream.paths);
     this.#reader = createReader({ status, contentType, contentEncoding, fields }, this.#asksForUsage);
     if (isRedirect(status)) this.#rewriteLocation(out);
     if (contentLength !== undefined && !this.#asksForUsage) out.push('content-length', contentLength);

@@ -165,10 +165,10 @@ export class HttpProxy {
     request.start(() => this.#ended(request));
   }
 
-  #warnOfUnreadModel({ name }: Upstream): void {
+  #warnOfUnreadModel({ name, whyUnmetered }: Pick<Upstream, 'name' | 'whyUnmetered'>): void {
     if (this.#unreadModels.has(name) || this.#unreadModels.size >= MAX_UNREAD_MODELS) return;
     this.#unreadModels.add(name);
-    this.#options.log.warn(UNREAD_MODEL, { upstream: name });
+    this.#options.log.warn(whyUnmetered ?? UNREAD_MODEL, { upstream: name });
   }
 
   #cancel(isCancelled: Cancellation): void {

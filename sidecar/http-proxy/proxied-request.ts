@@ -132,7 +132,9 @@ export class ProxiedRequest {
   }
 
   /** Estimates the cost of one of the request's calls, and prepares it for the decision. */
-  meter(facts: CallFacts, { facts: request, isUnreadable = false, job }: ReadRequest): MeteredRequest {
+  meter(facts: CallFacts, read: ReadRequest): MeteredRequest {
+    const { facts: request, job } = read;
+    const isUnreadable = read.isUnreadable === true || this.upstream.whyUnmetered !== undefined;
     const { meter, tools } = this.#context;
     const { service, isRegional, seller } = this.upstream;
     const headers = this.headers.single;
@@ -177,6 +179,8 @@ export class ProxiedRequest {
 
   /** Undefined if limits may count the call's cost. A call whose tool calls would escape their rules does not qualify. */
   #unreadCost(facts: CallFacts, isUnreadable: boolean): { readonly why?: string } | undefined {
+    const why = this.upstream.whyUnmetered;
+    if (why !== undefined) return { why };
     if (isUnreadable) return unmeteredRouteAt(this.target.path) ?? {};
     return facts.hasUnreadTools && this.#context.governor.seesModelTools ? UNREAD_TOOLS : undefined;
   }

@@ -39,10 +39,16 @@ export type ProxyContext = CallContext & {
   readonly delegations: OpenedTasks['delegations'];
   readonly remoteTasks: OpenedTasks['remoteTasks'];
   readonly families: SubagentTree;
-  /** Upstreams that reject the option to report usage in a stream. */
-  readonly usageRejectedBy: WeakSet<Upstream>;
-  /** Warns that a tool server receives what looks like a model call, while a rule needs to see models' answers. */
-  warnOfUnreadModel(upstream: Upstream): void;
+  /**
+   * Upstreams that reject the option to report usage in a stream. Each is known by its `paths`, which the copy for a
+   * signed call shares.
+   */
+  readonly usageRejectedBy: WeakSet<Upstream['paths']>;
+  /**
+   * Warns once that a tool server is known to serve models, or receives what looks like a model call while a rule needs
+   * to see models' answers.
+   */
+  warnOfUnreadModel(upstream: Pick<Upstream, 'name' | 'whyUnmetered'>): void;
   /** Ends the matching open requests as if their clients had disconnected. */
   cancel(isCancelled: Cancellation): void;
 };

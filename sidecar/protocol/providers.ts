@@ -44,6 +44,8 @@ export type Provider = ProviderAddress &
   Service & {
     /** The networks, in CIDR notation, in which only this provider receives calls. Absent if it publishes none. */
     readonly ownNetworks?: readonly string[];
+    /** The hosts beside that of `url` at which it sells calls, and the path of a base URL there. */
+    readonly otherHosts?: { readonly pattern: RegExp; readonly path: string };
   };
 
 /** In `sessionNames`, stands for the session field of the body. */
@@ -79,6 +81,12 @@ const AT_AWS = {
   genAiName: 'aws.bedrock',
   ...STAINLESS,
 } as const;
+
+/** A region of AWS and a domain of its partition, also for a VPC endpoint. The name of an S3 bucket is before neither. */
+const IN_AWS_REGION = String.raw`\.(?!s3)[a-z-]+-\d+\.(?:vpce\.)?(?:api\.aws|(?:amazonaws|api\.amazonwebservices)\.(?:com|com\.cn|eu))$`;
+
+const AZURE_HOSTS =
+  /\.(?:(?:openai|cognitiveservices|(?:services|models)\.ai)\.azure|api\.cognitive\.microsoft)\.(?:com|us|cn)$/;
 
 /** What the servers that are compatible with OpenAI's API have in common. */
 const COMPATIBLE = {
@@ -159,6 +167,7 @@ export const PROVIDERS: readonly Provider[] = [
     freePosts: [],
     ...AT_AWS,
     usedIfSet: ['AWS_BEARER_TOKEN_BEDROCK', 'CLAUDE_CODE_USE_BEDROCK'],
+    otherHosts: { pattern: new RegExp(`(?:^|[.])bedrock-runtime(?:-fips)?${IN_AWS_REGION}`), path: '' },
     protocol: bedrock,
   },
   {
@@ -168,6 +177,7 @@ export const PROVIDERS: readonly Provider[] = [
     version: '/v1',
     freePosts: openaiFreePosts,
     ...AT_AWS,
+    otherHosts: { pattern: new RegExp(`(?:^|[.])bedrock-mantle${IN_AWS_REGION}`), path: '/openai/v1' },
     protocol: openai,
   },
   {
@@ -184,6 +194,7 @@ export const PROVIDERS: readonly Provider[] = [
     ...VERTEX,
     url: new URL(REGIONS.globalOrigin),
     baseUrlVariables: ['GOOGLE_VERTEX_BASE_URL'],
+    otherHosts: { pattern: /\.prediction\.vertexai\.goog$/, path: '' },
     // With a base URL, the Python SDK no longer takes the project from the default credentials.
     usedIfSet: [
       'GOOGLE_CLOUD_PROJECT',
@@ -213,6 +224,7 @@ export const PROVIDERS: readonly Provider[] = [
     name: 'azure',
     ...COMPATIBLE,
     baseUrlVariables: ['AZURE_OPENAI_ENDPOINT', 'AZURE_API_BASE'],
+    otherHosts: { pattern: AZURE_HOSTS, path: '' },
     usedIfSet: [],
     looseUrls: { rootPaths: /^\/(?:openai|anthropic)\// },
     keyVariable: 'AZURE_OPENAI_API_KEY',
@@ -240,6 +252,7 @@ export const PROVIDERS: readonly Provider[] = [
     name: 'mistral',
     ...COMPATIBLE,
     url: new URL('https://api.mistral.ai/v1'),
+    otherHosts: { pattern: /^codestral\.mistral\.ai$/, path: '/v1' },
     baseUrlVariables: ['MISTRAL_BASE_URL', 'MISTRAL_API_BASE'],
     usedIfSet: ['MISTRAL_API_KEY'],
     looseUrls: { rootPaths: BELOW_V1, endings: { MISTRAL_BASE_URL: '/v1', MISTRAL_API_BASE: '/v1' } },
@@ -256,6 +269,7 @@ export const PROVIDERS: readonly Provider[] = [
     name: 'openrouter',
     ...COMPATIBLE,
     url: new URL('https://openrouter.ai/api/v1'),
+    otherHosts: { pattern: /^(?:eu|us)\.openrouter\.ai$/, path: '/api/v1' },
     baseUrlVariables: ['OPENROUTER_API_BASE'],
     usedIfSet: ['OPENROUTER_API_KEY'],
     looseUrls: { rootPaths: BELOW_V1, endings: { OPENROUTER_API_BASE: '/v1' } },
@@ -268,6 +282,7 @@ export const PROVIDERS: readonly Provider[] = [
     name: 'xai',
     ...COMPATIBLE,
     url: new URL('https://api.x.ai/v1'),
+    otherHosts: { pattern: /\.api\.x\.ai$/, path: '/v1' },
     baseUrlVariables: ['XAI_API_BASE'],
     usedIfSet: ['XAI_API_KEY'],
     looseUrls: { rootPaths: BELOW_V1, endings: { XAI_API_BASE: '/v1' } },
@@ -281,6 +296,7 @@ export const PROVIDERS: readonly Provider[] = [
     name: 'ollama',
     ...COMPATIBLE,
     url: new URL('http://127.0.0.1:11434/v1'),
+    otherHosts: { pattern: /^ollama\.com$/, path: '/v1' },
     baseUrlVariables: ['OLLAMA_HOST', 'OLLAMA_API_BASE', 'OLLAMA_BASE_URL'],
     usedIfSet: [],
     looseUrls: {

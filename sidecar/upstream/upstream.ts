@@ -29,6 +29,8 @@ export type Upstream = {
   readonly isStdio: boolean;
   /** Set if the upstream is a stand-in for this one call, which the client runs (http-proxy/reservation-routes.ts). */
   readonly declared?: CallFacts;
+  /** Set for a host of the forward proxy that serves models. It says why the cost of its calls cannot be read. */
+  readonly whyUnmetered?: string | undefined;
   readonly mcpEndpoints: McpEndpoints;
   readonly a2aEndpoints: A2aEndpoints;
   readonly dispatcher: Dispatcher;

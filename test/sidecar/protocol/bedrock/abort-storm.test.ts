@@ -7,8 +7,8 @@ import { expect, it } from 'vitest';
 import { policyOf } from '../../governed.ts';
 import { readGauges, readMetric } from '../../http-proxy/books.ts';
 import { until } from '../../until.ts';
-import { CLAUDE, governBedrock, HELLO, ROOMY } from './governed-bedrock.ts';
-import { API_KEY, REGION } from './mock/signature.ts';
+import { CLAUDE, governBedrock, HELLO, ROOMY, SIGNED } from './governed-bedrock.ts';
+import { API_KEY } from './mock/signature.ts';
 
 const ABORTS = 10_000;
 const AT_ONCE = 64;
@@ -16,11 +16,6 @@ const SLOTS = '{name: slots, unit: Concurrency, max: 50, onLimit: {action: Hold,
 const BODY = JSON.stringify({ messages: HELLO.messages });
 const ACTIONS = ['converse-stream', 'invoke-with-response-stream'];
 const POINTS = ['sent', 'response', 'data'] as const;
-
-const SIGNED = {
-  authorization: `AWS4-HMAC-SHA256 Credential=dummy/20260101/${REGION}/bedrock/aws4_request, SignedHeaders=host, Signature=${'0'.repeat(64)}`,
-  'x-amz-date': '20260101T000000Z',
-};
 
 async function abortOnHttp2(session: ClientHttp2Session, path: string, point: string): Promise<void> {
   const stream = session.request({ ':method': 'POST', ':path': path, ...SIGNED }).end(BODY);
@@ -44,7 +39,9 @@ function abortOnHttp1(url: string, point: string): Promise<void> {
   });
 }
 
-it(`${ABORTS} aborted streams leave every gauge at zero`, { timeout: 240_000 }, async () => {
+it.each(ACTIONS)(`${ABORTS} aborted streams of %s leave every gauge at zero`, {
+  timeout: 240_000,
+}, async (action) => {
   const { governed, mock } = await governBedrock({
     policies: policyOf([ROOMY, SLOTS]),
     settings: { awsSigning: 'any' },
@@ -55,7 +52,7 @@ it(`${ABORTS} aborted streams leave every gauge at zero`, { timeout: 240_000 }, 
     const session = connect(governed.url);
     while (left > 0) {
       const at = left--;
-      const [path, point = ''] = [`/bedrock/model/${CLAUDE}/${ACTIONS[at % 2]}`, POINTS[at % 3]];
+      const [path, point = ''] = [`/bedrock/model/${CLAUDE}/${action}`, POINTS[at % 3]];
       await (at % 5 === 0 ? abortOnHttp1(governed.url + path, point) : abortOnHttp2(session, path, point));
     }
     session.close();

@@ -19,6 +19,12 @@ export const CLAUDE = 'eu.anthropic.claude-sonnet-4-5-20250929-v1:0';
 export const HELLO = { modelId: CLAUDE, messages: [{ role: 'user' as const, content: [{ text: 'hello' }] }] };
 export const ROOMY = '{name: tokens, unit: TotalTokens, rates: [{limit: 100M, window: 1h}]}';
 
+/** The headers of a client with dummy keys, for `--aws-signing any`. */
+export const SIGNED = {
+  authorization: `AWS4-HMAC-SHA256 Credential=dummy/20260101/${REGION}/bedrock/aws4_request, SignedHeaders=host, Signature=${'0'.repeat(64)}`,
+  'x-amz-date': '20260101T000000Z',
+};
+
 /** Leaves a chain of credentials nothing to find but these keys, and no metadata service to ask. */
 export function awsEnvironment(keys: Partial<typeof AGENT_KEYS> & { sessionToken?: string } = AGENT_KEYS) {
   return {

@@ -4,7 +4,15 @@ import { BedrockOpenAI } from 'openai';
 import { describe, expect, it } from 'vitest';
 import { policyOf } from '../../governed.ts';
 import { readRecord, untilNothingOpen } from '../../http-proxy/books.ts';
-import { CLAUDE, converse, type GovernedBedrock, governBedrock, HELLO, invoke } from './governed-bedrock.ts';
+import {
+  CLAUDE,
+  converse,
+  type GovernedBedrock,
+  governBedrock,
+  HELLO,
+  invoke,
+  SIGNED,
+} from './governed-bedrock.ts';
 import { ANSWER } from './mock/bedrock.ts';
 import { API_KEY, REGION } from './mock/signature.ts';
 
@@ -87,6 +95,16 @@ it.each(['/bedrock/openai/v1', '/bedrock-openai/v1'])("OpenAI's SDK is metered a
     messages: [{ role: 'user', content: 'hi' }],
   });
   await expectCharged(bedrock, [0.15, 0.6, 0.15]);
+});
+
+it('signed streams ask for usage only until Bedrock has rejected that option', async () => {
+  const { endpoint, mock } = await governBedrock({ settings: { awsSigning: 'any' } });
+  const body = JSON.stringify({ model: 'openai.gpt-oss-120b-1:0', stream: true, messages: [] });
+  for (let call = 0; call < 3; call++)
+    await (
+      await fetch(`${endpoint}/openai/v1/chat/completions`, { method: 'POST', headers: SIGNED, body })
+    ).text();
+  expect([mock.rejected, mock.calls.length]).toEqual([1, 3]);
 });
 
 it.each([

@@ -37,6 +37,8 @@ export type MockBedrock = {
   /** Streams stop after this many bytes, and stay open. */
   stallAtBytes: number | undefined;
   readonly openStreams: number;
+  /** The number of requests that it has rejected. */
+  rejected: number;
   close(): Promise<void>;
 };
 
@@ -60,7 +62,7 @@ export async function startBedrock(): Promise<MockBedrock> {
   await once(server.listen(0, '127.0.0.1'), 'listening');
   const mock: MockBedrock = {
     url: `http://127.0.0.1:${(server.address() as AddressInfo).port}`,
-    ...{ calls: [], script: [], stallAtBytes: undefined },
+    ...{ calls: [], script: [], stallAtBytes: undefined, rejected: 0 },
     get openStreams() {
       return stalled.size;
     },
@@ -78,6 +80,7 @@ function respond(mock: MockBedrock, request: IncomingMessage, body: Buffer, resp
   const caller = callerOf(request, body);
   const [status, type, message] = problemOf(caller, path, action, body) ?? [];
   if (status !== undefined || caller === undefined) {
+    mock.rejected += 1;
     response.writeHead(status ?? 403, { 'x-amzn-errortype': type, 'content-type': 'application/json' });
     response.end(JSON.stringify({ message }));
     return;
@@ -129,6 +132,8 @@ function problemOf(caller: string | undefined, path: string, action: string, bod
     return [403, 'InvalidSignatureException', 'The signature does not match.'] as const;
   if (action === '' && ![CHAT, MESSAGES].includes(path))
     return [404, 'UnknownOperationException', 'No such operation.'] as const;
+  // Stands for a model that does not know the option.
+  if (body.includes('"stream_options"')) return [400, 'ValidationException', 'Unknown field.'] as const;
   const invalid = action.startsWith('converse') ? converseProblem(JSON.parse(body.toString())) : undefined;
   return invalid === undefined ? undefined : ([400, 'ValidationException', invalid] as const);
 }
