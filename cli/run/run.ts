@@ -194,5 +194,11 @@ function describeEnd(
     { heading, exitCode: exitCodeOf(end) },
     errStyle(terminal),
   );
-  return settings.summary === 'text' ? summary + describeUngoverned(rest, usage) : summary;
+  const command = {
+    words: rest,
+    env: terminal.env,
+    upstreams: settings.upstreams,
+    isJoined: settings.join !== undefined,
+  };
+  return settings.summary === 'text' ? summary + describeUngoverned(command, usage) : summary;
 }

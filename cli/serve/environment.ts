@@ -112,12 +112,11 @@ function findProblem(
   env: NodeJS.ProcessEnv,
   isJoined: boolean,
 ): string | undefined {
-  const { name, isSigned, baseUrlVariables } = provider;
+  const { name, isSigned } = provider;
   const found = urlOf(provider, env);
   const url = found.kind === 'valid' ? trimmed(found.url.href) : likelyUrl(provider, env);
-  const fix = `say where they go with --upstream ${name}=${name}+${url}`;
   const ungoverned = `calls to ${name} are not governed`;
-  if (found.kind === 'invalid') return `${ungoverned}: ${found.problem}; or ${fix}`;
+  if (found.kind === 'invalid') return `${ungoverned}: ${found.problem}; or ${flagFix(name, url)}`;
   if (!isSigned || !isUsed(provider, env)) return undefined;
   const doubt = findAwsDoubt(provider, env);
   const isClaudeLeft = name === 'bedrock' && env.CLAUDE_CODE_USE_BEDROCK && !env.ANTHROPIC_BEDROCK_BASE_URL;
@@ -125,8 +124,31 @@ function findProblem(
     return isClaudeLeft
       ? `calls of Claude Code to ${name} are not governed: set ANTHROPIC_BEDROCK_BASE_URL too`
       : undefined;
-  const joinedFix = `give flyball serve --upstream ${name}=${name}+${url}, and set ${baseUrlVariables.join(' or ')} in the command: see docs/bedrock.md`;
-  return `${ungoverned}: ${isJoined ? joinedFix : fix + AWS_FIXES[doubt]}`;
+  return `${ungoverned}: ${isJoined ? joinedFix(provider, url) : flagFix(name, url) + AWS_FIXES[doubt]}`;
+}
+
+function flagFix(name: string, url: string): string {
+  return `say where they go with --upstream ${name}=${name}+${url}`;
+}
+
+function joinedFix({ name, baseUrlVariables }: ProviderAddress, url: string): string {
+  return `give flyball serve --upstream ${name}=${name}+${url}, and set ${baseUrlVariables.join(' or ')} in the command: see docs/bedrock.md`;
+}
+
+/** How to govern the calls of a command to Bedrock. Undefined if its variables or flags already mention Bedrock. */
+export function findBedrockFix(
+  env: NodeJS.ProcessEnv,
+  named: NamedUpstreams | undefined,
+  isJoined: boolean,
+): string | undefined {
+  const signed = PROVIDERS.filter(({ isSigned }) => isSigned);
+  const [runtime] = signed;
+  const isNamed = [...(named ?? [])].some(([name, { api }]) =>
+    signed.some((each) => each.name === (api ?? name)),
+  );
+  if (runtime === undefined || isNamed || signed.some((each) => isUsed(each, env))) return undefined;
+  const url = likelyUrl(runtime, env);
+  return isJoined ? joinedFix(runtime, url) : flagFix(runtime.name, url) + AWS_FIXES.credentials;
 }
 
 /** For a hint only: the agent's code may choose another region. */

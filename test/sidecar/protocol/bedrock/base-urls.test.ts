@@ -13,7 +13,7 @@ import { flyball, runWords } from '../../../cli/flyball.ts';
 import { createFolder } from '../../../folder.ts';
 import { environmentOf, patched } from '../../../operator/inject/kubelet.ts';
 import { injectionSettings, PLACE } from '../../../operator/inject/settings.ts';
-import { policyOf } from '../../governed.ts';
+import { DEAD_UPSTREAM, policyOf } from '../../governed.ts';
 import { BOTO3_AGENT } from './boto3.ts';
 import { awsEnvironment, CLAUDE, ROOMY } from './governed-bedrock.ts';
 import { startBedrock } from './mock/bedrock.ts';
@@ -71,6 +71,36 @@ it('boto3 that has an endpoint and keys in its variables is metered without a fl
     usage: [{ upstream: 'bedrock', admitted: 1, outputTokens: 7 }],
   });
   expect(err).not.toContain('not governed');
+});
+
+describe('at its end, a run names the flag for Bedrock', () => {
+  const CALL = [process.execPath, '-e', 'fetch(process.env.FLYBALL_URL + "/upstream/s3/a")'];
+  const NO_AWS = Object.fromEntries(Object.keys(awsEnvironment()).map((name) => [name, undefined]));
+  const HINT =
+    'flyball: if it makes calls to Amazon Bedrock, say where they go with --upstream bedrock=bedrock+';
+
+  it.each([
+    ['if it has keys and a region', { env: awsEnvironment(), url: ENDPOINT }],
+    ['if it has settings of AWS in its home', { files: { '.aws': '' }, url: 'URL' }],
+    ['but not without AWS', {}],
+    ['but not if a call was governed', { env: awsEnvironment(), command: CALL }],
+    ['but not if Bedrock is named', { env: awsEnvironment(), upstream: 'us=bedrock+' }],
+  ])('%s', async (_, given: {
+    env?: object;
+    files?: object;
+    url?: string;
+    command?: string[];
+    upstream?: string;
+  }) => {
+    const { upstream = 's3=', command = ['true'], url } = given;
+    const folder = createFolder({ 'policy.yaml': policyOf([ROOMY]), ...given.files });
+    onTestFinished(folder.remove);
+    const words = runWords(folder.pathOf('policy.yaml'), ['--upstream', upstream + DEAD_UPSTREAM], command);
+    const { err } = await flyball(words, { env: { ...NO_AWS, HOME: folder.pathOf(''), ...given.env } });
+    expect(err.match(/.*Bedrock.*/)?.[0]).toBe(
+      url && `${HINT}${url}; with a role or SSO, add --aws-signing any`,
+    );
+  });
 });
 
 const BASE = 'http://127.0.0.1:15580/@a';
