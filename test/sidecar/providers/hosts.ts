@@ -1,5 +1,6 @@
 // One mock for Vertex AI, Azure and the compatible servers, each below a path of its own. It knows their paths, keys
-// and quirks, and records every call. A prompt with "delete" gets a tool call, and one with "stall" never ends.
+// and quirks, and records every call. A prompt with "delete" gets a tool call, one with "stall" never ends, and one with
+// "hang up" gets no answer.
 
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
@@ -172,7 +173,10 @@ export async function startHosts(): Promise<Hosts> {
     open += 1;
     response.on('close', () => open--);
     buffer(request).then(
-      (body) => calls.push(respond(request, body.toString(), response)),
+      (body) =>
+        body.includes('please hang up')
+          ? response.destroy()
+          : calls.push(respond(request, body.toString(), response)),
       () => response.destroy(),
     );
   });

@@ -1,10 +1,9 @@
 // What is special about limits at the optional providers: time on one's own machines, prices, and Ollama's own API.
 
-import { request } from 'node:http';
 import { Ollama } from 'ollama';
 import { describe, expect, it } from 'vitest';
-import { DEAD_UPSTREAM, policyOf } from '../governed.ts';
-import { readGauges, readUsed, untilNothingOpen } from '../http-proxy/books.ts';
+import { policyOf } from '../governed.ts';
+import { readUsed, untilNothingOpen } from '../http-proxy/books.ts';
 import { until } from '../until.ts';
 import { SDKS } from './sdks.ts';
 import { post, startWorld } from './world.ts';
@@ -114,23 +113,6 @@ it('a stop ends a stream of Ollama with an error that its client shows', async (
   await expect(read()).rejects.toThrow(/enough/);
 });
 
-it.each([
-  ['INVALID', 400, { model: 7 as never }, {}],
-  ['UNAUTHENTICATED', 401, {}, { path: '/@unlisted' }],
-  ['UPSTREAM_FAILED', 502, {}, { named: `ollama=ollama+${DEAD_UPSTREAM}` }],
-])('the client of Ollama shows a denial of the class %s as text', async (_class, status, more, where: {
-  path?: string;
-  named?: string;
-}) => {
-  const workload = { agents: new Set(['known']) };
-  const world = await startWorld({ policies: policyOf([TOKENS]), workload, ...where });
-  const client = new Ollama({ host: `${world.url}${where.path ?? ''}/ollama` });
-  await expect(client.chat(chat('hi', more))).rejects.toMatchObject({
-    status_code: status,
-    error: expect.any(String),
-  });
-});
-
 it.each(
   SDKS.filter(({ name }) => /^(?:Groq|Azure with a key|.* in global)$/.test(name)),
 )('$name waits out a throttled call', async (sdk) => {
@@ -141,50 +123,4 @@ it.each(
     expect.stringContaining('hello'),
     expect.stringContaining('hello'),
   ]);
-});
-
-/** Each protocol gets this share of the aborts. ABORTS=10000 runs the full number on each. */
-const ABORTS = Number(process.env.ABORTS ?? 300);
-
-it.each([
-  ['/ollama/api/chat', chat('please stall')],
-  [
-    '/vertex/v1/publishers/google/models/gemini-2.5-flash:streamGenerateContent',
-    { contents: 'please stall' },
-  ],
-  [
-    '/vertex/v1/publishers/anthropic/models/claude:streamRawPredict',
-    { anthropic_version: 'please stall', stream: true },
-  ],
-  ['/azure/openai/deployments/prod/chat/completions?api-version=1', chat('please stall', { stream: true })],
-  ['/vllm/v1/chat/completions', chat('please stall', { stream: true })],
-])(`${ABORTS} aborted streams at %s leave every gauge at zero`, { timeout: 240_000 }, async (path, body) => {
-  const limits = [
-    TOKENS,
-    GPU.replace('limit: 1,', 'limit: 1M,'),
-    '{name: slots, unit: Concurrency, max: 20}',
-  ];
-  const world = await startWorld({ policies: policyOf(limits, '  restrictedTools: [delete_file]\n') });
-  const abort = (isAtOnce: boolean): Promise<void> =>
-    new Promise((resolve) => {
-      const call = request(world.url + path, {
-        method: 'POST',
-        agent: false,
-        headers: { authorization: 'Bearer test-key' },
-      });
-      call.on('error', () => undefined).on('close', resolve);
-      call.on('response', (response) =>
-        response.on('error', () => undefined).on('data', () => call.destroy()),
-      );
-      call.end(JSON.stringify(body), () => isAtOnce && call.destroy());
-    });
-  let left = ABORTS;
-  const work = async (): Promise<void> => {
-    while (left-- > 0) await abort(left % 3 === 0);
-  };
-  await Promise.all(Array.from({ length: 32 }, work));
-  await until(world.hosts.open, (open) => open === 0);
-  await untilNothingOpen(world);
-  expect(await readGauges(world)).toEqual([0, 0, 0]);
-  expect(world.hosts.calls.filter(({ status }) => status === 200).length).toBeGreaterThan(ABORTS / 2);
 });

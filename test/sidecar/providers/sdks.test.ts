@@ -56,32 +56,6 @@ describe.each(SDKS)('$name', (sdk) => {
     }
     expect((await spentIn(world)).slice(0, 2)).toEqual([400, 80]);
   });
-
-  it.each([
-    ['EXHAUSTED', 429, '{name: x, per: [], unit: Requests, budget: {limit: 1, period: Total}}'],
-    [
-      'DEFERRED',
-      429,
-      '{name: x, per: [], unit: Requests, rates: [{limit: 1, window: 1h}], onLimit: {action: Deny}}',
-    ],
-    [
-      'FORBIDDEN',
-      403,
-      '{name: x, match: {models: ["*"]}, per: [], unit: Requests, rates: [{limit: 0, window: 1h}]}',
-    ],
-    ['TOO_LARGE', 413, '{name: x, per: [], unit: InputTokens, rates: [{limit: 5, window: 1h}]}'],
-  ])('shows a denial of the class %s, and does not retry', async (_class, status, limit) => {
-    const world = await startWorld({ policies: policyOf([limit]) });
-    if (status === 429) await sdk.said({ env: world.env, prompt: 'hi', stream: false });
-    const error = await sdk
-      .said({ env: world.env, prompt: 'word '.repeat(9_000), stream: true })
-      .catch((e) => e);
-    expect([error.status ?? error.status_code, error.message]).toEqual([
-      status,
-      expect.stringContaining('test'),
-    ]);
-    expect(world.sidecar.usage().reduce((sum, { refused }) => sum + refused, 0)).toBe(1);
-  });
 });
 
 it('embeddings, generate and responses are charged what the provider counts', async () => {

@@ -7,7 +7,12 @@ import { Ollama } from 'ollama';
 import OpenAI, { AzureOpenAI } from 'openai';
 import { KEY } from './hosts.ts';
 
-export type Ask = { readonly env: NodeJS.ProcessEnv; readonly prompt: string; readonly stream: boolean };
+export type Ask = {
+  readonly env: NodeJS.ProcessEnv;
+  readonly prompt: string;
+  readonly stream: boolean;
+  readonly headers?: Record<string, string>;
+};
 
 /** `said` is the answer as JSON, with all its events. `micros` is the published price of 100 tokens in and 20 out. */
 export type Sdk = { readonly name: string; readonly micros: number; said(ask: Ask): Promise<string> };
@@ -29,9 +34,9 @@ function chatSdk(
 ): Sdk {
   return {
     ...{ name, micros },
-    said: ({ env, prompt, stream }) =>
+    said: ({ env, prompt, stream, headers = {} }) =>
       create(env)
-        .chat.completions.create({ model, stream, messages: messagesOf(prompt) })
+        .chat.completions.create({ model, stream, messages: messagesOf(prompt) }, { headers })
         .then(toText),
   };
 }
@@ -57,9 +62,9 @@ export function genAiOf(env: NodeJS.ProcessEnv, location?: string): GoogleGenAI 
 function geminiSdk(name: string, location?: string): Sdk {
   return {
     ...{ name, micros: 80 },
-    said: ({ env, prompt, stream }) => {
+    said: ({ env, prompt, stream, headers = {} }) => {
       const { models } = genAiOf(env, location);
-      const asked = { model: 'gemini-2.5-flash', contents: prompt };
+      const asked = { model: 'gemini-2.5-flash', contents: prompt, config: { httpOptions: { headers } } };
       return (stream ? models.generateContentStream(asked) : models.generateContent(asked)).then(toText);
     },
   };
@@ -81,14 +86,17 @@ export function claudeOf(env: NodeJS.ProcessEnv, region: string): AnthropicVerte
 function claudeSdk(region: string, micros: number): Sdk {
   return {
     ...{ name: `Claude on Vertex in ${region}`, micros },
-    said: ({ env, prompt, stream }) =>
+    said: ({ env, prompt, stream, headers = {} }) =>
       claudeOf(env, region)
-        .messages.create({
-          model: 'claude-opus-4-6@20260205',
-          max_tokens: 50,
-          stream,
-          messages: messagesOf(prompt),
-        })
+        .messages.create(
+          {
+            model: 'claude-opus-4-6@20260205',
+            max_tokens: 50,
+            stream,
+            messages: messagesOf(prompt),
+          },
+          { headers },
+        )
         .then(toText),
   };
 }
@@ -106,9 +114,9 @@ export const SDKS: readonly Sdk[] = [
   chatSdk('Azure at /openai/v1', 'prod', 27, (env) => openAiAt(`${env.AZURE_OPENAI_ENDPOINT}/openai/v1`)),
   {
     ...{ name: 'Groq', micros: 75 },
-    said: ({ env, prompt, stream }) =>
+    said: ({ env, prompt, stream, headers = {} }) =>
       new Groq({ baseURL: env.GROQ_BASE_URL, apiKey: KEY }).chat.completions
-        .create({ model: 'llama-3.3-70b-versatile', stream, messages: messagesOf(prompt) })
+        .create({ model: 'llama-3.3-70b-versatile', stream, messages: messagesOf(prompt) }, { headers })
         .then(toText),
   },
   chatSdk('Mistral', 'mistral-small-latest', 27, (env) => openAiAt(env.MISTRAL_BASE_URL)),
@@ -118,8 +126,8 @@ export const SDKS: readonly Sdk[] = [
   chatSdk('OpenAI on Ollama', 'gpt-oss-20b', 0, (env) => openAiAt(env.OLLAMA_BASE_URL)),
   {
     ...{ name: 'Ollama', micros: 0 },
-    said: ({ env, prompt, stream }) => {
-      const client = new Ollama({ host: env.OLLAMA_HOST ?? '' });
+    said: ({ env, prompt, stream, headers = {} }) => {
+      const client = new Ollama({ host: env.OLLAMA_HOST ?? '', headers });
       const asked = { model: 'qwen3:8b', messages: messagesOf(prompt) };
       return (stream ? client.chat({ ...asked, stream }) : client.chat(asked)).then(toText);
     },
