@@ -76,6 +76,7 @@ function holdOf({ holdMs, isHeldFirst }: Client): string {
 }
 
 function denialsOf({ denials = {} }: Client): string {
+  if (Object.values(denials).some(({ hasNumericCode }) => hasNumericCode)) return 'the status as `code`';
   const forms = Object.entries(denials).map(([denyClass, { status = '', type, statusAtBedrock }]) => {
     if (statusAtBedrock !== undefined) return `${denyClass}: ${statusAtBedrock} at Bedrock`;
     return `${denyClass}: ${type === undefined ? 'further headers' : `${status} \`${type}\``.trim()}`;

@@ -2,7 +2,7 @@
 // variables, is held as its limits allow, and gets denials in its provider's format.
 
 import { rememberLast } from '../core/common/remember-last.ts';
-import type { DenyClass } from '../core/denial/denial.ts';
+import { DENY_CLASSES, type DenyClass } from '../core/denial/denial.ts';
 
 /** One program or SDK. */
 export type Client = {
@@ -33,6 +33,8 @@ export type DenialForm = {
   readonly statusAtBedrock?: number;
   /** The `type` of the error. */
   readonly type?: string;
+  /** The `code` of the error is the status, as a number. */
+  readonly hasNumericCode?: true;
   /** Additional headers. */
   readonly headers?: Readonly<Record<string, string>>;
   /** The field of the error that gives the time when the call fits again, in Unix seconds. */
@@ -132,6 +134,27 @@ export const CLIENTS: readonly Client[] = [
     userAgent: /^google-genai-sdk\//,
     holdMs: LONG_HOLD_MS,
     isHeldFirst: true,
+  },
+  {
+    name: 'SDKs of Ollama',
+    commands: [],
+    userAgent: /^ollama-(js|python)\//,
+    holdMs: LONG_HOLD_MS,
+    isHeldFirst: true,
+  },
+  {
+    name: 'SDKs of Mistral',
+    commands: [],
+    userAgent: /^mistral-client-/,
+    holdMs: LIBRARY_HOLD_MS,
+    isHeldFirst: true,
+  },
+  {
+    name: 'SDKs of OpenRouter',
+    commands: [],
+    userAgent: /^speakeasy-sdk\/.* @?openrouter/,
+    // They validate an error, and drop its text if its code is no number.
+    denials: Object.fromEntries(DENY_CLASSES.map((denyClass) => [denyClass, { hasNumericCode: true }])),
   },
   {
     // They wait a few seconds at most before a retry, whatever a denial says. boto3 times out after 60 s.

@@ -6,8 +6,10 @@ import { UNKNOWN } from '../../core/call/call.ts';
 import { rememberLast } from '../../core/common/remember-last.ts';
 import type { Denial } from '../../core/denial/denial.ts';
 import { requestProblem } from '../../runtime/request-problem.ts';
+import { clientOfCall } from '../../wire/clients.ts';
 import { identityInvalid, malformed, stopping } from '../call/denials.ts';
 import { deny } from '../call/deny.ts';
+import { fieldValue } from '../http1/fields.ts';
 import type { RequestHead } from '../http1/head.ts';
 import type {
   Handover,
@@ -241,7 +243,8 @@ export class RequestRouter implements RequestHandler {
       request?.method ?? '',
       request?.target ?? '',
     );
-    return toDenialResponse(reason, { decisionId, wallClockMs: clock.wallMs(), attempt: 1 });
+    const form = clientOfCall(request && fieldValue(request.fields, 'user-agent'))?.denials?.[reason.class];
+    return toDenialResponse(reason, { decisionId, wallClockMs: clock.wallMs(), attempt: 1, form });
   }
 }
 

@@ -50,7 +50,7 @@ export function applyForm(
       const body = dialect.toBody(fitted);
       if (typeof body.error === 'string') return body;
       // Google's errors repeat the status.
-      const code = typeof body.error?.code === 'number' && { code: status };
+      const code = (form.hasNumericCode || typeof body.error?.code === 'number') && { code: status };
       return { ...body, error: { ...body.error, ...code, ...(type !== undefined && { type }), ...reset } };
     },
   };
