@@ -15,7 +15,7 @@ import { LOAD_CORE, type PinnedProcess, SUBJECT_CORE, startPinned } from './pinn
 import type { Request } from './raw-client.ts';
 import { alternate } from './slices.ts';
 
-const ROUNDS = 5;
+const ROUNDS = 8;
 const WARM_UP_SECONDS = 7;
 const MANY = 32;
 
