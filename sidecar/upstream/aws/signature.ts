@@ -44,6 +44,7 @@ const ALGORITHM = 'AWS4-HMAC-SHA256';
 const AUTHORIZATION =
   /^AWS4-HMAC-SHA256 Credential=([^/\s,]{1,128})\/\d{8}\/([a-z0-9-]{1,32})\/([a-z0-9-]{1,32})\/aws4_request, ?SignedHeaders=([\w:;.-]+), ?Signature=([0-9a-f]{64})$/;
 const TIME = /^(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d)Z$/;
+const NOT_NORMAL = /\/[./]/;
 
 /** A larger body is hashed on another thread. */
 const MAX_HASHED_AT_ONCE_BYTES = 256 * 1_024;
@@ -132,19 +133,28 @@ function valuesOf(fields: Fields, names: readonly string[]): Map<string, string>
   return values;
 }
 
-/** The path without empty and dot segments, encoded once more; then the sorted query. */
-const toCanonicalTarget = rememberLast((target: string): string => {
-  const [path = '', query] = target.split(/\?(.*)/);
+/** The path, encoded once more; then the sorted query. */
+function toCanonicalTarget(target: string): string {
+  const at = target.indexOf('?');
+  const path = at < 0 ? target : target.slice(0, at);
+  const line = encode(NOT_NORMAL.test(path) ? normalize(path) : path).replaceAll('%2F', '/');
+  if (at < 0) return `${line}\n`;
+  // A space sorts before all that `encode` writes, so a name comes before those that start with it.
+  const pairs = [...new URLSearchParams(target.slice(at))].map(
+    ([name, value]) => `${encode(name)} ${encode(value)}`,
+  );
+  return `${line}\n${pairs.sort().join('&').replaceAll(' ', '=')}`;
+}
+
+/** The path without empty segments and dot segments. */
+function normalize(path: string): string {
   const segments: string[] = [];
   for (const segment of path.split('/')) {
     if (segment === '..') segments.pop();
-    else if (segment !== '' && segment !== '.') segments.push(encode(segment));
+    else if (segment !== '' && segment !== '.') segments.push(segment);
   }
-  const end = segments.length > 0 && path.endsWith('/') ? '/' : '';
-  // A space sorts before all that `encode` writes, so a name comes before those that start with it.
-  const pairs = [...new URLSearchParams(query)].map(([name, value]) => `${encode(name)} ${encode(value)}`);
-  return `/${segments.join('/')}${end}\n${pairs.sort().join('&').replaceAll(' ', '=')}`;
-});
+  return `/${segments.join('/')}${segments.length > 0 && path.endsWith('/') ? '/' : ''}`;
+}
 
 function encode(text: string): string {
   return encodeURIComponent(text).replaceAll(
