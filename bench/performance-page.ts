@@ -38,6 +38,7 @@ export function renderPerformancePage(results: readonly BenchmarkResult[]): stri
 \`\`\`sh
 make bench ONLY=proxy   # a call through Flyball, Envoy, nginx and a bare Node proxy: 4 minutes
 make bench ONLY=http    # also TLS, streams, large prompts and the start: 11 minutes
+make bench ONLY=apis    # a call and a stream in each API: 17 minutes
 make bench WRITE=0      # every benchmark of the sidecar, only printed
 npx --no-install node bench/main.ts control --write   # the control plane; \`make bench-control\` only prints
 \`\`\`
@@ -48,7 +49,7 @@ npx --no-install node bench/main.ts control --write   # the control plane; \`mak
 in short slices that alternate. A ratio is Flyball's figure divided by the other's in the same round, and then the median of the rounds.
 
 **Look at the range.** A process of Node can be a fifth faster or slower from one start to the next. The benchmarks of
-\`ONLY=http\` therefore start every process several times; \`STARTS=9\` sets how often. They print the median of the starts, and the lowest and highest.
+\`ONLY='http apis'\` therefore start every process several times; \`STARTS=9\` sets how often. They print the median of the starts, and the lowest and highest.
 
 | in the tables | what it is | what it reads |
 |---|---|---|
@@ -97,7 +98,7 @@ Below 120,000 calls memory is not judged.
 ## Against the targets
 
 Why a row says no: [ADR 22](adr/0022-an-http-path-of-our-own.md) for the HTTP path, [ADR 24](adr/0024-withheld-tool-calls.md) for tool rules,
-[ADR 11](adr/0011-grpc-server.md) for gRPC.
+[ADR 11](adr/0011-grpc-server.md) for gRPC, [ADR 71](adr/0071-speed-of-each-api.md) for the other APIs.
 
 ${renderTargets(results)}
 ${results.map(renderResult).join('\n')}`;
