@@ -1,4 +1,5 @@
-// One end of a proxied WebSocket: the agent or the upstream. The package ws reads and writes the frames.
+// One end of a proxied WebSocket: the agent or the upstream. The package ws reads the frames, and writes all but those
+// of short messages for an agent.
 
 import type { Duplex } from 'node:stream';
 import { WebSocket } from 'ws';
@@ -70,7 +71,10 @@ export class SocketPeer {
     // After a protocol error ws closes the connection with the proper code, but without a reason.
     const close = socket.close.bind(socket);
     const tooLarge = `A message is larger than ${maxBytes} bytes: send less, or raise --max-body.`;
-    socket.close = (code, reason) => close(code, reason ?? (code === CLOSE.tooLarge ? tooLarge : undefined));
+    socket.close = (code, reason) => {
+      this.#flush();
+      close(code, reason ?? (code === CLOSE.tooLarge ? tooLarge : undefined));
+    };
     socket.on('error', () => undefined);
     socket.on('close', (code, reason) => {
       if (role === 'agent') this.#waiting = [];
@@ -115,7 +119,6 @@ export class SocketPeer {
 
   /** Closes with a code that was chosen here or received from the other peer. Waiting messages are dropped. */
   close(code: number, reason: Buffer | string): void {
-    this.#flush();
     this.#waiting = [];
     this.#waitingBytes = 0;
     this.#socket.removeAllListeners('message').resume();

@@ -1,5 +1,6 @@
 // Upstreams that break off, stall or report nonsense on a socket: the call is still charged, and the agent learns why.
 
+import type { Socket } from 'node:net';
 import { describe, expect, it } from 'vitest';
 import type { WebSocket } from 'ws';
 import { policyOf } from '../governed.ts';
@@ -62,6 +63,17 @@ it('events of any size that arrive together reach the agent in their order, befo
   });
   expect(await agent.closed).toEqual([4_000, 'gone']);
   expect(agent.texts).toEqual(events);
+});
+
+it('the reply to an event reaches the agent, although the next one in that read closes the socket', async () => {
+  const agent = await connect(await startWorld({ settings: { maxBody: 1_024 } }));
+  const { _socket: wire } = agent.socket as WebSocket & { _socket: Socket };
+  wire.cork();
+  agent.send({ type: 'response.unknown' });
+  agent.send({ ...CREATE, input: 'a'.repeat(2_000) });
+  wire.uncork();
+  expect(await agent.closed).toEqual([1009, expect.stringContaining('--max-body')]);
+  expect(agent.texts).toEqual([expect.stringContaining('type of the event is not known')]);
 });
 
 it.each([
