@@ -14,7 +14,7 @@ function sha256(secret?: string | Uint8Array) {
 }
 
 const textOf = (...units: string[]) => fc.string({ unit: fc.constantFrom(...units), maxLength: 8 });
-const word = textOf('a', 'B', '-', '.', '~', '!', '*', "'", '(', '%3A', ':', '+', '=', ' ', 'é');
+const word = textOf('a', 'B', '-', '.', '~', '!', '*', "'", '(', '%3A', '%2F', ':', '+', '=', ' ', 'é');
 
 const requests = fc.record({
   method: fc.constantFrom('GET', 'POST'),
