@@ -133,7 +133,8 @@ function describeModelHost(providers: readonly Provider[], host: string): string
   const { name, otherHosts } = providers.find((each) => each.otherHosts?.pattern.test(host)) ?? {};
   if (otherHosts === undefined) return undefined;
   const upstream = `${name}=${name}+https://${host}${otherHosts.path}`;
-  return `This host serves models, which are metered only with --upstream ${upstream}, or flyball.dev/upstreams in a pod.`;
+  // A denial cuts long texts, so the flag comes early.
+  return `Meter this model host with --upstream ${upstream}, or flyball.dev/upstreams. That moves all ${name} calls here.`;
 }
 
 /** What is known about hosts in advance, and how to reach them. */

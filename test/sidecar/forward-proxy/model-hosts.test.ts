@@ -13,7 +13,7 @@ const HOSTS = [
   [BEDROCK, 'bedrock', ''],
   ['bedrock-runtime-fips.us-gov-west-1.api.aws', 'bedrock', ''],
   ['bedrock-runtime.cn-north-1.amazonaws.com.cn', 'bedrock', ''],
-  ['vpce-0a1b-c2d3.bedrock-runtime.us-east-1.vpce.amazonaws.com', 'bedrock', ''],
+  ['vpce-0a1b2c3d4e5f67890-abcd1234.bedrock-runtime.ap-southeast-2.vpce.amazonaws.com', 'bedrock', ''],
   ['bedrock-mantle.us-east-1.api.aws', 'bedrock-openai', '/openai/v1'],
   ['acme.openai.azure.com', 'azure', ''],
   ['acme.openai.azure.us', 'azure', ''],
@@ -41,6 +41,13 @@ describe('a host that serves models', () => {
       expect(warned.splice(0)).toEqual([expect.stringContaining(fix)]);
     }
     expect(world.seen).toEqual([]);
+  });
+
+  // An agent with a local Ollama may use ollama.com only to search the web.
+  it('says that the flag moves all calls of its provider', async () => {
+    const { ask } = await startProxy(policyOf([TOKENS]));
+    const { body } = await ask('https://ollama.com/api/web_search', { method: 'POST', body: '{}' });
+    expect(body).toContain('That moves all ollama calls here.');
   });
 
   it.each([
