@@ -153,8 +153,14 @@ export function findBedrockFix(
 
 /** For a hint only: the agent's code may choose another region. */
 function likelyUrl({ name }: ProviderAddress, env: NodeJS.ProcessEnv): string {
+  if (name !== 'bedrock') return 'URL';
+  // AWS SDKs prefer this endpoint to that of the region.
+  if (env.AWS_ENDPOINT_URL) {
+    const parsed = parseUpstreamUrl(env.AWS_ENDPOINT_URL);
+    return parsed.kind === 'valid' ? trimmed(parsed.url.href) : 'URL';
+  }
   const region = env.AWS_REGION || env.AWS_DEFAULT_REGION || '';
-  const isPublic = name === 'bedrock' && /^(?!cn-)[a-z]{2}(?:-gov)?-[a-z]+-\d$/.test(region);
+  const isPublic = /^(?!cn-)[a-z]{2}(?:-gov)?-[a-z]+-\d$/.test(region);
   return isPublic ? `https://bedrock-runtime.${region}.amazonaws.com` : 'URL';
 }
 

@@ -82,6 +82,14 @@ describe('at its end, a run names the flag for Bedrock', () => {
   it.each([
     ['if it has keys and a region', { env: awsEnvironment(), url: ENDPOINT }],
     ['if it has settings of AWS in its home', { files: { '.aws': '' }, url: 'URL' }],
+    [
+      'with the endpoint that it has for all of AWS',
+      { env: { ...awsEnvironment(), AWS_ENDPOINT_URL: 'http://127.0.0.1:9/' }, url: 'http://127.0.0.1:9' },
+    ],
+    [
+      'without an endpoint that holds a password',
+      { env: { ...awsEnvironment(), AWS_ENDPOINT_URL: 'http://a:b@127.0.0.1:9' }, url: 'URL' },
+    ],
     ['but not without AWS', {}],
     ['but not if a call was governed', { env: awsEnvironment(), command: CALL }],
     ['but not if Bedrock is named', { env: awsEnvironment(), upstream: 'us=bedrock+' }],
