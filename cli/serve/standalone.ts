@@ -180,10 +180,12 @@ function takenPortOf(error: unknown): number | undefined {
   return code === 'EADDRINUSE' ? (port ?? 0) : takenPortOf(error.cause);
 }
 
-function startProblem(error: unknown, { podState }: SidecarSettings): string {
+function startProblem(error: unknown, { podState, grpcPort }: SidecarSettings): string {
   const port = takenPortOf(error);
   if (port !== undefined && podState !== undefined)
     return `port ${port} is taken by another container of the pod; give that one another port`;
+  if (port !== undefined && port === grpcPort)
+    return `port ${port} is taken; choose another with --grpc-port (0 = any)`;
   if (port !== undefined)
     return `port ${port} is taken; choose others with --port and --health-port (0 = any)`;
   if (error instanceof Problem) return error.message;

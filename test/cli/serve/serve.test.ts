@@ -154,14 +154,17 @@ describe('flyball serve', () => {
     changing.remove();
   });
 
-  it('says which port is taken, and how another is chosen', async () => {
+  it.each([
+    ['--port', 'others with --port and --health-port', []],
+    ['--grpc-port', 'another with --grpc-port', ['--port', '0']],
+  ])('says that the port of %s is taken, and how another is chosen', async (flag, fix, others) => {
     const { url } = await serve();
     const { port } = new URL(url);
-    const words = ['serve', '--policies', folder.pathOf('policy.yaml'), '--health-port', '0', '--port', port];
-    const end = await flyball(words, { env });
+    const words = ['serve', '--policies', folder.pathOf('policy.yaml'), '--health-port', '0', flag, port];
+    const end = await flyball([...words, ...others], { env });
     expect([end.code, end.err]).toEqual([
       125,
-      `flyball serve: port ${port} is taken; choose others with --port and --health-port (0 = any)\n`,
+      `flyball serve: port ${port} is taken; choose ${fix} (0 = any)\n`,
     ]);
   });
 
