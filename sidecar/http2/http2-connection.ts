@@ -54,8 +54,13 @@ export class Http2Connection implements TakenConnection {
     const { id, handler, bounds } = this.#handover;
     // A stream that the client resets is to a call what a closed connection is in HTTP/1.1.
     const connection = { id, isOpen: true };
-    const response = new StreamResponse(stream);
     const request = toRequestHead(raw, stream.endAfterHeaders);
+    let isDropped = false;
+    const response = new StreamResponse(stream, () => {
+      isDropped = true;
+      stream.resume();
+      return request?.framing !== 'chunked' && request?.expectation === undefined && !stream.readableEnded;
+    });
     const fail = (fault: RequestFault): void => {
       connection.isOpen = false;
       response.fail(handler.onFault(fault, request));
@@ -74,17 +79,17 @@ export class Http2Connection implements TakenConnection {
     }
     const body = new IncomingBody(request, {
       askForBody: () => response.inform(100, []),
-      adjustFlow: () => (body.isFull ? stream.pause() : stream.resume()),
+      adjustFlow: () => (body.isFull && !isDropped ? stream.pause() : stream.resume()),
     });
     stream.on('data', (data: Buffer) => {
-      if (connection.isOpen) body.push(data, false);
-      if (body.isFull) stream.pause();
+      if (connection.isOpen && !isDropped) body.push(data, false);
+      if (body.isFull && !isDropped) stream.pause();
     });
     stream.once('end', () => {
       // Node also ends a body that the client has cut off.
       if (stream.aborted || stream.closed || !connection.isOpen) return;
       clearTimeout(timer);
-      body.push(NO_BYTES, true);
+      if (!isDropped) body.push(NO_BYTES, true);
     });
     handler.onRequest({ request, body, response, connection });
   }

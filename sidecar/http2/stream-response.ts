@@ -8,6 +8,9 @@ import type { ResponseWriter, WholeResponse } from '../http1/request-handler.ts'
 const OF_CONNECTION =
   /^(?:connection|upgrade|keep-alive|proxy-connection|te|transfer-encoding|http2-settings)$/;
 
+/** Discards the rest of the request. True if some is still to come, and is sure to end. */
+type DropRequest = () => boolean;
+
 /** After the client has reset the stream, all writes are dropped. */
 export class StreamResponse implements ResponseWriter {
   /** Has no effect: no other request depends on this stream. */
@@ -15,10 +18,13 @@ export class StreamResponse implements ResponseWriter {
   hasBegun = false;
   readonly #stream: ServerHttp2Stream;
   readonly #listeners = new Map<'close' | 'drain', () => void>();
+  readonly #dropRequest: DropRequest;
+  #unsentHead: OutgoingHttpHeaders | undefined;
   #trailers = NO_FIELDS;
 
-  constructor(stream: ServerHttp2Stream) {
+  constructor(stream: ServerHttp2Stream, dropRequest: DropRequest) {
     this.#stream = stream;
+    this.#dropRequest = dropRequest;
     stream.on('drain', () => this.#listeners.get('drain')?.());
     stream.once('close', () => this.#listeners.get('close')?.());
     stream.once('wantTrailers', () => {
@@ -44,21 +50,25 @@ export class StreamResponse implements ResponseWriter {
   begin(status: number, fields: Fields): void {
     if (this.hasBegun) return;
     this.hasBegun = true;
-    this.#attempt(() =>
-      this.#stream.respond({ ...toHeaders(fields), ':status': status }, { waitForTrailers: true }),
-    );
+    this.#unsentHead = { ...toHeaders(fields), ':status': status };
   }
 
-  /** Node sends the head in this turn of the event loop. */
-  flushHead(): void {}
+  flushHead(): void {
+    const head = this.#unsentHead;
+    this.#unsentHead = undefined;
+    if (head !== undefined) this.#attempt(() => this.#stream.respond(head, { waitForTrailers: true }));
+  }
 
   write(data: Buffer): void {
+    this.flushHead();
     if (this.#stream.writable && data.length > 0) this.#stream.write(data);
   }
 
   end(data: Buffer, trailers = NO_FIELDS): void {
     this.#trailers = trailers;
-    if (this.#stream.writable) this.#stream.end(data);
+    // Node's client hangs on a reset while it sends, and takes no head while it has over 10 MB left to send.
+    if (this.#dropRequest()) this.#stream.once('end', () => this.#finish(data));
+    else this.#finish(data);
   }
 
   /** Resets the stream with an error, so that the client does not take what it has for the whole response. */
@@ -73,7 +83,13 @@ export class StreamResponse implements ResponseWriter {
       return;
     }
     this.begin(status, fields);
-    this.end(body);
+    this.#dropRequest();
+    this.#finish(body);
+  }
+
+  #finish(data: Buffer): void {
+    this.flushHead();
+    if (this.#stream.writable) this.#stream.end(data);
   }
 
   /** Node throws for a stream that has closed, and for a status or a field that HTTP/2 does not allow. */

@@ -71,6 +71,24 @@ it('a request that does not arrive in time is answered, and its stream is closed
   await untilOpen(governed, 0);
 });
 
+it.each([
+  3e6, 30e6,
+])('a client that is denied while it sends %i bytes gets the denial, and can close', async (bytes) => {
+  const { governed, session, open } = await start({ maxBody: 2 ** 20 });
+  const stream = open({ 'content-length': bytes }).end(Buffer.alloc(bytes, ' '));
+  expect(await answerOf(stream)).toEqual([413, expect.stringContaining('--max-body')]);
+  await new Promise<void>((resolve) => session.close(resolve));
+  await untilOpen(governed, 0);
+});
+
+it('a request without a length that is denied early leaves nothing open', async () => {
+  const { governed, open } = await start({ maxBody: 2 ** 20 });
+  const stream = open();
+  stream.write(Buffer.alloc(3e6, ' '));
+  expect((await once(stream, 'response'))[0][':status']).toBe(413);
+  await untilOpen(governed, 0);
+});
+
 it('an answer that breaks off resets its stream', async () => {
   const { open } = await start({ streamTimeout: 100 });
   const stream = open({ 'x-provider-fault': 'stall:2' }).end(JSON.stringify(chatBody({ stream: true })));
