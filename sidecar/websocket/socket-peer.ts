@@ -10,8 +10,9 @@ import { MAX_BATCH_BYTES, MAX_HEAD_BYTES, type Message, toServerFrames } from '.
 const READ_AHEAD_BYTES = 256 * 1_024;
 /** What a waiting message takes besides its bytes. It bounds the number of empty messages. */
 const MESSAGE_OVERHEAD_BYTES = 256;
-/** How long a peer may take to confirm a close. */
+/** How long a peer may take to confirm a close, and how long if it has not yet read what came before. */
 const CLOSING_MS = 2_000;
+const SLOW_CLOSING_MS = 60_000;
 
 /** Close codes (RFC 6455, 7.4.1). */
 export const CLOSE = {
@@ -55,13 +56,19 @@ export class SocketPeer {
   /** Short messages for an agent. Those of one read leave in one write. */
   #unsent: Message[] = [];
   #unsentBytes = 0;
+  #closing: NodeJS.Timeout | undefined;
   /** Reports the close of an upstream, after its waiting messages. */
   #reportClose: (() => void) | undefined;
 
   /** `stream` has finished its handshake, without extensions. A message over `maxBytes` closes it with 1009. */
   constructor(role: Role, stream: Duplex, maxBytes: number, listener: PeerListener) {
     const options = {
-      ...{ autoPong: true, maxPendingAutoPongs: 60, closeTimeout: CLOSING_MS, allowSynchronousEvents: true },
+      ...{
+        autoPong: true,
+        maxPendingAutoPongs: 60,
+        closeTimeout: SLOW_CLOSING_MS,
+        allowSynchronousEvents: true,
+      },
       ...{ maxPayload: maxBytes, maxFragments: 16 * 1_024, maxBufferedChunks: 256 * 1_024 },
     };
     const socket = new Unconnected(null, undefined, options);
@@ -72,11 +79,17 @@ export class SocketPeer {
     const close = socket.close.bind(socket);
     const tooLarge = `A message is larger than ${maxBytes} bytes: send less, or raise --max-body.`;
     socket.close = (code, reason) => {
+      if (socket.readyState === WebSocket.CLOSED) return;
       this.#flush();
       close(code, reason ?? (code === CLOSE.tooLarge ? tooLarge : undefined));
+      this.#closing ??= setInterval(
+        () => stream.writableLength === 0 && socket.terminate(),
+        CLOSING_MS,
+      ).unref();
     };
     socket.on('error', () => undefined);
     socket.on('close', (code, reason) => {
+      clearInterval(this.#closing);
       if (role === 'agent') this.#waiting = [];
       this.#reportClose = () => listener.onClose(code, reason);
       this.#deliver();

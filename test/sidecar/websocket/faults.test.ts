@@ -1,10 +1,12 @@
 // Upstreams that break off, stall or report nonsense on a socket: the call is still charged, and the agent learns why.
 
+import { once } from 'node:events';
 import type { Socket } from 'node:net';
 import { describe, expect, it } from 'vitest';
 import type { WebSocket } from 'ws';
 import { policyOf } from '../governed.ts';
 import { readUsed, untilNothingOpen } from '../http-proxy/books.ts';
+import { until } from '../until.ts';
 import { CREATE, connect, RESPONSES, refusalOf, startWorld } from './world.ts';
 
 const REALTIME = '/openai/v1/realtime?model=gpt-realtime';
@@ -75,6 +77,32 @@ it('the reply to an event reaches the agent, although the next one in that read 
   expect(await agent.closed).toEqual([1009, expect.stringContaining('--max-body')]);
   expect(agent.texts).toEqual([expect.stringContaining('type of the event is not known')]);
 });
+
+it('an agent that reads slowly gets the last event of a socket that its upstream has closed', async () => {
+  const world = await startWorld();
+  const last = JSON.stringify({ type: 'response.completed', response: { id: 'a'.repeat(16e6) } });
+  world.sockets.serve = (socket) =>
+    socket.on('message', () => {
+      socket.send(last);
+      socket.close(1_000);
+    });
+  const [slow, gone] = [await connect(world), await connect(world)];
+  slow.socket.pause();
+  slow.send(CREATE);
+  await until(
+    () => world.sockets.open,
+    (open) => open === 1,
+  );
+  await untilNothingOpen(world);
+  // This agent never confirms its close, so its connection ends when that of the slow one is overdue.
+  const { _socket: connection } = gone.socket as unknown as { _socket: Socket };
+  connection.removeAllListeners('data');
+  gone.send({ ...CREATE, input: 'Hi.' });
+  await once(connection.resume(), 'close');
+  slow.socket.resume();
+  expect((await slow.closed)[0]).toBe(1_000);
+  expect(slow.texts.map(({ length }) => length)).toEqual([last.length]);
+}, 30_000);
 
 it.each([
   -1_000,
