@@ -1,7 +1,7 @@
 // What does the gRPC API cost beyond gRPC itself?
 //
-// Check, Reserve + Settle, and Envoy's ShouldRateLimit, through flyball with three limits, against an echo on grpc-js and one on node:http2 that read
-// and write the same messages with the same codec and decide nothing.
+// Check, Reserve + Settle, and Envoy's ShouldRateLimit, through flyball with three limits, against an echo on grpc-js
+// and one on node:http2 that read and write the same messages with the same codec and decide nothing.
 // Run: npm run build, then npx --no-install node bench/grpc.ts
 
 import { create, toBinary } from '@bufbuild/protobuf';
