@@ -17,14 +17,14 @@ import {
   renderPerformancePage,
 } from './performance-page.ts';
 
-/** Longest time for one benchmark. */
-const TIMEOUT_MS = 600_000;
+/** Longest time for one benchmark: ten minutes for each start (fresh-starts.ts), and at least for three. */
+const TIMEOUT_MINUTES = 10 * Math.max(3, Number.parseInt(process.env.STARTS ?? '', 10) || 0);
 
 async function run(name: string, machine: string): Promise<BenchmarkResult> {
   console.log(`\n# ${name}`);
   const child = spawn(process.execPath, [pathOf(name)], {
     stdio: ['ignore', 'pipe', 'inherit'],
-    timeout: TIMEOUT_MS,
+    timeout: TIMEOUT_MINUTES * 60_000,
   });
   const exited = once(child, 'exit');
   const lines: string[] = [];
@@ -33,6 +33,7 @@ async function run(name: string, machine: string): Promise<BenchmarkResult> {
     lines.push(line);
   }
   const [code] = await exited;
+  if (child.killed) throw new Error(`bench/${name}.ts did not end within ${TIMEOUT_MINUTES} minutes`);
   if (code !== 0) throw new Error(`bench/${name}.ts failed`);
   return { name, machine, lines };
 }
