@@ -1,11 +1,11 @@
 // What does a governed call cost in each API?
 //
 // The method of `proxy` and `streams`, for each API: a request of 1 KB through a fresh flyball with their limits, against
-// the same call through U (the barest proxy on undici). A stream has 50 pieces of text. U forwards a signed call as it
-// is, which AWS would reject. U has no WebSockets, so a response on a socket is compared with the same events over HTTP.
+// the same call through U (the barest proxy on undici). A stream has 50 pieces of text or audio. U signs nothing,
+// and has no WebSockets, HTTP/2 or tunnels: it gets the same request and the same answer in plain HTTP/1.1.
 // Run: make bench ONLY=apis; APIS=converse selects samples by a regular expression.
 
-import { AWS_KEYS, toRequest } from './apis/sample-requests.ts';
+import { AWS_KEYS, toFlags, toPlainRequest, toRequest } from './apis/sample-requests.ts';
 import { SAMPLES, type Sample } from './apis/samples.ts';
 import { FreshStarts } from './fresh-starts.ts';
 import { load, SLICE_SECONDS } from './load.ts';
@@ -38,16 +38,13 @@ function loadInTurn(peers: readonly Peer[], connections: number, rounds: number)
   );
 }
 
-function toBare({ name, path, request }: Sample, relay: PinnedProcess): Peer {
-  const url = new URL(`${relay.firstLine}/${name}${path}`);
-  return { name: 'undici', request: { url, body: JSON.stringify(request) }, subject: relay };
+function toBare(sample: Sample, relay: PinnedProcess): Peer {
+  return { name: 'undici', request: toPlainRequest(sample, relay.firstLine), subject: relay };
 }
 
 async function measure(sample: Sample, relay: PinnedProcess) {
-  const { name, api, way } = sample;
-  const origin = (way === 'socket' ? socketServer : server).firstLine;
-  const flags = ['--upstream', `${name}=${api && `${api}+`}${origin}/${name}`];
-  const subject = await startFlyballWith(way === 'proxy' ? [...flags, '--forward-proxy'] : flags, env);
+  const origin = (sample.way === 'socket' ? socketServer : server).firstLine;
+  const subject = await startFlyballWith(toFlags(sample, origin), env);
   try {
     const ours = { name: 'flyball', request: toRequest(sample, subject.firstLine, origin), subject };
     await loadInTurn([ours], MANY, WARM_UP_SECONDS / SLICE_SECONDS);

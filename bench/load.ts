@@ -1,5 +1,6 @@
 // Load: connections that repeat one request for some time.
 
+import { Http2Client } from './http2-client.ts';
 import type { Peer } from './peers/peer.ts';
 import { percentile } from './percentile.ts';
 import { type PinnedProcess, pinLoad } from './pinned-process.ts';
@@ -9,6 +10,8 @@ import { SocketClient } from './socket-client.ts';
 
 /** Short, so that background activity on the machine affects all peers of a round equally. */
 export const SLICE_SECONDS = 0.2;
+
+const CLIENTS = { socket: SocketClient, http2: Http2Client, tunnel: RawClient };
 
 /** The result of one slice of load. Any status other than 200 ends the benchmark. */
 export type LoadResult = {
@@ -27,14 +30,15 @@ export async function load(
   subject?: PinnedProcess,
 ): Promise<LoadResult> {
   pinLoad();
-  const Client = request.url.protocol === 'ws:' ? SocketClient : RawClient;
+  const Client = request.transport === undefined ? RawClient : CLIENTS[request.transport];
   const clients = Array.from({ length: connections }, () => new Client(request));
+  await Promise.all(clients.map((client) => client.open()));
   await Promise.all(clients.map((client) => client.call()));
   const readCpuMicros = (): number => subject?.cpuMicros() ?? Number.NaN;
   const micros: number[] = [];
   const beforeMicros = readCpuMicros();
   const startedMs = performance.now();
-  const repeat = async (client: RawClient | SocketClient): Promise<void> => {
+  const repeat = async (client: InstanceType<typeof Client>): Promise<void> => {
     for (let nowMs = performance.now(); nowMs < startedMs + seconds * 1_000; ) {
       await client.call();
       const thenMs = performance.now();

@@ -1,6 +1,7 @@
 // A client on a raw socket: one request at a time, answers with a length or in chunks. It is cheap, so that on its core
 // it disturbs the upstream little, and it sees each piece of an answer at the moment it arrives.
 
+import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
 
 /** The request that is repeated. */
@@ -9,6 +10,8 @@ export type Request = {
   readonly body: string;
   /** The forward proxy that gets the request. */
   readonly proxy?: URL;
+  /** How it is sent, if not as plain HTTP/1.1. A tunnel leads through `proxy`. */
+  readonly transport?: 'socket' | 'http2' | 'tunnel';
   /** Added to the usual ones, or in their place. */
   readonly headers?: Readonly<Record<string, string>>;
 };
@@ -17,7 +20,7 @@ const HEAD_END = '\r\n\r\n';
 const LAST_CHUNK = '0\r\n\r\n';
 
 /** Headers as an SDK sends them. */
-const REQUEST_HEADERS: Readonly<Record<string, string>> = {
+export const REQUEST_HEADERS: Readonly<Record<string, string>> = {
   accept: 'application/json',
   authorization: 'Bearer sk-bench',
   'content-type': 'application/json',
@@ -29,15 +32,20 @@ const REQUEST_HEADERS: Readonly<Record<string, string>> = {
 export class RawClient {
   readonly #socket: Socket;
   readonly #message: Buffer;
+  readonly #connect: string | undefined;
   #onPiece: ((text: string) => void) | undefined;
   #onBroken: (() => void) | undefined;
 
-  constructor({ url, body, proxy, headers: own }: Request) {
+  constructor({ url, body, proxy, transport, headers: own }: Request) {
     const headers = Object.entries({ host: url.host, ...REQUEST_HEADERS, ...own }).map(
       ([name, value]) => `${name}: ${value}\r\n`,
     );
+    if (transport === 'tunnel')
+      this.#connect = `CONNECT ${url.host} HTTP/1.1\r\nhost: ${url.host}${HEAD_END}`;
+    // The sidecar would serve what begins like HTTP as requests. In lower case it passes unread, as TLS does.
+    const start = transport === 'tunnel' ? 'post ' : `POST ${proxy ? url.origin : ''}`;
     this.#message = Buffer.from(
-      `POST ${proxy ? url.origin : ''}${url.pathname}${url.search} HTTP/1.1\r\n${headers.join('')}` +
+      `${start}${url.pathname}${url.search} HTTP/1.1\r\n${headers.join('')}` +
         `content-length: ${Buffer.byteLength(body)}\r\n\r\n${body}`,
     );
     const { hostname, port } = proxy ?? url;
@@ -63,6 +71,14 @@ export class RawClient {
       };
       this.#socket.write(this.#message);
     });
+  }
+
+  /** Resolves when the client can make calls. */
+  async open(): Promise<void> {
+    if (this.#connect === undefined) return;
+    this.#socket.write(this.#connect);
+    const [answer] = await once(this.#socket, 'data');
+    if (!String(answer).startsWith('HTTP/1.1 200 ')) throw new Error(`no tunnel: ${answer}`);
   }
 
   close(): void {

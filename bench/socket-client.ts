@@ -1,4 +1,4 @@
-// A client of Responses on a WebSocket: one response at a time.
+// A client of Responses or of realtime on a WebSocket: one response at a time.
 
 import { once } from 'node:events';
 import { WebSocket } from 'ws';
@@ -6,22 +6,24 @@ import type { Request } from './raw-client.ts';
 
 export class SocketClient {
   readonly #socket: WebSocket;
-  readonly #opened: Promise<unknown>;
   readonly #body: string;
 
   constructor({ url, body }: Request) {
     this.#socket = new WebSocket(url, { perMessageDeflate: false });
-    this.#opened = once(this.#socket, 'open');
     this.#body = body;
   }
 
+  async open(): Promise<void> {
+    await once(this.#socket, 'open');
+  }
+
   /** Sends the request; resolves when its response is complete. Rejects on an error event. */
-  async call(): Promise<void> {
-    await this.#opened;
-    await new Promise<void>((resolve, reject) => {
+  call(): Promise<void> {
+    return new Promise((resolve, reject) => {
       this.#socket.removeAllListeners('message').on('message', (event: Buffer) => {
-        if (event.includes('"response.completed"')) resolve();
-        else if (event.includes('"error"')) reject(new Error(`not answered: ${event}`));
+        const start = event.toString('latin1', 0, 32);
+        if (/"response\.(?:completed|done)"/.test(start)) resolve();
+        else if (start.includes('"error"')) reject(new Error(`not answered: ${event}`));
       });
       this.#socket.send(this.#body);
     });

@@ -1,19 +1,39 @@
-// The request of a sample as its client sends it to flyball.
+// The request of a sample as its client sends it, and the flags with which flyball serves it.
 
 import { hash } from 'node:crypto';
 import { sign, toSigningTime } from '../../sidecar/upstream/aws/signature.ts';
 import type { Request } from '../raw-client.ts';
-import type { Sample } from './samples.ts';
+import { FORM_TYPE, type Sample } from './samples.ts';
 
 export const AWS_KEYS = { accessKeyId: 'AKIABENCH', secretAccessKey: 'bench' };
 
+/** The sample's upstream is at `origin`. */
+export function toFlags({ name, api, way }: Sample, origin: string): string[] {
+  // A tunnel to an upstream on plain HTTP would have to carry requests.
+  const url = `${way === 'tunnel' ? origin.replace('http:', 'https:') : origin}/${name}`;
+  const flags = ['--upstream', `${name}=${api && `${api}+`}${url}`];
+  return way === 'proxy' || way === 'tunnel' ? [...flags, '--forward-proxy'] : flags;
+}
+
+/** To `origin`, in plain HTTP/1.1. */
+export function toPlainRequest({ name, path, request }: Sample, origin: string): Request {
+  const url = new URL(`${origin}/${name}${path}`);
+  if (typeof request === 'string') return { url, body: request, headers: { 'content-type': FORM_TYPE } };
+  return { url, body: JSON.stringify(request) };
+}
+
 /** `flyball` has the sample's upstream, which is at `origin`. */
-export function toRequest({ name, path, request, way }: Sample, flyball: string, origin: string): Request {
-  const body = JSON.stringify(request);
-  if (way === 'proxy') return { url: new URL(`${origin}/${name}${path}`), body, proxy: new URL(flyball) };
-  const url = new URL(`${flyball}/upstream/${name}${path}`);
-  if (way === 'socket') url.protocol = 'ws:';
-  return way === 'signed' ? { url, body, headers: toSignature(url, body) } : { url, body };
+export function toRequest(sample: Sample, flyball: string, origin: string): Request {
+  const { way, isSigned } = sample;
+  const proxy = new URL(flyball);
+  if (way === 'proxy') return { ...toPlainRequest(sample, origin), proxy };
+  if (way === 'tunnel') return { ...toPlainRequest(sample, origin), proxy, transport: way };
+  const plain = toPlainRequest(sample, `${flyball}/upstream`);
+  return {
+    ...plain,
+    ...(way && { transport: way }),
+    ...(isSigned && { headers: toSignature(plain.url, plain.body) }),
+  };
 }
 
 function toSignature({ host, pathname: target }: URL, body: string): Record<string, string> {

@@ -1,5 +1,5 @@
-// Answers each sample at /NAME/..., as cheaply as ../upstream.ts does. With the argument `socket` it answers the sample
-// of Responses on any WebSocket instead. Ends when its standard input ends.
+// Answers each sample at /NAME/..., as cheaply as ../upstream.ts does. With the argument `socket` it answers on
+// WebSockets instead. Ends when its standard input ends.
 
 import { createServer as createHttpServer } from 'node:http';
 import { createServer, type Server, type Socket } from 'node:net';
@@ -7,7 +7,7 @@ import { WebSocketServer } from 'ws';
 import { toServerFrames } from '../../sidecar/websocket/server-frames.ts';
 import { serveUntilStdinEnds } from '../pinned-main.ts';
 import { LAST_CHUNK, serveRaw, toChunk } from '../raw-server.ts';
-import { RESPONSES, SAMPLES, type Sample } from './samples.ts';
+import { SAMPLES, type Sample } from './samples.ts';
 
 /** A write for each piece, as a provider sends them. */
 function toWrites({ contentType, pieces }: Sample): Buffer[] {
@@ -22,18 +22,25 @@ function toWrites({ contentType, pieces }: Sample): Buffer[] {
 
 const WRITES = new Map(SAMPLES.map((sample) => [sample.name, toWrites(sample)]));
 
+const nameIn = (text: string): string => /\/([\w-]+)/.exec(text)?.[1] ?? '';
+
 function answer(socket: Socket, head: string): void {
-  const writes = WRITES.get(/^\S+ \/([\w-]+)/.exec(head)?.[1] ?? '');
+  const writes = WRITES.get(nameIn(head));
   if (writes === undefined) socket.destroy();
   for (const bytes of writes ?? []) socket.write(bytes);
 }
 
+function toFrame(event: string | Uint8Array): string {
+  const [, data = ''] = /^data: (.*)$/m.exec(String(event)) ?? [];
+  return toServerFrames([{ data: Buffer.from(data), isBinary: false }]);
+}
+
 function createSocketServer(): Server {
-  const frames = RESPONSES.events.map((event) =>
-    toServerFrames([{ data: Buffer.from(JSON.stringify(event)), isBinary: false }]),
-  );
+  const onSockets = SAMPLES.filter(({ way }) => way === 'socket');
+  const framesOf = new Map(onSockets.map(({ name, pieces }) => [name, pieces.map(toFrame)]));
   const server = createHttpServer({ noDelay: true });
   new WebSocketServer({ server }).on('connection', (socket, request) => {
+    const frames = framesOf.get(nameIn(request.url ?? '')) ?? [];
     socket.on('error', () => socket.terminate());
     socket.on('message', () => {
       for (const frame of frames) request.socket.write(frame, 'latin1');

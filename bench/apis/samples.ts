@@ -1,4 +1,4 @@
-// For each API, a request of about 1 KB and its answer: whole, and as a stream of 50 pieces of text.
+// For each API, a request of about 1 KB and its answer: whole, and as a stream of 50 pieces of text or audio.
 
 import { EventStreamCodec } from '@smithy/eventstream-codec';
 import { chatRequest } from '../prompt.ts';
@@ -10,11 +10,13 @@ export type Sample = {
   /** The provider whose API it is; '' for a service that is no provider. */
   readonly api: string;
   readonly path: string;
-  readonly request: object;
-  /** How it reaches the sidecar, if not as plain HTTP to a base URL. */
-  readonly way?: 'signed' | 'socket' | 'proxy';
+  /** Sent as JSON. A string is a form with `FORM_TYPE`. */
+  readonly request: object | string;
+  readonly isSigned?: boolean;
+  /** How it reaches the sidecar, if not as HTTP/1.1 to a base URL. */
+  readonly way?: 'socket' | 'http2' | 'proxy' | 'tunnel';
   readonly contentType: string;
-  /** One piece is a whole answer; several are a stream. */
+  /** One piece is a whole answer; several are a stream. On a socket, the data of each is a message. */
   readonly pieces: readonly (string | Uint8Array)[];
 };
 
@@ -23,8 +25,11 @@ const PROMPT = messages.at(-1)?.content;
 const USER = [{ role: 'user', content: PROMPT }];
 const WORD = ' engine';
 const TEXT = WORD.repeat(50);
+/** 50 ms of speech, as PCM in base64. */
+const AUDIO = 'AAAA'.repeat(800);
 const JSON_TYPE = 'application/json';
 const SSE = 'text/event-stream';
+export const FORM_TYPE = 'multipart/form-data; boundary=bench';
 
 const fifty = <T>(event: T): T[] => Array.from({ length: 50 }, () => event);
 const whole = (answer: object) => ({ contentType: JSON_TYPE, pieces: [JSON.stringify(answer)] });
@@ -63,7 +68,7 @@ const RESPONSE = {
 const DELTA = { type: 'response.output_text.delta', item_id: 'msg_1', output_index: 0, delta: WORD };
 
 /** The request and the events of a response, which are the same over HTTP and on a WebSocket. */
-export const RESPONSES = {
+const RESPONSES = {
   request: { model: 'gpt-4o-mini', max_output_tokens: 200, input: USER },
   events: [
     { type: 'response.created', response: { ...RESPONSE, status: 'in_progress', output: [], usage: null } },
@@ -136,7 +141,8 @@ function bedrock(): Sample[] {
   const contentType = 'application/vnd.amazon.eventstream';
   return [
     { name: 'converse', ...call, path, ...answer },
-    { name: 'converse-signed', ...call, path, ...answer, way: 'signed' },
+    { name: 'converse-signed', ...call, path, ...answer, isSigned: true },
+    { name: 'converse-http2', ...call, path, ...answer, isSigned: true, way: 'http2' },
     { name: 'converse-stream', ...call, path: `${path}-stream`, contentType, pieces },
   ];
 }
@@ -187,6 +193,36 @@ const IMAGE: Sample = {
   ...whole({ data: [{ b64_json: 'AAAA'.repeat(100) }], usage: RESPONSE.usage }),
 };
 
+function audio(): Sample[] {
+  const usage = { input_tokens: 260, output_tokens: 50, total_tokens: 310 };
+  const part = (field: string, value: unknown): string =>
+    `--bench\r\nContent-Disposition: form-data; ${field}\r\n\r\n${value}\r\n`;
+  const form = part('name="model"', 'gpt-4o-transcribe') + part('name="file"; filename="a.ogg"', PROMPT);
+  const response = { id: 'resp_bench', status: 'completed', output: [], usage };
+  const spoken = [
+    { type: 'response.created', response: { ...response, status: 'in_progress', usage: null } },
+    ...fifty({ type: 'response.output_audio.delta', response_id: response.id, delta: AUDIO }),
+    { type: 'response.done', response },
+  ];
+  return [
+    {
+      ...{ name: 'transcription', api: 'openai', path: '/audio/transcriptions' },
+      ...{ request: `${form}--bench--\r\n`, ...whole({ text: TEXT, usage: { type: 'tokens', ...usage } }) },
+    },
+    {
+      ...{ name: 'speech-stream', api: 'openai', path: '/audio/speech' },
+      request: { model: 'gpt-4o-mini-tts', voice: 'alloy', stream_format: 'sse', input: PROMPT },
+      ...data([...fifty({ type: 'speech.audio.delta', audio: AUDIO }), { type: 'speech.audio.done', usage }]),
+    },
+    {
+      ...{ name: 'realtime', api: 'openai', path: '/realtime?model=gpt-realtime', way: 'socket' },
+      ...{ request: { type: 'response.create', response: { instructions: PROMPT } }, ...typed(spoken) },
+    },
+  ];
+}
+
+const SEARCH = { api: '', path: '/search', request: { query: PROMPT }, ...whole({ results: [TEXT] }) };
+
 export const SAMPLES: readonly Sample[] = [
   ...chat('chat', 'openai', '/chat/completions'),
   { name: 'responses', api: 'openai', path: '/responses', request: RESPONSES.request, ...whole(RESPONSE) },
@@ -199,14 +235,13 @@ export const SAMPLES: readonly Sample[] = [
     ...{ request: { type: 'response.create', ...RESPONSES.request }, way: 'socket' },
   },
   IMAGE,
+  ...audio(),
   ...anthropic(),
   ...chat('deployment', 'azure', '/openai/deployments/mini/chat/completions'),
   ...vertex(),
   ...bedrock(),
   ...ollama(),
   ...a2a(),
-  {
-    ...{ name: 'forwarded', api: '', path: '/search', way: 'proxy' },
-    ...{ request: { query: PROMPT }, ...whole({ results: [TEXT] }) },
-  },
+  { name: 'forwarded', ...SEARCH, way: 'proxy' },
+  { name: 'tunnelled', ...SEARCH, way: 'tunnel' },
 ];
