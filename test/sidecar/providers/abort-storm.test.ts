@@ -23,12 +23,19 @@ const POLICIES = policyOf(
 /** A request, and the type and the first bytes of an answer that never ends. Each has the word "flow". */
 type Stream = {
   readonly path: string;
-  readonly asked: object;
+  /** Sent as JSON. A string is a form with `FORM_TYPE`. */
+  readonly asked: object | string;
   readonly type?: string;
   readonly begun: string;
 };
 
 const event = (data: object): string => `data: ${JSON.stringify(data)}\n\n`;
+const FORM_TYPE = 'Content-Type: multipart/form-data; boundary=b';
+const formOf = (fields: Record<string, string>): string =>
+  Object.entries(fields)
+    .map(([name, value]) => `--b\r\nContent-Disposition: form-data; name="${name}"\r\n\r\n${value}\r\n`)
+    .concat('--b--')
+    .join('');
 const GEMINI = '/vertex/v1/publishers/google/models/gemini-2.5-flash:streamGenerateContent';
 const CANDIDATES = { candidates: [{ content: { role: 'model', parts: [{ text: 'flow' }] } }] };
 const CHAT = {
@@ -59,9 +66,14 @@ const PROTOCOLS: readonly Stream[] = [
     asked: { model: 'gpt-image-1.5', prompt: 'An otter', stream: true, partial_images: 1 },
     begun: event({ type: 'image_generation.partial_image', b64_json: 'flow' }),
   },
+  {
+    path: '/openai/v1/audio/transcriptions',
+    asked: formOf({ model: 'gpt-4o-transcribe', stream: 'true', file: 'OggS' }),
+    begun: event({ type: 'transcript.text.delta', delta: 'flow' }),
+  },
 ];
 
-/** Protocols with a storm of their own, at another provider. */
+/** Protocols with a storm of their own, at another provider or path. */
 const OTHER_NAMES: readonly Stream[] = [
   { path: `${GEMINI}?alt=sse`, asked: { contents: [] }, begun: event(CANDIDATES) },
   {
@@ -71,6 +83,11 @@ const OTHER_NAMES: readonly Stream[] = [
   },
   { path: '/azure/openai/deployments/prod/chat/completions?api-version=1', ...CHAT },
   { path: '/vllm/v1/chat/completions', ...CHAT },
+  {
+    path: '/vllm/v1/completions',
+    asked: { model: 'qwen3', prompt: 'hi', stream: true },
+    begun: event({ choices: [{ index: 0, text: 'flow' }] }),
+  },
 ];
 
 async function startStalling({ type = 'text/event-stream', begun }: Stream) {
@@ -107,7 +124,11 @@ it.each([
       settings: { grace: 0 },
     });
     onTestFinished(() => governed.close());
-    const request = requestOf(`POST ${path}`, JSON.stringify(stream.asked));
+    const { asked } = stream;
+    const request =
+      typeof asked === 'string'
+        ? requestOf(`POST ${path}`, asked, [FORM_TYPE])
+        : requestOf(`POST ${path}`, JSON.stringify(asked));
     let left = aborts;
     const work = async (): Promise<void> => {
       while (left-- > 0) await abortOne(governed.sidecar.port, request, left % 3 === 0);
