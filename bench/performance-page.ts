@@ -38,7 +38,7 @@ export function renderPerformancePage(results: readonly BenchmarkResult[]): stri
 \`\`\`sh
 make bench ONLY=proxy   # a call through Flyball, Envoy, nginx and a bare Node proxy: 4 minutes
 make bench ONLY=http    # also TLS, streams, large prompts and the start: 11 minutes
-make bench ONLY=apis    # a call and a stream in each API: 17 minutes
+make bench ONLY=apis    # a call and a stream in each API: 22 minutes
 make bench WRITE=0      # every benchmark of the sidecar, only printed
 npx --no-install node bench/main.ts control --write   # the control plane; \`make bench-control\` only prints
 \`\`\`
