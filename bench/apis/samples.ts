@@ -194,7 +194,7 @@ const IMAGE: Sample = {
 };
 
 function audio(): Sample[] {
-  const usage = { input_tokens: 260, output_tokens: 50, total_tokens: 310 };
+  const { usage } = RESPONSE;
   const part = (field: string, value: unknown): string =>
     `--bench\r\nContent-Disposition: form-data; ${field}\r\n\r\n${value}\r\n`;
   const form = part('name="model"', 'gpt-4o-transcribe') + part('name="file"; filename="a.ogg"', PROMPT);

@@ -7,6 +7,7 @@ import { expect, it, onTestFinished } from 'vitest';
 import { policyOf, startGoverned } from '../governed.ts';
 import { readGauges, readMetric, untilNothingOpen } from '../http-proxy/books.ts';
 import { chunk, requestOf } from '../http-proxy/raw-client.ts';
+import { FORM_TYPE, toFormBody } from '../protocol/media/form-body.ts';
 import { until } from '../until.ts';
 
 const AT_ONCE = 32;
@@ -30,12 +31,6 @@ type Stream = {
 };
 
 const event = (data: object): string => `data: ${JSON.stringify(data)}\n\n`;
-const FORM_TYPE = 'Content-Type: multipart/form-data; boundary=b';
-const formOf = (fields: Record<string, string>): string =>
-  Object.entries(fields)
-    .map(([name, value]) => `--b\r\nContent-Disposition: form-data; name="${name}"\r\n\r\n${value}\r\n`)
-    .concat('--b--')
-    .join('');
 const GEMINI = '/vertex/v1/publishers/google/models/gemini-2.5-flash:streamGenerateContent';
 const CANDIDATES = { candidates: [{ content: { role: 'model', parts: [{ text: 'flow' }] } }] };
 const CHAT = {
@@ -68,7 +63,7 @@ const PROTOCOLS: readonly Stream[] = [
   },
   {
     path: '/openai/v1/audio/transcriptions',
-    asked: formOf({ model: 'gpt-4o-transcribe', stream: 'true', file: 'OggS' }),
+    asked: toFormBody(Object.entries({ model: 'gpt-4o-transcribe', stream: 'true', file: 'OggS' })),
     begun: event({ type: 'transcript.text.delta', delta: 'flow' }),
   },
 ];
@@ -127,7 +122,7 @@ it.each([
     const { asked } = stream;
     const request =
       typeof asked === 'string'
-        ? requestOf(`POST ${path}`, asked, [FORM_TYPE])
+        ? requestOf(`POST ${path}`, asked, [`Content-Type: ${FORM_TYPE}`])
         : requestOf(`POST ${path}`, JSON.stringify(asked));
     let left = aborts;
     const work = async (): Promise<void> => {

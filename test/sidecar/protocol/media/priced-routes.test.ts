@@ -11,6 +11,7 @@ import OpenAI, { AzureOpenAI } from 'openai';
 import { afterAll, afterEach, describe, expect, it } from 'vitest';
 import { type Governed, policyOf, startGoverned } from '../../governed.ts';
 import { readGauges, readMetric, readRecord, readUsed, untilNothingOpen } from '../../http-proxy/books.ts';
+import { FORM_TYPE, toFormBody } from './form-body.ts';
 import { type MediaProvider, startMediaProvider } from './media-provider.ts';
 import { mp3Of, wavOf } from './recordings.ts';
 
@@ -308,19 +309,17 @@ describe('a call whose cost cannot be known is denied with its own reason', () =
 });
 
 describe('a body', () => {
-  const TYPE = 'multipart/form-data; boundary=b';
-  const formOf = (...seconds: string[]): string =>
-    `${seconds.map((value) => `--b\r\nContent-Disposition: form-data; name="seconds"\r\n\r\n${value}\r\n`).join('')}--b--\r\n`;
+  const formOf = (...seconds: string[]): string => toFormBody(seconds.map((value) => ['seconds', value]));
 
   it('arrives byte for byte', async () => {
     await start([dollars('100')]);
-    expect((await post(`${governed.openaiBaseUrl}/videos`, formOf('8'), TYPE)).status).toBe(200);
+    expect((await post(`${governed.openaiBaseUrl}/videos`, formOf('8'), FORM_TYPE)).status).toBe(200);
     expect(provider.meter.bodies.map(String)).toEqual([formOf('8')]);
   });
 
   it.each([
-    ['a field twice', formOf('4', '12'), TYPE],
-    ['another boundary than its header', formOf('4'), `${TYPE}x`],
+    ['a field twice', formOf('4', '12'), FORM_TYPE],
+    ['another boundary than its header', formOf('4'), `${FORM_TYPE}x`],
     ['a number that is none', '{"seconds":"1e1"}', 'application/json'],
     ['no JSON', '{', 'application/json'],
   ])('with %s is denied under a limit in dollars, and passes without one', async (_name, body, type) => {
