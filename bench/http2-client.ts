@@ -1,4 +1,4 @@
-// A client on HTTP/2 without TLS, as the AWS SDK for JavaScript is: one request at a time.
+// A client on HTTP/2 without TLS: one request at a time. Unlike the AWS SDK for JavaScript, it keeps its connection.
 
 import { once } from 'node:events';
 import { type ClientHttp2Session, connect } from 'node:http2';
