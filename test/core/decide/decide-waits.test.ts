@@ -276,9 +276,13 @@ describe('an announced wait', () => {
       createRule({ shape: { capacity: 1, limit: 1, windowMs: 1_000 }, unit: 'TotalTokens' }),
     ]);
     decider.decide(tokenRequest(1, 0), 0);
-    let last = 0;
-    for (let i = 0; i < 3 * MAX_PROMISES; i++) last = waitOf(decider.decide(tokenRequest(1, i), 0)) ?? 0;
-    expect(last).toBeLessThanOrEqual((MAX_PROMISES + 2) * 1_200);
+    const waits = Array.from({ length: 3 * MAX_PROMISES }, (_, i) =>
+      waitOf(decider.decide(tokenRequest(1, i), 0)),
+    );
+    expect(waits).not.toContain(undefined);
+    const withoutPosition = waits.slice(MAX_PROMISES).map(Number);
+    expect(Math.min(...withoutPosition)).toBeGreaterThan(MAX_PROMISES * 1_000);
+    expect(Math.max(...withoutPosition)).toBeLessThanOrEqual((MAX_PROMISES + 2) * 1_200);
   });
 
   describe('where calls are held', () => {

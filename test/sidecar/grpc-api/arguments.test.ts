@@ -5,9 +5,11 @@ import { policyOf } from '../governed.ts';
 import { refused } from './limits-client.ts';
 import { startWorld, TOOL } from './world.ts';
 
-const LARGE = policyOf([
-  "{name: large, match: {when: 'call.args.amount > 100.0'}, unit: ToolCalls, rates: [{limit: 1, window: 1h}], onLimit: {action: Deny}}",
-]);
+const limitOfLarge = (argument: string): string =>
+  policyOf([
+    `{name: large, match: {when: 'call.args.${argument} > 100.0'}, unit: ToolCalls, rates: [{limit: 1, window: 1h}], onLimit: {action: Deny}}`,
+  ]);
+const LARGE = limitOfLarge('amount');
 
 describe('the arguments of a tool call', () => {
   it('are what an expression says of them: only those that it holds for are limited', async () => {
@@ -29,10 +31,16 @@ describe('the arguments of a tool call', () => {
   });
 
   it('may be many, and are read where they lie deep', async () => {
-    const { client } = await startWorld(LARGE);
-    let deep: JsonObject = {};
-    for (let i = 0; i < 20; i++) deep = { deep };
-    await client.reserve({ call: { ...TOOL, args: { amount: 1, deep, list: new Array(400).fill(0) } } });
+    const { client } = await startWorld(limitOfLarge(`${'deep.'.repeat(20)}amount`));
+    const reserve = (amount: number) => {
+      let deep: JsonObject = { amount };
+      for (let i = 0; i < 20; i++) deep = { deep };
+      return client.reserve({ call: { ...TOOL, args: { list: new Array(400).fill(0), ...deep } } });
+    };
+    await reserve(101);
+    expect(await refused(reserve(101))).toMatchObject({ code: status.RESOURCE_EXHAUSTED });
+    // The limit is used up, and would apply to an argument that was not read.
+    expect((await reserve(100)).decisionId).not.toBe('');
   });
 
   it('appear in no line of the decision log', async () => {
