@@ -1,6 +1,8 @@
-// Certificates for tests, made by openssl.
+// Certificates for tests.
 
-import { execFileSync } from 'node:child_process';
+import 'reflect-metadata'; // @peculiar/x509 needs it to be there first.
+import { KeyObject, webcrypto } from 'node:crypto';
+import * as x509 from '@peculiar/x509';
 import { createFolder, type Folder } from './folder.ts';
 
 /** Files in PEM. */
@@ -8,32 +10,64 @@ export type Certificate = { readonly certFile: string; readonly keyFile: string 
 
 /** Signs certificates, by default for this machine. */
 export type Authority = Certificate & {
-  issue(name: string, subject?: string): Certificate;
+  issue(name: string, subject?: string): Promise<Certificate>;
   remove(): void;
 };
 
+const ALGORITHM = { name: 'ECDSA', namedCurve: 'P-256', hash: 'SHA-256' } as const;
+const LOOPBACK = 'IP:127.0.0.1,DNS:localhost';
+const DAY_MS = 86_400_000;
+
+type Signer = { readonly name: string; readonly keys: webcrypto.CryptoKeyPair };
+
 /** A certificate that signs itself, for a subject as openssl writes it: `DNS:localhost`, `IP:127.0.0.1`. */
-export function createCertificate(folder: Folder, name: string, subject: string): Certificate {
-  return request(folder, name, subject, []);
+export async function createCertificate(folder: Folder, name: string, subject: string): Promise<Certificate> {
+  const own = await createSigner(name);
+  return writeCertificate(folder, own, subject, own);
 }
 
-export function createAuthority(): Authority {
+export async function createAuthority(): Promise<Authority> {
   const folder = createFolder();
-  const own = createCertificate(folder, 'authority', LOOPBACK);
-  const signer = ['-CA', own.certFile, '-CAkey', own.keyFile];
+  const signer = await createSigner('authority');
   return {
-    ...own,
-    issue: (name, subject = LOOPBACK) => request(folder, name, subject, signer),
+    ...(await writeCertificate(folder, signer, LOOPBACK, signer)),
+    issue: async (name, subject = LOOPBACK) =>
+      writeCertificate(folder, await createSigner(name), subject, signer),
     remove: () => folder.remove(),
   };
 }
 
-const LOOPBACK = 'IP:127.0.0.1,DNS:localhost';
+async function createSigner(name: string): Promise<Signer> {
+  return { name, keys: await webcrypto.subtle.generateKey(ALGORITHM, true, ['sign', 'verify']) };
+}
 
-function request(folder: Folder, name: string, subject: string, signer: readonly string[]): Certificate {
-  const [certFile, keyFile] = [folder.pathOf(`${name}.pem`), folder.pathOf(`${name}-key.pem`)];
-  const words = `req -x509 -newkey rsa:2048 -nodes -days 1 -subj /CN=${name} -addext subjectAltName=${subject}`;
-  const files = ['-keyout', keyFile, '-out', certFile];
-  execFileSync('openssl', [...words.split(' '), ...signer, ...files], { stdio: 'ignore' });
-  return { certFile, keyFile };
+async function writeCertificate(
+  folder: Folder,
+  { name, keys }: Signer,
+  subject: string,
+  issuer: Signer,
+): Promise<Certificate> {
+  const certificate = await x509.X509CertificateGenerator.create({
+    subject: [{ CN: [name] }],
+    issuer: [{ CN: [issuer.name] }],
+    notAfter: new Date(Date.now() + DAY_MS),
+    publicKey: keys.publicKey,
+    signingKey: issuer.keys.privateKey,
+    signingAlgorithm: ALGORITHM,
+    extensions: [
+      new x509.BasicConstraintsExtension(keys === issuer.keys, undefined, true),
+      new x509.SubjectAlternativeNameExtension(subject.split(',').map(toGeneralName)),
+      await x509.SubjectKeyIdentifierExtension.create(keys.publicKey),
+      await x509.AuthorityKeyIdentifierExtension.create(issuer.keys.publicKey),
+    ],
+  });
+  folder.write(`${name}.pem`, `${certificate.toString('pem')}\n`);
+  folder.write(`${name}-key.pem`, KeyObject.from(keys.privateKey).export({ type: 'pkcs8', format: 'pem' }));
+  return { certFile: folder.pathOf(`${name}.pem`), keyFile: folder.pathOf(`${name}-key.pem`) };
+}
+
+function toGeneralName(entry: string): x509.JsonGeneralName {
+  const value = entry.slice(entry.indexOf(':') + 1);
+  if (entry.startsWith('IP:')) return { type: 'ip', value };
+  return { type: entry.startsWith('URI:') ? 'url' : 'dns', value };
 }

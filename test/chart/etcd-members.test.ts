@@ -77,7 +77,7 @@ describe.skipIf(!hasHelm())('a member of three', { timeout: 240_000 }, () => {
       .initContainers[0];
     chartFlags = args.slice(args.indexOf('--') + 1);
     ports = await freePorts(9, '::');
-    createCertificate(folder, 'tls', 'IP:::1');
+    await createCertificate(folder, 'tls', 'IP:::1');
     await Promise.all(MEMBERS.map(start));
     await ask(0, (etcd) => etcd.kv.put({ key: KEY, value: Buffer.from('1') }));
   }, 240_000);

@@ -9,7 +9,7 @@ import { readRegisters } from '../../operator/sidecars/register-layout.ts';
 import { createEtcdStore } from '../../operator/store/etcd-store.ts';
 import type { Store } from '../../operator/store/store.ts';
 import { createClock } from '../../runtime/clock.ts';
-import { type Authority, createAuthority } from '../certificate.ts';
+import { type Authority, type Certificate, createAuthority } from '../certificate.ts';
 import { FLYBALL, type Running, startFlyball } from '../cli/flyball.ts';
 import { createFolder, type Folder } from '../folder.ts';
 import { type Etcd, startEtcdCluster } from '../operator/store/etcd.ts';
@@ -27,6 +27,8 @@ export type Node = {
 
 export type Sidecar = Node & { readonly caller: Caller };
 
+type Tls = Certificate & { readonly caFile: string };
+
 const CONTROL_PORT = 15590;
 
 // A dozen processes start, and some faults last longer than every time-out: on a slow machine that takes minutes.
@@ -38,7 +40,7 @@ export class Cluster {
   readonly replicas: Node[] = [];
   readonly sidecars: Sidecar[] = [];
   etcd: readonly Etcd[] = [];
-  readonly #authority: Authority = createAuthority();
+  #authority: Authority | undefined;
   readonly #policies: Folder = createFolder();
   /** What sidecars keep for their next start. */
   readonly #states: Folder = createFolder();
@@ -61,15 +63,19 @@ export class Cluster {
       address: { urls: this.etcd.map(({ url }) => url) },
       clock: createClock(),
     });
+    const authority = await createAuthority();
+    this.#authority = authority;
     const machines = Array.from({ length: 2 }, () => this.network.add());
     for (const [i, machine] of machines.entries()) {
       const name = `control-${i + 1}`;
-      const start = (): Running => this.#startReplica(name, machine);
+      const tls = { ...(await authority.issue(name, `IP:${machine.address}`)), caFile: authority.certFile };
+      const start = (): Running => this.#startReplica(name, machine, tls);
       this.replicas.push({ name, machine, start, running: start() });
     }
     for (let i = 1; i <= 4; i++) {
       const [name, machine] = [`sidecar-${i}`, this.network.add()];
-      const start = (): Running => this.#startSidecar(name, machine);
+      const tls = { ...(await authority.issue(name)), caFile: authority.certFile };
+      const start = (): Running => this.#startSidecar(name, machine, tls);
       this.sidecars.push({ name, machine, start, running: start(), caller: new Caller(machine) });
     }
     await Promise.all(this.replicas.map(({ running }) => running.said('listening')));
@@ -108,26 +114,24 @@ export class Cluster {
     await Promise.all(this.etcd.map((member) => member.stop()));
     await this.#provider?.close();
     this.network.remove();
-    this.#authority.remove();
+    this.#authority?.remove();
     this.#policies.remove();
     this.#states.remove();
   }
 
-  #startReplica(name: string, machine: Machine): Running {
-    const { certFile, keyFile } = this.#authority.issue(name, `IP:${machine.address}`);
+  #startReplica(name: string, machine: Machine, { certFile, keyFile, caFile }: Tls): Running {
     return startOn(machine, [
       ...['control', '--policies', this.#policies.path, '--name', name],
       ...['--etcd', this.etcd.map(({ url }) => url.origin).join()],
       ...['--listen', `${machine.address}:${CONTROL_PORT}`],
-      ...['--tls-cert', certFile, '--tls-key', keyFile, '--tls-ca', this.#authority.certFile],
+      ...['--tls-cert', certFile, '--tls-key', keyFile, '--tls-ca', caFile],
     ]);
   }
 
-  #startSidecar(name: string, machine: Machine): Running {
-    const { certFile, keyFile } = this.#authority.issue(name);
+  #startSidecar(name: string, machine: Machine, { certFile, keyFile, caFile }: Tls): Running {
     const urls = this.replicas.map((replica) => `https://${replica.machine.address}:${CONTROL_PORT}`);
     return startOn(machine, [
-      ...['serve', '--pod', name, '--control', urls.join(), '--control-ca', this.#authority.certFile],
+      ...['serve', '--pod', name, '--control', urls.join(), '--control-ca', caFile],
       ...['--state', join(this.#states.path, name)],
       ...[
         '--control-cert',

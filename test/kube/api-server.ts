@@ -64,13 +64,13 @@ export async function startApiServer(flags: readonly string[] = []): Promise<Api
   const programs = findPrograms();
   if (programs === undefined) throw new Error('there is no kube-apiserver here: ask hasKubernetes first');
   const etcd = await startEtcd();
-  const authority = createAuthority();
+  const authority = await createAuthority();
   const folder = createFolder();
   const [port] = await freePorts(1);
   const url = `https://127.0.0.1:${port}`;
   const token = 'administrator';
   const { certFile: caFile } = authority;
-  const { certFile, keyFile } = authority.issue('kube-apiserver');
+  const { certFile, keyFile } = await authority.issue('kube-apiserver');
   folder.write('tokens', `${token},admin,admin,system:masters\n`);
   folder.write('kubeconfig', JSON.stringify(kubeconfigOf({ url, caFile, token })));
   const words = [
@@ -124,8 +124,8 @@ export async function startApiServer(flags: readonly string[] = []): Promise<Api
 
 /** Overwrites the files with those of a new authority. */
 async function issueAgain(files: Readonly<Record<'caFile' | 'certFile' | 'keyFile', string>>): Promise<void> {
-  const authority = createAuthority();
-  const { certFile, keyFile } = authority.issue('kube-apiserver');
+  const authority = await createAuthority();
+  const { certFile, keyFile } = await authority.issue('kube-apiserver');
   await copyFile(authority.certFile, files.caFile);
   await copyFile(certFile, files.certFile);
   await copyFile(keyFile, files.keyFile);

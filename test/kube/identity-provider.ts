@@ -29,7 +29,7 @@ const nowS = (): number => Math.floor(Date.now() / 1_000);
 
 export async function startIdentityProvider(): Promise<IdentityProvider> {
   const folder = createFolder();
-  const { certFile, keyFile } = createCertificate(folder, 'provider', 'IP:127.0.0.1');
+  const { certFile, keyFile } = await createCertificate(folder, 'provider', 'IP:127.0.0.1');
   const { publicKey, privateKey } = generateKeyPairSync('rsa', { modulusLength: 2_048 });
   /** By refresh token. */
   const logins = new Map<string, Login>();

@@ -136,7 +136,7 @@ describe.skipIf(!hasKubernetes() || !HAS_IPV6)('on IPv6', { timeout: 480_000 }, 
   }
 
   async function startProvider(): Promise<void> {
-    const { certFile, keyFile } = createCertificate(folder, 'provider', 'IP:::1');
+    const { certFile, keyFile } = await createCertificate(folder, 'provider', 'IP:::1');
     provider = createServer({ cert: readFileSync(certFile), key: readFileSync(keyFile) }, (_, response) => {
       received++;
       response.setHeader('content-type', 'application/json').end('{"choices":[]}');

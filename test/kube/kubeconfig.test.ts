@@ -40,7 +40,7 @@ describe.skipIf(!hasKubernetes())('an operator with a kubeconfig', () => {
 
   beforeAll(async () => {
     provider = await startIdentityProvider();
-    people = createAuthority();
+    people = await createAuthority();
     server = await startApiServer([...provider.flags, '--client-ca-file', people.certFile]);
     // The API server fetches the keys of the provider some seconds after its start.
     folder = createFolder();
@@ -88,7 +88,7 @@ describe.skipIf(!hasKubernetes())('an operator with a kubeconfig', () => {
   const runs = (): number => readFileSync(folder.pathOf('runs')).length;
 
   it('is the user of a client certificate, or of the context that is asked for', async () => {
-    const { certFile, keyFile } = people.issue('carol');
+    const { certFile, keyFile } = await people.issue('carol');
     const kubeconfig = write({ 'client-certificate': certFile, 'client-key': keyFile });
     expect(await whoIs(await open(kubeconfig))).toBe('carol');
     expect(await whoIs(await open(kubeconfig, 'admin'))).toBe('admin');
@@ -117,7 +117,7 @@ describe.skipIf(!hasKubernetes())('an operator with a kubeconfig', () => {
   });
 
   it('takes a client certificate from a credential plugin', async () => {
-    const { certFile, keyFile } = people.issue('dan');
+    const { certFile, keyFile } = await people.issue('dan');
     const [clientCertificateData, clientKeyData] = [certFile, keyFile].map((file) =>
       readFileSync(file, 'utf8'),
     );

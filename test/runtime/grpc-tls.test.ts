@@ -15,7 +15,7 @@ it.each([
   ['localhost', 'DNS:elsewhere', false],
 ])('a channel to %s with a certificate for %s connects: %s', async (host, subject, isRight) => {
   const folder = createFolder();
-  const { certFile, keyFile } = createCertificate(folder, 'server', subject);
+  const { certFile, keyFile } = await createCertificate(folder, 'server', subject);
   const [cert, key] = [readFileSync(certFile), readFileSync(keyFile)];
   folder.remove();
   const server = createSecureServer({ cert, key });

@@ -20,7 +20,7 @@ import { SAVED_FORMS } from '../saved-forms.ts';
 const folder = createFolder();
 afterAll(() => folder.remove());
 
-const { certFile, keyFile } = createCertificate(folder, 'own', 'IP:127.0.0.1');
+const { certFile, keyFile } = await createCertificate(folder, 'own', 'IP:127.0.0.1');
 const [CERT, KEY] = [readFileSync(certFile, 'utf8'), readFileSync(keyFile, 'utf8')];
 const KEY_SET = JSON.stringify({ keys: [createPublicKey(CERT).export({ format: 'jwk' })] }, null, 2);
 const TOKEN = `${'a'.repeat(40)}\n`;

@@ -21,7 +21,7 @@ it('curl, fetch, httpx and urllib reach allowed hosts, and show the denial of ot
     hosts: '192.0.2.7 tools.test denied.test\n127.0.0.1 localhost rebound.test\n',
   });
   onTestFinished(() => folder.remove());
-  const { certFile, keyFile } = createCertificate(folder, 'tools', 'DNS:tools.test');
+  const { certFile, keyFile } = await createCertificate(folder, 'tools', 'DNS:tools.test');
   const setUp = `ip link set lo up && ip addr add 192.0.2.7/32 dev lo && mount --bind '${folder.pathOf('hosts')}' /etc/hosts`;
   const { out, err, code } = await flyball(
     [

@@ -106,7 +106,7 @@ it('finds a stop, and a running server with its port and version', async () => {
 
 it('contacts an upstream only with --connect, sends no key, and names an untrusted CA', async () => {
   const { home, examine } = laptop();
-  const { certFile, keyFile } = createCertificate(home, 'upstream', 'IP:127.0.0.1');
+  const { certFile, keyFile } = await createCertificate(home, 'upstream', 'IP:127.0.0.1');
   const seen: unknown[] = [];
   const server = createServer(
     { cert: readFileSync(certFile), key: readFileSync(keyFile) },

@@ -1,7 +1,6 @@
 // Who may call a team server, as whom, and what stays local.
 
-import { execFileSync } from 'node:child_process';
-import { generateKeyPairSync } from 'node:crypto';
+import { generateKeyPairSync, X509Certificate } from 'node:crypto';
 import { copyFileSync, readFileSync } from 'node:fs';
 import type { IncomingMessage } from 'node:http';
 import { type RequestOptions, request } from 'node:https';
@@ -46,13 +45,14 @@ describe('a member', () => {
   });
 
   it('is the common name of its certificate, until its serial number is revoked', async () => {
-    const { certFile, keyFile } = team.authority.issue('cleo');
+    const { certFile, keyFile } = await team.authority.issue('cleo');
     const { base } = await team.relay({ cert: certFile, key: keyFile });
     const id = (await chat(base)).headers.get('flyball-decision');
     expect(await (await fetch(`${base}/v1/decisions/${id}`)).json()).toMatchObject({
       decision: { user: 'cleo', userVerified: true },
     });
-    team.folder.write('revoked', execFileSync('openssl', ['x509', '-noout', '-serial', '-in', certFile]));
+    // As `openssl x509 -noout -serial` prints it.
+    team.folder.write('revoked', `serial=${new X509Certificate(readFileSync(certFile)).serialNumber}\n`);
     await until(
       // The revocation may break off the request that is open just then.
       () => statusOf(fetch(`${base}/v1/limits`)).catch(() => 0),
@@ -117,9 +117,9 @@ describe('the server rejects', () => {
   });
 
   it('an expired token, a token of another key, and a certificate of another CA', async () => {
-    const other = createAuthority();
+    const other = await createAuthority();
     onTestFinished(other.remove);
-    const { certFile: cert, keyFile: key } = other.issue('ida');
+    const { certFile: cert, keyFile: key } = await other.issue('ida');
     await expect(team.relay({ cert, key })).rejects.toThrow('The client certificate is not accepted');
     const expired = await team.tokenFile('ida', { expires: '-1h' });
     await expect(team.relay({ token: expired })).rejects.toThrow('The user token has expired');
@@ -166,9 +166,9 @@ describe('the server rejects', () => {
 
 it('a key or a CA that is replaced admits nobody any more, even on an open connection', async () => {
   const own = await startTeam(TWO_EACH);
-  const other = createAuthority();
+  const other = await createAuthority();
   onTestFinished(() => own.close().then(other.remove));
-  const { certFile: cert, keyFile: key } = own.authority.issue('lea');
+  const { certFile: cert, keyFile: key } = await own.authority.issue('lea');
   own.folder.write('ca.pem', readFileSync(own.authority.certFile));
   const ca = own.folder.pathOf('ca.pem');
   const relays = [
@@ -185,7 +185,7 @@ it('a key or a CA that is replaced admits nobody any more, even on an open conne
 });
 
 it('a renewed certificate is served without a restart, and half of a renewal changes nothing', async () => {
-  const { certFile, keyFile } = team.authority.issue('renewed', 'DNS:localhost');
+  const { certFile, keyFile } = await team.authority.issue('renewed', 'DNS:localhost');
   const token = await team.tokenFile('kim');
   copyFileSync(certFile, team.tls.certFile);
   await team.server.said('give the two that belong together; the earlier content stays active');

@@ -45,8 +45,8 @@ export async function startTeam(
   options: ProviderOptions = {},
 ) {
   const provider = await createProvider(options);
-  const authority = createAuthority();
-  const tls = authority.issue('server');
+  const authority = await createAuthority();
+  const tls = await authority.issue('server');
   const { publicKey, privateKey } = generateKeyPairSync('ed25519');
   const keys = publicKey.export({ type: 'spki', format: 'pem' });
   const folder = createFolder({ 'policy.yaml': policy, 'keys.pem': keys, revoked: '' });

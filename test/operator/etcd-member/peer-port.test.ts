@@ -10,7 +10,7 @@ import { freePorts } from '../store/etcd.ts';
 it('a member without data says so, and frees its port for etcd while a peer is connecting', async () => {
   const folder = createFolder();
   onTestFinished(() => folder.remove());
-  const { certFile, keyFile } = createCertificate(folder, 'tls', 'IP:127.0.0.1');
+  const { certFile, keyFile } = await createCertificate(folder, 'tls', 'IP:127.0.0.1');
   const tls = { ca: readFileSync(certFile), cert: readFileSync(certFile), key: readFileSync(keyFile) };
   const [port = 0] = await freePorts(1);
   const url = new URL(`https://127.0.0.1:${port}`);

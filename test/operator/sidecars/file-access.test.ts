@@ -17,10 +17,10 @@ const TOKEN = 'a-token-that-nobody-guesses';
 let authority: Authority;
 let stranger: Authority;
 let server: Certificate;
-beforeAll(() => {
-  authority = createAuthority();
-  stranger = createAuthority();
-  server = authority.issue('replica');
+beforeAll(async () => {
+  authority = await createAuthority();
+  stranger = await createAuthority();
+  server = await authority.issue('replica');
 });
 afterAll(() => {
   authority.remove();
@@ -64,8 +64,8 @@ const tls = () => ({ tlsCert: server.certFile, tlsKey: server.keyFile });
 describe('a replica with a certificate authority for sidecars', () => {
   it('accepts only certificates that it has signed', async () => {
     const { address } = await world.start(POLICY, { settings: { ...tls(), tlsCa: authority.certFile } });
-    await connect(address, filesOf(authority.issue('sidecar'))).hear('welcome');
-    for (const wrong of [undefined, stranger.issue('sidecar')])
+    await connect(address, filesOf(await authority.issue('sidecar'))).hear('welcome');
+    for (const wrong of [undefined, await stranger.issue('sidecar')])
       expect((await connect(address, filesOf(wrong)).ended).code).toBe(status.UNAVAILABLE);
     expect((await connect(address).ended).code).toBe(status.UNAVAILABLE);
   });
@@ -84,7 +84,7 @@ describe('a replica with a certificate authority for sidecars', () => {
     ['URI:spiffe://a/ns/default/pod/pod-1,URI:spiffe://a/ns/other/pod/pod-2', 'must have one SPIFFE ID'],
   ])('compares who a sidecar says it is with %s', async (subject, problem) => {
     const { address } = await world.start(POLICY, { settings: { ...tls(), tlsCa: authority.certFile } });
-    const client = connect(address, filesOf(authority.issue('sidecar', subject)));
+    const client = connect(address, filesOf(await authority.issue('sidecar', subject)));
     if (problem === undefined) await client.hear('welcome');
     else
       expect(await client.ended).toMatchObject({
@@ -164,7 +164,7 @@ describe('the access to a replica', () => {
       copyFileSync(certFile, cert);
       copyFileSync(keyFile, key);
     };
-    install(stranger.issue('old'));
+    install(await stranger.issue('old'));
     const settings = { ...NOTHING, tlsCert: cert, tlsKey: key };
     const access = await FileAccess.open(settings, SILENT);
     const names: string[] = [];

@@ -42,9 +42,8 @@ describe('an etcd that asks for certificates', () => {
   afterAll(() => folder.remove());
 
   it('is reached with ours, and with a renewed one as soon as that is there', async () => {
-    const [right, wrong, own] = ['right', 'wrong', 'own'].map((name) =>
-      createCertificate(folder, name, 'IP:127.0.0.1'),
-    ) as [Certificate, Certificate, Certificate];
+    const create = (name: string): Promise<Certificate> => createCertificate(folder, name, 'IP:127.0.0.1');
+    const [right, wrong, own] = await Promise.all([create('right'), create('wrong'), create('own')]);
     const flags = ['--cert-file', right.certFile, '--key-file', right.keyFile, '--client-cert-auth'];
     const running = await startEtcd([...flags, '--trusted-ca-file', right.certFile], 'https');
     onTestFinished(() => running.stop());
@@ -96,7 +95,7 @@ describe('an etcd on IPv6', () => {
   ])('is reached at %s, where it listens as that of the chart does', async (host) => {
     const folder = createFolder();
     onTestFinished(() => folder.remove());
-    const { certFile, keyFile } = createCertificate(folder, 'etcd', `IP:${host}`);
+    const { certFile, keyFile } = await createCertificate(folder, 'etcd', `IP:${host}`);
     const [port = 0] = await freePorts(1, '::');
     const tls = ['--cert-file', certFile, '--key-file', keyFile];
     const running = await startEtcd([...tls, '--listen-client-urls', `https://0.0.0.0:${port}`], 'https');

@@ -122,7 +122,7 @@ describe('plain HTTP through the forward proxy', () => {
 
   it('reaches a new host after the file of the CAs is gone', async () => {
     const folder = createFolder();
-    const { certFile } = createCertificate(folder, 'company', 'DNS:localhost');
+    const { certFile } = await createCertificate(folder, 'company', 'DNS:localhost');
     const { ask } = await startProxy(policyOf([OPEN]), { settings: { upstreamCa: certFile } });
     folder.remove();
     expect((await ask('http://a.test/')).body).toBe(RESULT);

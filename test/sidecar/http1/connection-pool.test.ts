@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs';
 import { createServer, type Server } from 'node:https';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { TLSSocket } from 'node:tls';
-import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
+import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { closeServer } from '../../../runtime/close-server.ts';
 import { listen } from '../../../runtime/listen.ts';
 import { ConnectionPool, type PoolOptions } from '../../../sidecar/http1/connection-pool.ts';
@@ -86,7 +86,14 @@ describe('a connection', () => {
   });
 
   it('is closed before the idle time of the upstream is over', async () => {
-    await (await exchange(okWith('keep-alive: timeout=2'))).closed;
+    // Time stands still a second before the upstream would close, so a pool that waits longer never closes.
+    const uptime = vi.spyOn(process, 'uptime').mockReturnValue(0);
+    onTestFinished(() => uptime.mockRestore());
+    await exchange(okWith('keep-alive: timeout=30'));
+    const call = await exchange(okWith('keep-alive: timeout=30'));
+    expect(call.connection).toBe(1);
+    uptime.mockReturnValue(29);
+    await call.closed;
   });
 
   it('is closed when a response comes that was not requested', async () => {
@@ -125,8 +132,8 @@ describe('TLS', () => {
   let port: number;
   let ca: string[];
   beforeAll(async () => {
-    const authority = createAuthority();
-    const { keyFile, certFile } = authority.issue('upstream', 'DNS:localhost');
+    const authority = await createAuthority();
+    const { keyFile, certFile } = await authority.issue('upstream', 'DNS:localhost');
     ca = [readFileSync(authority.certFile, 'utf8')];
     server = createServer(
       { key: readFileSync(keyFile), cert: readFileSync(certFile) },

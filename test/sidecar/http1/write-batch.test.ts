@@ -95,9 +95,9 @@ server.on('connection', () => connections++).listen(0, '127.0.0.1', () => parent
 `;
 
 it('a TLS connection is kept whose response is read before Node reports the write', async () => {
-  const authority = createAuthority();
+  const authority = await createAuthority();
   onTestFinished(() => authority.remove());
-  const { keyFile, certFile } = authority.issue('upstream', 'IP:127.0.0.1');
+  const { keyFile, certFile } = await authority.issue('upstream', 'IP:127.0.0.1');
   const answers = new Int32Array(new SharedArrayBuffer(4));
   const workerData = { answers, key: readFileSync(keyFile, 'utf8'), cert: readFileSync(certFile, 'utf8') };
   const upstream = new Worker(UPSTREAM, { eval: true, workerData });

@@ -128,7 +128,7 @@ it('calls go on while the collector keeps an export waiting; what it rejects is 
 it('headers, certificates and the interval come from the standard variables', async () => {
   const folder = createFolder();
   onTestFinished(() => folder.remove());
-  const { certFile, keyFile } = createCertificate(folder, 'collector', 'IP:127.0.0.1');
+  const { certFile, keyFile } = await createCertificate(folder, 'collector', 'IP:127.0.0.1');
   const [cert, key] = [readFileSync(certFile), readFileSync(keyFile)];
   const receiver = await startReceiver({ cert, key, ca: cert, requestCert: true });
   const variables = {

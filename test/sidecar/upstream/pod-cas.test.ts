@@ -20,8 +20,8 @@ let port: number;
 
 /** It is an upstream, and a proxy to itself. */
 beforeAll(async () => {
-  authority = createAuthority();
-  const { certFile, keyFile } = authority.issue('private');
+  authority = await createAuthority();
+  const { certFile, keyFile } = await authority.issue('private');
   const files = { key: readFileSync(keyFile), cert: readFileSync(certFile) };
   server = createServer(files, (_request, response) => response.end('private'));
   server.on('connect', (_request, socket) => {

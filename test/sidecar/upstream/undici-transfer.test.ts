@@ -10,8 +10,8 @@ import { POOL_OPTIONS, send } from '../http1/transfers.ts';
 
 describe('an upload to a server of HTTP/2', () => {
   it('raises no uncaught error when it is aborted during the handshake', async () => {
-    const authority = createAuthority();
-    const { keyFile, certFile } = authority.issue('upstream', 'IP:127.0.0.1');
+    const authority = await createAuthority();
+    const { keyFile, certFile } = await authority.issue('upstream', 'IP:127.0.0.1');
     const ca = [readFileSync(authority.certFile, 'utf8')];
     const identity = { key: readFileSync(keyFile), cert: readFileSync(certFile) };
     authority.remove();

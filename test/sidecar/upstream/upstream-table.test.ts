@@ -108,7 +108,7 @@ describe('an upstream', () => {
 
   it('with a certificate of a private authority is trusted when that is named, and not otherwise', async () => {
     const folder = createFolder();
-    const { keyFile: key, certFile: cert } = createCertificate(folder, 'private', 'DNS:localhost');
+    const { keyFile: key, certFile: cert } = await createCertificate(folder, 'private', 'DNS:localhost');
     const server = createServer({ key: readFileSync(key), cert: readFileSync(cert) }, (_request, response) =>
       response.end('private'),
     );

@@ -75,8 +75,8 @@ it('a key that the sidecar holds reaches the upstream, and is masked in its mess
 });
 
 it.each([false, true])('a socket trusts a private CA; through a proxy: %s', async (isProxied) => {
-  const authority = createAuthority();
-  const { certFile, keyFile } = authority.issue('private');
+  const authority = await createAuthority();
+  const { certFile, keyFile } = await authority.issue('private');
   const server = createServer({ key: readFileSync(keyFile), cert: readFileSync(certFile) });
   const port = await listen(server, '127.0.0.1', 0);
   new WebSocketServer({ server }).on('connection', (socket) =>

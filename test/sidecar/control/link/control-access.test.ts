@@ -16,11 +16,11 @@ let authority: Authority;
 let stranger: Authority;
 let server: Certificate;
 let own: Certificate;
-beforeAll(() => {
-  authority = createAuthority();
-  stranger = createAuthority();
-  server = authority.issue('replica');
-  own = authority.issue('sidecar');
+beforeAll(async () => {
+  authority = await createAuthority();
+  stranger = await createAuthority();
+  server = await authority.issue('replica');
+  own = await authority.issue('sidecar');
 });
 afterAll(() => {
   authority.remove();
@@ -68,7 +68,7 @@ describe('a sidecar', () => {
       copyFileSync(certFile, files.cert);
       copyFileSync(keyFile, files.key);
     };
-    put(stranger.issue('sidecar'));
+    put(await stranger.issue('sidecar'));
     const certificate = { controlCert: files.cert, controlKey: files.key };
     const sidecar = await startSidecar({ tlsCa: authority.certFile }, certificate);
     expect(await isConnected(sidecar)).toBe(false);
