@@ -9,8 +9,8 @@ import { policyOf } from '../governed.ts';
 import { readGauges, readMetric } from '../http-proxy/books.ts';
 import { until } from '../until.ts';
 import { govern, listTasks } from './world.ts';
+import { ABORTS } from '../../storm.ts';
 
-const ABORTS = 10_000;
 const AT_ONCE = 64;
 const POINTS = ['at-once', 'after-the-head', 'after-the-task'] as const;
 const STREAM = '{"jsonrpc":"2.0","id":1,"method":"SendStreamingMessage","params":{"message":{}}}';

@@ -6,8 +6,9 @@ import { expect, it, onTestFinished } from 'vitest';
 import { policyOf } from '../governed.ts';
 import { until } from '../until.ts';
 import { send, startProxy } from './world.ts';
+import { ABORTS } from '../../storm.ts';
 
-it('10,000 tunnels that are left while held, connecting or open leave every gauge at zero', async () => {
+it(`${ABORTS} tunnels that are left while held, connecting or open leave every gauge at zero`, async () => {
   const open = new Set<Socket>();
   const host = createServer((socket) => {
     open.add(socket.on('close', () => open.delete(socket)).on('error', () => undefined));
@@ -31,7 +32,7 @@ it('10,000 tunnels that are left while held, connecting or open leave every gaug
   let next = 0;
   await Promise.all(
     Array.from({ length: 32 }, async () => {
-      while (next < 10_000) await leave(next++);
+      while (next < ABORTS) await leave(next++);
     }),
   );
   await until(

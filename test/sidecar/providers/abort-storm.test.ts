@@ -1,5 +1,5 @@
 // No cancelled stream may leave anything behind. These are the forms of streams that have no storm of their own; chat
-// completions, responses, messages and Gemini's events are in model-tools/aborts.test.ts.
+// completions, responses, messages and Gemini's events are in model-tools/abort-storm.test.ts.
 
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
@@ -9,6 +9,7 @@ import { readGauges, readMetric, untilNothingOpen } from '../http-proxy/books.ts
 import { chunk, requestOf } from '../http-proxy/raw-client.ts';
 import { FORM_TYPE, toFormBody } from '../protocol/media/form-body.ts';
 import { until } from '../until.ts';
+import { ABORTS } from '../../storm.ts';
 
 const AT_ONCE = 32;
 
@@ -105,7 +106,7 @@ function abortOne(port: number, request: Buffer, isAtOnce: boolean): Promise<unk
 }
 
 it.each([
-  ...PROTOCOLS.map((stream) => [10_000, stream.path, stream] as const),
+  ...PROTOCOLS.map((stream) => [ABORTS, stream.path, stream] as const),
   ...OTHER_NAMES.map((stream) => [300, stream.path, stream] as const),
 ])(
   '%d aborted streams at %s leave every gauge at zero',

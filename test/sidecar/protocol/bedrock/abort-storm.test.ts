@@ -9,8 +9,8 @@ import { readGauges, readMetric } from '../../http-proxy/books.ts';
 import { until } from '../../until.ts';
 import { CLAUDE, governBedrock, HELLO, ROOMY, SIGNED } from './governed-bedrock.ts';
 import { API_KEY } from './mock/signature.ts';
+import { ABORTS } from '../../../storm.ts';
 
-const ABORTS = 10_000;
 const AT_ONCE = 64;
 const SLOTS = '{name: slots, unit: Concurrency, max: 50, onLimit: {action: Hold, maxWait: 30s}}';
 const BODY = JSON.stringify({ messages: HELLO.messages });

@@ -9,8 +9,8 @@ import { policyOf } from '../governed.ts';
 import { readGauges, untilOpen } from '../http-proxy/books.ts';
 import { everyUpstream } from '../http-proxy/scripted-upstream.ts';
 import { ask, noDeletes, STREAMED, start } from './forms.ts';
+import { ABORTS } from '../../storm.ts';
 
-const ABORTS = 10_000;
 const AT_ONCE = 24;
 
 const POLICIES = noDeletes([
