@@ -62,7 +62,8 @@ async function writeCertificate(
     ],
   });
   folder.write(`${name}.pem`, `${certificate.toString('pem')}\n`);
-  folder.write(`${name}-key.pem`, KeyObject.from(keys.privateKey).export({ type: 'pkcs8', format: 'pem' }));
+  // kube-apiserver reads an EC key for service accounts in no other form.
+  folder.write(`${name}-key.pem`, KeyObject.from(keys.privateKey).export({ type: 'sec1', format: 'pem' }));
   return { certFile: folder.pathOf(`${name}.pem`), keyFile: folder.pathOf(`${name}-key.pem`) };
 }
 

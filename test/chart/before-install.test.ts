@@ -9,12 +9,12 @@ import { type Diagnosis, runChecks } from '../../cli/doctor/checks.ts';
 import { amountOf, CHART_NEEDS } from '../../cli/doctor/install-quota-checks.ts';
 import { CHART_TYPES, OPERATOR_CONTAINER } from '../../cli/kube/install-snapshot.ts';
 import { createFolder } from '../folder.ts';
-import { type ApiServer, findPrograms, hasKubernetes, startApiServer } from '../kube/api-server.ts';
-import { find, hasHelm, render, template } from './chart.ts';
+import { type ApiServer, findPrograms, startApiServer } from '../kube/api-server.ts';
+import { find, render, template } from './chart.ts';
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 
-describe.skipIf(!hasHelm())('what the doctor knows of the chart', () => {
+describe('what the doctor knows of the chart', () => {
   // No hook runs at an install.
   const chart = () => render().filter(({ metadata }) => metadata.annotations?.['helm.sh/hook'] === undefined);
 
@@ -121,7 +121,7 @@ function tryOperator(namespace: string): Promise<string> {
 
 const INSTALL = 'helm install flyball helm/flyball --namespace flyball --create-namespace';
 
-describe.skipIf(!hasKubernetes() || !hasHelm())(
+describe(
   'before an installation the doctor',
   { timeout: 600_000 },
   () => {

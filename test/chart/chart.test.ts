@@ -11,7 +11,7 @@ import { type Right, rightsOf } from '../../operator/kube/rights.ts';
 import { OTLP_SETTINGS } from '../../runtime/otlp/otlp-settings.ts';
 import { readSettings } from '../../runtime/settings.ts';
 import { NOTICE_SETTINGS } from '../../wire/notices/notice-settings.ts';
-import { find, hasHelm, type Manifest, render, template } from './chart.ts';
+import { find, type Manifest, render, template } from './chart.ts';
 
 const VALUES_HA = new URL('../../helm/flyball/values-ha.yaml', import.meta.url).pathname;
 
@@ -50,7 +50,7 @@ function readRights({ rules }: Manifest): readonly Right[] {
   );
 }
 
-describe.skipIf(!hasHelm())('the chart', () => {
+describe('the chart', () => {
   it('gives operators the keys, the port and the way out for the webhook of approvals', () => {
     const url = 'approvals.url=https://approvals.example:8443/in';
     const manifests = render('networkPolicy.enabled=true', 'approvals.keySecret=signing', url);

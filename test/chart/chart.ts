@@ -1,6 +1,6 @@
 // The Helm chart, rendered as `helm install` would.
 
-import { execFileSync, spawnSync } from 'node:child_process';
+import { execFileSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -24,17 +24,10 @@ export type Manifest = {
   readonly [field: string]: any;
 };
 
-/** Helm of the testbed, or else the one in PATH. */
+/** KUBEBUILDER_ASSETS has no helm: then it is the one in PATH. */
 function findHelm(): string {
-  const own = join(findPrograms() ?? '', 'helm');
+  const own = join(findPrograms(), 'helm');
   return existsSync(own) ? own : 'helm';
-}
-
-/** For `describe.skipIf`. */
-export function hasHelm(): boolean {
-  const isThere = spawnSync(findHelm(), ['version']).status === 0;
-  if (!isThere) process.stderr.write('skipped, no helm: install it or set FLYBALL_TESTBED\n');
-  return isThere;
 }
 
 /** What helm prints for these further arguments; throws what it complains of. */

@@ -14,12 +14,12 @@ import { createFolder } from '../folder.ts';
 import { findEtcd, freePorts, startProcess } from '../operator/store/etcd.ts';
 import { until } from '../sidecar/until.ts';
 import { SILENT } from '../silent-log.ts';
-import { find, hasHelm, render } from './chart.ts';
+import { find, render } from './chart.ts';
 
 const MEMBERS = [0, 1, 2];
 const KEY = Buffer.from('kept');
 
-describe.skipIf(!hasHelm())('a member of three', { timeout: 240_000 }, () => {
+describe('a member of three', { timeout: 240_000 }, () => {
   const folder = createFolder();
   const running = new Map<number, ChildProcess>();
   const warnings: string[] = [];

@@ -3,16 +3,16 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { listOf, mapOf } from '../../core/common/plain-value.ts';
 import { trustWebhooks } from '../../operator/kube/certificates/webhook-trust.ts';
-import { type ApiServer, hasKubernetes, startApiServer } from '../kube/api-server.ts';
+import { type ApiServer, startApiServer } from '../kube/api-server.ts';
 import { type OperatorClient, openClient } from '../kube/operator-client.ts';
 import { WEBHOOKS } from '../kube/webhooks.ts';
-import { find, hasHelm, type Manifest, render } from './chart.ts';
+import { find, type Manifest, render } from './chart.ts';
 
 const CONFIGURATION = `${WEBHOOKS}/limits`;
 const APPLY = 'application/apply-patch+yaml';
 const CA_BUNDLE = Buffer.from('pem').toString('base64');
 
-describe.skipIf(!hasKubernetes() || !hasHelm())('the webhooks of the chart under server-side apply', () => {
+describe('the webhooks of the chart under server-side apply', () => {
   let server: ApiServer;
   let operator: OperatorClient;
   let today: Manifest;

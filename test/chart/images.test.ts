@@ -1,6 +1,6 @@
 // The commands of the manual that bring the images to a registry, with a real registry on loopback.
 
-import { execFile, spawn, spawnSync } from 'node:child_process';
+import { execFile, spawn } from 'node:child_process';
 import { mkdirSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
@@ -13,18 +13,9 @@ import { writeImage } from '../../scripts/image/oci-image.ts';
 import { createFolder } from '../folder.ts';
 import { findPrograms } from '../kube/api-server.ts';
 import { freePorts } from '../operator/store/etcd.ts';
-import { find, hasHelm, render } from './chart.ts';
+import { find, render } from './chart.ts';
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
-
-function hasRegistry(): boolean {
-  const missing = ['skopeo', 'docker-registry'].filter(
-    (program) => spawnSync(program, ['--version']).status !== 0,
-  );
-  if (missing.length > 0)
-    process.stderr.write(`skipped, no ${missing.join(' and no ')}: Debian has packages of these names\n`);
-  return missing.length === 0;
-}
 
 /** Resolves to its HOST:PORT, and to a shell in the checkout in which skopeo takes it without TLS. */
 async function startRegistry() {
@@ -45,7 +36,7 @@ async function startRegistry() {
   await expect
     .poll(async () => (await fetch(`http://${address}/v2/`)).status, { timeout: 120_000 })
     .toBe(200);
-  const PATH = [findPrograms() ?? [], process.env.PATH].flat().join(':');
+  const PATH = `${findPrograms()}:${process.env.PATH}`;
   const env = { PATH, HOME: folder.path };
   const shell = async (script: string): Promise<string> =>
     (await promisify(execFile)('sh', ['-ec', script], { cwd: ROOT, env })).stdout;
@@ -56,7 +47,7 @@ it('the doctor and the manual install with the same command', () => {
   expect(scriptOf('docs/kubernetes.md#the-chart').replace(/ *\\\n */g, ' ')).toContain(INSTALL);
 });
 
-it.skipIf(!hasHelm() || !hasRegistry())(
+it(
   'the manual pushes the images that its installation pulls',
   { timeout: 600_000 },
   async () => {

@@ -13,12 +13,12 @@ import { TrustBundles } from '../../operator/kube/certificates/trust-bundles.ts'
 import { checkRights } from '../../operator/kube/rights.ts';
 import { createClock } from '../../runtime/clock.ts';
 import { createFolder, type Folder } from '../folder.ts';
-import { type ApiAnswer, type ApiServer, hasKubernetes, startApiServer } from '../kube/api-server.ts';
+import { type ApiAnswer, type ApiServer, startApiServer } from '../kube/api-server.ts';
 import { patched } from '../operator/inject/kubelet.ts';
 import { injectionSettings, PLACE } from '../operator/inject/settings.ts';
 import { until } from '../sidecar/until.ts';
 import { SILENT } from '../silent-log.ts';
-import { hasHelm, template } from './chart.ts';
+import { template } from './chart.ts';
 
 const UID = 15_580;
 
@@ -85,7 +85,6 @@ let server: ApiServer;
 let folder: Folder;
 
 beforeAll(async () => {
-  if (!hasKubernetes() || !hasHelm()) return;
   // Some clusters require extra rights for setting owner references.
   const strict = ['--enable-admission-plugins', 'OwnerReferencesPermissionEnforcement'];
   server = await startApiServer(['--disable-admission-plugins', 'ServiceAccount', ...strict]);
@@ -100,7 +99,7 @@ afterAll(async () => {
   folder?.remove();
 });
 
-describe.skipIf(!hasKubernetes() || !hasHelm())('a namespace that enforces', () => {
+describe('a namespace that enforces', () => {
   // The API server takes a moment to heed a new rule.
   beforeAll(async () => {
     await until(
@@ -257,7 +256,7 @@ describe.skipIf(!hasKubernetes() || !hasHelm())('a namespace that enforces', () 
   });
 });
 
-describe.skipIf(!hasKubernetes() || !hasHelm())('the control plane', () => {
+describe('the control plane', () => {
   const installed = { namespace: 'governance', service: 'limits', ownEtcd: 'limits-etcd' };
   let client: ApiClient;
   beforeAll(async () => {

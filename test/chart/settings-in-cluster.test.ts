@@ -15,7 +15,7 @@ import { createFolder } from '../folder.ts';
 import { patched } from '../operator/inject/kubelet.ts';
 import { PLACE } from '../operator/inject/settings.ts';
 import { createIssuer } from '../sidecar/identity/token-issuer.ts';
-import { find, hasHelm, type Manifest, parse, template } from './chart.ts';
+import { find, type Manifest, parse, template } from './chart.ts';
 
 const ANNOTATIONS: Partial<Record<keyof typeof POD_KEYS, string>> = {
   ...{ agent: 'coder', upstreams: 'mail=http://mail', taskWebhooks: 'http://agent/hooks' },
@@ -79,7 +79,7 @@ function install(values: object, given: typeof ANNOTATIONS) {
   return { sidecar, sent: read({ sidecarSettings }, operator).sidecarSettings ?? '' };
 }
 
-describe.skipIf(!hasHelm())('in a cluster', () => {
+describe('in a cluster', () => {
   it('each setting of a sidecar is reached as the manual says, or has a reason why not', () => {
     const { sidecar, sent } = install(VALUES, ANNOTATIONS);
     const variables = new Set(sidecar?.env?.map(({ name }) => name));

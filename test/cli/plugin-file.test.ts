@@ -9,7 +9,7 @@ import { describe, expect, it, onTestFinished } from 'vitest';
 import { scriptOf } from '../../e2e/manual.ts';
 import { bundlePlugin } from '../../scripts/plugin/plugin-file.ts';
 import { createFolder } from '../folder.ts';
-import { findPrograms, hasKubernetes, startApiServer } from '../kube/api-server.ts';
+import { findPrograms, startApiServer } from '../kube/api-server.ts';
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 
@@ -24,12 +24,12 @@ describe('the file of the plugin', { timeout: 600_000 }, () => {
     expect(sources.filter((source) => ofOperator.test(source))).toEqual([]);
   });
 
-  it.skipIf(!hasKubernetes())(
+  it(
     'works alone in a folder of PATH, without Node and without the checkout',
     async () => {
       const folder = createFolder();
       onTestFinished(() => folder.remove());
-      symlinkSync(join(findPrograms() ?? '', 'kubectl'), folder.pathOf('kubectl'));
+      symlinkSync(join(findPrograms(), 'kubectl'), folder.pathOf('kubectl'));
       const script = scriptOf('docs/kubectl.md#install', {
         FOLDER: folder.path,
         make: 'make -o node_modules/.installed',

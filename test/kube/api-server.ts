@@ -3,7 +3,7 @@
 
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync, readFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { copyFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
@@ -51,18 +51,9 @@ export type ApiServer = {
   stop(): Promise<void>;
 };
 
-/** For `describe.skipIf`: can one be started here? Where not, a line says what to set. */
-export function hasKubernetes(): boolean {
-  const isThere = findPrograms() !== undefined;
-  if (!isThere)
-    process.stderr.write('skipped, no kube-apiserver: set FLYBALL_TESTBED or KUBEBUILDER_ASSETS\n');
-  return isThere;
-}
-
 /** Starts one with these further flags; resolves once it is ready. */
 export async function startApiServer(flags: readonly string[] = []): Promise<ApiServer> {
   const programs = findPrograms();
-  if (programs === undefined) throw new Error('there is no kube-apiserver here: ask hasKubernetes first');
   const etcd = await startEtcd();
   const authority = await createAuthority();
   const folder = createFolder();
@@ -132,16 +123,10 @@ async function issueAgain(files: Readonly<Record<'caFile' | 'certFile' | 'keyFil
   authority.remove();
 }
 
-/**
- * The folder of kube-apiserver and kubectl: $KUBEBUILDER_ASSETS, or that of the testbed ($FLYBALL_TESTBED, by default beside
- * the checkout).
- */
-export function findPrograms(): string | undefined {
-  const { KUBEBUILDER_ASSETS, FLYBALL_TESTBED } = process.env;
-  if (KUBEBUILDER_ASSETS !== undefined) return KUBEBUILDER_ASSETS;
-  const testbed = FLYBALL_TESTBED ?? fileURLToPath(new URL('../../../shared/kube', import.meta.url));
-  const programs = join(testbed, 'programs');
-  return existsSync(programs) ? execFileSync(programs, { encoding: 'utf8' }).trim() : undefined;
+/** The folder of kube-apiserver, kubectl, helm and etcdctl. Throws with what to install if there is none. */
+export function findPrograms(): string {
+  const script = fileURLToPath(new URL('../../scripts/kube-programs', import.meta.url));
+  return execFileSync(script, { encoding: 'utf8', stdio: 'pipe' }).trim();
 }
 
 type Access = { readonly url: string; readonly token: string };

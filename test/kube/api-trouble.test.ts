@@ -12,13 +12,13 @@ import { type Running, startFlyball } from '../cli/flyball.ts';
 import { createFolder, type Folder } from '../folder.ts';
 import { type Etcd, freePorts, startEtcd } from '../operator/store/etcd.ts';
 import { until } from '../sidecar/until.ts';
-import { type ApiServer, hasKubernetes, startApiServer } from './api-server.ts';
+import { type ApiServer, startApiServer } from './api-server.ts';
 import { WEBHOOKS, webhooksAt } from './webhooks.ts';
 
 const CRDS = fileURLToPath(new URL('../../crds/', import.meta.url));
 const POLICIES = '/apis/flyball.dev/v1alpha1/namespaces/default/ratelimitpolicies';
 
-describe.skipIf(!hasKubernetes())('an operator', () => {
+describe('an operator', () => {
   let server: ApiServer;
   let etcd: Etcd;
   let folder: Folder;

@@ -13,7 +13,7 @@ import { toJson } from '../core/policy/mutated-policies.ts';
 import { problemsOf, withLimit, withSpec, withTop, writtenLimit } from '../core/policy/policies.ts';
 import { writtenPolicies } from '../core/policy/written-policies.ts';
 import { until } from '../sidecar/until.ts';
-import { type ApiAnswer, type ApiServer, hasKubernetes, startApiServer } from './api-server.ts';
+import { type ApiAnswer, type ApiServer, startApiServer } from './api-server.ts';
 import { startWebhook } from './webhooks.ts';
 
 const EXAMPLES = new URL('../../examples/policies/', import.meta.url);
@@ -42,7 +42,7 @@ function sortLabels(document: unknown): unknown {
 /** A spec that the schema takes and the parser rejects. */
 const WRONG = mapOf(withLimit({ rates: [{ limit: 5, window: '0s' }] })).spec;
 
-describe.skipIf(!hasKubernetes())('an API server', () => {
+describe('an API server', () => {
   let server: ApiServer;
   let webhook: AdmissionServer | undefined;
 

@@ -11,7 +11,7 @@ import { mapOf } from '../../core/common/plain-value.ts';
 import { injectSidecar } from '../../operator/inject/injection.ts';
 import { createFolder, type Folder } from '../folder.ts';
 import { injectionSettings, PLACE } from '../operator/inject/settings.ts';
-import { findPrograms, hasKubernetes } from './api-server.ts';
+import { findPrograms } from './api-server.ts';
 
 /** As YAML has them: in flow style, each for itself. */
 const WORDS = [
@@ -35,7 +35,7 @@ const MERGES = [
 
 const POD = 'apiVersion: v1\nkind: Pod\nmetadata: {name: a}\nspec: {containers: [{name: agent}]}\n';
 
-describe.skipIf(!hasKubernetes())('kubectl', () => {
+describe('kubectl', () => {
   let folder: Folder;
   beforeAll(() => {
     folder = createFolder();
@@ -46,7 +46,7 @@ describe.skipIf(!hasKubernetes())('kubectl', () => {
   function read(text: string): unknown {
     folder.write('list.yaml', text);
     const words = ['annotate', '--local', '-f', folder.pathOf('list.yaml'), '-o', 'json', 'a=b'];
-    const stream = execFileSync(join(findPrograms() ?? '', 'kubectl'), words, { encoding: 'utf8' });
+    const stream = execFileSync(join(findPrograms(), 'kubectl'), words, { encoding: 'utf8' });
     return JSON.parse(stream.slice(stream.lastIndexOf('\n{'))).all;
   }
 
@@ -82,7 +82,7 @@ describe.skipIf(!hasKubernetes())('kubectl', () => {
     const input = injected.kind === 'read' ? injected.text : '';
     expect(input.match(/^ {2}"kind": "Pod",$/gm)).toHaveLength(2);
     const words = ['annotate', '--local', '-f', '-', '-o', 'json', 'a=b'];
-    const sent = execFileSync(join(findPrograms() ?? '', 'kubectl'), words, { input, encoding: 'utf8' });
+    const sent = execFileSync(join(findPrograms(), 'kubectl'), words, { input, encoding: 'utf8' });
     expect(sent.match(/9007199254740993|"FLYBALL_CONTROL"/g)).toHaveLength(4);
   });
 

@@ -3,7 +3,6 @@
 import { X509Certificate } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { createServer, type Server } from 'node:https';
-import { networkInterfaces } from 'node:os';
 import { checkServerIdentity } from 'node:tls';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
@@ -13,17 +12,16 @@ import { TOKEN_AUDIENCE } from '../../operator/inject/sidecar-container.ts';
 import { createAuthority, issue } from '../../operator/kube/certificates/certificate-authority.ts';
 import { listen } from '../../runtime/listen.ts';
 import { createCertificate } from '../certificate.ts';
-import { find, hasHelm, render } from '../chart/chart.ts';
+import { find, render } from '../chart/chart.ts';
 import { type Running, startFlyball } from '../cli/flyball.ts';
 import { logLines } from '../cli/log-lines.ts';
 import { createFolder } from '../folder.ts';
 import { environmentOf } from '../operator/inject/kubelet.ts';
 import { type Etcd, freePorts, startEtcd } from '../operator/store/etcd.ts';
-import { type ApiServer, hasKubernetes, startApiServer } from './api-server.ts';
+import { type ApiServer, startApiServer } from './api-server.ts';
 import { WEBHOOKS, webhooksAt } from './webhooks.ts';
 
 const CRDS = fileURLToPath(new URL('../../crds/', import.meta.url));
-const HAS_IPV6 = (networkInterfaces().lo ?? []).some(({ family }) => family === 'IPv6');
 const PATIENT = { timeout: 120_000, interval: 200 };
 const LIMIT = 6;
 const DUAL_STACK = ['--service-cluster-ip-range', '10.96.0.0/24,fd00:96::/112'];
@@ -42,7 +40,7 @@ it.each([
   expect(checkServerIdentity('fd00::2', peer)).toBeInstanceOf(Error);
 });
 
-describe.skipIf(!hasKubernetes() || !HAS_IPV6)('on IPv6', { timeout: 480_000 }, () => {
+describe('on IPv6', { timeout: 480_000 }, () => {
   const folder = createFolder();
   const running: Running[] = [];
   let server: ApiServer;
@@ -184,7 +182,7 @@ describe.skipIf(!hasKubernetes() || !HAS_IPV6)('on IPv6', { timeout: 480_000 }, 
     folder.remove();
   });
 
-  it.skipIf(!hasHelm())('the Service of the chart has an address of each family', async () => {
+  it('the Service of the chart has an address of each family', async () => {
     const service = { ...find(render(), 'Service', 'limits'), metadata: { name: 'limits' } };
     const { spec } = await ask('POST', '/api/v1/namespaces/flyball/services', service);
     expect(spec).toMatchObject({ ipFamilies: ['IPv4', 'IPv6'] });

@@ -7,7 +7,7 @@ import { ApiClient } from '../../operator/kube/api/api-client.ts';
 import { type Authority, createAuthority } from '../certificate.ts';
 import { createFolder, type Folder } from '../folder.ts';
 import { until } from '../sidecar/until.ts';
-import { type ApiServer, hasKubernetes, startApiServer } from './api-server.ts';
+import { type ApiServer, startApiServer } from './api-server.ts';
 import { type IdentityProvider, startIdentityProvider } from './identity-provider.ts';
 
 const EXEC = 'client.authentication.k8s.io/v1';
@@ -32,7 +32,7 @@ async function whoAre(client: ApiClient): Promise<unknown[]> {
   return [...new Set(await Promise.all(Array.from({ length: 20 }, () => whoIs(client))))];
 }
 
-describe.skipIf(!hasKubernetes())('an operator with a kubeconfig', () => {
+describe('an operator with a kubeconfig', () => {
   let provider: IdentityProvider;
   let people: Authority;
   let server: ApiServer;

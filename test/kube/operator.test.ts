@@ -20,7 +20,7 @@ import { ControlClient } from '../operator/sidecars/control-client.ts';
 import { type Etcd, freePorts, startEtcd } from '../operator/store/etcd.ts';
 import { until } from '../sidecar/until.ts';
 import { SILENT } from '../silent-log.ts';
-import { type ApiRequest, type ApiServer, hasKubernetes, startApiServer } from './api-server.ts';
+import { type ApiRequest, type ApiServer, startApiServer } from './api-server.ts';
 import { WEBHOOKS, webhooksAt } from './webhooks.ts';
 
 const CRDS = fileURLToPath(new URL('../../crds/', import.meta.url));
@@ -40,7 +40,7 @@ const policyOf = (limit: number, annotations = {}): object => ({
   spec: { limits: [{ name: 'calls', unit: 'Requests', rates: [{ limit, window: '1s' }] }] },
 });
 
-describe.skipIf(!hasKubernetes())('an operator', () => {
+describe('an operator', () => {
   let server: ApiServer;
   let etcd: Etcd;
   let store: Store;

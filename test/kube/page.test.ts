@@ -6,7 +6,7 @@ import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { mapOf } from '../../core/common/plain-value.ts';
 import { startOperator } from '../../operator/kube/start-operator.ts';
-import { hasHelm, render } from '../chart/chart.ts';
+import { render } from '../chart/chart.ts';
 import { type Running, startFlyball } from '../cli/flyball.ts';
 import { createKubectl } from '../cli/kubectl.ts';
 import { createFolder, type Folder } from '../folder.ts';
@@ -14,7 +14,7 @@ import { injectionSettings } from '../operator/inject/settings.ts';
 import { type Etcd, freePorts, startEtcd } from '../operator/store/etcd.ts';
 import { until } from '../sidecar/until.ts';
 import { SILENT } from '../silent-log.ts';
-import { type ApiServer, findPrograms, hasKubernetes, startApiServer } from './api-server.ts';
+import { type ApiServer, findPrograms, startApiServer } from './api-server.ts';
 import { type IdentityProvider, startIdentityProvider } from './identity-provider.ts';
 import { webhooksAt } from './webhooks.ts';
 
@@ -48,7 +48,7 @@ const TEAMS = [
 
 type Headers = Readonly<Record<string, string>>;
 
-describe.skipIf(!hasKubernetes() || !hasHelm())('the page of a cluster', () => {
+describe('the page of a cluster', () => {
   let provider: IdentityProvider;
   let server: ApiServer;
   let etcd: Etcd;
@@ -78,7 +78,7 @@ describe.skipIf(!hasKubernetes() || !hasHelm())('the page of a cluster', () => {
 
   /** The real kubectl says who asks; that of the test finds the operator, and forwards to it. */
   function writeKubectl(pagePort: number): void {
-    const real = `${join(findPrograms() ?? '', 'kubectl')} --kubeconfig ${server.kubeconfig} --cache-dir /dev/null`;
+    const real = `${join(findPrograms(), 'kubectl')} --kubeconfig ${server.kubeconfig} --cache-dir /dev/null`;
     const script = `#!/bin/sh
 case "$*" in
   *whoami*) exec ${real} \${TOKEN:+--token "$TOKEN"} "$@" ;;

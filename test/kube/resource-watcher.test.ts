@@ -11,7 +11,7 @@ import { ResourceWatcher } from '../../operator/kube/api/resource-watcher.ts';
 import { startRelay } from '../sidecar/grpc-api/relay.ts';
 import { until } from '../sidecar/until.ts';
 import { SILENT } from '../silent-log.ts';
-import { type ApiServer, hasKubernetes, startApiServer } from './api-server.ts';
+import { type ApiServer, startApiServer } from './api-server.ts';
 import { openClient } from './operator-client.ts';
 
 const CRDS = fileURLToPath(new URL('../../crds/', import.meta.url));
@@ -22,7 +22,7 @@ const PACE = { relistMs: 60_000, shortWatchMs: 20, minPauseMs: 20, maxPauseMs: 4
 
 const versionOf = ({ metadata }: Resource): string => String(mapOf(metadata).resourceVersion);
 
-describe.skipIf(!hasKubernetes())('a watcher of the policies of a real API server', () => {
+describe('a watcher of the policies of a real API server', () => {
   let server: ApiServer;
   beforeAll(async () => {
     server = await startApiServer();

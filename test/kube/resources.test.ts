@@ -10,7 +10,7 @@ import { patched } from '../operator/inject/kubelet.ts';
 import { injectionSettings, PLACE } from '../operator/inject/settings.ts';
 import { until } from '../sidecar/until.ts';
 import { SILENT } from '../silent-log.ts';
-import { type ApiServer, hasKubernetes, startApiServer } from './api-server.ts';
+import { type ApiServer, startApiServer } from './api-server.ts';
 import { type OperatorClient, openClient } from './operator-client.ts';
 
 /** The limits of one LimitRange, by the name of its namespace. */
@@ -72,7 +72,7 @@ const specs = fc
   })
   .map((spec) => JSON.parse(JSON.stringify(spec)) as PodSpec);
 
-describe.skipIf(!hasKubernetes())('a pod that is admitted without a sidecar', () => {
+describe('a pod that is admitted without a sidecar', () => {
   let server: ApiServer;
   let opened: OperatorClient;
   let watch: BoundsWatch;

@@ -16,7 +16,7 @@ import { call, startControlled, startScripted } from '../sidecar/control/control
 import { defaultSettings } from '../sidecar/defaults.ts';
 import { until } from '../sidecar/until.ts';
 import { SILENT } from '../silent-log.ts';
-import { type ApiServer, hasKubernetes, startApiServer } from './api-server.ts';
+import { type ApiServer, startApiServer } from './api-server.ts';
 import { WEBHOOKS, webhooksAt } from './webhooks.ts';
 
 const POLICIES = '/apis/flyball.dev/v1alpha1/namespaces/default/ratelimitpolicies';
@@ -107,7 +107,7 @@ async function startSidecarWith(documents: readonly string[]) {
   return { sidecar, said };
 }
 
-it.skipIf(!hasKubernetes())(
+it(
   'an upgraded cluster keeps what it held, warns of it, and rejects it in an edit',
   async () => {
     const server = await startApiServer();

@@ -1,6 +1,6 @@
 // Types into real shells, which load the script as the help and docs/terminal.md say.
 
-import { execFile, spawnSync } from 'node:child_process';
+import { execFile } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { promisify } from 'node:util';
@@ -52,9 +52,7 @@ const folder = createFolder({ 'limits.yaml': '' });
 afterAll(() => folder.remove());
 
 describe.each(SHELLS)('the completion for %s', (shell, flags, setup, load) => {
-  const isMissing = spawnSync(shell, ['--version']).error !== undefined;
-
-  it.skipIf(isMissing)('completes commands, flags, values, files and the governed command', async () => {
+  it('completes commands, flags, values, files and the governed command', async () => {
     const echo = shell === 'fish' ? 'function flyball; echo "<$argv>"; end' : 'flyball() { echo "<$*>"; }';
     const typed = [`${setup}${load}; ${echo}`, ...CASES.map(([words]) => `flyball ${words}\t`)];
     const keys = typed.map((line, at) => `${line} ; printf '<done%s>' ${at}`).join('\n');

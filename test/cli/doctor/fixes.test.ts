@@ -1,7 +1,7 @@
 // Every fix that the doctor offers is run by a test, as it is printed.
 
 import { execFileSync } from 'node:child_process';
-import { existsSync, globSync, readFileSync } from 'node:fs';
+import { globSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { describe, expect, it, onTestFinished } from 'vitest';
@@ -50,15 +50,13 @@ describe('the fixes of the doctor', () => {
     ).toEqual([]);
   });
 
-  const programs = findPrograms() ?? '';
-
-  it.skipIf(!existsSync(join(programs, 'etcdctl')))(
-    'let a full etcd take writes again, where there is etcdctl',
+  it(
+    'let a full etcd take writes again',
     async () => {
       const etcd = await startEtcd(['--quota-backend-bytes', String(2 ** 20)]);
       onTestFinished(() => etcd.stop());
       const env = {
-        PATH: `${programs}:${process.env.PATH}`,
+        PATH: `${findPrograms()}:${process.env.PATH}`,
         ETCDCTL_ENDPOINTS: etcd.url.origin,
         ETCDCTL_COMMAND_TIMEOUT: '60s',
         ETCDCTL_DIAL_TIMEOUT: '60s',
