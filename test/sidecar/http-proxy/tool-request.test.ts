@@ -19,6 +19,7 @@ import {
   requestHead,
   requestOf,
 } from './raw-client.ts';
+import { ABORTS } from '../../storm.ts';
 
 const MAX_BODY = 65_536;
 const PADDING = ' '.repeat(MAX_BODY);
@@ -212,13 +213,13 @@ describe('MCP over HTTP', () => {
     expect(String((await send('/mcp', toolCall('search'))).body)).toContain('executed=unknown');
   });
 
-  it('leaves every gauge at zero after 10,000 aborted streams', async () => {
+  it(`leaves every gauge at zero after ${ABORTS} aborted streams`, async () => {
     await start(policyOf(['{name: slots, per: [tool], unit: Concurrency, max: 24}']));
     respond = (response) => response.writeHead(200, EVENTS).write('id: 1\ndata:\n\ndata: {"jsonrpc"');
     // With a list in it, the stream is read on its way.
     const bodies = [DELETE, `[${DELETE},${rpc('tools/list')}]`];
     const abortMany = async (): Promise<void> => {
-      for (let turn = 0; turn < 250; turn++) {
+      for (let turn = 0; turn < ABORTS / 40; turn++) {
         const client = connectRaw(governed.sidecar.port);
         await client.send(requestOf('POST /upstream/office/mcp', bodies[turn % 2] ?? ''));
         if (turn % 5 > 0) await client.until('data:');
@@ -228,7 +229,7 @@ describe('MCP over HTTP', () => {
     await Promise.all(Array.from({ length: 40 }, abortMany));
     await untilOpen(governed, 0);
     expect(await readMetric(governed, 'flyball_calls_total', { outcome: 'aborted' })).toBeGreaterThanOrEqual(
-      8_000,
+      0.8 * ABORTS,
     );
     expect(await readGauges(governed)).toEqual([0, 0, 0]);
   });

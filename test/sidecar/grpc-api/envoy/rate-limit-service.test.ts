@@ -8,6 +8,7 @@ import {
 import { policyOf } from '../../governed.ts';
 import { until } from '../../until.ts';
 import { startWorld, TOOL, type World } from '../world.ts';
+import { ABORTS } from '../../../storm.ts';
 
 const { shouldRateLimit } = RateLimitService.method;
 
@@ -101,14 +102,14 @@ describe('ShouldRateLimit', () => {
     expect(world.remaining('all')).toBe(1);
   });
 
-  it('leaves nothing held after 10,000 cancelled requests, and denies a held one at shutdown', async () => {
+  it(`leaves nothing held after ${ABORTS} cancelled requests, and denies a held one at shutdown`, async () => {
     const world = await startWorld(
       policyOf(['{name: slots, unit: Concurrency, max: 1, onLimit: {action: Hold, maxWait: 60s}}']),
     );
     await world.client.reserve({ call: TOOL });
     const held = (count: number) =>
       until(world.metrics, (text) => text.includes(`\nflyball_held_calls ${count}\n`));
-    for (let round = 0; round < 125; round++) {
+    for (let round = 0; round < ABORTS / 80; round++) {
       // Node closes a connection after 1,000 resets in a short time.
       const client = world.connect();
       const sent = Array.from({ length: 80 }, () => send({ ...world, client }, [[{ user: 'ann' }]]));

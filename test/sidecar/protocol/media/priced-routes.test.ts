@@ -14,6 +14,7 @@ import { readGauges, readMetric, readRecord, readUsed, untilNothingOpen } from '
 import { FORM_TYPE, toFormBody } from './form-body.ts';
 import { type MediaProvider, startMediaProvider } from './media-provider.ts';
 import { mp3Of, wavOf } from './recordings.ts';
+import { ABORTS } from '../../../storm.ts';
 
 const TOKENS = '{name: tokens, unit: TotalTokens, rates: [{limit: 1M, window: 744h}]}';
 const dollars = (limit: string, more = ''): string =>
@@ -334,7 +335,7 @@ describe('a body', () => {
   });
 });
 
-it('10,000 aborted streams leave every gauge at zero, and cost no less than the provider bills', {
+it(`${ABORTS} aborted streams leave every gauge at zero, and cost no less than the provider bills`, {
   timeout: 240_000,
 }, async () => {
   await start([
@@ -353,11 +354,11 @@ it('10,000 aborted streams leave every gauge at zero, and cost no less than the 
       call.end(body, () => isAtOnce && call.destroy());
     });
   const work = async (): Promise<void> => {
-    for (let count = 0; count < 400; count += 1) await abort(count % 2 === 0);
+    for (let count = 0; count < ABORTS / 25; count += 1) await abort(count % 2 === 0);
   };
   await Promise.all(Array.from({ length: 25 }, work));
   await untilNothingOpen(governed);
   expect(await readGauges(governed)).toEqual([0, 0, 0]);
-  expect(provider.meter.bodies.length).toBeGreaterThanOrEqual(5_000);
+  expect(provider.meter.bodies.length).toBeGreaterThanOrEqual(ABORTS / 2);
   expect((await readUsed(governed)).dollars).toBeGreaterThanOrEqual(provider.meter.micros);
 });

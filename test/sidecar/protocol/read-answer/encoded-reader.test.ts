@@ -21,7 +21,8 @@ import { factsWith, PLAIN, readFixture, readThrough, STREAM } from '../transcrip
 const CODINGS = [
   ['gzip', gzipSync],
   ['deflate', deflateSync],
-  ['br', brotliCompressSync],
+  // As servers compress on the fly. The default quality takes seconds for a large answer.
+  ['br', (plain: Buffer) => brotliCompressSync(plain, { params: { [constants.BROTLI_PARAM_QUALITY]: 5 } })],
   ['zstd', zstdCompressSync],
 ] as const;
 
