@@ -1,32 +1,53 @@
+// The tiers of the tests. A file's name or folder says what it needs: see docs/testing.md.
+
 import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { availableParallelism, tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { defineConfig } from 'vitest/config';
-import { CountReporter } from './scripts/count-reporter.ts';
+import { defineConfig, type TestProjectInlineConfiguration } from 'vitest/config';
+import { SummaryReporter } from './scripts/summary-reporter.ts';
 
 /** A temporary state folder, so that tests do not write to the user's home. */
 const state = mkdtempSync(join(tmpdir(), 'flyball-state-'));
 process.on('exit', () => rmSync(state, { recursive: true, force: true }));
 
+const SLOW = 'test/**/*.slow.test.ts';
+const SYSTEM = 'test/**/*.system.test.ts';
+const MODEL = 'test/real-model/*.test.ts';
+
+/** The timeouts leave room for a busy machine, on which a test can take ten times as long. */
+function tier(
+  name: string,
+  timeoutMs: number,
+  include: string,
+  exclude: string[] = [],
+): TestProjectInlineConfiguration {
+  return {
+    test: {
+      name,
+      include: [include],
+      exclude,
+      setupFiles: ['test/seed.ts'],
+      testTimeout: timeoutMs,
+      hookTimeout: timeoutMs,
+      // No test mocks a module. So Node loads the sources itself, once for each worker.
+      isolate: false,
+      experimental: { viteModuleRunner: false, nodeLoader: false },
+      // Hundreds of processes start, each of which would compile the same code.
+      env: { XDG_STATE_HOME: state, NODE_COMPILE_CACHE: join(state, 'compiled') },
+      // One more than there are cores, because tests wait for sockets and processes.
+      maxWorkers: availableParallelism() + 1,
+    },
+  };
+}
+
 export default defineConfig({
   test: {
-    reporters: ['default', new CountReporter()],
+    reporters: ['default', new SummaryReporter()],
     projects: [
-      {
-        test: {
-          name: 'parts',
-          include: ['test/**/*.test.ts'],
-          setupFiles: ['test/seed.ts'],
-          // What takes 6 s on a quiet machine takes more than a minute on a busy and slow one.
-          testTimeout: 180_000,
-          hookTimeout: 180_000,
-          // Hundreds of processes start, each of which would compile the same code.
-          env: { XDG_STATE_HOME: state, NODE_COMPILE_CACHE: join(state, 'compiled') },
-          // Two cores: more workers only add noise to tests that await real sockets.
-          maxWorkers: 2,
-        },
-      },
-      'e2e/vitest.config.ts',
+      tier('fast', 60_000, 'test/**/*.test.ts', [SLOW, SYSTEM, MODEL]),
+      tier('slow', 180_000, SLOW),
+      tier('system', 180_000, SYSTEM),
+      tier('model', 180_000, MODEL),
     ],
   },
 });

@@ -2,14 +2,14 @@
 // Flyball.
 
 import { execFileSync } from 'node:child_process';
-import { copyFileSync, mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { copyFileSync, globSync, mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { rolldown } from 'rolldown';
 import { parse } from 'yaml';
 import { APP_START, createAppLayer } from '../scripts/image/app-layer.ts';
 import { createNodeLayer } from '../scripts/image/node-layer.ts';
-import { type Image, writeImage } from '../scripts/image/oci-image.ts';
+import { writeImage } from '../scripts/image/oci-image.ts';
 
 const ROOT = new URL('../', import.meta.url).pathname;
 const NODE = '/usr/local/bin/node';
@@ -28,37 +28,69 @@ const PROGRAMS: Programs = {
   'example.com/agent:1': 'examples/agents/worker.ts',
 };
 
-/** Builds all of them, and those of `more`. `use` gets the archive of each; the files are gone afterwards. */
+/** Set by `prebuildImages`: the folder of the archives that all clusters of a run share. */
+const PREBUILT = 'FLYBALL_E2E_IMAGES';
+
+/** Builds the usual images once, for this process and those that it starts. Resolves to the function that deletes them. */
+export async function prebuildImages(): Promise<() => void> {
+  const folder = createImageFolder();
+  await writeUsualImages(folder);
+  process.env[PREBUILT] = folder;
+  return () => rmSync(folder, { recursive: true });
+}
+
+/** Builds all images, and those of `more`. `use` gets the archive of each, and must not keep it. */
 export async function buildImages(
   use: (archive: string) => Promise<void>,
   more: Programs = {},
 ): Promise<void> {
-  const folder = mkdtempSync(join(tmpdir(), 'flyball-e2e-'));
-  const at = (name: string): string => join(folder, name);
-  const build = async (
-    name: string,
-    layers: readonly string[],
-    start: Pick<Image, 'command'>,
-  ): Promise<void> => {
-    await writeImage({ name, layers: layers.map(at), user: APP_START.user, ...start }, at('image.tar'));
-    await use(at('image.tar'));
-  };
+  const folder = createImageFolder();
+  const prebuilt = process.env[PREBUILT];
   try {
-    createNodeLayer(at('node'));
-    await createAppLayer(at('app'));
-    await build('flyball.dev/flyball:0.1.0', ['node', 'app'], APP_START);
-    mkdirSync(at('etcd/usr/local/bin'), { recursive: true });
-    const etcd = execFileSync(join(ROOT, 'scripts/etcd'), { encoding: 'utf8' }).trim();
-    copyFileSync(etcd, at('etcd/usr/local/bin/etcd'));
-    for (const tag of ETCD_TAGS)
-      await build(`flyball.dev/etcd:${tag}`, ['etcd'], { command: ['/usr/local/bin/etcd'] });
-    for (const [name, source] of Object.entries({ ...PROGRAMS, ...more })) {
-      await bundle(source, at('program/app/main.js'));
-      await build(name, ['node', 'program'], { command: [NODE, '/app/main.js'] });
-    }
+    if (prebuilt === undefined) await writeUsualImages(folder);
+    await writeProgramImages(folder, more);
+    const folders = prebuilt === undefined ? [folder] : [prebuilt, folder];
+    for (const archive of globSync(folders.map((path) => join(path, '*.tar')))) await use(archive);
   } finally {
     rmSync(folder, { recursive: true });
   }
+}
+
+/** A folder for archives, and for the layers that they are made of. */
+function createImageFolder(): string {
+  const folder = mkdtempSync(join(tmpdir(), 'flyball-e2e-'));
+  createNodeLayer(join(folder, 'node'));
+  return folder;
+}
+
+async function writeUsualImages(folder: string): Promise<void> {
+  await createAppLayer(join(folder, 'app'));
+  await writeArchive(folder, 'flyball.dev/flyball:0.1.0', ['node', 'app'], APP_START.command);
+  mkdirSync(join(folder, 'etcd/usr/local/bin'), { recursive: true });
+  const etcd = execFileSync(join(ROOT, 'scripts/etcd'), { encoding: 'utf8' }).trim();
+  copyFileSync(etcd, join(folder, 'etcd/usr/local/bin/etcd'));
+  for (const tag of ETCD_TAGS)
+    await writeArchive(folder, `flyball.dev/etcd:${tag}`, ['etcd'], ['/usr/local/bin/etcd']);
+  await writeProgramImages(folder, PROGRAMS);
+}
+
+async function writeProgramImages(folder: string, programs: Programs): Promise<void> {
+  for (const [name, source] of Object.entries(programs)) {
+    await bundle(source, join(folder, 'program/app/main.js'));
+    await writeArchive(folder, name, ['node', 'program'], [NODE, '/app/main.js']);
+  }
+}
+
+function writeArchive(
+  folder: string,
+  name: string,
+  layers: readonly string[],
+  command: readonly string[],
+): Promise<void> {
+  return writeImage(
+    { name, layers: layers.map((layer) => join(folder, layer)), user: APP_START.user, command },
+    join(folder, `${encodeURIComponent(name)}.tar`),
+  );
 }
 
 async function bundle(source: string, file: string): Promise<void> {

@@ -1,20 +1,24 @@
+import { existsSync } from 'node:fs';
 import { defineConfig } from 'vitest/config';
-import { CountReporter } from '../scripts/count-reporter.ts';
+import { SummaryReporter } from '../scripts/summary-reporter.ts';
+import { TESTBED } from './cluster/cluster.ts';
 
-// Tests on a cluster: each file has its own, one after the other, and after all other tests.
+const hasFaults = process.env.FLYBALL_FAULTS !== undefined;
+
+// Tests on a cluster: each file has its own.
 export default defineConfig({
   test: {
     name: 'e2e',
     dir: import.meta.dirname,
     include: ['**/*.test.ts'],
     // They take half an hour: `make e2e-faults`.
-    exclude: process.env.FLYBALL_FAULTS === undefined ? ['faults/**'] : [],
-    globalSetup: `${import.meta.dirname}/cluster/kubernetes-version.ts`,
+    exclude: hasFaults ? [] : ['faults/**'],
+    globalSetup: ['cluster/kubernetes-version.ts', 'setup.ts'].map((file) => `${import.meta.dirname}/${file}`),
     // One run of kubectl takes seconds on a busy machine.
     testTimeout: 180_000,
     hookTimeout: 300_000,
-    fileParallelism: false,
-    sequence: { groupOrder: 1 },
-    reporters: ['verbose', new CountReporter()],
+    // Mostly they wait for their cluster. But kind has one current context, and the tests of faults measure pauses.
+    maxWorkers: existsSync(TESTBED) && !hasFaults ? 3 : 1,
+    reporters: ['verbose', new SummaryReporter()],
   },
 });

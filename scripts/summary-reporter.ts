@@ -1,0 +1,68 @@
+// A vitest reporter that ends a run with the slowest files, a line for each test that was skipped or failed, and the
+// plain count: `N passed, N failed`.
+
+import type { Reporter, TestCase, TestModule, Vitest } from 'vitest/node';
+
+/** The maximum length of a message: enough for the seed of a property test, or for the expected value. */
+const MAX_MESSAGE = 300;
+
+const SLOWEST_FILES = 20;
+
+export class SummaryReporter implements Reporter {
+  /** Vitest reports the tests that a name filter leaves out as skipped. */
+  #isFiltered = false;
+
+  onInit({ config }: Vitest): void {
+    this.#isFiltered = config.testNamePattern !== undefined;
+  }
+
+  onTestRunEnd(
+    modules: readonly TestModule[],
+    unhandledErrors: readonly { readonly message: string }[],
+  ): void {
+    const tests = modules.flatMap((module) => [...module.children.allTests()]);
+    const inState = (state: string): TestCase[] => tests.filter((test) => test.result().state === state);
+    const skipped = this.#isFiltered ? [] : inState('skipped').map((test) => `skipped: ${nameOf(test)}`);
+    // A file or suite that fails before its tests, and an error outside of any test, count as failures too.
+    const failures = [
+      ...unhandledErrors.map(({ message }) => toFailure('outside of any test', message)),
+      ...modules.flatMap(errorsOutsideTests),
+      ...inState('failed').map((test) => toFailure(nameOf(test), test.result().errors?.[0]?.message ?? '')),
+    ];
+    const count = `${inState('passed').length} passed, ${failures.length} failed`;
+    const lines = [...listSlowest(modules), ...skipped, ...failures, count];
+    // After the other reporters, whatever their order.
+    process.once('exit', () => process.stdout.write(`${lines.join('\n')}\n`));
+  }
+}
+
+function listSlowest(modules: readonly TestModule[]): readonly string[] {
+  if (modules.length < 2) return [];
+  const slowest = modules
+    .map((module) => {
+      const { collectDuration, duration } = module.diagnostic();
+      return { file: module.relativeModuleId, seconds: (collectDuration + duration) / 1_000 };
+    })
+    .toSorted((a, b) => b.seconds - a.seconds)
+    .slice(0, SLOWEST_FILES);
+  return [
+    'the slowest files, with their imports:',
+    ...slowest.map(({ file, seconds }) => `${seconds.toFixed(1).padStart(7)} s  ${file}`),
+  ];
+}
+
+function errorsOutsideTests(module: TestModule): readonly string[] {
+  const file = module.relativeModuleId;
+  const ofSuites = [...module.children.allSuites()].flatMap((suite) =>
+    suite.errors().map(({ message }) => toFailure(`${file} > ${suite.fullName}`, message)),
+  );
+  return [...module.errors().map(({ message }) => toFailure(file, message)), ...ofSuites];
+}
+
+function nameOf(test: TestCase): string {
+  return `${test.module.relativeModuleId} > ${test.fullName}`;
+}
+
+function toFailure(place: string, message: string): string {
+  return `failed: ${place}: ${message.replace(/\s+/g, ' ').slice(0, MAX_MESSAGE)}`;
+}
