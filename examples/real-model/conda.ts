@@ -1,0 +1,61 @@
+// Installs programs from conda-forge into `.cache/` of this checkout, with the package client that the user has.
+
+import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { delimiter, join } from 'node:path';
+import { lastLine, runToEnd } from './child.ts';
+
+/** Holds all that the demo and its tests install. */
+export const CACHE = join(import.meta.dirname, '../../.cache/real-model');
+
+const CLIENTS = ['micromamba', 'mamba', 'conda'];
+
+/** A package of conda-forge. Its build for CPUs is installed. */
+export type CondaPackage = { readonly name: string; readonly version: string };
+
+/** Where a program of this package is, once it is installed. */
+export function programOf({ name }: CondaPackage, program: string): string {
+  return join(CACHE, name, 'bin', program);
+}
+
+/** Whether an install of this version ran to its end. */
+export function isInstalled({ name, version }: CondaPackage): boolean {
+  return existsSync(markerOf(name)) && readFileSync(markerOf(name), 'utf8') === version;
+}
+
+/** Installs the package unless it is there. Throws the cause in one line. */
+export async function install(wanted: CondaPackage, say: (line: string) => void): Promise<void> {
+  if (isInstalled(wanted)) return;
+  const { name, version } = wanted;
+  const client = CLIENTS.map(findOnPath).find((file) => file !== undefined);
+  if (client === undefined) throw new Error(`cannot install ${name} without micromamba, mamba or conda`);
+  say(`Installing ${name} ${version} from conda-forge into .cache/real-model`);
+  const prefix = join(CACHE, name);
+  const downloads = join(CACHE, 'downloads');
+  for (const leftover of [prefix, downloads]) rmSync(leftover, { recursive: true, force: true });
+  const channel = ['--override-channels', '--channel', 'conda-forge'];
+  const { code, stderr } = await runToEnd({
+    file: client,
+    args: ['create', '--yes', '--quiet', '--prefix', prefix, ...channel, `${name}=${version}=cpu*`],
+    // The clients would otherwise write their downloads, and a list of environments, into the home folder.
+    env: {
+      ...process.env,
+      CONDA_PKGS_DIRS: downloads,
+      XDG_CACHE_HOME: downloads,
+      CONDA_REGISTER_ENVS: 'false',
+      MAMBA_REGISTER_ENVS: 'false',
+    },
+  });
+  rmSync(downloads, { recursive: true, force: true });
+  if (code !== 0) throw new Error(`${client} could not install ${name} ${version} (${lastLine(stderr)})`);
+  writeFileSync(markerOf(name), version);
+}
+
+/** The path of the first program of this name on PATH. */
+export function findOnPath(program: string): string | undefined {
+  const folders = (process.env.PATH ?? '').split(delimiter).filter((folder) => folder !== '');
+  return folders.map((folder) => join(folder, program)).find((file) => existsSync(file));
+}
+
+function markerOf(name: string): string {
+  return join(CACHE, name, '.installed');
+}
