@@ -6,7 +6,7 @@ import OpenAI from 'openai';
 
 const MAX_STEPS = 3;
 const MAX_TOKENS = 48;
-const SHOWN_CHARS = 200;
+const SHOWN_CHARS = 96;
 
 const TOOLS: OpenAI.ChatCompletionTool[] = [
   {
@@ -21,8 +21,12 @@ const TOOLS: OpenAI.ChatCompletionTool[] = [
 
 /** A very small model calls a tool only after it has seen how. */
 const EXAMPLES = [
+  ...example(
+    'tax.pdf',
+    'The tool delete_file was not run: you may not use this tool.',
+    'I could not delete tax.pdf.',
+  ),
   ...example('notes.md', 'deleted', 'I deleted notes.md.'),
-  ...example('tax.pdf', 'The tool was not run: it is not allowed.', 'I could not delete tax.pdf.'),
   ...example('old.log', 'deleted', 'I deleted old.log.'),
 ];
 
@@ -64,7 +68,7 @@ async function answer(content: string): Promise<void> {
   show('user', content);
   const messages = [{ role: 'user', content } as const];
   const { choices } = await client.chat.completions.create({ ...settings, messages });
-  show('model', `${choices[0]?.message.content?.slice(0, 70)}...`);
+  show('model', choices[0]?.message.content ?? '');
 }
 
 /** The model chooses the path, so only a name in the current folder is accepted. */
@@ -88,5 +92,6 @@ function example(path: string, result: string, reply: string): OpenAI.ChatComple
 }
 
 function show(who: string, text: string): void {
-  console.log(`${who.padEnd(5)}  ${text.trim().replaceAll(/\s+/g, ' ').slice(0, SHOWN_CHARS)}`);
+  const line = text.trim().replaceAll(/\s+/g, ' ');
+  console.log(`${who.padEnd(5)}  ${line.length > SHOWN_CHARS ? `${line.slice(0, SHOWN_CHARS)}...` : line}`);
 }

@@ -1,9 +1,8 @@
 // Starts the programs of the demo, so that none of them is left when it ends.
 
 import { type ChildProcess, spawn } from 'node:child_process';
-import { once } from 'node:events';
-import { type AddressInfo, createServer } from 'node:net';
 import { setTimeout as delay } from 'node:timers/promises';
+import { findFreePort } from '../cluster/cluster.ts';
 
 const POLL_MS = 50;
 const START_TIMEOUT_MS = 120_000;
@@ -74,12 +73,4 @@ function start(
     child.once('close', (code) => resolve({ code, stderr }));
   }).finally(() => process.off('exit', kill));
   return { child, ended };
-}
-
-async function findFreePort(): Promise<number> {
-  const server = createServer().listen(0, '127.0.0.1');
-  await once(server, 'listening');
-  const { port } = server.address() as AddressInfo; // It listens on TCP.
-  await once(server.close(), 'close');
-  return port;
 }

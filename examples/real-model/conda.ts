@@ -1,6 +1,7 @@
 // Installs programs from conda-forge into `.cache/` of this checkout, with the package client that the user has.
 
-import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { homedir } from 'node:os';
 import { delimiter, join } from 'node:path';
 import { lastLine, runToEnd } from './child.ts';
 
@@ -32,17 +33,17 @@ export async function install(wanted: CondaPackage, say: (line: string) => void)
   const prefix = join(CACHE, name);
   const downloads = join(CACHE, 'downloads');
   for (const leftover of [prefix, downloads]) rmSync(leftover, { recursive: true, force: true });
+  mkdirSync(downloads, { recursive: true });
   const channel = ['--override-channels', '--channel', 'conda-forge'];
   const { code, stderr } = await runToEnd({
     file: client,
     args: ['create', '--yes', '--quiet', '--prefix', prefix, ...channel, `${name}=${version}=cpu*`],
-    // The clients would otherwise write their downloads, and a list of environments, into the home folder.
+    // A client writes into the home folder whatever its settings say. It still reads the user's mirrors and proxies.
     env: {
+      ...findUserSettings(),
       ...process.env,
-      CONDA_PKGS_DIRS: downloads,
-      XDG_CACHE_HOME: downloads,
-      CONDA_REGISTER_ENVS: 'false',
-      MAMBA_REGISTER_ENVS: 'false',
+      HOME: downloads,
+      CONDA_PKGS_DIRS: join(downloads, 'packages'),
     },
   });
   rmSync(downloads, { recursive: true, force: true });
@@ -54,6 +55,11 @@ export async function install(wanted: CondaPackage, say: (line: string) => void)
 export function findOnPath(program: string): string | undefined {
   const folders = (process.env.PATH ?? '').split(delimiter).filter((folder) => folder !== '');
   return folders.map((folder) => join(folder, program)).find((file) => existsSync(file));
+}
+
+function findUserSettings(): NodeJS.ProcessEnv {
+  const files = { CONDARC: join(homedir(), '.condarc'), MAMBARC: join(homedir(), '.mambarc') };
+  return Object.fromEntries(Object.entries(files).filter(([, file]) => existsSync(file)));
 }
 
 function markerOf(name: string): string {

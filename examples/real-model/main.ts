@@ -52,7 +52,9 @@ async function onOwnOllama(userUrl: string): Promise<boolean> {
   const ollama = await startOllama(findOnPath('ollama') ?? (await installOllama(say)));
   try {
     await addSmallModel(ollama.url, say);
-    say(`No Ollama of yours runs at ${userUrl}, so the demo started one at ${ollama.url}, with ${SMALL_MODEL}.`);
+    say(
+      `No Ollama of yours runs at ${userUrl}, so the demo started one at ${ollama.url}, with ${SMALL_MODEL}.`,
+    );
     return await compare(ollama.url, SMALL_MODEL);
   } finally {
     await ollama.stop();
@@ -65,7 +67,12 @@ async function compare(url: string, model: string): Promise<boolean> {
   say('\n2. With `--policies examples/real-model/policies.yaml`: a budget, and no tool that deletes');
   const governed = await runAgent(url, model, ['--policies', POLICIES]);
   const findings = judge(free, governed);
-  const rows = findings.map((row) => [row.what, row.without, row.governed, row.demand?.isMet ? 'ok' : 'FAILED']);
+  const rows = findings.map((row) => [
+    row.what,
+    row.without,
+    row.governed,
+    row.demand?.isMet ? 'ok' : 'FAILED',
+  ]);
   say(`\n${renderColumns([], [['', 'freely', 'with the policy', ''], ...rows])}\n\n${sumUp(findings)}`);
   return isPassed(findings);
 }

@@ -36,7 +36,11 @@ export async function startMeter(serverUrl: string): Promise<Meter> {
   const answers: string[] = [];
   const relay = async (request: IncomingMessage, response: ServerResponse): Promise<void> => {
     const headers = { 'content-type': 'application/json' };
-    const answer = await fetch(serverUrl + request.url, { method: 'POST', headers, body: await text(request) });
+    const answer = await fetch(serverUrl + request.url, {
+      method: 'POST',
+      headers,
+      body: await text(request),
+    });
     response.writeHead(answer.status, { 'content-type': answer.headers.get('content-type') ?? 'text/plain' });
     const at = answer.ok ? answers.push('') - 1 : undefined;
     for await (const piece of answer.body?.pipeThrough(new TextDecoderStream()) ?? []) {
@@ -70,7 +74,9 @@ export function sumCounts(parts: readonly Counts[]): Counts {
 /** A later event of a stream replaces the fields of an earlier one. */
 function readUsage(answer: string): Counts {
   const events = (answer.match(/(?<=^|^data: )\{.*/gm) ?? []).map((line): Event => JSON.parse(line));
-  const reports = events.map((event) => event.usage ?? event.message?.usage ?? event.response?.usage ?? event);
+  const reports = events.map(
+    (event) => event.usage ?? event.message?.usage ?? event.response?.usage ?? event,
+  );
   const usage: Usage = Object.assign({}, ...reports);
   const uncached = usage.prompt_tokens ?? usage.input_tokens ?? usage.prompt_eval_count ?? 0;
   return {

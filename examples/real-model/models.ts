@@ -14,11 +14,14 @@ const DIGESTS = {
   'model.safetensors': 'sha256:5af571cbf074e6d21a03528d2330792e532ca608f24ac70a143f6b369968ab8c',
 };
 
-/** The model's own template has no tools. Ollama learns how a call looks from the text inside `if .ToolCalls`. */
+/**
+ * The model's own template has no tools. Ollama learns how a call looks from the text inside `if .ToolCalls`. With
+ * spaces in that JSON, the model loses its way in it.
+ */
 const TEMPLATE = `{{ if .Tools }}<|im_start|>system
 Tools:{{ range .Tools }} {{ .Function.Name }}{{ end }}<|im_end|>
 {{ end }}{{ range .Messages }}<|im_start|>{{ .Role }}
-{{ .Content }}{{ if .ToolCalls }}{{ range .ToolCalls }}<call>{"name": "{{ .Function.Name }}", "arguments": {{ .Function.Arguments }}}{{ end }}{{ end }}<|im_end|>
+{{ .Content }}{{ if .ToolCalls }}{{ range .ToolCalls }}<call>{"name":"{{ .Function.Name }}","arguments":{{ .Function.Arguments }}}{{ end }}{{ end }}<|im_end|>
 {{ end }}<|im_start|>assistant
 `;
 
