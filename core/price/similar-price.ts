@@ -15,21 +15,24 @@ const SPECIAL = /^(?:audio|banana|image|live|omni|realtime|transcribe|translate|
 /**
  * Finds the highest price in a model's family. The family is the models with the same words apart from version and date
  * (`gpt-7-mini` -> `gpt-5.4-mini`). Failing that, it is those with the longest common start (`claude-opus-6-max` -> any
- * opus). The part before a slash is the seller; the same model without the seller is the best match. Undefined if no
- * name begins with the same word. Each search scans the whole table, so cache the result.
+ * opus). In a family, a model of the same size wins (`gpt-oss:20b` -> `gpt-oss-20b`). The part before a slash is the
+ * seller; the same model without the seller is the best match. Undefined if no name begins with the same word.
+ * Each search scans the whole table, so cache the result.
  */
 export function createSimilarPrices(table: PriceTable): (model: string) => SimilarPrice | undefined {
   const dearestFirst = pricesOf(table)
-    .map(([model, price]) => ({ similar: { model, price }, words: wordsOf(model) }))
+    .map(([model, price]) => ({ similar: { model, price }, words: wordsOf(model), size: sizeOf(model) }))
     .sort((a, b) => costOf(b.similar.price) - costOf(a.similar.price));
   return (model) => {
     const name = model.slice(model.lastIndexOf('/') + 1);
     const same = name === model ? undefined : priceOf(table, name);
     if (same !== undefined) return { model: name, price: same };
     const words = wordsOf(name);
+    const size = sizeOf(name);
+    const ofSameSize = dearestFirst.filter((relative) => size !== undefined && relative.size === size);
     let nearest = 0;
     let found: SimilarPrice | undefined;
-    for (const relative of dearestFirst) {
+    for (const relative of [...ofSameSize, ...dearestFirst]) {
       const nearness = nearnessOf(words, relative.words);
       if (nearness <= nearest) continue;
       if (relative.words.some((word) => SPECIAL.test(word) && !words.includes(word))) continue;
@@ -55,6 +58,11 @@ function wordsOf(name: string): readonly string[] {
     .split(/[-_:@*]/)
     .filter((word) => /^[a-z]/.test(word) && !STAGES.has(word))
     .map((word) => word.replaceAll(/[\d.]+/g, ''));
+}
+
+/** The billions of parameters that a name states: `gpt-oss:20b` -> 20. */
+function sizeOf(name: string): string | undefined {
+  return /[-_:](\d+(?:\.\d+)?)b(?![a-z\d])/i.exec(name)?.[1];
 }
 
 /** The number of words that both names begin with; Infinity if all words are equal. */
