@@ -10,11 +10,14 @@ const EMBEDDING_LENGTH = 8;
 /** This model reports no usage. */
 const OLD_EMBEDDINGS = 'gemini-embedding-001';
 
-/** The fixed text with thoughts in place of its first tokens. Only a stream shows them. */
+/**
+ * The fixed text with thoughts in place of its first tokens, but of at most half of them: clients take an answer without
+ * text for an error. Only a stream shows the thoughts.
+ */
 export function withThoughts(generation: Generation, { thoughtTokens, stream }: GeminiPrompt): Generation {
   const { tokensPerChoice, number } = generation;
   const thoughts: Output = {
-    ...toFixedOutput(Math.min(thoughtTokens, tokensPerChoice), number),
+    ...toFixedOutput(Math.min(thoughtTokens, Math.floor(tokensPerChoice / 2)), number),
     kind: 'thinking',
   };
   const text = toFixedOutput(tokensPerChoice - thoughts.tokens, number);

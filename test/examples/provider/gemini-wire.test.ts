@@ -31,6 +31,12 @@ describe('generated content', () => {
     expect(await readBill(fixture.provider)).toEqual([INPUT_TOKENS, 40]);
   });
 
+  test('has text even if the thinking budget exceeds its length', async () => {
+    const config = { thinkingConfig: { thinkingBudget: 8_192 }, maxOutputTokens: 20 };
+    const answer = await sdk().models.generateContent({ model: MODEL, contents: CONTENTS, config });
+    expect(answer.usageMetadata).toMatchObject({ candidatesTokenCount: 10, thoughtsTokenCount: 10 });
+  });
+
   test('comes in events whose last one counts all of it', async () => {
     const chunks = await collect(
       await sdk().models.generateContentStream({ model: MODEL, contents: CONTENTS }),
