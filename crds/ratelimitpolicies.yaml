@@ -260,10 +260,10 @@ spec:
                             - pod
                       unit:
                         description: "What the limit counts. ToolCalls: one for each tool call. ComputeSeconds: the time from when a tool call,
-                          or a call to Ollama or vLLM, is allowed until it ends, charged every second while it runs.
-                          Sessions: distinct sessions with an allowed call within the window; calls of an active session
-                          always pass. ArgumentSum: the sum of the values of `argument`; its amounts may be quoted
-                          decimal strings."
+                          or a call to Ollama, vLLM or llama.cpp, is allowed until it ends, charged every second while
+                          it runs. Sessions: distinct sessions with an allowed call within the window; calls of an
+                          active session always pass. ArgumentSum: the sum of the values of `argument`; its amounts may
+                          be quoted decimal strings."
                         type: string
                         enum:
                           - Requests

@@ -230,4 +230,18 @@ export const SDK_ROUTES: Readonly<Record<string, ProviderRoutes>> = {
     routes: () =>
       posts('/v1', `${OF_OPENAI} /messages /audio/transcriptions /audio/translations /rerank /score`),
   },
+  llamacpp: {
+    source: 'a list of the routes of llama-server; llama.cpp has no SDK',
+    routes: () => [
+      ...posts(
+        '/v1',
+        `${OF_OPENAI} /messages /messages/count_tokens /audio/transcriptions /rerank /reranking`,
+      ),
+      ...posts(
+        '',
+        `${OF_OPENAI} /completion /embedding /infill /audio/transcriptions /rerank /reranking /tokenize /detokenize
+         /apply-template /props /lora-adapters /slots/ID /models/load /models/unload`,
+      ),
+    ],
+  },
 };

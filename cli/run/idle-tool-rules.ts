@@ -6,18 +6,23 @@ import { selects } from '../../core/policy/plan.ts';
 import type { Policy } from '../../core/policy/policy.ts';
 import { warnAboutUpstreams } from '../../core/policy/warnings/glob-warnings.ts';
 import { fieldsForToolServers, TOOLS_PAGE } from '../../core/policy/warnings/tool-warnings.ts';
+import type { UpstreamUrl } from '../../runtime/name-parsers.ts';
+import { ownServerFlag } from '../../sidecar/protocol/own-server.ts';
 import { PROVIDERS } from '../../sidecar/protocol/providers.ts';
 import { agentLabels } from '../../sidecar/settings/agent-labels.ts';
 import type { SidecarSettings } from '../../sidecar/settings/settings.ts';
 import { type ProviderAddress, providerOf, standardProviders } from '../../wire/base-urls.ts';
+import { ownUpstreams } from '../serve/environment.ts';
 
 const OWN_MACHINE = new URL('http://localhost');
+const OWN_MACHINES_PAGE = 'docs/providers.md#your-own-machines';
 
 /** One warning line for each such rule in the policies of a run with the providers `used`; '' if there is none. */
 export function describeIdleToolRules(
   policies: readonly Policy[],
   settings: SidecarSettings,
   used: readonly ProviderAddress[] = [],
+  env: NodeJS.ProcessEnv = {},
 ): string {
   // Any host may then be a tool server, and an upstream.
   if (settings.forwardProxy) return '';
@@ -29,12 +34,36 @@ export function describeIdleToolRules(
   const hasOwnModels = PROVIDERS.some(
     ({ name, sellerAt }) => apis.includes(name) && sellerAt?.(OWN_MACHINE).billing === 'time',
   );
-  const lines = selected.flatMap((policy) =>
-    warnAboutRun(hasOwnModels ? withTimedModels(policy) : policy, settings).map(
-      (sentence) => `flyball: warning: ${policyLabel(policy)}: ${sentence}; see ${TOOLS_PAGE}\n`,
-    ),
-  );
+  const flag = hasOwnModels ? undefined : findOwnServerFlag(env, settings.upstreams);
+  const lines = selected.flatMap((policy) => {
+    const ofTools = warnAboutRun(
+      hasOwnModels || flag !== undefined ? withTimedModels(policy) : policy,
+      settings,
+    );
+    return [
+      ...ofTools.map((sentence) => `${sentence}; see ${TOOLS_PAGE}`),
+      ...(flag === undefined ? [] : warnAboutUntimedModels(policy, flag)),
+    ].map((sentence) => `flyball: warning: ${policyLabel(policy)}: ${sentence}\n`);
+  });
   return lines.join('');
+}
+
+/** The flag that names a model server on this machine; undefined if no provider's address leads to one. */
+function findOwnServerFlag(env: NodeJS.ProcessEnv, named: SidecarSettings['upstreams']): string | undefined {
+  const own = ownUpstreams(env);
+  const urls = new Map<string, UpstreamUrl>([...(own.kind === 'found' ? own.urls : []), ...(named ?? [])]);
+  return [...urls].flatMap(([name, url]) => (url.api === undefined && ownServerFlag(name, url)) || [])[0];
+}
+
+/** One sentence for each limit on ComputeSeconds that would count the calls to a model server, if that were named. */
+function warnAboutUntimedModels({ limits }: Policy, flag: string): string[] {
+  return limits.flatMap(({ unit, match: { tools, kinds, upstreams } }, at) => {
+    const isForModels = tools === undefined && kinds?.includes('LLM') !== false;
+    const mayMeanServer = upstreams?.some((name) => providerOf(PROVIDERS, name) !== undefined) !== false;
+    return unit === 'ComputeSeconds' && isForModels && mayMeanServer
+      ? `spec.limits[${at}] counts the time of model calls only at a named model server: use ${flag}; see ${OWN_MACHINES_PAGE}`
+      : [];
+  });
 }
 
 /** The policy, with its limits on ComputeSeconds saying that they also count model calls. */

@@ -230,6 +230,7 @@ function subtract(rows: readonly UsageRow[], earlier: readonly UsageRow[]): Usag
       inputTokens: row.inputTokens - past.inputTokens,
       outputTokens: row.outputTokens - past.outputTokens,
       spendMicros: row.spendMicros - past.spendMicros,
+      estimatedCalls: (row.estimatedCalls ?? 0) - (past.estimatedCalls ?? 0) || undefined,
     };
     return left.admitted + left.refused + left.inputTokens + left.outputTokens > 0 ? [left] : [];
   });

@@ -28,7 +28,11 @@ import { describeIdleToolRules } from './idle-tool-rules.ts';
 import { joinUrl } from './join.ts';
 import { describeUngoverned } from './ungoverned.ts';
 
-const OPTIONAL_NAMES = PROVIDERS.flatMap(({ name, usedIfSet }) => (usedIfSet ? name : [])).join(', ');
+const OPTIONAL_NAMES = PROVIDERS.filter(
+  ({ usedIfSet, baseUrlVariables }) => usedIfSet && baseUrlVariables.length > 0,
+)
+  .map(({ name }) => name)
+  .join(', ');
 
 const TABLE = {
   ...SIDECAR_SETTINGS,
@@ -139,7 +143,7 @@ export const run: Command<typeof TABLE> = {
     }
     if (settings.open && governor.sidecar) await openPage(governor.sidecar, beside);
     terminal.err(
-      describeIdleToolRules(governor.policies, settings, governor.providers) +
+      describeIdleToolRules(governor.policies, settings, governor.providers, terminal.env) +
         describeUnclearProviders(terminal.env, settings.upstreams, settings.join !== undefined) +
         governor.warnings,
     );

@@ -5,13 +5,16 @@ import { join } from 'node:path';
 import { PROVIDERS } from '../../sidecar/protocol/providers.ts';
 import type { UsageRow } from '../../sidecar/records/usage-totals.ts';
 import type { NamedUpstreams } from '../../wire/base-urls.ts';
-import { standardProviders } from '../../wire/base-urls.ts';
+import { isUsed, standardProviders } from '../../wire/base-urls.ts';
 import { setupHintOf } from '../../wire/clients.ts';
 import { findBedrockFix } from '../serve/environment.ts';
 
 const VARIABLES = standardProviders(PROVIDERS).flatMap(({ baseUrlVariables }) =>
   baseUrlVariables.slice(0, 1),
 );
+
+const OLLAMA_HINT =
+  'flyball: if it calls Ollama, set OLLAMA_HOST=127.0.0.1:11434 (for LiteLLM, OLLAMA_API_BASE=http://127.0.0.1:11434)\n';
 
 /** Variables that give an AWS SDK a region or credentials. */
 const AWS_VARIABLE =
@@ -32,7 +35,16 @@ export function describeUngoverned(command: EndedCommand, usage: readonly UsageR
   const { words, env, upstreams, isJoined } = command;
   const fix = mayCallAws(env) ? findBedrockFix(env, upstreams, isJoined) : undefined;
   const ofBedrock = fix === undefined ? '' : `flyball: if it makes calls to Amazon Bedrock, ${fix}\n`;
-  return `flyball: nothing was governed: ${setupHintOf(words) ?? usualLead()}\n${ofBedrock}`;
+  const lead = setupHintOf(words);
+  const ofOllama = lead === undefined && isOllamaLeftOut(command) ? OLLAMA_HINT : '';
+  return `flyball: nothing was governed: ${lead ?? usualLead()}\n${ofOllama}${ofBedrock}`;
+}
+
+/** Whether clients of Ollama were left to call its default address. A variable that is set has its own warning. */
+function isOllamaLeftOut({ env, upstreams }: EndedCommand): boolean {
+  return PROVIDERS.some(
+    (provider) => provider.name === 'ollama' && !isUsed(provider, env) && !upstreams?.has('ollama'),
+  );
 }
 
 function mayCallAws(env: NodeJS.ProcessEnv): boolean {

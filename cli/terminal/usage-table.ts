@@ -13,9 +13,9 @@ const NUMBERS: readonly Column[] = [
   { title: 'held', textOf: (row) => String(row.held) },
   { title: 'denied', textOf: (row) => String(row.refused) },
   { title: 'would deny', textOf: (row) => String(row.wouldRefuse) },
-  { title: 'input tokens', textOf: (row) => String(row.inputTokens) },
-  { title: 'output tokens', textOf: (row) => String(row.outputTokens) },
-  { title: 'USD', textOf: (row) => toUsd(row.spendMicros) },
+  { title: 'input tokens', textOf: (row) => markEstimate(row, String(row.inputTokens)) },
+  { title: 'output tokens', textOf: (row) => markEstimate(row, String(row.outputTokens)) },
+  { title: 'USD', textOf: spendText },
 ];
 
 const WORDS = ['agent', 'upstream', 'model or tool'];
@@ -23,6 +23,21 @@ const WORDS = ['agent', 'upstream', 'model or tool'];
 const LAST_WORDS = ['last reason', 'flyball explain'];
 
 const TOTAL_NOTE = 'The total of calls leaves out tools "asked by model"; the other totals include them.';
+
+function markEstimate({ estimatedCalls }: UsageSum, amount: string): string {
+  return estimatedCalls ? `~${amount}` : amount;
+}
+
+/** The dollars, after `~` if they include an estimate. A model that costs nothing does so for certain. */
+export function spendText(sum: UsageSum): string {
+  return sum.spendMicros === 0 ? toUsd(0) : markEstimate(sum, toUsd(sum.spendMicros));
+}
+
+function describeEstimates({ estimatedCalls }: UsageSum): string[] {
+  if (!estimatedCalls) return [];
+  const calls = estimatedCalls === 1 ? '1 call' : `${estimatedCalls} calls`;
+  return [`~ includes an estimate for ${calls} without a full usage report: see docs/usage.md#estimates`];
+}
 
 /**
  * Renders the table, with a row of totals if there is more than one row. The columns for Shadow denials and for the
@@ -40,11 +55,11 @@ export function renderUsageTable(rows: readonly UsageRow[], style = PLAIN): stri
     ...numbersOf(row),
     ...(hasDenial ? [row.lastRefusal?.reason ?? '', row.lastRefusal?.id ?? ''] : []),
   ]);
-  if (rows.length > 1)
-    cells.push(['total', '', '', ...numbersOf(sumUsage(rows)), ...lastWords.map(() => '')]);
+  const total = sumUsage(rows);
+  if (rows.length > 1) cells.push(['total', '', '', ...numbersOf(total), ...lastWords.map(() => '')]);
   const head = [...WORDS, ...numbers.map(({ title }) => title), ...lastWords];
-  const note =
-    rows.length > 1 && rows.some(({ fromModel }) => fromModel) ? wrapLine(TOTAL_NOTE, style.columns) : [];
+  const hasModelTools = rows.length > 1 && rows.some(({ fromModel }) => fromModel);
+  const notes = [...(hasModelTools ? [TOTAL_NOTE] : []), ...describeEstimates(total)];
   const lines = tableLines({ head, words: WORDS.length, lastWords: lastWords.length }, cells, style);
-  return `${[...lines, ...note].join('\n')}\n`;
+  return `${[...lines, ...notes.flatMap((note) => wrapLine(note, style.columns))].join('\n')}\n`;
 }

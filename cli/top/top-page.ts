@@ -1,12 +1,12 @@
 // Renders the agents and limits of one sidecar for `top`.
 
-import { toUsd } from '../../core/call/usd.ts';
 import type { KeyView, LimitView } from '../../core/view/limit-view.ts';
 import type { ShareBound } from '../../operator/shares-view.ts';
 import { toPrintable } from '../../runtime/printable.ts';
 import type { AgentView, TopView } from '../../sidecar/views/top-view.ts';
 import { PLAIN } from '../command/output-style.ts';
 import { type TableShape, tableLines } from '../terminal/table.ts';
+import { spendText } from '../terminal/usage-table.ts';
 import type { AgentRate } from './use-rates.ts';
 
 const AGENTS: TableShape = {
@@ -53,7 +53,7 @@ function agentCells(agent: AgentView, rate: AgentRate): string[] {
     String(agent.heldNow),
     String(agent.refused),
     rate.tokensPerMinute.toFixed(0),
-    toUsd(agent.spendMicros),
+    spendText(agent),
   ];
 }
 

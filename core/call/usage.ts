@@ -52,6 +52,11 @@ export type Usage = {
   /** The call was processed within one region, for which the provider bills a surcharge. */
   readonly isRegional?: boolean | undefined;
   /**
+   * Set if the server reports each choice by itself, and the counts are sums. With `some`, reports are missing: the
+   * input is extrapolated, and the output is too low.
+   */
+  readonly summedChoices?: 'all' | 'some' | undefined;
+  /**
    * If the provider ran several prompts for one call (compaction, an advisor): each billed prompt, with its own model.
    * Their tokens add up to the counts above. Each is priced separately.
    */

@@ -30,6 +30,8 @@ export type DecideRequest = {
   readonly isUnbounded?: boolean | undefined;
   /** Why the cost is unreadable or unbounded, and the fix. One sentence, which replaces the general one in a denial. */
   readonly why?: string | undefined;
+  /** For a model without a price that may run on the user's machine: the flag that says so. */
+  readonly ownServerFlag?: string | undefined;
   /** The call costs dollars but no tokens, so a limit on tokens allows it only beside a limit in USD. */
   readonly isWithoutTokens?: boolean | undefined;
   /** The longest hold that the client's own deadline allows, in milliseconds. */

@@ -91,7 +91,7 @@ export function denyForbidden(chain: Chain, call: Call, cost: CallCost, mode: Mo
 /** Denies a call whose cost is unknown in a unit that a limit counts. */
 export function denyUnmetered(
   chain: Chain,
-  { metering, why, call }: Pick<DecideRequest, 'metering' | 'why' | 'call'>,
+  { metering, why, call, ownServerFlag }: Pick<DecideRequest, 'metering' | 'why' | 'call' | 'ownServerFlag'>,
   mode: Mode,
 ): Denial | undefined {
   if (metering === 'complete') return undefined;
@@ -111,7 +111,9 @@ export function denyUnmetered(
     : forbidden(
         'MODEL_WITHOUT_PRICE',
         violations,
-        `The limit counts USD, and no price is known for the model ${quoted(call.model)}: add it to the price table (--prices).`,
+        ownServerFlag === undefined
+          ? `The limit counts USD, and no price is known for the model ${quoted(call.model)}: add it to the price table (--prices).`
+          : `The model ${quoted(call.model)} has no price in USD. If it is local, use ${ownServerFlag}; else --prices.`,
       );
 }
 

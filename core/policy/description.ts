@@ -171,7 +171,7 @@ const limit = z
     unit: required(
       z.enum(UNITS),
       'What the limit counts. ToolCalls: one for each tool call. ComputeSeconds: the time from when a tool call, ' +
-        'or a call to Ollama or vLLM, is allowed until it ends, charged every second while it runs. ' +
+        'or a call to Ollama, vLLM or llama.cpp, is allowed until it ends, charged every second while it runs. ' +
         'Sessions: distinct sessions with an ' +
         'allowed call within the window; calls of an active session always pass. ArgumentSum: the sum of the ' +
         'values of `argument`; its amounts may be quoted decimal strings.',

@@ -4,7 +4,6 @@
 import { METERED_UNITS } from '../../core/call/unit.ts';
 import type { AllowedCall } from '../call/allowed-call.ts';
 import { CLIENT_LIMITS } from '../identity/header-roles.ts';
-import type { Splice } from '../protocol/json/body-splice.ts';
 import type { Upstream } from '../upstream/upstream.ts';
 import { toRelay } from './agent-relay.ts';
 import { idleTimeoutMs } from './caller.ts';
@@ -14,8 +13,9 @@ import { Forwarding } from './forwarding.ts';
 import { withForwarded } from './header-pass.ts';
 import type { ProxiedRequest } from './proxied-request.ts';
 import type { ProxyContext } from './proxy-context.ts';
-import type { AllowedRequest, KnownFacts, MeteredRequest } from './read-request.ts';
-import { askingForUsage, toUpstreamRequest } from './upstream-request.ts';
+import type { AllowedRequest, MeteredRequest } from './read-request.ts';
+import { sentCapOf } from './sent-cap.ts';
+import { askingForUsage, toUpstreamRequest, withSplices } from './upstream-request.ts';
 
 /** Creates the forwarding of an allowed request. Nothing is sent until its `start` is called. */
 export function createForwarding(
@@ -26,36 +26,44 @@ export function createForwarding(
   const { messages, upstream, target, headers, trace } = proxied;
   const { facts, endpoint, job } = read;
   const { allowed, decisionId } = result;
-  const cap = sentCapOf(facts, allowed);
+  const cap = sentCapOf(facts, allowed, upstream, context.secondCapRejections);
   const keyPlace = headers.single.get(CLIENT_LIMITS);
   if (keyPlace !== undefined) restoreKey(headers.forwarded, keyPlace);
   const isTraced = trace !== undefined && allowed.length > 0;
   const sent = {
     headers: isTraced ? withForwarded(headers, trace.passOn(decisionId, headers.forwarded)) : headers,
     body: facts.body,
-    splices: cap?.splices ?? [],
+    splices: cap.splices,
     idleTimeoutMs: idleTimeoutMs(upstream.service, headers.single),
   };
   const request = toUpstreamRequest(messages, upstream, target, sent);
   const splice = needsUsage(context, upstream, allowed) ? facts.usageSplice : undefined;
+  const { trialSplice } = cap;
   return new Forwarding(context, {
     messages,
     upstream,
     target,
     request,
     toAskingRequest: splice && (() => askingForUsage(request, sent, splice)),
+    trial: trialSplice && {
+      toRequest: (plain, asksForUsage) =>
+        withSplices(plain, sent, asksForUsage && splice ? [trialSplice, splice] : [trialSplice]),
+      onRejected: () => context.secondCapRejections.add(upstream, facts.calls[0]?.model ?? ''),
+    },
     relay: toRelay(context, proxied, allowed[0]?.call),
     decisionId,
     // `allowed` and `calls` have the same order.
     calls: allowed.map(
-      (call, at) => new ForwardedCall(call, (calls[at] as MeteredRequest).meters, cap?.mostTokens),
+      (call, at) =>
+        new ForwardedCall(call, (calls[at] as MeteredRequest).meters, cap.imposed?.all, cap.mostTokens),
     ),
     modelCall: endpoint === undefined || job !== undefined ? undefined : { read, result },
-    outputCap: cap?.tokens,
+    outputCap: cap.imposed?.each,
     isBackground: facts.background,
     showsLimits: keyPlace !== undefined,
     createReader: (head, usageSpliced) => {
-      const reader = endpoint?.createUsageReader({ stream: facts.stream, usageSpliced }, head);
+      const asked = { stream: facts.stream, usageSpliced, answers: facts.output?.answers };
+      const reader = endpoint?.createUsageReader(asked, head);
       return reader === undefined || job === undefined ? reader : context.jobs.watch(job, reader);
     },
     toDenialResponse,
@@ -63,8 +71,8 @@ export function createForwarding(
 }
 
 /**
- * Whether a stream must report its usage: a limit counts tokens or dollars, or a payer's may, and the upstream has not
- * rejected that option before.
+ * Whether a stream is asked to report its usage: a limit counts tokens or dollars, or a payer's may, or the upstream is
+ * a model server that is known to accept the option. An upstream that has rejected it is not asked again.
  */
 export function needsUsage(
   context: ProxyContext,
@@ -72,25 +80,10 @@ export function needsUsage(
   allowed: readonly AllowedCall[],
 ): boolean {
   if (context.usageRejectedBy.has(upstream.paths)) return false;
+  if (upstream.seller?.billing === 'time') return true;
   return allowed.some(
     ({ chain, call }) =>
       call.delegation !== undefined ||
       (chain.whole ?? chain).rules.some(({ unit }) => METERED_UNITS.has(unit)),
   );
-}
-
-/** The output cap that a strict limit imposes on the model call of a request. */
-type SentOutputCap = {
-  /** The cap for each answer, as it is written into the body. */
-  readonly tokens: number;
-  /** The cap for all answers together. */
-  readonly mostTokens: number;
-  readonly splices: readonly Splice[];
-};
-
-function sentCapOf({ output }: KnownFacts, allowed: readonly AllowedCall[]): SentOutputCap | undefined {
-  const cap = allowed.find(({ outputCap }) => outputCap !== undefined)?.outputCap;
-  if (output === undefined || cap === undefined) return undefined;
-  const tokens = Math.floor(cap / output.answers);
-  return { tokens, mostTokens: tokens * output.answers, splices: output.toSplices(tokens) };
 }

@@ -29,6 +29,8 @@ export type EndedCall = {
   readonly failure?: UpstreamFailure | undefined;
   /** The output cap that the sidecar imposed, in tokens; undefined if it imposed none. */
   readonly outputCap?: number | undefined;
+  /** The most output tokens of the call, by a cap that its server obeys; undefined if there is none. */
+  readonly mostOutput?: number | undefined;
 };
 
 /** What a call is charged, and whether that is an estimate. */
@@ -59,6 +61,8 @@ const REDIRECT_STATUSES: ReadonlySet<number> = new Set([301, 302, 303, 307, 308]
  * - A successful answer that cannot be parsed, or a background call without usage: as reserved.
  * - Anything else: the estimated input and the output seen. This includes a timeout, because the upstream may have been
  *   working all that time.
+ *
+ * An estimate of the output never exceeds `mostOutput`.
  */
 export function chargeOf(ended: EndedCall): CallCharge {
   const { metered, ranMs, reader, outputCap = Number.POSITIVE_INFINITY } = ended;
@@ -67,12 +71,12 @@ export function chargeOf(ended: EndedCall): CallCharge {
   if (metered === undefined) return exact({ kind: 'counted' });
   const usage = usageOf(reader);
   const isCut = (usage?.outputTokens ?? 0) >= outputCap;
-  if (usage !== undefined && isFinal(ended)) {
+  if (usage !== undefined && usage.summedChoices !== 'some' && isFinal(ended)) {
     const { use, error } = metered.reported(usage, isCut);
     return { ending: toEnding(use), metered: use, estimated: false, error, isCut };
   }
   if (usage === undefined && hasFailed(ended)) return exact({ kind: 'failed' });
-  const use = metered.guessed(reader?.outputBytes ?? 0, usage);
+  const use = metered.guessed(reader?.outputBytes ?? 0, usage, ended.mostOutput);
   return {
     ending: staysAsReserved(ended) ? undefined : toEnding(use),
     metered: use,

@@ -9,7 +9,7 @@ import type { CallFacts } from '../protocol/protocol.ts';
 import { chargeOf, type EndedCall } from './call-charge.ts';
 
 /** How the call ended. */
-export type CallEnd = Omit<EndedCall, 'metered' | 'ranMs' | 'outputCap'>;
+export type CallEnd = Omit<EndedCall, 'metered' | 'ranMs' | 'outputCap' | 'mostOutput'>;
 
 /** The meters that estimate a call's cost and learn from its real usage. */
 export type CallMeters = {
@@ -28,12 +28,19 @@ export class ForwardedCall {
   readonly allowed: AllowedCall;
   readonly #meters: CallMeters;
   readonly #outputCap: number | undefined;
+  readonly #mostOutput: number | undefined;
 
-  /** `outputCap` is the output cap that the sidecar imposed, in tokens. */
-  constructor(allowed: AllowedCall, meters: CallMeters, outputCap: number | undefined) {
+  /** For `outputCap` and `mostOutput`, see `EndedCall`. */
+  constructor(
+    allowed: AllowedCall,
+    meters: CallMeters,
+    outputCap: number | undefined,
+    mostOutput: number | undefined,
+  ) {
     this.allowed = allowed;
     this.#meters = meters;
     this.#outputCap = outputCap;
+    this.#mostOutput = mostOutput;
   }
 
   /** Renews the reservation of a running call, and charges now for output beyond what is reserved. */
@@ -43,7 +50,7 @@ export class ForwardedCall {
       this.allowed.renew();
       return;
     }
-    const { used, held } = metered.progress(outputBytes, this.allowed.ranMs);
+    const { used, held } = metered.progress(outputBytes, this.allowed.ranMs, this.#mostOutput);
     this.allowed.topUp(actualOf({ kind: 'used', ...used }), actualOf({ kind: 'used', ...held }));
   }
 
@@ -59,7 +66,14 @@ export class ForwardedCall {
     const { ranMs } = this.allowed;
     if (status > 0 && status < 400) (tool ?? timed)?.ran(ranMs);
     const wasSent = end.wasSent && isRefunded?.() !== true;
-    const use = chargeOf({ ...end, wasSent, metered, ranMs: tool && ranMs, outputCap: this.#outputCap });
+    const use = chargeOf({
+      ...end,
+      wasSent,
+      metered,
+      ranMs: tool && ranMs,
+      outputCap: this.#outputCap,
+      mostOutput: this.#mostOutput,
+    });
     this.allowed.settle({
       actual: timed === undefined ? use.ending && actualOf(use.ending) : timedActualOf(use.ending, ranMs),
       outcome,

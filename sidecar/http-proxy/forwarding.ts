@@ -13,6 +13,7 @@ import type { AnswerHead, HttpResponse, UsageReader } from '../protocol/protocol
 import { isStreamType } from '../protocol/stream-type.ts';
 import { whenRead } from '../protocol/when-read.ts';
 import { sendResponse } from '../response/send-response.ts';
+import { dispatchWithFallback, UNKNOWN_FIELD } from '../upstream/fallback.ts';
 import type { UpstreamTarget } from '../upstream/target.ts';
 import type { Upstream } from '../upstream/upstream.ts';
 import { upstreamFailed } from '../upstream/upstream-error.ts';
@@ -30,9 +31,6 @@ import type { SentModelCall } from './redirects.ts';
  */
 const MAX_INFORMATIONAL = 16;
 
-/** The statuses with which servers reject an unknown field. */
-const UNKNOWN_FIELD: ReadonlySet<number> = new Set([400, 422]);
-
 /** Sends a request in place of the upstream's dispatcher, for a protocol whose calls may outlast their responses. */
 export interface CallRelay extends Pick<Dispatcher, 'dispatch'> {
   /** Why it did not send the request. Set before `onError` is called. */
@@ -40,6 +38,13 @@ export interface CallRelay extends Pick<Dispatcher, 'dispatch'> {
   /** Called when the response has ended. True: the relay settles the call later. */
   keep(call: ForwardedCall, end: CallEnd): boolean;
 }
+
+/** An edit of the body that is tried first, and left out if the upstream rejects it. */
+type TrialEdit = {
+  toRequest(plain: OutgoingRequest, asksForUsage: boolean): OutgoingRequest;
+  /** Called if the upstream accepts the request only without the edit. */
+  onRejected(): void;
+};
 
 /** Everything that is needed to forward one request. */
 export type ForwardedRequest = {
@@ -52,6 +57,7 @@ export type ForwardedRequest = {
    * kept.
    */
   readonly toAskingRequest: (() => OutgoingRequest) | undefined;
+  readonly trial: TrialEdit | undefined;
   readonly relay?: CallRelay | undefined;
   readonly decisionId: string;
   readonly calls: readonly ForwardedCall[];
@@ -107,19 +113,31 @@ export class Forwarding implements ResponseHandler {
 
   /** Sends the request. */
   start(): void {
-    const { upstream, request, toAskingRequest, calls, relay } = this.#forwarded;
-    this.#transfer = (relay ?? upstream.dispatcher).dispatch(toAskingRequest?.() ?? request, this);
+    const { request, toAskingRequest, calls, relay } = this.#forwarded;
+    const first = toAskingRequest?.() ?? request;
+    this.#transfer = relay?.dispatch(first, this) ?? this.#send(first);
     for (const { allowed } of calls) allowed.record();
+  }
+
+  #send(request: OutgoingRequest): Transfer {
+    const { upstream, trial } = this.#forwarded;
+    if (trial === undefined) return upstream.dispatcher.dispatch(request, this);
+    return dispatchWithFallback(upstream.dispatcher, trial.toRequest(request, this.#asksForUsage), this, {
+      statuses: UNKNOWN_FIELD,
+      request,
+      onAccepted: (form) => {
+        if (form === 'second') trial.onRejected();
+      },
+    });
   }
 
   /**
    * Sends the request again unchanged. The upstream rejected it, perhaps because the sidecar added the usage option.
    */
   #resendUnchanged(): void {
-    const { upstream, request } = this.#forwarded;
     this.#asksForUsage = false;
     this.#transfer?.abort();
-    this.#transfer = upstream.dispatcher.dispatch(request, this);
+    this.#transfer = this.#send(this.#forwarded.request);
   }
 
   /** Keeps the reservations of running calls up to date. Call this every second, even if no bytes arrive. */

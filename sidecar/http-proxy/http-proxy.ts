@@ -18,6 +18,7 @@ import type { ProxyContext } from './proxy-context.ts';
 import { Redirects } from './redirects.ts';
 import { MAX_HEADER_BYTES, RequestRouter, type RouterOptions } from './request-router.ts';
 import { RESERVATION_SERVICE } from './reservation-routes.ts';
+import { SecondCapRejections } from './sent-cap.ts';
 
 export type HttpProxyOptions = Omit<
   ProxyContext,
@@ -28,6 +29,7 @@ export type HttpProxyOptions = Omit<
   | 'cards'
   | 'families'
   | 'usageRejectedBy'
+  | 'secondCapRejections'
   | 'warnOfUnreadModel'
   | 'cancel'
   | 'heldBodies'
@@ -77,6 +79,7 @@ export class HttpProxy {
       cards: new AgentCards(options.upstreams, options.log),
       families: new SubagentTree(),
       usageRejectedBy: new WeakSet(),
+      secondCapRejections: new SecondCapRejections(),
       warnOfUnreadModel: (upstream) => this.#warnOfUnreadModel(upstream),
       cancel: (isCancelled) => this.#cancel(isCancelled),
       headerRoles: createHeaderRoles([...options.providers, OTHER_SERVICE, RESERVATION_SERVICE]),

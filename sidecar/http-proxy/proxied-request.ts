@@ -16,6 +16,7 @@ import { toA2aDenialResponse } from '../protocol/a2a/denial-response.ts';
 import type { A2aRequest } from '../protocol/a2a/request.ts';
 import type { McpBody } from '../protocol/mcp/message.ts';
 import { toMcpDenialResponse } from '../protocol/mcp/own-responses.ts';
+import { ownServerFlag } from '../protocol/own-server.ts';
 import type { CallFacts, HttpResponse } from '../protocol/protocol.ts';
 import { OTHER_SERVICE } from '../protocol/providers.ts';
 import { unmeteredRouteAt } from '../protocol/unmetered-routes.ts';
@@ -156,6 +157,7 @@ export class ProxiedRequest {
         cost: toA2aCost(this.a2a, cost),
         metering: unread === undefined ? (metered?.metering ?? 'complete') : 'unreadable',
         why: unread === undefined ? metered?.why : unread.why,
+        ownServerFlag: metered?.metering === 'without-price' ? this.#ownServerFlag() : undefined,
         isWithoutTokens: metered?.isWithoutTokens,
         maxHoldMs: hold.maxHoldMs,
         isPatient: hold.isPatient,
@@ -169,6 +171,11 @@ export class ProxiedRequest {
       },
       meters: { metered, tool, timed, isRefunded: facts.isRefunded, reported: facts.reported },
     };
+  }
+
+  #ownServerFlag(): string | undefined {
+    const { seller, origin, path } = this.upstream;
+    return seller === undefined ? ownServerFlag(this.target.upstream, new URL(origin + path)) : undefined;
   }
 
   /** Undefined unless the call may run a model on the user's own machines. */

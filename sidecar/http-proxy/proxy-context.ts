@@ -17,6 +17,7 @@ import type { HeldBodies } from './held-bodies.ts';
 import type { Cancellation } from './mcp-cancellation.ts';
 import type { PersonRoutes } from './person-routes.ts';
 import type { Redirects } from './redirects.ts';
+import type { SecondCapRejections } from './sent-cap.ts';
 
 /** What every exchange needs. */
 export type ProxyContext = CallContext & {
@@ -44,6 +45,7 @@ export type ProxyContext = CallContext & {
    * signed call shares.
    */
   readonly usageRejectedBy: WeakSet<Upstream['paths']>;
+  readonly secondCapRejections: SecondCapRejections;
   /**
    * Warns once that a tool server is known to serve models, or receives what looks like a model call while a rule needs
    * to see models' answers.

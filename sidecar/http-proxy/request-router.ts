@@ -252,10 +252,11 @@ const NO_HEADERS: ReadonlyMap<string, string> = new Map();
 const NO_TARGET = { upstream: UNKNOWN, service: OTHER_SERVICE, method: '', path: '' };
 
 function describeMissing(name: string): string {
-  const variable = PROVIDERS.find((provider) => provider.name === name)?.baseUrlVariables[0];
-  return variable === undefined
-    ? 'There is no upstream of this name; add it with --upstream NAME=URL.'
-    : `The sidecar has no address for ${name}: start it with --upstream ${name}=${name}+URL, or with ${variable} set.`;
+  const provider = PROVIDERS.find((each) => each.name === name);
+  if (provider === undefined) return 'There is no upstream of this name; add it with --upstream NAME=URL.';
+  const [variable] = provider.baseUrlVariables;
+  const otherFix = variable === undefined ? '' : `, or with ${variable} set`;
+  return `The sidecar has no address for ${name}: start it with --upstream ${name}=${name}+URL${otherFix}.`;
 }
 
 const FAULTS: Readonly<Record<RequestFault, string>> = {

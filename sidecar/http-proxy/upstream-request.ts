@@ -64,18 +64,20 @@ export function askUncompressed(headers: Pick<RequestHeaders, 'forwarded' | 'acc
  * Returns the request with the option to report usage in its stream. The answer must be uncompressed, so that the extra
  * event can be removed.
  */
-export function askingForUsage(
-  request: OutgoingRequest,
-  { headers: { forwarded, acceptEncodingAt }, body, splices }: SentRequest,
-  splice: Splice,
-): OutgoingRequest {
+export function askingForUsage(request: OutgoingRequest, sent: SentRequest, splice: Splice): OutgoingRequest {
+  const { forwarded, acceptEncodingAt } = sent.headers;
   const headers = [...forwarded];
   askUncompressed({ forwarded: headers, acceptEncodingAt });
-  return {
-    ...request,
-    fields: headers,
-    body: body === undefined ? NO_BYTES : toSent(body, [...splices, splice]),
-  };
+  return withSplices({ ...request, fields: headers }, sent, [splice]);
+}
+
+/** Returns the request with the body of `sent`, which gets these edits beside its own. */
+export function withSplices(
+  request: OutgoingRequest,
+  { body, splices }: SentRequest,
+  more: readonly Splice[],
+): OutgoingRequest {
+  return { ...request, body: body === undefined ? NO_BYTES : toSent(body, [...splices, ...more]) };
 }
 
 function toSent(body: Buffer, splices: readonly Splice[]): OutgoingRequest['body'] {

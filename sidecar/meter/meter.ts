@@ -52,15 +52,16 @@ export interface MeteredModelCall {
     usage: Usage,
     isCut?: boolean,
   ): { readonly use: MeteredUse; readonly error: EstimateError | undefined };
-  /** The progress `ranMs` after the call was allowed, with `outputBytes` of output seen. */
-  progress(outputBytes: number, ranMs: number): MeteredProgress;
+  /** The progress `ranMs` after the call was allowed, with `outputBytes` of output seen. See also `guessed`. */
+  progress(outputBytes: number, ranMs: number, mostOutput?: number): MeteredProgress;
   /**
    * Estimates the usage of a call without a complete report; `cut` is the partial report, if any.
    * - Input: as in `cut`, or else the whole estimate (p99), so that a caller gains nothing by leaving early.
    * - Output: the larger of that in `cut` and that seen. For a non-streaming or background response it is at least the
-   *   expected output, because such a response may not show everything that was generated.
+   *   expected output, because such a response may not show everything that was generated. If such a response
+   *   reports only some of its choices, each byte counts as a token. Only a report can exceed `mostOutput`.
    */
-  guessed(outputBytes: number, cut?: Usage): MeteredUse;
+  guessed(outputBytes: number, cut?: Usage, mostOutput?: number): MeteredUse;
 }
 
 /** The facts of a request that determine how much output its response shows, and what it costs. */

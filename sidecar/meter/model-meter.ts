@@ -120,41 +120,56 @@ function openCall(
     output: output && new EstimatedCap(estimator, { input, estimate, price, service }, output),
     metering: price === undefined ? 'without-price' : 'complete',
     reported: (usage, isCut) => {
-      const ratio = estimator.learn(input, usage, isCut);
+      // A sum has the prompt once for each choice, which would teach a wrong size.
+      const ratio = usage.summedChoices ? undefined : estimator.learn(input, usage, isCut);
       if (ratio !== undefined) estimator.learnSpeed(input, usage.outputTokens, ranForMs);
       return {
         use: toUse(usage),
         error: ratio === undefined ? undefined : toError(input.features, ratio, estimate, usage),
       };
     },
-    progress: (outputBytes, ranMs) => {
-      const seen = seenOutputTokens(outputBytes);
+    progress: (outputBytes, ranMs, mostOutput = Number.POSITIVE_INFINITY) => {
+      const seen = Math.min(seenOutputTokens(outputBytes), mostOutput);
       // Hidden thinking can only be estimated from the elapsed time.
       if (outputBytes === 0) hiddenTokens = estimator.unseenOutput(input, ranMs);
       ranForMs = ranMs;
       return {
         used: toLearnedUse(seen),
-        held: toLearnedUse(estimator.heldOutput(input, hiddenTokens + seen)),
+        held: toLearnedUse(Math.min(estimator.heldOutput(input, hiddenTokens + seen), mostOutput)),
       };
     },
-    guessed: (outputBytes, cut) => {
-      // Gateways report an input of 0 until the end.
-      const counted = cut !== undefined && wholeInputTokens(cut) > 0 ? cut : undefined;
+    guessed: (outputBytes, cut, mostOutput = Number.POSITIVE_INFINITY) => {
+      const output = showsOutput
+        ? seenOutputTokens(outputBytes)
+        : guessPlainOutput(outputBytes, estimator.expectedOutput(input), cut);
       return toGuess({
         ...cut,
+        ...guessInput(estimate, cut),
         parts: undefined,
         tier: cut === undefined ? service.tier : cut.tier,
-        inputTokens: counted?.inputTokens ?? estimate.typical.input,
-        cacheReadTokens: counted?.cacheReadTokens ?? estimate.typical.cacheReads,
-        cacheWriteTokens: cut?.cacheWriteTokens ?? 0,
-        outputTokens: Math.max(
-          cut?.outputTokens ?? 0,
-          seenOutputTokens(outputBytes),
-          showsOutput ? 0 : estimator.expectedOutput(input),
-        ),
+        outputTokens: Math.max(cut?.outputTokens ?? 0, Math.min(output, mostOutput)),
       });
     },
   };
+}
+
+/** The output of a response that may not show all of it. One that lacks the reports of some choices does show it. */
+function guessPlainOutput(outputBytes: number, expected: number, cut: Usage | undefined): number {
+  return cut?.summedChoices === 'some' ? outputBytes : Math.max(seenOutputTokens(outputBytes), expected);
+}
+
+/** The input of a call with the partial report `cut`, or with none. */
+function guessInput(
+  { typical }: TokenEstimate,
+  cut: Usage | undefined,
+): Pick<Usage, 'inputTokens' | 'cacheReadTokens' | 'cacheWriteTokens'> {
+  // Gateways report an input of 0 until the end.
+  if (cut === undefined || wholeInputTokens(cut) === 0)
+    return { inputTokens: typical.input, cacheReadTokens: typical.cacheReads, cacheWriteTokens: 0 };
+  const { inputTokens, cacheReadTokens, cacheWriteTokens } = cut;
+  // The prompts without a report may be longer than those with one.
+  const least = cut.summedChoices === 'some' ? typical.input - cacheReadTokens : 0;
+  return { inputTokens: Math.max(inputTokens, least), cacheReadTokens, cacheWriteTokens };
 }
 
 const NO_PRICE: OutputPrice = { inputMicros: 0, outputMicrosPerMTok: 0 };

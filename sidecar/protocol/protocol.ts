@@ -121,6 +121,8 @@ export type RequestFacts = {
 export type Asked = Pick<RequestFacts, 'stream'> & {
   /** The sidecar asked for usage, so the reader must remove the extra usage event from the answer. */
   readonly usageSpliced: boolean;
+  /** See `OutputField`. Default: 1. */
+  readonly answers?: number | undefined;
 };
 
 export type ParsedRequest =
@@ -240,8 +242,17 @@ export type OutputField = {
   readonly answers: number;
   /** The lowest cap that the provider accepts for this request. */
   readonly least: number;
-  /** Returns the edits that set the cap to `tokens`. */
+  /** The request's own cap for each answer; undefined if it has none. */
+  readonly tokens?: number | undefined;
+  /** One of its cap fields has a value that some servers read as no limit, such as -1. Default: false. */
+  readonly hasOpenField?: boolean;
+  /** Returns the edits after which no cap field allows more than `tokens`. */
   toSplices(tokens: number): readonly Splice[];
+  /**
+   * Returns the further edit that a server needs if it obeys only `max_tokens`. Undefined or absent if `toSplices` is
+   * enough for it.
+   */
+  toSecondCap?(tokens: number): Splice | undefined;
 };
 
 /** Who bills the calls to an upstream, if the name of a model does not determine its price. */
@@ -264,6 +275,8 @@ export type Service = {
   readonly version: string;
   /** Paths, without the version, at which a POST costs no tokens or dollars. Reads and deletions are always free. */
   readonly freePosts: readonly RegExp[];
+  /** Paths that have another format if the version is left out. Such a POST is paid, and is not read. */
+  readonly nativePosts?: RegExp;
   /** Headers that name a session, in order of precedence. `IN_BODY` stands for the session field of the body. */
   readonly sessionNames: readonly string[];
   /** Headers that carry the client's API key. */

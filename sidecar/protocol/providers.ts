@@ -321,6 +321,24 @@ export const PROVIDERS: readonly Provider[] = [
     sellerAt: () => ({ name: 'vllm', billing: 'time' }),
     protocol: compatible(),
   },
+  {
+    name: 'llamacpp',
+    ...COMPATIBLE,
+    // Its clients agree on no variable: they use those of OpenAI and Anthropic.
+    baseUrlVariables: [],
+    usedIfSet: [],
+    looseUrls: { rootPaths: BELOW_V1 },
+    keyVariable: 'LLAMA_API_KEY',
+    freePosts: routePatterns(
+      '/(?:tokenize|detokenize|apply-template|props|lora-adapters)',
+      '/chat/completions/input_tokens',
+      '/slots/ID',
+      '/models/(?:load|unload)',
+    ),
+    nativePosts: /^\/(?:completions|embeddings)$/,
+    sellerAt: () => ({ name: 'llamacpp', billing: 'time' }),
+    protocol: compatible(),
+  },
 ];
 
 /** Any other HTTP service, under the upstream name that the user gave it. */

@@ -17,7 +17,7 @@ const DISGUISED: Route = {
 };
 
 /** The fields of a service that routing needs. */
-type Routes = Pick<Service, 'protocol' | 'version' | 'freePosts'>;
+type Routes = Pick<Service, 'protocol' | 'version' | 'freePosts' | 'nativePosts'>;
 
 /**
  * Returns the route of a request. `path` has no query; its version prefix is optional. A path is invalid if it is not a
@@ -34,7 +34,12 @@ export const routeOf = rememberLast((service: Routes, method: string, path: stri
   return readRoute(service, method, lenientPath(path)).kind === 'metered' ? DISGUISED : route;
 });
 
-function readRoute({ protocol, version, freePosts }: Routes, method: string, path: string): Route {
+function readRoute(
+  { protocol, version, freePosts, nativePosts }: Routes,
+  method: string,
+  path: string,
+): Route {
+  if (method === 'POST' && nativePosts?.test(path)) return PAID;
   const below = path.startsWith(`${version}/`) ? path.slice(version.length) : path;
   const route = protocol.route(method, below);
   if (route !== undefined) return route;

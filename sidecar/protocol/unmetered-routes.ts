@@ -78,8 +78,13 @@ export const UNMETERED_ROUTES: readonly UnmeteredRoute[] = [
     why: 'The path names a preset, whose model Flyball cannot see: call the route without the preset, and name the model.',
   },
   {
+    name: 'native API',
+    path: /^\/(?:completions?|embeddings?|infill)$/,
+    why: `Flyball does not read the answers of llama.cpp's own API: call /v1/completions or /v1/embeddings, or ${BY_REQUESTS}.`,
+  },
+  {
     name: 'no price',
-    path: /\/(?:voices|decisions|ocr|moderations|classifications|rerank|score|images|invoke|apply)$/,
+    path: /\/(?:voices|decisions|ocr|moderations|classifications|rerank(?:ing)?|score|images|invoke|apply)$/,
     why: `Flyball has no price for what this route sells, and does not read its answers: ${BY_REQUESTS}.`,
   },
 ];

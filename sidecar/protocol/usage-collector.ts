@@ -4,8 +4,11 @@ import { wholeInputTokens } from '../../core/call/counted-tokens.ts';
 import type { Usage } from '../../core/call/usage.ts';
 import type { JsonScan } from './json/json-scan.ts';
 
-/** Which field is read: the usage itself, or a separate field with the usage of the provider's tools. */
-export type ReportPart = 'usage' | 'tools';
+/**
+ * Which field is read: the usage itself, a separate field with the usage of the provider's tools, or the `timings` that
+ * llama-server sends beside the usage.
+ */
+export type ReportPart = 'usage' | 'tools' | 'timings';
 
 /** Collects the usage reports of one answer, which may have several. Each API defines how they add up. */
 export interface UsageCollector {

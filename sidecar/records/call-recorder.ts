@@ -296,7 +296,7 @@ function recordSettlement(
   if (settled.estimateError !== undefined) recordEstimate(metrics, settled.estimateError);
   if (usage !== undefined) counters.add(call, usage, spendMicros);
   if (settled.isCut) metrics.cutAnswers.at({ agent: call.agent, upstream: call.upstream }).add(1);
-  totals.settled(call, usage, spendMicros);
+  totals.settled(call, usage, spendMicros, settled.estimated);
   records.history.settled(settled, wallMs);
   decisionLogger.settle({
     id: settled.id,

@@ -32,6 +32,8 @@ export type UsageRow = {
   readonly inputTokens: number;
   readonly outputTokens: number;
   readonly spendMicros: number;
+  /** How many calls are in these three amounts with an estimate, for lack of a full report. Absent if none is. */
+  readonly estimatedCalls?: number | undefined;
 };
 
 /** Why a call was denied, and the id of that decision. */
@@ -40,15 +42,28 @@ export type LastDenial = { readonly reason: Reason; readonly id: string };
 /** The amounts of several rows together. */
 export type UsageSum = Pick<
   UsageRow,
-  'admitted' | 'held' | 'refused' | 'wouldRefuse' | 'inputTokens' | 'outputTokens' | 'spendMicros'
+  | 'admitted'
+  | 'held'
+  | 'refused'
+  | 'wouldRefuse'
+  | 'inputTokens'
+  | 'outputTokens'
+  | 'spendMicros'
+  | 'estimatedCalls'
 >;
 
 /** Adds rows up. Tool calls in a model's response do not count as allowed calls; the model call does. */
 export function sumUsage(rows: readonly UsageRow[]): UsageSum {
   const sum = {
-    ...{ admitted: 0, held: 0, refused: 0, wouldRefuse: 0 },
-    ...{ inputTokens: 0, outputTokens: 0, spendMicros: 0 },
+    admitted: 0,
+    held: 0,
+    refused: 0,
+    wouldRefuse: 0,
+    inputTokens: 0,
+    outputTokens: 0,
+    spendMicros: 0,
   };
+  let estimatedCalls = 0;
   for (const row of rows) {
     sum.admitted += row.fromModel ? 0 : row.admitted;
     sum.held += row.held;
@@ -57,8 +72,9 @@ export function sumUsage(rows: readonly UsageRow[]): UsageSum {
     sum.inputTokens += row.inputTokens;
     sum.outputTokens += row.outputTokens;
     sum.spendMicros += row.spendMicros;
+    estimatedCalls += row.estimatedCalls ?? 0;
   }
-  return sum;
+  return estimatedCalls > 0 ? { ...sum, estimatedCalls } : sum;
 }
 
 type Mutable = { -readonly [Key in keyof UsageRow]: UsageRow[Key] } & {
@@ -101,13 +117,15 @@ export class UsageTotals {
   }
 
   /** Adds the usage of an allowed call that has ended. */
-  settled(call: Call, usage: Usage | undefined, spendMicros: number | undefined): void {
+  settled(call: Call, usage: Usage | undefined, spendMicros: number | undefined, isEstimated = false): void {
     const row = this.#rowOf(call);
     if (usage !== undefined) {
       row.inputTokens += wholeInputTokens(usage);
       row.outputTokens += usage.outputTokens;
     }
     row.spendMicros += spendMicros ?? 0;
+    if (isEstimated && (usage !== undefined || spendMicros))
+      row.estimatedCalls = (row.estimatedCalls ?? 0) + 1;
   }
 
   /** All rows, by agent, upstream and subject. */

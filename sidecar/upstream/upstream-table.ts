@@ -14,6 +14,7 @@ import { PodCas } from './pod-cas.ts';
 import { ProviderKey } from './provider-key.ts';
 import type { UpstreamProxy } from './proxy-dispatcher.ts';
 import { createUpstream, type Upstream, type UpstreamOptions } from './upstream.ts';
+import { VersionDispatcher } from './version-dispatcher.ts';
 
 /** The upstreams by name. `close` closes their connections. */
 export type UpstreamTable = {
@@ -54,12 +55,12 @@ export function openUpstreams(
   for (const [name, url] of new Map<string, UpstreamUrl>([...usual, ...own, ...(settings.upstreams ?? [])])) {
     const service = serviceOf({ known, providers }, name, url);
     const pool = service.regions?.globalOrigin === url.origin ? `regions of ${url.origin}` : url.origin;
-    const upstream = createUpstream(name, url, service, {
+    const upstream = createUpstream(name, withVersion(url, service, providerOf(providers, name)), service, {
       ...options,
       dispatcher: dispatchers.get(pool),
     });
     dispatchers.set(pool, upstream.dispatcher);
-    upstreams.set(name, upstream);
+    upstreams.set(name, findingVersion(upstream));
   }
   for (const [address, file] of settings.providerKeys ?? [])
     giveKey(upstreams, providers, { address, file }, log);
@@ -71,6 +72,24 @@ export function openUpstreams(
       await Promise.all([...dispatchers.values()].map((dispatcher) => dispatcher.destroy()));
     },
   };
+}
+
+/**
+ * A server with `nativePosts` answers OpenAI's paths without `/v1` too, but in another format. So the version is added
+ * where the sidecar removes it from the client's path.
+ */
+function withVersion(url: URL, { nativePosts, version }: Service, address: Provider | undefined): URL {
+  const base = url.href.replace(/\/+$/, '');
+  const isNeeded = nativePosts !== undefined && address?.isVersionInBaseUrl && !base.endsWith(version);
+  return isNeeded ? new URL(base + version) : url;
+}
+
+/** Lets the URL of a model server on the user's own machines leave out `/v1`. */
+function findingVersion(upstream: Upstream): Upstream {
+  const { seller, service, paths, dispatcher } = upstream;
+  if (seller?.billing !== 'time' || service.nativePosts !== undefined || paths.base !== paths.root)
+    return upstream;
+  return { ...upstream, dispatcher: new VersionDispatcher(dispatcher, paths.base) };
 }
 
 /** Read once, because hosts and regions are opened during calls, when the file may be gone. */

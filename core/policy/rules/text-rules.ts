@@ -21,7 +21,7 @@ export const PROVIDER_NAMES: readonly string[] = [
     'mistral',
     'openrouter',
   ],
-  ...['xai', 'ollama', 'vllm', 'bedrock', 'bedrock-openai', 'bedrock-anthropic'],
+  ...['xai', 'ollama', 'vllm', 'llamacpp', 'bedrock', 'bedrock-openai', 'bedrock-anthropic'],
 ];
 
 /** Families whose makers write all names in lower case. Others, such as `Qwen/Qwen3-8B`, have capitals. */
@@ -90,8 +90,11 @@ function findWrongCase(glob: string, subject: string | undefined): Flaw | undefi
   if (lower === glob) return undefined;
   const message = `has capitals, but the names of ${subject}s are case-sensitive: write "${lower}"`;
   if (subject === 'upstream' && PROVIDER_NAMES.some((name) => matchesGlob(lower, name)))
-    // A pattern such as `A*` is as likely to mean the user's own upstreams.
-    return { message, isCertain: PROVIDER_NAMES.includes(lower.replaceAll('*', '')) };
+    // A pattern such as `A*` is as likely to mean the user's own upstreams, and so is `LlamaCpp`.
+    return {
+      message,
+      isCertain: PROVIDER_NAMES.includes(lower.replaceAll('*', '')) && !lower.includes('llamacpp'),
+    };
   // A deployment at Azure may have any name.
   return subject === 'model' && LOWER_CASE_MODEL.test(glob) ? { message, isCertain: false } : undefined;
 }

@@ -15,7 +15,7 @@ export const MAX_WORD_BYTES = 256;
 
 /**
  * The role of a member.
- * - usage, tools: an object that the `UsageCollector` reads.
+ * - usage, tools, timings: an object that the `UsageCollector` reads.
  * - error: an error, unless it is null.
  * - text: text that the model generated.
  * - result: the requested result, which is not text.
@@ -115,6 +115,7 @@ class Reading implements AnswerFields, JsonVisitor {
     if (!this.scan.atEnd()) return false;
     this.accepts.usage?.();
     this.accepts.tools?.();
+    this.accepts.timings?.();
     return true;
   }
 
@@ -185,7 +186,7 @@ export function hasFailed({ words, hasError }: Pick<AnswerFields, 'words' | 'has
 
 /** Whether the `UsageCollector` reads this part. */
 export function isReport(part: Part | undefined): part is ReportPart {
-  return part === 'usage' || part === 'tools';
+  return part === 'usage' || part === 'tools' || part === 'timings';
 }
 
 /** Whether this part contains text or a result. */

@@ -8,10 +8,16 @@ import { readCount } from './request-fields.ts';
 type ByteRange = Omit<Splice, 'inserted'>;
 
 /** A field with a cap. A null value means no cap. */
-type Field = ByteRange & { readonly name: string; readonly isNull: boolean };
+type Field = ByteRange & {
+  readonly name: string;
+  readonly isNull: boolean;
+  /** The most tokens that any server writes for this value. Some read 0, a negative number or a string as no limit. */
+  readonly most: number;
+};
 
 const NONE: readonly Field[] = [];
 
+const QUOTE = 0x22;
 const LOWER_N = 0x6e;
 
 /**
@@ -27,39 +33,83 @@ export class OutputFields implements OutputField {
   closingBrace = 0;
   /** Where to add the cap instead of at `closingBrace`, and the text around it. */
   added: { readonly at: number; readonly before: string; readonly after: string } | undefined = undefined;
-  /** The largest cap read so far; undefined if there is none. */
-  tokens: number | undefined = undefined;
+  /** The field that some servers obey alone; undefined if the API has only one. */
+  secondName: string | undefined = undefined;
   private readonly scan: JsonScan;
   private fields = NONE;
+  private overrides = NONE;
+  private largest: number | undefined = undefined;
+  private largestOverride = 0;
 
   constructor(scan: JsonScan) {
     this.scan = scan;
   }
 
+  /** The largest cap read so far; undefined if there is none. */
+  get tokens(): number | undefined {
+    return this.largest === undefined ? undefined : Math.max(this.largest, this.largestOverride);
+  }
+
+  get hasOpenField(): boolean {
+    return this.fields.some(isOpen) || this.overrides.some(isOpen);
+  }
+
   /** Consumes the value of one cap field. */
   read(name = this.name): void {
-    const isNull = this.scan.peek() === LOWER_N;
-    const at = this.scan.pos;
-    const tokens = readCount(this.scan);
-    this.fields = [...this.fields, { name, isNull, at, removedBytes: this.scan.pos - at }];
-    if (tokens !== undefined) this.tokens = Math.max(this.tokens ?? 0, tokens);
+    const [field, tokens] = this.readField(name);
+    this.fields = [...this.fields, field];
+    if (tokens !== undefined) this.largest = Math.max(this.largest ?? 0, tokens);
+  }
+
+  /** Consumes a field that one server prefers to those of the API, and others ignore. It can only raise the cap. */
+  readOverride(name: string): void {
+    const [field, tokens = 0] = this.readField(name);
+    if (!field.isNull) this.overrides = [...this.overrides, field];
+    this.largestOverride = Math.max(this.largestOverride, tokens);
   }
 
   toSplices(tokens: number): readonly Splice[] {
-    const said = this.fields.filter(({ isNull, name }) => !isNull || name === this.name);
-    // A null next to a number stays null, because a model may reject a request with two caps.
-    const given = said.filter(({ isNull }) => !isNull);
-    if (said.length === 0) {
-      const { at, before, after } = this.added ?? {
-        at: this.closingBrace,
-        before: `,"${this.name}":`,
-        after: '',
-      };
-      return [{ at, removedBytes: 0, inserted: `${before}${tokens}${after}` }];
-    }
-    return (given.length > 0 ? given : said).map(({ at, removedBytes }) => ({
-      ...{ at, removedBytes },
-      inserted: String(tokens),
-    }));
+    const written = this.writtenFields();
+    const lowered = [...written, ...this.overrides]
+      .filter(({ most }) => most > tokens)
+      .map((field) => toValueSplice(field, tokens));
+    return written.length > 0 ? lowered : [...lowered, this.toAddition(this.name, tokens)];
   }
+
+  toSecondCap(tokens: number): Splice | undefined {
+    const { secondName } = this;
+    if (secondName === undefined) return undefined;
+    const written = this.writtenFields();
+    const isSecond = ({ name }: { readonly name: string }): boolean => name === secondName;
+    if (written.length > 0 ? written.some(isSecond) : this.name === secondName) return undefined;
+    const nullField = this.fields.find(isSecond);
+    return nullField === undefined ? this.toAddition(secondName, tokens) : toValueSplice(nullField, tokens);
+  }
+
+  private readField(name: string): [Field, tokens: number | undefined] {
+    const first = this.scan.peek();
+    const at = this.scan.pos;
+    const tokens = readCount(this.scan);
+    const most = (first !== QUOTE && tokens) || Number.POSITIVE_INFINITY;
+    return [{ name, isNull: first === LOWER_N, most, at, removedBytes: this.scan.pos - at }, tokens];
+  }
+
+  /** The fields that get a new cap. A null next to a number stays null, because a model may reject two caps. */
+  private writtenFields(): readonly Field[] {
+    const given = this.fields.filter(({ isNull }) => !isNull);
+    return given.length > 0 ? given : this.fields.filter(({ name }) => name === this.name);
+  }
+
+  private toAddition(name: string, tokens: number): Splice {
+    const { at, before, after } = this.added ?? { at: this.closingBrace, before: `,"${name}":`, after: '' };
+    return { at, removedBytes: 0, inserted: `${before}${tokens}${after}` };
+  }
+}
+
+function isOpen({ isNull, most }: Field): boolean {
+  return !isNull && most === Number.POSITIVE_INFINITY;
+}
+
+function toValueSplice({ at, removedBytes }: Field, tokens: number): Splice {
+  return { at, removedBytes, inserted: String(tokens) };
 }

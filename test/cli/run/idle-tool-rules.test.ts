@@ -9,14 +9,19 @@ function limitAt(upstreams: string): string {
   return `{name: a, match: {upstreams: [${upstreams}]}, unit: Requests, rates: [{limit: 1, window: 1h}]}`;
 }
 
-async function warningsOf(policy: string, more: object = {}): Promise<string> {
+async function warningsOf(policy: string, more: object = {}, env = {}): Promise<string> {
   const folder = createFolder({ 'policy.yaml': policy });
   onTestFinished(() => folder.remove());
   const load = await readPolicyFiles(folder.path);
-  return describeIdleToolRules(load.kind === 'loaded' ? load.policies : [], {
-    ...defaultSettings(),
-    ...more,
-  });
+  return describeIdleToolRules(
+    load.kind === 'loaded' ? load.policies : [],
+    {
+      ...defaultSettings(),
+      ...more,
+    },
+    [],
+    env,
+  );
 }
 
 it('warns of an upstream that a limit names and the run has not, and of no other', async () => {
@@ -31,6 +36,16 @@ it('does not warn of ComputeSeconds if a model server costs them', async () => {
   const upstreams = new Map([['fast', Object.assign(new URL(DEAD_UPSTREAM), { api: 'vllm' })]]);
   expect(await warningsOf(policy)).toContain('applies to nothing');
   expect(await warningsOf(policy, { upstreams })).toBe('');
+});
+
+it.each([
+  ['http://localhost:11434/v1', '--upstream openai=ollama+http://localhost:11434/v1 (or llamacpp+, vllm+)'],
+  ['http://[::1]:8080/', '--upstream openai=llamacpp+http://[::1]:8080 (or ollama+, vllm+)'],
+  ['https://gateway.example/v1', 'no --upstream names a tool server'],
+])('names the fix for ComputeSeconds that count nothing at %s', async (url, fix) => {
+  const policy = policyOf(['{name: a, unit: ComputeSeconds, rates: [{limit: 1, window: 1h}]}']);
+  const warnings = await warningsOf(policy, {}, { OPENAI_BASE_URL: url });
+  expect(warnings.trimEnd().split('\n')).toEqual([expect.stringContaining(fix)]);
 });
 
 it.each([{}, { grpcPort: 0 }])('promises no tasks to stdio servers or gRPC callers: %j', async (settings) => {

@@ -6,7 +6,7 @@ import type { StreamShape } from '../../read-answer/stream-reader.ts';
 
 /** Some servers report usage or errors inside a choice (Moonshot, OpenRouter) or in their own field (Groq). */
 const REPORT = { usage: 'usage', error: 'error' } as const;
-const OUTERMOST = { ...REPORT, model: 'model', service_tier: 'tier' } as const;
+const OUTERMOST = { ...REPORT, model: 'model', service_tier: 'tier', timings: 'timings' } as const;
 
 /** A plain answer. */
 export const CHAT_ANSWER: AnswerShape = {

@@ -20,7 +20,10 @@ const FIELDS = new JsonKeyTable([
   'stream_options',
   'max_tokens',
   'max_completion_tokens',
+  'n_predict',
   'n',
+  'n_cmpl',
+  'echo',
   'best_of',
   'service_tier',
   ...CALLER_FIELDS,
@@ -38,17 +41,17 @@ const FIELDS = new JsonKeyTable([
  * OpenAI's own models accept `max_completion_tokens`, and the newer ones accept only that. Other servers use
  * `max_tokens`.
  */
-const TAKES_COMPLETION_TOKENS = /^(ft:)?(gpt-(?!oss)|chatgpt-|o\d)/;
+export const TAKES_COMPLETION_TOKENS = /^(ft:)?(gpt-(?!oss)|chatgpt-|o\d)/;
 
 type Field = (typeof FIELDS.names)[number];
 
 /**
  * Parses a completions request, with messages or with prompts.
  *
- * The output cap is the larger of `max_tokens` and `max_completion_tokens`, because the provider may obey either. It is
- * multiplied by the larger of `n` and `best_of`, and by the number of prompts. The user is `safety_identifier`, else
- * `user`. The session is `prompt_cache_key`. For a stream that does not ask for usage, `usageSplice` is the edit that
- * adds the option.
+ * The output cap is the largest of `max_tokens`, `max_completion_tokens` and llama-server's `n_predict`, because the
+ * provider may obey any. It is multiplied by the largest of `n`, `best_of` and llama-server's `n_cmpl`, and by the number
+ * of prompts. The user is `safety_identifier`, else `user`. The session is `prompt_cache_key`. For a stream that does not
+ * ask for usage, `usageSplice` is the edit that adds the option.
  */
 export function parseInSteps(scan: JsonScan): Steps<ParsedRequest> {
   return parseBody(scan, FIELDS, new ChatRequest(scan));
@@ -73,6 +76,7 @@ class ChatRequest implements RequestReader<Field> {
   private prompts = 1;
   private tier: string | undefined = undefined;
   private isCompletion = false;
+  private echoes = false;
   private searches = false;
 
   constructor(scan: JsonScan) {
@@ -80,6 +84,7 @@ class ChatRequest implements RequestReader<Field> {
     this.input = new InputMeter(scan);
     this.caller = new CallerFields(scan);
     this.cap = new OutputFields(scan);
+    this.cap.secondName = 'max_tokens';
   }
 
   read(field: Field): Steps<unknown> | undefined {
@@ -97,7 +102,14 @@ class ChatRequest implements RequestReader<Field> {
       case 'max_completion_tokens':
         this.cap.read(field);
         break;
+      case 'n_predict':
+        this.cap.readOverride(field);
+        break;
+      case 'echo':
+        this.echoes = readFlag(scan);
+        break;
       case 'n':
+      case 'n_cmpl':
       case 'best_of':
         this.choices = Math.max(this.choices, readCount(scan) ?? 1);
         break;
@@ -130,7 +142,8 @@ class ChatRequest implements RequestReader<Field> {
 
   facts(closingBrace: number): RequestFacts {
     const { cap } = this;
-    const { tokens } = cap;
+    // Ollama reads 0 as no cap. Other servers accept it only to score the prompt that they echo.
+    const tokens = this.echoes ? cap.tokens : cap.tokens || undefined;
     const answers = Math.max(1, Math.min(this.choices * this.prompts, Number.MAX_SAFE_INTEGER));
     cap.answers = answers;
     cap.closingBrace = closingBrace;

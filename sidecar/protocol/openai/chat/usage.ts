@@ -6,6 +6,7 @@ import { createEitherReader } from '../../read-answer/either-reader.ts';
 import { StreamReader } from '../../read-answer/stream-reader.ts';
 import { LastUsage, readTokenUsage } from '../token-usage.ts';
 import { CHAT_ANSWER, CHAT_STREAM } from './chat-usage.ts';
+import { ChoiceUsage } from './choice-usage.ts';
 import { ExtraEventFilter } from './extra-event.ts';
 
 /**
@@ -13,7 +14,8 @@ import { ExtraEventFilter } from './extra-event.ts';
  * stream. That is impossible in a compressed answer (see `EncodedReader`).
  */
 export function createUsageReader(asked: Asked, head: AnswerHead): UsageReader {
-  const report = new LastUsage(readTokenUsage);
+  const { answers = 1 } = asked;
+  const report = answers > 1 ? new ChoiceUsage(answers) : new LastUsage(readTokenUsage);
   const filter = asked.usageSpliced ? new ExtraEventFilter() : undefined;
   return createEitherReader(asked, head, (isStream) =>
     isStream ? new StreamReader(CHAT_STREAM, report, filter) : new AnswerReader(CHAT_ANSWER, report),

@@ -8,7 +8,7 @@ import { toModelCall } from '../../model-call.ts';
 import type { ParsedRequest, RequestFacts } from '../../protocol.ts';
 import { InputMeter } from '../../read-request/input-meter.ts';
 import { OutputFields } from '../../read-request/output-field.ts';
-import { readFlag, readId, readModel, readText } from '../../read-request/request-fields.ts';
+import { readCount, readFlag, readId, readModel, readText } from '../../read-request/request-fields.ts';
 import { parseBody, type RequestReader } from '../../read-request/request-reader.ts';
 import { CALLER_FIELDS, CallerFields } from '../caller-fields.ts';
 import { readConversation } from './conversation.ts';
@@ -19,6 +19,11 @@ const FIELDS = new JsonKeyTable([
   'stream',
   'background',
   'max_output_tokens',
+  // llama-server takes these from a chat completion, and prefers them.
+  'max_completion_tokens',
+  'n_predict',
+  'n',
+  'n_cmpl',
   'service_tier',
   ...CALLER_FIELDS,
   'conversation',
@@ -102,6 +107,14 @@ class ResponsesRequest implements RequestReader<Field> {
       case 'max_output_tokens':
         this.cap.read();
         break;
+      case 'max_completion_tokens':
+      case 'n_predict':
+        this.cap.readOverride(field);
+        break;
+      case 'n':
+      case 'n_cmpl':
+        this.cap.answers = Math.max(this.cap.answers, readCount(scan) ?? 1);
+        break;
       case 'service_tier':
         this.tier = readText(scan);
         break;
@@ -131,11 +144,13 @@ class ResponsesRequest implements RequestReader<Field> {
   }
 
   facts(closingBrace: number): RequestFacts {
+    const { tokens, answers } = this.cap;
     this.cap.closingBrace = closingBrace;
     const call = toModelCall({
       // A stored prompt may name the model, which is then known only from the answer.
       model: this.model === '' && this.hasStoredPrompt ? UNREADABLE_MODEL : this.model,
-      maxOutputTokens: this.cap.tokens,
+      // Ollama reads 0 as no cap, and OpenAI rejects it.
+      maxOutputTokens: tokens ? Math.min(tokens * answers, Number.MAX_SAFE_INTEGER) : undefined,
       isUnbounded: this.runsTools,
       imageModel: this.imageModel,
       tier: this.tier,

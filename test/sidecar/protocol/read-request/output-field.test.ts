@@ -27,7 +27,7 @@ describe('a lower cap', () => {
     ['{"model":"m","max_tokens":null,"x":"é"}', '{"model":"m","max_tokens":77,"x":"é"}'],
     [
       '{"max_tokens":1,"model":"m","max_completion_tokens":4000}',
-      '{"max_tokens":77,"model":"m","max_completion_tokens":77}',
+      '{"max_tokens":1,"model":"m","max_completion_tokens":77}',
     ],
     ['{"model":"gpt-5","max_tokens":null}', '{"model":"gpt-5","max_tokens":null,"max_completion_tokens":77}'],
     [
@@ -35,7 +35,7 @@ describe('a lower cap', () => {
       '{"model":"gpt-5","max_tokens":null,"max_completion_tokens":77}',
     ],
     [
-      '{"model":"ft:o4-mini:a","max_completion_tokens":9,"max_tokens":null}',
+      '{"model":"ft:o4-mini:a","max_completion_tokens":99,"max_tokens":null}',
       '{"model":"ft:o4-mini:a","max_completion_tokens":77,"max_tokens":null}',
     ],
     ['{"model":"llama-4","messages":[]} ', '{"model":"llama-4","messages":[],"max_tokens":77} '],
@@ -54,7 +54,7 @@ describe('a lower cap', () => {
     ['{"contents":[]}', '{"contents":[],"generationConfig":{"maxOutputTokens":77}}'],
     ['{"generationConfig":{ }}', '{"generationConfig":{"maxOutputTokens":77 }}'],
     ['{"generationConfig":{"topK":1}}', '{"generationConfig":{"maxOutputTokens":77,"topK":1}}'],
-    ['{"generation_config":{"max_output_tokens":9}}', '{"generation_config":{"max_output_tokens":77}}'],
+    ['{"generation_config":{"max_output_tokens":99}}', '{"generation_config":{"max_output_tokens":77}}'],
   ])('of generated content: %s', (body, sent) => {
     expect(withCap((bytes) => parseGemini(bytes, 'gemini-2.5-flash', false), body)).toBe(sent);
   });
@@ -77,7 +77,7 @@ describe('a lower cap', () => {
 
   it('of a response and of a message', () => {
     expect(withCap(parseResponses, '{"model":"m"}')).toBe('{"model":"m","max_output_tokens":77}');
-    expect(withCap(parseResponses, '{"max_output_tokens":9,"model":"m"}')).toBe(
+    expect(withCap(parseResponses, '{"max_output_tokens":99,"model":"m"}')).toBe(
       '{"max_output_tokens":77,"model":"m"}',
     );
     expect(withCap(parseMessages, '{"model":"m","max_tokens":32000}')).toBe('{"model":"m","max_tokens":77}');

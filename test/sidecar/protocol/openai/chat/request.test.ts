@@ -61,7 +61,7 @@ function referenceOf(request: ChatRequest) {
   return {
     model: request.model ?? '',
     stream: request.stream ?? false,
-    maxOutputTokens: caps.length === 0 ? undefined : Math.max(...caps) * choices,
+    maxOutputTokens: Math.max(0, ...caps) * choices || undefined,
     user: request.safety_identifier || request.user || undefined,
     session: request.prompt_cache_key || undefined,
     input: {
@@ -107,7 +107,10 @@ describe('a chat completions request', () => {
     ['once where n is 0 or null', '{"max_tokens":10,"n":0,"best_of":null}', 10],
     ['unknown where only n is given', '{"n":3}', undefined],
     ['unknown where it is null', '{"max_tokens":null}', undefined],
-    ['0 where it is 0', '{"max_tokens":0}', 0],
+    ['unknown where it is 0', '{"max_tokens":0}', undefined],
+    ['0 where the prompt is only scored', '{"max_tokens":0,"echo":true}', 0],
+    ['raised by the fields of llama-server', '{"max_tokens":3,"n_predict":6,"n_cmpl":2}', 12],
+    ['not set by a field that most servers ignore', '{"n_predict":6}', undefined],
     ['a whole number in another shape', '{"max_tokens":1.5e3}', 1_500],
     ['never more than a safe integer', '{"max_tokens":9007199254740993,"n":100000}', Number.MAX_SAFE_INTEGER],
     ['never infinite', '{"max_tokens":1e308,"n":1e308}', Number.MAX_SAFE_INTEGER],

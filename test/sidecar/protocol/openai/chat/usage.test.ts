@@ -30,14 +30,8 @@ function dataOf(event: string): Record<string, unknown> {
 function referenceOf(text: string): { readonly out: string; readonly usage: unknown } {
   const events = eventsOf(text);
   const isExtra = (event: string) => {
-    const { choices, usage, text: other } = dataOf(event);
-    return (
-      other === undefined &&
-      Array.isArray(choices) &&
-      choices.length === 0 &&
-      typeof usage === 'object' &&
-      usage !== null
-    );
+    const { choices, usage } = dataOf(event);
+    return Array.isArray(choices) && choices.length === 0 && typeof usage === 'object' && usage !== null;
   };
   return {
     // An empty line in front of an event belongs to none.
@@ -158,7 +152,11 @@ describe('the event that we asked for', () => {
       'it brings a moderation result',
       '{"choices":[],"usage":{"prompt_tokens":1},"moderation":{"flagged":true}}',
     ],
-    ['it brings timings', '{"choices":[],"usage":{"prompt_tokens":1},"timings":{"prompt_n":1}}'],
+    ['it brings sources', '{"choices":[],"usage":{"prompt_tokens":1},"citations":["a"]}'],
+    [
+      "it brings Azure's filter results",
+      '{"choices":[],"usage":{"prompt_tokens":1},"prompt_filter_results":[{}]}',
+    ],
     ['it brings an error', '{"choices":[],"usage":{"prompt_tokens":1},"error":{"message":"x"}}'],
     ['its choices are not empty', '{"choices":[{}],"usage":{"prompt_tokens":1}}'],
     ['it has no choices at all', '{"usage":{"prompt_tokens":1}}'],
@@ -170,6 +168,16 @@ describe('the event that we asked for', () => {
     for (const chunks of coarseAndFine(bytes)) {
       expect(readThrough(reader(true), chunks).out).toBe(bytes.toString());
     }
+  });
+
+  it.each([
+    '"timings":{"prompt_n":1}',
+    '"x":[1],"y":"z"',
+    '"citations":[],"error":null',
+  ])('is taken out each time that it comes with %s', (more) => {
+    const extra = `${EXTRA.slice(0, -1)},${more}}\n\n`;
+    for (const chunks of coarseAndFine(Buffer.from(CONTENT + extra + CONTENT + extra)))
+      expect(readThrough(reader(true), chunks).out).toBe(CONTENT + CONTENT);
   });
 
   it.each([

@@ -1,0 +1,94 @@
+// Works out the output cap with which a model call goes out. Servers differ in the fields that they obey: Ollama ignores
+// `max_completion_tokens`, OpenAI's newer models reject `max_tokens`, and some providers reject both together. Under a
+// strict limit the body is edited until the cap holds. Otherwise it stays as it is.
+
+import type { AllowedCall } from '../call/allowed-call.ts';
+import type { Splice } from '../protocol/json/body-splice.ts';
+import { TAKES_COMPLETION_TOKENS } from '../protocol/openai/chat/request.ts';
+import { openai } from '../protocol/openai/protocol.ts';
+import type { OutputField } from '../protocol/protocol.ts';
+import type { Upstream } from '../upstream/upstream.ts';
+import type { KnownFacts } from './read-request.ts';
+
+/** The output cap of a request as it is sent. */
+export type SentCap = {
+  /** The cap that a strict limit imposed, for each answer and for all. Undefined if the call keeps its own. */
+  readonly imposed: { readonly each: number; readonly all: number } | undefined;
+  /** The most output tokens of the call; undefined if no cap is known to hold. */
+  readonly mostTokens: number | undefined;
+  readonly splices: readonly Splice[];
+  /** Adds `max_tokens` for a server that may need it or reject it. */
+  readonly trialSplice: Splice | undefined;
+};
+
+const NO_SPLICES: readonly Splice[] = [];
+
+/** `rejections` keeps `trialSplice` from models that have rejected it. */
+export function sentCapOf(
+  { output, calls }: KnownFacts,
+  allowed: readonly AllowedCall[],
+  upstream: Upstream,
+  rejections: SecondCapRejections,
+): SentCap {
+  const { model = '', maxOutputTokens, isUnbounded } = calls[0] ?? {};
+  const imposed = imposedCapOf(output, allowed);
+  const mostTokens = isUnbounded ? undefined : (imposed?.all ?? maxOutputTokens);
+  const unedited = { imposed, mostTokens, splices: NO_SPLICES, trialSplice: undefined };
+  // A cap of 0 has no equivalent that every server obeys.
+  const tokens = imposed?.each ?? (output?.tokens || undefined);
+  if (output === undefined || tokens === undefined) return unedited;
+  const need = secondCapNeed(upstream, model, rejections);
+  const second = need === 'none' ? undefined : output.toSecondCap?.(tokens);
+  if (imposed === undefined && !allowed.some(isUnderStrictLimit))
+    return second === undefined && !output.hasOpenField ? unedited : { ...unedited, mostTokens: undefined };
+  const splices = output.toSplices(tokens);
+  return need === 'certain' && second !== undefined
+    ? { ...unedited, splices: [...splices, second] }
+    : { ...unedited, splices, trialSplice: second };
+}
+
+function isUnderStrictLimit({ chain }: AllowedCall): boolean {
+  return (chain.whole ?? chain).capped.length > 0;
+}
+
+function imposedCapOf(output: OutputField | undefined, allowed: readonly AllowedCall[]): SentCap['imposed'] {
+  const cap = allowed.find(({ outputCap }) => outputCap !== undefined)?.outputCap;
+  if (output === undefined || cap === undefined) return undefined;
+  const each = Math.floor(cap / output.answers);
+  return { each, all: each * output.answers };
+}
+
+/**
+ * Whether to send `max_tokens` too. The model servers that a user can name all accept it. It is worth a trial if the
+ * address of OpenAI leads to an unknown server, and the model is not one of OpenAI's.
+ */
+function secondCapNeed(
+  upstream: Upstream,
+  model: string,
+  rejections: SecondCapRejections,
+): 'certain' | 'trial' | 'none' {
+  const { seller, service, origin } = upstream;
+  if (seller?.billing === 'time') return 'certain';
+  const isUnknown = service.protocol === openai && !service.isSigned && !origin.endsWith('api.openai.com');
+  return isUnknown && !TAKES_COMPLETION_TOKENS.test(model) && !rejections.has(upstream, model)
+    ? 'trial'
+    : 'none';
+}
+
+/** The most models that are remembered for one upstream. It is bounded because callers choose the names. */
+const MAX_MODELS = 1_000;
+
+/** The models that accept a request only without its `trialSplice`. A gateway may serve both kinds. */
+export class SecondCapRejections {
+  readonly #models = new WeakMap<Upstream['paths'], Set<string>>();
+
+  has({ paths }: Upstream, model: string): boolean {
+    return this.#models.get(paths)?.has(model) === true;
+  }
+
+  add({ paths }: Upstream, model: string): void {
+    const models = this.#models.get(paths) ?? new Set();
+    if (models.size >= MAX_MODELS) models.clear();
+    this.#models.set(paths, models.add(model));
+  }
+}

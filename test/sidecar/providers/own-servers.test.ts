@@ -1,0 +1,176 @@
+// What model servers on the user's own machines do differently from the providers whose APIs they copy.
+
+import { describe, expect, it } from 'vitest';
+import { renderUsageTable } from '../../../cli/terminal/usage-table.ts';
+import {
+  llamaServer,
+  ollama,
+  PROMPT_TOKENS,
+  type StandIn,
+  startOwnServer,
+  UNCAPPED,
+  usageOf,
+} from './own-servers.ts';
+
+const REQUESTS = '{name: requests, unit: Requests, rates: [{limit: 1k, window: 1h}]}';
+const TOKENS = '{name: tokens, unit: TotalTokens, rates: [{limit: 1M, window: 1h}]}';
+const USD = '{name: usd, unit: USD, budget: {limit: "1", period: Total}}';
+const strict = (limit: number): string =>
+  `{name: out, unit: OutputTokens, reserve: Strict, budget: {limit: ${limit}, period: Total}}`;
+
+const UNNAMED = 'openai=URL/v1';
+
+describe('a strict limit', () => {
+  it.each([
+    ['openai=ollama+URL/v1', { max_completion_tokens: 15 }],
+    ['openai=ollama+URL/v1', { model: 'gpt-4', max_completion_tokens: 15 }],
+    [UNNAMED, { max_completion_tokens: 15, stream: true }],
+    [UNNAMED, { max_completion_tokens: 15, max_tokens: null }],
+    [UNNAMED, { max_completion_tokens: 15, max_tokens: -1 }],
+  ])('holds at Ollama as %s with %j', async (named, body) => {
+    const server = await startOwnServer(ollama, named, strict(20));
+    await server.ask(body);
+    expect(server.usage()).toMatchObject([{ outputTokens: 15 }]);
+  });
+
+  it.each([
+    ['chat/completions', { max_tokens: 0 }, 'max_tokens'],
+    ['completions', { max_tokens: 0, prompt: 'a', echo: true }, 'max_tokens'],
+    ['responses', { max_output_tokens: 0 }, 'max_output_tokens'],
+  ])('takes a cap of 0 for none at %s', async (path, body, field) => {
+    const server = await startOwnServer(ollama, 'openai=ollama+URL/v1', strict(900));
+    await server.ask(body, `/openai/v1/${path}`);
+    expect(server.seen[0]?.body[field]).toBe(900);
+  });
+
+  it.each([
+    ['chat/completions', { max_tokens: 5, n_predict: -1 }],
+    ['chat/completions', { max_tokens: '5' }],
+    ['responses', { max_output_tokens: 5, n_predict: -1 }],
+    ['responses', { max_output_tokens: 5, max_completion_tokens: -1 }],
+  ])('holds at llama-server in %s with %j', async (path, body) => {
+    const server = await startOwnServer(llamaServer, UNNAMED, strict(20));
+    await server.ask(body, `/openai/v1/${path}`);
+    expect(server.usage()).toMatchObject([{ outputTokens: 5 }]);
+  });
+
+  it('works at a provider that rejects two caps, and tries them once for each model', async () => {
+    const oneCap: StandIn = (body, path) => ('max_tokens' in body ? 400 : llamaServer(body, path));
+    const server = await startOwnServer(oneCap, UNNAMED, strict(900));
+    for (const model of ['a', 'a', 'gpt-5', 'b'])
+      await server.ask({ model, max_completion_tokens: 5, stream: true });
+    expect(server.seen.map(({ body }) => [body.model, body.max_tokens])).toEqual([
+      ['a', 5],
+      ['a', undefined],
+      ['a', undefined],
+      ['gpt-5', undefined],
+      ['b', 5],
+      ['b', undefined],
+    ]);
+    expect(server.usage().map(({ outputTokens }) => outputTokens)).toEqual([10, 5, 5]);
+  });
+
+  it('keeps the second cap at a server that rejects only the question for usage', async () => {
+    const withoutOption: StandIn = (body, path) => (body.stream_options ? 400 : ollama(body, path));
+    const server = await startOwnServer(withoutOption, UNNAMED, strict(20));
+    await server.ask({ max_completion_tokens: 15, stream: true });
+    expect(server.seen.at(-1)?.body.max_tokens).toBe(15);
+    expect(server.usage()).toMatchObject([{ outputTokens: 15, estimatedCalls: 1 }]);
+  });
+
+  it('is the only reason to add a cap', async () => {
+    const server = await startOwnServer(ollama, 'openai=ollama+URL/v1', TOKENS);
+    await server.ask({ max_completion_tokens: 15 });
+    expect(server.seen[0]?.body).toEqual({ model: 'smol', max_completion_tokens: 15 });
+  });
+});
+
+describe('several choices', () => {
+  it.each([{ n: 3 }, { n_cmpl: 3 }])('are summed in a stream of llama-server with %j', async (choices) => {
+    const server = await startOwnServer(llamaServer, UNNAMED, TOKENS);
+    const { text } = await server.ask({ ...choices, max_tokens: 8, stream: true });
+    expect(text).not.toContain('"choices":[]');
+    expect(server.usage()).toMatchObject([{ inputTokens: 3 * PROMPT_TOKENS, outputTokens: 24 }]);
+    expect(server.usage()[0]).not.toHaveProperty('estimatedCalls');
+  });
+
+  it('are estimated in a plain answer of llama-server, which reports one', async () => {
+    const server = await startOwnServer(llamaServer, UNNAMED, TOKENS);
+    await server.ask({ n: 3, max_tokens: 8 });
+    expect(server.usage()).toMatchObject([
+      { inputTokens: 3 * PROMPT_TOKENS, outputTokens: 24, estimatedCalls: 1 },
+    ]);
+  });
+
+  it.each([
+    ['once', [16]],
+    ['cumulatively', [8, 16]],
+  ])('count once at a server that reports them together, %s', async (_how, counts) => {
+    const together: StandIn = () => counts.map((tokens) => ({ choices: [], usage: usageOf(tokens) }));
+    const server = await startOwnServer(together, UNNAMED, TOKENS);
+    await server.ask({ n: 2, stream: true });
+    expect(server.usage()).toMatchObject([{ inputTokens: PROMPT_TOKENS, outputTokens: 16 }]);
+  });
+});
+
+describe('a stream under no limit on tokens', () => {
+  it('is counted exactly at a named server', async () => {
+    const server = await startOwnServer(ollama, 'openai=ollama+URL/v1', REQUESTS);
+    await server.ask({ stream: true });
+    expect(renderUsageTable(server.usage())).toMatch(/ 22 +73 +[\d.]+\n$/);
+  });
+
+  it('is elsewhere estimated as no more than its cap, and shown as an estimate', async () => {
+    const server = await startOwnServer(ollama, UNNAMED, REQUESTS);
+    await server.ask({ stream: true, max_tokens: 60 });
+    expect(renderUsageTable(server.usage())).toMatch(/ ~\d+ +~60 .*\n~ includes an estimate for 1 call /);
+  });
+
+  it('is estimated above a cap that the server may ignore', async () => {
+    const server = await startOwnServer(ollama, UNNAMED, REQUESTS);
+    await server.ask({ stream: true, max_completion_tokens: 5 });
+    expect(server.usage()[0]?.outputTokens).toBeGreaterThanOrEqual(UNCAPPED);
+  });
+});
+
+describe('a URL without /v1', () => {
+  const atRoot: StandIn = (body, path) => ollama(body, `/v1${path}`);
+
+  it.each([
+    ['ollama', ollama, ['/completions', '/v1/completions', '/v1/completions']],
+    ['vllm', atRoot, ['/completions', '/completions']],
+    ['llamacpp', llamaServer, ['/v1/completions', '/v1/completions']],
+  ])('reaches the API of OpenAI at %s', async (api, standIn, paths) => {
+    const server = await startOwnServer(standIn, `openai=${api}+URL`, TOKENS);
+    for (const prompt of ['a', 'b']) await server.ask({ prompt }, '/openai/v1/completions');
+    expect(server.seen.map(({ path }) => path)).toEqual(paths);
+    expect(server.usage()).toMatchObject([{ admitted: 2, outputTokens: 2 * UNCAPPED }]);
+  });
+});
+
+describe('llama.cpp', () => {
+  it('has no paid route that is free under a limit in USD', async () => {
+    const server = await startOwnServer(llamaServer, 'llamacpp=llamacpp+URL', USD);
+    const passing = ['/v1/chat/completions', '/chat/completions', '/v1/completions', '/tokenize'];
+    const denied = ['/completion', '/completions', '/infill', '/embedding', '/embeddings', '/v1/rerank'];
+    for (const path of [...passing, ...denied]) await server.ask({}, `/llamacpp${path}`);
+    expect(server.seen.map(({ path }) => path)).toEqual(passing);
+    expect(server.usage()).toMatchObject([
+      { subject: 'smol', outputTokens: 3 * UNCAPPED, spendMicros: 0 },
+      { refused: denied.length },
+    ]);
+  });
+
+  it('leaves its name to a tool server', async () => {
+    const noTool = '{name: x, match: {tools: [tokenize]}, unit: ToolCalls, rates: [{limit: 0, window: 1h}]}';
+    const server = await startOwnServer(llamaServer, 'llamacpp=URL', noTool);
+    expect((await server.ask({}, '/upstream/llamacpp/tokenize')).status).toBe(403);
+  });
+});
+
+it('the denial of a local model without a price has the flag that names its server', async () => {
+  const server = await startOwnServer(ollama, UNNAMED, USD);
+  expect((await server.ask({})).text).toContain(
+    `--upstream openai=ollama+${server.origin}/v1 (or llamacpp+, vllm+)`,
+  );
+});

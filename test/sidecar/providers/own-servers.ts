@@ -1,0 +1,107 @@
+// Stand-ins for Ollama 0.24 and llama-server 9222, with the habits that those show, and a sidecar in front of one.
+
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { json } from 'node:stream/consumers';
+import { onTestFinished } from 'vitest';
+import { upstreams } from '../../../runtime/name-parsers.ts';
+import type { UsageRow } from '../../../sidecar/records/usage-totals.ts';
+import { policyOf, startGoverned } from '../governed.ts';
+import { untilNothingOpen } from '../http-proxy/books.ts';
+import { post } from './world.ts';
+
+export type Body = Readonly<Record<string, unknown>>;
+
+/** A status without a body, a plain answer, or the chunks of a stream. */
+export type StandIn = (body: Body, path: string) => number | Body | Body[];
+
+/** The length of an answer that no cap ends. */
+export const UNCAPPED = 73;
+export const PROMPT_TOKENS = 22;
+/** One token, with more bytes than an estimate assumes. */
+const WORD = ' wonderful';
+
+export function usageOf(outputTokens: number): Body {
+  return { prompt_tokens: PROMPT_TOKENS, completion_tokens: outputTokens };
+}
+
+function lengthUnder(cap: unknown): number {
+  return typeof cap === 'number' && cap > 0 ? Math.min(cap, UNCAPPED) : UNCAPPED;
+}
+
+/** The answer with `choices` choices of `tokens` each. `report` is the usage of one of them. */
+function answerOf(body: Body, choices: number, tokens: number, report: Body): Body | Body[] {
+  const indexes = Array.from({ length: choices }, (_, index) => index);
+  if (!body.stream)
+    return {
+      choices: indexes.map((index) => ({ index, message: { content: WORD.repeat(tokens) } })),
+      ...report,
+    };
+  return indexes.flatMap((index) => [
+    ...Array.from({ length: tokens }, () => ({ choices: [{ index, delta: { content: WORD } }] })),
+    ...(body.stream_options ? [{ choices: [], ...report }] : []),
+  ]);
+}
+
+/** Serves only below `/v1`, and obeys one cap in each API. */
+export const ollama: StandIn = (body, path) => {
+  const tokens = lengthUnder(path === '/v1/responses' ? body.max_output_tokens : body.max_tokens);
+  return path.startsWith('/v1/') ? answerOf(body, 1, tokens, { usage: usageOf(tokens) }) : 404;
+};
+
+/** Prefers caps of its own, and reports each choice by itself. */
+export const llamaServer: StandIn = (body) => {
+  const tokens = lengthUnder(
+    body.n_predict ?? body.max_completion_tokens ?? body.max_output_tokens ?? body.max_tokens,
+  );
+  const report = { usage: usageOf(tokens), timings: { predicted_n: tokens } };
+  return answerOf(body, Number(body.n_cmpl ?? body.n ?? 1), tokens, report);
+};
+
+export type OwnServer = {
+  readonly origin: string;
+  /** What the stand-in has received. */
+  readonly seen: readonly { readonly path: string; readonly body: Body }[];
+  /** Calls the model `smol` at this path of the sidecar, and waits until the call is settled. */
+  ask(body: Body, path?: string): Promise<{ readonly status: number; readonly text: string }>;
+  usage(): readonly UsageRow[];
+};
+
+/** `named` is the text of `--upstream`, with URL for the stand-in. Everything ends with the test. */
+export async function startOwnServer(standIn: StandIn, named: string, limit: string): Promise<OwnServer> {
+  const seen: { path: string; body: Body }[] = [];
+  const server = createServer(async (request, response) => {
+    const call = { path: request.url ?? '', body: (await json(request)) as Body }; // The tests send objects.
+    seen.push(call);
+    const answer = standIn(call.body, call.path);
+    if (typeof answer === 'number') response.writeHead(answer).end();
+    else if (Array.isArray(answer)) {
+      const events = answer.map((chunk) => `data: ${JSON.stringify(chunk)}\n\n`);
+      response
+        .writeHead(200, { 'content-type': 'text/event-stream' })
+        .end(`${events.join('')}data: [DONE]\n\n`);
+    } else response.writeHead(200, { 'content-type': 'application/json' }).end(JSON.stringify(answer));
+  });
+  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
+  onTestFinished(() => server.close().closeAllConnections());
+  // A server on a port has an address with a port.
+  const origin = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  const parsed = upstreams().parse(named.replace('URL', origin));
+  if (parsed.kind === 'invalid') throw new Error(parsed.problem);
+  const governed = await startGoverned({
+    policies: policyOf([limit]),
+    settings: { grace: 0, upstreams: parsed.value },
+  });
+  onTestFinished(() => governed.close());
+  return {
+    origin,
+    seen,
+    ask: async (body, path = '/openai/v1/chat/completions') => {
+      const response = await post(governed.url + path, { model: 'smol', ...body });
+      const text = await response.text();
+      await untilNothingOpen(governed);
+      return { status: response.status, text };
+    },
+    usage: () => governed.sidecar.usage(),
+  };
+}
