@@ -223,7 +223,12 @@ describe.each(UPSTREAMS)('at %s', (upstream) => {
 describe.each([
   ['two choices of a chat', 2, '/chat/completions', { ...STORY, n: 2 }],
   ['two choices of a completion', 2, '/completions', { model, prompt: PROMPT, n: 2 }],
-  ['three prompts', 3, '/completions', { model, prompt: ['Once upon a', 'The sea was very', 'My'] }],
+  [
+    'three prompts',
+    3,
+    '/completions',
+    { model, prompt: ['My', 'Once upon a time there was a', 'The sea was very calm on that'] },
+  ],
 ])('%s at llama-server', (_case, choices, path, fields) => {
   async function send(stream: boolean): Promise<{ agent: Agent; metered: Tokens }> {
     const agent = newAgent('limit', 'llamacpp');
