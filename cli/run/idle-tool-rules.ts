@@ -34,35 +34,46 @@ export function describeIdleToolRules(
   const hasOwnModels = PROVIDERS.some(
     ({ name, sellerAt }) => apis.includes(name) && sellerAt?.(OWN_MACHINE).billing === 'time',
   );
-  const flag = hasOwnModels ? undefined : findOwnServerFlag(env, settings.upstreams);
+  const server = hasOwnModels ? undefined : findUnnamedServer(env, settings.upstreams);
+  const hasToolServers = toolServersOf(settings.upstreams).length > 0;
   const lines = selected.flatMap((policy) => {
-    const ofTools = warnAboutRun(
-      hasOwnModels || flag !== undefined ? withTimedModels(policy) : policy,
-      settings,
-    );
+    const ofTools = warnAboutRun(hasOwnModels || server ? withTimedModels(policy) : policy, settings);
     return [
       ...ofTools.map((sentence) => `${sentence}; see ${TOOLS_PAGE}`),
-      ...(flag === undefined ? [] : warnAboutUntimedModels(policy, flag)),
+      ...(server === undefined ? [] : warnAboutUntimedModels(policy, server, hasToolServers)),
     ].map((sentence) => `flyball: warning: ${policyLabel(policy)}: ${sentence}\n`);
   });
   return lines.join('');
 }
 
-/** The flag that names a model server on this machine; undefined if no provider's address leads to one. */
-function findOwnServerFlag(env: NodeJS.ProcessEnv, named: SidecarSettings['upstreams']): string | undefined {
+/** An upstream that may be a model server on this machine, and the flag that would say so. */
+type UnnamedServer = { readonly name: string; readonly flag: string };
+
+function findUnnamedServer(
+  env: NodeJS.ProcessEnv,
+  named: SidecarSettings['upstreams'],
+): UnnamedServer | undefined {
   const own = ownUpstreams(env);
   const urls = new Map<string, UpstreamUrl>([...(own.kind === 'found' ? own.urls : []), ...(named ?? [])]);
-  return [...urls].flatMap(([name, url]) => (url.api === undefined && ownServerFlag(name, url)) || [])[0];
+  for (const [name, url] of urls) {
+    const flag = url.api === undefined ? ownServerFlag(name, url) : undefined;
+    if (flag !== undefined) return { name, flag };
+  }
+  return undefined;
 }
 
-/** One sentence for each limit on ComputeSeconds that would count the calls to a model server, if that were named. */
-function warnAboutUntimedModels({ limits }: Policy, flag: string): string[] {
-  return limits.flatMap(({ unit, match: { tools, kinds, upstreams } }, at) => {
-    const isForModels = tools === undefined && kinds?.includes('LLM') !== false;
-    const mayMeanServer = upstreams?.some((name) => providerOf(PROVIDERS, name) !== undefined) !== false;
-    return unit === 'ComputeSeconds' && isForModels && mayMeanServer
-      ? `spec.limits[${at}] counts the time of model calls only at a named model server: use ${flag}; see ${OWN_MACHINES_PAGE}`
-      : [];
+/** One sentence for each limit on ComputeSeconds that seems meant for this server, and does not count its calls. */
+function warnAboutUntimedModels(
+  { limits }: Policy,
+  { name, flag }: UnnamedServer,
+  hasToolServers: boolean,
+): string[] {
+  return limits.flatMap(({ unit, match: { tools, kinds, models, upstreams } }, at) => {
+    if (unit !== 'ComputeSeconds' || tools !== undefined || kinds?.includes('LLM') === false) return [];
+    const namesProvider = upstreams?.some((each) => providerOf(PROVIDERS, each) !== undefined);
+    if (!(namesProvider ?? (models !== undefined || !hasToolServers))) return [];
+    const more = upstreams?.includes(name) === false ? `, and add ${name} to match.upstreams` : '';
+    return `spec.limits[${at}] counts the time of model calls only at a named model server: use ${flag}${more}; see ${OWN_MACHINES_PAGE}`;
   });
 }
 

@@ -113,7 +113,7 @@ export function denyUnmetered(
         violations,
         ownServerFlag === undefined
           ? `The limit counts USD, and no price is known for the model ${quoted(call.model)}: add it to the price table (--prices).`
-          : `The model ${quoted(call.model)} has no price in USD. If it is local, use ${ownServerFlag}; else --prices.`,
+          : `In USD, no price is known for the model ${quoted(call.model)}. If it is local, use ${ownServerFlag}; else --prices.`,
       );
 }
 

@@ -48,6 +48,20 @@ it.each([
   expect(warnings.trimEnd().split('\n')).toEqual([expect.stringContaining(fix)]);
 });
 
+it.each([
+  ['{upstreams: [ollama]}', /openai=ollama\+.*, and add openai to match\.upstreams;/],
+  ['{upstreams: [mail]}', /^$/],
+  ['{}', /^$/],
+])('beside a tool server, takes ComputeSeconds with %s for those of a model only if they say so', async (match, said) => {
+  const policy = policyOf([
+    `{name: a, match: ${match}, unit: ComputeSeconds, rates: [{limit: 1, window: 1h}]}`,
+  ]);
+  const upstreams = new Map([['mail', DEAD_UPSTREAM]]);
+  expect(await warningsOf(policy, { upstreams }, { OPENAI_BASE_URL: 'http://127.0.0.1:11434/v1' })).toMatch(
+    said,
+  );
+});
+
 it.each([{}, { grpcPort: 0 }])('promises no tasks to stdio servers or gRPC callers: %j', async (settings) => {
   const warnings = await warningsOf(policyOf([limitAt('openai')], '  longRunning: [{tools: [a]}]'), settings);
   expect(warnings).toContain('spec.longRunning applies to nothing here: no --upstream');

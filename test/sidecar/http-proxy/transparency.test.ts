@@ -142,12 +142,12 @@ describe('the usage of a stream', () => {
   });
 
   it('reaches the caller whole where the server has more to say with it', async () => {
-    const timings =
-      'data: {"choices":[],"usage":{"prompt_tokens":5,"completion_tokens":2},"timings":{"prompt_n":5}}\n\n';
+    const sources =
+      'data: {"choices":[],"usage":{"prompt_tokens":5,"completion_tokens":2},"citations":["a"]}\n\n';
     const { governed } = await startWith([TOKENS], (_call, response) =>
-      sendEvents(response, DELTA + timings + DONE),
+      sendEvents(response, DELTA + sources + DONE),
     );
-    expect((await askChat(governed, STREAMED)).text).toBe(DELTA + timings + DONE);
+    expect((await askChat(governed, STREAMED)).text).toBe(DELTA + sources + DONE);
     expect(await readUsed(governed)).toEqual({ tokens: 7 });
   });
 });

@@ -66,7 +66,7 @@ function referenceOf(request: ResponsesRequest) {
     model: modelOf(request),
     stream: request.stream ?? false,
     background: request.background ?? false,
-    maxOutputTokens: request.max_output_tokens ?? undefined,
+    maxOutputTokens: request.max_output_tokens || undefined,
     user: request.safety_identifier || request.user || undefined,
     session: request.prompt_cache_key || conversationId,
     input: {
