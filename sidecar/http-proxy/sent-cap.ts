@@ -25,19 +25,18 @@ const NO_SPLICES: readonly Splice[] = [];
 
 /** `rejections` keeps `trialSplice` from models that have rejected it. */
 export function sentCapOf(
-  { output, calls }: KnownFacts,
+  facts: KnownFacts,
   allowed: readonly AllowedCall[],
   upstream: Upstream,
   rejections: SecondCapRejections,
 ): SentCap {
-  const { model = '', maxOutputTokens, isUnbounded } = calls[0] ?? {};
-  const imposed = imposedCapOf(output, allowed);
-  const mostTokens = isUnbounded ? undefined : (imposed?.all ?? maxOutputTokens);
-  const unedited = { imposed, mostTokens, splices: NO_SPLICES, trialSplice: undefined };
+  const { output, calls } = facts;
+  const unedited = statedCapOf(facts, allowed);
+  const { imposed } = unedited;
   // A cap of 0 has no equivalent that every server obeys.
   const tokens = imposed?.each ?? (output?.tokens || undefined);
   if (output === undefined || tokens === undefined) return unedited;
-  const need = secondCapNeed(upstream, model, rejections);
+  const need = secondCapNeed(upstream, calls[0]?.model ?? '', rejections);
   const second = need === 'none' ? undefined : output.toSecondCap?.(tokens);
   if (imposed === undefined && !allowed.some(isUnderStrictLimit))
     return second === undefined && !output.hasOpenField ? unedited : { ...unedited, mostTokens: undefined };
@@ -45,6 +44,13 @@ export function sentCapOf(
   return need === 'certain' && second !== undefined
     ? { ...unedited, splices: [...splices, second] }
     : { ...unedited, splices, trialSplice: second };
+}
+
+/** The cap that the limits or the request state, without the edits that make it hold. */
+function statedCapOf({ output, calls: [call] }: KnownFacts, allowed: readonly AllowedCall[]): SentCap {
+  const imposed = imposedCapOf(output, allowed);
+  const mostTokens = call?.isUnbounded ? undefined : (imposed?.all ?? call?.maxOutputTokens);
+  return { imposed, mostTokens, splices: NO_SPLICES, trialSplice: undefined };
 }
 
 function isUnderStrictLimit({ chain }: AllowedCall): boolean {
