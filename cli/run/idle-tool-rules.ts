@@ -6,18 +6,23 @@ import { selects } from '../../core/policy/plan.ts';
 import type { Policy } from '../../core/policy/policy.ts';
 import { warnAboutUpstreams } from '../../core/policy/warnings/glob-warnings.ts';
 import { fieldsForToolServers, TOOLS_PAGE } from '../../core/policy/warnings/tool-warnings.ts';
+import type { UpstreamUrl } from '../../runtime/name-parsers.ts';
+import { ownServerFlag } from '../../sidecar/protocol/own-server.ts';
 import { PROVIDERS } from '../../sidecar/protocol/providers.ts';
 import { agentLabels } from '../../sidecar/settings/agent-labels.ts';
 import type { SidecarSettings } from '../../sidecar/settings/settings.ts';
 import { type ProviderAddress, providerOf, standardProviders } from '../../wire/base-urls.ts';
+import { ownUpstreams } from '../serve/environment.ts';
 
 const OWN_MACHINE = new URL('http://localhost');
+const OWN_MACHINES_PAGE = 'docs/providers.md#your-own-machines';
 
 /** One warning line for each such rule in the policies of a run with the providers `used`; '' if there is none. */
 export function describeIdleToolRules(
   policies: readonly Policy[],
   settings: SidecarSettings,
   used: readonly ProviderAddress[] = [],
+  env: NodeJS.ProcessEnv = {},
 ): string {
   // Any host may then be a tool server, and an upstream.
   if (settings.forwardProxy) return '';
@@ -29,12 +34,47 @@ export function describeIdleToolRules(
   const hasOwnModels = PROVIDERS.some(
     ({ name, sellerAt }) => apis.includes(name) && sellerAt?.(OWN_MACHINE).billing === 'time',
   );
-  const lines = selected.flatMap((policy) =>
-    warnAboutRun(hasOwnModels ? withTimedModels(policy) : policy, settings).map(
-      (sentence) => `flyball: warning: ${policyLabel(policy)}: ${sentence}; see ${TOOLS_PAGE}\n`,
-    ),
-  );
+  const server = hasOwnModels ? undefined : findUnnamedServer(env, settings.upstreams);
+  const hasToolServers = toolServersOf(settings.upstreams).length > 0;
+  const lines = selected.flatMap((policy) => {
+    const ofTools = warnAboutRun(hasOwnModels || server ? withTimedModels(policy) : policy, settings);
+    return [
+      ...ofTools.map((sentence) => `${sentence}; see ${TOOLS_PAGE}`),
+      ...(server === undefined ? [] : warnAboutUntimedModels(policy, server, hasToolServers)),
+    ].map((sentence) => `flyball: warning: ${policyLabel(policy)}: ${sentence}\n`);
+  });
   return lines.join('');
+}
+
+/** An upstream that may be a model server on this machine, and the flag that would say so. */
+type UnnamedServer = { readonly name: string; readonly flag: string };
+
+function findUnnamedServer(
+  env: NodeJS.ProcessEnv,
+  named: SidecarSettings['upstreams'],
+): UnnamedServer | undefined {
+  const own = ownUpstreams(env);
+  const urls = new Map<string, UpstreamUrl>([...(own.kind === 'found' ? own.urls : []), ...(named ?? [])]);
+  for (const [name, url] of urls) {
+    const flag = url.api === undefined ? ownServerFlag(name, url) : undefined;
+    if (flag !== undefined) return { name, flag };
+  }
+  return undefined;
+}
+
+/** One sentence for each limit on ComputeSeconds that seems meant for this server, and does not count its calls. */
+function warnAboutUntimedModels(
+  { limits }: Policy,
+  { name, flag }: UnnamedServer,
+  hasToolServers: boolean,
+): string[] {
+  return limits.flatMap(({ unit, match: { tools, kinds, models, upstreams } }, at) => {
+    if (unit !== 'ComputeSeconds' || tools !== undefined || kinds?.includes('LLM') === false) return [];
+    const namesProvider = upstreams?.some((each) => providerOf(PROVIDERS, each) !== undefined);
+    if (!(namesProvider ?? (models !== undefined || !hasToolServers))) return [];
+    const more = upstreams?.includes(name) === false ? `, and add ${name} to match.upstreams` : '';
+    return `spec.limits[${at}] counts the time of model calls only at a named model server: use ${flag}${more}; see ${OWN_MACHINES_PAGE}`;
+  });
 }
 
 /** The policy, with its limits on ComputeSeconds saying that they also count model calls. */
