@@ -33,13 +33,14 @@ export function sentCapOf(
   const { output, calls } = facts;
   const unedited = statedCapOf(facts, allowed);
   const { imposed } = unedited;
+  const tokens = imposed?.each ?? output?.tokens;
   // A cap of 0 has no equivalent that every server obeys.
-  const tokens = imposed?.each ?? (output?.tokens || undefined);
-  if (output === undefined || tokens === undefined) return unedited;
+  if (output === undefined || !tokens) return unedited;
   const need = secondCapNeed(upstream, calls[0]?.model ?? '', rejections);
   const second = need === 'none' ? undefined : output.toSecondCap?.(tokens);
+  const mayBeIgnored = second !== undefined || output.hasOpenField;
   if (imposed === undefined && !allowed.some(isUnderStrictLimit))
-    return second === undefined && !output.hasOpenField ? unedited : { ...unedited, mostTokens: undefined };
+    return mayBeIgnored ? { ...unedited, mostTokens: undefined } : unedited;
   const splices = output.toSplices(tokens);
   return need === 'certain' && second !== undefined
     ? { ...unedited, splices: [...splices, second] }
