@@ -9,7 +9,7 @@ export PATH := $(CURDIR)/node_modules/.bin:$(PATH)
 
 .PHONY: help
 help: ## list the tasks
-	@awk 'BEGIN {FS = ":.*## "} /^[a-z-]+:.*## / {printf "  make %-13s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
+	@awk 'BEGIN {FS = ":.*## "} /^[a-z0-9-]+:.*## / {printf "  make %-13s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
 # Installs unless the last install used the same lock file. An old system Node only causes warnings.
 node_modules/.installed: package.json package-lock.json .npmrc
@@ -27,6 +27,10 @@ build: node_modules/.installed ## build the bundle; afterwards bin/flyball runs 
 demo: build ## run three agents with and without limits, and show who spent what
 	@$(NODE) examples/demo/main.ts
 
+.PHONY: demo-real
+demo-real: build ## govern a real model on Ollama, and compare Flyball's counts with the server's
+	@$(NODE) examples/real-model/main.ts
+
 .PHONY: demo-cluster
 demo-cluster: build etcd ## inject faults while eight sidecars share limits, and check that no limit is exceeded
 	@$(NODE) examples/cluster/main.ts
@@ -40,8 +44,33 @@ demo-crowd: build ## start 1,000 agents at once against a model that accepts 100
 	@$(NODE) examples/crowd/main.ts
 
 .PHONY: test
-test: check .venv/.installed .cache/proof/envoy/.installed etcd ## run every check: types, style, dead code, generated files, tests, real SDKs; E2E=1 adds `make e2e`
-	vitest run --project parts $(if $(E2E),--project e2e)
+test: check ## run the checks, and the tests that need only Node; five minutes. E2E=1 adds `make e2e`
+	vitest run --project fast
+	$(if $(E2E),$(MAKE) --no-print-directory e2e)
+
+.PHONY: test-all
+test-all: test test-slow test-system test-model e2e ## run every tier of tests, and install what they need; half an hour, as root on Debian
+
+.PHONY: test-slow
+test-slow: build ## run the tests that need only Node, but take long: simulations, storms, large inputs
+	vitest run --project slow
+
+# What the tests of the tier `system` need, apart from the system's packages.
+SYSTEM_PROGRAMS := etcd kube-programs .venv/.installed .cache/proof/envoy/.installed
+
+.PHONY: test-system
+test-system: build ## run the tests that need other programs: etcd, an API server, Python's SDKs, Chromium and more
+	@scripts/system-packages system
+	@$(MAKE) --no-print-directory --silent $(SYSTEM_PROGRAMS)
+	vitest run --project system
+
+.PHONY: model-servers
+model-servers: node_modules/.installed
+	@$(NODE) test/real-model/main.ts
+
+.PHONY: test-model
+test-model: build model-servers ## run the tests on a real Ollama and llama-server
+	vitest run --project model
 
 .PHONY: check
 check: build ## check types, module boundaries, style, protobuf contracts, dead code, generated files
@@ -61,27 +90,42 @@ plugin: node_modules/.installed ## build `kubectl flyball` as one file, kubectl-
 
 # Needs root and the testbed ($FLYBALL_TESTBED), or Docker and kind.
 .PHONY: e2e
-e2e: build etcd ## run the end-to-end tests on a real Kubernetes cluster; KUBE=v1.35.12 selects the version
+e2e: build etcd testbed ## run the end-to-end tests on a real Kubernetes cluster; KUBE=v1.35.12 selects the version
 	vitest run --config e2e/vitest.config.ts
+
+.PHONY: testbed
+testbed:
+	@[ ! -d "$${FLYBALL_TESTBED:-../shared/kube}" ] || scripts/system-packages e2e
 
 # The commit of the last release. It is built from the git history, with the packages of its own lock file.
 RELEASED ?= af812ab
 
 .PHONY: e2e-faults
-e2e-faults: build etcd .cache/released/$(RELEASED)/.built ## inject faults into a cluster under load (slow); ONLY=upgrade runs only that file
+e2e-faults: build etcd testbed .cache/released/$(RELEASED)/.built ## inject faults into a cluster under load (slow); ONLY=upgrade runs only that file
 	FLYBALL_FAULTS=1 FLYBALL_RELEASED=$(CURDIR)/.cache/released/$(RELEASED) vitest run --config e2e/vitest.config.ts $(or $(ONLY),e2e/faults e2e/operating)
 
 .PHONY: e2e-up
-e2e-up: build etcd ## start a cluster with Flyball and agents, and leave it running
+e2e-up: build etcd testbed ## start a cluster with Flyball and agents, and leave it running
 	@$(NODE) e2e/main.ts
 
+# The names of the selected tests say what to build for them. Like vitest, ONLY matches any part of a path.
+SELECTED := $(if $(ONLY),$(shell find test -name '*.test.ts' | grep -F $(addprefix -e ,$(ONLY:./%=%))),any.command.test.ts)
+UNIT_NEEDS := node_modules/.installed \
+  $(if $(filter %.command.test.ts %.slow.test.ts %.system.test.ts test/real-model/%,$(SELECTED)),build) \
+  $(if $(filter %.system.test.ts,$(SELECTED)),$(SYSTEM_PROGRAMS)) \
+  $(if $(filter test/real-model/%,$(SELECTED)),model-servers)
+
 .PHONY: unit
-unit: build etcd .cache/proof/envoy/.installed ## run the tests without the SDK matrix; ONLY=test/core/bucket selects files, TEST=words selects tests by name
-	vitest run --project parts $(or $(ONLY),--exclude 'test/sdk/**') $(if $(TEST),-t '$(TEST)')
+unit: $(UNIT_NEEDS) ## run the tests of `make test` without the checks; ONLY=test/core/bucket selects files of any tier, TEST=words selects tests by name
+	vitest run $(or $(ONLY),--project fast) $(if $(TEST),-t '$(TEST)')
+
+.PHONY: storms
+storms: build ## abort 10,000 calls in each protocol, and check that nothing stays behind
+	ABORTS=10000 vitest run $$(grep -rl '/storm.ts' test --include='*.test.ts')
 
 .PHONY: explore
 explore: build ## run the property tests with other seeds than `make test`; SEED=7 repeats a run
-	@seed=$${SEED:-$$(date +%s)}; echo "SEED=$$seed"; SEED=$$seed vitest run --project parts $$(grep -rl fast-check test --include='*.test.ts')
+	@seed=$${SEED:-$$(date +%s)}; echo "SEED=$$seed"; SEED=$$seed vitest run --project fast --project slow $$(grep -rl fast-check test --include='*.test.ts')
 
 .PHONY: fuzz
 fuzz: build ## fuzz the parsers for ten minutes per file; options: MINUTES=1, SEED=7, ONLY='mcp gemini'
@@ -92,9 +136,13 @@ fuzz: build ## fuzz the parsers for ten minutes per file; options: MINUTES=1, SE
 etcd:
 	@scripts/etcd >/dev/null
 
+.PHONY: kube-programs
+kube-programs:
+	@scripts/kube-programs >/dev/null
+
 .PHONY: otel-test
 otel-test: build ## test traces and metrics against the OpenTelemetry Collector; the first run builds it with Go, in some minutes
-	program=$$(scripts/otelcol) && OTELCOL_BIN=$$program vitest run --project parts test/sidecar/otlp
+	program=$$(scripts/otelcol) && OTELCOL_BIN=$$program vitest run test/sidecar/otlp
 
 # The Python SDKs for the matrix.
 .venv/.installed: test/sdk/requirements.txt

@@ -2,15 +2,57 @@ name: ci
 on:
   push: { branches: [main] }
   pull_request:
+permissions:
+  contents: read
+# One job for each tier of docs/testing.md.
 jobs:
-  test:
+  fast:
     runs-on: ubuntu-latest
-    timeout-minutes: 45
+    timeout-minutes: 15
     steps:
       - uses: actions/checkout@v5
-      - run: sudo apt-get update && sudo apt-get install -y chromium prometheus prometheus-alertmanager zsh fish
       - run: make test
       - run: make demo
+  slow:
+    runs-on: ubuntu-latest
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v5
+      - run: make test-slow
+  system:
+    runs-on: ubuntu-latest
+    timeout-minutes: 45
+    # The tier installs Debian's packages, builds etcd with Go, and makes network namespaces as root.
+    container:
+      image: golang:1.26-bookworm
+      options: --privileged --init --sysctl net.ipv6.conf.all.disable_ipv6=0
+    steps:
+      - uses: actions/checkout@v5
+      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - uses: actions/setup-node@v5
+        with: { node-version: 24, package-manager-cache: false }
+      - uses: mamba-org/setup-micromamba@v2
+      - run: make test-system
+  model:
+    runs-on: ubuntu-latest
+    timeout-minutes: 20
+    steps:
+      - uses: actions/checkout@v5
+      - uses: mamba-org/setup-micromamba@v2
+      - run: make test-model
+  e2e:
+    runs-on: ubuntu-latest
+    timeout-minutes: 75
+    steps:
+      - uses: actions/checkout@v5
+      - uses: actions/setup-go@v6
+        with: { go-version: '1.26', cache: false }
+      - uses: azure/setup-helm@v4
+        with: { version: v3.19.0 }
+      # Each test file makes a cluster of its own.
+      - uses: helm/kind-action@v1
+        with: { install_only: true }
+      - run: make e2e
   # Lists changes of core/ that no test notices, and fails nothing.
   mutate:
     if: github.event_name == 'pull_request'

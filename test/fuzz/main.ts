@@ -14,7 +14,7 @@ const HUNG_ROUND_MS = 300_000;
 const { SEED, MINUTES, ONLY } = process.env;
 const firstSeed = Number(SEED || Math.floor(Date.now() / 1_000));
 const minutes = Number(MINUTES || 10);
-const all = globSync('test/**/*.fuzz.test.ts').toSorted();
+const all = globSync('test/**/*.fuzz.*test.ts').toSorted();
 const wanted = (ONLY ?? '').trim().split(/\s+/);
 const files = all.filter((file) => wanted.some((part) => file.includes(part)));
 
@@ -42,7 +42,7 @@ function fuzz(file: string): boolean {
 
 function runRound(file: string, seed: number, cases: number): boolean {
   // A thread ends with its process; a forked worker in an endless loop would stay.
-  const words = ['run', '--project', 'parts', '--pool', 'threads', file];
+  const words = ['run', '--pool', 'threads', file];
   const { status, stdout, stderr, error } = spawnSync('vitest', words, {
     env: { ...process.env, SEED: String(seed), FUZZ_CASES: String(cases) },
     encoding: 'utf8',

@@ -62,7 +62,7 @@ async function startDriver(sdk: Sdk): Promise<Driver> {
   const { version } = await ready;
   if (version !== sdk.version) {
     child.kill();
-    throw new Error(`${sdk.name} is version ${version}, not ${sdk.version}: run \`make test\``);
+    throw new Error(`${sdk.name} is version ${version}, not ${sdk.version}: run \`make test-system\``);
   }
   lines.on('line', (line) => {
     const outcome: SdkOutcome = JSON.parse(line);

@@ -151,7 +151,7 @@ const PYTHON = fileURLToPath(new URL('.venv/bin/python', ROOT));
  */
 export function readSdks(): readonly Sdk[] {
   if (!existsSync(new URL('.venv/.installed', ROOT)) || !existsSync(PYTHON)) {
-    throw new Error('the Python SDKs are not installed: run `make test`, which puts them into .venv');
+    throw new Error('the Python SDKs are not installed: run `make test-system`, which puts them into .venv');
   }
   const ofNode = readNodeVersions();
   const ofPython = readPythonVersions();
