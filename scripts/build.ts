@@ -7,13 +7,13 @@ import { writeDist } from './bundle/write-dist.ts';
 
 const ROOT = join(import.meta.dirname, '..');
 
-await writeDist(ROOT);
 // An installed package cannot run the mock from its sources: Node strips no types below node_modules.
-await build({
+const mock = await build({
   input: join(ROOT, 'examples/provider/main.ts'),
   platform: 'node',
   output: { file: join(ROOT, 'dist/mock-provider.mjs'), codeSplitting: false },
 });
+await writeDist(ROOT, { bundles: [mock] });
 execFileSync(process.execPath, ['node_modules/typescript/bin/tsc', '-b', 'clients/typescript'], {
   cwd: ROOT,
   stdio: 'inherit',

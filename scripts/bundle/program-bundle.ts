@@ -4,7 +4,6 @@
 import { join } from 'node:path';
 import type { BuildOptions, ChunkingContext, CodeSplittingGroup, Plugin, PreRenderedChunk } from 'rolldown';
 import { WRAPPER } from '../../cli/launcher/bundle-loader.ts';
-import { BUNDLED_LICENSES } from './bundled-licenses.ts';
 import { ETCD_CONTRACTS } from './etcd-contracts.ts';
 import { LATE_PACKAGES, ON_FIRST_USE } from './on-first-use.ts';
 import { PLAIN_EXPORTS } from './plain-exports.ts';
@@ -25,7 +24,7 @@ export function programBundle(folder: string): BuildOptions {
   return {
     ...{ cwd: ROOT, input: { ...ENTRIES, ...LATE_PACKAGES }, preserveEntrySignatures: 'allow-extension' },
     platform: 'node',
-    plugins: [ETCD_CONTRACTS, ON_FIRST_USE, PLAIN_EXPORTS, BUNDLED_LICENSES, sourceLinesFiles(ROOT)],
+    plugins: [ETCD_CONTRACTS, ON_FIRST_USE, PLAIN_EXPORTS, sourceLinesFiles(ROOT)],
     experimental: { attachDebugInfo: 'none' },
     output: {
       ...{

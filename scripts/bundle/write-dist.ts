@@ -1,25 +1,46 @@
 // Writes the runnable files, which are the same for a checkout, a package and an image.
 
 import { createHash } from 'node:crypto';
-import { renameSync, rmSync, writeFileSync } from 'node:fs';
+import { readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
-import { build } from 'rolldown';
+import { build, type RolldownOutput } from 'rolldown';
 import { BUILD_ID_FILE } from '../../cli/launcher/build-id.ts';
+import { findBundledPackages, toLicenseText } from './bundled-packages.ts';
 import { compileBundle } from './compile-bundle.ts';
 import { pageBundle } from './page-bundle.ts';
 import { launcherBundles, MAIN, programBundle } from './program-bundle.ts';
+import { type Component, NODE_COMPONENT, SBOM_FILE, toComponent, toSbomText } from './sbom.ts';
 
-/** Writes `dist/bundle` and `dist/dashboard` under `root`, which has the package's manifest. */
-export async function writeDist(root: string): Promise<void> {
+/** What a package or an image holds beside the program and the page. */
+export type ShippedBeside = {
+  readonly bundles?: readonly RolldownOutput[];
+  readonly components?: readonly Component[];
+};
+
+/**
+ * Writes `dist/bundle` and `dist/dashboard` under `root`, which has the package's manifest. The licences and the SBOM in
+ * `dist/bundle` cover both, and what is shipped beside them.
+ */
+export async function writeDist(
+  root: string,
+  { bundles = [], components = [] }: ShippedBeside,
+): Promise<void> {
   const folder = dirname(join(root, MAIN));
   // Build in a separate folder, because running sidecars still load files from the old bundle.
   const unfinished = `${folder}.new`;
-  const { output } = await build(programBundle(unfinished));
+  const program = await build(programBundle(unfinished));
   const id = createHash('sha256');
-  for (const file of output) if (file.type === 'chunk') id.update(file.fileName).update(file.code);
+  for (const file of program.output) if (file.type === 'chunk') id.update(file.fileName).update(file.code);
   writeFileSync(join(unfinished, BUILD_ID_FILE), id.digest('hex'));
-  await build(launcherBundles(unfinished));
-  await build(pageBundle(root));
+  const launchers = await build(launcherBundles(unfinished));
+  const page = await build(pageBundle(root));
+
+  const packages = findBundledPackages([program, ...launchers, page, ...bundles]);
+  const manifest = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
+  const all = [...packages.map(toComponent), NODE_COMPONENT, ...components];
+  writeFileSync(join(unfinished, 'licenses.txt'), toLicenseText(packages));
+  writeFileSync(join(unfinished, SBOM_FILE), toSbomText(manifest, all));
+
   await compileBundle(join(unfinished, basename(MAIN)));
   rmSync(folder, { recursive: true, force: true });
   renameSync(unfinished, folder);

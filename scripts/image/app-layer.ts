@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { MAIN } from '../bundle/program-bundle.ts';
 import { writeDist } from '../bundle/write-dist.ts';
 import type { Image } from './oci-image.ts';
+import { describeSystemLibraries, findSystemLibraries } from './system-libraries.ts';
 
 /** The command and user of an image that has this layer on top of the Node layer. */
 export const APP_START: Pick<Image, 'command' | 'user'> = {
@@ -18,9 +19,9 @@ export const APP_START: Pick<Image, 'command' | 'user'> = {
   user: '65532:65532',
 };
 
-/** Creates the layer in `directory`. */
+/** Creates the layer in `directory`. Its SBOM covers the Node layer too. */
 export async function createAppLayer(directory: string): Promise<void> {
   const app = join(directory, 'app');
   cpSync(new URL('../../package.json', import.meta.url), join(app, 'package.json'));
-  await writeDist(app);
+  await writeDist(app, { components: describeSystemLibraries(findSystemLibraries()) });
 }

@@ -1,14 +1,13 @@
 // The layer below every image of ours: Node, the libraries that it needs, and nothing else.
 
-import { execFileSync } from 'node:child_process';
 import { chmodSync, cpSync, mkdirSync, realpathSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
+import { findSystemLibraries } from './system-libraries.ts';
 
 /** Creates the layer in `directory`, from the Node that runs this script. */
 export function createNodeLayer(directory: string): void {
   copy(process.execPath, join(directory, 'usr/local/bin/node'));
-  const linked = execFileSync('ldd', [process.execPath], { encoding: 'utf8' });
-  for (const [library] of linked.matchAll(/\/\S+/g)) copy(realpathSync(library), join(directory, library));
+  for (const library of findSystemLibraries()) copy(realpathSync(library), join(directory, library));
   mkdirSync(join(directory, 'etc'), { recursive: true });
   mkdirSync(join(directory, 'tmp'), { recursive: true });
   // Set the mode afterwards, because the builder's umask would apply to mkdir.

@@ -78,10 +78,11 @@ describe.each([
     expect(out).toContain('`kubectl flyball COMMAND --help`');
   });
 
-  it('has the files of the page, and the licences of the bundled packages', () => {
+  it('has the files of the page, and the licences and the SBOM of the bundled packages', () => {
     expect(readdirSync(packaged('dist/dashboard')).sort()).toEqual(['index.html', 'page.css', 'page.js']);
     const licenses = readFileSync(packaged('dist/bundle/licenses.txt'), 'utf8');
     expect(licenses).toMatch(/^## zod [\d.]+ \(MIT\)\n\nMIT License/m);
+    expect(readFileSync(packaged('dist/bundle/sbom.cdx.json'), 'utf8')).toContain('"pkg:npm/zod@');
   });
 
   it('has every file that its pages link to, or that a command for users names', () => {

@@ -1,0 +1,24 @@
+// How the SBOM of the image names the libraries that come from the system. Needs ldd and dpkg.
+
+import { expect, it } from 'vitest';
+import { describeSystemLibraries, findSystemLibraries } from '../scripts/image/system-libraries.ts';
+import { folderOf } from './temporary-folder.ts';
+
+it('each library of Node has its package, its licence and its hash, and the distribution is named', () => {
+  const paths = findSystemLibraries();
+  expect(paths).toContainEqual(expect.stringContaining('/libc.so'));
+  expect(describeSystemLibraries(paths)).toMatchObject([
+    ...paths.map((value) => ({
+      purl: expect.stringMatching(/^pkg:deb\/\w+\/lib\S+@\d\S+\?arch=\w+&distro=\S+&upstream=\S+$/),
+      licenses: [{ expression: expect.stringContaining('GPL-') }],
+      hashes: [{ content: expect.stringMatching(/^[\da-f]{64}$/) }],
+      properties: [{ value }],
+    })),
+    { type: 'operating-system' },
+  ]);
+});
+
+it('a library of no package is named by its file, and gets no guessed licence', () => {
+  const [library, ...others] = describeSystemLibraries([folderOf({ 'libown.so': '' }).pathOf('libown.so')]);
+  expect([library?.purl, library?.licenses, others]).toEqual(['pkg:generic/libown.so', undefined, []]);
+});
