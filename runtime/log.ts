@@ -1,5 +1,5 @@
-// The process log: one JSON object a line, for people who run Flyball. Redaction is by construction: a line holds a
-// fixed message and the fields listed here, and nothing else can get in, whatever a caller passes.
+// The process log. Redaction is by construction: an event holds a fixed message and the fields listed here, and nothing
+// else can get in, whatever a caller passes. Every form of the log is a `LogSink` behind that list.
 
 import type { LineWriter } from './line-writer.ts';
 import { toPrintable } from './printable.ts';
@@ -59,6 +59,12 @@ export interface Log {
   error(message: string, fields?: LogFields): void;
 }
 
+/** The fields of an event that may be written: listed, printable and bounded. */
+export type ListedFields = Omit<LogFields, 'error'> & { readonly error?: ErrorDescription };
+
+/** Writes one event in some form. */
+export type LogSink = (level: LogLevel, message: string, fields: ListedFields) => void;
+
 export type LogOptions = {
   /** The process that logs: `sidecar`, `operator`. */
   readonly process: string;
@@ -81,26 +87,33 @@ const MAX_FRAMES = 1_024;
 const MAX_CAUSES = 4;
 const FRAME = /^ {4}at .*:\d+:\d+\)?$/;
 
-/** A log that writes to `writer`. The caller closes the writer. */
-export function createLog(options: LogOptions): Log {
+/**
+ * A sidecar's log: one JSON object a line. It has the lines of `createOperatorLog` without pino, for which a sidecar has
+ * no memory (docs/adr/0053-memory-and-start.md). The caller closes the writer.
+ */
+export function createLog({ process, level: lowest, writer }: LogOptions): Log {
+  return toLog(lowest, (level, msg, fields) => {
+    writer.write(`${JSON.stringify({ level, ...readTimes(), process, ...fields, msg })}\n`);
+  });
+}
+
+/** A log that gives `sink` each event of at least the level `lowest`, with the listed fields alone. */
+export function toLog(lowest: LogLevel, sink: LogSink): Log {
   const at = (level: LogLevel): Log[LogLevel] => {
-    if (LOG_LEVELS.indexOf(level) < LOG_LEVELS.indexOf(options.level)) return () => undefined;
-    return (msg, fields = {}) => {
-      const line = { level, ...readTimes(), process: options.process, ...keepListed(fields), msg };
-      options.writer.write(`${JSON.stringify(line)}\n`);
-    };
+    if (LOG_LEVELS.indexOf(level) < LOG_LEVELS.indexOf(lowest)) return () => undefined;
+    return (message, fields = {}) => sink(level, message, keepListed(fields));
   };
   return { debug: at('debug'), info: at('info'), warn: at('warn'), error: at('error') };
 }
 
 /** The current time in two forms: `time` in milliseconds since 1970, and `timestamp` in ISO 8601 (UTC). */
-function readTimes(): { readonly time: number; readonly timestamp: string } {
+export function readTimes(): { readonly time: number; readonly timestamp: string } {
   const now = new Date();
   return { time: now.getTime(), timestamp: now.toISOString() };
 }
 
-function keepListed(fields: LogFields): Record<string, unknown> {
-  const kept: Record<string, unknown> = {};
+function keepListed(fields: LogFields): ListedFields {
+  const kept: { -readonly [Field in keyof ListedFields]: ListedFields[Field] } = {};
   for (const name of LOG_FIELDS) {
     const value: unknown = fields[name];
     if (typeof value === 'string') kept[name] = toPrintable(value, MAX_TEXT);

@@ -4,10 +4,9 @@ import { access, constants } from 'node:fs/promises';
 import { hostname } from 'node:os';
 import type { PolicyLoad } from '../../core/policy/policy-source.ts';
 import { CONTROL_SETTINGS } from '../../operator/control-settings.ts';
+import { createOperatorLog } from '../../operator/operator-log.ts';
 import { ETCD_SETTINGS, toEtcdAddress } from '../../operator/store/etcd-settings.ts';
 import { createClock } from '../../runtime/clock.ts';
-import { createLineWriter } from '../../runtime/line-writer.ts';
-import { createLog } from '../../runtime/log.ts';
 import { Problem } from '../../runtime/problem.ts';
 import { writeHostPort } from '../../runtime/setting-parsers.ts';
 import type { Confirmation } from '../../sidecar/identity/confirmation.ts';
@@ -96,11 +95,7 @@ async function start({ settings, terminal }: Control, confirmation: Confirmation
   const { createEtcdStore } = await import('../../operator/store/etcd-store.ts');
   const { startReplica } = await import('../../operator/start-replica.ts');
   const { FileAccess } = await import('../../operator/sidecars/file-access.ts');
-  const log = createLog({
-    process: 'control',
-    level: 'info',
-    writer: createLineWriter({ to: 2, bufferBytes: 0, flushMs: 0 }),
-  });
+  const log = createOperatorLog('control');
   const { port } = settings.listen;
   return startReplica(
     {

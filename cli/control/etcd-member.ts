@@ -2,8 +2,7 @@
 
 import { writeFile } from 'node:fs/promises';
 import { readMemberFlags, toConfigFile } from '../../operator/etcd-member/member-flags.ts';
-import { createLineWriter } from '../../runtime/line-writer.ts';
-import { createLog } from '../../runtime/log.ts';
+import { createOperatorLog } from '../../operator/operator-log.ts';
 import { Problem } from '../../runtime/problem.ts';
 import { type Command, EXIT } from '../command/command.ts';
 import { reportingProblems } from '../command/problem-command.ts';
@@ -25,11 +24,10 @@ export const etcdMember: Command<Record<never, never>> = reportingProblems('flyb
     const flags = readMemberFlags(rest);
     // Loaded lazily, to save memory in other commands.
     const { prepareMember } = await import('../../operator/etcd-member/prepare-member.ts');
-    const writer = createLineWriter({ to: 2, bufferBytes: 0, flushMs: 0 });
     // Process 1 of a container ignores the signals that it does not handle.
     void untilStopped().then(() => process.exit(EXIT.failed));
     try {
-      const state = await prepareMember(flags, createLog({ process: 'operator', level: 'info', writer }));
+      const state = await prepareMember(flags, createOperatorLog('operator'));
       await writeFile(file, toConfigFile(flags, state));
       return EXIT.ok;
     } catch (error) {

@@ -4,9 +4,8 @@ import { hostname } from 'node:os';
 import { INJECTION_SETTINGS, toInjectionSettings } from '../../operator/inject/injection-settings.ts';
 import { API_SETTINGS, toApiAddress } from '../../operator/kube/api/api-address.ts';
 import { OPERATOR_SETTINGS } from '../../operator/kube/operator-settings.ts';
+import { createOperatorLog } from '../../operator/operator-log.ts';
 import { ETCD_SETTINGS, toEtcdAddress } from '../../operator/store/etcd-settings.ts';
-import { createLineWriter } from '../../runtime/line-writer.ts';
-import { createLog } from '../../runtime/log.ts';
 import { Problem } from '../../runtime/problem.ts';
 import { PROVIDERS } from '../../sidecar/protocol/providers.ts';
 import { parseClusterSettings } from '../../sidecar/settings/cluster-settings.ts';
@@ -60,10 +59,6 @@ async function start({ settings, given }: Invocation<typeof TABLE>) {
     settings: { ...settings, ...api, name: settings.name ?? hostname() },
     injection,
     etcd: address,
-    log: createLog({
-      process: 'operator',
-      level: 'info',
-      writer: createLineWriter({ to: 2, bufferBytes: 0, flushMs: 0 }),
-    }),
+    log: createOperatorLog('operator'),
   });
 }

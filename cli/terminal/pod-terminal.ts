@@ -2,6 +2,7 @@
 
 import { Console } from 'node:console';
 import { Writable } from 'node:stream';
+import { createOperatorLog } from '../../operator/operator-log.ts';
 import { createLog, type Log } from '../../runtime/log.ts';
 import { toPrintable } from '../../runtime/printable.ts';
 import { EXIT, type Terminal } from '../command/command.ts';
@@ -14,10 +15,14 @@ const PREFIX = /^flyball(?: \w+)?: (?:warning: )?/;
 
 /**
  * Returns a terminal that writes each message as the `msg` of one log line. From now on, the output of Node and of
- * libraries is logged in the same way. `name` is `sidecar` or `operator`.
+ * libraries is logged in the same way.
  */
-export function openPodTerminal(terminal: Terminal, name: string): Terminal {
-  const log = createLog({ process: name, level: 'info', writer: writerOf(terminal) });
+export function openPodTerminal(terminal: Terminal, name: 'sidecar' | 'operator'): Terminal {
+  const writer = writerOf(terminal);
+  const log =
+    name === 'operator'
+      ? createOperatorLog(name, writer)
+      : createLog({ process: name, level: 'info', writer });
   const err: Terminal['err'] = (text, level = 'info') => {
     const message = text
       .trim()

@@ -1,4 +1,6 @@
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { createTextLog } from '../../cli/terminal/text-log.ts';
+import { createOperatorLog } from '../../operator/operator-log.ts';
 import type { LineWriter } from '../../runtime/line-writer.ts';
 import {
   createLog,
@@ -10,15 +12,18 @@ import {
 } from '../../runtime/log.ts';
 import { Problem } from '../../runtime/problem.ts';
 
-function logInto(lines: string[], level: LogLevel = 'debug'): Log {
-  const writer: LineWriter = {
+function writerInto(lines: string[]): LineWriter {
+  return {
     write: (line) => {
       lines.push(line);
       return true;
     },
     close: () => Promise.resolve(),
   };
-  return createLog({ process: 'sidecar', level, writer });
+}
+
+function logInto(lines: string[], level: LogLevel = 'debug'): Log {
+  return createLog({ process: 'sidecar', level, writer: writerInto(lines) });
 }
 
 function logged(fields: LogFields): Record<string, unknown> {
@@ -85,6 +90,67 @@ describe('a log line', () => {
     const log = logInto(lines, level);
     for (const each of ['debug', 'info', 'warn', 'error'] as const) log[each]('something happened');
     expect(lines).toHaveLength(count);
+  });
+});
+
+const HOSTILE = `a\u001b[2J\u009b31m\r\n"\\ %s %o \u202e é 😀`;
+
+describe("the operator's log", () => {
+  it.each<[string, LogFields | undefined]>([
+    ['no fields', undefined],
+    ['every field', Object.fromEntries(LOG_FIELDS.map((name, at) => [name, [name, at, true][at % 3]]))],
+    [`odd texts ${HOSTILE}`, { agent: HOSTILE, name: 'x'.repeat(999), count: Number.NaN, bytes: 1e21 }],
+    ['an error', { error: new Problem('UNAVAILABLE', 'no answer', new SyntaxError('my prompt')) }],
+    ['fields that pino knows', { err: new Error('my prompt'), msg: 'my prompt', level: 1 } as LogFields],
+  ])("has the same bytes as a sidecar's, at each level: case %#", (message, fields) => {
+    vi.useFakeTimers({ toFake: ['Date'] });
+    onTestFinished(() => void vi.useRealTimers());
+    const [ofPino, own]: [string[], string[]] = [[], []];
+    const logs = [
+      createOperatorLog('operator', writerInto(ofPino)),
+      createLog({ process: 'operator', level: 'info', writer: writerInto(own) }),
+    ];
+    for (const log of logs)
+      for (const level of ['debug', 'info', 'warn', 'error'] as const) log[level](message, fields);
+    expect(ofPino).toHaveLength(3);
+    expect(ofPino).toEqual(own);
+    expect(ofPino.join()).not.toContain('my prompt');
+  });
+});
+
+describe('the log as sentences', () => {
+  function said(level: LogLevel, message: string, fields?: LogFields): string {
+    let text = '';
+    createTextLog({
+      err: (more) => {
+        text += more;
+      },
+    })[level](message, fields);
+    return text;
+  }
+
+  it('has warnings and errors, each with its fields', () => {
+    expect([
+      said('info', 'all is well'),
+      said('warn', 'a limit shrinks', { policy: 'default/db', limit: 'calls' }),
+      said('error', 'every call is denied'),
+    ]).toEqual([
+      '',
+      'flyball: warning: a limit shrinks (limit: calls, policy: default/db)\n',
+      'flyball: every call is denied\n',
+    ]);
+  });
+
+  it('is one line without control characters, whatever the texts hold', () => {
+    const error = new Problem('INVALID', HOSTILE);
+    expect(said('warn', HOSTILE, { name: HOSTILE, error })).toMatch(/^[^\p{Cc}\p{Cf}]+\n$/u);
+  });
+
+  it('tells a foreign error by its name and place, and not by its message', () => {
+    const error = new Problem('UNAVAILABLE', 'no answer', new SyntaxError('my prompt'));
+    expect(said('error', 'stop failed', { error })).toMatch(
+      /^flyball: stop failed \(cause: no answer: SyntaxError at \S+log\.test\.ts:\d+:\d+\)\n$/,
+    );
   });
 });
 
