@@ -42,6 +42,11 @@ export type SidecarParts = {
   callLimited?(call: LimitedCall): void;
   /** The user's state folder, to which `flyball stop` writes. Undefined: no stops are read from disk. */
   readonly stopFolder?: string | undefined;
+  /**
+   * The same folder, if this process may add to it: quarantines, stops from its page, answers to approval requests,
+   * changes of budgets, and which notices were sent. Undefined: these end with the process.
+   */
+  readonly recordFolder?: string | undefined;
   /** How a person proves their presence to lift a stop or allow more. Undefined: those routes are not served. */
   readonly confirmation?: Confirmation | undefined;
   /** Called for each stop that a command makes or lifts, and at startup for each active stop. */

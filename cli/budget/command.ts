@@ -4,6 +4,7 @@ import { quoted } from '../../core/stop/target-words.ts';
 import { Problem } from '../../runtime/problem.ts';
 import { string, url } from '../../runtime/setting-parsers.ts';
 import { reportingProblems } from '../command/problem-command.ts';
+import { checkHasState } from '../command/state-folder.ts';
 import { systemUser } from '../command/system-user.ts';
 import {
   BUDGET_DESCRIPTION,
@@ -49,6 +50,7 @@ export const budget = reportingProblems('flyball', {
       value === undefined ? [] : [` --${flag} ${quoted(String(value))}`],
     );
     if (places.length > 1) throw new Problem('INVALID', 'give only one of --control, --state and --pid');
+    checkHasState(state, 'leave it out, or choose the running process with --pid PID');
     const store = control === undefined ? machineBudgets(terminal, settings) : controlBudgets(control);
     const toCommand = (typed: string): string => `flyball budget ${typed}${places.join('')}`;
     return runBudgetCommand({ by: systemUser(), store, terminal, toCommand }, wish, settings);

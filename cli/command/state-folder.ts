@@ -1,9 +1,17 @@
 // The default folder for state that persists across the restarts of one user's Flyball processes.
 
 import { isAbsolute, join } from 'node:path';
+import { Problem } from '../../runtime/problem.ts';
 
 /** The value of `--state` that turns saving off. For a directory of that name, write `./none`. */
 export const NO_STATE = 'none';
+
+/** For commands that read or change saved state. Throws a Problem (INVALID) if their `--state` is `none`. */
+export function checkHasState(state: string | undefined, fix: string): void {
+  if (state !== NO_STATE) return;
+  const cause = 'with --state none or FLYBALL_STATE=none nothing is saved';
+  throw new Problem('INVALID', `${cause}: ${fix}. For a directory of that name, write --state ./none`);
+}
 
 /**
  * `$XDG_STATE_HOME/flyball`, or `~/.local/state/flyball` (XDG Base Directory Specification). Undefined if neither

@@ -1,40 +1,66 @@
 // A registry of this user's `run` and `serve` processes on this machine. Each keeps a file in the state folder while it
-// runs.
+// runs. One that may not write there keeps it in a temporary folder.
 
 import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { hashString } from '../../core/common/hash-string.ts';
 import { makeFolderSync } from '../../runtime/make-folder.ts';
 import { toPrintable } from '../../runtime/printable.ts';
 import { Problem } from '../../runtime/problem.ts';
 import { userStateFolder } from '../command/state-folder.ts';
 import type { ViewResponse } from '../command/view-client.ts';
+import { openOwnFolder, ownFolders } from '../serve/run-address.ts';
 
 /** `name` is for messages: `flyball run of coder (pid 412)`. */
 export type LocalSidecar = { readonly origin: URL; readonly name: string; readonly pid: number };
 
 const FILE_NAME = /^(?<pid>[1-9]\d{0,9})-(?<port>[1-9]\d{0,4})$/;
 const MAX_NAME = 128;
+const FOLDER = 'running';
 
 /** Registers this process, if possible. Returns a function that unregisters it. */
 export function listThisProcess(env: NodeJS.ProcessEnv, port: number, name: string): () => void {
-  const folder = folderOf(userStateFolder(env));
-  if (folder === undefined) return () => undefined;
-  const file = join(folder, `${process.pid}-${port}`);
+  const state = userStateFolder(env);
+  if (state === undefined) return () => undefined;
+  return writeEntry(() => {
+    makeFolderSync(join(state, FOLDER));
+    return join(state, FOLDER, `${process.pid}-${port}`);
+  }, name);
+}
+
+/** Like `listThisProcess`, but leaves the state folder untouched. */
+export function listUnsavedProcess(env: NodeJS.ProcessEnv, port: number, name: string): () => void {
+  const state = userStateFolder(env);
+  if (state === undefined) return () => undefined;
+  return writeEntry(() => join(openOwnFolder(), `${prefixOf(state)}${process.pid}-${port}`), name);
+}
+
+function writeEntry(makePath: () => string, name: string): () => void {
   try {
-    makeFolderSync(folder);
+    const file = makePath();
     writeFileSync(file, name, { mode: 0o600 });
     return () => rmSync(file, { force: true });
   } catch {
-    // If this file cannot be written, a stop cannot be written either.
+    // Stops still reach a process that is not registered. It only cannot be asked to lift one, or to allow more.
     return () => undefined;
   }
+}
+
+/** Tells the entries of one state folder from those of others in the temporary folder. */
+function prefixOf(state: string): string {
+  return `running-${hashString(state)}-`;
 }
 
 /**
  * The registered sidecars whose process is alive. `other` is one more state folder to search, beside the default one.
  */
 export function findLocalSidecars(env: NodeJS.ProcessEnv, other?: string): LocalSidecar[] {
-  const listed = [userStateFolder(env), other].flatMap((state) => listedIn(folderOf(state)));
+  const listed = [userStateFolder(env), other]
+    .filter((state) => state !== undefined)
+    .flatMap((state) => [
+      ...listedIn(join(state, FOLDER), ''),
+      ...orNone(ownFolders).flatMap((folder) => listedIn(folder, prefixOf(state))),
+    ]);
   return [...new Map(listed.map((sidecar) => [sidecar.origin.port + sidecar.name, sidecar])).values()];
 }
 
@@ -50,11 +76,11 @@ export function checkAnswered({ name }: LocalSidecar, fetched: ViewResponse): vo
     );
 }
 
-function listedIn(folder: string | undefined): LocalSidecar[] {
-  if (folder === undefined) return [];
-  return orNone(() => readdirSync(folder)).flatMap((file) =>
+function listedIn(folder: string, prefix: string): LocalSidecar[] {
+  const files = orNone(() => readdirSync(folder)).filter((file) => file.startsWith(prefix));
+  return files.flatMap((file) =>
     orNone(() => {
-      const { pid, port } = FILE_NAME.exec(file)?.groups ?? {};
+      const { pid, port } = FILE_NAME.exec(file.slice(prefix.length))?.groups ?? {};
       if (pid === undefined) return [];
       // Throws if the process was killed and left its file behind.
       process.kill(Number(pid), 0);
@@ -64,10 +90,6 @@ function listedIn(folder: string | undefined): LocalSidecar[] {
       ];
     }),
   );
-}
-
-function folderOf(state: string | undefined): string | undefined {
-  return state === undefined ? undefined : join(state, 'running');
 }
 
 function orNone<Each>(list: () => Each[]): Each[] {

@@ -16,7 +16,7 @@ import { describeFailure } from '../budget/budget-words.ts';
 import { actOnFolder } from '../budget/machine-budgets.ts';
 import { type Command, EXIT, type Terminal } from '../command/command.ts';
 import { type OutputStyle, outStyle } from '../command/output-style.ts';
-import { userStateFolder } from '../command/state-folder.ts';
+import { checkHasState, userStateFolder } from '../command/state-folder.ts';
 import { systemUser } from '../command/system-user.ts';
 import { tableLines } from '../terminal/table.ts';
 import { HISTORY_FLAGS, readHistoryFlags, type UsageRequest } from './history-flags.ts';
@@ -162,6 +162,7 @@ async function reset(folder: string, limit: string, terminal: Terminal): Promise
 
 /** The default folder may not exist yet. A folder that the user has `given` must exist. */
 function checkFolder(folder: string, given: string | undefined): void {
+  checkHasState(given, 'ask the running process with --url URL, or give --state DIR');
   if (folder === '') throw new Problem('INVALID', 'neither HOME nor XDG_STATE_HOME is set: give --state DIR');
   if (given !== undefined && !existsSync(given)) throw new Problem('INVALID', `${given} does not exist`);
 }

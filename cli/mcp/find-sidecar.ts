@@ -2,6 +2,7 @@
 
 import { isMap } from '../../core/common/plain-value.ts';
 import { DEFAULT_ORIGIN } from '../../sidecar/settings/settings.ts';
+import { NO_STATE } from '../command/state-folder.ts';
 import { getView } from '../command/view-client.ts';
 import { loopbackUrl } from '../run/join.ts';
 import { findRunAddress } from '../serve/run-address.ts';
@@ -32,7 +33,7 @@ export async function findSidecars(invocation: McpInvocation): Promise<FoundSide
       terminal.err(`flyball mcp: the sidecar of the agent decides; not used: ${unused.join(', ')}\n`);
     return ofAgent;
   }
-  const state = isFlag('state') ? settings.state : undefined;
+  const state = isFlag('state') || settings.state === NO_STATE ? settings.state : undefined;
   const own = await findOfServer({ ...invocation, settings: { ...settings, state } }, base);
   return own.kind === 'none' ? own : { ...own, bases: [base, ...own.bases] };
 }

@@ -44,6 +44,7 @@ export async function startOwnSidecar(
   return findGovernor(
     {
       settings: { ...settings, state: place.state },
+      savesRecords: given.state !== NO_STATE,
       terminal: { ...terminal, env: { HOME, XDG_STATE_HOME } },
       version,
     },

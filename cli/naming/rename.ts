@@ -6,7 +6,7 @@ import { string } from '../../runtime/setting-parsers.ts';
 import { copyAgentUse } from '../../sidecar/usage-store/agent-use.ts';
 import { type Command, EXIT } from '../command/command.ts';
 import { reportingProblems } from '../command/problem-command.ts';
-import { NO_STATE, userStateFolder } from '../command/state-folder.ts';
+import { checkHasState, userStateFolder } from '../command/state-folder.ts';
 import { isRecorded, type NameChange, recordChange } from './name-change.ts';
 
 const TABLE = {
@@ -38,8 +38,9 @@ export const rename: Command<typeof TABLE> = reportingProblems('flyball', {
         'INVALID',
         'give two different names of agents. For example: flyball rename python review',
       );
+    checkHasState(settings.state, 'just give the agent its new name with --agent');
     const folder = settings.state ?? userStateFolder(terminal.env);
-    if (folder === undefined || folder === NO_STATE)
+    if (folder === undefined)
       throw new Problem(
         'INVALID',
         'there is no state folder: set HOME or XDG_STATE_HOME, or give --state DIR',

@@ -58,6 +58,8 @@ export type GovernorOptions = {
     };
   readonly terminal: Terminal;
   readonly version: string;
+  /** See StandaloneOptions. */
+  readonly savesRecords?: boolean;
 };
 
 /** Joins the sidecar that the settings name, or starts one. Until `leave`, a descendant `flyball mcp` can find it. */
@@ -145,6 +147,8 @@ async function joinOrStart(wish: GovernorOptions, agent: string): Promise<Comman
     ports: portChoices(settings),
     version,
     terminal,
+    savesRecords: wish.savesRecords,
+    logForm: settings.summary === 'json' ? 'json' : 'text',
     budgets: budgetFolder({ settings, terminal, version }),
     callLimited: (decision) => notes.limited(decision),
   });

@@ -27,8 +27,7 @@ type ProcessFacts = { readonly parent: number; readonly started: string };
 /** Writes the address of this run, if possible. Returns a function that removes it. */
 export function publishRunAddress(url: string, temp = TEMP): () => void {
   try {
-    const folder = ownFolders(temp)[0] ?? mkdtempSync(join(temp, PREFIX));
-    const file = join(folder, nameOf(process.pid, readProcess(process.pid)));
+    const file = join(openOwnFolder(temp), nameOf(process.pid, readProcess(process.pid)));
     writeFileSync(file, url);
     return () => rmSync(file, { force: true });
   } catch {
@@ -53,8 +52,13 @@ export function findRunAddress(first = process.ppid, temp = TEMP): string | unde
   return undefined;
 }
 
-/** There may be several folders, because runs that start at the same time each create one. */
-function ownFolders(temp: string): string[] {
+/** A temporary folder that only this user can read, for files about running processes. Throws the system's error. */
+export function openOwnFolder(temp = TEMP): string {
+  return ownFolders(temp)[0] ?? mkdtempSync(join(temp, PREFIX));
+}
+
+/** All folders of `openOwnFolder`. There may be several, because runs that start at the same time each create one. */
+export function ownFolders(temp = TEMP): string[] {
   return readdirSync(temp)
     .filter((name) => name.startsWith(PREFIX))
     .map((name) => join(temp, name))

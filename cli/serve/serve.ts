@@ -99,7 +99,12 @@ async function start({
       user: settings.user,
       pod: podName(settings),
     },
-    ports: [settings],
+    ports: [{ port: settings.port, healthPort: settings.healthPort }],
+    // A pipe or a file of a server goes to a log collector.
+    logForm:
+      settings.summary !== 'json' && settings.podState === undefined && terminal.isErrOnScreen()
+        ? 'text'
+        : 'json',
     version,
     terminal,
     team: team?.parts,

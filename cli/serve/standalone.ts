@@ -20,13 +20,14 @@ import { describeAnswer, describeWaiting } from '../approvals/approval-lines.ts'
 import { describeChange } from '../budget/budget-words.ts';
 import type { Terminal } from '../command/command.ts';
 import { NO_STATE, userStateFolder } from '../command/state-folder.ts';
-import { listThisProcess } from '../confirm/local-sidecars.ts';
+import { listThisProcess, listUnsavedProcess } from '../confirm/local-sidecars.ts';
 import { type ConfirmationSetting, chooseConfirmation, describeCode } from '../confirm/shown-code.ts';
 import { withCheckedEdits } from '../policy/checked-edits.ts';
 import { createPolicyDirectory } from '../policy/policy-directory.ts';
 import { createProcessParser } from '../policy-process/process-parser.ts';
 import { describeStop, describeTarget } from '../stop/stop-words.ts';
 import { writerOf } from '../terminal/terminal-writer.ts';
+import { createTextLog } from '../terminal/text-log.ts';
 import { allUpstreams } from './environment.ts';
 import { announcePolicies } from './policy-notes.ts';
 import { probeStateFolder } from './state-probe.ts';
@@ -45,6 +46,13 @@ export type StandaloneOptions = {
   readonly ports: readonly Pick<SidecarSettings, 'port' | 'healthPort'>[];
   readonly version: string;
   readonly terminal: Terminal;
+  /** How events of the log reach the terminal: as sentences for a person, or as lines of JSON for a program. */
+  readonly logForm: 'text' | 'json';
+  /**
+   * Whether quarantines and what people did here go to the user's state folder. By default they do, unless the state is
+   * `none`.
+   */
+  readonly savesRecords?: boolean | undefined;
   /** See SidecarParts. */
   readonly budgets?: BudgetFolder | undefined;
   /** See SidecarParts. */
@@ -101,7 +109,7 @@ async function startOnFreePorts(
         approvalAsked: (asked) =>
           alert(`flyball: ${describeWaiting(asked, standalone.settings, confirmation)}\n`, 'warn'),
       };
-      const sidecar = await startSidecar({ ...standalone.settings, state, ...ports }, parts);
+      const sidecar = await startSidecar({ ...standalone.settings, ...ports, state }, parts);
       const offered = confirmation ? offer(sidecar, confirmation, standalone) : sidecar;
       return { kind: 'started', sidecar: offered, policies };
     } catch (error) {
@@ -123,27 +131,37 @@ function confirmationOf({
 }
 
 /** Shows the confirmation code, and registers the sidecar for this user's commands until it is closed. */
-function offer(sidecar: Sidecar, confirmation: Confirmation, { terminal, name }: StandaloneOptions): Sidecar {
+function offer(sidecar: Sidecar, confirmation: Confirmation, standalone: StandaloneOptions): Sidecar {
+  const { terminal, name } = standalone;
   terminal.err(describeCode(confirmation));
-  const unlist = listThisProcess(terminal.env, sidecar.port, name);
+  const unlist = (savesRecords(standalone) ? listThisProcess : listUnsavedProcess)(
+    terminal.env,
+    sidecar.port,
+    name,
+  );
   const { close } = sidecar;
   return Object.assign(sidecar, { close: () => close().finally(unlist) });
 }
 
+function savesRecords(standalone: StandaloneOptions): boolean {
+  return standalone.savesRecords ?? standalone.settings.state !== NO_STATE;
+}
+
 function toParts(
-  { settings, workload, version, terminal, callLimited }: StandaloneOptions,
+  standalone: StandaloneOptions,
   upstreams: SidecarParts['upstreams'],
   policiesChanged: SidecarParts['policiesChanged'],
 ): SidecarParts {
+  const { settings, workload, version, terminal, logForm, callLimited } = standalone;
+  const stopFolder = settings.podState === undefined ? userStateFolder(terminal.env) : undefined;
   return {
     version,
     source: settings.control === undefined ? sourceOf(settings) : undefined,
     workload,
-    log: createLog({
-      process: 'sidecar',
-      level: 'warn',
-      writer: writerOf(terminal),
-    }),
+    log:
+      logForm === 'text'
+        ? createTextLog(terminal)
+        : createLog({ process: 'sidecar', level: 'warn', writer: writerOf(terminal) }),
     providers: PROVIDERS,
     upstreams,
     limitWarned: ({ standing: { rule, usedPercent } }) => {
@@ -152,7 +170,8 @@ function toParts(
       terminal.err(`flyball: ${usedPercent} % of the limit ${name} is used\n`, 'warn');
     },
     ...(callLimited && { callLimited }),
-    stopFolder: settings.podState === undefined ? userStateFolder(terminal.env) : undefined,
+    stopFolder,
+    recordFolder: savesRecords(standalone) ? stopFolder : undefined,
     stopChanged: (stop, isLifted) =>
       terminal.err(
         `flyball: ${isLifted ? `the stop of ${describeTarget(stop.target)} is lifted` : describeStop(stop)}\n`,

@@ -10,7 +10,7 @@ export const SUMMARY = {
   flag: '--summary',
   parser: oneOf(['text', 'json', 'none']),
   default: 'text',
-  doc: 'What to print to standard error at the end: a table, one line of JSON, or nothing.',
+  doc: 'What to print to standard error at the end: a table, one line of JSON, or nothing. With json, the log is JSON too.',
 } as const;
 
 /** The values of `--summary`. */

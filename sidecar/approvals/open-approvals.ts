@@ -22,13 +22,13 @@ type ApprovalsContext = Pick<KeeperParts, 'budgets'> & {
 
 /** Under a control plane `routes` is empty, because requests are not answered at a sidecar. */
 export function openApprovals(
-  parts: Pick<SidecarParts, 'log' | 'stopFolder' | 'approvalAsked' | 'approvalAnswered'>,
+  parts: Pick<SidecarParts, 'log' | 'recordFolder' | 'approvalAsked' | 'approvalAnswered'>,
   { governor, clock, metrics, budgets }: ApprovalsContext,
   control: ApprovalService | undefined,
 ): ApprovalGate & { readonly routes: PrivateRoutes; readonly keeper: ApprovalKeeper } {
   const own = new ApprovalKeeper({
     clock,
-    books: new LocalApprovalStore(parts.stopFolder, parts.log),
+    books: new LocalApprovalStore(parts.recordFolder, parts.log),
     budgets,
     answered: (approval) => parts.approvalAnswered?.(approval),
   });

@@ -12,8 +12,9 @@ import type { Clock } from '../../runtime/clock.ts';
  * - machine: `flyball stop`, run by this user.
  * - control: `flyball stop` at the control plane.
  * - runaways: quarantines of this process that neither `machine` nor `control` has yet.
+ * - unsaved: quarantines, and stops from the page, of a process that saves nothing.
  */
-export type StopSource = 'policies' | 'machine' | 'control' | 'runaways';
+export type StopSource = 'policies' | 'machine' | 'control' | 'runaways' | 'unsaved';
 
 export class ActiveStops {
   readonly #clock: Pick<Clock, 'wallMs'>;

@@ -30,14 +30,14 @@ type Context = {
 /** Returns the function that takes runaway reports. Undefined if notices have no receiver. */
 export function openNotices(
   settings: SidecarSettings,
-  { budgets, stopFolder, workload, log }: SidecarParts,
+  { budgets, recordFolder, workload, log }: SidecarParts,
   { clock, lifecycle, metrics, governor, stops, control }: Context,
 ): ((report: RunawayReport) => void) | undefined {
   observeBudgetUse(metrics, governor, ({ shared }) => control === undefined || !shared);
   if (control !== undefined) return (report) => control.reportRunaway(report);
   if (!hasReceivers(settings)) return undefined;
   const place = settings.state ?? budgets?.path;
-  const folder = stopFolder ?? place;
+  const folder = recordFolder ?? place;
   const sender = new NoticeSender(settings, {
     ...{ clock, log, metrics, limits: governor, source: hostname() },
     // Unsaved budgets start from zero in each process, so each process gets its own id.

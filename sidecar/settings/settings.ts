@@ -207,7 +207,7 @@ export const SIDECAR_SETTINGS = {
     flag: '--state',
     env: 'FLYBALL_STATE',
     parser: string('DIR'),
-    doc: 'A directory on a local disk, for this process only. Tasks and the usage of budgets and slow limits persist there across restarts. With --control it holds the policies and shares, so the sidecar can start without a replica. By default all flyball run processes of a user share saved budgets; none = save nothing.',
+    doc: 'A directory on a local disk, for this process only. Tasks and the usage of budgets and slow limits persist there across restarts. With --control it holds the policies and shares, so the sidecar can start without a replica. By default all flyball run processes of a user share saved budgets; none = save nothing, not even a quarantine; the stops of flyball stop still apply.',
   },
   podState: {
     env: 'FLYBALL_POD_STATE',

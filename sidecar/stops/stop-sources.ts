@@ -5,7 +5,15 @@ import type { Stop } from '../../core/policy/stop-rule.ts';
 import { matchesGlob } from '../../core/policy/value/glob.ts';
 import { type Quarantine, toQuarantineAct } from '../../core/runaway/quarantine.ts';
 import { GuardedStops } from '../../core/stop/guarded-stops.ts';
-import { activeAt, isSameTarget, parseAct, type StopAct, toActData } from '../../core/stop/stop-act.ts';
+import {
+  activeAt,
+  applyAct,
+  hasEffect,
+  isSameTarget,
+  parseAct,
+  type StopAct,
+  toActData,
+} from '../../core/stop/stop-act.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import type { PrivateRoutes } from '../../runtime/health-server.ts';
 import type { Lifecycle } from '../../runtime/lifecycle.ts';
@@ -16,7 +24,10 @@ import { parseJson } from '../protocol/json/json.ts';
 import type { SidecarParts } from '../sidecar-parts.ts';
 import { replay, StopFile } from './stop-file.ts';
 
-type StopParts = Pick<SidecarParts, 'workload' | 'log' | 'stopFolder' | 'stopChanged' | 'confirmation'>;
+type StopParts = Pick<
+  SidecarParts,
+  'workload' | 'log' | 'stopFolder' | 'recordFolder' | 'stopChanged' | 'confirmation'
+>;
 
 /** Sends a quarantine to the control plane, if that is reachable. */
 type Control = { quarantine(quarantine: Quarantine): void; toResume(flags: string): string };
@@ -58,17 +69,19 @@ export class StopSources {
 
   /**
    * Starts a quarantine at once, and sends it to the control plane or the stop file. There `flyball stops` lists it and
-   * `resume` lifts it. If sending fails, it stays active here until it expires.
+   * `resume` lifts it. If sending fails, it stays active here until it expires. A process that saves nothing keeps it
+   * in memory, where `resume` lifts it too.
    */
   quarantine(quarantine: Quarantine): Stop {
-    const { workload, stopFolder, log } = this.#parts;
+    const { workload, recordFolder, log } = this.#parts;
     const act = toQuarantineAct(quarantine, this.#control && workload.tenant, this.#clock.wallMs());
     this.#quarantines = [...activeAt(this.#quarantines, act.atMs), act];
     this.#unconfirmed = [...activeAt(this.#unconfirmed, act.atMs), act];
     this.set('runaways', this.#unconfirmed);
     if (this.#control !== undefined) this.#control.quarantine(quarantine);
-    else if (stopFolder !== undefined)
-      new StopFile(stopFolder)
+    else if (recordFolder === undefined) this.#applyUnsaved(act);
+    else
+      new StopFile(recordFolder)
         .append(act)
         .catch((error) => log.warn('a quarantine cannot be stored: it lasts until its end', { error }));
     return act;
@@ -97,21 +110,21 @@ export class StopSources {
     lifecycle.onStop('stops', end, 0);
   }
 
-  /** `GET /v1/stops` lists the stops that only a person can lift here. `POST /v1/resume?act=JSON` lifts one. */
+  /** `GET /v1/stops` lists the stops that a line in the file cannot lift here. `POST /v1/resume?act=JSON` lifts one. */
   get routes(): PrivateRoutes {
     return {
       views: {
         '/v1/stops': async () => {
           await this.#readFile();
-          return this.#guarded === undefined
-            ? []
-            : activeAt(this.#acts.get('machine') ?? [], this.#clock.wallMs()).map(toActData);
+          const guarded = this.#guarded === undefined ? [] : (this.#acts.get('machine') ?? []);
+          return activeAt([...guarded, ...this.#unsaved], this.#clock.wallMs()).map(toActData);
         },
       },
       actions: {
         '/v1/resume': async (query) => {
           const act = parseAct(parseJson(Buffer.from(query.get('act') ?? '')));
           if (act === undefined) return { outcome: 'invalid' };
+          this.#applyUnsaved({ ...act, kind: 'resume' });
           this.#guarded?.lift(act.target);
           this.#takeFile(this.#inFile);
           return { outcome: 'done' };
@@ -127,16 +140,27 @@ export class StopSources {
 
   /**
    * Stores an act that a person has confirmed. It is active here when this resolves. Rejects with a Problem or the
-   * system's error.
+   * system's error. A process that saves nothing writes only to lift a stop that is in the file.
    */
   async actConfirmed(act: StopAct): Promise<void> {
-    const { stopFolder } = this.#parts;
+    const { stopFolder, recordFolder } = this.#parts;
     if (stopFolder === undefined)
       throw new Problem('UNAVAILABLE', 'There is no state folder for stops: set HOME or XDG_STATE_HOME.');
-    await new StopFile(stopFolder).append(act);
+    const file = new StopFile(stopFolder);
+    if (recordFolder === undefined) this.#applyUnsaved(act);
+    if (recordFolder !== undefined || (act.kind === 'resume' && hasEffect(replay(await file.read()), act)))
+      await file.append(act);
     await this.#readFile();
     if (act.kind === 'resume') this.#guarded?.lift(act.target);
     this.#takeFile(this.#inFile);
+  }
+
+  get #unsaved(): readonly StopAct[] {
+    return this.#acts.get('unsaved') ?? [];
+  }
+
+  #applyUnsaved(act: StopAct): void {
+    this.setActs('unsaved', applyAct(this.#unsaved, act));
   }
 
   /**

@@ -27,7 +27,7 @@ export type OwnBudgetsOptions = {
   readonly metrics: Pick<Metrics, 'budgetActs'>;
   readonly log: Log;
   /** The user's state folder, which holds the history. Undefined: no history is written. */
-  readonly stopFolder?: string | undefined;
+  readonly recordFolder?: string | undefined;
   budgetChanged?(act: BudgetAct, done: BudgetDone): void;
 };
 
@@ -41,13 +41,13 @@ export class OwnBudgets {
 
   /** See `Governor.changeBudget`. */
   act(act: BudgetAct): BudgetResult {
-    const { governor, metrics, log, stopFolder } = this.#options;
+    const { governor, metrics, log, recordFolder } = this.#options;
     const result = governor.changeBudget(act);
     if (result.outcome !== 'done') return result;
     metrics.budgetActs.at({ act: act.kind }).add(1);
     this.#options.budgetChanged?.(act, result);
     try {
-      if (stopFolder !== undefined) appendBudgetHistory(stopFolder, [{ act, result }]);
+      if (recordFolder !== undefined) appendBudgetHistory(recordFolder, [{ act, result }]);
     } catch (error) {
       log.warn('the history of budgets cannot be written', { error });
     }

@@ -22,7 +22,7 @@ import type { PolicyEdits } from './policy-edits.ts';
 export type OwnPageOptions = { readonly port: number; readonly person: string };
 
 export type OwnPageParts = {
-  readonly parts: Pick<SidecarParts, 'log' | 'stopFolder' | 'confirmation'>;
+  readonly parts: Pick<SidecarParts, 'log' | 'recordFolder' | 'confirmation'>;
   readonly clock: Clock;
   readonly governor: Governor;
   readonly stops: StopSources;
@@ -42,7 +42,7 @@ export function serveOwnPage({ port, person }: OwnPageOptions, page: OwnPagePart
 
 function toSource(page: OwnPageParts): PageSource {
   const { governor, stops, budgets, history } = page;
-  const { stopFolder } = page.parts;
+  const { recordFolder } = page.parts;
   const { keeper } = page.approvals;
   const orProblem = <T>(work: Promise<T>): Promise<T> =>
     work.catch((error: NodeJS.ErrnoException) => {
@@ -51,7 +51,7 @@ function toSource(page: OwnPageParts): PageSource {
     });
   const readActs = async () => ({
     ...{ stops: stops.machineActs, policies: page.edits.all, answers: await keeper.history() },
-    budgets: stopFolder === undefined ? [] : readBudgetHistory(stopFolder),
+    budgets: recordFolder === undefined ? [] : readBudgetHistory(recordFolder),
   });
   return {
     history,

@@ -13,6 +13,8 @@ import { until } from '../sidecar/until.ts';
 import { startSlack } from './mock-slack.ts';
 import { startAlertmanager } from './monitoring.ts';
 
+const inFolder = (folder: string) => ({ stopFolder: folder, recordFolder: folder });
+
 const ONE_CALL = policyOf(['{name: all, unit: Requests, per: [user], budget: {limit: 1, period: Total}}']);
 
 async function start(options: GovernedOptions) {
@@ -29,7 +31,7 @@ it('a budget and a stop reach Slack and Alertmanager without a canary, and the s
   const stopFolder = createState();
   const governed = await start({
     policies: ONE_CALL,
-    parts: { stopFolder },
+    parts: inFolder(stopFolder),
     settings: {
       ...{ noticeSlack: new Secret([slack.url]), noticeAlertmanager: new Secret([alertmanager.url]) },
       ...{ noticeSource: 'laptop', noticeRunbook: new URL('https://wiki.example.com/flyball') },
@@ -80,7 +82,7 @@ it('a budget and a stop reach Slack and Alertmanager without a canary, and the s
 it('a runaway is one notice when it is slowed, and one when it is stopped', async () => {
   const slack = await startSlack();
   const governed = await start({
-    ...{ policies: watching('Quarantine'), parts: { stopFolder: createState() } },
+    ...{ policies: watching('Quarantine'), parts: inFolder(createState()) },
     settings: { noticeSlack: new Secret([slack.url]) },
   });
   await loop(governed, 18, { task: 'prompt-canary' });
@@ -97,7 +99,7 @@ it.each([
 ])('a used-up budget %s', async (_, isKept, notices) => {
   const slack = await startSlack();
   const options = {
-    ...{ policies: ONE_CALL, parts: { stopFolder: createState() } },
+    ...{ policies: ONE_CALL, parts: inFolder(createState()) },
     settings: { noticeSlack: new Secret([slack.url]), state: isKept ? createState() : undefined },
   };
   for (const count of [1, notices - 1]) {

@@ -30,10 +30,11 @@ const budget = (action: string, limit = 1): string =>
   ]);
 
 async function startOwn(policies: string, parts: GovernedOptions['parts'] = {}) {
+  const folder = temporaryFolder();
   const governed = await start({
     policies,
     upstreams: { bank: '/tools' },
-    parts: { ...PERSON, stopFolder: temporaryFolder(), ...parts },
+    parts: { ...PERSON, stopFolder: folder, recordFolder: folder, ...parts },
   });
   const port = await governed.sidecar.servePage({ port: 0, person: 'ann' });
   const page = pageAt(port, ZONE, { 'flyball-code': PERSON.confirmation.code });

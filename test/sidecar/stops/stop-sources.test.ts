@@ -56,3 +56,24 @@ it('a process begins at most 64 quarantines in ten minutes', () => {
   wallMs = 600_000;
   expect([begun, sources.mayQuarantine]).toEqual([64, true]);
 });
+
+it('a process that saves nothing writes for its page only to lift a saved stop', async () => {
+  const folder = createFolder();
+  onTestFinished(() => folder.remove());
+  const file = new StopFile(folder.path);
+  const held = new Map<string, readonly Stop[]>();
+  const clock = { nowMs: () => 0, wallMs: () => 0 };
+  const parts = { workload: WORKLOAD, log: SILENT, stopFolder: folder.path };
+  const sources = new StopSources({ applyStops: (...set) => held.set(...set) }, clock, parts);
+  const stopped = () => [...held.values()].flat().map(({ target }) => target.agent);
+  const [saved, unsaved] = [actOf({ agent: 'saved' }), actOf({ agent: 'unsaved' })];
+  await file.append(saved);
+  await sources.actConfirmed(unsaved);
+  expect(stopped().sort()).toEqual(['saved', 'unsaved']);
+  for (const act of [unsaved, saved]) await sources.actConfirmed({ ...act, kind: 'resume' });
+  expect(stopped()).toEqual([]);
+  expect((await file.read()).map(({ kind, target }) => `${kind} ${target.agent}`)).toEqual([
+    'stop saved',
+    'resume saved',
+  ]);
+});
