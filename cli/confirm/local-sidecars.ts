@@ -7,9 +7,9 @@ import { hashString } from '../../core/common/hash-string.ts';
 import { makeFolderSync } from '../../runtime/make-folder.ts';
 import { toPrintable } from '../../runtime/printable.ts';
 import { Problem } from '../../runtime/problem.ts';
+import { openOwnFolder, ownFolders } from '../command/own-temp-folder.ts';
 import { userStateFolder } from '../command/state-folder.ts';
 import type { ViewResponse } from '../command/view-client.ts';
-import { openOwnFolder, ownFolders } from '../serve/run-address.ts';
 
 /** `name` is for messages: `flyball run of coder (pid 412)`. */
 export type LocalSidecar = { readonly origin: URL; readonly name: string; readonly pid: number };

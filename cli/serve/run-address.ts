@@ -2,22 +2,9 @@
 // and HOME, so each run writes its address to a file that is named after its process id.
 
 import { execFileSync } from 'node:child_process';
-import {
-  existsSync,
-  lstatSync,
-  mkdtempSync,
-  readdirSync,
-  readFileSync,
-  rmSync,
-  writeFileSync,
-} from 'node:fs';
+import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-
-/** Not taken from a variable, because the reader would not inherit that variable either. */
-const TEMP = '/tmp';
-
-/** The rest of the folder name is random, because another user could create a fixed name first. */
-const PREFIX = `flyball-runs-${process.getuid?.()}-`;
+import { openOwnFolder, ownFolders } from '../command/own-temp-folder.ts';
 
 /**
  * `started` distinguishes a process from an earlier one with the same id, which was killed and left its file behind.
@@ -25,7 +12,7 @@ const PREFIX = `flyball-runs-${process.getuid?.()}-`;
 type ProcessFacts = { readonly parent: number; readonly started: string };
 
 /** Writes the address of this run, if possible. Returns a function that removes it. */
-export function publishRunAddress(url: string, temp = TEMP): () => void {
+export function publishRunAddress(url: string, temp?: string): () => void {
   try {
     const file = join(openOwnFolder(temp), nameOf(process.pid, readProcess(process.pid)));
     writeFileSync(file, url);
@@ -37,7 +24,7 @@ export function publishRunAddress(url: string, temp = TEMP): () => void {
 }
 
 /** The FLYBALL_URL of the nearest run among the process `first` and its ancestors; undefined if there is none. */
-export function findRunAddress(first = process.ppid, temp = TEMP): string | undefined {
+export function findRunAddress(first = process.ppid, temp?: string): string | undefined {
   try {
     const folders = ownFolders(temp);
     for (let pid = first; pid > 0 && folders.length > 0; ) {
@@ -50,25 +37,6 @@ export function findRunAddress(first = process.ppid, temp = TEMP): string | unde
     // There is no /tmp, or an ancestor has ended.
   }
   return undefined;
-}
-
-/** A temporary folder that only this user can read, for files about running processes. Throws the system's error. */
-export function openOwnFolder(temp = TEMP): string {
-  return ownFolders(temp)[0] ?? mkdtempSync(join(temp, PREFIX));
-}
-
-/** All folders of `openOwnFolder`. There may be several, because runs that start at the same time each create one. */
-export function ownFolders(temp = TEMP): string[] {
-  return readdirSync(temp)
-    .filter((name) => name.startsWith(PREFIX))
-    .map((name) => join(temp, name))
-    .filter(isPrivate);
-}
-
-/** Another user could have made the folder, to receive the arguments of tools. */
-function isPrivate(folder: string): boolean {
-  const stat = lstatSync(folder, { throwIfNoEntry: false });
-  return stat?.isDirectory() === true && stat.uid === process.getuid?.() && (stat.mode & 0o077) === 0;
 }
 
 function nameOf(pid: number, { started }: ProcessFacts): string {
