@@ -12,7 +12,7 @@ help: ## list the tasks
 	@awk 'BEGIN {FS = ":.*## "} /^[a-z0-9-]+:.*## / {printf "  make %-13s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
 # Installs unless the last install used the same lock file. An old system Node only causes warnings.
-node_modules/.installed: package.json package-lock.json .npmrc
+node_modules/.installed: package.json bundled/package.json package-lock.json .npmrc
 	npm ci --loglevel=error
 	@touch $@
 

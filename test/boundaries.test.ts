@@ -1,6 +1,6 @@
 // The compiler and the linter enforce the module boundaries. Each boundary is violated once in a copy of the tree.
 
-import { execFileSync } from 'node:child_process';
+import { spawnSync } from 'node:child_process';
 import { cpSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -35,30 +35,9 @@ beforeAll(() => {
 });
 afterAll(() => rmSync(copy, { recursive: true, force: true }));
 
-/** A tool's errors for the copy with one added file; '' if there are none. */
-function complaints(file: string, source: string, tool: readonly string[]): string {
-  writeFileSync(join(copy, file), source);
-  try {
-    execFileSync(process.execPath, tool, { cwd: copy, encoding: 'utf8', stdio: ['ignore', 'pipe', 'pipe'] });
-    return '';
-  } catch (error) {
-    const { stdout, stderr } = error as { stdout: string; stderr: string }; // Thrown for every exit code but 0.
-    return stdout + stderr;
-  } finally {
-    rmSync(join(copy, file));
-  }
-}
+type Breach = readonly [folder: string, what: string, source: string, complaint: RegExp | string];
 
-const tsc = (folder: string): string[] => [join(ROOT, 'node_modules/typescript/bin/tsc'), '-b', folder];
-const biome = (file: string): string[] => [
-  join(ROOT, 'node_modules/@biomejs/biome/bin/biome'),
-  'lint',
-  '--colors=off',
-  file,
-];
-
-describe('the compiler rejects', () => {
-  it.each([
+const TYPE_BREACHES: readonly Breach[] = [
     ['core', 'runtime', "export { createClock } from '../runtime/clock.ts';\n", /TS6059|TS6307/],
     ['core', 'proto', "export { CallKind } from '../proto/gen/flyball/v1/call_pb.ts';\n", /TS6059|TS6307/],
     ['core', 'a timer', 'export const timer = setTimeout(() => undefined, 1);\n', /TS2304|TS2552/],
@@ -80,17 +59,9 @@ describe('the compiler rejects', () => {
       /TS6059|TS6307/,
     ],
     ['operator', 'the sidecar', "export type { Sidecar } from '../sidecar/sidecar.ts';\n", /TS6059|TS6307/],
-  ])('in %s: %s', (folder, _breach, source, code) => {
-    expect(complaints(`${folder}/breach.ts`, source, tsc(folder.replace(/\/src$/, '')))).toMatch(code);
-  });
+];
 
-  it('nothing in the tree as it is', () => {
-    expect(complaints('cli/breach.ts', 'export {};\n', tsc('cli'))).toBe('');
-  });
-});
-
-describe('the linter rejects', () => {
-  it.each([
+const LINT_BREACHES: readonly Breach[] = [
     [
       'core',
       'a library',
@@ -106,12 +77,46 @@ describe('the linter rejects', () => {
     ['core', 'the date', 'export const now = Date.now();\n', 'core has no clock'],
     ['core', 'chance', 'export const chance = Math.random();\n', 'core has no clock'],
     ['sidecar', 'any', 'export const anything: any = 1;\n', 'noExplicitAny'],
-  ])('in %s: %s', (folder, _breach, source, rule) => {
-    expect(complaints(`${folder}/breach.ts`, source, biome(`${folder}/breach.ts`))).toContain(rule);
+];
+
+const fileOf = ([folder, what]: Breach): string => `${folder}/breach-${what.replace(/\W/g, '-')}.ts`;
+
+/** A tool's errors for the copy with these breaches; '' if there are none. */
+function complaints(breaches: readonly Breach[], tool: readonly string[]): string {
+  for (const breach of breaches) writeFileSync(join(copy, fileOf(breach)), breach[2]);
+  const { status, stdout, stderr } = spawnSync(process.execPath, tool, { cwd: copy, encoding: 'utf8' });
+  for (const breach of breaches) rmSync(join(copy, fileOf(breach)));
+  return status === 0 ? '' : stdout + stderr;
+}
+
+const TSC = [join(ROOT, 'node_modules/typescript/bin/tsc'), '-b'];
+const BIOME = [join(ROOT, 'node_modules/@biomejs/biome/bin/biome'), 'lint', '--reporter=github'];
+
+describe('the compiler rejects', () => {
+  it('nothing in the tree as it is', () => {
+    expect(complaints([], [...TSC, 'cli'])).toBe('');
+  });
+
+  it.each(TYPE_BREACHES)('in %s: %s', (...breach) => {
+    expect(complaints([breach], [...TSC, breach[0].replace(/\/src$/, '')])).toMatch(breach[3]);
+  });
+});
+
+describe('the linter rejects', () => {
+  const allowed: Breach = ['core/policy', 'a library', LINT_BREACHES[0]?.[2] ?? '', ''];
+  let lines: readonly string[];
+  // One run for all, because each reads the whole tree.
+  beforeAll(() => {
+    const breaches = [...LINT_BREACHES, allowed];
+    lines = complaints(breaches, [...BIOME, ...breaches.map(fileOf)]).split('\n');
+  });
+  const linesOn = (breach: Breach): string => lines.filter((line) => line.includes(fileOf(breach))).join('\n');
+
+  it.each(LINT_BREACHES)('in %s: %s', (...breach) => {
+    expect(linesOn(breach)).toMatch(breach[3]);
   });
 
   it('no library in core/policy', () => {
-    const source = "import { z } from 'zod';\n\nexport const schema = z.string();\n";
-    expect(complaints('core/policy/breach.ts', source, biome('core/policy/breach.ts'))).toBe('');
+    expect(linesOn(allowed)).toBe('');
   });
 });

@@ -139,3 +139,19 @@ describe('a rule that only tool servers are under', () => {
     expect(err.includes('spec.restrictedTools applies to nothing here')).toBe(isSaid);
   });
 });
+
+it('a run without policies measures, says so, and fits its summary to 80 columns', async () => {
+  provider.meter.reset();
+  const words = ['run', '--port', '0', '--health-port', '0', '--agent', 'a-long-name-for-an-agent', '--'];
+  const { code, out } = await startOnTerminal([...words, ...nodeCommand(call(1))], {
+    OPENAI_BASE_URL: provider.openaiBaseUrl,
+  }).finished;
+  const { calls, inputTokens, outputTokens } = provider.meter.total();
+  expect([code, calls]).toEqual([0, 1]);
+  expect(out).toContain('flyball: no policy, so calls are only measured; --policies PATH sets limits');
+  const summary = out.slice(out.indexOf('flyball: who spent what'));
+  expect(summary).toMatch(
+    new RegExp(`an-agent +1 +0 +0 +${inputTokens} +${outputTokens} .*openai .*gpt-5-mini`, 's'),
+  );
+  expect(summary.split('\r\n').filter(({ length }) => length > 80)).toEqual([]);
+});

@@ -10,7 +10,6 @@ import {
   type Running,
   runWords,
   startFlyball,
-  startOnTerminal,
 } from '../flyball.ts';
 
 const GENEROUS = policyOf(['{name: calls, unit: Requests, rates: [{limit: 1000, window: 1h}]}']);
@@ -199,19 +198,6 @@ describe('the summary', () => {
 
 describe('a run without policies', () => {
   const words = ['run', '--port', '0', '--health-port', '0', '--agent', 'a-long-name-for-an-agent', '--'];
-
-  it('measures, says so, and fits its summary to 80 columns', async () => {
-    const env = { OPENAI_BASE_URL: provider.openaiBaseUrl };
-    const { code, out } = await startOnTerminal([...words, ...nodeCommand(ASK)], env).finished;
-    const { inputTokens, outputTokens } = provider.meter.total();
-    expect([code, out.includes('status 200')]).toEqual([0, true]);
-    expect(out).toContain('flyball: no policy, so calls are only measured; --policies PATH sets limits');
-    const summary = out.slice(out.indexOf('flyball: who spent what'));
-    expect(summary).toMatch(
-      new RegExp(`an-agent +1 +0 +0 +${inputTokens} +${outputTokens} .*openai .*gpt-5-mini`, 's'),
-    );
-    expect(summary.split('\r\n').filter(({ length }) => length > 80)).toEqual([]);
-  });
 
   it('does not start if the variable for policies is empty', async () => {
     const { code, err } = await flyball([...words, 'true'], { env: { FLYBALL_POLICIES: '' } });

@@ -10,8 +10,8 @@ import { until } from '../until.ts';
 import { ENDLESS } from './mock-realtime.ts';
 import { MockSockets } from './mock-sockets.ts';
 import { CREATE, RESPONSES, TOKENS } from './world.ts';
+import { ABORTS } from '../../storm.ts';
 
-const ABORTS = 10_000;
 const AT_ONCE = 32;
 /** Before the figures are taken: what is warm after so many is not a leak. */
 const WARM_UP = 1_000;
