@@ -26,7 +26,7 @@ export type Person = {
   readonly reads?: { readonly cause: RegExp; readonly mend: () => Promise<unknown> };
 };
 
-/** test/cli/doctor/fixes.test.ts demands that some test calls `fix` or `runFix` with the name of each check. */
+/** test/cli/doctor/fixes.system.test.ts demands that some test calls `fix` or `runFix` with the name of each check. */
 export class Doctor {
   readonly #cluster: Cluster;
   #looking: Promise<Examined> | undefined;

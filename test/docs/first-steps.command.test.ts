@@ -1,4 +1,4 @@
-// The commands of docs/first-steps.md, docs/doctor.md and docs/import.md. test/cli/pack.test.ts runs the installation.
+// The commands of docs/first-steps.md, docs/doctor.md and docs/import.md. test/cli/pack.system.test.ts runs the installation.
 
 import { execFile } from 'node:child_process';
 import { readFileSync } from 'node:fs';

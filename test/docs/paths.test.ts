@@ -8,7 +8,7 @@ const ROOT = join(import.meta.dirname, '../..');
 const FOLDERS =
   'core|runtime|wire|history|page|sidecar|operator|cli|test|e2e|bench|scripts|verify|examples|clients';
 const PATH = new RegExp(`(?<=\`)(?:${FOLDERS})/[\\w./*-]*(?=\`)`, 'g');
-const FILE_NAME = /(?<=`)[\w-]+(?:\.test)?\.ts(?=`)/g;
+const FILE_NAME = /(?<=`)[\w-]+(?:(?:\.\w+)?\.test)?\.ts(?=`)/g;
 
 const fileNames = new Set(
   globSync(`{${FOLDERS.replaceAll('|', ',')}}/**/*.ts`, { cwd: ROOT }).map((file) => basename(file)),

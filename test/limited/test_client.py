@@ -1,4 +1,4 @@
-# What only the Python client does. limited.test.ts runs this with the installed client and a sidecar.
+# What only the Python client does. limited.system.test.ts runs this with the installed client and a sidecar.
 import asyncio
 import dataclasses
 import datetime

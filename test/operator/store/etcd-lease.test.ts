@@ -1,4 +1,4 @@
-// How long a lease is believed in. What etcd does to leases is in store-contract.ts and etcd-faults.test.ts.
+// How long a lease is believed in. What etcd does to leases is in store-contract.ts and etcd-faults.system.test.ts.
 
 import { expect, it, onTestFinished } from 'vitest';
 import { grantLease, type LeaseOptions } from '../../../operator/store/etcd-lease.ts';

@@ -1,5 +1,5 @@
 // No cancelled stream may leave anything behind. These are the forms of streams that have no storm of their own; chat
-// completions, responses, messages and Gemini's events are in model-tools/abort-storm.test.ts.
+// completions, responses, messages and Gemini's events are in model-tools/abort-storm.slow.test.ts.
 
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';

@@ -1,4 +1,4 @@
-// Signing in, in virtual time, with an API server that knows what the test tells it. On a real one: test/kube/page.test.ts.
+// Signing in, in virtual time, with an API server that knows what the test tells it. On a real one: test/kube/page.system.test.ts.
 
 import type { IncomingHttpHeaders, IncomingMessage } from 'node:http';
 import { beforeEach, describe, expect, it } from 'vitest';

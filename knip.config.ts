@@ -1,4 +1,6 @@
-{
+import bundled from './bundled/package.json' with { type: 'json' };
+
+export default {
   "workspaces": {
     ".": {
       "entry": [
@@ -28,43 +30,23 @@
         "examples/demo/*.ts",
         "examples/grpc/*"
       ],
-      "project": ["**/*.ts", "**/*.tsx", "examples/grpc/*"]
+      "project": [
+        "**/*.ts",
+        "**/*.tsx",
+        "examples/grpc/*"
+      ]
     }
   },
   "ignoreDependencies": [
-    "node",
-    "@biomejs/biome",
-    "@bufbuild/buf",
-    "@bufbuild/protoc-gen-es",
-    "openai-6",
-    "openai-6.25",
-    "@aws-sdk/credential-provider-node",
-    "@bufbuild/protobuf",
-    "@grpc/grpc-js",
-    "@grpc/proto-loader",
-    "@kubernetes/client-node",
-    "@marcbachmann/cel-js",
-    "@opentelemetry/api",
-    "@opentelemetry/core",
-    "@opentelemetry/exporter-metrics-otlp-proto",
-    "@opentelemetry/exporter-prometheus",
-    "@opentelemetry/exporter-trace-otlp-proto",
-    "@opentelemetry/resources",
-    "@opentelemetry/sdk-metrics",
-    "@opentelemetry/sdk-trace",
-    "@peculiar/x509",
-    "@preact/signals",
-    "@smithy/signature-v4",
-    "etcd3",
-    "jose",
-    "pino",
-    "preact",
-    "reflect-metadata",
-    "undici",
-    "ws",
-    "yaml",
-    "zod"
-  ],
+"node",
+"@biomejs/biome",
+"@bufbuild/buf",
+"@bufbuild/protoc-gen-es",
+"openai-6",
+"openai-6.25",
+// test/shipped.test.ts compares these with the bundle.
+...Object.keys(bundled.dependencies),
+],
   "ignoreBinaries": [
     "make",
     "kubectl",
@@ -78,4 +60,4 @@
     "docker-registry"
   ],
   "ignoreExportsUsedInFile": true
-}
+};
