@@ -13,7 +13,9 @@ export default defineConfig({
     include: ['**/*.test.ts'],
     // They take half an hour: `make e2e-faults`.
     exclude: hasFaults ? [] : ['faults/**'],
-    globalSetup: ['cluster/kubernetes-version.ts', 'setup.ts'].map((file) => `${import.meta.dirname}/${file}`),
+    globalSetup: ['cluster/kubernetes-version.ts', 'setup.ts'].map(
+      (file) => `${import.meta.dirname}/${file}`,
+    ),
     // One run of kubectl takes seconds on a busy machine.
     testTimeout: 180_000,
     hookTimeout: 300_000,

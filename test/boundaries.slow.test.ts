@@ -38,45 +38,40 @@ afterAll(() => rmSync(copy, { recursive: true, force: true }));
 type Breach = readonly [folder: string, what: string, source: string, complaint: RegExp | string];
 
 const TYPE_BREACHES: readonly Breach[] = [
-    ['core', 'runtime', "export { createClock } from '../runtime/clock.ts';\n", /TS6059|TS6307/],
-    ['core', 'proto', "export { CallKind } from '../proto/gen/flyball/v1/call_pb.ts';\n", /TS6059|TS6307/],
-    ['core', 'a timer', 'export const timer = setTimeout(() => undefined, 1);\n', /TS2304|TS2552/],
-    ['core', 'the process', 'export const id = process.pid;\n', /TS2304|TS2580|TS2591/],
-    ['core', 'node:fs', "export { readFileSync } from 'node:fs';\n", /TS2307|TS2591/],
-    ['runtime', 'core', "export { hashString } from '../core/common/hash-string.ts';\n", /TS6059|TS6307/],
-    ['wire', 'the sidecar', "export type { Sidecar } from '../sidecar/sidecar.ts';\n", /TS6059|TS6307/],
-    ['sidecar', 'cli', "export { check } from '../cli/policy/check.ts';\n", /TS6059|TS6307/],
-    [
-      'sidecar',
-      'the operator',
-      "export type { Store } from '../operator/store/store.ts';\n",
-      /TS6059|TS6307/,
-    ],
-    [
-      'clients/typescript/src',
-      'core',
-      "export { hashString } from '../../../core/common/hash-string.ts';\n",
-      /TS6059|TS6307/,
-    ],
-    ['operator', 'the sidecar', "export type { Sidecar } from '../sidecar/sidecar.ts';\n", /TS6059|TS6307/],
+  ['core', 'runtime', "export { createClock } from '../runtime/clock.ts';\n", /TS6059|TS6307/],
+  ['core', 'proto', "export { CallKind } from '../proto/gen/flyball/v1/call_pb.ts';\n", /TS6059|TS6307/],
+  ['core', 'a timer', 'export const timer = setTimeout(() => undefined, 1);\n', /TS2304|TS2552/],
+  ['core', 'the process', 'export const id = process.pid;\n', /TS2304|TS2580|TS2591/],
+  ['core', 'node:fs', "export { readFileSync } from 'node:fs';\n", /TS2307|TS2591/],
+  ['runtime', 'core', "export { hashString } from '../core/common/hash-string.ts';\n", /TS6059|TS6307/],
+  ['wire', 'the sidecar', "export type { Sidecar } from '../sidecar/sidecar.ts';\n", /TS6059|TS6307/],
+  ['sidecar', 'cli', "export { check } from '../cli/policy/check.ts';\n", /TS6059|TS6307/],
+  ['sidecar', 'the operator', "export type { Store } from '../operator/store/store.ts';\n", /TS6059|TS6307/],
+  [
+    'clients/typescript/src',
+    'core',
+    "export { hashString } from '../../../core/common/hash-string.ts';\n",
+    /TS6059|TS6307/,
+  ],
+  ['operator', 'the sidecar', "export type { Sidecar } from '../sidecar/sidecar.ts';\n", /TS6059|TS6307/],
 ];
 
 const LINT_BREACHES: readonly Breach[] = [
-    [
-      'core',
-      'a library',
-      "import { z } from 'zod';\n\nexport const schema = z.string();\n",
-      'noRestrictedImports',
-    ],
-    [
-      'clients/typescript/src',
-      'a library',
-      "import { z } from 'zod';\n\nexport const schema = z.string();\n",
-      'noRestrictedImports',
-    ],
-    ['core', 'the date', 'export const now = Date.now();\n', 'core has no clock'],
-    ['core', 'chance', 'export const chance = Math.random();\n', 'core has no clock'],
-    ['sidecar', 'any', 'export const anything: any = 1;\n', 'noExplicitAny'],
+  [
+    'core',
+    'a library',
+    "import { z } from 'zod';\n\nexport const schema = z.string();\n",
+    'noRestrictedImports',
+  ],
+  [
+    'clients/typescript/src',
+    'a library',
+    "import { z } from 'zod';\n\nexport const schema = z.string();\n",
+    'noRestrictedImports',
+  ],
+  ['core', 'the date', 'export const now = Date.now();\n', 'core has no clock'],
+  ['core', 'chance', 'export const chance = Math.random();\n', 'core has no clock'],
+  ['sidecar', 'any', 'export const anything: any = 1;\n', 'noExplicitAny'],
 ];
 
 const fileOf = ([folder, what]: Breach): string => `${folder}/breach-${what.replace(/\W/g, '-')}.ts`;
@@ -110,7 +105,8 @@ describe('the linter rejects', () => {
     const breaches = [...LINT_BREACHES, allowed];
     lines = complaints(breaches, [...BIOME, ...breaches.map(fileOf)]).split('\n');
   });
-  const linesOn = (breach: Breach): string => lines.filter((line) => line.includes(fileOf(breach))).join('\n');
+  const linesOn = (breach: Breach): string =>
+    lines.filter((line) => line.includes(fileOf(breach))).join('\n');
 
   it.each(LINT_BREACHES)('in %s: %s', (...breach) => {
     expect(linesOn(breach)).toMatch(breach[3]);

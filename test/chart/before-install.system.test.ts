@@ -121,132 +121,126 @@ function tryOperator(namespace: string): Promise<string> {
 
 const INSTALL = 'helm install flyball helm/flyball --namespace flyball --create-namespace';
 
-describe(
-  'before an installation the doctor',
-  { timeout: 600_000 },
-  () => {
-    beforeAll(async () => {
-      // Their controllers do not run here.
-      server = await startApiServer([
-        '--disable-admission-plugins=ServiceAccount,StorageObjectInUseProtection',
-      ]);
-    }, 600_000);
-    afterAll(() => server?.stop());
+describe('before an installation the doctor', { timeout: 600_000 }, () => {
+  beforeAll(async () => {
+    // Their controllers do not run here.
+    server = await startApiServer([
+      '--disable-admission-plugins=ServiceAccount,StorageObjectInUseProtection',
+    ]);
+  }, 600_000);
+  afterAll(() => server?.stop());
 
-    it('names a cluster without a default StorageClass, and reports nothing once it has one', async () => {
-      await create(
-        '{apiVersion: storage.k8s.io/v1, kind: StorageClass, metadata: {name: disks}, provisioner: example.com/disks}',
-      );
-      expect(await fix('no-default-storage', { CLASS: 'disks' })).toMatchObject([
-        { problem: expect.stringContaining('disks') },
-      ]);
-      expect(await shell('kubectl flyball doctor --before-install 2>&1')).toMatch(
-        /^\d+ checks found no error\n$/,
-      );
+  it('names a cluster without a default StorageClass, and reports nothing once it has one', async () => {
+    await create(
+      '{apiVersion: storage.k8s.io/v1, kind: StorageClass, metadata: {name: disks}, provisioner: example.com/disks}',
+    );
+    expect(await fix('no-default-storage', { CLASS: 'disks' })).toMatchObject([
+      { problem: expect.stringContaining('disks') },
+    ]);
+    expect(await shell('kubectl flyball doctor --before-install 2>&1')).toMatch(
+      /^\d+ checks found no error\n$/,
+    );
+  });
+
+  it('names the rights that a user lacks, and nothing that follows from that', async () => {
+    const flags = `--kubeconfig ${home.pathOf('ann')}`;
+    await shell(`cp "$KUBECONFIG" ${home.pathOf('ann')}; kubectl config set users.admin.act-as ann ${flags}`);
+    await expect(shell(`${INSTALL} ${flags}`)).rejects.toThrow('forbidden');
+    const [found] = await fix('rights-missing', { flags });
+    expect(found).toMatchObject({
+      where: 'user ann',
+      problem: expect.stringContaining('create clusterroles'),
     });
+  });
 
-    it('names the rights that a user lacks, and nothing that follows from that', async () => {
-      const flags = `--kubeconfig ${home.pathOf('ann')}`;
-      await shell(
-        `cp "$KUBECONFIG" ${home.pathOf('ann')}; kubectl config set users.admin.act-as ann ${flags}`,
-      );
-      await expect(shell(`${INSTALL} ${flags}`)).rejects.toThrow('forbidden');
-      const [found] = await fix('rights-missing', { flags });
-      expect(found).toMatchObject({
-        where: 'user ann',
-        problem: expect.stringContaining('create clusterroles'),
-      });
-    });
+  it('names a LimitRange that denies its pods, and is content with Pod Security restricted', async () => {
+    await shell(
+      'kubectl create namespace small; kubectl label namespace small pod-security.kubernetes.io/enforce=restricted',
+    );
+    await create(
+      '{apiVersion: v1, kind: LimitRange, metadata: {name: a, namespace: small}, spec: {limits: [{type: Container, max: {memory: 1Gi}}]}}',
+    );
+    await expect(tryOperator('small')).rejects.toThrow('maximum memory');
+    await fix('pods-denied', { flags: '-n small', edit: 's/1Gi/2Gi/' });
+    await tryOperator('small');
+  });
 
-    it('names a LimitRange that denies its pods, and is content with Pod Security restricted', async () => {
-      await shell(
-        'kubectl create namespace small; kubectl label namespace small pod-security.kubernetes.io/enforce=restricted',
+  it('names a quota that is too small or demands a CPU limit', async () => {
+    const hard = { 'limits.memory': '4Gi', 'limits.cpu': '8', cpu: '1', pods: '10' };
+    const used = { 'limits.memory': '3Gi', 'limits.cpu': '1', cpu: '950m', pods: '1' };
+    const count = (amounts: object) =>
+      shell(
+        `kubectl patch quota a -n tight --subresource=status -p '${JSON.stringify({ status: { hard: amounts, used } })}'`,
       );
-      await create(
-        '{apiVersion: v1, kind: LimitRange, metadata: {name: a, namespace: small}, spec: {limits: [{type: Container, max: {memory: 1Gi}}]}}',
-      );
-      await expect(tryOperator('small')).rejects.toThrow('maximum memory');
-      await fix('pods-denied', { flags: '-n small', edit: 's/1Gi/2Gi/' });
-      await tryOperator('small');
-    });
-
-    it('names a quota that is too small or demands a CPU limit', async () => {
-      const hard = { 'limits.memory': '4Gi', 'limits.cpu': '8', cpu: '1', pods: '10' };
-      const used = { 'limits.memory': '3Gi', 'limits.cpu': '1', cpu: '950m', pods: '1' };
-      const count = (amounts: object) =>
-        shell(
-          `kubectl patch quota a -n tight --subresource=status -p '${JSON.stringify({ status: { hard: amounts, used } })}'`,
-        );
-      await shell('kubectl create namespace tight');
-      await create(
-        JSON.stringify({
-          apiVersion: 'v1',
-          kind: 'ResourceQuota',
-          metadata: { name: 'a', namespace: 'tight' },
-          spec: { hard },
-        }),
-      );
-      await count(hard);
-      await expect(tryOperator('tight')).rejects.toThrow('must specify limits.cpu');
-      await fix('quota-demands-cpu-limit', { flags: '-n tight' });
-      await expect(tryOperator('tight')).rejects.toThrow('exceeded quota');
-      await fix('quota-too-small', { flags: '-n tight' });
-      const raised: object = JSON.parse(await shell('kubectl get quota a -n tight -o jsonpath={.spec.hard}'));
-      expect(raised).toEqual({ ...hard, 'limits.memory': '8Gi', cpu: '1250m' });
-      await count(raised);
-      await tryOperator('tight');
-    });
-
-    it('names a namespace that is being deleted', async () => {
-      await shell('kubectl create namespace ending; kubectl delete namespace ending --wait=false');
-      const [finding] = await examine('-n ending');
-      expect(finding).toMatchObject({ check: 'namespace-ending' });
-      const waited = shell(finding?.fix ?? 'false');
-      // What the controller of namespaces does when all in it is gone.
-      const body = {
+    await shell('kubectl create namespace tight');
+    await create(
+      JSON.stringify({
         apiVersion: 'v1',
-        kind: 'Namespace',
-        metadata: { name: 'ending' },
-        spec: { finalizers: [] },
-      };
-      await server.call({ method: 'PUT', path: '/api/v1/namespaces/ending/finalize', body });
-      await waited;
-      expect(await examine('-n ending')).toEqual([]);
-    });
+        kind: 'ResourceQuota',
+        metadata: { name: 'a', namespace: 'tight' },
+        spec: { hard },
+      }),
+    );
+    await count(hard);
+    await expect(tryOperator('tight')).rejects.toThrow('must specify limits.cpu');
+    await fix('quota-demands-cpu-limit', { flags: '-n tight' });
+    await expect(tryOperator('tight')).rejects.toThrow('exceeded quota');
+    await fix('quota-too-small', { flags: '-n tight' });
+    const raised: object = JSON.parse(await shell('kubectl get quota a -n tight -o jsonpath={.spec.hard}'));
+    expect(raised).toEqual({ ...hard, 'limits.memory': '8Gi', cpu: '1250m' });
+    await count(raised);
+    await tryOperator('tight');
+  });
 
-    it('names an installation under another name, and then what is left of it', async () => {
-      await shell('helm install old helm/flyball --namespace old --create-namespace');
-      const webhook = await shell('kubectl get mutatingwebhookconfiguration old -o json');
-      await fix('already-installed');
-      await create(webhook);
-      await expect(shell(INSTALL)).rejects.toThrow('cannot be imported into the current release');
-      expect((await fix('leftover')).map(({ where }) => where)).toEqual([
-        'customresourcedefinition clusterratelimitpolicies.flyball.dev',
-        'customresourcedefinition ratelimitpolicies.flyball.dev',
-        'mutatingwebhookconfiguration old',
-      ]);
-      await shell(`${INSTALL}; helm uninstall flyball -n flyball`);
-    });
+  it('names a namespace that is being deleted', async () => {
+    await shell('kubectl create namespace ending; kubectl delete namespace ending --wait=false');
+    const [finding] = await examine('-n ending');
+    expect(finding).toMatchObject({ check: 'namespace-ending' });
+    const waited = shell(finding?.fix ?? 'false');
+    // What the controller of namespaces does when all in it is gone.
+    const body = {
+      apiVersion: 'v1',
+      kind: 'Namespace',
+      metadata: { name: 'ending' },
+      spec: { finalizers: [] },
+    };
+    await server.call({ method: 'PUT', path: '/api/v1/namespaces/ending/finalize', body });
+    await waited;
+    expect(await examine('-n ending')).toEqual([]);
+  });
 
-    it('warns of the volume of an earlier etcd and of a NetworkPolicy, and ends with 0', async () => {
-      const spec = '{accessModes: [ReadWriteOnce], resources: {requests: {storage: 8Gi}}}';
-      await create(
-        `{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: data-flyball-etcd-0, namespace: flyball}, spec: ${spec}}`,
-      );
-      await create(
-        '{apiVersion: networking.k8s.io/v1, kind: NetworkPolicy, metadata: {name: a, namespace: flyball}, spec: {podSelector: {}}}',
-      );
-      expect(await shell('kubectl flyball doctor --before-install')).toMatch(
-        /^warning volume-left: .*\nwarning traffic-restricted: .*\n$/,
-      );
-      await fix('volume-left');
-    });
+  it('names an installation under another name, and then what is left of it', async () => {
+    await shell('helm install old helm/flyball --namespace old --create-namespace');
+    const webhook = await shell('kubectl get mutatingwebhookconfiguration old -o json');
+    await fix('already-installed');
+    await create(webhook);
+    await expect(shell(INSTALL)).rejects.toThrow('cannot be imported into the current release');
+    expect((await fix('leftover')).map(({ where }) => where)).toEqual([
+      'customresourcedefinition clusterratelimitpolicies.flyball.dev',
+      'customresourcedefinition ratelimitpolicies.flyball.dev',
+      'mutatingwebhookconfiguration old',
+    ]);
+    await shell(`${INSTALL}; helm uninstall flyball -n flyball`);
+  });
 
-    it('takes a namespace only for that', async () => {
-      await expect(shell('kubectl flyball doctor -n agents')).rejects.toMatchObject({
-        code: 2,
-        stderr: expect.stringContaining('is for --before-install'),
-      });
+  it('warns of the volume of an earlier etcd and of a NetworkPolicy, and ends with 0', async () => {
+    const spec = '{accessModes: [ReadWriteOnce], resources: {requests: {storage: 8Gi}}}';
+    await create(
+      `{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: data-flyball-etcd-0, namespace: flyball}, spec: ${spec}}`,
+    );
+    await create(
+      '{apiVersion: networking.k8s.io/v1, kind: NetworkPolicy, metadata: {name: a, namespace: flyball}, spec: {podSelector: {}}}',
+    );
+    expect(await shell('kubectl flyball doctor --before-install')).toMatch(
+      /^warning volume-left: .*\nwarning traffic-restricted: .*\n$/,
+    );
+    await fix('volume-left');
+  });
+
+  it('takes a namespace only for that', async () => {
+    await expect(shell('kubectl flyball doctor -n agents')).rejects.toMatchObject({
+      code: 2,
+      stderr: expect.stringContaining('is for --before-install'),
     });
-  },
-);
+  });
+});

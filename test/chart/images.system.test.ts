@@ -47,35 +47,31 @@ it('the doctor and the manual install with the same command', () => {
   expect(scriptOf('docs/kubernetes.md#the-chart').replace(/ *\\\n */g, ' ')).toContain(INSTALL);
 });
 
-it(
-  'the manual pushes the images that its installation pulls',
-  { timeout: 600_000 },
-  async () => {
-    const { address, folder, shell } = await startRegistry();
-    // In place of the etcd project's image, which has tags such as v3.6.0.
-    const { etcd } = parse(await shell('helm show values helm/flyball')) as {
-      etcd: { image: { tag: string } };
-    };
-    const source = `${address}/published/etcd:${etcd.image.tag.replace(/^v?/, 'v')}`;
-    mkdirSync(folder.pathOf('layer'));
-    await writeImage(
-      { name: source, layers: [folder.pathOf('layer')], command: ['etcd'], user: '0:0' },
-      folder.pathOf('etcd.tar'),
-    );
-    await shell(`skopeo copy oci-archive:${folder.pathOf('etcd.tar')} docker://${source}`);
+it('the manual pushes the images that its installation pulls', { timeout: 600_000 }, async () => {
+  const { address, folder, shell } = await startRegistry();
+  // In place of the etcd project's image, which has tags such as v3.6.0.
+  const { etcd } = parse(await shell('helm show values helm/flyball')) as {
+    etcd: { image: { tag: string } };
+  };
+  const source = `${address}/published/etcd:${etcd.image.tag.replace(/^v?/, 'v')}`;
+  mkdirSync(folder.pathOf('layer'));
+  await writeImage(
+    { name: source, layers: [folder.pathOf('layer')], command: ['etcd'], user: '0:0' },
+    folder.pathOf('etcd.tar'),
+  );
+  await shell(`skopeo copy oci-archive:${folder.pathOf('etcd.tar')} docker://${source}`);
 
-    const places = { REGISTRY: `${address}/mine`, ETCD_SOURCE: `${address}/published/etcd` };
-    await shell(
-      scriptOf('docs/kubernetes.md#the-images', { 'make ': 'make -o node_modules/.installed ', ...places }),
-    );
+  const places = { REGISTRY: `${address}/mine`, ETCD_SOURCE: `${address}/published/etcd` };
+  await shell(
+    scriptOf('docs/kubernetes.md#the-images', { 'make ': 'make -o node_modules/.installed ', ...places }),
+  );
 
-    const chart = render(/--set (\S+)/.exec(INSTALL)?.[1]?.replaceAll('REGISTRY', places.REGISTRY) ?? '');
-    const startOf = async (kind: string, name: string): Promise<unknown> => {
-      const { image } = find(chart, kind, name).spec.template.spec.containers[0];
-      expect(image).toContain(places.REGISTRY);
-      return JSON.parse(await shell(`skopeo inspect --config docker://${image}`)).config.Entrypoint;
-    };
-    expect(await startOf('Deployment', 'limits')).toEqual(APP_START.command);
-    expect(await startOf('StatefulSet', 'limits-etcd')).toEqual(['etcd']);
-  },
-);
+  const chart = render(/--set (\S+)/.exec(INSTALL)?.[1]?.replaceAll('REGISTRY', places.REGISTRY) ?? '');
+  const startOf = async (kind: string, name: string): Promise<unknown> => {
+    const { image } = find(chart, kind, name).spec.template.spec.containers[0];
+    expect(image).toContain(places.REGISTRY);
+    return JSON.parse(await shell(`skopeo inspect --config docker://${image}`)).config.Entrypoint;
+  };
+  expect(await startOf('Deployment', 'limits')).toEqual(APP_START.command);
+  expect(await startOf('StatefulSet', 'limits-etcd')).toEqual(['etcd']);
+});

@@ -24,36 +24,33 @@ describe('the file of the plugin', { timeout: 600_000 }, () => {
     expect(sources.filter((source) => ofOperator.test(source))).toEqual([]);
   });
 
-  it(
-    'works alone in a folder of PATH, without Node and without the checkout',
-    async () => {
-      const folder = createFolder();
-      onTestFinished(() => folder.remove());
-      symlinkSync(join(findPrograms(), 'kubectl'), folder.pathOf('kubectl'));
-      const script = scriptOf('docs/kubectl.md#install', {
-        FOLDER: folder.path,
-        make: 'make -o node_modules/.installed',
-      });
-      const installed = await run('sh', ['-ec', script], {
-        cwd: ROOT,
-        env: { PATH: `${folder.path}:${process.env.PATH}` },
-      });
-      const { version } = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8')) as { version: string };
-      expect(installed.stdout.trim().split('\n').at(-1)).toBe(version);
+  it('works alone in a folder of PATH, without Node and without the checkout', async () => {
+    const folder = createFolder();
+    onTestFinished(() => folder.remove());
+    symlinkSync(join(findPrograms(), 'kubectl'), folder.pathOf('kubectl'));
+    const script = scriptOf('docs/kubectl.md#install', {
+      FOLDER: folder.path,
+      make: 'make -o node_modules/.installed',
+    });
+    const installed = await run('sh', ['-ec', script], {
+      cwd: ROOT,
+      env: { PATH: `${folder.path}:${process.env.PATH}` },
+    });
+    const { version } = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8')) as { version: string };
+    expect(installed.stdout.trim().split('\n').at(-1)).toBe(version);
 
-      const server = await startApiServer();
-      onTestFinished(() => server.stop());
-      const env = {
-        PATH: folder.path,
-        HOME: folder.path,
-        KUBECONFIG: server.kubeconfig,
-        NODE_OPTIONS: '--require=/none',
-      };
-      await expect(run('kubectl', ['flyball', 'doctor'], { cwd: folder.path, env })).rejects.toMatchObject({
-        code: 1,
-        stdout: expect.stringMatching(/^error not-installed: [^\n]* Fix: helm install [^\n]*\n$/),
-        stderr: expect.stringContaining('follow from these: 2 more'),
-      });
-    },
-  );
+    const server = await startApiServer();
+    onTestFinished(() => server.stop());
+    const env = {
+      PATH: folder.path,
+      HOME: folder.path,
+      KUBECONFIG: server.kubeconfig,
+      NODE_OPTIONS: '--require=/none',
+    };
+    await expect(run('kubectl', ['flyball', 'doctor'], { cwd: folder.path, env })).rejects.toMatchObject({
+      code: 1,
+      stdout: expect.stringMatching(/^error not-installed: [^\n]* Fix: helm install [^\n]*\n$/),
+      stderr: expect.stringContaining('follow from these: 2 more'),
+    });
+  });
 });

@@ -107,56 +107,52 @@ async function startSidecarWith(documents: readonly string[]) {
   return { sidecar, said };
 }
 
-it(
-  'an upgraded cluster keeps what it held, warns of it, and rejects it in an edit',
-  async () => {
-    const server = await startApiServer();
-    onTestFinished(() => server.stop());
-    await storePolicies(server);
-    const { logged, registry } = await upgrade(server);
-    const acceptedOf = (name: string) =>
-      until(
-        async () =>
-          conditionOf(
-            mapOf((await server.call({ method: 'GET', path: `${POLICIES}/${name}` })).body.status),
-            'Accepted',
-          ),
-        ({ status }) => status !== undefined,
-      );
-    const edit = (name: string, body: object) =>
-      server.call({
-        method: 'PATCH',
-        path: `${POLICIES}/${name}`,
-        contentType: 'application/merge-patch+json',
-        body,
-      });
-
-    const published = await until(
-      () => registry.read(),
-      (reading) => reading !== undefined,
+it('an upgraded cluster keeps what it held, warns of it, and rejects it in an edit', async () => {
+  const server = await startApiServer();
+  onTestFinished(() => server.stop());
+  await storePolicies(server);
+  const { logged, registry } = await upgrade(server);
+  const acceptedOf = (name: string) =>
+    until(
+      async () =>
+        conditionOf(
+          mapOf((await server.call({ method: 'GET', path: `${POLICIES}/${name}` })).body.status),
+          'Accepted',
+        ),
+      ({ status }) => status !== undefined,
     );
-    const { sidecar, said } = await startSidecarWith(published?.policies.documents ?? []);
-    const statusOf = async (tool: string) => (await fetch(`${sidecar.url}/upstream/web/${tool}`)).status;
-    expect([(await call(sidecar)).status, await statusOf('delete_file'), await statusOf('rm')]).toEqual([
-      200, 200, 403,
-    ]);
-    expect(await (await fetch(`${sidecar.url}/v1/limits`)).text()).toMatch(/"timeZone": ?"UTC"/);
+  const edit = (name: string, body: object) =>
+    server.call({
+      method: 'PATCH',
+      path: `${POLICIES}/${name}`,
+      contentType: 'application/merge-patch+json',
+      body,
+    });
 
-    expect(await acceptedOf('unreadable')).toMatchObject({ status: 'False', reason: 'InvalidExpression' });
-    await until(
-      () => edit('clean', { metadata: { labels: { a: 'b' } } }),
-      ({ status }) => status === 200,
-    );
-    for (const [name, [, fix]] of Object.entries(OUTDATED)) {
-      const message = expect.stringContaining(fix);
-      expect(await acceptedOf(name)).toMatchObject({ status: 'True', message });
-      expect([logged, said]).toEqual([expect.arrayContaining([message]), expect.arrayContaining([message])]);
-      expect((await edit(name, { metadata: { labels: { a: 'b' } } })).status).toBe(200);
-      expect((await edit(name, { spec: { priority: 'High' } })).body).toMatchObject({
-        status: 'Failure',
-        message,
-      });
-    }
-  },
-  120_000,
-);
+  const published = await until(
+    () => registry.read(),
+    (reading) => reading !== undefined,
+  );
+  const { sidecar, said } = await startSidecarWith(published?.policies.documents ?? []);
+  const statusOf = async (tool: string) => (await fetch(`${sidecar.url}/upstream/web/${tool}`)).status;
+  expect([(await call(sidecar)).status, await statusOf('delete_file'), await statusOf('rm')]).toEqual([
+    200, 200, 403,
+  ]);
+  expect(await (await fetch(`${sidecar.url}/v1/limits`)).text()).toMatch(/"timeZone": ?"UTC"/);
+
+  expect(await acceptedOf('unreadable')).toMatchObject({ status: 'False', reason: 'InvalidExpression' });
+  await until(
+    () => edit('clean', { metadata: { labels: { a: 'b' } } }),
+    ({ status }) => status === 200,
+  );
+  for (const [name, [, fix]] of Object.entries(OUTDATED)) {
+    const message = expect.stringContaining(fix);
+    expect(await acceptedOf(name)).toMatchObject({ status: 'True', message });
+    expect([logged, said]).toEqual([expect.arrayContaining([message]), expect.arrayContaining([message])]);
+    expect((await edit(name, { metadata: { labels: { a: 'b' } } })).status).toBe(200);
+    expect((await edit(name, { spec: { priority: 'High' } })).body).toMatchObject({
+      status: 'Failure',
+      message,
+    });
+  }
+}, 120_000);

@@ -15,7 +15,8 @@ describe('an example', () => {
     { example: 'node.mjs', command: [process.execPath, pathOf('examples/grpc/node.mjs')] },
     { example: 'agent.py', command: [pathOf('.venv/bin/python'), pathOf('examples/grpc/agent.py')] },
   ])('$example sends two mails of three under a limit of two, and says why', async ({ command }) => {
-    if (!existsSync(command[0] ?? '')) throw new Error('run `make test-system`, which installs the Python packages');
+    if (!existsSync(command[0] ?? ''))
+      throw new Error('run `make test-system`, which installs the Python packages');
     const folder = createFolder({
       'mail.yaml': policyOf([
         '{name: email, match: {tools: [send_email]}, unit: Requests, rates: [{limit: 2, window: 1h}], onLimit: {action: Deny}}',

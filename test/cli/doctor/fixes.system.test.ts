@@ -50,29 +50,26 @@ describe('the fixes of the doctor', () => {
     ).toEqual([]);
   });
 
-  it(
-    'let a full etcd take writes again',
-    async () => {
-      const etcd = await startEtcd(['--quota-backend-bytes', String(2 ** 20)]);
-      onTestFinished(() => etcd.stop());
-      const env = {
-        PATH: `${findPrograms()}:${process.env.PATH}`,
-        ETCDCTL_ENDPOINTS: etcd.url.origin,
-        ETCDCTL_COMMAND_TIMEOUT: '60s',
-        ETCDCTL_DIAL_TIMEOUT: '60s',
-      };
-      const shell = (line: string, input = ''): string =>
-        execFileSync('sh', ['-ec', line], { env, input, encoding: 'utf8', stdio: 'pipe' });
-      const put = (): string => shell('etcdctl put key', 'x'.repeat(300_000));
-      expect(() => Array.from({ length: 50 }, put)).toThrow('database space exceeded');
-      // Replicas do this: the room stays taken all the same.
-      const { header } = JSON.parse(shell('etcdctl get none -w json')) as { header: { revision: number } };
-      shell(`etcdctl compact --physical ${header.revision}`);
-      expect(put).toThrow('database space exceeded');
-      const [finding] = diagnose({ ...HEALTHY, replicas: [replicaOf({ store: 'full' })] });
-      shell(finding?.fix ?? 'false');
-      expect(shell('etcdctl alarm list')).toBe('');
-      expect(shell('etcdctl put key small')).toBe('OK\n');
-    },
-  );
+  it('let a full etcd take writes again', async () => {
+    const etcd = await startEtcd(['--quota-backend-bytes', String(2 ** 20)]);
+    onTestFinished(() => etcd.stop());
+    const env = {
+      PATH: `${findPrograms()}:${process.env.PATH}`,
+      ETCDCTL_ENDPOINTS: etcd.url.origin,
+      ETCDCTL_COMMAND_TIMEOUT: '60s',
+      ETCDCTL_DIAL_TIMEOUT: '60s',
+    };
+    const shell = (line: string, input = ''): string =>
+      execFileSync('sh', ['-ec', line], { env, input, encoding: 'utf8', stdio: 'pipe' });
+    const put = (): string => shell('etcdctl put key', 'x'.repeat(300_000));
+    expect(() => Array.from({ length: 50 }, put)).toThrow('database space exceeded');
+    // Replicas do this: the room stays taken all the same.
+    const { header } = JSON.parse(shell('etcdctl get none -w json')) as { header: { revision: number } };
+    shell(`etcdctl compact --physical ${header.revision}`);
+    expect(put).toThrow('database space exceeded');
+    const [finding] = diagnose({ ...HEALTHY, replicas: [replicaOf({ store: 'full' })] });
+    shell(finding?.fix ?? 'false');
+    expect(shell('etcdctl alarm list')).toBe('');
+    expect(shell('etcdctl put key small')).toBe('OK\n');
+  });
 });

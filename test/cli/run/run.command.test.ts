@@ -3,14 +3,7 @@ import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { createProvider, type Provider } from '../../../examples/provider/provider.ts';
 import { createFolder, type Folder } from '../../folder.ts';
 import { policyOf } from '../../sidecar/governed.ts';
-import {
-  type Finished,
-  flyball,
-  nodeCommand,
-  type Running,
-  runWords,
-  startFlyball,
-} from '../flyball.ts';
+import { type Finished, flyball, nodeCommand, type Running, runWords, startFlyball } from '../flyball.ts';
 
 const GENEROUS = policyOf(['{name: calls, unit: Requests, rates: [{limit: 1000, window: 1h}]}']);
 

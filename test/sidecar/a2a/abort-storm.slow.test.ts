@@ -5,11 +5,11 @@ import { createServer, request } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { json } from 'node:stream/consumers';
 import { expect, it, onTestFinished } from 'vitest';
+import { ABORTS } from '../../storm.ts';
 import { policyOf } from '../governed.ts';
 import { readGauges, readMetric } from '../http-proxy/books.ts';
 import { until } from '../until.ts';
 import { govern, listTasks } from './world.ts';
-import { ABORTS } from '../../storm.ts';
 
 const AT_ONCE = 64;
 const POINTS = ['at-once', 'after-the-head', 'after-the-task'] as const;

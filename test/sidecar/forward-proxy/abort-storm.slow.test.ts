@@ -3,10 +3,10 @@
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import { expect, it, onTestFinished } from 'vitest';
+import { ABORTS } from '../../storm.ts';
 import { policyOf } from '../governed.ts';
 import { until } from '../until.ts';
 import { send, startProxy } from './world.ts';
-import { ABORTS } from '../../storm.ts';
 
 it(`${ABORTS} tunnels that are left while held, connecting or open leave every gauge at zero`, async () => {
   const open = new Set<Socket>();

@@ -7,6 +7,7 @@ import { gzipSync } from 'node:zlib';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { call, inTurn } from '../../../examples/provider/script/script.ts';
 import { FOREIGN, MAIL_POLICY, OURS, rpc, rpcResult, toolCall } from '../../mcp/messages.ts';
+import { ABORTS } from '../../storm.ts';
 import { type Governed, policyOf, startGoverned } from '../governed.ts';
 import { ask, STREAMED } from '../model-tools/forms.ts';
 import { readGauges, readMetric, readUsed, untilHeld, untilNothingOpen, untilOpen } from './books.ts';
@@ -19,7 +20,6 @@ import {
   requestHead,
   requestOf,
 } from './raw-client.ts';
-import { ABORTS } from '../../storm.ts';
 
 const MAX_BODY = 65_536;
 const PADDING = ' '.repeat(MAX_BODY);

@@ -5,11 +5,11 @@ import { createServer } from 'node:http';
 import { type AddressInfo, connect, type Socket } from 'node:net';
 import { expect, it, onTestFinished } from 'vitest';
 import { call, inTurn, say } from '../../../examples/provider/script/script.ts';
+import { ABORTS } from '../../storm.ts';
 import { policyOf } from '../governed.ts';
 import { readGauges, untilOpen } from '../http-proxy/books.ts';
 import { everyUpstream } from '../http-proxy/scripted-upstream.ts';
 import { ask, noDeletes, STREAMED, start } from './forms.ts';
-import { ABORTS } from '../../storm.ts';
 
 const AT_ONCE = 24;
 

@@ -3,6 +3,7 @@
 import { expect, it, onTestFinished } from 'vitest';
 import { WebSocket } from 'ws';
 import { createProvider } from '../../../examples/provider/provider.ts';
+import { ABORTS } from '../../storm.ts';
 import { policyOf } from '../governed.ts';
 import { readGauges, readMetric, untilNothingOpen } from '../http-proxy/books.ts';
 import { startSidecarProcess } from '../sidecar-process.ts';
@@ -10,7 +11,6 @@ import { until } from '../until.ts';
 import { ENDLESS } from './mock-realtime.ts';
 import { MockSockets } from './mock-sockets.ts';
 import { CREATE, RESPONSES, TOKENS } from './world.ts';
-import { ABORTS } from '../../storm.ts';
 
 const AT_ONCE = 32;
 /** Before the figures are taken: what is warm after so many is not a leak. */

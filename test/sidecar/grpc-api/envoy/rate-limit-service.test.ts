@@ -5,10 +5,10 @@ import {
   RateLimitResponse_Code as Code,
   RateLimitService,
 } from '../../../../proto/gen/envoy/service/ratelimit/v3/rls_pb.ts';
+import { ABORTS } from '../../../storm.ts';
 import { policyOf } from '../../governed.ts';
 import { until } from '../../until.ts';
 import { startWorld, TOOL, type World } from '../world.ts';
-import { ABORTS } from '../../../storm.ts';
 
 const { shouldRateLimit } = RateLimitService.method;
 

@@ -4,12 +4,12 @@ import { once } from 'node:events';
 import { request } from 'node:http';
 import { type ClientHttp2Session, connect, constants } from 'node:http2';
 import { expect, it } from 'vitest';
+import { ABORTS } from '../../../storm.ts';
 import { policyOf } from '../../governed.ts';
 import { readGauges, readMetric } from '../../http-proxy/books.ts';
 import { until } from '../../until.ts';
 import { CLAUDE, governBedrock, HELLO, ROOMY, SIGNED } from './governed-bedrock.ts';
 import { API_KEY } from './mock/signature.ts';
-import { ABORTS } from '../../../storm.ts';
 
 const AT_ONCE = 64;
 const SLOTS = '{name: slots, unit: Concurrency, max: 50, onLimit: {action: Hold, maxWait: 30s}}';

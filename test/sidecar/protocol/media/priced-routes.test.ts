@@ -9,12 +9,12 @@ import { GoogleGenAI } from '@google/genai';
 import Groq from 'groq-sdk';
 import OpenAI, { AzureOpenAI } from 'openai';
 import { afterAll, afterEach, describe, expect, it } from 'vitest';
+import { ABORTS } from '../../../storm.ts';
 import { type Governed, policyOf, startGoverned } from '../../governed.ts';
 import { readGauges, readMetric, readRecord, readUsed, untilNothingOpen } from '../../http-proxy/books.ts';
 import { FORM_TYPE, toFormBody } from './form-body.ts';
 import { type MediaProvider, startMediaProvider } from './media-provider.ts';
 import { mp3Of, wavOf } from './recordings.ts';
-import { ABORTS } from '../../../storm.ts';
 
 const TOKENS = '{name: tokens, unit: TotalTokens, rates: [{limit: 1M, window: 744h}]}';
 const dollars = (limit: string, more = ''): string =>
