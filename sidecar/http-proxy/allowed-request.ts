@@ -7,6 +7,7 @@ import { CLIENT_LIMITS } from '../identity/header-roles.ts';
 import type { Upstream } from '../upstream/upstream.ts';
 import { toRelay } from './agent-relay.ts';
 import { idleTimeoutMs } from './caller.ts';
+import { planCapEdits } from './cap-edits.ts';
 import { restoreKey } from './client-limits.ts';
 import { ForwardedCall } from './forwarded-call.ts';
 import { Forwarding } from './forwarding.ts';
@@ -14,7 +15,6 @@ import { withForwarded } from './header-pass.ts';
 import type { ProxiedRequest } from './proxied-request.ts';
 import type { ProxyContext } from './proxy-context.ts';
 import type { AllowedRequest, MeteredRequest } from './read-request.ts';
-import { sentCapOf } from './sent-cap.ts';
 import { askingForUsage, toUpstreamRequest, withSplices } from './upstream-request.ts';
 
 /** Creates the forwarding of an allowed request. Nothing is sent until its `start` is called. */
@@ -26,7 +26,7 @@ export function createForwarding(
   const { messages, upstream, target, headers, trace } = proxied;
   const { facts, endpoint, job } = read;
   const { allowed, decisionId } = result;
-  const cap = sentCapOf(facts, allowed, upstream, context.secondCapRejections);
+  const cap = planCapEdits(facts, allowed, upstream, context.secondCapRejections);
   const keyPlace = headers.single.get(CLIENT_LIMITS);
   if (keyPlace !== undefined) restoreKey(headers.forwarded, keyPlace);
   const isTraced = trace !== undefined && allowed.length > 0;

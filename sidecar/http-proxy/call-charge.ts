@@ -62,7 +62,7 @@ const REDIRECT_STATUSES: ReadonlySet<number> = new Set([301, 302, 303, 307, 308]
  * - Anything else: the estimated input and the output seen. This includes a timeout, because the upstream may have been
  *   working all that time.
  *
- * An estimate of the output never exceeds `mostOutput`.
+ * An estimate of the output exceeds `mostOutput` only if the answer is too long for it.
  */
 export function chargeOf(ended: EndedCall): CallCharge {
   const { metered, ranMs, reader, outputCap = Number.POSITIVE_INFINITY } = ended;

@@ -11,6 +11,7 @@ import { OTHER_SERVICE } from '../protocol/providers.ts';
 import type { Upstream } from '../upstream/upstream.ts';
 import { AgentCards } from './a2a/agent-cards.ts';
 import { BackgroundJobs } from './background-jobs.ts';
+import { SecondCapRejections } from './cap-edits.ts';
 import type { TrackedRequest } from './forward-front-end.ts';
 import { HeldBodies, maxHeldBytes } from './held-bodies.ts';
 import type { Cancellation } from './mcp-cancellation.ts';
@@ -18,7 +19,6 @@ import type { ProxyContext } from './proxy-context.ts';
 import { Redirects } from './redirects.ts';
 import { MAX_HEADER_BYTES, RequestRouter, type RouterOptions } from './request-router.ts';
 import { RESERVATION_SERVICE } from './reservation-routes.ts';
-import { SecondCapRejections } from './sent-cap.ts';
 
 export type HttpProxyOptions = Omit<
   ProxyContext,

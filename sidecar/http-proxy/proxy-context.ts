@@ -13,11 +13,11 @@ import type { Upstream } from '../upstream/upstream.ts';
 import type { OwnRoutes } from '../views/own-views.ts';
 import type { AgentCards } from './a2a/agent-cards.ts';
 import type { BackgroundJobs } from './background-jobs.ts';
+import type { SecondCapRejections } from './cap-edits.ts';
 import type { HeldBodies } from './held-bodies.ts';
 import type { Cancellation } from './mcp-cancellation.ts';
 import type { PersonRoutes } from './person-routes.ts';
 import type { Redirects } from './redirects.ts';
-import type { SecondCapRejections } from './sent-cap.ts';
 
 /** What every exchange needs. */
 export type ProxyContext = CallContext & {

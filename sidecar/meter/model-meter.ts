@@ -128,17 +128,18 @@ function openCall(
         error: ratio === undefined ? undefined : toError(input.features, ratio, estimate, usage),
       };
     },
-    progress: (outputBytes, ranMs, mostOutput = Number.POSITIVE_INFINITY) => {
-      const seen = Math.min(seenOutputTokens(outputBytes), mostOutput);
+    progress: (outputBytes, ranMs, mostOutput) => {
+      const most = obeyedCap(mostOutput, outputBytes);
+      const seen = Math.min(seenOutputTokens(outputBytes), most);
       // Hidden thinking can only be estimated from the elapsed time.
       if (outputBytes === 0) hiddenTokens = estimator.unseenOutput(input, ranMs);
       ranForMs = ranMs;
       return {
         used: toLearnedUse(seen),
-        held: toLearnedUse(Math.min(estimator.heldOutput(input, hiddenTokens + seen), mostOutput)),
+        held: toLearnedUse(Math.min(estimator.heldOutput(input, hiddenTokens + seen), most)),
       };
     },
-    guessed: (outputBytes, cut, mostOutput = Number.POSITIVE_INFINITY) => {
+    guessed: (outputBytes, cut, mostOutput) => {
       const output = showsOutput
         ? seenOutputTokens(outputBytes)
         : guessPlainOutput(outputBytes, estimator.expectedOutput(input), cut);
@@ -147,10 +148,18 @@ function openCall(
         ...guessInput(estimate, cut),
         parts: undefined,
         tier: cut === undefined ? service.tier : cut.tier,
-        outputTokens: Math.max(cut?.outputTokens ?? 0, Math.min(output, mostOutput)),
+        outputTokens: Math.max(cut?.outputTokens ?? 0, Math.min(output, obeyedCap(mostOutput, outputBytes))),
       });
     },
   };
+}
+
+/** Four times what a token of prose has. */
+const MAX_BYTES_PER_TOKEN = 16;
+
+/** The bound of an estimate. There is none if the answer is too long for its cap, because its server ignores that. */
+function obeyedCap(cap: number | undefined, outputBytes: number): number {
+  return cap !== undefined && outputBytes <= cap * MAX_BYTES_PER_TOKEN ? cap : Number.POSITIVE_INFINITY;
 }
 
 /** The output of a response that may not show all of it. One that lacks the reports of some choices does show it. */

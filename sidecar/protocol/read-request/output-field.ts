@@ -50,6 +50,10 @@ export class OutputFields implements OutputField {
     return this.largest === undefined ? undefined : Math.max(this.largest, this.largestOverride);
   }
 
+  get hasOverride(): boolean {
+    return this.overrides.length > 0;
+  }
+
   get hasOpenField(): boolean {
     return this.fields.some(isOpen) || this.overrides.some(isOpen);
   }

@@ -35,6 +35,7 @@ describe('a strict limit', () => {
 
   it.each([
     ['chat/completions', { max_tokens: 0 }, 'max_tokens'],
+    ['chat/completions', { max_tokens: 0, echo: true }, 'max_tokens'],
     ['completions', { max_tokens: 0, prompt: 'a', echo: true }, 'max_tokens'],
     ['responses', { max_output_tokens: 0 }, 'max_output_tokens'],
   ])('takes a cap of 0 for none at %s', async (path, body, field) => {
@@ -52,6 +53,12 @@ describe('a strict limit', () => {
     const server = await startOwnServer(llamaServer, UNNAMED, strict(20));
     await server.ask(body, `/openai/v1/${path}`);
     expect(server.usage()).toMatchObject([{ outputTokens: 5 }]);
+  });
+
+  it('holds at llama-server for an echo whose own cap is open', async () => {
+    const server = await startOwnServer(llamaServer, UNNAMED, strict(900));
+    await server.ask({ prompt: 'a', echo: true, max_tokens: 0, n_predict: -1 }, '/openai/v1/completions');
+    expect(server.seen[0]?.body.n_predict).toBe(900);
   });
 
   it('works at a provider that rejects two caps, and tries them once for each model', async () => {
@@ -126,9 +133,12 @@ describe('a stream under no limit on tokens', () => {
     expect(renderUsageTable(server.usage())).toMatch(/ ~\d+ +~60 .*\n~ includes an estimate for 1 call /);
   });
 
-  it('is estimated above a cap that the server may ignore', async () => {
+  it.each([
+    ['may ignore', 'smol'],
+    ['has ignored', 'gpt-3.5-turbo'],
+  ])('is estimated above a cap that the server %s', async (_how, model) => {
     const server = await startOwnServer(ollama, UNNAMED, REQUESTS);
-    await server.ask({ stream: true, max_completion_tokens: 5 });
+    await server.ask({ model, stream: true, max_completion_tokens: 5 });
     expect(server.usage()[0]?.outputTokens).toBeGreaterThanOrEqual(UNCAPPED);
   });
 });

@@ -143,7 +143,8 @@ class ChatRequest implements RequestReader<Field> {
   facts(closingBrace: number): RequestFacts {
     const { cap } = this;
     // Ollama reads 0 as no cap. Other servers accept it only to score the prompt that they echo.
-    const tokens = this.echoes ? cap.tokens : cap.tokens || undefined;
+    const scores = this.echoes && this.isCompletion && !cap.hasOverride;
+    const tokens = scores ? cap.tokens : cap.tokens || undefined;
     const answers = Math.max(1, Math.min(this.choices * this.prompts, Number.MAX_SAFE_INTEGER));
     cap.answers = answers;
     cap.closingBrace = closingBrace;

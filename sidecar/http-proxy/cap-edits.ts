@@ -11,7 +11,7 @@ import type { Upstream } from '../upstream/upstream.ts';
 import type { KnownFacts } from './read-request.ts';
 
 /** The output cap of a request as it is sent. */
-export type SentCap = {
+export type CapEdits = {
   /** The cap that a strict limit imposed, for each answer and for all. Undefined if the call keeps its own. */
   readonly imposed: { readonly each: number; readonly all: number } | undefined;
   /** The most output tokens of the call; undefined if no cap is known to hold. */
@@ -24,12 +24,12 @@ export type SentCap = {
 const NO_SPLICES: readonly Splice[] = [];
 
 /** `rejections` keeps `trialSplice` from models that have rejected it. */
-export function sentCapOf(
+export function planCapEdits(
   facts: KnownFacts,
   allowed: readonly AllowedCall[],
   upstream: Upstream,
   rejections: SecondCapRejections,
-): SentCap {
+): CapEdits {
   const { output, calls } = facts;
   const unedited = statedCapOf(facts, allowed);
   const { imposed } = unedited;
@@ -48,7 +48,7 @@ export function sentCapOf(
 }
 
 /** The cap that the limits or the request state, without the edits that make it hold. */
-function statedCapOf({ output, calls: [call] }: KnownFacts, allowed: readonly AllowedCall[]): SentCap {
+function statedCapOf({ output, calls: [call] }: KnownFacts, allowed: readonly AllowedCall[]): CapEdits {
   const imposed = imposedCapOf(output, allowed);
   const mostTokens = call?.isUnbounded ? undefined : (imposed?.all ?? call?.maxOutputTokens);
   return { imposed, mostTokens, splices: NO_SPLICES, trialSplice: undefined };
@@ -58,7 +58,7 @@ function isUnderStrictLimit({ chain }: AllowedCall): boolean {
   return (chain.whole ?? chain).capped.length > 0;
 }
 
-function imposedCapOf(output: OutputField | undefined, allowed: readonly AllowedCall[]): SentCap['imposed'] {
+function imposedCapOf(output: OutputField | undefined, allowed: readonly AllowedCall[]): CapEdits['imposed'] {
   const cap = allowed.find(({ outputCap }) => outputCap !== undefined)?.outputCap;
   if (output === undefined || cap === undefined) return undefined;
   const each = Math.floor(cap / output.answers);
