@@ -44,7 +44,7 @@ demo-crowd: build ## start 1,000 agents at once against a model that accepts 100
 	@$(NODE) examples/crowd/main.ts
 
 .PHONY: test
-test: check ## run the checks, and the tests that need only Node; five minutes. E2E=1 adds `make e2e`
+test: check ## run the checks and the fast tests, which need only Node; five minutes. E2E=1 adds `make e2e`
 	vitest run --project fast
 	$(if $(E2E),$(MAKE) --no-print-directory e2e)
 
@@ -121,11 +121,11 @@ unit: $(UNIT_NEEDS) ## run the tests of `make test` without the checks; ONLY=tes
 
 .PHONY: storms
 storms: build ## abort 10,000 calls in each protocol, and check that nothing stays behind
-	ABORTS=10000 vitest run $$(grep -rl '/storm.ts' test --include='*.test.ts')
+	ABORTS=10000 vitest run abort-storm $$(grep -rl '/storm.ts' test --include='*.test.ts')
 
 .PHONY: explore
-explore: build ## run the property tests with other seeds than `make test`; SEED=7 repeats a run
-	@seed=$${SEED:-$$(date +%s)}; echo "SEED=$$seed"; SEED=$$seed vitest run --project fast --project slow $$(grep -rl fast-check test --include='*.test.ts')
+explore: build etcd kube-programs ## run the property tests with other seeds than `make test`; SEED=7 repeats a run
+	@seed=$${SEED:-$$(date +%s)}; echo "SEED=$$seed"; SEED=$$seed vitest run $$(grep -rl fast-check test --include='*.test.ts')
 
 .PHONY: fuzz
 fuzz: build ## fuzz the parsers for ten minutes per file; options: MINUTES=1, SEED=7, ONLY='mcp gemini'

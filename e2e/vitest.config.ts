@@ -1,4 +1,5 @@
 import { existsSync } from 'node:fs';
+import { availableParallelism } from 'node:os';
 import { defineConfig } from 'vitest/config';
 import { SummaryReporter } from '../scripts/summary-reporter.ts';
 import { TESTBED } from './cluster/cluster.ts';
@@ -19,8 +20,10 @@ export default defineConfig({
     // One run of kubectl takes seconds on a busy machine.
     testTimeout: 180_000,
     hookTimeout: 300_000,
-    // Mostly they wait for their cluster. But kind has one current context, and the tests of faults measure pauses.
-    maxWorkers: existsSync(TESTBED) && !hasFaults ? 3 : 1,
+    // Each poll starts kubectl, which takes the CPU from the cluster that it waits for.
+    expect: { poll: { interval: 500 } },
+    // A cluster with agents keeps a third of a core busy. kind has one current context, and tests of faults measure pauses.
+    maxWorkers: existsSync(TESTBED) && !hasFaults ? availableParallelism() : 1,
     reporters: ['verbose', new SummaryReporter()],
   },
 });

@@ -29,6 +29,10 @@ export class SummaryReporter implements Reporter {
       ...modules.flatMap(errorsOutsideTests),
       ...inState('failed').map((test) => toFailure(nameOf(test), test.result().errors?.[0]?.message ?? '')),
     ];
+    if (this.#isFiltered && inState('skipped').length === tests.length) {
+      failures.push('failed: no test of these files has that name; ONLY=PATH selects files of any tier');
+      process.exitCode = 1;
+    }
     const count = `${inState('passed').length} passed, ${failures.length} failed`;
     const lines = [...listSlowest(modules), ...skipped, ...failures, count];
     // After the other reporters, whatever their order.
