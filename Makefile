@@ -49,7 +49,7 @@ test: check ## run the checks and the fast tests, which need only Node; five min
 	$(if $(E2E),$(MAKE) --no-print-directory e2e)
 
 .PHONY: test-all
-test-all: test test-slow test-system test-model e2e ## run every tier of tests, and install what they need; half an hour, as root on Debian
+test-all: test test-slow test-system test-model test-cluster ## run every tier of tests, and install what they need; half an hour, as root on Debian
 
 .PHONY: test-slow
 test-slow: build ## run the tests that need only Node, but take long: simulations, storms, large inputs
@@ -88,9 +88,13 @@ image: node_modules/.installed ## build the container image as flyball.tar; need
 plugin: node_modules/.installed ## build `kubectl flyball` as one file, kubectl-flyball, for this platform; it runs without Node
 	@$(NODE) scripts/build-plugin.ts
 
-# Needs root and the testbed ($FLYBALL_TESTBED), or Docker and kind.
+# These need root and the testbed ($FLYBALL_TESTBED), or Docker and kind.
+.PHONY: test-cluster
+test-cluster: build etcd testbed ## run the tests on a real Kubernetes cluster, without upgrades and faults
+	vitest run --config e2e/vitest.config.ts --exclude '**/*.slow.test.ts'
+
 .PHONY: e2e
-e2e: build etcd testbed ## run the end-to-end tests on a real Kubernetes cluster; KUBE=v1.35.12 selects the version
+e2e: build etcd testbed ## the same, with upgrades, outages and each fault that the doctor knows; KUBE=v1.35.12 selects the version
 	vitest run --config e2e/vitest.config.ts
 
 .PHONY: testbed

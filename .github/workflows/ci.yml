@@ -2,6 +2,8 @@ name: ci
 on:
   push: { branches: [main] }
   pull_request:
+  # Each night the cluster job also runs the upgrades and outages.
+  schedule: [{ cron: '17 2 * * *' }]
 permissions:
   contents: read
 # One job for each tier of docs/testing.md.
@@ -40,7 +42,7 @@ jobs:
       - uses: actions/checkout@v5
       - uses: mamba-org/setup-micromamba@v2
       - run: make test-model
-  e2e:
+  cluster:
     runs-on: ubuntu-latest
     timeout-minutes: 75
     steps:
@@ -52,7 +54,7 @@ jobs:
       # Each test file makes a cluster of its own.
       - uses: helm/kind-action@v1
         with: { install_only: true }
-      - run: make e2e
+      - run: make ${{ github.event_name == 'schedule' && 'e2e' || 'test-cluster' }}
   # Lists changes of core/ that no test notices, and fails nothing.
   mutate:
     if: github.event_name == 'pull_request'
