@@ -11,13 +11,12 @@ type ByteRange = Omit<Splice, 'inserted'>;
 type Field = ByteRange & {
   readonly name: string;
   readonly isNull: boolean;
-  /** The most tokens that any server writes for this value. Some read 0, a negative number or a string as no limit. */
+  /** The most tokens that any server writes for this value. Some read a string, or a number below 1, as no limit. */
   readonly most: number;
 };
 
 const NONE: readonly Field[] = [];
 
-const QUOTE = 0x22;
 const LOWER_N = 0x6e;
 
 /**
@@ -94,7 +93,9 @@ export class OutputFields implements OutputField {
     const first = this.scan.peek();
     const at = this.scan.pos;
     const tokens = readCount(this.scan);
-    const most = (first !== QUOTE && tokens) || Number.POSITIVE_INFINITY;
+    const isObeyed =
+      tokens !== undefined && Number(this.scan.bytes.toString('latin1', at, this.scan.pos)) >= 1;
+    const most = isObeyed ? tokens : Number.POSITIVE_INFINITY;
     return [{ name, isNull: first === LOWER_N, most, at, removedBytes: this.scan.pos - at }, tokens];
   }
 

@@ -166,9 +166,12 @@ it('a request to Ollama gets its output cap, and keeps its other fields', () => 
       fc.pre(parsed.kind === 'parsed');
       const splices = (parsed.kind === 'parsed' && parsed.facts.output?.toSplices(7)) || [];
       const capped = JSON.parse(applySplices(body, splices).toString());
+      const sent = JSON.parse(body.toString());
+      const given = sent.options?.num_predict;
+      const fits = typeof given === 'number' && given >= 1 && given <= 7;
       expect(capped).toEqual({
-        ...JSON.parse(body.toString()),
-        options: expect.objectContaining({ num_predict: 7 }),
+        ...sent,
+        options: expect.objectContaining({ num_predict: fits ? given : 7 }),
       });
     }),
   );

@@ -108,7 +108,7 @@ describe('a chat completions request', () => {
     ['unknown where only n is given', '{"n":3}', undefined],
     ['unknown where it is null', '{"max_tokens":null}', undefined],
     ['unknown where it is 0', '{"max_tokens":0}', undefined],
-    ['0 where the prompt is only scored', '{"max_tokens":0,"echo":true}', 0],
+    ['0 where the prompt is only scored', '{"prompt":"a","max_tokens":0,"echo":true}', 0],
     ['raised by the fields of llama-server', '{"max_tokens":3,"n_predict":6,"n_cmpl":2}', 12],
     ['not set by a field that most servers ignore', '{"n_predict":6}', undefined],
     ['a whole number in another shape', '{"max_tokens":1.5e3}', 1_500],
