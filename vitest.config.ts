@@ -34,8 +34,8 @@ function tier(
       experimental: { viteModuleRunner: false, nodeLoader: false },
       // Hundreds of processes start, each of which would compile the same code.
       env: { XDG_STATE_HOME: state, NODE_COMPILE_CACHE: join(state, 'compiled') },
-      // One more than there are cores, because tests wait for sockets and processes.
-      maxWorkers: availableParallelism() + 1,
+      // More than there are cores, because tests wait for sockets, timers and processes.
+      maxWorkers: availableParallelism() + 3,
     },
   };
 }

@@ -149,7 +149,7 @@ describe('the log as sentences', () => {
   it('tells a foreign error by its name and place, and not by its message', () => {
     const error = new Problem('UNAVAILABLE', 'no answer', new SyntaxError('my prompt'));
     expect(said('error', 'stop failed', { error })).toMatch(
-      /^flyball: stop failed \(cause: no answer: SyntaxError at \S+log\.test\.ts:\d+:\d+\)\n$/,
+      /^flyball: stop failed \(cause: no answer: SyntaxError at \S+log\.test\.ts\S*:\d+:\d+\)\n$/,
     );
   });
 });
