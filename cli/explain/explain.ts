@@ -111,7 +111,7 @@ async function findAnywhere(base: URL, id: string, env: NodeJS.ProcessEnv): Prom
     const { code, message } = toProblem(error);
     throw new Problem(
       code,
-      `${message}; after a run has ended, only its held and denied calls are kept; run --decision-log FILE keeps all`,
+      `${message}; after a run has ended, only its held and denied calls are kept, and none with --state none; run --decision-log FILE keeps all`,
     );
   }
 }

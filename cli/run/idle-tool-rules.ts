@@ -41,6 +41,7 @@ export function describeIdleToolRules(
     return [
       ...ofTools.map((sentence) => `${sentence}; see ${TOOLS_PAGE}`),
       ...(server === undefined ? [] : warnAboutUntimedModels(policy, server, hasToolServers)),
+      ...warnAboutOtherNames(policy, settings.upstreams),
     ].map((sentence) => `flyball: warning: ${policyLabel(policy)}: ${sentence}\n`);
   });
   return lines.join('');
@@ -75,6 +76,18 @@ function warnAboutUntimedModels(
     const more = upstreams?.includes(name) === false ? `, and add ${name} to match.upstreams` : '';
     return `spec.limits[${at}] counts the time of model calls only at a named model server: use ${flag}${more}; see ${OWN_MACHINES_PAGE}`;
   });
+}
+
+/** One sentence for each limit on ComputeSeconds that matches the name of an API, and not the upstream that has it. */
+function warnAboutOtherNames({ limits }: Policy, named: SidecarSettings['upstreams']): string[] {
+  return limits.flatMap(({ unit, match: { upstreams = [] } }, at) =>
+    [...(unit === 'ComputeSeconds' ? (named ?? []) : [])]
+      .filter(([name, { api }]) => api !== undefined && upstreams.includes(api) && !upstreams.includes(name))
+      .map(
+        ([name, { api }]) =>
+          `spec.limits[${at}] counts no calls at the upstream ${name}, which has the API of ${api}: add ${name} to match.upstreams; see ${OWN_MACHINES_PAGE}`,
+      ),
+  );
 }
 
 /** The policy, with its limits on ComputeSeconds saying that they also count model calls. */

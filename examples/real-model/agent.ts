@@ -68,7 +68,8 @@ async function answer(content: string): Promise<void> {
   show('user', content);
   const messages = [{ role: 'user', content } as const];
   const { choices } = await client.chat.completions.create({ ...settings, messages });
-  show('model', choices[0]?.message.content ?? '');
+  const story = (choices[0]?.message.content ?? '').trim();
+  show('model', story.length > SHOWN_CHARS ? `${story.slice(0, SHOWN_CHARS)}...` : story);
 }
 
 /** The model chooses the path, so only a name in the current folder is accepted. */
@@ -92,6 +93,5 @@ function example(path: string, result: string, reply: string): OpenAI.ChatComple
 }
 
 function show(who: string, text: string): void {
-  const line = text.trim().replaceAll(/\s+/g, ' ');
-  console.log(`${who.padEnd(5)}  ${line.length > SHOWN_CHARS ? `${line.slice(0, SHOWN_CHARS)}...` : line}`);
+  console.log(`${who.padEnd(5)}  ${text.trim().replaceAll(/\s+/g, ' ')}`);
 }

@@ -62,6 +62,19 @@ it.each([
   );
 });
 
+it.each([
+  [
+    'ollama, vllm',
+    /calls at the upstream openai, which has the API of ollama: add openai to match\.upstreams;/,
+  ],
+  ['ollama, openai', /^$/],
+  ['vllm', /^$/],
+])('warns if ComputeSeconds match [%s] and miss a server that has another name', async (names, said) => {
+  const limit = `{name: a, match: {upstreams: [${names}]}, unit: ComputeSeconds, rates: [{limit: 1, window: 1h}]}`;
+  const upstreams = new Map([['openai', Object.assign(new URL(DEAD_UPSTREAM), { api: 'ollama' })]]);
+  expect(await warningsOf(policyOf([limit]), { upstreams })).toMatch(said);
+});
+
 it.each([{}, { grpcPort: 0 }])('promises no tasks to stdio servers or gRPC callers: %j', async (settings) => {
   const warnings = await warningsOf(policyOf([limitAt('openai')], '  longRunning: [{tools: [a]}]'), settings);
   expect(warnings).toContain('spec.longRunning applies to nothing here: no --upstream');
