@@ -38,17 +38,17 @@ export function createForwarding(
   };
   const request = toUpstreamRequest(messages, upstream, target, sent);
   const splice = needsUsage(context, upstream, allowed) ? facts.usageSplice : undefined;
-  const { trialSplice } = cap;
+  const { trial } = cap;
   return new Forwarding(context, {
     messages,
     upstream,
     target,
     request,
     toAskingRequest: splice && (() => askingForUsage(request, sent, splice)),
-    trial: trialSplice && {
+    trial: trial && {
       toRequest: (plain, asksForUsage) =>
-        withSplices(plain, sent, asksForUsage && splice ? [trialSplice, splice] : [trialSplice]),
-      onRejected: () => context.secondCapRejections.add(upstream, facts.calls[0]?.model ?? ''),
+        withSplices(plain, sent, asksForUsage && splice ? [trial.splice, splice] : [trial.splice]),
+      onRejected: trial.onRejected,
     },
     relay: toRelay(context, proxied, allowed[0]?.call),
     decisionId,
@@ -62,7 +62,7 @@ export function createForwarding(
     isBackground: facts.background,
     showsLimits: keyPlace !== undefined,
     createReader: (head, usageSpliced) => {
-      const asked = { stream: facts.stream, usageSpliced, answers: facts.output?.answers };
+      const asked = { stream: facts.stream, usageSpliced, answers: facts.answers };
       const reader = endpoint?.createUsageReader(asked, head);
       return reader === undefined || job === undefined ? reader : context.jobs.watch(job, reader);
     },

@@ -18,12 +18,12 @@ export type CapEdits = {
   readonly mostTokens: number | undefined;
   readonly splices: readonly Splice[];
   /** Adds `max_tokens` for a server that may need it or reject it. */
-  readonly trialSplice: Splice | undefined;
+  readonly trial: { readonly splice: Splice; readonly onRejected: () => void } | undefined;
 };
 
 const NO_SPLICES: readonly Splice[] = [];
 
-/** `rejections` keeps `trialSplice` from models that have rejected it. */
+/** `rejections` keeps a `trial` from being repeated in vain. */
 export function planCapEdits(
   facts: KnownFacts,
   allowed: readonly AllowedCall[],
@@ -36,22 +36,24 @@ export function planCapEdits(
   const tokens = imposed?.each ?? output?.tokens;
   // A cap of 0 has no equivalent that every server obeys.
   if (output === undefined || !tokens) return unedited;
-  const need = secondCapNeed(upstream, calls[0]?.model ?? '', rejections);
+  const model = calls[0]?.model ?? '';
+  const need = rejections.has(upstream, model, tokens) ? 'none' : secondCapNeed(upstream, model);
   const second = need === 'none' ? undefined : output.toSecondCap?.(tokens);
   const mayBeIgnored = second !== undefined || output.hasOpenField;
   if (imposed === undefined && !allowed.some(isUnderStrictLimit))
     return mayBeIgnored ? { ...unedited, mostTokens: undefined } : unedited;
   const splices = output.toSplices(tokens);
-  return need === 'certain' && second !== undefined
-    ? { ...unedited, splices: [...splices, second] }
-    : { ...unedited, splices, trialSplice: second };
+  if (second === undefined) return { ...unedited, splices };
+  if (need === 'certain') return { ...unedited, splices: [...splices, second] };
+  const onRejected = (): void => rejections.add(upstream, model, tokens);
+  return { ...unedited, splices, trial: { splice: second, onRejected } };
 }
 
 /** The cap that the limits or the request state, without the edits that make it hold. */
 function statedCapOf({ output, calls: [call] }: KnownFacts, allowed: readonly AllowedCall[]): CapEdits {
   const imposed = imposedCapOf(output, allowed);
   const mostTokens = call?.isUnbounded ? undefined : (imposed?.all ?? call?.maxOutputTokens);
-  return { imposed, mostTokens, splices: NO_SPLICES, trialSplice: undefined };
+  return { imposed, mostTokens, splices: NO_SPLICES, trial: undefined };
 }
 
 function isUnderStrictLimit({ chain }: AllowedCall): boolean {
@@ -69,33 +71,30 @@ function imposedCapOf(output: OutputField | undefined, allowed: readonly Allowed
  * Whether to send `max_tokens` too. The model servers that a user can name all accept it. It is worth a trial if the
  * address of OpenAI leads to an unknown server, and the model is not one of OpenAI's.
  */
-function secondCapNeed(
-  upstream: Upstream,
-  model: string,
-  rejections: SecondCapRejections,
-): 'certain' | 'trial' | 'none' {
+function secondCapNeed(upstream: Upstream, model: string): 'certain' | 'trial' | 'none' {
   const { seller, service, origin } = upstream;
   if (seller?.billing === 'time') return 'certain';
   const isUnknown = service.protocol === openai && !service.isSigned && !origin.endsWith('api.openai.com');
-  return isUnknown && !TAKES_COMPLETION_TOKENS.test(model) && !rejections.has(upstream, model)
-    ? 'trial'
-    : 'none';
+  return isUnknown && !TAKES_COMPLETION_TOKENS.test(model) ? 'trial' : 'none';
 }
 
 /** The most models that are remembered for one upstream. It is bounded because callers choose the names. */
 const MAX_MODELS = 1_000;
 
-/** The models that accept a request only without its `trialSplice`. A gateway may serve both kinds. */
+/**
+ * The smallest cap with which each model has rejected a `trial`. A gateway may serve models of both kinds. A smaller cap
+ * is tried again, because the server may have rejected only the size.
+ */
 export class SecondCapRejections {
-  readonly #models = new WeakMap<Upstream['paths'], Set<string>>();
+  readonly #leastTokens = new WeakMap<Upstream['paths'], Map<string, number>>();
 
-  has({ paths }: Upstream, model: string): boolean {
-    return this.#models.get(paths)?.has(model) === true;
+  has({ paths }: Upstream, model: string, tokens: number): boolean {
+    return tokens >= (this.#leastTokens.get(paths)?.get(model) ?? Number.POSITIVE_INFINITY);
   }
 
-  add({ paths }: Upstream, model: string): void {
-    const models = this.#models.get(paths) ?? new Set();
-    if (models.size >= MAX_MODELS) models.clear();
-    this.#models.set(paths, models.add(model));
+  add({ paths }: Upstream, model: string, tokens: number): void {
+    const byModel = this.#leastTokens.get(paths) ?? new Map<string, number>();
+    if (byModel.size >= MAX_MODELS) byModel.clear();
+    this.#leastTokens.set(paths, byModel.set(model, Math.min(tokens, byModel.get(model) ?? tokens)));
   }
 }

@@ -115,14 +115,14 @@ export type RequestFacts = {
   readonly isRegional?: boolean;
   /** The output cap, which the sidecar can lower; absent if the body cannot be edited or the call has no output. */
   readonly output?: OutputField | undefined;
+  /** The number of choices that are requested, over all prompts. Default: 1. */
+  readonly answers?: number | undefined;
 };
 
 /** The options of a request that determine the format of its answer. */
-export type Asked = Pick<RequestFacts, 'stream'> & {
+export type Asked = Pick<RequestFacts, 'stream' | 'answers'> & {
   /** The sidecar asked for usage, so the reader must remove the extra usage event from the answer. */
   readonly usageSpliced: boolean;
-  /** See `OutputField`. Default: 1. */
-  readonly answers?: number | undefined;
 };
 
 export type ParsedRequest =

@@ -77,6 +77,13 @@ describe('a strict limit', () => {
     expect(server.usage().map(({ outputTokens }) => outputTokens)).toEqual([10, 5, 5]);
   });
 
+  it('keeps the second cap for small calls at a server that has rejected it for its size', async () => {
+    const smallContext: StandIn = (body, path) => (Number(body.max_tokens) > 100 ? 400 : ollama(body, path));
+    const server = await startOwnServer(smallContext, UNNAMED, strict(900));
+    for (const cap of [500, 15]) await server.ask({ max_completion_tokens: cap });
+    expect(server.usage()).toMatchObject([{ outputTokens: UNCAPPED + 15 }]);
+  });
+
   it('keeps the second cap at a server that rejects only the question for usage', async () => {
     const withoutOption: StandIn = (body, path) => (body.stream_options ? 400 : ollama(body, path));
     const server = await startOwnServer(withoutOption, UNNAMED, strict(20));
@@ -99,6 +106,12 @@ describe('several choices', () => {
     expect(text).not.toContain('"choices":[]');
     expect(server.usage()).toMatchObject([{ inputTokens: 3 * PROMPT_TOKENS, outputTokens: 24 }]);
     expect(server.usage()[0]).not.toHaveProperty('estimatedCalls');
+  });
+
+  it('are summed if the request is compressed', async () => {
+    const server = await startOwnServer(llamaServer, UNNAMED, TOKENS);
+    await server.askCompressed({ n: 3, max_tokens: 8, stream: true });
+    expect(server.usage()).toMatchObject([{ inputTokens: 3 * PROMPT_TOKENS, outputTokens: 24 }]);
   });
 
   it('are estimated in a plain answer of llama-server, which reports one', async () => {

@@ -3,6 +3,7 @@
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { json } from 'node:stream/consumers';
+import { createGunzip, gzipSync } from 'node:zlib';
 import { onTestFinished } from 'vitest';
 import { upstreams } from '../../../runtime/name-parsers.ts';
 import type { UsageRow } from '../../../sidecar/records/usage-totals.ts';
@@ -64,6 +65,8 @@ export type OwnServer = {
   readonly seen: readonly { readonly path: string; readonly body: Body }[];
   /** Calls the model `smol` at this path of the sidecar, and waits until the call is settled. */
   ask(body: Body, path?: string): Promise<{ readonly status: number; readonly text: string }>;
+  /** The same for chat, with the body in gzip. */
+  askCompressed(body: Body): Promise<void>;
   usage(): readonly UsageRow[];
 };
 
@@ -71,7 +74,8 @@ export type OwnServer = {
 export async function startOwnServer(standIn: StandIn, named: string, limit: string): Promise<OwnServer> {
   const seen: { path: string; body: Body }[] = [];
   const server = createServer(async (request, response) => {
-    const call = { path: request.url ?? '', body: (await json(request)) as Body }; // The tests send objects.
+    const decoded = request.headers['content-encoding'] === 'gzip' ? request.pipe(createGunzip()) : request;
+    const call = { path: request.url ?? '', body: (await json(decoded)) as Body }; // The tests send objects.
     seen.push(call);
     const answer = standIn(call.body, call.path);
     if (typeof answer === 'number') response.writeHead(answer).end();
@@ -101,6 +105,15 @@ export async function startOwnServer(standIn: StandIn, named: string, limit: str
       const text = await response.text();
       await untilNothingOpen(governed);
       return { status: response.status, text };
+    },
+    askCompressed: async (body) => {
+      const response = await fetch(`${governed.url}/openai/v1/chat/completions`, {
+        method: 'POST',
+        headers: { 'content-type': 'application/json', 'content-encoding': 'gzip' },
+        body: gzipSync(JSON.stringify({ model: 'smol', ...body })),
+      });
+      await response.text();
+      await untilNothingOpen(governed);
     },
     usage: () => governed.sidecar.usage(),
   };

@@ -167,6 +167,7 @@ class ChatRequest implements RequestReader<Field> {
       itemBounds: this.input.itemBounds,
       usageSplice: this.stream ? this.usageSplice(closingBrace) : undefined,
       output: cap,
+      answers,
     };
   }
 
