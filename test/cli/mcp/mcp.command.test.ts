@@ -118,13 +118,17 @@ describe('flyball mcp with policies of its own, under a run', () => {
   const budget = (name: string, limit: number): string =>
     `{name: ${name}, unit: ToolCalls, budget: {limit: ${limit}, period: Total}}`;
 
-  /** The server repeats the lines that it gets. */
-  function runWith(ofRun: string, own: string, lines: readonly string[], words = '--policies "$1"') {
+  /** Repeats each call, and answers it. A budget is not used up while open calls may still give their units back. */
+  const ANSWERING = `node -e 'readline.createInterface(process.stdin).on("line", (line) =>
+    console.log(line + "\\n" + JSON.stringify({ jsonrpc: "2.0", id: JSON.parse(line).id, result: {} })))'`;
+
+  /** By default the server repeats the lines that it gets. */
+  function runWith(ofRun: string, own: string, lines: readonly string[], words = '--policies "$1" -- cat') {
     const { pathOf } = folderOf({ 'run.yaml': ofRun, 'own.yaml': own, lines: `${lines.join('\n')}\n` });
     const agent = [
       'sh',
       '-c',
-      `"$0" mcp ${words} -- cat <"$2"`,
+      `"$0" mcp ${words} <"$2"`,
       FLYBALL,
       pathOf('own.yaml'),
       pathOf('lines'),
@@ -147,7 +151,7 @@ describe('flyball mcp with policies of its own, under a run', () => {
   it('obeys the sidecar of --join too', async () => {
     const joined = await startGoverned({ policies: MAIL_POLICY });
     onTestFinished(() => joined.close());
-    const { out } = await runWith(NO_DEPLOY, '', [toolCall('delete_file')], `--join ${joined.url}`);
+    const { out } = await runWith(NO_DEPLOY, '', [toolCall('delete_file')], `--join ${joined.url} -- cat`);
     expect(out).toContain('TOOL_RESTRICTED');
   });
 
@@ -157,7 +161,7 @@ describe('flyball mcp with policies of its own, under a run', () => {
   ])('counts a call once in the same budget: %s', async (words) => {
     const policy = policyOf([budget('calls', 2)]);
     const lines = [1, 2, 3].map((id) => toolCall('search', {}, id));
-    const { out } = await runWith(policy, policy, lines, words);
+    const { out } = await runWith(policy, policy, lines, `${words} -- ${ANSWERING}`);
     expect(out.match(/tools\/call|\[EXHAUSTED/g)?.sort()).toEqual(['[EXHAUSTED', 'tools/call', 'tools/call']);
   });
 
