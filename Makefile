@@ -124,7 +124,7 @@ unit: $(UNIT_NEEDS) ## run the tests of `make test` without the checks; ONLY=tes
 	vitest run $(or $(ONLY),--project fast) $(if $(TEST),-t '$(TEST)')
 
 .PHONY: storms
-storms: build ## abort 10,000 calls in each protocol, and check that nothing stays behind
+storms: build .venv/.installed ## abort 10,000 calls in each protocol, and check that nothing stays behind
 	ABORTS=10000 vitest run abort-storm $$(grep -rl '/storm.ts' test --include='*.test.ts')
 
 .PHONY: explore

@@ -20,6 +20,7 @@ import { start } from '../sidecar/model-tools/forms.ts';
 import { startSidecarProcess } from '../sidecar/sidecar-process.ts';
 import { until } from '../sidecar/until.ts';
 import { CLIENTS, type DriverCall, Project, ROOT, resultsOf } from './drivers.ts';
+import { ABORTS } from '../storm.ts';
 
 const DONE = { result: 'done', runs: 1 };
 const SLOT = '{name: slot, match: {tools: [work]}, unit: Concurrency, max: 1}';
@@ -203,12 +204,12 @@ describe.each(CLIENTS)('%s', (client) => {
 it.each([
   'TypeScript',
   'async Python',
-] as const)('%s: 10,000 failed or cancelled calls run at most once each, and leave every gauge at zero', async (client) => {
+] as const)(`%s: ${ABORTS} failed or cancelled calls run at most once each, and leave every gauge at zero`, async (client) => {
   const sidecar = await startSidecarProcess(policyOf([SLOT.replace('max: 1', 'max: 8')]), {});
   onTestFinished(() => sidecar.kill());
   // The driver stays alive, because its end would close what it has left open.
   const calls = [
-    { tool: 'work', count: 10_000 },
+    { tool: 'work', count: ABORTS },
     { tool: 'last', does: 'block' },
   ] as const;
   const running = project.start(client, calls, { FLYBALL_URL: sidecar.url });
@@ -219,7 +220,7 @@ it.each([
     (gauges) => gauges.join() === '1,0,0',
   );
   running.process.stdin?.write('x');
-  expect(await resultsOf(running)).toEqual([{ result: 10_000, runs: 1 }, DONE]);
+  expect(await resultsOf(running)).toEqual([{ result: ABORTS, runs: 1 }, DONE]);
   await untilNothingOpen(sidecar);
 });
 
