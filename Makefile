@@ -94,7 +94,7 @@ test-cluster: build etcd testbed ## run the tests on a real Kubernetes cluster, 
 	vitest run --config e2e/vitest.config.ts --exclude '**/*.slow.test.ts'
 
 .PHONY: e2e
-e2e: build etcd testbed ## the same, with upgrades, outages and each fault that the doctor knows; KUBE=v1.35.12 selects the version
+e2e: build etcd testbed ## the same, with upgrades, removal, outages and each fault that the doctor knows; KUBE=v1.35.12 selects the version
 	vitest run --config e2e/vitest.config.ts
 
 .PHONY: testbed
@@ -126,6 +126,10 @@ unit: $(UNIT_NEEDS) ## run the tests of `make test` without the checks; ONLY=tes
 .PHONY: storms
 storms: build .venv/.installed ## abort 10,000 calls in each protocol, and check that nothing stays behind
 	ABORTS=10000 vitest run abort-storm $$(grep -rl '/storm.ts' test --include='*.test.ts')
+
+.PHONY: faults
+faults: build etcd ## stall, kill and partition real sidecars, replicas and etcd members, and check every limit; needs root
+	vitest run --project faults
 
 .PHONY: explore
 explore: build etcd kube-programs ## run the property tests with other seeds than `make test`; SEED=7 repeats a run

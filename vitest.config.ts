@@ -12,6 +12,7 @@ process.on('exit', () => rmSync(state, { recursive: true, force: true }));
 
 const SLOW = 'test/**/*.slow.test.ts';
 const SYSTEM = 'test/**/*.system.test.ts';
+const FAULTS = 'test/faults/*.system.test.ts';
 const MODEL = 'test/real-model/*.test.ts';
 
 /** The timeouts leave room for a busy machine, on which a test can take ten times as long. */
@@ -46,7 +47,8 @@ export default defineConfig({
     projects: [
       tier('fast', 60_000, 'test/**/*.test.ts', [SLOW, SYSTEM, MODEL]),
       tier('slow', 180_000, SLOW),
-      tier('system', 180_000, SYSTEM),
+      tier('system', 180_000, SYSTEM, [FAULTS]),
+      tier('faults', 180_000, FAULTS),
       tier('model', 180_000, MODEL),
     ],
   },

@@ -2,7 +2,7 @@ name: ci
 on:
   push: { branches: [main] }
   pull_request:
-  # Each night the cluster job also runs the upgrades and outages.
+  # Each night two jobs also run the upgrades and faults.
   schedule: [{ cron: '17 2 * * *' }]
 permissions:
   contents: read
@@ -35,6 +35,8 @@ jobs:
         with: { node-version: 24, package-manager-cache: false }
       - uses: mamba-org/setup-micromamba@v2
       - run: make test-system
+      - run: make faults
+        if: github.event_name == 'schedule'
   model:
     runs-on: ubuntu-latest
     timeout-minutes: 20
