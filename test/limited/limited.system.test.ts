@@ -19,8 +19,8 @@ import {
 import { start } from '../sidecar/model-tools/forms.ts';
 import { startSidecarProcess } from '../sidecar/sidecar-process.ts';
 import { until } from '../sidecar/until.ts';
-import { CLIENTS, type DriverCall, Project, ROOT, resultsOf } from './drivers.ts';
 import { ABORTS } from '../storm.ts';
+import { CLIENTS, type DriverCall, Project, ROOT, resultsOf } from './drivers.ts';
 
 const DONE = { result: 'done', runs: 1 };
 const SLOT = '{name: slot, match: {tools: [work]}, unit: Concurrency, max: 1}';

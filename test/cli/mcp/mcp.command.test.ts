@@ -125,14 +125,7 @@ describe('flyball mcp with policies of its own, under a run', () => {
   /** By default the server repeats the lines that it gets. */
   function runWith(ofRun: string, own: string, lines: readonly string[], words = '--policies "$1" -- cat') {
     const { pathOf } = folderOf({ 'run.yaml': ofRun, 'own.yaml': own, lines: `${lines.join('\n')}\n` });
-    const agent = [
-      'sh',
-      '-c',
-      `"$0" mcp ${words} <"$2"`,
-      FLYBALL,
-      pathOf('own.yaml'),
-      pathOf('lines'),
-    ];
+    const agent = ['sh', '-c', `"$0" mcp ${words} <"$2"`, FLYBALL, pathOf('own.yaml'), pathOf('lines')];
     return flyball(runWords(pathOf('run.yaml'), [], agent));
   }
 
