@@ -37,7 +37,7 @@ export function planCapEdits(
   // A cap of 0 has no equivalent that every server obeys.
   if (output === undefined || !tokens) return unedited;
   const model = calls[0]?.model ?? '';
-  const need = rejections.has(upstream, model, tokens) ? 'none' : secondCapNeed(upstream, model);
+  const need = secondCapNeed(upstream, model, rejections.has(upstream, model, tokens));
   const second = need === 'none' ? undefined : output.toSecondCap?.(tokens);
   const mayBeIgnored = second !== undefined || output.hasOpenField;
   if (imposed === undefined && !allowed.some(isUnderStrictLimit))
@@ -71,11 +71,15 @@ function imposedCapOf(output: OutputField | undefined, allowed: readonly Allowed
  * Whether to send `max_tokens` too. The model servers that a user can name all accept it. It is worth a trial if the
  * address of OpenAI leads to an unknown server, and the model is not one of OpenAI's.
  */
-function secondCapNeed(upstream: Upstream, model: string): 'certain' | 'trial' | 'none' {
+function secondCapNeed(
+  upstream: Upstream,
+  model: string,
+  wasRejected: boolean,
+): 'certain' | 'trial' | 'none' {
   const { seller, service, origin } = upstream;
   if (seller?.billing === 'time') return 'certain';
   const isUnknown = service.protocol === openai && !service.isSigned && !origin.endsWith('api.openai.com');
-  return isUnknown && !TAKES_COMPLETION_TOKENS.test(model) ? 'trial' : 'none';
+  return isUnknown && !wasRejected && !TAKES_COMPLETION_TOKENS.test(model) ? 'trial' : 'none';
 }
 
 /** The most models that are remembered for one upstream. It is bounded because callers choose the names. */
