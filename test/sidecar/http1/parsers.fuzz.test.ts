@@ -1,4 +1,4 @@
-// Random messages, whole and damaged. Node's parser is the reference model, as in parsers.test.ts.
+// Random messages, whole and damaged. Node's parser is the reference model, as in parsers.slow.test.ts.
 
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
