@@ -21,7 +21,9 @@ async function start(settings: Partial<SidecarSettings> = {}) {
   const governed = await startGoverned({ policies, settings });
   const session = connect(governed.url).on('error', () => undefined);
   onTestFinished(() => governed.close());
-  const open = (headers: OutgoingHttpHeaders = {}) => session.request({ ...CHAT, ...headers });
+  // A stream that is still sending when its test ends fails with the connection.
+  const open = (headers: OutgoingHttpHeaders = {}) =>
+    session.request({ ...CHAT, ...headers }).on('error', () => undefined);
   return { governed, session, open };
 }
 
@@ -55,7 +57,7 @@ it('the checks of HTTP/1.1 apply: of the host, and of repeated headers', async (
 
 it('a request that is cut off is never sent', async () => {
   const { governed, open } = await start();
-  const stream = open().on('error', () => undefined);
+  const stream = open();
   stream.write(JSON.stringify(chatBody({})));
   await untilOpen(governed, 1);
   stream.destroy();
