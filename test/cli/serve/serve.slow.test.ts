@@ -238,7 +238,7 @@ describe('flyball run --join', () => {
       .split('\n')
       .find((line) => line.startsWith('coder'))
       ?.split(/\s{2,}/)[6];
-    expect(Number(tokens)).toBeGreaterThan(0);
+    expect(tokens).toMatch(/^~[1-9]\d*$/);
   });
 
   it('passes the exit code on when the sidecar is gone, and says that it is', async () => {
