@@ -94,8 +94,6 @@ function backoffMs(retries: number): number {
 /** Resolves at `dueMs`, or when the signal aborts. */
 async function pauseUntil(dueMs: number, signal: AbortSignal | undefined): Promise<void> {
   // A timer may fire a millisecond early.
-  while (performance.now() < dueMs && !signal?.aborted)
-    await pause(Math.min(MAX_STEP_MS, dueMs - performance.now()), undefined, { signal }).catch(
-      () => undefined,
-    );
+  for (let nowMs = performance.now(); nowMs < dueMs && !signal?.aborted; nowMs = performance.now())
+    await pause(Math.min(MAX_STEP_MS, dueMs - nowMs), undefined, { signal }).catch(() => undefined);
 }
