@@ -82,7 +82,8 @@ it('a budget and a stop reach Slack and Alertmanager without a canary, and the s
 it('a runaway is one notice when it is slowed, and one when it is stopped', async () => {
   const slack = await startSlack();
   const governed = await start({
-    ...{ policies: watching('Quarantine'), parts: inFolder(createState()) },
+    policies: watching('Quarantine'),
+    parts: inFolder(createState()),
     settings: { noticeSlack: new Secret([slack.url]) },
   });
   await loop(governed, 18, { task: 'prompt-canary' });
@@ -99,7 +100,8 @@ it.each([
 ])('a used-up budget %s', async (_, isKept, notices) => {
   const slack = await startSlack();
   const options = {
-    ...{ policies: ONE_CALL, parts: inFolder(createState()) },
+    policies: ONE_CALL,
+    parts: inFolder(createState()),
     settings: { noticeSlack: new Secret([slack.url]), state: isKept ? createState() : undefined },
   };
   for (const count of [1, notices - 1]) {
