@@ -213,6 +213,8 @@ it('no text in a path or a signature throws', () =>
     fc.property(fc.string({ unit: 'binary-ascii' }), (text) => {
       expect(bedrock.route('POST', `/model/a${text}/converse`)?.kind).toBeOneOf([
         'late',
+        // Once any test of this worker has loaded the endpoints.
+        'metered',
         'invalid',
         undefined,
       ]);
