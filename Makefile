@@ -45,7 +45,7 @@ demo-crowd: build ## start 1,000 agents at once against a model that accepts 100
 
 .PHONY: test
 test: check ## run the checks and the fast tests, which need only Node; five minutes. E2E=1 adds `make e2e`
-	vitest run --project fast
+	vitest run --project 'fast*'
 	$(if $(E2E),$(MAKE) --no-print-directory e2e)
 
 .PHONY: test-all
@@ -121,7 +121,7 @@ UNIT_NEEDS := node_modules/.installed \
 
 .PHONY: unit
 unit: $(UNIT_NEEDS) ## run the tests of `make test` without the checks; ONLY=test/core/bucket selects files of any tier, TEST=words selects tests by name
-	vitest run $(or $(ONLY),--project fast) $(if $(TEST),-t '$(TEST)')
+	vitest run $(or $(ONLY),--project 'fast*') $(if $(TEST),-t '$(TEST)')
 
 .PHONY: storms
 storms: build .venv/.installed ## abort 10,000 calls in each protocol, and check that nothing stays behind

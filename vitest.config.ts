@@ -1,6 +1,6 @@
 // The tiers of the tests. A file's name or folder says what it needs: see docs/testing.md.
 
-import { mkdtempSync, rmSync } from 'node:fs';
+import { globSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { availableParallelism, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { defineConfig, type TestProjectInlineConfiguration } from 'vitest/config';
@@ -15,23 +15,31 @@ const SYSTEM = 'test/**/*.system.test.ts';
 const FAULTS = 'test/faults/*.system.test.ts';
 const MODEL = 'test/real-model/*.test.ts';
 
+/**
+ * The fast tests in virtual time, each of which gets a process of its own. In a shared one, the sockets and libraries of
+ * earlier files would set their timers on the virtual clock, where they are counted and never fire.
+ */
+const VIRTUAL_TIME = globSync('test/**/*.test.ts', { exclude: [SLOW, SYSTEM] }).filter((file) =>
+  readFileSync(file, 'utf8').includes('useFakeTimers'),
+);
+
 /** The timeouts leave room for a busy machine, on which a test can take ten times as long. */
 function tier(
   name: string,
   timeoutMs: number,
-  include: string,
+  include: string[],
   exclude: string[] = [],
 ): TestProjectInlineConfiguration {
   return {
     test: {
       name,
-      include: [include],
+      include,
       exclude,
       setupFiles: ['test/seed.ts'],
       testTimeout: timeoutMs,
       hookTimeout: timeoutMs,
       // No test mocks a module. So Node loads the sources itself, once for each worker.
-      isolate: false,
+      isolate: include === VIRTUAL_TIME,
       experimental: { viteModuleRunner: false, nodeLoader: false },
       // Hundreds of processes start, each of which would compile the same code.
       env: { XDG_STATE_HOME: state, NODE_COMPILE_CACHE: join(state, 'compiled') },
@@ -45,11 +53,12 @@ export default defineConfig({
   test: {
     reporters: ['default', new SummaryReporter()],
     projects: [
-      tier('fast', 60_000, 'test/**/*.test.ts', [SLOW, SYSTEM, MODEL]),
-      tier('slow', 180_000, SLOW),
-      tier('system', 180_000, SYSTEM, [FAULTS]),
-      tier('faults', 180_000, FAULTS),
-      tier('model', 180_000, MODEL),
+      tier('fast', 60_000, ['test/**/*.test.ts'], [SLOW, SYSTEM, MODEL, ...VIRTUAL_TIME]),
+      tier('fast-virtual-time', 60_000, VIRTUAL_TIME),
+      tier('slow', 180_000, [SLOW]),
+      tier('system', 180_000, [SYSTEM], [FAULTS]),
+      tier('faults', 180_000, [FAULTS]),
+      tier('model', 180_000, [MODEL]),
     ],
   },
 });
