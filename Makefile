@@ -289,11 +289,11 @@ generate: node_modules/.installed ## regenerate the generated code and pages
 generated: generate ## fail if generated code or a generated page was out of date
 	git diff --exit-code -- docs proto/gen crds helm
 
-# Prices change: update the table before a release. Needs Python with pip.
+# Prices change: update the list before a release. Needs Python with pip.
 .PHONY: prices
-prices: node_modules/.installed ## update the built-in price table from published price lists
-	python3 scripts/renew-prices.py core/price/prices.ts core/price/seller-prices.ts
-	biome check core/price/prices.ts core/price/seller-prices.ts
+prices: node_modules/.installed ## update the built-in price list from published price lists
+	python3 scripts/renew-prices.py core/price/list
+	vitest run test/core/price
 
 .PHONY: format
 format: node_modules/.installed ## format the sources

@@ -3,6 +3,7 @@
 import { hostPort, paths, string } from '../runtime/setting-parsers.ts';
 import type { SettingsOf, SettingsTable } from '../runtime/settings.ts';
 import { NOTICE_SETTINGS } from '../wire/notices/notice-settings.ts';
+import { PRICE_SETTINGS } from '../wire/prices/price-settings.ts';
 import { WEBHOOK_SETTINGS } from './approvals/webhook-settings.ts';
 
 export const CONTROL_SETTINGS = {
@@ -70,6 +71,7 @@ export const CONTROL_SETTINGS = {
   },
   ...WEBHOOK_SETTINGS,
   ...NOTICE_SETTINGS,
+  ...PRICE_SETTINGS,
 } as const satisfies SettingsTable;
 
 export type ControlSettings = SettingsOf<typeof CONTROL_SETTINGS>;

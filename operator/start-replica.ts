@@ -18,6 +18,7 @@ import { type HostPort, writeHostPort } from '../runtime/setting-parsers.ts';
 import { createTelemetry, type Telemetry } from '../runtime/telemetry.ts';
 import { approvalRoutes } from '../wire/approvals/approval-routes.ts';
 import type { NoticeSettings } from '../wire/notices/notice-settings.ts';
+import type { PriceSettings } from '../wire/prices/price-settings.ts';
 import type { WebhookSettings } from './approvals/webhook-settings.ts';
 import { budgetRoutes } from './budgets/budget-routes.ts';
 import { ControlReplica } from './control-replica.ts';
@@ -25,6 +26,7 @@ import type { ControlSettings } from './control-settings.ts';
 import { toControlView } from './control-view.ts';
 import { CONTROL_METRICS } from './metrics.ts';
 import { type ReplicaPage, servePage } from './page/replica-page.ts';
+import { StoredPrices } from './prices/stored-prices.ts';
 import { readAuditLog } from './registry/audit-log.ts';
 import { observeReplica, type ReplicaState, toReadiness } from './replica-state.ts';
 import { ControlServer } from './sidecars/control-server.ts';
@@ -54,7 +56,8 @@ export type ReplicaParts = {
 /** The settings that a replica uses. */
 export type ReplicaSettings = Pick<ControlSettings, 'listen' | 'advertise' | 'health'> &
   NoticeSettings &
-  WebhookSettings & {
+  WebhookSettings &
+  Partial<PriceSettings> & {
     readonly name: string;
     readonly actor: string;
     /** True if users reach the replica with kubectl. Default: false. */
@@ -129,6 +132,12 @@ async function start(
   });
   lifecycle.onStop('health server', () => health.close(CLOSE_GRACE_MS), CLOSE_GRACE_MS);
   await replica.policyFlow.start(lifecycle, policiesRead);
+  const prices = new StoredPrices({ store, clock, log });
+  lifecycle.onStop(
+    'prices',
+    prices.start(settings.pricesUrl, (update) => replica.hub.setPrices(update)),
+    0,
+  );
   const leaveStops = stops.watch((list) => replica.hub.setStops(list));
   lifecycle.onStop('stops', leaveStops, 0);
   replica.hub.resumeAt = { healthPort: health.port, isOnCluster: settings.isOnCluster === true };

@@ -1,62 +1,74 @@
-"""Regenerates the built-in price table: python3 scripts/renew-prices.py core/price/prices.ts core/price/seller-prices.ts
+"""Regenerates the built-in price list: python3 scripts/renew-prices.py core/price/list
 
-Prices come from genai-prices, what that does not hold (most input and output, surcharges for one region) from litellm. pip brings
-both into a folder that is gone afterwards, and nothing of them runs but their data. Only models that the table is asked
-for are taken, in the form that core/price/parse-price-table.ts reads.
+It writes two files. published-data.ts has the data of genai-prices in its own schema, less what no bill depends on.
+overlay-data.ts has what that data lacks, from LiteLLM, in the form of `Overlay` in listed-price.ts. pip brings both
+packages into a folder that is gone afterwards.
 """
 
+import dataclasses
 import json
 import re
 import subprocess
 import sys
 import tempfile
-from datetime import date
+from datetime import date, time
 from decimal import Decimal
 from importlib.metadata import distributions
 from pathlib import Path
 
-# The name prefix of each provider's own models. Google also sells models of other providers.
-OWN_MODELS = {"openai": "", "anthropic": "claude", "google": "gemini"}
-
-# The sellers with a price list of their own: by the name in genai-prices, the name in providers.ts.
-SELLERS = {"groq": "groq", "mistral": "mistral", "openrouter": "openrouter", "x-ai": "xai"}
-# Without variants, and without the models that cost there what they cost at their makers.
-OF_OPENROUTER = re.compile(r"(?!openai/(?!gpt-oss)|anthropic/|google/gemini|openrouter/)\w[^:]*/[^:]+")
-# The embedding models that only Vertex AI has.
-OF_VERTEX = ["text-embedding-004", "text-embedding-005", "text-multilingual-embedding-002"]
-
-# Sold by others, listed without the price of their audio, or long gone.
-LEFT_OUT = re.compile(
-    r"gpt-4o.*-audio|gpt-5.*-image|robotics|moderation"
-    r"|^(text-)?(ada|babbage|curie|davinci)|claude-(2|v)|gemini-(1|2\.0|pro|flash)|gpt-4(-32k|-vision|\.5|o:)|\.ft-|:thinking"
-)
-
-# What providers append to a name for the same model, as in core/price/price-table.ts.
-DATE = re.compile(r"[-@](latest|\d{4}-\d{2}-\d{2}|\d{2}-\d{4}|\d{2}-\d{2}|\d{8}|\d{4}|\d{3})$")
-
-# What genai-prices lacks, as published at platform.claude.com/docs/en/about-claude/pricing and developers.openai.com/api/docs/models.
-OWN = {
-    "claude-mythos-5": "claude-fable-5",
-    "claude-mythos-5-1": "claude-fable-5-1",
+# For each list that Flyball ships: the `litellm_provider` and the prefix of its entries in LiteLLM.
+LISTS = {
+    "anthropic": ("anthropic", ""),
+    "aws": ("bedrock.*", "(?:bedrock/|bedrock_mantle/)?"),
+    "azure": ("azure_ai", "azure_ai/"),
+    "deepseek": ("deepseek", "deepseek/"),
+    "google": ("gemini", "gemini/"),
+    "groq": ("groq", "groq/"),
+    "mistral": ("mistral", "mistral/"),
+    "moonshotai": ("moonshot", "moonshot/"),
+    "openai": ("openai|text-completion-openai", "(?:openai/)?"),
+    "openrouter": ("none", ""),
+    "vertex": ("vertex_ai.*", "(?:vertex_ai/)?"),
+    "x-ai": ("xai", "xai/"),
 }
-OWN_FACTS = {"gpt-6.3-astra": {"max_output_tokens": 128_000, "regional_processing_uplift_multiplier_us": 1.1}}
 
-PRICES = {
-    "inputPerMTok": "input_mtok",
-    "cachedInputPerMTok": "cache_read_mtok",
-    "cacheWritePerMTok": "cache_write_mtok",
-    "hourCacheWritePerMTok": "cache_write_1h_mtok",
-    "outputPerMTok": "output_mtok",
+# The lists of genai-prices that price a model of a list. Vertex AI has no list of its own there.
+PRICED_BY = {"vertex": ["google", "anthropic"], "azure": ["azure", "openai", "anthropic"]}
+
+# Names for which LiteLLM is right, and genai-prices is not.
+CORRECTED = {
+    # genai-prices has the prices of the Gemini API, which sends the first to a cheaper model, and gives the last away.
+    "vertex": ["gemini-2.5-pro", "gemini-3.8-flash-cyber", "gemma-4-26b-a4b-it"],
+    # genai-prices leads these aliases to the models that they once meant.
+    "mistral": ["mistral-large-latest", "mistral-medium", "magistral-medium-latest", "magistral-small-latest"],
+    # genai-prices has the price of another seller.
+    "azure": ["gpt-oss-120b"],
 }
-# These prices are published per thousand searches.
-SEARCHES = {"perWebSearch": "web_searches_kcount", "perFileSearch": "storage_searches_kcount"}
-MEDIUM_PRICES = {"inputPerMTok": "input_{}_mtok", "cachedInputPerMTok": "cache_{}_read_mtok", "outputPerMTok": "output_{}_mtok"}
-UNITS = {"perMCharacters": "input_mchars", "perAudioHour": "audio_hours"}
-# The sizes at which OpenAI sells a second of video at the model's plain price, and at that of litellm's `-high-res` entry.
+
+MODEL_FIELDS = ["id", "match", "context_window", "prices", "price_variants"]
+
+# The keys of genai-prices and of LiteLLM for the same price, and how many units the first is for.
+PRICE_KEYS = [
+    ("input_mtok", "input_cost_per_token", 1e6),
+    ("cache_read_mtok", "cache_read_input_token_cost", 1e6),
+    ("cache_write_mtok", "cache_creation_input_token_cost", 1e6),
+    ("output_mtok", "output_cost_per_token", 1e6),
+    ("input_audio_mtok", "input_cost_per_audio_token", 1e6),
+    ("cache_audio_read_mtok", "cache_read_input_audio_token_cost", 1e6),
+    ("output_audio_mtok", "output_cost_per_audio_token", 1e6),
+    ("input_image_mtok", "input_cost_per_image_token", 1e6),
+    ("cache_image_read_mtok", "cache_read_input_image_token_cost", 1e6),
+    ("output_image_mtok", "output_cost_per_image_token", 1e6),
+]
+UNIT_KEYS = [("input_mchars", "input_cost_per_character", 1e6), ("audio_hours", "input_cost_per_second", 3600)]
+TIERS = ["flex", "priority", "ultrafast"]
+GEOGRAPHIES = ["us", "us-gov", "eu", "apac", "jp", "au", "ca", "in"]
+
+# The sizes at which OpenAI sells a second of video at the model's plain price, and at that of LiteLLM's `-high-res` entry.
 SORA_SIZES = {"": ["720x1280", "1280x720"], "-high-res": ["1024x1792", "1792x1024"]}
 
 
-def fetch(folder):
+def install(folder):
     """Installs genai-prices, and litellm without its dependencies."""
     pip = [sys.executable, "-m", "pip", "install", "--quiet", "--disable-pip-version-check", "--root-user-action=ignore"]
     pip += ["--no-warn-conflicts", "--upgrade", "--target", folder]
@@ -64,237 +76,211 @@ def fetch(folder):
     subprocess.run([*pip, "--no-deps", "litellm"], check=True)
 
 
-def active_prices(candidates, today):
-    """The prices with the latest start date up to today. Prices without a start date count as the oldest."""
-    begun = [(getattr(c.constraint, "start_date", date.min), c) for c in candidates]
-    begun = [pair for pair in begun if pair[0] <= today]
-    return max(begun, key=lambda pair: pair[0])[1].prices if begun else None
+def number(value, digits=6):
+    rounded = round(float(value), digits)
+    return int(rounded) if rounded == int(rounded) else rounded
 
 
-def usd(amount):
-    return f"{amount.normalize():f}"
+def to_json(value):
+    """An object of genai-prices as its published file has it."""
+    if isinstance(value, (Decimal, float)):
+        return int(value) if value == int(value) else float(value)
+    if isinstance(value, (date, time)):
+        return value.isoformat()
+    if isinstance(value, list):
+        return [to_json(each) for each in value]
+    if dataclasses.is_dataclass(value) or type(value).__name__ == "ModelPrice":
+        return {key.rstrip("_"): to_json(each) for key, each in vars(value).items() if each is not None}
+    return value
 
 
-def base(price):
-    return getattr(price, "base", price)
+def to_published(model):
+    return {key: value for key, value in to_json(model).items() if key in MODEL_FIELDS}
 
 
-def media_of(prices, text):
-    """The prices of audio, image and video tokens, where they differ from those of text."""
-    media = {}
-    for medium in ("audio", "image", "video"):
-        found = {name: getattr(prices, key.format(medium), None) for name, key in MEDIUM_PRICES.items()}
-        own = {name: usd(base(price)) for name, price in found.items() if price is not None}
-        if any(price != text.get(name) for name, price in own.items()):
-            media[medium] = own
-    return media
+def entries_of(litellm, list_id):
+    """LiteLLM's entries for a list, by the name that callers write."""
+    provider, prefix = LISTS[list_id]
+    entries = {}
+    for key, entry in litellm.items():
+        found = re.fullmatch(f"{prefix}(.+)", key)
+        if found and re.fullmatch(provider, entry.get("litellm_provider") or ""):
+            # Elsewhere a slash marks a region, a size or a commitment.
+            if "/" not in found[1] or list_id in ("vertex", "groq"):
+                entries.setdefault(found[1], entry)
+    return entries
 
 
-def litellm_media(facts):
-    """The models for video and images that only litellm lists."""
-    models = {}
-    for key, fact in facts.items():
-        costs = {name: Decimal(str(cost)) for name, cost in fact.items() if "cost" in name and isinstance(cost, float)}
-        if re.fullmatch(r"(gemini|vertex_ai)/veo-.*", key):
-            sizes = dict.fromkeys(["720p", "1080p"], costs["output_cost_per_second"])
-            sizes |= {name.split("_")[-1]: cost for name, cost in costs.items() if name.startswith("output_cost_per_second_")}
-            models[key.split("/")[1]] = {"perVideoSecond": {size: usd(cost) for size, cost in sizes.items()}}
-        elif found := re.fullmatch(r"(sora-.*?)(-high-res|)", key):
-            sizes = dict.fromkeys(SORA_SIZES[found[2]], usd(costs["output_cost_per_video_per_second"]))
-            models.setdefault(found[1], {"perVideoSecond": {}})["perVideoSecond"] |= sizes
-        elif key.startswith("gpt-image-") and not DATE.search(key):
-            per_mtok = {name: usd(cost * 1_000_000) for name, cost in costs.items()}
-            models[key] = {
-                "inputPerMTok": per_mtok["input_cost_per_token"],
-                "cachedInputPerMTok": per_mtok["cache_read_input_token_cost"],
-                "outputPerMTok": per_mtok["output_cost_per_image_token"],
-                "image": {
-                    "inputPerMTok": per_mtok["input_cost_per_image_token"],
-                    "cachedInputPerMTok": per_mtok["cache_read_input_image_token_cost"],
-                },
-            }
-    return models
+def prices_of(entry):
+    """An entry's prices in the keys of genai-prices."""
+    is_audio = entry.get("mode") in ("audio_speech", "audio_transcription") and not entry.get("input_cost_per_token")
+    keys = UNIT_KEYS if is_audio else PRICE_KEYS
+    prices = {key: number(entry[own] * units) for key, own, units in keys if entry.get(own) is not None}
+    if "output_image_mtok" in prices and not prices.get("output_mtok"):
+        prices["output_mtok"] = prices["output_image_mtok"]
+    if search := entry.get("search_context_cost_per_query", {}).get("search_context_size_medium"):
+        prices["web_searches_kcount"] = number(search * 1000)
+    if maps := entry.get("google_maps_grounding_cost_per_query"):
+        prices["maps_searches_kcount"] = number(maps * 1000)
+    return prices
 
 
-def to_entry(model, facts, today):
-    """One model in the form of the table."""
-    prices = active_prices(model.prices, today) if isinstance(model.prices, list) else model.prices
-    entry = {name: usd(base(getattr(prices, key))) for name, key in PRICES.items() if getattr(prices, key) is not None}
-    units = {name: usd(getattr(prices, key)) for name, key in UNITS.items() if getattr(prices, key, None) is not None}
-    if units and not entry:
-        return units
-    entry.setdefault("outputPerMTok", "0")
-    entry |= units | media_of(prices, entry)
-    # A tier that begins at the end of the model's current context window is obsolete.
-    if hasattr(prices.input_mtok, "tiers") and prices.input_mtok.tiers[0].start != model.context_window:
-        [step] = prices.input_mtok.tiers
-        [output] = prices.output_mtok.tiers
-        entry["longContext"] = {
-            "aboveInputTokens": step.start,
-            "inputPerMTok": usd(step.price),
-            "outputPerMTok": usd(output.price),
-        }
-    tiers = {}
-    for when in (variant.when for variant in model.price_variants or []):
-        [tier] = when.values()
-        price = active_prices([variant for variant in model.price_variants if variant.when == when], today)
-        if price is not None and price.input_mtok is not None:
-            tiers[tier] = usd(base(price.input_mtok))
-    if tiers:
-        entry["tierInputPerMTok"] = tiers
-    entry |= {name: usd(getattr(prices, key) / 1000) for name, key in SEARCHES.items() if getattr(prices, key) is not None}
-    surcharge = facts.get("regional_processing_uplift_multiplier_us") or facts.get("provider_specific_entry", {}).get("us")
-    if surcharge:
-        entry["regionalSurchargePercent"] = round((surcharge - 1) * 100)
-    if facts.get("max_output_tokens"):
-        entry["maxOutputTokens"] = facts["max_output_tokens"]
-    if facts.get("max_input_tokens"):
-        entry["maxInputTokens"] = facts["max_input_tokens"]
-    return entry
+def factor(entry, key, of):
+    return number(entry[key] / entry[of], 4) if entry.get(key) and entry.get(of) else None
 
 
-def names_of(model):
-    """The names that a rule of genai-prices spells out, as the API takes them: not claude-opus-4.5, claude-4-5-opus, gpt-5-1."""
-    rules = getattr(model.match, "or_", [model.match])
-    spelt = [model.id, *(getattr(rule, "equals", None) or getattr(rule, "starts_with", None) for rule in rules)]
-    names = [name for name in dict.fromkeys(spelt) if name and not re.search(r"claude-.*\.|claude-[4-9]|gpt-\d-\d(-|$)|[-@:]$", name)]
-    # The table finds a dated name by the one without date.
-    return [name for name in names if DATE.sub("", name) == name or DATE.sub("", name) not in names]
+def factors(entry, suffix):
+    """What a tier or a long prompt multiplies the prices of input, cache reads and output by."""
+    keys = ["input_cost_per_token", "cache_read_input_token_cost", "output_cost_per_token"]
+    found = [factor(entry, f"{key}_{suffix}", key) for key in keys]
+    return found[0] and [each or found[0] for each in found]
 
 
-def bedrock_models(providers, facts, today):
-    """Bedrock's models, under the names of core/price/bedrock-names.ts. Revisions that differ in price keep their ids."""
-
-    def short(name):
-        return re.sub(r"^regional\.|(-\d{8})?(-v\d+(:\d+)?|-\d+:\d+)?$", "", name)
-
-    facts_by_name = {short(name): fact for name, fact in facts.items() if "bedrock" in fact.get("litellm_provider", "")}
-    models = {}
-    for model in next(provider for provider in providers if provider.id == "aws").models:
-        if "sonic" in model.id:
-            continue
-        name = short(model.id)
-        fact = facts_by_name.get(name, {})
-        entry = to_entry(model, {key: fact.get(key) for key in ("max_output_tokens", "max_input_tokens")}, today)
-        for tier in ("flex", "priority"):
-            if cost := fact.get(f"input_cost_per_token_{tier}"):
-                share = round(Decimal(cost / fact["input_cost_per_token"]), 2)
-                entry.setdefault("tierInputPerMTok", {})[tier] = usd(Decimal(entry["inputPerMTok"]) * share)
-        is_taken = models.get(name, entry)["inputPerMTok"] != entry["inputPerMTok"]
-        models[model.id if is_taken else name] = entry
-    return models
+def video_prices(name, entries):
+    """The price of a second of video, by size."""
+    if name.startswith("sora-"):
+        offered = [(sizes, entries[name + ending]) for ending, sizes in SORA_SIZES.items() if name + ending in entries]
+        return {size: entry["output_cost_per_video_per_second"] for sizes, entry in offered for size in sizes}
+    if name.startswith("veo-"):
+        entry = entries[name]
+        by_size = {key.split("_")[-1]: cost for key, cost in entry.items() if key.startswith("output_cost_per_second_")}
+        return dict.fromkeys(["720p", "1080p"], entry["output_cost_per_second"]) | by_size
+    return None
 
 
-def to_models(providers, facts, today):
-    """Entries by name; a model's further names are the name of its entry."""
-    models = {}
-    for provider, model in ((provider.id, model) for provider in providers for model in provider.models):
-        if not model.id.startswith(OWN_MODELS.get(provider, "no other")) or LEFT_OUT.search(model.id):
-            continue
-        entry = to_entry(model, facts.get(model.id) or facts.get(f"gemini/{model.id}") or {}, today)
-        [main, *others] = [f"{name}*" if name.startswith("ft:") else name for name in names_of(model)]
-        models[main] = entry
-        models |= dict.fromkeys(others, main)
-        # Realtime models share a price, but not the length of their answers.
-        for other in (name for name in others if "realtime" in name and name in facts):
-            own = to_entry(model, facts[other], today)
-            models[other] = main if own == entry else own
-    return litellm_media(facts) | bedrock_models(providers, facts, today) | models | OWN
-
-
-def to_seller_models(provider, facts, today):
-    """Like `to_models`, for one of SELLERS."""
-    seller = SELLERS[provider.id]
-    models = {}
-    for model in provider.models:
-        if seller == "openrouter" and not OF_OPENROUTER.fullmatch(model.id):
-            continue
-        prices = active_prices(model.prices, today) if isinstance(model.prices, list) else model.prices
-        if prices is None or prices.input_mtok is None or re.search(r"voice|voxtral", model.id):
-            continue
-        if seller == "openrouter":
-            rates = {"inputPerMTok": prices.input_mtok, "outputPerMTok": prices.output_mtok or Decimal(0)}
-            models[model.id] = {name: usd(round(base(rate), 6)) for name, rate in rates.items()}
-            continue
-        [main, *others] = names_of(model)
-        models[main] = to_entry(model, facts.get(f"{seller}/{model.id}", {}), today)
-        models |= {other: main for other in others if other not in models and "x-ai/" not in other}
-    # genai-prices lacks some aliases, whose names would find an older model.
-    latest = [key.split("/", 1)[1] for key in facts if re.fullmatch(rf"{seller}/(?!voxtral).*-latest", key)]
-    found = {name: litellm_entry(facts[f"{seller}/{name}"]) for name in latest if name not in models}
-    return models | {name: entry for name, entry in found.items() if entry} | audio_models(seller, facts)
-
-
-def audio_models(seller, facts):
-    """A seller's models for speech by the character, and for transcripts by the second."""
-    units = {"input_cost_per_character": ("perMCharacters", 1_000_000), "input_cost_per_second": ("perAudioHour", 3_600)}
-    return {
-        key.split("/", 1)[1]: {field: usd(round(Decimal(str(fact[cost])) * count, 3))}
-        for key, fact in facts.items()
-        if key.startswith(f"{seller}/") and fact.get("mode") in ("audio_speech", "audio_transcription")
-        for cost, (field, count) in units.items()
-        if fact.get(cost)
+def facts_of(entry, published):
+    """What an entry says beyond the `published` model."""
+    text = json.dumps(published)
+    lacks = lambda word: f'"{word}"' not in text
+    prices = prices_of(entry)
+    # A price of audio that equals that of text must follow its dates.
+    is_own = lambda key: "audio" not in key or prices[key] != prices.get(key.replace("_audio", ""))
+    wanted = ["cache_read_mtok", "input_audio_mtok", "output_audio_mtok", "web_searches_kcount", "maps_searches_kcount"]
+    fill = {key: prices[key] for key in wanted if prices.get(key) and lacks(key) and is_own(key)}
+    if prices.get("cache_write_mtok") == 0 and lacks("cache_write_mtok"):
+        fill["cache_write_mtok"] = 0
+    write = "cache_creation_input_token_cost"
+    lasting = factor(entry, f"{write}_above_1hr", write) or factor(entry, f"{write}_above_12hr", write)
+    steps = [found[1] for key in entry if (found := re.fullmatch(r"input_cost_per_token_above_(\d+)k_tokens", key))]
+    long = factors(entry, f"above_{steps[0]}k_tokens") if steps and lacks("tiers") else None
+    surcharge = (
+        entry.get("regional_processing_uplift_multiplier_us")
+        or entry.get("regional_endpoint_uplift_multiplier")
+        or entry.get("provider_specific_entry", {}).get("us")
+    )
+    facts = {
+        "maxInputTokens": entry.get("max_input_tokens"),
+        "maxOutputTokens": entry.get("mode") != "embedding" and entry.get("max_output_tokens"),
+        "regionalSurchargePercent": surcharge and round((surcharge - 1) * 100),
+        "prices": fill,
+        "hourCacheWriteFactor": lacks("cache_write_1h_mtok") and lasting,
+        "tiers": {tier: found for tier in TIERS if lacks(tier) and (found := factors(entry, tier))},
+        "longContext": long and {"aboveInputTokens": int(steps[0]) * 1000, "factors": long},
     }
+    return {key: value for key, value in facts.items() if value}
 
 
-def litellm_entry(fact):
-    """The token prices in an entry of litellm; empty if it has none."""
-    keys = {"inputPerMTok": "input_cost_per_token", "cachedInputPerMTok": "cache_read_input_token_cost", "outputPerMTok": "output_cost_per_token"}
-    entry = {name: usd(Decimal(str(fact[key])) * 1_000_000) for name, key in keys.items() if key in fact}
-    return {"outputPerMTok": "0"} | entry if "inputPerMTok" in entry else {}
+def geography_factors(name, entries):
+    """What Bedrock's profiles for a geography multiply the price of a model by, where that is not 1."""
+    plain = name.split(".", 1)[1] if name.split(".")[0] in GEOGRAPHIES else name
+    key = "input_cost_per_token"
+    usual = (entries.get(f"us.{plain}") or entries.get(plain) or {}).get(key)
+    costs = {each: entries.get(f"{each}.{plain}", {}).get(key) for each in GEOGRAPHIES}
+    return {each: number(cost / usual, 4) for each, cost in costs.items() if usual and cost and cost != usual}
 
 
-def to_text(models):
-    """The members of a JSON object, one model a line."""
-    return ",\n".join(json.dumps({name: entry}, separators=(",", ":"))[1:-1] for name, entry in sorted(models.items()))
+def to_model(name, entry):
+    """A model that only LiteLLM prices rightly. A tuned model has the names of its owner and its job appended."""
+    match = {"starts_with": re.sub(r"\d{4}-\d\d-\d\d$", "20", name)} if name.startswith("ft:") else {"equals": name}
+    return {"id": name, "match": match, "prices": prices_of(entry)}
 
 
-def write_sellers(target, sellers, versions):
-    lists = "\n".join(f"  {seller}: `{{\n{to_text(models)}\n}}`," for seller, models in sorted(sellers.items()))
-    Path(target).write_text(f"""\
-// List prices of the sellers of models: data, not knowledge. `make prices` wrote this file from
-// genai-prices {versions["genai-prices"]} (Copyright (c) Pydantic Services Inc.) and litellm {versions["litellm"]} (Copyright (c) Berri AI),
-// both under the MIT licence, whose text is in docs/third-party-licenses.md.
+def to_overlay(list_id, entries, providers, today):
+    pricing = [providers[each] for each in PRICED_BY.get(list_id, [list_id])]
+    overlay = {"corrections": [], "additions": [], "facts": {}}
+    for name, entry in entries.items():
+        listed = next(filter(None, (provider.find_model(name) for provider in pricing)), None)
+        prices, video = prices_of(entry), video_prices(name, entries)
+        if name in CORRECTED.get(list_id, []):
+            model = to_model(name, entry)
+            overlay["corrections"].append(model)
+        elif listed is not None:
+            model = to_published(listed)
+        elif video is not None and not name.endswith("-high-res"):
+            overlay["additions"].append({"id": name, "match": {"equals": name}, "prices": {}})
+            overlay["facts"][name] = {"perVideoSecond": video}
+            continue
+        # LiteLLM writes 0 also for a price that it does not know.
+        elif entry.get("deprecation_date", "9") > today and any(prices.get(key) for key in ("input_mtok", "input_mchars", "audio_hours")):
+            # Bedrock's profiles for a geography are found by the name without one.
+            if name.split(".")[0] in GEOGRAPHIES and name.split(".", 1)[1] in entries:
+                continue
+            model = to_model(name, entry)
+            overlay["additions"].append(model)
+        else:
+            continue
+        facts = facts_of(entry, model)
+        if geographies := geography_factors(name, entries):
+            facts["geographies"] = geographies
+        # Names that share a price may differ in the length of their answers. GovCloud differs in price too.
+        if name == model["id"] or (model["id"] not in entries and not name.startswith("us-gov.")):
+            overlay["facts"].setdefault(model["id"], facts)
+        if list_id == "openai" and "realtime" in name:
+            overlay["facts"][name] = facts
+    return overlay
 
-/** By seller, the `models` of a price table. They are JSON texts, so that only those in use become objects. */
-export const SELLER_PRICES: Readonly<Record<string, string>> = {{
-{lists}
-}};
-""")
+
+def to_lines(value):
+    """JSON with one model a line."""
+    if isinstance(value, list) and value and isinstance(value[0], dict):
+        return "[\n" + ",\n".join(json.dumps(each, separators=(",", ":")) for each in value) + "\n]"
+    if isinstance(value, dict) and value:
+        return "{\n" + ",\n".join(json.dumps({key: each}, separators=(",", ":"))[1:-1] for key, each in value.items()) + "\n}"
+    return json.dumps(value, separators=(",", ":"))
 
 
-def write(target, models, versions, today):
-    Path(target).write_text(f"""\
-// List prices of the models of OpenAI, Anthropic and Google: data, not knowledge. `make prices` wrote this file from
-// genai-prices {versions["genai-prices"]} (Copyright (c) Pydantic Services Inc.) and litellm {versions["litellm"]} (Copyright (c) Berri AI),
-// both under the MIT licence, whose text is in docs/third-party-licenses.md.
+def write(path, head, name, lists):
+    def to_member(list_id, fields):
+        text = "{" + ",".join(f'"{key}":{to_lines(value)}' for key, value in fields.items()) + "}"
+        key = list_id if list_id.isalpha() else f"'{list_id}'"
+        escaped = re.sub(r"\\|`|\$\{", lambda found: "\\" + found[0], text)
+        return f"  {key}: () => `{escaped}`,\n"
 
-/** The raw form that `parsePriceTable` reads: USD per million tokens. Kept as JSON text until it is needed. */
-export function listPrices(): {{ readonly date: string; readonly models: Record<string, unknown> }} {{
-  return {{ date: LIST_DATE, models: JSON.parse(MODELS) }};
-}}
-
-export const LIST_DATE = '{today}';
-
-const MODELS = `{{
-{to_text(models)}
-}}`;
-""")
+    members = "".join(to_member(list_id, fields) for list_id, fields in lists.items())
+    path.write_text(f"{head}\nexport const {name}: Readonly<Record<string, () => string>> = {{\n{members}}};\n")
 
 
-def main(target, sellers_target):
-    today = date.today()
+def main(target):
+    today = date.today().isoformat()
     with tempfile.TemporaryDirectory() as folder:
-        fetch(folder)
+        install(folder)
         sys.path.insert(0, folder)
         from genai_prices.data import providers
 
-        facts = OWN_FACTS | json.loads(Path(folder, "litellm/model_prices_and_context_window_backup.json").read_text())
+        litellm = json.loads(Path(folder, "litellm/model_prices_and_context_window_backup.json").read_text())
         versions = {found.metadata["Name"]: found.version for found in distributions(path=[folder])}
-        write(target, to_models(providers, facts, today), versions, today)
-        sellers = {SELLERS[each.id]: to_seller_models(each, facts, today) for each in providers if each.id in SELLERS}
-        sellers["vertex"] = {name: litellm_entry(facts[name]) for name in OF_VERTEX}
-        write_sellers(sellers_target, sellers, versions)
+        by_id = {provider.id: provider for provider in providers}
+        published = {
+            each.id: {"id": each.id, "fallback_model_providers": each.fallback_model_providers or [], "models": [to_published(model) for model in each.models]}
+            for each in providers
+            if each.id in LISTS
+        }
+        overlays = {list_id: to_overlay(list_id, entries_of(litellm, list_id), by_id, today) for list_id in LISTS}
+    licence = "// under the MIT licence, whose text is in docs/third-party-licenses.md."
+    head = f"""\
+// Written by `make prices` from genai-prices {versions["genai-prices"]} (Copyright (c) Pydantic Services Inc.),
+{licence}
+
+export const LIST_DATE = '{today}';
+
+/** By id, a `PublishedProvider` as JSON text, so that only those in use take memory. */"""
+    write(Path(target, "published-data.ts"), head, "PUBLISHED", published)
+    head = f"""\
+// Written by `make prices` from litellm {versions["litellm"]} (Copyright (c) Berri AI),
+{licence}
+
+/** By the id of a list, its `Overlay` as JSON text. */"""
+    write(Path(target, "overlay-data.ts"), head, "OVERLAYS", overlays)
 
 
 main(*sys.argv[1:])

@@ -49,6 +49,7 @@ export const SETTINGS_IN_CLUSTER: Readonly<Record<keyof SidecarSettings, WayInCl
   noticeSource: NOTICES,
   noticeRunbook: NOTICES,
   prices: { value: 'sidecar.prices' },
+  pricesUrl: { value: 'sidecar.pricesUrl' },
   unpricedModels: { value: 'sidecar.unpricedModels' },
   port: { injected: 'the usual port' },
   healthPort: { injected: 'the usual port' },

@@ -87,7 +87,7 @@ async function start(
   const kept = openPersistentUsage(usageFolder(settings, parts), { ...parts, clock, lifecycle, metrics });
   const governed = await openGovernor(settings, parts, { clock, lifecycle, metrics, kept });
   const { governor, control, stops } = governed;
-  const { priceOf, userTokens } = await watchClusterSettings(settings, control?.sent, clock, log);
+  const { prices, userTokens } = await watchClusterSettings(settings, parts, control, { clock, lifecycle });
   const records = openCallRecords({
     ...{ clock, lifecycle, governor, metrics, closeGraceMs: CLOSE_GRACE_MS },
     ...toRecordOptions(settings, parts),
@@ -104,8 +104,8 @@ async function start(
   });
   const proxy = new HttpProxy({
     ...shared,
-    meter: createModelMeter(kept.estimator, priceOf, settings.strictCaps),
-    ...{ priceOf, upstreams, providers, forward, log, own: views },
+    meter: createModelMeter(kept.estimator, prices, settings.strictCaps),
+    ...{ prices, upstreams, providers, forward, log, own: views },
     userTokens: parts.team?.extendTokens(userTokens) ?? userTokens,
     ...{ maxBodyBytes: settings.maxBody, signing: settings },
     ...{ runaways: governed.runaways, clientSeen: past?.clientSeen },
@@ -126,7 +126,7 @@ async function start(
   lifecycle.onStop('http proxy', () => proxy.close(settings.grace), settings.grace + CLOSE_GRACE_MS);
   forward?.checkNextHop(port);
   const { standings } = views;
-  const grpc = await serveGrpc(settings, lifecycle, { ...shared, priceOf, upstreams, standings });
+  const grpc = await serveGrpc(settings, lifecycle, { ...shared, prices, upstreams, standings });
   return {
     ...{ port, healthPort, grpcTarget: grpc?.target, reopenLog: records.reopenLog },
     get openCalls() {

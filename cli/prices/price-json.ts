@@ -2,9 +2,12 @@
 
 import { MEDIA } from '../../core/call/usage.ts';
 import { toUsd } from '../../core/call/usd.ts';
-import { ANY_VARIANT, type MediumPrice, type Price } from '../../core/price/price-table.ts';
+import { ANY_VARIANT, type MediumRates, type Price } from '../../core/price/price.ts';
 
-/** Amounts are decimal strings in USD. What a model does not have is left out. */
+/**
+ * Amounts are decimal strings in USD. What a model does not have is left out. A price file has only the input price
+ * of a tier, and one step of long context.
+ */
 export function toPriceJson(price: Price): object {
   const { unitMicros, maxInputTokens, maxOutputTokens } = price;
   return {
@@ -13,12 +16,15 @@ export function toPriceJson(price: Price): object {
     perAudioHour: unitPrice(unitMicros?.audioMs),
     perImage: unitPrice(unitMicros?.image),
     perVideoSecond: unitPrice(unitMicros?.videoSecond),
-    ...{ maxInputTokens, maxOutputTokens },
+    maxInputTokens,
+    maxOutputTokens,
   };
 }
 
 function tokenPrices(price: Price): object {
-  const { longContext, tierInputMicrosPerMTok: tiers, media, webSearchMicros, fileSearchMicros } = price;
+  const { media, webSearchMicros, fileSearchMicros } = price;
+  const [longContext] = price.longContext;
+  const tiers = new Map([...price.tiers].map(([name, tier]) => [name, tier.inputMicrosPerMTok]));
   return {
     ...basicPrices(price),
     cacheWritePerMTok: toUsd(price.cacheWriteMicrosPerMTok),
@@ -36,7 +42,7 @@ function tokenPrices(price: Price): object {
   };
 }
 
-function basicPrices(price: MediumPrice): object {
+function basicPrices(price: MediumRates): object {
   return {
     inputPerMTok: toUsd(price.inputMicrosPerMTok),
     cachedInputPerMTok: toUsd(price.cachedInputMicrosPerMTok),

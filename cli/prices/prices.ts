@@ -2,97 +2,142 @@
 
 import { MEDIA, type SoldUnit } from '../../core/call/usage.ts';
 import { toUsd } from '../../core/call/usd.ts';
-import { ANY_VARIANT, type Price, type PriceTable, priceOf } from '../../core/price/price-table.ts';
-import { createSimilarPrices, pricesOf } from '../../core/price/similar-price.ts';
+import { ANY_VARIANT, type Price, type TierPrice } from '../../core/price/price.ts';
+import type { DatedPrice, PriceBook } from '../../core/price/price-book.ts';
 import { Problem } from '../../runtime/problem.ts';
 import { boolean } from '../../runtime/setting-parsers.ts';
-import { readPrices } from '../../sidecar/meter/price-file.ts';
+import { type UnpricedModels, versionsFor } from '../../sidecar/meter/prices.ts';
+import { PROVIDERS } from '../../sidecar/protocol/providers.ts';
 import { SIDECAR_SETTINGS } from '../../sidecar/settings/settings.ts';
 import { type Command, EXIT, type Invocation } from '../command/command.ts';
 import { type OutputStyle, outStyle } from '../command/output-style.ts';
 import { toJsonText } from '../terminal/json.ts';
 import { tableLines } from '../terminal/table.ts';
+import { readPriceBook } from './price-book.ts';
 import { toPriceJson } from './price-json.ts';
 
 const TABLE = {
   prices: SIDECAR_SETTINGS.prices,
   unpricedModels: SIDECAR_SETTINGS.unpricedModels,
+  pricesUrl: { ...SIDECAR_SETTINGS.pricesUrl, doc: 'Where update fetches if it is given no FILE or URL.' },
+  state: {
+    ...SIDECAR_SETTINGS.state,
+    doc: "The --state of a sidecar that runs as another user. By default new prices are saved in this user's state folder, for all its sidecars.",
+  },
   json: {
     flag: '--json',
     parser: boolean(),
     default: 'false',
-    doc: 'Print JSON, with the fields of a price file.',
+    doc: 'Print JSON, with the fields of a price file; with update, every change.',
   },
 } as const;
 
-/** Prints the price table that a sidecar with the same settings uses; exit code 1 for a model without a price. */
+type Printing = Pick<Invocation<typeof TABLE>, 'settings' | 'terminal'> & { readonly wallMs: number };
+
+/** Prints the prices that a sidecar with the same settings uses; exit code 1 for a model without a price. */
 export const prices: Command<typeof TABLE> = {
   name: 'prices',
-  summary: 'what models cost: the price table in use',
+  summary: 'what models cost; update takes new prices',
   group: 'policies',
-  exitCodes: { 1: 'MODEL has no price, or FILE is not valid' },
-  usage: ['prices [MODEL] [--prices FILE] [--json]'],
+  exitCodes: { 1: 'MODEL has no price, FILE is not valid, or new prices cannot be taken' },
+  usage: ['prices [MODEL] [--prices FILE] [--json]', 'prices update [FILE|URL] [--json]'],
   description:
-    'Prints the prices by which run and serve count dollars: the built-in table with its date, or what FILE makes of it.\n' +
-    'With MODEL it prints all prices of that model. If it has none, it names the model whose prices are used.',
+    'Prints the prices by which run and serve count dollars today: the price list with its date, or what FILE makes of it.\n' +
+    'With MODEL or PROVIDER/MODEL it prints all prices of that model, and their next change. If it has none, it names the model whose prices are used.\n' +
+    'update takes the prices that genai-prices has published, checks them, and saves them for all sidecars of this user.',
   examples: [
     ['flyball prices gpt-5-mini', 'one model'],
+    ['flyball prices update', 'take the newest prices, also for running sidecars'],
     ['flyball prices --prices prices.json', 'is this file valid, and what does it say'],
-    ['flyball prices --json > prices.json', 'a copy of the table, to edit and give to --prices'],
   ],
   table: TABLE,
   run: async ({ settings, words, terminal }) => {
-    const [model, ...others] = words;
+    const isUpdate = words[0] === 'update';
+    const [word, ...others] = isUpdate ? words.slice(1) : words;
     if (others.length > 0) {
-      terminal.err('flyball prices: one MODEL at a time\n');
+      terminal.err(`flyball prices: one ${isUpdate ? 'FILE or URL' : 'MODEL'} at a time\n`);
       return EXIT.usage;
     }
-    let table: PriceTable;
     try {
-      table = await readPrices(settings.prices);
+      if (isUpdate) return await (await import('./update.ts')).updatePrices(word, settings, terminal);
+      const book = await readPriceBook(settings, terminal.env, (file) =>
+        terminal.err(`flyball prices: ${file} cannot be used and is ignored: run flyball prices update\n`),
+      );
+      const printing = { settings, terminal, wallMs: Date.now() };
+      return word === undefined ? printAll(book, printing) : printModel(word, book, printing);
     } catch (error) {
       if (!(error instanceof Problem)) throw error;
       terminal.err(`flyball prices: ${error.message}\n`);
       return EXIT.problems;
     }
-    if (model !== undefined) return printModel(model, table, { settings, terminal });
-    const sorted = pricesOf(table).toSorted(([a], [b]) => (a < b ? -1 : 1));
-    if (settings.json) {
-      const models = Object.fromEntries(sorted.map(([name, price]) => [name, toPriceJson(price)]));
-      terminal.out(toJsonText({ date: table.date, models }));
-    } else terminal.out(`USD per million tokens on ${table.date}\n\n${listOf(sorted, outStyle(terminal))}`);
-    return EXIT.ok;
   },
 };
 
-/** Returns the exit code. */
-function printModel(
-  model: string,
-  table: PriceTable,
-  { settings, terminal }: Pick<Invocation<typeof TABLE>, 'settings' | 'terminal'>,
-): number {
-  const own = priceOf(table, model);
-  const similar =
-    own === undefined && settings.unpricedModels === 'family' ? createSimilarPrices(table)(model) : undefined;
-  const price = own ?? similar?.price;
-  if (price === undefined) {
-    terminal.err(
-      `flyball prices: no price is known for ${JSON.stringify(model)}, and limits in dollars deny it: add it with --prices (docs/prices.md)\n`,
-    );
-    return EXIT.problems;
-  }
+function printAll(book: PriceBook, { settings, terminal, wallMs }: Printing): number {
+  const date = book.dates.table ?? book.dates.list;
+  const sorted = book
+    .names()
+    .toSorted()
+    .flatMap((name) => {
+      const price = book.find(name)?.at(wallMs);
+      return price === undefined ? [] : [[name, price] as const];
+    });
   if (settings.json) {
-    const countsAs = similar?.model ?? null;
-    terminal.out(toJsonText({ date: table.date, model, countsAs, price: toPriceJson(price) }));
-    return EXIT.ok;
-  }
-  if (similar !== undefined)
-    terminal.out(`not in the table: counts as ${similar.model}, the most expensive model of its family\n\n`);
-  terminal.out(lines([model, 'USD'], detailRows(price), outStyle(terminal)));
+    const models = Object.fromEntries(sorted.map(([name, price]) => [name, toPriceJson(price)]));
+    terminal.out(toJsonText({ date, models }));
+  } else terminal.out(`USD per million tokens on ${date}\n\n${listOf(sorted, outStyle(terminal))}`);
   return EXIT.ok;
 }
 
-function listOf(sorted: ReturnType<typeof pricesOf>, style: OutputStyle): string {
+function printModel(model: string, book: PriceBook, { settings, terminal, wallMs }: Printing): number {
+  const dated = findModel(model, book, settings.unpricedModels, wallMs);
+  const price = dated?.at(wallMs);
+  if (dated === undefined || price === undefined) {
+    terminal.err(
+      `flyball prices: no price is known for ${JSON.stringify(model)}, and limits in dollars deny it: run flyball prices update, or add it with --prices (docs/prices.md)\n`,
+    );
+    return EXIT.problems;
+  }
+  const nextMs = dated.nextChangeMs(wallMs);
+  const next = Number.isFinite(nextMs) ? dated.at(nextMs) : undefined;
+  const from = next && new Date(nextMs).toISOString();
+  if (settings.json) {
+    const [date, countsAs] = [book.dates.table ?? book.dates.list, price.guessedFrom ?? null];
+    const change = next && { from, price: toPriceJson(next) };
+    terminal.out(toJsonText({ date, model, countsAs, price: toPriceJson(price), next: change }));
+    return EXIT.ok;
+  }
+  const style = outStyle(terminal);
+  if (price.guessedFrom !== undefined)
+    terminal.out(
+      `not in the table: counts as ${price.guessedFrom}, the ${settings.unpricedModels === 'newest' ? 'newest' : 'most expensive'} model of its family. This is a guess.\n\n`,
+    );
+  terminal.out(lines([model, 'USD'], detailRows(price), style));
+  if (next !== undefined)
+    terminal.out(
+      `\n${lines([`from ${from?.slice(0, 16).replace('T', ' ')} UTC`, 'USD'], detailRows(next), style)}`,
+    );
+  return EXIT.ok;
+}
+
+/** `groq/llama-3.3-70b-versatile` is a model at a seller. */
+function findModel(
+  word: string,
+  book: PriceBook,
+  unpriced: UnpricedModels,
+  wallMs: number,
+): DatedPrice | undefined {
+  const seller = PROVIDERS.find(
+    ({ name, sellerAt }) => sellerAt !== undefined && word.startsWith(`${name}/`),
+  )?.name;
+  const model = seller === undefined ? word : word.slice(seller.length + 1);
+  return (
+    book.find(model, seller) ??
+    (unpriced === 'deny' ? undefined : book.guess(model, seller, wallMs, versionsFor(unpriced)))
+  );
+}
+
+function listOf(sorted: readonly (readonly [model: string, price: Price])[], style: OutputStyle): string {
   const rows = sorted
     .filter(([, price]) => !price.isWithoutTokens)
     .map(([model, price]) => [
@@ -141,25 +186,33 @@ function mediaRows({ media }: Price): string[][] {
   });
 }
 
+function longContextRows({ longContext }: TierPrice, indent: string): string[][] {
+  return longContext.flatMap(({ aboveInputTokens, inputMicrosPerMTok, outputMicrosPerMTok }) => [
+    [`${indent}input of calls with more than ${aboveInputTokens}`, toUsd(inputMicrosPerMTok)],
+    [`${indent}  and their output`, toUsd(outputMicrosPerMTok)],
+  ]);
+}
+
 function detailRows(price: Price): string[][] {
   if (price.isWithoutTokens) return unitRows(price);
-  const { longContext, tierInputMicrosPerMTok: tiers, maxOutputTokens, maxInputTokens } = price;
+  const { maxOutputTokens, maxInputTokens } = price;
   const rows = [
     ['a million input tokens', toUsd(price.inputMicrosPerMTok)],
     ['  read from a cache', toUsd(price.cachedInputMicrosPerMTok)],
     ['  written to a cache', toUsd(price.cacheWriteMicrosPerMTok)],
-    ['  written to a cache for an hour', toUsd(price.hourCacheWriteMicrosPerMTok)],
+    ['  written to a cache for an hour or more', toUsd(price.hourCacheWriteMicrosPerMTok)],
     ['a million output tokens', toUsd(price.outputMicrosPerMTok)],
     ...mediaRows(price),
     ...unitRows(price),
+    ...longContextRows(price, ''),
   ];
-  if (longContext !== undefined) {
-    const { aboveInputTokens, inputMicrosPerMTok, outputMicrosPerMTok } = longContext;
-    rows.push([`input of calls with more than ${aboveInputTokens}`, toUsd(inputMicrosPerMTok)]);
-    rows.push(['  and their output', toUsd(outputMicrosPerMTok)]);
-  }
-  for (const [tier, input] of tiers)
-    rows.push([`input in tier ${tier}, all else in proportion`, toUsd(input)]);
+  for (const [name, tier] of price.tiers)
+    rows.push(
+      [`input in tier ${name}`, toUsd(tier.inputMicrosPerMTok)],
+      ['  read from a cache', toUsd(tier.cachedInputMicrosPerMTok)],
+      ['  output', toUsd(tier.outputMicrosPerMTok)],
+      ...longContextRows(tier, '  '),
+    );
   if (price.regionalSurchargePercent > 0)
     rows.push(['surcharge for one region', `${price.regionalSurchargePercent} %`]);
   if (price.webSearchMicros > 0) rows.push(['a web search', toUsd(price.webSearchMicros)]);

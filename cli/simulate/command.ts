@@ -3,7 +3,7 @@
 import type { Policy } from '../../core/policy/policy.ts';
 import { Problem } from '../../runtime/problem.ts';
 import { boolean, count, duration, string } from '../../runtime/setting-parsers.ts';
-import type { PriceLookup } from '../../sidecar/meter/price-lookup.ts';
+import type { Prices } from '../../sidecar/meter/prices.ts';
 import { SIDECAR_SETTINGS } from '../../sidecar/settings/settings.ts';
 import { type Command, EXIT, type Invocation } from '../command/command.ts';
 import { outStyle } from '../command/output-style.ts';
@@ -112,14 +112,14 @@ export const simulate: Command<typeof TABLE> = {
     }
     let result: Result;
     try {
-      const priceOf = await readSimulationPrices(settings.prices);
+      const prices = await readSimulationPrices(settings.prices, terminal.env);
       result =
         settings.from === undefined
-          ? ofRunaway(load.policies, settings, priceOf)
+          ? ofRunaway(load.policies, settings, prices)
           : await ofLogs([...settings.from.split(','), ...moreLogs], {
               ...settings,
               policies: load.policies,
-              priceOf,
+              prices,
             });
     } catch (error) {
       if (!(error instanceof Problem)) throw error;
@@ -154,14 +154,14 @@ async function ofLogs(paths: readonly string[], options: Parameters<typeof repla
   };
 }
 
-function ofRunaway(policies: readonly Policy[], settings: Settings, priceOf: PriceLookup): Result {
+function ofRunaway(policies: readonly Policy[], settings: Settings, prices: Prices): Result {
   const { model, inputTokens, outputTokens, callMs, clientTimeoutMs } = settings;
-  if (priceOf(model) === undefined)
+  if (prices.of(model) === undefined)
     return {
       problem: `the model ${quoted(model)} has no price; choose one of flyball prices, or give its own with --prices`,
     };
   const runaway = { model, inputTokens, outputTokens, callMs, clientTimeoutMs };
-  const callMicros = toRunawayCall(runaway, priceOf).use.costMicros;
-  const played = { policies, runaway, callMicros, courses: playRunaway(policies, runaway, priceOf) };
+  const callMicros = toRunawayCall(runaway, prices).use.costMicros;
+  const played = { policies, runaway, callMicros, courses: playRunaway(policies, runaway, prices) };
   return { report: toRunawayReport(played), json: toRunawayJson(played) };
 }

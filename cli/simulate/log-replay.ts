@@ -10,7 +10,7 @@ import { type Arrival, ArrivalOrder } from '../../core/simulate/arrival-order.ts
 import { OutcomeSums } from '../../core/simulate/outcome-sums.ts';
 import type { SimulatedUse } from '../../core/simulate/simulated-call.ts';
 import { SimulationPlan } from '../../core/simulate/simulation-plan.ts';
-import type { PriceLookup } from '../../sidecar/meter/price-lookup.ts';
+import type { Prices } from '../../sidecar/meter/prices.ts';
 import type { DecisionLine, SettleLine } from '../../sidecar/records/log-line.ts';
 import { mergeLogFiles } from '../../sidecar/records/log-merge.ts';
 import { createClientHolds } from './client-holds.ts';
@@ -19,7 +19,7 @@ import { SimulatedSidecar } from './simulated-sidecar.ts';
 
 export type ReplayOptions = {
   readonly policies: readonly Policy[];
-  readonly priceOf: PriceLookup;
+  readonly prices: Prices;
   /** See `createClientHolds`. */
   readonly clientTimeoutMs: number;
 };
@@ -94,10 +94,10 @@ class Player {
   #lastMs: number;
   #callers = 0;
 
-  constructor({ policies, priceOf, clientTimeoutMs }: ReplayOptions, counts: LogCounts, first: Arrival) {
+  constructor({ policies, prices, clientTimeoutMs }: ReplayOptions, counts: LogCounts, first: Arrival) {
     const read = (reach: Reach): Reading => ({
       reach,
-      sidecar: new SimulatedSidecar(new SimulationPlan(policies, reach), priceOf, first.atMs),
+      sidecar: new SimulatedSidecar(new SimulationPlan(policies, reach), prices, first.atMs),
       sums: new OutcomeSums(),
     });
     const namespaces = policies.flatMap(({ namespace }) => namespace ?? []);

@@ -22,7 +22,7 @@ import {
   type SimulatedOutcome,
 } from '../../core/simulate/simulated-call.ts';
 import { NO_LABELS, SimulationPlan, toJudged } from '../../core/simulate/simulation-plan.ts';
-import type { PriceLookup } from '../../sidecar/meter/price-lookup.ts';
+import type { Prices } from '../../sidecar/meter/prices.ts';
 import { longestHoldMs } from '../../sidecar/runaways/runaway-hold.ts';
 import { createClientHolds } from './client-holds.ts';
 import { type Caller, SimulatedSidecar } from './simulated-sidecar.ts';
@@ -92,9 +92,9 @@ const NAME = 'runaway';
 /** One call of the agent, with its usage. */
 export function toRunawayCall(
   { model, inputTokens, outputTokens, callMs }: Runaway,
-  priceOf: PriceLookup,
+  prices: Prices,
 ): SimulatedCall {
-  const price = priceOf(model);
+  const price = prices.of(model);
   if (price === undefined) throw new Error('a runaway without a price');
   const usage = { inputTokens, outputTokens, cacheReadTokens: 0, cacheWriteTokens: 0 };
   const upstream = model.startsWith('claude')
@@ -118,19 +118,15 @@ export function timeZoneOf(policies: readonly Policy[]): string {
 }
 
 /** Simulates a month of the agent under these policies, once for each kind of loop that they distinguish. */
-export function playRunaway(
-  policies: readonly Policy[],
-  runaway: Runaway,
-  priceOf: PriceLookup,
-): RunawayCourse[] {
+export function playRunaway(policies: readonly Policy[], runaway: Runaway, prices: Prices): RunawayCourse[] {
   const forAll = policies.map((policy) => ({ ...policy, namespaceSelector: [] }));
   const anomaly = planAnomaly(forAll.map(toJudged), NO_LABELS, 1, 'process');
-  const given = toRunawayCall(runaway, priceOf);
+  const given = toRunawayCall(runaway, prices);
   const caller = { ...createClientHolds(runaway.clientTimeoutMs)(given.call), callerHash: () => 1 };
   const loops: readonly Loop[] = anomaly === undefined ? ['repeats'] : ['repeats', 'varies'];
   const { startMs } = periodAt({ period: 'Year', timeZone: timeZoneOf(policies) }, IN_THE_YEAR_MS);
   return loops.map((loop) => {
-    const sidecar = new SimulatedSidecar(new SimulationPlan(forAll, 'process'), priceOf, startMs);
+    const sidecar = new SimulatedSidecar(new SimulationPlan(forAll, 'process'), prices, startMs);
     return new RunawayAgent({
       sidecar,
       given,

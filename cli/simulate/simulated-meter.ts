@@ -10,12 +10,12 @@ import type { DecideRequest } from '../../core/chain/decide-request.ts';
 import { actualOf, UNSENT } from '../../core/decide/settlement.ts';
 import { Estimator } from '../../core/estimate/estimator.ts';
 import { costMicros as priced } from '../../core/price/bill.ts';
-import type { Price } from '../../core/price/price-table.ts';
+import { FREE, type Price } from '../../core/price/price.ts';
 import type { SimulatedCall, SimulatedUse } from '../../core/simulate/simulated-call.ts';
 import { NO_FACTS } from '../../sidecar/http-proxy/caller.ts';
 import type { MeteredProgress, MeterRequestFacts } from '../../sidecar/meter/meter.ts';
 import { createModelMeter } from '../../sidecar/meter/model-meter.ts';
-import type { PriceLookup } from '../../sidecar/meter/price-lookup.ts';
+import type { Prices } from '../../sidecar/meter/prices.ts';
 import { ToolMeter } from '../../sidecar/meter/tool-meter.ts';
 
 /** A call before its decision. */
@@ -43,12 +43,12 @@ const REQUEST: MeterRequestFacts = {
 const COUNTED = actualOf({ kind: 'counted' });
 
 export class SimulatedMeter {
-  readonly #priceOf: PriceLookup;
+  readonly #prices: Prices;
   readonly #estimator = new Estimator();
   readonly #tools = new ToolMeter();
 
-  constructor(priceOf: PriceLookup) {
-    this.#priceOf = priceOf;
+  constructor(prices: Prices) {
+    this.#prices = prices;
   }
 
   /** Meters a call. With a different `model`, the call uses the same tokens at the price of that model. */
@@ -74,8 +74,8 @@ export class SimulatedMeter {
     const { usage, isSent } = use;
     const proseBytes = usage === undefined ? 0 : BYTES_PER_TOKEN * wholeInputTokens(usage);
     const features = { proseBytes, codeBytes: 0, nonAsciiBytes: 0, messages: 1, media: 0, tools: 0 };
-    const price = model === call.model ? priceAsLogged(this.#priceOf(model), use) : this.#priceOf(model);
-    const meter = createModelMeter(this.#estimator, () => price);
+    const price = model === call.model ? priceAsLogged(this.#prices.of(model), use) : this.#prices.of(model);
+    const meter = createModelMeter(this.#estimator, { of: () => price, wallMs: () => 0 });
     const metered = meter.open({ ...NO_FACTS, kind: 'LLM', model, features }, REQUEST, call.agent);
     const under = (cap = Number.POSITIVE_INFINITY): Usage | undefined =>
       usage !== undefined && cap < usage.outputTokens ? { ...usage, outputTokens: cap } : usage;
@@ -108,18 +108,12 @@ function toActual(usage: Usage, spendMicros: number): CostVector {
 
 /** A dollar for a million tokens of any kind. It is scaled before use, so only its proportions matter. */
 const FLAT_PRICE: Price = {
+  ...FREE,
   inputMicrosPerMTok: 1e6,
   cachedInputMicrosPerMTok: 1e6,
   cacheWriteMicrosPerMTok: 1e6,
   hourCacheWriteMicrosPerMTok: 1e6,
   outputMicrosPerMTok: 1e6,
-  longContext: undefined,
-  tierInputMicrosPerMTok: new Map(),
-  regionalSurchargePercent: 0,
-  webSearchMicros: 0,
-  fileSearchMicros: 0,
-  maxOutputTokens: undefined,
-  maxInputTokens: undefined,
 };
 
 /**
@@ -132,7 +126,7 @@ function priceAsLogged(listed: Price | undefined, { usage, costMicros }: Simulat
   if (listedMicros === costMicros) return listed;
   const price = {
     ...(listed === undefined || listedMicros === 0 ? FLAT_PRICE : listed),
-    longContext: undefined,
+    longContext: [],
   };
   const factor = costMicros / priced(price, usage);
   const scaled = (micros: number): number => toAmount(micros * factor, 0);

@@ -26,7 +26,7 @@ import {
 import type { SimulationPlan } from '../../core/simulate/simulation-plan.ts';
 import { DECIDER_BOUNDS } from '../../sidecar/bounds.ts';
 import { CountedCalls } from '../../sidecar/call/counted-calls.ts';
-import type { PriceLookup } from '../../sidecar/meter/price-lookup.ts';
+import type { Prices } from '../../sidecar/meter/prices.ts';
 import { type SimulatedCharge, SimulatedMeter } from './simulated-meter.ts';
 
 /** The client of a call: how long the call may be held, and the hash that identifies the client when it retries. */
@@ -60,7 +60,7 @@ const CHARGE_MS = 1_000;
 /** All times refer to a virtual wall clock, which `runUntil` advances. */
 export class SimulatedSidecar {
   readonly #plan: SimulationPlan;
-  readonly #priceOf: PriceLookup;
+  readonly #prices: Prices;
   readonly #meter: SimulatedMeter;
   readonly #decider = new Decider(DECIDER_BOUNDS);
   readonly #agenda = new Agenda<() => void>();
@@ -78,10 +78,10 @@ export class SimulatedSidecar {
   #timedCalls = 0;
   #isCharging = false;
 
-  constructor(plan: SimulationPlan, priceOf: PriceLookup, startMs: number) {
+  constructor(plan: SimulationPlan, prices: Prices, startMs: number) {
     this.#plan = plan;
-    this.#priceOf = priceOf;
-    this.#meter = new SimulatedMeter(priceOf);
+    this.#prices = prices;
+    this.#meter = new SimulatedMeter(prices);
     this.#startMs = startMs;
     this.#hasCheaperModels = plan.limits.rules.some(({ cheaperModels }) => cheaperModels !== undefined);
     this.#decider.setWallClock(0, startMs);
@@ -297,7 +297,7 @@ export class SimulatedSidecar {
     const { call, use } = attempt.given;
     for (const offer of offers) {
       const [price, asked, last] = [offer.with, call.model, attempt.metered.call.model].map((model) =>
-        this.#priceOf(model),
+        this.#prices.of(model),
       );
       const needs = {
         inputTokens: use.usage ? wholeInputTokens(use.usage) : 0,

@@ -32,7 +32,7 @@ export async function predictSuggested(
   if (!policies.every((policy) => policy !== undefined)) return NOT_VALID;
   const options = {
     policies,
-    priceOf: await readSimulationPrices(undefined),
+    prices: await readSimulationPrices(undefined),
     clientTimeoutMs: SDK_TIMEOUT_MS,
   };
   const replay = await replayLogs(paths, options);

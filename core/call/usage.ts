@@ -39,6 +39,8 @@ export type Usage = {
   readonly imageTool?: Usage | undefined;
   /** Web searches that the provider ran and bills by use. */
   readonly webSearches?: number | undefined;
+  /** Queries of Google Maps that the provider ran and bills by use. */
+  readonly mapsSearches?: number | undefined;
   /** File searches that the provider ran and bills by use. */
   readonly fileSearches?: number | undefined;
   /** The cost that the response reports, in whole micro-dollars. Only that of some sellers is believed. */

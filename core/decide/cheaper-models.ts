@@ -4,7 +4,7 @@ import type { Denial } from '../denial/denial.ts';
 import type { LimitRule } from '../policy/plan.ts';
 import type { CheaperModel } from '../policy/policy.ts';
 import { matchesGlob } from '../policy/value/glob.ts';
-import type { Price } from '../price/price-table.ts';
+import type { Price } from '../price/price.ts';
 
 /** A `cheaperModels` entry that matches the call's model, with the budget that lists it. */
 export type ModelOffer = CheaperModel & {
@@ -81,6 +81,6 @@ export function canTake(price: Price, requested: Price, needs: ModelNeeds): bool
   // Input that fits the requested model also fits a model with an equal window, whatever the estimate is.
   const hasRoom =
     inputTokens <= maxInputTokens || maxInputTokens >= (requested.maxInputTokens ?? inputTokens);
-  const hasTier = price.tierInputMicrosPerMTok.has(tier) || !requested.tierInputMicrosPerMTok.has(tier);
+  const hasTier = price.tiers.has(tier) || !requested.tiers.has(tier);
   return hasRoom && hasTier && leastOutputTokens <= maxOutputTokens;
 }

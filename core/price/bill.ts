@@ -2,21 +2,11 @@
 
 import { wholeInputTokens } from '../call/counted-tokens.ts';
 import type { Usage } from '../call/usage.ts';
-import { type PricedTokens, soldMicros, splitMedia } from './media-bill.ts';
-import type { Price } from './price-table.ts';
+import { soldMicros, splitMedia } from './media-bill.ts';
+import { type Price, type Rates, scaleRates } from './price.ts';
 
 const TOKENS_PER_MTOK = 1_000_000;
 const MOST = Number.MAX_SAFE_INTEGER;
-
-/** Whole micro-dollars per million tokens of each kind. */
-type Rates = Pick<
-  Price,
-  | 'inputMicrosPerMTok'
-  | 'cachedInputMicrosPerMTok'
-  | 'cacheWriteMicrosPerMTok'
-  | 'hourCacheWriteMicrosPerMTok'
-  | 'outputMicrosPerMTok'
->;
 
 /**
  * The exact cost of a usage in micro-dollars, rounded up once. Whole and at least 0; at most Number.MAX_SAFE_INTEGER,
@@ -25,18 +15,9 @@ type Rates = Pick<
  */
 export function costMicros(price: Price, usage: Usage): number {
   const rates = ratesOf(price, usage);
-  if (usage.media === undefined || price.media === undefined) return sumMicros(price, rates, usage, 0);
-  const { text, input, output } = splitMedia(price, usage);
-  const media =
-    scaledSum(input, rates.inputMicrosPerMTok / price.inputMicrosPerMTok) +
-    scaledSum(output, rates.outputMicrosPerMTok / price.outputMicrosPerMTok);
+  if (usage.media === undefined || rates.media === undefined) return sumMicros(price, rates, usage, 0);
+  const { text, media } = splitMedia(rates, usage);
   return sumMicros(price, rates, text, media);
-}
-
-/** `scale` is not a number if text is free. */
-function scaledSum(parts: readonly PricedTokens[], scale: number): number {
-  const factor = Number.isFinite(scale) ? scale : 1;
-  return parts.reduce((sum, part) => sum + part.tokens * Math.round(part.microsPerMTok * factor), 0);
 }
 
 /** `media` is in millionths of a micro-dollar. */
@@ -55,8 +36,12 @@ function sumMicros(price: Price, rates: Rates, usage: Usage, media: number): num
   return Math.min((sum - rest) / TOKENS_PER_MTOK + (rest > 0 ? 1 : 0) + searches, MOST);
 }
 
-function searchMicros(price: Price, { webSearches = 0, fileSearches = 0 }: Usage): number {
-  return webSearches * price.webSearchMicros + fileSearches * price.fileSearchMicros;
+function searchMicros(price: Price, { webSearches = 0, mapsSearches = 0, fileSearches = 0 }: Usage): number {
+  return (
+    webSearches * price.webSearchMicros +
+    mapsSearches * price.mapsSearchMicros +
+    fileSearches * price.fileSearchMicros
+  );
 }
 
 /** The cost of the tokens alone, for sums beyond the exact integers of a double: 9e9 tokens at a dollar per million. */
@@ -99,22 +84,11 @@ export function billMicros(
 }
 
 function ratesOf(price: Price, usage: Usage): Rates {
-  const { longContext } = price;
-  const tierInput = usage.tier === undefined ? undefined : price.tierInputMicrosPerMTok.get(usage.tier);
-  const surcharge = usage.isRegional ? price.regionalSurchargePercent : 0;
-  const long =
-    longContext !== undefined && wholeInputTokens(usage) > longContext.aboveInputTokens
-      ? longContext
-      : undefined;
-  if (tierInput === undefined && surcharge === 0 && long === undefined) return price;
-  const plainInput = price.inputMicrosPerMTok;
-  const service = ((tierInput ?? plainInput) / plainInput) * (1 + surcharge / 100);
-  const input = service * ((long?.inputMicrosPerMTok ?? plainInput) / plainInput);
-  return {
-    inputMicrosPerMTok: Math.round(plainInput * input),
-    cachedInputMicrosPerMTok: Math.round(price.cachedInputMicrosPerMTok * input),
-    cacheWriteMicrosPerMTok: Math.round(price.cacheWriteMicrosPerMTok * input),
-    hourCacheWriteMicrosPerMTok: Math.round(price.hourCacheWriteMicrosPerMTok * input),
-    outputMicrosPerMTok: Math.round((long?.outputMicrosPerMTok ?? price.outputMicrosPerMTok) * service),
-  };
+  const tier = (usage.tier === undefined ? undefined : price.tiers.get(usage.tier)) ?? price;
+  const inputTokens = wholeInputTokens(usage);
+  let rates: Rates = tier;
+  for (const step of tier.longContext) if (inputTokens > step.aboveInputTokens) rates = step;
+  if (!usage.isRegional || price.regionalSurchargePercent === 0) return rates;
+  const factor = 1 + price.regionalSurchargePercent / 100;
+  return scaleRates(rates, [factor, factor, factor]);
 }

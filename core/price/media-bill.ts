@@ -1,7 +1,7 @@
 // What audio, images and video cost: tokens at the price of their medium, and what is sold by the unit.
 
 import { MEDIA, type MediaTokens, type Medium, type Sold, type SoldUnit, type Usage } from '../call/usage.ts';
-import { ANY_VARIANT, type MediumPrice, type Price } from './price-table.ts';
+import { ANY_VARIANT, type MediumRates, type Price, type Rates } from './price.ts';
 
 /** The units that one price buys: a million characters, an hour of audio, an image, a second of video. */
 const UNITS_PER_PRICE: Readonly<Record<SoldUnit, number>> = {
@@ -18,39 +18,27 @@ export function soldMicros(price: Price, { unit, count, variant = ANY_VARIANT }:
   return micros === undefined ? undefined : Math.ceil((count * micros) / UNITS_PER_PRICE[unit]);
 }
 
-/** Tokens, and the price of a million of them in the standard tier. */
-export type PricedTokens = { readonly tokens: number; readonly microsPerMTok: number };
-
 /**
- * Splits a usage into its text, and the tokens of the media that have their own price. The parts never add up to more
- * than the usage, whatever `media` says.
+ * Splits a usage into its text, and the cost of the media that have their own price, in millionths of a micro-dollar.
+ * The parts never add up to more tokens than the usage has, whatever its `media` say.
  */
-export function splitMedia(
-  price: Price,
-  usage: Usage,
-): {
-  readonly text: Usage;
-  readonly input: readonly PricedTokens[];
-  readonly output: readonly PricedTokens[];
-} {
-  const left = { ...usage };
-  const input: PricedTokens[] = [];
-  const output: PricedTokens[] = [];
+export function splitMedia(rates: Rates, usage: Usage): { readonly text: Usage; readonly media: number } {
+  const text = { ...usage };
+  let media = 0;
   for (const medium of MEDIA) {
-    const [counts, rates] = [usage.media?.[medium], price.media?.[medium]];
-    if (counts === undefined || rates === undefined) continue;
-    const take = (count: keyof MediaTokens, rate: keyof MediumPrice): PricedTokens => {
-      const tokens = Math.min(counts[count], left[count]);
-      left[count] -= tokens;
-      return { tokens, microsPerMTok: rates[rate] };
+    const [counts, own] = [usage.media?.[medium], rates.media?.[medium]];
+    if (counts === undefined || own === undefined) continue;
+    const take = (count: keyof MediaTokens): number => {
+      const tokens = Math.min(counts[count], text[count]);
+      text[count] -= tokens;
+      return tokens;
     };
-    input.push(
-      take('inputTokens', 'inputMicrosPerMTok'),
-      take('cacheReadTokens', 'cachedInputMicrosPerMTok'),
-    );
-    output.push(take('outputTokens', 'outputMicrosPerMTok'));
+    media +=
+      take('inputTokens') * own.inputMicrosPerMTok +
+      take('cacheReadTokens') * own.cachedInputMicrosPerMTok +
+      take('outputTokens') * own.outputMicrosPerMTok;
   }
-  return { text: left, input, output };
+  return { text, media };
 }
 
 /**
@@ -70,7 +58,7 @@ export function inDearestMedia(price: Price, usage: Usage, hasMediaInput: boolea
   return { ...usage, media };
 }
 
-function dearestMedium(price: Price, rate: keyof MediumPrice): Medium | undefined {
+function dearestMedium(price: Price, rate: keyof MediumRates): Medium | undefined {
   let dearest: Medium | undefined;
   let most = price[rate];
   for (const medium of MEDIA) {

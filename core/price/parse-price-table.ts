@@ -1,6 +1,5 @@
 // Parses the JSON document of a price table: returns a valid table, or all its problems at once.
 
-import { MICROS_PER_USD } from '../call/unit.ts';
 import { MEDIA, type SoldUnit } from '../call/usage.ts';
 import { parseUsd } from '../call/usd.ts';
 import { isMap } from '../common/plain-value.ts';
@@ -10,12 +9,16 @@ import { shortJson } from '../policy/problem.ts';
 import { spellAmounts } from '../policy/value/amount.ts';
 import {
   ANY_VARIANT,
-  type LongContextPrice,
-  type MediumPrice,
+  type LongContextRates,
+  type MediumRates,
+  MOST_MICROS,
   type Price,
-  type PriceTable,
-  priceOf,
-} from './price-table.ts';
+  type Rates,
+  scaleRates,
+  scaleTier,
+  type TierPrice,
+} from './price.ts';
+import type { PriceTable, TableEntry } from './price-table.ts';
 
 /** One thing that is wrong with a price table; `path` is such as `models["gpt-4o"].inputPerMTok`. */
 export type PriceProblem = Omit<PolicyProblem, 'kind'>;
@@ -24,8 +27,6 @@ export type ParsedPriceTable =
   | { readonly kind: 'valid'; readonly table: PriceTable }
   | { readonly kind: 'invalid'; readonly problems: readonly PriceProblem[] };
 
-/** Prices must be below this, so that the cost of a call is exact. */
-const MOST_MICROS_PER_MTOK = 1_000_000 * MICROS_PER_USD;
 const DAY = /^\d{4}-(?:0[1-9]|1[0-2])-(?:0[1-9]|[12]\d|3[01])$/;
 const MODEL_NAME = /^(?:\*|[!-)+-~]{1,255}\*?)$/;
 const MOST_OUTPUT_TOKENS = 100_000_000;
@@ -69,12 +70,11 @@ type RawObject = Readonly<Record<string, unknown>>;
  * Parses `{ date, extends?, models: { NAME: PRICE } }`, as described in docs/prices.md. Prices are decimal strings in
  * USD per million tokens, with at most six decimals. Cache prices default to the input price, and the one-hour cache
  * write to the cache write. NAME is a model as callers write it, or a prefix that ends in `*`. PRICE may be the name of
- * another model with the same price, here or in the built-in table. `builtIn` is the table that `extends: built-in`
- * adds to.
+ * another model with the same price: one of this table, or with `extends: built-in` one that `isListed`.
  */
-export function parsePriceTable(raw: unknown, builtIn?: PriceTable): ParsedPriceTable {
+export function parsePriceTable(raw: unknown, isListed: (model: string) => boolean): ParsedPriceTable {
   const reader = new PriceReader();
-  const table = reader.table(raw, builtIn);
+  const table = reader.table(raw, isListed);
   return table === undefined || reader.problems.length > 0
     ? { kind: 'invalid', problems: reader.problems }
     : { kind: 'valid', table };
@@ -84,7 +84,7 @@ export function parsePriceTable(raw: unknown, builtIn?: PriceTable): ParsedPrice
 class PriceReader {
   readonly problems: PriceProblem[] = [];
 
-  table(raw: unknown, builtIn: PriceTable | undefined): PriceTable | undefined {
+  table(raw: unknown, isListed: (model: string) => boolean): PriceTable | undefined {
     if (!isMap(raw)) return this.#wrong('', raw, 'must be an object with the fields date and models');
     this.#onlyFields('', raw, TABLE_FIELDS);
     const date = this.#date(raw.date);
@@ -94,7 +94,7 @@ class PriceReader {
         raw.extends,
         `must be "${BUILT_IN}"; without it the file replaces the built-in table`,
       );
-    const extended = raw.extends === BUILT_IN ? builtIn : undefined;
+    const extendsList = raw.extends === BUILT_IN;
     const rawModels = raw.models;
     if (!isMap(rawModels)) {
       return this.#wrong('models', rawModels, 'must be an object: model name to its prices');
@@ -102,13 +102,13 @@ class PriceReader {
     const names = Object.keys(rawModels);
     if (names.length > MOST_MODELS)
       return this.#wrong('models', names.length, `must have at most ${MOST_MODELS} names`);
-    const prices = this.#models(rawModels, extended);
+    const prices = this.#models(rawModels, (name) => extendsList && isListed(name));
     const prefixes = [...prices]
       .filter(([name]) => name.endsWith('*'))
       .map(([name, price]) => [name.slice(0, -1), price] as const)
       .sort(([a], [b]) => b.length - a.length);
     const models = new Map([...prices].filter(([name]) => !name.endsWith('*')));
-    return date === undefined ? undefined : { date, models, prefixes, extended };
+    return date === undefined ? undefined : { date, models, prefixes, extendsList };
   }
 
   #date(raw: unknown): string | undefined {
@@ -116,7 +116,7 @@ class PriceReader {
     return this.#wrong('date', raw, 'must be the day of the prices, like "2025-11-30"');
   }
 
-  #models(raw: RawObject, extended: PriceTable | undefined): ReadonlyMap<string, Price> {
+  #models(raw: RawObject, isListed: (model: string) => boolean): ReadonlyMap<string, TableEntry> {
     const prices = new Map<string, Price>();
     const others = new Map<string, string>();
     for (const [name, value] of Object.entries(raw)) {
@@ -129,17 +129,17 @@ class PriceReader {
         if (price !== undefined) prices.set(name, price);
       }
     }
-    return new Map([
+    return new Map<string, TableEntry>([
       ...prices,
-      ...this.#sameAs(others, (name) => prices.get(name) ?? (extended && priceOf(extended, name))),
+      ...this.#sameAs(others, (name) => prices.get(name) ?? (isListed(name) ? name : undefined)),
     ]);
   }
 
   /** Resolves the entries whose price is the name of another model. */
   #sameAs(
     others: ReadonlyMap<string, string>,
-    find: (name: string) => Price | undefined,
-  ): readonly (readonly [name: string, price: Price])[] {
+    find: (name: string) => TableEntry | undefined,
+  ): readonly (readonly [name: string, entry: TableEntry])[] {
     return [...others].flatMap(([name, other]) => {
       const price = find(other);
       if (price !== undefined) return [[name, price] as const];
@@ -153,9 +153,26 @@ class PriceReader {
     this.#onlyFields(path, raw, PRICE_FIELDS);
     const units = this.#units(path, raw);
     const isWithoutTokens = units && raw.inputPerMTok === undefined && raw.outputPerMTok === undefined;
-    const text = this.#text(path, isWithoutTokens ? { ...raw, inputPerMTok: '0', outputPerMTok: '0' } : raw);
-    const media = text && this.#media(path, raw, text);
-    return text && { ...text, ...media, ...units, ...(isWithoutTokens && { isWithoutTokens }) };
+    const tokens = isWithoutTokens ? { ...raw, inputPerMTok: '0', outputPerMTok: '0' } : raw;
+    const text = this.#text(path, tokens);
+    const rates = text && { ...text, ...this.#media(path, raw, text) };
+    const longContext = this.#longContext(`${path}.longContext`, raw.longContext, rates);
+    const standard = rates && { ...rates, longContext };
+    const webSearchMicros = this.#priceOr(0, path, raw, 'perWebSearch') ?? 0;
+    const rest = {
+      tiers: this.#tiers(`${path}.tierInputPerMTok`, raw.tierInputPerMTok, standard),
+      regionalSurchargePercent: this.#count(path, raw, 'regionalSurchargePercent', MOST_PERCENT) ?? 0,
+      webSearchMicros,
+      mapsSearchMicros: webSearchMicros,
+      fileSearchMicros: this.#priceOr(0, path, raw, 'perFileSearch') ?? 0,
+      maxOutputTokens: this.#count(path, raw, 'maxOutputTokens', MOST_OUTPUT_TOKENS),
+      maxInputTokens: this.#count(path, raw, 'maxInputTokens', MOST_INPUT_TOKENS),
+    };
+    if (rates?.inputMicrosPerMTok === 0 && longContext.length + rest.tiers.size > 0) {
+      const message = 'must be above 0 with longContext or tierInputPerMTok, which scale with it';
+      return this.#wrong(`${path}.inputPerMTok`, tokens.inputPerMTok, message);
+    }
+    return standard && { ...standard, ...rest, ...units, ...(isWithoutTokens && { isWithoutTokens }) };
   }
 
   #units(path: string, raw: RawObject): Pick<Price, 'unitMicros'> | undefined {
@@ -174,14 +191,14 @@ class PriceReader {
     );
   }
 
-  #media(path: string, raw: RawObject, text: Price): Pick<Price, 'media'> | undefined {
+  #media(path: string, raw: RawObject, text: Rates): Pick<Price, 'media'> | undefined {
     const media = MEDIA.filter((name) => raw[name] !== undefined).map(
       (name) => [name, this.#medium(`${path}.${name}`, raw[name], text)] as const,
     );
     return media.length === 0 ? undefined : { media: Object.fromEntries(media) };
   }
 
-  #medium(path: string, raw: unknown, text: Price): MediumPrice {
+  #medium(path: string, raw: unknown, text: Rates): MediumRates {
     if (!isMap(raw))
       return this.#wrong(path, raw, `must be an object with any of ${MEDIUM_FIELDS.join(', ')}`) ?? text;
     this.#onlyFields(path, raw, MEDIUM_FIELDS);
@@ -194,27 +211,12 @@ class PriceReader {
     };
   }
 
-  #text(path: string, raw: RawObject): Price | undefined {
+  #text(path: string, raw: RawObject): Rates | undefined {
     const input = this.#price(path, raw, 'inputPerMTok');
     const output = this.#price(path, raw, 'outputPerMTok');
     const cachedInput = this.#priceOr(input, path, raw, 'cachedInputPerMTok');
     const cacheWrite = this.#priceOr(input, path, raw, 'cacheWritePerMTok');
     const hourCacheWrite = this.#priceOr(cacheWrite, path, raw, 'hourCacheWritePerMTok');
-    const price = {
-      longContext: this.#longContext(`${path}.longContext`, raw.longContext),
-      tierInputMicrosPerMTok: this.#tiers(`${path}.tierInputPerMTok`, raw.tierInputPerMTok),
-      regionalSurchargePercent: this.#count(path, raw, 'regionalSurchargePercent', MOST_PERCENT) ?? 0,
-      webSearchMicros: this.#priceOr(0, path, raw, 'perWebSearch') ?? 0,
-      fileSearchMicros: this.#priceOr(0, path, raw, 'perFileSearch') ?? 0,
-      maxOutputTokens: this.#count(path, raw, 'maxOutputTokens', MOST_OUTPUT_TOKENS),
-      maxInputTokens: this.#count(path, raw, 'maxInputTokens', MOST_INPUT_TOKENS),
-    };
-    if (input === 0 && (price.longContext !== undefined || price.tierInputMicrosPerMTok.size > 0))
-      return this.#wrong(
-        `${path}.inputPerMTok`,
-        raw.inputPerMTok,
-        'must be above 0 with longContext or tierInputPerMTok, which scale with it',
-      );
     if (
       input === undefined ||
       output === undefined ||
@@ -230,32 +232,38 @@ class PriceReader {
       cacheWriteMicrosPerMTok: cacheWrite,
       hourCacheWriteMicrosPerMTok: hourCacheWrite,
       outputMicrosPerMTok: output,
-      ...price,
     };
   }
 
-  #longContext(path: string, raw: unknown): LongContextPrice | undefined {
-    if (raw === undefined) return undefined;
+  /** Cache prices scale with the input price, and media with the price of their direction. */
+  #longContext(path: string, raw: unknown, rates: Rates | undefined): readonly LongContextRates[] {
+    if (raw === undefined) return [];
     if (!isMap(raw))
-      return this.#wrong(path, raw, `must be an object with ${LONG_CONTEXT_FIELDS.join(', ')}`);
+      return this.#wrong(path, raw, `must be an object with ${LONG_CONTEXT_FIELDS.join(', ')}`) ?? [];
     this.#onlyFields(path, raw, LONG_CONTEXT_FIELDS);
     const above = this.#count(path, { aboveInputTokens: '', ...raw }, 'aboveInputTokens', MOST_INPUT_TOKENS);
     const input = this.#price(path, raw, 'inputPerMTok');
     const output = this.#price(path, raw, 'outputPerMTok');
-    if (above === undefined || input === undefined || output === undefined) return undefined;
-    return { aboveInputTokens: above, inputMicrosPerMTok: input, outputMicrosPerMTok: output };
+    if (rates === undefined || above === undefined || input === undefined || output === undefined) return [];
+    const factor = input / rates.inputMicrosPerMTok;
+    const outputFactor = rates.outputMicrosPerMTok === 0 ? 1 : output / rates.outputMicrosPerMTok;
+    const scaled = scaleRates(rates, [factor, factor, outputFactor]);
+    return [{ ...scaled, outputMicrosPerMTok: output, aboveInputTokens: above }];
   }
 
-  #tiers(path: string, raw: unknown): ReadonlyMap<string, number> {
-    const tiers = new Map<string, number>();
+  /** All prices of a tier scale with its input price. */
+  #tiers(path: string, raw: unknown, standard: TierPrice | undefined): ReadonlyMap<string, TierPrice> {
+    const tiers = new Map<string, TierPrice>();
     if (raw === undefined) return tiers;
     if (!isMap(raw))
-      this.#wrong(path, raw, 'must be an object: name of a service tier to its price of input');
-    else {
-      for (const tier of Object.keys(raw)) {
-        const input = this.#price(path, raw, tier);
-        if (input !== undefined) tiers.set(tier, input);
-      }
+      return (
+        this.#wrong(path, raw, 'must be an object: name of a service tier to its price of input') ?? tiers
+      );
+    for (const tier of Object.keys(raw)) {
+      const input = this.#price(path, raw, tier);
+      if (input === undefined || standard === undefined) continue;
+      const factor = input / standard.inputMicrosPerMTok;
+      tiers.set(tier, scaleTier(standard, [factor, factor, factor]));
     }
     return tiers;
   }
@@ -268,7 +276,7 @@ class PriceReader {
   #price(path: string, raw: RawObject, field: string): number | undefined {
     const value = raw[field];
     const micros = typeof value === 'string' ? parseUsd(value) : undefined;
-    if (micros !== undefined && micros < MOST_MICROS_PER_MTOK) return micros;
+    if (micros !== undefined && micros < MOST_MICROS) return micros;
     return this.#wrong(
       `${path}.${field}`,
       value,

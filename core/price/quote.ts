@@ -1,7 +1,7 @@
 // The cost of a call for images, audio or video. Its request shows that cost, so nothing has to be learned.
 
 import type { Sold, Usage } from '../call/usage.ts';
-import type { Price } from './price-table.ts';
+import type { Price } from './price.ts';
 
 /** An amount that a call is expected to use, and the most that is reserved for it. */
 export type Quoted<Amount> = {

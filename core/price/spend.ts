@@ -6,7 +6,7 @@ import { knownStrictOutput, type TokenEstimate } from '../call/token-estimate.ts
 import type { Usage } from '../call/usage.ts';
 import { costMicros } from './bill.ts';
 import { inDearestMedia } from './media-bill.ts';
-import type { Price } from './price-table.ts';
+import type { Price } from './price.ts';
 
 /** What is known of how a call will be served. */
 export type ServiceClass = Pick<Usage, 'tier' | 'isRegional'> & {
@@ -27,7 +27,7 @@ export function spendOf(price: Price, estimate: TokenEstimate, service: ServiceC
   const { learned, strict, known, typical } = estimate;
   const dearest = dearestOf(price);
   const cheapest = price.cachedInputMicrosPerMTok < price.inputMicrosPerMTok ? cached : plain;
-  const isDear = (price.tierInputMicrosPerMTok.get(service.tier ?? '') ?? 0) > price.inputMicrosPerMTok;
+  const isDear = (price.tiers.get(service.tier ?? '')?.inputMicrosPerMTok ?? 0) > price.inputMicrosPerMTok;
   const least = isDear ? { isRegional: service.isRegional } : service;
   return {
     learned: estimatedMicros(price, expected(typical, learned.output, service), service),

@@ -69,9 +69,12 @@ sidecar:
   uid: 15580
   # A price table in JSON. Set it with `--set-file sidecar.prices=prices.json`: see docs/prices.md.
   prices: ''
-  # How limits in dollars treat a model without a price. family: charge the price of the most expensive model of its
-  # family. deny: deny the call. [family|deny]
-  unpricedModels: family
+  # Where one operator fetches new list prices for all sidecars, once a day: see docs/prices.md. By default nothing is
+  # fetched.
+  pricesUrl: ''
+  # How limits in dollars treat a model without a price. newest: charge the price of the newest model of its family.
+  # family: of the most expensive one. deny: deny the call. [newest|family|deny]
+  unpricedModels: newest
   # Public keys for verifying user tokens, as a JSON Web Key Set or in PEM: see docs/identity.md.
   userKeys: ''
   # Issuer (iss) that user tokens must have; by default any.

@@ -3,6 +3,7 @@
 import { hostPort, longText, string } from '../../runtime/setting-parsers.ts';
 import type { SettingsOf, SettingsTable } from '../../runtime/settings.ts';
 import { NOTICE_SETTINGS, type NoticeSettings } from '../../wire/notices/notice-settings.ts';
+import { PRICE_SETTINGS } from '../../wire/prices/price-settings.ts';
 import { WEBHOOK_SETTINGS, type WebhookSettings } from '../approvals/webhook-settings.ts';
 import { CONTROL_SETTINGS } from '../control-settings.ts';
 import type { ReplicaSettings } from '../start-replica.ts';
@@ -50,13 +51,14 @@ export const OPERATOR_SETTINGS = {
   ...CLUSTER_PAGE_SETTINGS,
   ...WEBHOOK_SETTINGS,
   ...NOTICE_SETTINGS,
+  ...PRICE_SETTINGS,
 } as const satisfies SettingsTable;
 
 export type OperatorSettings = Omit<
   SettingsOf<typeof OPERATOR_SETTINGS>,
-  keyof WebhookSettings | keyof ClusterPageSettings | keyof NoticeSettings | 'sidecarSettings'
+  keyof WebhookSettings | keyof ClusterPageSettings | keyof NoticeSettings | 'sidecarSettings' | 'pricesUrl'
 > &
-  Pick<ReplicaSettings, 'sidecarSettings'> &
+  Pick<ReplicaSettings, 'sidecarSettings' | 'pricesUrl'> &
   ClusterPageSettings &
   NoticeSettings &
   WebhookSettings;

@@ -22,6 +22,8 @@ export type SidecarIdentity = {
   readonly revision: number;
   /** A scope in which no other running sidecar can have its name; '' if unknown. */
   readonly place: string;
+  /** Identifies the list prices that it had when it connected; absent if none. */
+  readonly pricesDigest?: string;
   /** The uid of its pod, verified by Kubernetes; '' outside Kubernetes. */
   readonly podUid: string;
   /** The node of its pod; absent if unknown. */
@@ -38,7 +40,7 @@ export function readHello(
   hello: Hello,
   { podUid, node }: Pick<SidecarIdentity, 'podUid' | 'node'>,
 ): SidecarIdentity {
-  const { version, lineage, place } = hello;
+  const { version, lineage, place, pricesDigest } = hello;
   return {
     instance: readId('hello.instance', hello.instance),
     name: readId('hello.name', hello.name),
@@ -49,6 +51,7 @@ export function readHello(
     revision: readWhole('hello.revision', hello.revision),
     place: CLEAN_ID.test(place) ? place : '',
     podUid,
+    ...(CLEAN_ID.test(pricesDigest) && { pricesDigest }),
     ...(node !== undefined && { node }),
   };
 }

@@ -13,6 +13,7 @@ import { toPrintable } from '../../runtime/printable.ts';
 import { Problem } from '../../runtime/problem.ts';
 import type { ApprovalService } from '../../wire/approvals/approval-keeper.ts';
 import type { PodTraffic } from '../../wire/pod-traffic.ts';
+import { compressPrices, type PriceUpdate } from '../../wire/prices/price-update.ts';
 import { toReplyMessage } from '../../wire/reply-message.ts';
 import { answerApprovalRequest } from '../approvals/approval-requests.ts';
 import type { Cluster } from '../membership/cluster-layout.ts';
@@ -106,6 +107,9 @@ export class SidecarHub implements SidecarStreamListener {
   #stops: ConnectResponse | undefined;
   /** Streams that were full when the stops changed. */
   readonly #behindOnStops = new WeakSet<SidecarStream>();
+  #prices: { readonly digest: string; readonly message: ConnectResponse } | undefined;
+  /** The digest of the prices that each stream's sidecar has. */
+  readonly #pricesSent = new WeakMap<SidecarStream, string>();
   #cluster: Cluster | undefined;
   #owners: ConnectResponse | undefined;
   #ownersTimer: NodeJS.Timeout | undefined;
@@ -133,6 +137,13 @@ export class SidecarHub implements SidecarStreamListener {
     this.#stops = toSharedResponse({ case: 'stops', value: { list: formatStopList(list) } });
     if (isFirst) this.#welcomeAll();
     else for (const stream of this.#streams()) this.#sendStops(stream);
+  }
+
+  /** Sends new list prices to all sidecars. */
+  setPrices(update: PriceUpdate): void {
+    const message = toSharedResponse({ case: 'prices', value: { compressed: compressPrices(update) } });
+    this.#prices = { digest: update.digest, message };
+    for (const stream of this.#streams()) this.#sendPrices(stream);
   }
 
   /** Sends the shard owners to all sidecars. */
@@ -231,6 +242,7 @@ export class SidecarHub implements SidecarStreamListener {
 
   drained(stream: SidecarStream): void {
     if (this.#behindOnStops.delete(stream)) this.#sendStops(stream);
+    this.#sendPrices(stream);
     this.#sendOwners(stream);
   }
 
@@ -330,6 +342,8 @@ export class SidecarHub implements SidecarStreamListener {
       }),
     );
     stream.send(this.#stops);
+    this.#pricesSent.set(stream, sidecar.pricesDigest ?? '');
+    this.#sendPrices(stream);
     this.#push.add(stream, sidecar.lineage === lineage && sidecar.revision === revision);
     this.#sendOwners(stream);
   }
@@ -338,6 +352,15 @@ export class SidecarHub implements SidecarStreamListener {
   #sendOwners(stream: SidecarStream): void {
     const isWelcome = this.#policies !== undefined && this.#stops !== undefined;
     if (isWelcome && this.#owners !== undefined && !stream.isFull) stream.send(this.#owners);
+  }
+
+  /** Skips a stream that is not welcome yet. A full one gets the newest prices when it drains. */
+  #sendPrices(stream: SidecarStream): void {
+    const sent = this.#pricesSent.get(stream);
+    if (this.#prices === undefined || sent === undefined || sent === this.#prices.digest || stream.isFull)
+      return;
+    this.#pricesSent.set(stream, this.#prices.digest);
+    stream.send(this.#prices.message);
   }
 
   /** A full stream gets the newest stops when it drains. */

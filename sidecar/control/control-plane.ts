@@ -26,6 +26,7 @@ import type { TaskStorage } from '../tasks/store/task-records.ts';
 import { ControlApprovals } from './control-approvals.ts';
 import { checkNewest, checkOwners, checkReplicas, type OwnerlessLimit } from './control-checks.ts';
 import { type AppliedPolicies, ControlPolicies, type PolicyListener } from './control-policies.ts';
+import { ControlPrices } from './control-prices.ts';
 import { ControlStops } from './control-stops.ts';
 import { ControlTaskStore } from './control-task-store.ts';
 import { readAccess } from './link/control-access.ts';
@@ -71,6 +72,8 @@ export class ControlPlane {
   readonly traffic = new TrafficReporter(() => this.#link?.streams ?? []);
   /** Prices and user keys from the control plane. Subscribe before `start`. */
   readonly sent: SentSettings;
+  /** New list prices from the control plane. Subscribe before `start`. */
+  readonly prices: ControlPrices;
   readonly #options: ControlPlaneOptions;
   readonly #owners: OwnerClient;
   readonly #instance = randomUUID();
@@ -98,6 +101,7 @@ export class ControlPlane {
     this.#keptShares = folder === undefined ? undefined : new KeptShareFile(folder, options.log);
     this.#stops = new ControlStops(folder, options.log, options.stopsChanged);
     this.sent = new SentSettings(folder, options.log);
+    this.prices = new ControlPrices(folder, options.log);
     this.usage = new UsageReporter(() => this.#link?.streams ?? [], options.clock);
     this.#owners = new OwnerClient({
       clock: options.clock,
@@ -145,7 +149,8 @@ export class ControlPlane {
     this.#lock = lock;
     // Without saved policies the sidecar may join another registry. It allows nothing until it has that registry's
     // stops.
-    if (kept !== undefined) await Promise.all([this.#stops.resume(), this.sent.resume()]);
+    if (kept !== undefined)
+      await Promise.all([this.#stops.resume(), this.sent.resume(), this.prices.resume()]);
     const owners = this.#owners;
     await new Promise<void>((resolve) => {
       const policies = new ControlPolicies(function* (load, revision) {
@@ -190,7 +195,13 @@ export class ControlPlane {
     this.#policies?.close();
     this.usage.close();
     this.#owners.leave();
-    await Promise.all([this.#link?.close(), this.#kept?.close(), this.#stops.close(), this.sent.close()]);
+    await Promise.all([
+      this.#link?.close(),
+      this.#kept?.close(),
+      this.#stops.close(),
+      this.sent.close(),
+      this.prices.close(),
+    ]);
     this.#lock?.close();
   }
 
@@ -266,6 +277,7 @@ export class ControlPlane {
       listener: {
         policies: (received, of) => this.#take(policies, received, of),
         stops: (list) => this.#stops.take(list),
+        prices: (compressed) => this.prices.take(compressed),
         reply: (reply) => this.#owners.take(reply),
         taskReply: (reply) => this.#tasks.take(reply),
         approvalReply: (reply) => this.approvals.take(reply),
@@ -289,7 +301,16 @@ export class ControlPlane {
     const { pod, tenant, agent } = workload;
     const revision = BigInt(this.#wholeRevision);
     const place = this.#lock?.id ?? '';
-    return { instance: this.#instance, name: pod, namespace: tenant, agent, version, revision, place };
+    return {
+      instance: this.#instance,
+      name: pod,
+      namespace: tenant,
+      agent,
+      version,
+      revision,
+      place,
+      pricesDigest: this.prices.digest,
+    };
   }
 
   /**

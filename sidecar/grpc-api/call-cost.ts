@@ -13,7 +13,7 @@ import {
 } from '../../core/call/cost.ts';
 import type { TokenEstimate } from '../../core/call/token-estimate.ts';
 import { UNIT_INDEX } from '../../core/call/unit.ts';
-import type { Price } from '../../core/price/price-table.ts';
+import type { Price } from '../../core/price/price.ts';
 import { spendOf } from '../../core/price/spend.ts';
 
 /** The amounts that a caller declares for a call. Each is undefined if it is not given. */

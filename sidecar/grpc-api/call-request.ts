@@ -38,7 +38,7 @@ export type ReadCall =
 /** Parses the call of a request. The result is also `invalid` if `problems` already has entries. */
 export function readCall(
   request: { readonly call?: CallMessage | undefined },
-  { workload, roster, priceOf, tools }: Pick<GrpcContext, 'workload' | 'roster' | 'priceOf' | 'tools'>,
+  { workload, roster, prices, tools }: Pick<GrpcContext, 'workload' | 'roster' | 'prices' | 'tools'>,
   problems: FieldProblems,
 ): ReadCall {
   const message = request.call;
@@ -55,7 +55,7 @@ export function readCall(
   if (agentProblem !== undefined) return { kind: 'foreign-agent', problem: agentProblem };
   const call = toCall(kind, message, workload, said);
   const tool = kind === 'Tool' ? tools.open(call.upstream, call.tool) : undefined;
-  const price = kind === 'LLM' ? priceOf(call.model) : undefined;
+  const price = kind === 'LLM' ? prices.of(call.model) : undefined;
   const { cost, metering, costMicros } = toDeclaredCost(kind, said, price, tool?.cost);
   const reserved = { inputTokens: said.inputTokens, outputTokens: said.maxOutputTokens, costMicros };
   return { kind: 'read', requested: { call, cost, metering, reserved, tool } };

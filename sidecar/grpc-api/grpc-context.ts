@@ -2,12 +2,12 @@
 
 import type { CallContext } from '../call/call-context.ts';
 import type { AgentRoster } from '../identity/agent-roster.ts';
-import type { PriceLookup } from '../meter/price-lookup.ts';
+import type { Prices } from '../meter/prices.ts';
 import type { Upstream } from '../upstream/upstream.ts';
 import type { OwnStanding, ViewQuery } from '../views/limits-view.ts';
 
 export type GrpcContext = Omit<CallContext, 'deniedCallers'> & {
-  readonly priceOf: PriceLookup;
+  readonly prices: Prices;
   readonly roster: AgentRoster;
   readonly upstreams: ReadonlyMap<string, Upstream>;
   /** The current status of one agent's limits. */

@@ -105,7 +105,7 @@ function reserve(
 }
 
 function settle(
-  { reservations, priceOf }: LimitsContext,
+  { reservations, prices }: LimitsContext,
   request: SettleRequest | undefined,
   reply: sendUnaryData<SettleResponse>,
 ): void {
@@ -128,7 +128,7 @@ function settle(
       toReportedUse(
         found.reservation,
         { outcome, usage: request.usage, ranMs: found.reservation.allowed.ranMs },
-        priceOf,
+        prices,
       ),
     );
   const alreadySettled = found.kind === 'ended';

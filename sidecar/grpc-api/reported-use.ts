@@ -6,10 +6,10 @@ import { type CostVector, createCostVector, UNIT_INDEX } from '../../core/call/u
 import type { Usage } from '../../core/call/usage.ts';
 import { actualOf } from '../../core/decide/settlement.ts';
 import { costMicros } from '../../core/price/bill.ts';
-import type { Price } from '../../core/price/price-table.ts';
+import type { Price } from '../../core/price/price.ts';
 import type { Usage as UsageMessage } from '../../proto/gen/flyball/v1/call_pb.ts';
 import type { CallOutcome } from '../call/call-observer.ts';
-import type { PriceLookup } from '../meter/price-lookup.ts';
+import type { Prices } from '../meter/prices.ts';
 import type { FieldProblems } from './field-problems.ts';
 import type { Reservation, ReservedAmounts } from './reservation.ts';
 
@@ -71,12 +71,12 @@ export type ClientReport = {
 export function toReportedUse(
   reservation: Pick<Reservation, 'reserved' | 'allowed' | 'tool'>,
   report: ClientReport,
-  priceOf: PriceLookup,
+  prices: Prices,
 ): ReportedUse {
   const { outcome, usage, ranMs } = report;
   if (outcome === 'not-sent') return nothing(outcome, actualOf({ kind: 'unsent' }));
   if (outcome === 'complete') reservation.tool?.ran(ranMs);
-  if (usage !== undefined) return used(reservation, { outcome, usage, ranMs }, priceOf);
+  if (usage !== undefined) return used(reservation, { outcome, usage, ranMs }, prices);
   if (outcome === 'failed')
     return nothing(outcome, actualOf(reservation.tool ? { kind: 'ran', ranMs } : { kind: 'failed' }));
   const asIs = asReserved(reservation, 'complete');
@@ -86,13 +86,17 @@ export function toReportedUse(
 function used(
   { reserved, allowed, tool }: Pick<Reservation, 'reserved' | 'allowed' | 'tool'>,
   { outcome, usage: reportedUsage, ranMs }: ClientReport & { readonly usage: UsageMessage },
-  priceOf: PriceLookup,
+  prices: Prices,
 ): ReportedUse {
   const hasInput = inputFields(reportedUsage).some((tokens) => tokens !== undefined);
   const hasOutput = reportedUsage.outputTokens !== undefined;
   const hasTokens = hasInput || hasOutput;
   const usage = toUsage(reportedUsage, hasInput, reserved);
-  const spendMicros = toSpend(reportedUsage, hasTokens ? priceOf(allowed.call.model) : undefined, usage);
+  const spendMicros = toSpend(
+    reportedUsage,
+    hasTokens ? prices.of(allowed.call.model, { wallMs: prices.wallMs(ranMs) }) : undefined,
+    usage,
+  );
   const counted = countedTokens(usage);
   const actual = unknownBut(computeOf(reportedUsage, tool === undefined ? Number.NaN : ranMs));
   if (hasInput) writeInput(actual, 0, counted);

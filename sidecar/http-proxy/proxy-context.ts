@@ -5,7 +5,7 @@ import type { HeaderRoles } from '../identity/header-roles.ts';
 import type { SubagentTree } from '../identity/subagent-tree.ts';
 import type { UserTokens } from '../identity/user-tokens.ts';
 import type { Meter } from '../meter/meter.ts';
-import type { PriceLookup } from '../meter/price-lookup.ts';
+import type { Prices } from '../meter/prices.ts';
 import type { RecordStore } from '../model-tools/record-store.ts';
 import type { RunawayWatch } from '../runaways/runaway-watch.ts';
 import type { OpenedTasks } from '../tasks/open-tasks.ts';
@@ -22,7 +22,7 @@ import type { Redirects } from './redirects.ts';
 /** What every exchange needs. */
 export type ProxyContext = CallContext & {
   readonly meter: Meter;
-  readonly priceOf: PriceLookup;
+  readonly prices: Prices;
   readonly own: OwnRoutes;
   readonly person?: PersonRoutes | undefined;
   readonly userTokens: UserTokens;

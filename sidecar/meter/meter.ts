@@ -12,6 +12,8 @@ export type MeteredUse = {
   readonly tokens: CountedTokens;
   /** Undefined if the model has no price. */
   readonly spendMicros: number | undefined;
+  /** The model or its service tier has no price of its own, so `spendMicros` is a guess. */
+  readonly isPriceGuessed?: boolean;
 };
 
 /**

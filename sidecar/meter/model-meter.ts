@@ -1,36 +1,35 @@
 // The meter for model calls. It prices the estimate before a call and the provider's report after it.
 
 import { createModelCost, type OutputCap, type OutputPrice } from '../../core/call/cost.ts';
-import { countedTokens, wholeInputTokens } from '../../core/call/counted-tokens.ts';
+import { wholeInputTokens } from '../../core/call/counted-tokens.ts';
 import type { TokenEstimate } from '../../core/call/token-estimate.ts';
 import type { Usage } from '../../core/call/usage.ts';
 import type { EstimateInput, Estimator } from '../../core/estimate/estimator.ts';
 import type { InputFeatures } from '../../core/estimate/features.ts';
 import { seenOutputTokens } from '../../core/estimate/seen-output.ts';
-import { billMicros } from '../../core/price/bill.ts';
 import { inDearestMedia } from '../../core/price/media-bill.ts';
-import type { Price } from '../../core/price/price-table.ts';
+import type { Price } from '../../core/price/price.ts';
 import { type ServiceClass, spendOf, strictPriceOf } from '../../core/price/spend.ts';
 import type { StrictCaps } from '../../wire/call-settings.ts';
 import type { OutputField } from '../protocol/protocol.ts';
+import { CallPricing } from './call-pricing.ts';
 import type { EstimateError, Meter, MeteredModelCall, MeteredUse } from './meter.ts';
-import type { PriceLookup } from './price-lookup.ts';
+import type { PriceSource } from './prices.ts';
 import { openQuotedCall } from './quoted-call.ts';
 
-/** A meter that learns in `estimator` and takes prices from `priceOf`. */
+/** A meter that learns in `estimator` and charges each call at the `prices` of the moment at which it began. */
 export function createModelMeter(
   estimator: Estimator,
-  priceOf: PriceLookup,
+  prices: PriceSource,
   strictCaps: StrictCaps = 'lower',
 ): Meter {
   const isLowering = strictCaps === 'lower';
   return {
     open: (call, request, agent) => {
       const { model, features, maxOutputTokens, tier, isUnbounded, conversation, previousAnswer } = call;
-      const { body, stream, background, isRegional, output, seller } = request;
-      // A family's price says little about an image or a second, and no answer will correct it.
-      const unpriced = call.quote && 'deny';
-      const listed = priceOf(model, undefined, seller, unpriced);
+      const { body, stream, background, isRegional, output } = request;
+      const pricing = new CallPricing(prices, call, request);
+      const listed = pricing.priceOf(undefined, tier);
       const price = listed?.isWithoutTokens ? undefined : listed;
       const input: EstimateInput = {
         agent,
@@ -42,46 +41,23 @@ export function createModelMeter(
         maxOutputTokens,
         modelMaxOutputTokens: price?.maxOutputTokens,
       };
-      const toSpend = (usage: Usage): number | undefined =>
-        (seller?.billing === 'reported' ? usage.reportedMicros : undefined) ??
-        billMicros(isRegional ? { ...usage, isRegional } : usage, (served) =>
-          priceOf(model, served, seller, unpriced),
-        );
-      if (call.quote !== undefined) return openQuotedCall(call.quote, listed, toSpend);
+      if (call.quote !== undefined) return openQuotedCall(call.quote, listed, pricing);
       const service = { tier, isRegional, hasMediaInput: features === undefined || features.media > 0 };
-      return openCall(
-        estimator,
-        { price, service, toSpend: withImageTool(toSpend, priceOf, call.imageModel) },
-        input,
-        {
-          showsOutput: stream && !background,
-          output: isLowering ? output : undefined,
-          isUnbounded: (isLowering && isUnbounded) || call.whyUnbounded !== undefined,
-          why: call.whyUnbounded,
-        },
-      );
+      return openCall(estimator, { price, service, pricing }, input, {
+        showsOutput: stream && !background,
+        output: isLowering ? output : undefined,
+        isUnbounded: (isLowering && isUnbounded) || call.whyUnbounded !== undefined,
+        why: call.whyUnbounded,
+      });
     },
   };
 }
 
-/** Adds what the images of a tool cost. If the request names no model for them, they cost as much as ChatGPT's. */
-function withImageTool(
-  toSpend: CallPrice['toSpend'],
-  priceOf: PriceLookup,
-  imageModel = 'chatgpt-image-latest',
-): CallPrice['toSpend'] {
-  return (usage) => {
-    const micros = toSpend(usage);
-    if (micros === undefined || usage.imageTool === undefined) return micros;
-    return micros + (billMicros(usage.imageTool, () => priceOf(imageModel)) ?? 0);
-  };
-}
-
-/** The pricing of one call: the expected price, and a function that prices its usage. */
+/** The pricing of one call: the expected price, and that of its usage. */
 type CallPrice = {
   readonly price: Price | undefined;
   readonly service: ServiceClass;
-  readonly toSpend: (usage: Usage) => number | undefined;
+  readonly pricing: CallPricing;
 };
 
 type CallShape = Pick<MeteredModelCall, 'isUnbounded' | 'why'> & {
@@ -93,17 +69,13 @@ type CallShape = Pick<MeteredModelCall, 'isUnbounded' | 'why'> & {
 /** A background call is metered long after its exchange has ended, so nothing here may keep the body. */
 function openCall(
   estimator: Estimator,
-  { price, service, toSpend }: CallPrice,
+  { price, service, pricing }: CallPrice,
   input: EstimateInput,
   { showsOutput, output, isUnbounded, why }: CallShape,
 ): MeteredModelCall {
   const estimate = estimator.estimate(input);
-  const toUse = (usage: Usage): MeteredUse => ({
-    usage,
-    tokens: countedTokens(usage),
-    spendMicros: toSpend(usage),
-  });
-  const toGuess = (usage: Usage): MeteredUse => toUse(price ? inDearestMedia(price, usage, false) : usage);
+  const toGuess = (usage: Usage): MeteredUse =>
+    pricing.toUse(price ? inDearestMedia(price, usage, false) : usage);
   const toLearnedUse = (outputTokens: number): MeteredUse =>
     toGuess({
       inputTokens: estimate.typical.input,
@@ -124,7 +96,7 @@ function openCall(
       const ratio = usage.summedChoices ? undefined : estimator.learn(input, usage, isCut);
       if (ratio !== undefined) estimator.learnSpeed(input, usage.outputTokens, ranForMs);
       return {
-        use: toUse(usage),
+        use: pricing.toUse(usage),
         error: ratio === undefined ? undefined : toError(input.features, ratio, estimate, usage),
       };
     },

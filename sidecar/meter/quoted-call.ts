@@ -3,8 +3,9 @@
 import { createModelCost, createRequestCost } from '../../core/call/cost.ts';
 import { countedTokens, wholeInputTokens } from '../../core/call/counted-tokens.ts';
 import type { Usage } from '../../core/call/usage.ts';
-import type { Price } from '../../core/price/price-table.ts';
+import type { Price } from '../../core/price/price.ts';
 import { NO_TOKENS, type Purchase, purchaseOf, type Quote } from '../../core/price/quote.ts';
+import type { CallPricing } from './call-pricing.ts';
 import type { MeteredModelCall, MeteredUse } from './meter.ts';
 
 const NO_USE: MeteredUse = { usage: NO_TOKENS, tokens: countedTokens(NO_TOKENS), spendMicros: 0 };
@@ -16,25 +17,20 @@ const NO_USE: MeteredUse = { usage: NO_TOKENS, tokens: countedTokens(NO_TOKENS),
 export function openQuotedCall(
   quote: Quote,
   price: Price | undefined,
-  toSpend: (usage: Usage) => number | undefined,
+  pricing: CallPricing,
 ): MeteredModelCall {
   const purchase = purchaseOf(quote, price);
-  const toUse = (usage: Usage): MeteredUse => ({
-    usage,
-    tokens: countedTokens(usage),
-    spendMicros: toSpend(usage),
-  });
-  const most = purchase === undefined ? { ...NO_USE, spendMicros: undefined } : toUse(purchase.most);
+  const most = purchase === undefined ? { ...NO_USE, spendMicros: undefined } : pricing.toUse(purchase.most);
   const toReported = (usage: Usage): MeteredUse => {
     const sold = purchase?.most.sold && (usage.sold ?? purchase.most.sold);
     // A report in units that the model is not sold by says nothing about its cost.
     const isInOtherUnits = sold === undefined && usage.sold !== undefined && wholeInputTokens(usage) === 0;
-    return isInOtherUnits ? most : toUse({ ...usage, sold });
+    return isInOtherUnits ? most : pricing.toUse({ ...usage, sold });
   };
   return {
     ...(purchase === undefined
       ? { cost: createRequestCost(), metering: 'unreadable', why: quote.why }
-      : toTerms(purchase, toUse(purchase.expected), most)),
+      : toTerms(purchase, pricing.toUse(purchase.expected), most)),
     reported: (usage) => ({ use: toReported(usage), error: undefined }),
     progress: () => ({ used: NO_USE, held: most }),
     guessed: (_outputBytes, cut) => (cut === undefined || quote.hasSeveralReports ? most : toReported(cut)),

@@ -266,6 +266,8 @@ export type Seller = {
    * - time: it runs on the user's machines. Calls cost ComputeSeconds, and no dollars unless a price file says so.
    */
   readonly billing: 'list' | 'reported' | 'deployment' | 'time';
+  /** With `time`, the models that it passes on to a service that bills them. */
+  readonly paidModels?: RegExp;
 };
 
 /** The protocol of an upstream, and the conventions of its clients. Header names are in lower case. */

@@ -10,7 +10,7 @@
 // 2. Add a row to `PROVIDERS`. The sidecar's routes, and the variables that `flyball run` and pod injection set, come
 //    from this row. Give it `usedIfSet`, so that agents that do not use it keep their environment. With steps 1 and 2,
 //    request and token limits work.
-// 3. Add prices: list the provider in `SELLERS` in scripts/renew-prices.py, run `make prices`, and set `sellerAt`.
+// 3. Add prices: list the provider in `LISTS` in scripts/renew-prices.py, run `make prices`, and set `sellerAt`.
 //    Under a USD limit, a model without a price is denied (MODEL_WITHOUT_PRICE).
 // 4. Add its error format to `renderDialects` and `renderExamples` in signals-reference.ts, for docs/signals.md.
 // 5. Add its name where providers are listed by hand, and then run `make generate`:
@@ -156,6 +156,7 @@ export const PROVIDERS: readonly Provider[] = [
     keyParameter: 'key',
     timeoutHeaders: ['x-server-timeout'],
     retryCountHeader: STAINLESS.retryCountHeader,
+    sellerAt: () => ({ name: 'gemini', billing: 'list' }),
     genAiName: 'gcp.gemini',
     protocol: gemini,
   },
@@ -307,7 +308,11 @@ export const PROVIDERS: readonly Provider[] = [
     keyVariable: 'OLLAMA_API_KEY',
     serverImage: /(?:^|\/)ollama(?:[:@]|$)/,
     freePosts: routePatterns('/api/(?:show|pull|push|copy|create|me)', '/api/blobs/sha256[:-]ID'),
-    sellerAt: ({ hostname }) => ({ name: 'ollama', billing: hostname === 'ollama.com' ? 'list' : 'time' }),
+    sellerAt: ({ hostname }) => ({
+      name: 'ollama',
+      billing: hostname === 'ollama.com' ? 'list' : 'time',
+      paidModels: /[:-]cloud$/,
+    }),
     protocol: ollama,
   },
   {

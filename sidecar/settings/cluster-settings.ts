@@ -3,15 +3,15 @@
 
 import { isMap } from '../../core/common/plain-value.ts';
 import type { PriceTable } from '../../core/price/price-table.ts';
-import type { Clock } from '../../runtime/clock.ts';
-import type { Log } from '../../runtime/log.ts';
 import { Problem } from '../../runtime/problem.ts';
 import { readSettings, type SettingsOf } from '../../runtime/settings.ts';
+import type { ControlPlane } from '../control/control-plane.ts';
 import { parseUserKeys, type UserKeys } from '../identity/user-keys.ts';
 import { createUserTokens, openUserTokens, type UserTokens } from '../identity/user-tokens.ts';
-import { builtInPrices, parsePrices, readPrices } from '../meter/price-file.ts';
-import { createPriceLookup, type PriceLookup, type UnpricedModels } from '../meter/price-lookup.ts';
-import type { SentSettings } from './sent-settings.ts';
+import { openPrices } from '../meter/open-prices.ts';
+import { parsePrices } from '../meter/price-file.ts';
+import type { Prices } from '../meter/prices.ts';
+import type { ProcessContext, SidecarParts } from '../sidecar-parts.ts';
 import { SIDECAR_SETTINGS, type SidecarSettings } from './settings.ts';
 
 const { prices, unpricedModels, userKeys, userTokenHeader, userClaim, userIssuer, userAudience } =
@@ -78,42 +78,31 @@ function toValueName(problem: string): string {
 }
 
 /**
- * Returns the price lookup and the user token verifier. Each uses this process's own file if there is one, and
- * otherwise the latest settings from the control plane. Throws a Problem (INVALID) if an own file is invalid.
+ * Returns the prices and the user token verifier. Each uses this process's own file if there is one, and otherwise the
+ * latest settings from the control plane. Throws a Problem (INVALID) if an own file is invalid.
  */
 export async function watchClusterSettings(
   own: SidecarSettings,
-  sent: SentSettings | undefined,
-  clock: Clock,
-  log: Log,
-): Promise<{ readonly priceOf: PriceLookup; readonly userTokens: UserTokens }> {
-  const ownPrices = own.prices === undefined ? undefined : await readPrices(own.prices);
+  parts: SidecarParts,
+  control: Pick<ControlPlane, 'sent' | 'prices'> | undefined,
+  context: ProcessContext,
+): Promise<{ readonly prices: Prices; readonly userTokens: UserTokens }> {
+  const { clock } = context;
+  const { prices, takeSent } = await openPrices(own, parts, context);
+  control?.prices.onChange((update) => takeSent({ update }));
   const ownTokens = await openUserTokens(own, clock);
-  let priceOf = lookUpIn(ownPrices, own.unpricedModels, log);
   let tokens = ownTokens;
-  sent?.onChange((text) => {
+  control?.sent.onChange((text) => {
     const cluster = parseClusterSettings(text);
-    const table = ownPrices ?? cluster.prices;
-    priceOf = lookUpIn(table, own.unpricedModels === 'deny' ? 'deny' : cluster.unpricedModels, log);
+    takeSent({ table: cluster.prices, unpricedModels: cluster.unpricedModels });
     const keys = own.userKeys === undefined ? cluster.userKeys : undefined;
     tokens = keys === undefined ? ownTokens : createUserTokens(cluster, keys, clock);
   });
-  return {
-    priceOf: (model, served, seller, rule) => priceOf(model, served, seller, rule),
-    userTokens: {
-      get header() {
-        return tokens.header;
-      },
-      check: (token) => tokens.check(token),
+  const userTokens: UserTokens = {
+    get header() {
+      return tokens.header;
     },
+    check: (token) => tokens.check(token),
   };
-}
-
-/** Without a table, uses the built-in one. That is loaded at the first lookup, because it takes a MiB. */
-function lookUpIn(table: PriceTable | undefined, unpriced: UnpricedModels, log: Log): PriceLookup {
-  let priceOf: PriceLookup | undefined;
-  return (model, served, seller, rule) => {
-    priceOf ??= createPriceLookup(table ?? builtInPrices(), unpriced, log);
-    return priceOf(model, served, seller, rule);
-  };
+  return { prices, userTokens };
 }

@@ -20,8 +20,9 @@ import { webhookKeys } from '../../runtime/webhook-keys.ts';
 import { CALL_SETTINGS } from '../../wire/call-settings.ts';
 import { NOTICE_SETTINGS } from '../../wire/notices/notice-settings.ts';
 import { CALL_PORT, HEALTH_PORT } from '../../wire/ports.ts';
+import { PRICE_SETTINGS } from '../../wire/prices/price-settings.ts';
 import { createHeaderRoles } from '../identity/header-roles.ts';
-import { UNPRICED_MODELS } from '../meter/price-lookup.ts';
+import { UNPRICED_MODELS } from '../meter/prices.ts';
 import { OTHER_SERVICE, PROVIDERS } from '../protocol/providers.ts';
 import { controlUrls } from './control-addresses.ts';
 
@@ -232,12 +233,13 @@ export const SIDECAR_SETTINGS = {
     parser: string('FILE'),
     doc: 'A JSON price table that replaces or extends the built-in prices. See docs/prices.md. `flyball prices` prints the table in use.',
   },
+  ...PRICE_SETTINGS,
   unpricedModels: {
     flag: '--unpriced-models',
     env: 'FLYBALL_UNPRICED_MODELS',
     parser: oneOf(UNPRICED_MODELS),
-    default: 'family',
-    doc: 'How limits in dollars treat a model that is not in the price table. family: it costs as much as the most expensive model of its family. deny: its calls are denied.',
+    default: 'newest',
+    doc: 'How limits in dollars treat a model that is not in the price table. newest: it costs as much as the newest model of its family. family: as the most expensive one. deny: its calls are denied.',
   },
   port: {
     flag: '--port',

@@ -75,14 +75,24 @@ function install(values: object, given: typeof ANNOTATIONS) {
   );
   if (injection.kind !== 'injected') throw new Error(JSON.stringify(injection));
   const [sidecar] = patched(pod, injection.patch).spec.initContainers ?? [];
-  const { sidecarSettings } = OPERATOR_SETTINGS;
-  return { sidecar, sent: read({ sidecarSettings }, operator).sidecarSettings ?? '' };
+  const { sidecarSettings, pricesUrl } = OPERATOR_SETTINGS;
+  const own = read({ sidecarSettings, pricesUrl }, operator);
+  return { sidecar, sent: own.sidecarSettings ?? '', fetched: own.pricesUrl };
 }
 
 describe('in a cluster', () => {
   it('each setting of a sidecar is reached as the manual says, or has a reason why not', () => {
-    const { sidecar, sent } = install(VALUES, ANNOTATIONS);
-    const variables = new Set(sidecar?.env?.map(({ name }) => name));
+    const pricesUrl = 'https://mirror.example/data.json';
+    const { sidecar, sent, fetched } = install(
+      { ...VALUES, sidecar: { ...VALUES.sidecar, pricesUrl } },
+      ANNOTATIONS,
+    );
+    // The operator fetches prices for all sidecars.
+    expect(fetched?.href).toBe(pricesUrl);
+    const variables = new Set([
+      ...(sidecar?.env?.map(({ name }) => name) ?? []),
+      OPERATOR_SETTINGS.pricesUrl.env,
+    ]);
     const reached = Object.entries(SIDECAR_SETTINGS)
       .filter(
         ([name, { env }]) => variables.has(env) || (name in CLUSTER_SETTINGS && name in JSON.parse(sent)),

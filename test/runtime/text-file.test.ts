@@ -11,11 +11,14 @@ import { describeFirstOdd } from '../../runtime/odd-character.ts';
 import { readTextFile, readTextFileSync } from '../../runtime/text-file.ts';
 import { readAccess } from '../../sidecar/control/link/control-access.ts';
 import { readUserKeys } from '../../sidecar/identity/user-keys.ts';
-import { readPrices } from '../../sidecar/meter/price-file.ts';
+import { readPriceTable } from '../../sidecar/meter/price-file.ts';
 import { ProviderKey } from '../../sidecar/upstream/provider-key.ts';
 import { createCertificate } from '../certificate.ts';
 import { createFolder } from '../folder.ts';
+import { LIST } from '../prices.ts';
 import { SAVED_FORMS } from '../saved-forms.ts';
+
+const readPrices = (file: string) => readPriceTable(file, LIST);
 
 const folder = createFolder();
 afterAll(() => folder.remove());

@@ -13,14 +13,13 @@ import { HttpProxy } from '../../sidecar/http-proxy/http-proxy.ts';
 import { AgentRoster } from '../../sidecar/identity/agent-roster.ts';
 import { openUserTokens } from '../../sidecar/identity/user-tokens.ts';
 import { createModelMeter } from '../../sidecar/meter/model-meter.ts';
-import { readPrices } from '../../sidecar/meter/price-file.ts';
-import { createPriceLookup } from '../../sidecar/meter/price-lookup.ts';
 import { ToolMeter } from '../../sidecar/meter/tool-meter.ts';
 import { createMetrics } from '../../sidecar/metrics.ts';
 import { RecordStore } from '../../sidecar/model-tools/record-store.ts';
 import { OTHER_SERVICE, PROVIDERS } from '../../sidecar/protocol/providers.ts';
 import { openTasks } from '../../sidecar/tasks/open-tasks.ts';
 import { createUpstream } from '../../sidecar/upstream/upstream.ts';
+import { startPrices } from '../prices.ts';
 import { defaultSettings, WORKLOAD } from '../sidecar/defaults.ts';
 import { SILENT } from '../silent-log.ts';
 import type { Dialect } from './sdks.ts';
@@ -40,14 +39,14 @@ export async function startWithoutPolicies(dialect: Dialect): Promise<World> {
   });
   const lifecycle = createLifecycle(clock);
   const metrics = createMetrics(createTelemetry(clock));
-  const priceOf = createPriceLookup(await readPrices(undefined), 'family', SILENT);
+  const { prices } = startPrices();
   const proxy = new HttpProxy({
     withheld: new RecordStore(undefined, clock, SILENT),
     ...openTasks(defaultSettings(), undefined, { clock, lifecycle, metrics, log: SILENT }),
     governor,
     clock,
-    meter: createModelMeter(new Estimator(), priceOf),
-    priceOf,
+    meter: createModelMeter(new Estimator(), prices),
+    prices,
     tools: new ToolMeter(),
     observer: { decided: () => undefined, abandoned: () => undefined, settled: () => undefined },
     userTokens: await openUserTokens(defaultSettings(), clock),

@@ -5,20 +5,23 @@ import { dirname, resolve } from 'node:path';
 import { policyLabel } from '../../../core/denial/denial.ts';
 import { selects } from '../../../core/policy/plan.ts';
 import { describeProblem } from '../../../core/policy/problem.ts';
+import type { PriceBook } from '../../../core/price/price-book.ts';
 import { activeAt } from '../../../core/stop/stop-act.ts';
 import { toProblem } from '../../../runtime/problem.ts';
-import { readPrices } from '../../../sidecar/meter/price-file.ts';
 import { agentLabels } from '../../../sidecar/settings/agent-labels.ts';
 import { replay, StopFile } from '../../../sidecar/stops/stop-file.ts';
 import { listUse } from '../../../sidecar/usage-store/use-list.ts';
 import { toShellWord } from '../../command/shell-word.ts';
 import { NO_STATE, userStateFolder } from '../../command/state-folder.ts';
+import { readPriceBook } from '../../prices/price-book.ts';
 import { describeTarget } from '../../stop/stop-words.ts';
 import type { CheckFinding } from '../check.ts';
 import { fromMessage, type Laptop, type LaptopCheck } from './laptop.ts';
 
 const DAY_MS = 86_400_000;
-const OLD_PRICES_DAYS = 90;
+/** Models come out every few weeks. A table of one's own changes with a contract. */
+const OLD_LIST_DAYS = 14;
+const OLD_TABLE_DAYS = 90;
 const LOW_DISK_BYTES = 64 * 2 ** 20;
 
 const OTHER_FOLDER = 'give another folder as --state DIR';
@@ -73,8 +76,8 @@ export const FILE_CHECKS: readonly LaptopCheck[] = [
   {
     name: 'prices-invalid',
     severity: 'mistake',
-    find: ({ settings }) =>
-      readPrices(settings.prices).then(
+    find: (laptop) =>
+      readBook(laptop).then(
         () => [],
         (error) => [
           { where: '--prices', problem: toProblem(error).message, fix: 'correct it: see docs/prices.md' },
@@ -96,20 +99,32 @@ function checkCommand(paths: readonly string[] = []): string {
   return `flyball check ${paths.map(toShellWord).join(' ')}`;
 }
 
-async function findOldPrices({ settings }: Laptop): Promise<CheckFinding[]> {
-  const table = await readPrices(settings.prices).catch(() => undefined);
-  const days = Math.floor((Date.now() - Date.parse(table?.date ?? '')) / DAY_MS);
-  if (!(days > OLD_PRICES_DAYS)) return [];
-  return [
-    {
-      where: settings.prices ?? 'the built-in prices',
-      problem: `they are of ${table?.date}, ${days} days ago, so dollars may be counted wrongly`,
-      fix:
-        settings.prices === undefined
-          ? 'upgrade Flyball, or give --prices FILE'
-          : 'renew the prices and their date',
-    },
-  ];
+function readBook({ settings, env, hang }: Laptop, ignored?: (file: string) => void): Promise<PriceBook> {
+  return hang === undefined
+    ? readPriceBook(settings, env, ignored)
+    : readPriceBook({ prices: settings.prices }, {});
+}
+
+async function findOldPrices(laptop: Laptop): Promise<CheckFinding[]> {
+  const update = 'run flyball prices update, or give run and serve --prices-url for a daily update';
+  const findings: CheckFinding[] = [];
+  const book = await readBook(laptop, (where) =>
+    findings.push({ where, problem: 'these saved prices cannot be used, and are ignored', fix: update }),
+  ).catch(() => undefined);
+  const sources = [
+    ['the list prices', book?.dates.list, OLD_LIST_DAYS, update],
+    [laptop.settings.prices ?? '', book?.dates.table, OLD_TABLE_DAYS, 'renew the prices and their date'],
+  ] as const;
+  for (const [where, date = '', mostDays, fix] of sources) {
+    const days = Math.floor((Date.now() - Date.parse(date)) / DAY_MS);
+    if (days > mostDays)
+      findings.push({
+        where,
+        problem: `they are of ${date}, ${days} days ago, so dollars may be counted wrongly`,
+        fix,
+      });
+  }
+  return findings;
 }
 
 function findUnusableState(laptop: Laptop): CheckFinding[] {

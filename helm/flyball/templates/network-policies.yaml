@@ -30,6 +30,9 @@ spec:
   {{- with (.Values.otlp).endpoint }}
   - ports: [{port: {{ (urlParse .).host | regexFind ":[0-9]+$" | trimPrefix ":" | default (ternary 443 80 (hasPrefix "https:" .)) }}}]
   {{- end }}
+  {{- with .Values.sidecar.pricesUrl }}
+  - ports: [{port: {{ (urlParse .).host | regexFind ":[0-9]+$" | trimPrefix ":" | default (ternary 443 80 (hasPrefix "https:" .)) }}}]
+  {{- end }}
   {{- with (.Values.approvals).url }}
   - ports: [{port: {{ (urlParse .).host | regexFind ":[0-9]+$" | trimPrefix ":" | default (ternary 443 80 (hasPrefix "https:" .)) }}}]
   {{- end }}

@@ -69,9 +69,15 @@ spec:
         - {name: FLYBALL_SIDECAR_CPU_LIMIT, value: {{ .Values.sidecar.cpuLimit | quote }}}
         - {name: FLYBALL_SIDECAR_MEMORY, value: {{ .Values.sidecar.memory | quote }}}
         - {name: FLYBALL_SIDECAR_MEMORY_LIMIT, value: {{ .Values.sidecar.memoryLimit | quote }}}
-        {{- $sent := pick .Values.sidecar "prices" "unpricedModels" "userKeys" "userIssuer" "userAudience" "userClaim" "userTokenHeader" | toJson }}
+        {{- $sent := pick .Values.sidecar "prices" "unpricedModels" "userKeys" "userIssuer" "userAudience" "userClaim" "userTokenHeader" }}
+        {{- /* Sidecars of earlier versions would refuse all settings for this word, which is the default anyway. */}}
+        {{- if eq (toString $sent.unpricedModels) "newest" }}{{ $sent = omit $sent "unpricedModels" }}{{ end }}
+        {{- $sent = toJson $sent }}
         {{- if gt (len $sent) 130000 }}{{ fail "sidecar.prices and sidecar.userKeys exceed 127 KiB: write only your own prices, with \"extends\": \"built-in\"" }}{{ end }}
         - {name: FLYBALL_SIDECAR_SETTINGS, value: {{ $sent | replace "$" "$$" | quote }}}
+        {{- with .Values.sidecar.pricesUrl }}
+        - {name: FLYBALL_PRICES_URL, value: {{ replace "$" "$$" . | quote }}}
+        {{- end }}
         {{- with (.Values.otlp).endpoint }}
         - {name: FLYBALL_SIDECAR_OTLP_ENDPOINT, value: {{ quote . }}}
         - {name: FLYBALL_SIDECAR_OTLP_SIGNALS, value: {{ $.Values.otlp.signals | default "all" }}}

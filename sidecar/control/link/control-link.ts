@@ -23,6 +23,7 @@ export type ControlListener = {
   stops(list: string): void;
   reply(reply: OwnerReply): void;
   taskReply(reply: TaskStoreReply): void;
+  prices?(compressed: Uint8Array): void;
   approvalReply?(reply: ApprovalReply): void;
   usageStored?(stored: UsageStored): void;
   /** Called when the owners, or the streams to them, have changed. */
@@ -165,6 +166,9 @@ export class ControlLink {
       }
       case 'stops':
         listener.stops(message.value.list);
+        return;
+      case 'prices':
+        listener.prices?.(message.value.compressed);
         return;
       case 'approvalReply':
         listener.approvalReply?.(message.value);

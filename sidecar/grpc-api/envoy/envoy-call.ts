@@ -38,7 +38,7 @@ type InvalidCall = { readonly kind: 'invalid'; readonly denial: Denial };
 /** Never throws. `request` is undefined if its bytes could not be decoded. */
 export function readEnvoyCall(
   request: RateLimitRequest | undefined,
-  context: Pick<GrpcContext, 'workload' | 'roster' | 'priceOf' | 'tools'>,
+  context: Pick<GrpcContext, 'workload' | 'roster' | 'prices' | 'tools'>,
 ): EnvoyCall | InvalidCall {
   if (request === undefined) return invalid('the message is not a RateLimitRequest');
   const problems = new FieldProblems();
@@ -53,7 +53,7 @@ export function readEnvoyCall(
   }
   const { call, cost, metering } = read.requested;
   const requests = hits.requests ?? 0;
-  const price = call.kind === 'LLM' ? context.priceOf(call.model) : undefined;
+  const price = call.kind === 'LLM' ? context.prices.of(call.model) : undefined;
   const spendMicros = hits.cost_micros ?? (usage && price && costMicros(price, usage));
   const actual = actualOf(usage ? { kind: 'used', tokens: countedTokens(usage), spendMicros } : COUNTED);
   actual[UNIT_INDEX.Requests] = requests;

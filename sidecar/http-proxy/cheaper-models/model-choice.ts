@@ -33,7 +33,7 @@ type Offered = ModelAttempt & { readonly offer: ModelOffer; readonly target: Ups
 /** `isChanged` is true if the attempt differs from the client's request. */
 type Decide = (attempt: ModelAttempt, isChanged: boolean) => void;
 
-type Context = Pick<ProxyContext, 'governor' | 'priceOf'>;
+type Context = Pick<ProxyContext, 'governor' | 'prices'>;
 
 /**
  * Calls `decide` with the request for the model that applies now. If the decision shows that another model applies,
@@ -150,13 +150,13 @@ class ModelChoice implements ModelReview {
    * Undefined unless the offered model can serve the call and is cheaper than the last one. So the attempts always end.
    */
   #toAttempt(offer: ModelOffer): Offered | undefined {
-    const { priceOf } = this.#context;
+    const { prices } = this.#context;
     const { own, asked } = this.#options;
     const [price, ownPrice, lastPrice] = [
       offer.with,
       asked.model,
       this.#taken?.offer.with ?? asked.model,
-    ].map((model) => priceOf(model, undefined, this.#request.upstream.seller));
+    ].map((model) => prices.of(model, { seller: this.#request.upstream.seller }));
     if (!price || !ownPrice || !lastPrice || !isCheaper(price, lastPrice)) return undefined;
     const changed = forOtherModel(asked, this.#request.upstream, offer.with, price.maxOutputTokens);
     if (changed === undefined) return undefined;

@@ -60,6 +60,6 @@ function isReadable({ context, request }: KnownSocket, { model, served }: KnownC
   const { seller } = request.upstream;
   // The model behind a deployment is known once the session has opened.
   if (seller?.billing === 'time' || (seller?.billing === 'deployment' && served === undefined)) return true;
-  const price = context.priceOf(model, served, seller);
+  const price = context.prices.of(model, { served, seller });
   return price === undefined || price.isWithoutTokens === true || price.media?.audio !== undefined;
 }

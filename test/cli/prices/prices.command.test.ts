@@ -2,7 +2,6 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
-import { readPrices } from '../../../sidecar/meter/price-file.ts';
 import { flyball } from '../flyball.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'flyball-prices-'));
@@ -34,8 +33,9 @@ describe('flyball prices', () => {
   });
 
   it('as JSON is a price file with the same prices', async () => {
-    const copy = fileOf('copy.json', (await flyball(['prices', '--json'])).out);
-    expect(await readPrices(copy)).toEqual(await readPrices(undefined));
+    const { out } = await flyball(['prices', '--json']);
+    const again = await flyball(['prices', '--json', '--prices', fileOf('copy.json', out)]);
+    expect(JSON.parse(again.out)).toEqual(JSON.parse(out));
   });
 
   it('as JSON names the model that an unknown one counts as, and escapes what would move the screen', async () => {
@@ -45,7 +45,7 @@ describe('flyball prices', () => {
     expect(JSON.parse(out)).toMatchObject({
       model,
       countsAs: expect.stringContaining('sonnet'),
-      price: { inputPerMTok: '3.00' },
+      price: { inputPerMTok: expect.stringMatching(/^\d\.\d+$/) },
     });
   });
 
@@ -59,7 +59,7 @@ describe('flyball prices', () => {
     const { code, out } = await flyball(['prices', 'gpt-99-sol']);
     expect(code).toBe(0);
     expect(out).toMatch(
-      /^not in the table: counts as gpt-[\d.]+-sol, the most expensive model of its family\n/,
+      /^not in the table: counts as gpt-[\d.]+-sol, the newest model of its family\. This is a guess\.\n/,
     );
     expect(out).toMatch(/^input of calls with more than 272000 +\d/m);
     expect(out).toMatch(/^a web search +0\.01$/m);

@@ -10,7 +10,7 @@ import type { DecisionLine } from '../../../sidecar/records/log-line.ts';
 import { createFolder } from '../../folder.ts';
 import { policyOf } from '../../sidecar/governed.ts';
 import { historyOf, POLL } from '../../sidecar/runaways/loops.ts';
-import { fileOf, PRICE_OF, policiesOf, replayOf } from './simulated.ts';
+import { fileOf, PRICES, policiesOf, replayOf } from './simulated.ts';
 import { playVirtually, type Sent } from './virtual-sidecar.ts';
 
 /** The traffic goes on into a new day, quarter and year. */
@@ -208,7 +208,7 @@ describe('an invented runaway', () => {
       callMs: 100_000,
       clientTimeoutMs: 20_000,
     };
-    const [course] = playRunaway(await policiesOf(policies), runaway, PRICE_OF);
+    const [course] = playRunaway(await policiesOf(policies), runaway, PRICES);
     const log = fileOf('');
     const startMs = Date.UTC(2080, 0, 1);
     await playVirtually({ policies, log, startMs, forMs: HOUR_MS }, (sidecar) => {

@@ -6,7 +6,7 @@ import { playRunaway } from '../../../cli/simulate/runaway-agent.ts';
 import { toRunawayReport } from '../../../cli/simulate/runaway-report.ts';
 import { expectGolden } from '../../golden-file.ts';
 import { policyOf } from '../../sidecar/governed.ts';
-import { PRICE_OF, policiesOf } from './simulated.ts';
+import { PRICES, policiesOf } from './simulated.ts';
 
 /** A dollar a call, and six calls an hour. */
 const ONE_DOLLAR = {
@@ -23,7 +23,7 @@ async function reportOf(limit: string, rest = '') {
     policies,
     runaway: ONE_DOLLAR,
     callMicros: 1e6,
-    courses: playRunaway(policies, ONE_DOLLAR, PRICE_OF),
+    courses: playRunaway(policies, ONE_DOLLAR, PRICES),
   });
 }
 

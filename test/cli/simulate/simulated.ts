@@ -9,7 +9,7 @@ import type { Policy } from '../../../core/policy/policy.ts';
 import { temporaryFolder } from '../../temporary-folder.ts';
 import { createTextSource } from '../../text-source.ts';
 
-export const PRICE_OF = await readSimulationPrices(undefined);
+export const PRICES = await readSimulationPrices(undefined);
 
 export async function policiesOf(yaml: string): Promise<readonly Policy[]> {
   const load = await createTextSource(yaml).load();
@@ -28,7 +28,7 @@ export async function replayOf(
   paths: readonly string[],
   clientTimeoutMs = SDK_TIMEOUT_MS,
 ): Promise<Replay & { options: ReplayOptions }> {
-  const options = { policies: await policiesOf(yaml), priceOf: PRICE_OF, clientTimeoutMs };
+  const options = { policies: await policiesOf(yaml), prices: PRICES, clientTimeoutMs };
   const replay = await replayLogs(paths, options);
   if (replay === undefined) throw new Error('the log has no call');
   return { ...replay, options };

@@ -2,7 +2,8 @@ import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import type { Usage } from '../../../core/call/usage.ts';
 import { billMicros, costMicros } from '../../../core/price/bill.ts';
-import type { Price } from '../../../core/price/price-table.ts';
+import type { Price } from '../../../core/price/price.ts';
+import { bookOf, priceOf as listed } from '../../prices.ts';
 import { PLAIN_PRICE } from './plain-price.ts';
 
 const NONE = { inputTokens: 0, cacheReadTokens: 0, cacheWriteTokens: 0, outputTokens: 0 };
@@ -13,8 +14,9 @@ const price: fc.Arbitrary<Price> = fc.record({
   cacheWriteMicrosPerMTok: fc.nat(200_000_000),
   hourCacheWriteMicrosPerMTok: fc.nat(200_000_000),
   outputMicrosPerMTok: fc.nat(200_000_000),
-  longContext: fc.constant(undefined),
-  tierInputMicrosPerMTok: fc.constant(new Map()),
+  longContext: fc.constant([]),
+  mapsSearchMicros: fc.constant(0),
+  tiers: fc.constant(new Map()),
   regionalSurchargePercent: fc.constant(0),
   webSearchMicros: fc.nat(100_000),
   fileSearchMicros: fc.nat(100_000),
@@ -80,14 +82,17 @@ describe('costMicros', () => {
     expect(costMicros(PLAIN_PRICE, { ...NONE, ...part })).toBe(micros);
   });
 
-  const DEAR: Price = {
-    ...PLAIN_PRICE,
-    hourCacheWriteMicrosPerMTok: 4_000_000,
-    longContext: { aboveInputTokens: 100, inputMicrosPerMTok: 4_000_000, outputMicrosPerMTok: 15_000_000 },
-    tierInputMicrosPerMTok: new Map([['priority', 3_000_000]]),
+  const dear = {
+    inputPerMTok: '2',
+    cachedInputPerMTok: '1',
+    cacheWritePerMTok: '3',
+    outputPerMTok: '10',
+    longContext: { aboveInputTokens: 100, inputPerMTok: '4', outputPerMTok: '15' },
+    tierInputPerMTok: { priority: '3' },
     regionalSurchargePercent: 10,
-    webSearchMicros: 10_000,
+    perWebSearch: '0.01',
   };
+  const DEAR = listed(bookOf({ dear }), 'dear') as Price;
 
   test.each<[string, Partial<Usage>, number]>([
     ['a prompt at the step costs as short ones', { inputTokens: 60, cacheReadTokens: 40 }, 60 * 2 + 40],

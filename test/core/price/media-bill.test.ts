@@ -3,23 +3,16 @@ import { describe, expect, test } from 'vitest';
 import type { Usage } from '../../../core/call/usage.ts';
 import { billMicros, costMicros } from '../../../core/price/bill.ts';
 import { parsePriceTable } from '../../../core/price/parse-price-table.ts';
-import { type Price, type PriceTable, priceOf } from '../../../core/price/price-table.ts';
-import { listPrices } from '../../../core/price/prices.ts';
-import { createSimilarPrices } from '../../../core/price/similar-price.ts';
+import type { Price } from '../../../core/price/price.ts';
 import { spendOf } from '../../../core/price/spend.ts';
+import { bookOf, priceOf } from '../../prices.ts';
 
 const NONE = { inputTokens: 0, cacheReadTokens: 0, cacheWriteTokens: 0, outputTokens: 0 };
 
-function tableOf(raw: unknown): PriceTable {
-  const parsed = parsePriceTable(raw);
-  if (parsed.kind !== 'valid') throw new Error(JSON.stringify(parsed.problems));
-  return parsed.table;
-}
-
-const LIST = tableOf(listPrices());
+const LIST = bookOf();
 const bill = (model: string, usage: Partial<Usage>, table = LIST): number | undefined =>
   billMicros({ ...NONE, ...usage }, () => priceOf(table, model));
-const own = (m: unknown): PriceTable => tableOf({ date: '2026-12-24', models: { m } });
+const own = (m: unknown) => bookOf({ m });
 
 describe('tokens of audio and images', () => {
   const spoken = {
@@ -50,7 +43,11 @@ describe('tokens of audio and images', () => {
 
   test('never cost more than a strict limit reserved', () => {
     const count = fc.nat(100_000);
-    const models = fc.constantFrom(...[...LIST.models.values()].filter((price) => price.media));
+    const models = fc.constantFrom(
+      ...LIST.names()
+        .flatMap((name) => priceOf(LIST, name) ?? [])
+        .filter((price) => price.media),
+    );
     const media = fc.constantFrom('audio', 'image', 'video');
     const holds = (price: Price, medium: string, input: number, output: number): void => {
       const tokens = { input, cacheReads: 0, output };
@@ -97,12 +94,8 @@ describe('what is sold by the unit', () => {
     [{ inputPerMTok: '1', outputPerMTok: '1', audio: '3' }, 'models["m"].audio'],
     [{ inputPerMTok: '1', outputPerMTok: '1', audio: { input: '3' } }, 'models["m"].audio.input'],
   ])('%j is rejected at %s', (m, path) => {
-    expect(parsePriceTable({ date: '2026-12-24', models: { m } })).toMatchObject({ problems: [{ path }] });
+    expect(parsePriceTable({ date: '2026-12-24', models: { m } }, () => false)).toMatchObject({
+      problems: [{ path }],
+    });
   });
-});
-
-test('a new model of text is not priced as a model of speech or images', () => {
-  const similar = createSimilarPrices(LIST);
-  expect(similar('gemini-9-flash-turbo')?.model).not.toMatch(/tts|image|live|audio/);
-  expect(similar('gemini-9-flash-image')?.model).toMatch(/flash-image/);
 });

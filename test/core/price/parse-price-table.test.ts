@@ -1,6 +1,9 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { parsePriceTable } from '../../../core/price/parse-price-table.ts';
+import { parsePriceTable as parse } from '../../../core/price/parse-price-table.ts';
+import type { Price } from '../../../core/price/price.ts';
+
+const parsePriceTable = (raw: unknown) => parse(raw, () => false);
 
 const DATE = '2026-01-31';
 
@@ -41,12 +44,27 @@ describe('a valid price table', () => {
               cacheWriteMicrosPerMTok: 3_000_000,
               hourCacheWriteMicrosPerMTok: 5_000_000,
               outputMicrosPerMTok: 10_123_456,
-              longContext: {
-                aboveInputTokens: 200_000,
-                inputMicrosPerMTok: 5_000_000,
-                outputMicrosPerMTok: 15_000_000,
-              },
-              tierInputMicrosPerMTok: new Map([['flex', 1_250_000]]),
+              longContext: [
+                {
+                  aboveInputTokens: 200_000,
+                  inputMicrosPerMTok: 5_000_000,
+                  cachedInputMicrosPerMTok: 2,
+                  cacheWriteMicrosPerMTok: 6_000_000,
+                  hourCacheWriteMicrosPerMTok: 10_000_000,
+                  outputMicrosPerMTok: 15_000_000,
+                },
+              ],
+              tiers: new Map([
+                [
+                  'flex',
+                  expect.objectContaining({
+                    inputMicrosPerMTok: 1_250_000,
+                    outputMicrosPerMTok: 5_061_728,
+                    longContext: [expect.objectContaining({ outputMicrosPerMTok: 7_500_000 })],
+                  }),
+                ],
+              ]),
+              mapsSearchMicros: 10_000,
               regionalSurchargePercent: 10,
               webSearchMicros: 10_000,
               fileSearchMicros: 2_500,
@@ -55,7 +73,7 @@ describe('a valid price table', () => {
           ],
         ]),
         prefixes: [],
-        extended: undefined,
+        extendsList: false,
       },
     });
   });
@@ -68,8 +86,9 @@ describe('a valid price table', () => {
       cacheWriteMicrosPerMTok: 2_000_000,
       hourCacheWriteMicrosPerMTok: 2_000_000,
       outputMicrosPerMTok: 8_000_000,
-      longContext: undefined,
-      tierInputMicrosPerMTok: new Map(),
+      longContext: [],
+      mapsSearchMicros: 0,
+      tiers: new Map(),
       regionalSurchargePercent: 0,
       webSearchMicros: 0,
       fileSearchMicros: 0,
@@ -98,7 +117,7 @@ describe('a valid price table', () => {
           const text = digits === 0 ? String(dollars) : `${dollars}.${decimals}`;
           const parsed = parsePriceTable(tableOf({ inputPerMTok: text, outputPerMTok: '0' }));
           const micros = BigInt(dollars) * 1_000_000n + BigInt(decimals.padEnd(6, '0'));
-          expect(parsed.kind === 'valid' && parsed.table.models.get('m')?.inputMicrosPerMTok).toBe(
+          expect(parsed.kind === 'valid' && (parsed.table.models.get('m') as Price).inputMicrosPerMTok).toBe(
             Number(micros),
           );
         },

@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
 import type { TokenEstimate } from '../../../core/call/token-estimate.ts';
+import { scaleTier } from '../../../core/price/price.ts';
 import { spendOf } from '../../../core/price/spend.ts';
 import { PLAIN_PRICE } from './plain-price.ts';
 
@@ -43,21 +44,22 @@ test('strict takes input at the price of a cache that keeps it for an hour', () 
 });
 
 test('a prompt that is long by its estimate is expected to cost what long ones do', () => {
-  const longContext = {
+  const step = {
+    ...PLAIN_PRICE,
     aboveInputTokens: 99,
     inputMicrosPerMTok: 4_000_000,
     outputMicrosPerMTok: 15_000_000,
   };
-  const { learned, knownLearned } = spendOf({ ...PLAIN_PRICE, longContext }, ESTIMATE);
+  const { learned, knownLearned } = spendOf({ ...PLAIN_PRICE, longContext: [step] }, ESTIMATE);
   expect([learned, knownLearned]).toEqual([100 * 4 + 20 * 15, 10]);
 });
 
 test('a tier is expected to cost what it does, but a dear one is not known to be had', () => {
   const price = {
     ...PLAIN_PRICE,
-    tierInputMicrosPerMTok: new Map([
-      ['priority', 4_000_000],
-      ['flex', 1_000_000],
+    tiers: new Map([
+      ['priority', scaleTier(PLAIN_PRICE, [2, 2, 2])],
+      ['flex', scaleTier(PLAIN_PRICE, [0.5, 0.5, 0.5])],
     ]),
   };
   const plain = spendOf(price, ESTIMATE);

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import type { UnpricedModels } from '../../../sidecar/meter/price-lookup.ts';
+import type { UnpricedModels } from '../../../sidecar/meter/prices.ts';
 import { PROVIDERS } from '../../../sidecar/protocol/providers.ts';
 import { policyOf, startGoverned } from '../governed.ts';
 import { askChat, chatBody } from './chat.ts';
@@ -33,7 +33,7 @@ it.each([
 });
 
 it.each<[string, UnpricedModels, number]>([
-  ['gpt-99-sol', 'family', 200],
+  ['gpt-99-sol', 'newest', 200],
   ['gpt-99-sol', 'deny', 403],
   ['llama4', 'family', 403],
 ])('under a limit in dollars %s gets, with unpriced models set to %s, status %d', async (model, unpricedModels, status) => {

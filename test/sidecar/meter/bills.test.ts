@@ -5,20 +5,15 @@ import { LEARNED } from '../../../core/call/cost.ts';
 import { UNIT_INDEX } from '../../../core/call/unit.ts';
 import { Estimator } from '../../../core/estimate/estimator.ts';
 import { createModelMeter } from '../../../sidecar/meter/model-meter.ts';
-import { readPrices } from '../../../sidecar/meter/price-file.ts';
-import { createPriceLookup } from '../../../sidecar/meter/price-lookup.ts';
 import { messages } from '../../../sidecar/protocol/anthropic/messages/endpoint.ts';
 import { chat } from '../../../sidecar/protocol/openai/chat/endpoint.ts';
 import { responses } from '../../../sidecar/protocol/openai/responses/endpoint.ts';
 import type { Endpoint } from '../../../sidecar/protocol/protocol.ts';
-import { SILENT } from '../../silent-log.ts';
+import { startPrices } from '../../prices.ts';
 import { bytewise } from '../protocol/cuts.ts';
 import { factsOf, factsWith, PLAIN, STREAM } from '../protocol/transcript.ts';
 
-const meter = createModelMeter(
-  new Estimator(),
-  createPriceLookup(await readPrices(undefined), 'family', SILENT),
-);
+const meter = createModelMeter(new Estimator(), startPrices().prices);
 
 /** Dollars of one call, whose answer comes in these chunks. */
 function billOf(

@@ -6,6 +6,7 @@ import { parseClusterSettings } from '../../../sidecar/settings/cluster-settings
 import { SentSettings } from '../../../sidecar/settings/sent-settings.ts';
 import { createFolder } from '../../folder.ts';
 import { ControlWorld } from '../../operator/control-world.ts';
+import { dollarsAt } from '../../price-server.ts';
 import { SILENT } from '../../silent-log.ts';
 import { startControlled } from '../control/controlled.ts';
 import { type Governed, policyOf } from '../governed.ts';
@@ -33,15 +34,9 @@ async function startReplica(sent: object, world = new ControlWorld()) {
   };
 }
 
-/** Undefined while the sidecar has no policies. */
 async function dollarsPerThousand(sidecar: Governed): Promise<number | undefined> {
-  const before = sidecar.sidecar.usage()[0] ?? { spendMicros: 0, inputTokens: 0, outputTokens: 0 };
-  const answer = await askChat(sidecar, chatBody({}));
-  if (answer.status !== 200) return undefined;
-  await readRecord(sidecar, answer);
-  const now = sidecar.sidecar.usage()[0] ?? before;
-  const tokens = now.inputTokens + now.outputTokens - before.inputTokens - before.outputTokens;
-  return (now.spendMicros - before.spendMicros) / tokens / 1e3;
+  const dollars = await dollarsAt(sidecar);
+  return dollars && dollars / 1_000;
 }
 
 const firstPrice = (sidecar: Governed): Promise<number | undefined> =>

@@ -7,12 +7,13 @@ import { RateLimitRequestSchema } from '../../../../proto/gen/envoy/service/rate
 import { readEnvoyCall } from '../../../../sidecar/grpc-api/envoy/envoy-call.ts';
 import { AgentRoster } from '../../../../sidecar/identity/agent-roster.ts';
 import { ToolMeter } from '../../../../sidecar/meter/tool-meter.ts';
+import { bookOf, startPrices } from '../../../prices.ts';
 import { WORKLOAD } from '../../defaults.ts';
 
 const CONTEXT = {
   workload: WORKLOAD,
   roster: new AgentRoster(undefined),
-  priceOf: () => undefined,
+  prices: startPrices(bookOf({}, 'alone')).prices,
   tools: new ToolMeter(),
 };
 

@@ -1,0 +1,29 @@
+// The prices that a sidecar of this user would count by, for commands that start none.
+
+import { BUILT_IN, PriceList } from '../../core/price/list/price-list.ts';
+import { PriceBook } from '../../core/price/price-book.ts';
+import { readPriceTable } from '../../sidecar/meter/price-file.ts';
+import { readSavedPrices } from '../../sidecar/meter/saved-prices.ts';
+import { NO_STATE, userStateFolder } from '../command/state-folder.ts';
+
+export type BookSettings = { readonly prices?: string | undefined; readonly state?: string | undefined };
+
+/** The folders in which a sidecar with this `--state` looks for saved prices. It saves into the first. */
+export function priceFolders(state: string | undefined, env: NodeJS.ProcessEnv): readonly string[] {
+  return [state === NO_STATE ? undefined : state, userStateFolder(env)].filter(
+    (folder) => folder !== undefined,
+  );
+}
+
+/**
+ * Throws a Problem (INVALID) if the file of `--prices` is not a price table. `ignored` is called with each file of saved
+ * prices that cannot be used.
+ */
+export async function readPriceBook(
+  { prices, state }: BookSettings,
+  env: NodeJS.ProcessEnv,
+  ignored: (file: string) => void = () => undefined,
+): Promise<PriceBook> {
+  const list = new PriceList((await readSavedPrices(priceFolders(state, env), ignored)) ?? BUILT_IN);
+  return new PriceBook(list, await readPriceTable(prices, list));
+}

@@ -1,0 +1,216 @@
+// The price of a published model at one moment, completed by what the overlay knows of it.
+
+import { MICROS_PER_USD } from '../../call/unit.ts';
+import { MEDIA, type Medium, type SoldUnit } from '../../call/usage.ts';
+import {
+  ANY_VARIANT,
+  type Factors,
+  type MediumRates,
+  type Price,
+  type Rates,
+  scaleRates,
+  scaleTier,
+  type TierPrice,
+} from '../price.ts';
+import {
+  type Constraint,
+  conditionalPrices,
+  type PublishedAmount,
+  type PublishedModel,
+  type PublishedPrices,
+} from './published.ts';
+
+/**
+ * What the published data lacks about a model. Each fact applies only while the data lacks it. Most are factors, so
+ * that they follow a price through its dates and updates.
+ */
+export type ModelFacts = {
+  readonly maxInputTokens?: number;
+  readonly maxOutputTokens?: number;
+  readonly regionalSurchargePercent?: number;
+  readonly prices?: PublishedPrices;
+  /** Times the price of a cache write. */
+  readonly hourCacheWriteFactor?: number;
+  readonly tiers?: Readonly<Record<string, Factors>>;
+  readonly longContext?: { readonly aboveInputTokens: number; readonly factors: Factors };
+  /** By the prefix of a profile of Amazon Bedrock, the factor of all token prices. */
+  readonly geographies?: Readonly<Record<string, number>>;
+  /** USD, by size. */
+  readonly perVideoSecond?: Readonly<Record<string, number>>;
+};
+
+/** A model of a list, under one of its names. `geography` is a key of `facts.geographies`. */
+export type Listing = {
+  readonly model: PublishedModel;
+  readonly facts: ModelFacts;
+  readonly geography?: string | undefined;
+};
+
+/** The keys of prices that Flyball charges, and those of things that it cannot count. Others are unknown. */
+export const PRICE_KEYS: ReadonlySet<string> = new Set([
+  ...['input', 'output', 'cache_read', 'cache_write', 'cache_write_1h'].map((kind) => `${kind}_mtok`),
+  ...MEDIA.flatMap((medium) => [
+    `input_${medium}_mtok`,
+    `cache_${medium}_read_mtok`,
+    `output_${medium}_mtok`,
+  ]),
+  ...[
+    'web_searches_kcount',
+    'maps_searches_kcount',
+    'storage_searches_kcount',
+    'input_mchars',
+    'audio_hours',
+  ],
+  ...[
+    'input_audio_hours',
+    'input_document_kpages',
+    'input_annotated_document_kpages',
+    'output_reasoning_mtok',
+  ],
+  ...['input_text_messages_kcount', 'requests_kcount'],
+]);
+
+/** The keys of `when` that name a service tier. */
+const TIER_KEYS = ['service_tier', 'processing', 'speed'];
+
+const DAY_MS = 86_400_000;
+
+/** Undefined if the model is sold only by what Flyball cannot count, such as pages. */
+export function listedPrice({ model, facts, geography = '' }: Listing, wallMs: number): Price | undefined {
+  const periods = conditionalPrices(model);
+  const own = (periods.findLast(({ constraint }) => holds(constraint, wallMs)) ?? periods[0])?.prices ?? {};
+  const unitMicros = unitsOf(own, facts);
+  const hasTokens = own.input_mtok !== undefined || own.output_mtok !== undefined;
+  if (!hasTokens && unitMicros === undefined && Object.keys(own).length > 0) return undefined;
+  const prices = { ...facts.prices, ...own };
+  const factor = facts.geographies?.[geography] ?? 1;
+  const toTier = (changed: PublishedPrices): TierPrice =>
+    scaleTier(tierOf({ ...prices, ...changed }, facts), [factor, factor, factor]);
+  const standard = toTier({});
+  const search = (key: string): number => Math.round(toMicros(prices[key] ?? 0, 0) / 1_000);
+  return {
+    ...standard,
+    tiers: new Map([
+      ...Object.entries(facts.tiers ?? {}).map(
+        ([name, factors]) => [name, scaleTier(standard, factors)] as const,
+      ),
+      ...[...variantsOf(model, wallMs)].map(([name, changed]) => [name, toTier(changed)] as const),
+    ]),
+    regionalSurchargePercent: facts.regionalSurchargePercent ?? 0,
+    webSearchMicros: search('web_searches_kcount'),
+    mapsSearchMicros: search('maps_searches_kcount') || search('web_searches_kcount'),
+    fileSearchMicros: search('storage_searches_kcount'),
+    maxOutputTokens: facts.maxOutputTokens,
+    maxInputTokens: facts.maxInputTokens ?? model.context_window,
+    ...(unitMicros && { unitMicros }),
+    ...(unitMicros && !hasTokens && { isWithoutTokens: true }),
+  };
+}
+
+/** The moments at which the price of a model may change: its start dates, and its times of day near `wallMs`. */
+export function changesOf(model: PublishedModel, wallMs: number): readonly number[] {
+  const todayMs = wallMs - timeOfDay(wallMs);
+  return [...conditionalPrices(model), ...(model.price_variants ?? [])].flatMap(({ constraint }) => {
+    if (constraint === undefined) return [];
+    if ('start_date' in constraint) return [Date.parse(constraint.start_date)];
+    const times = [constraint.start_time, constraint.end_time].map(parseTime);
+    return [-DAY_MS, 0, DAY_MS].flatMap((dayMs) => times.map((timeMs) => todayMs + dayMs + timeMs));
+  });
+}
+
+/** Milliseconds since midnight in UTC. A time without a zone is in UTC. NaN if it is no time. */
+export function parseTime(time: string): number {
+  return timeOfDay(Date.parse(`1970-01-01T${time}${/[Z+-]/.test(time) ? '' : 'Z'}`));
+}
+
+function timeOfDay(wallMs: number): number {
+  return ((wallMs % DAY_MS) + DAY_MS) % DAY_MS;
+}
+
+function holds(constraint: Constraint | undefined, wallMs: number): boolean {
+  if (constraint === undefined) return true;
+  if ('start_date' in constraint) return wallMs >= Date.parse(constraint.start_date);
+  const startMs = parseTime(constraint.start_time);
+  return timeOfDay(wallMs - startMs) < timeOfDay(parseTime(constraint.end_time) - startMs);
+}
+
+/** By tier, the prices that differ from the standard ones. */
+function variantsOf(model: PublishedModel, wallMs: number): ReadonlyMap<string, PublishedPrices> {
+  const tiers = new Map<string, PublishedPrices>();
+  for (const { when, constraint, prices } of model.price_variants ?? []) {
+    const [[key = '', tier = ''] = [], ...others] = Object.entries(when);
+    if (others.length === 0 && TIER_KEYS.includes(key) && tier !== 'default' && holds(constraint, wallMs))
+      tiers.set(tier, { ...prices, ...tiers.get(tier) });
+  }
+  return tiers;
+}
+
+function tierOf(prices: PublishedPrices, facts: ModelFacts): TierPrice {
+  const rates = ratesOf(prices, facts, 0);
+  const starts = Object.values(prices).flatMap((amount) =>
+    typeof amount === 'number' ? [] : amount.tiers.map(({ start }) => start),
+  );
+  if (starts.length === 0 && facts.longContext !== undefined) {
+    const { aboveInputTokens, factors } = facts.longContext;
+    return { ...rates, longContext: [{ ...scaleRates(rates, factors), aboveInputTokens }] };
+  }
+  const longContext = [...new Set(starts)]
+    .sort((a, b) => a - b)
+    .map((start) => ({ ...ratesOf(prices, facts, start + 1), aboveInputTokens: start }));
+  return { ...rates, longContext };
+}
+
+/** The rates of a call with this much input. A kind of token without a price costs as the wider kind. */
+function ratesOf(prices: PublishedPrices, facts: ModelFacts, inputTokens: number): Rates {
+  const rate = (key: string): number | undefined => {
+    const amount = prices[`${key}_mtok`];
+    return amount === undefined ? undefined : toMicros(amount, inputTokens);
+  };
+  const input = rate('input') ?? 0;
+  const cacheWrite = rate('cache_write') ?? input;
+  const text = {
+    inputMicrosPerMTok: input,
+    cachedInputMicrosPerMTok: rate('cache_read') ?? input,
+    outputMicrosPerMTok: rate('output') ?? 0,
+    cacheWriteMicrosPerMTok: cacheWrite,
+    hourCacheWriteMicrosPerMTok:
+      rate('cache_write_1h') ?? Math.round(cacheWrite * (facts.hourCacheWriteFactor ?? 1)),
+  };
+  return withMedia(text, rate);
+}
+
+function withMedia(text: Rates, rate: (key: string) => number | undefined): Rates {
+  const media: { [Name in Medium]?: MediumRates } = {};
+  for (const name of MEDIA) {
+    const [own, cached, output] = [`input_${name}`, `cache_${name}_read`, `output_${name}`].map(rate);
+    if ((own ?? cached ?? output) === undefined) continue;
+    media[name] = {
+      inputMicrosPerMTok: own ?? text.inputMicrosPerMTok,
+      cachedInputMicrosPerMTok: cached ?? own ?? text.cachedInputMicrosPerMTok,
+      outputMicrosPerMTok: output ?? text.outputMicrosPerMTok,
+    };
+  }
+  return Object.keys(media).length === 0 ? text : { ...text, media };
+}
+
+function unitsOf(prices: PublishedPrices, { perVideoSecond }: ModelFacts): Price['unitMicros'] {
+  const anyVariant = (amount: PublishedAmount | undefined) =>
+    amount === undefined ? undefined : { [ANY_VARIANT]: amount };
+  const offered: readonly (readonly [SoldUnit, PublishedPrices | undefined])[] = [
+    ['character', anyVariant(prices.input_mchars)],
+    ['audioMs', anyVariant(prices.audio_hours ?? prices.input_audio_hours)],
+    ['videoSecond', perVideoSecond],
+  ];
+  const units = offered.flatMap(([unit, variants]) =>
+    variants === undefined
+      ? []
+      : [[unit, new Map(Object.entries(variants).map(([name, usd]) => [name, toMicros(usd, 0)]))] as const],
+  );
+  return units.length === 0 ? undefined : Object.fromEntries(units);
+}
+
+function toMicros(amount: PublishedAmount, inputTokens: number): number {
+  if (typeof amount === 'number') return Math.round(amount * MICROS_PER_USD);
+  const passed = amount.tiers.filter(({ start }) => inputTokens > start).sort((a, b) => b.start - a.start);
+  return toMicros(passed[0]?.price ?? amount.base, 0);
+}

@@ -1,0 +1,80 @@
+// The schema in which genai-prices (https://github.com/pydantic/genai-prices) publishes prices, as far as bills depend
+// on it.
+
+export type MatchRule =
+  | { readonly equals: string }
+  | { readonly starts_with: string }
+  | { readonly ends_with: string }
+  | { readonly contains: string }
+  | { readonly regex: string }
+  | { readonly or: readonly MatchRule[] }
+  | { readonly and: readonly MatchRule[] };
+
+/** USD. A step's price applies to a whole call whose input is longer than its `start`. */
+export type PublishedAmount =
+  | number
+  | { readonly base: number; readonly tiers: readonly { readonly start: number; readonly price: number }[] };
+
+/** By keys such as `input_mtok`. Without any key, the model is free. */
+export type PublishedPrices = Readonly<Record<string, PublishedAmount>>;
+
+/** From the start of a day in UTC, or in a part of every day. */
+export type Constraint =
+  | { readonly start_date: string }
+  | { readonly start_time: string; readonly end_time: string };
+
+export type ConditionalPrices = { readonly constraint?: Constraint; readonly prices: PublishedPrices };
+
+export type PublishedModel = {
+  readonly id: string;
+  readonly match: MatchRule;
+  readonly context_window?: number;
+  /** Of a list, the last entry whose constraint holds applies, or else the first. */
+  readonly prices: PublishedPrices | readonly ConditionalPrices[];
+  /** Prices that replace single ones of `prices` if a call is as `when` says. The first for each key applies. */
+  readonly price_variants?: readonly (ConditionalPrices & {
+    readonly when: Readonly<Record<string, string>>;
+  })[];
+};
+
+export type PublishedProvider = {
+  readonly id: string;
+  /** The providers whose models it sells too, at their prices. */
+  readonly fallback_model_providers: readonly string[];
+  /** The first that matches a name applies. */
+  readonly models: readonly PublishedModel[];
+};
+
+/** A test of a name in lower case. */
+export function toMatcher(rule: MatchRule): (name: string) => boolean {
+  if ('or' in rule || 'and' in rule) {
+    const matchers = ('or' in rule ? rule.or : rule.and).map(toMatcher);
+    const method = 'or' in rule ? 'some' : 'every';
+    return (name) => matchers[method]((matches) => matches(name));
+  }
+  if ('regex' in rule) {
+    let pattern: RegExp | undefined;
+    return (name) => {
+      pattern ??= new RegExp(rule.regex);
+      return pattern.test(name);
+    };
+  }
+  const text = String(Object.values(rule)[0]).toLowerCase();
+  if ('equals' in rule) return (name) => name === text;
+  if ('starts_with' in rule) return (name) => name.startsWith(text);
+  return 'ends_with' in rule ? (name) => name.endsWith(text) : (name) => name.includes(text);
+}
+
+/** The whole names and the beginnings of names that a rule spells out. */
+export function spelledNames(rule: MatchRule): readonly string[] {
+  if ('or' in rule) return rule.or.flatMap(spelledNames);
+  if ('and' in rule) return rule.and.flatMap(spelledNames);
+  if ('equals' in rule) return [rule.equals];
+  if ('starts_with' in rule) return [rule.starts_with];
+  return 'contains' in rule ? [rule.contains] : [];
+}
+
+/** The standard prices of a model as a list, whichever form they have. */
+export function conditionalPrices({ prices }: PublishedModel): readonly ConditionalPrices[] {
+  return Array.isArray(prices) ? prices : [{ prices: prices as PublishedPrices }];
+}

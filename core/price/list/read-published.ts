@@ -1,0 +1,181 @@
+// Reads a file that genai-prices published, in version 2 or 3, and keeps what bills depend on.
+
+import { MICROS_PER_USD } from '../../call/unit.ts';
+import { isMap } from '../../common/plain-value.ts';
+import { MOST_MICROS } from '../price.ts';
+import { PRICE_KEYS, parseTime } from './listed-price.ts';
+import {
+  type ConditionalPrices,
+  type Constraint,
+  type MatchRule,
+  type PublishedAmount,
+  type PublishedModel,
+  type PublishedPrices,
+  type PublishedProvider,
+  toMatcher,
+} from './published.ts';
+
+/** A provider, and by id why some of its models were left out. */
+export type ReadProvider = PublishedProvider & { readonly unusable: ReadonlyMap<string, string> };
+
+export type ReadPublished =
+  | { readonly kind: 'read'; readonly providers: readonly ReadProvider[] }
+  | { readonly kind: 'damaged'; readonly problem: string };
+
+/** The file breaks its schema. */
+class Damaged extends Error {}
+/** One model needs something that a later schema may allow, and that this version cannot apply. */
+class Unusable extends Error {}
+
+const MAX_MODELS = 5_000;
+const MAX_ITEMS = 100;
+const MAX_RULE_DEPTH = 4;
+const NAME = /^[ -~]{1,256}$/;
+const TEXT_RULES = ['equals', 'starts_with', 'ends_with', 'contains'];
+
+/** Reads the providers with these ids, and ignores all others. */
+export function readPublished(raw: unknown, ids: readonly string[]): ReadPublished {
+  const providers = isMap(raw) ? raw.providers : raw;
+  if (!Array.isArray(providers)) return { kind: 'damaged', problem: 'it is no list of providers' };
+  try {
+    const wanted = ids.flatMap((id) => providers.filter((each) => isMap(each) && each.id === id).slice(0, 1));
+    if (wanted.length === 0) throw new Damaged(`it has none of the providers ${ids.join(', ')}`);
+    return { kind: 'read', providers: wanted.map(readProvider) };
+  } catch (error) {
+    if (error instanceof Damaged) return { kind: 'damaged', problem: error.message };
+    throw error;
+  }
+}
+
+function readProvider(raw: Readonly<Record<string, unknown>>): ReadProvider {
+  const id = String(raw.id);
+  const models: PublishedModel[] = [];
+  const unusable = new Map<string, string>();
+  for (const model of toList(raw.models, `the models of ${id}`, MAX_MODELS)) {
+    const fields = toMap(model, `a model of ${id}`);
+    const name = toName(fields.id, `the id of a model of ${id}`);
+    try {
+      models.push(readModel(name, fields));
+    } catch (error) {
+      if (error instanceof Damaged) throw new Damaged(`${id}/${name}: ${error.message}`);
+      if (!(error instanceof Unusable)) throw error;
+      unusable.set(name, error.message);
+    }
+  }
+  const what = `the fallback providers of ${id}`;
+  const fallbacks = toList(raw.fallback_model_providers ?? [], what).map((each) => toName(each, what));
+  return { id, fallback_model_providers: fallbacks, models, unusable };
+}
+
+function readModel(id: string, raw: Readonly<Record<string, unknown>>): PublishedModel {
+  const match = readRule(raw.match, 0);
+  if (toMatcher(match)('no-such-model')) throw new Unusable('it matches any name');
+  const prices = Array.isArray(raw.prices)
+    ? toList(raw.prices, 'prices').map(readConditional)
+    : readPrices(raw.prices);
+  if (Array.isArray(prices) && prices.length === 0) throw new Damaged('its list of prices is empty');
+  const variants = toList(raw.price_variants ?? [], 'price_variants').map((variant) => {
+    const when = Object.entries(toMap(toMap(variant, 'a variant').when, 'when'));
+    const names = when.map(([key, value]) => [toName(key, 'when'), toName(value, 'when')]);
+    return { when: Object.fromEntries(names), ...readConditional(variant) };
+  });
+  const window = raw.context_window;
+  return {
+    id,
+    match,
+    ...(typeof window === 'number' &&
+      Number.isSafeInteger(window) &&
+      window > 0 && { context_window: window }),
+    prices,
+    ...(variants.length > 0 && { price_variants: variants }),
+  };
+}
+
+function readRule(raw: unknown, depth: number): MatchRule {
+  const [[kind = '', value] = []] = Object.entries(toMap(raw, 'match'));
+  if (TEXT_RULES.includes(kind)) return { [kind]: toName(value, 'match') } as MatchRule;
+  if (kind === 'regex') return { regex: readPattern(toName(value, 'match')) };
+  if ((kind !== 'or' && kind !== 'and') || depth === MAX_RULE_DEPTH)
+    throw new Unusable('its rule for names is unknown');
+  const rules = toList(value, 'match').map((each) => readRule(each, depth + 1));
+  return kind === 'or' ? { or: rules } : { and: rules };
+}
+
+/** Callers choose the names that a pattern is tried on, so it may have few ways to match: no repeated group above all. */
+function readPattern(pattern: string): string {
+  const shape = pattern.replaceAll(/\\[^1-9k]|\[[^\]]*\]/g, 'x').replaceAll(/\(\?[:=!]/g, '(');
+  const count = (of: RegExp): number => shape.match(of)?.length ?? 0;
+  if (/\)[*+{]|\\/.test(shape) || count(/[*+,]/g) > 1 || count(/[?|]/g) > 8)
+    throw new Unusable('its pattern for names could be slow');
+  try {
+    return new RegExp(pattern) && pattern;
+  } catch {
+    throw new Unusable('its pattern for names is not valid');
+  }
+}
+
+function readConditional(raw: unknown): ConditionalPrices {
+  const { constraint, prices } = toMap(raw, 'an entry of its prices');
+  const isAlways = constraint === undefined || constraint === null;
+  return { prices: readPrices(prices), ...(!isAlways && { constraint: readConstraint(constraint) }) };
+}
+
+function readConstraint(raw: unknown): Constraint {
+  const {
+    type: _type,
+    start_date: date,
+    start_time: start,
+    end_time: end,
+    ...others
+  } = toMap(raw, 'a constraint');
+  if (Object.keys(others).length > 0 || (date === undefined) === (start === undefined))
+    throw new Unusable('a condition of its prices is unknown');
+  if (typeof date === 'string' && /^\d{4}-\d\d-\d\d$/.test(date) && Number.isFinite(Date.parse(date)))
+    return { start_date: date };
+  if (
+    typeof start === 'string' &&
+    typeof end === 'string' &&
+    Number.isFinite(parseTime(start) + parseTime(end))
+  )
+    return { start_time: start, end_time: end };
+  throw new Damaged('a date or a time of its prices is not valid');
+}
+
+function readPrices(raw: unknown): PublishedPrices {
+  const given = Object.entries(toMap(raw, 'prices')).filter(([, amount]) => amount !== null);
+  const [unknown] = given.find(([key]) => !PRICE_KEYS.has(key)) ?? [];
+  if (unknown !== undefined)
+    throw new Unusable(`its price ${toName(unknown, 'a price').slice(0, 60)} is unknown`);
+  return Object.fromEntries(given.map(([key, amount]) => [key, readAmount(amount, key)]));
+}
+
+function readAmount(raw: unknown, key: string): PublishedAmount {
+  if (!isMap(raw)) return toUsd(raw, key);
+  const tiers = toList(raw.tiers, key).map((tier) => {
+    const { start, price } = toMap(tier, key);
+    if (typeof start !== 'number' || !Number.isSafeInteger(start) || start < 0)
+      throw new Damaged(`a step of ${key} has no valid start`);
+    return { start, price: toUsd(price, key) };
+  });
+  return { base: toUsd(raw.base, key), tiers };
+}
+
+function toUsd(raw: unknown, key: string): number {
+  if (typeof raw === 'number' && raw >= 0 && raw * MICROS_PER_USD < MOST_MICROS) return raw;
+  throw new Damaged(`${key} is no amount from 0 to a million dollars`);
+}
+
+function toMap(raw: unknown, what: string): Readonly<Record<string, unknown>> {
+  if (isMap(raw)) return raw;
+  throw new Damaged(`${what} must be an object`);
+}
+
+function toList(raw: unknown, what: string, most = MAX_ITEMS): readonly unknown[] {
+  if (Array.isArray(raw) && raw.length <= most) return raw;
+  throw new Damaged(`${what} must be a list of at most ${most} items`);
+}
+
+function toName(raw: unknown, what: string): string {
+  if (typeof raw === 'string' && NAME.test(raw)) return raw;
+  throw new Damaged(`${what} must be a text of 1 to 256 plain characters`);
+}

@@ -1,0 +1,29 @@
+// The names under which a table may list a model, besides the one that a caller wrote.
+
+/** What providers append to a name for the same model at the same price: a date, a release, or `latest`. */
+const DATED = /[-@](?:latest|\d{4}-\d{2}-\d{2}|\d{2}-\d{4}|\d{2}-\d{2}|\d{8}|\d{4}|\d{3})$/;
+
+/** The prefix of an inference profile, and the maker and model after it. An answer may name the profile by its ARN. */
+const BEDROCK_ID =
+  /^(?:arn:[^/]*\/)?(?:(global|us|us-gov|eu|apac|jp|au|ca|in)\.)?([a-z][a-z0-9]*\.[a-z][\w.-]*?)(?:-\d{8})?(?:-v\d+(?::\d+)?|-\d+:\d+)?(?::\d+k)?$/;
+
+/** `gpt-4o-2024-11-20` -> `gpt-4o`. */
+export function undated(model: string): string {
+  return model.replace(DATED, '');
+}
+
+/**
+ * An id of Amazon Bedrock without date, revision and geography, the best name first:
+ * `eu.anthropic.claude-haiku-4-5-20251001-v1:0` -> `anthropic.claude-haiku-4-5`. Only the global profile has an entry of
+ * its own. Empty for a name of another form.
+ */
+export function bedrockNames(model: string): readonly string[] {
+  const [, profile, name] = BEDROCK_ID.exec(model) ?? [];
+  if (name === undefined) return [];
+  return profile === 'global' ? [`global.${name}`, name] : [name];
+}
+
+/** The geography of an id of Amazon Bedrock, such as `eu`. */
+export function bedrockProfile(model: string): string | undefined {
+  return BEDROCK_ID.exec(model)?.[1];
+}

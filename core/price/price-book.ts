@@ -1,0 +1,159 @@
+// Where the price of a model comes from: the user's table, else the price list, else a guess.
+
+import { changesOf, type Listing, listedPrice } from './list/listed-price.ts';
+import type { PriceList } from './list/price-list.ts';
+import type { Price } from './price.ts';
+import { entryOf, type PriceTable, type TableEntry } from './price-table.ts';
+import { nearestRelatives, type Relative, toRelative, type Versions } from './relatives.ts';
+
+/** The price of one model over time. */
+export interface DatedPrice {
+  /** Undefined while the model is sold only by what Flyball cannot count. The same object until the price changes. */
+  at(wallMs: number): Price | undefined;
+  /** The first moment after this one at which the price may change; Infinity if there is none. */
+  nextChangeMs(wallMs: number): number;
+}
+
+/** Each search scans a list, so cache its result. `seller` is the name of who bills the call, if that is known. */
+export class PriceBook {
+  readonly #table: PriceTable | undefined;
+  /** Undefined if the table replaces it. */
+  readonly #list: PriceList | undefined;
+  #ownRelatives: readonly Relative[] | undefined;
+  /** The days on which the prices were true, YYYY-MM-DD. Undefined for the one of the two that is not in use. */
+  readonly dates: { readonly table: string | undefined; readonly list: string | undefined };
+
+  constructor(list: PriceList, table?: PriceTable) {
+    this.#table = table;
+    this.#list = table?.extendsList === false ? undefined : list;
+    this.dates = { table: table?.date, list: this.#list?.date };
+  }
+
+  /** The price in the user's table. There `SELLER/MODEL` is the price of a model at one seller. */
+  own(model: string, seller?: string): DatedPrice | undefined {
+    const table = this.#table;
+    if (table === undefined) return undefined;
+    if (seller === undefined) return this.#toDated(entryOf(table, model));
+    const atSeller = `${seller}/${model}`;
+    return this.#toDated(table.models.get(atSeller) ?? entryOf(table, model) ?? entryOf(table, atSeller));
+  }
+
+  /** The price in the list. */
+  listed(model: string, seller?: string): DatedPrice | undefined {
+    const listing = this.#list?.find(model, seller);
+    return listing && new ListedPrice(listing);
+  }
+
+  /** The price in the user's table, or else in the list. */
+  find(model: string, seller?: string): DatedPrice | undefined {
+    return this.own(model, seller) ?? this.listed(model, seller);
+  }
+
+  /**
+   * The price of the same model without what is before its slash, or else that of the dearest of its
+   * `nearestRelatives`. A free model is no one's relative. Its prices have `guessedFrom`.
+   */
+  guess(
+    model: string,
+    seller: string | undefined,
+    wallMs: number,
+    versions: Versions,
+  ): DatedPrice | undefined {
+    const name = model.slice(model.lastIndexOf('/') + 1);
+    const same = name === model ? undefined : this.find(name);
+    if (same !== undefined) return asGuess(same, name);
+    this.#ownRelatives ??= this.#ownNames().map(toRelative);
+    let left = [...this.#ownRelatives, ...(this.#list?.near(name, seller) ?? [])];
+    for (;;) {
+      const nearest = nearestRelatives(name, left, versions);
+      if (nearest.length === 0) break;
+      const dearest = this.#dearest(nearest, seller, wallMs, sumOfRates);
+      if (dearest !== undefined) return dearest;
+      left = left.filter((each) => !nearest.includes(each.name));
+    }
+    return seller === undefined ? undefined : this.guess(model, undefined, wallMs, versions);
+  }
+
+  /** As a guess, the price with the dearest output. It parses most lists. */
+  dearest(wallMs: number): DatedPrice | undefined {
+    return this.#dearest(this.names(), undefined, wallMs, (price) => price.outputMicrosPerMTok);
+  }
+
+  /** The names that have a price without a seller. It parses most lists. */
+  names(): readonly string[] {
+    return [...new Set([...this.#ownNames(), ...(this.#list?.names() ?? [])])];
+  }
+
+  #ownNames(): readonly string[] {
+    const { models = new Map(), prefixes = [] } = this.#table ?? {};
+    return [...models.keys(), ...prefixes.map(([prefix]) => `${prefix}*`)];
+  }
+
+  #dearest(
+    names: readonly string[],
+    seller: string | undefined,
+    wallMs: number,
+    costOf: (price: Price) => number,
+  ): DatedPrice | undefined {
+    let [most, dearest]: [number, DatedPrice | undefined] = [0, undefined];
+    for (const name of names) {
+      const dated = this.find(name, seller);
+      const price = dated?.at(wallMs);
+      if (dated && price && costOf(price) > most) [most, dearest] = [costOf(price), asGuess(dated, name)];
+    }
+    return dearest;
+  }
+
+  #toDated(entry: TableEntry | undefined): DatedPrice | undefined {
+    return typeof entry === 'string' ? this.listed(entry) : entry && forEver(entry);
+  }
+}
+
+function forEver(price: Price): DatedPrice {
+  return { at: () => price, nextChangeMs: () => Number.POSITIVE_INFINITY };
+}
+
+/** The price of the model `name`, marked as a guess. */
+export function asGuess(dated: DatedPrice, name: string): DatedPrice {
+  let source: Price | undefined;
+  let guess: Price | undefined;
+  return {
+    at: (wallMs) => {
+      const price = dated.at(wallMs);
+      if (price !== source) [source, guess] = [price, price && { ...price, guessedFrom: name }];
+      return guess;
+    },
+    nextChangeMs: (wallMs) => dated.nextChangeMs(wallMs),
+  };
+}
+
+function sumOfRates(price: Price): number {
+  const outputs = Object.values(price.media ?? {}).map((medium) => medium.outputMicrosPerMTok);
+  const units = Object.values(price.unitMicros ?? {}).flatMap((variants) => [...variants.values()]);
+  return price.inputMicrosPerMTok + Math.max(price.outputMicrosPerMTok, ...outputs, ...units);
+}
+
+/** Keeps the price that was last asked for. It holds from `#fromMs` to just before `#untilMs`. */
+class ListedPrice implements DatedPrice {
+  readonly #listing: Listing;
+  #price: Price | undefined;
+  #fromMs = 0;
+  #untilMs = 0;
+
+  constructor(listing: Listing) {
+    this.#listing = listing;
+  }
+
+  at(wallMs: number): Price | undefined {
+    if (wallMs < this.#fromMs || wallMs >= this.#untilMs) {
+      this.#price = listedPrice(this.#listing, wallMs);
+      this.#fromMs = Math.max(...changesOf(this.#listing.model, wallMs).filter((ms) => ms <= wallMs));
+      this.#untilMs = this.nextChangeMs(wallMs);
+    }
+    return this.#price;
+  }
+
+  nextChangeMs(wallMs: number): number {
+    return Math.min(...changesOf(this.#listing.model, wallMs).filter((ms) => ms > wallMs));
+  }
+}

@@ -1,0 +1,118 @@
+// What a model costs at one moment.
+//
+// Token prices are whole micro-dollars per million tokens, so that a cost is a whole number divided once, at the end.
+
+import { MEDIA, type Medium, type SoldUnit } from '../call/usage.ts';
+
+/** The prices of the tokens of one medium. */
+export type MediumRates = {
+  readonly inputMicrosPerMTok: number;
+  readonly cachedInputMicrosPerMTok: number;
+  readonly outputMicrosPerMTok: number;
+};
+
+/** The price of each kind of token. */
+export type Rates = MediumRates & {
+  readonly cacheWriteMicrosPerMTok: number;
+  /** The price of writing to a cache that lasts an hour or longer. */
+  readonly hourCacheWriteMicrosPerMTok: number;
+  /** The media whose tokens do not cost the same as text. Absent if there are none. */
+  readonly media?: { readonly [Name in Medium]?: MediumRates };
+};
+
+/** The rates for a whole call whose input, cached or not, is longer than `aboveInputTokens`. */
+export type LongContextRates = Rates & { readonly aboveInputTokens: number };
+
+/** The rates of one service tier. `longContext` is in ascending order. */
+export type TierPrice = Rates & { readonly longContext: readonly LongContextRates[] };
+
+/** The price of one model. Its own rates are those of the standard tier. */
+export type Price = TierPrice & {
+  /** The other service tiers, by name. */
+  readonly tiers: ReadonlyMap<string, TierPrice>;
+  /** What is added to the price of tokens that are processed in one region. */
+  readonly regionalSurchargePercent: number;
+  /** Whole micro-dollars for one search. */
+  readonly webSearchMicros: number;
+  readonly mapsSearchMicros: number;
+  readonly fileSearchMicros: number;
+  /**
+   * Whole micro-dollars for a million characters, an hour of audio, an image or a second of video, by variant. Absent
+   * if only tokens are sold.
+   */
+  readonly unitMicros?: { readonly [Unit in SoldUnit]?: ReadonlyMap<string, number> };
+  /** The model is sold by the unit alone. Its token prices are 0, and do not say what a token costs. */
+  readonly isWithoutTokens?: true;
+  /** The most tokens of one response; undefined if not stated. */
+  readonly maxOutputTokens: number | undefined;
+  /** The most tokens of one prompt, cached or not; undefined if not stated. */
+  readonly maxInputTokens: number | undefined;
+  /** Set if the model has no price of its own, and this is the price of the named one. */
+  readonly guessedFrom?: string;
+};
+
+/** Prices must be below this, so that the cost of a call is exact. */
+export const MOST_MICROS = 1e12;
+
+/** In `unitMicros`, stands for every variant that is not listed. */
+export const ANY_VARIANT = '*';
+
+/** The price of a model whose tokens cost nothing. */
+export const FREE: Price = {
+  inputMicrosPerMTok: 0,
+  cachedInputMicrosPerMTok: 0,
+  cacheWriteMicrosPerMTok: 0,
+  hourCacheWriteMicrosPerMTok: 0,
+  outputMicrosPerMTok: 0,
+  longContext: [],
+  tiers: new Map(),
+  regionalSurchargePercent: 0,
+  webSearchMicros: 0,
+  mapsSearchMicros: 0,
+  fileSearchMicros: 0,
+  maxOutputTokens: undefined,
+  maxInputTokens: undefined,
+};
+
+/** Whether a call in this tier is charged by a guess: its model or its tier has no price of its own. */
+export function isGuess(price: Price, tier: string | undefined): boolean {
+  return price.guessedFrom !== undefined || lacksTier(price, tier);
+}
+
+/** Whether this tier is charged as the standard one for lack of a price. What is free has no tiers to lack. */
+export function lacksTier(price: Price, tier: string | undefined): boolean {
+  return tier !== undefined && !price.tiers.has(tier) && price.inputMicrosPerMTok > 0;
+}
+
+/** What prices are multiplied by. Cache writes follow the input. */
+export type Factors = readonly [input: number, cachedInput: number, output: number];
+
+/** The rates multiplied, media too, and rounded to whole micro-dollars. */
+export function scaleRates(rates: Rates, factors: Factors): Rates {
+  const [input, cachedInput, output] = factors;
+  const scaled = {
+    inputMicrosPerMTok: Math.round(rates.inputMicrosPerMTok * input),
+    cachedInputMicrosPerMTok: Math.round(rates.cachedInputMicrosPerMTok * cachedInput),
+    outputMicrosPerMTok: Math.round(rates.outputMicrosPerMTok * output),
+    cacheWriteMicrosPerMTok: Math.round(rates.cacheWriteMicrosPerMTok * input),
+    hourCacheWriteMicrosPerMTok: Math.round(rates.hourCacheWriteMicrosPerMTok * input),
+  };
+  if (rates.media === undefined) return scaled;
+  const media: { [Name in Medium]?: MediumRates } = {};
+  for (const name of MEDIA) {
+    const medium = rates.media[name];
+    if (medium === undefined) continue;
+    media[name] = {
+      inputMicrosPerMTok: Math.round(medium.inputMicrosPerMTok * input),
+      cachedInputMicrosPerMTok: Math.round(medium.cachedInputMicrosPerMTok * cachedInput),
+      outputMicrosPerMTok: Math.round(medium.outputMicrosPerMTok * output),
+    };
+  }
+  return { ...scaled, media };
+}
+
+/** Like `scaleRates`, for a tier with its steps. */
+export function scaleTier(tier: TierPrice, factors: Factors): TierPrice {
+  const longContext = tier.longContext.map((step) => ({ ...step, ...scaleRates(step, factors) }));
+  return { ...scaleRates(tier, factors), longContext };
+}

@@ -1,0 +1,93 @@
+// The models whose price an unknown one is guessed from: new models come out faster than price lists.
+
+import { bedrockNames, undated } from './model-names.ts';
+
+/** Words that name a release stage, not a model. */
+const STAGES = new Set(['exp', 'latest', 'preview']);
+
+/** Words that name a model for one medium. Its prices say nothing about a model without that word. */
+const SPECIAL = /^(?:audio|banana|embedding|image|live|omni|realtime|transcribe|translate|tts|whisper)$/;
+
+/** A name, taken apart. */
+export type Relative = {
+  readonly name: string;
+  /** `gpt-4o-mini-2024-07-18` -> gpt, mini. */
+  readonly words: readonly string[];
+  /** `claude-opus-4-5` -> 4.5. Undefined if the name has none. */
+  readonly version: number | undefined;
+  /** The billions of parameters: `gpt-oss:20b` -> 20. */
+  readonly size: string | undefined;
+};
+
+/**
+ * Which versions of a family count.
+ * - newest: the newest that is not newer than the model, or else the oldest.
+ * - predecessor: the same, but only an older one with the same words.
+ * - all: any.
+ */
+export type Versions = 'newest' | 'predecessor' | 'all';
+
+/**
+ * The names of the candidates that are nearest to `model`. Empty if none begins with the same word. In order:
+ * 1. The same words apart from version and date (`gpt-7-mini` -> `gpt-5.4-mini`), or else the longest common start
+ *    (`claude-opus-6-max` -> any opus).
+ * 2. The same size (`gpt-oss:20b` -> `gpt-oss-20b`).
+ * 3. The version.
+ */
+export function nearestRelatives(
+  model: string,
+  candidates: readonly Relative[],
+  versions: Versions,
+): readonly string[] {
+  const own = toRelative(model);
+  let best: readonly number[] = [];
+  let nearest: string[] = [];
+  for (const candidate of candidates) {
+    const { name } = candidate;
+    const rank = rankOf(candidate, own, versions);
+    if (rank === undefined) continue;
+    const apart = rank.findIndex((value, place) => value !== best[place]);
+    if (apart < 0) nearest.push(name);
+    else if ((rank[apart] ?? 0) > (best[apart] ?? -1)) [best, nearest] = [rank, [name]];
+  }
+  return nearest;
+}
+
+/** The higher the nearer, and the first number counts most. Undefined if `other` is no relative. */
+function rankOf(other: Relative, own: Relative, versions: Versions): readonly number[] | undefined {
+  const nearness = nearnessOf(own.words, other.words);
+  if (nearness === 0 || other.words.some((word) => SPECIAL.test(word) && !own.words.includes(word)))
+    return undefined;
+  const { version = 0 } = other;
+  const isNewer = version > (own.version ?? Number.POSITIVE_INFINITY);
+  if (versions === 'predecessor' && (nearness < Number.POSITIVE_INFINITY || version >= (own.version ?? 0)))
+    return undefined;
+  const isSameSize = own.size !== undefined && own.size === other.size;
+  const byVersion = versions === 'all' ? [] : [Number(!isNewer), isNewer ? -version : version];
+  return [nearness, Number(isSameSize), ...byVersion];
+}
+
+/** Takes a name apart. */
+export function toRelative(name: string): Relative {
+  const lower = name.toLowerCase().replace(/^regional\./, '');
+  const plain = undated(bedrockNames(lower).at(-1) ?? lower.slice(lower.lastIndexOf('/') + 1));
+  const words = plain
+    .split(/[-_:@*]/)
+    .filter((word) => /^[a-z]/.test(word) && !STAGES.has(word))
+    .map((word) => word.replaceAll(/[\d.]+/g, ''));
+  // Neither a size nor a year is a version.
+  const [, major, minor = '0'] = /(?<![\d.])(\d{1,2})(?:[.-](\d{1,2}))?(?![\dbk]|\.\d+b)/.exec(plain) ?? [];
+  return {
+    name,
+    words,
+    version: major === undefined ? undefined : Number(`${major}.${minor}`),
+    size: /[-_:](\d+(?:\.\d+)?)b(?![a-z\d])/.exec(plain)?.[1],
+  };
+}
+
+/** The number of words that both names begin with; Infinity if all words are equal. */
+function nearnessOf(words: readonly string[], others: readonly string[]): number {
+  const apart = words.findIndex((word, place) => word !== others[place]);
+  if (apart >= 0) return apart;
+  return words.length === others.length && words.length > 0 ? Number.POSITIVE_INFINITY : words.length;
+}

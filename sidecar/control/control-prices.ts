@@ -1,0 +1,57 @@
+// The list prices that a control plane sends to its sidecars. They persist across restarts, as its policies do.
+
+import { join } from 'node:path';
+import type { Log } from '../../runtime/log.ts';
+import { decompressPrices, type PriceUpdate, parsePriceUpdate } from '../../wire/prices/price-update.ts';
+import { KeptFile } from '../state-file/kept-file.ts';
+
+export class ControlPrices {
+  readonly #log: Log;
+  /** Undefined if there is no state directory. */
+  readonly #file: KeptFile | undefined;
+  #activate: (update: PriceUpdate) => void = () => undefined;
+  #digest = '';
+
+  constructor(folder: string | undefined, log: Log) {
+    this.#log = log;
+    this.#file =
+      folder === undefined ? undefined : new KeptFile(join(folder, 'control-prices.txt'), 'prices', log);
+  }
+
+  /** Identifies the active update; '' for none. */
+  get digest(): string {
+    return this.#digest;
+  }
+
+  /** `activate` is called with each new update. */
+  onChange(activate: (update: PriceUpdate) => void): void {
+    this.#activate = activate;
+  }
+
+  /** Applies the update that an earlier process saved. Never rejects. */
+  async resume(): Promise<void> {
+    await this.#file?.resume((text) => this.#apply(parsePriceUpdate(text)));
+  }
+
+  /** Takes what a replica has sent. If that cannot be used, it is logged and changes nothing. */
+  take(compressed: Uint8Array): void {
+    try {
+      const update = decompressPrices(compressed);
+      if (update.digest === this.#digest) return;
+      this.#apply(update);
+      this.#file?.keep(update.text);
+    } catch (error) {
+      this.#log.error('the prices of the control plane cannot be used: upgrade this sidecar', { error });
+    }
+  }
+
+  /** Resolves once nothing is left to write. Never rejects. */
+  async close(): Promise<void> {
+    await this.#file?.close();
+  }
+
+  #apply(update: PriceUpdate): void {
+    this.#digest = update.digest;
+    this.#activate(update);
+  }
+}

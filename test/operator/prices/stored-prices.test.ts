@@ -1,0 +1,95 @@
+// The daily fetch, with the store of a control plane as its keeper.
+
+import { describe, expect, it, onTestFinished } from 'vitest';
+import { PriceList } from '../../../core/price/list/price-list.ts';
+import { PriceBook } from '../../../core/price/price-book.ts';
+import { StoredPrices } from '../../../operator/prices/stored-prices.ts';
+import { createMemoryStore } from '../../../operator/store/memory-store.ts';
+import type { LogFields } from '../../../runtime/log.ts';
+import { fetchIfDue } from '../../../wire/prices/daily-prices.ts';
+import { createFolder } from '../../folder.ts';
+import { dollarsAt, startPriceServer } from '../../price-server.ts';
+import { inputDollars, miniAt, priceOf } from '../../prices.ts';
+import { createFakeClock } from '../../runtime/fake-clock.ts';
+import { startControlled } from '../../sidecar/control/controlled.ts';
+import { policyOf } from '../../sidecar/governed.ts';
+import { SILENT } from '../../silent-log.ts';
+import { ControlWorld } from '../control-world.ts';
+
+const HOUR_MS = 3_600_000;
+
+async function startFetching(body: string | number) {
+  const server = await startPriceServer(body);
+  const clock = createFakeClock();
+  clock.setWall(Date.now());
+  const store = createMemoryStore(clock);
+  onTestFinished(() => store.close());
+  const logged: string[] = [];
+  const note = (message: string, fields?: LogFields) =>
+    void logged.push(`${message} ${fields?.name ?? (fields?.error as Error).message}`);
+  const log = { ...SILENT, info: note, warn: note };
+  const keeper = new StoredPrices({ store, clock, log });
+  return {
+    server,
+    clock,
+    logged,
+    /** Two replicas look at once, so many hours later. Resolves to the stored price of gpt-5-mini. */
+    priceAfter: async (hours: number) => {
+      clock.advance(hours * HOUR_MS);
+      const options = { url: server.url, keeper, clock, log, env: {} };
+      await Promise.all([1, 2].map(() => fetchIfDue(options, new AbortController().signal)));
+      const update = await keeper.read();
+      return update && inputDollars(priceOf(new PriceBook(new PriceList(update)), 'gpt-5-mini'));
+    },
+  };
+}
+
+describe('the daily fetch', () => {
+  it('is made by one replica, once a day, and gets no body for prices that it has', async () => {
+    const { server, priceAfter, logged } = await startFetching(miniAt(1));
+    expect([await priceAfter(0), await priceAfter(23), await priceAfter(1)]).toEqual([1, 1, 1]);
+    server.body = miniAt(2);
+    expect([await priceAfter(23), await priceAfter(1)]).toEqual([1, 2]);
+    expect(server.statuses).toEqual([200, 304, 200]);
+    expect(logged.filter((line) => line === 'a price has changed openai/gpt-5-mini')).toHaveLength(2);
+  });
+
+  it.each([
+    ['an error', 503, 'its status is 503'],
+    ['a file that was cut off', miniAt(2).slice(0, 9_000), 'cut off'],
+    ['an endless file', ' '.repeat(2 ** 24 + 1), 'larger than 16 MiB'],
+  ])('changes nothing after %s, says why without the query, and tries again in an hour', async (_what, body, why) => {
+    const { server, priceAfter, logged } = await startFetching(body);
+    expect(await priceAfter(0)).toBeUndefined();
+    expect(logged).toEqual([expect.stringMatching(new RegExp(`/latest [^?]*${why}`))]);
+    server.body = miniAt(2);
+    expect([await priceAfter(0), await priceAfter(1)]).toEqual([undefined, 2]);
+  });
+
+  it('goes on after a clock that was ahead once', async () => {
+    const { server, clock, priceAfter } = await startFetching(miniAt(1));
+    await priceAfter(9_000);
+    clock.setWall(Date.now());
+    server.body = miniAt(2);
+    expect(await priceAfter(0)).toBe(2);
+  });
+});
+
+it('one fetch reaches running sidecars and new ones, through any replica, and lasts while all are away', async () => {
+  const policies = policyOf([
+    '{name: calls, match: {upstreams: [none]}, unit: Requests, rates: [{limit: 1, window: 1m}]}',
+  ]);
+  const [server, world, folder] = [await startPriceServer(miniAt(2)), new ControlWorld(), createFolder()];
+  onTestFinished(() => world.close().then(folder.remove));
+  const quiet = await world.start(policies);
+  const options = { settings: { podState: folder.path } };
+  const running = await startControlled([quiet.address], options);
+  await expect.poll(() => dollarsAt(running), { timeout: 50_000 }).toBeLessThan(2);
+  const fetching = await world.start(policies, { settings: { pricesUrl: server.url } });
+  await expect.poll(() => dollarsAt(running), { timeout: 50_000 }).toBe(2);
+  await Promise.all([running.close(), fetching.close()]);
+  expect(await dollarsAt(await startControlled([quiet.address]))).toBe(2);
+  await quiet.close();
+  expect(await dollarsAt(await startControlled([quiet.address], options))).toBe(2);
+  expect(server.statuses).toEqual([200]);
+});

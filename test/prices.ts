@@ -1,0 +1,55 @@
+// Prices for tests. Their day is fixed, so that no result changes with a price's start date.
+
+import { BUILT_IN, PriceList } from '../core/price/list/price-list.ts';
+import type { PublishedModel } from '../core/price/list/published.ts';
+import type { Price } from '../core/price/price.ts';
+import { PriceBook } from '../core/price/price-book.ts';
+import type { Log } from '../runtime/log.ts';
+import { parsePrices } from '../sidecar/meter/price-file.ts';
+import { Prices, type UnpricedModels } from '../sidecar/meter/prices.ts';
+import { createFakeClock } from './runtime/fake-clock.ts';
+import { SILENT } from './silent-log.ts';
+
+export const TODAY_MS = Date.parse('2026-12-27T12:00:00Z');
+
+export const LIST = new PriceList(BUILT_IN);
+
+/** The built-in prices under a price file with these models. With `alone`, that file replaces them. */
+export function bookOf(models?: object, alone?: 'alone'): PriceBook {
+  const file = { date: '2026-01-31', ...(alone === undefined && { extends: 'built-in' }), models };
+  return new PriceBook(LIST, models && parsePrices(JSON.stringify(file), 'own', LIST));
+}
+
+export function priceOf(book: PriceBook, model: string, seller?: string): Price | undefined {
+  return book.find(model, seller)?.at(TODAY_MS);
+}
+
+/** The input price in dollars per million tokens. */
+export function inputDollars(price: Price | undefined): number | undefined {
+  return price && price.inputMicrosPerMTok / 1e6;
+}
+
+/** A sidecar's prices, and their clock. */
+export function startPrices(book = bookOf(), unpriced: UnpricedModels = 'newest', log: Log = SILENT) {
+  const clock = createFakeClock();
+  clock.setWall(TODAY_MS);
+  return { prices: new Prices({ book, unpriced }, clock, log), clock };
+}
+
+/** A published file: the built-in models of one provider, as `edit` changes them. */
+export function publishedFile(id: string, edit: (models: PublishedModel[]) => readonly object[]): object[] {
+  return [{ id, models: edit([...(BUILT_IN.provider(id)?.models ?? [])]) }];
+}
+
+/** A published model with exactly this name. */
+export function publishedModel(id: string, prices: object): object {
+  return { id, match: { equals: id }, prices };
+}
+
+/** A published file in which gpt-5-mini costs so many dollars for a million tokens of any kind. */
+export function miniAt(usd: number): string {
+  const prices = { input_mtok: usd, output_mtok: usd };
+  const edit = (model: PublishedModel) =>
+    model.id === 'gpt-5-mini' ? { id: model.id, match: model.match, prices } : model;
+  return JSON.stringify(publishedFile('openai', (models) => models.map(edit)));
+}
