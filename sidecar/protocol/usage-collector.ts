@@ -19,6 +19,11 @@ export interface UsageCollector {
    * rest of the document may be invalid. Returns undefined if the value is not a report of this API.
    */
   read(scan: JsonScan, part: ReportPart): (() => void) | undefined;
+  /**
+   * Like `read`, for a member outside of the usage that affects the bill. `key` is its name. Every such member of an
+   * answer is committed, in their order, but before or after the usage.
+   */
+  readDetail?(scan: JsonScan, key: string): (() => void) | undefined;
 }
 
 /**

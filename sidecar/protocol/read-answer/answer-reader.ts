@@ -6,7 +6,7 @@ import { JsonScan } from '../json/json-scan.ts';
 import { decodeString, isEscaped, MALFORMED, stringEnd } from '../json/json-tokens.ts';
 import type { AnswerEnd, JobState, UsageReader } from '../protocol.ts';
 import { servedUsage } from '../served-usage.ts';
-import type { ReportPart, UsageCollector } from '../usage-collector.ts';
+import type { UsageCollector } from '../usage-collector.ts';
 import {
   type AnswerShape,
   createWords,
@@ -68,6 +68,8 @@ export class AnswerReader implements UsageReader {
   private readonly levels: Level[] = [];
   /** The role of the current value, according to the innermost level. */
   private part: Part | undefined = undefined;
+  /** The name of the member that has this role. */
+  private key = '';
   private isText = false;
   /** The position is before a key, in an object that matters. */
   private expectsKey = false;
@@ -181,6 +183,7 @@ export class AnswerReader implements UsageReader {
     this.isInString = false;
     if (this.expectsKey) this.closeKey(chunk, quote);
     else if (this.isKeeping && isWord(this.part)) this.closeWord(this.part, chunk, quote);
+    else if (this.part === 'detail') this.closeReport(chunk, quote + 1);
     return quote + 1;
   }
 
@@ -215,12 +218,13 @@ export class AnswerReader implements UsageReader {
     this.expectsKey = false;
     this.isKeeping = false;
     const index = span.finish(chunk, end) ? keys.find(span.bytes, span.start, span.end) : NO_KEY;
+    this.key = index < 0 ? '' : (keys.names[index] ?? '');
     this.enter(index < 0 ? undefined : parts[index]);
   }
 
   private passColon(valueAt: number): void {
     if (this.depth === this.levels.length) {
-      if (isReport(this.part)) this.keep(valueAt);
+      if (isReport(this.part) || this.part === 'detail') this.keep(valueAt);
     } else if (this.isText) {
       // The string before a colon was a key.
       this.outputBytes -= this.stringBytes;
@@ -254,8 +258,7 @@ export class AnswerReader implements UsageReader {
     const { levels } = this;
     this.depth -= 1;
     if (this.depth < levels.length) this.leave();
-    else if (this.depth === levels.length && isReport(this.part) && this.isKeeping)
-      this.closeReport(this.part, chunk, end);
+    else this.closeReport(chunk, end);
     if (this.depth <= 0) this.isOver = true;
   }
 
@@ -268,10 +271,15 @@ export class AnswerReader implements UsageReader {
     this.enter(this.levels.at(-1)?.isObject === false ? shape : undefined);
   }
 
-  private closeReport(part: ReportPart, chunk: Buffer, end: number): void {
-    const { span } = this;
+  /** Reads the buffered report or detail, if the value that ends at `end` is one. */
+  private closeReport(chunk: Buffer, end: number): void {
+    const { span, part, report } = this;
+    if (!this.isKeeping || this.depth !== this.levels.length) return;
     this.isKeeping = false;
-    if (span.finish(chunk, end)) this.report.read(new JsonScan(span.bytes, span.start, span.end), part)?.();
+    if (!span.finish(chunk, end)) return;
+    const scan = new JsonScan(span.bytes, span.start, span.end);
+    if (isReport(part)) report.read(scan, part)?.();
+    else if (part === 'detail') report.readDetail?.(scan, this.key)?.();
   }
 
   private enter(part: Part | undefined): void {

@@ -8,7 +8,7 @@ const QUOTE = 0x22;
 const OPEN_ARRAY = 0x5b;
 const OPEN_OBJECT = 0x7b;
 
-/** A longer usage object is not read. */
+/** A longer usage object or detail is not read. */
 export const MAX_USAGE_BYTES = 65_536;
 /** Longer words are not kept. */
 export const MAX_WORD_BYTES = 256;
@@ -16,13 +16,14 @@ export const MAX_WORD_BYTES = 256;
 /**
  * The role of a member.
  * - usage, tools, timings: an object that the `UsageCollector` reads.
+ * - detail: an object, a list or a string for its `readDetail`.
  * - error: an error, unless it is null.
  * - text: text that the model generated.
  * - result: the requested result, which is not text.
  * - a `Word` or `SearchCount`: a string.
  * - a shape: an object of that shape, or a list of them.
  */
-export type Part = ReportPart | 'error' | 'text' | 'result' | Word | SearchCount | AnswerShape;
+export type Part = ReportPart | 'detail' | 'error' | 'text' | 'result' | Word | SearchCount | AnswerShape;
 /** The searches that a document reports. */
 export type Searches = { webSearches: number; fileSearches: number };
 /** Receives a string that may indicate a search, and updates the document's counts. */
@@ -104,6 +105,8 @@ class Reading implements AnswerFields, JsonVisitor {
   private readonly report: UsageCollector;
   /** The last commit function for each part. They run once the document is complete. */
   private readonly accepts: { [Each in ReportPart]?: () => void } = {};
+  /** The same for every detail. Most documents have none. */
+  private details: (() => void)[] | undefined = undefined;
 
   constructor(scan: JsonScan, report: UsageCollector) {
     this.scan = scan;
@@ -116,6 +119,7 @@ class Reading implements AnswerFields, JsonVisitor {
     this.accepts.usage?.();
     this.accepts.tools?.();
     this.accepts.timings?.();
+    if (this.details !== undefined) for (const accept of this.details) accept();
     return true;
   }
 
@@ -133,13 +137,14 @@ class Reading implements AnswerFields, JsonVisitor {
     while (scan.nextKey()) {
       const index = scan.keyIn(keys);
       const part = index < 0 ? undefined : parts[index];
-      if (part !== undefined) this.readPart(part);
+      if (part === 'detail') this.readDetail(keys.names[index] ?? '');
+      else if (part !== undefined) this.readPart(part);
       else if (isText) scan.walk(this);
       else scan.skip();
     }
   }
 
-  private readPart(part: Part): void {
+  private readPart(part: Exclude<Part, 'detail'>): void {
     const { scan } = this;
     if (isReport(part)) {
       this.readReport(part);
@@ -161,6 +166,19 @@ class Reading implements AnswerFields, JsonVisitor {
     const from = scan.pos;
     const accept = this.report.read(scan, part);
     if (accept !== undefined && scan.pos - from <= MAX_USAGE_BYTES) this.accepts[part] = accept;
+  }
+
+  private readDetail(key: string): void {
+    const { scan, report } = this;
+    if (report.readDetail === undefined || !isSomething(scan.peek())) {
+      scan.skip();
+      return;
+    }
+    const from = scan.pos;
+    const accept = report.readDetail(scan, key);
+    if (accept === undefined || scan.pos - from > MAX_USAGE_BYTES) return;
+    this.details ??= [];
+    this.details.push(accept);
   }
 
   private readShape(shape: AnswerShape): void {
