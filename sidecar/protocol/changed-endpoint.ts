@@ -31,11 +31,18 @@ export function changeModel(endpoint: Endpoint, toModel: (written: string) => st
   }));
 }
 
-/** The route of a path that names the model. Any route without a model call stays as it is. */
+/** The same route, with another endpoint. Any route without a model call stays as it is. */
+export function changeEndpoint(
+  route: Route | undefined,
+  change: (endpoint: Endpoint) => Endpoint,
+): Route | undefined {
+  if (route?.kind === 'late') return { ...route, load: () => route.load().then(change) };
+  return route?.kind === 'metered' ? { ...route, endpoint: change(route.endpoint) } : route;
+}
+
+/** The route of a path that names the model. */
 export function routeToModel(route: Route | undefined, model: string): Route | undefined {
-  const named = (endpoint: Endpoint): Endpoint => changeModel(endpoint, () => model);
-  if (route?.kind === 'late') return { ...route, load: () => route.load().then(named) };
-  return route?.kind === 'metered' ? { ...route, endpoint: named(route.endpoint) } : route;
+  return changeEndpoint(route, (endpoint) => changeModel(endpoint, () => model));
 }
 
 /** For a server that reports usage in every stream. Some reject the option that asks for it. */

@@ -2,7 +2,13 @@
 // completions. In express mode, paths have no project and no location.
 
 import { messages } from '../anthropic/messages/endpoint.ts';
-import { changeFacts, changeModel, routeToModel, withoutUsageOption } from '../changed-endpoint.ts';
+import {
+  changeEndpoint,
+  changeFacts,
+  changeModel,
+  routeToModel,
+  withoutUsageOption,
+} from '../changed-endpoint.ts';
 import { route as geminiRoute } from '../gemini/route.ts';
 import { chat } from '../openai/chat/endpoint.ts';
 import { hostedChat } from '../openai/chat/hosted-chat.ts';
@@ -32,31 +38,32 @@ const EMBEDS_TEXT = /^(?:text|gemini)[\w-]*embedding/;
 
 export function route(method: string, given: string): Route | undefined {
   if (method === 'PATCH') return TUNED_MODEL.test(given) ? FREE : undefined;
-  return method === 'POST' ? postRoute(given) : undefined;
+  if (method !== 'POST') return undefined;
+  const [, location = 'global', path = ''] = PATH.exec(given) ?? [];
+  return location === 'global' ? postRoute(path) : changeEndpoint(postRoute(path), inRegion);
 }
 
-function postRoute(given: string): Route | undefined {
-  const [, location = 'global', path = ''] = PATH.exec(given) ?? [];
+function inRegion(endpoint: Endpoint): Endpoint {
+  return changeFacts(endpoint, (facts) => ({ ...facts, isRegional: true }));
+}
+
+function postRoute(path: string): Route | undefined {
   if (CHAT_PATH.test(path)) return CHAT;
   const [, publisher = 'google', endpoints, name, call = ''] = MODEL_CALL.exec(path) ?? [];
   if (FREE_POST.test(path)) return FREE;
   if (name === undefined) return undefined;
   const model = name.replaceAll('%40', '@');
-  if (call === 'rawPredict' || call === 'streamRawPredict') return rawRoute(publisher, model, location);
+  if (call === 'rawPredict' || call === 'streamRawPredict') return rawRoute(publisher, model);
   if (call === 'predict' && EMBEDS_TEXT.test(model)) return metered(predictEmbeddings(model));
   const found = geminiRoute('POST', `/v1/models/${model}:${call}`);
   return endpoints === undefined ? found : routeToModel(found, `endpoints/${model}`);
 }
 
 /** The body and the answer have the format of the publisher's own API. */
-function rawRoute(publisher: string, model: string, location: string): Route | undefined {
+function rawRoute(publisher: string, model: string): Route | undefined {
   if (publisher === 'mistralai') return metered(withoutUsageOption(changeModel(chat, () => model)));
   if (publisher !== 'anthropic') return undefined;
-  if (model === 'count-tokens') return FREE;
-  const named = changeModel(messages, () => model);
-  return metered(
-    location === 'global' ? named : changeFacts(named, (facts) => ({ ...facts, isRegional: true })),
-  );
+  return model === 'count-tokens' ? FREE : metered(changeModel(messages, () => model));
 }
 
 function metered(endpoint: Endpoint): Route {
