@@ -11,16 +11,20 @@ const MAX_MICROS = 1e10;
 
 /** False if any amount in the report is more than one call can use. */
 export function isPlausible(usage: Usage): boolean {
-  const { media, sold, imageTool, parts, webSearches = 0, fileSearches = 0, reportedMicros = 0 } = usage;
+  const { media, sold, imageTool, parts, reportedMicros = 0 } = usage;
   return (
     hasPlausibleTokens(usage) &&
     Math.max(usage.cacheWriteTokens, sold?.count ?? 0) <= MAX_COUNT &&
-    webSearches + fileSearches <= MAX_SEARCHES &&
+    searchesOf(usage) <= MAX_SEARCHES &&
     reportedMicros <= MAX_MICROS &&
     (media === undefined || MEDIA.every((medium) => hasPlausibleTokens(media[medium]))) &&
     (imageTool === undefined || isPlausible(imageTool)) &&
     (parts === undefined || parts.every(isPlausible))
   );
+}
+
+function searchesOf({ webSearches = 0, mapsSearches = 0, fileSearches = 0 }: Usage): number {
+  return webSearches + mapsSearches + fileSearches;
 }
 
 function hasPlausibleTokens(tokens: MediaTokens | undefined): boolean {

@@ -29,7 +29,7 @@ export type Usage = {
   readonly cacheWriteTokens: number;
   /** Output tokens, reasoning included. */
   readonly outputTokens: number;
-  /** Those of `cacheWriteTokens` that the cache keeps for an hour. */
+  /** Those of `cacheWriteTokens` that the cache keeps for an hour or longer. */
   readonly hourCacheWriteTokens?: number | undefined;
   /** The tokens that are not text, by medium. */
   readonly media?: { readonly [Name in Medium]?: MediaTokens | undefined } | undefined;
@@ -39,6 +39,8 @@ export type Usage = {
   readonly imageTool?: Usage | undefined;
   /** Web searches that the provider ran and bills by use. */
   readonly webSearches?: number | undefined;
+  /** Queries to Google Maps that the provider ran and bills by use. */
+  readonly mapsSearches?: number | undefined;
   /** File searches that the provider ran and bills by use. */
   readonly fileSearches?: number | undefined;
   /** The cost that the response reports, in whole micro-dollars. Only that of some sellers is believed. */
@@ -47,7 +49,10 @@ export type Usage = {
   readonly id?: string | undefined;
   /** The model that served the call, as the response names it. */
   readonly model?: string | undefined;
-  /** The service tier that served the call, as the response names it: `priority`, `flex`, `batch`, `fast`. */
+  /**
+   * The service tier that served the call, in lower case: `flex`, `priority`, `batch`, `fast`, `ultrafast`, `optimized`,
+   * or any other that the response names. Undefined for the standard tier.
+   */
   readonly tier?: string | undefined;
   /** The call was processed within one region, for which the provider bills a surcharge. */
   readonly isRegional?: boolean | undefined;
@@ -57,8 +62,9 @@ export type Usage = {
    */
   readonly summedChoices?: 'all' | 'some' | undefined;
   /**
-   * If the provider ran several prompts for one call (compaction, an advisor): each billed prompt, with its own model.
-   * Their tokens add up to the counts above. Each is priced separately.
+   * If the counts above are not billed as one prompt: each billed prompt with its own model, the answer's first. Each is
+   * priced separately, in place of the counts. The provider ran several prompts (compaction, an advisor, a fallback), or
+   * some tokens are free and in no part (a model's refusal, what a search retrieved). So it may be empty.
    */
   readonly parts?: readonly Usage[] | undefined;
 };

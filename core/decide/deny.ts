@@ -136,7 +136,7 @@ export function denyUnbounded(chain: Chain, mode: Mode, why?: string): Denial | 
   );
   if (rule === undefined) return undefined;
   const detail =
-    'The provider does more within the call than its cap bounds (tools such as web search, or compaction), and the limit is strict: ' +
+    'The provider does more within the call than its cap bounds (tools such as web search, compaction, `fallbacks`), and the limit is strict: ' +
     'leave that out, or give the limit `reserve: Learned`.';
   return forbidden('COST_NOT_BOUNDED', [toViolation(rule, 0, 0)], why ?? detail);
 }

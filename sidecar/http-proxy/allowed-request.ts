@@ -3,7 +3,9 @@
 
 import { METERED_UNITS } from '../../core/call/unit.ts';
 import type { AllowedCall } from '../call/allowed-call.ts';
+import { NO_FIELDS } from '../http1/fields.ts';
 import { CLIENT_LIMITS } from '../identity/header-roles.ts';
+import { readServedHeaders } from '../protocol/served-usage.ts';
 import type { Upstream } from '../upstream/upstream.ts';
 import { toRelay } from './agent-relay.ts';
 import { idleTimeoutMs } from './caller.ts';
@@ -64,7 +66,8 @@ export function createForwarding(
     createReader: (head, usageSpliced) => {
       const asked = { stream: facts.stream, usageSpliced, answers: facts.answers };
       const reader = endpoint?.createUsageReader(asked, head);
-      return reader === undefined || job === undefined ? reader : context.jobs.watch(job, reader);
+      if (reader === undefined || job === undefined) return reader;
+      return context.jobs.watch(job, reader, readServedHeaders(head.fields ?? NO_FIELDS));
     },
     toDenialResponse,
   });

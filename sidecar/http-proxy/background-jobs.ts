@@ -5,6 +5,7 @@
 import { RESERVATION_DEADLINE_MS } from '../../core/chain/engine.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import type { AnswerEnd, JobState, UsageReader } from '../protocol/protocol.ts';
+import type { ServedByHeaders } from '../protocol/served-usage.ts';
 import { whenRead } from '../protocol/when-read.ts';
 import type { CallEnd, ForwardedCall } from './forwarded-call.ts';
 
@@ -25,9 +26,14 @@ export type KeptCall = Pick<ForwardedCall, 'renew' | 'settle'>;
 type Job = {
   readonly call: KeptCall;
   readonly status: number;
+  /** What the headers of its first answer said. Those of a poll may not repeat it. */
+  readonly served: ServedByHeaders | undefined;
   readonly renewedAtMs: number;
   readonly expiresAtMs: number;
 };
+
+/** A later answer about a job. */
+type Poll = { readonly reader: UsageReader; readonly served: ServedByHeaders | undefined };
 
 /**
  * The open background jobs. Each job is settled exactly once, by the first answer that reports its end. It is settled
@@ -58,21 +64,21 @@ export class BackgroundJobs {
    * Takes over a call whose exchange has ended, if its answer reports that it is still running. Otherwise returns
    * false, and the caller must settle the call.
    */
-  keep(owner: Omit<JobKey, 'id'>, call: KeptCall, { status, reader }: CallEnd): boolean {
+  keep(owner: Omit<JobKey, 'id'>, call: KeptCall, { status, reader, served }: CallEnd): boolean {
     const job = reader?.job;
     if (job === undefined || job.isOver || status >= 400) return false;
     const name = nameOf({ ...owner, id: job.id });
     // If the provider gave two calls the same id, later answers are ambiguous. So settle the earlier call now.
     this.#endAsReserved(name);
     if (this.#jobs.size >= MAX_JOBS) this.#endAsReserved(this.#jobs.keys().next().value ?? '');
-    this.#renew(name, { call, status }, this.#clock.nowMs());
+    this.#renew(name, { call, status, served }, this.#clock.nowMs());
     if (this.#jobs.size === 1) this.#schedule();
     return true;
   }
 
   /** Wraps the reader of an answer about a job, so that the answer renews or settles the job. */
-  watch(key: JobKey, reader: UsageReader): UsageReader {
-    return new JobReader(reader, (isEnd) => this.#update(key, reader, isEnd));
+  watch(key: JobKey, reader: UsageReader, served?: ServedByHeaders): UsageReader {
+    return new JobReader(reader, (isEnd) => this.#update(key, { reader, served }, isEnd));
   }
 
   /** Settles expired jobs as reserved. */
@@ -92,25 +98,30 @@ export class BackgroundJobs {
   }
 
   /** Renews or settles a job after each chunk of an answer about it, and at the end of that answer. */
-  #update({ upstream, agent, id }: JobKey, reader: UsageReader, isEnd: boolean): void {
-    const state = reader.job;
+  #update({ upstream, agent, id }: JobKey, poll: Poll, isEnd: boolean): void {
+    const state = poll.reader.job;
     if (state?.id !== id) return;
     const name = nameOf({ upstream, agent, id });
     const job = this.#jobs.get(name);
     if (job === undefined) return;
     const nowMs = this.#clock.nowMs();
     if (job.expiresAtMs <= nowMs) this.#endAsReserved(name);
-    else if (state.isOver && isEnd) this.#end(name, reader);
+    else if (state.isOver && isEnd) this.#end(name, poll);
     else if (!state.isOver && job.renewedAtMs + RENEWAL_INTERVAL_MS <= nowMs) this.#renew(name, job, nowMs);
   }
 
   /** Extends the job's deadline and moves the job to the end of `#jobs`. */
-  #renew(name: string, { call, status }: Pick<Job, 'call' | 'status'>, nowMs: number): void {
+  #renew(
+    name: string,
+    { call, status, served }: Pick<Job, 'call' | 'status' | 'served'>,
+    nowMs: number,
+  ): void {
     call.renew();
     this.#jobs.delete(name);
     this.#jobs.set(name, {
       call,
       status,
+      served,
       renewedAtMs: nowMs,
       expiresAtMs: nowMs + RESERVATION_DEADLINE_MS,
     });
@@ -120,12 +131,20 @@ export class BackgroundJobs {
     this.#end(name, undefined);
   }
 
-  #end(name: string, reader: UsageReader | undefined): void {
+  #end(name: string, poll: Poll | undefined): void {
     const job = this.#jobs.get(name);
     if (job === undefined) return;
     this.#jobs.delete(name);
     const { call, status } = job;
-    call.settle({ outcome: 'complete', wasSent: true, status, reader, isBackground: true });
+    const served = poll?.served ?? job.served;
+    call.settle({
+      outcome: 'complete',
+      wasSent: true,
+      status,
+      reader: poll?.reader,
+      served,
+      isBackground: true,
+    });
   }
 
   #schedule(): void {

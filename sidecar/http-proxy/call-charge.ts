@@ -7,6 +7,7 @@ import type { Reason } from '../../core/denial/denial.ts';
 import type { CallOutcome } from '../call/call-observer.ts';
 import type { EstimateError, MeteredModelCall, MeteredUse } from '../meter/meter.ts';
 import type { UsageReader } from '../protocol/protocol.ts';
+import type { ServedByHeaders } from '../protocol/served-usage.ts';
 
 /** Why the upstream failed, and the status that the caller got. */
 export type UpstreamFailure = { readonly reason: Reason; readonly status: number };
@@ -24,6 +25,8 @@ export type EndedCall = {
   readonly ranMs: number | undefined;
   /** Undefined if there was no answer, or the answer is not parsed. */
   readonly reader: UsageReader | undefined;
+  /** The model and tier that the headers of the answer name. */
+  readonly served?: ServedByHeaders | undefined;
   /** The request asked the provider to keep running even if the connection closes. */
   readonly isBackground: boolean;
   readonly failure?: UpstreamFailure | undefined;
@@ -69,7 +72,7 @@ export function chargeOf(ended: EndedCall): CallCharge {
   if (isUnsentOrRedirected(ended)) return exact({ kind: 'unsent' });
   if (ranMs !== undefined) return exact({ kind: 'ran', ranMs });
   if (metered === undefined) return exact({ kind: 'counted' });
-  const usage = usageOf(reader);
+  const usage = usageOf(ended);
   const isCut = (usage?.outputTokens ?? 0) >= outputCap;
   if (usage !== undefined && usage.summedChoices !== 'some' && isFinal(ended)) {
     const { use, error } = metered.reported(usage, isCut);
@@ -87,9 +90,10 @@ export function chargeOf(ended: EndedCall): CallCharge {
 }
 
 /** A report that cannot be true counts as none. */
-function usageOf(reader: UsageReader | undefined): Usage | undefined {
+function usageOf({ reader, served }: EndedCall): Usage | undefined {
   const usage = reader?.usage();
-  return usage !== undefined && isPlausible(usage) ? usage : undefined;
+  if (usage === undefined || !isPlausible(usage)) return undefined;
+  return served === undefined ? usage : { ...usage, ...served };
 }
 
 /** Whether the reported usage is final. */
@@ -117,8 +121,9 @@ function isUnsentOrRedirected({ wasSent, status, ranMs }: EndedCall): boolean {
   return ranMs === undefined ? isRedirect(status) : status === 307 || status === 308;
 }
 
-function staysAsReserved({ outcome, status, reader, isBackground }: EndedCall): boolean {
-  if (isBackground && usageOf(reader) === undefined) return true;
+function staysAsReserved(ended: EndedCall): boolean {
+  const { outcome, status, reader, isBackground } = ended;
+  if (isBackground && usageOf(ended) === undefined) return true;
   return outcome === 'complete' && status < 400 && (reader?.outputBytes ?? 0) === 0;
 }
 

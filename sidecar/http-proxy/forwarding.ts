@@ -10,6 +10,7 @@ import type { Fields } from '../http1/fields.ts';
 import type { ResponseHead } from '../http1/head.ts';
 import type { Messages } from '../http1/request-handler.ts';
 import type { AnswerHead, HttpResponse, UsageReader } from '../protocol/protocol.ts';
+import { readServedHeaders, type ServedByHeaders } from '../protocol/served-usage.ts';
 import { isStreamType } from '../protocol/stream-type.ts';
 import { whenRead } from '../protocol/when-read.ts';
 import { sendResponse } from '../response/send-response.ts';
@@ -83,6 +84,7 @@ export class Forwarding implements ResponseHandler {
   #wasSent = false;
   #reader: UsageReader | undefined;
   #status = 0;
+  #served: ServedByHeaders | undefined;
   #informational = 0;
   #isSettled = false;
   /** Why the answer was not passed on. */
@@ -197,6 +199,7 @@ export class Forwarding implements ResponseHandler {
     if (toAskingRequest !== undefined && !this.#asksForUsage && status < 400)
       this.#context.usageRejectedBy.add(upstream.paths);
     this.#reader = createReader({ status, contentType, contentEncoding, fields }, this.#asksForUsage);
+    this.#served = this.#reader && readServedHeaders(fields);
     if (isRedirect(status)) this.#rewriteLocation(out);
     if (contentLength !== undefined && !this.#asksForUsage) out.push('content-length', contentLength);
     this.#appendOwn(out, status);
@@ -321,6 +324,7 @@ export class Forwarding implements ResponseHandler {
       wasSent: this.#wasSent,
       status: this.#status,
       reader: this.#reader,
+      served: this.#served,
       isBackground,
       failure,
     };

@@ -19,6 +19,7 @@ import { toMcpDenialResponse } from '../protocol/mcp/own-responses.ts';
 import { ownServerFlag } from '../protocol/own-server.ts';
 import type { CallFacts, HttpResponse } from '../protocol/protocol.ts';
 import { OTHER_SERVICE } from '../protocol/providers.ts';
+import { toTier } from '../protocol/tier.ts';
 import { unmeteredRouteAt } from '../protocol/unmetered-routes.ts';
 import { EditedResponse } from '../response/edited-response.ts';
 import type { UpstreamTarget } from '../upstream/target.ts';
@@ -141,7 +142,9 @@ export class ProxiedRequest {
     const headers = this.headers.single;
     const [name] = facts.tools;
     const metered =
-      facts.kind === 'LLM' ? meter.open(facts, { isRegional, ...request, seller }, this.agent) : undefined;
+      facts.kind === 'LLM'
+        ? meter.open(this.withTier(facts), { isRegional, ...request, seller }, this.agent)
+        : undefined;
     const tool = name === undefined ? undefined : tools.open(this.target.upstream, name);
     const timed = this.#timeOf(facts, isUnreadable);
     const untimed =
@@ -171,6 +174,13 @@ export class ProxiedRequest {
       },
       meters: { metered, tool, timed, isRefunded: facts.isRefunded, reported: facts.reported },
     };
+  }
+
+  /** The facts of a model call with the tier that its headers ask for, if its body asks for none. */
+  withTier(facts: CallFacts): CallFacts {
+    const tiers = this.upstream.service.tierHeaders?.map((name) => toTier(this.headers.single.get(name)));
+    const tier = facts.tier ?? tiers?.find((each) => each !== undefined);
+    return tier === facts.tier ? facts : { ...facts, tier };
   }
 
   #ownServerFlag(): string | undefined {

@@ -55,9 +55,9 @@ export type HeaderRoles = typeof ROLES;
 /** The fixed roles, plus those of the headers that clients of these services send. */
 export function createHeaderRoles(services: Iterable<Service>): HeaderRoles {
   const roles = new Map(ROLES);
-  for (const { sessionNames, keyHeaders, timeoutHeaders, retryCountHeader } of services) {
+  for (const { sessionNames, keyHeaders, timeoutHeaders, retryCountHeader, tierHeaders = [] } of services) {
     for (const name of [...sessionNames, ...keyHeaders]) if (name !== IN_BODY) roles.set(name, 'identity');
-    for (const name of [...timeoutHeaders, retryCountHeader]) roles.set(name, 'reading');
+    for (const name of [...timeoutHeaders, retryCountHeader, ...tierHeaders]) roles.set(name, 'reading');
   }
   return roles;
 }

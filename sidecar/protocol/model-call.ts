@@ -1,10 +1,11 @@
 // The facts of a call to a model.
 
 import type { CallFacts } from './protocol.ts';
+import { toTier } from './tier.ts';
 
-/** Completes the facts parsed from a body with the fields that all model calls share. */
+/** Completes the facts parsed from a body with the fields that all model calls share. Normalizes the tier. */
 export function toModelCall(parsed: Omit<CallFacts, 'kind' | 'tools' | 'args'>): CallFacts {
-  return { ...parsed, kind: 'LLM', tools: NO_TOOLS, args: undefined };
+  return { ...parsed, tier: toTier(parsed.tier), kind: 'LLM', tools: NO_TOOLS, args: undefined };
 }
 
 const NO_TOOLS: readonly string[] = [];

@@ -70,9 +70,9 @@ export type CallFacts = {
   readonly previousAnswer?: string | undefined;
   /** Explicit cap on output tokens, times the number of choices; undefined when the caller set none. */
   readonly maxOutputTokens: number | undefined;
-  /** The requested service tier, by its name in the price list; absent if the caller chose none. */
+  /** The requested service tier, by its name in the price list; absent for the standard tier. */
   readonly tier?: string | undefined;
-  /** The output cap does not bound the call's cost, because the provider runs tools or compacts the conversation. */
+  /** The output cap does not bound the call's cost, because the provider runs tools, compacts, or tries other models. */
   readonly isUnbounded?: boolean;
   /** Set if the cost is unbounded for another reason: one sentence with the cause and the fix. */
   readonly whyUnbounded?: string | undefined;
@@ -109,7 +109,7 @@ export type RequestFacts = {
   readonly itemBounds?: readonly number[];
   /** The edit that makes the body ask for usage in its stream; absent if the provider reports usage anyway. */
   readonly usageSplice?: Splice | undefined;
-  /** The request refers to something stored at the provider that no other model can use. */
+  /** The request has something that another model may not accept, such as content that the provider stores. */
   readonly isTiedToModel?: boolean;
   /** The request keeps the call in one region, at a surcharge. Absent if the upstream decides that. */
   readonly isRegional?: boolean;
@@ -289,6 +289,8 @@ export type Service = {
   readonly timeoutHeaders: readonly string[];
   /** The header in which clients send their retry count. */
   readonly retryCountHeader: string;
+  /** Headers in which clients ask for a service tier. */
+  readonly tierHeaders?: readonly string[];
   /** Hosts that keep calls in one region, at a surcharge. Absent if the answers report the region themselves. */
   readonly regionalHosts?: RegExp;
   /** Set if requests to `globalOrigin` belong at the host of the region that their path names. */

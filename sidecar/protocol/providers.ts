@@ -36,6 +36,7 @@ import { FREE_POSTS as openaiFreePosts } from './openai/free-posts.ts';
 import { openai } from './openai/protocol.ts';
 import type { Service } from './protocol.ts';
 import { routePatterns } from './route-patterns.ts';
+import { BEDROCK_TIER_HEADERS } from './tier.ts';
 import { vertex } from './vertex/protocol.ts';
 import { REGIONS } from './vertex/regions.ts';
 
@@ -105,6 +106,7 @@ const VERTEX = {
   version: '/v1',
   freePosts: [],
   regions: REGIONS,
+  tierHeaders: ['x-vertex-ai-llm-shared-request-type'],
   sellerAt: () => ({ name: 'vertex', billing: 'list' }) as const,
   genAiName: 'gcp.vertex_ai',
   protocol: vertex,
@@ -168,6 +170,7 @@ export const PROVIDERS: readonly Provider[] = [
     ...AT_AWS,
     usedIfSet: ['AWS_BEARER_TOKEN_BEDROCK', 'CLAUDE_CODE_USE_BEDROCK'],
     otherHosts: { pattern: new RegExp(`(?:^|[.])bedrock-runtime(?:-fips)?${IN_AWS_REGION}`), path: '' },
+    tierHeaders: BEDROCK_TIER_HEADERS,
     protocol: bedrock,
   },
   {

@@ -1,6 +1,8 @@
-// Merges an answer's usage with its other fields that affect the price.
+// Merges an answer's usage with its other fields and its headers that affect the price.
 
 import type { Usage } from '../../core/call/usage.ts';
+import { detached, type Fields } from '../http1/fields.ts';
+import { BEDROCK_TIER_HEADERS, toTier } from './tier.ts';
 
 /**
  * The answer's id, the model and tier that served it, and its searches. Each is undefined if the answer does not report
@@ -8,10 +10,41 @@ import type { Usage } from '../../core/call/usage.ts';
  */
 export type Served = Pick<Usage, 'id' | 'model' | 'tier' | 'webSearches' | 'fileSearches'>;
 
-/** Adds these fields to the usage. A model, tier or web search count in the usage itself takes precedence. */
+/**
+ * Adds these fields to the usage, and normalizes the tier. A model, tier or web search count in the usage itself takes
+ * precedence.
+ */
 export function servedUsage(usage: Usage | undefined, served: Served): Usage | undefined {
   const { id, model, tier, webSearches = 0, fileSearches = 0 } = served;
-  const whole = usage && { ...usage, id, model: usage.model ?? model, tier: usage.tier ?? tier };
+  const whole = usage && { ...usage, id, model: usage.model ?? model, tier: toTier(usage.tier ?? tier) };
   if (whole === undefined || (webSearches <= 0 && fileSearches === 0)) return whole;
   return { ...whole, webSearches: whole.webSearches ?? Math.max(0, webSearches), fileSearches };
+}
+
+/** What the headers of an answer say. It replaces the same fields of its usage, so `tier: undefined` means standard. */
+export type ServedByHeaders = Pick<Usage, 'model' | 'tier'>;
+
+/** The body of Azure's responses repeats the deployment, and only this header names the model. */
+const MODEL = 'x-ms-served-model';
+const GEMINI_TIER = 'x-gemini-service-tier';
+const HEADERS = [MODEL, GEMINI_TIER, ...BEDROCK_TIER_HEADERS];
+const LENGTHS: ReadonlySet<number> = new Set(HEADERS.map((name) => name.length));
+
+const MODEL_NAME = /^[\w.:@/+-]{1,256}$/;
+
+/**
+ * Reads the model and the tier from the headers of any upstream, because gateways pass them on. Undefined if they name
+ * neither. The result retains no part of `fields`.
+ */
+export function readServedHeaders(fields: Fields): ServedByHeaders | undefined {
+  let served: ServedByHeaders | undefined;
+  for (let at = 0; at < fields.length; at += 2) {
+    const written = fields[at] ?? '';
+    const name = LENGTHS.has(written.length) ? written.toLowerCase() : '';
+    if (!HEADERS.includes(name)) continue;
+    const value = detached(fields[at + 1] ?? '');
+    if (name !== MODEL) served = { ...served, tier: served?.tier ?? toTier(value) };
+    else if (MODEL_NAME.test(value)) served = { ...served, model: value };
+  }
+  return served;
 }

@@ -164,7 +164,7 @@ class ModelChoice implements ModelReview {
     const needs = {
       inputTokens: own.metered.request.cost[STRICT + WITH_CACHE_READS.InputTokens] as number,
       leastOutputTokens: facts.output?.least ?? 1,
-      tier: call.tier,
+      tier: this.#request.withTier(call).tier,
     };
     if (!canTake(price, ownPrice, needs)) return undefined;
     const read = { facts, endpoint };

@@ -11,6 +11,7 @@ import { InputMeter } from '../read-request/input-meter.ts';
 import { OutputFields } from '../read-request/output-field.ts';
 import { readCount, readText } from '../read-request/request-fields.ts';
 import { parseBody, type RequestReader } from '../read-request/request-reader.ts';
+import { TIER_KEYS, type TierFields, tierOf } from './converse/tier.ts';
 
 const OPEN_OBJECT = 0x7b;
 
@@ -29,6 +30,7 @@ const FIELDS = new JsonKeyTable([
   'textGenerationConfig',
   'additionalModelRequestFields',
   'serviceTier',
+  'performanceConfig',
 ]);
 type Field = (typeof FIELDS.names)[number];
 
@@ -36,7 +38,6 @@ const CONFIG_CAPS = new JsonKeyTable(['maxTokens', 'max_new_tokens', 'maxTokenCo
 const TOOLS = new JsonKeyTable(['tools']);
 const THINKING = new JsonKeyTable(['thinking', 'reasoning_config']);
 const BUDGET = new JsonKeyTable(['budget_tokens']);
-const TYPE = new JsonKeyTable(['type']);
 
 /** What the path says about a call. */
 export type CalledModel = {
@@ -61,7 +62,7 @@ class BedrockRequest implements RequestReader<Field> {
   readonly #cap: OutputFields;
   readonly #isEmpty: boolean;
   #hasProviderTool = false;
-  #tier: string | undefined;
+  readonly #tier: TierFields = {};
 
   constructor(scan: JsonScan, called: CalledModel) {
     this.#scan = scan;
@@ -98,8 +99,9 @@ class BedrockRequest implements RequestReader<Field> {
       case 'additionalModelRequestFields':
         return readObjectInSteps(scan, THINKING, () => this.#readThinking());
       case 'serviceTier':
-        return readObjectInSteps(scan, TYPE, () => {
-          this.#tier = readText(scan);
+      case 'performanceConfig':
+        return readObjectInSteps(scan, TIER_KEYS, (name) => {
+          this.#tier[name] = readText(scan);
         });
       default:
         return input.readText();
@@ -116,7 +118,7 @@ class BedrockRequest implements RequestReader<Field> {
       model,
       maxOutputTokens: form === 'embedding' ? 0 : cap.tokens,
       isUnbounded: this.#hasProviderTool,
-      tier: this.#tier,
+      tier: tierOf(this.#tier),
       user: undefined,
       session: undefined,
       hasUnreadTools: hidesCalls && features.tools > 0,

@@ -1,14 +1,16 @@
 // Reads the usage that the Gemini API reports in every answer and every chunk of a stream.
 
 import type { Usage } from '../../../core/call/usage.ts';
+import { hashString } from '../../../core/common/hash-string.ts';
 import { readFieldsIfObject } from '../json/json-fields.ts';
 import { JsonKeyTable } from '../json/json-keys.ts';
 import type { JsonScan } from '../json/json-scan.ts';
-import { MAX_WORD_BYTES } from '../read-answer/answer-shape.ts';
+import { MAX_USAGE_BYTES, MAX_WORD_BYTES } from '../read-answer/answer-shape.ts';
+import { toTier } from '../tier.ts';
 import { readTokens } from '../token-count.ts';
-import { laterUsage, type ReportPart, type UsageCollector } from '../usage-collector.ts';
+import { laterUsage, type UsageCollector } from '../usage-collector.ts';
+import { type ToolUse, withToolUse } from './grounding.ts';
 import { type ModalityCounts, readModalities, withModalities } from './media-tokens.ts';
-import { toTier } from './tier.ts';
 
 const OPEN_ARRAY = 0x5b;
 
@@ -28,32 +30,33 @@ const KEYS = new JsonKeyTable([
   'cacheTokensDetails',
   'candidatesTokensDetails',
 ]);
-const GROUNDING_KEYS = new JsonKeyTable(['webSearchQueries']);
+
+/** Far more than a call makes. It bounds what a faulty stream makes the sidecar keep. */
+const MAX_QUERIES = 10_000;
+
+/** The members that show the use of a tool whose input is billed. */
+const BILLED_TOOLS = ['urlMetadata', 'retrievedContext', 'codeExecutionResult'];
 
 type Counts = { [Name in (typeof COUNTS)[number]]?: number | undefined };
 
-/**
- * The usage in the last report; reports are cumulative. Web searches are reported separately, in each candidate.
- */
+/** The usage in the last report; reports are cumulative. Each candidate shows the use of tools separately. */
 export class TokenUsage implements UsageCollector {
   private tokens: Usage | undefined = undefined;
-  private webSearches: number | undefined = undefined;
-  private readonly isBilledBySearch: boolean;
+  private toolTokens = 0;
+  /** The details that the answer has, by key. A list of queries has the hash of each: repeats are billed once. */
+  private details: Map<string, Set<number>> | undefined = undefined;
+  private readonly mostSearches: number;
 
   constructor(model: string) {
     // Up to Gemini 2.5, a prompt that searches is billed once, however many searches it makes.
-    this.isBilledBySearch = !/^gemini-[12]\b/.test(model);
+    this.mostSearches = /^gemini-[12]\b/.test(model) ? 1 : Number.POSITIVE_INFINITY;
   }
 
   get usage(): Usage | undefined {
-    return this.tokens && { ...this.tokens, webSearches: this.webSearches };
+    return this.tokens && withToolUse(this.tokens, this.toolUse());
   }
 
-  read(scan: JsonScan, part: ReportPart): (() => void) | undefined {
-    return part === 'usage' ? this.readTokens(scan) : this.readSearches(scan);
-  }
-
-  private readTokens(scan: JsonScan): (() => void) | undefined {
+  read(scan: JsonScan): (() => void) | undefined {
     const counts: Counts = {};
     const media: ModalityCounts = {};
     let tier: string | undefined;
@@ -68,31 +71,55 @@ export class TokenUsage implements UsageCollector {
     const isEmpty = COUNTS.every((name) => counts[name] === undefined);
     if (scan.problem !== undefined || isEmpty) return undefined;
     return () => {
+      this.toolTokens = counts.toolUsePromptTokenCount || this.toolTokens;
       const usage = withModalities(toUsage(counts), media);
       this.tokens = { ...laterUsage(this.tokens, usage), tier: tier ?? this.tokens?.tier };
     };
   }
 
-  private readSearches(scan: JsonScan): (() => void) | undefined {
-    let searches = 0;
-    readFieldsIfObject(scan, GROUNDING_KEYS, () => {
-      if (scan.peek() !== OPEN_ARRAY) {
-        scan.skip();
-        return;
-      }
-      scan.enterArray();
-      while (scan.nextItem() && scan.skip()) searches += 1;
-    });
-    if (scan.problem !== undefined || searches === 0) return undefined;
+  readDetail(scan: JsonScan, key: string): () => void {
+    const queries = readQueries(scan);
     return () => {
-      this.webSearches = this.isBilledBySearch ? Math.max(searches, this.webSearches ?? 0) : 1;
+      this.details ??= new Map();
+      const known = this.details.get(key) ?? new Set();
+      for (const query of queries) if (known.size < MAX_QUERIES) known.add(query);
+      this.details.set(key, known);
+    };
+  }
+
+  /** Queries to Maps are among the `webSearchQueries`, or missing. Only the sources that were found tell them apart. */
+  private toolUse(): ToolUse {
+    const has = (key: string): boolean => this.details?.has(key) === true;
+    const count = (key: string): number => this.details?.get(key)?.size ?? 0;
+    const toMaps = has('maps') && !has('web') ? count('webSearchQueries') : 0;
+    const toSearch = count('webSearchQueries') - toMaps + count('imageSearchQueries');
+    return {
+      input: { inputTokens: this.toolTokens },
+      webSearches: Math.min(toSearch, this.mostSearches),
+      mapsSearches: has('maps') ? Math.min(Math.max(1, toMaps), this.mostSearches) : 0,
+      hasBilledInput: BILLED_TOOLS.some(has),
     };
   }
 }
 
+/** Consumes any value. Returns the hashes of the strings in a list, except empty ones, which are not billed. */
+function readQueries(scan: JsonScan): readonly number[] {
+  if (scan.peek() !== OPEN_ARRAY) {
+    scan.skip();
+    return [];
+  }
+  const hashes: number[] = [];
+  scan.enterArray();
+  while (scan.nextItem()) {
+    const query = scan.readString(MAX_USAGE_BYTES);
+    if (query) hashes.push(hashString(query));
+  }
+  return hashes;
+}
+
 /**
- * The prompt count includes cache reads. The input from provider tools and the thoughts have separate counts. The API
- * omits counts of 0. If the output counts are missing, they are derived from the total.
+ * The prompt count includes cache reads. The thoughts have a separate count, and so has the input from provider tools,
+ * which is left out here. The API omits counts of 0. If the output counts are missing, they are derived from the total.
  */
 function toUsage(counts: Counts): Usage {
   const prompt = counts.promptTokenCount ?? 0;
@@ -101,7 +128,7 @@ function toUsage(counts: Counts): Usage {
   const output = (counts.candidatesTokenCount ?? 0) + (counts.thoughtsTokenCount ?? 0);
   const total = counts.promptTokenCount === undefined ? 0 : (counts.totalTokenCount ?? 0);
   return {
-    inputTokens: input - cacheReadTokens,
+    inputTokens: prompt - cacheReadTokens,
     cacheReadTokens,
     cacheWriteTokens: 0,
     outputTokens: Math.max(output, total - input),

@@ -10,6 +10,11 @@ import { readFlag } from '../read-request/request-fields.ts';
 export const COST_FIELDS = ['cost', 'cost_details', 'is_byok', 'cost_in_usd_ticks'] as const;
 type CostField = (typeof COST_FIELDS)[number];
 
+/** Whether `ReportedCost` reads this field. */
+export function isCostField(name: string): name is CostField {
+  return COST_FIELDS.some((field) => field === name);
+}
+
 const UPSTREAM_COST = new JsonKeyTable(['upstream_inference_cost']);
 
 /** xAI counts in ticks. Dollars are rounded to ticks first, so that the error of a float adds no micro-dollar. */

@@ -5,6 +5,7 @@ import type { MediaTokens, Medium, Usage } from '../../../core/call/usage.ts';
 import { readFieldsIfObject } from '../json/json-fields.ts';
 import { JsonKeyTable } from '../json/json-keys.ts';
 import type { JsonScan } from '../json/json-scan.ts';
+import { MAX_WORD_BYTES } from '../read-answer/answer-shape.ts';
 import { readTokens } from '../token-count.ts';
 import { laterUsage, type UsageCollector } from '../usage-collector.ts';
 import { COST_FIELDS, ReportedCost } from './reported-cost.ts';
@@ -12,6 +13,7 @@ import { COST_FIELDS, ReportedCost } from './reported-cost.ts';
 const DETAIL_KEYS = new JsonKeyTable([
   'cached_tokens',
   'cache_write_tokens',
+  'cache_write_tokens_details',
   'reasoning_tokens',
   'audio_tokens',
   'image_tokens',
@@ -34,8 +36,13 @@ const USAGE_KEYS = new JsonKeyTable([
   'input_token_details',
   'completion_tokens_details',
   'output_tokens_details',
+  // Vertex AI names its tier here.
+  'extra_properties',
   ...COST_FIELDS,
 ]);
+const LIFETIME_KEYS = new JsonKeyTable(['ttl_12h_tokens']);
+const EXTRA_KEYS = new JsonKeyTable(['google']);
+const GOOGLE_KEYS = new JsonKeyTable(['traffic_type']);
 
 type Field = (typeof USAGE_KEYS | typeof DETAIL_KEYS)['names'][number];
 
@@ -51,7 +58,10 @@ type Counts = {
   total: number;
   cached: number;
   written: number;
+  /** Those of `written` that are kept for 12 hours. */
+  writtenForLong?: number | undefined;
   reasoning: number;
+  tier?: string | undefined;
   cost?: ReportedCost;
   /** Undefined while all tokens are text. */
   media: { [Name in Medium]?: MediaTokens } | undefined;
@@ -117,6 +127,18 @@ function readField(scan: JsonScan, counts: Counts, field: Field): void {
     case 'cache_write_tokens':
       counts.written = readAbove(scan, counts.written);
       return;
+    case 'cache_write_tokens_details':
+      readFieldsIfObject(scan, LIFETIME_KEYS, () => {
+        counts.writtenForLong = readTokens(scan);
+      });
+      return;
+    case 'extra_properties':
+      readFieldsIfObject(scan, EXTRA_KEYS, () =>
+        readFieldsIfObject(scan, GOOGLE_KEYS, () => {
+          counts.tier = scan.readString(MAX_WORD_BYTES);
+        }),
+      );
+      return;
     case 'cost':
     case 'cost_details':
     case 'is_byok':
@@ -161,6 +183,8 @@ function toUsage(counts: Counts): Usage {
     cacheReadTokens,
     cacheWriteTokens,
     outputTokens: wholeOutput(counts),
+    hourCacheWriteTokens: counts.writtenForLong && Math.min(counts.writtenForLong, cacheWriteTokens),
+    tier: counts.tier,
   };
   return counts.media === undefined ? usage : { ...usage, media: counts.media };
 }

@@ -4,9 +4,11 @@ import type { Usage } from '../../../../core/call/usage.ts';
 import { readFieldsIfObject } from '../../json/json-fields.ts';
 import { JsonKeyTable } from '../../json/json-keys.ts';
 import type { JsonScan } from '../../json/json-scan.ts';
+import { COST_FIELDS, isCostField, ReportedCost } from '../../openai/reported-cost.ts';
 import { MAX_WORD_BYTES } from '../../read-answer/answer-shape.ts';
 import { readTokens } from '../../token-count.ts';
 import type { UsageCollector } from '../../usage-collector.ts';
+import { type Attempts, billedUsage, type Iteration, readIsFreeRefusal } from './attempts.ts';
 
 const OPEN_ARRAY = 0x5b;
 
@@ -23,41 +25,63 @@ const WORDS = ['type', 'model', 'service_tier', 'speed', 'inference_geo'] as con
 
 const INNER_KEYS = new JsonKeyTable(INNER);
 const ITERATION_KEYS = new JsonKeyTable([...TOKENS, ...WORDS, 'cache_creation', 'server_tool_use']);
-const USAGE_KEYS = new JsonKeyTable([...ITERATION_KEYS.names, 'iterations']);
+const USAGE_KEYS = new JsonKeyTable([...ITERATION_KEYS.names, 'iterations', ...COST_FIELDS]);
 
 /** The fields of a usage object, or of one of its iterations. */
 type ReportedFields = { [Name in (typeof COUNTS)[number]]?: number | undefined } & {
   [Name in (typeof WORDS)[number]]?: string | undefined;
 };
 
-/**
- * Types of `iterations` that are billed but not included in the top-level counts. Message iterations are included
- * there. The exception is a model that declined so that another one answered, which is not billed.
- */
-const BILLED_BESIDE: ReadonlySet<string | undefined> = new Set(['compaction', 'advisor_message']);
+/** Far more than a request can have. It bounds what a faulty stream makes the sidecar keep. */
+const MAX_HANDOVERS = 64;
 
 /** The usage reported for one message, by a plain answer or by consecutive stream events. */
-export class MessageUsage implements UsageCollector {
-  usage: Usage | undefined = undefined;
-  private known: ReportedFields = {};
-  private beside: readonly Usage[] = [];
+export class MessageUsage implements UsageCollector, Attempts {
+  iterations: readonly Iteration[] = [];
+  readonly freeHandovers: boolean[] = [];
+  isFreeStop = false;
+  private known: ReportedFields | undefined = undefined;
+  private cost: ReportedCost | undefined = undefined;
 
-  read(scan: JsonScan): (() => void) | undefined {
-    const reported: ReportedFields = {};
-    let beside: readonly Usage[] | undefined;
-    readFieldsIfObject(scan, USAGE_KEYS, (name) => {
-      if (name === 'iterations') beside = readIterations(scan);
-      else readMember(scan, reported, name);
-    });
-    const isReport = this.usage !== undefined || TOKENS.some((name) => reported[name] !== undefined);
-    if (scan.problem !== undefined || (!isReport && beside === undefined)) return undefined;
-    return () => this.add(reported, beside ?? this.beside);
+  get usage(): Usage | undefined {
+    if (this.known === undefined) return undefined;
+    const usage = billedUsage(toUsage(this.known), this);
+    return this.cost?.addTo(usage) ?? usage;
   }
 
-  private add(reported: ReportedFields, beside: readonly Usage[]): void {
-    this.known = merge(this.known, reported);
-    this.beside = beside;
-    this.usage = withParts(toUsage(this.known), beside);
+  read(scan: JsonScan): (() => void) | undefined {
+    return this.readReport(scan, false);
+  }
+
+  /** Reads the `usage` with which a stream starts, the `trigger` of a fallback block, or `stop_details`. */
+  readDetail(scan: JsonScan, key: string): (() => void) | undefined {
+    if (key === 'usage') return this.readReport(scan, true);
+    const isFree = readIsFreeRefusal(scan);
+    return () => {
+      if (key === 'stop_details') this.isFreeStop = isFree;
+      else if (this.freeHandovers.length < MAX_HANDOVERS) this.freeHandovers.push(isFree);
+    };
+  }
+
+  private readReport(scan: JsonScan, isStart: boolean): (() => void) | undefined {
+    const reported: ReportedFields = {};
+    let iterations: readonly Iteration[] | undefined;
+    let cost: ReportedCost | undefined;
+    readFieldsIfObject(scan, USAGE_KEYS, (name) => {
+      if (name === 'iterations') iterations = readIterations(scan);
+      else if (isCostField(name)) {
+        cost ??= new ReportedCost();
+        cost.read(scan, name);
+      } else readMember(scan, reported, name);
+    });
+    const isReport = this.known !== undefined || TOKENS.some((name) => reported[name] !== undefined);
+    if (scan.problem !== undefined || (!isReport && iterations === undefined)) return undefined;
+    return () => {
+      this.known = merge(this.known ?? {}, reported);
+      this.iterations = iterations ?? this.iterations;
+      // A cost at the start lacks the output. It would be all that a cut stream is charged.
+      if (!isStart) this.cost = cost ?? this.cost;
+    };
   }
 }
 
@@ -100,23 +124,20 @@ function readMember(
   }
 }
 
-/**
- * Consumes `iterations`. Returns those that are billed in addition to the message, or undefined if the value is not a
- * list.
- */
-function readIterations(scan: JsonScan): readonly Usage[] | undefined {
+/** Consumes `iterations`. Returns undefined if the value is not a list. */
+function readIterations(scan: JsonScan): readonly Iteration[] | undefined {
   if (scan.peek() !== OPEN_ARRAY) {
     scan.skip();
     return undefined;
   }
-  const beside: Usage[] = [];
+  const iterations: Iteration[] = [];
   scan.enterArray();
   while (scan.nextItem()) {
     const reported: ReportedFields = {};
     readFieldsIfObject(scan, ITERATION_KEYS, (name) => readMember(scan, reported, name));
-    if (BILLED_BESIDE.has(reported.type)) beside.push(toUsage(reported));
+    iterations.push({ type: reported.type, usage: toUsage(reported) });
   }
-  return beside;
+  return iterations;
 }
 
 /** Fast mode is priced as a tier. `us` is the only region that can be requested; anything else is global. */
@@ -132,23 +153,5 @@ function toUsage(reported: ReportedFields): Usage {
     model: reported.model,
     tier: speed === 'fast' ? speed : reported.service_tier,
     isRegional: region === undefined ? undefined : region === 'us',
-  };
-}
-
-/** Adds the separately billed iterations to the message. Searches count for the total, and not for any part. */
-function withParts(message: Usage, beside: readonly Usage[]): Usage {
-  if (beside.length === 0) return message;
-  const parts = [message, ...beside].map((part) => ({ ...part, webSearches: undefined }));
-  const sum = (
-    name: 'inputTokens' | 'cacheReadTokens' | 'cacheWriteTokens' | 'hourCacheWriteTokens' | 'outputTokens',
-  ) => parts.reduce((tokens, part) => tokens + (part[name] ?? 0), 0);
-  return {
-    ...message,
-    inputTokens: sum('inputTokens'),
-    cacheReadTokens: sum('cacheReadTokens'),
-    cacheWriteTokens: sum('cacheWriteTokens'),
-    hourCacheWriteTokens: sum('hourCacheWriteTokens'),
-    outputTokens: sum('outputTokens'),
-    parts,
   };
 }

@@ -36,6 +36,7 @@ const FIELDS = new JsonKeyTable([
   'mcp_servers',
   'context_management',
   'thread',
+  'fallbacks',
 ]);
 type Field = (typeof FIELDS.names)[number];
 
@@ -68,6 +69,8 @@ class MessagesRequest implements RequestReader<Field> {
   private stream = false;
   private readonly cap: OutputFields;
   private isUnbounded = false;
+  /** Models that have no fallback reject a list of them. */
+  private listsFallbacks = false;
   private previousAnswer: string | undefined = undefined;
   private speed: string | undefined = undefined;
   private userId: UserId = { user: undefined, session: undefined };
@@ -121,6 +124,9 @@ class MessagesRequest implements RequestReader<Field> {
           this.previousAnswer = readId(scan);
           if (this.previousAnswer !== undefined) input.noteReference();
         });
+      case 'fallbacks':
+        this.readFallbacks();
+        break;
       case 'context_management':
         return readObjectInSteps(scan, CONTEXT_FIELDS, () => this.readEdits());
     }
@@ -139,7 +145,7 @@ class MessagesRequest implements RequestReader<Field> {
       previousAnswer: this.previousAnswer,
       features: this.input.features(),
     });
-    return {
+    const facts = {
       calls: [call],
       stream: this.stream,
       background: false,
@@ -147,6 +153,15 @@ class MessagesRequest implements RequestReader<Field> {
       itemBounds: this.input.itemBounds,
       output: this.cap,
     };
+    return this.listsFallbacks ? { ...facts, isTiedToModel: true } : facts;
+  }
+
+  /** Other models may run the call again, each with its own cap and price, and each attempt may be billed. */
+  private readFallbacks(): void {
+    const isList = this.scan.peek() === OPEN_ARRAY;
+    if (!readIsGiven(this.scan)) return;
+    this.isUnbounded = true;
+    this.listsFallbacks = isList;
   }
 
   /** Compaction makes the model read the conversation once more, and write a summary in addition to the answer. */

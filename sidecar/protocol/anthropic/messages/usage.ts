@@ -8,11 +8,23 @@ import { createEitherReader } from '../../read-answer/either-reader.ts';
 import { StreamReader, type StreamShape } from '../../read-answer/stream-reader.ts';
 import { MessageUsage } from './message-usage.ts';
 
-const ANSWER = shapeOf({ id: 'id', usage: 'usage', model: 'model', content: 'text', error: 'error' });
+/** A `fallback` block has a `trigger`. */
+const BLOCK = { trigger: 'detail' } as const;
+
+const ANSWER = shapeOf({
+  id: 'id',
+  usage: 'usage',
+  model: 'model',
+  content: shapeOf(BLOCK, 'text'),
+  stop_details: 'detail',
+  error: 'error',
+});
 
 const EVENT = {
   type: 'type',
-  message: shapeOf({ id: 'id', usage: 'usage', model: 'model' }),
+  message: shapeOf({ id: 'id', usage: 'detail', model: 'model' }),
+  content_block: shapeOf(BLOCK),
+  delta: shapeOf({ stop_details: 'detail' }),
   usage: 'usage',
   error: 'error',
 } as const;

@@ -1,21 +1,26 @@
 // Reads the usage from the answers of converse and converse-stream.
 
 import type { Usage } from '../../../../core/call/usage.ts';
+import { readFieldsIfObject } from '../../json/json-fields.ts';
+import type { JsonScan } from '../../json/json-scan.ts';
 import type { AnswerHead, Asked, UsageReader } from '../../protocol.ts';
 import { AnswerReader } from '../../read-answer/answer-reader.ts';
-import { shapeOf } from '../../read-answer/answer-shape.ts';
+import { MAX_WORD_BYTES, shapeOf } from '../../read-answer/answer-shape.ts';
 import { readerFor } from '../../read-answer/encoded-reader.ts';
+import type { UsageCollector } from '../../usage-collector.ts';
 import { isInFrames } from '../event-stream/answer-form.ts';
 import { FrameReader, type PayloadReader } from '../event-stream/frame-reader.ts';
 import { JsonPayloads } from '../event-stream/json-payloads.ts';
 import { BedrockUsage } from '../token-usage.ts';
+import { TIER_KEYS, type TierFields, tierOf } from './tier.ts';
 
 /** A plain answer, the `metadata` event, and a delta that is too long to buffer. */
 const ANSWER = shapeOf({
   output: 'text',
   delta: shapeOf({ text: 'text', toolUse: 'text', reasoningContent: shapeOf({ text: 'text' }) }),
   usage: 'usage',
-  serviceTier: shapeOf({ type: 'tier' }),
+  serviceTier: 'detail',
+  performanceConfig: 'detail',
   trace: shapeOf({ promptRouter: shapeOf({ invokedModelId: 'model' }) }),
 });
 
@@ -25,13 +30,35 @@ export function createUsageReader(asked: Asked, head: AnswerHead): UsageReader {
     head,
     isInFrames(asked, head)
       ? new FrameReader(new ConverseEvents())
-      : new AnswerReader(ANSWER, new BedrockUsage()),
+      : new AnswerReader(ANSWER, new ConverseUsage()),
   );
+}
+
+class ConverseUsage implements UsageCollector {
+  readonly #tokens = new BedrockUsage();
+  readonly #tier: TierFields = {};
+
+  get usage(): Usage | undefined {
+    const { usage } = this.#tokens;
+    return usage && { ...usage, tier: tierOf(this.#tier) };
+  }
+
+  read(scan: JsonScan): (() => void) | undefined {
+    return this.#tokens.read(scan);
+  }
+
+  readDetail(scan: JsonScan): () => void {
+    const fields: TierFields = {};
+    readFieldsIfObject(scan, TIER_KEYS, (name) => {
+      fields[name] = scan.readString(MAX_WORD_BYTES);
+    });
+    return () => Object.assign(this.#tier, fields);
+  }
 }
 
 /** Only the last event, `metadata`, has usage. */
 class ConverseEvents implements PayloadReader {
-  readonly #json = new JsonPayloads(new BedrockUsage());
+  readonly #json = new JsonPayloads(new ConverseUsage());
 
   get outputBytes(): number {
     return this.#json.outputBytes;

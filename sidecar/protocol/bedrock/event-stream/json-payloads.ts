@@ -48,10 +48,10 @@ export class JsonPayloads {
     };
   }
 
-  #take({ type, id, model, tier }: Words, textBytes: number): void {
+  #take({ type, id, model }: Words, textBytes: number): void {
     const served = this.#served;
     this.lastType = type;
     this.#textBytes += textBytes;
-    this.#served = { id: id ?? served.id, model: model ?? served.model, tier: tier ?? served.tier };
+    this.#served = { id: id ?? served.id, model: model ?? served.model };
   }
 }

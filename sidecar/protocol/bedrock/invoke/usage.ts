@@ -30,6 +30,7 @@ const OF_EVENT = {
   ...MESSAGE,
   type: 'type',
   message: shapeOf(MESSAGE),
+  delta: shapeOf({ stop_details: 'detail' }),
   [METRICS]: 'tools',
 } as const;
 
@@ -37,6 +38,7 @@ const ANSWER = shapeOf({
   ...TEXTS,
   ...MESSAGE,
   content: 'text',
+  stop_details: 'detail',
   output: 'text',
   choices: 'text',
   results: 'text',
@@ -56,14 +58,12 @@ export function createUsageReader(asked: Asked, head: AnswerHead): UsageReader {
 class InvokeUsage implements UsageCollector {
   readonly metrics = new BedrockUsage();
   readonly #message = new MessageUsage();
-  readonly #tier: string | undefined;
 
   constructor(fields: Fields) {
     const count = (name: string): number | undefined => {
       const value = fieldValue(fields, `x-amzn-bedrock-${name}-token-count`) ?? '';
       return /^\d{1,15}$/.test(value) ? Number(value) : undefined;
     };
-    this.#tier = fieldValue(fields, 'x-amzn-bedrock-service-tier')?.match(/^[a-z]{1,32}$/)?.[0];
     this.metrics.usage = toUsage({
       inputTokens: count('input'),
       outputTokens: count('output'),
@@ -78,11 +78,15 @@ class InvokeUsage implements UsageCollector {
     if (usage === undefined) return undefined;
     // A guardrail may end a stream before the model's last report.
     const outputTokens = Math.max(usage.outputTokens, counted?.outputTokens ?? 0);
-    return { ...usage, outputTokens, tier: this.#tier ?? usage.tier };
+    return { ...usage, outputTokens };
   }
 
   read(scan: JsonScan, part: ReportPart): (() => void) | undefined {
     return (part === 'usage' ? this.#message : this.metrics).read(scan);
+  }
+
+  readDetail(scan: JsonScan, key: string): (() => void) | undefined {
+    return this.#message.readDetail(scan, key);
   }
 }
 

@@ -11,7 +11,6 @@ import { InputMeter } from '../../read-request/input-meter.ts';
 import { OutputFields } from '../../read-request/output-field.ts';
 import { readCount, readId, readText } from '../../read-request/request-fields.ts';
 import { parseBody, type RequestReader } from '../../read-request/request-reader.ts';
-import { toTier } from '../tier.ts';
 
 const FIELDS = new JsonKeyTable([
   'contents',
@@ -99,7 +98,7 @@ class GenerateRequest implements RequestReader<Field> {
         break;
       case 'serviceTier':
       case 'service_tier':
-        this.tier = toTier(readText(scan));
+        this.tier = readText(scan);
     }
     return undefined;
   }

@@ -9,14 +9,25 @@ import { StreamReader, type StreamShape } from '../../read-answer/stream-reader.
 import { TokenUsage } from '../token-usage.ts';
 
 /** Besides text, parts contain media and opaque signatures, which do not count as text. */
-const PARTS = shapeOf({ thoughtSignature: 'result', inlineData: 'result' }, 'text');
+const PARTS = shapeOf(
+  { thoughtSignature: 'result', inlineData: 'result', codeExecutionResult: 'detail' },
+  'text',
+);
+
+/** It is read member by member, because with its sources it can be too long to buffer. */
+const GROUNDING = shapeOf({
+  webSearchQueries: 'detail',
+  imageSearchQueries: 'detail',
+  groundingChunks: shapeOf({ web: 'detail', maps: 'detail', retrievedContext: 'detail' }),
+});
 
 /** The shape of an answer, and of each chunk of a stream. A chunk is an event or, without `alt=sse`, a list item. */
 const ANSWER = shapeOf({
   candidates: shapeOf({
     content: shapeOf({ parts: PARTS }),
     finishReason: 'finish',
-    groundingMetadata: 'tools',
+    groundingMetadata: GROUNDING,
+    urlContextMetadata: shapeOf({ urlMetadata: 'detail' }),
   }),
   promptFeedback: 'result',
   usageMetadata: 'usage',

@@ -17,7 +17,6 @@ import {
   readText,
 } from '../../read-request/request-fields.ts';
 import { parseBody, type RequestReader } from '../../read-request/request-reader.ts';
-import { toTier } from '../tier.ts';
 import { createUsageReader } from './usage.ts';
 
 const FIELDS = new JsonKeyTable([
@@ -101,7 +100,7 @@ class InteractionRequest implements RequestReader<Field> {
         this.stream = readFlag(scan);
         break;
       case 'service_tier':
-        this.tier = toTier(readText(scan));
+        this.tier = readText(scan);
         break;
       case 'previous_interaction_id':
         this.previousAnswer = readId(scan);

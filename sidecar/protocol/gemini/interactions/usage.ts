@@ -1,17 +1,19 @@
 // Reads the usage from the answers of POST /interactions.
 
+import { wholeInputTokens } from '../../../../core/call/counted-tokens.ts';
 import type { Usage } from '../../../../core/call/usage.ts';
 import { readFieldsIfObject } from '../../json/json-fields.ts';
 import { JsonKeyTable } from '../../json/json-keys.ts';
 import type { JsonScan } from '../../json/json-scan.ts';
 import { KeySearch } from '../../json/key-search.ts';
-import { LastUsage } from '../../openai/token-usage.ts';
 import type { AnswerHead, Asked, UsageReader } from '../../protocol.ts';
 import { AnswerReader } from '../../read-answer/answer-reader.ts';
 import { MAX_WORD_BYTES, shapeOf } from '../../read-answer/answer-shape.ts';
 import { createEitherReader } from '../../read-answer/either-reader.ts';
 import { StreamReader, type StreamShape } from '../../read-answer/stream-reader.ts';
 import { readTokens } from '../../token-count.ts';
+import { laterUsage, type UsageCollector } from '../../usage-collector.ts';
+import { withToolUse } from '../grounding.ts';
 import { type ModalityCounts, readModalities, withModalities } from '../media-tokens.ts';
 
 const OPEN_ARRAY = 0x5b;
@@ -19,8 +21,17 @@ const OPEN_ARRAY = 0x5b;
 const STATE = { id: 'id', status: 'status', model: 'model', service_tier: 'tier', usage: 'usage' } as const;
 /** Besides text, steps contain media and opaque signatures, which do not count as text. */
 const CONTENT = shapeOf({ text: 'text' });
-const ANSWER = shapeOf({ ...STATE, steps: shapeOf({ content: CONTENT, arguments: 'text' }), error: 'error' });
-const EVENT = { interaction: shapeOf(STATE), usage: 'usage', error: 'error' } as const;
+const ANSWER = shapeOf({
+  ...STATE,
+  steps: shapeOf({ type: 'detail', content: CONTENT, arguments: 'text' }),
+  error: 'error',
+});
+const EVENT = {
+  interaction: shapeOf(STATE),
+  step: shapeOf({ type: 'detail' }),
+  usage: 'usage',
+  error: 'error',
+} as const;
 const STREAM: StreamShape = {
   event: shapeOf(EVENT),
   longEvent: shapeOf({ ...EVENT, delta: CONTENT }),
@@ -37,59 +48,100 @@ const TOTALS = [
 ] as const;
 const LISTS = {
   input_tokens_by_modality: 'inputTokens',
-  tool_use_tokens_by_modality: 'inputTokens',
   cached_tokens_by_modality: 'cacheReadTokens',
   output_tokens_by_modality: 'outputTokens',
 } as const;
 const KEYS = new JsonKeyTable([
   ...TOTALS,
   ...(Object.keys(LISTS) as (keyof typeof LISTS)[]),
+  'tool_use_tokens_by_modality',
   'grounding_tool_count',
 ]);
 const GROUNDING_KEYS = new JsonKeyTable(['type', 'count']);
 
+/** The steps with the results of the provider's tools whose input is billed. */
+const BILLED_STEP = /^(?!google_search_|google_maps_|function_)\w+_result$/;
+
+/** One usage object. `grounding` has the number of queries for each tool. */
+type Report = { readonly own: Usage; readonly tools: Usage; readonly grounding: ReadonlyMap<string, number> };
+
 /** A reader for one answer, plain or streamed. */
 export function createUsageReader(asked: Asked, head: AnswerHead): UsageReader {
-  const report = new LastUsage(readUsage);
+  const report = new InteractionUsage();
   return createEitherReader(asked, head, (isStream) =>
     isStream ? new StreamReader(STREAM, report) : new AnswerReader(ANSWER, report),
   );
 }
 
+/** The last report counts. */
+class InteractionUsage implements UsageCollector {
+  #report: Report | undefined;
+  #hasBilledStep = false;
+
+  get usage(): Usage | undefined {
+    if (this.#report === undefined) return undefined;
+    const { own, tools, grounding } = this.#report;
+    return withToolUse(own, {
+      input: tools,
+      webSearches: grounding.get('google_search') ?? 0,
+      mapsSearches: grounding.get('google_maps') ?? 0,
+      hasBilledInput: this.#hasBilledStep || (grounding.get('retrieval') ?? 0) > 0,
+    });
+  }
+
+  read(scan: JsonScan): (() => void) | undefined {
+    const report = readReport(scan);
+    if (report === undefined) return undefined;
+    return () => {
+      const known = this.#report;
+      const isFilled = known !== undefined && wholeInputTokens(report.own) === 0;
+      this.#report = { ...(isFilled ? known : report), own: laterUsage(known?.own, report.own) };
+    };
+  }
+
+  /** Reads the `type` of a step. */
+  readDetail(scan: JsonScan): () => void {
+    const isBilled = BILLED_STEP.test(scan.readString(MAX_WORD_BYTES) ?? '');
+    return () => {
+      this.#hasBilledStep ||= isBilled;
+    };
+  }
+}
+
 /** The input includes cache reads. The input from the provider's tools, and thoughts, have counts of their own. */
-function readUsage(scan: JsonScan): Usage | undefined {
+function readReport(scan: JsonScan): Report | undefined {
   const totals = new Map<string, number>();
+  const grounding = new Map<string, number>();
   const media: ModalityCounts = {};
-  let webSearches: number | undefined;
+  const toolMedia: ModalityCounts = {};
   readFieldsIfObject(scan, KEYS, (name) => {
-    if (name === 'grounding_tool_count') webSearches = readSearches(scan);
+    if (name === 'grounding_tool_count') readGrounding(scan, grounding);
+    else if (name === 'tool_use_tokens_by_modality') readModalities(scan, toolMedia, 'inputTokens');
     else if (name in LISTS) readModalities(scan, media, LISTS[name as keyof typeof LISTS]);
     else totals.set(name, readTokens(scan) ?? 0);
   });
   if (totals.size === 0 || scan.problem !== undefined) return undefined;
   const [input = 0, cached = 0, tools = 0, output = 0, thoughts = 0] = TOTALS.map((name) => totals.get(name));
   const cacheReadTokens = Math.min(cached, input);
-  const inputTokens = input - cacheReadTokens + tools;
-  return withModalities(
-    { inputTokens, cacheReadTokens, cacheWriteTokens: 0, outputTokens: output + thoughts, webSearches },
-    media,
-  );
+  const inputTokens = input - cacheReadTokens;
+  const own = { inputTokens, cacheReadTokens, cacheWriteTokens: 0, outputTokens: output + thoughts };
+  const ofTools = { inputTokens: tools, cacheReadTokens: 0, cacheWriteTokens: 0, outputTokens: 0 };
+  return { own: withModalities(own, media), tools: withModalities(ofTools, toolMedia), grounding };
 }
 
-function readSearches(scan: JsonScan): number | undefined {
+/** Consumes a list of `{type, count}`, and adds it to `counts`. */
+function readGrounding(scan: JsonScan, counts: Map<string, number>): void {
   if (scan.peek() !== OPEN_ARRAY) {
     scan.skip();
-    return undefined;
+    return;
   }
-  let searches = 0;
   scan.enterArray();
   while (scan.nextItem()) {
-    let [type, count]: [string | undefined, number] = [undefined, 0];
+    let [type, count] = ['', 0];
     readFieldsIfObject(scan, GROUNDING_KEYS, (name) => {
-      if (name === 'type') type = scan.readString(MAX_WORD_BYTES);
+      if (name === 'type') type = scan.readString(MAX_WORD_BYTES) ?? '';
       else count = readTokens(scan) ?? 0;
     });
-    if (type === 'google_search') searches += count;
+    counts.set(type, (counts.get(type) ?? 0) + count);
   }
-  return searches;
 }

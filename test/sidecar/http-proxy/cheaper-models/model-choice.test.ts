@@ -307,6 +307,17 @@ describe('a call keeps its model', () => {
     expect(await modelOf(ask(governed, 'claude-opus-4-8', { speed: 'fast' }))).toBe('claude-opus-4-8');
   });
 
+  it('where it lists fallbacks, which the other one may reject', async () => {
+    const governed = await start([budgetOf([entry(1, '*', HAIKU)])]);
+    await spend(governed, 1);
+    const modelFor = async (fallbacks: unknown): Promise<string | null> =>
+      (await ask(governed, OPUS, { fallbacks })).headers.get('flyball-model');
+    expect([await modelFor('default'), await modelFor([{ model: 'claude-opus-4-8' }])]).toEqual([
+      HAIKU,
+      null,
+    ]);
+  });
+
   it('where it names content that Google has cached for its own', async () => {
     const governed = await start([budgetOf([entry(1, 'gemini-*', 'gemini-4-hydrogen')])]);
     await spend(governed, 1);

@@ -236,7 +236,8 @@ function interaction({ model, stream }: Fields): Reply {
     { event_type: 'step.delta', index: 0, delta: text },
     { event_type: 'interaction.completed', interaction: done },
   ];
-  const micros = 430 * 0.5 + 300 * 1 + 200 * 0.05 + 100 * 0.1 + 70 * 3 + 2 * 14_000;
+  // What the searches retrieved is free.
+  const micros = 400 * 0.5 + 300 * 1 + 200 * 0.05 + 100 * 0.1 + 70 * 3 + 2 * 14_000;
   return {
     micros,
     tokens: 800,

@@ -23,7 +23,7 @@ describe.each([
     openaiReader,
     {
       ...{ inputTokens: 20, cacheReadTokens: 128, cacheWriteTokens: 0, outputTokens: 23 },
-      ...{ model: 'gpt-5.4-mini-2026-03-17', tier: 'default' },
+      ...{ model: 'gpt-5.4-mini-2026-03-17' },
     },
     'choices',
   ],
@@ -32,7 +32,7 @@ describe.each([
     anthropicReader,
     {
       ...{ inputTokens: 2_095, cacheReadTokens: 100, cacheWriteTokens: 7, outputTokens: 503 },
-      ...{ id: 'msg_013', model: 'claude-sonnet-5', tier: undefined },
+      ...{ id: 'msg_013', model: 'claude-sonnet-5' },
     },
     'content',
   ],
@@ -53,7 +53,7 @@ describe.each([
       const { out, usage: seen, outputBytes } = readThrough(createReader(), [bytes.subarray(0, at)]);
       expect(out).toBe(expected.out.slice(0, at));
       // Who served the call may stand behind the usage.
-      if (seen !== undefined) expect({ ...seen, model: usage.model, tier: usage.tier }).toEqual(usage);
+      if (seen !== undefined) expect({ ...seen, model: usage.model }).toEqual(usage);
       expect(outputBytes).toBeLessThanOrEqual(expected.outputBytes + 'reasoning_content'.length);
     }
   });

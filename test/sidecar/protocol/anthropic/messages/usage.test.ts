@@ -27,7 +27,7 @@ describe.each([
     'anthropic-text.sse',
     {
       ...{ inputTokens: 25, cacheReadTokens: 2_048, cacheWriteTokens: 512, outputTokens: 15 },
-      ...{ hourCacheWriteTokens: 0, id: 'msg_01Xv7b', model: 'claude-sonnet-5', tier: 'standard' },
+      ...{ hourCacheWriteTokens: 0, id: 'msg_01Xv7b', model: 'claude-sonnet-5' },
     },
     'A governor «holds» the \\"usage\\": { down.end_turn',
   ],
@@ -131,10 +131,10 @@ describe('usage in a stream', () => {
       [159, 4, 6, 7],
     ],
     [
-      'adds nothing for a model that declined, or for one that took over',
+      'adds nothing for the turns of one model',
       [
         start({ input_tokens: 9, output_tokens: 1 }),
-        delta({ output_tokens: 4, iterations: [iteration('message', 9), iteration('fallback_message', 9)] }),
+        delta({ output_tokens: 4, iterations: [iteration('message', 4), iteration('message', 5)] }),
       ],
       [9, 0, 0, 4],
     ],

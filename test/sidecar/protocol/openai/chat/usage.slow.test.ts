@@ -42,7 +42,7 @@ function referenceOf(text: string): { readonly out: string; readonly usage: unkn
   };
 }
 
-const SERVED = { model: 'gpt-5.4-mini-2026-03-17', tier: 'default' };
+const SERVED = { model: 'gpt-5.4-mini-2026-03-17' };
 
 const FIXTURES = [
   // The bytes of all content, refusals and arguments, as they are written.

@@ -1,0 +1,14 @@
+// The tier of converse, which requests and answers have in the same two members: `serviceTier` and `performanceConfig`.
+
+import { JsonKeyTable } from '../../json/json-keys.ts';
+import { toTier } from '../../tier.ts';
+
+/** The key within each of the two. */
+export const TIER_KEYS = new JsonKeyTable(['type', 'latency']);
+
+export type TierFields = { [Name in (typeof TIER_KEYS.names)[number]]?: string | undefined };
+
+/** Optimized latency is priced as a tier, unless the call has another one. */
+export function tierOf({ type, latency }: TierFields): string | undefined {
+  return toTier(type) ?? toTier(latency);
+}

@@ -1,0 +1,38 @@
+// What Google bills for grounding: each query to Search or Maps, but not the tokens that they retrieve. The input from all
+// other tools is billed. Answers have one count for both, so it is free only if no other tool has added to it.
+
+import { MEDIA, type Usage } from '../../../core/call/usage.ts';
+
+/** What the provider's tools did in one call. */
+export type ToolUse = {
+  /** The input that they added. */
+  readonly input: Pick<Usage, 'inputTokens' | 'media'>;
+  readonly webSearches: number;
+  readonly mapsSearches: number;
+  /** A tool has run whose input is billed: it read a URL or a file, or ran code. */
+  readonly hasBilledInput: boolean;
+};
+
+/** Adds the use of tools to a usage that has none of their input. */
+export function withToolUse(
+  own: Usage,
+  { input, webSearches, mapsSearches, hasBilledInput }: ToolUse,
+): Usage {
+  const isGrounded = webSearches + mapsSearches > 0;
+  if (!isGrounded && input.inputTokens === 0) return own;
+  const media = { ...own.media };
+  for (const medium of MEDIA) {
+    const added = input.media?.[medium];
+    const known = media[medium];
+    if (added)
+      media[medium] = known ? { ...known, inputTokens: known.inputTokens + added.inputTokens } : added;
+  }
+  return {
+    ...own,
+    inputTokens: own.inputTokens + input.inputTokens,
+    media: input.media === undefined ? own.media : media,
+    webSearches,
+    mapsSearches,
+    parts: isGrounded && !hasBilledInput && input.inputTokens > 0 ? [own] : undefined,
+  };
+}
