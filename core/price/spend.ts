@@ -18,9 +18,9 @@ export type ServiceClass = Pick<Usage, 'tier' | 'isRegional'> & {
  * The cost of an estimate in micro-dollars.
  * - `learned` prices the expected input normally, and expected cache reads at the cache price.
  * - `strict` takes the highest input price for every token, since any may be written to a one-hour cache.
- * - The known amounts take the lowest, since any token may be read from a cache. They ignore a tier that costs more
- *   than the standard one, because a busy tier may serve the call as standard.
- * - `knownStrict` includes the whole output cap if the caller set one.
+ * - The known amounts take the lowest, since any token may be read from a cache.
+ * - `knownLearned` ignores a tier that costs more than the standard one, because a busy tier may serve the call as
+ *   standard. `knownStrict` has that tier, and the whole output cap if the caller set one.
  * - Output takes the price of the model's most expensive medium. So does input with media, except in the known amounts.
  */
 export function spendOf(price: Price, estimate: TokenEstimate, service: ServiceClass = {}): SpendEstimate {
@@ -34,7 +34,7 @@ export function spendOf(price: Price, estimate: TokenEstimate, service: ServiceC
     typical: estimatedMicros(price, expected(typical, typical.output, service), service),
     strict: estimatedMicros(price, dearest(strict.input, strict.output, service), service),
     knownLearned: costMicros(price, cheapest(known.input, known.output, least)),
-    knownStrict: estimatedMicros(price, cheapest(known.input, knownStrictOutput(estimate), least), TEXT),
+    knownStrict: estimatedMicros(price, cheapest(known.input, knownStrictOutput(estimate), service), TEXT),
   };
 }
 

@@ -54,7 +54,7 @@ test('a prompt that is long by its estimate is expected to cost what long ones d
   expect([learned, knownLearned]).toEqual([100 * 4 + 20 * 15, 10]);
 });
 
-test('a tier is expected to cost what it does, but a dear one is not known to be had', () => {
+test('a tier is expected to cost what it does, but a dear one is known to be had only under a strict limit', () => {
   const price = {
     ...PLAIN_PRICE,
     tiers: new Map([
@@ -65,7 +65,7 @@ test('a tier is expected to cost what it does, but a dear one is not known to be
   const plain = spendOf(price, ESTIMATE);
   const priority = spendOf(price, ESTIMATE, { tier: 'priority' });
   const twice = { learned: 2 * plain.learned, typical: 2 * plain.typical, strict: 2 * plain.strict };
-  expect(priority).toEqual({ ...plain, ...twice });
+  expect(priority).toEqual({ ...plain, ...twice, knownStrict: 2 * plain.knownStrict });
   const flex = spendOf(price, ESTIMATE, { tier: 'flex' });
   expect([flex.learned, flex.knownStrict]).toEqual([plain.learned / 2, plain.knownStrict / 2]);
 });
