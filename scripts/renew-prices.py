@@ -1,8 +1,11 @@
 """Regenerates the built-in price list: python3 scripts/renew-prices.py core/price/list
 
-It writes two files. published-data.ts has the data of genai-prices in its own schema, less what no bill depends on.
-overlay-data.ts has what that data lacks, from LiteLLM, in the form of `Overlay` in listed-price.ts. pip brings both
-packages into a folder that is gone afterwards.
+It writes three files:
+- date-data.ts has the day.
+- published-data.ts has the data of genai-prices in its own schema, less what no bill depends on.
+- overlay-data.ts has what that data lacks, from LiteLLM, in the form of `Overlay` in price-list.ts.
+
+pip brings both packages into a folder that is gone afterwards.
 """
 
 import dataclasses
@@ -266,12 +269,11 @@ def main(target):
             if each.id in LISTS
         }
         overlays = {list_id: to_overlay(list_id, entries_of(litellm, list_id), by_id, today) for list_id in LISTS}
+    Path(target, "date-data.ts").write_text(f"// Written by `make prices`.\n\nexport const LIST_DATE = '{today}';\n")
     licence = "// under the MIT licence, whose text is in docs/third-party-licenses.md."
     head = f"""\
 // Written by `make prices` from genai-prices {versions["genai-prices"]} (Copyright (c) Pydantic Services Inc.),
 {licence}
-
-export const LIST_DATE = '{today}';
 
 /** By id, a `PublishedProvider` as JSON text, so that only those in use take memory. */"""
     write(Path(target, "published-data.ts"), head, "PUBLISHED", published)

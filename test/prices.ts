@@ -1,9 +1,9 @@
 // Prices for tests. Their day is fixed, so that no result changes with a price's start date.
 
+import { PriceBook } from '../core/price/list/price-book.ts';
 import { BUILT_IN, PriceList } from '../core/price/list/price-list.ts';
 import type { PublishedModel } from '../core/price/list/published.ts';
 import type { Price } from '../core/price/price.ts';
-import { PriceBook } from '../core/price/price-book.ts';
 import type { Log } from '../runtime/log.ts';
 import { parsePrices } from '../sidecar/meter/price-file.ts';
 import { Prices, type UnpricedModels } from '../sidecar/meter/prices.ts';

@@ -1,7 +1,7 @@
 // The prices that a sidecar of this user would count by, for commands that start none.
 
+import { PriceBook } from '../../core/price/list/price-book.ts';
 import { BUILT_IN, PriceList } from '../../core/price/list/price-list.ts';
-import { PriceBook } from '../../core/price/price-book.ts';
 import { readPriceTable } from '../../sidecar/meter/price-file.ts';
 import { readSavedPrices } from '../../sidecar/meter/saved-prices.ts';
 import { NO_STATE, userStateFolder } from '../command/state-folder.ts';

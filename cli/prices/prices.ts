@@ -2,8 +2,8 @@
 
 import { MEDIA, type SoldUnit } from '../../core/call/usage.ts';
 import { toUsd } from '../../core/call/usd.ts';
+import type { DatedPrice, PriceBook } from '../../core/price/list/price-book.ts';
 import { ANY_VARIANT, type Price, type TierPrice } from '../../core/price/price.ts';
-import type { DatedPrice, PriceBook } from '../../core/price/price-book.ts';
 import { Problem } from '../../runtime/problem.ts';
 import { boolean } from '../../runtime/setting-parsers.ts';
 import { type UnpricedModels, versionsFor } from '../../sidecar/meter/prices.ts';

@@ -1,23 +1,37 @@
 // Modules that most processes never use are loaded when one of their exports is first read. The sources import them as usual.
 
+import { basename } from 'node:path';
 import type { Plugin } from 'rolldown';
 
-/** The packages that load lazily, by the name of their entry in the bundle. */
-export const LATE_PACKAGES = { cel: '@marcbachmann/cel-js', pino: 'pino' };
+/** The packages and the files that load lazily, by the name of their entry in the bundle. */
+export const LATE_MODULES = {
+  cel: '@marcbachmann/cel-js',
+  pino: 'pino',
+  'published-prices': 'core/price/list/published-data.ts',
+  'overlay-prices': 'core/price/list/overlay-data.ts',
+};
+
+/** By the text with which the sources import it, the entry of a late module. A file is imported from its own folder. */
+const LATE_ENTRIES = new Map(
+  Object.entries(LATE_MODULES).map(([entry, name]) => [
+    name.endsWith('.ts') ? `./${basename(name)}` : name,
+    entry,
+  ]),
+);
 
 /** Matches rolldown's import of an external module. */
 const IMPORT = /^let ([\w$]+) = (require\("[^"]+"\));$/gm;
 
 /**
- * For a CommonJS bundle. Applies to Node's built-in modules and LATE_PACKAGES, if the code only reads their exports by
+ * For a CommonJS bundle. Applies to Node's built-in modules and LATE_MODULES, if the code only reads their exports by
  * name.
  */
 export const ON_FIRST_USE: Plugin = {
   name: 'on-first-use',
   resolveId: {
-    filter: { id: new RegExp(`^(?:${Object.values(LATE_PACKAGES).join('|')})$`) },
+    filter: { id: new RegExp(`^(?:${[...LATE_ENTRIES.keys()].join('|')})$`) },
     handler(source, importer) {
-      const [entry] = Object.entries(LATE_PACKAGES).find(([, name]) => name === source) ?? [];
+      const entry = LATE_ENTRIES.get(source);
       return importer === undefined ? null : { id: `./${entry}.cjs`, external: 'absolute' };
     },
   },

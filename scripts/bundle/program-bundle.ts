@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import type { BuildOptions, ChunkingContext, CodeSplittingGroup, Plugin, PreRenderedChunk } from 'rolldown';
 import { WRAPPER } from '../../cli/launcher/bundle-loader.ts';
 import { ETCD_CONTRACTS } from './etcd-contracts.ts';
-import { LATE_PACKAGES, ON_FIRST_USE } from './on-first-use.ts';
+import { LATE_MODULES, ON_FIRST_USE } from './on-first-use.ts';
 import { PLAIN_EXPORTS } from './plain-exports.ts';
 import { sourceLinesFiles } from './source-lines-files.ts';
 
@@ -22,7 +22,7 @@ const ENTRIES = {
 /** For rolldown's `build`: replaces `folder`. */
 export function programBundle(folder: string): BuildOptions {
   return {
-    ...{ cwd: ROOT, input: { ...ENTRIES, ...LATE_PACKAGES }, preserveEntrySignatures: 'allow-extension' },
+    ...{ cwd: ROOT, input: { ...ENTRIES, ...LATE_MODULES }, preserveEntrySignatures: 'allow-extension' },
     platform: 'node',
     plugins: [ETCD_CONTRACTS, ON_FIRST_USE, PLAIN_EXPORTS, sourceLinesFiles(ROOT)],
     experimental: { attachDebugInfo: 'none' },

@@ -1,13 +1,14 @@
 // The prices of a running sidecar, kept up to date from each of their sources.
 
+import { PriceBook } from '../../core/price/list/price-book.ts';
 import { BUILT_IN, PriceList } from '../../core/price/list/price-list.ts';
-import { PriceBook } from '../../core/price/price-book.ts';
 import type { PriceTable } from '../../core/price/price-table.ts';
+import type { Clock } from '../../runtime/clock.ts';
+import type { Lifecycle } from '../../runtime/lifecycle.ts';
 import type { Log } from '../../runtime/log.ts';
 import type { PriceKeeper } from '../../wire/prices/daily-prices.ts';
+import type { PriceSettings } from '../../wire/prices/price-settings.ts';
 import { type PriceUpdate, unlessOutdated } from '../../wire/prices/price-update.ts';
-import type { SidecarSettings } from '../settings/settings.ts';
-import type { ProcessContext, SidecarParts } from '../sidecar-parts.ts';
 import { readPriceTable } from './price-file.ts';
 import { Prices, UNPRICED_MODELS, type UnpricedModels } from './prices.ts';
 import { readSavedPrices, savePrices, watchSavedPrices } from './saved-prices.ts';
@@ -19,6 +20,21 @@ type ClusterPrices = {
   readonly update?: PriceUpdate;
 };
 
+type OwnSettings = PriceSettings & {
+  readonly prices: string | undefined;
+  readonly unpricedModels: UnpricedModels;
+  readonly state: string | undefined;
+};
+
+export type PriceContext = { readonly clock: Clock; readonly lifecycle: Lifecycle };
+
+export type PriceParts = {
+  readonly log: Log;
+  /** The user's state folder, and the same again if this process may add to it. */
+  readonly stopFolder?: string | undefined;
+  readonly recordFolder?: string | undefined;
+};
+
 type OpenPrices = {
   readonly prices: Prices;
   /** Adds to what was sent before. This process's own table wins over the sent one, and a sent list over its own. */
@@ -27,9 +43,9 @@ type OpenPrices = {
 
 /** Throws a Problem (INVALID) if the file of `--prices` is not a price table. */
 export async function openPrices(
-  settings: SidecarSettings,
-  { log, stopFolder, recordFolder }: Pick<SidecarParts, 'log' | 'stopFolder' | 'recordFolder'>,
-  { clock, lifecycle }: ProcessContext,
+  settings: OwnSettings,
+  { log, stopFolder, recordFolder }: PriceParts,
+  { clock, lifecycle }: PriceContext,
 ): Promise<OpenPrices> {
   const folders = [settings.state, stopFolder].filter((folder) => folder !== undefined);
   const local = new LocalPrices(folders, settings.state ?? recordFolder, log, () => apply());

@@ -1,9 +1,9 @@
 // The price of a call, by the model names that its caller and its provider use.
 
 import { UNREADABLE_MODEL } from '../../core/call/call.ts';
+import { asGuess, type DatedPrice, type PriceBook } from '../../core/price/list/price-book.ts';
 import { bedrockNames } from '../../core/price/model-names.ts';
 import { ANY_VARIANT, FREE, lacksTier, type Price } from '../../core/price/price.ts';
-import { asGuess, type DatedPrice, type PriceBook } from '../../core/price/price-book.ts';
 import type { Versions } from '../../core/price/relatives.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import type { Log } from '../../runtime/log.ts';

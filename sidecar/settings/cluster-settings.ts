@@ -5,13 +5,13 @@ import { isMap } from '../../core/common/plain-value.ts';
 import type { PriceTable } from '../../core/price/price-table.ts';
 import { Problem } from '../../runtime/problem.ts';
 import { readSettings, type SettingsOf } from '../../runtime/settings.ts';
-import type { ControlPlane } from '../control/control-plane.ts';
+import type { PriceUpdate } from '../../wire/prices/price-update.ts';
 import { parseUserKeys, type UserKeys } from '../identity/user-keys.ts';
 import { createUserTokens, openUserTokens, type UserTokens } from '../identity/user-tokens.ts';
-import { openPrices } from '../meter/open-prices.ts';
+import { openPrices, type PriceContext, type PriceParts } from '../meter/open-prices.ts';
 import { parsePrices } from '../meter/price-file.ts';
 import type { Prices } from '../meter/prices.ts';
-import type { ProcessContext, SidecarParts } from '../sidecar-parts.ts';
+import type { SentSettings } from './sent-settings.ts';
 import { SIDECAR_SETTINGS, type SidecarSettings } from './settings.ts';
 
 const { prices, unpricedModels, userKeys, userTokenHeader, userClaim, userIssuer, userAudience } =
@@ -77,15 +77,20 @@ function toValueName(problem: string): string {
   return row === undefined ? problem : `sidecar.${name}${problem.slice(row.flag.length)}`;
 }
 
+type SentByControl = {
+  readonly sent: SentSettings;
+  readonly prices: { onChange(activate: (update: PriceUpdate) => void): void };
+};
+
 /**
  * Returns the prices and the user token verifier. Each uses this process's own file if there is one, and otherwise the
  * latest settings from the control plane. Throws a Problem (INVALID) if an own file is invalid.
  */
 export async function watchClusterSettings(
   own: SidecarSettings,
-  parts: SidecarParts,
-  control: Pick<ControlPlane, 'sent' | 'prices'> | undefined,
-  context: ProcessContext,
+  parts: PriceParts,
+  control: SentByControl | undefined,
+  context: PriceContext,
 ): Promise<{ readonly prices: Prices; readonly userTokens: UserTokens }> {
   const { clock } = context;
   const { prices, takeSent } = await openPrices(own, parts, context);

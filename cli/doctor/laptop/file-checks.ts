@@ -5,7 +5,7 @@ import { dirname, resolve } from 'node:path';
 import { policyLabel } from '../../../core/denial/denial.ts';
 import { selects } from '../../../core/policy/plan.ts';
 import { describeProblem } from '../../../core/policy/problem.ts';
-import type { PriceBook } from '../../../core/price/price-book.ts';
+import type { PriceBook } from '../../../core/price/list/price-book.ts';
 import { activeAt } from '../../../core/stop/stop-act.ts';
 import { toProblem } from '../../../runtime/problem.ts';
 import { agentLabels } from '../../../sidecar/settings/agent-labels.ts';

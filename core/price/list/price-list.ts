@@ -2,10 +2,11 @@
 
 import { bedrockNames, bedrockProfile, undated } from '../model-names.ts';
 import { nearestRelatives, type Relative, toRelative } from '../relatives.ts';
+import { LIST_DATE } from './date-data.ts';
 import type { Listing, ModelFacts } from './listed-price.ts';
 import { OVERLAYS } from './overlay-data.ts';
 import { type PublishedModel, type PublishedProvider, spelledNames, toMatcher } from './published.ts';
-import { LIST_DATE, PUBLISHED } from './published-data.ts';
+import { PUBLISHED } from './published-data.ts';
 
 /** Published prices as they are stored and sent. */
 export type PublishedData = {
@@ -13,14 +14,16 @@ export type PublishedData = {
   readonly date: string;
   /** The ids of all providers. */
   readonly ids: readonly string[];
-  /** Each call parses the provider anew. */
+  /** Each call parses the provider again. */
   provider(id: string): PublishedProvider | undefined;
 };
 
-/** The published prices that this version ships. */
+/** The published prices that this version ships. Reading the date does not load them. */
 export const BUILT_IN: PublishedData = {
   date: LIST_DATE,
-  ids: Object.keys(PUBLISHED),
+  get ids() {
+    return Object.keys(PUBLISHED);
+  },
   provider: (id) => parse(PUBLISHED, id),
 };
 

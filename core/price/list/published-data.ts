@@ -1,8 +1,6 @@
 // Written by `make prices` from genai-prices 0.4.1 (Copyright (c) Pydantic Services Inc.),
 // under the MIT licence, whose text is in docs/third-party-licenses.md.
 
-export const LIST_DATE = '2026-12-27';
-
 /** By id, a `PublishedProvider` as JSON text, so that only those in use take memory. */
 export const PUBLISHED: Readonly<Record<string, () => string>> = {
   anthropic: () => `{"id":"anthropic","fallback_model_providers":[],"models":[

@@ -11,7 +11,7 @@ import { InputMeter } from '../read-request/input-meter.ts';
 import { OutputFields } from '../read-request/output-field.ts';
 import { readCount, readText } from '../read-request/request-fields.ts';
 import { parseBody, type RequestReader } from '../read-request/request-reader.ts';
-import { TIER_KEYS, type TierFields, tierOf } from './converse/tier.ts';
+import { TIER_KEYS, type TierFields, tierOf } from './tier.ts';
 
 const OPEN_OBJECT = 0x7b;
 

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { billMicros } from '../../../core/price/bill.ts';
-import type { PriceBook } from '../../../core/price/price-book.ts';
+import type { PriceBook } from '../../../core/price/list/price-book.ts';
 import { bookOf, inputDollars, priceOf } from '../../prices.ts';
 
 const LIST = bookOf();

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
+import { PriceBook } from '../../../core/price/list/price-book.ts';
 import { BUILT_IN, PriceList, type PublishedData } from '../../../core/price/list/price-list.ts';
 import { type Revision, revisePrices } from '../../../core/price/list/revise.ts';
-import { PriceBook } from '../../../core/price/price-book.ts';
 import { inputDollars, priceOf, publishedFile, publishedModel, TODAY_MS } from '../../prices.ts';
 
 const SONNET = 'claude-sonnet-4-6';

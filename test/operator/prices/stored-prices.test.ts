@@ -1,8 +1,8 @@
 // The daily fetch, with the store of a control plane as its keeper.
 
 import { describe, expect, it, onTestFinished } from 'vitest';
+import { PriceBook } from '../../../core/price/list/price-book.ts';
 import { PriceList } from '../../../core/price/list/price-list.ts';
-import { PriceBook } from '../../../core/price/price-book.ts';
 import { StoredPrices } from '../../../operator/prices/stored-prices.ts';
 import { createMemoryStore } from '../../../operator/store/memory-store.ts';
 import type { LogFields } from '../../../runtime/log.ts';

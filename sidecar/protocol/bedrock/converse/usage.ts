@@ -11,8 +11,8 @@ import type { UsageCollector } from '../../usage-collector.ts';
 import { isInFrames } from '../event-stream/answer-form.ts';
 import { FrameReader, type PayloadReader } from '../event-stream/frame-reader.ts';
 import { JsonPayloads } from '../event-stream/json-payloads.ts';
+import { TIER_KEYS, type TierFields, tierOf } from '../tier.ts';
 import { BedrockUsage } from '../token-usage.ts';
-import { TIER_KEYS, type TierFields, tierOf } from './tier.ts';
 
 /** A plain answer, the `metadata` event, and a delta that is too long to buffer. */
 const ANSWER = shapeOf({

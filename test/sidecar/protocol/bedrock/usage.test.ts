@@ -69,7 +69,7 @@ describe.each([
     [CLAUDE, MESSAGES, REGIONAL],
     [`${ARN}application-inference-profile/abc123`, MESSAGES, GLOBAL],
     ['us.meta.llama3-3-70b-instruct-v1:0', { prompt: 'hi', max_gen_len: 9 }, [0.72, 0.72, 0.72, 0.72]],
-    ['us.amazon.nova-pro-v1:0', { messages: HELLO.messages }, [0.8, 3.2, 0.2, 0.8]],
+    ['us.amazon.nova-pro-v1:0', { messages: HELLO.messages }, [0.8, 3.2, 0.2, 0]],
     ['openai.gpt-oss-120b-1:0', { messages: MESSAGES.messages }, [0.15, 0.6, 0.15, 0.15]],
   ])('invoke with %s', async (modelId, body, prices) => {
     const bedrock = await governBedrock();

@@ -1,10 +1,10 @@
 // Where the price of a model comes from: the user's table, else the price list, else a guess.
 
-import { changesOf, type Listing, listedPrice } from './list/listed-price.ts';
-import type { PriceList } from './list/price-list.ts';
-import type { Price } from './price.ts';
-import { entryOf, type PriceTable, type TableEntry } from './price-table.ts';
-import { nearestRelatives, type Relative, toRelative, type Versions } from './relatives.ts';
+import type { Price } from '../price.ts';
+import { entryOf, type PriceTable, type TableEntry } from '../price-table.ts';
+import { nearestRelatives, type Relative, toRelative, type Versions } from '../relatives.ts';
+import { changesOf, type Listing, listedPrice } from './listed-price.ts';
+import type { PriceList } from './price-list.ts';
 
 /** The price of one model over time. */
 export interface DatedPrice {

@@ -1,7 +1,7 @@
 // The tier of converse, which requests and answers have in the same two members: `serviceTier` and `performanceConfig`.
 
-import { JsonKeyTable } from '../../json/json-keys.ts';
-import { toTier } from '../../tier.ts';
+import { JsonKeyTable } from '../json/json-keys.ts';
+import { toTier } from '../tier.ts';
 
 /** The key within each of the two. */
 export const TIER_KEYS = new JsonKeyTable(['type', 'latency']);

@@ -1,0 +1,3 @@
+// Written by `make prices`.
+
+export const LIST_DATE = '2026-12-27';
