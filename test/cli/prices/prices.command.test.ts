@@ -1,4 +1,4 @@
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
@@ -47,6 +47,14 @@ describe('flyball prices', () => {
       countsAs: expect.stringContaining('sonnet'),
       price: { inputPerMTok: expect.stringMatching(/^\d\.\d+$/) },
     });
+  });
+
+  it('of a file that c1a7f773 read has every price that is written there', async () => {
+    const file = join(import.meta.dirname, 'released-prices.json');
+    const { models } = JSON.parse((await flyball(['prices', '--json', '--prices', file])).out);
+    const parse = (text: string) => JSON.parse(text, (_key, value) => Number(value) || value);
+    const { 'house-alias': alias, ...written } = parse(readFileSync(file, 'utf8')).models;
+    expect(parse(JSON.stringify(models))).toMatchObject({ ...written, 'house-alias': written[alias] });
   });
 
   it('of any other file prints that alone', async () => {

@@ -99,7 +99,9 @@ describe('a valid price table', () => {
   test('gives a model the prices of another one by its name', () => {
     const price = { inputPerMTok: '2', outputPerMTok: '8' };
     const parsed = parsePriceTable({ date: DATE, models: { 'my-*': 'm', m: price } });
-    expect(parsed.kind === 'valid' && parsed.table.prefixes[0]?.[1].inputMicrosPerMTok).toBe(2_000_000);
+    expect(parsed.kind === 'valid' && parsed.table.prefixes[0]?.[1]).toMatchObject({
+      inputMicrosPerMTok: 2_000_000,
+    });
   });
 
   test('may be empty: then no model has a price', () => {

@@ -1,13 +1,13 @@
 import { describe, expect, test } from 'vitest';
 import { Estimator } from '../../../core/estimate/estimator.ts';
 import type { LogFields } from '../../../runtime/log.ts';
+import { NO_FACTS } from '../../../sidecar/http-proxy/caller.ts';
 import { createModelMeter } from '../../../sidecar/meter/model-meter.ts';
 import type { Prices, UnpricedModels } from '../../../sidecar/meter/prices.ts';
 import type { Seller } from '../../../sidecar/protocol/protocol.ts';
 import { PROVIDERS } from '../../../sidecar/protocol/providers.ts';
 import { bookOf, inputDollars, startPrices } from '../../prices.ts';
 import { SILENT } from '../../silent-log.ts';
-import { factsWith } from '../protocol/transcript.ts';
 
 const costing = (inputPerMTok: string) => ({ inputPerMTok, outputPerMTok: '1' });
 
@@ -31,13 +31,10 @@ function logging() {
 
 /** Opens a call, and returns a function that meters its answer of 1,000 input tokens. */
 function open(prices: Prices, model: string, seller?: Seller) {
-  const facts = factsWith({});
-  const call = { kind: 'LLM', model, tool: '', features: undefined } as Parameters<
-    ReturnType<typeof createModelMeter>['open']
-  >[0];
+  const request = { stream: false, background: false, body: undefined, isRegional: false, seller };
   const metered = createModelMeter(new Estimator(), prices).open(
-    call,
-    { ...facts, isRegional: false, seller },
+    { ...NO_FACTS, kind: 'LLM', model },
+    request,
     'a',
   );
   return (more: object = {}) =>
