@@ -65,6 +65,7 @@ PRICE_KEYS = [
 ]
 UNIT_KEYS = [("input_mchars", "input_cost_per_character", 1e6), ("audio_hours", "input_cost_per_second", 3600)]
 TIERS = ["flex", "priority", "ultrafast"]
+MEDIA_WORDS = r"\b(?:audio|banana|embedding|image|live|omni|realtime|transcribe|translate|tts|whisper)\b"
 GEOGRAPHIES = ["us", "us-gov", "eu", "apac", "jp", "au", "ca", "in"]
 
 # The sizes at which OpenAI sells a second of video at the model's plain price, and at that of LiteLLM's `-high-res` entry.
@@ -203,6 +204,9 @@ def to_overlay(list_id, entries, providers, today):
     overlay = {"corrections": [], "additions": [], "facts": {}}
     for name, entry in entries.items():
         listed = next(filter(None, (provider.find_model(name) for provider in pricing)), None)
+        # As in price-list.ts, the rule of a model for text does not take one for another medium.
+        if listed and any(word not in json.dumps(to_published(listed)["match"]) + listed.id for word in re.findall(MEDIA_WORDS, name)):
+            listed = None
         prices, video = prices_of(entry), video_prices(name, entries)
         if name in CORRECTED.get(list_id, []):
             model = to_model(name, entry)

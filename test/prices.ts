@@ -46,10 +46,10 @@ export function publishedModel(id: string, prices: object): object {
   return { id, match: { equals: id }, prices };
 }
 
-/** A published file in which gpt-5-mini costs so many dollars for a million tokens of any kind. */
+/** A published file in which gpt-5-mini costs so many dollars for a million tokens of input or output. */
 export function miniAt(usd: number): string {
   const prices = { input_mtok: usd, output_mtok: usd };
   const edit = (model: PublishedModel) =>
-    model.id === 'gpt-5-mini' ? { id: model.id, match: model.match, prices } : model;
+    model.id === 'gpt-5-mini' ? { ...model, prices: { ...model.prices, ...prices } } : model;
   return JSON.stringify(publishedFile('openai', (models) => models.map(edit)));
 }

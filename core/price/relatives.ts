@@ -67,6 +67,11 @@ function rankOf(other: Relative, own: Relative, versions: Versions): readonly nu
   return [nearness, Number(isSameSize), ...byVersion];
 }
 
+/** The words of a name that say which medium its model is for. */
+export function mediaWordsOf(name: string): readonly string[] {
+  return name.split(/[-_:@]/).filter((word) => SPECIAL.test(word));
+}
+
 /** Takes a name apart. */
 export function toRelative(name: string): Relative {
   const lower = name.toLowerCase().replace(/^regional\./, '');

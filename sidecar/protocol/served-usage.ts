@@ -42,9 +42,18 @@ export function readServedHeaders(fields: Fields): ServedByHeaders | undefined {
     const written = fields[at] ?? '';
     const name = LENGTHS.has(written.length) ? written.toLowerCase() : '';
     if (!HEADERS.includes(name)) continue;
-    const value = detached(fields[at + 1] ?? '');
-    if (name !== MODEL) served = { ...served, tier: served?.tier ?? toTier(value) };
-    else if (MODEL_NAME.test(value)) served = { ...served, model: value };
+    served = withHeader(served, name, detached(fields[at + 1] ?? ''));
   }
   return served;
+}
+
+function withHeader(
+  served: ServedByHeaders | undefined,
+  name: string,
+  value: string,
+): ServedByHeaders | undefined {
+  if (name === MODEL) return MODEL_NAME.test(value) ? { ...served, model: value } : served;
+  const tier = served?.tier ?? toTier(value);
+  // The standard latency says nothing about a tier that the body names.
+  return tier === undefined && name.endsWith('-latency') ? served : { ...served, tier };
 }

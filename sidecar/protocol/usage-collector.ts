@@ -24,6 +24,8 @@ export interface UsageCollector {
    * answer is committed, in their order, but before or after the usage.
    */
   readDetail?(scan: JsonScan, key: string): (() => void) | undefined;
+  /** Takes the place of `readDetail` for a value that is too long to read. */
+  skipDetail?(key: string): () => void;
 }
 
 /**

@@ -15,8 +15,10 @@ export const MAX_PRICE_BYTES = 16 * 2 ** 20;
 
 /** Where and when prices were taken. */
 export type PriceOrigin = {
-  /** By the wall clock. */
+  /** When the source was last read, by the wall clock. */
   readonly takenMs: number;
+  /** When it last had other prices than those in use. */
+  readonly changedMs: number;
   /** A file, or a URL without its query. */
   readonly source: string;
   /** What the server called this version of its file; '' if nothing. */
@@ -32,19 +34,20 @@ export type PriceUpdate = PublishedData &
 /** The update with these providers. */
 export function toPriceUpdate(
   providers: readonly PublishedProvider[],
-  { takenMs, source, etag }: PriceOrigin,
+  { takenMs, changedMs, source, etag }: PriceOrigin,
 ): PriceUpdate {
   const lines = providers.map((provider) => `${provider.id} ${JSON.stringify(provider)}`);
-  const taken = new Date(takenMs).toISOString();
-  const head = { format: FORMAT, taken, source, etag, digest: digestOf([taken, ...lines]) };
+  const [taken = '', changed = ''] = [takenMs, changedMs].map((ms) => new Date(ms).toISOString());
+  const head = { format: FORMAT, taken, changed, source, etag, digest: digestOf([taken, changed, ...lines]) };
   return parsePriceUpdate([JSON.stringify(head), ...lines, ''].join('\n'));
 }
 
 /** Throws a Problem (INVALID) for any text that `toPriceUpdate` did not write. */
 export function parsePriceUpdate(text: string): PriceUpdate {
   const [first = '', ...lines] = text.trimEnd().split('\n');
-  const { format, taken, source, etag, digest } = readHead(first);
-  if (format !== FORMAT || typeof taken !== 'string' || digest !== digestOf([taken, ...lines]))
+  const { format, source, etag, digest, ...times } = readHead(first);
+  const [taken, changed] = [String(times.taken), String(times.changed)];
+  if (format !== FORMAT || digest !== digestOf([taken, changed, ...lines]))
     throw new Problem('INVALID', 'the saved prices were cut off or changed, or are of a later version');
   const texts = new Map(
     lines.map((line) => [line.slice(0, line.indexOf(' ')), line.slice(line.indexOf(' '))]),
@@ -58,6 +61,7 @@ export function parsePriceUpdate(text: string): PriceUpdate {
       return json === undefined ? BUILT_IN.provider(id) : JSON.parse(json);
     },
     takenMs: Date.parse(taken),
+    changedMs: Date.parse(changed),
     source: String(source),
     etag: String(etag),
     text,
@@ -74,9 +78,9 @@ function readHead(line: string): Readonly<Record<string, unknown>> {
   }
 }
 
-/** The update, unless this version of Flyball has newer prices built in. */
+/** The update, unless this version of Flyball has newer prices built in. Reading the same prices again makes them no newer. */
 export function unlessOutdated(update: PriceUpdate | undefined): PriceUpdate | undefined {
-  return update !== undefined && update.date >= BUILT_IN.date ? update : undefined;
+  return update !== undefined && update.changedMs >= Date.parse(BUILT_IN.date) ? update : undefined;
 }
 
 /** The text of an update in gzip, which is a tenth of its size. */

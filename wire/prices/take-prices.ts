@@ -4,7 +4,7 @@ import { createReadStream } from 'node:fs';
 import { Agent as HttpAgent, get as httpGet, type IncomingMessage, type RequestOptions } from 'node:http';
 import { Agent as HttpsAgent, get as httpsGet } from 'node:https';
 import { BUILT_IN } from '../../core/price/list/price-list.ts';
-import { type PriceChange, revisePrices } from '../../core/price/list/revise.ts';
+import { type PriceChange, type Revision, revisePrices } from '../../core/price/list/revise.ts';
 import { inSteps } from '../../runtime/in-steps.ts';
 import { Problem } from '../../runtime/problem.ts';
 import { decodeText } from '../../runtime/text-file.ts';
@@ -43,19 +43,17 @@ export async function takePrices(
     const cause = error instanceof Error ? error.message : String(error);
     throw new Problem('UNAVAILABLE', `${source} cannot be read: ${cause}`, error);
   });
-  const origin = { takenMs: options.wallMs, source, etag };
+  const { wallMs } = options;
   const data = current ?? BUILT_IN;
-  if (bytes === undefined)
-    return {
-      update: toPriceUpdate(
-        data.ids.flatMap((id) => data.provider(id) ?? []),
-        origin,
-      ),
-      changes: [],
-    };
-  const revision = await inSteps(revisePrices(data, parseJson(bytes, source), options.wallMs));
+  const revision: Revision =
+    bytes === undefined
+      ? { kind: 'revised', providers: data.ids.flatMap((id) => data.provider(id) ?? []), changes: [] }
+      : await inSteps(revisePrices(data, parseJson(bytes, source), wallMs));
   if (revision.kind === 'refused') throw new Problem('INVALID', `${source} is refused: ${revision.problem}`);
-  return { update: toPriceUpdate(revision.providers, origin), changes: revision.changes };
+  const { providers, changes } = revision;
+  const isSame = current !== undefined && changes.every(({ kind }) => kind === 'refused');
+  const changedMs = isSame ? Math.min(current.changedMs, wallMs) : wallMs;
+  return { update: toPriceUpdate(providers, { takenMs: wallMs, changedMs, source, etag }), changes };
 }
 
 function parseJson(bytes: Buffer, source: string): unknown {

@@ -801,7 +801,6 @@ export const OVERLAYS: Readonly<Record<string, () => string>> = {
 "o3-pro":{"maxInputTokens":200000,"maxOutputTokens":100000,"prices":{"web_searches_kcount":10}},
 "o4-mini":{"maxInputTokens":200000,"maxOutputTokens":100000},
 "o4-mini-deep-research":{"maxInputTokens":200000,"maxOutputTokens":100000},
-"moderation":{"maxInputTokens":32768},
 "text-embedding-3-large":{"maxInputTokens":8191},
 "text-embedding-3-small":{"maxInputTokens":8191},
 "text-embedding-ada-002":{"maxInputTokens":8191},

@@ -35,7 +35,11 @@ export class PriceBook {
     if (table === undefined) return undefined;
     if (seller === undefined) return this.#toDated(entryOf(table, model));
     const atSeller = `${seller}/${model}`;
-    return this.#toDated(table.models.get(atSeller) ?? entryOf(table, model) ?? entryOf(table, atSeller));
+    // `gemini*` means the models of that name, not all that the Gemini API sells.
+    const prefixes = table.prefixes.filter(([prefix]) => seller !== 'gemini' || prefix.includes('/'));
+    return this.#toDated(
+      table.models.get(atSeller) ?? entryOf(table, model) ?? entryOf({ ...table, prefixes }, atSeller),
+    );
   }
 
   /** The price in the list. */

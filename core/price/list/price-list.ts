@@ -1,7 +1,7 @@
 // The list prices of one day: the published data and the overlay, searched by model name.
 
 import { bedrockNames, bedrockProfile, undated } from '../model-names.ts';
-import { nearestRelatives, type Relative, toRelative } from '../relatives.ts';
+import { mediaWordsOf, nearestRelatives, type Relative, toRelative } from '../relatives.ts';
 import { LIST_DATE } from './date-data.ts';
 import type { Listing, ModelFacts } from './listed-price.ts';
 import { OVERLAYS } from './overlay-data.ts';
@@ -78,7 +78,9 @@ export class PriceList {
   find(model: string, seller?: string): Listing | undefined {
     if (model.length > MAX_NAME_LENGTH) return undefined;
     const name = model.toLowerCase();
-    if (seller === undefined) return findIn([this.#list(makerOf(name))], name);
+    // Azure's own entries for OpenAI's reasoning models lack their tiers and searches.
+    if (seller === undefined || (seller === 'azure' && /^o\d/.test(name)))
+      return findIn([this.#list(makerOf(name))], name);
     // OpenRouter writes `anthropic/claude-opus-4.5:nitro`. Its answer corrects the price of the variant.
     const plain = name.replace(/(\/[^:]*):.*/, '$1');
     const lists = this.#listsOf(seller);
@@ -185,7 +187,7 @@ class List {
 }
 
 /** Models in the order in which their rules apply. */
-export class ModelGroup {
+class ModelGroup {
   readonly #models: readonly PublishedModel[];
   readonly #matchers: readonly ((name: string) => boolean)[];
   /** Some rules want a date or a revision, which users leave out. */
@@ -211,6 +213,13 @@ export class ModelGroup {
 
   /** `name` is in lower case. */
   find(name: string): PublishedModel | undefined {
-    return this.#models[this.#matchers.findIndex((matches) => matches(name))] ?? this.#byShortName.get(name);
+    const media = mediaWordsOf(name);
+    // A rule for `gemini-3.8-flash` takes every name that begins so, also that of a later model for images.
+    const isFor = (model: PublishedModel): boolean =>
+      media.every((word) => [model.id, ...spelledNames(model.match)].some((own) => own.includes(word)));
+    return (
+      this.#models.find((model, place) => this.#matchers[place]?.(name) && isFor(model)) ??
+      this.#byShortName.get(name)
+    );
   }
 }

@@ -31,6 +31,16 @@ const MAX_MODELS = 5_000;
 const MAX_ITEMS = 100;
 const MAX_RULE_DEPTH = 4;
 const NAME = /^[ -~]{1,256}$/;
+/** Names in the forms of real ones. A rule that takes one of them would take those of all later models. */
+const NO_MODELS = ['', 'gpt-', 'claude-', 'gemini-', 'us.none.', 'eu.none.', 'global.none.'].flatMap(
+  (start) =>
+    [
+      '',
+      '-latest',
+      '-v1:0',
+      ...['2024', '2025', '2026', '2027'].flatMap((year) => [`-${year}0101`, `-${year}-01-01`]),
+    ].map((end) => `${start}no-such-model${end}`),
+);
 const TEXT_RULES = ['equals', 'starts_with', 'ends_with', 'contains'];
 
 /** Reads the providers with these ids, and ignores all others. */
@@ -69,7 +79,7 @@ function readProvider(raw: Readonly<Record<string, unknown>>): ReadProvider {
 
 function readModel(id: string, raw: Readonly<Record<string, unknown>>): PublishedModel {
   const match = readRule(raw.match, 0);
-  if (toMatcher(match)('no-such-model')) throw new Unusable('it matches any name');
+  if (NO_MODELS.some(toMatcher(match))) throw new Unusable('it matches any name');
   const prices = Array.isArray(raw.prices)
     ? toList(raw.prices, 'prices').map(readConditional)
     : readPrices(raw.prices);

@@ -78,7 +78,14 @@ export class TokenUsage implements UsageCollector {
   }
 
   readDetail(scan: JsonScan, key: string): () => void {
-    const queries = readQueries(scan);
+    return this.toDetail(key, readQueries(scan));
+  }
+
+  skipDetail(key: string): () => void {
+    return this.toDetail(key, []);
+  }
+
+  private toDetail(key: string, queries: readonly number[]): () => void {
     return () => {
       this.details ??= new Map();
       const known = this.details.get(key) ?? new Set();

@@ -276,7 +276,10 @@ export class AnswerReader implements UsageReader {
     const { span, part, report } = this;
     if (!this.isKeeping || this.depth !== this.levels.length) return;
     this.isKeeping = false;
-    if (!span.finish(chunk, end)) return;
+    if (!span.finish(chunk, end)) {
+      if (part === 'detail') report.skipDetail?.(this.key)();
+      return;
+    }
     const scan = new JsonScan(span.bytes, span.start, span.end);
     if (isReport(part)) report.read(scan, part)?.();
     else if (part === 'detail') report.readDetail?.(scan, this.key)?.();

@@ -175,8 +175,9 @@ class Reading implements AnswerFields, JsonVisitor {
       return;
     }
     const from = scan.pos;
-    const accept = report.readDetail(scan, key);
-    if (accept === undefined || scan.pos - from > MAX_USAGE_BYTES) return;
+    const read = report.readDetail(scan, key);
+    const accept = scan.pos - from > MAX_USAGE_BYTES ? report.skipDetail?.(key) : read;
+    if (accept === undefined) return;
     this.details ??= [];
     this.details.push(accept);
   }

@@ -85,11 +85,11 @@ describe('saved prices', () => {
     expect(await dollarsAt(sidecar)).toBe(2);
   });
 
-  it('that are older than the built-in ones are ignored', async () => {
+  it('that are older than the built-in ones are ignored, however often they were read again', async () => {
     const { prices, pathOf, saved } = startUser();
     await prices('update', pathOf('two.json'));
     const [openai] = JSON.parse(miniAt(2));
-    const origin = { takenMs: Date.parse('2026-01-01'), source: 'two.json', etag: '' };
+    const origin = { takenMs: Date.now(), changedMs: Date.parse('2026-01-01'), source: 'two.json', etag: '' };
     writeFileSync(saved, toPriceUpdate([{ ...openai, fallback_model_providers: [] }], origin).text);
     expect(JSON.parse((await prices('gpt-5-mini', '--json')).out).price.inputPerMTok).toBe('0.25');
   });

@@ -33,6 +33,7 @@ describe('the list prices', () => {
     'gpt',
     'gpt-7-sol',
     'deepseek-r1:8b',
+    'gemini-3.8-flash-image',
     'x'.repeat(300),
     'claude-sonnet',
     'house-model',
@@ -94,6 +95,12 @@ describe('the list prices', () => {
     expect(price?.tiers.get('priority')?.inputMicrosPerMTok).toBe(1.8 * 1_500_000);
   });
 
+  test("of Azure have OpenAI's tiers", () => {
+    expect(priceOf(LIST, 'o3-2025-04-16', 'azure')?.tiers.get('priority')?.inputMicrosPerMTok).toBe(
+      3_500_000,
+    );
+  });
+
   test('have no price for tokens of a model that is sold by the page', () => {
     expect(priceOf(LIST, 'mistral-ocr-latest', 'mistral')).toBeUndefined();
   });
@@ -138,6 +145,11 @@ describe('a price file', () => {
     expect(
       ['us-gov.anthropic.claude-opus-5', 'eu.amazon.nova-pro-v1:0'].map((name) => dollars(book, name)),
     ).toEqual([3, 3]);
+  });
+
+  test('with `gemini*` does not mean all that the Gemini API sells', () => {
+    const book = bookOf({ 'gemini*': cheap });
+    expect(priceOf(book, 'veo-3.1-generate-preview', 'gemini')?.isWithoutTokens).toBe(true);
   });
 
   test('without `extends` replaces the lists of all sellers', () => {

@@ -1,13 +1,19 @@
 import { describe, expect, test } from 'vitest';
 import { PriceBook } from '../../../core/price/list/price-book.ts';
 import { BUILT_IN, PriceList, type PublishedData } from '../../../core/price/list/price-list.ts';
+import { conditionalPrices, type PublishedModel } from '../../../core/price/list/published.ts';
 import { type Revision, revisePrices } from '../../../core/price/list/revise.ts';
 import { inputDollars, priceOf, publishedFile, publishedModel, TODAY_MS } from '../../prices.ts';
 
-const SONNET = 'claude-sonnet-4-6';
-const costing = (input: number) => ({ input_mtok: input, output_mtok: 15 });
+const SONNET = 'claude-sonnet-4-5';
+const costing = (input: number) => ({
+  input_mtok: input,
+  output_mtok: 15,
+  cache_read_mtok: 0.3,
+  web_searches_kcount: 10,
+});
 
-/** Anthropic's models, with `fields` changed in Sonnet 4.6, which costs $3, and with `first` before them. */
+/** Anthropic's models, with `fields` changed in Sonnet 4.5, which costs $3, and with `first` before them. */
 function fileWith(fields: object | undefined, ...first: object[]): object[] {
   return publishedFile('anthropic', (models) => [
     ...first,
@@ -77,25 +83,32 @@ describe('a model keeps its price, with a warning,', () => {
 
   test.each<[string, object | undefined, string]>([
     ['if it vanishes', undefined, 'no longer listed'],
-    ['if it falls below a tenth', { prices: costing(0.29) }, 'input_mtok is more than 10 times'],
-    ['if it rises more than tenfold', { prices: costing(31) }, 'input_mtok is more than 10 times'],
-    ['if it will fall so later', { prices: later(costing(0.01)) }, 'input_mtok'],
-    ['if it will be free later', { prices: later({}) }, 'input_mtok is missing'],
+    ['if it falls below a tenth', { prices: costing(0.29) }, 'price of input'],
+    ['if it rises more than tenfold', { prices: costing(31) }, 'price of input'],
+    ['if it will fall so later', { prices: later(costing(0.01)) }, 'price of input'],
+    ['if it will be free later', { prices: later({}) }, 'price of input'],
     [
       'if it is free now, and not later',
       { prices: [{ prices: {} }, later(costing(3))[1]] },
-      'input_mtok is missing',
+      'price of input',
     ],
-    ['if it loses its output price', { prices: { input_mtok: 3 } }, 'output_mtok is missing'],
+    [
+      'if it loses the price of searches',
+      { prices: { input_mtok: 3, output_mtok: 15 } },
+      'price of searches',
+    ],
+    ['if cache writes become free', { prices: { ...costing(3), cache_write_mtok: 0 } }, 'cache writes'],
+    ['if its rule takes every dated name', { match: { contains: '-2025' } }, 'any name'],
+    ['if it loses its output price', { prices: { input_mtok: 3 } }, 'price of output'],
     [
       'if a step falls so',
       { prices: { ...costing(3), input_mtok: { base: 3, tiers: [{ start: 9, price: 0 }] } } },
-      'input_mtok',
+      'price of input',
     ],
     [
       'if a tier falls so',
       { price_variants: [{ when: { service_tier: 'flex' }, prices: costing(0) }] },
-      'input_mtok',
+      'price of input',
     ],
     [
       'if it has an unknown price',
@@ -122,23 +135,45 @@ describe('a model keeps its price, with a warning,', () => {
     const file = fileWith({}, { id: 'house', match: { starts_with: SONNET }, prices: costing(0.01) });
     const first = revise(file);
     expect(first.changes).toContainEqual(
-      expect.objectContaining({ model: `anthropic/${SONNET}`, kind: 'refused' }),
+      expect.objectContaining({ model: 'anthropic/house', kind: 'refused' }),
     );
     expect([first.dollars(SONNET), revise(file, first.data).dollars(SONNET)]).toEqual([3, 3]);
   });
 
+  test("if a seller's new entry would hide that of its maker", () => {
+    const file = publishedFile('azure', (models) => [publishedModel('gpt-5.4', costing(0.0025)), ...models]);
+    const { book, changes } = revise(file);
+    expect([changes[0]?.kind, inputDollars(priceOf(book, 'gpt-5.4', 'azure'))]).toEqual(['refused', 2.5]);
+  });
+
+  test('if its announced rise is missing', () => {
+    const flat = (model: PublishedModel) => ({ ...model, prices: conditionalPrices(model)[0]?.prices });
+    const file = publishedFile('google', (models) =>
+      models.map((model) => (model.id === 'gemini-3.8-flash' ? flat(model) : model)),
+    );
+    const { book, changes } = revise(file);
+    expect([
+      changes[0]?.kind,
+      inputDollars(book.find('gemini-3.8-flash')?.at(Date.parse('2027-01-01'))),
+    ]).toEqual(['refused', 1.5]);
+  });
+
   test('if several updates would bring it below a tenth of the built-in one', () => {
-    const first = revise(fileWith({ prices: costing(0.5) }));
+    const first = revise(fileWith({ prices: { ...costing(0.7), cache_write_mtok: 3 } }));
     expect([
       first.dollars(SONNET),
-      revise(fileWith({ prices: costing(0.1) }), first.data).dollars(SONNET),
-    ]).toEqual([0.5, 0.5]);
+      revise(fileWith({ prices: { ...costing(0.2), cache_write_mtok: 3 } }), first.data).dollars(SONNET),
+    ]).toEqual([0.7, 0.7]);
   });
 });
 
-test('a new model that costs less than a tenth of its predecessor is left to the guess', () => {
-  const { changes, dollars } = revise(fileWith({}, publishedModel('claude-opus-9', costing(0.001))));
-  expect([changes[0]?.kind, dollars('claude-opus-9')]).toEqual(['refused', undefined]);
+test.each([
+  ['claude-opus-9', costing(0.001)],
+  ['claude-opus-9', { input_mtok: 5 }],
+  ['claude-nova-1', {}],
+])('the new model %s at %j, a tenth of its family, is left to the guess', (name, prices) => {
+  const { changes, dollars } = revise(fileWith({}, publishedModel(name, prices)));
+  expect([changes[0]?.kind, dollars(name)]).toEqual(['refused', undefined]);
 });
 
 test.each<[string, unknown, string]>([

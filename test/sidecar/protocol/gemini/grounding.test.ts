@@ -63,6 +63,11 @@ describe('generated content', () => {
     expectBilled(read([{ ...other, groundingMetadata: TWO }]), [2, 0, 510]);
   });
 
+  it('is billed for all input from tools if code with a very long result ran beside a search', () => {
+    const content = { parts: [{ codeExecutionResult: { output: 'x'.repeat(70_000) } }] };
+    expectBilled(read([{ content, groundingMetadata: TWO }]), [2, 0, 510]);
+  });
+
   it('is billed for the queries of every candidate', () => {
     const candidates = [TWO, { webSearchQueries: ['c'] }].map((groundingMetadata) => ({ groundingMetadata }));
     expectBilled(read(candidates), [3, 0, 10]);

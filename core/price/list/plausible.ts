@@ -1,0 +1,112 @@
+// Whether a published price can be true, judged by the prices that are known.
+
+import { MEDIA } from '../../call/usage.ts';
+import type { Price, Rates, TierPrice } from '../price.ts';
+import { changesOf, type Listing, listedPrice } from './listed-price.ts';
+
+/** A price that moves further than this is taken for a mistake. */
+export const MAX_FACTOR = 10;
+
+/** A first discount for cache reads may be this deep. */
+const MAX_CACHE_DISCOUNT = 100;
+
+/** Why `next` cannot follow `known`, in any tier and step, now or on a later day. Undefined if it can. */
+export function doubtAfter(known: Listing, next: Listing, wallMs: number): string | undefined {
+  for (const atMs of momentsOf([known, next], wallMs)) {
+    const [before, after] = [listedPrice(known, atMs), listedPrice(next, atMs)];
+    if (before === undefined) continue;
+    const amount = after === undefined ? 'tokens' : farAmount(before, after);
+    if (amount !== undefined)
+      return `its price of ${amount} is missing, or ${MAX_FACTOR} times higher or lower`;
+  }
+  return undefined;
+}
+
+/** Why a new model cannot be so cheap: its input or output costs less than a tenth of that of each of its `relatives`. */
+export function doubtBeside(
+  relatives: readonly Listing[],
+  next: Listing,
+  wallMs: number,
+): string | undefined {
+  const paid = relatives
+    .flatMap((each) => listedPrice(each, wallMs) ?? [])
+    .filter((price) => price.inputMicrosPerMTok > 0);
+  const rates = momentsOf([next], wallMs)
+    .flatMap((atMs) => listedPrice(next, atMs) ?? [])
+    .filter((price) => !price.isWithoutTokens)
+    .flatMap((price) => [price, ...price.tiers.values()])
+    .flatMap((tier) => [tier, ...tier.longContext]);
+  const isTooCheap = (rate: 'inputMicrosPerMTok' | 'outputMicrosPerMTok'): boolean => {
+    const least = Math.min(
+      ...paid.flatMap((price) => [price, ...price.tiers.values()].map((tier) => tier[rate])),
+    );
+    return paid.length > 0 && rates.some((each) => each[rate] * MAX_FACTOR < least);
+  };
+  return isTooCheap('inputMicrosPerMTok') || isTooCheap('outputMicrosPerMTok')
+    ? 'it costs less than a tenth of any model of its family'
+    : undefined;
+}
+
+function momentsOf(listings: readonly Listing[], wallMs: number): readonly number[] {
+  return [
+    ...new Set([
+      wallMs,
+      ...listings.flatMap(({ model }) => changesOf(model, wallMs)).filter((ms) => ms > wallMs),
+    ]),
+  ];
+}
+
+/** What was free may get any price. */
+function farAmount(before: Price, after: Price): string | undefined {
+  const tiers = [...new Set(['', ...before.tiers.keys(), ...after.tiers.keys()])];
+  const pairs = tiers.flatMap((name) =>
+    ratePairs(before.tiers.get(name) ?? before, after.tiers.get(name) ?? after),
+  );
+  const [rateName] = pairs.flatMap(([old, rates]) => farRate(old, rates) ?? []);
+  if (rateName !== undefined) return rateName;
+  if (
+    isFar(before.webSearchMicros, after.webSearchMicros) ||
+    isFar(before.fileSearchMicros, after.fileSearchMicros)
+  )
+    return 'searches';
+  const unitsOf = ({ unitMicros = {} }: Price): ReadonlyMap<string, number> =>
+    new Map(
+      Object.entries(unitMicros).flatMap(([unit, variants]) =>
+        [...variants].map(([name, micros]) => [unit + name, micros]),
+      ),
+    );
+  const units = unitsOf(after);
+  return [...unitsOf(before)].some(([name, micros]) => isFar(micros, units.get(name) ?? 0))
+    ? 'units'
+    : undefined;
+}
+
+/** The rates of both for a prompt in each step that either has. */
+function ratePairs(before: TierPrice, after: TierPrice): readonly (readonly [Rates, Rates])[] {
+  const starts = [-1, ...[...before.longContext, ...after.longContext].map((step) => step.aboveInputTokens)];
+  const from = (tier: TierPrice, start: number): Rates =>
+    tier.longContext.findLast((step) => step.aboveInputTokens <= start) ?? tier;
+  return starts.map((start) => [from(before, start), from(after, start)]);
+}
+
+function farRate(before: Rates, after: Rates): string | undefined {
+  const hadDiscount = before.cachedInputMicrosPerMTok < before.inputMicrosPerMTok;
+  const leastCached = before.cachedInputMicrosPerMTok / (hadDiscount ? MAX_FACTOR : MAX_CACHE_DISCOUNT);
+  if (isFar(before.inputMicrosPerMTok, after.inputMicrosPerMTok)) return 'input';
+  if (isFar(before.outputMicrosPerMTok, after.outputMicrosPerMTok)) return 'output';
+  if (after.cachedInputMicrosPerMTok < leastCached) return 'cache reads';
+  if (isFar(before.cacheWriteMicrosPerMTok, after.cacheWriteMicrosPerMTok)) return 'cache writes';
+  if (isFar(before.hourCacheWriteMicrosPerMTok, after.hourCacheWriteMicrosPerMTok)) return 'cache writes';
+  return MEDIA.find((name) => {
+    const [old, rates] = [before.media?.[name] ?? before, after.media?.[name] ?? after];
+    const isLost = before.media?.[name] !== undefined && after.media?.[name] === undefined;
+    // A medium's first price of its own may be many times that of text.
+    const falls = (rate: 'inputMicrosPerMTok' | 'outputMicrosPerMTok'): boolean =>
+      rates[rate] * (isLost ? 1 : MAX_FACTOR) < old[rate];
+    return falls('inputMicrosPerMTok') || falls('outputMicrosPerMTok');
+  });
+}
+
+function isFar(before: number, after: number): boolean {
+  return before > 0 && (after * MAX_FACTOR < before || after > before * MAX_FACTOR);
+}
