@@ -1,4 +1,4 @@
-// The tables of the usage history, in format 1 of docs/compatibility.md, and the statements on them.
+// The tables of the usage history, in format 2 of docs/compatibility.md, and the statements on them.
 
 import { DAY_MS } from '../core/history/coarse-sums.ts';
 import { AMOUNTS, DIMENSIONS, type Dimension, type HourSum, OTHERS } from '../core/history/hour-sum.ts';
@@ -12,7 +12,7 @@ const COLUMNS = [...KEY, ...AMOUNTS] as const;
 export const FORMAT: Omit<SqlFile, 'path' | 'waitMs'> = {
   // "Flyh"
   applicationId: 0x46_6c_79_68,
-  version: 1,
+  version: 2,
   schema: `
     CREATE TABLE hour_sum (
       hourMs INTEGER NOT NULL,
@@ -21,6 +21,10 @@ export const FORMAT: Omit<SqlFile, 'path' | 'waitMs'> = {
       PRIMARY KEY (${KEY})
     ) STRICT, WITHOUT ROWID;
     CREATE TABLE hour (hourMs INTEGER PRIMARY KEY, revision INTEGER NOT NULL, grain INTEGER NOT NULL) STRICT;`,
+  previous: {
+    migration: 'ALTER TABLE hour_sum ADD COLUMN guessedMicros REAL NOT NULL DEFAULT 0;',
+    views: 'CREATE TEMP VIEW hour_sum AS SELECT *, 0.0 AS guessedMicros FROM main.hour_sum;',
+  },
 };
 
 /**

@@ -16,6 +16,11 @@ export type SqlFile = {
   readonly version: number;
   readonly schema: string;
   /**
+   * For a file of the version before. The first write runs `migration`. A read sees the file through the temporary
+   * `views` and leaves it as it is: the reader may lack write access, and an earlier release may still write to it.
+   */
+  readonly previous: { readonly migration: string; readonly views: string };
+  /**
    * How long a transaction waits for a lock. After a timeout, none waits until a write succeeds: they would pile up.
    */
   readonly waitMs: number;
@@ -94,7 +99,7 @@ function serve(openFile: typeof open, runSteps: typeof transact): void {
     if ('kind' in opened) return opened;
     database = opened;
     opened.exec(`PRAGMA busy_timeout = ${waitMs}`);
-    const rows = runSteps(opened, transaction);
+    const rows = runSteps(opened, transaction, file);
     // Only a write shows that the lock is free: while others read the file, reads succeed and writes do not.
     if (transaction.isWrite) waitMs = file.waitMs;
     return { kind: 'done', rows };
@@ -132,16 +137,23 @@ function open({ path, applicationId, version, schema, waitMs }: SqlFile): Databa
     }
     if (read('PRAGMA application_id') !== applicationId) return { kind: 'foreign' };
     const found = Number(read('PRAGMA user_version'));
-    isOurs = found === version;
+    isOurs = found === version || found === version - 1;
     return isOurs ? database : { kind: 'version', version: found };
   } finally {
     if (!isOurs) database.close();
   }
 }
 
-function transact(database: DatabaseSync, { isWrite, steps }: Transaction): SqlRow[] {
+function transact(
+  database: DatabaseSync,
+  { isWrite, steps }: Transaction,
+  { version, previous }: SqlFile,
+): SqlRow[] {
   database.exec(isWrite ? 'BEGIN IMMEDIATE' : 'BEGIN');
   try {
+    // Read in each transaction, because another process may migrate the file at any time.
+    if (database.prepare('PRAGMA user_version').get()?.user_version === version - 1)
+      database.exec(isWrite ? `${previous.migration} PRAGMA user_version = ${version}` : previous.views);
     let rows: SqlRow[] = [];
     for (const { sql, values = [[]] } of steps) {
       const statement = database.prepare(sql);

@@ -68,6 +68,13 @@ export const METRICS = {
     labels: { agent: 'open', upstream: 'open', model: 'open' },
     doc: 'Spend of settled calls in millionths of a US dollar',
   },
+  guessedSpend: {
+    name: 'flyball_guessed_micros_total',
+    type: 'counter',
+    unit: '',
+    labels: { agent: 'open', upstream: 'open', model: 'open' },
+    doc: 'The part of that spend whose price is a guess, because the model or its service tier has none',
+  },
   modelChanges: {
     name: 'flyball_model_changes_total',
     type: 'counter',

@@ -27,6 +27,7 @@ const COUNTED = [
   'inputTokens',
   'outputTokens',
   'spendMicros',
+  'guessedMicros',
 ] as const;
 
 export type UsageMessage = { readonly seq: bigint; readonly sums: string };
@@ -74,7 +75,7 @@ export function readUsage({ seq, sums }: UsageMessage): ReceivedUsage {
   return { seq: readWhole('usage.seq', seq, 1), sums: rows.map(readRow) };
 }
 
-/** Ignores values that a later version appends to the row. */
+/** Ignores values that a later version appends to the row. The row of an earlier one ends before `guessedMicros`. */
 function readRow(row: unknown): HourSum {
   const values: readonly unknown[] = Array.isArray(row) ? row : [];
   const whole = (at: number, name: string): number =>
@@ -85,7 +86,10 @@ function readRow(row: unknown): HourSum {
     if (typeof text !== 'string') throw new Problem('INVALID', `usage.sums: ${name} is no text`);
     sum[name] = toPrintable(text, MAX_ID_LENGTH) || UNKNOWN;
   }
-  for (const [at, name] of COUNTED.entries()) sum[name] = whole(1 + NAMED.length + at, name);
+  for (const [at, name] of COUNTED.entries()) {
+    const place = 1 + NAMED.length + at;
+    if (name !== 'guessedMicros' || place < values.length) sum[name] = whole(place, name);
+  }
   return sum;
 }
 

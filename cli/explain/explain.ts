@@ -9,6 +9,7 @@ import { PERIODS, periodWords } from '../../core/common/calendar.ts';
 import { policyLabel } from '../../core/denial/denial.ts';
 import { WEIGHTS } from '../../core/policy/priority.ts';
 import { toAmountOf } from '../../core/policy/value/amount.ts';
+import { GUESS_FIX } from '../../core/price/guess-words.ts';
 import { Problem, toProblem } from '../../runtime/problem.ts';
 import { boolean, paths, url } from '../../runtime/setting-parsers.ts';
 import { isDecisionId } from '../../sidecar/call/decision-id.ts';
@@ -180,8 +181,8 @@ export function describeDecision(entry: LogEntry, { paint } = PLAIN): string {
       decision.detail ??
         `policy ${decision.policy} does not allow this call: it restricts the tool, or some calls of it`,
     );
-  for (const limit of decision.limits) lines.push(describeLimit(limit));
-  lines.push(...describeTrouble(decision), describeEnd(entry));
+  for (const limit of decision.limits) lines.push(describeLimit(limit, decision));
+  lines.push(...describeTrouble(decision), describeEnd(entry), ...describeGuess(entry));
   return `${lines.join('\n')}\n`;
 }
 
@@ -214,12 +215,17 @@ function describeTrouble({ limits, upstream }: DecisionLine): string[] {
   return limits.some(({ limit }) => isAdded(limit)) ? [line] : [];
 }
 
+function describeGuess({ decision, settle }: LogEntry): string[] {
+  if (settle?.priceGuessed) return [`~ the price of this call is a guess: ${GUESS_FIX}`];
+  return decision.priceGuessed ? [`~ its cost was estimated at a guessed price: ${GUESS_FIX}`] : [];
+}
+
 function describeEnd({ decision, settle }: LogEntry): string {
   if (settle === undefined) return notSettled(decision.outcome);
   return decision.fromModel ? 'left to the agent or the provider to run' : describeSettle(settle);
 }
 
-function describeLimit(limit: LimitLine): string {
+function describeLimit(limit: LimitLine, { priceGuessed }: DecisionLine): string {
   const unit = UNITS.find((known) => known === limit.unit);
   const amount = (steps: number): string =>
     `${unit === undefined ? steps : toAmountOf(unit, steps)} ${limit.unit}`;
@@ -230,7 +236,7 @@ function describeLimit(limit: LimitLine): string {
   // The limit counts a unit that is unknown for this call, so its remaining amount was not read.
   return limit.requested === 0 && limit.remaining === 0
     ? bound
-    : `${bound}, left ${amount(limit.remaining)}, requested ${amount(limit.requested)}`;
+    : `${bound}, left ${amount(limit.remaining)}, requested ${priceGuessed && unit === 'USD' ? '~' : ''}${amount(limit.requested)}`;
 }
 
 function windowWords({ windowSeconds, period }: LimitLine): string {
@@ -244,7 +250,7 @@ function describeSettle(settle: SettleLine): string {
   const source = settle.estimated ? ' (estimated: the answer reported no usage)' : '';
   const reason = settle.reason === '' ? '' : ` (${settle.reason})`;
   const cut = settle.cut ? '; the answer was cut at that cap' : '';
-  return `ended ${settle.outcome} with status ${settle.status}${reason} after ${settle.durationMs} ms: ${tokens}, ${toUsd(settle.costMicros)} USD${source}${cut}`;
+  return `ended ${settle.outcome} with status ${settle.status}${reason} after ${settle.durationMs} ms: ${tokens}, ${settle.priceGuessed ? '~' : ''}${toUsd(settle.costMicros)} USD${source}${cut}`;
 }
 
 function notSettled(outcome: keyof typeof VERBS): string {

@@ -3,6 +3,7 @@
 import { UNKNOWN } from '../../core/call/call.ts';
 import { toUsd } from '../../core/call/usd.ts';
 import { toTimestamp } from '../../core/common/timestamp.ts';
+import { NO_AMOUNTS, type UsageAmounts } from '../../core/history/hour-sum.ts';
 import { type Now, parseSpan } from '../../core/history/time-span.ts';
 import type { ReportGroup, ReportRow } from '../../core/history/usage-report.ts';
 import { toCsv } from './csv.ts';
@@ -18,8 +19,6 @@ export const FOCUS_GROUPS: readonly ReportGroup[] = [
   'tool',
 ];
 
-const NOTHING = { calls: 0, inputTokens: 0, outputTokens: 0, spendMicros: 0 };
-
 /** `rows` must be grouped by FOCUS_GROUPS. Rows without allowed calls, tokens or cost are omitted. */
 export function toFocusCsv(rows: readonly ReportRow[], now: Now): string {
   const known = new Map<string, readonly string[]>();
@@ -33,7 +32,7 @@ export function toFocusCsv(rows: readonly ReportRow[], now: Now): string {
       ({ amounts }) => amounts.calls + amounts.inputTokens + amounts.outputTokens + amounts.spendMicros > 0,
     )
     .map(({ values, amounts }) => Object.values(toCharge(values, amounts, boundsOf)));
-  return toCsv([Object.keys(toCharge([], NOTHING, () => [])), ...charges]);
+  return toCsv([Object.keys(toCharge([], NO_AMOUNTS, () => [])), ...charges]);
 }
 
 function toBounds(label: string, now: Now): readonly string[] {
@@ -43,7 +42,7 @@ function toBounds(label: string, now: Now): readonly string[] {
 
 function toCharge(
   [day = '', namespace = '', agent = '', user = '', upstream = '', model = '', tool = '']: readonly string[],
-  { calls, inputTokens, outputTokens, spendMicros }: Readonly<typeof NOTHING>,
+  { calls, inputTokens, outputTokens, spendMicros, guessedMicros }: UsageAmounts,
   boundsOf: (label: string) => readonly string[],
 ): Record<string, string> {
   const [ChargePeriodStart = '', ChargePeriodEnd = ''] = boundsOf(day);
@@ -71,5 +70,6 @@ function toCharge(
     ...{ ConsumedQuantity: quantity, ConsumedUnit: unit, PricingQuantity: quantity, PricingUnit: unit },
     Tags: JSON.stringify(Object.fromEntries(tags)),
     ...{ x_Calls: String(calls), x_InputTokens: String(inputTokens), x_OutputTokens: String(outputTokens) },
+    x_GuessedCost: toUsd(guessedMicros),
   };
 }

@@ -88,6 +88,8 @@ async function fetchRows(
     query.by.every((name) => (name === 'hourMs' ? isTime(row[name]) : typeof row[name] === 'string'));
   const isTime = (ms: unknown): boolean =>
     Number.isInteger(ms) && Number(ms) >= query.fromMs && Number(ms) < query.toMs;
-  if (Array.isArray(body) && body.every(isRow)) return body;
+  // Earlier versions do not send `guessedMicros`.
+  const rows = Array.isArray(body) ? body.map((row) => ({ guessedMicros: 0, ...row })) : undefined;
+  if (rows?.every(isRow)) return rows;
   throw new Problem('UNAVAILABLE', `${base.origin} did not answer with usage data: is it flyball?`);
 }

@@ -7,9 +7,12 @@ import { sumAmounts, type UsageAmounts } from '../../core/history/hour-sum.ts';
 import { type Now, spanAt } from '../../core/history/time-span.ts';
 import type { HistoryQuery } from '../../core/history/usage-history.ts';
 import { type ReportRow, toHistoryGroups, toReport } from '../../core/history/usage-report.ts';
+import { markGuess, toGuessNote } from '../../core/price/guess-words.ts';
 import { EXIT, type Terminal } from '../command/command.ts';
 import { type OutputStyle, outStyle } from '../command/output-style.ts';
+import { wrapLine } from '../command/wrap.ts';
 import { tableLines } from '../terminal/table.ts';
+import { nameModels } from '../terminal/usage-table.ts';
 import { toCsv } from './csv.ts';
 import { toFocusCsv } from './focus.ts';
 import type { UsageRequest } from './history-flags.ts';
@@ -43,7 +46,7 @@ export async function showHistory(
   if (request.form === 'focus') terminal.out(toFocusCsv(rows, now));
   else if (request.form === 'json') terminal.out(toJson(rows, request, now));
   else if (request.form === 'csv')
-    terminal.out(toCsv([[...request.groups, ...Object.keys(TITLES)], ...rows.map(toCells)]));
+    terminal.out(toCsv([[...request.groups, ...Object.keys(TITLES), 'guessedUsd'], ...rows.map(toCsvCells)]));
   else {
     const time = describeSpan(request, now);
     terminal.out(
@@ -66,8 +69,13 @@ function toFigures({
   return { calls, held, denied, askedTools, inputTokens, outputTokens, usd: toUsd(spendMicros) };
 }
 
-function toCells({ values, amounts }: ReportRow): string[] {
-  return [...values, ...Object.values(toFigures(amounts)).map(String)];
+function toCsvCells({ values, amounts }: ReportRow): string[] {
+  return [...values, ...Object.values(toFigures(amounts)).map(String), toUsd(amounts.guessedMicros)];
+}
+
+function toTableCells({ values, amounts }: ReportRow): string[] {
+  const { usd, ...counts } = toFigures(amounts);
+  return [...values, ...Object.values(counts).map(String), markGuess(usd, amounts.guessedMicros)];
 }
 
 function totalOf(rows: readonly ReportRow[]): UsageAmounts {
@@ -75,7 +83,11 @@ function totalOf(rows: readonly ReportRow[]): UsageAmounts {
 }
 
 function toJson(rows: readonly ReportRow[], { span, groups }: UsageRequest, { timeZone }: Now): string {
-  const toData = (amounts: UsageAmounts) => ({ ...toFigures(amounts), spendMicros: amounts.spendMicros });
+  const toData = (amounts: UsageAmounts) => ({
+    ...toFigures(amounts),
+    spendMicros: amounts.spendMicros,
+    guessedMicros: amounts.guessedMicros,
+  });
   const report = {
     ...{ from: toTimestamp(span.fromMs), to: toTimestamp(span.toMs), timeZone, by: groups },
     rows: rows.map(({ values, amounts }) => ({
@@ -100,6 +112,15 @@ function toNothing({ name, elsewhere }: HistorySource, time: string): string {
   return `No call is recorded ${name} ${time}.\n${elsewhere === undefined ? '' : `${elsewhere}\n`}`;
 }
 
+/** The models with a guessed price, as far as the rows show them. */
+function modelsOf(rows: readonly ReportRow[], groups: UsageRequest['groups']): string {
+  const at = groups.indexOf('model');
+  if (at < 0) return 'the models that --by model marks';
+  return nameModels(
+    rows.filter(({ amounts }) => amounts.guessedMicros > 0).map(({ values }) => values[at] ?? ''),
+  );
+}
+
 function toTable(
   rows: readonly ReportRow[],
   { groups }: UsageRequest,
@@ -113,10 +134,15 @@ function toTable(
   const shown = [...rows.slice(0, MAX_TABLE_ROWS), ...(rows.length > 1 ? [total] : [])];
   const lines = tableLines(
     { head: head.filter(isShown), words: groups.length },
-    shown.map((row) => toCells(row).filter(isShown)),
+    shown.map((row) => toTableCells(row).filter(isShown)),
     style,
   );
   const more = rows.length - MAX_TABLE_ROWS;
   const note = more > 0 ? [`The total has ${more} more rows: --csv prints all.`] : [];
-  return `${[`Usage ${time}`, '', ...lines, ...note].join('\n')}\n`;
+  const { guessedMicros } = total.amounts;
+  const guess =
+    guessedMicros > 0
+      ? wrapLine(toGuessNote(`$${toUsd(guessedMicros)}`, modelsOf(rows, groups)), style.columns)
+      : [];
+  return `${[`Usage ${time}`, '', ...lines, ...note, ...guess].join('\n')}\n`;
 }

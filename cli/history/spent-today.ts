@@ -4,6 +4,7 @@ import { toUsd } from '../../core/call/usd.ts';
 import { sumAmounts } from '../../core/history/hour-sum.ts';
 import { spanAt } from '../../core/history/time-span.ts';
 import { toReport } from '../../core/history/usage-report.ts';
+import { markGuess, toGuessNote } from '../../core/price/guess-words.ts';
 import { toPrintable } from '../../runtime/printable.ts';
 import type { HistorySource } from './history-source.ts';
 import { readNow } from './show-history.ts';
@@ -16,7 +17,9 @@ export type SpentToday = {
     readonly namespace: string;
     readonly agent: string;
     readonly spendMicros: number;
+    readonly guessedMicros: number;
   }[];
+  readonly guessedMicros: number;
 };
 
 const MAX_AGENTS = 3;
@@ -28,26 +31,33 @@ export async function fetchSpentToday(source: HistorySource): Promise<SpentToday
   const [{ fromMs, toMs }, by] = [spanAt('day', now), ['namespace', 'agent'] as const];
   const rows = await source.query({ fromMs, toMs, by }).catch(() => undefined);
   if (rows === undefined) return undefined;
-  const { calls, spendMicros } = sumAmounts(rows);
+  const { calls, spendMicros, guessedMicros } = sumAmounts(rows);
   const agents = toReport(rows, by, now.timeZone)
     .slice(0, MAX_AGENTS)
     .map(({ values: [namespace = '', agent = ''], amounts }) => ({
       namespace,
       agent,
       spendMicros: amounts.spendMicros,
+      guessedMicros: amounts.guessedMicros,
     }));
-  return { calls, spendMicros, agents };
+  return { calls, spendMicros, agents, guessedMicros };
 }
 
 /** Adds a line with today's spend to the head of a page, unless nothing was spent. */
 export function withSpentToday(lines: readonly string[], today: SpentToday | undefined): readonly string[] {
   if (today === undefined || today.spendMicros === 0) return lines;
-  const most = today.agents.map(
-    ({ agent, spendMicros }) => `${toPrintable(agent, MAX_NAME)} $${toUsd(spendMicros)}`,
-  );
+  const most = today.agents.map((each) => `${toPrintable(each.agent, MAX_NAME)} ${toDollars(each)}`);
   return lines.toSpliced(
     lines.indexOf(''),
     0,
-    `Spent today: $${toUsd(today.spendMicros)}; most by ${most.join(', ')}`,
+    `Spent today: ${toDollars(today)}; most by ${most.join(', ')}`,
+    ...(today.guessedMicros > 0 ? [toGuessNote(`$${toUsd(today.guessedMicros)}`)] : []),
   );
+}
+
+function toDollars({
+  spendMicros,
+  guessedMicros,
+}: Pick<SpentToday, 'spendMicros' | 'guessedMicros'>): string {
+  return markGuess(`$${toUsd(spendMicros)}`, guessedMicros);
 }

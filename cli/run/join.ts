@@ -206,6 +206,11 @@ async function usageSince(
   return subtract(now.usage, before.usage);
 }
 
+/** For an amount that is absent if it is 0. */
+function growthOf(now = 0, before = 0): number | undefined {
+  return now - before || undefined;
+}
+
 /** Subtracts earlier totals from the current ones. */
 function subtract(rows: readonly UsageRow[], earlier: readonly UsageRow[]): UsageRow[] {
   return rows.flatMap((row) => {
@@ -230,7 +235,8 @@ function subtract(rows: readonly UsageRow[], earlier: readonly UsageRow[]): Usag
       inputTokens: row.inputTokens - past.inputTokens,
       outputTokens: row.outputTokens - past.outputTokens,
       spendMicros: row.spendMicros - past.spendMicros,
-      estimatedCalls: (row.estimatedCalls ?? 0) - (past.estimatedCalls ?? 0) || undefined,
+      estimatedCalls: growthOf(row.estimatedCalls, past.estimatedCalls),
+      guessedMicros: growthOf(row.guessedMicros, past.guessedMicros),
     };
     return left.admitted + left.refused + left.inputTokens + left.outputTokens > 0 ? [left] : [];
   });

@@ -1,6 +1,9 @@
 // Renders the usage summary (who spent what) as a table.
 
+import { MAX_ID_LENGTH } from '../../core/call/call.ts';
 import { toUsd } from '../../core/call/usd.ts';
+import { markGuess, toGuessNote } from '../../core/price/guess-words.ts';
+import { toPrintable } from '../../runtime/printable.ts';
 import { sumUsage, type UsageRow, type UsageSum } from '../../sidecar/records/usage-totals.ts';
 import { PLAIN } from '../command/output-style.ts';
 import { wrapLine } from '../command/wrap.ts';
@@ -22,15 +25,35 @@ const WORDS = ['agent', 'upstream', 'model or tool'];
 /** Columns about the last call that was denied, or that a Shadow policy would have denied. */
 const LAST_WORDS = ['last reason', 'flyball explain'];
 
+/** The most models that a footnote names. */
+const MAX_NAMED = 3;
+
 const TOTAL_NOTE = 'The total of calls leaves out tools "asked by model"; the other totals include them.';
 
 function markEstimate({ estimatedCalls }: UsageSum, amount: string): string {
   return estimatedCalls ? `~${amount}` : amount;
 }
 
-/** The dollars, after `~` if they include an estimate. A model that costs nothing does so for certain. */
+/** The dollars, after `~` if they include an estimate or a guess. A model that costs nothing does so for certain. */
 export function spendText(sum: UsageSum): string {
-  return sum.spendMicros === 0 ? toUsd(0) : markEstimate(sum, toUsd(sum.spendMicros));
+  const usd = toUsd(sum.spendMicros);
+  return sum.estimatedCalls && sum.spendMicros > 0
+    ? markEstimate(sum, usd)
+    : markGuess(usd, sum.guessedMicros);
+}
+
+function describeGuesses(rows: readonly UsageRow[], { guessedMicros }: UsageSum): string[] {
+  if (!guessedMicros) return [];
+  const models = rows.filter((row) => row.guessedMicros).map(({ subject }) => subject);
+  return [toGuessNote(`$${toUsd(guessedMicros)}`, nameModels(models))];
+}
+
+/** The distinct names for a footnote, or their count if there are many. */
+export function nameModels(models: readonly string[]): string {
+  const names = [...new Set(models)];
+  return names.length > MAX_NAMED
+    ? `${names.length} models`
+    : names.map((name) => toPrintable(name, MAX_ID_LENGTH)).join(', ');
 }
 
 function describeEstimates({ estimatedCalls }: UsageSum): string[] {
@@ -59,7 +82,11 @@ export function renderUsageTable(rows: readonly UsageRow[], style = PLAIN): stri
   if (rows.length > 1) cells.push(['total', '', '', ...numbersOf(total), ...lastWords.map(() => '')]);
   const head = [...WORDS, ...numbers.map(({ title }) => title), ...lastWords];
   const hasModelTools = rows.length > 1 && rows.some(({ fromModel }) => fromModel);
-  const notes = [...(hasModelTools ? [TOTAL_NOTE] : []), ...describeEstimates(total)];
+  const notes = [
+    ...(hasModelTools ? [TOTAL_NOTE] : []),
+    ...describeEstimates(total),
+    ...describeGuesses(rows, total),
+  ];
   const lines = tableLines({ head, words: WORDS.length, lastWords: lastWords.length }, cells, style);
   return `${[...lines, ...notes.flatMap((note) => wrapLine(note, style.columns))].join('\n')}\n`;
 }

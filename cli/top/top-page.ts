@@ -1,5 +1,7 @@
 // Renders the agents and limits of one sidecar for `top`.
 
+import { toUsd } from '../../core/call/usd.ts';
+import { toGuessNote } from '../../core/price/guess-words.ts';
 import type { KeyView, LimitView } from '../../core/view/limit-view.ts';
 import type { ShareBound } from '../../operator/shares-view.ts';
 import { toPrintable } from '../../runtime/printable.ts';
@@ -34,10 +36,16 @@ export function topPage(view: TopView, rateOf: (agent: string) => AgentRate, sty
           agents.map((agent) => agentCells(agent, rateOf(agent.agent))),
           style,
         )),
+    ...describeGuesses(agents),
     '',
     ...(limits.length === 0 ? [nothingOf(view)] : tableLines(LIMITS, limits.map(limitCells), style)),
     ...(omittedKeys === 0 ? [] : [`and ${omittedKeys} less used keys`]),
   ];
+}
+
+function describeGuesses(agents: readonly AgentView[]): string[] {
+  const micros = agents.reduce((sum, { guessedMicros = 0 }) => sum + guessedMicros, 0);
+  return micros === 0 ? [] : [toGuessNote(`$${toUsd(micros)}`)];
 }
 
 /** A sidecar of a control plane may still be waiting for its first policies. */

@@ -87,6 +87,8 @@ export type Call = {
   readonly method: string;
   /** Path at the upstream, without query; '' for calls that are not HTTP. */
   readonly path: string;
+  /** Its model or service tier has no price of its own, so the dollars that it reserves are a guess. */
+  readonly isPriceGuessed?: true;
   /** The estimated input tokens (p90); 0 for calls that are not model calls. */
   readonly inputTokens: number;
   /** The output cap that the caller set, summed over all choices; 0 if it set none. */

@@ -18,6 +18,7 @@ export const OTHERS = '(others)';
  * - askedTools: allowed tool calls in model responses, which are not requests.
  * - inputTokens: includes cached tokens.
  * - spendMicros: millionths of a dollar.
+ * - guessedMicros: the part of those whose price was a guess when the call was made.
  */
 export const AMOUNTS = [
   'calls',
@@ -27,6 +28,7 @@ export const AMOUNTS = [
   'inputTokens',
   'outputTokens',
   'spendMicros',
+  'guessedMicros',
 ] as const;
 export type UsageAmounts = Readonly<Record<(typeof AMOUNTS)[number], number>>;
 
@@ -39,8 +41,14 @@ export const HOUR_MS = 3_600_000;
 export type HourSum = Readonly<Record<Dimension, string>> & UsageAmounts & { readonly hourMs: number };
 
 export const NO_AMOUNTS: UsageAmounts = {
-  ...{ calls: 0, held: 0, denied: 0, askedTools: 0 },
-  ...{ inputTokens: 0, outputTokens: 0, spendMicros: 0 },
+  calls: 0,
+  held: 0,
+  denied: 0,
+  askedTools: 0,
+  inputTokens: 0,
+  outputTokens: 0,
+  spendMicros: 0,
+  guessedMicros: 0,
 };
 
 /** The total of all these amounts. */

@@ -14,7 +14,10 @@ type Column = Dimension | keyof UsageAmounts | 'hour';
 export type SumTable = {
   readonly names: Readonly<Record<Dimension, readonly string[]>>;
   /** A dimension's column holds indexes into `names`; -1 means the next name not used yet. `hour` counts from 1970. */
-  readonly columns: Readonly<Record<Column, readonly number[]>>;
+  readonly columns: Readonly<Record<Exclude<Column, 'guessedMicros'>, readonly number[]>> & {
+    /** Absent in tables that earlier versions wrote. */
+    readonly guessedMicros?: readonly number[];
+  };
 };
 
 export function toTable(sums: readonly HourSum[]): SumTable {
@@ -42,7 +45,7 @@ export function toSums({ names, columns }: SumTable): HourSum[] {
   };
   const [namespace, agent, user, session] = [text('namespace'), text('agent'), text('user'), text('session')];
   const [tool, model, upstream] = [text('tool'), text('model'), text('upstream')];
-  const amount = (column: readonly number[], row: number): number => column[row] ?? 0;
+  const amount = (column: readonly number[] | undefined, row: number): number => column?.[row] ?? 0;
   // One literal: rows that are built field by field take several times as long to make and to read.
   return columns.hour.map((hour, row) => ({
     hourMs: hour * HOUR_MS,
@@ -60,5 +63,6 @@ export function toSums({ names, columns }: SumTable): HourSum[] {
     inputTokens: amount(columns.inputTokens, row),
     outputTokens: amount(columns.outputTokens, row),
     spendMicros: amount(columns.spendMicros, row),
+    guessedMicros: amount(columns.guessedMicros, row),
   }));
 }

@@ -57,6 +57,8 @@ export type SettledCall = {
   readonly usage: Usage | undefined;
   /** Undefined if the model has no price. */
   readonly spendMicros: number | undefined;
+  /** `spendMicros` comes from a guessed price. The answer decides, so this may differ from the mark of `call`. */
+  readonly isPriceGuessed?: boolean | undefined;
   /** True when the tokens are our estimate, not the provider's report. */
   readonly estimated: boolean;
   /** How far the estimate was off; undefined if no usage was reported. */
@@ -68,6 +70,11 @@ export type SettledCall = {
   /** The time from the decision to the end of the call. */
   readonly durationMs: number;
 };
+
+/** The part of a call's spend that was guessed: all or nothing. */
+export function guessedMicrosOf({ isPriceGuessed, spendMicros = 0 }: SettledCall): number {
+  return isPriceGuessed ? spendMicros : 0;
+}
 
 /** Called synchronously on the request path. Methods must not throw, and should defer all work that can wait. */
 export interface CallObserver {

@@ -3,6 +3,8 @@
 import type { Call } from '../../core/call/call.ts';
 import type { ModelChange } from '../../core/decide/cheaper-models.ts';
 import type { Denial } from '../../core/denial/denial.ts';
+import { countedViolations } from '../../core/denial/violation.ts';
+import { GUESS_FIX } from '../../core/price/guess-words.ts';
 import type { CallContext } from './call-context.ts';
 import { AT_ONCE, type Waited } from './waited.ts';
 
@@ -27,5 +29,11 @@ export function deny(
 ): RecordedDenial {
   const rest = { charged: undefined, shadow: undefined, modelChange };
   observer.decided({ id, call, revision: governor.revision, denial, waited, decidingMs, ...rest });
-  return { denial, decisionId: id };
+  return { denial: withGuessSaid(denial, call), decisionId: id };
+}
+
+/** Says so if the denial names dollars that the call requested at a guessed price. */
+function withGuessSaid(denial: Denial, call: Call): Denial {
+  if (!call.isPriceGuessed || countedViolations(denial)[0]?.unit !== 'USD') return denial;
+  return { ...denial, detail: `The price of this call is a guess: ${GUESS_FIX}. ${denial.detail}`.trimEnd() };
 }

@@ -2,6 +2,7 @@
 
 import { type Call, UNKNOWN, UNREADABLE_MODEL } from '../../core/call/call.ts';
 import { namesOfTool } from '../../core/call/tool-name.ts';
+import { isGuess } from '../../core/price/price.ts';
 import { CallKind, type Call as CallMessage } from '../../proto/gen/flyball/v1/call_pb.ts';
 import type { WatchRequest } from '../../proto/gen/flyball/v1/limits_service_pb.ts';
 import { NAME } from '../../runtime/name-parsers.ts';
@@ -58,7 +59,11 @@ export function readCall(
   const price = kind === 'LLM' ? prices.of(call.model) : undefined;
   const { cost, metering, costMicros } = toDeclaredCost(kind, said, price, tool?.cost);
   const reserved = { inputTokens: said.inputTokens, outputTokens: said.maxOutputTokens, costMicros };
-  return { kind: 'read', requested: { call, cost, metering, reserved, tool } };
+  const isPriceGuessed = said.costMicros === undefined && price !== undefined && isGuess(price, undefined);
+  return {
+    kind: 'read',
+    requested: { call: isPriceGuessed ? { ...call, isPriceGuessed } : call, cost, metering, reserved, tool },
+  };
 }
 
 /** Why this agent is not governed here. Undefined if it is, or if the request names no agent. */

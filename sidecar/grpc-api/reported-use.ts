@@ -6,7 +6,7 @@ import { type CostVector, createCostVector, UNIT_INDEX } from '../../core/call/u
 import type { Usage } from '../../core/call/usage.ts';
 import { actualOf } from '../../core/decide/settlement.ts';
 import { costMicros } from '../../core/price/bill.ts';
-import type { Price } from '../../core/price/price.ts';
+import { isGuess, type Price } from '../../core/price/price.ts';
 import type { Usage as UsageMessage } from '../../proto/gen/flyball/v1/call_pb.ts';
 import type { CallOutcome } from '../call/call-observer.ts';
 import type { Prices } from '../meter/prices.ts';
@@ -23,6 +23,7 @@ export type ReportedUse = {
   readonly actual: CostVector | undefined;
   readonly usage: Usage | undefined;
   readonly spendMicros: number | undefined;
+  readonly isPriceGuessed?: boolean | undefined;
   /** True if an amount that the client could have reported is charged as reserved. */
   readonly estimated: boolean;
 };
@@ -44,7 +45,10 @@ export function checkUsage(usage: UsageMessage | undefined, problems: FieldProbl
 }
 
 /** The charge for a call without a report: everything as reserved. */
-export function asReserved({ reserved }: Pick<Reservation, 'reserved'>, outcome: CallOutcome): ReportedUse {
+export function asReserved(
+  { reserved, allowed }: Pick<Reservation, 'reserved' | 'allowed'>,
+  outcome: CallOutcome,
+): ReportedUse {
   const { inputTokens, outputTokens, costMicros: spendMicros } = reserved;
   const isMetered = isTokenCall(reserved);
   return {
@@ -52,6 +56,7 @@ export function asReserved({ reserved }: Pick<Reservation, 'reserved'>, outcome:
     actual: undefined,
     usage: isMetered ? usageOf(inputTokens ?? 0, outputTokens ?? 0) : undefined,
     spendMicros,
+    isPriceGuessed: allowed.call.isPriceGuessed,
     estimated: isMetered || spendMicros !== undefined,
   };
 }
@@ -92,7 +97,7 @@ function used(
   const hasOutput = reportedUsage.outputTokens !== undefined;
   const hasTokens = hasInput || hasOutput;
   const usage = toUsage(reportedUsage, hasInput, reserved);
-  const spendMicros = toSpend(
+  const spend = toSpend(
     reportedUsage,
     hasTokens ? prices.of(allowed.call.model, { wallMs: prices.wallMs(ranMs) }) : undefined,
     usage,
@@ -102,13 +107,13 @@ function used(
   if (hasInput) writeInput(actual, 0, counted);
   if (hasOutput) actual[UNIT_INDEX.OutputTokens] = counted.output;
   if (hasTokens) writeTotals(actual, 0, counted, counted.output);
-  actual[UNIT_INDEX.USD] = spendMicros ?? Number.NaN;
+  actual[UNIT_INDEX.USD] = spend?.spendMicros ?? Number.NaN;
   const isMetered = hasTokens || isTokenCall(reserved);
   return {
     outcome: OUTCOME_OF[outcome],
     actual,
     usage: isMetered ? usage : undefined,
-    spendMicros: spendMicros ?? reserved.costMicros,
+    ...(spend ?? { spendMicros: reserved.costMicros, isPriceGuessed: allowed.call.isPriceGuessed }),
     estimated: isMetered && !(hasInput && hasOutput),
   };
 }
@@ -139,8 +144,13 @@ function toUsage(report: UsageMessage, hasInput: boolean, reserved: ReservedAmou
   };
 }
 
-function toSpend(report: UsageMessage, price: Price | undefined, usage: Usage): number | undefined {
-  return report.costMicros === undefined ? price && costMicros(price, usage) : Number(report.costMicros);
+function toSpend(
+  report: UsageMessage,
+  price: Price | undefined,
+  usage: Usage,
+): Pick<ReportedUse, 'spendMicros' | 'isPriceGuessed'> | undefined {
+  if (report.costMicros !== undefined) return { spendMicros: Number(report.costMicros) };
+  return price && { spendMicros: costMicros(price, usage), isPriceGuessed: isGuess(price, undefined) };
 }
 
 function isTokenCall({ inputTokens, outputTokens }: ReservedAmounts): boolean {

@@ -81,6 +81,7 @@ export class ForwardedCall {
       failure: failure?.reason,
       usage: use.metered?.usage,
       spendMicros: use.metered?.spendMicros,
+      isPriceGuessed: use.metered?.isPriceGuessed,
       estimated: use.estimated,
       estimateError: use.error,
       isCut: use.isCut,

@@ -10,6 +10,7 @@ import type { RepeatableCall } from '../call/denied-callers.ts';
 import type { RecordedDenial } from '../call/deny.ts';
 import type { Messages, ResponseWriter } from '../http1/request-handler.ts';
 import { CLIENT_HEADER } from '../identity/header-roles.ts';
+import type { MeteredModelCall } from '../meter/meter.ts';
 import type { MeteredTool } from '../meter/tool-meter.ts';
 import type { ModelCaller } from '../model-tools/tool-decisions.ts';
 import { toA2aDenialResponse } from '../protocol/a2a/denial-response.ts';
@@ -156,7 +157,7 @@ export class ProxiedRequest {
     const hold = this.mcp ? MCP_HOLD : holdOf(service, headers);
     return {
       request: {
-        call,
+        call: withGuessMarked(call, metered),
         cost: toA2aCost(this.a2a, cost),
         metering: unread === undefined ? (metered?.metering ?? 'complete') : 'unreadable',
         why: unread === undefined ? metered?.why : unread.why,
@@ -255,4 +256,8 @@ export class ProxiedRequest {
       repeats: retryCountOf(service, this.headers.single),
     };
   }
+}
+
+function withGuessMarked(call: Call, metered: MeteredModelCall | undefined): Call {
+  return metered?.isPriceGuessed ? { ...call, isPriceGuessed: true } : call;
 }

@@ -37,6 +37,8 @@ export type EstimateError = {
 export interface MeteredModelCall {
   readonly cost: CallCost;
   readonly metering: Metering;
+  /** The dollars of `cost` are a guess. */
+  readonly isPriceGuessed?: boolean | undefined;
   /** Its output cap, which may be lowered. Undefined if its request cannot be changed. */
   readonly output?: OutputCap | undefined;
   /** No cap bounds what it costs, so strict limits must deny it. */

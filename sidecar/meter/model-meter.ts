@@ -8,7 +8,7 @@ import type { EstimateInput, Estimator } from '../../core/estimate/estimator.ts'
 import type { InputFeatures } from '../../core/estimate/features.ts';
 import { seenOutputTokens } from '../../core/estimate/seen-output.ts';
 import { inDearestMedia } from '../../core/price/media-bill.ts';
-import type { Price } from '../../core/price/price.ts';
+import { isGuess, type Price } from '../../core/price/price.ts';
 import { type ServiceClass, spendOf, strictPriceOf } from '../../core/price/spend.ts';
 import type { StrictCaps } from '../../wire/call-settings.ts';
 import type { OutputField } from '../protocol/protocol.ts';
@@ -91,6 +91,7 @@ function openCall(
     why,
     output: output && new EstimatedCap(estimator, { input, estimate, price, service }, output),
     metering: price === undefined ? 'without-price' : 'complete',
+    isPriceGuessed: price && isGuess(price, service.tier),
     reported: (usage, isCut) => {
       // A sum has the prompt once for each choice, which would teach a wrong size.
       const ratio = usage.summedChoices ? undefined : estimator.learn(input, usage, isCut);

@@ -56,6 +56,7 @@ function toTerms({ whyUnbounded, isWithoutTokens }: Purchase, expected: MeteredU
   return {
     cost: createModelCost({ ...tokens, outputBounded: true }, spend),
     metering: spend === undefined ? 'without-price' : 'complete',
+    isPriceGuessed: most.isPriceGuessed,
     isExact,
     isWithoutTokens,
     isUnbounded: whyUnbounded !== undefined,

@@ -8,7 +8,12 @@ import { MICROS_PER_USD } from '../../core/call/unit.ts';
 import { policyLabel, type Violation } from '../../core/denial/denial.ts';
 import { announcedWait } from '../../core/denial/retry-after.ts';
 import { toAmountOf } from '../../core/policy/value/amount.ts';
-import type { AbandonedCall, DecidedCall, SettledCall } from '../call/call-observer.ts';
+import {
+  type AbandonedCall,
+  type DecidedCall,
+  guessedMicrosOf,
+  type SettledCall,
+} from '../call/call-observer.ts';
 import { cleanId } from '../identity/identity.ts';
 import type { Provider } from '../protocol/providers.ts';
 import { bindingOf, outcomeOf } from '../records/call-recorder.ts';
@@ -77,6 +82,7 @@ export function addSettlement(attributes: Attributes, settled: SettledCall): voi
   set(attributes, 'error.type', errorOf(settled));
   if (status > 0 && 'http.request.method' in attributes) attributes['http.response.status_code'] = status;
   if (spendMicros !== undefined) attributes['flyball.cost_usd'] = spendMicros / MICROS_PER_USD;
+  if (guessedMicrosOf(settled) > 0) attributes['flyball.price_guessed'] = true;
   if (usage === undefined || call.kind !== 'LLM') return;
   // The conventions count cached tokens as input.
   attributes['gen_ai.usage.input_tokens'] = wholeInputTokens(usage);

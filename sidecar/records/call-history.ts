@@ -5,7 +5,7 @@ import { wholeInputTokens } from '../../core/call/counted-tokens.ts';
 import { type PolicyName, policyLabel } from '../../core/denial/denial.ts';
 import { HourSums } from '../../core/history/hour-sums.ts';
 import type { AgentActivity, LimitedDecision } from '../../core/page/agent-activity.ts';
-import type { DecidedCall, SettledCall } from '../call/call-observer.ts';
+import { type DecidedCall, guessedMicrosOf, type SettledCall } from '../call/call-observer.ts';
 import type { OpenCount } from '../call/open-calls.ts';
 import { LastMinute, type MinuteUse } from './last-minute.ts';
 
@@ -41,10 +41,12 @@ export class CallHistory {
     if (agent.decisions.push(toLimited(decided, wallMs, binding)) > MAX_DECISIONS) agent.decisions.shift();
   }
 
-  settled({ call, usage, spendMicros = 0 }: SettledCall, wallMs: number): void {
+  settled(settled: SettledCall, wallMs: number): void {
+    const { call, usage, spendMicros = 0 } = settled;
     if (usage === undefined && spendMicros === 0) return;
     const amounts = this.#amountsOf(call, wallMs);
     amounts.spendMicros += spendMicros;
+    amounts.guessedMicros += guessedMicrosOf(settled);
     if (usage === undefined) return;
     const inputTokens = wholeInputTokens(usage);
     amounts.inputTokens += inputTokens;

@@ -10,12 +10,13 @@ import { policyOf } from '../../core/policy/plan.ts';
 import type { Priorities } from '../../core/policy/priority.ts';
 import type { Standing, Warning } from '../../core/view/standing.ts';
 import type { Clock } from '../../runtime/clock.ts';
-import type {
-  AbandonedCall,
-  CallObserver,
-  CallOutcome,
-  DecidedCall,
-  SettledCall,
+import {
+  type AbandonedCall,
+  type CallObserver,
+  type CallOutcome,
+  type DecidedCall,
+  guessedMicrosOf,
+  type SettledCall,
 } from '../call/call-observer.ts';
 import type { Waited } from '../call/waited.ts';
 import type { EstimateError } from '../meter/meter.ts';
@@ -288,15 +289,17 @@ function recordSettlement(
 ): void {
   const { metrics, decisionLogger, totals } = records;
   const { call, usage, spendMicros } = settled;
+  const guessedMicros = guessedMicrosOf(settled);
   const outcome = SETTLE_OUTCOME_OF[settled.outcome];
   if (!call.isFromModel && !settled.isAddition)
     metrics.calls.at({ upstream, kind: call.kind, outcome, status: toStatusClass(settled.status) }).add(1);
   const failure = UPSTREAM_FAILURES.find(({ reason }) => reason === settled.failure);
   if (failure !== undefined) metrics.upstreamFailures.at({ upstream, reason: failure.label }).add(1);
   if (settled.estimateError !== undefined) recordEstimate(metrics, settled.estimateError);
-  if (usage !== undefined) counters.add(call, usage, spendMicros);
+  if (usage !== undefined) counters.add(call, usage, spendMicros, guessedMicros);
   if (settled.isCut) metrics.cutAnswers.at({ agent: call.agent, upstream: call.upstream }).add(1);
   totals.settled(call, usage, spendMicros, settled.estimated);
+  if (guessedMicros > 0) totals.guessed(call, guessedMicros);
   records.history.settled(settled, wallMs);
   decisionLogger.settle({
     id: settled.id,
@@ -307,6 +310,7 @@ function recordSettlement(
     usage: usage ?? NO_USAGE,
     costMicros: spendMicros ?? 0,
     estimated: settled.estimated,
+    isPriceGuessed: guessedMicros > 0,
     cut: settled.isCut,
     durationMs: settled.durationMs,
     origin: settled.status === 0 || settled.outcome === 'upstream-failed' ? 'flyball' : 'upstream',

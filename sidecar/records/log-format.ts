@@ -98,7 +98,8 @@ export class LogFormat {
       priorities(decision) +
       (decision.modelChange === undefined ? '' : `,"modelChange":${JSON.stringify(decision.modelChange)}`) +
       restraints(decision) +
-      `,"limits":[${this.#limits(denial?.violations, decision.tightest)}]}\n`
+      `,"limits":[${this.#limits(denial?.violations, decision.tightest)}` +
+      (call.isPriceGuessed ? '],"priceGuessed":true}\n' : ']}\n')
     );
   }
 
@@ -145,7 +146,8 @@ export class LogFormat {
       `,"costMicros":${number(settlement.costMicros)}` +
       (settlement.estimated ? ',"estimated":true' : ',"estimated":false') +
       (settlement.cut === true ? ',"cut":true' : ',"cut":false') +
-      `,"durationMs":${number(settlement.durationMs)},"origin":"${settlement.origin}"}\n`
+      `,"durationMs":${number(settlement.durationMs)},"origin":"${settlement.origin}` +
+      (settlement.isPriceGuessed ? '","priceGuessed":true}\n' : '"}\n')
     );
   }
 }

@@ -52,6 +52,7 @@ export type SettlementRecord = {
   readonly costMicros: number;
   /** True when the provider reported no usage and the estimate was charged. */
   readonly estimated: boolean;
+  readonly isPriceGuessed?: boolean | undefined;
   /** The response ended at the cap that a strict limit imposed. */
   readonly cut?: boolean | undefined;
   /** From the parsed request to the end of the response. */
@@ -118,6 +119,8 @@ export type DecisionLine = {
   readonly outputCap: number;
   /** For a denial: the violated limits, the binding one first, at most 8. For an allowed call: the tightest limit. */
   readonly limits: readonly LimitLine[];
+  /** Present only if the dollars that the call requested come from a guessed price. */
+  readonly priceGuessed?: true;
 };
 
 export type SettleLine = {
@@ -136,6 +139,8 @@ export type SettleLine = {
   readonly cut: boolean;
   readonly durationMs: number;
   readonly origin: 'upstream' | 'flyball';
+  /** Present only if `costMicros` comes from a guessed price. */
+  readonly priceGuessed?: true;
 };
 
 export type LogLine = DecisionLine | SettleLine;
@@ -161,7 +166,10 @@ const LIMIT_FIELDS: Readonly<Record<keyof LimitLine, FieldType>> = {
 
 const DECISION_FIELDS: Readonly<
   Record<
-    Exclude<keyof DecisionLine, 'limits' | 'fromModel' | 'detail' | 'priorities' | 'modelChange'>,
+    Exclude<
+      keyof DecisionLine,
+      'limits' | 'fromModel' | 'detail' | 'priorities' | 'modelChange' | 'priceGuessed'
+    >,
     FieldType
   >
 > = {
@@ -198,7 +206,7 @@ const CHANGE_FIELDS: Readonly<Record<Exclude<keyof ModelChange, 'spentPercent'>,
   isShadow: 'boolean',
 };
 
-const SETTLE_FIELDS: Readonly<Record<keyof SettleLine, FieldType>> = {
+const SETTLE_FIELDS: Readonly<Record<Exclude<keyof SettleLine, 'priceGuessed'>, FieldType>> = {
   event: 'string',
   id: 'string',
   ts: 'number',
@@ -228,10 +236,15 @@ export function parseLogLine(line: string): LogLine | undefined {
 /** Like `parseLogLine`, for JSON that has been parsed. */
 export function toLogLine(raw: unknown): LogLine | undefined {
   if (!isMap(raw) || typeof raw.id !== 'string' || !isDecisionId(raw.id)) return undefined;
-  if (raw.event === 'settle') {
-    // `pick` checked each field's type. Values of enumerations are accepted as the writing process wrote them.
-    return pick({ cut: false, ...raw }, SETTLE_FIELDS) as SettleLine | undefined;
-  }
+  // `pick` checks each field's type. Values of enumerations are accepted as the writing process wrote them.
+  const line =
+    raw.event === 'settle'
+      ? (pick({ cut: false, ...raw }, SETTLE_FIELDS) as SettleLine | undefined)
+      : toDecisionLine(raw);
+  return line !== undefined && raw.priceGuessed === true ? { ...line, priceGuessed: true } : line;
+}
+
+function toDecisionLine(raw: Readonly<Record<string, unknown>>): DecisionLine | undefined {
   if (raw.event !== 'decision' || !Array.isArray(raw.limits)) return undefined;
   // Lines of earlier versions lack these fields.
   const decision = pick({ askedMs: 0, outputCap: 0, ...raw }, DECISION_FIELDS);

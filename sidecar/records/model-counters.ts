@@ -17,6 +17,7 @@ type ModelSeries = {
   readonly output: CounterSeries;
   /** Created at the first priced call, so a model without a price has no such series. */
   spend: CounterSeries | undefined;
+  guessed: CounterSeries | undefined;
 };
 
 /** Counts tokens and dollars of settled calls. */
@@ -29,7 +30,7 @@ export class ModelCounters {
   }
 
   /** Adds what a call used. `spendMicros` is undefined if the model has no price. */
-  add(call: Call, usage: Usage, spendMicros: number | undefined): void {
+  add(call: Call, usage: Usage, spendMicros: number | undefined, guessedMicros: number): void {
     const series = this.#seriesOf(call);
     series.input.add(usage.inputTokens);
     series.cacheRead.add(usage.cacheReadTokens);
@@ -38,6 +39,9 @@ export class ModelCounters {
     if (spendMicros === undefined) return;
     series.spend ??= this.#metrics.spend.at(labelsOf(call));
     series.spend.add(spendMicros);
+    if (guessedMicros === 0) return;
+    series.guessed ??= this.#metrics.guessedSpend.at(labelsOf(call));
+    series.guessed.add(guessedMicros);
   }
 
   #seriesOf(call: Call): ModelSeries {
@@ -53,6 +57,7 @@ export class ModelCounters {
       cacheWrite: tokens.at({ ...labels, direction: 'cache_write' }),
       output: tokens.at({ ...labels, direction: 'output' }),
       spend: undefined,
+      guessed: undefined,
     };
     this.#known.set(key, series);
     return series;

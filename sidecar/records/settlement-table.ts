@@ -15,7 +15,10 @@ const ENDING = 9;
 const COLUMNS = 10;
 
 /** The non-numeric fields of a settlement. There are few distinct combinations. */
-type SettlementKind = Pick<SettlementRecord, 'outcome' | 'reason' | 'estimated' | 'cut' | 'origin'>;
+type SettlementKind = Pick<
+  SettlementRecord,
+  'outcome' | 'reason' | 'estimated' | 'isPriceGuessed' | 'cut' | 'origin'
+>;
 
 /** A row for each sequence number modulo the capacity. Memory that was never needed is never touched. */
 export class SettlementTable {
@@ -66,15 +69,18 @@ export class SettlementTable {
     };
   }
 
-  #indexOf({ outcome, reason, estimated, cut, origin }: SettlementKind): number {
+  #indexOf({ outcome, reason, estimated, isPriceGuessed, cut, origin }: SettlementKind): number {
     const known = this.#endings.findIndex(
       (other) =>
         other.outcome === outcome &&
         other.reason === reason &&
         other.estimated === estimated &&
+        other.isPriceGuessed === isPriceGuessed &&
         other.cut === cut &&
         other.origin === origin,
     );
-    return known >= 0 ? known : this.#endings.push({ outcome, reason, estimated, cut, origin }) - 1;
+    return known >= 0
+      ? known
+      : this.#endings.push({ outcome, reason, estimated, isPriceGuessed, cut, origin }) - 1;
   }
 }

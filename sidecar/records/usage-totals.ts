@@ -34,6 +34,8 @@ export type UsageRow = {
   readonly spendMicros: number;
   /** How many calls are in these three amounts with an estimate, for lack of a full report. Absent if none is. */
   readonly estimatedCalls?: number | undefined;
+  /** The part of `spendMicros` whose price is a guess. Absent if there is none. */
+  readonly guessedMicros?: number | undefined;
 };
 
 /** Why a call was denied, and the id of that decision. */
@@ -50,6 +52,7 @@ export type UsageSum = Pick<
   | 'outputTokens'
   | 'spendMicros'
   | 'estimatedCalls'
+  | 'guessedMicros'
 >;
 
 /** Adds rows up. Tool calls in a model's response do not count as allowed calls; the model call does. */
@@ -64,6 +67,7 @@ export function sumUsage(rows: readonly UsageRow[]): UsageSum {
     spendMicros: 0,
   };
   let estimatedCalls = 0;
+  let guessedMicros = 0;
   for (const row of rows) {
     sum.admitted += row.fromModel ? 0 : row.admitted;
     sum.held += row.held;
@@ -73,8 +77,13 @@ export function sumUsage(rows: readonly UsageRow[]): UsageSum {
     sum.outputTokens += row.outputTokens;
     sum.spendMicros += row.spendMicros;
     estimatedCalls += row.estimatedCalls ?? 0;
+    guessedMicros += row.guessedMicros ?? 0;
   }
-  return estimatedCalls > 0 ? { ...sum, estimatedCalls } : sum;
+  return {
+    ...sum,
+    ...(estimatedCalls > 0 && { estimatedCalls }),
+    ...(guessedMicros > 0 && { guessedMicros }),
+  };
 }
 
 type Mutable = { -readonly [Key in keyof UsageRow]: UsageRow[Key] } & {
@@ -126,6 +135,12 @@ export class UsageTotals {
     row.spendMicros += spendMicros ?? 0;
     if (isEstimated && (usage !== undefined || spendMicros))
       row.estimatedCalls = (row.estimatedCalls ?? 0) + 1;
+  }
+
+  /** Marks this much of the settled spend as guessed. */
+  guessed(call: Call, micros: number): void {
+    const row = this.#rowOf(call);
+    row.guessedMicros = (row.guessedMicros ?? 0) + micros;
   }
 
   /** All rows, by agent, upstream and subject. */

@@ -23,13 +23,13 @@ const MODEL_CHANGE: Required<ModelChange> = {
 };
 const DECISION: Required<DecisionRecord> = {
   ...decisionOf(ID),
-  call: { ...CALL, isFromModel: true },
+  call: { ...CALL, isFromModel: true, isPriceGuessed: true },
   denial: { ...DENIAL, policy: VIOLATION.policy },
   outputCap: 100,
   modelChange: MODEL_CHANGE,
   priorities: { namespace: 'High', cluster: 'Normal' },
 };
-const SETTLEMENT: Required<SettlementRecord> = { ...settlementOf(ID), cut: true };
+const SETTLEMENT: Required<SettlementRecord> = { ...settlementOf(ID), cut: true, isPriceGuessed: true };
 
 const format = new LogFormat();
 const LINES = [

@@ -160,9 +160,9 @@ it.each([
   ],
   ['is of another program', (file: string) => run(file, 'CREATE TABLE theirs (a)')],
   [
-    'has format 2, and this flyball reads 1',
+    'has format 3, and this flyball reads 2',
     (file: string) =>
-      run(file, 'CREATE TABLE t (a); PRAGMA application_id = 0x466c7968; PRAGMA user_version = 2'),
+      run(file, 'CREATE TABLE t (a); PRAGMA application_id = 0x466c7968; PRAGMA user_version = 3'),
   ],
 ])('a file that %s is left as it is, and a new one is used once it is gone', async (words, write) => {
   const file = newFile();

@@ -27,6 +27,7 @@ export const anySum: fc.Arbitrary<HourSum> = fc
     ...Object.fromEntries(DIMENSIONS.map((dimension) => [dimension, name])),
     hourMs: fc.nat(71).map((hour) => START_MS + hour * HOUR_MS),
     ...{ calls: fc.nat(9), denied: fc.nat(9), inputTokens: fc.nat(1e9), spendMicros: fc.nat(2e9) },
+    guessedMicros: fc.nat(9),
   })
   .map(sumOf);
 

@@ -4,7 +4,7 @@ import { atOnce } from '../../runtime/slices.ts';
 import { readUsage, toUsageMessageInSteps } from '../../wire/usage-message.ts';
 import { START_MS, sumOf } from '../operator/history/sample-sums.ts';
 
-const ROW = [5, 'agent', 'user', 'session', 'tool', 'model', 'upstream', 1, 2, 3, 4, 5, 6, 7];
+const ROW = [5, 'agent', 'user', 'session', 'tool', 'model', 'upstream', 1, 2, 3, 4, 5, 6, 7, 3];
 const toUsageMessage = (...given: Parameters<typeof toUsageMessageInSteps>) =>
   atOnce(toUsageMessageInSteps(...given));
 const read = (rows: unknown) => readUsage({ seq: 1n, sums: JSON.stringify(rows) }).sums;
@@ -14,10 +14,14 @@ describe('a report of usage', () => {
     const sum = {
       ...{ hourMs: 5 * HOUR_MS, namespace: 'unknown', agent: 'agent', user: 'user', session: 'session' },
       ...{ tool: 'tool', model: 'model', upstream: 'upstream', calls: 1, held: 2, denied: 3, askedTools: 4 },
-      ...{ inputTokens: 5, outputTokens: 6, spendMicros: 7 },
+      ...{ inputTokens: 5, outputTokens: 6, spendMicros: 7, guessedMicros: 3 },
     };
     expect(read([[...ROW, 'later']])).toEqual([sum]);
     expect(toUsageMessage(1, [sum], 5 * HOUR_MS).sums).toBe(JSON.stringify([ROW]));
+  });
+
+  it('of an earlier sidecar has no guessed spend', () => {
+    expect(read([ROW.slice(0, -1)])).toMatchObject([{ spendMicros: 7, guessedMicros: 0 }]);
   });
 
   it('fits a message with all its amounts, after a month of the longest names', () => {
@@ -39,6 +43,8 @@ describe('a report of usage', () => {
     [[null], 'the hour is no whole number'],
     [[ROW.with(1, 1)], 'agent is no text'],
     [[ROW.with(13, -1)], 'spendMicros is no whole number'],
+    [[ROW.slice(0, -2)], 'spendMicros is no whole number'],
+    [[ROW.with(14, -1)], 'guessedMicros is no whole number'],
     [[ROW.with(7, '1')], 'calls is no whole number'],
     [Array(1_001).fill(ROW), 'send at most 1000'],
     [[ROW.with(1, 'x'.repeat(2 ** 18))], 'send less'],

@@ -69,7 +69,7 @@ export function readEnvoyCall(
       isUnbounded: call.kind === 'LLM',
       why: metering === 'unreadable' ? NO_REPORT : undefined,
     },
-    use: { ...COMPLETE, actual, usage, spendMicros },
+    use: { ...COMPLETE, actual, usage, spendMicros, isPriceGuessed: call.isPriceGuessed },
   };
 }
 

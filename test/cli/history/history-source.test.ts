@@ -2,7 +2,8 @@
 
 import { expect, it, onTestFinished } from 'vitest';
 import { controlHistory, sidecarHistory } from '../../../cli/history/history-source.ts';
-import type { HistoryReader } from '../../../core/history/usage-history.ts';
+import { NO_AMOUNTS } from '../../../core/history/hour-sum.ts';
+import type { HistoryReader, HistoryRow } from '../../../core/history/usage-history.ts';
 import { historyRoutes } from '../../../history/history-routes.ts';
 import { createClock } from '../../../runtime/clock.ts';
 import { createHealthServer } from '../../../runtime/health-server.ts';
@@ -19,6 +20,12 @@ async function serve(query: HistoryReader['query']): Promise<URL> {
   onTestFinished(() => server.close(0));
   return new URL(`http://127.0.0.1:${server.port}`);
 }
+
+it('an earlier version, which sends no guessed spend, is understood', async () => {
+  const { guessedMicros: _, ...earlier } = { ...NO_AMOUNTS, agent: 'a', spendMicros: 7 };
+  const url = await serve(async () => [earlier as HistoryRow]);
+  expect(await controlHistory(url).query(QUERY)).toEqual([{ ...earlier, guessedMicros: 0 }]);
+});
 
 it('a query for too many rows gets the hint to query less', async () => {
   const url = await serve(() => Promise.reject(new Problem('TOO_LARGE', 'group by less')));

@@ -104,9 +104,9 @@ describe('with sums of past days', () => {
 
   it('CSV has quarters by the clock of the machine, and no name in it is a formula or an escape', async () => {
     expect((await past('--period 2025 --by quarter,user --csv')).out.split('\r\n')).toEqual([
-      'quarter,user,calls,held,denied,askedTools,inputTokens,outputTokens,usd',
-      `2025-Q1,"'=cmd|""a"";2J",1,0,0,0,30,12,1.50`,
-      '2025-Q2,lead,2,0,5,0,30,12,0.0001',
+      'quarter,user,calls,held,denied,askedTools,inputTokens,outputTokens,usd,guessedUsd',
+      `2025-Q1,"'=cmd|""a"";2J",1,0,0,0,30,12,1.50,0.00`,
+      '2025-Q2,lead,2,0,5,0,30,12,0.0001,0.00',
       '',
     ]);
   });
@@ -202,4 +202,24 @@ it.each([
 ])('%s is answered with the fix', async (words, sentence) => {
   const { code, err } = await usage(words);
   expect([code, err]).toEqual([2, expect.stringContaining(sentence)]);
+});
+
+it('spend at a guessed price is marked in the table, and has the last field of each export', async () => {
+  const history = openHistory(folder.pathOf('guessed/usage.db'));
+  const hourMs = Date.now() - (Date.now() % 3_600_000);
+  await history.add([
+    sumOf({ hourMs }),
+    sumOf({ hourMs, model: 'gpt-99', spendMicros: 900, guessedMicros: 400 }),
+  ]);
+  await history.close();
+  const [table = '', json = '', csv, focus] = await Promise.all(
+    ['--by model', '--json', '--by model --csv', '--focus'].map(
+      async (form) => (await usage(`--since today --state ${folder.pathOf('guessed')} ${form}`)).out,
+    ),
+  );
+  expect(table.match(/~?0\.\d+$/gm)).toEqual(['~0.0009', '0.0001', '~0.001']);
+  expect(table).toContain('~ includes $0.0004 at a guessed price for gpt-99: run flyball prices update');
+  expect(json).toMatch(/"spendMicros":1000,"guessedMicros":400}}$/m);
+  expect(csv).toMatch(/,usd,guessedUsd\r\ngpt-99,.*,0.0009,0.0004\r\n/);
+  expect(focus).toMatch(/,x_OutputTokens,x_GuessedCost\r\n.*gpt-99.*,0.0004\r\n/);
 });

@@ -112,6 +112,17 @@ describe('the use of who joined', () => {
     expect(usage?.[0]?.outputTokens).toBe(whole.outputTokens / 2);
   });
 
+  it('has only the guessed spend that came since', async () => {
+    const ask = () =>
+      askChat({ openaiBaseUrl: `${governed.url}/@coder/openai/v1` }, chatBody({ model: 'gpt-99' }));
+    await ask();
+    const result = await joinAs('coder');
+    await ask();
+    const [row] = (result.kind === 'joined' && (await result.joined.usage())) || [];
+    expect(row?.guessedMicros).toBeGreaterThan(0);
+    expect(row?.guessedMicros).toBe(row?.spendMicros);
+  });
+
   it('is nothing where nothing came', async () => {
     await spend('coder');
     const result = await joinAs('coder');

@@ -362,3 +362,9 @@ it('nothing that is exported holds a prompt, an answer, an argument, a key, a pa
   expect(text).toContain('flyball_tokens_total');
   expect(text).not.toMatch(/canary/i);
 });
+
+it('a span says that its cost comes from a guessed price', async () => {
+  const traced = await startTraced({ policies: policyOf(['{name: slots, unit: Concurrency, max: 5}']) });
+  await askChat(traced, chatBody({ model: 'gpt-99' }), TRACED.headers);
+  expect((await traced.finish()).spans[0]?.attributes).toMatchObject({ 'flyball.price_guessed': true });
+});

@@ -43,6 +43,15 @@ describe('a response.create', () => {
     expect((await readUsed(world)).dollars).toBeLessThan(billed.costMicros + 3);
   });
 
+  it('of an unknown model is marked as guessed', async () => {
+    const world = await startWorld();
+    await (await connect(world)).ask({ ...CREATE, model: 'gpt-99' });
+    await untilNothingOpen(world);
+    const [row] = world.sidecar.usage();
+    expect(row?.guessedMicros).toBeGreaterThan(0);
+    expect(row?.guessedMicros).toBe(row?.spendMicros);
+  });
+
   it('is made by the agent of the path and the user of the handshake or the event', async () => {
     const limit = '{name: once, per: [agent, user], unit: Requests, budget: {limit: 1, period: Total}}';
     const world = await startWorld({ policies: policyOf([limit]) });

@@ -252,7 +252,8 @@ export type UsageReport = Message<"flyball.v1.UsageReport"> & {
 
   /**
    * JSON, at most 1,000 rows in 256 KiB: [[hour since 1970, agent, user, session, tool, model, upstream, calls, held, denied, tool calls
-   * in responses, input tokens, output tokens, millionths of a dollar], ...].
+   * in responses, input tokens, output tokens, millionths of a dollar, those of them at a guessed price], ...]. Earlier
+   * sidecars leave the last value out.
    *
    * @generated from field: string sums = 2;
    */

@@ -1,0 +1,13 @@
+// How people are told that a cost was computed from a guessed price.
+
+export const GUESS_FIX = 'run flyball prices update, or give the price in a price file';
+
+/** The amount, after `~` if any of it was guessed. */
+export function markGuess(amount: string, guessedMicros: number | undefined): string {
+  return guessedMicros ? `~${amount}` : amount;
+}
+
+/** The footnote of `markGuess`. `guessed` is the amount in words, and `models` names those that lack a price. */
+export function toGuessNote(guessed: string, models?: string): string {
+  return `~ includes ${guessed} at a guessed price${models === undefined ? '' : ` for ${models}`}: ${GUESS_FIX}`;
+}

@@ -1,0 +1,147 @@
+// A cost that comes from a guessed price is marked wherever a sidecar shows it, whichever way the call came in.
+
+import { describe, expect, it, onTestFinished } from 'vitest';
+import { describeDecision, fetchDecision } from '../../cli/explain/explain.ts';
+import { fetchSpentToday, withSpentToday } from '../../cli/history/spent-today.ts';
+import { renderUsageTable } from '../../cli/terminal/usage-table.ts';
+import { topPage } from '../../cli/top/top-page.ts';
+import { toUsd } from '../../core/call/usd.ts';
+import { RateLimitService } from '../../proto/gen/envoy/service/ratelimit/v3/rls_pb.ts';
+import { parseLogLine } from '../../sidecar/records/log-line.ts';
+import type { TopView } from '../../sidecar/views/top-view.ts';
+import { sumOf } from '../history/sums.ts';
+import { ControlWorld } from '../operator/control-world.ts';
+import { readiness, startControlled } from './control/controlled.ts';
+import { type Governed, policyOf } from './governed.ts';
+import { refused } from './grpc-api/limits-client.ts';
+import { CHAT, startWorld } from './grpc-api/world.ts';
+import { askChat, type ChatOutcome, chatBody } from './http-proxy/chat.ts';
+import { until } from './until.ts';
+
+const NEW = 'gpt-99';
+const FIX = 'run flyball prices update, or give the price in a price file';
+const budget = (unit: string, limit: string, rest = ''): string =>
+  policyOf([`{name: b, unit: ${unit}, budget: {limit: "${limit}", period: Total}${rest}}`]);
+const AMPLE = budget('USD', '100');
+const TINY = budget('USD', '0.000001', ', reserve: Strict');
+
+const spentRows = ({ sidecar }: Governed, count: number) =>
+  until(
+    () => sidecar.usage(),
+    (rows) => rows.filter(({ spendMicros }) => spendMicros > 0).length === count,
+  );
+
+async function explain({ url }: Governed, { headers }: ChatOutcome) {
+  const entry = await fetchDecision(new URL(url), headers.get('flyball-decision') ?? '');
+  if (entry === undefined) throw new Error('the decision is not recorded');
+  return { ...entry, text: describeDecision(entry) };
+}
+
+describe('after a call of a listed model and one of an unknown model', () => {
+  async function start() {
+    const world = await startWorld(AMPLE);
+    const listed = await askChat(world, chatBody({}));
+    const unknown = await askChat(world, chatBody({ model: NEW }));
+    const rows = await spentRows(world, 2);
+    const micros = rows[1]?.spendMicros ?? 0;
+    return { world, listed, unknown, rows, micros, note: `~ includes $${toUsd(micros)} at a guessed price` };
+  }
+
+  it('the summary and the metric mark only the unknown one', async () => {
+    const { world, rows, micros, note } = await start();
+    expect(rows.map(({ guessedMicros }) => guessedMicros)).toEqual([undefined, micros]);
+    const lines = renderUsageTable(rows).trimEnd().split('\n');
+    expect(lines.slice(2, 5).map((line) => /~[\d.]+$/.test(line))).toEqual([false, true, true]);
+    expect(lines.slice(5).join(' ')).toBe(`${note} for ${NEW}: ${FIX}`);
+    expect((await world.metrics()).match(/^flyball_guessed_micros_total.*/gm)).toEqual([
+      `flyball_guessed_micros_total{agent="agent",upstream="openai",model="${NEW}"} ${micros}`,
+    ]);
+  });
+
+  it('the decision log and explain mark only the unknown one', async () => {
+    const { world, listed, unknown, micros } = await start();
+    const { decision, settle, text } = await explain(world, unknown);
+    for (const line of [decision, settle])
+      expect(parseLogLine(JSON.stringify(line))?.priceGuessed).toBe(true);
+    expect(text).toContain(`~${toUsd(micros)} USD\n~ the price of this call is a guess: ${FIX}`);
+    expect(JSON.stringify(await explain(world, listed))).not.toMatch(/~|guess/i);
+  });
+
+  it("top marks the agent's spend, and that of today", async () => {
+    const { world, note } = await start();
+    const view = (await (await fetch(`${world.url}/v1/top`)).json()) as TopView;
+    const page = topPage(view, () => ({ callsPerSecond: 0, tokensPerMinute: 0 }));
+    const today = await fetchSpentToday({ name: '', query: async () => [sumOf({ guessedMicros: 1 })] });
+    const text = withSpentToday(page, today).join('\n');
+    expect(text).toMatch(/^Spent today: ~\$[\d.]+; most by coder ~\$/m);
+    expect(text).toMatch(/^agent .* ~[\d.]+$/m);
+    expect(text).toContain(`${note}: ${FIX}`);
+  });
+});
+
+describe('a denial', () => {
+  it.each([
+    ['an unknown model by dollars', TINY, { model: NEW }, true],
+    ['a tier without a price by dollars', TINY, { model: 'gpt-4', service_tier: 'flex' }, true],
+    ['a listed model by dollars', TINY, {}, false],
+    ['an unknown model by tokens', budget('TotalTokens', '1', ', reserve: Strict'), { model: NEW }, false],
+  ])('of %s names a guess only if it rests on one', async (...[, policies, body, isSaid]) => {
+    const world = await startWorld(policies);
+    const answer = await askChat(world, chatBody(body));
+    expect(answer.status).toBeGreaterThanOrEqual(400);
+    expect(answer.text.includes(`The price of this call is a guess: ${FIX}.`)).toBe(isSaid);
+    expect((await explain(world, answer)).text.includes('requested ~')).toBe(isSaid);
+  });
+
+  it('names it under a control plane', async () => {
+    const control = new ControlWorld();
+    onTestFinished(() => control.close());
+    const replica = await control.start(TINY);
+    const governed = await startControlled([replica.address]);
+    await until(
+      () => readiness(governed),
+      ({ status }) => status === 200,
+    );
+    expect((await askChat(governed, chatBody({ model: NEW }))).text).toContain('is a guess');
+  });
+
+  it('names it over gRPC', async () => {
+    const { client } = await startWorld(TINY);
+    const call = { ...CHAT, model: NEW };
+    expect((await refused(client.reserve({ call }))).details).toContain('is a guess');
+  });
+});
+
+describe('over gRPC', () => {
+  it.each([
+    ['reported tokens', {}, { inputTokens: 40n, outputTokens: 10n }, true],
+    ['no report', {}, undefined, true],
+    ['a report without tokens', {}, { computeMs: 5n }, true],
+    ['a reported cost', {}, { inputTokens: 40n, costMicros: 7n }, false],
+    ['a declared cost', { costMicros: 7n }, undefined, false],
+    ['a declared cost and reported tokens', { costMicros: 7n }, { outputTokens: 10n }, true],
+  ])('an unknown model with %s is marked only if Flyball priced it', async (...[
+    ,
+    declared,
+    usage,
+    isGuessed,
+  ]) => {
+    const world = await startWorld(AMPLE);
+    const { reservationId } = await world.client.reserve({ call: { ...CHAT, model: NEW, ...declared } });
+    await world.client.settle({ reservationId, ...(usage && { usage }) });
+    const [row] = await spentRows(world, 1);
+    expect(row?.guessedMicros).toBe(isGuessed ? row?.spendMicros : undefined);
+  });
+
+  it.each([
+    ['total_tokens', true],
+    ['cost_micros', false],
+  ])("Envoy's report of %s is marked only if Flyball priced it", async (unit, isGuessed) => {
+    const world = await startWorld(AMPLE);
+    const entries = Object.entries({ model: NEW, unit }).map(([key, value]) => ({ key, value }));
+    const descriptors = [{ entries, hitsAddend: 50n }];
+    await world.client.send(RateLimitService.method.shouldRateLimit, { descriptors }).response;
+    const [row] = await spentRows(world, 1);
+    expect(row?.guessedMicros).toBe(isGuessed ? row?.spendMicros : undefined);
+  });
+});

@@ -1,0 +1,53 @@
+// The usage history that the released version c1a7f773 stored, without `guessedMicros`, still opens. That version wrote
+// `released/c1a7f773/`, which is never regenerated.
+
+import { copyFileSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, it, onTestFinished } from 'vitest';
+import { HOUR_MS } from '../../core/history/hour-sum.ts';
+import { openHistory } from '../../history/sqlite-history.ts';
+import { StoredHistory } from '../../operator/history/stored-history.ts';
+import { UsageIntake } from '../../operator/history/usage-intake.ts';
+import { createMemoryStore } from '../../operator/store/memory-store.ts';
+import { createClock } from '../../runtime/clock.ts';
+import { EVER, sumOf } from '../history/sums.ts';
+import { temporaryFolder } from '../temporary-folder.ts';
+
+const released = (name: string): URL => new URL(`released/c1a7f773/${name}`, import.meta.url);
+
+const TOTAL = { ...EVER, by: [] };
+const GUESSED = sumOf({ hourMs: Date.UTC(2026, 11, 27, 10), spendMicros: 100, guessedMicros: 40 });
+
+it('usage.db is read unchanged, and migrated by the first write, also under an open reader', async () => {
+  const file = join(temporaryFolder(), 'usage.db');
+  copyFileSync(released('usage.db'), file);
+  const [reader, writer] = [openHistory(file), openHistory(file)];
+  onTestFinished(async () => void (await Promise.all([reader.close(), writer.close()])));
+  const before = { calls: 170, spendMicros: 716_610, guessedMicros: 0 };
+  expect(await reader.query(TOTAL)).toMatchObject([before]);
+  expect(await reader.query({ ...EVER, by: ['namespace'] })).toMatchObject([before]);
+  expect(readFileSync(file).equals(readFileSync(released('usage.db')))).toBe(true);
+  await writer.add([GUESSED]);
+  await reader.add([GUESSED]);
+  expect(await reader.query(TOTAL)).toMatchObject([{ calls: 172, spendMicros: 716_810, guessedMicros: 80 }]);
+});
+
+it('the history in etcd is whole, and takes guessed spend', async () => {
+  const store = createMemoryStore(createClock());
+  const lines = readFileSync(released('usage-etcd.jsonl'), 'utf8').trimEnd().split('\n');
+  const entries = lines.map((line) => JSON.parse(line) as [key: string, value: string]);
+  await store.write(
+    [],
+    entries.map(([key, value]) => ({ kind: 'put', key, value })),
+  );
+  const history = new StoredHistory(store);
+  expect(await history.query(TOTAL)).toMatchObject([
+    { calls: 264, spendMicros: 1_310_000, guessedMicros: 0 },
+  ]);
+  const intake = new UsageIntake(store, { wallMs: () => GUESSED.hourMs + HOUR_MS });
+  intake.take({ namespace: 'default', instance: 'new' }, { seq: 1, sums: [GUESSED] }, () => undefined);
+  await intake.write();
+  expect(await history.query(TOTAL)).toMatchObject([
+    { calls: 265, spendMicros: 1_310_100, guessedMicros: 40 },
+  ]);
+});
