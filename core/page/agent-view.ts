@@ -71,6 +71,7 @@ function toParts(parts: AgentParts, by: keyof AgentParts): PartRow[] {
     .map((row) => ({
       ...{ name: row[by] ?? UNKNOWN, today: row.spendMicros },
       calls: row.calls + (by === 'tool' ? row.askedTools : 0),
+      guessed: row.guessedMicros || undefined,
     }))
     .filter(({ name }) => name !== UNKNOWN)
     .sort((a, b) => b.today - a.today || b.calls - a.calls || (a.name < b.name ? -1 : 1))

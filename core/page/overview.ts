@@ -21,6 +21,8 @@ export type Spending = Pick<Overview, 'agents' | 'namespaces' | 'hours'> & {
   readonly days: Days;
   /** Spent on each of `days.past`. */
   readonly past: readonly number[];
+  /** The part whose price is a guess, for each of `days.past` and then today. */
+  readonly guessed: readonly number[];
   /** See `forecastRest`. */
   readonly rest: Forecast | null;
 };
@@ -50,11 +52,13 @@ function toMonth(scene: Scene, { days: { month, past }, ...spending }: Spending)
   const before = spending.past.filter((_, at) => (past[at]?.fromMs ?? 0) >= month.fromMs);
   const days = [...before, sumOf(spending.hours)];
   const spent = sumOf(days);
+  const guessedDays = spending.guessed.slice(-days.length);
   const onTop = (amounts: readonly number[]): number[] => amounts.map((amount) => spent + amount);
   return {
     ...{ from: toTime(month.fromMs), to: toTime(month.toMs), spent, days },
     budget: findBudget(scene, spent),
     forecast: rest && { low: onTop(rest.low), mid: onTop(rest.mid), high: onTop(rest.high) },
+    guessedDays: sumOf(guessedDays) > 0 ? guessedDays : undefined,
   };
 }
 

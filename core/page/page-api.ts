@@ -108,6 +108,8 @@ export type Overview = {
     /** Spent on each day so far, today last. */
     readonly days: readonly number[];
     readonly forecast: Forecast | null;
+    /** The part of each of `days` whose price is a guess. Absent if there is none. */
+    readonly guessedDays?: readonly number[] | undefined;
   };
   /** Spent in each hour of today so far. */
   readonly hours: readonly number[];
@@ -138,6 +140,8 @@ export type SpendRow = {
   readonly denied: number;
   /** The row's most used limit. */
   readonly limit: LimitRow | null;
+  /** The part of each amount whose price is a guess. Absent if there is none. */
+  readonly guessed?: { readonly today: number; readonly week: number; readonly month: number } | undefined;
 };
 
 /** `GET rows?by=agent&order=-month&q=&after=`. `count` and `sum` cover all rows that match `q`. */
@@ -173,7 +177,13 @@ export type LimitsReply = {
 };
 
 /** What an agent used today of one model or tool, or in one session. */
-export type PartRow = { readonly name: string; readonly today: number; readonly calls: number };
+export type PartRow = {
+  readonly name: string;
+  readonly today: number;
+  readonly calls: number;
+  /** The part of `today` whose price is a guess. Absent if there is none. */
+  readonly guessed?: number | undefined;
+};
 
 /** `GET agents/NAME?namespace=`. */
 export type AgentReply = SpendRow & {

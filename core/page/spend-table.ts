@@ -16,12 +16,20 @@ export type PastSpend = {
   readonly name: string;
   readonly days: number[];
   month: number;
+  guessedInWeek: number;
+  guessedInMonth: number;
 };
 
 /** What a name has used in one span. */
-export type SpanUse = Pick<SpendRow, 'namespace' | 'name' | 'calls' | 'denied'> & { readonly spent: number };
+export type SpanUse = Pick<SpendRow, 'namespace' | 'name' | 'calls' | 'denied'> & {
+  readonly spent: number;
+  readonly guessed: number;
+};
 
-export type Tally = Pick<SpendRow, 'namespace' | 'name' | 'today' | 'week' | 'month' | 'calls' | 'denied'> & {
+export type Tally = Pick<
+  SpendRow,
+  'namespace' | 'name' | 'today' | 'week' | 'month' | 'calls' | 'denied' | 'guessed'
+> & {
   readonly past: readonly number[];
 };
 
@@ -33,6 +41,9 @@ export type RowsQuery = {
   /** The number of rows to skip. */
   readonly offset: number;
 };
+
+/** The first of the PAST_DAYS that is in the last 7 days. */
+const WEEK_START = PAST_DAYS - 6;
 
 const NO_DAYS: readonly number[] = new Array(PAST_DAYS).fill(0);
 const STATES: readonly AgentState[] = ['asks', 'stopped', 'denied', 'held', 'running', 'idle'];
@@ -46,12 +57,21 @@ export function addPast(
   uses: readonly SpanUse[],
   { day, isInMonth }: { readonly day: number | undefined; readonly isInMonth: boolean },
 ): void {
-  for (const { namespace, name, spent } of uses) {
+  for (const { namespace, name, spent, guessed } of uses) {
     const place = toNameKey(namespace, name);
-    const row = rows.get(place) ?? { namespace, name, days: [...NO_DAYS], month: 0 };
+    const row = rows.get(place) ?? {
+      namespace,
+      name,
+      days: [...NO_DAYS],
+      month: 0,
+      guessedInWeek: 0,
+      guessedInMonth: 0,
+    };
     rows.set(place, row);
     if (day !== undefined) row.days[day] = spent;
     if (isInMonth) row.month += spent;
+    if (day !== undefined && day >= WEEK_START) row.guessedInWeek += guessed;
+    if (isInMonth) row.guessedInMonth += guessed;
   }
 }
 
@@ -71,14 +91,34 @@ export function toTallies(
 
 /** The empty usage of a name that has none today. */
 export function toUnused({ namespace, name }: Pick<SpanUse, 'namespace' | 'name'>): SpanUse {
-  return { namespace, name, spent: 0, calls: 0, denied: 0 };
+  return { namespace, name, spent: 0, guessed: 0, calls: 0, denied: 0 };
 }
 
-export function toTally({ namespace, name, spent, calls, denied }: SpanUse, before?: PastSpend): Tally {
+export function toTally(use: SpanUse, before?: PastSpend): Tally {
+  const { namespace, name, spent, calls, denied } = use;
   const past = before?.days ?? NO_DAYS;
   let week = spent;
-  for (let day = PAST_DAYS - 6; day < PAST_DAYS; day++) week += past[day] ?? 0;
-  return { namespace, name, today: spent, week, month: spent + (before?.month ?? 0), calls, denied, past };
+  for (let day = WEEK_START; day < PAST_DAYS; day++) week += past[day] ?? 0;
+  const guessed = toGuessed(
+    use.guessed,
+    use.guessed + (before?.guessedInWeek ?? 0),
+    use.guessed + (before?.guessedInMonth ?? 0),
+  );
+  return {
+    namespace,
+    name,
+    today: spent,
+    week,
+    month: spent + (before?.month ?? 0),
+    calls,
+    denied,
+    past,
+    guessed,
+  };
+}
+
+function toGuessed(today: number, week: number, month: number): SpendRow['guessed'] {
+  return week + month > 0 ? { today, week, month } : undefined;
 }
 
 /** One page of the table. Running agents without any usage have a row too. */
@@ -144,5 +184,8 @@ function toSum(tallies: readonly Tally[]): SpendRow {
     sum.denied += tally.denied;
     for (let day = 0; day < PAST_DAYS; day++) past[day] = (past[day] ?? 0) + (tally.past[day] ?? 0);
   }
-  return { name: '', namespace: '', state: null, limit: null, ...sum, days: [...past, sum.today] };
+  const guessedIn = (span: 'today' | 'week' | 'month'): number =>
+    tallies.reduce((total, { guessed }) => total + (guessed?.[span] ?? 0), 0);
+  const guessed = toGuessed(guessedIn('today'), guessedIn('week'), guessedIn('month'));
+  return { name: '', namespace: '', state: null, limit: null, ...sum, days: [...past, sum.today], guessed };
 }

@@ -2,7 +2,7 @@
 // loop between steps, so that calls are not delayed.
 
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { HOUR_MS } from '../../core/history/hour-sum.ts';
+import { HOUR_MS, sumAmounts } from '../../core/history/hour-sum.ts';
 import type { HistoryQuery, HistoryReader, HistoryRow, Span } from '../../core/history/usage-history.ts';
 import type { AgentParts } from '../../core/page/agent-view.ts';
 import type { NamedAgent } from '../../core/page/causes.ts';
@@ -57,7 +57,8 @@ export class SpendReader {
     const last = Math.max(hourOf(wallMs), ...rows.map(({ hourMs = 0 }) => hourOf(hourMs)));
     const hours = new Array<number>(last + 1).fill(0);
     for (const { hourMs = 0, spendMicros } of rows) hours[hourOf(hourMs)] = spendMicros;
-    return { past: ofDays.map(([row]) => row?.spendMicros ?? 0), hours };
+    const guessed = [...ofDays, rows].map((ofDay) => sumAmounts(ofDay).guessedMicros);
+    return { past: ofDays.map(([row]) => row?.spendMicros ?? 0), hours, guessed };
   }
 
   /** Each name that has used anything in the month or in the last 14 days, by `toPlace`. */
@@ -139,6 +140,7 @@ function toUse(row: HistoryRow, grouping: Grouping): SpanUse {
     namespace,
     name: row[grouping] ?? '',
     spent: row.spendMicros,
+    guessed: row.guessedMicros,
     calls: row.calls,
     denied: row.denied,
   };

@@ -2,6 +2,7 @@
 
 import { useState } from 'preact/hooks';
 import type { Forecast, Overview } from '../../../core/page/page-api.ts';
+import { markGuess } from '../../../core/price/guess-words.ts';
 import { Fact, Usd } from '../parts/figures.tsx';
 import { plainUsd, usd } from '../words/amounts.ts';
 import { daysIn, endOf, expectation, type Month, nameOf, noonOf } from '../words/month.ts';
@@ -19,7 +20,7 @@ export function MonthPart({ month, forecast }: { readonly month: Month; readonly
       </h2>
       <dl>
         <Fact name="Spent so far">
-          <Usd micros={month.spent} />
+          <Usd micros={month.spent} guessed={guessedUntil(month)} />
         </Fact>
         <Fact name={`Expected by ${dateOf(noonOf(month, daysIn(month) - 1))}`}>{figure}</Fact>
       </dl>
@@ -40,10 +41,10 @@ export function TodayPart({ overview: { month, hours } }: { readonly overview: O
       </h2>
       <dl>
         <Fact name="Spent so far">
-          <Usd micros={endOf(month.days)} />
+          <Usd micros={endOf(month.days)} guessed={month.guessedDays?.at(-1)} />
         </Fact>
         <Fact name={`In ${nameOf(month)}`}>
-          <Usd micros={month.spent} />
+          <Usd micros={month.spent} guessed={guessedUntil(month)} />
         </Fact>
         {month.budget !== null && <Fact name="Monthly budget">{plainUsd(month.budget)}</Fact>}
       </dl>
@@ -55,11 +56,20 @@ export function TodayPart({ overview: { month, hours } }: { readonly overview: O
   );
 }
 
+/** The guessed spend of the month through this day; by default through today. */
+function guessedUntil({ guessedDays = [] }: Month, day = -1): number | undefined {
+  return sumsOf(guessedDays).at(day);
+}
+
 /** The caption for one day; undefined for a future day. */
 function dayWords(month: Month, day: number): string | undefined {
   const [spent, sum] = [month.days[day], sumsOf(month.days)[day]];
   if (spent === undefined || sum === undefined) return undefined;
-  return `${weekdayOf(noonOf(month, day))}: ${usd(spent)}, together ${usd(sum)} since ${dateOf(noonOf(month, 0))}.`;
+  const [ofDay, together] = [
+    markGuess(usd(spent), month.guessedDays?.[day]),
+    markGuess(usd(sum), guessedUntil(month, day)),
+  ];
+  return `${weekdayOf(noonOf(month, day))}: ${ofDay}, together ${together} since ${dateOf(noonOf(month, 0))}.`;
 }
 
 function DayByDay({ month }: { readonly month: Month }) {
@@ -80,7 +90,7 @@ function DayByDay({ month }: { readonly month: Month }) {
             <tr key={day}>
               <th scope="row">{weekdayOf(noonOf(month, day))}</th>
               <td class="num">
-                <Usd micros={spent} />
+                <Usd micros={spent} guessed={month.guessedDays?.[day]} />
               </td>
             </tr>
           ))}

@@ -4,6 +4,7 @@ import { useEffect, useRef, useState } from 'preact/hooks';
 import { GROUPINGS, type Grouping, type Overview, type RowsReply } from '../../../core/page/page-api.ts';
 import { address, go } from '../data/address.ts';
 import { usePages } from '../data/pages.ts';
+import { GuessNote } from '../parts/figures.tsx';
 import { Note } from '../parts/note.tsx';
 import { Pager } from '../parts/pager.tsx';
 import { nameOf } from '../words/month.ts';
@@ -50,6 +51,7 @@ export function SpendPart({ overview }: { readonly overview: Overview }) {
       </div>
       <Note text={value ? '' : problem} />
       {value && <SpendTable reply={value} url={url} month={nameOf(overview.month)} />}
+      <GuessNote guessed={value?.sum.guessed} />
       {value && <Pager pages={pages} rows={value.rows.length} count={value.count} />}
     </section>
   );

@@ -89,10 +89,25 @@ function columnsOf(by: Grouping, month: string, { sum, rows }: RowsReply): Colum
   const share = (row: SpendRow) =>
     row !== sum && <Share width={(80 * row.month) / most} text={percent(row.month, sum.month)} />;
   const figures: Column[] = [
-    { title: 'Today', class: 'num', order: 'today', cell: (row) => <Usd micros={row.today} /> },
-    { title: '7 days', class: 'num mid', order: 'week', cell: (row) => <Usd micros={row.week} /> },
+    {
+      title: 'Today',
+      class: 'num',
+      order: 'today',
+      cell: (row) => <Usd micros={row.today} guessed={row.guessed?.today} />,
+    },
+    {
+      title: '7 days',
+      class: 'num mid',
+      order: 'week',
+      cell: (row) => <Usd micros={row.week} guessed={row.guessed?.week} />,
+    },
     { title: '14 days', class: 'wide', cell: (row) => <Spark days={row.days} /> },
-    { title: month, class: 'num', order: 'month', cell: (row) => <Usd micros={row.month} /> },
+    {
+      title: month,
+      class: 'num',
+      order: 'month',
+      cell: (row) => <Usd micros={row.month} guessed={row.guessed?.month} />,
+    },
     { title: 'Share', class: 'wide', cell: share },
     { title: 'Calls today', class: 'num mid', order: 'calls', cell: (row) => whole(row.calls) },
     {

@@ -1,13 +1,21 @@
 // Small figures and pictures for the cells of tables. Sizes are attributes of SVG: the page may have no inline styles.
 
 import type { ComponentChildren } from 'preact';
-import type { LimitRow } from '../../../core/page/page-api.ts';
+import type { LimitRow, SpendRow } from '../../../core/page/page-api.ts';
+import { markGuess, toGuessNote } from '../../../core/price/guess-words.ts';
 import { exactUsd, usd } from '../words/amounts.ts';
 import { isUsedUp, usedWords } from '../words/limits.ts';
 
-/** A rounded dollar amount, with the exact amount as its tooltip. */
-export function Usd({ micros }: { readonly micros: number }) {
-  return <span title={exactUsd(micros)}>{usd(micros)}</span>;
+/** A rounded dollar amount, with the exact amount as its tooltip. `guessed` is the part whose price is a guess. */
+export function Usd({ micros, guessed }: { readonly micros: number; readonly guessed: number | undefined }) {
+  const title = exactUsd(micros) + (guessed ? `, of which ${exactUsd(guessed)} at a guessed price` : '');
+  return <span title={title}>{markGuess(usd(micros), guessed)}</span>;
+}
+
+/** The footnote of the amounts that `Usd` marks. Early in a month, the last 7 days may have more than the month. */
+export function GuessNote({ guessed }: Pick<SpendRow, 'guessed'>) {
+  if (guessed === undefined) return null;
+  return <p class="quiet">{toGuessNote(usd(Math.max(guessed.week, guessed.month)))}.</p>;
 }
 
 /** One entry of a `dl`. */

@@ -7,7 +7,7 @@ import { go } from '../data/address.ts';
 import { nowMs } from '../data/clock.ts';
 import { FAST_MS, usePolled } from '../data/polled.ts';
 import { Dialog } from '../parts/dialog.tsx';
-import { Fact, LimitName, LimitUse, Usd } from '../parts/figures.tsx';
+import { Fact, GuessNote, LimitName, LimitUse, Usd } from '../parts/figures.tsx';
 import { type AgentRef, Name } from '../parts/link.tsx';
 import { Note } from '../parts/note.tsx';
 import { type Column, Table } from '../parts/table.tsx';
@@ -25,7 +25,7 @@ const LIMITS: readonly Column<LimitRow>[] = [
 const PARTS: readonly Column<PartRow>[] = [
   ['Name', ({ name }) => <Name text={name} />],
   ['Calls', ({ calls }) => counted(calls, 'call'), 'num quiet narrow'],
-  ['Spent', ({ today }) => <Usd micros={today} />, 'num narrow'],
+  ['Spent', ({ today, guessed }) => <Usd micros={today} guessed={guessed} />, 'num narrow'],
 ];
 const DECISIONS: readonly Column<Decision>[] = [
   ['At', ({ at }) => clockTime(at, nowMs.peek(), 'second'), 'time'],
@@ -89,14 +89,15 @@ function AgentStatus({ agent }: { readonly agent: AgentReply }) {
       </div>
       <dl class="facts">
         <Fact name="Today">
-          <Usd micros={agent.today} />
+          <Usd micros={agent.today} guessed={agent.guessed?.today} />
         </Fact>
         <Fact name={monthOf(nowMs.peek())}>
-          <Usd micros={agent.month} />
+          <Usd micros={agent.month} guessed={agent.guessed?.month} />
         </Fact>
         <Fact name="Calls today">{whole(agent.calls)}</Fact>
         <Fact name="Denied today">{whole(agent.denied)}</Fact>
       </dl>
+      <GuessNote guessed={agent.guessed} />
     </>
   );
 }

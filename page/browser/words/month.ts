@@ -1,6 +1,7 @@
 // What the page says about the month and about who is blocked.
 
 import type { Forecast, Overview } from '../../../core/page/page-api.ts';
+import { markGuess } from '../../../core/price/guess-words.ts';
 import { aboutUsd, counted, plainUsd, usd, whole } from './amounts.ts';
 import { DAY_MS, dateOf, monthOf } from './times.ts';
 
@@ -27,7 +28,8 @@ export function monthSentence(month: Month): string {
   const { budget, forecast, spent } = month;
   const ofBudget = `${nameOf(month)}’s budget of ${plainUsd(budget ?? 0)}`;
   if (budget !== null && spent >= budget) return `${ofBudget} is spent.`;
-  if (forecast === null) return `Today cost ${usd(endOf(month.days))} so far.`;
+  if (forecast === null)
+    return `Today cost ${markGuess(usd(endOf(month.days)), month.guessedDays?.at(-1))} so far.`;
   const cost = `${nameOf(month)} will cost about ${aboutUsd(endOf(forecast.mid))}`;
   if (budget === null) return `${cost}.`;
   if (endOf(forecast.mid) <= budget) return `${cost}; its budget is ${plainUsd(budget)}.`;

@@ -38,7 +38,14 @@ function look(
   { context = {} as Partial<ViewerContext>, spent = 0, trend = new UseTrend() } = {},
 ) {
   const scene = new Scene(stateOf(state), { ...CONTEXT, ...context }, trend);
-  const spending = { days: daysAt(CONTEXT), past: [], hours: [spent], rest: null, namespaces: [] };
+  const spending = {
+    days: daysAt(CONTEXT),
+    past: [],
+    guessed: [0],
+    hours: [spent],
+    rest: null,
+    namespaces: [],
+  };
   return { ...toOverview(scene, { ...spending, agents: { count: 0, only: null } }), scene };
 }
 

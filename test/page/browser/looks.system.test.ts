@@ -146,3 +146,12 @@ it('a phone follows its system into the dark, and keeps what its reader chooses'
   await page.reload();
   expect(await background()).toBe('rgb(255, 255, 255)');
 });
+
+it('spend at a guessed price has a ~ and a footnote', async () => {
+  const scene = oneAgentScene();
+  const stage = await open({ ...scene, sums: scene.sums.map((sum) => ({ ...sum, guessedMicros: 1 })) });
+  await stage.visit();
+  await shows(stage.page.locator('.month'), '~$');
+  await shows(stage.page.locator('.spend'), /~\$.*at a guessed price: run flyball prices update/s);
+  await expectToFit(stage.page);
+});
