@@ -156,12 +156,14 @@ async function ofLogs(paths: readonly string[], options: Parameters<typeof repla
 
 function ofRunaway(policies: readonly Policy[], settings: Settings, prices: Prices): Result {
   const { model, inputTokens, outputTokens, callMs, clientTimeoutMs } = settings;
-  if (prices.of(model) === undefined)
+  const price = prices.of(model);
+  if (price === undefined)
     return {
       problem: `the model ${quoted(model)} has no price; choose one of flyball prices, or give its own with --prices`,
     };
   const runaway = { model, inputTokens, outputTokens, callMs, clientTimeoutMs };
   const callMicros = toRunawayCall(runaway, prices).use.costMicros;
-  const played = { policies, runaway, callMicros, courses: playRunaway(policies, runaway, prices) };
+  const courses = playRunaway(policies, runaway, prices);
+  const played = { policies, runaway, callMicros, guessedFrom: price.guessedFrom, courses };
   return { report: toRunawayReport(played), json: toRunawayJson(played) };
 }

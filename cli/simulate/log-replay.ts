@@ -36,6 +36,8 @@ export type LogCounts = {
   withoutEnd: number;
   /** Tool calls in the responses of models. */
   fromModels: number;
+  /** Calls whose logged cost comes from a guessed price. */
+  priceGuessed: number;
 };
 
 export type Replay = {
@@ -60,7 +62,14 @@ export async function replayLogs(
   paths: readonly string[],
   options: ReplayOptions,
 ): Promise<Replay | undefined> {
-  const counts = { brokenLines: 0, neverSent: 0, outOfOrder: 0, withoutEnd: 0, fromModels: 0 };
+  const counts = {
+    brokenLines: 0,
+    neverSent: 0,
+    outOfOrder: 0,
+    withoutEnd: 0,
+    fromModels: 0,
+    priceGuessed: 0,
+  };
   let player: Player | undefined;
   const order = new ArrivalOrder((arrival) => {
     player ??= new Player(options, counts, arrival);
@@ -69,10 +78,14 @@ export async function replayLogs(
   const broken = (): void => {
     counts.brokenLines += 1;
   };
+  const ended = (line: SettleLine, atMs: number): void => {
+    if (line.priceGuessed) counts.priceGuessed += 1;
+    order.ended(line.id, atMs, toUse(line));
+  };
   for await (const line of mergeLogFiles(paths, broken)) {
     const atMs = Math.floor(line.ts);
     if (!hasTime(line)) broken();
-    else if (line.event === 'settle') order.ended(line.id, atMs, toUse(line));
+    else if (line.event === 'settle') ended(line, atMs);
     else if (!CALL_KINDS.includes(line.kind)) broken();
     else if (line.outcome === 'deny' || line.outcome === 'aborted') counts.neverSent += 1;
     else order.allowed(line.id, toCall(line), atMs, toAmount(line.heldMs + line.askedMs, 0));

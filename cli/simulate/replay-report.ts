@@ -5,6 +5,7 @@ import { ToolPolicies } from '../../core/decide/tool-policies.ts';
 import { policyLabel } from '../../core/denial/denial.ts';
 import { planPolicySet } from '../../core/policy/plan.ts';
 import type { Policy } from '../../core/policy/policy.ts';
+import { GUESS_FIX } from '../../core/price/guess-words.ts';
 import { byHarm, type Figures, type SimulatedAgent } from '../../core/simulate/outcome-sums.ts';
 import { holdsIn, NO_LABELS, toJudged } from '../../core/simulate/simulation-plan.ts';
 import { unjudgedRules } from '../../core/simulate/unjudged-rules.ts';
@@ -28,7 +29,7 @@ export function toReplayReport(replay: Replay, options: ReplayOptions): Simulati
     blocks: [
       {
         kind: 'text',
-        text: `${counted(agents.length, 'agent')} ${span}. ${toDollars(total.notSpentMicros)} of ${toDollars(total.costMicros)} would not have been spent.`,
+        text: `${counted(agents.length, 'agent')} ${span}. ${toDollars(total.notSpentMicros)} of ${counts.priceGuessed > 0 ? '~' : ''}${toDollars(total.costMicros)} would not have been spent.`,
       },
       ...tablesOf(replay),
       ...unjudgedBlocks(unjudged),
@@ -145,6 +146,7 @@ function logNotes({ counts }: Replay): string[] {
     ],
     [counts.brokenLines, 'line', 'left out: cut off or damaged.'],
     [counts.withoutEnd, 'call', 'without an end in the log: counted as requests, without tokens or dollars.'],
+    [counts.priceGuessed, 'call', `logged at a guessed price (~). For later calls, ${GUESS_FIX}.`],
   ];
   return notes.filter(([count]) => count > 0).map(([count, noun, fate]) => `${counted(count, noun)} ${fate}`);
 }

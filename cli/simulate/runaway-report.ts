@@ -2,6 +2,7 @@
 
 import { METERED_UNITS } from '../../core/call/unit.ts';
 import type { Policy } from '../../core/policy/policy.ts';
+import { GUESS_FIX, markGuess } from '../../core/price/guess-words.ts';
 import { toJudged } from '../../core/simulate/simulation-plan.ts';
 import { unjudgedRules } from '../../core/simulate/unjudged-rules.ts';
 import { toDuration } from '../terminal/duration.ts';
@@ -20,6 +21,8 @@ export type PlayedRunaway = {
   readonly policies: readonly Policy[];
   readonly runaway: Runaway;
   readonly callMicros: number;
+  /** Set if the model has no price, and costs as much as this one. */
+  readonly guessedFrom?: string | undefined;
   readonly courses: readonly RunawayCourse[];
 };
 
@@ -39,15 +42,15 @@ export function toRunawayReport(played: PlayedRunaway): SimulationReport {
   const worst = courses.reduce((a, b) => (costOf(b) > costOf(a) ? b : a));
   const tokens = `${toCount(inputTokens)} input and ${toCount(outputTokens)} output tokens`;
   const text =
-    `The agent calls ${quoted(model)} without end, one call at a time: ${tokens}, ${toDuration(callMs)} and ${toDollars(callMicros)} each.\n` +
+    `The agent calls ${quoted(model)} without end, one call at a time: ${tokens}, ${toDuration(callMs)} and ${toCost(callMicros, played)} each.\n` +
     'When it is denied, it waits for the announced time and retries.';
   return {
-    headline: `A runaway agent ${toVerdict(worst)}`,
+    headline: `A runaway agent ${toVerdict(worst, played)}`,
     blocks: [
       { kind: 'text', text },
       ...courses.flatMap((course): ReportBlock[] => [
         ...(courses.length > 1
-          ? [{ kind: 'text', text: `${LOOPS[course.loop]}, it ${toVerdict(course)}.` } as const]
+          ? [{ kind: 'text', text: `${LOOPS[course.loop]}, it ${toVerdict(course, played)}.` } as const]
           : []),
         tableOf(course, played),
       ]),
@@ -61,7 +64,7 @@ export function toRunawayReport(played: PlayedRunaway): SimulationReport {
 export function toRunawayJson(played: PlayedRunaway): object {
   const { policies, runaway, callMicros, courses } = played;
   return {
-    agent: { ...runaway, callMicros },
+    agent: { ...runaway, callMicros, ...(played.guessedFrom !== undefined && { priceGuessed: true }) },
     loops: courses.map(({ limits: _, ...course }) => course),
     notJudged: unjudgedRules(policies, 'invented'),
     notes: notesOf(played),
@@ -72,9 +75,13 @@ function costOf({ spent }: RunawayCourse): number {
   return spent.at(-1)?.costMicros ?? 0;
 }
 
-function toVerdict(course: RunawayCourse): string {
+function toCost(micros: number, { guessedFrom }: PlayedRunaway): string {
+  return markGuess(toDollars(micros), guessedFrom === undefined ? 0 : micros);
+}
+
+function toVerdict(course: RunawayCourse, played: PlayedRunaway): string {
   const { stopped, outlook } = course;
-  const cost = toDollars(costOf(course));
+  const cost = toCost(costOf(course), played);
   if (stopped !== undefined) {
     const { afterMs, resumesAfterMs } = stopped;
     const when = afterMs === 0 ? 'at its first call' : `after ${toSpan(afterMs)}`;
@@ -93,7 +100,8 @@ function toFate({ denied, held, changed }: RunawayCourse): string {
   return changed === undefined ? 'is never slowed or stopped' : 'has calls made cheaper but is never stopped';
 }
 
-function tableOf(course: RunawayCourse, { runaway, callMicros }: PlayedRunaway): ReportBlock {
+function tableOf(course: RunawayCourse, played: PlayedRunaway): ReportBlock {
+  const { runaway, callMicros } = played;
   const row = (what: string, moment: RunawayEvent | undefined): string[] =>
     moment === undefined
       ? [what, '', 'not in 30 days', '', '', '']
@@ -102,10 +110,11 @@ function tableOf(course: RunawayCourse, { runaway, callMicros }: PlayedRunaway):
           toName(moment),
           toSpan(moment.afterMs),
           toCount(moment.calls),
-          toDollars(moment.costMicros),
+          toCost(moment.costMicros, played),
           '',
         ];
-  const unlimited = (afterMs: number): string => toDollars(Math.ceil(afterMs / runaway.callMs) * callMicros);
+  const unlimited = (afterMs: number): string =>
+    toCost(Math.ceil(afterMs / runaway.callMs) * callMicros, played);
   return {
     kind: 'table',
     head: ['what', 'by', 'after', 'calls', 'cost', 'without a policy'],
@@ -122,20 +131,25 @@ function tableOf(course: RunawayCourse, { runaway, callMicros }: PlayedRunaway):
         '',
         '',
         toCount(calls),
-        toDollars(costMicros),
+        toCost(costMicros, played),
         unlimited(afterMs),
       ]),
     ],
   };
 }
 
-function notesOf({ policies, courses }: PlayedRunaway): string[] {
+function notesOf({ policies, runaway, guessedFrom, courses }: PlayedRunaway): string[] {
   const judged = policies.map(toJudged);
   const unused = unusedLimits(judged, courses[0]?.limits ?? []);
   const isStrict = judged.some(({ limits }) =>
     limits.some(({ unit, reserve }) => reserve === 'Strict' && METERED_UNITS.has(unit)),
   );
   return [
+    ...(guessedFrom === undefined
+      ? []
+      : [
+          `The price of ${quoted(runaway.model)} is a guess (~), that of ${quoted(guessedFrom)}: ${GUESS_FIX}.`,
+        ]),
     ...(unused.length === 0
       ? []
       : [

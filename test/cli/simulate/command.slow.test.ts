@@ -30,6 +30,14 @@ describe('flyball simulate', () => {
     expect([await deniedOf('?*'), await deniedOf('nobody')]).toEqual([TRAFFIC.length - 10, 0]);
   });
 
+  it('marks every cost of a runaway whose model has no price', async () => {
+    const words = ['simulate', fileOf(POLICY, 'p.yaml'), '--runaway', '--model', 'gpt-99'];
+    const [{ out }, json] = await Promise.all([flyball(words), flyball([...words, '--json'])]);
+    expect(out).toMatch(/has cost ~\$.*The price of .?gpt-99.? is a guess/s);
+    expect(out).not.toMatch(/[^~]\$(?!0\.00\b)/);
+    expect(JSON.parse(json.out).agent.priceGuessed).toBe(true);
+  });
+
   it('prints the agent that it invents, and null for what never happens', async () => {
     const { code, out } = await flyball([
       'simulate',

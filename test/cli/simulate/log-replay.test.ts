@@ -158,7 +158,7 @@ describe('a replay', () => {
     const { sums, counts } = await replayOf(THREE, [fileOf(log)]);
     expect([sums.total.calls, counts]).toEqual([
       6,
-      { brokenLines: 3, neverSent: 1, outOfOrder: 1, withoutEnd: 1, fromModels: 0 },
+      { brokenLines: 3, neverSent: 1, outOfOrder: 1, withoutEnd: 1, fromModels: 0, priceGuessed: 0 },
     ]);
     expect(await textOf(THREE, log)).toMatch(
       /^Of 6 calls[^\n]*; 2 more calls left out\n.*1 call left out: denied.*1 call left out: not in.*3 lines left out.*1 call without an end/s,
@@ -193,4 +193,9 @@ describe('a comment for a pull request', () => {
     );
     expect(markdown.length).toBeLessThan(10_000);
   });
+});
+
+it('a replay says how many calls were logged at a guessed price', async () => {
+  const guessed = lines(9_000).replace(/}\n$/, ',"priceGuessed":true}\n');
+  expect(await textOf(THREE, calls(1) + guessed)).toMatch(/of ~\$0\.02 .*1 call logged at a guessed price/s);
 });
