@@ -30,6 +30,17 @@ export class SessionSet extends WindowBucket {
     this.#activeAtMs.set(session, nowMs);
   }
 
+  /** Takes over the sessions of the set that this one replaces. */
+  adopt(replaced: SessionSet | undefined): void {
+    if (replaced === undefined) return;
+    const all = [...this.#activeAtMs, ...replaced.#activeAtMs].sort(([, a], [, b]) => a - b);
+    for (const [session, atMs] of all) {
+      this.#activeAtMs.delete(session);
+      this.#activeAtMs.set(session, atMs);
+    }
+    this.#unnamed = Math.max(this.#unnamed, replaced.#unnamed);
+  }
+
   /**
    * Each unit that was charged without a name counts as a session. That happens when a key leaves an overflow bucket.
    */

@@ -3,6 +3,7 @@
 import type { Slot } from '../bucket/bucket-shape.ts';
 import type { KeyPart } from '../call/call.ts';
 import { keyText, type OwnKey, type Sharer, sharerText, type Trust } from './key.ts';
+import type { BucketAddress } from './key-name.ts';
 
 /** A bucket and the key that it is for. */
 export type KeyEntry = {
@@ -68,6 +69,20 @@ export class KeyPool {
   /** The overflow bucket of this group of keys. */
   overflow(sharer: Sharer): Slot | undefined {
     return this.#overflow.get(sharerText(sharer))?.slot;
+  }
+
+  /** The bucket with this address. */
+  find(address: BucketAddress): Slot | undefined {
+    if (address.kind === 'key') return this.own(address.key);
+    return address.kind === 'overflow' ? this.overflow(address.sharer) : this.lastResort;
+  }
+
+  /** Every bucket, with its address. */
+  *addresses(): Iterable<readonly [BucketAddress, Slot]> {
+    const trust = this.#trust;
+    for (const { key, slot } of this.#own.values()) yield [{ kind: 'key', trust, key }, slot];
+    for (const { sharer, slot } of this.#overflow.values()) yield [{ kind: 'overflow', trust, sharer }, slot];
+    if (this.lastResort !== undefined) yield [{ kind: 'last-resort', trust }, this.lastResort];
   }
 
   /** The number of this payer's keys that have their own bucket. */

@@ -13,6 +13,7 @@ import { type BucketName, isRemembered, type UseRecord } from './durable-use.ts'
 import { type Key, keyOf, TRUSTS, type Trust, toWholeKey } from './key.ts';
 import { type BucketAddress, fromBucketName, toBucketName } from './key-name.ts';
 import { type KeyEntry, KeyPool } from './key-pool.ts';
+import { fitUse, ReplacedRates } from './replaced-rates.ts';
 
 /** Bounds of the key table. */
 export type KeyBounds = {
@@ -147,13 +148,30 @@ export class KeyTable {
     return this.#overflowSlots.has(slot);
   }
 
-  /** Activates a new set of rules. A rule with an unchanged id keeps its buckets and their usage. */
+  /**
+   * Activates a new set of rules. A rule with an unchanged id keeps its buckets and their usage. A rate whose window was
+   * edited, now or since the earlier run, takes over the usage under the old window.
+   */
   apply(rules: readonly LimitRule[], nowMs: number): void {
-    for (const keys of this.#rules.values()) keys.live = false;
+    const before = [...this.#rules.values()].filter(({ live }) => live);
+    const added = rules.filter(({ id }) => this.ruleOf(id) === undefined);
+    const savedAtMs = new Map(added.map(({ id }) => [id, newestOf(this.#earlier.get(id) ?? [])]));
+    for (const keys of before) keys.live = false;
     for (const rule of rules) {
       const keys = this.#rules.get(rule.id);
       if (keys === undefined) this.#begin(rule, nowMs);
       else this.#renew(keys, rule, nowMs);
+    }
+    const removed = new ReplacedRates(before.filter(({ live }) => !live).map(({ rule }) => rule.id));
+    const unclaimed = new ReplacedRates(added.length === 0 ? [] : this.#earlier.keys());
+    for (const [id, atMs] of savedAtMs) {
+      const keys = this.#rules.get(id) as RuleKeys; // Added above.
+      const [replaced] = removed.of(id);
+      if (replaced !== undefined) this.#inheritBuckets(keys, this.#rules.get(replaced) as RuleKeys, nowMs);
+      // What the rule has saved itself is exact, and includes all that was saved before it.
+      else
+        for (const { use } of unclaimed.of(id).flatMap((other) => this.#earlier.get(other) ?? []))
+          if (use.wallMs > atMs) this.#inherit(keys, fromBucketName(use), use, nowMs);
     }
     this.generation += 1;
   }
@@ -186,8 +204,7 @@ export class KeyTable {
     if (keys === undefined) return undefined;
     const address = fromBucketName(name);
     if (address.kind === 'key') return this.#own(keys, toWholeKey(rule, address.trust, address.key), nowMs);
-    const pool = keys.pools[address.trust];
-    return address.kind === 'overflow' ? pool.overflow(address.sharer) : pool.lastResort;
+    return keys.pools[address.trust].find(address);
   }
 
   /** The key's own bucket, created if necessary; undefined if there is no room. */
@@ -292,6 +309,33 @@ export class KeyTable {
     this.#earlier.delete(rule.id);
   }
 
+  #inheritBuckets(keys: RuleKeys, replaced: RuleKeys, nowMs: number): void {
+    const buckets = this.#buckets;
+    for (const trust of TRUSTS)
+      for (const [address, from] of replaced.pools[trust].addresses()) {
+        // The owner passes on the use of a shared bucket.
+        if (buckets.isShare(from) || buckets.isForgettable(from, nowMs)) continue;
+        buckets.refill(from, nowMs);
+        const slot = this.#inherit(keys, address, buckets.useOf(from, nowMs), nowMs);
+        buckets.sessionsOf(slot)?.adopt(buckets.sessionsOf(from));
+      }
+  }
+
+  /** Raises the use of a bucket to `use`. It has a use of its own if an edit was undone. */
+  #inherit(keys: RuleKeys, address: BucketAddress, use: SavedUse, nowMs: number): Slot {
+    const buckets = this.#buckets;
+    const { shape } = keys.rule;
+    const known = keys.pools[address.trust].find(address);
+    const slot = known ?? buckets.allocate(shape, shape.capacity, nowMs);
+    if (known === undefined) this.#put(keys, slot, address);
+    if (buckets.isShare(slot)) return slot;
+    buckets.refill(slot, nowMs);
+    const level = shape.capacity - buckets.usedSince(slot, fitUse(use, shape.capacity), nowMs);
+    buckets.chargeMore(slot, Math.max(0, buckets.levelOf(slot) - level));
+    this.#use.reshaped(slot);
+    return slot;
+  }
+
   #put({ rule, pools }: RuleKeys, slot: Slot, address: BucketAddress, saved?: SavedUse): void {
     const pool = pools[address.trust];
     if (address.kind === 'key') {
@@ -322,6 +366,11 @@ export class KeyTable {
     this.#buckets.release(slot);
     return true;
   }
+}
+
+/** When the newest of these uses was saved; -Infinity if there is none. */
+function newestOf(earlier: readonly EarlierUse[]): number {
+  return earlier.reduce((newest, { use }) => Math.max(newest, use.wallMs), Number.NEGATIVE_INFINITY);
 }
 
 function createRuleKeys(rule: LimitRule): RuleKeys {
