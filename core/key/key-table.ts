@@ -162,17 +162,8 @@ export class KeyTable {
       if (keys === undefined) this.#begin(rule, nowMs);
       else this.#renew(keys, rule, nowMs);
     }
-    const removed = new ReplacedRates(before.filter(({ live }) => !live).map(({ rule }) => rule.id));
-    const unclaimed = new ReplacedRates(added.length === 0 ? [] : this.#earlier.keys());
-    for (const [id, atMs] of savedAtMs) {
-      const keys = this.#rules.get(id) as RuleKeys; // Added above.
-      const [replaced] = removed.of(id);
-      if (replaced !== undefined) this.#inheritBuckets(keys, this.#rules.get(replaced) as RuleKeys, nowMs);
-      // What the rule has saved itself is exact, and includes all that was saved before it.
-      else
-        for (const { use } of unclaimed.of(id).flatMap((other) => this.#earlier.get(other) ?? []))
-          if (use.wallMs > atMs) this.#inherit(keys, fromBucketName(use), use, nowMs);
-    }
+    const removed = before.filter(({ live }) => !live).map(({ rule }) => rule.id);
+    if (added.length > 0) this.#inheritAll(savedAtMs, new ReplacedRates(removed), nowMs);
     this.generation += 1;
   }
 
@@ -307,6 +298,23 @@ export class KeyTable {
       this.#put(keys, slot, fromBucketName(use), saved);
     }
     this.#earlier.delete(rule.id);
+  }
+
+  /** `added`: the ids of the new rules, each with the time of its own saved use. */
+  #inheritAll(added: ReadonlyMap<string, number>, removed: ReplacedRates, nowMs: number): void {
+    const unclaimed = new ReplacedRates(this.#earlier.keys());
+    const keysOf = (id: string): RuleKeys => this.#rules.get(id) as RuleKeys; // Only the sweep deletes rules.
+    for (const [id, savedAtMs] of added) {
+      const [replaced] = removed.of(id);
+      if (replaced !== undefined) {
+        this.#inheritBuckets(keysOf(id), keysOf(replaced), nowMs);
+        continue;
+      }
+      const saved = unclaimed.of(id).flatMap((other) => this.#earlier.get(other) ?? []);
+      // The rule's own saved use includes all that was saved before it.
+      for (const { use } of saved.filter((each) => each.use.wallMs > savedAtMs))
+        this.#inherit(keysOf(id), fromBucketName(use), use, nowMs);
+    }
   }
 
   #inheritBuckets(keys: RuleKeys, replaced: RuleKeys, nowMs: number): void {
