@@ -5,6 +5,7 @@ import type { PageSource } from '../core/page/page-source.ts';
 import type { PolicyLoad, PolicySource } from '../core/policy/policy-source.ts';
 import { historyRoutes } from '../history/history-routes.ts';
 import { createClock } from '../runtime/clock.ts';
+import { watchClock } from '../runtime/clock-watch.ts';
 import {
   createHealthServer,
   joinRoutes,
@@ -91,6 +92,7 @@ const CLOSE_GRACE_MS = 2_000;
  */
 export async function startReplica(settings: ReplicaSettings, parts: ReplicaParts): Promise<RunningReplica> {
   const lifecycle = createLifecycle(createClock());
+  lifecycle.onStop('clock', watchClock(createClock(), parts.log), 0);
   lifecycle.onStop('store', () => parts.store.close(), CLOSE_GRACE_MS);
   const close = async (): Promise<void> => {
     for (const { name, error } of await lifecycle.stop(LEAVE_GRACE_MS + 2 * CLOSE_GRACE_MS))

@@ -4,6 +4,7 @@ import { resolve } from 'node:path';
 import type { HistoryReader } from '../core/history/usage-history.ts';
 import { historyRoutes } from '../history/history-routes.ts';
 import { type Clock, createClock } from '../runtime/clock.ts';
+import { watchClock } from '../runtime/clock-watch.ts';
 import { joinRoutes } from '../runtime/health-server.ts';
 import { observeProcess } from '../runtime/instruments.ts';
 import { createLifecycle, type Lifecycle } from '../runtime/lifecycle.ts';
@@ -82,6 +83,7 @@ async function start(
   { clock, lifecycle }: ProcessContext,
 ): Promise<Sidecar> {
   const { log } = parts;
+  lifecycle.onStop('clock', watchClock(clock, log), 0);
   const { metrics, telemetry } = createMetricsFor(clock);
   const past = openPastWatch(settings, parts, { clock, lifecycle, metrics });
   const kept = openPersistentUsage(usageFolder(settings, parts), { ...parts, clock, lifecycle, metrics });

@@ -14,7 +14,7 @@ import { RefundHistory } from './refund-history.ts';
 import { type IdleEnd, regained, type SavedUse } from './saved-use.ts';
 import { SessionSet } from './session-set.ts';
 import type { BucketRow, SideBucket } from './side-bucket.ts';
-import { WallClock } from './wall-clock.ts';
+import { JUMP_MS, WallClock } from './wall-clock.ts';
 import { WindowBucket } from './window-bucket.ts';
 import { WindowLog } from './window-log.ts';
 import type { WindowRoom } from './window-room.ts';
@@ -123,17 +123,22 @@ export class BucketTable {
 
   /**
    * Sets the wall clock, and resets each budget whose period has ended. Until the first call, the wall clock equals
-   * `nowMs`.
+   * `nowMs`. Returns the budgets that have kept their use although their period has another end now.
    */
-  setWallClock(nowMs: number, wallMs: number): void {
+  setWallClock(nowMs: number, wallMs: number): readonly Slot[] {
+    const isSetBack = wallMs < this.#clock.at(nowMs) - JUMP_MS;
     this.#clock.set(nowMs, wallMs);
-    if (wallMs < this.#nextResetWallMs) return;
+    const moved: Slot[] = [];
+    if (wallMs < this.#nextResetWallMs && !isSetBack) return moved;
     this.#nextResetWallMs = Number.POSITIVE_INFINITY;
     for (const slot of this.#budgetSlots) {
       const budget = this.#budgetOf(slot);
-      if (budget.endMs <= wallMs) this.#advanceSide(slot, budget, nowMs);
+      const { endMs } = budget;
+      if ((isSetBack || endMs <= wallMs) && budget.follow(nowMs)) this.#advanceSide(slot, budget, nowMs);
+      else if (budget.endMs !== endMs) moved.push(slot);
       this.#expectReset(budget);
     }
+    return moved;
   }
 
   /** No budget resets before this wall-clock time; Infinity without budgets. */
@@ -247,9 +252,9 @@ export class BucketTable {
     const used = capacity - this.levelOf(slot) - (this.#leased.get(slot)?.aside ?? 0);
     const wallMs = this.#clock.at(nowMs);
     if (this.isBudget(slot)) {
-      const { endMs, lowered, extras, idleEnd } = this.#budgetOf(slot);
+      const { endMs, lowered, extras, idleEnd, setBack } = this.#budgetOf(slot);
       const use = { used, wallMs, mostAllowed: this.limitOf(slot) + lowered, periodEndMs: endMs };
-      return (extras ?? idleEnd) === undefined ? use : { ...use, extras, idleEnd };
+      return (extras ?? idleEnd ?? setBack) === undefined ? use : { ...use, extras, idleEnd, setBack };
     }
     const forgiven = this.#forgiven.of(slot, this.#at(slot, WINDOW));
     return { used: used + forgiven, wallMs, mostAllowed: capacity + forgiven, periodEndMs: 0 };
@@ -279,7 +284,7 @@ export class BucketTable {
       this.#expectReset(this.#budgetOf(slot));
     }
     const used = this.usedSince(slot, saved, nowMs);
-    if (this.isBudget(slot)) this.#adoptSaved(slot, saved);
+    if (this.isBudget(slot)) this.#adoptSaved(slot, saved, nowMs);
     this.#state[row + LEVEL] = this.capacityOf(slot) - used;
     if (this.isEven(slot)) this.#forgive(slot, Math.max(0, saved.mostAllowed - capacity));
     if (this.#sides[slot] === undefined && used > 0)
@@ -296,7 +301,7 @@ export class BucketTable {
       use === undefined ? 0 : this.usedSince(slot, use, nowMs);
     const used = usedOf(saved) - usedOf(before);
     const capacity = this.capacityOf(slot);
-    this.#adoptSaved(slot, saved);
+    this.#adoptSaved(slot, saved, nowMs);
     if (used > 0) this.chargeMore(slot, used);
     else this.giveBack(slot, -used);
     const heldBefore = this.#heldElsewhere.get(slot);
@@ -326,8 +331,8 @@ export class BucketTable {
     this.chargeMore(slot, -more);
   }
 
-  #adoptSaved(slot: Slot, saved: SavedUse | undefined): void {
-    const isRunning = saved !== undefined && saved.periodEndMs >= this.#budgetOf(slot).endMs;
+  #adoptSaved(slot: Slot, saved: SavedUse | undefined, nowMs: number): void {
+    const isRunning = saved !== undefined && this.#budgetOf(slot).isRunning(saved, this.#clock.at(nowMs));
     this.setExtras(slot, isRunning ? saved.extras : undefined);
     this.setIdleEnd(slot, saved?.idleEnd);
   }
@@ -377,6 +382,7 @@ export class BucketTable {
   /** True if the bucket is full and no reservation can change it. A new bucket would then be the same. */
   isForgettable(slot: Slot, nowMs: number): boolean {
     if (this.isOpen(slot) || this.#shares.has(slot) || this.extrasOf(slot) !== undefined) return false;
+    if (this.isBudget(slot) && this.#budgetOf(slot).doubtsClock(nowMs)) return false;
     this.refill(slot, nowMs);
     return (
       this.levelOf(slot) >= this.capacityOf(slot) && this.#forgiven.of(slot, this.#at(slot, WINDOW)) === 0
@@ -418,6 +424,16 @@ export class BucketTable {
     const expected = this.#expected.get(slot);
     if (expected !== undefined) return expected.periodEndMs;
     return this.isBudget(slot) ? Math.min(this.#budgetOf(slot).endMs, Number.MAX_SAFE_INTEGER) : 0;
+  }
+
+  /** True for a budget whose clock was set back in this period or the one before. */
+  wasSetBack(slot: Slot): boolean {
+    return this.isBudget(slot) && this.#budgetOf(slot).setBack !== undefined;
+  }
+
+  /** See `Budget.isMoved`. */
+  isPeriodMoved(slot: Slot): boolean {
+    return this.isBudget(slot) && this.#budgetOf(slot).isMoved;
   }
 
   /** Milliseconds until the period ends; Infinity for a budget that never resets. */

@@ -5,6 +5,7 @@
 // and later periods only through the debt that they inherited.
 
 import { type Calendar, leastPeriodsSince, periodAt } from '../common/calendar.ts';
+import { type BudgetPeriod, followClock, type SetBack } from './budget-period.ts';
 import type { Extras } from './extras.ts';
 import type { IdleEnd, SavedUse } from './saved-use.ts';
 import type { BucketRow, SideBucket } from './side-bucket.ts';
@@ -35,6 +36,8 @@ export class Budget implements SideBucket {
   readonly #clock: WallClock;
   #calendar: Calendar;
   #endMs: number;
+  #setBack: SetBack | undefined;
+  #isMoved = false;
   #lowered = 0;
   readonly #closed: ClosedPeriod[] = [];
 
@@ -49,9 +52,18 @@ export class Budget implements SideBucket {
     return this.#calendar;
   }
 
-  /** The end of the running period by the wall clock; Infinity for `Total`. Setting the clock back reopens no period. */
+  /** The end of the running period by the wall clock; Infinity for `Total`. See budget-period.ts. */
   get endMs(): number {
     return this.#endMs;
+  }
+
+  get setBack(): SetBack | undefined {
+    return this.#setBack;
+  }
+
+  /** True if the last change of `endMs` followed a jump of the clock, and was no reset. */
+  get isMoved(): boolean {
+    return this.#isMoved;
   }
 
   /** By how many units the limit was lowered in this period. Use up to the earlier limit is no debt. */
@@ -61,9 +73,23 @@ export class Budget implements SideBucket {
 
   /** Goes on in the period in which the use was saved, unless that has ended. */
   resume(saved: SavedUse, limit: number, nowMs: number): void {
-    if (saved.periodEndMs <= this.#clock.at(nowMs)) return;
-    this.#endMs = saved.periodEndMs;
-    this.#lowered = Math.max(0, saved.mostAllowed - limit);
+    const period = followClock(saved, this.#calendar, this.#clock.at(nowMs));
+    this.#enter(period);
+    if (!period.isReset) this.#lowered = Math.max(0, saved.mostAllowed - limit);
+  }
+
+  /** True if the clock may jump again. A new budget would then hand out a period that this one has handed out. */
+  doubtsClock(nowMs: number): boolean {
+    return this.#setBack !== undefined || (Number.isFinite(this.#endMs) && !this.#clock.isSteady(nowMs));
+  }
+
+  /** Follows the clock as far as that needs no reset. Returns true if the period has ended: call `advance` then. */
+  follow(nowMs: number): boolean {
+    const period = this.#periodAt(nowMs);
+    if (period.isReset || period.periodEndMs === this.#endMs) return period.isReset;
+    this.#enter(period);
+    this.#isMoved = true;
+    return false;
   }
 
   /** A new limit applies at once, a new calendar from the end of the running period. */
@@ -88,7 +114,8 @@ export class Budget implements SideBucket {
       this.#closed.push({ firstMark: mark, level, cleared, open });
       if (this.#closed.length > MAX_CLOSED) this.#closed.shift();
     }
-    this.#endMs = periodAt(this.#calendar, wallMs).endMs;
+    this.#enter(this.#periodAt(nowMs));
+    this.#isMoved = false;
     this.#lowered = 0;
     this.extras = undefined;
     return limit + Math.min(0, level + cleared);
@@ -124,15 +151,33 @@ export class Budget implements SideBucket {
 
   /** All saved use counts while its period runs. After that, only its unpaid debt counts. */
   usedSince(saved: SavedUse, limit: number, wallMs: number): number {
-    if (saved.periodEndMs >= this.#endMs) return saved.used;
+    if (this.isRunning(saved, wallMs)) return saved.used;
     const begun = leastPeriodsSince(this.#calendar.period, Math.max(0, wallMs - saved.periodEndMs));
     const allowed = saved.mostAllowed + (saved.extras?.units ?? 0);
     return Math.max(0, saved.used - allowed - (begun - 1) * limit);
   }
 
+  /** True if the use was saved in the running period, perhaps before the clock has moved its end. */
+  isRunning(saved: SavedUse, wallMs: number): boolean {
+    if (saved.periodEndMs >= this.#endMs) return true;
+    if (saved.setBack === undefined) return false;
+    const period = followClock(saved, this.#calendar, wallMs);
+    return !period.isReset && period.periodEndMs >= this.#endMs;
+  }
+
   /** Within a period the time of a charge does not matter. */
   isStale(): boolean {
     return false;
+  }
+
+  #periodAt(nowMs: number): ReturnType<typeof followClock> {
+    const last = { periodEndMs: this.#endMs, setBack: this.#setBack };
+    return followClock(last, this.#calendar, this.#clock.at(nowMs));
+  }
+
+  #enter({ periodEndMs, setBack }: BudgetPeriod): void {
+    this.#endMs = periodEndMs;
+    this.#setBack = setBack;
   }
 
   /** Charges an ended period, and passes the change of its debt on to the next ones. */

@@ -1,11 +1,17 @@
 // The use of a bucket as it persists across restarts, and how much of it still counts later.
 
 import type { BucketShape } from './bucket-shape.ts';
+import type { SetBack } from './budget-period.ts';
 import type { Extras } from './extras.ts';
 import { refilledUnits } from './refill.ts';
 
 /** `resetAfterIdle` (`afterMs`), and the wall-clock time at which it resets the budget unless a call comes. */
-export type IdleEnd = { readonly afterMs: number; readonly atMs: number };
+export type IdleEnd = {
+  readonly afterMs: number;
+  readonly atMs: number;
+  /** What `atMs` was before the clock was set back. */
+  readonly formerMs?: number | undefined;
+};
 
 /** The use of one bucket at one time. */
 export type SavedUse = {
@@ -21,6 +27,7 @@ export type SavedUse = {
   /** The extra amounts of a budget in that period. */
   readonly extras?: Extras | undefined;
   readonly idleEnd?: IdleEnd | undefined;
+  readonly setBack?: SetBack | undefined;
 };
 
 /** The saved use of a window bucket may be older than its latest charge by this fraction of the window. */

@@ -1,16 +1,32 @@
 // The wall clock, by which the periods of budgets end. All else in the engine runs on monotonic time.
 
+/** A wall clock that differs from monotonic time by more than this has jumped. Less is drift and rounding. */
+export const JUMP_MS = 1_000;
+
+/** A smaller step back is a usual correction. */
+const SET_BACK_MS = 60_000;
+
+/** How long a clock that was set back is expected to jump again. */
+const UNSTEADY_MS = 86_400_000;
+
 /** Converts monotonic time to wall-clock time. Until the first `set`, the two are equal. */
 export class WallClock {
   #offsetMs = 0;
+  #unsteadyUntilMs = Number.NEGATIVE_INFINITY;
 
   /** Takes a reading of both clocks. */
   set(nowMs: number, wallMs: number): void {
+    if (wallMs < this.at(nowMs) - SET_BACK_MS) this.#unsteadyUntilMs = nowMs + UNSTEADY_MS;
     this.#offsetMs = wallMs - nowMs;
   }
 
   /** The wall clock at a monotonic time. */
   at(nowMs: number): number {
     return nowMs + this.#offsetMs;
+  }
+
+  /** False for a day after the clock was set back. */
+  isSteady(nowMs: number): boolean {
+    return nowMs >= this.#unsteadyUntilMs;
   }
 }

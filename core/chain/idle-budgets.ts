@@ -19,6 +19,11 @@ export function isIdleEnd(data: unknown): data is IdleEnd {
   return isMap(data) && Number.isFinite(data.afterMs) && Number.isFinite(data.atMs);
 }
 
+/** True if the end is so far away that the clock must have been set back. */
+function isTooLate({ afterMs, atMs }: IdleEnd, wallMs: number): boolean {
+  return atMs > wallMs + 2 * afterMs;
+}
+
 /** Resets the budgets of idle keys. Time is whole monotonic milliseconds. */
 export class IdleBudgets {
   /** True if an active rule has `resetAfterIdle`. Otherwise `called` may be skipped. */
@@ -68,6 +73,8 @@ export class IdleBudgets {
     } else if (this.#isOver(slot, idleMs, nowMs)) this.#restart(slot, nowMs);
     else if (this.#isBusy(slot) || (end?.afterMs !== idleMs && !this.#buckets.isForgettable(slot, nowMs)))
       this.#keep(slot, idleMs, nowMs);
+    else if (end !== undefined && isTooLate(end, this.#buckets.wallMs(nowMs)))
+      this.#keep(slot, idleMs, nowMs);
   }
 
   /** The bucket was evicted. */
@@ -77,7 +84,11 @@ export class IdleBudgets {
 
   #isOver(slot: Slot, idleMs: number, nowMs: number): boolean {
     const end = this.#buckets.idleEndOf(slot);
-    if (end?.afterMs !== idleMs || this.#buckets.wallMs(nowMs) < end.atMs) return false;
+    const wallMs = this.#buckets.wallMs(nowMs);
+    if (end?.afterMs !== idleMs || wallMs < end.atMs) return false;
+    // The clock is back where it was before it was set back, so the key has not been idle.
+    const { formerMs = wallMs } = end;
+    if (wallMs < formerMs && !isTooLate({ ...end, atMs: formerMs }, wallMs)) return false;
     const isKnown = !this.isInDoubt && this.#durable?.isUpToDate(slot) !== false;
     return isKnown && !this.#called.has(slot) && !this.#isBusy(slot);
   }
@@ -88,9 +99,13 @@ export class IdleBudgets {
 
   #keep(slot: Slot, afterMs: number, nowMs: number): void {
     const end = this.#buckets.idleEndOf(slot);
-    const leastMs = this.#buckets.wallMs(nowMs) + afterMs;
-    if (end?.afterMs === afterMs && end.atMs >= leastMs) return;
-    this.#set(slot, { afterMs, atMs: Math.ceil(leastMs + AHEAD_SHARE * afterMs) });
+    const wallMs = this.#buckets.wallMs(nowMs);
+    const leastMs = wallMs + afterMs;
+    const isSetBack = end?.afterMs === afterMs && isTooLate(end, wallMs);
+    if (end?.afterMs === afterMs && end.atMs >= leastMs && !isSetBack) return;
+    const atMs = Math.ceil(leastMs + AHEAD_SHARE * afterMs);
+    const formerMs = (isSetBack ? end.atMs : end?.formerMs) ?? atMs;
+    this.#set(slot, formerMs > atMs ? { afterMs, atMs, formerMs } : { afterMs, atMs });
   }
 
   #set(slot: Slot, end: IdleEnd | undefined): void {

@@ -368,8 +368,14 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
    */
   setWallClock(nowMs: number, wallMs: number): void {
     const isNewPeriod = wallMs >= this.#buckets.nextResetWallMs;
-    this.#buckets.setWallClock(nowMs, wallMs);
-    if (isNewPeriod) this.#queue.tryAll(nowMs);
+    const moved = this.#buckets.setWallClock(nowMs, wallMs);
+    this.#durable?.touch(moved);
+    if (isNewPeriod || moved.length > 0) this.#queue.tryAll(nowMs);
+  }
+
+  /** The wall clock at a monotonic time, by the last `setWallClock`. */
+  wallMs(nowMs: number): number {
+    return this.#buckets.wallMs(nowMs);
   }
 
   /** When the next period of a budget ends, by the wall clock; Infinity without budgets. */

@@ -116,7 +116,7 @@ export class DurableUse {
     const isShared = this.#sharing !== undefined;
     if (isShared ? !this.#buckets.isBudget(slot) : !isDurable(this.#buckets.shapeOf(slot))) return;
     this.#tracked.set(slot, { name, saved, held: undefined });
-    if (saved === undefined) this.#touched.add(slot);
+    if (saved === undefined || this.#isMoved(slot, saved)) this.#touched.add(slot);
     if (!isShared) return;
     this.#unknown.add(slot);
     if (this.#locked !== undefined) this.#adopt(slot, this.#locked.find, this.#locked.nowMs);
@@ -217,7 +217,7 @@ export class DurableUse {
     const slots: Slot[] = [];
     for (const [slot, { name, saved }] of this.#tracked) {
       const use = this.#use(slot, nowMs);
-      if (use.used > 0 || use.extras !== undefined) {
+      if (use.used > 0 || (use.extras ?? use.setBack) !== undefined) {
         records.push({ ...name, ...use });
         slots.push(slot);
       } else if (saved !== undefined) forgotten.push(name);
@@ -266,6 +266,7 @@ export class DurableUse {
     }
     const isOther = this.#buckets.useElsewhere(slot, { before: tracked.saved, saved, held }, nowMs);
     tracked.saved = saved;
+    if (saved !== undefined && this.#isMoved(slot, saved)) this.#touched.add(slot);
     return isOther || isReset || isNew;
   }
 
@@ -273,7 +274,8 @@ export class DurableUse {
     if (this.hasUnsavedExtras(slot)) return true;
     const { used, idleEnd } = this.#use(slot, nowMs);
     const { saved, held } = this.#tracked.get(slot) as TrackedBucket; // Only tracked slots are touched.
-    if (saved !== undefined && saved.idleEnd?.atMs !== idleEnd?.atMs) return true;
+    if (saved !== undefined && (saved.idleEnd?.atMs !== idleEnd?.atMs || this.#isMoved(slot, saved)))
+      return true;
     if (this.#sharing !== undefined) {
       const savedNow = saved === undefined ? 0 : this.#buckets.usedSince(slot, saved, nowMs);
       return used !== savedNow || (this.#sharing.heldOf(slot) === undefined) !== (held === undefined);
@@ -281,6 +283,14 @@ export class DurableUse {
     if (saved === undefined || this.#buckets.isStale(slot, saved, nowMs)) return used > 0;
     const savedNow = this.#buckets.usedSince(slot, saved, nowMs);
     return used > savedNow || savedNow - used > chunkOf(this.#buckets.limitOf(slot));
+  }
+
+  /**
+   * True if the clock was set back, and the budget's period ends at another time than is saved. That must be saved even
+   * without a call: each later process would move the end to its own period, and the budget would never reset.
+   */
+  #isMoved(slot: Slot, saved: SavedUse): boolean {
+    return this.#buckets.wasSetBack(slot) && saved.periodEndMs !== this.#buckets.periodEndMs(slot);
   }
 
   /** The use with half a chunk ahead, so that neither the next charge nor the next refund needs a write. */

@@ -13,6 +13,7 @@ import type { OwnerReply, SidecarReport } from '../../core/lease/protocol/reserv
 import type { LimitRule, PolicySet } from '../../core/policy/plan.ts';
 import type { KeyStanding } from '../../core/view/standing.ts';
 import { type Clock, readClock } from '../../runtime/clock.ts';
+import { warnOfLaterUse } from '../../runtime/clock-watch.ts';
 import type { Log } from '../../runtime/log.ts';
 import { toProblem } from '../../runtime/problem.ts';
 import type { ControlMetrics } from '../metrics.ts';
@@ -195,6 +196,7 @@ export class OwnedShard {
     while (this.#state === 'loading') {
       try {
         const [use, expected] = await Promise.all([this.#use.load(readClock(clock).wallMs), findSidecars()]);
+        warnOfLaterUse(use.saved, clock.wallMs(), this.#options.log);
         if (this.#state === 'loading')
           this.#serve(
             new ShardOwner({ shard, epoch, expected, ...use, spreads, bucketsElsewhere }, readClock(clock)),

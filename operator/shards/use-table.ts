@@ -2,6 +2,7 @@
 // there: its claim fences every write.
 
 import { createHash } from 'node:crypto';
+import { isSetBack } from '../../core/bucket/budget-period.ts';
 import { isIdleEnd } from '../../core/chain/idle-budgets.ts';
 import { isExtras } from '../../core/extra/change-extras.ts';
 import type { BucketName, DueUse, UseRecord } from '../../core/key/durable-use.ts';
@@ -134,6 +135,7 @@ function readRecord({ key, value }: StoreEntry): UseRecord {
     KINDS.includes(kind) &&
     (data.extras === undefined || isExtras(data.extras)) &&
     (data.idleEnd === undefined || isIdleEnd(data.idleEnd)) &&
+    (data.setBack === undefined || isSetBack(data.setBack)) &&
     Array.isArray(data.key) &&
     data.key.every((part) => typeof part === 'string') &&
     [used, wallMs, mostAllowed, periodEndMs].every((number) => typeof number === 'number' && number >= 0);

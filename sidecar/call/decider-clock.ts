@@ -1,9 +1,10 @@
 // The decider's time. Budgets reset by the wall clock, which the decider cannot read itself.
 
+import { JUMP_MS } from '../../core/bucket/wall-clock.ts';
 import type { Decider } from '../../core/decide/decider.ts';
 import type { Clock } from '../../runtime/clock.ts';
 
-/** Reads the clock for a decider, and passes the wall clock on whenever a budget's period has ended. */
+/** Reads the clock for a decider, and passes the wall clock on whenever it has jumped or a period has ended. */
 export class DeciderClock {
   readonly #clock: Clock;
   readonly #decider: Decider;
@@ -17,11 +18,10 @@ export class DeciderClock {
   /** Returns monotonic time. First resets the budgets whose period has ended. */
   nowMs(): number {
     const nowMs = this.#clock.nowMs();
-    const { nextResetWallMs } = this.#decider;
-    // Only budgets need the wall clock.
-    if (nextResetWallMs === Number.POSITIVE_INFINITY) return nowMs;
     const wallMs = this.#clock.wallMs();
-    if (wallMs >= nextResetWallMs) this.#decider.setWallClock(nowMs, wallMs);
+    const decider = this.#decider;
+    const hasJumped = Math.abs(wallMs - decider.wallMs(nowMs)) > JUMP_MS;
+    if (hasJumped || wallMs >= decider.nextResetWallMs) decider.setWallClock(nowMs, wallMs);
     return nowMs;
   }
 }

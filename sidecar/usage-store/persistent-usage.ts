@@ -3,11 +3,13 @@
 
 import { resolve } from 'node:path';
 import { Estimator } from '../../core/estimate/estimator.ts';
+import type { UseRecord } from '../../core/key/durable-use.ts';
 import type { LimitRule } from '../../core/policy/plan.ts';
 import type { Clock } from '../../runtime/clock.ts';
+import { warnOfLaterUse } from '../../runtime/clock-watch.ts';
 import type { ReadinessCheck } from '../../runtime/health-server.ts';
 import type { Lifecycle } from '../../runtime/lifecycle.ts';
-import type { LogLevel } from '../../runtime/log.ts';
+import type { Log, LogLevel } from '../../runtime/log.ts';
 import { Problem, toProblem } from '../../runtime/problem.ts';
 import type { Metrics } from '../metrics.ts';
 import { readLearned, writeLearned } from './learned-file.ts';
@@ -42,6 +44,7 @@ type Context = {
   readonly clock: Clock;
   readonly lifecycle: Lifecycle;
   readonly metrics: Metrics;
+  readonly log: Log;
   savingChanged?(sentence: string, level: LogLevel): void;
 };
 
@@ -50,7 +53,7 @@ const UNSAVED = 'usage cannot be saved, so budgets deny calls until it can';
 /** `place` is the process's own directory or the user's folder. Throws a Problem if an own directory cannot be used. */
 export function openPersistentUsage(
   place: string | BudgetFolder | undefined,
-  { clock, lifecycle, metrics, savingChanged }: Context,
+  { clock, lifecycle, metrics, log, savingChanged }: Context,
 ): PersistentUsage {
   const observer: SaverObserver = {
     failed: (error, isFirst) => {
@@ -75,12 +78,15 @@ export function openPersistentUsage(
     0,
   );
   return {
-    ...{ saving, spending, estimator },
+    saving,
+    spending,
+    estimator,
     prepare: (rules, isFirst) => {
       const hasBudgets = rules.some(({ shape }) => shape.calendar !== undefined);
-      if (spending?.isOn !== false || !hasBudgets) return;
-      openBudgets(spending, folder, isFirst);
-      if (isFirst && spending.isOn) estimator.resume(readLearned(folder?.path ?? ''));
+      if (spending?.isOn === false && hasBudgets) openBudgets(spending, folder, isFirst);
+      if (!isFirst) return;
+      if (spending?.isOn) estimator.resume(readLearned(folder?.path ?? ''));
+      warnOfLaterUse(useUnder(rules, saving?.saved ?? spending?.load()), clock.wallMs(), log);
     },
     get folder() {
       return folderOf(place, spending);
@@ -98,6 +104,11 @@ function folderOf(
 ): string | undefined {
   const path = typeof place === 'string' ? place : spending?.isOn && place?.path;
   return typeof path === 'string' ? resolve(path) : undefined;
+}
+
+function useUnder(rules: readonly LimitRule[], saved: readonly UseRecord[] = []): UseRecord[] {
+  const ids = new Set(rules.map(({ id }) => id));
+  return saved.filter(({ ruleId }) => ids.has(ruleId));
 }
 
 const NO_HOME = 'neither HOME nor XDG_STATE_HOME says where to keep them; set one, or give --state DIR';

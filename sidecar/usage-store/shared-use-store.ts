@@ -39,6 +39,9 @@ const SEEN_EVERY_MS = GONE_MS / 4;
 /** How long its rows are kept. The machine may only have been suspended, and then its calls still refund. */
 const KEPT_MS = 86_400_000;
 
+/** Up to this many rows, those of ended periods stay: a period may only seem ended to a clock that is ahead. */
+const FEW_ROWS = 1_000;
+
 /** A store that several processes share. All methods throw a Problem if the file cannot be used. */
 export class SharedUseStore {
   readonly #clock: Clock;
@@ -142,8 +145,9 @@ function prepare(database: DatabaseSync, wallMs: number) {
   // Deletes budgets that have no usage left to carry.
   database
     .prepare(
-      `DELETE FROM bucket_use WHERE period_end_ms > 0 AND ((used = 0 AND extras IS NULL) OR
-        (period_end_ms <= ? AND used <= most_allowed + iif(json_valid(extras), ifnull(extras ->> '$.extras.units', 0), 0)))`,
+      `DELETE FROM bucket_use WHERE period_end_ms > 0 AND ((used = 0 AND extras IS NULL AND set_back IS NULL) OR
+        (period_end_ms <= ? AND (SELECT count(*) FROM bucket_use) > ${FEW_ROWS}
+          AND used <= most_allowed + iif(json_valid(extras), ifnull(extras ->> '$.extras.units', 0), 0)))`,
     )
     .run(wallMs);
   // Runs may be too short to sweep idle buckets, or have other policies. No idle timeout is this long.

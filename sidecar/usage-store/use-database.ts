@@ -4,6 +4,7 @@
 import { chmodSync, type Stats, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import type { DatabaseSync } from 'node:sqlite';
+import { isSetBack, type SetBack } from '../../core/bucket/budget-period.ts';
 import type { Extras } from '../../core/bucket/extras.ts';
 import type { IdleEnd } from '../../core/bucket/saved-use.ts';
 import { isIdleEnd } from '../../core/chain/idle-budgets.ts';
@@ -42,7 +43,11 @@ const SCHEMA = `
 `;
 
 /** Columns that were added later. Earlier versions ignore them, so the format version is unchanged. */
-const ADDED_COLUMNS: Readonly<Record<string, string>> = { extras: 'TEXT', idle_end: 'TEXT' };
+const ADDED_COLUMNS: Readonly<Record<string, string>> = {
+  extras: 'TEXT',
+  idle_end: 'TEXT',
+  set_back: 'TEXT',
+};
 
 /** The table in which processes that share budgets save the reservations of their open calls. */
 export const OPEN_CALLS = `
@@ -58,11 +63,12 @@ export const OPEN_CALLS = `
 `;
 
 export const UPSERT = `
-  INSERT INTO bucket_use (rule_id, kind, key, payer, used, wall_ms, most_allowed, period_end_ms, extras, idle_end)
-  VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?)
+  INSERT INTO bucket_use (rule_id, kind, key, payer, used, wall_ms, most_allowed, period_end_ms, extras, idle_end,
+    set_back)
+  VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)
   ON CONFLICT DO UPDATE SET payer = excluded.payer, used = excluded.used, wall_ms = excluded.wall_ms,
     most_allowed = excluded.most_allowed, period_end_ms = excluded.period_end_ms, extras = excluded.extras,
-    idle_end = excluded.idle_end
+    idle_end = excluded.idle_end, set_back = excluded.set_back
 `;
 
 export const OF_BUCKET = 'rule_id = ? AND kind = ? AND key = ?';
@@ -160,7 +166,9 @@ export function toRow(record: UseRecord): (string | number | null)[] {
   const extras = record.extras ? JSON.stringify({ until: String(periodEndMs), extras: record.extras }) : null;
   const savedMs = Math.floor(wallMs);
   const idleEnd = record.idleEnd ? JSON.stringify({ savedMs, end: record.idleEnd }) : null;
-  return [ruleId, kind, JSON.stringify(key), payer, used, savedMs, mostAllowed, periodEndMs, extras, idleEnd];
+  const setBack = record.setBack ? JSON.stringify({ savedMs, setBack: record.setBack }) : null;
+  const name = [ruleId, kind, JSON.stringify(key), payer];
+  return [...name, used, savedMs, mostAllowed, periodEndMs, extras, idleEnd, setBack];
 }
 
 /** Throws a Problem (INVALID) for a row that no store wrote. */
@@ -179,6 +187,7 @@ function readRecord(row: Readonly<Record<string, unknown>>): UseRecord | undefin
   if (key === undefined || numbers.some(Number.isNaN) || used < 0) return undefined;
   const extras = parseExtras(row.extras, periodEndMs);
   const idleEnd = parseIdleEnd(row.idle_end, wallMs);
+  const setBack = parseSetBack(row.set_back, wallMs);
   return {
     ruleId: String(row.rule_id),
     kind: row.kind as BucketName['kind'], // The table checks it.
@@ -190,6 +199,7 @@ function readRecord(row: Readonly<Record<string, unknown>>): UseRecord | undefin
     periodEndMs,
     ...(extras && { extras }),
     ...(idleEnd && { idleEnd }),
+    ...(setBack && { setBack }),
   };
 }
 
@@ -205,6 +215,12 @@ function parseExtras(text: unknown, periodEndMs: number): Extras | undefined {
 function parseIdleEnd(text: unknown, wallMs: number): IdleEnd | undefined {
   const { savedMs, end } = mapOf(typeof text === 'string' ? parseJsonText(text) : undefined);
   return savedMs === wallMs && isIdleEnd(end) ? end : undefined;
+}
+
+/** Undefined if an earlier version has written the row since. */
+function parseSetBack(text: unknown, wallMs: number): SetBack | undefined {
+  const { savedMs, setBack } = mapOf(typeof text === 'string' ? parseJsonText(text) : undefined);
+  return savedMs === wallMs && isSetBack(setBack) ? setBack : undefined;
 }
 
 function parseKey(text: string): readonly string[] | undefined {

@@ -269,7 +269,7 @@ export class BucketShares implements BucketStatus {
     if (this.free.periodEndMs !== this.#period.endMs) {
       // Sidecars may spend their shares of a budget in the new period, so charge them again.
       this.#period = { endMs: this.free.periodEndMs, sinceMs: nowMs };
-      this.free.take(this.#leased);
+      if (!this.free.isPeriodMoved) this.free.take(this.#leased);
     }
     this.#headroom.note(this.free.room, nowMs);
   }

@@ -79,6 +79,11 @@ export class FreeUnits {
     return this.#tables.buckets.periodEndMs(this.slot);
   }
 
+  /** True if the last change of `periodEndMs` was no reset. */
+  get isPeriodMoved(): boolean {
+    return this.#tables.buckets.isPeriodMoved(this.slot);
+  }
+
   /** Are units spent or leased that must be saved before a sidecar is notified? */
   get isUnsaved(): boolean {
     return this.#tables.isUnsaved(this.slot);

@@ -70,6 +70,8 @@ export class SharedWorld {
   readonly mute = new Set<number>();
   readonly deaf = new Set<number>();
   reports = 0;
+  /** How far the wall clock of the owner is ahead. */
+  ownerClockAheadMs = 0;
   readonly #faults: Faults | undefined;
   readonly #reportMs: number;
   readonly #priorityOf: WorldOptions['priorityOf'];
@@ -217,7 +219,7 @@ export class SharedWorld {
       ...more,
     };
     const start = { shard: 0, epoch: this.#epoch, isFirst: this.#epoch === 1, spreads: true, ...past };
-    const owner = new ShardOwner(start, { nowMs: this.nowMs, wallMs: this.nowMs });
+    const owner = new ShardOwner(start, { nowMs: this.nowMs, wallMs: this.nowMs + this.ownerClockAheadMs });
     this.#owner = owner;
     this.#handedOver = undefined;
     owner.apply(
@@ -278,7 +280,7 @@ export class SharedWorld {
   #serve(): void {
     const owner = this.#owner;
     if (owner === undefined) return;
-    if (this.nowMs >= owner.nextWakeMs) owner.wake(this.nowMs, this.nowMs);
+    if (this.nowMs >= owner.nextWakeMs) owner.wake(this.nowMs, this.nowMs + this.ownerClockAheadMs);
     const due = owner.takeDueUse();
     this.#save(due);
     if (due !== undefined) owner.useSaved(due, this.nowMs);

@@ -413,3 +413,49 @@ describe('a budget that several processes spend', () => {
     expect([second.call(71), second.call(70)]).toEqual([undefined, expect.any(Number)]);
   });
 });
+
+describe('a budget of several runs, under a clock that swings', () => {
+  const rules = [ruleOf('budget', budgetOf(LIMIT))];
+  const YEAR_MS = 365 * 24 * HOUR_MS;
+  /** How many halves of the budget the process can spend. */
+  const spend = (process: Process): number =>
+    [0, 1, 2].filter(() => {
+      const reservation = process.call(LIMIT / 2);
+      return reservation !== undefined && process.governor.settle(reservation, undefined);
+    }).length;
+
+  it('is not handed out again to each run, and resets by the corrected clock', () => {
+    const startMs = clock.wallMs();
+    const spent = [0, YEAR_MS, 0, YEAR_MS, 0, HOUR_MS].map((aheadMs) => {
+      endAll();
+      clock.setWall(startMs + aheadMs);
+      return spend(new Process(rules));
+    });
+    expect(spent).toEqual([2, 2, 0, 0, 0, 2]);
+  });
+
+  it('is not forgotten by a run that makes no call while the clock is ahead', () => {
+    const startMs = clock.wallMs();
+    spend(new Process(rules));
+    endAll();
+    clock.setWall(startMs + YEAR_MS);
+    new Process(rules).call(1, 'grace');
+    endAll();
+    clock.setWall(startMs);
+    expect(spend(new Process(rules))).toBe(0);
+  });
+
+  it('is counted once by runs that go on meanwhile', () => {
+    const startMs = clock.wallMs();
+    clock.setWall(startMs + YEAR_MS);
+    const [first, second] = [new Process(rules), new Process(rules)];
+    first.governor.settle(first.call(LIMIT / 2) as number, undefined);
+    for (const aheadMs of [0, YEAR_MS, 0, YEAR_MS, 0]) {
+      clock.setWall(startMs + aheadMs);
+      for (const process of [first, second]) process.call(0);
+    }
+    expect([spend(second), spend(first)]).toEqual([1, 0]);
+    clock.advance(HOUR_MS);
+    expect([spend(first), spend(second)]).toEqual([2, 0]);
+  });
+});

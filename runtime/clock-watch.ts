@@ -1,0 +1,35 @@
+// Tells the log when the wall clock has jumped, because that moves the periods of budgets.
+
+import { type Clock, readClock } from './clock.ts';
+import type { Log } from './log.ts';
+
+/** A smaller jump is a usual correction. */
+const NOTABLE_MS = 60_000;
+const POLL_MS = 1_000;
+
+const EFFECT = 'budgets keep their usage, and reset by the clock as it is now';
+
+/** Logs each jump of the wall clock. Returns a function that ends the watch. */
+export function watchClock(clock: Clock, log: Pick<Log, 'info' | 'warn'>): () => void {
+  let last = readClock(clock);
+  const timer = setInterval(() => {
+    const now = readClock(clock);
+    const jumpMs = now.wallMs - last.wallMs - (now.nowMs - last.nowMs);
+    last = now;
+    if (jumpMs < -NOTABLE_MS) log.warn(`the clock was set back: ${EFFECT}`, { durationMs: -jumpMs });
+    else if (jumpMs > NOTABLE_MS)
+      log.info('the clock jumped ahead, or the machine slept', { durationMs: jumpMs });
+  }, POLL_MS).unref();
+  return () => clearInterval(timer);
+}
+
+/** Warns if usage was saved later than `wallMs`: the clock was set back between two processes. */
+export function warnOfLaterUse(
+  saved: readonly { readonly wallMs: number }[],
+  wallMs: number,
+  log: Pick<Log, 'warn'>,
+): void {
+  const durationMs = saved.reduce((most, use) => Math.max(most, use.wallMs - wallMs), 0);
+  if (durationMs > NOTABLE_MS)
+    log.warn(`the clock is behind the one that saved the usage: ${EFFECT}`, { durationMs });
+}

@@ -1,0 +1,142 @@
+// Budgets under a wall clock that jumps: in one process, across restarts, and at the owner of shares.
+
+import fc from 'fast-check';
+import { describe, expect, it } from 'vitest';
+import { Decider } from '../../../core/decide/decider.ts';
+import type { LimitRule } from '../../../core/policy/plan.ts';
+import { createBudget, DAY_MS } from '../lease/figures.ts';
+import { SharedWorld } from '../lease/shared-world.ts';
+import { costOf, createCall } from '../sample-rules.ts';
+import { BOUNDS, Disk, HOUR_MS } from './crashing-process.ts';
+
+const NOON_MS = 1_000 * DAY_MS + 12 * HOUR_MS;
+const DAILY = createBudget(5);
+const REQUEST = {
+  call: createCall(),
+  cost: costOf({ USD: 1 }),
+  metering: 'complete',
+  maxHoldMs: 0,
+  callerHash: () => 0,
+} as const;
+
+/** Its clock is at noon of day 0 at first. `restarts`: a new process runs after each change of the clock. */
+class Machine {
+  /** What the last denial announced. */
+  waitMs = 0;
+  readonly #disk = new Disk();
+  readonly #rule: LimitRule;
+  readonly #restarts: boolean;
+  #decider: Decider;
+  #nowMs = 0;
+
+  constructor(restarts: boolean, rule = DAILY) {
+    this.#restarts = restarts;
+    this.#rule = rule;
+    this.#decider = this.#start(NOON_MS);
+  }
+
+  /** Sets the clock, and returns how many calls pass then, of at most `most`. */
+  spendOn(day: number, most = 20): number {
+    const wallMs = NOON_MS + Math.round(day * DAY_MS);
+    this.#nowMs += 5_000;
+    if (this.#restarts) this.#decider = this.#start(wallMs);
+    else this.#decider.setWallClock(this.#nowMs, wallMs);
+    this.#decider.sweep(this.#nowMs);
+    let passed = 0;
+    while (passed < most && this.#call()) passed += 1;
+    const due = this.#decider.dueUse(this.#nowMs);
+    if (due !== undefined && this.#disk.save(due)) this.#decider.useSaved(due);
+    return passed;
+  }
+
+  #call(): boolean {
+    const decision = this.#decider.decide(REQUEST, this.#nowMs);
+    if (decision.kind === 'deny') this.waitMs = decision.denial.waitMs;
+    return decision.kind === 'allow' && this.#decider.settle(decision.reservation, undefined, this.#nowMs);
+  }
+
+  #start(wallMs: number): Decider {
+    const decider = new Decider(BOUNDS, { saved: this.#disk.records });
+    decider.setWallClock(this.#nowMs, wallMs);
+    decider.apply({ revision: 1, rules: [this.#rule], tools: [] }, this.#nowMs);
+    return decider;
+  }
+}
+
+describe.each([
+  ['in one process', false],
+  ['across restarts', true],
+])('a daily budget %s', (_, restarts) => {
+  const spentOn = (days: readonly number[], rule = DAILY): number[] => {
+    const machine = new Machine(restarts, rule);
+    return days.map((day) => machine.spendOn(day));
+  };
+
+  it('resets at the next midnight after a clock that was a year ahead is corrected, as it announces', () => {
+    const machine = new Machine(restarts);
+    expect([0, 365, 0].map((day) => machine.spendOn(day))).toEqual([5, 5, 0]);
+    expect(machine.waitMs).toBeGreaterThanOrEqual(12 * HOUR_MS);
+    expect(machine.waitMs).toBeLessThan(12.1 * HOUR_MS);
+    expect([0.49, 0.5, 1, 2].map((day) => machine.spendOn(day))).toEqual([0, 5, 0, 5]);
+  });
+
+  it.each([
+    ['is set back by a year, and corrected', [0, -365, 0, 1], [5, 0, 0, 5]],
+    ['is set back into yesterday', [0, -1, 0, 1], [5, 0, 0, 5]],
+    ['was in tomorrow, which is spent then', [0, 1, 0, 1, 2], [5, 5, 0, 0, 5]],
+    ['swings between two times', [0, 365, 0, 365, 0, 365, 0, 3], [5, 5, 0, 0, 0, 0, 0, 5]],
+    ['jumps to ever other times', [0, 90, 0, 70, 0, 50, 0, 99, 0, 1], [5, 5, 0, 5, 0, 0, 0, 0, 0, 5]],
+    ['was wrong twice, and is read once a week', [0, 90, 0, 70, 0, 7, 14, 21], [5, 5, 0, 5, 0, 0, 5, 5]],
+    ['reaches the day on which it once was', [0, 2, 0, 1, 2], [5, 5, 0, 5, 5]],
+  ])('under a clock that %s', (_, days, spent) => {
+    expect(spentOn(days)).toEqual(spent);
+  });
+
+  it('is handed out at most twice more, however far and often the clock jumps ahead and back', () => {
+    fc.assert(
+      fc.property(fc.array(fc.integer({ min: 2, max: 30 }), { maxLength: 12 }), (jumps) => {
+        const spent = spentOn([0, ...jumps.flatMap((day) => [day, 0])]);
+        expect(spent.reduce((sum, units) => sum + units)).toBeLessThanOrEqual(15);
+      }),
+    );
+  });
+
+  it('with an idle time ends by the corrected clock, and not by the return of a clock that was behind', () => {
+    const shape = { ...DAILY.shape, calendar: { period: 'Total', timeZone: 'UTC' } } as const;
+    const rule = { ...DAILY, shape, idleMs: DAY_MS };
+    const spend = (days: readonly number[]): number[] => {
+      const machine = new Machine(restarts, rule);
+      return days.map((day) => {
+        // A call counts as recent until the next sweep.
+        const spent = machine.spendOn(day);
+        machine.spendOn(day, 0);
+        return spent;
+      });
+    };
+    expect(spend([365, 0, 2])).toEqual([5, 0, 5]);
+    expect(spend([0, -365, 0, 2])).toEqual([5, 0, 0, 5]);
+  });
+});
+
+it.each([
+  1, 365,
+])('a budget without calls while the clock is %i days ahead is not new after each swing', (day) => {
+  const machine = new Machine(false);
+  const spent = Array.from({ length: 6 }, () => machine.spendOn(0) + machine.spendOn(day, 0));
+  expect(spent).toEqual([5, 5, 5, 0, 0, 0]);
+});
+
+it('the shares of sidecars are charged once, however often the clock of their owner swings', () => {
+  const world = new SharedWorld({ seed: 1, rule: createBudget(400), sidecars: 2 });
+  const spentOn = (day: number, ms: number): number => {
+    world.ownerClockAheadMs = day * DAY_MS;
+    return world.run(ms).filter(({ reason }) => reason === '').length;
+  };
+  for (const at of [0, 1]) world.keepCalling(at, 5);
+  spentOn(365, 2_000);
+  const swinging = [0, 365, 0, 365, 0, 365].map((day) => spentOn(day, 3_000));
+  const spent = swinging.reduce((sum, units) => sum + units, spentOn(0, 40_000));
+  expect(spent).toBeGreaterThan(360);
+  expect(spent).toBeLessThanOrEqual(400);
+  expect(spentOn(1, 10_000)).toBeGreaterThan(50);
+});
