@@ -69,6 +69,7 @@ export type Sidecar = {
 export async function startSidecar(settings: SidecarSettings, parts: SidecarParts): Promise<Sidecar> {
   const clock = createClock();
   const lifecycle = createLifecycle(clock);
+  lifecycle.onStop('clock', watchClock(clock, parts.log), 0);
   try {
     return await start(settings, parts, { clock, lifecycle });
   } catch (error) {
@@ -83,7 +84,6 @@ async function start(
   { clock, lifecycle }: ProcessContext,
 ): Promise<Sidecar> {
   const { log } = parts;
-  lifecycle.onStop('clock', watchClock(clock, log), 0);
   const { metrics, telemetry } = createMetricsFor(clock);
   const past = openPastWatch(settings, parts, { clock, lifecycle, metrics });
   const kept = openPersistentUsage(usageFolder(settings, parts), { ...parts, clock, lifecycle, metrics });
