@@ -5,11 +5,12 @@ import { knownStrictOutput, type TokenEstimate } from './token-estimate.ts';
 import { UNIT_INDEX, VECTOR_LENGTH, WITH_CACHE_READS } from './unit.ts';
 
 /**
- * Five cost vectors (blocks) in one array, followed by a 0. A limit reads its unit from the block for its `reserve`.
+ * Six cost vectors (blocks) in one array, followed by a 0. A limit reads its unit from the block for its `reserve`.
  *
  * - LEARNED, STRICT: the amounts that are charged.
- * - KNOWN_LEARNED, KNOWN_STRICT: lower bounds. Only they can make a call too large for a bucket.
+ * - KNOWN_LEARNED, KNOWN_STRICT: lower bounds. They can make a call too large for any bucket.
  * - TYPICAL: the median of such calls. A budget that has less left is used up.
+ * - PROMPT: what the prompt alone plainly costs, at most LEARNED and STRICT. It can make a call too large for a budget.
  */
 export type CallCost = ArrayLike<number>;
 
@@ -18,10 +19,11 @@ export const STRICT = VECTOR_LENGTH;
 export const KNOWN_LEARNED = 2 * VECTOR_LENGTH;
 export const KNOWN_STRICT = 3 * VECTOR_LENGTH;
 export const TYPICAL = 4 * VECTOR_LENGTH;
-/** The offset of each block. */
+export const PROMPT = 5 * VECTOR_LENGTH;
+/** The offset of each block that has all units. PROMPT has only tokens and dollars. */
 export const STRENGTHS = [LEARNED, STRICT, KNOWN_LEARNED, KNOWN_STRICT, TYPICAL] as const;
 /** The index of the 0 after the blocks: the charge for a call whose session a limit has already counted. */
-export const NOTHING = STRENGTHS.length * VECTOR_LENGTH;
+export const NOTHING = PROMPT + VECTOR_LENGTH;
 /** From this index on, a cost may have the amounts for limits on the sum of an argument. */
 export const FIRST_SUM = NOTHING + 1;
 
@@ -80,6 +82,7 @@ export type SpendEstimate = {
   readonly knownLearned: number;
   readonly knownStrict: number;
   readonly typical: number;
+  readonly prompt?: number | undefined;
 };
 
 /** Units of which every call costs one. */
@@ -90,7 +93,7 @@ const COUNTED: ReadonlySet<number> = new Set([
 ]);
 
 const REQUEST_COST: readonly number[] = [
-  ...Array.from({ length: NOTHING }, (_, at) => (COUNTED.has(at % VECTOR_LENGTH) ? 1 : 0)),
+  ...Array.from({ length: NOTHING }, (_, at) => (at < PROMPT && COUNTED.has(at % VECTOR_LENGTH) ? 1 : 0)),
   0,
 ];
 
@@ -134,7 +137,7 @@ export function withComputeTime(cost: CallCost, timed: CallCost | undefined): Ca
 export function createModelCost(estimate: TokenEstimate, spend: SpendEstimate | undefined): CallCost {
   // A plain array: a typed array of this size lives outside the heap, and one per call slows the garbage collector.
   const cost = [...REQUEST_COST];
-  const { learned, typical, strict, known } = estimate;
+  const { learned, typical, strict, known, prompt = known } = estimate;
   writeTokens(cost, LEARNED, learned, learned.output);
   // The total uses the typical input: the doubled output estimate has enough margin for the input too.
   writeTotals(cost, LEARNED, typical, learned.output);
@@ -142,12 +145,14 @@ export function createModelCost(estimate: TokenEstimate, spend: SpendEstimate | 
   writeTokens(cost, KNOWN_LEARNED, known, known.output);
   writeTokens(cost, KNOWN_STRICT, known, knownStrictOutput(estimate));
   writeTokens(cost, TYPICAL, typical, typical.output);
+  writeTokens(cost, PROMPT, prompt, 0);
   if (spend !== undefined) {
     cost[LEARNED + UNIT_INDEX.USD] = toAmount(spend.learned, 0);
     cost[STRICT + UNIT_INDEX.USD] = toAmount(spend.strict, 0);
     cost[KNOWN_LEARNED + UNIT_INDEX.USD] = toAmount(spend.knownLearned, 0);
     cost[KNOWN_STRICT + UNIT_INDEX.USD] = toAmount(spend.knownStrict, 0);
     cost[TYPICAL + UNIT_INDEX.USD] = toAmount(spend.typical, 0);
+    cost[PROMPT + UNIT_INDEX.USD] = toAmount(spend.prompt ?? 0, 0);
   }
   return cost;
 }

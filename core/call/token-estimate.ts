@@ -1,6 +1,6 @@
 // The estimated tokens of one call before it runs, for each way in which a limit may reserve.
 
-import type { CountedTokens } from './counted-tokens.ts';
+import type { CountedTokens, InputTokens } from './counted-tokens.ts';
 
 /**
  * Token estimates for one LLM call. All are whole numbers, and `known <= strict`.
@@ -8,7 +8,8 @@ import type { CountedTokens } from './counted-tokens.ts';
  * - learned: the p90 input and twice the expected output. Charged under `reserve: Learned`.
  * - typical: the expected input and the median output.
  * - strict: the p99 input and the full output cap. Charged under `reserve: Strict`.
- * - known: a lower bound of the input. Only it can make a call too large.
+ * - known: a lower bound of the input, whatever the text is. It can make a call too large for any limit.
+ * - prompt: a lower bound of the input for ordinary text, at most `typical`. It can make a call too large for a budget.
  *
  * `strict` and `known` assume that no input is cached.
  */
@@ -17,6 +18,8 @@ export type TokenEstimate = {
   readonly typical: CountedTokens;
   readonly strict: CountedTokens;
   readonly known: CountedTokens;
+  /** Absent if only `known` is certain. */
+  readonly prompt?: InputTokens | undefined;
   /**
    * True if the caller capped its output. Then `strict.output` is that cap, and may make the call too large. Otherwise
    * it is the model's maximum or a guess, which is clamped to the bucket's capacity.

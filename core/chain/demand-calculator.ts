@@ -5,7 +5,7 @@
 import type { Slot } from '../bucket/bucket-shape.ts';
 import type { BucketTable } from '../bucket/bucket-table.ts';
 import { BudgetPace } from '../bucket/budget-pace.ts';
-import { type CallCost, KNOWN_LEARNED, TYPICAL, toAmount } from '../call/cost.ts';
+import { type CallCost, KNOWN_LEARNED, PROMPT, TYPICAL, toAmount } from '../call/cost.ts';
 import type { LimitRule } from '../policy/plan.ts';
 import type { Chain } from './chain.ts';
 import { NOT_CHARGED, type ReservationTable } from './reservation-table.ts';
@@ -62,9 +62,7 @@ export class DemandCalculator {
       this.#buckets.refill(slot, nowMs);
       const isTooLarge = this.#isTooLarge(chain, cost, at);
       if (isTooLarge) kind = 'too-large';
-      const amount = isTooLarge
-        ? (cost[chain.knownAt[at] as number] as number)
-        : this.clampedAmount(chain, cost, at);
+      const amount = isTooLarge ? this.#knownAmount(chain, cost, at) : this.clampedAmount(chain, cost, at);
       if (amount === 0) continue;
       const missing = isTooLarge
         ? amount - this.#buckets.levelOf(slot)
@@ -135,8 +133,17 @@ export class DemandCalculator {
   }
 
   #isTooLarge(chain: Chain, cost: CallCost, at: number): boolean {
-    const slot = chain.slots[at] as number;
-    return (cost[chain.knownAt[at] as number] as number) > this.#buckets.capacityOf(slot);
+    return this.#knownAmount(chain, cost, at) > this.#buckets.capacityOf(chain.slots[at] as number);
+  }
+
+  /**
+   * What the call costs at least. A budget also believes the size of the prompt. A rate does not, because it pays off a
+   * call above its burst by itself.
+   */
+  #knownAmount(chain: Chain, cost: CallCost, at: number): number {
+    const known = cost[chain.knownAt[at] as number] as number;
+    if (!this.#buckets.isBudget(chain.slots[at] as number)) return known;
+    return Math.max(known, cost[PROMPT + (chain.unitAt[at] as number)] as number);
   }
 
   /** The demand on a budget with a pace, with the wait that the pace requires. */

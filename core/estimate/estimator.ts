@@ -5,14 +5,14 @@
 // and model (pair-history.ts).
 // Only `learn` stores anything, so invented model names cost no memory until an upstream has served them.
 
-import { type CountedTokens, wholeInputTokens } from '../call/counted-tokens.ts';
+import { type CountedTokens, type InputTokens, wholeInputTokens } from '../call/counted-tokens.ts';
 import type { TokenEstimate } from '../call/token-estimate.ts';
 import type { Usage } from '../call/usage.ts';
 import { AnswerLengths, type LearnedLengths } from './answer-lengths.ts';
 import { ConversationLengths } from './conversation-lengths.ts';
 import type { InputFeatures } from './features.ts';
 import { InputModel } from './input-model.ts';
-import { leastInputTokens, mostBytesPerToken } from './known-tokens.ts';
+import { leastInputTokens, mostBytesPerToken, ordinaryInputTokens } from './known-tokens.ts';
 import { modelFamily } from './model-family.ts';
 import { COLD_UNSEEN_TOKENS, PairHistory } from './pair-history.ts';
 import { createFeatureVector, readFeatures } from './token-weights.ts';
@@ -140,11 +140,14 @@ export class Estimator {
     const answers = pair?.answers ?? this.#unseenAnswers;
     const uncachedShare = pair?.uncachedShare ?? 1;
     const most = mostOutput(call);
+    const prompt = plainPrompt(call.features, Math.min(expected, p90), pair);
+    const least = Math.max(known, prompt.input);
     return {
-      learned: toCounted(p90, known, uncachedShare, Math.min(REST_FACTOR * answers.mean, most)),
-      typical: toCounted(expected, known, uncachedShare, Math.min(answers.median, most)),
+      learned: toCounted(p90, least, uncachedShare, Math.min(REST_FACTOR * answers.mean, most)),
+      typical: toCounted(expected, least, uncachedShare, Math.min(answers.median, most)),
       strict: { input: strict, cacheReads: 0, output: strictCap ?? this.#unboundedOutput(pair) },
       known: { input: known, cacheReads: 0, output: 0 },
+      prompt,
       // The model's maximum is what the call could cost at most, not what its caller asked for.
       outputBounded: call.maxOutputTokens !== undefined,
     };
@@ -335,6 +338,17 @@ function leastKnown(
 ): number {
   if (features === undefined || pair?.readsCache === true) return 0;
   return leastInputTokens(features, bytesPerToken);
+}
+
+/** What the text of a body plainly costs. `most` is the estimate, which is lower if the model has proved cheaper. */
+function plainPrompt(
+  features: InputFeatures | undefined,
+  most: number,
+  pair: PairHistory | undefined,
+): InputTokens {
+  const whole = features === undefined ? 0 : Math.min(ordinaryInputTokens(features), Math.floor(most));
+  const cacheReads = Math.min(whole, pair?.mostCached ?? 0);
+  return { input: whole - cacheReads, cacheReads };
 }
 
 function isLearnable(usage: Usage): boolean {

@@ -1,4 +1,4 @@
-// A lower bound on the input tokens of a text, regardless of its content.
+// Lower bounds on the input tokens of a text: regardless of its content, and for ordinary text.
 
 import type { InputFeatures } from './features.ts';
 
@@ -30,4 +30,14 @@ export function mostBytesPerToken(family: string): number {
 export function leastInputTokens(features: InputFeatures, bytesPerToken: number): number {
   const bytes = features.proseBytes + features.codeBytes + features.nonAsciiBytes;
   return Math.ceil(bytes / bytesPerToken) + (features.tokens ?? 0);
+}
+
+/**
+ * Input tokens that ordinary text with these features costs at least. A whole number. Prose, code and JSON have at most
+ * 5.2 bytes a token in the recorded corpus. Other scripts have up to 5.5 there, and more if they are escaped. Only long
+ * runs of one character cost less.
+ */
+export function ordinaryInputTokens(features: InputFeatures): number {
+  const { proseBytes, codeBytes, digitBytes = 0, nonAsciiBytes, tokens = 0 } = features;
+  return Math.floor((proseBytes + codeBytes) / 6 + digitBytes / 4 + nonAsciiBytes / 12) + tokens;
 }

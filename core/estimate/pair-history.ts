@@ -29,6 +29,7 @@ export class PairHistory {
   #unseen: QuantileSketch | undefined;
   #uncachedShare = 1;
   #readsCache = false;
+  #longest = 0;
   #p99 = 0;
 
   constructor() {
@@ -58,6 +59,11 @@ export class PairHistory {
     return this.#readsCache;
   }
 
+  /** The most tokens that a call may find in the provider's cache: those of the longest call, if any call read from it. */
+  get mostCached(): number {
+    return this.#readsCache ? this.#longest : 0;
+  }
+
   /** The quantile `share` of unseen input tokens, among calls that have any. A whole number. */
   unseen(share: number): number {
     return this.#unseen === undefined ? COLD_UNSEEN_TOKENS : Math.ceil(this.#unseen.quantile(share)) - 1;
@@ -79,6 +85,7 @@ export class PairHistory {
     this.#outputs.add((isCut ? 2 : 1) * usage.outputTokens + 1, 1);
     this.#p99 = Math.ceil(this.#outputs.quantile(0.99)) - 1;
     this.#readsCache ||= usage.cacheReadTokens > 0;
+    this.#longest = Math.max(this.#longest, wholeInputTokens(usage) + usage.outputTokens);
     this.#shares.add(countedTokens(usage).input / wholeInputTokens(usage), 1);
     this.#uncachedShare = this.#shares.quantile(0.9);
   }

@@ -35,6 +35,7 @@ export function spendOf(price: Price, estimate: TokenEstimate, service: ServiceC
     strict: estimatedMicros(price, dearest(strict.input, strict.output, service), service),
     knownLearned: costMicros(price, cheapest(known.input, known.output, least)),
     knownStrict: estimatedMicros(price, cheapest(known.input, knownStrictOutput(estimate), least), TEXT),
+    prompt: estimate.prompt && costMicros(price, expected(estimate.prompt, 0, least)),
   };
 }
 

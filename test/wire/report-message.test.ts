@@ -70,7 +70,7 @@ describe('a report', () => {
     };
     const [ask] = sample.asks as [SidecarReport['asks'][number]];
     const vector = Array(11).fill(1e15);
-    const longest = { ...ask, call: { ...ask.call, ...names }, cost: [...Array(55).fill(1e15), 0] };
+    const longest = { ...ask, call: { ...ask.call, ...names }, cost: [...Array(66).fill(1e15), 0] };
     const of = { rule: 'x'.repeat(640), call: longest.call };
     const most = Math.min(REPORT_BOUNDS.asks, Math.floor(REPORT_BOUNDS.text / textLengthOf(longest)));
     const full = {
@@ -154,7 +154,7 @@ describe('a report', () => {
   });
 
   it('of a later version says what is known of it', () => {
-    const later = { ...ask, costAt: [0, 11, 96, 160], costAmounts: [1, 2, 3, 4], metering: 'partly' };
+    const later = { ...ask, costAt: [0, 11, 96, 192], costAmounts: [1, 2, 3, 4], metering: 'partly' };
     const ends = [{ id: 1n, used: Array(14).fill(1) }];
     const { asks } = readReport(create(ShardReportSchema, { ...good, asks: [later], ends }));
     expect(asks[0]?.metering).toBe('unreadable');

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { Estimator } from '../../../core/estimate/estimator.ts';
-import { leastInputTokens, mostBytesPerToken } from '../../../core/estimate/known-tokens.ts';
+import { leastInputTokens, mostBytesPerToken, ordinaryInputTokens } from '../../../core/estimate/known-tokens.ts';
 import { modelFamily } from '../../../core/estimate/model-family.ts';
 import { CORPUS, MODEL_OF, toCall, tokensOf, toUsage } from './recorded-corpus.ts';
 
@@ -15,6 +15,14 @@ describe.each(CORPUS.tokenizers)('the known input of a call counted by %s', (tok
       expect(known).toBeGreaterThanOrEqual(1);
       expect(known).toBeLessThanOrEqual(tokensOf(sample, tokenizer));
       estimator.learn(call, toUsage(tokensOf(sample, tokenizer)));
+    }
+  });
+
+  test('nor is the plain size of its prompt, which is a good part of it', () => {
+    for (const sample of CORPUS.samples) {
+      const share = ordinaryInputTokens(sample.features) / tokensOf(sample, tokenizer);
+      expect(share).toBeLessThan(0.9);
+      expect(share).toBeGreaterThanOrEqual(0.15);
     }
   });
 
@@ -41,4 +49,16 @@ test('the bound is as tight as the longest token allows: half the bytes a token 
 test('a family whose vocabulary is not published has the bound of the longest token of any', () => {
   expect(mostBytesPerToken('claude-opus')).toBe(mostBytesPerToken('house-model'));
   expect(mostBytesPerToken('house-model')).toBeGreaterThan(mostBytesPerToken('gpt-5'));
+});
+
+test('of a prompt only what no earlier call can have cached is plainly new, and that is reserved', () => {
+  const estimator = new Estimator();
+  const callOf = (proseBytes: number) =>
+    toCall({ proseBytes, codeBytes: 0, nonAsciiBytes: 0, messages: 1, media: 0, tools: 0 }, 'gpt-5');
+  const usage = { inputTokens: 100, cacheReadTokens: 13_000, cacheWriteTokens: 0, outputTokens: 900 };
+  for (let calls = 0; calls < 50; calls++) estimator.learn(callOf(60_000), usage);
+  expect(estimator.estimate(callOf(66_000)).prompt).toEqual({ input: 0, cacheReads: 11_000 });
+  const { prompt, learned } = estimator.estimate(callOf(600_000));
+  expect(prompt).toEqual({ input: 86_000, cacheReads: 14_000 });
+  expect(learned.input).toBe(86_000);
 });

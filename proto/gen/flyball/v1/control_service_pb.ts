@@ -1247,7 +1247,7 @@ export type Ask = Message<"flyball.v1.Ask"> & {
 
   /**
    * The positions of the call's non-zero costs. A position is the index of the unit, plus 32 times the index of the
-   * kind of amount: learned, strict, known learned, known strict, typical.
+   * kind of amount: learned, strict, known learned, known strict, typical, prompt.
    *
    * @generated from field: repeated uint32 cost_at = 13;
    */
