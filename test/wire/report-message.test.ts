@@ -1,7 +1,7 @@
 import { create, fromBinary, type MessageInitShape, toBinary } from '@bufbuild/protobuf';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { createRequestCost } from '../../core/call/cost.ts';
+import { createModelCost, createRequestCost, PROMPT } from '../../core/call/cost.ts';
 import {
   REPORT_BOUNDS,
   SENT_TOP_UPS,
@@ -70,7 +70,11 @@ describe('a report', () => {
     };
     const [ask] = sample.asks as [SidecarReport['asks'][number]];
     const vector = Array(11).fill(1e15);
-    const longest = { ...ask, call: { ...ask.call, ...names }, cost: [...Array(66).fill(1e15), 0] };
+    const tokens = { input: 1e15, cacheReads: 0, output: 0 };
+    const estimate = { learned: tokens, typical: tokens, strict: tokens, known: tokens, outputBounded: true };
+    const spend = { learned: 0, strict: 0, knownLearned: 0, knownStrict: 0, typical: 0, prompt: 1e15 };
+    const cost = Array.from(createModelCost(estimate, spend)).fill(1e15, 0, PROMPT);
+    const longest = { ...ask, call: { ...ask.call, ...names }, cost };
     const of = { rule: 'x'.repeat(640), call: longest.call };
     const most = Math.min(REPORT_BOUNDS.asks, Math.floor(REPORT_BOUNDS.text / textLengthOf(longest)));
     const full = {
