@@ -23,6 +23,7 @@ import { RegisterReconciler } from './sidecars/register-reconciler.ts';
 import { SidecarHub } from './sidecars/sidecar-hub.ts';
 import { SidecarRegister } from './sidecars/sidecar-register.ts';
 import { QuarantineRecorder } from './stops/quarantine-recorder.ts';
+import { ReplicaStops } from './stops/replica-stops.ts';
 import { StopRegister } from './stops/stop-register.ts';
 import type { StoreHealth } from './store/store.ts';
 import { SharedTasks } from './tasks/shared-tasks.ts';
@@ -51,6 +52,7 @@ export class ControlReplica implements ClaimUser {
   readonly #tasks: SharedTasks;
   readonly approvals: ReplicaApprovals;
   readonly notices: ReplicaNotices;
+  readonly stops: ReplicaStops;
   #membership: Membership | undefined;
   #cluster: Cluster | undefined;
   #sweeper: NodeJS.Timeout | undefined;
@@ -82,6 +84,7 @@ export class ControlReplica implements ClaimUser {
       send: (sidecar, reply) => this.hub.send(sidecar, reply),
     });
     this.notices = new ReplicaNotices(options, this.#shards);
+    this.stops = new ReplicaStops(store, clock);
     this.#tasks = new SharedTasks(store, clock);
     this.approvals = new ReplicaApprovals({
       ...options,

@@ -30,7 +30,6 @@ import { readAuditLog } from './registry/audit-log.ts';
 import { observeReplica, type ReplicaState, toReadiness } from './replica-state.ts';
 import { ControlServer } from './sidecars/control-server.ts';
 import type { SidecarAccess } from './sidecars/sidecar-access.ts';
-import { StopRegister } from './stops/stop-register.ts';
 import { stopRoutes } from './stops/stop-routes.ts';
 import type { Store } from './store/store.ts';
 
@@ -120,7 +119,7 @@ async function start(
   const replica = new ControlReplica({ ...settings, store, source, clock, log, metrics });
   observeReplica(metrics, () => replica.state);
   const approvalPort = await replica.approvals.start(settings, lifecycle);
-  const stops = new StopRegister(store, clock);
+  const { stops } = replica;
   const health = await createHealthServer({
     ...settings.health,
     readiness: () => [...toReadiness(replica.state), ...checks()],

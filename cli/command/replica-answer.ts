@@ -15,7 +15,7 @@ export function replicaBody(fetched: ViewResponse, { origin }: URL, topic: strin
   const causes: Readonly<Record<number, string>> = {
     403: 'answers only programs on its machine: run this there, with 127.0.0.1 in the URL',
     404: `knows no ${topic}: give the --health address of a control replica, or upgrade it`,
-    500: `cannot read or write the ${topic}: does etcd answer? Try again`,
+    500: `cannot read or write the ${topic}: does etcd answer, and has it room? Try again`,
   };
   const cause = fetched.kind === 'rejected' ? causes[fetched.status] : undefined;
   throw new Problem('UNAVAILABLE', `${origin} ${cause ?? NO_ANSWER}`);

@@ -48,7 +48,7 @@ async function actOn(
     kubectl.currentUser(),
   ]);
   return withReadyOperator(kubectl, (health) =>
-    act({ by, store: controlStops(health), terminal, toResume }, target),
+    act({ by, store: controlStops(health, terminal), terminal, toResume }, target),
   );
 }
 
@@ -111,7 +111,7 @@ export const clusterStops = clusterCommand({
         `unexpected argument "${words[0]}". To stop an agent: kubectl flyball stop`,
       );
     return withReadyOperator(new Kubectl(settings), (health) =>
-      listStops(controlStops(health), settings, terminal),
+      listStops(controlStops(health, terminal), settings, terminal),
     );
   },
 });

@@ -25,7 +25,7 @@ function actorOf({
   const place = control === undefined ? '' : ` --control ${control.origin}`;
   return {
     by: systemUser(),
-    store: control === undefined ? machineStops(terminal) : controlStops(control),
+    store: control === undefined ? machineStops(terminal) : controlStops(control, terminal),
     terminal,
     toResume: (target) => `flyball resume ${toTargetFlags(target)}${place}`,
   };

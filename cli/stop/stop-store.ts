@@ -4,6 +4,7 @@ import { mapOf } from '../../core/common/plain-value.ts';
 import { hasEffect, isSameTarget, parseActs, type StopAct, toActData } from '../../core/stop/stop-act.ts';
 import { type ActOutcome, MAX_STOPS } from '../../operator/stops/stop-register.ts';
 import { Problem } from '../../runtime/problem.ts';
+import { FullDisk, isOutOfSpace } from '../../sidecar/state-file/full-disk.ts';
 import { replay, StopFile } from '../../sidecar/stops/stop-file.ts';
 import type { Terminal } from '../command/command.ts';
 import { replicaBody } from '../command/replica-answer.ts';
@@ -36,6 +37,7 @@ export function machineStops(terminal: Terminal): StopStore {
     );
   const file = new StopFile(folder);
   const fail = (error: NodeJS.ErrnoException): never => {
+    if (isOutOfSpace(error)) throw new FullDisk(file.path, error);
     throw new Problem(
       'UNAVAILABLE',
       `cannot use ${file.path} (${error.code}): check its rights and the disk`,
@@ -43,6 +45,12 @@ export function machineStops(terminal: Terminal): StopStore {
     );
   };
   const history = (): Promise<StopAct[]> => file.read().catch(fail);
+  const append = async (act: StopAct): Promise<void> => {
+    if ((await file.append(act).catch(fail)) === 'disk') return;
+    terminal.err(
+      `warning: the disk of ${file.path} is full, so this ${act.kind} is only in memory, and ends with the machine's next start. Make room: the next stop or resume then saves it\n`,
+    );
+  };
   const stops = async (): Promise<StopAct[]> => replay(await history());
   return {
     reach: 'for every flyball run, serve and mcp of this user on this machine',
@@ -51,7 +59,7 @@ export function machineStops(terminal: Terminal): StopStore {
     history,
     act: async (act) => {
       if (act.kind === 'stop') {
-        await file.append(act).catch(fail);
+        await append(act);
         for (const { name } of await findHolders(act, terminal))
           terminal.err(`${name} keeps the later end that it has, until flyball resume\n`);
         return true;
@@ -59,7 +67,7 @@ export function machineStops(terminal: Terminal): StopStore {
       const holders = await findHolders(act, terminal);
       const { answers, problems } = await postConfirmed(holders, `/v1/resume?${toQuery(act)}`, terminal);
       const isLifted = holders.length > 0 ? answers.length > 0 : hasEffect(await stops(), act);
-      if (isLifted) await file.append(act).catch(fail);
+      if (isLifted) await append(act);
       if (problems.length > 0)
         throw new Problem('UNAVAILABLE', `the stop stays where it was not confirmed: ${problems.join('; ')}`);
       return isLifted;
@@ -86,7 +94,7 @@ function toQuery(act: StopAct): URLSearchParams {
 }
 
 /** The stops of a control plane, by the health address of one of its replicas. */
-export function controlStops(control: URL): StopStore {
+export function controlStops(control: URL, { err }: Pick<Terminal, 'err'>): StopStore {
   const list = async (path: string): Promise<StopAct[]> =>
     parseActs(replicaBody(await getView(control, path), control, 'stops'));
   return {
@@ -95,7 +103,7 @@ export function controlStops(control: URL): StopStore {
     stops: () => list('/v1/stops'),
     history: () => list('/v1/stops/history'),
     act: async (act) => {
-      const { outcome } = mapOf(
+      const { outcome, unsaved } = mapOf(
         replicaBody(await postAction(control, `/v1/stop?${toQuery(act)}`), control, 'stops'),
       );
       if (outcome === ('full' satisfies ActOutcome))
@@ -104,6 +112,10 @@ export function controlStops(control: URL): StopStore {
         throw new Problem(
           'UNAVAILABLE',
           'the replica did not understand this: use the flyball of its version',
+        );
+      if (unsaved === true)
+        err(
+          'warning: etcd is full, so only this replica has the stop, and sends it to all sidecars. Until there is room, keep it running and make further stops there\n',
         );
       return outcome === 'done';
     },

@@ -10,7 +10,7 @@ import type { Log } from '../../runtime/log.ts';
 import type { ReplicaApprovals } from '../approvals/replica-approvals.ts';
 import { findSavedBudgets, type ReplicaBudgets } from '../budgets/budget-routes.ts';
 import type { ReplicaState } from '../replica-state.ts';
-import { StopRegister } from '../stops/stop-register.ts';
+import type { ReplicaStops } from '../stops/replica-stops.ts';
 import { actAndLog } from '../stops/stop-routes.ts';
 import type { Store } from '../store/store.ts';
 import type { ActivityBoard } from './activity-board.ts';
@@ -21,6 +21,7 @@ import { toPolicyStops } from './policy-stops.ts';
 /** What the page needs of its replica. */
 export type ShownReplica = ReplicaBudgets & {
   readonly state: ReplicaState;
+  readonly stops: ReplicaStops;
   readonly approvals: Pick<ReplicaApprovals, 'keeper'>;
 };
 
@@ -41,7 +42,7 @@ const LIMITS_MS = 2_000;
 /** Creates the source. It does no work between requests. */
 export function createPageSource(replica: ShownReplica, parts: PageSourceParts): PageSource {
   const { store, clock, log, history, board } = parts;
-  const stops = new StopRegister(store, clock);
+  const { stops } = replica;
   const { keeper } = replica.approvals;
   let kept: { readonly limits: Promise<MostUsed>; readonly atMs: number } | undefined;
   const forgetLimits = (): void => {

@@ -108,7 +108,7 @@ it.each([
   [404, 'upgrade it'],
 ])('a replica that answers %i is not said to be away', async (status, says) => {
   const replica = await serve((_, response) => response.writeHead(status).end());
-  await expect(controlStops(replica).stops()).rejects.toThrow(says);
+  await expect(controlStops(replica, { err: () => undefined }).stops()).rejects.toThrow(says);
 });
 
 it.each([

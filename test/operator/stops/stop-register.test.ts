@@ -8,6 +8,7 @@ import { MemoryKeys } from '../../../operator/store/memory-keys.ts';
 import { createMemoryStore } from '../../../operator/store/memory-store.ts';
 import type { Store } from '../../../operator/store/store.ts';
 import { createClock } from '../../../runtime/clock.ts';
+import { Problem } from '../../../runtime/problem.ts';
 import { ControlStops } from '../../../sidecar/control/control-stops.ts';
 import { actOf } from '../../core/stop/acts.ts';
 import { call, startControlled } from '../../sidecar/control/controlled.ts';
@@ -28,7 +29,7 @@ beforeEach(() => {
 });
 afterEach(() => world.close());
 
-const keeperAt = ({ healthPort }: WorldReplica) => controlStops(new URL(`http://127.0.0.1:${healthPort}`));
+const keeperAt = ({ healthPort }: WorldReplica, warnings: string[] = []) => controlStops(new URL(`http://127.0.0.1:${healthPort}`), { err: (text) => void warnings.push(text) });
 const untilStatus = (sidecar: Governed, status: number) =>
   until(
     () => call(sidecar),
@@ -181,4 +182,30 @@ it('quarantines leave room for those of other namespaces, and for the stops of p
     counts.push((await register.stops()).length);
   }
   expect(counts).toEqual([32, 64, 96, MAX_STOPS / 2, MAX_STOPS / 2]);
+});
+
+it('a stop holds while etcd is full, and is saved once there is room', async () => {
+  const memory = createMemoryStore(createClock(), world.keys);
+  const write = memory.write.bind(memory);
+  let isFull = false;
+  memory.write = (...all) => (isFull ? Promise.reject(new Problem('EXHAUSTED', 'etcd is full')) : write(...all));
+  const replica = await world.start(POLICY, { store: memory });
+  const sidecar = await startControlled([replica.address]);
+  const warnings: string[] = [];
+  const keeper = keeperAt(replica, warnings);
+  await untilStatus(sidecar, 200);
+  isFull = true;
+  await keeper.act(actOf({}));
+  await untilStatus(sidecar, 403);
+  expect(await keeper.act(actOf({}, { kind: 'resume' }))).toBe(true);
+  await untilStatus(sidecar, 200);
+  await keeper.act(actOf({}));
+  await untilStatus(sidecar, 403);
+  expect([await keeper.stops(), await keeper.history()]).toMatchObject([[{ target: {} }], []]);
+  expect(warnings).toEqual(Array(2).fill(expect.stringContaining('etcd is full')));
+
+  isFull = false;
+  await until(keeper.history, ({ length }) => length === 1);
+  expect(await keeper.act(actOf({}, { kind: 'resume' }))).toBe(true);
+  await untilStatus(sidecar, 200);
 });

@@ -1,0 +1,109 @@
+// The stops as one replica sends them: those in etcd, and those that it could not write because etcd is full.
+//
+// Every sidecar is connected to every replica, and takes the list with the highest revision. So one replica can make a
+// stop hold everywhere without etcd. It writes the stop as soon as there is room.
+
+import { activeAt, applyAct, isSameTarget, type StopAct } from '../../core/stop/stop-act.ts';
+import { NO_STOPS, type StopList } from '../../core/stop/stop-list.ts';
+import type { Clock } from '../../runtime/clock.ts';
+import { toProblem } from '../../runtime/problem.ts';
+import type { Store } from '../store/store.ts';
+import { type ActOutcome, MAX_STOPS, StopRegister } from './stop-register.ts';
+
+const RETRY_MS = 1_000;
+
+export class ReplicaStops {
+  readonly #register: StopRegister;
+  readonly #clock: Pick<Clock, 'wallMs'>;
+  #stored = NO_STOPS;
+  #unsaved: readonly StopAct[] = [];
+  /** The revision of the last list that was made here; 0 once etcd has a later one. */
+  #revision = 0;
+  #changed: ((list: StopList) => void) | undefined;
+  #retry: NodeJS.Timeout | undefined;
+
+  constructor(store: Store, clock: Pick<Clock, 'wallMs'>) {
+    this.#register = new StopRegister(store, clock);
+    this.#clock = clock;
+  }
+
+  /** Like `StopRegister.watch`, for one watcher. */
+  watch(changed: (list: StopList) => void): () => void {
+    this.#changed = changed;
+    const end = this.#register.watch((list) => {
+      this.#stored = list;
+      this.#unsaved = this.#unsaved.filter((stop) => !isStored(stop, list));
+      if (this.#unsaved.length === 0 && list.revision > this.#revision) this.#revision = 0;
+      if (this.#revision === 0) changed(list);
+      else this.#publish();
+    });
+    return () => {
+      this.#changed = undefined;
+      clearTimeout(this.#retry);
+      end();
+    };
+  }
+
+  /** See `StopRegister.history`. */
+  history(): Promise<StopAct[]> {
+    return this.#register.history();
+  }
+
+  /** Like `StopRegister.stops`, with the unsaved ones. */
+  async stops(): Promise<readonly StopAct[]> {
+    const stored = await this.#register.stops();
+    return this.#unsaved.reduce(applyAct, stored);
+  }
+
+  /** True if the stop of this target is not in etcd yet. */
+  isUnsaved({ target }: Pick<StopAct, 'target'>): boolean {
+    return this.#unsaved.some((stop) => isSameTarget(stop.target, target));
+  }
+
+  /** Like `StopRegister.act`. If etcd is full, a stop holds all the same. */
+  async act(given: StopAct): Promise<ActOutcome> {
+    const act = { ...given, atMs: Math.floor(this.#clock.wallMs()) };
+    try {
+      const outcome = await this.#register.act(act);
+      if (outcome === 'full' || !this.isUnsaved(act)) return outcome;
+      // The act replaces the unsaved one. A stop stays among them until the watch shows it.
+      this.#unsaved = applyAct(this.#unsaved, act).filter((stop) => !isStored(stop, this.#stored));
+      this.#publish();
+      return 'done';
+    } catch (error) {
+      if (act.kind !== 'stop' || toProblem(error).code !== 'EXHAUSTED') throw error;
+      return this.#keepUnsaved(act);
+    }
+  }
+
+  #keepUnsaved(stop: StopAct): ActOutcome {
+    if (isStored(stop, this.#stored) && !this.isUnsaved(stop)) return 'done';
+    const unsaved = applyAct(this.#unsaved, stop);
+    if (unsaved.length > MAX_STOPS) return 'full';
+    this.#unsaved = unsaved;
+    this.#publish();
+    this.#retry ??= setTimeout(() => void this.#save(), RETRY_MS);
+    return 'done';
+  }
+
+  #publish(): void {
+    const after = Math.max(this.#revision, this.#stored.revision) + 1;
+    this.#revision = Math.max(after, Math.floor(this.#clock.wallMs()));
+    this.#changed?.({ revision: this.#revision, stops: this.#unsaved.reduce(applyAct, this.#stored.stops) });
+  }
+
+  async #save(): Promise<void> {
+    this.#unsaved = activeAt(this.#unsaved, this.#clock.wallMs());
+    const [oldest] = this.#unsaved;
+    // The log already says that etcd is full.
+    if (oldest !== undefined) await this.#register.act(oldest).catch(() => undefined);
+    const isDue = this.#unsaved.length > 0 && this.#changed !== undefined;
+    this.#retry = isDue ? setTimeout(() => void this.#save(), RETRY_MS) : undefined;
+  }
+}
+
+/** Ends are stored in whole seconds, rounded up. */
+function isStored({ target, untilMs }: StopAct, { stops }: StopList): boolean {
+  const storedMs = Math.ceil(untilMs / 1_000) * 1_000;
+  return stops.some((stop) => isSameTarget(stop.target, target) && stop.untilMs === storedMs);
+}
