@@ -3,13 +3,16 @@
 import type { DueUse, FindUse, UseRecord } from '../../core/key/durable-use.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import type { SharedSpending } from '../call/use-persistence.ts';
-import { SharedUseStore } from './shared-use-store.ts';
+import { FullDisk } from '../state-file/full-disk.ts';
+import { peekBudgets, SharedUseStore } from './shared-use-store.ts';
 import type { SaverObserver } from './use-saver.ts';
 
 /** Stores a governor's budget spending in a shared folder. */
 export class SharedBudgets implements SharedSpending {
   readonly #clock: Clock;
   readonly #observer: SaverObserver;
+  #directory: string | undefined;
+  /** Undefined while the disk of `#directory` is too full to open it. */
   #store: SharedUseStore | undefined;
   #isFailing = false;
 
@@ -19,7 +22,7 @@ export class SharedBudgets implements SharedSpending {
   }
 
   get isOn(): boolean {
-    return this.#store !== undefined;
+    return this.#directory !== undefined;
   }
 
   /** Did the last step fail? */
@@ -27,16 +30,29 @@ export class SharedBudgets implements SharedSpending {
     return this.#isFailing;
   }
 
-  /** Starts to use the budgets in this folder. Throws the Problems of `openUseDatabase`. */
+  /**
+   * Starts to use the budgets in this folder. Throws the Problems of `openUseDatabase`, but not that of a full disk:
+   * each step then fails, until there is room.
+   */
   open(directory: string): void {
-    this.#store ??= new SharedUseStore(directory, this.#clock);
+    try {
+      this.#store ??= new SharedUseStore(directory, this.#clock);
+    } catch (error) {
+      if (!(error instanceof FullDisk)) throw error;
+      this.#fail(error);
+    }
+    this.#directory = directory;
   }
 
   load(): readonly UseRecord[] {
-    return this.#try(() => this.#store?.load()) ?? [];
+    if (this.#directory === undefined) return [];
+    return this.#try(() => this.#store?.load()) ?? peekBudgets(this.#directory);
   }
 
   begin(adopt: Parameters<SharedSpending['begin']>[0]): boolean {
+    const directory = this.#directory;
+    if (directory === undefined) return false;
+    this.#store ??= this.#try(() => new SharedUseStore(directory, this.#clock));
     const store = this.#store;
     if (store === undefined) return false;
     let isBegun = false;
@@ -63,6 +79,7 @@ export class SharedBudgets implements SharedSpending {
   }
 
   close(): void {
+    this.#directory = undefined;
     this.#store?.close();
     this.#store = undefined;
   }
@@ -71,9 +88,13 @@ export class SharedBudgets implements SharedSpending {
     try {
       return step();
     } catch (error) {
-      this.#observer.failed(error, !this.#isFailing);
-      this.#isFailing = true;
+      this.#fail(error);
       return undefined;
     }
+  }
+
+  #fail(error: unknown): void {
+    this.#observer.failed(error, !this.#isFailing);
+    this.#isFailing = true;
   }
 }

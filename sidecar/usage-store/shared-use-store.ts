@@ -5,7 +5,9 @@
 // still refund. Other processes then wait for that refund instead of treating the budget as used up.
 
 import { randomUUID } from 'node:crypto';
+import { join } from 'node:path';
 import type { DatabaseSync } from 'node:sqlite';
+import { pathToFileURL } from 'node:url';
 import type { BucketName, DueUse, SharedUse, UseRecord } from '../../core/key/durable-use.ts';
 import { MOST_IDLE_MS } from '../../core/policy/rules/idle-rules.ts';
 import type { Clock } from '../../runtime/clock.ts';
@@ -57,7 +59,12 @@ export class SharedUseStore {
   constructor(directory: string, clock: Clock) {
     this.#clock = clock;
     this.#opened = openUseDatabase(directory, TOGETHER);
-    this.#statements = prepare(this.#opened.database, clock.wallMs());
+    try {
+      this.#statements = prepare(this.#opened.database, clock.wallMs());
+    } catch (error) {
+      this.#opened.database.close();
+      throw toStateProblem(error, this.#opened.file);
+    }
   }
 
   /**
@@ -78,8 +85,7 @@ export class SharedUseStore {
 
   load(): UseRecord[] {
     const { database, file } = this.#opened;
-    const rows = database.prepare('SELECT * FROM bucket_use WHERE period_end_ms > 0').all();
-    return rows.map((row) => toRecord(row, file));
+    return selectBudgets(database, file);
   }
 
   find(name: BucketName): SharedUse {
@@ -138,6 +144,29 @@ export class SharedUseStore {
       throw toStateProblem(error, file);
     }
   }
+}
+
+/**
+ * Reads the budgets without a lock or a write, as a full disk requires. It misses the latest use if a process was
+ * killed, so nothing may be spent on its word. None if the file cannot be read.
+ */
+export function peekBudgets(directory: string): UseRecord[] {
+  const file = join(directory, 'use.db');
+  const { DatabaseSync } = process.getBuiltinModule('node:sqlite');
+  let database: DatabaseSync | undefined;
+  try {
+    database = new DatabaseSync(new URL('?immutable=1', pathToFileURL(file)), { readOnly: true });
+    return selectBudgets(database, file);
+  } catch {
+    return [];
+  } finally {
+    database?.close();
+  }
+}
+
+function selectBudgets(database: DatabaseSync, file: string): UseRecord[] {
+  const rows = database.prepare('SELECT * FROM bucket_use WHERE period_end_ms > 0').all();
+  return rows.map((row) => toRecord(row, file));
 }
 
 function prepare(database: DatabaseSync, wallMs: number) {

@@ -14,6 +14,7 @@ import { isExtras } from '../../core/extra/change-extras.ts';
 import type { BucketName, UseRecord } from '../../core/key/durable-use.ts';
 import { makeFolderSync } from '../../runtime/make-folder.ts';
 import { Problem } from '../../runtime/problem.ts';
+import { FullDisk, hasNoRoom, isOutOfSpace } from '../state-file/full-disk.ts';
 
 /** "Flyb": marks a file as ours. */
 const APPLICATION_ID = 0x46_6c_79_62;
@@ -76,7 +77,7 @@ export const DELETE = `DELETE FROM bucket_use WHERE ${OF_BUCKET}`;
 export const DELETE_OPEN = `DELETE FROM open_call WHERE ${OF_BUCKET}`;
 
 /** Primary result codes of SQLite (sqlite.org/rescode.html). */
-const CODES = { busy: 5, corrupt: 11, full: 13, cannotOpen: 14, notADatabase: 26 } as const;
+const CODES = { busy: 5, io: 10, corrupt: 11, full: 13, cannotOpen: 14, notADatabase: 26 } as const;
 
 /** An open state file. */
 export type UseDatabase = {
@@ -248,6 +249,7 @@ export function toStateProblem(error: unknown, file: string): Problem {
       error,
     );
   }
+  if (isFull(error, file)) return new FullDisk(`the state file ${file}`, error);
   switch (codeOf(error)) {
     case CODES.corrupt:
     case CODES.notADatabase:
@@ -256,8 +258,6 @@ export function toStateProblem(error: unknown, file: string): Problem {
       const fix = 'give each its own --state DIR, or join the running one with --join';
       return new Problem('CONFLICT', `the state file ${file} is in use by another flyball; ${fix}`, error);
     }
-    case CODES.full:
-      return new Problem('UNAVAILABLE', `the disk of the state file ${file} is full; make room`, error);
     default: {
       const why = error instanceof Error ? error.message : 'unknown error';
       return new Problem(
@@ -267,6 +267,13 @@ export function toStateProblem(error: unknown, file: string): Problem {
       );
     }
   }
+}
+
+/** SQLite reports a full disk as such only when it writes rows, not when it creates its files. */
+function isFull(error: unknown, file: string): boolean {
+  const code = codeOf(error);
+  if (code === CODES.io || code === CODES.cannotOpen) return hasNoRoom(dirname(file));
+  return code === CODES.full || isOutOfSpace(error);
 }
 
 /** The primary result code; -1 if the error is not from SQLite. */
