@@ -158,7 +158,7 @@ export function denyMissingPolicies(callerHash: number): Denial {
 
 /** Denies a call because the use of one of its budgets cannot be saved. */
 export function denyUnsaved(callerHash: number): Denial {
-  const detail = 'What a budget spends cannot be saved at the moment, so nothing may be spent from it. A disk may be full.';
+  const detail = 'What a budget spends cannot be saved, so nothing may be spent: a disk may be full.';
   return unavailable('STATE_NOT_SAVED', callerHash, detail);
 }
 
