@@ -5,6 +5,7 @@ import type { PageSource } from '../core/page/page-source.ts';
 import type { PolicyLoad, PolicySource } from '../core/policy/policy-source.ts';
 import { historyRoutes } from '../history/history-routes.ts';
 import { createClock } from '../runtime/clock.ts';
+import { watchClock } from '../runtime/clock-watch.ts';
 import {
   createHealthServer,
   joinRoutes,
@@ -31,7 +32,6 @@ import { readAuditLog } from './registry/audit-log.ts';
 import { observeReplica, type ReplicaState, toReadiness } from './replica-state.ts';
 import { ControlServer } from './sidecars/control-server.ts';
 import type { SidecarAccess } from './sidecars/sidecar-access.ts';
-import { StopRegister } from './stops/stop-register.ts';
 import { stopRoutes } from './stops/stop-routes.ts';
 import type { Store } from './store/store.ts';
 
@@ -94,6 +94,7 @@ const CLOSE_GRACE_MS = 2_000;
  */
 export async function startReplica(settings: ReplicaSettings, parts: ReplicaParts): Promise<RunningReplica> {
   const lifecycle = createLifecycle(createClock());
+  lifecycle.onStop('clock', watchClock(createClock(), parts.log), 0);
   lifecycle.onStop('store', () => parts.store.close(), CLOSE_GRACE_MS);
   const close = async (): Promise<void> => {
     for (const { name, error } of await lifecycle.stop(LEAVE_GRACE_MS + 2 * CLOSE_GRACE_MS))
@@ -121,7 +122,7 @@ async function start(
   const replica = new ControlReplica({ ...settings, store, source, clock, log, metrics });
   observeReplica(metrics, () => replica.state);
   const approvalPort = await replica.approvals.start(settings, lifecycle);
-  const stops = new StopRegister(store, clock);
+  const { stops } = replica;
   const health = await createHealthServer({
     ...settings.health,
     readiness: () => [...toReadiness(replica.state), ...checks()],

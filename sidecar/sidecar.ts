@@ -4,6 +4,7 @@ import { resolve } from 'node:path';
 import type { HistoryReader } from '../core/history/usage-history.ts';
 import { historyRoutes } from '../history/history-routes.ts';
 import { type Clock, createClock } from '../runtime/clock.ts';
+import { watchClock } from '../runtime/clock-watch.ts';
 import { joinRoutes } from '../runtime/health-server.ts';
 import { observeProcess } from '../runtime/instruments.ts';
 import { createLifecycle, type Lifecycle } from '../runtime/lifecycle.ts';
@@ -68,6 +69,7 @@ export type Sidecar = {
 export async function startSidecar(settings: SidecarSettings, parts: SidecarParts): Promise<Sidecar> {
   const clock = createClock();
   const lifecycle = createLifecycle(clock);
+  lifecycle.onStop('clock', watchClock(clock, parts.log), 0);
   try {
     return await start(settings, parts, { clock, lifecycle });
   } catch (error) {

@@ -4,6 +4,7 @@
 import { chmodSync, type Stats, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import type { DatabaseSync } from 'node:sqlite';
+import { isSetBack, type SetBack } from '../../core/bucket/budget-period.ts';
 import type { Extras } from '../../core/bucket/extras.ts';
 import type { IdleEnd } from '../../core/bucket/saved-use.ts';
 import { isIdleEnd } from '../../core/chain/idle-budgets.ts';
@@ -13,6 +14,7 @@ import { isExtras } from '../../core/extra/change-extras.ts';
 import type { BucketName, UseRecord } from '../../core/key/durable-use.ts';
 import { makeFolderSync } from '../../runtime/make-folder.ts';
 import { Problem } from '../../runtime/problem.ts';
+import { FullDisk, hasNoRoom, isOutOfSpace } from '../state-file/full-disk.ts';
 
 /** "Flyb": marks a file as ours. */
 const APPLICATION_ID = 0x46_6c_79_62;
@@ -42,7 +44,11 @@ const SCHEMA = `
 `;
 
 /** Columns that were added later. Earlier versions ignore them, so the format version is unchanged. */
-const ADDED_COLUMNS: Readonly<Record<string, string>> = { extras: 'TEXT', idle_end: 'TEXT' };
+const ADDED_COLUMNS: Readonly<Record<string, string>> = {
+  extras: 'TEXT',
+  idle_end: 'TEXT',
+  set_back: 'TEXT',
+};
 
 /** The table in which processes that share budgets save the reservations of their open calls. */
 export const OPEN_CALLS = `
@@ -58,11 +64,12 @@ export const OPEN_CALLS = `
 `;
 
 export const UPSERT = `
-  INSERT INTO bucket_use (rule_id, kind, key, payer, used, wall_ms, most_allowed, period_end_ms, extras, idle_end)
-  VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?)
+  INSERT INTO bucket_use (rule_id, kind, key, payer, used, wall_ms, most_allowed, period_end_ms, extras, idle_end,
+    set_back)
+  VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)
   ON CONFLICT DO UPDATE SET payer = excluded.payer, used = excluded.used, wall_ms = excluded.wall_ms,
     most_allowed = excluded.most_allowed, period_end_ms = excluded.period_end_ms, extras = excluded.extras,
-    idle_end = excluded.idle_end
+    idle_end = excluded.idle_end, set_back = excluded.set_back
 `;
 
 export const OF_BUCKET = 'rule_id = ? AND kind = ? AND key = ?';
@@ -70,7 +77,7 @@ export const DELETE = `DELETE FROM bucket_use WHERE ${OF_BUCKET}`;
 export const DELETE_OPEN = `DELETE FROM open_call WHERE ${OF_BUCKET}`;
 
 /** Primary result codes of SQLite (sqlite.org/rescode.html). */
-const CODES = { busy: 5, corrupt: 11, full: 13, cannotOpen: 14, notADatabase: 26 } as const;
+const CODES = { busy: 5, io: 10, corrupt: 11, full: 13, cannotOpen: 14, notADatabase: 26 } as const;
 
 /** An open state file. */
 export type UseDatabase = {
@@ -160,7 +167,9 @@ export function toRow(record: UseRecord): (string | number | null)[] {
   const extras = record.extras ? JSON.stringify({ until: String(periodEndMs), extras: record.extras }) : null;
   const savedMs = Math.floor(wallMs);
   const idleEnd = record.idleEnd ? JSON.stringify({ savedMs, end: record.idleEnd }) : null;
-  return [ruleId, kind, JSON.stringify(key), payer, used, savedMs, mostAllowed, periodEndMs, extras, idleEnd];
+  const setBack = record.setBack ? JSON.stringify({ savedMs, setBack: record.setBack }) : null;
+  const name = [ruleId, kind, JSON.stringify(key), payer];
+  return [...name, used, savedMs, mostAllowed, periodEndMs, extras, idleEnd, setBack];
 }
 
 /** Throws a Problem (INVALID) for a row that no store wrote. */
@@ -179,6 +188,7 @@ function readRecord(row: Readonly<Record<string, unknown>>): UseRecord | undefin
   if (key === undefined || numbers.some(Number.isNaN) || used < 0) return undefined;
   const extras = parseExtras(row.extras, periodEndMs);
   const idleEnd = parseIdleEnd(row.idle_end, wallMs);
+  const setBack = parseSetBack(row.set_back, wallMs);
   return {
     ruleId: String(row.rule_id),
     kind: row.kind as BucketName['kind'], // The table checks it.
@@ -190,6 +200,7 @@ function readRecord(row: Readonly<Record<string, unknown>>): UseRecord | undefin
     periodEndMs,
     ...(extras && { extras }),
     ...(idleEnd && { idleEnd }),
+    ...(setBack && { setBack }),
   };
 }
 
@@ -205,6 +216,12 @@ function parseExtras(text: unknown, periodEndMs: number): Extras | undefined {
 function parseIdleEnd(text: unknown, wallMs: number): IdleEnd | undefined {
   const { savedMs, end } = mapOf(typeof text === 'string' ? parseJsonText(text) : undefined);
   return savedMs === wallMs && isIdleEnd(end) ? end : undefined;
+}
+
+/** Undefined if an earlier version has written the row since. */
+function parseSetBack(text: unknown, wallMs: number): SetBack | undefined {
+  const { savedMs, setBack } = mapOf(typeof text === 'string' ? parseJsonText(text) : undefined);
+  return savedMs === wallMs && isSetBack(setBack) ? setBack : undefined;
 }
 
 function parseKey(text: string): readonly string[] | undefined {
@@ -232,6 +249,7 @@ export function toStateProblem(error: unknown, file: string): Problem {
       error,
     );
   }
+  if (isFull(error, file)) return new FullDisk(`the state file ${file}`, error);
   switch (codeOf(error)) {
     case CODES.corrupt:
     case CODES.notADatabase:
@@ -240,8 +258,6 @@ export function toStateProblem(error: unknown, file: string): Problem {
       const fix = 'give each its own --state DIR, or join the running one with --join';
       return new Problem('CONFLICT', `the state file ${file} is in use by another flyball; ${fix}`, error);
     }
-    case CODES.full:
-      return new Problem('UNAVAILABLE', `the disk of the state file ${file} is full; make room`, error);
     default: {
       const why = error instanceof Error ? error.message : 'unknown error';
       return new Problem(
@@ -251,6 +267,13 @@ export function toStateProblem(error: unknown, file: string): Problem {
       );
     }
   }
+}
+
+/** SQLite reports a full disk as such only when it writes rows, not when it creates its files. */
+function isFull(error: unknown, file: string): boolean {
+  const code = codeOf(error);
+  if (code === CODES.io || code === CODES.cannotOpen) return hasNoRoom(dirname(file));
+  return code === CODES.full || isOutOfSpace(error);
 }
 
 /** The primary result code; -1 if the error is not from SQLite. */
