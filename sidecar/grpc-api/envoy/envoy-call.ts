@@ -25,10 +25,11 @@ const NO_REPORT =
 export type EnvoyCall = {
   /**
    * - request: it has hits of `requests`. It is decided, and charged only if it is allowed.
-   * - report: it has only other hits. They were used already, so they are always charged.
+   * - report: it has hits of other units. They were used already, so they are always charged.
+   * - total: it has only hits of `total_tokens`. It is a report if one is due, and else an estimate before a call.
    * - check: it has no hits, and is charged nothing.
    */
-  readonly kind: 'request' | 'report' | 'check';
+  readonly kind: 'request' | 'report' | 'total' | 'check';
   readonly wanted: Pick<CallRequest, 'call' | 'cost' | 'metering' | 'isUnbounded' | 'why'>;
   readonly use: CallSettlement & { readonly actual: CostVector };
 };
@@ -90,7 +91,8 @@ function invalid(problem: string): InvalidCall {
 
 function kindOf(hits: Hits): EnvoyCall['kind'] {
   if ((hits.requests ?? 0) > 0) return 'request';
-  return Object.values(hits).some((amount) => amount > 0) ? 'report' : 'check';
+  if (!Object.values(hits).some((amount) => amount > 0)) return 'check';
+  return Object.keys(hits).join() === 'total_tokens' ? 'total' : 'report';
 }
 
 /** Undefined if no descriptor counts tokens or dollars. The unexplained part of a total is output, which costs most. */

@@ -3,7 +3,10 @@
 import type { ServerUnaryCall } from '@grpc/grpc-js';
 import type { Call } from '../../../core/call/call.ts';
 import { NO_COST } from '../../../core/call/cost.ts';
+import type { Chain } from '../../../core/chain/chain.ts';
+import type { DecideRequest } from '../../../core/chain/decide-request.ts';
 import type { Denial } from '../../../core/denial/denial.ts';
+import { RecentTable } from '../../../core/runaway/recent-table.ts';
 import type {
   RateLimitRequestSchema,
   RateLimitResponse,
@@ -26,10 +29,11 @@ type Rpc = ServerUnaryCall<Received<typeof RateLimitRequestSchema>, RateLimitRes
 
 /** Creates the handler of ShouldRateLimit. */
 export function createRateLimitService(context: LimitsContext): Handlers<typeof RateLimitService> {
+  const due = new DueReports();
   return {
     shouldRateLimit: (rpc, reply) => {
       const connection = context.connections.find(rpc.getPeer()) ?? CLOSED;
-      new RateLimitRpc(context, rpc, connection, (response) => reply(null, response)).start();
+      new RateLimitRpc({ context, due }, rpc, connection, (response) => reply(null, response)).start();
     },
   };
 }
@@ -37,10 +41,40 @@ export function createRateLimitService(context: LimitsContext): Handlers<typeof 
 /** A report counts even if its connection has closed. */
 const CLOSED: CallerConnection = { id: 0, isOpen: false };
 
+/** The callers whose due reports are remembered. It is bounded because callers choose their names. */
+const MAX_CALLERS = 10_000;
+
+/**
+ * Counts, for each agent and user, the allowed calls whose tokens are not reported yet. agentgateway sends an estimate
+ * before a call in the same form as the report after it, and only this count tells them apart. A count that is too high
+ * charges a denied call. One that is too low, as after a restart, loses a total that no longer fits.
+ */
+class DueReports {
+  readonly #counts = new RecentTable<number, string>(MAX_CALLERS);
+
+  expect(call: Call): void {
+    const caller = callerOf(call);
+    this.#counts.set(caller, (this.#counts.get(caller) ?? 0) + 1);
+  }
+
+  /** False if none was due. */
+  take(call: Call): boolean {
+    const caller = callerOf(call);
+    const count = this.#counts.get(caller) ?? 0;
+    if (count > 0) this.#counts.set(caller, count - 1);
+    return count > 0;
+  }
+}
+
+function callerOf({ agent, user }: Call): string {
+  return `${agent}/${user}`;
+}
+
 /** One RPC, from its request to its response. */
 class RateLimitRpc implements HeldRpc {
   place = 0;
   readonly #context: LimitsContext;
+  readonly #due: DueReports;
   readonly #rpc: Rpc;
   readonly #connection: CallerConnection;
   readonly #reply: (response: RateLimitResponse) => void;
@@ -48,12 +82,13 @@ class RateLimitRpc implements HeldRpc {
   #pending: PendingCall | undefined;
 
   constructor(
-    context: LimitsContext,
+    { context, due }: { readonly context: LimitsContext; readonly due: DueReports },
     rpc: Rpc,
     connection: CallerConnection,
     reply: (response: RateLimitResponse) => void,
   ) {
     this.#context = context;
+    this.#due = due;
     this.#rpc = rpc;
     this.#connection = connection;
     this.#reply = reply;
@@ -85,7 +120,7 @@ class RateLimitRpc implements HeldRpc {
     const pending = new PendingCall(
       this.#context,
       { ...wanted, toRepeatable, maxHoldMs: holdBoundMs(timeoutMs) },
-      (result) => this.#conclude(result, use),
+      (result) => this.#conclude(result, wanted.call, use),
     );
     this.#pending = pending;
     pending.start();
@@ -97,7 +132,7 @@ class RateLimitRpc implements HeldRpc {
     });
   }
 
-  #conclude(result: CallResult, use: EnvoyCall['use']): void {
+  #conclude(result: CallResult, call: Call, use: EnvoyCall['use']): void {
     this.#endHold();
     if (result.kind === 'denied') {
       this.#sendDenial(result.recorded);
@@ -106,26 +141,38 @@ class RateLimitRpc implements HeldRpc {
     const { governor } = this.#context;
     const { allowed } = result;
     allowed.settle(use);
+    if (use.usage !== undefined) this.#due.expect(call);
     this.#reply(toAllowedResponse(this.#descriptors, governor.standings(allowed.chain), allowed.id));
   }
 
-  /** Answers whether a call with these amounts would pass. The amounts of a report are charged either way. */
+  /**
+   * Answers whether a call with these amounts would pass. The amounts of a report are charged either way, and those of
+   * an estimate only if it would.
+   */
   #checkAndCharge({ kind, wanted, use }: EnvoyCall): void {
-    const { governor, observer, nextDecisionId } = this.#context;
+    const { governor } = this.#context;
     const request = { ...wanted, maxHoldMs: 0, callerHash: () => 0 };
     const preview = governor.check(request);
-    const { chain } = preview;
-    if (kind === 'report') {
-      const cost = Array.from(NO_COST, (none, at) => use.actual[at] ?? none);
-      governor.charge({ ...request, cost, metering: 'complete', isUnbounded: false });
-      const added = { ...use, id: nextDecisionId(), call: wanted.call, durationMs: 0, isAddition: true };
-      if (chain !== undefined) observer.settled({ ...added, chain });
-    }
-    if (preview.kind !== 'deny')
-      this.#reply(toAllowedResponse(this.#descriptors, governor.standings(preview.chain)));
+    const hasTokens = use.usage !== undefined;
+    const wasDue = kind !== 'check' && hasTokens && this.#due.take(wanted.call);
+    const isReport = kind === 'report' || wasDue;
     // The call of a report has run, so it is not recorded as denied.
-    else if (kind === 'report') this.#sendDenial({ denial: preview.denial, decisionId: '' });
-    else this.#deny(preview.denial);
+    if (!isReport && preview.kind === 'deny') {
+      this.#deny(preview.denial);
+      return;
+    }
+    if (!isReport && hasTokens) this.#due.expect(wanted.call);
+    if (kind !== 'check') this.#charge(request, use, preview.chain);
+    if (preview.kind === 'deny') this.#sendDenial({ denial: preview.denial, decisionId: '' });
+    else this.#reply(toAllowedResponse(this.#descriptors, governor.standings(preview.chain)));
+  }
+
+  #charge(request: DecideRequest, use: EnvoyCall['use'], chain: Chain | undefined): void {
+    const { governor, observer, nextDecisionId } = this.#context;
+    const cost = Array.from(NO_COST, (none, at) => use.actual[at] ?? none);
+    governor.charge({ ...request, cost, metering: 'complete', isUnbounded: false });
+    const added = { ...use, id: nextDecisionId(), call: request.call, durationMs: 0, isAddition: true };
+    if (chain !== undefined) observer.settled({ ...added, chain });
   }
 
   #deny(denial: Denial): void {

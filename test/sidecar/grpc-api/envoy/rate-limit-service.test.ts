@@ -1,6 +1,8 @@
 // ShouldRateLimit, asked with requests that an Envoy would need a configuration of its own for.
 
+import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
+import { mapOf } from '../../../../core/common/plain-value.ts';
 import {
   RateLimitResponse_Code as Code,
   RateLimitService,
@@ -29,6 +31,10 @@ async function ask(world: World, given: readonly Descriptor[], hitsAddend = 0): 
   return overallCode === Code.OK
     ? 'OK'
     : responseHeadersToAdd.find(({ key }) => key === 'flyball-reason')?.value;
+}
+
+async function usageOf({ url }: World): Promise<unknown> {
+  return mapOf(await (await fetch(`${url}/v1/usage`)).json()).usage;
 }
 
 const budget = (name: string, unit: string, limit: number, rest = '') =>
@@ -60,6 +66,57 @@ describe('ShouldRateLimit', () => {
     await tokens(2);
     expect(await tokens(0)).toBe('BUDGET_EXHAUSTED');
     expect(world.remaining('all')).toBe(9);
+  });
+
+  it('charges nothing for tokens that are sent before a call that it denies', async () => {
+    const world = await startWorld(policyOf([budget('tokens', 'TotalTokens', 100, ', per: [user]')]));
+    const tokens = (user: string, hits: number) =>
+      ask(world, [[{ ...MODEL, user, unit: 'total_tokens' }, hits]]);
+    expect([await tokens('ann', 60), await tokens('ann', 10), await tokens('bob', 60)]).toEqual([
+      'OK',
+      'OK',
+      'OK',
+    ]);
+    expect([await tokens('ann', 60), await tokens('ann', 60)]).toEqual([
+      'BUDGET_EXHAUSTED',
+      'BUDGET_EXHAUSTED',
+    ]);
+    expect(await tokens('ann', 20)).toBe('OK');
+  });
+
+  it.each<[string, Descriptor[], string]>([
+    ['a check', [[{ ...MODEL, unit: 'total_tokens' }, 0]], 'total_tokens'],
+    ['a request', [[MODEL], [{ unit: 'total_tokens' }, 0]], 'total_tokens'],
+    ['a first total', [[{ ...MODEL, unit: 'total_tokens' }, 1]], 'total_tokens'],
+    ['a request without tokens', [[{ upstream: 'openai' }]], 'output_tokens'],
+  ])('charges a report that does not fit, after %s', async (_, before, unit) => {
+    const world = await startWorld(policyOf([budget('tokens', 'TotalTokens', 100)]));
+    expect(await ask(world, before)).toBe('OK');
+    await ask(world, [[{ ...MODEL, unit }, 150]]);
+    expect(await ask(world, [[{ ...MODEL, unit }, 0]])).toBe('BUDGET_EXHAUSTED');
+  });
+
+  it('charges the reports of all calls that ran together, beyond the limit', async () => {
+    const world = await startWorld(policyOf([budget('tokens', 'TotalTokens', 100)]));
+    for (const hits of [0, 0, 0, 80, 80, 80]) await ask(world, [[{ ...MODEL, unit: 'total_tokens' }, hits]]);
+    expect(await usageOf(world)).toMatchObject([{ outputTokens: 240 }]);
+  });
+
+  it("prices each kind of token that the docs' descriptors for agentgateway report", async () => {
+    const page = readFileSync(new URL('../../../../docs/envoy.md', import.meta.url), 'utf8');
+    const units = [...page.matchAll(/key: unit, value: '"(\w+)"'.*\n +type: tokens\n +cost: /g)];
+    const used: Record<string, number> = {
+      input_tokens: 40_000,
+      cache_read_tokens: 8_000,
+      output_tokens: 500,
+    };
+    const world = await startWorld(policyOf([budget('usd', 'USD', 1)]));
+    for (const hits of [{}, used])
+      await ask(
+        world,
+        units.map(([, unit = '']) => [{ model: 'gpt-5', unit }, hits[unit] ?? 0]),
+      );
+    expect(await usageOf(world)).toMatchObject([{ spendMicros: 40_000 * 1.25 + 8_000 * 0.125 + 500 * 10 }]);
   });
 
   it('charges reported dollars and time', async () => {
