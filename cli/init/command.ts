@@ -9,7 +9,13 @@ import { string } from '../../runtime/setting-parsers.ts';
 import { type Command, EXIT, type Invocation } from '../command/command.ts';
 import { reportingProblems } from '../command/problem-command.ts';
 import { toShellWord } from '../command/shell-word.ts';
-import { type DraftRule, findRuleProblem, renderComments, renderPolicies } from '../policy/policy-draft.ts';
+import {
+  type DraftRule,
+  findRuleProblem,
+  renderComments,
+  renderPolicies,
+  toHardCap,
+} from '../policy/policy-draft.ts';
 
 const NO_TOOLS = 'none';
 const MAX_LINE = 1_024;
@@ -25,7 +31,7 @@ const TABLE = {
     flag: '--calls-per-minute',
     parser: string('COUNT'),
     default: '60',
-    doc: 'How many model calls each agent may make in a minute.',
+    doc: 'The most model calls that each agent may make in any minute.',
   },
   denyTools: {
     flag: '--deny-tools',
@@ -107,6 +113,7 @@ function budgetRules(answer: string): DraftRule[] {
     entry: { name: 'daily-budget', unit: 'USD', budget: { limit, period: 'Day', timeZone } },
     comments: [
       'All agents and all runs share this amount. Models without a price are denied: see flyball prices.',
+      'The last calls of a day may exceed it, because a cost is known only afterwards. reserve: Strict prevents that.',
     ],
   });
   const { timeZone = 'UTC' } = new Intl.DateTimeFormat().resolvedOptions();
@@ -117,11 +124,11 @@ function budgetRules(answer: string): DraftRule[] {
 function rateRules(answer: string): DraftRule[] {
   const rates = [{ limit: /^\d{1,15}$/.test(answer) ? Number(answer) : answer, window: '1m' }];
   return [
-    {
+    toHardCap({
       list: 'limits',
       entry: { name: 'calls', match: { kinds: ['LLM'] }, per: ['agent'], unit: 'Requests', rates },
       comments: ['Slows down an agent that loops. A call that does not fit is held for a moment, or denied.'],
-    },
+    }),
   ];
 }
 

@@ -1,5 +1,7 @@
 // `flyball check PATH`: validates policy files.
 
+import { limitName } from '../../core/denial/violation.ts';
+import type { Policy } from '../../core/policy/policy.ts';
 import type { PolicyLoad } from '../../core/policy/policy-source.ts';
 import { describeProblem } from '../../core/policy/problem.ts';
 import { toPrintable } from '../../runtime/printable.ts';
@@ -8,6 +10,7 @@ import { type Command, EXIT } from '../command/command.ts';
 import { type OutputStyle, outStyle, PLAIN } from '../command/output-style.ts';
 import { readPolicyFiles } from './policy-directory.ts';
 import { STANDARD_INPUT } from './policy-files.ts';
+import { describeRate, refillingRates } from './rate-words.ts';
 
 const TABLE = {
   policies: {
@@ -23,6 +26,9 @@ type BrokenLoad = Extract<PolicyLoad, { kind: 'broken' }>;
 /** Maximum length of the line for one problem. */
 const MAX_LINE = 4_096;
 
+const HARD_CAP =
+  'For a hard cap, add strict: true to a rate, or write a budget (docs/concepts.md#hard-caps).\n';
+
 /** Prints every problem of every file. The exit code is 1 if there is any. */
 export const check: Command<typeof TABLE> = {
   name: 'check',
@@ -33,7 +39,8 @@ export const check: Command<typeof TABLE> = {
   description:
     'Reads policy files, or directories of them, as `run` does, and says everything that is wrong with them:\n' +
     'file and line, path, value, and what to write instead. A valid field that this version does not enforce is rejected too,\n' +
-    'because a limit that is accepted and ignored is worse than none. The PATH - is standard input.',
+    'because a limit that is accepted and ignored is worse than none. For each valid rate it says the most\n' +
+    'that it allows in one window. The PATH - is standard input.',
   examples: [
     ['flyball check policies/', 'all files of a directory'],
     ['flyball check policy.yaml && git push', 'exit code 1 when there is a problem'],
@@ -85,7 +92,20 @@ function toPrintableValue(_key: string, value: unknown): unknown {
 function describe(path: string, load: PolicyLoad, style: OutputStyle): string {
   if (load.kind === 'broken') return describeProblems(load, style);
   const limits = load.policies.reduce((sum, policy) => sum + policy.limits.length, 0);
-  return `${describeWarnings(load, style)}${path}: ${count(load.policies.length, 'policy', 'policies')} with ${count(limits, 'limit', 'limits')}, ${style.paint('green', 'valid')}\n`;
+  return `${describeWarnings(load, style)}${describeRates(load.policies)}${path}: ${count(load.policies.length, 'policy', 'policies')} with ${count(limits, 'limit', 'limits')}, ${style.paint('green', 'valid')}\n`;
+}
+
+/** A line for each rate, and how to get a hard cap if one of them is none. */
+function describeRates(policies: readonly Policy[]): string {
+  const rates = policies.flatMap(({ name, limits }) =>
+    limits.flatMap((limit) =>
+      refillingRates(limit).map((rate) => ({
+        isHard: rate.strict,
+        line: `${limitName(name, limit.name)} ${describeRate(limit.unit, rate)}\n`,
+      })),
+    ),
+  );
+  return rates.map(({ line }) => line).join('') + (rates.every(({ isHard }) => isHard) ? '' : HARD_CAP);
 }
 
 function describeWarnings({ warnings = [] }: PolicyLoad, { paint }: OutputStyle): string {

@@ -5,10 +5,13 @@ import type { CallKind, KeyPart } from '../../core/call/call.ts';
 import type { Unit } from '../../core/call/unit.ts';
 import type { PeriodName } from '../../core/common/calendar.ts';
 import { isMap } from '../../core/common/plain-value.ts';
+import type { PolicyLoad } from '../../core/policy/policy-source.ts';
 import { describeProblem } from '../../core/policy/problem.ts';
+import { leastStrictBucket } from '../../core/policy/strict.ts';
 import { toPrintable } from '../../runtime/printable.ts';
 import { KUBECTL_SCHEMA } from './kubectl-schema.ts';
 import { parsePolicyFiles } from './policy-yaml.ts';
+import { describeRate, refillingRates } from './rate-words.ts';
 
 /** A limit as a policy has it. */
 export type DraftLimit = {
@@ -23,7 +26,12 @@ export type DraftLimit = {
   readonly per?: readonly KeyPart[];
   readonly unit: Unit;
   readonly cacheReads?: 'Count';
-  readonly rates?: readonly { readonly limit: number | string; readonly window: string }[];
+  readonly rates?: readonly {
+    readonly limit: number | string;
+    readonly window: string;
+    readonly burst?: number;
+    readonly strict?: true;
+  }[];
   readonly budget?: {
     readonly limit: number | string;
     readonly period: PeriodName;
@@ -43,7 +51,8 @@ export type DraftRule = { readonly comments: readonly string[] } & (
 );
 
 /** The most entries of a list in a policy. */
-const MAX_ENTRIES = 32;
+export const MAX_ENTRIES = 32;
+const LONG_PROMPT_TOKENS = 100_000;
 const MAX_NAME = 56;
 const MAX_COMMENT = 400;
 
@@ -61,9 +70,37 @@ export function renderPolicies(name: string, rules: readonly DraftRule[]): strin
 
 /** Why `flyball check` would reject this rule; undefined if it is valid. */
 export function findRuleProblem(rule: DraftRule): string | undefined {
-  const load = parsePolicyFiles([{ name: 'draft.yaml', text: renderPolicies('draft', [rule]) }], 'new');
+  const load = parseRule(rule);
   const [problem] = load.kind === 'broken' ? load.problems : [];
   return problem && describeProblem({ ...problem, path: problem.path.replace(/^spec\.\w+\[0\]\.?/, '') });
+}
+
+/** The rule with strict rates, and comments on what they allow. Unchanged if it has none that can be strict. */
+export function toHardCap(rule: DraftRule): DraftRule {
+  if (rule.list !== 'limits' || rule.entry.rates === undefined) return rule;
+  const { unit } = rule.entry;
+  const rates = rule.entry.rates.map((rate) => ({
+    ...rate,
+    ...burstOf(unit, rate.limit),
+    strict: true as const,
+  }));
+  const hard = { ...rule, entry: { ...rule.entry, rates } };
+  const load = parseRule(hard);
+  const limit = load.kind === 'loaded' ? load.policies[0]?.limits[0] : undefined;
+  if (limit === undefined) return rule;
+  const caps = refillingRates(limit).map((rate) => `This ${describeRate(limit.unit, rate)}.`);
+  return { ...hard, comments: [...rule.comments, ...caps] };
+}
+
+/** A strict rate denies a call above its burst, and refills only the rest. So a long prompt gets up to half of it. */
+function burstOf(unit: Unit, limit: number | string): { readonly burst?: number } {
+  if (typeof limit !== 'number' || (unit !== 'InputTokens' && unit !== 'TotalTokens')) return {};
+  const burst = Math.min(Math.floor(limit / 2), LONG_PROMPT_TOKENS);
+  return burst > leastStrictBucket(limit) ? { burst } : {};
+}
+
+function parseRule(rule: DraftRule): PolicyLoad {
+  return parsePolicyFiles([{ name: 'draft.yaml', text: renderPolicies('draft', [rule]) }], 'new');
 }
 
 /** One line of comment for each text. */
@@ -90,15 +127,19 @@ function toName(text: string): string {
 }
 
 function renderPolicy(name: string, rules: readonly DraftRule[]): string {
-  const countsTools = rules.some((rule) => rule.list === 'limits' && rule.entry.unit === 'ToolCalls');
   return [
     'apiVersion: flyball.dev/v1alpha1\nkind: RateLimitPolicy\n',
     `metadata: ${toFlow({ name })}\nspec:\n`,
-    countsTools ? '  governAgentTools: All # Tools that run inside the agent count too.\n' : '',
+    rules.some(isForAllTools) ? '  governAgentTools: All # Tools that run inside the agent count too.\n' : '',
     ...[...Map.groupBy(rules, ({ list }) => list)].map(
       ([list, entries]) => `  ${list}:\n${entries.map(renderRule).join('')}`,
     ),
   ].join('');
+}
+
+function isForAllTools({ list, entry }: DraftRule): boolean {
+  if (list === 'limits') return entry.unit === 'ToolCalls';
+  return list === 'restrictedTools' ? entry === '*' : entry.tools.includes('*');
 }
 
 function renderRule({ comments, entry }: DraftRule): string {

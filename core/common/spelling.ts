@@ -112,7 +112,8 @@ function readDurationsMs(text: string): number[] {
   return [partsMs.reduce<number>((sum, ms) => sum + (ms ?? Number.NaN), 0)];
 }
 
-function toDurationText(totalMs: number): string {
+/** A whole number of milliseconds as a policy has it: `1h30m`. */
+export function toDurationText(totalMs: number): string {
   const parts = {
     h: Math.floor(totalMs / HOUR_MS),
     m: Math.floor(totalMs / 60_000) % 60,

@@ -9,7 +9,10 @@ import { invoke } from './invoke.ts';
 const policyWith = (micros: number, calls: number, restrictedTools: readonly string[]) => ({
   warnings: [],
   policies: [
-    { limits: [{ bound: { limit: micros } }, { bound: { rates: [{ limit: calls }] } }], restrictedTools },
+    {
+      limits: [{ bound: { limit: micros } }, { bound: { rates: [{ limit: calls, strict: true }] } }],
+      restrictedTools,
+    },
   ],
 });
 

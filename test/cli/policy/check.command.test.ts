@@ -1,7 +1,9 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { check } from '../../../cli/policy/check.ts';
 import { createFolder, type Folder } from '../../folder.ts';
 import { policyOf } from '../../sidecar/governed.ts';
 import { flyball } from '../flyball.ts';
+import { invoke } from '../invoke.ts';
 
 const GOOD = policyOf(['{name: calls, unit: Requests, rates: [{limit: 10, window: 1m}]}']);
 const BROKEN = `apiVersion: flyball.dev/v1alpha1
@@ -31,8 +33,25 @@ describe('flyball check', () => {
     const end = await flyball(['check', folder.pathOf('good.yaml')]);
     expect([end.code, end.out, end.err]).toEqual([
       0,
-      `${folder.path}/good.yaml: 1 policy with 1 limit, valid\n`,
+      expect.stringMatching(
+        / allows up to 20 requests within 1m: .*\nFor a hard cap, add strict: true .*\n.*good.yaml: 1 policy with 1 limit, valid\n$/,
+      ),
       '',
+    ]);
+  });
+
+  it('says the most that each rate allows in one window', async () => {
+    const limits = [
+      '{name: a, unit: USD, rates: [{limit: "5.00", window: 1h, burst: "1.00"}]}',
+      '{name: b, unit: Requests, rates: [{limit: 60, window: 1m, strict: true}, {limit: 500, window: 90m, strict: true}]}',
+      '{name: c, unit: Sessions, rates: [{limit: 2, window: 1m}]}',
+    ];
+    folder.write('rates.yaml', policyOf(limits));
+    const { out } = await invoke(check, [folder.pathOf('rates.yaml')]);
+    expect(out.match(/\w allows .*/g)).toEqual([
+      'a allows up to $6.00 within 1h: $1.00 at once, and $5.00 as it refills',
+      'b allows at most 60 requests in any 1m',
+      'b allows at most 500 requests in any 1h30m: 100 requests at once, and 400 requests as it refills',
     ]);
   });
 
@@ -41,7 +60,7 @@ describe('flyball check', () => {
     const end = await flyball(['check', folder.pathOf('tools.yaml')]);
     expect(end.code).toBe(0);
     expect(end.out).toMatch(
-      /^warning: .*tools\.yaml: spec\.allowedTools .*governAgentTools: All it would deny .*\n.*: 1 policy with 1 limit, valid\n$/,
+      /^warning: .*tools\.yaml: spec\.allowedTools .*governAgentTools: All it would deny .*\n(?:.*\n)*.*: 1 policy with 1 limit, valid\n$/,
     );
   });
 

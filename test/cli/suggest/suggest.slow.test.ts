@@ -95,7 +95,7 @@ describe('the suggested policy', () => {
     const checked = await flyball(['check', folder.pathOf('suggested.yaml')]);
     expect([checked.code, checked.out]).toEqual([
       0,
-      expect.stringMatching(/^[^\n]*: 1 policy with 14 limits, valid\n$/),
+      expect.stringMatching(/^(?:\S+ allows .*\n|For a hard cap.*\n)*.*: 1 policy with 14 limits, valid\n$/),
     ]);
     for (const { active, refused } of replay(out, traffic).values()) {
       expect(active).toBeGreaterThan(10);

@@ -1,0 +1,25 @@
+// Says in words how much a rate allows in one window, which for most rates is more than their `limit`.
+
+import { METERED_UNITS, type Unit } from '../../core/call/unit.ts';
+import { toDurationText } from '../../core/common/spelling.ts';
+import { describeAmount } from '../../core/page/sentences.ts';
+import type { Limit, Rate } from '../../core/policy/policy.ts';
+import { isLogged } from '../../core/policy/strict.ts';
+
+/** The rates of a limit that refill. Sessions do not, and neither does a limit of 0. */
+export function refillingRates({ unit, bound }: Limit): readonly Rate[] {
+  return bound.kind === 'rates' && unit !== 'Sessions' ? bound.rates.filter(({ limit }) => limit > 0) : [];
+}
+
+/** A sentence without its subject and its full stop: `allows at most 60 requests in any 1m`. */
+export function describeRate(unit: Unit, { limit, burst, windowMs, strict }: Rate): string {
+  const amount = (steps: number): string => describeAmount(unit, steps);
+  const window = toDurationText(windowMs);
+  const parts = (refilled: number): string =>
+    `${amount(burst)} at once, and ${amount(refilled)} as it refills`;
+  if (!strict) return `allows up to ${amount(burst + limit)} within ${window}: ${parts(limit)}`;
+  const cap = `allows at most ${amount(limit)} in any ${window}`;
+  if (isLogged(unit, limit)) return cap;
+  const denied = METERED_UNITS.has(unit) ? `; it denies a call that needs more than ${amount(burst)}` : '';
+  return `${cap}: ${parts(limit - burst)}${denied}`;
+}
