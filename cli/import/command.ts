@@ -1,47 +1,62 @@
 // `flyball import FILE`: writes policies from the limits in another program's configuration.
 
+import { writeFileSync } from 'node:fs';
 import { basename, extname } from 'node:path';
 import { oddCharacterHint } from '../../runtime/odd-character.ts';
 import { toPrintable } from '../../runtime/printable.ts';
 import { Problem } from '../../runtime/problem.ts';
+import { string } from '../../runtime/setting-parsers.ts';
 import { type Command, EXIT, type Terminal } from '../command/command.ts';
+import { toShellWord } from '../command/shell-word.ts';
 import { renderComments, renderPolicies } from '../policy/policy-draft.ts';
 import { readFiles, readStandardInput, STANDARD_INPUT } from '../policy/policy-files.ts';
 import type { PolicyFile } from '../policy/policy-yaml.ts';
-import { isLiteLlm, LITELLM_NOTES, translateLiteLlm } from './litellm.ts';
-import { isOpenClaw, OPENCLAW_NOTES, translateOpenClaw } from './openclaw.ts';
-import { readSource } from './source-value.ts';
+import { isLiteLlm, translateLiteLlm } from './litellm.ts';
+import { renderPrices } from './litellm-prices.ts';
+import { isOpenClaw, translateOpenClaw } from './openclaw.ts';
+import { readSource } from './read-source.ts';
+import type { SourceValue } from './source-value.ts';
 import { Translation } from './translation.ts';
 
 const FORMATS = [
-  { name: 'OpenClaw', isIn: isOpenClaw, translate: translateOpenClaw, notes: OPENCLAW_NOTES },
-  { name: 'LiteLLM', isIn: isLiteLlm, translate: translateLiteLlm, notes: LITELLM_NOTES },
+  { name: 'OpenClaw', isIn: isOpenClaw, translate: translateOpenClaw },
+  { name: 'LiteLLM', isIn: isLiteLlm, translate: translateLiteLlm },
 ];
 
 const MAX_LINE = 1_024;
+const NAMES_PER_LINE = 6;
+const UNREAD_DEPTH = 3;
+
+const TABLE = {
+  writePrices: {
+    flag: '--write-prices',
+    parser: string('FILE'),
+    doc: "Write LiteLLM's own prices to this new file, for --prices of run and serve.",
+  },
+} as const;
 
 /** Prints the policies. What has no counterpart is named on standard error, and in comments. */
-export const importLimits: Command<Record<never, never>> = {
+export const importLimits: Command<typeof TABLE> = {
   name: 'import',
   summary: 'write policies from an OpenClaw or LiteLLM configuration',
   group: 'policies',
-  exitCodes: { 1: 'FILE cannot be read, or has no limit that can be imported' },
-  usage: ['import FILE'],
+  exitCodes: { 1: 'FILE cannot be read or has nothing to import, or the prices cannot be written' },
+  usage: ['import FILE [--write-prices FILE]'],
   description:
-    'Prints policies with the limits of FILE: the rate_limits block of OpenClaw, or\n' +
-    'the budgets, rpm and tpm of LiteLLM. Each setting without a counterpart is\n' +
-    'named with its line. Credentials are never printed. The FILE - is standard\n' +
-    'input. docs/import.md lists what becomes of each setting.',
+    "Prints policies with the limits of FILE: OpenClaw's denied tools and concurrency,\n" +
+    "or LiteLLM's budgets, rpm and tpm. Rates become hard caps. Each setting that is\n" +
+    'left out is named. Credentials are never printed. The FILE - is standard input.\n' +
+    'docs/import.md lists what becomes of each setting.',
   examples: [['flyball import config.yaml > policies/imported.yaml', 'then read its comments']],
-  table: {},
-  run: async ({ words, terminal }) => {
+  table: TABLE,
+  run: async ({ words, settings, terminal }) => {
     const [path, ...others] = words;
     if (path === undefined || others.length > 0) {
       terminal.err('flyball import: give one FILE. For example: flyball import config.yaml\n');
       return EXIT.usage;
     }
     try {
-      translate(await read(path), terminal);
+      translate(await read(path), settings.writePrices, terminal);
       return EXIT.ok;
     } catch (error) {
       if (!(error instanceof Problem)) throw error;
@@ -58,27 +73,69 @@ async function read(path: string): Promise<PolicyFile> {
   throw new Problem('INVALID', problems[0]?.message ?? 'is a directory: give one file');
 }
 
-function translate({ name, text }: PolicyFile, terminal: Terminal): void {
+function translate({ name, text }: PolicyFile, pricesPath: string | undefined, terminal: Terminal): void {
   const documents = readSource(text);
   const formats = FORMATS.filter(({ isIn }) => documents.some(isIn));
   if (formats.length === 0) {
-    const wanted = "OpenClaw's rate_limits nor LiteLLM's model_list or settings";
+    const wanted = "OpenClaw's agents, tools or rate_limits nor LiteLLM's model_list or settings";
     throw new Problem('INVALID', `has neither ${wanted} at its top level${oddCharacterHint(text)}`);
   }
-  const translation = new Translation();
+  const translation = new Translation(pricesPath !== undefined);
   for (const format of formats)
     for (const root of documents.filter(format.isIn)) format.translate(root, translation);
-  const { rules, leftOut } = translation;
-  const notes = leftOut.map(({ line, path, reason }) => `${line}: ${path} is not imported: ${reason}`);
-  for (const note of notes) terminal.err(`${toPrintable(`${name}:${note}`, MAX_LINE)}\n`);
-  if (rules.length === 0)
+  const { rules, prices, leftOut } = translation;
+  const say = (line: string): void => terminal.err(`${toPrintable(line, MAX_LINE)}\n`);
+  const reasons = leftOut.map(({ line, path, reason }) => `${line}: ${path} is not imported: ${reason}`);
+  const unread = describeUnread(documents.flatMap((root) => translation.unreadIn(root)));
+  for (const reason of reasons) say(`${name}:${reason}`);
+  for (const line of unread) say(`${name}: ${line}`);
+  if (rules.length + prices.size === 0)
     throw new Problem('INVALID', 'has no limit that can be imported; flyball init writes a first policy');
+  if (pricesPath !== undefined) say(`flyball import: ${writePrices(pricesPath, translation)}`);
   const comments = [
     `Imported from ${basename(name)}, a configuration of ${formats.map((format) => format.name).join(' and ')}.`,
-    ...formats.flatMap((format) => format.notes),
-    ...notes.map((note) => `line ${note}`),
+    ...translation.notes,
+    ...reasons.map((reason) => `line ${reason}`),
+    ...unread,
   ];
   // Named after the file, so that several imports can be active together.
-  terminal.out(renderComments(comments) + renderPolicies(basename(name, extname(name)), rules));
-  terminal.err(`flyball import: rules written: ${rules.length}, settings not imported: ${leftOut.length}\n`);
+  if (rules.length > 0)
+    terminal.out(renderComments(comments) + renderPolicies(basename(name, extname(name)), rules));
+  say(`flyball import: rules written: ${rules.length}, settings not imported: ${leftOut.length}`);
+}
+
+/** Names the other settings too, because one of them may be a limit that no pattern here knows. */
+function describeUnread(values: readonly SourceValue[]): string[] {
+  const paths = values.map(({ path }) =>
+    path
+      .replace(/\[\d+\]/g, '')
+      .split('.', UNREAD_DEPTH)
+      .join('.'),
+  );
+  const names = [...new Set(paths)];
+  return Array.from(
+    { length: Math.ceil(names.length / NAMES_PER_LINE) },
+    (_, at) =>
+      `other settings that are not read: ${names.slice(at * NAMES_PER_LINE, (at + 1) * NAMES_PER_LINE).join(', ')}`,
+  );
+}
+
+/** Never overwrites a file. Returns what to tell the user. */
+function writePrices(path: string, translation: Translation): string {
+  const { prices } = translation;
+  if (prices.size === 0) return `no price to import, so ${path} is not written`;
+  try {
+    writeFileSync(path, renderPrices(prices), { flag: 'wx' });
+  } catch (error) {
+    const { code } = error as NodeJS.ErrnoException;
+    const cause = code === 'EEXIST' ? 'it exists: remove it, or' : `${code}:`;
+    throw new Problem(
+      'UNAVAILABLE',
+      `cannot write ${path}: ${cause} give --write-prices another FILE`,
+      error,
+    );
+  }
+  const use = `run with --prices ${toShellWord(path)}`;
+  translation.note(`Limits in dollars count the imported prices only if you ${use}`);
+  return `prices written: ${prices.size}; ${use}`;
 }

@@ -1,6 +1,7 @@
 // Translates the duration of a LiteLLM budget, as `litellm_core_utils/duration_parser.py` reads it.
 
 import type { PeriodName } from '../../core/common/calendar.ts';
+import { toDurationText } from '../../core/common/spelling.ts';
 import type { DraftLimit } from '../policy/policy-draft.ts';
 import type { SourceValue } from './source-value.ts';
 import { type Translation, toWritten } from './translation.ts';
@@ -15,8 +16,12 @@ const WORDS: ReadonlyMap<string, string> = new Map([
 ]);
 
 const SECONDS: Readonly<Record<string, number>> = {
-  ...{ s: 1, m: 60, h: 3_600 },
-  ...{ d: DAY_SECONDS, w: 7 * DAY_SECONDS, mo: 30 * DAY_SECONDS },
+  s: 1,
+  m: 60,
+  h: 3_600,
+  d: DAY_SECONDS,
+  w: 7 * DAY_SECONDS,
+  mo: 30 * DAY_SECONDS,
 };
 
 /** LiteLLM too resets `7d` on Mondays, and `30d` on the first of a month. */
@@ -66,9 +71,9 @@ export function addBudget(
     };
     translation.add({ list: 'limits', entry: { ...limit, unit: 'USD', budget }, comments: [] }, from);
   } else if (seconds > 0 && seconds <= LONGEST_WINDOW_SECONDS) {
-    const rates = [{ limit: amount, window: toWindow(seconds) }];
+    const rates = [{ limit: amount, window: toDurationText(seconds * 1_000) }];
     const comments = [
-      'This duration is no period of the calendar, so the amount refills evenly and does not reset.',
+      'This duration is no period of the calendar, so the amount refills and does not reset. Keep it across runs with --state DIR.',
     ];
     translation.add({ list: 'limits', entry: { ...limit, unit: 'USD', rates }, comments }, from);
   } else {
@@ -77,9 +82,4 @@ export function addBudget(
       'a budget needs a duration of up to 31d, or of 3mo or 12mo, such as 1d or 30d',
     );
   }
-}
-
-function toWindow(seconds: number): string {
-  if (seconds % 3_600 === 0) return `${seconds / 3_600}h`;
-  return seconds % 60 === 0 ? `${seconds / 60}m` : `${seconds}s`;
 }

@@ -7,7 +7,7 @@ import { PROVIDERS } from '../../sidecar/protocol/providers.ts';
 import type { DraftLimit } from '../policy/policy-draft.ts';
 import { addBudget, secondsOf } from './litellm-budget.ts';
 import type { SourceValue } from './source-value.ts';
-import type { Translation } from './translation.ts';
+import { type Translation, toGlob } from './translation.ts';
 
 /** LiteLLM's providers that are other upstreams here than the one of their name. */
 const UPSTREAMS: ReadonlyMap<string, readonly string[]> = new Map([
@@ -43,8 +43,10 @@ const MEASURES: readonly Measure[] = [
 ];
 
 /** The deployments that serve the calls of one `match`. */
-type ModelGroup = {
+export type ModelGroup = {
   readonly name: string;
+  /** The names as calls have them, or one with a wildcard. */
+  readonly models: readonly string[];
   readonly match: NonNullable<DraftLimit['match']>;
   readonly deployments: readonly SourceValue[];
 };
@@ -59,28 +61,35 @@ export function upstreamsOf(provider: string): readonly string[] | undefined {
 /** Adds the limits of all deployments. */
 export function translateModels(config: SourceValue, translation: Translation): void {
   const atOnce = config.field('router_settings').field('default_max_parallel_requests');
-  for (const group of groupModels(config.field('model_list').children)) {
+  const deployments = config.field('model_list').children;
+  for (const each of deployments)
+    translation.use(each.field('model_name'), each.field('litellm_params').field('model'));
+  for (const group of groupModels(deployments)) {
     for (const measure of MEASURES) {
-      const values = group.deployments.map((deployment) => settingOf(deployment, measure.key, atOnce));
+      const values = group.deployments.map((deployment) => limitOf(deployment, measure.key, atOnce));
       addMeasure(group, measure, values, translation);
     }
     addModelBudget(group, translation);
   }
 }
 
-function settingOf(deployment: SourceValue, key: string, atOnce: SourceValue): SourceValue {
-  const own = (name: string): SourceValue | undefined =>
-    [deployment, deployment.field('litellm_params'), deployment.field('model_info')]
-      .map((place) => place.field(name))
-      .find(({ isSet }) => isSet);
+/** A setting of a deployment, from the first of the three places that has it. */
+export function settingOf(deployment: SourceValue, key: string): SourceValue {
+  const places = [deployment, deployment.field('litellm_params'), deployment.field('model_info')];
+  return places.map((place) => place.field(key)).find(({ isSet }) => isSet) ?? deployment.field(key);
+}
+
+function limitOf(deployment: SourceValue, key: string, atOnce: SourceValue): SourceValue {
   // LiteLLM uses its default only for a deployment without rpm and tpm.
-  const usesDefault = key === 'max_parallel_requests' && !own('rpm') && !own('tpm');
-  return own(key) ?? (usesDefault ? atOnce : deployment.field(key));
+  const usesDefault =
+    key === 'max_parallel_requests' &&
+    [key, 'rpm', 'tpm'].every((name) => !settingOf(deployment, name).isSet);
+  return usesDefault ? atOnce : settingOf(deployment, key);
 }
 
 /** A call may name LiteLLM's alias or the provider's model. Names with the same deployments share their limits. */
-function groupModels(deployments: readonly SourceValue[]): ModelGroup[] {
-  const byAlias = Map.groupBy(deployments, (deployment) => toGlob(deployment.field('model_name').text));
+export function groupModels(deployments: readonly SourceValue[]): ModelGroup[] {
+  const byAlias = Map.groupBy(deployments, (deployment) => toName(deployment.field('model_name').text));
   const byModel = Map.groupBy(deployments, (deployment) => modelOf(deployment).model);
   const all = [...byAlias, ...[...byModel].filter(([name]) => name !== '*' && !byAlias.has(name))];
   const exact = all.filter(([name]) => name !== '' && !hasWildcard(name));
@@ -91,15 +100,25 @@ function groupModels(deployments: readonly SourceValue[]): ModelGroup[] {
   return [
     ...[...alike.values()].map((same) => {
       const models = same.map(([name]) => name);
-      return { name: models[0] ?? '', match: { models }, deployments: same[0]?.[1] ?? [] };
+      return {
+        name: models[0] ?? '',
+        models,
+        match: { models: models.map(toGlob) },
+        deployments: same[0]?.[1] ?? [],
+      };
     }),
     ...all
       .filter(([name]) => hasWildcard(name))
-      .map(([name, served]) => ({ name, match: wildcardMatch(name, names), deployments: served })),
+      .map(([name, served]) => ({
+        name,
+        models: [name],
+        match: wildcardMatch(name, names),
+        deployments: served,
+      })),
     ...[...anyModel].flatMap(([provider, served]) => {
       const upstreams = upstreamsOf(provider);
       const match = upstreams && { ...wildcardMatch('*', names), upstreams };
-      return match ? [{ name: `upstream-${provider}`, match, deployments: served }] : [];
+      return match ? [{ name: `upstream-${provider}`, models: ['*'], match, deployments: served }] : [];
     }),
   ];
 }
@@ -107,17 +126,20 @@ function groupModels(deployments: readonly SourceValue[]): ModelGroup[] {
 /** LiteLLM prefers an exact name to a wildcard. */
 function wildcardMatch(glob: string, exactNames: readonly string[]): ModelGroup['match'] {
   const others = exactNames.filter((name) => matchesGlob(glob, name));
-  return { models: [glob], ...(others.length > 0 && { when: `!(call.model in ${JSON.stringify(others)})` }) };
+  return {
+    models: [toGlob(glob)],
+    ...(others.length > 0 && { when: `!(call.model in ${JSON.stringify(others)})` }),
+  };
 }
 
 function modelOf(deployment: SourceValue): { readonly provider: string; readonly model: string } {
-  const text = toGlob(deployment.field('litellm_params').field('model').text);
+  const text = toName(deployment.field('litellm_params').field('model').text);
   const slash = text.indexOf('/');
   return { provider: text.slice(0, Math.max(0, slash)), model: text.slice(slash + 1).replace(ROUTE, '') };
 }
 
 /** '' for a name that comes from the environment. */
-function toGlob(name = ''): string {
+function toName(name = ''): string {
   return name.startsWith('os.environ/') ? '' : name;
 }
 

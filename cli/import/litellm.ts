@@ -4,17 +4,24 @@ import type { Unit } from '../../core/call/unit.ts';
 import type { DraftLimit } from '../policy/policy-draft.ts';
 import { addBudget } from './litellm-budget.ts';
 import { translateModels, upstreamsOf } from './litellm-models.ts';
+import { translatePrices } from './litellm-prices.ts';
 import type { SourceValue } from './source-value.ts';
 import type { Translation } from './translation.ts';
 
 const SECTIONS = ['model_list', 'litellm_settings', 'router_settings', 'general_settings'];
 
-/** The keys that limit something. All other settings, credentials among them, are never looked at. */
+/** The keys that limit or price something. The values of all other settings, credentials among them, are never read. */
 const LIMITING =
-  /budget|(?:^|_)[io]?[rt]p[md](?:_|$)|parallel_requests|rate_limit|priority_reservation|max_iterations|reset_time|_size_mb$/;
+  /budget|(?:^|_)[io]?[rt]p[md](?:_|$)|parallel_requests|rate_limit|priority_reservation|max_iterations|reset_time|_size_mb$|_requests_per_worker|_per_(?:minute|day)$|cost_per|token_cost|cost_(?:discount|margin)|pricing|base_model/;
 
 /** By the first pattern that the keys of a setting match. */
 const REASONS: readonly (readonly [RegExp, string])[] = [
+  [
+    /cost_(?:discount|margin)/,
+    'Flyball has no discounts or margins: write the prices that result in a price table (docs/prices.md)',
+  ],
+  [/cost|pricing/, 'write this price in a price table, if that has a field for it (docs/prices.md)'],
+  [/base_model/, 'the deployment has prices of its own, or no name'],
   [/team/, 'Flyball has no teams: write a limit with match.agents for the agents of each team'],
   [/tag_budget/, 'Flyball does not read the tags of a call: write a budget with match.agents or per: [user]'],
   [/soft_budget|alert/, 'Flyball warns at percentages of a limit: write warnAt'],
@@ -34,8 +41,7 @@ type Scope = Pick<DraftLimit, 'name' | 'match' | 'per'>;
 /** The settings that limit one scope. */
 type ScopeSettings = Partial<Record<'budget' | 'duration' | 'rpm' | 'tpm' | 'atOnce', SourceValue>>;
 
-/** What a reader of the result must know. */
-export const LITELLM_NOTES = [
+const NOTES = [
   "The limits of single keys, users and teams are in LiteLLM's database, and so is what was spent. Neither is imported.",
   'What LiteLLM gives to each key, each agent has here. Routing, credentials and other settings stay in LiteLLM.',
   "A model's rpm and tpm are enforced here, also where LiteLLM only routes by them.",
@@ -49,11 +55,13 @@ export function isLiteLlm(root: SourceValue): boolean {
 /** Adds the rules of the configuration, and leaves out its other limits. */
 export function translateLiteLlm(root: SourceValue, translation: Translation): void {
   const config = configOf(root);
+  for (const note of NOTES) translation.note(note);
   for (const [scope, settings] of scopesOf(config, translation)) {
     addScopeBudget(config, scope, settings, translation);
     addScopeRates(config, scope, settings, translation);
   }
   translateModels(config, translation);
+  translatePrices(config, translation);
   translation.leaveOut([config.field('include')], 'other files are not read: import each of them too');
   // Other top-level keys only hold anchors, which count where they are used.
   for (const name of [...SECTIONS, 'agents', 'agent_list', 'mcp_servers'])
@@ -64,7 +72,8 @@ function configOf(root: SourceValue): SourceValue {
   return root.field('proxy_config').isSet ? root.field('proxy_config') : root;
 }
 
-function reasonOf({ keys }: SourceValue): string | undefined {
+function reasonOf({ keys, text }: SourceValue): string | undefined {
+  if (text === undefined) return undefined;
   const names = keys.filter((key) => typeof key === 'string');
   // The budget for thinking is a parameter of a model.
   if (!names.some((name) => LIMITING.test(name)) || /thinking|budget_tokens/i.test(names.join()))
@@ -80,13 +89,11 @@ function scopesOf(config: SourceValue, translation: Translation): (readonly [Sco
   const user = settingsIn(own.field('default_internal_user_params'));
   const userBudget = own.field('max_internal_user_budget', 'default_max_internal_user_budget');
   const eachUser = { match: { when: 'call.user != ""' }, per: ['user'] } as const;
-  const isOff = translation.amountOf(own.field('max_budget'), 'USD') === 0;
-  if (isOff) translation.leaveOut([own.field('max_budget')], 'for LiteLLM, 0 means that there is no budget');
   return [
     [
       { name: 'all' },
       {
-        ...(!isOff && { budget: own.field('max_budget'), duration: own.field('budget_duration') }),
+        ...generalBudget(own, general, translation),
         atOnce: general.field('global_max_parallel_requests'),
       },
     ],
@@ -104,6 +111,23 @@ function scopesOf(config: SourceValue, translation: Translation): (readonly [Sco
     [{ name: 'each-end-user', ...eachUser }, { budget: own.field('max_end_user_budget') }],
     ...providerScopes(config.field('router_settings').field('provider_budget_config'), translation),
   ];
+}
+
+/** LiteLLM reads it only from `litellm_settings`. People also write it in `general_settings`, and mean the same. */
+function generalBudget(own: SourceValue, general: SourceValue, translation: Translation): ScopeSettings {
+  const [first, second] = own.field('max_budget').isSet ? [own, general] : [general, own];
+  const budget = first.field('max_budget');
+  translation.leaveOut([second.field('max_budget')], 'LiteLLM uses litellm_settings.max_budget');
+  if (translation.amountOf(budget, 'USD') === 0) {
+    translation.leaveOut([budget], 'for LiteLLM, 0 means that there is no budget');
+    return {};
+  }
+  if (first === general && budget.isSet)
+    translation.note('LiteLLM ignores max_budget in general_settings. Here it is enforced.');
+  return {
+    budget,
+    duration: (first.field('budget_duration').isSet ? first : second).field('budget_duration'),
+  };
 }
 
 function settingsIn(block: SourceValue): Required<ScopeSettings> {
@@ -141,9 +165,10 @@ function addScopeBudget(
 ): void {
   const micros = budget && translation.amountOf(budget, 'USD');
   if (budget === undefined || micros === undefined) return;
-  const timeZone = config.field('litellm_settings').field('timezone').text;
+  const zone = config.field('litellm_settings').field('timezone');
+  translation.use(zone);
   const limit = { ...scope, name: `${scope.name}-budget` };
-  addBudget({ limit, micros, duration, timeZone, from: [budget, duration] }, translation);
+  addBudget({ limit, micros, duration, timeZone: zone.text, from: [budget, duration] }, translation);
 }
 
 function addScopeRates(

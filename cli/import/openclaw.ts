@@ -1,125 +1,155 @@
-// Translates the `rate_limits` block of an OpenClaw configuration. A named session becomes an agent.
+// Translates the configuration of an OpenClaw gateway (`openclaw.json`), with the meanings of version 2026.9.6.
 
-import type { Unit } from '../../core/call/unit.ts';
 import { toAgentName } from '../naming/script-name.ts';
-import type { DraftLimit } from '../policy/policy-draft.ts';
+import { isLiteLlm } from './litellm.ts';
+import { translateRateLimits } from './openclaw-rate-limits.ts';
 import type { SourceValue } from './source-value.ts';
-import { type Translation, toWritten } from './translation.ts';
+import { ENVIRONMENT, type Translation, toGlob } from './translation.ts';
 
-/** The session whose limits hold for all that are not named. */
-const DEFAULT = 'default';
+const SECTIONS = ['agents', 'tools', 'gateway', 'channels', 'models', '$include'];
 
-const RATE = /^(?:max_)?(?<what>\w+)_per_(?<window>second|minute|hour|day)$/;
-const SESSIONS = /^max_(?:parallel|concurrent)_sessions$/;
+const DEFAULT_SUBAGENTS = 8;
 
-const WINDOWS: Readonly<Record<string, string>> = { second: '1s', minute: '1m', hour: '1h', day: '24h' };
-
-const UNITS: ReadonlyMap<string, Unit> = new Map([
-  ['tokens', 'TotalTokens'],
-  ['input_tokens', 'InputTokens'],
-  ['output_tokens', 'OutputTokens'],
-  ['tools', 'ToolCalls'],
-  ['tool_calls', 'ToolCalls'],
-  ['requests', 'Requests'],
-]);
-
-/** Whom the settings of one block are for. `when` says the same as `limit.match`, and is absent for all agents. */
-type Scope = {
-  readonly name: string;
-  readonly limit: Pick<DraftLimit, 'match' | 'per'>;
-  readonly when?: string;
+/** From OpenClaw's catalog of tools, which has more than its documentation. */
+const GROUPS: Readonly<Record<string, string>> = {
+  fs: 'ls read write edit apply_patch',
+  runtime: 'exec process code_execution secrets',
+  web: 'web_search web_fetch x_search',
+  memory: 'memory_search memory_get',
+  sessions:
+    'sessions sessions_list sessions_history sessions_search sessions_send sessions_spawn sessions_yield ' +
+    'session_status conversations_list conversations_send conversations_turn subagents agents_wait ' +
+    'suggest_task dismiss_task github_identity_status github_publish',
+  ui: 'browser screen theme dashboard terminal portal canvas show_widget',
+  messaging: 'message',
+  automation: 'heartbeat_respond automations cron gateway plugins openclaw',
+  nodes: 'nodes computer mobile_ui',
+  agents: 'agents_list get_goal create_goal update_goal progress_card ask_user skill_workshop',
+  media: 'view_image image_generate music_generate video_generate tts pdf',
 };
 
-/** What a reader of the result must know. */
-export const OPENCLAW_NOTES = [
-  'A named session is an agent here: start it with flyball run --agent NAME.',
-  'The session default is for each agent that has no entry. A named session inherits nothing from it.',
+const NOT_IN_OPENCLAW_GROUP = `${GROUPS.fs} exec process canvas`.split(' ');
+
+/** The tools that a name stands for. A renamed tool has both names, because older gateways use the old one. */
+const TOOLS: ReadonlyMap<string, readonly string[]> = new Map([
+  ...Object.entries(GROUPS).map(([name, tools]) => [`group:${name}`, tools.split(' ')] as const),
+  [
+    'group:openclaw',
+    Object.values(GROUPS)
+      .flatMap((tools) => tools.split(' '))
+      .filter((tool) => !NOT_IN_OPENCLAW_GROUP.includes(tool)),
+  ],
+  ['bash', ['exec']],
+  ['apply-patch', ['apply_patch']],
+  ['cron', ['automations', 'cron']],
+  ['automations', ['automations', 'cron']],
+  ['image', ['view_image', 'image']],
+]);
+
+/** For the settings that limit model or tool calls, by the first pattern that their keys match. */
+const REASONS: readonly (readonly [RegExp, string])[] = [
+  [/\$include$/, 'other files are not read: import each of them too, with the sections around it'],
+  [
+    /(?:^|\.)tools\.(?:allow|alsoAllow|profile)$/,
+    'Flyball does not know all tools of OpenClaw: list them in allowedTools',
+  ],
+  [/^tools\.codeMode$/, 'in code mode Flyball sees only the tools exec and wait, and not what they call'],
+  [
+    /(?:^|\.)(?:toolsBySender|tools\.(?:deny|byProvider|sandbox|subagents))$/,
+    'it is for some callers only, which Flyball cannot tell apart',
+  ],
+  [/(?:^|\.)tools\.(?:exec|elevated|fs)$/, 'write restrictedActions, restrictedCalls or requireApproval'],
+  [/\.loopDetection$/, 'Flyball detects loops in its own way: write anomaly'],
+  [/\.max(?:SpawnDepth|Children\w+|TotalPerGroup)$/, "Flyball cannot tell OpenClaw's subagents apart"],
+  [/\.(?:maxConcurrent\w*|concurrency)$/, 'Flyball cannot tell these calls from the others'],
+  [/^models\..*\.cost$/, 'write prices in a table of your own (docs/prices.md)'],
+  [/(?:budget|rate_?limits?|per_?(?:minute|hour|day))$/i, 'it has no counterpart in this place'],
 ];
 
-/** Whether the document has such a block. */
+/** Whether the document is such a configuration. LiteLLM has some sections of the same names. */
 export function isOpenClaw(root: SourceValue): boolean {
-  return root.field('rate_limits').isSet;
+  return root.field('rate_limits').isSet || (root.field(...SECTIONS).isSet && !isLiteLlm(root));
 }
 
-/** Adds the rules of the block, and leaves out all else that it has. */
+/** Adds the rules of the configuration, and leaves out its other limits. */
 export function translateOpenClaw(root: SourceValue, translation: Translation): void {
-  const block = root.field('rate_limits');
-  translateScope(block.field('global'), { name: 'global', limit: {} }, translation);
-  const sessions = readSessions(block.field('sessions'), translation);
-  const named = [...new Set(sessions.map(({ agent }) => agent))].filter((agent) => agent !== DEFAULT);
-  for (const { session, agent } of sessions) translateScope(session, scopeOf(agent, named), translation);
-  translation.leaveOutRest(block, ({ key }) =>
-    RATE.test(key)
-      ? 'Flyball does not know which calls these are: for tools, write a limit with unit ToolCalls and match.tools'
-      : 'Flyball has no such setting',
+  translateRateLimits(root.field('rate_limits'), translation);
+  limitRuns(root, translation);
+  for (const item of root.field('tools').field('deny').items)
+    for (const entry of toolsOf(item, translation))
+      translation.add({ list: 'restrictedTools', entry, comments: [] }, [item]);
+  // Older versions have a list of agents with ids.
+  for (const name of ['entries', 'list'])
+    for (const agent of root.field('agents').field(name).children) denyToolsOf(agent, translation);
+  translation.leaveOutRest(root, reasonOf);
+}
+
+function reasonOf(value: SourceValue): string | undefined {
+  const keys = value.keys.join('.');
+  const limitsNothing = (each: SourceValue): boolean =>
+    each.text === undefined
+      ? each.children.every(limitsNothing)
+      : each.text === 'full' || /^0(?:\.0*)?$/.test(each.text);
+  const reason = REASONS.find(([pattern]) => pattern.test(keys))?.[1];
+  return reason === undefined || limitsNothing(value) ? undefined : reason;
+}
+
+/** A run makes one model call at a time. Each kind of run has slots of its own, and Flyball sees only their sum. */
+function limitRuns(root: SourceValue, translation: Translation): void {
+  const defaults = root.field('agents').field('defaults');
+  const main = defaults.field('maxConcurrent');
+  const subagents = defaults.field('subagents').field('maxConcurrent');
+  const lanes = [main, subagents, root.field('cron').field('maxConcurrentRuns')].filter(({ isSet }) => isSet);
+  const slots = lanes.flatMap((lane) => translation.amountOf(lane, 'Concurrency') ?? []);
+  if (!main.isSet || slots.length < lanes.length) {
+    translation.leaveOut(
+      lanes,
+      'Flyball limits all runs together, which needs a number for agents.defaults.maxConcurrent and for each other kind',
+    );
+    return;
+  }
+  const all = subagents.isSet ? slots : [...slots, DEFAULT_SUBAGENTS];
+  const max = all.reduce((sum, each) => sum + each);
+  const comments = [
+    `Flyball cannot tell the calls of agents and subagents apart, so they share ${all.join(' + ')} slots.`,
+    ...(subagents.isSet ? [] : [`${DEFAULT_SUBAGENTS} is OpenClaw's default for subagents.`]),
+  ];
+  translation.add(
+    {
+      list: 'limits',
+      entry: { name: 'at-once', match: { kinds: ['LLM'] }, unit: 'Concurrency', max },
+      comments,
+    },
+    lanes,
   );
 }
 
-/** Sessions are a list of entries with names, or a map by name. Leaves out those that get no agent of their own. */
-function readSessions(
-  list: SourceValue,
-  translation: Translation,
-): { session: SourceValue; agent: string }[] {
-  const nameByAgent = new Map<string, string>();
-  return list.children.flatMap((session) => {
-    const name = session.field('name').text ?? session.key;
-    translation.use(session.field('name'));
-    const agent = toAgentName(name);
-    if (name !== '' && (nameByAgent.get(agent) ?? name) === name) {
-      nameByAgent.set(agent, name);
-      return [{ session, agent }];
-    }
-    const taken = `another session is the agent "${agent}" too: name them with a-z, digits and dashes`;
-    translation.leaveOut([session], name === '' ? 'the session has no name' : taken);
-    return [];
-  });
-}
-
-function scopeOf(agent: string, named: readonly string[]): Scope {
-  if (agent !== DEFAULT)
-    return { name: agent, limit: { match: { agents: [agent] } }, when: `call.agent == "${agent}"` };
-  if (named.length === 0) return { name: agent, limit: { per: ['agent'] } };
-  const when = `!(call.agent in ${JSON.stringify(named)})`;
-  return { name: agent, limit: { match: { when }, per: ['agent'] }, when };
-}
-
-function translateScope(block: SourceValue, scope: Scope, translation: Translation): void {
-  for (const value of block.children) {
-    if (value.key === 'restricted_tools') restrictTools(value, scope, translation);
-    else if (SESSIONS.test(value.key)) limitSessions(value, scope, translation);
-    else limitRate(value, scope, translation);
+function denyToolsOf(agent: SourceValue, translation: Translation): void {
+  const id = (agent.field('id').text ?? agent.key).trim();
+  const denied = agent.field('tools').field('deny');
+  if (toAgentName(id) !== id) {
+    translation.leaveOut([denied], 'its agent needs an id of letters, digits and dashes');
+    return;
+  }
+  for (const item of denied.items) {
+    translation.use(agent.field('id'));
+    translation.note(
+      "A gateway is one agent here. The rules for one of its agents apply only if that agent's base URL has /@ID: see --agents of flyball run.",
+    );
+    translation.restrict(toolsOf(item, translation), `call.agent == "${id}"`, item);
   }
 }
 
-function limitRate(value: SourceValue, { name, limit }: Scope, translation: Translation): void {
-  const { what = '', window = '' } = RATE.exec(value.key)?.groups ?? {};
-  const unit = UNITS.get(what);
-  const amount = unit && translation.amountOf(value, unit);
-  if (unit === undefined || amount === undefined) return;
-  const entry: DraftLimit = {
-    name: `${name}-${what}-per-${window}`,
-    ...limit,
-    ...(unit === 'Requests' && { match: { ...limit.match, kinds: ['LLM'] } }),
-    unit,
-    rates: [{ limit: toWritten(unit, amount), window: WINDOWS[window] ?? '' }],
-  };
-  translation.add({ list: 'limits', entry, comments: [] }, [value]);
-}
-
-function limitSessions(value: SourceValue, { name, limit }: Scope, translation: Translation): void {
-  const amount = translation.amountOf(value, 'Sessions');
-  if (amount === undefined) return;
-  const rates = [{ limit: amount, window: '1m' }];
-  const entry: DraftLimit = { name: `${name}-sessions`, ...limit, unit: 'Sessions', rates };
-  const comments = ['A session counts as running for one minute after its last call.'];
-  translation.add({ list: 'limits', entry, comments }, [value]);
-}
-
-function restrictTools(list: SourceValue, { when }: Scope, translation: Translation): void {
-  for (const value of list.text === undefined ? list.children : [list]) {
-    const tool = value.text;
-    if (tool === undefined || (value !== list && value.key !== '')) continue;
-    if (when === undefined) translation.add({ list: 'restrictedTools', entry: tool, comments: [] }, [value]);
-    else translation.add({ list: 'restrictedCalls', entry: { tools: [tool], when }, comments: [] }, [value]);
-  }
+/** The globs for one item of a `deny` list. None if it is left out. */
+function toolsOf(item: SourceValue, translation: Translation): readonly string[] {
+  const name = item.text?.trim().toLowerCase() ?? '';
+  const tools = TOOLS.get(name);
+  if (tools !== undefined) return tools;
+  if (name === '') translation.leaveOut([item], 'it is not the name of a tool');
+  else if (ENVIRONMENT.test(name))
+    translation.leaveOut([item], 'it comes from the environment: write the name in its place');
+  else if (name.startsWith('group:') || name === 'bundle-mcp')
+    translation.leaveOut([item], 'Flyball does not know the tools of this group: list them by name');
+  else return [toGlob(name)];
+  return [];
 }

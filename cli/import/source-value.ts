@@ -1,24 +1,17 @@
 // A value in another program's configuration, with its line. All scalars are text, so that `no` and `007` stay names.
 
-import { isAlias, isMap as isMapNode, isNode, isScalar, isSeq } from 'yaml';
-import { isMap, listOf, mapOf } from '../../core/common/plain-value.ts';
-import { oddCharacterHint } from '../../runtime/odd-character.ts';
-import { Problem } from '../../runtime/problem.ts';
-import { errorsOf, findCause, readDocuments, type YamlDocument } from '../policy/yaml-document.ts';
-
-/** As for LiteLLM, and not as for kubectl, a key beside `<<` always wins. */
-const AS_TEXT = { schema: 'failsafe', customTags: [], merge: true };
+import { isMap, listOf } from '../../core/common/plain-value.ts';
 
 const NULL = /^(?:|~|null|Null|NULL|None)$/;
 
 /** Only keys that look like the name of a setting are shown: any other may be a credential. */
-const SETTING_NAME = /^(?=.{1,48}$)[a-z][A-Za-z]{0,23}(?:_[a-z]{1,16})*$/;
+const SETTING_NAME = /^(?=.{1,64}$)\$?[a-z][A-Za-z]{0,23}(?:_(?:[a-z]{1,16}|\d{1,3}(?:k|hr)))*$/;
 
 /** Anchors that refer to their own parents have no end. */
-const MAX_DEPTH = 16;
-const MAX_ALIASES = 10_000;
+export const MAX_DEPTH = 16;
 
-type Place = { readonly document: YamlDocument; readonly node: unknown; readonly line: number };
+/** Where a value is written. */
+export type Place = { readonly line: number; placeOf(key: string | number): Place };
 
 /** A map, a list, a text, or nothing. */
 export class SourceValue {
@@ -65,58 +58,19 @@ export class SourceValue {
     const value = this.keys.length < MAX_DEPTH ? this.#value : undefined;
     const entries = isMap(value) ? Object.entries(value) : [...listOf(value).entries()];
     this.#children ??= entries.map(
-      ([key, child]) => new SourceValue(child, [...this.keys, key], placeOf(this.#place, key)),
+      ([key, child]) => new SourceValue(child, [...this.keys, key], this.#place.placeOf(key)),
     );
     return this.#children;
+  }
+
+  /** The items of a list. A single text counts as a list of one. */
+  get items(): readonly SourceValue[] {
+    return this.text === undefined ? this.children.filter(({ key }) => key === '') : [this];
   }
 
   /** The first of these fields that is set. If none is, a value that is not set. */
   field(...names: readonly string[]): SourceValue {
     const fields = names.flatMap((name) => this.children.filter(({ key, isSet }) => key === name && isSet));
     return fields[0] ?? new SourceValue(undefined, [...this.keys, names[0] ?? ''], this.#place);
-  }
-}
-
-function placeOf({ document, node: written, line }: Place, key: string | number): Place {
-  const node = isAlias(written) ? written.resolve(document.parsed) : written;
-  const pair = isMapNode(node)
-    ? node.items.find((item) => isScalar(item.key) && item.key.value === key)
-    : undefined;
-  const item = isSeq(node) ? node.items[Number(key)] : undefined;
-  const start = pair?.key ?? item;
-  const at = isNode(start) ? start.range?.[0] : undefined;
-  return {
-    document,
-    node: pair?.value ?? item,
-    line: at === undefined ? line : document.positionAt(at).line,
-  };
-}
-
-/** The documents of a YAML or JSON text. Throws a Problem (INVALID) that quotes nothing of the text. */
-export function readSource(text: string): SourceValue[] {
-  return readDocuments(text, AS_TEXT).map((document) => {
-    const slip = findCause(document);
-    if (slip !== undefined) throw new Problem('INVALID', `line ${slip.line} has ${slip.description}`);
-    const [error] = errorsOf(document);
-    if (error !== undefined) {
-      const cause = error.code.toLowerCase().replaceAll('_', ' ');
-      const { line } = document.positionAt(error.pos[0]);
-      throw new Problem(
-        'INVALID',
-        `line ${line} is not valid YAML or JSON (${cause})${oddCharacterHint(text)}`,
-      );
-    }
-    return new SourceValue(toData(document), [], { document, node: document.parsed.contents, line: 1 });
-  });
-}
-
-function toData({ parsed }: YamlDocument): unknown {
-  try {
-    return mapOf(parsed.toJS({ maxAliasCount: MAX_ALIASES }));
-  } catch {
-    throw new Problem(
-      'INVALID',
-      'an alias (*NAME) has no anchor above it, cannot be merged, or is used too often',
-    );
   }
 }

@@ -1,25 +1,43 @@
-// The rules that were made from a configuration, and the lines that have no counterpart.
+// The rules and prices that were made from a configuration, and the lines that have no counterpart.
 
-import type { Unit } from '../../core/call/unit.ts';
+import { METERED_UNITS, type Unit } from '../../core/call/unit.ts';
 import { readNumbers, toFix } from '../../core/common/spelling.ts';
 import { toAmountOf } from '../../core/policy/value/amount.ts';
 import { parseQuantity } from '../../core/policy/value/quantity.ts';
-import { type DraftRule, findRuleProblem } from '../policy/policy-draft.ts';
+import { type DraftRule, findRuleProblem, MAX_ENTRIES, toHardCap } from '../policy/policy-draft.ts';
 import type { SourceValue } from './source-value.ts';
 
 /** A setting that was not imported. `reason` quotes no value that could be a credential. */
 export type LeftOutSetting = { readonly line: number; readonly path: string; readonly reason: string };
+
+/** An entry of a price table: its fields, or the name of a model that costs the same. */
+export type DraftPrice = string | Readonly<Record<string, number | string>>;
+
+/** A value that LiteLLM or OpenClaw takes from the environment. */
+export const ENVIRONMENT = /^os\.environ\/|\$\{?[A-Za-z_]/;
+
+const STRICT_COST_NOTE =
+  'A strict rate of tokens or dollars also denies calls with tools of the provider, such as web search. If it denies too much, remove its burst and strict. It then allows up to twice its limit in one window.';
 
 const MICROS_PER_USD = 1_000_000;
 
 /** A leading zero is not accepted: it is octal for some readers. */
 const NUMBER = /^(?:0|[1-9][\d_]*)?(?:\.\d+)?(?:e[-+]?\d+)?$/i;
 
-/** Every setting ends in a rule or among those that are left out. */
+/** Every setting ends in a rule, in a price, among those that are left out, or among the unread. */
 export class Translation {
   readonly rules: DraftRule[] = [];
+  readonly prices = new Map<string, DraftPrice>();
+  /** What a reader of the result must know. */
+  readonly notes = new Set<string>();
+  readonly #keepsPrices: boolean;
   readonly #used = new Set<SourceValue>();
   readonly #reasons = new Map<SourceValue, string>();
+
+  /** Without `keepsPrices`, prices are left out. */
+  constructor(keepsPrices: boolean) {
+    this.#keepsPrices = keepsPrices;
+  }
 
   /** Sorted by line. */
   get leftOut(): LeftOutSetting[] {
@@ -28,7 +46,10 @@ export class Translation {
       .sort((a, b) => a.line - b.line);
   }
 
-  /** Adds a rule, below a comment that names its sources. If `check` would reject it, they are left out instead. */
+  /**
+   * Adds a rule, below a comment that names its sources. Its rates become hard caps. If `check` would reject it, the
+   * sources are left out instead.
+   */
   add(rule: DraftRule, from: readonly SourceValue[]): void {
     const sources = [...new Set(from)].filter(({ isSet }) => isSet);
     const problem = findRuleProblem(rule);
@@ -37,8 +58,37 @@ export class Translation {
       return;
     }
     this.use(...sources);
+    // A policy may list a tool only once, and groups of tools overlap.
+    if (this.rules.some(({ entry }) => entry === rule.entry)) return;
     const origins = sources.map(({ line, path }) => `line ${line}: ${path}`);
-    this.rules.push({ ...rule, comments: [...origins, ...rule.comments] });
+    const hard = toHardCap({ ...rule, comments: [...origins, ...rule.comments] });
+    if (hard.list === 'limits' && METERED_UNITS.has(hard.entry.unit) && hard.entry.rates?.[0]?.strict)
+      this.note(STRICT_COST_NOTE);
+    this.rules.push(hard);
+  }
+
+  /** Denies the tools to the calls for which `when` is true. */
+  restrict(all: readonly string[], when: string, from: SourceValue): void {
+    for (let at = 0; at < all.length; at += MAX_ENTRIES) {
+      const tools = all.slice(at, at + MAX_ENTRIES);
+      this.add({ list: 'restrictedCalls', entry: { tools, when }, comments: [] }, [from]);
+    }
+  }
+
+  addPrice(model: string, price: DraftPrice, from: readonly SourceValue[]): void {
+    if (price === model) this.use(...from);
+    else if (this.#keepsPrices) {
+      this.use(...from);
+      this.prices.set(model, price);
+    } else
+      this.leaveOut(
+        from,
+        'a policy has no prices, and budgets count list prices: add --write-prices prices.json',
+      );
+  }
+
+  note(text: string): void {
+    this.notes.add(text);
   }
 
   /** Marks settings that need no rule of their own. */
@@ -52,20 +102,39 @@ export class Translation {
       if (value.isSet && !this.#reasons.has(value)) this.#reasons.set(value, reason);
   }
 
-  /** Leaves out each unused setting below `value` for which `reasonOf` has a reason. */
+  /** Leaves out each outermost unread setting from `value` down for which `reasonOf` has a reason. */
   leaveOutRest(value: SourceValue, reasonOf: (value: SourceValue) => string | undefined): void {
-    if (this.#used.has(value) || this.#reasons.has(value)) return;
-    for (const child of value.children) this.leaveOutRest(child, reasonOf);
-    const reason = value.text === undefined ? undefined : reasonOf(value);
-    if (reason !== undefined) this.leaveOut([value], reason);
+    if (this.#isSettled(value)) return;
+    const reason = reasonOf(value);
+    if (reason !== undefined && this.#isUnread(value)) this.leaveOut([value], reason);
+    else for (const child of value.children) this.leaveOutRest(child, reasonOf);
   }
 
-  /** The amount in whole units, or in micro-dollars. Undefined if it is not set, or no amount: it is then left out. */
-  amountOf(value: SourceValue, unit: Unit): number | undefined {
+  /** The outermost settings below `value` of which nothing is used or left out. */
+  unreadIn(value: SourceValue): SourceValue[] {
+    if (this.#isSettled(value)) return [];
+    return value.children.flatMap((child) =>
+      child.isSet && child.key !== '' && this.#isUnread(child) ? [child] : this.unreadIn(child),
+    );
+  }
+
+  #isSettled(value: SourceValue): boolean {
+    return this.#used.has(value) || this.#reasons.has(value);
+  }
+
+  #isUnread(value: SourceValue): boolean {
+    return !this.#isSettled(value) && value.children.every((child) => this.#isUnread(child));
+  }
+
+  /**
+   * The amount in whole units, or `count` times the amount in micro-dollars. Undefined if it is not set, or no amount:
+   * it is then left out.
+   */
+  amountOf(value: SourceValue, unit: Unit, count = 1): number | undefined {
     const text = value.text?.trim() ?? '';
     const number = NUMBER.test(text) ? Number(text.replaceAll('_', '') || Number.NaN) : parseQuantity(text);
     if (unit === 'USD' && number !== undefined && Number.isFinite(number))
-      return number === 0 ? 0 : Math.max(1, Math.round(number * MICROS_PER_USD));
+      return number === 0 ? 0 : Math.max(1, Math.round(number * count * MICROS_PER_USD));
     // `10.000` is ten thousand in many countries.
     if (Number.isSafeInteger(number) && !/\.\d{3}$/.test(text)) return number;
     this.leaveOut([value], describeNoAmount(text, unit));
@@ -78,9 +147,13 @@ export function toWritten(unit: Unit, amount: number): number | string {
   return unit === 'USD' ? toAmountOf(unit, amount) : amount;
 }
 
+/** A glob that matches the name. It has `?` for each character that no glob may have, such as a space. */
+export function toGlob(name: string): string {
+  return name.replace(/[\s()[\]{}|^$\\]/g, '?');
+}
+
 function describeNoAmount(text: string, unit: Unit): string {
-  if (/^(?:os\.environ\/|\$\{?[A-Za-z_])/.test(text))
-    return 'it comes from the environment: write the number in its place';
+  if (ENVIRONMENT.test(text)) return 'it comes from the environment: write the number in its place';
   const meant = readNumbers(text).filter((number) => unit === 'USD' || Number.isSafeInteger(number));
   const fix = toFix(meant.map(String));
   return unit === 'USD'

@@ -32,10 +32,17 @@ it('a new user gets from init to a first denial', async () => {
   ];
   const { stdout, stderr } = await run(folderOf(), steps.join(''));
   expect(stdout).toMatch(
-    /valid\n.*1 200 ok\n2 200 ok\n3 200 ok\n4 429 [^\n]*try again.*daily-budget +all +0\.000/s,
+    /valid\n.*1 200 ok\n2 200 ok\n3 200 ok\n4 429 [^\n]* again in .*daily-budget +all +0\.000/s,
   );
   expect(stderr).toMatch(/^hello +openai/m);
   expect(stderr.match(/checks found no error/g)).toHaveLength(4);
+});
+
+it("LiteLLM's prices are written to a table that flyball reads", async () => {
+  const model = '{model_name: house, rpm: 1, input_cost_per_token: 2e-6, output_cost_per_token: 6e-6}';
+  const folder = folderOf({ 'config.yaml': `model_list: [${model}]` });
+  const script = `mkdir policies\n${scriptOf('docs/import.md#prices')}flyball prices house --prices prices.json`;
+  expect((await run(folder, script)).stdout).toMatch(/2\.00.*6\.00/s);
 });
 
 it.each(['openclaw', 'litellm'])('the import of a configuration of %s passes check', async (name) => {
@@ -43,5 +50,5 @@ it.each(['openclaw', 'litellm'])('the import of a configuration of %s passes che
     'config.yaml': readFileSync(new URL(`../cli/import/${name}-config.yaml`, import.meta.url)),
   });
   const { stdout } = await run(folder, scriptOf('docs/import.md#import-a-file'));
-  expect(stdout).toMatch(/^policies\/: 1 policy with \d+ limits, valid\n$/);
+  expect(stdout).toMatch(/^(?:\S+ allows at most .*\n)+policies\/: 1 policy with \d+ limits, valid\n$/);
 });

@@ -1,20 +1,23 @@
 // What `flyball import` writes is valid, and limits calls as its source meant.
 
-import { readFileSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { expect, it, onTestFinished } from 'vitest';
 import { importLimits } from '../../../cli/import/command.ts';
 import { parsePolicyFiles } from '../../../cli/policy/policy-yaml.ts';
+import { mapOf } from '../../../core/common/plain-value.ts';
+import { parsePrices } from '../../../sidecar/meter/price-file.ts';
 import { SAVED_FORMS } from '../../saved-forms.ts';
 import { startGoverned } from '../../sidecar/governed.ts';
 import { folderOf } from '../../temporary-folder.ts';
 import { invoke } from '../invoke.ts';
 
 const OPENCLAW = readFileSync(new URL('openclaw-config.yaml', import.meta.url), 'utf8');
+const GATEWAY = readFileSync(new URL('openclaw.json5', import.meta.url), 'utf8');
 const LITELLM = readFileSync(new URL('litellm-config.yaml', import.meta.url), 'utf8');
 
-async function imported(text: string | Buffer) {
+async function imported(text: string | Buffer, flags: readonly string[] = []) {
   const folder = folderOf({ 'config.yaml': text });
-  const end = await invoke(importLimits, [folder.pathOf('config.yaml')]);
+  const end = await invoke(importLimits, [folder.pathOf('config.yaml'), ...flags]);
   return { ...end, err: end.err.replaceAll(`${folder.path}/`, '') };
 }
 
@@ -60,7 +63,7 @@ async function governedBy(text: string) {
 
 it("OpenClaw's sessions keep their own tokens and tools, and `default` is for all others", async () => {
   const { chat, tool } = await governedBy(OPENCLAW);
-  const long = { messages: [{ role: 'user', content: 'word '.repeat(6_000) }] };
+  const long = { messages: [{ role: 'user', content: 'word '.repeat(1_500) }] };
   const twice = async (agent: string) => [await chat(agent, long), await chat(agent, long)];
   expect(await twice('other')).toEqual([200, 429]);
   expect(await twice('reviewer')).toEqual([200, 200]);
@@ -119,6 +122,140 @@ it('every place of LiteLLM gives its limit', async () => {
   });
 });
 
+it('every imported rate is a hard cap, and an hour or a day is a budget', async () => {
+  const limits = [...(await policiesOf(OPENCLAW)), ...(await policiesOf(LITELLM))].flatMap(
+    (each) => each.limits,
+  );
+  const rates = limits.flatMap(({ unit, bound }) =>
+    bound.kind === 'rates' && unit !== 'Sessions' ? bound.rates : [],
+  );
+  expect(new Set(rates.map(({ strict }) => strict))).toEqual(new Set([true]));
+  const [policy] = await policiesOf(
+    'rate_limits: {global: {tokens_per_day: 1M, requests_per_hour: 9, tools_per_minute: 0}}',
+  );
+  expect(policy?.limits.map(({ bound }) => bound)).toMatchObject([
+    { limit: 1e6, calendar: { period: 'Day' } },
+    { limit: 9, calendar: { period: 'Hour' } },
+    { rates: [{ limit: 0 }] },
+  ]);
+  expect((await imported(OPENCLAW)).out).toMatch(
+    /at most 8,000 tokens in any 1m.*needs more than 4,000 tokens/,
+  );
+});
+
+it("OpenClaw's denied tools are denied, by name, group and alias, and for one agent", async () => {
+  const { tool } = await governedBy(GATEWAY);
+  const statuses = (agent: string) =>
+    Promise.all(['browser', 'x_search', 'exec', 'write', 'message'].map((name) => tool(agent, name)));
+  expect(await statuses('main')).toEqual([403, 403, 403, 200, 200]);
+  expect(await statuses('family')).toEqual([403, 403, 403, 403, 200]);
+});
+
+it('a deny list of all tools covers those inside the agent, and a long group stays valid', async () => {
+  const [policy] = await policiesOf(
+    "{tools: {deny: ['*']}, agents: {list: [{id: 'a', tools: {deny: ['group:openclaw']}}]}}",
+  );
+  expect(policy).toMatchObject({ agentTools: 'All', restrictedTools: ['*'] });
+  const tools = policy?.restrictedCalls.flatMap((each) => each.tools);
+  expect(['browser', 'pdf', 'exec'].map((name) => tools?.includes(name))).toEqual([true, true, false]);
+});
+
+it.each([
+  [GATEWAY, 3],
+  ['{"agents": {"defaults": {"maxConcurrent": 4}}, "cron": {"maxConcurrentRuns": 2}}', 14],
+])("OpenClaw's kinds of runs share the sum of their slots (%#)", async (text, max) => {
+  expect(await policiesOf(text)).toMatchObject([{ limits: [{ unit: 'Concurrency', bound: { max } }] }]);
+});
+
+it('what is left out of JSON5 is named with its line, and the other settings by their names', async () => {
+  const { out, err } = await imported(GATEWAY);
+  expect(err.match(/(?<=^config.yaml:)\d+: \S+/gm)).toEqual([
+    '7: agents.defaults.subagents.maxSpawnDepth',
+    '11: agents.entries.family.tools.allow',
+    '20: tools.deny[4]',
+    '22: tools.byProvider',
+    '24: channels.$include',
+  ]);
+  expect(err).toContain('other settings that are not read: gateway');
+  expect(out + err).not.toContain('SECRET');
+});
+
+it('an alias with a space keeps its limit', async () => {
+  const { chat } = await governedBy(
+    'model_list: [{model_name: Smart Model, litellm_params: {model: openai/gpt-4o, rpm: 2}}]',
+  );
+  const call = (model: string) => chat('a', { model });
+  expect([await call('Smart Model'), await call('gpt-4o'), await call('Smart Model')]).toEqual([
+    200, 200, 429,
+  ]);
+});
+
+it('a session loses the spaces around its name, and another change of its name is said', async () => {
+  const sessions = [' main ', 'my bot'].map((name) => ({ name, tools_per_day: 1 }));
+  const { out } = await imported(JSON.stringify({ rate_limits: { sessions } }));
+  expect(out).toContain('agents: [main]');
+  expect(out).toContain('is the agent my-bot here');
+});
+
+it.each([
+  ['general_settings: {max_budget: 5, budget_duration: 1d}', 5e6, /LiteLLM ignores max_budget/],
+  [
+    '{general_settings: {max_budget: 5, budget_duration: 1d}, litellm_settings: {max_budget: 7}}',
+    7e6,
+    /general_settings.max_budget is not imported/,
+  ],
+])('the general budget of %j is one budget', async (text, limit, said) => {
+  expect(await policiesOf(text)).toMatchObject([
+    { limits: [{ bound: { limit, calendar: { period: 'Day' } } }] },
+  ]);
+  expect((await imported(text)).out).toMatch(said);
+});
+
+const PRICED = `model_list:
+- model_name: house
+  litellm_params: {model: hosted_vllm/llama, input_cost_per_token: 0.000002, output_cost_per_token: 6e-06, rpm: 1}
+  model_info: {input_cost_per_token: 1, cache_read_input_token_cost: 1.5e-8}
+- {model_name: prod, litellm_params: {model: azure/prod}, model_info: {base_model: azure/eu/gpt-4o}}
+- {model_name: vectors, litellm_params: {model: vectors, input_cost_per_token: 1e-7}, model_info: {mode: embedding}}
+`;
+
+it("LiteLLM's prices become a price table that adds to the built-in one, in a new file", async () => {
+  const path = folderOf().pathOf('prices.json');
+  expect((await imported(PRICED, ['--write-prices', path])).err).toContain(`run with --prices ${path}`);
+  const text = readFileSync(path, 'utf8');
+  const house = { inputPerMTok: '2.00', outputPerMTok: '6.00', cachedInputPerMTok: '0.015' };
+  const vectors = { inputPerMTok: '0.10', outputPerMTok: '0' };
+  expect(JSON.parse(text)).toMatchObject({ extends: 'built-in' });
+  expect(mapOf(JSON.parse(text)).models).toEqual({ house, llama: house, prod: 'gpt-4o', vectors });
+  expect(() => parsePrices(text, path)).not.toThrow();
+  const again = await imported(PRICED.replace('6e-06', '7e-06'), ['--write-prices', path]);
+  expect(again).toMatchObject({ code: 1, out: '', err: expect.stringContaining('it exists') });
+  expect(readFileSync(path, 'utf8')).toBe(text);
+});
+
+it('without a file for them, prices are named with the flag that writes one', async () => {
+  const { code, err } = await imported(PRICED);
+  expect(code).toBe(0);
+  expect(err.match(/\w+(?= is not imported: .*--write-prices)/g)).toHaveLength(5);
+});
+
+const FREE = 'input_cost_per_token: 0, output_cost_per_token: 0';
+
+it.each([
+  [`{model_name: a, ${FREE}}, {model_name: a}`, /deployments of a differ in price/],
+  [`{model_name: "gpt-*", ${FREE}}, {model_name: gpt-4o}`, /wildcard would set the price of other models/],
+  [`{model_name: a b, ${FREE}}`, /name "a b", a price table has no names with a space/],
+  ['{model_name: a, input_cost_per_token: 0.000001}', /needs numbers for .*output_cost_per_token/],
+  ['{model_name: a, input_cost_per_token: 3, output_cost_per_token: 15}', /below a million/],
+  ['{model_name: a, input_cost_per_token: os.environ/IN, output_cost_per_token: 0}', /from the environment/],
+  ['{model_name: a, base_model: azure/nothing}', /no price for nothing/],
+  ['{model_name: a, input_cost_per_token_above_200k_tokens: 1}', /_above_200k_tokens is not imported/],
+])('the price of %s is named, and no table is written', async (models, cause) => {
+  const path = folderOf().pathOf('prices.json');
+  expect((await imported(`model_list: [${models}]`, ['--write-prices', path])).err).toMatch(cause);
+  expect(existsSync(path)).toBe(false);
+});
+
 it('each setting without a counterpart is named with its line, and no key is printed', async () => {
   const { code, out, err } = await imported(LITELLM);
   expect(code).toBe(0);
@@ -132,6 +269,13 @@ it('each setting without a counterpart is named with its line, and no key is pri
 it.each([
   ['model_list: [\napi_key: "sk-SECRET', /line 2 is not valid YAML or JSON/],
   ['model_list: *sk-SECRET', /an alias/],
+  ["{ // mine\n tools: {deny: ['a']}\n token: 'sk-SECRET' }", /line 3 is not valid JSON5/],
+  ['{tools: {deny: ["a"]},\n tools: {}}', /line 2 repeats a key/],
+  [
+    '{agents: {defaults: {subagents: {maxConcurrent: 2}}}}',
+    /needs a number for agents.defaults.maxConcurrent/,
+  ],
+  ['{tools: {deny: ["$SECRET"]}}', /from the environment/],
   ['kind: RateLimitPolicy', /has neither/],
   ['', /has neither/],
   ['litellm_settings: {max_budget: 0}', /0 means that there is no budget/],
@@ -180,5 +324,6 @@ it('more limits than a policy holds become several policies', async () => {
 });
 
 it.each(SAVED_FORMS)('a file in %s gives the same', async (_, save) => {
-  expect(await imported(save(OPENCLAW))).toEqual(await imported(OPENCLAW));
+  for (const text of ['# YAML\ntools:\n  deny: [a]\n', "// JSON5\n{\n  tools: {deny: ['a']},\n}\n"])
+    expect(await imported(save(text))).toEqual({ ...(await imported(text)), code: 0 });
 });

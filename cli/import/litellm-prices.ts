@@ -1,0 +1,100 @@
+// Translates the prices in LiteLLM's `model_list` into entries of a price table (docs/prices.md).
+
+import { isDeepStrictEqual } from 'node:util';
+import { Problem } from '../../runtime/problem.ts';
+import { parsePrices } from '../../sidecar/meter/price-file.ts';
+import { groupModels, type ModelGroup, settingOf } from './litellm-models.ts';
+import type { SourceValue } from './source-value.ts';
+import { type DraftPrice, type Translation, toWritten } from './translation.ts';
+
+const FIELDS = {
+  inputPerMTok: 'input_cost_per_token',
+  outputPerMTok: 'output_cost_per_token',
+  cachedInputPerMTok: 'cache_read_input_token_cost',
+  cacheWritePerMTok: 'cache_creation_input_token_cost',
+  hourCacheWritePerMTok: 'cache_creation_input_token_cost_above_1hr',
+} as const;
+
+const MILLION = 1_000_000;
+
+/** The price of one deployment, and the settings that it comes from. Undefined if it has none, or an unusable one. */
+type OwnPrice = { readonly price: DraftPrice | undefined; readonly from: readonly SourceValue[] };
+
+/** Adds a price for each name whose deployments all have the same. */
+export function translatePrices(config: SourceValue, translation: Translation): void {
+  for (const group of groupModels(config.field('model_list').children)) {
+    const prices = group.deployments.map((deployment) => priceOf(deployment, translation));
+    const from = prices.flatMap((each) => each.from);
+    const price = prices[0]?.price;
+    if (prices.some((each) => !isDeepStrictEqual(each.price, price))) {
+      const fix = 'write the one that you mean in a price table (docs/prices.md)';
+      translation.leaveOut(
+        from,
+        `the deployments of ${group.name} differ in price, and a name has one here: ${fix}`,
+      );
+    } else if (price !== undefined) addPrice(group, { price, from }, translation);
+  }
+}
+
+/** The text of a price table that adds these prices to the built-in ones. */
+export function renderPrices(prices: ReadonlyMap<string, DraftPrice>): string {
+  const date = new Date().toISOString().slice(0, 10);
+  return `${JSON.stringify({ extends: 'built-in', date, models: Object.fromEntries(prices) }, null, 2)}\n`;
+}
+
+/** As for LiteLLM, prices win over a `base_model`. */
+function priceOf(deployment: SourceValue, translation: Translation): OwnPrice {
+  const fields = Object.entries(FIELDS)
+    .map(([field, key]) => ({ field, value: settingOf(deployment, key) }))
+    .filter(({ value }) => value.isSet);
+  if (fields.length === 0) {
+    const base = settingOf(deployment, 'base_model');
+    return { price: base.text?.split('/').at(-1), from: [base] };
+  }
+  const from = fields.map(({ value }) => value);
+  const amounts = fields.flatMap(({ field, value }) => {
+    const micros = translation.amountOf(value, 'USD', MILLION);
+    return micros === undefined ? [] : [[field, toWritten('USD', micros)] as const];
+  });
+  const price = { ...(isEmbedding(deployment) && { outputPerMTok: '0' }), ...Object.fromEntries(amounts) };
+  if (amounts.length === fields.length && 'inputPerMTok' in price && 'outputPerMTok' in price)
+    return { price, from };
+  translation.leaveOut(
+    from,
+    `a price needs numbers for ${FIELDS.inputPerMTok}, ${FIELDS.outputPerMTok} and each other field that it has`,
+  );
+  return { price: undefined, from };
+}
+
+function isEmbedding(deployment: SourceValue): boolean {
+  return ['mode', 'model'].some((key) => /embed/i.test(settingOf(deployment, key).text ?? ''));
+}
+
+function addPrice(
+  { models, match }: ModelGroup,
+  { price, from }: OwnPrice & { readonly price: DraftPrice },
+  translation: Translation,
+): void {
+  if (match.when !== undefined || match.upstreams !== undefined) {
+    translation.leaveOut(from, 'its wildcard would set the price of other models too: name each model');
+    return;
+  }
+  const problems = models.flatMap((model) => {
+    const problem = findPriceProblem(model, price);
+    if (problem === undefined) translation.addPrice(model, price, from);
+    return problem === undefined ? [] : `for calls that name "${model}", ${problem}`;
+  });
+  if (problems.length > 0) translation.leaveOut(from, problems.join('; '));
+}
+
+function findPriceProblem(model: string, price: DraftPrice): string | undefined {
+  try {
+    parsePrices(renderPrices(new Map([[model, price]])), 'draft');
+    return undefined;
+  } catch (error) {
+    if (!(error instanceof Problem)) throw error;
+    if (/\s/.test(model)) return 'a price table has no names with a space';
+    if (typeof price === 'string') return `Flyball has no price for ${price}`;
+    return `it would not be valid: ${error.message.split('\n').at(-1)}`;
+  }
+}
