@@ -7,6 +7,7 @@ import { readClock } from '../runtime/clock.ts';
 import { ReplicaApprovals } from './approvals/replica-approvals.ts';
 import { BudgetRegister } from './budgets/budget-register.ts';
 import { BudgetWorker } from './budgets/budget-worker.ts';
+import { WriteOffRecorder } from './budgets/write-off-recorder.ts';
 import type { Cluster, ReplicaClaim, ReplicaMember } from './membership/cluster-layout.ts';
 import { type ClaimUser, Membership } from './membership/membership.ts';
 import { ReplicaNotices } from './notices/replica-notices.ts';
@@ -49,6 +50,7 @@ export class ControlReplica implements ClaimUser {
   readonly #register: SidecarRegister;
   readonly #reconciler: RegisterReconciler;
   readonly #tasks: SharedTasks;
+  readonly #writeOffs: WriteOffRecorder;
   readonly approvals: ReplicaApprovals;
   readonly notices: ReplicaNotices;
   #membership: Membership | undefined;
@@ -75,12 +77,8 @@ export class ControlReplica implements ClaimUser {
       isMember: (name) => this.#isMember(name),
       markDead: (sidecar) => this.hub.markDead(sidecar),
     });
-    this.#shards = new OwnedShards({
-      ...{ store, clock, log, metrics },
-      safeUntilMs: () => this.#membership?.safeUntilMs ?? 0,
-      findSidecars: () => this.#reconciler.expected(),
-      send: (sidecar, reply) => this.hub.send(sidecar, reply),
-    });
+    this.#writeOffs = this.#createWriteOffs();
+    this.#shards = this.#createShards();
     this.notices = new ReplicaNotices(options, this.#shards);
     this.#tasks = new SharedTasks(store, clock);
     this.approvals = new ReplicaApprovals({
@@ -135,6 +133,7 @@ export class ControlReplica implements ClaimUser {
     this.#stopBudgetWorker?.();
     await this.policyFlow.publisher.close();
     await this.#membership?.leave();
+    await this.#writeOffs.close();
     await this.#register.close();
     // The other replicas may not know yet which sidecars ended last.
     await this.#reconciler.reconcile();
@@ -203,6 +202,33 @@ export class ControlReplica implements ClaimUser {
     this.hub.setOwners(cluster);
   }
 
+  #createShards(): OwnedShards {
+    const { store, clock, log, metrics, budgetShares } = this.#options;
+    return new OwnedShards({
+      store,
+      clock,
+      log,
+      metrics,
+      budgetShares,
+      safeUntilMs: () => this.#membership?.safeUntilMs ?? 0,
+      findSidecars: () => this.#reconciler.expected(),
+      send: (sidecar, reply) => this.hub.send(sidecar, reply),
+      onLost: (shares) => this.#writeOffs.record(shares),
+    });
+  }
+
+  #createWriteOffs(): WriteOffRecorder {
+    return new WriteOffRecorder({
+      ...this.#options,
+      register: this.budgets,
+      nameOf: (instance) => this.#register.nameOf(instance),
+      onLoss: (loss) => {
+        this.notices.writtenOff(loss);
+        this.#options.onBudgetLoss?.(loss);
+      },
+    });
+  }
+
   /** True also while the members are not known yet. */
   #isMember(replica: string): boolean {
     return this.#cluster?.members.has(replica) ?? true;
@@ -212,8 +238,8 @@ export class ControlReplica implements ClaimUser {
   #dropForgotten(): void {
     for (const instance of this.#register.setForgotten(this.#forgotten)) {
       if (!this.#register.has(instance)) continue;
-      this.#register.remove(instance);
       this.#shards.gone(instance, 'for good');
+      this.#register.remove(instance);
     }
   }
 
@@ -246,7 +272,7 @@ export class ControlReplica implements ClaimUser {
       this.#pruneAtMs = clock.nowMs() + PRUNE_MS;
       pruneHistories(store).catch((error: unknown) => log.debug('old records were not deleted', { error }));
     }
-    for (const sidecar of this.#register.sweep()) this.#shards.gone(sidecar);
+    this.#register.sweep((sidecar) => this.#shards.gone(sidecar, 'for good'));
     // Sidecars that were registered by a replica that was down show up later, so check again.
     this.#dropForgotten();
     try {

@@ -1,6 +1,7 @@
 // The settings of a control plane replica, except those of etcd.
 
-import { hostPort, paths, string } from '../runtime/setting-parsers.ts';
+import { BUDGET_SHARES } from '../core/lease/owner/share-size.ts';
+import { hostPort, oneOf, paths, string } from '../runtime/setting-parsers.ts';
 import type { SettingsOf, SettingsTable } from '../runtime/settings.ts';
 import { NOTICE_SETTINGS } from '../wire/notices/notice-settings.ts';
 import { WEBHOOK_SETTINGS } from './approvals/webhook-settings.ts';
@@ -67,6 +68,13 @@ export const CONTROL_SETTINGS = {
     env: 'FLYBALL_TOKEN_FILE',
     parser: string('FILE'),
     doc: 'Tokens, one a line: only sidecars that send one of them may connect. A client with a token can pose as any sidecar.',
+  },
+  budgetShares: {
+    flag: '--budget-shares',
+    env: 'FLYBALL_BUDGET_SHARES',
+    parser: oneOf(BUDGET_SHARES),
+    default: 'by-use',
+    doc: 'How much of a budget sidecars hold. by-use: each at most an hour of its own use, or five calls. large: together a quarter of what is left, which lasts longer in an outage and costs more when a sidecar is lost. Give all replicas the same value.',
   },
   ...WEBHOOK_SETTINGS,
   ...NOTICE_SETTINGS,

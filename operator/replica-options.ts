@@ -1,5 +1,8 @@
 // The options that a control plane replica and its parts share.
 
+import type { BudgetShares } from '../core/lease/owner/share-size.ts';
+import type { ToCommand } from '../core/notice/notice.ts';
+import type { BudgetLoss } from '../core/notice/write-off-notices.ts';
 import type { PolicySource } from '../core/policy/policy-source.ts';
 import type { Clock } from '../runtime/clock.ts';
 import type { Log } from '../runtime/log.ts';
@@ -16,4 +19,9 @@ export type ControlReplicaOptions = {
   readonly log: Log;
   readonly metrics: ControlMetrics;
   readonly source: PolicySource;
+  /** Default: `by-use`. */
+  readonly budgetShares?: BudgetShares;
+  readonly toCommand: ToCommand;
+  /** Called when a share of a budget that this replica owns is lost with its sidecar. */
+  readonly onBudgetLoss?: ((loss: BudgetLoss) => void) | undefined;
 };

@@ -1,6 +1,7 @@
 // Starts a replica of the control plane. Its parts start in the order of this file, and stop in reverse order.
 
 import { hostname } from 'node:os';
+import type { ToCommand } from '../core/notice/notice.ts';
 import type { PageSource } from '../core/page/page-source.ts';
 import type { PolicyLoad, PolicySource } from '../core/policy/policy-source.ts';
 import { historyRoutes } from '../history/history-routes.ts';
@@ -26,6 +27,7 @@ import { toControlView } from './control-view.ts';
 import { CONTROL_METRICS } from './metrics.ts';
 import { type ReplicaPage, servePage } from './page/replica-page.ts';
 import { readAuditLog } from './registry/audit-log.ts';
+import type { ControlReplicaOptions } from './replica-options.ts';
 import { observeReplica, type ReplicaState, toReadiness } from './replica-state.ts';
 import { ControlServer } from './sidecars/control-server.ts';
 import type { SidecarAccess } from './sidecars/sidecar-access.ts';
@@ -34,7 +36,7 @@ import { stopRoutes } from './stops/stop-routes.ts';
 import type { Store } from './store/store.ts';
 
 /** The dependencies of a replica. */
-export type ReplicaParts = {
+export type ReplicaParts = Pick<ControlReplicaOptions, 'onBudgetLoss'> & {
   /** Closed with the replica. */
   readonly store: Store;
   readonly source: PolicySource;
@@ -53,6 +55,7 @@ export type ReplicaParts = {
 
 /** The settings that a replica uses. */
 export type ReplicaSettings = Pick<ControlSettings, 'listen' | 'advertise' | 'health'> &
+  Pick<ControlReplicaOptions, 'budgetShares'> &
   NoticeSettings &
   WebhookSettings & {
     readonly name: string;
@@ -107,7 +110,7 @@ export async function startReplica(settings: ReplicaSettings, parts: ReplicaPart
 
 async function start(
   settings: ReplicaSettings,
-  { store, source, access, log, policiesRead, checks = () => [], ...parts }: ReplicaParts,
+  { store, source, access, log, policiesRead, checks = () => [], onBudgetLoss, ...parts }: ReplicaParts,
   lifecycle: Lifecycle,
 ): Promise<Omit<RunningReplica, 'close' | 'pagePort'>> {
   const clock = createClock();
@@ -115,7 +118,20 @@ async function start(
   const telemetry = parts.telemetry ?? createTelemetry(clock);
   const metrics = createInstruments(CONTROL_METRICS, telemetry);
   observeProcess(metrics);
-  const replica = new ControlReplica({ ...settings, store, source, clock, log, metrics });
+  const toCommand: ToCommand = (words) =>
+    settings.isOnCluster
+      ? `kubectl flyball ${words}`
+      : `flyball ${words} --control http://127.0.0.1:${health.port}`;
+  const replica = new ControlReplica({
+    ...settings,
+    store,
+    source,
+    clock,
+    log,
+    metrics,
+    toCommand,
+    onBudgetLoss,
+  });
   observeReplica(metrics, () => replica.state);
   const approvalPort = await replica.approvals.start(settings, lifecycle);
   const stops = new StopRegister(store, clock);
@@ -133,7 +149,7 @@ async function start(
   lifecycle.onStop('stops', leaveStops, 0);
   replica.hub.resumeAt = { healthPort: health.port, isOnCluster: settings.isOnCluster === true };
   replica.hub.sidecarSettings = settings.sidecarSettings ?? '';
-  replica.notices.start(settings, health.port, lifecycle);
+  replica.notices.start(settings, toCommand, lifecycle);
   const server = new ControlServer(replica.hub, access);
   const port = await server.listen(settings.listen);
   // Sidecars are served until other replicas own the shards of this one.

@@ -17,7 +17,14 @@ import { EXIT, type Terminal } from '../command/command.ts';
 import { outStyle } from '../command/output-style.ts';
 import { tableLines } from '../terminal/table.ts';
 import type { BudgetMatches, BudgetStore } from './budget-store.ts';
-import { describeBucket, describeDone, describeFailure, HISTORY_HEAD, toHistoryRow } from './budget-words.ts';
+import {
+  describeBucket,
+  describeDone,
+  describeFailure,
+  HISTORY_HEAD,
+  toGiveBacks,
+  toHistoryRow,
+} from './budget-words.ts';
 
 const keyFlag = (part: string) => ({
   flag: `--${part}`,
@@ -127,15 +134,22 @@ export async function runBudgetCommand(
   return EXIT.ok;
 }
 
-async function listHistory({ store, terminal }: BudgetActor, { json }: Flags): Promise<number> {
+async function listHistory({ store, terminal, toCommand }: BudgetActor, { json }: Flags): Promise<number> {
   const records = await store.history();
+  const commands = new Map(
+    Array.from(toGiveBacks(records, Date.now()), ([id, words]) => [id, toCommand(words)]),
+  );
+  const shape = { head: HISTORY_HEAD, words: HISTORY_HEAD.length };
   const lines = json
-    ? records.map((record) => JSON.stringify(record))
-    : tableLines(
-        { head: HISTORY_HEAD, words: HISTORY_HEAD.length },
-        records.map(toHistoryRow),
-        outStyle(terminal),
-      );
+    ? records.map((record) => JSON.stringify({ ...record, giveBack: commands.get(record.act.id) }))
+    : [
+        ...tableLines(shape, records.map(toHistoryRow), outStyle(terminal)),
+        // Below the table, where no command is wrapped.
+        ...Array.from(
+          commands,
+          ([id, command]) => `To give back ${id}, if its sidecar has not spent it: ${command}`,
+        ),
+      ];
   if (records.length === 0) terminal.err('no budget has been changed\n');
   else terminal.out(`${lines.join('\n')}\n`);
   return EXIT.ok;

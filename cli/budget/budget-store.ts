@@ -10,6 +10,7 @@ import {
 } from '../../core/extra/budget-act.ts';
 import { parseBucketName } from '../../core/extra/budget-name.ts';
 import type { BudgetSearch, FoundBudgets } from '../../core/extra/budget-search.ts';
+import { type HistoryRecord, parseWriteOff } from '../../core/extra/write-off.ts';
 import { Problem } from '../../runtime/problem.ts';
 import { replicaBody } from '../command/replica-answer.ts';
 import { getRawView, postAction } from '../command/view-client.ts';
@@ -24,8 +25,8 @@ export type BudgetMatches = FoundBudgets & {
 /** Every method, and `act` of the search result, rejects with a Problem that says what to do. */
 export interface BudgetStore {
   find(search: BudgetSearch): Promise<BudgetMatches>;
-  /** Every change that was applied, the oldest first. */
-  history(): Promise<readonly BudgetRecord[]>;
+  /** Every change that was applied and every write-off, the oldest first. */
+  history(): Promise<readonly HistoryRecord[]>;
 }
 
 /** The budgets of a control plane, by the health address of one of its replicas. */
@@ -48,7 +49,9 @@ export function controlBudgets(control: URL): BudgetStore {
     }),
     history: async () => {
       const body = replicaBody(await getRawView(control, '/v1/budgets/history'), control, 'budgets');
-      return listOf(body).flatMap((data) => parseBudgetRecord(data) ?? []);
+      return listOf(body).flatMap<HistoryRecord>(
+        (data) => parseBudgetRecord(data) ?? parseWriteOff(data) ?? [],
+      );
     },
   };
 }

@@ -1,18 +1,12 @@
 // Formats extra amounts and resets of budgets for messages.
 
 import { toTimestamp } from '../../core/common/timestamp.ts';
-import {
-  type BudgetAct,
-  type BudgetDone,
-  type BudgetFailure,
-  type BudgetRecord,
-  isDone,
-} from '../../core/extra/budget-act.ts';
+import { type BudgetAct, type BudgetDone, type BudgetFailure, isDone } from '../../core/extra/budget-act.ts';
 import { partsOfRule } from '../../core/extra/budget-name.ts';
-import { valuesOf } from '../../core/extra/budget-search.ts';
+import { toSearchWords } from '../../core/extra/budget-search.ts';
+import { giveBackId, type HistoryRecord, isWriteOff, toGiveBackWords } from '../../core/extra/write-off.ts';
 import type { BucketName } from '../../core/key/durable-use.ts';
 import { toAmountOf } from '../../core/policy/value/amount.ts';
-import { quoted } from '../../core/stop/target-words.ts';
 import { toPrintable } from '../../runtime/printable.ts';
 
 const MAX_LINE = 2_048;
@@ -54,21 +48,31 @@ export function describeChange(act: BudgetAct, done: BudgetDone): string {
 }
 
 /** `default/team/day --agent coder`, for a POSIX shell. */
-export function describeBucket({ ruleId, kind, key }: BucketName): string {
-  const { name, per } = partsOfRule(ruleId);
-  const flags = Object.entries(valuesOf(per, key)).map(([part, value]) => ` --${part} ${quoted(value)}`);
-  return toPrintable(name + (kind === 'key' ? flags.join('') : ' (overflow)'), MAX_LINE);
+export function describeBucket(bucket: BucketName): string {
+  return toPrintable(toSearchWords(bucket), MAX_LINE);
 }
 
 export const HISTORY_HEAD = ['at', 'by', 'act', 'budget', 'amount', 'id', 'reason'];
 
 /** A row of the history, with the columns of HISTORY_HEAD. */
-export function toHistoryRow({ act, result }: BudgetRecord): string[] {
+export function toHistoryRow({ act, result }: HistoryRecord): string[] {
   const { atMs, by, bucket, id, reason } = act;
   const amount = `${amountOf(bucket, isDone(result) ? result.units : 0)} ${partsOfRule(bucket.ruleId).unit}`;
   const what = act.kind === 'undo' ? `undo ${act.of}` : act.kind;
   const cells = [toTimestamp(atMs - (atMs % 1_000)), by, what, describeBucket(bucket), amount, id, reason];
   return cells.map((cell) => toPrintable(cell, MAX_LINE));
+}
+
+/** The arguments that give back each write-off, by its id: unless that was done, or its period is over. */
+export function toGiveBacks(records: readonly HistoryRecord[], wallMs: number): Map<string, string> {
+  const ids = new Set(records.map(({ act }) => act.id));
+  const giveBacks = new Map<string, string>();
+  for (const writeOff of records.filter(isWriteOff)) {
+    const words = toGiveBackWords(writeOff);
+    if (words !== undefined && wallMs < writeOff.act.periodEndMs && !ids.has(giveBackId(writeOff)))
+      giveBacks.set(writeOff.act.id, toPrintable(words, MAX_LINE));
+  }
+  return giveBacks;
 }
 
 function amountOf({ ruleId }: BucketName, steps: number): string {

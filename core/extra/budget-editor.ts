@@ -5,8 +5,8 @@ import type { BucketTable } from '../bucket/bucket-table.ts';
 import type { BucketName, DurableUse } from '../key/durable-use.ts';
 import type { KeyTable } from '../key/key-table.ts';
 import type { Standings } from '../view/standing.ts';
-import type { BudgetAct, BudgetResult } from './budget-act.ts';
-import { type BudgetState, changeExtras, wantsLeased } from './change-extras.ts';
+import type { BudgetAct, BudgetFigures, BudgetResult } from './budget-act.ts';
+import { type BudgetState, changeExtras, figuresOf, wantsLeased } from './change-extras.ts';
 
 /** The tables in which a decider keeps its budgets. */
 export type BudgetTables = {
@@ -51,6 +51,12 @@ export class BudgetEditor {
     this.#tables.durable?.touch([slot]);
     this.#tables.changed(slot, nowMs);
     return result;
+  }
+
+  /** The status of the budget now. */
+  figuresOf(slot: Slot, nowMs: number): BudgetFigures {
+    const state = this.#stateOf(slot, nowMs);
+    return figuresOf(state, state.extras);
   }
 
   /** See `wantsLeased`. */

@@ -2,6 +2,7 @@
 
 import { KEY_PARTS } from '../call/call.ts';
 import type { BucketName } from '../key/durable-use.ts';
+import { quoted } from '../stop/target-words.ts';
 import { partsOfRule } from './budget-name.ts';
 
 /** Most keys that a search returns: enough for a person to choose from. */
@@ -59,6 +60,13 @@ export function valuesOf(
     ...(user !== '' && { user }),
     ...Object.fromEntries(per.map((part, at) => [part, values[at] ?? ''])),
   };
+}
+
+/** The arguments that name a key, for a POSIX shell: `default/team/day --agent coder`. */
+export function toSearchWords({ ruleId, kind, key }: BucketName): string {
+  const { name, per } = partsOfRule(ruleId);
+  const flags = Object.entries(valuesOf(per, key)).map(([part, value]) => ` --${part} ${quoted(value)}`);
+  return name + (kind === 'key' ? flags.join('') : ' (overflow)');
 }
 
 /** Reads a search from the parameters of a request. */

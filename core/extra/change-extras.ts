@@ -74,7 +74,8 @@ function done(state: BudgetState, changed: Extras, entry: ExtraEntry): ExtrasCha
   return { extras, result: { outcome: 'done', units: entry.units, ...figuresOf(state, extras) } };
 }
 
-function figuresOf({ limit, spent, held }: BudgetState, { units }: Extras): BudgetFigures {
+/** The status of a budget with these extra amounts. */
+export function figuresOf({ limit, spent, held }: BudgetState, { units }: Extras = NO_EXTRAS): BudgetFigures {
   return { limit, extra: units, spent, left: Math.max(0, limit + units - spent - held) };
 }
 

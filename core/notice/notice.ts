@@ -5,6 +5,7 @@
 export const NOTICE_KINDS = {
   FlyballBudgetWarning: 'info',
   FlyballBudgetUsedUp: 'warning',
+  FlyballBudgetWrittenOff: 'warning',
   FlyballRunaway: 'warning',
   FlyballRunawayStopped: 'warning',
   FlyballStop: 'info',

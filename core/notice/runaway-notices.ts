@@ -3,7 +3,7 @@
 
 import { RUNAWAY_RULES } from '../runaway/runaway-rules.ts';
 import type { Notice } from './notice.ts';
-import { hourOf, sumUpRunaways } from './storm.ts';
+import { hourOf, sumUpByNamespace } from './storm.ts';
 
 /** `creep`: unusually high usage by many callers together. */
 export const NOTICED_RULES = [...RUNAWAY_RULES, 'creep'] as const;
@@ -47,6 +47,6 @@ export class RunawayNotices {
       if (notices.size === 0) this.#byNamespace.delete(namespace);
     }
     const all = [...this.#byNamespace.values()].flatMap((notices) => [...notices.values()]);
-    return sumUpRunaways(all, { words: 'runaways were noticed', wayOut: WAY_OUT }, wallMs);
+    return sumUpByNamespace(all, { words: 'runaways were noticed', wayOut: WAY_OUT }, wallMs);
   }
 }

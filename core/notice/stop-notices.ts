@@ -4,7 +4,7 @@ import { toTimestamp } from '../common/timestamp.ts';
 import { activeAt, type StopAct } from '../stop/stop-act.ts';
 import { partsOf, targetAsFlags, targetInWords } from '../stop/target-words.ts';
 import type { Notice, ToCommand } from './notice.ts';
-import { sumUpRunaways } from './storm.ts';
+import { sumUpByNamespace } from './storm.ts';
 
 /** One notice for each active stop. Many quarantines are summarized; stops by people never are. */
 export function toStopNotices(stops: readonly StopAct[], toCommand: ToCommand, wallMs: number): Notice[] {
@@ -13,7 +13,7 @@ export function toStopNotices(stops: readonly StopAct[], toCommand: ToCommand, w
   const wayOut = `Each goes on by itself. \`${toCommand('stops')}\` lists them.`;
   return [
     ...notices.filter(({ kind }) => kind === 'FlyballStop'),
-    ...sumUpRunaways(quarantines, { words: 'runaways are stopped', wayOut }, wallMs),
+    ...sumUpByNamespace(quarantines, { words: 'runaways are stopped', wayOut }, wallMs),
   ];
 }
 

@@ -26,9 +26,9 @@ export function toExamples(names: readonly string[], count: number): string {
 }
 
 /**
- * Replaces the runaway notices of each namespace that has many with one summary. `words` is the text after their count.
+ * Replaces the notices, all of one kind, of each namespace that has many with one summary. `words` is the text after their count.
  */
-export function sumUpRunaways(
+export function sumUpByNamespace(
   notices: readonly Notice[],
   { words, wayOut }: { readonly words: string; readonly wayOut: string },
   wallMs: number,

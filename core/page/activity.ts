@@ -1,9 +1,10 @@
 // The rows of the Activity view: what people, policies and runaway rules have done.
 
 import type { Approval } from '../approval/approval.ts';
-import { type BudgetRecord, isDone } from '../extra/budget-act.ts';
+import { isDone } from '../extra/budget-act.ts';
 import { partsOfRule } from '../extra/budget-name.ts';
 import { valuesOf } from '../extra/budget-search.ts';
+import type { HistoryRecord } from '../extra/write-off.ts';
 import { matchesGlob } from '../policy/value/glob.ts';
 import type { StopAct } from '../stop/stop-act.ts';
 import { type NamedAgent, namespaceOfStop } from './causes.ts';
@@ -76,7 +77,7 @@ function ofAnswer({ answeredMs, namespace, agent, by, state, budget, policy, wha
   return { atMs: answeredMs, namespace, agent, toLine };
 }
 
-function ofBudget({ act, result }: BudgetRecord): ActEntry[] {
+function ofBudget({ act, result }: HistoryRecord): ActEntry[] {
   if (!isDone(result)) return [];
   const { name, namespace, per, unit = 'Requests' } = partsOfRule(act.bucket.ruleId);
   const values = valuesOf(per, act.bucket.key);
@@ -86,8 +87,10 @@ function ofBudget({ act, result }: BudgetRecord): ActEntry[] {
       add: `allowed ${recipient} ${amount} more`,
       reset: `reset the budget of ${recipient}`,
       undo: `took back ${amount} from ${recipient}`,
+      'write-off': `wrote off ${amount} of the budget of ${recipient}`,
     }[act.kind];
-    return { ...toAuthor(act.by), what, on: name, reason: act.reason };
+    const author = act.kind === 'write-off' ? { who: 'Flyball', way: 'control plane' } : toAuthor(act.by);
+    return { ...author, what, on: name, reason: act.reason };
   };
   return [{ atMs: act.atMs, namespace: namespace ?? values.tenant, agent: values.agent, toLine }];
 }

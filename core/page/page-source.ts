@@ -2,8 +2,9 @@
 
 import type { Approval, PersonAnswer } from '../approval/approval.ts';
 import type { AnswerOutcome } from '../approval/approval-list.ts';
-import type { BudgetAct, BudgetRecord, BudgetResult } from '../extra/budget-act.ts';
+import type { BudgetAct, BudgetResult } from '../extra/budget-act.ts';
 import type { BudgetSearch, FoundBudgets } from '../extra/budget-search.ts';
+import type { HistoryRecord } from '../extra/write-off.ts';
 import type { HistoryReader } from '../history/usage-history.ts';
 import type { Stop } from '../policy/stop-rule.ts';
 import type { StopAct } from '../stop/stop-act.ts';
@@ -41,7 +42,7 @@ export type PolicyEdit = {
 export type PastActs = {
   readonly stops: readonly StopAct[];
   readonly answers: readonly Approval[];
-  readonly budgets: readonly BudgetRecord[];
+  readonly budgets: readonly HistoryRecord[];
   readonly policies: readonly PolicyEdit[];
 };
 

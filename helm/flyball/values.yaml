@@ -43,6 +43,10 @@ podLabels: {}
 # PriorityClass for the pods of the control plane and etcd, such as system-cluster-critical.
 priorityClassName: ''
 
+# How much of a budget sidecars hold: see docs/distributed.md. by-use: each at most an hour of its own use, or five
+# calls. large: together a quarter of what is left. [by-use|large]
+budgetShares: by-use
+
 # Extra environment variables for the control plane: see docs/settings.md. [env]
 extraEnv: []
 

@@ -6,6 +6,7 @@ import { digestOf } from '../../wire/digest.ts';
 import { BOOKS } from '../approvals/stored-books.ts';
 import { CLUSTER_PREFIX } from '../membership/cluster-layout.ts';
 import { HEAD_KEY, readHead } from '../registry/registry-layout.ts';
+import { HELD_SHARES_PREFIX } from '../shards/held-shares-table.ts';
 import { parseJsonMap } from '../store/json-map.ts';
 import { KEY_PREFIX, type Store, type StoreEntry } from '../store/store.ts';
 
@@ -21,7 +22,7 @@ export type Backup = {
 const FORMAT = 'flyball-backup/1';
 
 /** The keys of running replicas, and open approval requests, whose answers could otherwise be used twice. */
-const TRANSIENT = [CLUSTER_PREFIX, `${KEY_PREFIX}v1/page/`, BOOKS];
+const TRANSIENT = [CLUSTER_PREFIX, `${KEY_PREFIX}v1/page/`, HELD_SHARES_PREFIX, BOOKS];
 
 /** True for a key that must not be restored. */
 export function isTransient(key: string): boolean {

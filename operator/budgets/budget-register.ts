@@ -1,7 +1,8 @@
 // Extra amounts and resets at a control plane, in etcd below /flyball/v1/budgets/:
 //
-//   asked/ID   a pending change. Any replica writes it, and the budget's owner applies it.
-//   acts/ID    the change and its result. Written by that owner, once the budget is saved.
+//   asked/ID        a pending change. Any replica writes it, and the budget's owner applies it.
+//   acts/ID         the change and its result. Written by that owner, once the budget is saved.
+//   write-offs/ID   a share that was lost with its sidecar. Written by that owner.
 
 import { setTimeout as pause } from 'node:timers/promises';
 import {
@@ -12,6 +13,7 @@ import {
   parseBudgetAct,
   parseBudgetRecord,
 } from '../../core/extra/budget-act.ts';
+import { type HistoryRecord, parseWriteOff, type WriteOff } from '../../core/extra/write-off.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import { parseJsonMap } from '../store/json-map.ts';
 import {
@@ -22,9 +24,11 @@ import {
   type StoreEntry,
   type WriteCondition,
 } from '../store/store.ts';
+import { toWriteParts } from '../store/write-parts.ts';
 
 const PENDING_PREFIX = `${KEY_PREFIX}v1/budgets/asked/`;
 export const ACTS_PREFIX = `${KEY_PREFIX}v1/budgets/acts/`;
+export const WRITE_OFFS_PREFIX = `${KEY_PREFIX}v1/budgets/write-offs/`;
 
 /** Shorter than the timeout of the command. */
 const WAIT_MS = 3_500;
@@ -75,10 +79,19 @@ export class BudgetRegister {
     return { outcome: 'pending' };
   }
 
-  /** Every act that was done, the oldest first. */
-  async history(): Promise<BudgetRecord[]> {
-    const { entries } = await this.#store.read(ACTS_PREFIX);
-    const records = inOrder(entries).flatMap((entry) => toRecord(entry) ?? []);
+  /** Adds write-offs to the history. It is safe to retry. */
+  async writeOff(writeOffs: readonly WriteOff[]): Promise<void> {
+    const values = new Map(writeOffs.map((each) => [WRITE_OFFS_PREFIX + each.act.id, JSON.stringify(each)]));
+    const changes = Array.from(values, ([key, value]): StoreChange => ({ kind: 'put', key, value }));
+    for (const part of toWriteParts(changes)) await this.#store.write([], part);
+  }
+
+  /** Every act that was done and every write-off, the oldest first. */
+  async history(): Promise<HistoryRecord[]> {
+    const readings = await Promise.all([this.#store.read(ACTS_PREFIX), this.#store.read(WRITE_OFFS_PREFIX)]);
+    const records = inOrder(readings.flatMap(({ entries }) => entries)).flatMap<HistoryRecord>(
+      (entry) => toRecord(entry) ?? parseWriteOff(parseJsonMap(entry.value)) ?? [],
+    );
     return records.filter(({ result }) => isDone(result));
   }
 

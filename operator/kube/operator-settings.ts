@@ -8,7 +8,7 @@ import { CONTROL_SETTINGS } from '../control-settings.ts';
 import type { ReplicaSettings } from '../start-replica.ts';
 import { CLUSTER_PAGE_SETTINGS, type ClusterPageSettings } from './page/page-settings.ts';
 
-const { name, listen, advertise, health } = CONTROL_SETTINGS;
+const { name, listen, advertise, health, budgetShares } = CONTROL_SETTINGS;
 
 export const OPERATOR_SETTINGS = {
   name,
@@ -47,6 +47,7 @@ export const OPERATOR_SETTINGS = {
     parser: longText('JSON', 'an object of texts, such as {"unpricedModels": "deny"}'),
     doc: 'Prices and user keys, which every sidecar is sent: the values below `sidecar` of the chart, as a JSON object of texts.',
   },
+  budgetShares,
   ...CLUSTER_PAGE_SETTINGS,
   ...WEBHOOK_SETTINGS,
   ...NOTICE_SETTINGS,
@@ -54,9 +55,13 @@ export const OPERATOR_SETTINGS = {
 
 export type OperatorSettings = Omit<
   SettingsOf<typeof OPERATOR_SETTINGS>,
-  keyof WebhookSettings | keyof ClusterPageSettings | keyof NoticeSettings | 'sidecarSettings'
+  | keyof WebhookSettings
+  | keyof ClusterPageSettings
+  | keyof NoticeSettings
+  | 'sidecarSettings'
+  | 'budgetShares'
 > &
-  Pick<ReplicaSettings, 'sidecarSettings'> &
+  Pick<ReplicaSettings, 'sidecarSettings' | 'budgetShares'> &
   ClusterPageSettings &
   NoticeSettings &
   WebhookSettings;

@@ -33,6 +33,7 @@ import { Deletions } from './policies/deletions.ts';
 import { checkRights } from './rights.ts';
 import { startStatus } from './status/start-status.ts';
 import { observeUnreadyPolicies } from './status/unready-policies.ts';
+import { recordWriteOff } from './status/write-off-event.ts';
 
 export type OperatorParts = {
   readonly settings: OperatorSettings & ApiAddress & { readonly name: string };
@@ -106,6 +107,7 @@ async function start(parts: OperatorParts, client: ApiClient, lifecycle: Lifecyc
     {
       ...{ store, access, log, telemetry, page, source: policies, policiesRead: () => undefined },
       checks: () => [checkCluster([watch, policies])],
+      onBudgetLoss: (loss) => recordWriteOff(events, policies.resources, loss),
     },
   );
   lifecycle.onStop('replica', () => replica.close(), LEAVE_GRACE_MS);

@@ -1,6 +1,8 @@
 // The notices of a replica: of the budgets that it owns, of all stops, and of the runaways that sidecars report to it.
 
+import type { ToCommand } from '../../core/notice/notice.ts';
 import type { RunawayReport } from '../../core/notice/runaway-notices.ts';
+import type { BudgetLoss } from '../../core/notice/write-off-notices.ts';
 import type { StopAct } from '../../core/stop/stop-act.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import type { Lifecycle } from '../../runtime/lifecycle.ts';
@@ -32,12 +34,7 @@ export class ReplicaNotices {
     observeBudgetUse(parts.metrics, shards);
   }
 
-  /** `healthPort`: the port at which users' commands reach this replica outside a cluster. */
-  start(
-    settings: NoticeSettings & { readonly isOnCluster?: boolean },
-    healthPort: number,
-    lifecycle: Lifecycle,
-  ): void {
+  start(settings: NoticeSettings, toCommand: ToCommand, lifecycle: Lifecycle): void {
     if (!hasReceivers(settings)) return;
     const { store, clock, log, metrics } = this.#parts;
     const limits = this.#shards;
@@ -52,16 +49,17 @@ export class ReplicaNotices {
       sent: new StoredSent(store, clock),
       elsewhere: () => toElsewhere(limits),
       stops: () => stops,
-      toCommand: (words) =>
-        settings.isOnCluster
-          ? `kubectl flyball ${words}`
-          : `flyball ${words} --control http://127.0.0.1:${healthPort}`,
+      toCommand,
     });
     this.#sender.start(lifecycle);
   }
 
   runaway(namespace: string, report: RunawayReport): void {
     this.#sender?.runaway(namespace, report);
+  }
+
+  writtenOff(loss: BudgetLoss): void {
+    this.#sender?.writtenOff(loss);
   }
 }
 

@@ -4,10 +4,11 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { type BudgetAct, type BudgetResult, isDone } from '../../core/extra/budget-act.ts';
 import type { DueUse } from '../../core/key/durable-use.ts';
 import type { Trust } from '../../core/key/key.ts';
-import type { SidecarDeath } from '../../core/lease/owner/bucket-shares.ts';
+import type { LostShare, SidecarDeath } from '../../core/lease/owner/held-share.ts';
 import { SLOW_RECALL_MS } from '../../core/lease/owner/recall.ts';
 import { ShardOwner, type SidecarAtOwner } from '../../core/lease/owner/shard-owner.ts';
 import type { LeasedShare } from '../../core/lease/owner/shard-shares.ts';
+import type { BudgetShares } from '../../core/lease/owner/share-size.ts';
 import { GRANT_MEMORY_MS } from '../../core/lease/protocol/clocks.ts';
 import type { OwnerReply, SidecarReport } from '../../core/lease/protocol/reserve-messages.ts';
 import type { LimitRule, PolicySet } from '../../core/policy/plan.ts';
@@ -18,12 +19,14 @@ import { toProblem } from '../../runtime/problem.ts';
 import type { ControlMetrics } from '../metrics.ts';
 import { onceATurn } from '../once-a-turn.ts';
 import type { Store } from '../store/store.ts';
+import { HeldSharesTable } from './held-shares-table.ts';
 import { type Ownership, UseTable } from './use-table.ts';
 
 export type OwnedShardOptions = Ownership & {
   readonly store: Store;
   /** True if the owner may lease shares, because every replica supports them. */
   readonly spreads: boolean;
+  readonly budgetShares: BudgetShares | undefined;
   readonly clock: Clock;
   readonly log: Log;
   readonly metrics: Pick<ControlMetrics, 'useWrites'>;
@@ -34,6 +37,8 @@ export type OwnedShardOptions = Ownership & {
   /** The number of buckets in the replica's other shards. */
   bucketsElsewhere(trust: Trust): number;
   send(sidecar: string, reply: OwnerReply): void;
+  /** Called with the shares of budgets that were lost with their sidecars. */
+  onLost(shares: readonly LostShare[]): void;
 };
 
 /** `broken`: the usage that earlier owners saved cannot be read. `over`: the shard was released or lost. */
@@ -52,9 +57,12 @@ const MAX_EARLY = 10_000;
 export class OwnedShard {
   readonly #options: OwnedShardOptions;
   readonly #use: UseTable;
+  readonly #heldShares: HeldSharesTable;
   #early: [sidecar: string, report: SidecarReport][] = [];
   /** Sidecars that were found to hold nothing here while the shard was loading. */
   readonly #idle = new Set<string>();
+  /** Sidecars that died meanwhile. */
+  readonly #dead = new Map<string, SidecarDeath | undefined>();
   readonly #flushSoon = onceATurn(() => this.#flush());
   #policySet: PolicySet | undefined;
   #owner: ShardOwner | undefined;
@@ -67,6 +75,7 @@ export class OwnedShard {
   constructor(options: OwnedShardOptions) {
     this.#options = options;
     this.#use = new UseTable(options.store, options);
+    this.#heldShares = new HeldSharesTable(options.store, options);
     void this.#load();
   }
 
@@ -155,10 +164,12 @@ export class OwnedShard {
   /** The sidecar is known to be dead. */
   gone(sidecar: string, death?: SidecarDeath): void {
     if (this.#state === 'loading') {
-      this.#idle.add(sidecar);
+      this.#dead.set(sidecar, death);
       this.#early = this.#early.filter(([from]) => from !== sidecar);
     }
     this.#owner?.gone(sidecar, this.#options.clock.nowMs(), death);
+    // At once, while the replica still knows the sidecar's name.
+    this.#passOnLost();
     this.#flushSoon();
   }
 
@@ -181,6 +192,7 @@ export class OwnedShard {
     const handover = owner.handover(nowMs);
     if (exact !== undefined) await this.#use.saveLast(exact);
     if (handover !== undefined) await this.#use.handOver(handover);
+    await this.#heldShares.save(owner.heldShares, nowMs);
   }
 
   /** Stops at once without saving, because another replica may own the shard. */
@@ -191,14 +203,16 @@ export class OwnedShard {
   }
 
   async #load(): Promise<void> {
-    const { clock, findSidecars, shard, epoch, spreads, bucketsElsewhere } = this.#options;
+    const { clock, findSidecars, shard, epoch, spreads, budgetShares, bucketsElsewhere } = this.#options;
     while (this.#state === 'loading') {
       try {
-        const [use, expected] = await Promise.all([this.#use.load(readClock(clock).wallMs), findSidecars()]);
-        if (this.#state === 'loading')
-          this.#serve(
-            new ShardOwner({ shard, epoch, expected, ...use, spreads, bucketsElsewhere }, readClock(clock)),
-          );
+        const [use, expected, heldShares] = await Promise.all([
+          this.#use.load(readClock(clock).wallMs),
+          findSidecars(),
+          this.#heldShares.load(),
+        ]);
+        const start = { shard, epoch, expected, ...use, heldShares, spreads, budgetShares, bucketsElsewhere };
+        if (this.#state === 'loading') this.#serve(new ShardOwner(start, readClock(clock)));
       } catch (error) {
         this.#logFailure(error);
         if (toProblem(error).code === 'INVALID') this.#state = 'broken';
@@ -213,6 +227,8 @@ export class OwnedShard {
     if (this.#policySet !== undefined) owner.apply(this.#policySet, this.#options.clock.nowMs());
     for (const sidecar of this.#idle) this.hasNothing(sidecar);
     this.#idle.clear();
+    for (const [sidecar, death] of this.#dead) this.gone(sidecar, death);
+    this.#dead.clear();
     for (const [sidecar, report] of this.#early.splice(0)) this.take(sidecar, report);
     this.#flushSoon();
   }
@@ -225,7 +241,9 @@ export class OwnedShard {
     if (this.#mayGrant) {
       this.#saving ??= this.#save(owner, owner.takeDueUse());
       this.#answer(owner);
+      this.#saveHeldShares(owner);
     }
+    this.#passOnLost();
     clearTimeout(this.#waker);
     const waitMs = Math.max(1, owner.nextWakeMs - clock.nowMs());
     this.#waker = setTimeout(() => this.#wake(owner), waitMs);
@@ -243,6 +261,20 @@ export class OwnedShard {
         this.#grantsOverMs = this.#options.clock.nowMs() + GRANT_MEMORY_MS;
       this.#options.send(sidecar, reply);
     }
+  }
+
+  #passOnLost(): void {
+    const lost = this.#owner?.takeLostShares(this.#options.clock.nowMs()) ?? [];
+    if (lost.length > 0) this.#options.onLost(lost);
+  }
+
+  #saveHeldShares(owner: ShardOwner): void {
+    const { clock, log, shard } = this.#options;
+    const nowMs = clock.nowMs();
+    if (!this.#heldShares.isDue(nowMs)) return;
+    this.#heldShares
+      .save(owner.heldShares, nowMs)
+      .catch((error: unknown) => log.debug('the shares of budgets were not saved', { shard, error }));
   }
 
   #wake(owner: ShardOwner): void {

@@ -1,7 +1,7 @@
 // The shards that this replica owns.
 
 import type { Trust } from '../../core/key/key.ts';
-import type { SidecarDeath } from '../../core/lease/owner/bucket-shares.ts';
+import type { SidecarDeath } from '../../core/lease/owner/held-share.ts';
 import type { SidecarAtOwner } from '../../core/lease/owner/shard-owner.ts';
 import { planShard } from '../../core/lease/owner/shard-rules.ts';
 import type { LeasedShare } from '../../core/lease/owner/shard-shares.ts';

@@ -1,6 +1,6 @@
 // All sidecars that are connected to this replica. Sends them policies, stops and owners, and routes their reports.
 
-import type { SidecarDeath } from '../../core/lease/owner/bucket-shares.ts';
+import type { SidecarDeath } from '../../core/lease/owner/held-share.ts';
 import type { OwnerReply, SidecarReport } from '../../core/lease/protocol/reserve-messages.ts';
 import type { RunawayReport } from '../../core/notice/runaway-notices.ts';
 import type { Quarantine } from '../../core/runaway/quarantine.ts';
@@ -254,8 +254,9 @@ export class SidecarHub implements SidecarStreamListener {
     const connected = this.#connected.get(instance);
     this.#connected.delete(instance);
     for (const stream of connected?.streams ?? []) stream.end();
-    this.#options.register.remove(instance);
+    // First, so that a write-off can name the sidecar.
     this.#options.gone(instance, death);
+    this.#options.register.remove(instance);
   }
 
   /** See `Cluster.offset`. */

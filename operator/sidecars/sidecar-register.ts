@@ -214,11 +214,15 @@ export class SidecarRegister {
   }
 
   /**
-   * Removes and returns the sidecars that were last seen over a day ago: they count as dead. Call it every few seconds.
+   * Removes and returns the sidecars that were last seen over a day ago: they count as dead. `onDead` is called for
+   * each while it is still registered. Call it every few seconds.
    */
-  sweep(): readonly string[] {
+  sweep(onDead?: (instance: string) => void): readonly string[] {
     const dead = [...this.#registrations.keys()].filter((instance) => this.missingMs(instance) > MISSED_MS);
-    for (const instance of dead) this.remove(instance);
+    for (const instance of dead) {
+      onDead?.(instance);
+      this.remove(instance);
+    }
     return dead;
   }
 

@@ -81,6 +81,13 @@ describe('the chart', () => {
     expect(() => render('page.url=flyball.example.com')).toThrow('page');
   });
 
+  it('passes the size of shares of budgets to the operators', () => {
+    const envOf = (...values: string[]) => podsOf(render(...values)).get('limits')?.spec.containers[0]?.env;
+    expect(envOf()).toContainEqual({ name: 'FLYBALL_BUDGET_SHARES', value: 'by-use' });
+    expect(envOf('budgetShares=large')).toContainEqual({ name: 'FLYBALL_BUDGET_SHARES', value: 'large' });
+    expect(() => render('budgetShares=small')).toThrow('budgetShares');
+  });
+
   it('has pods that the restricted Pod Security Standard accepts', () => {
     const pods = podsOf(render(...EVERYTHING));
     expect([...pods.keys()].sort()).toEqual(PODS);

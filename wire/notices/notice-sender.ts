@@ -6,6 +6,7 @@ import { type BudgetContext, toBudgetNotices } from '../../core/notice/budget-no
 import type { Notice } from '../../core/notice/notice.ts';
 import { RunawayNotices, type RunawayReport } from '../../core/notice/runaway-notices.ts';
 import { toStopNotices } from '../../core/notice/stop-notices.ts';
+import { type BudgetLoss, WriteOffNotices } from '../../core/notice/write-off-notices.ts';
 import type { StopAct } from '../../core/stop/stop-act.ts';
 import type { LimitsSource } from '../../core/view/limit-view.ts';
 import { inSteps } from '../../runtime/in-steps.ts';
@@ -51,6 +52,7 @@ export class NoticeSender {
   readonly #channels: readonly Channel[];
   readonly #board = new ActiveNotices();
   readonly #runaways = new RunawayNotices();
+  readonly #writeOffs: WriteOffNotices;
   readonly #sending = new Map<Channel, Promise<void>>();
   readonly #closed = new AbortController();
   #budgets: BudgetReading = { notices: [], elsewhere: new Set(), dueMs: 0 };
@@ -64,6 +66,7 @@ export class NoticeSender {
       ...{ keys: settings.noticeKeys?.reveal() ?? [], signal: this.#closed.signal },
     };
     this.#parts = parts;
+    this.#writeOffs = new WriteOffNotices(parts.toCommand);
     this.#channels = [
       ...(settings.noticeSlack?.reveal() ?? []).map(
         (url) => new SlackChannel(new Receiver('slack', url, shared), shared),
@@ -86,6 +89,10 @@ export class NoticeSender {
 
   runaway(namespace: string, report: RunawayReport): void {
     this.#runaways.add(namespace, report, this.#parts.clock.wallMs());
+  }
+
+  writtenOff(loss: BudgetLoss): void {
+    this.#writeOffs.add(loss);
   }
 
   /** Reads and sends what is due. Resolves when the running attempts have ended. Never rejects. */
@@ -152,6 +159,7 @@ export class NoticeSender {
     const all = [
       ...toStopNotices(stops(), toCommand, wallMs),
       ...this.#runaways.at(wallMs),
+      ...this.#writeOffs.at(wallMs),
       ...this.#budgets.notices,
     ];
     const changes = this.#board.take(all, this.#budgets.elsewhere);

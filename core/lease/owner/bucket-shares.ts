@@ -13,6 +13,7 @@ import { AllowanceTable } from './allowance-table.ts';
 import { AllowancesInUse, NO_ALLOWANCES_IN_USE } from './allowances-in-use.ts';
 import { type FreeUnits, NOTHING_ELSEWHERE } from './free-units.ts';
 import { Headroom } from './headroom.ts';
+import { isResumed, type SidecarDeath } from './held-share.ts';
 import { Inheritance } from './inheritance.ts';
 import {
   type BucketOutlook,
@@ -25,7 +26,7 @@ import { FEW_SIDECARS, type LimitShares } from './limit-shares.ts';
 import { OldLeases } from './old-leases.ts';
 import type { PartySources } from './parties.ts';
 import { memoryMsOf, RecentUse } from './recent-use.ts';
-import { mostLeasedUnits } from './share-size.ts';
+import { mostLeasedUnits, toHourlyUse } from './share-size.ts';
 
 /** A call can get a refund for at least this long after it was allowed. */
 const REFUND_MS = 60_000;
@@ -37,9 +38,6 @@ const BUDGET_MARGIN_MS = 1_900;
 
 /** What one sidecar may use of the bucket without the owner, and the demand of its calls. */
 export type Holding = { readonly part: BucketPart; readonly demandMilliPerS: number };
-
-/** `process`: a new process may resume the sidecar's saved state. `for good`: its pod or machine is gone. */
-export type SidecarDeath = 'process' | 'for good';
 
 /** Sidecar ids are any strings that the owner chooses. Times are whole monotonic milliseconds. */
 export class BucketShares implements BucketStatus {
@@ -226,10 +224,10 @@ export class BucketShares implements BucketStatus {
     return true;
   }
 
-  /** Settles the share of a sidecar that is certainly dead. */
-  gone(id: string, death: SidecarDeath, nowMs: number): void {
+  /** Settles the share of a sidecar that is certainly dead. Returns the units of it that are lost. */
+  gone(id: string, death: SidecarDeath, nowMs: number): number {
     const account = this.#accounts.get(id);
-    if (account === undefined) return;
+    if (account === undefined) return 0;
     this.#refill(nowMs);
     const inUse = this.allowances.inUseOf(id);
     if (inUse !== undefined)
@@ -237,12 +235,14 @@ export class BucketShares implements BucketStatus {
     const unreported = Math.ceil(Math.max(account.report.largest, account.leased * UNREPORTED_FRACTION));
     const mayBeCutOff =
       inUse !== undefined && (account.report.acked === 0 || nowMs >= inUse.sinceMs + BUDGET_MARGIN_MS);
-    const mayGoOn = account.report.persists && death !== 'for good';
+    const mayGoOn = isResumed(account.report, death);
     // Only a budget gets units back. A rate refills by itself.
     const returned =
       this.#limit.isBudget && !mayBeCutOff && !mayGoOn ? Math.max(0, account.leased - unreported) : 0;
+    const lost = mayGoOn ? 0 : account.leased - returned;
     this.#remove(account, nowMs);
     this.#update(returned, nowMs);
+    return lost;
   }
 
   get #limit(): SharedLimit {
@@ -318,6 +318,7 @@ export class BucketShares implements BucketStatus {
     const account = {
       id,
       use: new RecentUse(),
+      hourlyUse: this.of.isSizedByUse ? toHourlyUse(report, nowMs) : undefined,
       report: { ...report, refilled: refilledKnown },
       leasedTotal,
       leased: 0,
@@ -351,6 +352,7 @@ export class BucketShares implements BucketStatus {
     this.allowances.report(id, report, nowMs, nowMs);
     const spent = Math.max(0, spentOf(report) - spentOf(before));
     this.granter.countUse(id, spent, nowMs);
+    account.hourlyUse?.add(spentOf(report) - report.refunded - (spentOf(before) - before.refunded), nowMs);
     this.granter.returned(id, back, nowMs);
     account.report = report;
     this.#setLeased(account, account.leasedTotal - report.leasedTotal + report.level);

@@ -5,17 +5,19 @@
 //
 // An allowance is not units, but the fraction of the rate that a sidecar may use while the owner is unavailable. Half of
 // the rate is divided equally, and half by recent use. The same fraction sets the size of the sidecar's share.
+// A share of a budget is lost with its sidecar, so it is also bounded by what that sidecar uses.
 
 import type { Call } from '../../call/call.ts';
 import type { ShareReport } from '../protocol/share-messages.ts';
 import type { SharedLimit } from '../protocol/shared-limit.ts';
 import { type AllowanceTable, HALF_OF_RATE } from './allowance-table.ts';
 import type { FreeUnits } from './free-units.ts';
+import type { HourlyUse } from './hourly-use.ts';
 import { FEW_SIDECARS, type LimitShares } from './limit-shares.ts';
 import { Parties, type PartySources, type RecentUnits } from './parties.ts';
 import { Recall, recalledUpTo } from './recall.ts';
 import { memoryMsOf, RecentUse } from './recent-use.ts';
-import { deniedMs, keptForOthers, leasable } from './share-size.ts';
+import { deniedMs, keptForOthers, leasable, mostOfBudget } from './share-size.ts';
 import { leasableInTurns, Turns } from './turns.ts';
 
 /** No sidecar waits for a turn while the bucket is fuller than this. */
@@ -38,6 +40,8 @@ export type BucketOutlook = {
 export type ShareAccount = {
   readonly id: string;
   readonly use: RecentUse;
+  /** Bounds a share of a budget; undefined for a rate, and for `large` shares. */
+  readonly hourlyUse: HourlyUse | undefined;
   /** The sidecar's last report. */
   report: ShareReport;
   /** All units ever leased to the sidecar, and those that it may still spend. */
@@ -246,9 +250,12 @@ export class LeaseGranter {
     const fraction = this.#limit.isBudget
       ? HALF_OF_RATE / this.#bucket.accounts.size + this.#wantedAllowance(account, nowMs)
       : this.#bucket.of.allowances.allowanceOf(account.id) + this.grow(account, nowMs);
-    const share =
-      fraction * (this.#turns ? leasableInTurns(this.#limit) : leasable(this.#limit, this.#bucket.left));
-    return share >= Math.max(1, account.report.typical) ? Math.floor(share) : 0;
+    const { hourlyUse, report } = account;
+    const share = Math.min(
+      fraction * (this.#turns ? leasableInTurns(this.#limit) : leasable(this.#limit, this.#bucket.left)),
+      hourlyUse === undefined ? Number.POSITIVE_INFINITY : mostOfBudget(hourlyUse, report, nowMs),
+    );
+    return share >= Math.max(1, report.typical) ? Math.floor(share) : 0;
   }
 
   #keptFrom(account: ShareAccount, units: number, nowMs: number): number {

@@ -19,6 +19,7 @@ import {
 } from '../protocol/shared-limit.ts';
 import { AllowanceTable, HALF_OF_RATE, ROUNDING } from './allowance-table.ts';
 import { FadingSum } from './fading-sum.ts';
+import type { BudgetShares } from './share-size.ts';
 
 /** Work that costs a message or a step per sidecar is done for at most this many sidecars. */
 export const FEW_SIDECARS = 32;
@@ -32,6 +33,7 @@ export type Beginning = {
   readonly startedAtMs: number;
   /** The time at which the owner assumes that unsaved buckets were empty. -Infinity if it knew their levels. */
   readonly emptyAtMs: number;
+  readonly budgetShares: BudgetShares;
 };
 
 /** `lastSent` is the allowance in the last answer. For `isNewAmongOld` see the method. */
@@ -73,6 +75,11 @@ export class LimitShares {
 
   get limit(): SharedLimit {
     return this.#limit;
+  }
+
+  /** Is each share bounded by the use of its sidecar? */
+  get isSizedByUse(): boolean {
+    return this.#limit.isBudget && this.#beginning.budgetShares === 'by-use';
   }
 
   /** When the limit's buckets count as empty; -Infinity if their use was known. */

@@ -7,8 +7,8 @@ import type { Decider } from '../../decide/decider.ts';
 import type { FinalDecision } from '../../decide/decision.ts';
 import type { DueUse } from '../../key/durable-use.ts';
 import { GRANT_MEMORY_MS } from '../protocol/clocks.ts';
-import type { ReserveRequest } from '../protocol/reserve-messages.ts';
 import { type GrantedReply, heldMsOf, type OpenRequest } from './reserve-requests.ts';
+import type { ShardShares } from './shard-shares.ts';
 
 /** While a write of more records than this is running, the due use is not recomputed for each report. */
 const MANY_RECORDS = 1_024;
@@ -16,6 +16,7 @@ const MANY_RECORDS = 1_024;
 /** The grants of one shard. Times are whole monotonic milliseconds. */
 export class ReserveGrants {
   readonly #decider: Decider;
+  readonly #shares: Pick<ShardShares, 'settled'>;
   /** Grants that have not been sent yet. */
   readonly #unsaved = new Set<OpenRequest>();
   /** Grants in flight, in the order in which they expire. */
@@ -23,8 +24,9 @@ export class ReserveGrants {
   #isSaving = false;
   #due: DueUse | undefined;
 
-  constructor(decider: Decider) {
+  constructor(decider: Decider, shares: Pick<ShardShares, 'settled'>) {
     this.#decider = decider;
+    this.#shares = shares;
   }
 
   /** Records that the decider has allowed a request. */
@@ -71,10 +73,10 @@ export class ReserveGrants {
   end(open: OpenRequest, used: readonly number[] | undefined, nowMs: number): void {
     this.#unsaved.delete(open);
     this.release(open, nowMs);
-    const { state, request } = open;
+    const { state } = open;
     if (state.kind !== 'granted') return;
     this.#decider.settle(state.reservation, used && [...used], nowMs);
-    this.#countUse(state.chain, request, used, nowMs);
+    this.#countUse(state.chain, open, used, nowMs);
   }
 
   /** Returns the grants whose use is now saved, each once. `seqOf` gives the number of a sidecar's newest report. */
@@ -115,13 +117,13 @@ export class ReserveGrants {
 
   #countUse(
     { slots, unitAt, chargeAt }: Chain,
-    { cost }: ReserveRequest,
+    { sidecar, request: { cost } }: OpenRequest,
     used: readonly number[] | undefined,
     nowMs: number,
   ): void {
     slots.forEach((slot, at) => {
       const units = used === undefined ? cost[chargeAt[at] as number] : used[unitAt[at] as number];
-      this.#decider.ownerBuckets.countUse(slot, units as number, nowMs);
+      this.#shares.settled(sidecar, slot, units as number, nowMs);
     });
   }
 }

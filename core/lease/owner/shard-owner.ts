@@ -10,8 +10,8 @@ import type { LimitRule, PolicySet } from '../../policy/plan.ts';
 import { NORMAL } from '../../policy/priority.ts';
 import type { KeyStanding } from '../../view/standing.ts';
 import type { OwnerReply, SidecarReport } from '../protocol/reserve-messages.ts';
-import type { SidecarDeath } from './bucket-shares.ts';
 import { CappedPriority } from './capped-priority.ts';
+import { type HeldShare, isResumed, type LostShare, type SidecarDeath } from './held-share.ts';
 import { type Listeners, OwnerSession } from './owner-session.ts';
 import { ReserveGrants } from './reserve-grants.ts';
 import { ReserveHandler } from './reserve-handler.ts';
@@ -50,6 +50,10 @@ export class ShardOwner {
   readonly #sessions = new Map<string, OwnerSession>();
   readonly #listeners: Listeners = new Set();
   readonly #takeover: Takeover;
+  /** What missing sidecars hold of budgets from an earlier owner, by sidecar. */
+  readonly #inherited = new Map<string, readonly HeldShare[]>();
+  /** Shares that are lost, until `takeLostShares`. */
+  readonly #lost: HeldShare[] = [];
   #wokenAtMs: number;
   #revision = -1;
   #priority = new CappedPriority();
@@ -65,7 +69,9 @@ export class ShardOwner {
     this.#decider = new Decider({ ...BOUNDS, bucketsElsewhere: start.bucketsElsewhere }, this.#takeover.past);
     this.#decider.setWallClock(nowMs, wallMs);
     this.#decider.idle.isInDoubt = this.#takeover.hasMissing;
-    this.#grants = new ReserveGrants(this.#decider);
+    for (const share of start.heldShares ?? [])
+      if (start.expected.has(share.sidecar))
+        this.#inherited.set(share.sidecar, [...(this.#inherited.get(share.sidecar) ?? []), share]);
     this.#spreads = start.spreads === true;
     this.#shares = new ShardShares(
       this.#decider.ownerBuckets,
@@ -76,6 +82,7 @@ export class ShardOwner {
       },
       nowMs,
     );
+    this.#grants = new ReserveGrants(this.#decider, this.#shares);
     this.#handler = new ReserveHandler({
       decider: this.#decider,
       grants: this.#grants,
@@ -119,6 +126,11 @@ export class ShardOwner {
     return this.#shares.holdings(silentMs, nowMs);
   }
 
+  /** What sidecars hold of budgets. With it, the next owner knows what is lost if one of them never reports. */
+  get heldShares(): readonly HeldShare[] {
+    return [...this.#shares.heldShares, ...[...this.#inherited.values()].flat()];
+  }
+
   /** The revision of the active policies; -1 before the first. */
   get revision(): number {
     return this.#revision;
@@ -155,7 +167,7 @@ export class ShardOwner {
     // The sidecar may have shares of limits that this owner does not know yet. Those would not be counted.
     const isCounted =
       this.#revision >= report.revision || report.equalParts.length + report.shares.length === 0;
-    if (this.#spreads && this.#revision >= 0) this.#shares.report(sidecar, report, nowMs);
+    if (this.#spreads && this.#revision >= 0) this.#takeShares(sidecar, report, nowMs);
     if (report.toldRunning && isCounted) this.#markReported(sidecar, nowMs);
     this.#handler.take(sidecar, session, report, nowMs);
     if (report.leaving) this.gone(sidecar, nowMs);
@@ -177,7 +189,9 @@ export class ShardOwner {
 
   /** Removes a sidecar that died or left. Its open calls are charged as reserved, and their slots are freed. */
   gone(sidecar: string, nowMs: number, death: SidecarDeath = 'process'): void {
-    this.#shares.gone(sidecar, death, nowMs);
+    const lost = this.#shares.gone(sidecar, death, nowMs);
+    const inherited = this.#inherited.get(sidecar) ?? [];
+    this.#lost.push(...lost, ...inherited.filter((share) => !isResumed(share, death)));
     this.#markReported(sidecar, nowMs);
     const session = this.#sessions.get(sidecar);
     if (session === undefined) return;
@@ -185,6 +199,19 @@ export class ShardOwner {
     this.#listeners.delete(session);
     for (const open of session.requests.open) this.#handler.close(open, undefined, nowMs);
     this.#goOn(nowMs);
+  }
+
+  /** Takes the shares of budgets that were lost with their sidecars. Each is returned once. */
+  takeLostShares(nowMs: number): readonly LostShare[] {
+    if (this.#revision < 0) return [];
+    const { budgets, ownerBuckets } = this.#decider;
+    return this.#lost.splice(0).flatMap((share) => {
+      const slot = budgets.find(share.bucket, nowMs);
+      if (typeof slot === 'string') return [];
+      const figures = budgets.figuresOf(slot, nowMs);
+      // A share from an earlier owner costs nothing once its period is over.
+      return ownerBuckets.tables.buckets.periodEndMs(slot) === share.periodEndMs ? { ...share, figures } : [];
+    });
   }
 
   /**
@@ -287,6 +314,12 @@ export class ShardOwner {
       : [...this.#decider.exactFastUse(nowMs), ...this.#takeover.unclaimed(nowMs)];
   }
 
+  #takeShares(sidecar: string, report: SidecarReport, nowMs: number): void {
+    this.#shares.report(sidecar, report, nowMs);
+    // They have accounts now, and must not be written off twice.
+    if (report.shares.length > 0) this.#inherited.delete(sidecar);
+  }
+
   #sessionOf(sidecar: string, nowMs: number): OwnerSession {
     const known = this.#sessions.get(sidecar);
     if (known !== undefined) return known;
@@ -321,6 +354,7 @@ export class ShardOwner {
    * Marks the sidecar as no longer missing. If it was the last, releases what was set aside for them and returns true.
    */
   #markReported(sidecar: string, nowMs: number): boolean {
+    this.#inherited.delete(sidecar);
     const isLast = this.#takeover.markReported(sidecar);
     if (isLast) this.#shares.allReported(nowMs);
     if (isLast) this.#decider.idle.isInDoubt = false;

@@ -5,6 +5,8 @@ import type { Slot } from '../../bucket/bucket-shape.ts';
 import type { Call } from '../../call/call.ts';
 import { chargeAtOf } from '../../chain/chain.ts';
 import type { OwnerBuckets } from '../../decide/owner-buckets.ts';
+import { bucketOfCall } from '../../extra/budget-name.ts';
+import type { BucketName } from '../../key/durable-use.ts';
 import type { LimitRule } from '../../policy/plan.ts';
 import type { LeaseReport } from '../protocol/old-lease-messages.ts';
 import type { ReserveRequest } from '../protocol/reserve-messages.ts';
@@ -19,8 +21,9 @@ import type {
 import { toWholeCall } from '../protocol/shared-call.ts';
 import { IDLE_GOOD_MS, isLeasable } from '../protocol/shared-limit.ts';
 import { HALF_OF_RATE } from './allowance-table.ts';
-import { BucketShares, type Holding, type SidecarDeath } from './bucket-shares.ts';
+import { BucketShares, type Holding } from './bucket-shares.ts';
 import { FreeUnits, NOTHING_ELSEWHERE } from './free-units.ts';
+import type { HeldShare, SidecarDeath } from './held-share.ts';
 import { LimitShares } from './limit-shares.ts';
 import { SLOW_RECALL_MS } from './recall.ts';
 import type { Takeover } from './takeover.ts';
@@ -100,6 +103,8 @@ export class ShardShares {
   readonly #onlyBuckets = new WeakMap<LimitShares, BucketShares>();
   /** When a share of an overflow bucket was last reported. */
   readonly #overflowedMs = new WeakMap<BucketShares, number>();
+  /** The names of the buckets of budgets that have shares. */
+  readonly #budgetNames = new WeakMap<BucketShares, BucketName>();
   readonly #accounts = new Map<string, SidecarAccount>();
   #sweptMs: number;
   #closedMs: number;
@@ -126,6 +131,13 @@ export class ShardShares {
           ? []
           : { ...holding, sidecar, rule: bucket.of.rule, key, silentMs: silentMs(sidecar) };
       }),
+    );
+  }
+
+  /** What sidecars hold of budgets. */
+  get heldShares(): HeldShare[] {
+    return [...this.#buckets.values()].flatMap((bucket) =>
+      [...bucket.accounts.keys()].flatMap((sidecar) => this.#heldOf(sidecar, bucket) ?? []),
     );
   }
 
@@ -185,6 +197,12 @@ export class ShardShares {
   granted(requested: CallAtOwner, nowMs: number): void {
     for (const { bucket, units } of this.#bucketsOf(requested, nowMs))
       bucket.granter.granted(requested.sidecar, units, nowMs);
+  }
+
+  /** Counts what a granted call has used in the end. */
+  settled(sidecar: string, slot: Slot, units: number, nowMs: number): void {
+    this.#ownerBuckets.countUse(slot, units, nowMs);
+    this.#buckets.get(slot)?.accounts.get(sidecar)?.hourlyUse?.add(units, nowMs);
   }
 
   /** Handles a reserve request that was denied because it did not fit. */
@@ -252,12 +270,18 @@ export class ShardShares {
     this.#sweptMs = Number.NEGATIVE_INFINITY;
   }
 
-  /** Removes a sidecar that died or holds nothing any more. */
-  gone(sidecar: string, death: SidecarDeath, nowMs: number): void {
+  /** Removes a sidecar that died or holds nothing any more. Returns what is lost of budgets. */
+  gone(sidecar: string, death: SidecarDeath, nowMs: number): HeldShare[] {
     const account = this.#accounts.get(sidecar);
-    if (account === undefined) return;
+    if (account === undefined) return [];
     this.#accounts.delete(sidecar);
-    for (const bucket of account.buckets.values()) bucket.gone(sidecar, death, nowMs);
+    const lost = [...account.buckets.values()].flatMap((bucket) => {
+      const held = this.#heldOf(sidecar, bucket);
+      const units = bucket.gone(sidecar, death, nowMs);
+      return held === undefined || units === 0
+        ? []
+        : { ...held, units, periodEndMs: bucket.free.periodEndMs };
+    });
     for (const bucket of account.oldLeases)
       if (this.#buckets.get(bucket.free.slot) === bucket)
         bucket.addOldLease(sidecar, NOTHING_ELSEWHERE.leases, nowMs);
@@ -265,6 +289,7 @@ export class ShardShares {
       this.#chargeAll(of, of.gone(sidecar, nowMs), nowMs);
       this.#notifyChanged(of);
     }
+    return lost;
   }
 
   /**
@@ -279,6 +304,14 @@ export class ShardShares {
     }
     for (const bucket of this.#buckets.values()) bucket.sweep(nowMs);
     if (nowMs >= this.#closedMs + CLOSE_MS) this.#close(nowMs);
+  }
+
+  /** Undefined unless the sidecar holds units of this bucket, and it is a budget. */
+  #heldOf(sidecar: string, shares: BucketShares): HeldShare | undefined {
+    const [bucket, account] = [this.#budgetNames.get(shares), shares.accounts.get(sidecar)];
+    if (bucket === undefined || account === undefined || account.leased === 0) return undefined;
+    const { periodEndMs } = shares.free;
+    return { sidecar, bucket, units: account.leased, periodEndMs, persists: account.report.persists };
   }
 
   #replaceLimits(rules: readonly LimitRule[]): void {
@@ -335,8 +368,11 @@ export class ShardShares {
       return;
     }
     this.#ownerBuckets.countUse(bucket.free.slot, bucket.report(sidecar, report, nowMs), nowMs);
-    if (of !== undefined) bucket.granter.note(sidecar, toWholeCall(of.call), false);
     dueBuckets.add(bucket);
+    if (of === undefined) return;
+    const call = toWholeCall(of.call);
+    bucket.granter.note(sidecar, call, false);
+    if (bucket.of.limit.isBudget) this.#budgetNames.set(bucket, bucketOfCall(bucket.of.rule, call));
   }
 
   /** Under a slow limit: until when a call waits for units that are set aside for sidecars that should report soon. */

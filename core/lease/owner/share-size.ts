@@ -1,7 +1,15 @@
 // Formulas for how much of a bucket sidecars hold, and how much a sidecar must leave for others.
 
-import { SLACK, UNREPORTED_FRACTION } from '../protocol/share-messages.ts';
+import { type ShareReport, SLACK, spentOf, UNREPORTED_FRACTION } from '../protocol/share-messages.ts';
 import { refilledIn, type SharedLimit } from '../protocol/shared-limit.ts';
+import { HourlyUse } from './hourly-use.ts';
+
+/**
+ * How shares of budgets are sized. `large`: by the sidecar's fraction of the leasable units. `by-use`: the same, but
+ * at most `mostOfBudget`.
+ */
+export const BUDGET_SHARES = ['by-use', 'large'] as const;
+export type BudgetShares = (typeof BUDGET_SHARES)[number];
 
 /** Sidecars together hold this fraction of the unspent units. */
 const LEASED = 0.9;
@@ -12,6 +20,8 @@ const LEAST_LEASED = 0.25;
  * of its bucket, and at most 1/4.
  */
 const LEASED_REFILL_MS = 6 * 3_600_000;
+/** A sidecar that uses little of a budget may hold this many calls: five, with its slack. */
+const FEW_CALLS = 4.5;
 /** The units left for others are at most what refills in this time. */
 const KEPT_MS = 60_000;
 /** A denied sidecar sends a reserve request again after this time at the latest. */
@@ -23,6 +33,20 @@ export function leasable(limit: SharedLimit, left: number): number {
   const quarter = LEAST_LEASED * limit.burst;
   if (!limit.isSlow) return Math.max(LEASED * left, quarter);
   return Math.min(quarter, Math.max(limit.burst * UNREPORTED_FRACTION, refilledIn(limit, LEASED_REFILL_MS)));
+}
+
+/**
+ * The largest share of a budget. With its slack, the sidecar holds at most an hour of its use or five calls, whichever
+ * is more. That is all that is lost with it.
+ */
+export function mostOfBudget(use: HourlyUse, { typical }: ShareReport, nowMs: number): number {
+  return Math.max(use.units(typical, nowMs) / SLACK, Math.ceil(FEW_CALLS * typical));
+}
+
+/** The use that a sidecar's first report shows: an earlier owner has sized its share by `mostOfBudget`. */
+export function toHourlyUse(report: ShareReport, nowMs: number): HourlyUse {
+  const hourly = SLACK * (Math.max(0, report.level) + report.spentUnknown);
+  return new HourlyUse({ hourly, used: spentOf(report) - report.refunded }, nowMs);
 }
 
 /**

@@ -6,6 +6,8 @@ import { SLOW_MS, type UseRecord } from '../../key/durable-use.ts';
 import type { KeyBounds, Past } from '../../key/key-table.ts';
 import type { LimitRule } from '../../policy/plan.ts';
 import { atOwnerMs, GRANT_MEMORY_MS } from '../protocol/clocks.ts';
+import type { HeldShare } from './held-share.ts';
+import type { BudgetShares } from './share-size.ts';
 
 /** How an ownership begins. */
 export type OwnerStart = {
@@ -24,6 +26,10 @@ export type OwnerStart = {
   readonly expected: ReadonlySet<string>;
   /** The owner may lease shares, because every replica supports them. */
   readonly spreads?: boolean;
+  /** Default: `by-use`. */
+  readonly budgetShares?: BudgetShares | undefined;
+  /** What sidecars held of budgets when an earlier owner last saved that. */
+  readonly heldShares?: readonly HeldShare[];
   /** Counts the buckets of the replica's other shards. */
   readonly bucketsElsewhere?: KeyBounds['bucketsElsewhere'];
 };
@@ -45,19 +51,21 @@ export class Takeover {
   /** From this time on, the owner knows the use of every bucket. */
   readonly knowsAllFromMs: number;
   readonly startedAtMs: number;
+  readonly budgetShares: BudgetShares;
   /** Sidecars that may hold something from an earlier owner and have not reported. */
   readonly #missing: Set<string>;
 
   /** Handed-over use of limits that have not been active here yet. */
   #unclaimed: readonly UseRecord[];
 
-  constructor({ isFirst, saved, handedOver, expected }: OwnerStart, nowMs: number) {
+  constructor({ isFirst, saved, handedOver, expected, budgetShares }: OwnerStart, nowMs: number) {
     const knowsAll = isFirst || handedOver !== undefined;
     this.grantsFromMs = isFirst ? nowMs : nowMs + GRANT_MEMORY_MS;
     this.knowsAllFromMs = knowsAll ? nowMs : this.grantsFromMs + SLOW_MS;
     this.past = { saved, handedOver, emptyAtMs: knowsAll ? undefined : this.grantsFromMs };
     this.#unclaimed = handedOver ?? [];
     this.startedAtMs = nowMs;
+    this.budgetShares = budgetShares ?? 'by-use';
     this.#missing = new Set(isFirst ? [] : expected);
   }
 

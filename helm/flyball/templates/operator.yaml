@@ -96,6 +96,9 @@ spec:
         {{- with (.Values.notices).runbookUrl }}
         - {name: FLYBALL_NOTICE_RUNBOOK, value: {{ quote . }}}
         {{- end }}
+        {{- with .Values.budgetShares }}
+        - {name: FLYBALL_BUDGET_SHARES, value: {{ . }}}
+        {{- end }}
         {{- with (.Values.page).url }}
         - {name: FLYBALL_PAGE_URL, value: {{ quote . }}}
         {{- end }}

@@ -127,11 +127,15 @@ export function measureOutage(limit: Limit, demand: readonly number[], seed: num
 
 /**
  * A budget of which three times as much is wanted. What is left at the end and at the first denial is in calls. `knownAfterMs`: a sidecar
- * dies when three tenths are spent, and so much later that is known.
+ * dies when three tenths are spent, and so much later that is known. `bound` is the most that it may cost: what it used in its last
+ * hour, or five calls.
  */
 export function measureBudget(limit: Limit, sidecars: number, seed: number, knownAfterMs?: number) {
   const world = createBusyWorld(limit, evenly(sidecars, 3), seed);
   world.run(DAY_MS / 10);
+  const lastHour = allowedOf(world.calls).filter(
+    ({ sidecar, atMs }) => sidecar === 0 && atMs > world.nowMs - HOUR_MS,
+  );
   if (knownAfterMs !== undefined) {
     world.kill(0);
     world.agenda.at(world.nowMs + knownAfterMs, () => world.bury(0));
@@ -149,17 +153,26 @@ export function measureBudget(limit: Limit, sidecars: number, seed: number, know
     left: (capacity - unitsOf(allowed)) / meanCostOf(limit),
     leftAtDenial: (capacity - unitsOf(untilDenial)) / meanCostOf(limit),
     lost: 1 - unitsOf(allowed) / capacity,
+    bound: Math.max(unitsOf(lastHour), 5 * meanCostOf(limit)) / capacity,
     alone: aloneOf(allowed),
   };
 }
 
-/** A budget without an owner for the hour after noon: how many calls came, and how many passed. */
+/** A budget without an owner for the hour after noon: how many calls came and passed, in all and in its first half. */
 export function measureBudgetOutage(limit: Limit, demand: readonly number[], seed: number) {
   const world = createBusyWorld(limit, demand, seed);
   world.run(DAY_MS / 2);
   world.killOwner();
   // Under a small budget an hour may have no call.
   world.agenda.at(world.nowMs + HOUR_MS / 2, () => world.call(0, { units: limit.cost(world.choices) }));
+  const endOfHalfMs = world.nowMs + HOUR_MS / 2;
   const calls = world.run(HOUR_MS);
-  return { over: excessOf(limit.rule, world.calls), calls: calls.length, passed: allowedOf(calls).length };
+  const early = calls.filter(({ cameMs }) => cameMs <= endOfHalfMs);
+  return {
+    over: excessOf(limit.rule, world.calls),
+    calls: calls.length,
+    passed: allowedOf(calls).length,
+    earlyCalls: early.length,
+    earlyPassed: allowedOf(early).length,
+  };
 }

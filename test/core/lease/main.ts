@@ -94,11 +94,13 @@ function printBudgets(): void {
   const rows = [5, 500].flatMap((perDay) =>
     [2, 10, 100].map((sidecars) => {
       const limit = dollars(perDay);
-      const { over, left, leftAtDenial, alone } = meanOf((seed) => measureBudget(limit, sidecars, seed));
+      const { over, left, leftAtDenial, alone, bound } = meanOf((seed) =>
+        measureBudget(limit, sidecars, seed),
+      );
       const lost = [3_000, DAY_MS].map((ms) =>
         sidecars > 10 ? '-' : percent(meanOf((seed) => measureBudget(limit, sidecars, seed, ms)).lost),
       );
-      const { calls, passed } = meanOf((seed) => measureBudgetOutage(limit, evenly(sidecars, 0.3), seed));
+      const outage = meanOf((seed) => measureBudgetOutage(limit, evenly(sidecars, 0.3), seed));
       return [
         `$${perDay} a day, ${sidecars}`,
         `${over}`,
@@ -106,7 +108,9 @@ function printBudgets(): void {
         leftAtDenial.toFixed(1),
         percent(alone),
         ...lost,
-        percent(passed / calls),
+        sidecars > 10 ? '-' : percent(bound),
+        percent(outage.earlyPassed / outage.earlyCalls),
+        percent(outage.passed / outage.calls),
       ];
     }),
   );
@@ -119,6 +123,8 @@ function printBudgets(): void {
       'alone %',
       'death %',
       'unknown %',
+      'bound %',
+      '30 min %',
       'no owner %',
     ],
     rows,

@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import type { BudgetShares } from '../../../core/lease/owner/share-size.ts';
 import type { LimitRule } from '../../../core/policy/plan.ts';
 import {
   createBudget,
@@ -14,8 +15,8 @@ import { allowedOf, excessOf } from './meter.ts';
 import { SharedWorld, type Wish } from './shared-world.ts';
 
 /** Sidecars that are connected, and have had no call. */
-function connect(rule: LimitRule, sidecars = 2): SharedWorld {
-  const world = new SharedWorld({ seed: 1, rule, sidecars });
+function connect(rule: LimitRule, sidecars = 2, budgetShares?: BudgetShares): SharedWorld {
+  const world = new SharedWorld({ seed: 1, rule, sidecars, owner: { budgetShares } });
   world.run(1_000);
   return world;
 }
@@ -124,8 +125,8 @@ describe('without an owner', () => {
     expect(users).toBeGreaterThan(11_000);
   });
 
-  it('every call under a lightly used budget passes', () => {
-    const world = connect(createBudget(1_000));
+  it('every call under a lightly used budget with large shares passes', () => {
+    const world = connect(createBudget(1_000), 2, 'large');
     for (const at of [0, 1]) useOnce(world, at);
     world.killOwner();
     world.keepCalling(0, 1);
@@ -260,7 +261,12 @@ describe('a new owner', () => {
   });
 
   it('charges a new period what was spent in it without an owner', () => {
-    const world = new SharedWorld({ seed: 1, rule: createBudget(400), sidecars: 0 });
+    const world = new SharedWorld({
+      seed: 1,
+      rule: createBudget(400),
+      sidecars: 0,
+      owner: { budgetShares: 'large' },
+    });
     world.run(DAY_MS - MINUTE_MS);
     world.start(0, undefined);
     world.run(1_000);
@@ -279,7 +285,7 @@ describe('a sidecar that is killed and starts again without an owner', () => {
     ['a budget', createBudget(1_601), 400],
     ['a slow rate', createRate(1_600, DAY_MS, { failureMode: 'Closed' }), 400],
   ])('goes on with what it had left of %s, but for a sixteenth each time', (_, rule, share) => {
-    const world = connect(rule, 1);
+    const world = connect(rule, 1, 'large');
     useOnce(world, 0);
     world.killOwner();
     let allowed = 0;
@@ -332,7 +338,7 @@ describe('a sidecar that is killed and starts again without an owner', () => {
 it.each([
   1_000, 60_000,
 ])('a sidecar that is down for %i ms beside its owner loses a sixteenth of its share of a budget at most', (ms) => {
-  const world = connect(createBudget(400));
+  const world = connect(createBudget(400), 2, 'large');
   useOnce(world, 0);
   world.kill(0);
   world.run(ms);

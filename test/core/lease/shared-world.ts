@@ -3,7 +3,7 @@
 import { type Call, UNKNOWN } from '../../../core/call/call.ts';
 import type { BudgetAct, BudgetResult } from '../../../core/extra/budget-act.ts';
 import type { BucketName, DueUse, UseRecord } from '../../../core/key/durable-use.ts';
-import type { SidecarDeath } from '../../../core/lease/owner/bucket-shares.ts';
+import type { HeldShare, LostShare, SidecarDeath } from '../../../core/lease/owner/held-share.ts';
 import { ShardOwner } from '../../../core/lease/owner/shard-owner.ts';
 import type { OwnerStart } from '../../../core/lease/owner/takeover.ts';
 import type { KeptShares } from '../../../core/lease/sidecar/share-holder.ts';
@@ -69,6 +69,8 @@ export class SharedWorld {
   /** Sidecars whose messages are lost: those that they send, and those to them. */
   readonly mute = new Set<number>();
   readonly deaf = new Set<number>();
+  /** What owners have written off. */
+  readonly lost: LostShare[] = [];
   reports = 0;
   readonly #faults: Faults | undefined;
   readonly #reportMs: number;
@@ -84,6 +86,7 @@ export class SharedWorld {
   #revision = 1;
   #owner: ShardOwner | undefined;
   #handedOver: readonly UseRecord[] | undefined;
+  #heldShares: readonly HeldShare[] = [];
   #epoch = 0;
   #processes = 0;
   #busyUntilMs = 0;
@@ -197,6 +200,7 @@ export class SharedWorld {
   }
 
   killOwner(): void {
+    this.#heldShares = this.#owner?.heldShares ?? this.#heldShares;
     this.#owner = undefined;
     for (const sidecar of this.sidecars) sidecar.disconnect();
   }
@@ -213,6 +217,7 @@ export class SharedWorld {
     const past = {
       saved: [...this.#saved.values()],
       handedOver: this.#handedOver,
+      heldShares: this.#heldShares,
       expected: new Set(this.#register.keys()),
       ...more,
     };
@@ -266,6 +271,7 @@ export class SharedWorld {
   #bury(instance: string, death?: SidecarDeath): void {
     this.#register.delete(instance);
     this.#owner?.gone(instance, this.nowMs, death);
+    this.lost.push(...(this.#owner?.takeLostShares(this.nowMs) ?? []));
     this.#serveAt(this.nowMs);
   }
 

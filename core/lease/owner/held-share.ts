@@ -1,0 +1,26 @@
+// What a sidecar holds of one key of a budget. The units count as spent until the sidecar returns them, so they are
+// written off if it is lost.
+
+import type { BudgetFigures } from '../../extra/budget-act.ts';
+import type { BucketName } from '../../key/durable-use.ts';
+
+export type HeldShare = {
+  readonly sidecar: string;
+  readonly bucket: BucketName;
+  readonly units: number;
+  /** The end of the period that the units count in, by the wall clock. */
+  readonly periodEndMs: number;
+  /** The sidecar keeps its share across a restart. */
+  readonly persists: boolean;
+};
+
+/** Units that were lost with their sidecar, and the status of their budget afterwards. */
+export type LostShare = HeldShare & { readonly figures: BudgetFigures };
+
+/** `process`: a new process may resume the sidecar's saved state. `for good`: its pod or machine is gone. */
+export type SidecarDeath = 'process' | 'for good';
+
+/** Does a new process continue with the share of the dead one? Then it is neither returned nor lost. */
+export function isResumed({ persists }: Pick<HeldShare, 'persists'>, death: SidecarDeath): boolean {
+  return persists && death === 'process';
+}

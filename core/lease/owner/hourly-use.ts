@@ -1,0 +1,71 @@
+// An hour of one sidecar's use of a budget. It sizes the sidecar's share, and so what is lost with the sidecar.
+//
+// Invariant: once the sidecar has used the budget for an hour, the result is at most what it used in the last hour.
+// Before that, the missing part of the hour is estimated, but only from a pace that the sidecar has kept up.
+
+import { HOUR_MS } from '../../history/hour-sum.ts';
+
+/** A mark covers an eighth of the time observed so far, within these bounds. So there are at most about fifty. */
+const LEAST_MARK_MS = 1_000;
+const MOST_MARK_MS = HOUR_MS / 12;
+/** A pace is measured over at least this time. */
+const LEAST_PACE_MS = 30_000;
+
+/** All units that were used before `atMs`. */
+type Mark = { readonly atMs: number; readonly total: number };
+
+/** Times are whole monotonic milliseconds. */
+export class HourlyUse {
+  readonly #sinceMs: number;
+  /** Oldest first. */
+  #marks: Mark[] = [];
+  #total = 0;
+
+  /**
+   * Continues where an earlier owner left off, which had measured `hourly` units of a sidecar that has `used` so many
+   * in all. They count as used evenly until now. Both are 0 for a new sidecar.
+   */
+  constructor({ hourly, used }: { readonly hourly: number; readonly used: number }, nowMs: number) {
+    const units = Math.min(hourly, used);
+    const ageMs = units > 0 ? (HOUR_MS * units) / hourly : 0;
+    this.#sinceMs = nowMs - ageMs;
+    const steps = HOUR_MS / MOST_MARK_MS;
+    for (let step = 0; step < steps && units > 0; step++)
+      this.add(units / steps, this.#sinceMs + (ageMs * (step + 0.5)) / steps);
+  }
+
+  /** Counts units that calls have reserved or used. A refund is negative. */
+  add(units: number, nowMs: number): void {
+    if (units === 0) return;
+    const markMs = Math.min(MOST_MARK_MS, Math.max(LEAST_MARK_MS, (nowMs - this.#sinceMs) / 8));
+    if (nowMs >= (this.#marks.at(-1)?.atMs ?? Number.NEGATIVE_INFINITY) + markMs) {
+      this.#marks = this.#marks.filter(({ atMs }) => atMs > nowMs - HOUR_MS);
+      this.#marks.push({ atMs: nowMs, total: this.#total });
+    }
+    this.#total += units;
+  }
+
+  /** The units of an hour. `typical` is the usual cost of a call. */
+  units(typical: number, nowMs: number): number {
+    const used = Math.max(0, this.#total - this.#markAfter(nowMs - HOUR_MS, nowMs).total);
+    const missingMs = this.#sinceMs + HOUR_MS - nowMs;
+    return missingMs > 0 ? used + missingMs * this.#keptPerMs(typical, nowMs) : used;
+  }
+
+  /**
+   * The slower pace of the two halves of the observed time, so that a burst that is over has none. One call of each
+   * half does not count: a single call shows no pace.
+   */
+  #keptPerMs(typical: number, nowMs: number): number {
+    const { atMs, total } = this.#markAfter((this.#sinceMs + nowMs) / 2, nowMs);
+    const perMs = (units: number, ms: number): number => (units - typical) / Math.max(LEAST_PACE_MS, ms);
+    return Math.max(
+      0,
+      Math.min(perMs(total, atMs - this.#sinceMs), perMs(this.#total - total, nowMs - atMs)),
+    );
+  }
+
+  #markAfter(afterMs: number, nowMs: number): Mark {
+    return this.#marks.find(({ atMs }) => atMs > afterMs) ?? { atMs: nowMs, total: this.#total };
+  }
+}

@@ -1,0 +1,175 @@
+// What a sidecar that is lost for good costs a budget, and how long a share lasts without an owner.
+
+import { describe, expect, it } from 'vitest';
+import type { OwnerStart } from '../../../core/lease/owner/takeover.ts';
+import { createBudget, DAY_MS, HOUR_MS, MINUTE_MS } from './figures.ts';
+import { allowedOf, excessOf, unitsOf } from './meter.ts';
+import { SharedWorld, type Wish } from './shared-world.ts';
+
+const CENT = 10_000;
+const BUDGET = createBudget(1e6 * CENT);
+
+function connect(owner: Partial<OwnerStart> = {}): SharedWorld {
+  const world = new SharedWorld({ seed: 1, rule: BUDGET, sidecars: 2, owner });
+  world.run(1_000);
+  world.call(1, { units: CENT });
+  return world;
+}
+
+/** From now on the first sidecar has this many calls, evenly spaced. */
+function callEvery(world: SharedWorld, gapMs: number, calls: number, wish: Wish = { units: CENT }): void {
+  for (let call = 0; call < calls; call++)
+    world.agenda.at(world.nowMs + call * gapMs, () => world.call(0, wish));
+}
+
+/** The first sidecar falls silent, and 25 s later its death is known. Returns the cents that are written off. */
+function lose(world: SharedWorld): number {
+  world.kill(0);
+  world.run(25_000);
+  world.bury(0);
+  world.run(1_000);
+  return world.lost.reduce((sum, { units }) => sum + units / CENT, 0);
+}
+
+describe('a lost sidecar costs at most an hour of its use, or five calls', () => {
+  it.each([
+    ['three calls in 10 s, for 20 s', { gapMs: 3_333, calls: 6, lastsMs: 20_000 }, 1_080],
+    ['three calls in 10 s, for five minutes', { gapMs: 3_333, calls: 90, lastsMs: 5 * MINUTE_MS }, 1_080],
+    ['a call a minute, for 70 minutes', { gapMs: MINUTE_MS, calls: 70, lastsMs: 70 * MINUTE_MS }, 60],
+    [
+      'a call in ten minutes, just after the second',
+      { gapMs: 10 * MINUTE_MS, calls: 2, lastsMs: 10 * MINUTE_MS + 3_000 },
+      6,
+    ],
+    ['one call', { gapMs: 0, calls: 1, lastsMs: 3_000 }, 5],
+    ['a burst that is over', { gapMs: 100, calls: 200, lastsMs: MINUTE_MS }, 200],
+    ['a burst more than an hour ago', { gapMs: 100, calls: 200, lastsMs: HOUR_MS + MINUTE_MS }, 5],
+  ])('%s', (_, { gapMs, calls, lastsMs }, mostCents) => {
+    const world = connect();
+    callEvery(world, gapMs, calls);
+    world.run(lastsMs);
+    const cents = lose(world);
+    expect(cents).toBeGreaterThan(0);
+    expect(cents).toBeLessThanOrEqual(mostCents);
+  });
+
+  it('by what its calls used, not by what they reserved', () => {
+    const world = connect();
+    callEvery(world, 10_000, 30, { units: 20 * CENT, used: CENT, lastsMs: 5_000 });
+    world.run(5 * MINUTE_MS);
+    expect(lose(world)).toBeLessThanOrEqual(360);
+  });
+
+  it('also just after its owner has changed', () => {
+    const world = connect();
+    callEvery(world, 10_000, 40);
+    world.run(5 * MINUTE_MS);
+    world.killOwner();
+    world.startOwner();
+    world.run(MINUTE_MS);
+    expect(lose(world)).toBeLessThanOrEqual(360);
+  });
+
+  it('but with large shares an eighth of the budget or more', () => {
+    const world = connect({ budgetShares: 'large' });
+    callEvery(world, 3_333, 6);
+    world.run(20_000);
+    expect(lose(world)).toBeGreaterThan(1e6 / 8);
+  });
+});
+
+describe('a steadily busy sidecar lives through half an hour without an owner', () => {
+  it.each([
+    ['a call in 2 s, for a minute', 2_000, MINUTE_MS, false],
+    ['a call in 10 s, for five minutes', 10_000, 5 * MINUTE_MS, false],
+    ['a call in five minutes, for 70 minutes', 5 * MINUTE_MS, 70 * MINUTE_MS, false],
+    ['for five minutes, and then its owner changed', 10_000, 5 * MINUTE_MS, true],
+    ['for 70 minutes, and then its owner changed', MINUTE_MS, 70 * MINUTE_MS, true],
+  ])('%s', (_, gapMs, busyMs, isOwnerNew) => {
+    const world = connect();
+    callEvery(world, gapMs, (busyMs + HOUR_MS) / gapMs);
+    world.run(busyMs);
+    if (isOwnerNew) {
+      world.killOwner();
+      world.startOwner();
+      world.run(15_000);
+    }
+    world.killOwner();
+    const calls = world.run(HOUR_MS / 2);
+    expect(calls.length).toBeGreaterThan(5);
+    expect(allowedOf(calls)).toEqual(calls);
+  });
+});
+
+it('a large share that was saved can be spent without an owner, and the rest returns to the budget', () => {
+  const rule = createBudget(4_000);
+  const world = new SharedWorld({ seed: 1, rule, sidecars: 1, owner: { budgetShares: 'large' } });
+  world.run(1_000);
+  world.call(0);
+  world.run(5_000);
+  world.stopOwner();
+  world.restart(0);
+  callEvery(world, 10, 100, {});
+  expect(allowedOf(world.run(5_000))).toHaveLength(100);
+  world.startOwner();
+  world.run(5_000);
+  callEvery(world, 10, 4_000, {});
+  world.run(MINUTE_MS);
+  expect(excessOf(rule, world.calls)).toBe(0);
+  // Each save of the share keeps a sixteenth back.
+  expect(unitsOf(allowedOf(world.calls))).toBeGreaterThan(4_000 - 1_000 / 8);
+});
+
+describe('a write-off', () => {
+  /** Two sidecars that have used a budget of 1,000 calls. */
+  function useBudget(): SharedWorld {
+    const world = new SharedWorld({ seed: 1, rule: createBudget(1_000), sidecars: 2 });
+    world.run(1_000);
+    callEvery(world, 1_000, 20, {});
+    world.run(25_000);
+    return world;
+  }
+
+  it.each([0, 2])('is what the budget lacks in the end, after %i changes of the owner', (changes) => {
+    const world = useBudget();
+    world.kill(0);
+    world.run(15_000);
+    for (let change = 0; change < changes; change++) {
+      world.stopOwner();
+      world.startOwner();
+      world.run(2_000);
+    }
+    world.bury(0);
+    world.keepCalling(1, 50);
+    world.run(40_000);
+    expect(world.lost).toHaveLength(1);
+    expect(world.lost[0]?.units).toBeGreaterThan(5);
+    expect(world.lost[0]?.units).toBe(1_000 - allowedOf(world.calls).length);
+  });
+
+  it('is made once for a sidecar that has reported to the next owner', () => {
+    const world = useBudget();
+    world.killOwner();
+    world.startOwner();
+    world.run(5_000);
+    lose(world);
+    expect(world.lost).toHaveLength(1);
+  });
+
+  it('is not made for a share that the next process continues with', () => {
+    const world = useBudget();
+    world.restart(0);
+    world.run(5_000);
+    expect(world.lost).toEqual([]);
+  });
+
+  it('is not made for a share from an earlier owner whose period is over', () => {
+    const world = useBudget();
+    world.kill(0);
+    world.kill(1);
+    world.killOwner();
+    world.run(DAY_MS);
+    world.startOwner();
+    expect(lose(world)).toBe(0);
+  });
+});

@@ -1,0 +1,131 @@
+// How shares that were lost with a sidecar become lines of the history, events and notices.
+
+import { expect, it, onTestFinished, vi } from 'vitest';
+import { toGiveBacks } from '../../../cli/budget/budget-words.ts';
+import { parseBudgetAct } from '../../../core/extra/budget-act.ts';
+import { toGiveBackWords, type WriteOff } from '../../../core/extra/write-off.ts';
+import type { LostShare } from '../../../core/lease/owner/held-share.ts';
+import { type BudgetLoss, WriteOffNotices } from '../../../core/notice/write-off-notices.ts';
+import { BudgetRegister } from '../../../operator/budgets/budget-register.ts';
+import { WriteOffRecorder } from '../../../operator/budgets/write-off-recorder.ts';
+import type { EventObject, EventText } from '../../../operator/kube/api/events.ts';
+import { recordWriteOff } from '../../../operator/kube/status/write-off-event.ts';
+import { MemoryKeys } from '../../../operator/store/memory-keys.ts';
+import { createMemoryStore } from '../../../operator/store/memory-store.ts';
+import { Problem } from '../../../runtime/problem.ts';
+import { createFakeClock } from '../../runtime/fake-clock.ts';
+import { SILENT } from '../../silent-log.ts';
+
+const clock = createFakeClock();
+const PERIOD_END_MS = clock.wallMs() + 1_000;
+const toCommand = (words: string): string => `flyball ${words}`;
+
+/** $1.25 of one key of `team/money/day`, unless `more` says otherwise. */
+function lostShare(unitAndPer: string, value: string, more: Partial<LostShare> = {}): LostShare {
+  const ruleId = `RateLimitPolicy/team/money/day/${unitAndPer}/Day`;
+  return {
+    sidecar: 'a',
+    bucket: { ruleId, kind: 'key', key: ['trusted', '', value], payer: '' },
+    units: 1_250_000,
+    periodEndMs: PERIOD_END_MS,
+    persists: false,
+    figures: { limit: 9e6, extra: 0, spent: 2e6, left: 7e6 },
+    ...more,
+  };
+}
+
+function record(shares: readonly LostShare[], failures = 0) {
+  const store = createMemoryStore(clock, new MemoryKeys());
+  onTestFinished(() => store.close());
+  const register = new BudgetRegister(store, clock);
+  let attempts = 0;
+  const writeOff = (writeOffs: readonly WriteOff[]): Promise<void> =>
+    attempts++ < failures
+      ? Promise.reject(new Problem('UNAVAILABLE', 'no etcd'))
+      : register.writeOff(writeOffs);
+  const losses: BudgetLoss[] = [];
+  const recorder = new WriteOffRecorder({
+    register: { writeOff },
+    clock,
+    log: SILENT,
+    toCommand,
+    nameOf: (instance) => `team/pod-${instance}`,
+    onLoss: (loss) => losses.push(loss),
+  });
+  recorder.record(shares);
+  return { recorder, register, losses, writeOffs: losses.flatMap((loss) => loss.writeOffs) };
+}
+
+function eventsOf(shares: readonly LostShare[]): [EventObject, EventText][] {
+  const events: [EventObject, EventText][] = [];
+  const policies = [
+    { kind: 'ClusterRateLimitPolicy', namespace: undefined, name: 'money', uid: 'other' },
+    { kind: 'RateLimitPolicy', namespace: 'team', name: 'money', uid: 'own' },
+  ] as const;
+  for (const loss of record(shares).losses)
+    recordWriteOff({ record: (...event) => events.push(event) }, policies, loss);
+  return events;
+}
+
+it('a write-off enters the history once the store answers, and only once', async () => {
+  const share = lostShare('USD/agent', 'coder');
+  const { recorder, register, writeOffs } = record([share], 1);
+  recorder.record([share]);
+  await vi.waitFor(async () => expect(await register.history()).toEqual(writeOffs), 30_000);
+});
+
+it('no person can send a write-off as an act', () => {
+  const { writeOffs } = record([lostShare('USD/agent', 'coder')]);
+  expect(writeOffs.map(({ act }) => parseBudgetAct(act))).toEqual([undefined]);
+});
+
+it.each([
+  ['USD/user', "o'neil", 1, "add team/money/day --user 'o'\\''neil' 0.000001"],
+  ['ComputeSeconds/agent', 'coder', 2_999, 'add team/money/day --agent coder 2'],
+  ['ComputeSeconds/agent', 'coder', 999, undefined],
+])('the command that gives back a share of %s of %s of %i steps is %s', (unitAndPer, value, units, words) => {
+  const { writeOffs } = record([lostShare(unitAndPer, value, { units })]);
+  expect(writeOffs.map((each) => toGiveBackWords(each)?.replace(/ --id back-\w+$/, ''))).toEqual([words]);
+});
+
+it('the history offers no command once the period is over', () => {
+  const { writeOffs } = record([lostShare('USD/agent', 'coder')]);
+  expect([PERIOD_END_MS - 1, PERIOD_END_MS].map((wallMs) => toGiveBacks(writeOffs, wallMs).size)).toEqual([
+    1, 0,
+  ]);
+});
+
+it('the policy gets a Kubernetes event with the command', () => {
+  expect(eventsOf([lostShare('USD/agent', 'coder')])).toEqual([
+    [
+      expect.objectContaining({ kind: 'RateLimitPolicy', namespace: 'team', name: 'money', uid: 'own' }),
+      {
+        type: 'Warning',
+        reason: 'BudgetWrittenOff',
+        message: expect.stringMatching(
+          /team\/pod-a is lost.* \$1\.25 .*`kubectl flyball budget add team\/money\/day --agent coder 1\.25 --id back-/,
+        ),
+      },
+    ],
+  ]);
+});
+
+it.each([
+  ['a user', [lostShare('USD/user', 'ann')], '$1.25'],
+  ['several keys', [lostShare('USD/agent', 'ann'), lostShare('USD/agent', 'ben')], '$2.50'],
+])('the one event about %s names no key, and points to the history', (_, shares, amount) => {
+  const messages = eventsOf(shares).map(([, { message }]) => message);
+  expect(messages).toEqual([expect.stringContaining(amount)]);
+  expect(messages[0]).toContain('kubectl flyball budget history');
+  expect(messages[0]).not.toContain('ann');
+});
+
+it('many lost sidecars are one notice, which ends after a quarter of an hour', () => {
+  const notices = new WriteOffNotices(toCommand);
+  const shares = Array.from({ length: 30 }, (_, at) => lostShare('USD/agent', 'coder', { sidecar: `${at}` }));
+  for (const loss of record(shares).losses) notices.add(loss);
+  expect(notices.at(clock.wallMs()).map(({ cause }) => cause)).toEqual([
+    expect.stringContaining('30 shares of budgets were written off in team'),
+  ]);
+  expect(notices.at(clock.wallMs() + 900_000)).toEqual([]);
+});
