@@ -9,7 +9,7 @@ import { CONTROL_SETTINGS } from '../control-settings.ts';
 import type { ReplicaSettings } from '../start-replica.ts';
 import { CLUSTER_PAGE_SETTINGS, type ClusterPageSettings } from './page/page-settings.ts';
 
-const { name, listen, advertise, health } = CONTROL_SETTINGS;
+const { name, listen, advertise, health, budgetShares } = CONTROL_SETTINGS;
 
 export const OPERATOR_SETTINGS = {
   name,
@@ -48,17 +48,20 @@ export const OPERATOR_SETTINGS = {
     parser: longText('JSON', 'an object of texts, such as {"unpricedModels": "deny"}'),
     doc: 'Prices and user keys, which every sidecar is sent: the values below `sidecar` of the chart, as a JSON object of texts.',
   },
+  budgetShares,
   ...CLUSTER_PAGE_SETTINGS,
   ...WEBHOOK_SETTINGS,
   ...NOTICE_SETTINGS,
   ...PRICE_SETTINGS,
 } as const satisfies SettingsTable;
 
+type ReplicaKeys = 'sidecarSettings' | 'pricesUrl' | 'budgetShares';
+
 export type OperatorSettings = Omit<
   SettingsOf<typeof OPERATOR_SETTINGS>,
-  keyof WebhookSettings | keyof ClusterPageSettings | keyof NoticeSettings | 'sidecarSettings' | 'pricesUrl'
+  keyof WebhookSettings | keyof ClusterPageSettings | keyof NoticeSettings | ReplicaKeys
 > &
-  Pick<ReplicaSettings, 'sidecarSettings' | 'pricesUrl'> &
+  Pick<ReplicaSettings, ReplicaKeys> &
   ClusterPageSettings &
   NoticeSettings &
   WebhookSettings;
