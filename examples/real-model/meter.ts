@@ -35,7 +35,8 @@ type Event = Usage & { readonly usage?: Usage; readonly message?: Event; readonl
 export async function startMeter(serverUrl: string): Promise<Meter> {
   const answers: string[] = [];
   const relay = async (request: IncomingMessage, response: ServerResponse): Promise<void> => {
-    const headers = { 'content-type': 'application/json' };
+    // llama-server closes a connection after five idle seconds, which can be the moment of the next request.
+    const headers = { 'content-type': 'application/json', connection: 'close' };
     const answer = await fetch(serverUrl + request.url, {
       method: 'POST',
       headers,

@@ -15,6 +15,9 @@ export const GGUF = join(CACHE, 'smollm2-135m-f32.gguf');
 /** As many as the choices or prompts of one request. */
 const SLOTS = 3;
 
+/** llama-server closes a connection after five idle seconds, which can be the moment of the next request. */
+const headers = { connection: 'close' };
+
 export type Tokens = { readonly inputTokens: number; readonly outputTokens: number };
 
 export type LlamaServer = Server & {
@@ -57,14 +60,14 @@ export async function startLlamaServer(): Promise<LlamaServer> {
   return {
     ...server,
     readMetrics: async () => {
-      const text = await (await fetch(`${server.url}/metrics`)).text();
+      const text = await (await fetch(`${server.url}/metrics`, { headers })).text();
       const read = (name: string): number =>
         Number(new RegExp(`^llamacpp:${name} (.+)`, 'm').exec(text)?.[1]);
       return { inputTokens: read('prompt_tokens_total'), outputTokens: read('tokens_predicted_total') };
     },
     clearCache: async () => {
       for (let slot = 0; slot < SLOTS; slot += 1) {
-        const response = await fetch(`${server.url}/slots/${slot}?action=erase`, { method: 'POST' });
+        const response = await fetch(`${server.url}/slots/${slot}?action=erase`, { method: 'POST', headers });
         if (!response.ok) throw new Error(`llama-server kept its cache: ${await response.text()}`);
       }
     },
