@@ -56,7 +56,8 @@ function priceOf(deployment: SourceValue, translation: Translation): OwnPrice {
     const micros = translation.amountOf(value, 'USD', MILLION);
     return micros === undefined ? [] : [[field, toWritten('USD', micros)] as const];
   });
-  const price = { ...(isEmbedding(deployment) && { outputPerMTok: '0' }), ...Object.fromEntries(amounts) };
+  const defaults: typeof amounts = isEmbedding(deployment) ? [['outputPerMTok', '0']] : [];
+  const price = Object.fromEntries([...defaults, ...amounts]);
   if (amounts.length === fields.length && 'inputPerMTok' in price && 'outputPerMTok' in price)
     return { price, from };
   translation.leaveOut(
