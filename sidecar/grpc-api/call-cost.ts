@@ -82,7 +82,14 @@ function meteringOf(kind: Call['kind'], declared: DeclaredAmounts, hasSpend: boo
 function toEstimate({ inputTokens = 0, maxOutputTokens = 0, estimated }: DeclaredAmounts): TokenEstimate {
   const declared = { input: inputTokens, cacheReads: 0, output: maxOutputTokens };
   const known = { input: estimated ? 0 : inputTokens, cacheReads: 0, output: 0 };
-  return { learned: declared, typical: declared, strict: declared, known, prompt: known, outputBounded: !estimated };
+  return {
+    learned: declared,
+    typical: declared,
+    strict: declared,
+    known,
+    prompt: known,
+    outputBounded: !estimated,
+  };
 }
 
 function exactly({ costMicros = 0, estimated }: DeclaredAmounts): ReturnType<typeof spendOf> {

@@ -29,7 +29,8 @@ beforeEach(() => {
 });
 afterEach(() => world.close());
 
-const keeperAt = ({ healthPort }: WorldReplica, warnings: string[] = []) => controlStops(new URL(`http://127.0.0.1:${healthPort}`), { err: (text) => void warnings.push(text) });
+const keeperAt = ({ healthPort }: WorldReplica, warnings: string[] = []) =>
+  controlStops(new URL(`http://127.0.0.1:${healthPort}`), { err: (text) => void warnings.push(text) });
 const untilStatus = (sidecar: Governed, status: number) =>
   until(
     () => call(sidecar),
@@ -188,7 +189,8 @@ it('a stop holds while etcd is full, and is saved once there is room', async () 
   const memory = createMemoryStore(createClock(), world.keys);
   const write = memory.write.bind(memory);
   let isFull = false;
-  memory.write = (...all) => (isFull ? Promise.reject(new Problem('EXHAUSTED', 'etcd is full')) : write(...all));
+  memory.write = (...all) =>
+    isFull ? Promise.reject(new Problem('EXHAUSTED', 'etcd is full')) : write(...all);
   const replica = await world.start(POLICY, { store: memory });
   const sidecar = await startControlled([replica.address]);
   const warnings: string[] = [];
