@@ -48,6 +48,8 @@ async function createWorld() {
     onTestFinished(() => end(sidecar));
     const call = async () => (await fetch(`${sidecar.url}/openai/v1/chat/completions`, CALL)).status;
     await until(call, (status) => status === 200);
+    // Only a call that comes after the owner's first reply opens a share.
+    expect(await call()).toBe(200);
     return sidecar;
   };
   /** The micro-dollars that a sidecar holds, once it has been silent for this long. */
@@ -88,7 +90,7 @@ it('a lost sidecar costs a few calls, which the log, a notice and the history sh
   );
   const command = /has not spent it: (flyball .*)/.exec(history)?.[1] ?? 'no command';
   await control.said(
-    `"name":"default/lost","limit":"default/test/all","value":${share},"command":"${command}"`,
+    `"command":"${command}","limit":"default/test/all","name":"default/lost","value":${share}`,
   );
   await slack.shown(command);
   const giveBack = async () => (await flyball(command.split(' ').slice(1))).out;
