@@ -103,7 +103,8 @@ describe.each([
     ['lowered', create(10), 10],
     ['removed', undefined, 0],
   ])('has given it back 1.5 s after the limit is %s', (_how, rule, most) => {
-    const world = new SharedWorld({ seed: 1, rule: create(10_000), sidecars: 1 });
+    const owner = { budgetShares: 'large' } as const;
+    const world = new SharedWorld({ seed: 1, rule: create(10_000), sidecars: 1, owner });
     world.run(1_000);
     world.call(0);
     world.run(5_000);
