@@ -95,15 +95,17 @@ function describe(path: string, load: PolicyLoad, style: OutputStyle): string {
   return `${describeWarnings(load, style)}${describeRates(load.policies)}${path}: ${count(load.policies.length, 'policy', 'policies')} with ${count(limits, 'limit', 'limits')}, ${style.paint('green', 'valid')}\n`;
 }
 
-/** A line for each rate, and how to get a hard cap if one of them is none. */
+/** A line for each enforced rate, and how to get a hard cap if one of them is none. */
 function describeRates(policies: readonly Policy[]): string {
   const rates = policies.flatMap(({ name, limits }) =>
-    limits.flatMap((limit) =>
-      refillingRates(limit).map((rate) => ({
-        isHard: rate.strict,
-        line: `${limitName(name, limit.name)} ${describeRate(limit.unit, rate)}\n`,
-      })),
-    ),
+    limits
+      .filter(({ mode }) => mode === 'Enforce')
+      .flatMap((limit) =>
+        refillingRates(limit).map((rate) => ({
+          isHard: rate.strict,
+          line: `${limitName(name, limit.name)} ${describeRate(limit.unit, rate)}\n`,
+        })),
+      ),
   );
   return rates.map(({ line }) => line).join('') + (rates.every(({ isHard }) => isHard) ? '' : HARD_CAP);
 }

@@ -17,7 +17,10 @@ export function describeRate(unit: Unit, { limit, burst, windowMs, strict }: Rat
   const window = toDurationText(windowMs);
   const parts = (refilled: number): string =>
     `${amount(burst)} at once, and ${amount(refilled)} as it refills`;
-  if (!strict) return `allows up to ${amount(burst + limit)} within ${window}: ${parts(limit)}`;
+  const debt = METERED_UNITS.has(unit)
+    ? '; calls that cost more than they reserve go beyond that, as debt'
+    : '';
+  if (!strict) return `allows up to ${amount(burst + limit)} within ${window}: ${parts(limit)}${debt}`;
   const cap = `allows at most ${amount(limit)} in any ${window}`;
   if (isLogged(unit, limit)) return cap;
   const denied = METERED_UNITS.has(unit) ? `; it denies a call that needs more than ${amount(burst)}` : '';

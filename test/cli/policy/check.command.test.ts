@@ -45,11 +45,12 @@ describe('flyball check', () => {
       '{name: a, unit: USD, rates: [{limit: "5.00", window: 1h, burst: "1.00"}]}',
       '{name: b, unit: Requests, rates: [{limit: 60, window: 1m, strict: true}, {limit: 500, window: 90m, strict: true}]}',
       '{name: c, unit: Sessions, rates: [{limit: 2, window: 1m}]}',
+      '{name: d, mode: Shadow, unit: Requests, rates: [{limit: 60, window: 1m, strict: true}]}',
     ];
     folder.write('rates.yaml', policyOf(limits));
     const { out } = await invoke(check, [folder.pathOf('rates.yaml')]);
     expect(out.match(/\w allows .*/g)).toEqual([
-      'a allows up to $6.00 within 1h: $1.00 at once, and $5.00 as it refills',
+      'a allows up to $6.00 within 1h: $1.00 at once, and $5.00 as it refills; calls that cost more than they reserve go beyond that, as debt',
       'b allows at most 60 requests in any 1m',
       'b allows at most 500 requests in any 1h30m: 100 requests at once, and 400 requests as it refills',
     ]);
