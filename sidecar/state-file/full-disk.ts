@@ -1,6 +1,9 @@
 // Recognizes a full disk. It passes, unlike other faults of a state folder, and nothing may be loosened meanwhile.
 
-import { accessSync, constants, statfsSync } from 'node:fs';
+import { randomUUID } from 'node:crypto';
+import { existsSync, rmSync, writeFileSync } from 'node:fs';
+import { constants } from 'node:os';
+import { join } from 'node:path';
 import { Problem } from '../../runtime/problem.ts';
 
 /** SQLite needs this much to open a file that several processes share. */
@@ -16,18 +19,20 @@ export class FullDisk extends Problem {
 
 /** True if the system's error says that the disk, or the user's quota, is full. */
 export function isOutOfSpace(error: unknown): boolean {
-  const { code } = (error ?? {}) as { readonly code?: unknown }; // Errors of node:fs carry it.
-  return code === 'ENOSPC' || code === 'EDQUOT';
+  const { code, errno } = (error ?? {}) as Partial<NodeJS.ErrnoException>; // Errors of node:fs carry them.
+  // Node has no code for a quota.
+  return code === 'ENOSPC' || errno === -constants.errno.EDQUOT;
 }
 
-/** True if the user may write the folder, but its disk has next to no bytes, or no inodes, left. */
+/** True if the folder takes next to no more bytes, or no new file. It tries, because no count of free space shows a quota. */
 export function hasNoRoom(folder: string): boolean {
+  const probe = join(folder, `room-${randomUUID()}.tmp`);
   try {
-    accessSync(folder, constants.W_OK);
-    const { blocks, bavail, bsize, files, ffree } = statfsSync(folder);
-    // Some file systems count neither.
-    return (blocks > 0 && bavail * bsize < LEAST_FREE_BYTES) || (files > 0 && ffree === 0);
-  } catch {
+    writeFileSync(probe, Buffer.alloc(LEAST_FREE_BYTES), { flag: 'wx', mode: 0o600 });
     return false;
+  } catch (error) {
+    return isOutOfSpace(error);
+  } finally {
+    if (existsSync(probe)) rmSync(probe, { force: true });
   }
 }

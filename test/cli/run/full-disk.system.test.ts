@@ -24,10 +24,18 @@ async function onSmallDisk(script: string): Promise<{ reasons: string[]; err: st
     fill() { cat /dev/zero > "$FILLER" 2> /dev/null || true; }
     run() { agent=$1; shift
       "$FLYBALL" run --policies '${pathOf('p.yaml')}' --port 0 --health-port 0 --agent $agent -- '${process.execPath}' '${pathOf('agent.mjs')}' "$@"; }`;
-  const { code, out, err } = await flyball(['--map-root-user', '--mount', 'sh', '-c', `${start}\n${script}`], {
-    file: 'unshare',
-    env: { XDG_STATE_HOME: disk, OPENAI_BASE_URL: provider.openaiBaseUrl, FLYBALL, FILLER: `${disk}/filler` },
-  });
+  const { code, out, err } = await flyball(
+    ['--map-root-user', '--mount', 'sh', '-c', `${start}\n${script}`],
+    {
+      file: 'unshare',
+      env: {
+        XDG_STATE_HOME: disk,
+        OPENAI_BASE_URL: provider.openaiBaseUrl,
+        FLYBALL,
+        FILLER: `${disk}/filler`,
+      },
+    },
+  );
   expect(code, err).toBe(0);
   return { reasons: out.trimEnd().split('\n'), err };
 }
@@ -36,7 +44,9 @@ it('a used-up budget stays used up, and no other is spent until there is room', 
   const { reasons, err } = await onSmallDisk(`run spent call; fill; run spent call
     run fresh call 'rm "$FILLER"' call call`);
   expect(reasons).toEqual(['null', 'BUDGET_EXHAUSTED', 'STATE_NOT_SAVED', 'null', 'BUDGET_EXHAUSTED']);
-  expect(err.match(/^flyball: usage cannot be saved, .* the disk of .* is full; make room$/gm)).toHaveLength(2);
+  expect(err.match(/^flyball: usage cannot be saved, .* the disk of .* is full; make room$/gm)).toHaveLength(
+    2,
+  );
 });
 
 it('a stop holds for later runs, and is saved with the next one that finds room', async () => {
@@ -45,4 +55,14 @@ it('a stop holds for later runs, and is saved with the next one that finds room'
     rm "$FILLER"; "$FLYBALL" stop --agent other >&2; ls /dev/shm; run looper call`);
   expect(reasons).toEqual(['STATE_NOT_SAVED', 'STOPPED', 'STOPPED']);
   expect(err.match(/^warning: the disk of .*stops.jsonl is full/gm)).toHaveLength(1);
+});
+
+it('a used-up quota counts as a full disk', async () => {
+  const library = folderOf({}).pathOf('quota.so');
+  const { reasons, err } =
+    await onSmallDisk(`cc -shared -fPIC -o '${library}' '${import.meta.dirname}/quota.c'
+    run spent call; export LD_PRELOAD='${library}'; run spent call; run fresh call
+    "$FLYBALL" stop --agent fresh >&2; run fresh call`);
+  expect(reasons).toEqual(['null', 'BUDGET_EXHAUSTED', 'STATE_NOT_SAVED', 'STOPPED']);
+  expect(err).toMatch(/the disk of .* is full/);
 });
