@@ -138,27 +138,18 @@ async function start(
   });
   observeReplica(metrics, () => replica.state);
   const approvalPort = await replica.approvals.start(settings, lifecycle);
-  const { stops } = replica;
   const health = await createHealthServer({
     ...settings.health,
     readiness: () => [...toReadiness(replica.state), ...checks()],
     scrape: () => telemetry.scrape(),
-    ...toRoutes(replica, store, joinRoutes(stopRoutes(stops, log), parts.page?.routes ?? {})),
+    ...toRoutes(replica, store, joinRoutes(stopRoutes(replica.stops, log), parts.page?.routes ?? {})),
     clock,
     onError: (error) => log.warn('the health port failed', { error }),
   });
   lifecycle.onStop('health server', () => health.close(CLOSE_GRACE_MS), CLOSE_GRACE_MS);
   await replica.policyFlow.start(lifecycle, policiesRead);
-  const prices = new StoredPrices({ store, clock, log });
-  lifecycle.onStop(
-    'prices',
-    prices.start(settings.pricesUrl, (update) => replica.hub.setPrices(update)),
-    0,
-  );
-  const leaveStops = stops.watch((list) => replica.hub.setStops(list));
-  lifecycle.onStop('stops', leaveStops, 0);
+  feedSidecars(replica, new StoredPrices({ store, clock, log }), settings, lifecycle);
   replica.hub.resumeAt = { healthPort: health.port, isOnCluster: settings.isOnCluster === true };
-  replica.hub.sidecarSettings = settings.sidecarSettings ?? '';
   replica.notices.start(settings, toCommand, lifecycle);
   const server = new ControlServer(replica.hub, access);
   const port = await server.listen(settings.listen);
@@ -177,6 +168,20 @@ async function start(
     },
     markDead: (instance) => replica.hub.markDead(instance, 'for good'),
   };
+}
+
+/** Hands the hub what every sidecar gets besides policies: prices, stops and settings. */
+function feedSidecars(
+  { hub, stops }: ControlReplica,
+  prices: StoredPrices,
+  settings: ReplicaSettings,
+  lifecycle: Lifecycle,
+): void {
+  const leavePrices = prices.start(settings.pricesUrl, (update) => hub.setPrices(update));
+  lifecycle.onStop('prices', leavePrices, 0);
+  const leaveStops = stops.watch((list) => hub.setStops(list));
+  lifecycle.onStop('stops', leaveStops, 0);
+  hub.sidecarSettings = settings.sidecarSettings ?? '';
 }
 
 /** The routes of the health port for local programs, including `more`. */

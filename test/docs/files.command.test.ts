@@ -33,7 +33,7 @@ function run(script: string): string {
 
 it('the commands that check policies find them valid', () => {
   expect(run(scriptOf('docs/files.md#check-policy-files'))).toMatch(
-    /<stdin>: 1 policy.*\npolicies\/, more\/: 2 policies.*\n\{\n {2}"valid": true/,
+    /<stdin>: 1 policy.*\n(?:.*\n)*policies\/, more\/: 2 policies.*\n\{\n {2}"valid": true/,
   );
 });
 

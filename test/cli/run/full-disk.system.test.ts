@@ -60,7 +60,7 @@ it('a stop holds for later runs, and is saved with the next one that finds room'
 it('a used-up quota counts as a full disk', async () => {
   const library = folderOf({}).pathOf('quota.so');
   const { reasons, err } =
-    await onSmallDisk(`cc -shared -fPIC -o '${library}' '${import.meta.dirname}/quota.c'
+    await onSmallDisk(`gcc -shared -fPIC -o '${library}' '${import.meta.dirname}/quota.c'
     run spent call; export LD_PRELOAD='${library}'; run spent call; run fresh call
     "$FLYBALL" stop --agent fresh >&2; run fresh call`);
   expect(reasons).toEqual(['null', 'BUDGET_EXHAUSTED', 'STATE_NOT_SAVED', 'STOPPED']);
