@@ -2,10 +2,11 @@
 
 import { create, type MessageInitShape } from '@bufbuild/protobuf';
 import { DENY_CLASSES, type DenyClass, REASONS, type Reason } from '../core/denial/denial.ts';
-import type { OwnerReply, ReserveReply } from '../core/lease/protocol/reserve-messages.ts';
+import type { OwnerReply, ReserveReply, SharedDenial } from '../core/lease/protocol/reserve-messages.ts';
 import {
   type AskAnswer,
   type AskAnswerSchema,
+  type ShadowDenial,
   type ShardReply,
   ShardReplySchema,
 } from '../proto/gen/flyball/v1/control_service_pb.ts';
@@ -31,23 +32,25 @@ export function toReplyMessage(reply: OwnerReply): ShardReply {
 
 function toAnswerMessage(answer: ReserveReply): MessageInitShape<typeof AskAnswerSchema> {
   const given = { id: BigInt(answer.id), heldMs: BigInt(answer.heldMs) };
-  if (answer.kind === 'granted') {
-    const { asOf, limits, outputCap } = answer;
-    return {
-      ...given,
-      asOf: BigInt(asOf),
-      limits: [...limits],
-      ...(outputCap !== undefined && { outputCap }),
-    };
-  }
+  if (answer.kind === 'refused') return { ...given, ...toDenialFields(answer) };
+  const { asOf, limits, outputCap, shadow } = answer;
   return {
     ...given,
-    refusedClass: answer.class,
-    reason: answer.reason,
+    asOf: BigInt(asOf),
+    limits: [...limits],
+    ...(outputCap !== undefined && { outputCap }),
+    ...(shadow !== undefined && { shadow: toDenialFields(shadow) }),
+  };
+}
+
+function toDenialFields(denial: SharedDenial) {
+  return {
+    refusedClass: denial.class,
+    reason: denial.reason,
     // Some waits are computed from averages. BigInt would throw on a fraction and end the process.
-    waitMs: BigInt(Math.ceil(answer.waitMs)),
-    limits: [...answer.shorts],
-    overflow: answer.isOverflow,
+    waitMs: BigInt(Math.ceil(denial.waitMs)),
+    limits: [...denial.shorts],
+    overflow: denial.isOverflow,
   };
 }
 
@@ -68,26 +71,28 @@ export function readReply(message: ShardReply): OwnerReply {
   };
 }
 
-function readAnswer({
-  id,
-  heldMs,
+function readAnswer(answer: AskAnswer): ReserveReply {
+  const { id, heldMs, refusedClass, limits, asOf, outputCap, shadow } = answer;
+  const given = { id: readWhole('answers.id', id), heldMs: readWhole('answers.held_ms', heldMs) };
+  if (refusedClass !== '') return { ...given, kind: 'refused', ...readDenial(answer) };
+  return {
+    ...given,
+    kind: 'granted',
+    asOf: readWhole('answers.as_of', asOf),
+    limits: limits.map(({ rule, remaining }) => ({ rule, remaining })),
+    ...(outputCap !== undefined && { outputCap: readAmount('answers.output_cap', outputCap) }),
+    ...(shadow !== undefined && { shadow: readDenial(shadow) }),
+  };
+}
+
+function readDenial({
   refusedClass,
   reason,
   waitMs,
   limits,
-  asOf,
-  outputCap,
   overflow,
-}: AskAnswer): ReserveReply {
-  const given = { id: readWhole('answers.id', id), heldMs: readWhole('answers.held_ms', heldMs) };
-  if (refusedClass === '') {
-    const left = limits.map(({ rule, remaining }) => ({ rule, remaining }));
-    const cap = outputCap === undefined ? {} : { outputCap: readAmount('answers.output_cap', outputCap) };
-    return { ...given, ...cap, kind: 'granted', asOf: readWhole('answers.as_of', asOf), limits: left };
-  }
+}: AskAnswer | ShadowDenial): SharedDenial {
   return {
-    ...given,
-    kind: 'refused',
     ...readCause(refusedClass, reason),
     waitMs: readWhole('answers.wait_ms', waitMs),
     shorts: limits.map(({ rule, remaining, requested }) => ({ rule, remaining, requested })),

@@ -25,6 +25,8 @@ export type SharedAnswer = {
       readonly remaining: ReadonlyMap<string, number>;
       /** The output cap in tokens that the owners set; Infinity if they did not lower it. */
       readonly outputCap: number;
+      /** The denial that Shadow rules would have caused at an owner, if any. */
+      readonly shadow?: Denial | undefined;
       /** The rules that have no owner at the moment. This process decides on them. */
       readonly alone: readonly LimitRule[];
       /** The rules in `alone` whose whole limit this process may use. Under the others it uses only its own share. */

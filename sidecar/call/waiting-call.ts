@@ -4,6 +4,7 @@ import type { DecideRequest, SharedTerms } from '../../core/chain/decide-request
 import type { FinalDecision } from '../../core/decide/decision.ts';
 import { lowerOutput } from '../../core/decide/output-cap.ts';
 import { UNSENT } from '../../core/decide/settlement.ts';
+import type { Denial } from '../../core/denial/denial.ts';
 import type { LimitRule } from '../../core/policy/plan.ts';
 import type { OpenCall } from './open-calls.ts';
 import type { SharedAnswer, SharedGrant } from './shared-limits.ts';
@@ -18,6 +19,7 @@ export class WaitingCall implements OpenCall {
   #granted: readonly LimitRule[] = [];
   /** The rules whose grants were returned during a hold. */
   #givenBack: readonly LimitRule[] = [];
+  #shadow: Denial | undefined;
   #heldSinceMs = 0;
   #heldBy: LimitRule | undefined;
   readonly #sinceMs: number;
@@ -42,6 +44,12 @@ export class WaitingCall implements OpenCall {
     return this.#grants;
   }
 
+  /** The decision, with the denial that Shadow rules would have caused at an owner unless it has one of its own. */
+  withShadow(decision: FinalDecision): FinalDecision {
+    if (decision.kind === 'deny' || this.#shadow === undefined) return decision;
+    return { ...decision, shadow: decision.shadow ?? this.#shadow };
+  }
+
   /** Starts a new wait. `stop` cancels it, and returns false if it was already over. */
   waitsFor(stop: () => boolean): void {
     this.#stop = stop;
@@ -64,6 +72,7 @@ export class WaitingCall implements OpenCall {
     this.#ownerWaitMs += Math.max(0, tookMs - answer.heldMs);
     if (answer.kind === 'denied') return;
     this.#grants.push(answer.grant);
+    this.#shadow ??= answer.shadow;
     this.#granted = [...this.#granted, ...rules.filter((rule) => !answer.alone.includes(rule))];
     const { maxHoldMs, terms } = this.#request;
     this.#request = {
@@ -82,6 +91,7 @@ export class WaitingCall implements OpenCall {
     this.#heldBy ??= heldBy;
     this.release();
     this.#grants = [];
+    this.#shadow = undefined;
     this.#givenBack = [...this.#givenBack, ...this.#granted];
     this.#granted = [];
     this.#heldSinceMs = nowMs;

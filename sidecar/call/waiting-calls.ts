@@ -137,7 +137,7 @@ export class WaitingCalls {
     }
     waiting.waitsFor(() => false);
     if (this.#all.has(waiting)) this.#all.remove(waiting);
-    const final = this.#persistence.onceSaved(decision, waiting.request.callerHash);
+    const final = this.#persistence.onceSaved(waiting.withShadow(decision), waiting.request.callerHash);
     if (final.kind === 'deny') waiting.release();
     else if (waiting.grants.length > 0) this.#grants.set(final.reservation, waiting.grants);
     waiting.decided(final, waiting.waited(nowMs));

@@ -111,21 +111,26 @@ export const reports: fc.Arbitrary<SidecarReport> = fc.record({
   toldRunning: fc.boolean(),
 });
 
+const denial = {
+  class: fc.constantFrom(...DENY_CLASSES),
+  reason: fc.constantFrom(...REASONS),
+  waitMs: whole,
+  isOverflow: fc.boolean(),
+  shorts: fc.array(fc.record({ rule: id, remaining: left, requested: amount }), { maxLength: 4 }),
+};
+
 const answer: fc.Arbitrary<ReserveReply> = fc.oneof(
   fc.record({
     kind: fc.constant('granted' as const),
     ...{ id: from1, heldMs: whole, asOf: whole },
     limits: fc.array(fc.record({ rule: id, remaining: left }), { maxLength: 4 }),
     outputCap: fc.option(amount, { nil: undefined }),
+    shadow: fc.option(fc.record(denial), { nil: undefined }),
   }),
   fc.record({
     kind: fc.constant('refused' as const),
     ...{ id: from1, heldMs: whole },
-    class: fc.constantFrom(...DENY_CLASSES),
-    reason: fc.constantFrom(...REASONS),
-    waitMs: whole,
-    isOverflow: fc.boolean(),
-    shorts: fc.array(fc.record({ rule: id, remaining: left, requested: amount }), { maxLength: 4 }),
+    ...denial,
   }),
 );
 

@@ -7,6 +7,7 @@ import type { Decider } from '../../decide/decider.ts';
 import type { FinalDecision } from '../../decide/decision.ts';
 import type { DueUse } from '../../key/durable-use.ts';
 import { GRANT_MEMORY_MS } from '../protocol/clocks.ts';
+import { toSharedDenial } from '../protocol/shared-denial.ts';
 import { type GrantedReply, heldMsOf, type OpenRequest } from './reserve-requests.ts';
 import type { ShardShares } from './shard-shares.ts';
 
@@ -32,6 +33,7 @@ export class ReserveGrants {
   /** Records that the decider has allowed a request. */
   add(open: OpenRequest, decision: Extract<FinalDecision, { kind: 'allow' }>, nowMs: number): void {
     const { reservation, chain, cap } = decision;
+    const shadow = decision.shadow && toSharedDenial(decision.shadow, chain.rules);
     this.#decider.withhold(reservation, nowMs);
     open.isWithheld = true;
     const limits = this.#decider
@@ -39,8 +41,10 @@ export class ReserveGrants {
       .map(({ rule, remaining }) => ({ rule: rule.id, remaining }));
     const given = { id: open.request.id, heldMs: heldMsOf(open, nowMs) };
     open.state = {
-      ...{ kind: 'granted', reservation, chain },
-      answer: { kind: 'granted', ...given, asOf: 0, limits, outputCap: cap?.tokens },
+      kind: 'granted',
+      reservation,
+      chain,
+      answer: { kind: 'granted', ...given, asOf: 0, limits, outputCap: cap?.tokens, shadow },
     };
     this.#unsaved.add(open);
   }

@@ -111,6 +111,18 @@ export type RemainingUnits = { readonly rule: string; readonly remaining: number
 /** A limit that a call did not fit. The sidecar looks up the other details by `rule`. */
 export type Shortfall = { readonly rule: string; readonly remaining: number; readonly requested: number };
 
+/** A denial as the owner sends it. */
+export type SharedDenial = {
+  readonly class: DenyClass;
+  readonly reason: Reason;
+  /** As in `Denial`. */
+  readonly waitMs: number;
+  /** The limits that the call did not fit, the binding one first. */
+  readonly shorts: readonly Shortfall[];
+  /** The binding bucket is an overflow bucket, shared by the keys that did not fit into the key table. */
+  readonly isOverflow: boolean;
+};
+
 /** The owner's reply to one reserve request. A denial (`refused`) charges nothing and ends the request. */
 export type ReserveReply = {
   readonly id: number;
@@ -127,18 +139,10 @@ export type ReserveReply = {
       readonly limits: readonly RemainingUnits[];
       /** The cap on output tokens that the call must be sent with; undefined if the call may go out unchanged. */
       readonly outputCap?: number | undefined;
+      /** The denial that Shadow rules would have caused, if any. */
+      readonly shadow?: SharedDenial | undefined;
     }
-  | {
-      readonly kind: 'refused';
-      readonly class: DenyClass;
-      readonly reason: Reason;
-      /** As in `Denial`. */
-      readonly waitMs: number;
-      /** The limits that the call did not fit, the binding one first. */
-      readonly shorts: readonly Shortfall[];
-      /** The binding bucket is an overflow bucket, shared by the keys that did not fit into the key table. */
-      readonly isOverflow: boolean;
-    }
+  | ({ readonly kind: 'refused' } & SharedDenial)
 );
 
 /** The message from the owner of a shard to a sidecar. */

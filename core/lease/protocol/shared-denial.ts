@@ -4,13 +4,7 @@ import { windowSecondsOf } from '../../bucket/bucket-shape.ts';
 import { OVERFLOW_DETAIL, toViolation } from '../../decide/deny.ts';
 import type { Denial, Violation } from '../../denial/denial.ts';
 import type { LimitRule } from '../../policy/plan.ts';
-import type { ReserveReply } from './reserve-messages.ts';
-
-/** A denial as the owner sends it. */
-export type SharedDenial = Pick<
-  Extract<ReserveReply, { kind: 'refused' }>,
-  'class' | 'reason' | 'waitMs' | 'shorts' | 'isOverflow'
->;
+import type { SharedDenial } from './reserve-messages.ts';
 
 /** Reduces a denial to what the sidecar needs. `rules` are the owner's active rules. */
 export function toSharedDenial(denial: Denial, rules: readonly LimitRule[]): SharedDenial {

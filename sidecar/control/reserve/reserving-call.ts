@@ -37,6 +37,8 @@ type ShardRequest = ShardRules & {
   /** `alone`: the owner is unavailable. This process decides from its shares or, if allowed, from the whole limit. */
   state: 'pending' | 'granted' | 'alone';
   grantedMs: number;
+  /** The denial that Shadow rules would have caused instead of the last grant. */
+  shadow?: Denial | undefined;
 };
 
 /** Sends the requests when it is constructed. */
@@ -169,6 +171,7 @@ export class ReservingCall implements SharedGrant {
     }
     part.state = 'granted';
     part.grantedMs = this.#clock.nowMs();
+    part.shadow = answer.shadow && toWholeDenial(answer.shadow, part.rules);
     this.#outputCap = Math.min(this.#outputCap, answer.outputCap ?? Number.POSITIVE_INFINITY);
     for (const { rule, remaining } of answer.limits) this.#remaining.set(rule, remaining);
     this.#grantIfWhole();
@@ -201,6 +204,7 @@ export class ReservingCall implements SharedGrant {
       alone,
       whole: alone.filter(mayEnforceAlone),
       outputCap: this.#outputCap,
+      shadow: this.#parts.find(({ state, shadow }) => state === 'granted' && shadow !== undefined)?.shadow,
     };
     answered({ kind: 'granted', heldMs: this.#heldMs, ...granted });
   }

@@ -118,3 +118,24 @@ describe('a changed policy', () => {
     ]);
   });
 });
+
+describe('a limit in Shadow that two sidecars share', () => {
+  it.each([
+    ['rates: [{limit: 2, window: 744h}]', 'REQUEST_RATE_EXCEEDED'],
+    ['budget: {limit: 2, period: Total}', 'BUDGET_EXHAUSTED'],
+  ])('records the calls that it would have denied, with %s', async (bound, reason) => {
+    const policy = policyOf([`{name: all, unit: Requests, ${bound}}`], '  mode: Shadow\n');
+    const [one, two] = await startPair([(await world.start(policy)).address]);
+    const records: unknown[] = [];
+    for (const sidecar of [one, two, one]) {
+      const id = (await call(sidecar)).headers.get('flyball-decision');
+      records.push(await (await fetch(`${sidecar.url}/v1/decisions/${id}`)).json());
+    }
+    expect(records).toMatchObject([
+      { decision: { outcome: 'allow' } },
+      { decision: { outcome: 'allow' } },
+      { decision: { outcome: 'shadow', reason, limits: [{ limit: 'all', remaining: 0 }] } },
+    ]);
+    expect(arrived(one, two)).toBe(3);
+  });
+});
