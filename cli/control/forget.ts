@@ -105,7 +105,9 @@ function show(
 ): number {
   switch (outcome) {
     case 'forgotten':
-      terminal.out(`${sidecar} is forgotten: what it held of shared limits is free.\n`);
+      terminal.out(
+        `${sidecar} is forgotten: its allowances and slots are free. Its shares of budgets count as spent; budget history shows how to give them back.\n`,
+      );
       terminal.err(
         'flyball forget: warning: if it still runs and is only disconnected, it can go on with what it held, and limits can be exceeded by as much: stop it\n',
       );

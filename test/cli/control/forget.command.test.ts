@@ -46,7 +46,10 @@ describe('flyball forget', () => {
       () => forget('default/worker'),
       (end) => end.code === 0,
     );
-    expect([code, out]).toEqual([0, 'default/worker is forgotten: what it held of shared limits is free.\n']);
+    expect(code).toBe(0);
+    expect(out).toMatch(
+      /^default\/worker is forgotten: .* shares of budgets count as spent.* budget history/s,
+    );
     expect(err).toContain('if it still runs and is only disconnected, it can go on with what it held');
     expect((await replica.view()).missing).toEqual([]);
   });
