@@ -6,6 +6,7 @@ import { KEY_PARTS } from '../../core/call/call.ts';
 import { ACT_ID, type BudgetChange, isDone } from '../../core/extra/budget-act.ts';
 import { partsOfRule } from '../../core/extra/budget-name.ts';
 import { type BudgetSearch, isNamed } from '../../core/extra/budget-search.ts';
+import { isWriteOff } from '../../core/extra/write-off.ts';
 import type { BucketName } from '../../core/key/durable-use.ts';
 import { MAX_REASON_LENGTH } from '../../core/policy/stop-rule.ts';
 import { parseAmount } from '../../core/policy/value/amount.ts';
@@ -136,8 +137,9 @@ export async function runBudgetCommand(
 
 async function listHistory({ store, terminal, toCommand }: BudgetActor, { json }: Flags): Promise<number> {
   const records = await store.history();
+  const rules = records.some(isWriteOff) ? (await store.find({ limit: '', key: {} })).rules : [];
   const commands = new Map(
-    Array.from(toGiveBacks(records, Date.now()), ([id, words]) => [id, toCommand(words)]),
+    Array.from(toGiveBacks(records, Date.now(), rules), ([id, words]) => [id, toCommand(words)]),
   );
   const shape = { head: HISTORY_HEAD, words: HISTORY_HEAD.length };
   const lines = json

@@ -63,13 +63,21 @@ export function toHistoryRow({ act, result }: HistoryRecord): string[] {
   return cells.map((cell) => toPrintable(cell, MAX_LINE));
 }
 
-/** The arguments that give back each write-off, by its id: unless that was done, or its period is over. */
-export function toGiveBacks(records: readonly HistoryRecord[], wallMs: number): Map<string, string> {
+/**
+ * The arguments that give back each write-off, by its id: unless that was done, its period is over, or its budget is
+ * not among the active `rules`. An edited budget may have the same name, and has lost nothing.
+ */
+export function toGiveBacks(
+  records: readonly HistoryRecord[],
+  wallMs: number,
+  rules: readonly string[],
+): Map<string, string> {
   const ids = new Set(records.map(({ act }) => act.id));
   const giveBacks = new Map<string, string>();
   for (const writeOff of records.filter(isWriteOff)) {
     const words = toGiveBackWords(writeOff);
-    if (words !== undefined && wallMs < writeOff.act.periodEndMs && !ids.has(giveBackId(writeOff)))
+    const isCounted = wallMs < writeOff.act.periodEndMs && rules.includes(writeOff.act.bucket.ruleId);
+    if (words !== undefined && isCounted && !ids.has(giveBackId(writeOff)))
       giveBacks.set(writeOff.act.id, toPrintable(words, MAX_LINE));
   }
   return giveBacks;

@@ -90,9 +90,17 @@ it.each([
 
 it('the history offers no command once the period is over', () => {
   const { writeOffs } = record([lostShare('USD/agent', 'coder')]);
-  expect([PERIOD_END_MS - 1, PERIOD_END_MS].map((wallMs) => toGiveBacks(writeOffs, wallMs).size)).toEqual([
-    1, 0,
-  ]);
+  const rules = writeOffs.map(({ act }) => act.bucket.ruleId);
+  const offered = [PERIOD_END_MS - 1, PERIOD_END_MS].map(
+    (wallMs) => toGiveBacks(writeOffs, wallMs, rules).size,
+  );
+  expect(offered).toEqual([1, 0]);
+});
+
+it('the history offers no command once an edit has started the budget at 0', () => {
+  const { writeOffs } = record([lostShare('USD/agent', 'coder')]);
+  const edited = ['RateLimitPolicy/team/money/day/USD/agent/Hour'];
+  expect(toGiveBacks(writeOffs, clock.wallMs(), edited).size).toBe(0);
 });
 
 it('the policy gets a Kubernetes event with the command', () => {
