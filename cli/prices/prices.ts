@@ -44,7 +44,8 @@ export const prices: Command<typeof TABLE> = {
   description:
     'Prints the prices by which run and serve count dollars today: the price list with its date, or what FILE makes of it.\n' +
     'With MODEL or PROVIDER/MODEL it prints all prices of that model, and their next change. If it has none, it names the model whose prices are used.\n' +
-    'update takes the prices that genai-prices has published, checks them, and saves them for all sidecars of this user.',
+    'update takes the prices that genai-prices has published, checks them, and saves them for all sidecars of this user.\n' +
+    'To return to the built-in prices, delete the file that it names.',
   examples: [
     ['flyball prices gpt-5-mini', 'one model'],
     ['flyball prices update', 'take the newest prices, also for running sidecars'],
@@ -85,7 +86,10 @@ function printAll(book: PriceBook, { settings, terminal, wallMs }: Printing): nu
   if (settings.json) {
     const models = Object.fromEntries(sorted.map(([name, price]) => [name, toPriceJson(price)]));
     terminal.out(toJsonText({ date, models }));
-  } else terminal.out(`USD per million tokens on ${date}\n\n${listOf(sorted, outStyle(terminal))}`);
+  } else
+    terminal.out(
+      `USD per million tokens today, by the prices of ${date}\n\n${listOf(sorted, outStyle(terminal))}`,
+    );
   return EXIT.ok;
 }
 

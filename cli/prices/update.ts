@@ -1,6 +1,6 @@
 // `flyball prices update [FILE|URL]`: takes new list prices into the state folder.
 
-import type { PriceChange } from '../../core/price/list/revise.ts';
+import type { PriceChange } from '../../core/price/list/draft.ts';
 import { Problem, toProblem } from '../../runtime/problem.ts';
 import { readSavedPrices, savedPricesFile, savePrices } from '../../sidecar/meter/saved-prices.ts';
 import { PRICE_SETTINGS, PUBLISHED_PRICES_URL } from '../../wire/prices/price-settings.ts';
@@ -63,7 +63,7 @@ export async function updatePrices(
   if (settings.json) terminal.out(toJsonText({ date: update.date, file, changes }));
   else
     terminal.out(
-      `${describeChanges(changes)}Saved in ${file}. Running sidecars use these prices within seconds.\n`,
+      `${describeChanges(changes)}Saved in ${file}. Running sidecars use these prices within seconds. Delete it for the built-in prices.\n`,
     );
   return EXIT.ok;
 }

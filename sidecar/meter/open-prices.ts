@@ -52,17 +52,22 @@ export async function openPrices(
   await local.read();
   const table = await readPriceTable(settings.prices, new PriceList(local.update ?? BUILT_IN));
   let sent: ClusterPrices = {};
+  const toUpdate = (): PriceUpdate | undefined => unlessOutdated(sent.update) ?? local.update;
   const toRules = () => ({
-    book: new PriceBook(
-      new PriceList(unlessOutdated(sent.update) ?? local.update ?? BUILT_IN),
-      table ?? sent.table,
-    ),
+    book: new PriceBook(new PriceList(toUpdate() ?? BUILT_IN), table ?? sent.table),
     unpriced:
       UNPRICED_MODELS.findLast((way) => way === sent.unpricedModels || way === settings.unpricedModels) ??
       'newest',
   });
   const prices = new Prices(toRules(), clock, log);
-  const apply = (): void => prices.use(toRules());
+  let used = toUpdate();
+  const apply = (): void => {
+    const update = toUpdate();
+    if (update?.changedMs !== used?.changedMs)
+      log.info('other list prices are in use', { value: update?.date ?? 'built in' });
+    used = update;
+    prices.use(toRules());
+  };
   lifecycle.onStop(
     'saved prices',
     watchSavedPrices(folders, () => void local.read().then(apply)),

@@ -1,6 +1,6 @@
 // Fetches the published prices once a day, for a standalone sidecar or for a control plane.
 
-import type { PriceChange } from '../../core/price/list/revise.ts';
+import type { PriceChange } from '../../core/price/list/draft.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import type { Log } from '../../runtime/log.ts';
 import { type PriceUpdate, unlessOutdated } from './price-update.ts';

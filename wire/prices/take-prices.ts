@@ -3,8 +3,9 @@
 import { createReadStream } from 'node:fs';
 import { Agent as HttpAgent, get as httpGet, type IncomingMessage, type RequestOptions } from 'node:http';
 import { Agent as HttpsAgent, get as httpsGet } from 'node:https';
+import type { PriceChange } from '../../core/price/list/draft.ts';
 import { BUILT_IN } from '../../core/price/list/price-list.ts';
-import { type PriceChange, type Revision, revisePrices } from '../../core/price/list/revise.ts';
+import { type Revision, revisePrices } from '../../core/price/list/revise.ts';
 import { inSteps } from '../../runtime/in-steps.ts';
 import { Problem } from '../../runtime/problem.ts';
 import { decodeText } from '../../runtime/text-file.ts';

@@ -7,22 +7,33 @@ import { changesOf, type Listing, listedPrice } from './listed-price.ts';
 /** A price that moves further than this is taken for a mistake. */
 export const MAX_FACTOR = 10;
 
+/** A new model may cost this many times as much as the most expensive of its family. */
+const MAX_PREMIUM = 100;
+
 /** A first discount for cache reads may be this deep. */
 const MAX_CACHE_DISCOUNT = 100;
 
-/** Why `next` cannot follow `known`, in any tier and step, now or on a later day. Undefined if it can. */
-export function doubtAfter(known: Listing, next: Listing, wallMs: number): string | undefined {
+/**
+ * Why `next` cannot follow `known`, in any tier and step, now or on a later day. Undefined if it can. `isSuccessor`:
+ * both are entries of one provider.
+ */
+export function doubtAfter(
+  known: Listing,
+  next: Listing,
+  wallMs: number,
+  isSuccessor: boolean,
+): string | undefined {
   for (const atMs of momentsOf([known, next], wallMs)) {
     const [before, after] = [listedPrice(known, atMs), listedPrice(next, atMs)];
     if (before === undefined) continue;
-    const amount = after === undefined ? 'tokens' : farAmount(before, after);
+    const amount = after === undefined ? 'tokens' : farAmount(before, after, isSuccessor);
     if (amount !== undefined)
       return `its price of ${amount} is missing, or ${MAX_FACTOR} times higher or lower`;
   }
   return undefined;
 }
 
-/** Why a new model cannot be so cheap: its input or output costs less than a tenth of that of each of its `relatives`. */
+/** Why a new model's input or output cannot cost so little or so much beside all of its `relatives`. */
 export function doubtBeside(
   relatives: readonly Listing[],
   next: Listing,
@@ -36,15 +47,16 @@ export function doubtBeside(
     .filter((price) => !price.isWithoutTokens)
     .flatMap((price) => [price, ...price.tiers.values()])
     .flatMap((tier) => [tier, ...tier.longContext]);
-  const isTooCheap = (rate: 'inputMicrosPerMTok' | 'outputMicrosPerMTok'): boolean => {
-    const least = Math.min(
-      ...paid.flatMap((price) => [price, ...price.tiers.values()].map((tier) => tier[rate])),
-    );
-    return paid.length > 0 && rates.some((each) => each[rate] * MAX_FACTOR < least);
-  };
-  return isTooCheap('inputMicrosPerMTok') || isTooCheap('outputMicrosPerMTok')
-    ? 'it costs less than a tenth of any model of its family'
-    : undefined;
+  if (paid.length === 0) return undefined;
+  for (const rate of ['inputMicrosPerMTok', 'outputMicrosPerMTok'] as const) {
+    const known = paid.flatMap((price) => [price, ...price.tiers.values()].map((tier) => tier[rate]));
+    const [least, most] = [Math.min(...known), Math.max(...known)];
+    if (rates.some((each) => each[rate] * MAX_FACTOR < least))
+      return 'it costs less than a tenth of any model of its family';
+    if (most > 0 && rates.some((each) => each[rate] > most * MAX_PREMIUM))
+      return `it costs more than ${MAX_PREMIUM} times as much as any model of its family`;
+  }
+  return undefined;
 }
 
 function momentsOf(listings: readonly Listing[], wallMs: number): readonly number[] {
@@ -56,18 +68,16 @@ function momentsOf(listings: readonly Listing[], wallMs: number): readonly numbe
   ];
 }
 
-/** What was free may get any price. */
-function farAmount(before: Price, after: Price): string | undefined {
+/** What was free may get any price. A seller's first entry may lack searches: not all offer those of the maker. */
+function farAmount(before: Price, after: Price, isSuccessor: boolean): string | undefined {
   const tiers = [...new Set(['', ...before.tiers.keys(), ...after.tiers.keys()])];
   const pairs = tiers.flatMap((name) =>
     ratePairs(before.tiers.get(name) ?? before, after.tiers.get(name) ?? after),
   );
   const [rateName] = pairs.flatMap(([old, rates]) => farRate(old, rates) ?? []);
   if (rateName !== undefined) return rateName;
-  if (
-    isFar(before.webSearchMicros, after.webSearchMicros) ||
-    isFar(before.fileSearchMicros, after.fileSearchMicros)
-  )
+  const searches = ['webSearchMicros', 'fileSearchMicros'] as const;
+  if (searches.some((name) => (isSuccessor || after[name] > 0) && isFar(before[name], after[name])))
     return 'searches';
   const unitsOf = ({ unitMicros = {} }: Price): ReadonlyMap<string, number> =>
     new Map(

@@ -4,20 +4,12 @@
 // provider. Invariant: no model is lost, and each name that an entry spells out has a plausible price afterwards.
 
 import { nearestRelatives } from '../relatives.ts';
+import { Draft, type PriceChange } from './draft.ts';
 import type { Listing } from './listed-price.ts';
 import { doubtAfter, doubtBeside, MAX_FACTOR } from './plausible.ts';
 import { BUILT_IN, PriceList, type PublishedData } from './price-list.ts';
-import { conditionalPrices, type PublishedModel, type PublishedProvider, spelledNames } from './published.ts';
-import { type ReadProvider, readPublished } from './read-published.ts';
-
-/** What became of one model, which is named `PROVIDER/ID`. */
-export type PriceChange = {
-  readonly model: string;
-  /** `refused`: it keeps its old entry, or gets none. */
-  readonly kind: 'added' | 'changed' | 'refused';
-  /** The prices in words, or why they were refused. */
-  readonly detail: string;
-};
+import { type PublishedProvider, spelledNames } from './published.ts';
+import { readPublished } from './read-published.ts';
 
 export type Revision =
   | {
@@ -26,12 +18,6 @@ export type Revision =
       readonly changes: readonly PriceChange[];
     }
   | { readonly kind: 'refused'; readonly problem: string };
-
-const VANISHED = 'it is no longer listed';
-const OUTDATED = 'it lacks the last change of its price';
-
-/** With so many models at fault, the fault is the file's. */
-const MANY_MODELS = 10;
 
 /** Each round of judging puts old entries back, which may hand their names to other new ones. */
 const MAX_ROUNDS = 5;
@@ -54,28 +40,49 @@ export function* revisePrices(
     );
     yield;
   }
-  const count = (of: (draft: Draft) => number): number => drafts.reduce((sum, draft) => sum + of(draft), 0);
-  const outdated = count((draft) => draft.outdated);
-  if (outdated >= MANY_MODELS && outdated * 5 > count((draft) => draft.dated))
-    return {
-      kind: 'refused',
-      problem: `it is older than the prices in use: it lacks the last change of ${outdated} models`,
-    };
+  const tooOld = refuseOutdated(drafts);
+  if (tooOld !== undefined) return refusal(tooOld);
   const known = [new PriceList(current), ...(current === BUILT_IN ? [] : [new PriceList(BUILT_IN)])];
   let implausible = 0;
   for (let round = 1; round <= MAX_ROUNDS; round += 1) {
     const refused = yield* judge(drafts, known, wallMs);
     implausible += refused;
-    if (implausible >= MANY_MODELS && implausible * 5 > count((draft) => draft.offered)) break;
-    if (refused === 0) {
-      const changes = drafts.flatMap((draft) => draft.changes(wallMs));
-      return { kind: 'revised', providers: drafts.map((draft) => draft.provider), changes };
-    }
+    if (isMany(implausible, total(drafts, 'offered'))) break;
+    if (refused === 0) return conclude(drafts, wallMs);
   }
-  return {
-    kind: 'refused',
-    problem: `${implausible} of its prices are more than ${MAX_FACTOR} times too high or too low`,
-  };
+  return refusal(`${implausible} of its prices are more than ${MAX_FACTOR} times too high or too low`);
+}
+
+/** Refuses the entries that lack their last change. If they are many, it returns why the whole file is refused. */
+function refuseOutdated(drafts: readonly Draft[]): string | undefined {
+  // Models are added all the time, and seldom removed. Only a newer file may call off an announced change.
+  if (total(drafts, 'added') > total(drafts, 'vanished')) return undefined;
+  for (const draft of drafts) draft.refuseOutdated();
+  const outdated = total(drafts, 'outdated');
+  return isMany(outdated, total(drafts, 'dated'))
+    ? `it is older than the prices in use: it lacks the last change of ${outdated} models`
+    : undefined;
+}
+
+function conclude(drafts: readonly Draft[], wallMs: number): Revision {
+  const halved = drafts.flatMap((draft) => draft.halved(wallMs)).length;
+  if (isMany(halved, total(drafts, 'offered')))
+    return refusal(`${halved} of its models would cost less than half of what they cost now`);
+  const changes = drafts.flatMap((draft) => draft.changes(wallMs));
+  return { kind: 'revised', providers: drafts.map((draft) => draft.provider), changes };
+}
+
+function total(drafts: readonly Draft[], name: keyof Draft['counts']): number {
+  return drafts.reduce((sum, { counts }) => sum + counts[name], 0);
+}
+
+/** With so many models at fault, the fault is the file's. */
+function isMany(models: number, of: number): boolean {
+  return models >= 10 && models * 5 > of;
+}
+
+function refusal(problem: string): Revision {
+  return { kind: 'refused', problem };
 }
 
 /** Refuses each new entry that gives a name an implausible price. Returns their number. */
@@ -93,7 +100,7 @@ function* judge(
       if (place % 50 === 0) yield;
       const listing = next.find(name, seller);
       if (listing === undefined || !draft.taken.has(listing.model)) continue;
-      const doubts = known.flatMap((list) => doubtOf(name, seller, { list, listing }, wallMs) ?? []);
+      const doubts = known.flatMap((list) => doubtOf(name, draft, { list, listing }, wallMs) ?? []);
       refused += draft.refuseFor(name, listing.model, doubts);
     }
   }
@@ -111,134 +118,17 @@ function namesOf({ old, taken }: Draft, known: readonly PriceList[]): readonly s
 /** Judges the new `listing` of a name by the one in `list`, or else by its family there. */
 function doubtOf(
   name: string,
-  seller: string,
+  draft: Draft,
   { list, listing }: { readonly list: PriceList; readonly listing: Listing },
   wallMs: number,
 ): string | undefined {
+  const seller = draft.old.id;
   const old = list.find(name, seller);
-  if (old !== undefined) return doubtAfter(old, listing, wallMs);
+  if (old !== undefined) return doubtAfter(old, listing, wallMs, draft.had(old.model.id));
   // OpenRouter gives models away under this ending, and says what each call costs.
   if (seller === 'openrouter' && name.endsWith(':free')) return undefined;
   const family = nearestRelatives(name, list.near(name, seller), 'all').flatMap(
     (each) => list.find(each, seller) ?? [],
   );
   return doubtBeside(family, listing, wallMs);
-}
-
-/** The models of one provider while they are revised. */
-class Draft {
-  readonly old: PublishedProvider;
-  /** The published entries that are new or differ from the old ones, and are not refused so far. */
-  readonly taken = new Set<PublishedModel>();
-  /** The published models, those of them that had a start date, and those that lack their last one. */
-  readonly offered: number;
-  dated = 0;
-  outdated = 0;
-  readonly #oldById: ReadonlyMap<string, PublishedModel>;
-  readonly #published: ReadProvider | undefined;
-  /** Why, by id. */
-  readonly #refused = new Map<string, string>();
-
-  constructor(old: PublishedProvider, published: ReadProvider | undefined) {
-    this.old = old;
-    this.#oldById = new Map(old.models.map((model) => [model.id, model]));
-    this.#published = published;
-    this.offered = published?.models.length ?? 0;
-    const listed = new Set(published?.models.map(({ id }) => id));
-    for (const id of published === undefined
-      ? ['*']
-      : [...this.#oldById.keys(), ...published.unusable.keys()])
-      if (!listed.has(id)) this.#refused.set(id, published?.unusable.get(id) ?? VANISHED);
-    for (const model of published?.models ?? []) this.#offer(model);
-  }
-
-  /** An old entry stands in the place of a refused one, and after all others if there is none. */
-  get provider(): PublishedProvider {
-    const { models: published = [], fallback_model_providers: fallbacks = [] } = this.#published ?? {};
-    const models = published.flatMap((model) =>
-      this.taken.has(model) ? model : (this.#oldById.get(model.id) ?? []),
-    );
-    return {
-      id: this.old.id,
-      fallback_model_providers: [...new Set([...this.old.fallback_model_providers, ...fallbacks])],
-      models: [
-        ...new Set([
-          ...models,
-          ...this.old.models.filter(({ id }) => !models.some((model) => model.id === id)),
-        ]),
-      ],
-    };
-  }
-
-  /** Refuses the entry if there is a doubt about the price that it gives this name. Returns 1 if so, and else 0. */
-  refuseFor(name: string, model: PublishedModel, [doubt]: readonly string[]): number {
-    if (doubt === undefined) return 0;
-    this.taken.delete(model);
-    this.#refused.set(model.id, name === model.id ? doubt : `as ${name}, ${doubt}`);
-    return 1;
-  }
-
-  changes(wallMs: number): readonly PriceChange[] {
-    const change = (id: string, kind: PriceChange['kind'], detail: string): PriceChange => ({
-      model: `${this.old.id}/${id}`,
-      kind,
-      detail,
-    });
-    const taken = [...this.taken].flatMap((model) => {
-      const old = this.#oldById.get(model.id);
-      const after = describe(model, wallMs);
-      if (old === undefined) return change(model.id, 'added', after);
-      if (isEqual([old.prices, old.price_variants], [model.prices, model.price_variants])) return [];
-      const before = describe(old, wallMs);
-      return change(
-        model.id,
-        'changed',
-        before === after ? `${after}; other prices changed` : `${before} -> ${after}`,
-      );
-    });
-    return [...taken, ...[...this.#refused].map(([id, why]) => change(id, 'refused', why))];
-  }
-
-  #offer(model: PublishedModel): void {
-    const old = this.#oldById.get(model.id);
-    if (old === undefined || !isEqual(old, model)) this.taken.add(model);
-    if (old === undefined) return;
-    const last = lastStartDate(old, 'any');
-    if (last !== '') this.dated += 1;
-    if (lastStartDate(model, 'any') < last) this.outdated += 1;
-    if (lastStartDate(model, 'standard') < lastStartDate(old, 'standard'))
-      this.refuseFor(model.id, model, [OUTDATED]);
-  }
-}
-
-/** '' if there is none. */
-function lastStartDate(model: PublishedModel, tiers: 'standard' | 'any'): string {
-  const dates = [...conditionalPrices(model), ...((tiers === 'any' && model.price_variants) || [])].map(
-    ({ constraint }) => (constraint !== undefined && 'start_date' in constraint ? constraint.start_date : ''),
-  );
-  return dates.sort().at(-1) ?? '';
-}
-
-/** For JSON values, whatever the order of their keys. */
-function isEqual(one: unknown, other: unknown): boolean {
-  const sorted = (_key: string, value: unknown): unknown =>
-    typeof value === 'object' && value !== null && !Array.isArray(value)
-      ? Object.entries(value).sort()
-      : value;
-  return JSON.stringify(one, sorted) === JSON.stringify(other, sorted);
-}
-
-/** `$0.75 / $3.75, from 2027-01-01 $1.5 / $7.5`: a million tokens of input and of output, now and later. */
-function describe(model: PublishedModel, wallMs: number): string {
-  const periods = conditionalPrices(model).map(({ constraint, prices }) => ({
-    from: constraint && ('start_date' in constraint ? constraint.start_date : constraint.start_time),
-    amounts: [prices.input_mtok ?? 0, prices.output_mtok ?? 0].map(
-      (usd) => `$${typeof usd === 'number' ? usd : usd.base}`,
-    ),
-  }));
-  const now = periods.findLastIndex(({ from = '' }) => Date.parse(from) <= wallMs);
-  return periods
-    .slice(Math.max(now, 0))
-    .map(({ from, amounts }, place) => (place === 0 ? '' : `from ${from} `) + amounts.join(' / '))
-    .join(', ');
 }

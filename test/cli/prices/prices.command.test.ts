@@ -19,7 +19,7 @@ describe('flyball prices', () => {
   it('prints the built-in table with its date', async () => {
     const { code, out } = await flyball(['prices']);
     expect(code).toBe(0);
-    expect(out).toMatch(/^USD per million tokens on \d{4}-\d{2}-\d{2}\n/);
+    expect(out).toMatch(/^USD per million tokens today, by the prices of \d{4}-\d{2}-\d{2}\n/);
     expect(out).toMatch(/^claude-sonnet-4-5 +3\.00 +0\.30 +3\.75 +6\.00 +15\.00$/m);
   });
 

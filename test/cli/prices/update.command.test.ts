@@ -43,8 +43,9 @@ const WAIT = { timeout: 50_000, interval: 200 };
 describe('flyball prices update', () => {
   it("changes the prices of running sidecars, but not the user's own, until the saved file is removed", async () => {
     const { prices, pathOf, saved, startSidecar } = startUser();
+    const logged: string[] = [];
     const [plain, own] = [
-      await startSidecar(),
+      await startSidecar({ log: { ...SILENT, info: (message: string) => void logged.push(message) } }),
       await startSidecar({ settings: { prices: pathOf('own.json') } }),
     ];
     const { code, out } = await prices('update', pathOf('two.json'));
@@ -54,6 +55,7 @@ describe('flyball prices update', () => {
     expect(JSON.parse((await prices('gpt-5-mini', '--json')).out).price.inputPerMTok).toBe('2.00');
     rmSync(saved);
     await expect.poll(() => dollarsAt(plain), WAIT).toBeLessThan(2);
+    expect(logged.filter((message) => message === 'other list prices are in use')).toHaveLength(2);
   });
 
   it('takes a URL, and changes nothing for a damaged file', async () => {

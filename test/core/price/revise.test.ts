@@ -21,6 +21,14 @@ function fileWith(fields: object | undefined, ...first: object[]): object[] {
   ]);
 }
 
+const NEW_YEAR_MS = Date.parse('2027-01-01');
+
+function withoutRise(models: readonly PublishedModel[]): object[] {
+  return models.map((model) =>
+    model.id === 'gemini-3.8-flash' ? { ...model, prices: conditionalPrices(model)[0]?.prices } : model,
+  );
+}
+
 function run(file: unknown, current = BUILT_IN): Revision {
   const steps = revisePrices(current, file, TODAY_MS);
   for (;;) {
@@ -64,6 +72,20 @@ describe('a published file', () => {
     expect(inputDollars(book.find(SONNET)?.at(Date.parse('2027-02-01')))).toBe(6);
   });
 
+  test('calls off an announced rise if it has new models, which shows that it is newer', () => {
+    const file = publishedFile('google', (models) => [
+      publishedModel('gemini-3.9-flash', costing(1)),
+      ...withoutRise(models),
+    ]);
+    expect(inputDollars(revise(file).book.find('gemini-3.8-flash')?.at(NEW_YEAR_MS))).toBe(0.75);
+  });
+
+  test('gives a seller an entry of its own, though that has no price of searches', () => {
+    const entry = publishedModel('gpt-5.4', { input_mtok: 2.75, output_mtok: 16.5, cache_read_mtok: 0.275 });
+    const { book } = revise(publishedFile('azure', (models) => [entry, ...models]));
+    expect(inputDollars(priceOf(book, 'gpt-5.4', 'azure'))).toBe(2.75);
+  });
+
   test('gives a new model the tiers and the surcharge of its predecessor', () => {
     const file = publishedFile('google', (models) => [
       publishedModel('gemini-3.9-flash', costing(1)),
@@ -83,7 +105,7 @@ describe('a model keeps its price, with a warning,', () => {
 
   test.each<[string, object | undefined, string]>([
     ['if it vanishes', undefined, 'no longer listed'],
-    ['if it falls below a tenth', { prices: costing(0.29) }, 'price of input'],
+    ['if it falls below a tenth', { prices: costing(0.29) }, 'or lower (published: $0.29 / $15)'],
     ['if it rises more than tenfold', { prices: costing(31) }, 'price of input'],
     ['if it will fall so later', { prices: later(costing(0.01)) }, 'price of input'],
     ['if it will be free later', { prices: later({}) }, 'price of input'],
@@ -147,15 +169,9 @@ describe('a model keeps its price, with a warning,', () => {
   });
 
   test('if its announced rise is missing', () => {
-    const flat = (model: PublishedModel) => ({ ...model, prices: conditionalPrices(model)[0]?.prices });
-    const file = publishedFile('google', (models) =>
-      models.map((model) => (model.id === 'gemini-3.8-flash' ? flat(model) : model)),
-    );
-    const { book, changes } = revise(file);
-    expect([
-      changes[0]?.kind,
-      inputDollars(book.find('gemini-3.8-flash')?.at(Date.parse('2027-01-01'))),
-    ]).toEqual(['refused', 1.5]);
+    const { book, changes } = revise(publishedFile('google', withoutRise));
+    const dollars = inputDollars(book.find('gemini-3.8-flash')?.at(NEW_YEAR_MS));
+    expect([changes[0]?.kind, dollars]).toEqual(['refused', 1.5]);
   });
 
   test('if several updates would bring it below a tenth of the built-in one', () => {
@@ -171,7 +187,8 @@ test.each([
   ['claude-opus-9', costing(0.001)],
   ['claude-opus-9', { input_mtok: 5 }],
   ['claude-nova-1', {}],
-])('the new model %s at %j, a tenth of its family, is left to the guess', (name, prices) => {
+  ['claude-opus-9', costing(750_000)],
+])('the new model %s at %j, far from its family, is left to the guess', (name, prices) => {
   const { changes, dollars } = revise(fileWith({}, publishedModel(name, prices)));
   expect([changes[0]?.kind, dollars(name)]).toEqual(['refused', undefined]);
 });
@@ -192,6 +209,13 @@ test.each<[string, unknown, string]>([
     'has all prices in another unit',
     publishedFile('anthropic', (models) => models.map((model) => ({ ...model, prices: costing(3e-6) }))),
     'more than 10 times too high or too low',
+  ],
+  [
+    'has all prices at an eighth',
+    JSON.parse(JSON.stringify(fileWith({})), (key, value) =>
+      typeof value === 'number' && /_mtok$|^base$|^price$/.test(key) ? value / 8 : value,
+    ),
+    'would cost less than half',
   ],
   [
     'is older than the prices in use',

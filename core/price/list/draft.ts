@@ -1,0 +1,174 @@
+// The models of one provider while they are revised: which published entries are taken, and what that changes.
+
+import { conditionalPrices, type PublishedModel, type PublishedProvider } from './published.ts';
+import type { ReadProvider } from './read-published.ts';
+
+/** What became of one model, which is named `PROVIDER/ID`. */
+export type PriceChange = {
+  readonly model: string;
+  /** `refused`: it keeps its old entry, or gets none. */
+  readonly kind: 'added' | 'changed' | 'refused';
+  /** The prices in words, or why they were refused. */
+  readonly detail: string;
+};
+
+const VANISHED = 'it is no longer listed';
+const OUTDATED = 'it lacks the last change of its price';
+
+/** Starts with every usable entry taken. */
+export class Draft {
+  readonly old: PublishedProvider;
+  /** The published entries that are new or differ from the old ones, and are not refused so far. */
+  readonly taken = new Set<PublishedModel>();
+  /**
+   * Of the published models: all, the new ones, those that had a start date, and those that lack their last one. And the
+   * old models that are not among them.
+   */
+  readonly counts = { offered: 0, added: 0, dated: 0, outdated: 0, vanished: 0 };
+  readonly #oldById: ReadonlyMap<string, PublishedModel>;
+  readonly #published: ReadProvider | undefined;
+  /** Why, by id. */
+  readonly #refused = new Map<string, string>();
+
+  constructor(old: PublishedProvider, published: ReadProvider | undefined) {
+    this.old = old;
+    this.#oldById = new Map(old.models.map((model) => [model.id, model]));
+    this.#published = published;
+    if (published === undefined) {
+      this.#refused.set('*', VANISHED);
+      return;
+    }
+    const listed = new Set(published.models.map(({ id }) => id));
+    for (const id of [...this.#oldById.keys(), ...published.unusable.keys()])
+      if (!listed.has(id)) this.#refused.set(id, published.unusable.get(id) ?? VANISHED);
+    this.counts.vanished = [...this.#refused.values()].filter((why) => why === VANISHED).length;
+    for (const model of published.models) this.#offer(model);
+  }
+
+  /** An old entry stands in the place of a refused one, and after all others if there is none. */
+  get provider(): PublishedProvider {
+    const { models: published = [], fallback_model_providers: fallbacks = [] } = this.#published ?? {};
+    const models = published.flatMap((model) =>
+      this.taken.has(model) ? model : (this.#oldById.get(model.id) ?? []),
+    );
+    return {
+      id: this.old.id,
+      fallback_model_providers: [...new Set([...this.old.fallback_model_providers, ...fallbacks])],
+      models: [
+        ...new Set([
+          ...models,
+          ...this.old.models.filter(({ id }) => !models.some((model) => model.id === id)),
+        ]),
+      ],
+    };
+  }
+
+  /** Whether the provider had an entry of this id. */
+  had(id: string): boolean {
+    return this.#oldById.has(id);
+  }
+
+  /** Refuses the entry if there is a doubt about the price that it gives this name. Returns 1 if so, and else 0. */
+  refuseFor(name: string, model: PublishedModel, [doubt]: readonly string[]): number {
+    if (doubt === undefined) return 0;
+    this.taken.delete(model);
+    this.#refused.set(model.id, name === model.id ? doubt : `as ${name}, ${doubt}`);
+    return 1;
+  }
+
+  /** Refuses each entry that lacks the last change of its standard price. */
+  refuseOutdated(): void {
+    for (const [model, old] of this.#replacements())
+      if (lastStartDate(model, 'standard') < lastStartDate(old, 'standard'))
+        this.refuseFor(model.id, model, [OUTDATED]);
+  }
+
+  /** The entries whose input or output would cost less than half from now on. */
+  halved(wallMs: number): readonly PublishedModel[] {
+    return this.#replacements().flatMap(([model, old]) => {
+      const [[before], [after]] = [periodsOf(old, wallMs), periodsOf(model, wallMs)];
+      return after?.dollars.some((usd, place) => usd * 2 < (before?.dollars[place] ?? 0)) ? model : [];
+    });
+  }
+
+  changes(wallMs: number): readonly PriceChange[] {
+    const change = (id: string, kind: PriceChange['kind'], detail: string): PriceChange => ({
+      model: `${this.old.id}/${id}`,
+      kind,
+      detail,
+    });
+    const taken = [...this.taken].flatMap((model) => {
+      const old = this.#oldById.get(model.id);
+      const after = describe(model, wallMs);
+      if (old === undefined) return change(model.id, 'added', after);
+      if (isEqual([old.prices, old.price_variants], [model.prices, model.price_variants])) return [];
+      const before = describe(old, wallMs);
+      return change(
+        model.id,
+        'changed',
+        before === after ? `${after}; other prices changed` : `${before} -> ${after}`,
+      );
+    });
+    const refused = [...this.#refused].map(([id, why]) => {
+      const model = this.#published?.models.find((each) => each.id === id);
+      return change(id, 'refused', model ? `${why} (published: ${describe(model, wallMs)})` : why);
+    });
+    return [...taken, ...refused];
+  }
+
+  #replacements(): readonly (readonly [model: PublishedModel, old: PublishedModel])[] {
+    return [...this.taken].flatMap((model) => {
+      const old = this.#oldById.get(model.id);
+      return old === undefined ? [] : [[model, old] as const];
+    });
+  }
+
+  #offer(model: PublishedModel): void {
+    const old = this.#oldById.get(model.id);
+    const last = old === undefined ? '' : lastStartDate(old, 'any');
+    if (old === undefined || !isEqual(old, model)) this.taken.add(model);
+    this.counts.offered += 1;
+    if (old === undefined) this.counts.added += 1;
+    if (last !== '') this.counts.dated += 1;
+    if (lastStartDate(model, 'any') < last) this.counts.outdated += 1;
+  }
+}
+
+/** '' if there is none. */
+function lastStartDate(model: PublishedModel, tiers: 'standard' | 'any'): string {
+  const dates = [...conditionalPrices(model), ...((tiers === 'any' && model.price_variants) || [])].map(
+    ({ constraint }) => (constraint !== undefined && 'start_date' in constraint ? constraint.start_date : ''),
+  );
+  return dates.sort().at(-1) ?? '';
+}
+
+/** For JSON values, whatever the order of their keys. */
+function isEqual(one: unknown, other: unknown): boolean {
+  const sorted = (_key: string, value: unknown): unknown =>
+    typeof value === 'object' && value !== null && !Array.isArray(value)
+      ? Object.entries(value).sort()
+      : value;
+  return JSON.stringify(one, sorted) === JSON.stringify(other, sorted);
+}
+
+/** USD for a million tokens of input and of output, now and from each later moment on. */
+function periodsOf(
+  model: PublishedModel,
+  wallMs: number,
+): readonly { readonly from: string | undefined; readonly dollars: readonly number[] }[] {
+  const periods = conditionalPrices(model).map(({ constraint, prices }) => ({
+    from: constraint && ('start_date' in constraint ? constraint.start_date : constraint.start_time),
+    dollars: [prices.input_mtok ?? 0, prices.output_mtok ?? 0].map((usd) =>
+      typeof usd === 'number' ? usd : usd.base,
+    ),
+  }));
+  const now = periods.findLastIndex(({ from = '' }) => Date.parse(from) <= wallMs);
+  return periods.slice(Math.max(now, 0));
+}
+
+/** `$0.75 / $3.75, from 2027-01-01 $1.5 / $7.5` */
+function describe(model: PublishedModel, wallMs: number): string {
+  return periodsOf(model, wallMs)
+    .map(({ from, dollars }, place) => `${place === 0 ? '' : `from ${from} `}$${dollars.join(' / $')}`)
+    .join(', ');
+}
