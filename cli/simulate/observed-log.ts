@@ -73,5 +73,10 @@ function toCall({ ts, kind, tenant, agent, user, tool, model }: DecisionLine): O
 
 function toUse(line: SettleLine): ObservedUse {
   const { input, output } = countedTokens(line);
-  return { inputTokens: input, outputTokens: output, costMicros: line.costMicros };
+  return {
+    inputTokens: input,
+    outputTokens: output,
+    costMicros: line.costMicros,
+    isPriceGuessed: line.priceGuessed === true,
+  };
 }

@@ -2,6 +2,7 @@
 
 import { parse } from 'yaml';
 import type { Unit } from '../../core/call/unit.ts';
+import { GUESS_FIX } from '../../core/price/guess-words.ts';
 import { type SuggestedLimit, suggestLimits, unitsLeftOut } from '../../core/suggest/suggestion.ts';
 import type { ProfileCounts, UseDistribution, UseProfile } from '../../core/suggest/use-profile.ts';
 import { Problem } from '../../runtime/problem.ts';
@@ -162,7 +163,10 @@ function thinWarnings(seen: readonly UseDistribution[]): string[] {
   ];
 }
 
-function meterWarnings({ unreadable, unpriced }: ProfileCounts, leftOut: ReadonlySet<Unit>): string[] {
+function meterWarnings(
+  { unreadable, unpriced, guessed }: ProfileCounts,
+  leftOut: ReadonlySet<Unit>,
+): string[] {
   const fate = (unit: Unit): string => (leftOut.has(unit) ? 'left out' : 'suggested all the same');
   const warnings: string[] = [];
   if (unreadable > 0) {
@@ -175,6 +179,8 @@ function meterWarnings({ unreadable, unpriced }: ProfileCounts, leftOut: Readonl
       `limits in dollars are ${fate('USD')}: they deny models without a price, to which there were ${unpriced} calls; give prices with --prices`,
     );
   }
+  if (guessed > 0)
+    warnings.push(`the dollars of ${guessed} calls rest on a guessed price; for later calls, ${GUESS_FIX}`);
   return warnings;
 }
 

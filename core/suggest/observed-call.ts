@@ -19,6 +19,7 @@ export type ObservedUse = {
   readonly inputTokens: number;
   readonly outputTokens: number;
   readonly costMicros: number;
+  readonly isPriceGuessed?: boolean;
 };
 
 /** A key part by which an agent's calls can be grouped; `agent` is the agent as a whole. */

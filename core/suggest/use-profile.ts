@@ -38,6 +38,8 @@ export type ProfileCounts = {
   readonly unsettled: number;
   /** Calls that used tokens and cost nothing: a dollar limit denies models without a price. */
   readonly unpriced: number;
+  /** Calls whose price was a guess. */
+  readonly guessed: number;
   /** Calls to paid routes that Flyball does not parse: a limit in tokens or dollars denies them. */
   readonly unreadable: number;
   /** How often a call was left out of a window that had too many keys. */
@@ -82,7 +84,7 @@ export class UseProfile {
   readonly #kinds: readonly { readonly kind: KeyKind; readonly windows: readonly WindowSums[] }[];
   readonly #largest = createCostVector();
   readonly #callKinds = new Set<CallKind>();
-  readonly #counts = { calls: 0, unsettled: 0, unpriced: 0, unreadable: 0, keysLeftOut: 0 };
+  readonly #counts = { calls: 0, unsettled: 0, unpriced: 0, guessed: 0, unreadable: 0, keysLeftOut: 0 };
 
   constructor() {
     this.#kinds = KEY_KINDS.map((kind) => ({
@@ -161,6 +163,7 @@ export class UseProfile {
     this.#callKinds.add(call.kind);
     if (use === undefined) this.#counts.unsettled += 1;
     else if (use.costMicros === 0 && use.inputTokens + use.outputTokens > 0) this.#counts.unpriced += 1;
+    if (use?.isPriceGuessed) this.#counts.guessed += 1;
     if (call.model === UNREADABLE_MODEL) this.#counts.unreadable += 1;
   }
 

@@ -245,6 +245,13 @@ describe('a log with too little data', () => {
     expect(err).toContain('limits in dollars are left out: they deny models without a price');
   });
 
+  it('gives a warning where prices were guessed', async () => {
+    const { err } = await suggest(
+      logOf(createTraffic(1, 1)).replaceAll('"costMicros":', '"priceGuessed":true,"costMicros":'),
+    );
+    expect(err).toMatch(/warning: the dollars of \d+ calls rest on a guessed price/);
+  });
+
   it('gives a warning, and no limit in tokens or dollars, where paid routes cannot be read', async () => {
     const unreadable = logOf(createTraffic(1, 1)).replaceAll(
       '"kind":"HTTP"',
