@@ -24,10 +24,13 @@ export type WriteOffOptions = {
 /** Retry interval after a store failure. */
 const RETRY_MS = 1_000;
 
+/** While the store takes nothing, older ones are only in the log. */
+const MAX_UNSAVED = 10_000;
+
 export class WriteOffRecorder {
   readonly #options: WriteOffOptions;
   /** Write-offs that are not in the history yet, oldest first. */
-  readonly #unsaved: WriteOff[] = [];
+  #unsaved: readonly WriteOff[] = [];
   #saving: Promise<void> | undefined;
   #isClosed = false;
 
@@ -47,7 +50,7 @@ export class WriteOffRecorder {
       const writeOffs = [toRecord(first), ...others.map(toRecord)] as const;
       for (const writeOff of writeOffs) this.#log(writeOff, sidecar);
       onLoss({ sidecar, writeOffs });
-      this.#unsaved.push(...writeOffs);
+      this.#unsaved = [...this.#unsaved, ...writeOffs].slice(-MAX_UNSAVED);
       this.#saving ??= this.#save();
     }
   }
@@ -72,10 +75,11 @@ export class WriteOffRecorder {
   async #save(): Promise<void> {
     const { register, log } = this.#options;
     while (this.#unsaved.length > 0) {
-      const writeOffs = [...this.#unsaved];
+      const writeOffs = this.#unsaved;
       try {
         await register.writeOff(writeOffs);
-        this.#unsaved.splice(0, writeOffs.length);
+        const saved = new Set(writeOffs);
+        this.#unsaved = this.#unsaved.filter((each) => !saved.has(each));
       } catch (error) {
         log.debug('write-offs are not in the history yet', { error });
         if (this.#isClosed) break;

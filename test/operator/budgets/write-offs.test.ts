@@ -74,6 +74,22 @@ it('a write-off enters the history once the store answers, and only once', async
   await vi.waitFor(async () => expect(await register.history()).toEqual(writeOffs), 30_000);
 });
 
+it('only the newest 10,000 write-offs wait for the store', async () => {
+  const shares = Array.from({ length: 10_001 }, (_, place) => lostShare('USD/user', `user-${place}`));
+  const saved: WriteOff[] = [];
+  const recorder = new WriteOffRecorder({
+    register: { writeOff: async (writeOffs) => void saved.push(...writeOffs) },
+    clock,
+    log: SILENT,
+    toCommand,
+    nameOf: String,
+    onLoss: () => undefined,
+  });
+  recorder.record(shares);
+  await recorder.close();
+  expect([saved.length, saved[0]?.act.bucket.key.at(-1)]).toEqual([10_000, 'user-1']);
+});
+
 it('no person can send a write-off as an act', () => {
   const { writeOffs } = record([lostShare('USD/agent', 'coder')]);
   expect(writeOffs.map(({ act }) => parseBudgetAct(act))).toEqual([undefined]);
