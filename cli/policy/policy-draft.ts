@@ -53,6 +53,7 @@ export type DraftRule = { readonly comments: readonly string[] } & (
 /** The most entries of a list in a policy. */
 export const MAX_ENTRIES = 32;
 const LONG_PROMPT_TOKENS = 100_000;
+const NO_HARD_CAP = 'This is no hard cap: such a rate cannot be strict. flyball check says what it allows.';
 const MAX_NAME = 56;
 const MAX_COMMENT = 400;
 
@@ -75,9 +76,10 @@ export function findRuleProblem(rule: DraftRule): string | undefined {
   return problem && describeProblem({ ...problem, path: problem.path.replace(/^spec\.\w+\[0\]\.?/, '') });
 }
 
-/** The rule with strict rates, and comments on what they allow. Unchanged if it has none that can be strict. */
+/** The rule with strict rates, and comments on what they allow. A rate that cannot be strict says so. */
 export function toHardCap(rule: DraftRule): DraftRule {
   if (rule.list !== 'limits' || rule.entry.rates === undefined) return rule;
+  if (rule.entry.rates.every(({ limit }) => limit === 0)) return rule;
   const { unit } = rule.entry;
   const rates = rule.entry.rates.map((rate) => ({
     ...rate,
@@ -87,7 +89,7 @@ export function toHardCap(rule: DraftRule): DraftRule {
   const hard = { ...rule, entry: { ...rule.entry, rates } };
   const load = parseRule(hard);
   const limit = load.kind === 'loaded' ? load.policies[0]?.limits[0] : undefined;
-  if (limit === undefined) return rule;
+  if (limit === undefined) return { ...rule, comments: [...rule.comments, NO_HARD_CAP] };
   const caps = refillingRates(limit).map((rate) => `This ${describeRate(limit.unit, rate)}.`);
   return { ...hard, comments: [...rule.comments, ...caps] };
 }

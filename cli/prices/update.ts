@@ -3,6 +3,7 @@
 import type { PriceChange } from '../../core/price/list/draft.ts';
 import { Problem, toProblem } from '../../runtime/problem.ts';
 import { readSavedPrices, savedPricesFile, savePrices } from '../../sidecar/meter/saved-prices.ts';
+import { FullDisk, isOutOfSpace } from '../../sidecar/state-file/full-disk.ts';
 import { PRICE_SETTINGS, PUBLISHED_PRICES_URL } from '../../wire/prices/price-settings.ts';
 import { type TakenPrices, takePrices } from '../../wire/prices/take-prices.ts';
 import { EXIT, type Terminal } from '../command/command.ts';
@@ -54,6 +55,7 @@ export async function updatePrices(
   const { update, changes } = taken;
   const file = savedPricesFile(folder);
   await savePrices(folder, update).catch((error: unknown) => {
+    if (isOutOfSpace(error)) throw new FullDisk(file, error);
     throw new Problem(
       'UNAVAILABLE',
       `${file} cannot be written, so nothing was changed: give another --state DIR`,

@@ -122,6 +122,12 @@ it('every place of LiteLLM gives its limit', async () => {
   });
 });
 
+it('a rate that is too small to be strict says that it is no hard cap', async () => {
+  const tiny = await imported(LITELLM.replace('tpm: 9000', 'tpm: 1'));
+  expect(tiny.out).toContain('# This is no hard cap');
+  expect((await imported(LITELLM)).out).not.toContain('no hard cap');
+});
+
 it('every imported rate is a hard cap, and an hour or a day is a budget', async () => {
   const limits = [...(await policiesOf(OPENCLAW)), ...(await policiesOf(LITELLM))].flatMap(
     (each) => each.limits,

@@ -2,6 +2,7 @@
 
 import { expect, it, onTestFinished } from 'vitest';
 import { createProvider } from '../../../examples/provider/provider.ts';
+import { publishedFile } from '../../prices.ts';
 import { policyOf } from '../../sidecar/governed.ts';
 import { folderOf } from '../../temporary-folder.ts';
 import { FLYBALL, flyball } from '../flyball.ts';
@@ -65,4 +66,10 @@ it('a used-up quota counts as a full disk', async () => {
     "$FLYBALL" stop --agent fresh >&2; run fresh call`);
   expect(reasons).toEqual(['null', 'BUDGET_EXHAUSTED', 'STATE_NOT_SAVED', 'STOPPED']);
   expect(err).toMatch(/the disk of .* is full/);
+});
+
+it('new prices that find no room name the disk', async () => {
+  const file = folderOf({ 'data.json': JSON.stringify(publishedFile('anthropic', (models) => models)) });
+  const { err } = await onSmallDisk(`fill; ! "$FLYBALL" prices update '${file.pathOf('data.json')}'`);
+  expect(err).toMatch(/the disk of .*price-list.txt is full/);
 });
