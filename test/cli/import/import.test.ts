@@ -123,7 +123,7 @@ it('every place of LiteLLM gives its limit', async () => {
 });
 
 it('a rate that is too small to be strict says that it is no hard cap', async () => {
-  const tiny = await imported(LITELLM.replace('tpm: 9000', 'tpm: 1'));
+  const tiny = await imported('model_list: [{model_name: a, litellm_params: {model: openai/gpt-5, tpm: 1}}]');
   expect(tiny.out).toContain('# This is no hard cap');
   expect((await imported(LITELLM)).out).not.toContain('no hard cap');
 });
