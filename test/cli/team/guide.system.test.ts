@@ -97,7 +97,8 @@ it('the guide leads to a server that loses no call and no line, as a service and
     UNDER_LOAD,
     scriptOf('docs/team-server.md#watch-and-stop'),
     scriptOf('docs/team-server.md#revoke'),
-    'while flyball run -- true; do :; done; systemctl stop flyball; : > /etc/flyball/revoked\n',
+    // The first run that fails may be one that the revocation broke off.
+    'while flyball run -- true; do :; done; ! flyball run -- true; systemctl stop flyball; : > /etc/flyball/revoked\n',
     scriptOf('docs/team-server.md#in-a-container'),
     containerScript(),
     'ls /var/log/flyball; zcat -f /var/log/flyball/* > lines',
