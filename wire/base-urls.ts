@@ -197,8 +197,9 @@ function endingsOf(provider: ProviderAddress, { env, named }: OwnSettings): (rea
   });
 }
 
-/** Adds the loopback hosts to a NO_PROXY list. */
+/** Adds the loopback hosts to a NO_PROXY list. curl and Python read `*` only if it stands alone. */
 export function withLoopback(list: string | undefined): string {
+  if (list?.trim() === '*') return '*';
   const hosts = (list ?? '').split(',').filter((host) => host.trim() !== '');
   return [...hosts, ...LOOPBACK.filter((host) => !hosts.includes(host))].join(',');
 }

@@ -1,5 +1,7 @@
 // The variables that send an agent's other HTTP calls through the forward proxy of its sidecar.
 
+import { withLoopback } from './base-urls.ts';
+
 /** Cloud SDKs get their credentials from these hosts, and the forward proxy does not connect to them. */
 const METADATA_HOSTS = [
   '169.254.169.254',
@@ -17,7 +19,11 @@ export function proxyVariables(proxy: string): Record<string, string> {
   };
 }
 
-/** Adds the hosts that must be reached directly to a NO_PROXY list that has the loopback hosts. */
+/**
+ * Adds the hosts that must be reached directly to a NO_PROXY list that has the loopback hosts. `*` is dropped: it is
+ * meant for the user's own proxy, and the sidecar obeys it there.
+ */
 export function withDirectHosts(list: string, more: readonly string[] = []): string {
-  return [...new Set([...list.split(','), ...METADATA_HOSTS, ...more])].join(',');
+  const own = list === '*' ? withLoopback('') : list;
+  return [...new Set([...own.split(','), ...METADATA_HOSTS, ...more])].join(',');
 }

@@ -54,7 +54,8 @@ export function createProxyDispatcher(
 export function toProxyUrl(text: string): string {
   if (text === '') return text;
   const url = text.includes('://') ? text.replace(/^socks5h:/i, 'socks5:') : `http://${text}`;
-  if (PROXY_SCHEME.test(URL.parse(url)?.protocol ?? '')) return url;
+  // curl takes a `%` that begins no escape for itself, and undici would throw.
+  if (PROXY_SCHEME.test(URL.parse(url)?.protocol ?? '')) return url.replaceAll(/%(?![\da-f]{2})/gi, '%25');
   throw new Problem('INVALID', 'HTTPS_PROXY or HTTP_PROXY is not the URL of a proxy: write http://HOST:PORT');
 }
 

@@ -22,7 +22,11 @@ async function isAskedAsProxy(proxy: Partial<UpstreamProxy>): Promise<boolean> {
 }
 
 describe('a proxy is read as the clients of Python read it', () => {
-  it.each(['', 'user:secret@'])('without a scheme it speaks HTTP: %sHOST:PORT', async (login) => {
+  it.each([
+    '',
+    'user:secret@',
+    'user:100%sure@',
+  ])('without a scheme it speaks HTTP: %sHOST:PORT', async (login) => {
     expect(await isAskedAsProxy({ httpProxy: login + new URL(server.url).host })).toBe(true);
   });
 
