@@ -10,11 +10,13 @@ import type { Denial } from '../../core/denial/denial.ts';
 import type { CallSettlement } from '../call/allowed-call.ts';
 import type { CallContext } from '../call/call-context.ts';
 import type { CallRequest } from '../call/call-request.ts';
-import type { RecordedDenial } from '../call/deny.ts';
+import { malformed } from '../call/denials.ts';
+import { deny, type RecordedDenial } from '../call/deny.ts';
 import { PendingCalls } from '../call/pending-calls.ts';
 import type { Messages } from '../http1/request-handler.ts';
 import { cleanId } from '../identity/identity.ts';
 import type { Offer, ToolCall } from '../protocol/tool-calls/tool-dialect.ts';
+import { type InnerCall, innerCallsOf } from '../protocol/tool-calls/wrappers.ts';
 
 /** The sidecar cannot see how long such a tool runs, so it charges no time. */
 const COST = createToolCost({ learnedMs: 0, strictMs: 0 });
@@ -29,6 +31,10 @@ const HANDED_OVER: CallSettlement = {
   estimated: false,
   estimateError: undefined,
 };
+
+const UNREADABLE = malformed(
+  'Its arguments are no JSON object, so the tool that it calls cannot be checked.',
+);
 
 /** The timeout assumed for an unknown client that announces none. All tested clients wait at least this long. */
 const USUAL_PATIENCE_MS = 20_000;
@@ -64,7 +70,11 @@ export class ToolDecisions {
    */
   decide(toolCall: ToolCall, decided: (recorded?: RecordedDenial) => void): void {
     const { clock } = this.#context;
-    const { inner = [] } = toolCall;
+    const inner = innerCallsOf(toolCall);
+    if (inner === undefined) {
+      decided(deny(this.#context, { call: this.#toCall(toolCall.names, undefined), denial: UNREADABLE }));
+      return;
+    }
     const startMs = clock.nowMs();
     const requests = [toolCall, ...inner].map(({ names, args }) =>
       this.#toHeldRequest(this.#toCall(names, args)),
@@ -75,7 +85,7 @@ export class ToolDecisions {
       if (result.kind === 'allowed') for (const allowed of result.allowed) allowed.settle(HANDED_OVER);
       decided(
         result.kind === 'denied'
-          ? { ...result.recorded, denial: withHint(result.recorded.denial, toolCall) }
+          ? { ...result.recorded, denial: withHint(result.recorded.denial, inner) }
           : undefined,
       );
     });
@@ -164,7 +174,7 @@ export class ToolDecisions {
   }
 }
 
-function withHint(denial: Denial, { inner = [] }: ToolCall): Denial {
+function withHint(denial: Denial, inner: readonly InnerCall[]): Denial {
   if (denial.class !== 'FORBIDDEN' || inner.every(({ args }) => args !== undefined)) return denial;
   return {
     ...denial,

@@ -34,8 +34,6 @@ export type ToolCall = {
   readonly args: JsonObject | undefined;
   /** The index of its part in the stream. In a chat completion, the index of its choice. */
   readonly index: number;
-  /** For a program, the calls that it makes. They are allowed or withheld together with it. */
-  readonly inner?: readonly Pick<ToolCall, 'names' | 'args'>[];
 };
 
 /** The notice that replaces each withheld call; undefined if the call is removed without one. */

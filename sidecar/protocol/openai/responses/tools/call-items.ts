@@ -2,7 +2,6 @@
 
 import { namesOfTool } from '../../../../../core/call/tool-name.ts';
 import { type JsonObject, mapOf, textOf, toArguments } from '../../../json/json.ts';
-import { callsOfProgram } from '../../../tool-calls/program-calls.ts';
 import { type ToolCall, UnreadableAnswer } from '../../../tool-calls/tool-dialect.ts';
 
 type CallItem = {
@@ -68,8 +67,7 @@ export function toCall(part: JsonObject, index: number): ToolCall {
   const program = part.type === 'custom_tool_call' && part.name === 'exec' ? textOf(part.input) : '';
   if (program.length > MAX_PROGRAM_LENGTH)
     throw new UnreadableAnswer(`a program has more than ${MAX_PROGRAM_LENGTH} characters`);
-  const inner = callsOfProgram(program).map(({ name, args }) => ({ names: namesOfTool(name), args }));
-  return { part, index, inner, names: namesOf(part), args: argumentsOf(part) };
+  return { part, index, names: namesOf(part), args: argumentsOf(part) };
 }
 
 /** See `ToolCall.args`. An item that is not a call has no arguments. */
