@@ -129,6 +129,13 @@ export const CLIENTS: readonly Client[] = [
     denials: { DEFERRED: STOPS, EXHAUSTED: STOPS },
   },
   {
+    name: 'Qwen Code',
+    commands: ['qwen', '@qwen-code/qwen-code'],
+    userAgent: /^QwenCode\//,
+    // After a 429 it sleeps for the whole wait, however long, and shows nothing.
+    denials: { DEFERRED: STOPS, EXHAUSTED: STOPS },
+  },
+  {
     name: 'google-genai',
     commands: [],
     userAgent: /^google-genai-sdk\//,
