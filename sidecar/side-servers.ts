@@ -1,4 +1,4 @@
-// Starts the servers that a sidecar runs beside its proxy: the gRPC API, the page, and the health server.
+// Starts the servers of a sidecar: its ports for HTTP, the gRPC API, the page, and the health server.
 
 import { resolve } from 'node:path';
 import { createHealthServer } from '../runtime/health-server.ts';
@@ -11,9 +11,30 @@ import type { GrpcContext } from './grpc-api/grpc-context.ts';
 import type { HttpProxy } from './http-proxy/http-proxy.ts';
 import type { CallRecords } from './records/call-records.ts';
 import type { SidecarSettings } from './settings/settings.ts';
-import { CLOSE_GRACE_MS, type ProcessContext, type SidecarParts } from './sidecar-parts.ts';
+import { type Captured, CLOSE_GRACE_MS, type ProcessContext, type SidecarParts } from './sidecar-parts.ts';
+import type { UpstreamTable } from './upstream/upstream-table.ts';
 import type { PersistentUsage } from './usage-store/persistent-usage.ts';
 import type { OwnPageOptions, OwnPageParts } from './views/own-page.ts';
+
+/** Opens the HTTP port, and the port for captured connections if that is wanted. Its code is loaded only then. */
+export async function serveCalls(
+  settings: SidecarSettings,
+  { capture, log }: SidecarParts,
+  { clock, lifecycle }: ProcessContext,
+  { proxy, table }: { readonly proxy: HttpProxy; readonly table: UpstreamTable },
+): Promise<{ readonly port: number; readonly captured: Captured | undefined }> {
+  let captured: (Captured & { close(): Promise<void> }) | undefined;
+  // It stops after the HTTP port, which drains the captured calls too.
+  lifecycle.onStop('capture', async () => captured?.close(), CLOSE_GRACE_MS);
+  const port = await proxy.listen('127.0.0.1', settings.port);
+  lifecycle.onStop('http proxy', () => proxy.close(settings.grace), settings.grace + CLOSE_GRACE_MS);
+  if (capture !== undefined) {
+    const { openCapture } = await import('./capture/open-capture.ts');
+    const forwardPort = settings.forwardProxy ? port : undefined;
+    captured = await openCapture(capture, { table, proxy, forwardPort, clock, log });
+  }
+  return { port, captured };
+}
 
 /** Serves the gRPC API if a port or socket is set. The gRPC library takes memory, so it is loaded only then. */
 export async function serveGrpc(

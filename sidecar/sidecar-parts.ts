@@ -16,6 +16,25 @@ import type { LimitedCall } from './records/call-recorder.ts';
 import type { UsageTotals } from './records/usage-totals.ts';
 import type { BudgetFolder } from './usage-store/persistent-usage.ts';
 
+/** Which calls that ignore the base URLs are captured: see docs/capture.md. */
+export type CaptureWish = {
+  readonly mode: 'hooks' | 'all';
+  /** The files and folders of the CAs that the agent trusts. */
+  readonly caFiles: readonly string[];
+};
+
+/** What leads an agent's connections to the sidecar. */
+export type Captured = {
+  readonly mode: CaptureWish['mode'];
+  readonly port: number;
+  /** In PEM. */
+  readonly ca: string;
+  /** The DNS names whose TLS is opened. One may begin with `*.`. */
+  readonly names: readonly string[];
+  /** Each `HOST:PORT` whose connections belong at `port`. */
+  readonly addresses: readonly string[];
+};
+
 /** Everything that a sidecar needs besides its settings. */
 export type SidecarParts = {
   /** The version of this build. */
@@ -34,6 +53,8 @@ export type SidecarParts = {
    * Undefined: budgets are not saved.
    */
   readonly budgets?: BudgetFolder | undefined;
+  /** Undefined: nothing is captured. */
+  readonly capture?: CaptureWish | undefined;
   /** Set in a team server, whose gate proves users in its own way, and shows each of them their own totals. */
   readonly team?: { readonly totals: UsageTotals; extendTokens(tokens: UserTokens): UserTokens } | undefined;
   /** Called when a bucket reaches a band of `warnAt`, once per band. */

@@ -29,8 +29,8 @@ import type { LogEntry } from './records/decision-log.ts';
 import type { UsageRow } from './records/usage-totals.ts';
 import { watchClusterSettings } from './settings/cluster-settings.ts';
 import type { SidecarSettings } from './settings/settings.ts';
-import { serveGrpc, serveHealth, servePage } from './side-servers.ts';
-import { CLOSE_GRACE_MS, type ProcessContext, type SidecarParts } from './sidecar-parts.ts';
+import { serveCalls, serveGrpc, serveHealth, servePage } from './side-servers.ts';
+import { type Captured, CLOSE_GRACE_MS, type ProcessContext, type SidecarParts } from './sidecar-parts.ts';
 import { openTasks } from './tasks/open-tasks.ts';
 import { openUpstreams } from './upstream/upstream-table.ts';
 import { openPersistentUsage } from './usage-store/persistent-usage.ts';
@@ -44,6 +44,8 @@ export type Sidecar = {
   readonly healthPort: number;
   /** The target of the gRPC API, in the form that gRPC libraries take. Undefined if the API is off. */
   readonly grpcTarget: string | undefined;
+  /** Undefined unless calls are captured. */
+  readonly captured: Captured | undefined;
   /** Calls in progress: being read, held, or waiting for the end of their response. */
   readonly openCalls: number;
   /** The usage so far, by agent, upstream and model or tool. */
@@ -96,7 +98,8 @@ async function start(
     allowed: (call) => governed.runaways.allowed(call),
   });
   await watchPolicies(settings, parts, { ...governed, metrics, lifecycle, kept });
-  const { upstreams, providers, forward } = await openDestinations(settings, parts, lifecycle);
+  const { table, forward } = await openDestinations(settings, parts, lifecycle);
+  const { upstreams, providers } = table;
   const shared = await shareForCalls(settings, parts, { ...governed, clock, lifecycle, telemetry, records });
   const views = createOwnViews({
     ...{ version: parts.version, governor, workload: parts.workload, clock, upstreams },
@@ -124,13 +127,12 @@ async function start(
   const watched = { ...governed, proxy, kept, telemetry };
   const healthPort = await serveHealth(settings, parts, { clock, lifecycle }, watched);
   await past?.start({ upstreams, control, ownPort: healthPort, hasCalled: () => activity().length > 0 });
-  const port = await proxy.listen('127.0.0.1', settings.port);
-  lifecycle.onStop('http proxy', () => proxy.close(settings.grace), settings.grace + CLOSE_GRACE_MS);
+  const { port, captured } = await serveCalls(settings, parts, { clock, lifecycle }, { proxy, table });
   forward?.checkNextHop(port);
   const { standings } = views;
   const grpc = await serveGrpc(settings, lifecycle, { ...shared, prices, upstreams, standings });
   return {
-    ...{ port, healthPort, grpcTarget: grpc?.target, reopenLog: records.reopenLog },
+    ...{ port, captured, healthPort, grpcTarget: grpc?.target, reopenLog: records.reopenLog },
     get openCalls() {
       return proxy.openCalls + (grpc?.openCalls() ?? 0);
     },
@@ -144,10 +146,10 @@ async function start(
 async function openDestinations(settings: SidecarSettings, parts: SidecarParts, lifecycle: Lifecycle) {
   const table = openUpstreams(settings, parts.providers, parts.upstreams, parts.log);
   lifecycle.onStop('upstreams', table.close, CLOSE_GRACE_MS);
-  if (!settings.forwardProxy) return { ...table, forward: undefined };
+  if (!settings.forwardProxy) return { table, forward: undefined };
   const forward = new (await import('./forward-proxy/forward-proxy.ts')).ForwardProxy(table);
   lifecycle.onStop('forward proxy', () => forward.close(), CLOSE_GRACE_MS);
-  return { ...table, forward };
+  return { table, forward };
 }
 
 /** Loaded on first use: most sidecars never see a WebSocket. */

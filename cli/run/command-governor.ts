@@ -60,6 +60,8 @@ export type GovernorOptions = {
   readonly version: string;
   /** See StandaloneOptions. */
   readonly savesRecords?: boolean;
+  /** See StandaloneOptions. A joined sidecar captures nothing. */
+  readonly capture?: StandaloneOptions['capture'];
 };
 
 /** Joins the sidecar that the settings name, or starts one. Until `leave`, a descendant `flyball mcp` can find it. */
@@ -148,6 +150,7 @@ async function joinOrStart(wish: GovernorOptions, agent: string): Promise<Comman
     version,
     terminal,
     savesRecords: wish.savesRecords,
+    capture: wish.capture,
     logForm: settings.summary === 'json' ? 'json' : 'text',
     budgets: budgetFolder({ settings, terminal, version }),
     callLimited: (decision) => notes.limited(decision),

@@ -5,6 +5,8 @@ import type { SettingsOf } from '../../runtime/settings.ts';
 import { PROVIDERS } from '../../sidecar/protocol/providers.ts';
 import type { UsageRow } from '../../sidecar/records/usage-totals.ts';
 import { SIDECAR_SETTINGS } from '../../sidecar/settings/settings.ts';
+import { captureCommand } from '../capture/capture-command.ts';
+import { CAPTURE, toCaptureWish } from '../capture/capture-setting.ts';
 import { type Command, EXIT, type Invocation } from '../command/command.ts';
 import { errStyle } from '../command/output-style.ts';
 import { CONFIRMATION } from '../confirm/shown-code.ts';
@@ -22,7 +24,7 @@ import { DrawnTerminal } from '../terminal/drawn-terminal.ts';
 import { type ChildEnd, exitCodeOf, runChild } from './child.ts';
 import { redirectClients } from './client-command.ts';
 import { clientLimitsEnvironment, clientLimitsProblem } from './client-limits.ts';
-import { findGovernorOf } from './command-governor.ts';
+import { type CommandGovernor, findGovernorOf } from './command-governor.ts';
 import { geminiEnvironment } from './gemini-cli.ts';
 import { describeIdleToolRules } from './idle-tool-rules.ts';
 import { joinUrl } from './join.ts';
@@ -43,6 +45,7 @@ const TABLE = {
     doc: 'Use the sidecar of this flyball serve, with its policies and settings, instead of one of its own. With https:// it is a team server: prompts and keys then pass through that machine.',
   },
   ...MEMBER_SETTINGS,
+  capture: CAPTURE,
   clientLimits: {
     flag: '--client-limits',
     env: 'FLYBALL_CLIENT_LIMITS',
@@ -64,6 +67,7 @@ const JOIN_SETTINGS: ReadonlySet<keyof SettingsOf<typeof TABLE>> = new Set([
   'summary',
   'clientLimits',
   'forwardProxy',
+  'capture',
   'token',
   'ca',
   'cert',
@@ -90,6 +94,7 @@ export const run: Command<typeof TABLE> = {
   description:
     'Starts a sidecar on this machine, points the SDKs of COMMAND at it (OPENAI_BASE_URL, ANTHROPIC_BASE_URL,\n' +
     'GOOGLE_GEMINI_BASE_URL), runs COMMAND, says which limit holds or denies a call, and prints at the end who spent what.\n' +
+    '--capture also governs calls that go to a model host by another address: docs/capture.md.\n' +
     `These providers are governed too if the environment has their variables (docs/providers.md):\n${OPTIONAL_NAMES}.\n` +
     'COMMAND needs no change; its exit code and its signals pass through. A base URL that is already set stays the\n' +
     'upstream. Tools that are called over HTTP are reached at $FLYBALL_URL/upstream/NAME/... once --upstream NAME=URL is\n' +
@@ -135,34 +140,48 @@ export const run: Command<typeof TABLE> = {
       err: (text: string) => screen.say(text),
       alert: (text: string) => screen.alert(text),
     };
-    const governor = await findGovernorOf({ ...invocation, settings, terminal: beside }, invocation.rest);
+    const wish = {
+      ...invocation,
+      settings,
+      terminal: beside,
+      capture: toCaptureWish(settings.capture, terminal.env),
+    };
+    const governor = await findGovernorOf(wish, invocation.rest);
     if (governor.kind === 'none') {
       screen.end();
       for (const each of governor.problems) terminal.err(`flyball run: ${each}\n`);
       return EXIT.failed;
     }
     if (settings.open && governor.sidecar) await openPage(governor.sidecar, beside);
+    const capture = captureCommand(toEnvironment(wish, governor), terminal.env, governor.sidecar?.captured);
     terminal.err(
-      describeIdleToolRules(governor.policies, settings, governor.providers, terminal.env) +
+      (settings.summary === 'text' ? capture.note : '') +
+        describeIdleToolRules(governor.policies, settings, governor.providers, terminal.env) +
         describeUnclearProviders(terminal.env, settings.upstreams, settings.join !== undefined) +
-        governor.warnings,
+        governor.warnings +
+        capture.warnings,
     );
-    const environment = geminiEnvironment(invocation.rest, terminal, {
-      ...withForwardProxy(
-        governedEnvironment(terminal.env, governor.url, governor.providers, settings.upstreams),
-        governor.proxy,
-      ),
-      ...grpcEnvironment(governor.grpcTarget),
-    });
-    const env = invocation.settings.clientLimits ? clientLimitsEnvironment(environment) : environment;
-    const redirected = client.redirect({ words: invocation.rest, env }, governor.url);
+    const redirected = client.redirect({ words: invocation.rest, env: capture.env }, governor.url);
     const end = await runChild(redirected.words, redirected.env);
+    capture.remove();
     const usage = await governor.leave();
     screen.end();
     terminal.err(describeEnd(invocation, end, { heading: governor.heading, usage }));
     return exitCodeOf(end);
   },
 };
+
+/** The command's variables, with its base URLs at the sidecar. */
+function toEnvironment(
+  { settings, rest, terminal }: RunInvocation,
+  { url, providers, proxy, grpcTarget }: Extract<CommandGovernor, { kind: 'found' }>,
+): NodeJS.ProcessEnv {
+  const env = geminiEnvironment(rest, terminal, {
+    ...withForwardProxy(governedEnvironment(terminal.env, url, providers, settings.upstreams), proxy),
+    ...grpcEnvironment(grpcTarget),
+  });
+  return settings.clientLimits ? clientLimitsEnvironment(env) : env;
+}
 
 function usageProblem({ settings, given, words, rest, terminal }: RunInvocation): string | undefined {
   if (words.length > 0) return `unexpected argument "${words[0]}". Put the command to run after --`;
@@ -173,6 +192,8 @@ function usageProblem({ settings, given, words, rest, terminal }: RunInvocation)
   if (problem !== undefined) return problem;
   if (isTeam && settings.forwardProxy)
     return '--forward-proxy: a team server is no proxy for other machines; leave it out';
+  if (settings.join !== undefined && given.has('capture') && settings.capture !== 'off')
+    return `${given.get('capture')}: a joined sidecar captures no calls; leave it out, or run without --join`;
   // An empty variable is more likely a mistake in a script than the wish to run without limits.
   const needsPolicies = terminal.env[TABLE.policies.env] === '';
   if (settings.join === undefined)
@@ -203,6 +224,7 @@ function describeEnd(
     env: terminal.env,
     upstreams: settings.upstreams,
     isJoined: settings.join !== undefined,
+    capture: settings.join === undefined ? settings.capture : 'off',
   };
   return settings.summary === 'text' ? summary + describeUngoverned(command, usage) : summary;
 }

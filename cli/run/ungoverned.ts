@@ -7,6 +7,7 @@ import type { UsageRow } from '../../sidecar/records/usage-totals.ts';
 import type { NamedUpstreams } from '../../wire/base-urls.ts';
 import { isUsed, standardProviders } from '../../wire/base-urls.ts';
 import { setupHintOf } from '../../wire/clients.ts';
+import type { CaptureMode } from '../capture/capture-setting.ts';
 import { findBedrockFix } from '../serve/environment.ts';
 
 const VARIABLES = standardProviders(PROVIDERS).flatMap(({ baseUrlVariables }) =>
@@ -15,6 +16,11 @@ const VARIABLES = standardProviders(PROVIDERS).flatMap(({ baseUrlVariables }) =>
 
 const OLLAMA_HINT =
   'flyball: if it calls Ollama, set OLLAMA_HOST=127.0.0.1:11434 (for LiteLLM, OLLAMA_API_BASE=http://127.0.0.1:11434)\n';
+
+const CAPTURE_LEADS = {
+  hooks: 'if the agent is written neither in Node nor in Python, give --capture all',
+  all: 'if it calls a host that is not in docs/capture.md, name that with --upstream NAME=API+URL',
+} as const;
 
 /** Variables that give an AWS SDK a region or credentials. */
 const AWS_VARIABLE =
@@ -26,13 +32,16 @@ type EndedCommand = {
   readonly env: NodeJS.ProcessEnv;
   readonly upstreams: NamedUpstreams | undefined;
   readonly isJoined: boolean;
+  readonly capture: CaptureMode;
 };
 
 /** Says how to point the agent at the sidecar; '' if any call arrived. */
 export function describeUngoverned(command: EndedCommand, usage: readonly UsageRow[]): string {
   // A wrong path and a WebSocket are denied before an upstream is known, so they do not count.
   if (usage.some(({ admitted, upstream }) => admitted > 0 || upstream !== 'unknown')) return '';
-  const { words, env, upstreams, isJoined } = command;
+  const { words, env, upstreams, isJoined, capture } = command;
+  if (capture !== 'off')
+    return `flyball: nothing was governed: ${setupHintOf(words) ?? CAPTURE_LEADS[capture]}\n`;
   const fix = mayCallAws(env) ? findBedrockFix(env, upstreams, isJoined) : undefined;
   const ofBedrock = fix === undefined ? '' : `flyball: if it makes calls to Amazon Bedrock, ${fix}\n`;
   const lead = setupHintOf(words);

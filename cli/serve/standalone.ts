@@ -58,6 +58,8 @@ export type StandaloneOptions = {
   /** See SidecarParts. */
   readonly team?: SidecarParts['team'];
   /** See SidecarParts. */
+  readonly capture?: SidecarParts['capture'];
+  /** See SidecarParts. */
   callLimited?(call: LimitedCall): void;
 };
 
@@ -102,6 +104,7 @@ async function startOnFreePorts(
         ...toParts(standalone, upstreams, policiesChanged),
         budgets: standalone.budgets,
         team: standalone.team,
+        capture: standalone.capture,
         confirmation,
         namesAgent: standalone.settings.control
           ? undefined

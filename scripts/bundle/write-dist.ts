@@ -1,7 +1,7 @@
 // Writes the runnable files, which are the same for a checkout, a package and an image.
 
 import { createHash } from 'node:crypto';
-import { readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { build, type RolldownOutput } from 'rolldown';
 import { BUILD_ID_FILE } from '../../cli/launcher/build-id.ts';
@@ -33,6 +33,9 @@ export async function writeDist(
   for (const file of program.output) if (file.type === 'chunk') id.update(file.fileName).update(file.code);
   writeFileSync(join(unfinished, BUILD_ID_FILE), id.digest('hex'));
   const launchers = await build(launcherBundles(unfinished));
+  cpSync(join(import.meta.dirname, '../../cli/capture/hooks'), join(unfinished, 'hooks'), {
+    recursive: true,
+  });
   const page = await build(pageBundle(root));
 
   const packages = findBundledPackages([program, ...launchers, page, ...bundles]);

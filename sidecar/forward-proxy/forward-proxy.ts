@@ -11,7 +11,7 @@ import { fieldValue, NO_FIELDS } from '../http1/fields.ts';
 import type { Messages } from '../http1/request-handler.ts';
 import { OTHER_SERVICE } from '../protocol/providers.ts';
 import { routeOf } from '../protocol/route.ts';
-import { toProxyUrl, type UpstreamProxy } from '../upstream/proxy-dispatcher.ts';
+import { toProxyUrl } from '../upstream/proxy-dispatcher.ts';
 import { parseTarget, type UpstreamTarget } from '../upstream/target.ts';
 import {
   hostOf,
@@ -23,6 +23,7 @@ import {
   portOf,
 } from './destination.ts';
 import { type HostSources, HostTable, type ProxiedHost } from './host-table.ts';
+import { findAllProxy } from './next-hop.ts';
 import { Tunnel } from './tunnel.ts';
 import { beginsRequest, toEstablished } from './tunnel-head.ts';
 
@@ -171,10 +172,4 @@ function ambiguityOf(host: ProxiedHost, { context }: ForwardPort, path: string):
   const target = parseTarget([], 'GET', `/upstream/host${path}`);
   const checked = target.kind === 'invalid' ? target : routeOf(OTHER_SERVICE, 'GET', path);
   return checked.kind === 'invalid' ? malformed(checked.problem) : undefined;
-}
-
-/** Programs that read ALL_PROXY prefer HTTP_PROXY, which now names the sidecar. */
-function findAllProxy(env: NodeJS.ProcessEnv): UpstreamProxy | undefined {
-  const all = env.all_proxy || env.ALL_PROXY;
-  return all ? { httpProxy: all, httpsProxy: all, noProxy: env.no_proxy || env.NO_PROXY || '' } : undefined;
 }

@@ -21,6 +21,12 @@ export function nextHopOf(
   return text === '' ? undefined : new URL(toProxyUrl(text));
 }
 
+/** The proxy of a user who has only ALL_PROXY. Programs prefer the variables that now name the sidecar. */
+export function findAllProxy(env: NodeJS.ProcessEnv): UpstreamProxy | undefined {
+  const all = env.all_proxy || env.ALL_PROXY;
+  return all ? { httpProxy: all, httpsProxy: all, noProxy: env.no_proxy || env.NO_PROXY || '' } : undefined;
+}
+
 /** Reads NO_PROXY as curl does, and also accepts a port: a name covers its subdomains. */
 function isExempt({ host, port }: ProxyDestination, noProxy: string): boolean {
   const covers = (entry: string): boolean => {

@@ -1,5 +1,5 @@
-// One tunnel: a CONNECT, or a WebSocket to a plain HTTP host. It is a single tool call that lasts until either side
-// closes. Its bytes are not read.
+// One tunnel: a CONNECT, or a WebSocket to a plain HTTP host. It is a single tool call that lasts until both sides
+// have closed. Its bytes are not read.
 
 import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
@@ -156,8 +156,8 @@ export class Tunnel implements TrackedRequest {
       );
     }
     far.on('error', () => this.#cut('upstream-broken'));
-    near.on('finish', () => near.destroy());
-    near.pipe(far, { end: false }).pipe(near);
+    far.allowHalfOpen = true;
+    near.pipe(far).pipe(near);
   }
 
   /** Answers an allowed call that was never connected. */

@@ -1,4 +1,4 @@
-// The interface between the HTTP port and the forward proxy (../forward-proxy/).
+// The interface between the HTTP port and the front ends for other hosts: ../forward-proxy/ and ../capture/.
 
 import type { Denial } from '../../core/denial/denial.ts';
 import type { Messages } from '../http1/request-handler.ts';
@@ -14,7 +14,7 @@ export type TrackedRequest = Pick<
   'place' | 'agent' | 'isHeld' | 'start' | 'topUp' | 'cancelIf' | 'interruptIfStopped' | 'stopIfHeld' | 'stop'
 >;
 
-/** What the HTTP port does for the forward proxy. */
+/** What the HTTP port does for such a front end. */
 export type ForwardPort = {
   readonly context: ProxyContext;
   readonly roster: AgentRoster;

@@ -5,6 +5,7 @@ import type { Log } from '../../runtime/log.ts';
 import { DeniedCallers } from '../call/denied-callers.ts';
 import { OpenCalls, type OpenCount } from '../call/open-calls.ts';
 import { HttpServer } from '../http1/http-server.ts';
+import type { OpenSocket } from '../http1/socket-reads.ts';
 import { createHeaderRoles } from '../identity/header-roles.ts';
 import { SubagentTree } from '../identity/subagent-tree.ts';
 import { OTHER_SERVICE } from '../protocol/providers.ts';
@@ -12,7 +13,7 @@ import type { Upstream } from '../upstream/upstream.ts';
 import { AgentCards } from './a2a/agent-cards.ts';
 import { BackgroundJobs } from './background-jobs.ts';
 import { SecondCapRejections } from './cap-edits.ts';
-import type { TrackedRequest } from './forward-front-end.ts';
+import type { ForwardFrontEnd, TrackedRequest } from './forward-front-end.ts';
 import { HeldBodies, maxHeldBytes } from './held-bodies.ts';
 import type { Cancellation } from './mcp-cancellation.ts';
 import type { ProxyContext } from './proxy-context.ts';
@@ -128,6 +129,11 @@ export class HttpProxy {
   /** Listens; resolves to the port in use. Rejects with the system's error (EADDRINUSE, EACCES). */
   listen(host: string, port: number): Promise<number> {
     return this.#server.listen(host, port);
+  }
+
+  /** Serves a connection that came to another port. Its requests go to `frontEnd`, or else where those of this port do. */
+  accept(open: OpenSocket, frontEnd?: ForwardFrontEnd): void {
+    this.#server.accept(open, frontEnd === undefined ? this.#router : this.#router.through(frontEnd));
   }
 
   /**

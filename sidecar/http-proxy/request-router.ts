@@ -97,10 +97,16 @@ export class RequestRouter implements RequestHandler {
   onRequest(messages: Messages): void {
     const { forward } = this.#options;
     if (forward === undefined) this.#serveRequest(messages);
-    else if (!this.#port.isTakingCalls()) {
-      messages.response.keepsAlive = false;
-      this.#deny(messages, stopping(messages.connection.id));
-    } else if (!forward.serve(messages, this.#forwardPort)) this.#serveRequest(messages);
+    else this.#serveThrough(forward, messages);
+  }
+
+  /** The handler of a connection whose requests this front end sees first. */
+  through(frontEnd: ForwardFrontEnd): RequestHandler {
+    return {
+      onRequest: (messages) => this.#serveThrough(frontEnd, messages),
+      onFault: (fault, request) => this.onFault(fault, request),
+      onHttp2: (socket, handover) => this.onHttp2(socket, handover),
+    };
   }
 
   onFault(fault: RequestFault, request: RequestHead | undefined): WholeResponse {
@@ -116,15 +122,16 @@ export class RequestRouter implements RequestHandler {
     void this.#sockets?.then((sockets) => sockets?.drain());
   }
 
+  #serveThrough(frontEnd: ForwardFrontEnd, messages: Messages): void {
+    if (!this.#port.isTakingCalls()) this.#denyAndClose(messages, stopping(messages.connection.id));
+    else if (!frontEnd.serve(messages, this.#forwardPort)) this.#serveRequest(messages);
+  }
+
   #serveRequest(messages: Messages): void {
-    const { request, response, connection } = messages;
-    // An offer of HTTP/2 may be ignored (RFC 9110, 7.8), and some clients always make it.
-    const isSwitch =
-      request.method === 'CONNECT' ||
-      ((request.upgrade ?? 'h2c').toLowerCase() !== 'h2c' && this.#socketKindOf(messages) === undefined);
-    if (isSwitch || !this.#port.isTakingCalls()) {
-      response.keepsAlive = false;
-      this.#deny(messages, isSwitch ? upgradeNotForwarded(request.upgrade) : stopping(connection.id));
+    const { request, connection } = messages;
+    const isDenied = isSwitch(request) && !this.#opensSocket(messages);
+    if (isDenied || !this.#port.isTakingCalls()) {
+      this.#denyAndClose(messages, isDenied ? upgradeNotForwarded(request.upgrade) : stopping(connection.id));
       return;
     }
     const isMet = request.expectation === undefined || request.expectation === '100-continue';
@@ -162,8 +169,10 @@ export class RequestRouter implements RequestHandler {
   }
 
   #serveUpstream(messages: Messages, target: UpstreamTarget, upstream: Upstream): void {
-    const kind = this.#socketKindOf(messages);
+    const kind = this.#socketKindOf(messages, target, upstream);
     if (kind !== undefined) void this.#serveSocket({ kind, messages, target, upstream });
+    else if (isSwitch(messages.request))
+      this.#denyAndClose(messages, upgradeNotForwarded(messages.request.upgrade));
     else if (upstream.service !== OTHER_SERVICE || upstream.isStdio) this.#admit(messages, target, upstream);
     else this.#taskRouter.route(messages, target, (call) => this.#start(call, target, upstream));
   }
@@ -174,21 +183,26 @@ export class RequestRouter implements RequestHandler {
       .catch(() => undefined);
     const sockets = await this.#sockets;
     if (sockets !== undefined) sockets.serve(request);
-    else {
-      request.messages.response.keepsAlive = false;
-      this.#deny(request.messages, SOCKETS_NOT_LOADED, request.target.agent);
-    }
+    else this.#denyAndClose(request.messages, SOCKETS_NOT_LOADED, request.target.agent);
+  }
+
+  #opensSocket(messages: Messages): boolean {
+    const target = this.#parseTarget(messages.request.method, messages.request.target);
+    if (target.kind !== 'upstream') return false;
+    const upstream = this.#options.upstreams.get(target.address);
+    return upstream !== undefined && this.#socketKindOf(messages, target, upstream) !== undefined;
   }
 
   /** Undefined unless the request opens a WebSocket that the sidecar serves. */
-  #socketKindOf({ request, switchProtocols }: Messages): SocketKind | undefined {
+  #socketKindOf(
+    { request, switchProtocols }: Messages,
+    target: UpstreamTarget,
+    { service }: Upstream,
+  ): SocketKind | undefined {
     if (switchProtocols === undefined || this.#options.openSockets === undefined) return undefined;
     if (request.method !== 'GET' || request.upgrade?.toLowerCase() !== 'websocket') return undefined;
-    const target = this.#parseTarget(request.method, request.target);
-    if (target.kind !== 'upstream') return undefined;
-    const service = this.#options.upstreams.get(target.address)?.service;
     // After a 426 the client calls over HTTP, where its signature is renewed.
-    return service && !isSigned(request, service) ? socketKindOf(service, target.path) : undefined;
+    return isSigned(request, service) ? undefined : socketKindOf(service, target.path);
   }
 
   #serveOwn(messages: Messages, target: OwnTarget): void {
@@ -219,12 +233,18 @@ export class RequestRouter implements RequestHandler {
     }
     const denyCall = (reason: Denial): void => this.#deny(messages, reason, target.agent);
     this.#signed.admit(messages, upstream, {
+      isForUpstream: target.isAbsolute === true,
       deny: denyCall,
       start: (checked, signing) =>
         this.#port.isTakingCalls()
           ? this.#start(checked, target, signing)
           : denyCall(stopping(messages.connection.id)),
     });
+  }
+
+  #denyAndClose(messages: Messages, reason: Denial, agent?: string): void {
+    messages.response.keepsAlive = false;
+    this.#deny(messages, reason, agent);
   }
 
   #deny({ request, response }: Messages, reason: Denial, agent?: string): void {
@@ -250,6 +270,11 @@ export class RequestRouter implements RequestHandler {
 
 const NO_HEADERS: ReadonlyMap<string, string> = new Map();
 const NO_TARGET = { upstream: UNKNOWN, service: OTHER_SERVICE, method: '', path: '' };
+
+/** An offer of HTTP/2 may be ignored (RFC 9110, 7.8), and some clients always make it. */
+function isSwitch({ method, upgrade = 'h2c' }: RequestHead): boolean {
+  return method === 'CONNECT' || upgrade.toLowerCase() !== 'h2c';
+}
 
 function describeMissing(name: string): string {
   const provider = PROVIDERS.find((each) => each.name === name);

@@ -10,8 +10,10 @@ import type { AwsSigner, SigningSettings } from '../upstream/aws/aws-signer.ts';
 import type { Upstream } from '../upstream/upstream.ts';
 import { bodyTooLarge } from './http-denials.ts';
 
-/** One of these is called once, unless the client disconnects first. */
+/** `start` or `deny` is called once, unless the client disconnects first. */
 type Outcomes = {
+  /** The client has signed for the upstream's own host, not for the sidecar. */
+  readonly isForUpstream: boolean;
   /** `upstream` signs what is sent to it. */
   start(messages: Messages, upstream: Upstream): void;
   deny(denial: Denial): void;
@@ -68,7 +70,7 @@ export class SignedRequests {
       ({ AwsSigner }) => new AwsSigner(this.#settings),
     );
     const result = await this.#signer
-      .then((signer) => signer.admit(request, sent, upstream))
+      .then((signer) => signer.admit(request, sent, upstream, outcomes.isForUpstream))
       .catch(() => NOT_LOADED);
     if (!connection.isOpen) return;
     if (result.kind === 'refused') {

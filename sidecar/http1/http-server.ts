@@ -5,17 +5,26 @@ import { listen } from '../../runtime/listen.ts';
 import { ConnectionSet } from './connection-set.ts';
 import type { RequestHandler, ServerBounds } from './request-handler.ts';
 import { ServerConnection } from './server-connection.ts';
+import { type OpenSocket, takeOver } from './socket-reads.ts';
 import { breakOff } from './write-batch.ts';
 
 export class HttpServer {
   readonly #server: Server;
   readonly #connections = new ConnectionSet<ServerConnection>();
+  readonly #bounds: ServerBounds;
+  #count = 0;
 
   constructor(handler: RequestHandler, bounds: ServerBounds) {
-    let count = 0;
+    this.#bounds = bounds;
     this.#server = createServer({ noDelay: true, pauseOnConnect: true }, (socket) =>
-      this.#connections.add(new ServerConnection(socket, ++count, handler, bounds)),
+      this.accept((onBytes) => takeOver(socket, onBytes), handler),
     );
+  }
+
+  /** Serves a connection like those of its own port, and closes it with them. */
+  accept(open: OpenSocket, handler: RequestHandler): void {
+    this.#count += 1;
+    this.#connections.add(new ServerConnection(open, this.#count, handler, this.#bounds));
   }
 
   /** True from `listen` until `close`. */

@@ -18,7 +18,7 @@ import type {
   ServerBounds,
   TakenConnection,
 } from './request-handler.ts';
-import { takeOver } from './socket-reads.ts';
+import type { OpenSocket } from './socket-reads.ts';
 import { switchSocket } from './switched-socket.ts';
 import { flushBatch } from './write-batch.ts';
 
@@ -51,14 +51,14 @@ export class ServerConnection implements TimedConnection, BodySource, ResponseSi
   /** The bytes that arrived after the current request. */
   #pipelined = NO_BYTES;
   #isPaused = false;
+  #isTunnel = false;
   /** Undefined unless the client speaks HTTP/2. */
   #http2: TakenConnection | undefined;
   /** Set once the connection has switched protocols. It receives all further bytes. */
   #receive: ((bytes: Buffer) => void) | undefined;
 
-  /** Nothing must have been read from `accepted`. */
-  constructor(accepted: Socket, id: number, handler: RequestHandler, bounds: ServerBounds) {
-    const socket = takeOver(accepted, (bytes) => (this.#receive ? this.#receive(bytes) : this.#read(bytes)));
+  constructor(open: OpenSocket, id: number, handler: RequestHandler, bounds: ServerBounds) {
+    const socket = open((bytes) => (this.#receive ? this.#receive(bytes) : this.#read(bytes)));
     this.socket = socket;
     this.idleMs = bounds.idleMs;
     this.deadlineMs = uptimeMs() + bounds.headMs;
@@ -66,9 +66,10 @@ export class ServerConnection implements TimedConnection, BodySource, ResponseSi
     this.#bounds = bounds;
     this.#named = { id, isOpen: true };
     this.#heads = new HeadReader(bounds.maxHeadBytes);
-    // A client that half-closes cannot be distinguished from one that has disconnected.
     const close = (): void => this.#close();
-    socket.on('end', close).on('error', close).on('close', close);
+    // A client that half-closes cannot be distinguished from one that has disconnected. A tunnel leaves that to its host.
+    socket.on('end', () => this.#isTunnel || close());
+    socket.on('error', close).on('close', close);
     socket.on('drain', () => this.#current?.response.notify('drain'));
   }
 
@@ -129,7 +130,7 @@ export class ServerConnection implements TimedConnection, BodySource, ResponseSi
       this.#fail('malformed');
       return;
     }
-    this.socket.pause();
+    this.socket.pause().removeAllListeners('data');
     const bytes = Buffer.concat([Buffer.from(HTTP2_HEAD), rest]);
     try {
       this.#http2 = await handler.onHttp2(this.socket, { id: this.#named.id, bytes, handler, bounds });
@@ -181,10 +182,13 @@ export class ServerConnection implements TimedConnection, BodySource, ResponseSi
     const early = this.#pipelined;
     const readFirst = (first: Buffer): void => {
       this.#receive = isHttp(first) ? undefined : receive;
-      if (this.#receive === undefined) this.#release();
+      this.#isTunnel = this.#receive !== undefined;
+      if (!this.#isTunnel) this.#release();
       (this.#receive ?? this.#read).call(this, first);
     };
     this.#receive = readFirst;
+    this.#isTunnel = true;
+    this.socket.allowHalfOpen = true;
     this.#pipelined = NO_BYTES;
     this.adjustFlow();
     flushBatch();

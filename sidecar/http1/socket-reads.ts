@@ -27,6 +27,17 @@ export function readsFor(onBytes: (bytes: Buffer) => void): OnReadOpts {
   };
 }
 
+/** Gives the socket of a connection, whose bytes then go to `onBytes`. */
+export type OpenSocket = (onBytes: (bytes: Buffer) => void) => Socket;
+
+/** Like `takeOver`, for a paused connection of which `first`, and nothing else, has been read. */
+export function takeOverAfter(accepted: Socket, first: Buffer): OpenSocket {
+  return (onBytes) => {
+    queueMicrotask(() => onBytes(first));
+    return takeOver(accepted, onBytes);
+  };
+}
+
 /**
  * Moves a connection that a server accepted with `pauseOnConnect` to a new socket that reads into the shared buffer.
  * The server no longer counts the connection.

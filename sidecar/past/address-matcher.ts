@@ -1,5 +1,6 @@
 // Maps a remote address to an upstream, and rates how certain the match is.
 
+import { lookup, lookupService } from 'node:dns/promises';
 import { BlockList, isIP } from 'node:net';
 import { setTimeout as pause } from 'node:timers/promises';
 import type { Clock } from '../../runtime/clock.ts';
@@ -11,6 +12,11 @@ import { formatEndpoint, type TcpEndpoint, toPlainAddress } from './endpoint.ts'
 export type DnsResolver = {
   addressesOf(host: string): Promise<readonly string[]>;
   nameOf(address: string): Promise<string>;
+};
+
+export const SYSTEM_NAMES: DnsResolver = {
+  addressesOf: async (host) => (await lookup(host, { all: true })).map(({ address }) => address),
+  nameOf: async (address) => (await lookupService(address, 0)).hostname,
 };
 
 /** `sure`: only the upstream is at that address. `hint`: other sites may share it. */

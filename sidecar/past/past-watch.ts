@@ -1,11 +1,10 @@
 // Detects calls that bypass the sidecar of a pod. It runs on a timer, so no call waits for it.
 
-import { lookup, lookupService } from 'node:dns/promises';
 import type { Clock } from '../../runtime/clock.ts';
 import type { Log } from '../../runtime/log.ts';
 import type { PodTraffic } from '../../wire/pod-traffic.ts';
 import type { Metrics } from '../metrics.ts';
-import { AddressMatcher, type DnsResolver } from './address-matcher.ts';
+import { AddressMatcher, SYSTEM_NAMES } from './address-matcher.ts';
 import type { PodRoutes } from './destinations.ts';
 import type { TcpEndpoint } from './endpoint.ts';
 import { ForeignConnections, type ForeignOptions } from './foreign-connections.ts';
@@ -28,11 +27,6 @@ const LONGEST_PAUSE_MS = 45_000;
 
 /** Within these bounds, the pause is this many times as long as reading the table took. */
 const PAUSE_FACTOR = 100;
-
-const SYSTEM_NAMES: DnsResolver = {
-  addressesOf: async (host) => (await lookup(host, { all: true })).map(({ address }) => address),
-  nameOf: async (address) => (await lookupService(address, 0)).hostname,
-};
 
 /** Nothing is read before `start` or `scan`. */
 export class PastWatch {

@@ -12,6 +12,8 @@ export type TcpSocket = {
   readonly local: TcpEndpoint;
   readonly remote: TcpEndpoint;
   readonly uid: number;
+  /** As the links in /proc/PID/fd have it. */
+  readonly inode: string;
 };
 
 /** Whether a socket is wanted. Its addresses are decoded only then. */
@@ -48,14 +50,14 @@ async function readFamily(path: string, isWanted: SocketFilter): Promise<readonl
     return { address, port };
   };
   for await (const lines of readWholeLines(path)) {
-    for (const [, local, localHex = '', remote, remoteHex = '', code = '', uid, inode] of lines.matchAll(
+    for (const [, local, localHex = '', remote, remoteHex = '', code = '', uid, inode = ''] of lines.matchAll(
       ROW,
     )) {
       const state = toState(code, inode);
       const [localPort, remotePort] = [Number.parseInt(localHex, 16), Number.parseInt(remoteHex, 16)];
       if (state === undefined || !isWanted(state, localPort, remotePort)) continue;
       const ends = { local: toEndpoint(local, localPort), remote: toEndpoint(remote, remotePort) };
-      sockets.push({ state, ...ends, uid: Number(uid) });
+      sockets.push({ state, ...ends, uid: Number(uid), inode });
     }
   }
   return sockets;
@@ -71,7 +73,7 @@ async function* readWholeLines(path: string): AsyncIterable<string> {
   }
 }
 
-function toState(code: string, inode: string | undefined): TcpSocket['state'] | undefined {
+function toState(code: string, inode: string): TcpSocket['state'] | undefined {
   if (UNCONNECTED.has(code)) return undefined;
   if (code === LISTEN) return 'listening';
   return inode === '0' ? 'closed' : 'open';

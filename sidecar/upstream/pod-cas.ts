@@ -37,7 +37,7 @@ export class PodCas {
   }
 
   #read(path: string): string[] {
-    const found = filesAt(path).flatMap(certificatesIn);
+    const found = readCertificates(path);
     if (found.length === 0)
       this.#log.warn(
         'no CA certificate can be read: the file must exist, hold PEM, and be readable for all users',
@@ -47,6 +47,11 @@ export class PodCas {
       );
     return found;
   }
+}
+
+/** The PEM certificates in a file, or in the files of a folder. None if it cannot be read. */
+export function readCertificates(path: string): string[] {
+  return filesAt(path).flatMap(certificatesIn);
 }
 
 function statOf(path: string): Stats | undefined {

@@ -8,6 +8,7 @@ import { fieldValue } from '../../http1/fields.ts';
 import type { RequestHead } from '../../http1/head.ts';
 import type { SidecarSettings } from '../../settings/settings.ts';
 import type { Upstream } from '../upstream.ts';
+import { UnsentError } from '../upstream-error.ts';
 import {
   type AwsKeys,
   type ClientSignature,
@@ -55,8 +56,16 @@ export class AwsSigner {
     this.#written = knownEnvironments(process.env, containers, AWS_KEY_VARIABLES).flatMap(keysIn);
   }
 
-  /** `request` has a signature, and `body` is all of its body. Rejects only if code cannot be loaded. */
-  async admit(request: RequestHead, body: Buffer, upstream: Upstream): Promise<SigningResult> {
+  /**
+   * `request` has a signature, and `body` is all of its body. If that signature `isForUpstream`, keys are needed only
+   * for an edited request. Rejects only if code cannot be loaded.
+   */
+  async admit(
+    request: RequestHead,
+    body: Buffer,
+    upstream: Upstream,
+    isForUpstream = false,
+  ): Promise<SigningResult> {
     const scope = readSignature(request.fields);
     if (scope === undefined || !SERVICES.has(scope.service)) return refused(PROBLEMS.malformed);
     const { host, region = scope.region, service = scope.service } = readOrigin(upstream.origin);
@@ -73,15 +82,23 @@ export class AwsSigner {
       fields,
       bodyHash: given.bodyHash,
     };
-    const keys = await this.#chooseKeys(parts, scope);
+    const isKept = isForUpstream && !this.#signsAny && parts.host === host;
+    const keys = isKept ? () => this.#keysForEdit(parts, scope) : await this.#chooseKeys(parts, scope);
     if (typeof keys === 'string') return refused(keys);
     const dispatcher = new SigningDispatcher(upstream.dispatcher, {
       host,
       scope: { region, service, headerNames: scope.headerNames },
       keys,
       given,
+      signed: isKept ? parts : undefined,
     });
     return { kind: 'signed', upstream: { ...upstream, dispatcher }, accessKeyId: scope.accessKeyId };
+  }
+
+  async #keysForEdit(parts: SignedParts, signature: ClientSignature): Promise<AwsKeys> {
+    const keys = await this.#chooseKeys(parts, signature);
+    if (typeof keys === 'string') throw new UnsentError(`A limit or rule has edited this call. ${keys}`);
+    return keys();
   }
 
   /** The keys that the client has shown to have, or else with `any` the sidecar's own. A string is the problem. */

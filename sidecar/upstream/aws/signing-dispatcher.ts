@@ -4,7 +4,15 @@ import type { Dispatcher, OutgoingRequest, ResponseHandler, Transfer } from '../
 import { fieldValue, withoutFields } from '../../http1/fields.ts';
 import { IncomingBody } from '../../http1/incoming-body.ts';
 import { UnsentError } from '../upstream-error.ts';
-import { type AwsKeys, BODY_HASH, hashBody, type SigningScope, sign, toSigningTime } from './signature.ts';
+import {
+  type AwsKeys,
+  BODY_HASH,
+  hashBody,
+  type SignedParts,
+  type SigningScope,
+  sign,
+  toSigningTime,
+} from './signature.ts';
 
 /** Gives the current keys of one identity. Rejects if there are none. */
 export type KeySource = () => Promise<AwsKeys>;
@@ -16,6 +24,8 @@ export type Signing = {
   readonly keys: KeySource;
   /** The client's body and its hash, which serves again unless the body is edited. */
   readonly given: { readonly body: Buffer; readonly bodyHash: string };
+  /** The client's request, if its signature is good at this host. That is kept unless what it covers is edited. */
+  readonly signed?: SignedParts | undefined;
 };
 
 const LOST_KEYS = 'The AWS credentials of the sidecar could not be renewed: log in again, or check its role.';
@@ -37,7 +47,8 @@ export class SigningDispatcher implements Dispatcher {
       (signed) => {
         if (!isAborted) transfer = this.#inner.dispatch(signed, handler);
       },
-      () => isAborted || handler.onError(new UnsentError(LOST_KEYS)),
+      (error: unknown) =>
+        isAborted || handler.onError(error instanceof UnsentError ? error : new UnsentError(LOST_KEYS)),
     );
     return {
       pause: () => transfer?.pause(),
@@ -54,10 +65,15 @@ export class SigningDispatcher implements Dispatcher {
   }
 
   async #sign(request: OutgoingRequest): Promise<OutgoingRequest> {
-    const { host, scope, keys, given } = this.#signing;
+    const { host, scope, keys, given, signed } = this.#signing;
     const read = request.body instanceof IncomingBody ? given.body : request.body;
     const body = Array.isArray(read) ? Buffer.concat(read) : read;
     const bodyHash = body === given.body ? given.bodyHash : await hashBody(body);
+    if (signed?.bodyHash === bodyHash && isAsSigned(request, signed, scope)) {
+      const authorization = fieldValue(signed.fields, 'authorization') ?? '';
+      const fields = [...withoutFields(request.fields, ['authorization']), 'authorization', authorization];
+      return { ...request, body, fields };
+    }
     const fields = withoutFields(request.fields, [
       'authorization',
       'x-amz-date',
@@ -74,4 +90,17 @@ export class SigningDispatcher implements Dispatcher {
     );
     return { ...request, body, fields: [...fields, ...signature] };
   }
+}
+
+/** The dispatcher writes the host and the length, as the client had them. */
+function isAsSigned(
+  { target, fields }: OutgoingRequest,
+  signed: SignedParts,
+  { headerNames }: SigningScope,
+): boolean {
+  const sent = headerNames.filter((name) => !['host', ':authority', 'content-length'].includes(name));
+  return (
+    target === signed.target &&
+    sent.every((name) => fieldValue(fields, name) === fieldValue(signed.fields, name))
+  );
 }

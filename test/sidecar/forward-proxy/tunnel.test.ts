@@ -2,6 +2,7 @@
 
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
+import { text } from 'node:stream/consumers';
 import { describe, expect, it } from 'vitest';
 import { startAgent } from '../a2a/agent.ts';
 import { begin, connect } from '../a2a/world.ts';
@@ -62,6 +63,15 @@ describe('a tunnel', () => {
     [...world.tunnels][0]?.end();
     await once(first.socket, 'close');
     expect((await second).head).toContain(' 200 ');
+  });
+
+  it('carries the answer to a client that has closed its writing side', async () => {
+    const world = await startProxy(policyOf([SLOT]));
+    const { socket } = await world.tunnel('a.test:443');
+    const sent = 'x'.repeat(1_000_000);
+    socket.allowHalfOpen = true;
+    expect((await text(socket.end(sent))).length).toBe(sent.length);
+    await untilClosed(world);
   });
 
   it('is charged its time while it is open, and no new one opens once that is used up', async () => {

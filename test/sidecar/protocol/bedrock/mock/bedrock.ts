@@ -1,7 +1,7 @@
 // A mock of Bedrock's runtime API. It checks signatures and requests, and has its own meter.
 
 import { once } from 'node:events';
-import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
+import { createServer, type IncomingMessage, type RequestListener, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import {
   type Answer,
@@ -29,6 +29,8 @@ export type MeteredCall = {
 
 export type MockBedrock = {
   readonly url: string;
+  /** Serves the requests of another server too, also those of HTTP/2. */
+  readonly serve: RequestListener;
   readonly calls: MeteredCall[];
   /** The parts of the next answers. When there are none, the model says `ANSWER`. */
   readonly script: (readonly Part[])[];
@@ -49,7 +51,7 @@ const MESSAGES = '/anthropic/v1/messages';
 
 export async function startBedrock(): Promise<MockBedrock> {
   const stalled = new Set<ServerResponse>();
-  const server = createServer((request, response) => {
+  const serve: RequestListener = (request, response) => {
     const pieces: Buffer[] = [];
     request
       .on('data', (piece) => pieces.push(piece))
@@ -58,10 +60,12 @@ export async function startBedrock(): Promise<MockBedrock> {
         if (!response.writableEnded && !response.destroyed)
           stalled.add(response.on('close', () => stalled.delete(response)));
       });
-  });
+  };
+  const server = createServer(serve);
   await once(server.listen(0, '127.0.0.1'), 'listening');
   const mock: MockBedrock = {
     url: `http://127.0.0.1:${(server.address() as AddressInfo).port}`,
+    serve,
     ...{ calls: [], script: [], stallAtBytes: undefined, rejected: 0 },
     get openStreams() {
       return stalled.size;

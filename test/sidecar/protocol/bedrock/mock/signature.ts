@@ -26,7 +26,7 @@ export function callerOf({ method, url = '', headers }: IncomingMessage, body: B
   );
   const signed = names.split(';');
   const mustBeSigned = [
-    'host',
+    ':authority' in headers && !signed.includes('host') ? ':authority' : 'host',
     ...Object.keys(headers).filter((name) => /^x-amz-(date|security-token)$/.test(name)),
   ];
   if (keys === undefined || keys.sessionToken !== headers['x-amz-security-token']) return undefined;
@@ -38,7 +38,12 @@ export function callerOf({ method, url = '', headers }: IncomingMessage, body: B
     method,
     path.split('/').map(encode).join('/'),
     query.split('&').sort().join('&'),
-    ...signed.map((name) => `${name}:${String(headers[name]).trim().replaceAll(/ +/g, ' ')}`),
+    ...signed.map(
+      (name) =>
+        `${name}:${String(headers[name] ?? headers[':authority'])
+          .trim()
+          .replaceAll(/ +/g, ' ')}`,
+    ),
     '',
     names,
     sha256(body),

@@ -1,0 +1,47 @@
+// The setting `--capture` of `flyball run`, and what the sidecar must know for it.
+
+import { existsSync } from 'node:fs';
+import { delimiter } from 'node:path';
+import { oneOf } from '../../runtime/setting-parsers.ts';
+import type { CaptureWish } from '../../sidecar/sidecar-parts.ts';
+
+export const CAPTURE = {
+  flag: '--capture',
+  env: 'FLYBALL_CAPTURE',
+  parser: oneOf(['off', 'hooks', 'all'] as const),
+  default: 'off',
+  doc: 'Govern the calls to model hosts and named upstreams that ignore the base URLs: those of Node and Python (hooks), or also those of programs that obey HTTPS_PROXY (all). See docs/capture.md.',
+} as const;
+
+export type CaptureMode = 'off' | CaptureWish['mode'];
+
+/** The variables with which clients replace their roots. */
+export const ROOT_VARIABLES = [
+  'SSL_CERT_FILE',
+  'CURL_CA_BUNDLE',
+  'REQUESTS_CA_BUNDLE',
+  'AWS_CA_BUNDLE',
+] as const;
+
+/** Where Debian, Red Hat and macOS keep the system's roots. */
+const SYSTEM_ROOTS = [
+  '/etc/ssl/certs/ca-certificates.crt',
+  '/etc/pki/tls/certs/ca-bundle.crt',
+  '/etc/ssl/cert.pem',
+];
+
+/** The file of the system's roots; undefined if there is none. */
+export function findSystemRoots(): string | undefined {
+  return SYSTEM_ROOTS.find(existsSync);
+}
+
+/** Undefined if nothing is captured. The sidecar verifies hosts in the agent's place, so it trusts what that does. */
+export function toCaptureWish(mode: CaptureMode, env: NodeJS.ProcessEnv): CaptureWish | undefined {
+  if (mode === 'off') return undefined;
+  const paths = [
+    findSystemRoots(),
+    ...ROOT_VARIABLES.map((name) => env[name]),
+    ...(env.SSL_CERT_DIR?.split(delimiter) ?? []),
+  ];
+  return { mode, caFiles: [...new Set(paths)].filter((path) => path !== undefined).filter(existsSync) };
+}

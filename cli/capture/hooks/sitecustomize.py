@@ -1,0 +1,148 @@
+# Loaded by PYTHONPATH into the Python processes of a governed command. A connection to a captured address goes to the
+# sidecar, and trusts its CA whatever roots the client has chosen. Python 2 must be able to parse this file.
+import os
+import sys
+
+FOLDER = os.path.dirname(__file__)
+# Stands for a captured host between the look-up and `connect`, because anyio keeps only the address of a look-up.
+MARK = "127.70.66.1"
+settings = {}
+
+
+def setting(name):
+    if not settings:
+        import json
+
+        try:
+            with open(os.path.join(FOLDER, "capture.json")) as file:
+                settings.update(json.load(file))
+        except (OSError, ValueError):
+            # The run has ended.
+            settings.update(names=(), addresses=())
+    return settings[name]
+
+
+def is_in(name, host, ending=""):
+    """As in a certificate, * stands for the first label."""
+    text = (host.decode("latin-1") if isinstance(host, bytes) else str(host)).lower().rstrip(".")
+    return text + ending in setting(name) or "*." + text.partition(".")[2] + ending in setting(name)
+
+
+def is_captured(host, port):
+    return is_in("addresses", host, ":%s" % {"https": 443, "http": 80}.get(port, port))
+
+
+def marked(host, port, flags):
+    """A server looks up its own address too, and `connect` knows the addresses of this machine."""
+    passive = 1
+    is_name = host not in ("localhost", b"localhost", "::1") and not str(host).replace(".", "").isdigit()
+    return MARK if is_name and not flags & passive and is_captured(host, port) else host
+
+
+def redirected(host, port):
+    return ("127.0.0.1", setting("port")) if host == MARK or is_captured(host, port) else None
+
+
+def hook_socket(socket):
+    look_up = socket.getaddrinfo
+
+    def getaddrinfo(host, port, family=0, type=0, proto=0, flags=0):
+        return look_up(marked(host, port, flags), port, family, type, proto, flags)
+
+    def redirecting(connect):
+        def wrapped(self, address):
+            is_tcp = self.family in (socket.AF_INET, socket.AF_INET6) and self.type & socket.SOCK_STREAM
+            other = is_tcp and isinstance(address, tuple) and len(address) > 1 and redirected(*address[:2])
+            if other and self.family == socket.AF_INET6:
+                other = ("::ffff:" + other[0], other[1])
+            return connect(self, other or address)
+
+        return wrapped
+
+    socket.getaddrinfo = getaddrinfo
+    socket.socket.connect = redirecting(socket.socket.connect)
+    socket.socket.connect_ex = redirecting(socket.socket.connect_ex)
+
+
+def hook_ssl(ssl):
+    def trusting(wrap):
+        def wrapped(self, *args, **kwargs):
+            # anyio passes the name by position.
+            names = [name for name in (kwargs.get("server_hostname"),) + args if isinstance(name, (str, bytes))]
+            if any(is_in("names", name) for name in names):
+                self.load_verify_locations(cadata=setting("ca"))
+            return wrap(self, *args, **kwargs)
+
+        return wrapped
+
+    ssl.SSLContext.wrap_socket = trusting(ssl.SSLContext.wrap_socket)
+    ssl.SSLContext.wrap_bio = trusting(ssl.SSLContext.wrap_bio)
+
+
+def hook_uvloop(uvloop):
+    """uvloop resolves and connects in C."""
+    look_up, create = uvloop.Loop.getaddrinfo, uvloop.Loop.create_connection
+
+    def getaddrinfo(self, host, port, **kwargs):
+        return look_up(self, marked(host, port, kwargs.get("flags", 0)), port, **kwargs)
+
+    def create_connection(self, protocol_factory, host=None, port=None, **kwargs):
+        other = host and redirected(host, port)
+        if other and kwargs.get("ssl") and not kwargs.get("server_hostname"):
+            kwargs["server_hostname"] = host
+        return create(self, protocol_factory, *(other or (host, port)), **kwargs)
+
+    uvloop.Loop.getaddrinfo = getaddrinfo
+    uvloop.Loop.create_connection = create_connection
+
+
+def hook_aiohttp(resolver):
+    """Where aiodns is installed, aiohttp resolves names in C."""
+    resolver.DefaultResolver = resolver.ThreadedResolver
+
+
+HOOKS = {"socket": hook_socket, "ssl": hook_ssl, "uvloop": hook_uvloop, "aiohttp.resolver": hook_aiohttp}
+
+
+def hook(module):
+    try:
+        HOOKS[module.__name__](module)
+    except Exception:
+        # Another module of that name, or a version that is built otherwise. The program goes on without this hook.
+        pass
+
+
+class Finder:
+    """Hooks a module when it is imported, so that a program without network pays nothing."""
+
+    @staticmethod
+    def find_spec(name, path=None, target=None):
+        if name not in HOOKS:
+            return None
+        others = (each for each in sys.meta_path if each is not Finder and hasattr(each, "find_spec"))
+        spec = next(filter(None, (each.find_spec(name, path, target) for each in others)), None)
+        if spec and hasattr(spec.loader, "exec_module"):
+            run = spec.loader.exec_module
+            spec.loader.exec_module = lambda module: (run(module), hook(module))
+        return spec
+
+
+def run_hidden():
+    """Runs the sitecustomize that this file hides, and leaves that one for `import sitecustomize`."""
+    from importlib.machinery import PathFinder
+
+    spec = PathFinder.find_spec("sitecustomize", [path for path in sys.path if path != FOLDER])
+    if spec and spec.loader:
+        from importlib.util import module_from_spec
+
+        # The hooks need the globals of this module to live on.
+        sys.modules["flyball_capture"] = sys.modules["sitecustomize"]
+        sys.modules["sitecustomize"] = module_from_spec(spec)
+        spec.loader.exec_module(sys.modules["sitecustomize"])
+
+
+if sys.version_info >= (3, 6):
+    for loaded in set(HOOKS) & set(sys.modules):
+        hook(sys.modules[loaded])
+    sys.meta_path.insert(0, Finder)
+    run_hidden()

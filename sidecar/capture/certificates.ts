@@ -1,0 +1,117 @@
+// A CA and the one server certificate that it signs. They are written in DER here, because a library for X.509 would
+// add 300 ms and 24 MiB to each run. The profile is what Python, Go, rustls, Java, Node and curl all accept.
+
+import { createHash, generateKeyPairSync, type KeyObject, randomBytes, sign } from 'node:crypto';
+
+/** In PEM. `key` is that of `cert`. */
+export type CaptureCertificates = { readonly ca: string; readonly cert: string; readonly key: string };
+
+const DAY_MS = 86_400_000;
+
+/** Apple's systems reject a server certificate that lasts more than 825 days. */
+const VALID_DAYS = 800;
+
+type Bytes = Uint8Array | readonly number[];
+type Party = { readonly name: Buffer; readonly spki: Buffer; readonly id: Buffer; readonly key: KeyObject };
+
+const OIDS = {
+  commonName: '550403',
+  ecdsaWithSha256: '2a8648ce3d040302',
+  subjectKeyId: '551d0e',
+  keyUsage: '551d0f',
+  subjectAltName: '551d11',
+  basicConstraints: '551d13',
+  nameConstraints: '551d1e',
+  authorityKeyId: '551d23',
+  extendedKeyUsage: '551d25',
+  serverAuth: '2b06010505070301',
+} as const;
+
+/**
+ * Certifies these DNS names, each of which may begin with `*.`. The CA can sign nothing else: its key does not outlive
+ * this call, and it is constrained to the names.
+ */
+export function createCertificates(names: readonly string[], wallMs: number): CaptureCertificates {
+  const [ca, server] = [createParty('Flyball CA'), createParty('Flyball sidecar')];
+  const permitted = names.map((name) => sequence(dnsName(name.replace(/^\*\./, ''))));
+  // An address and its mask, both all zeros, in IPv4 and in IPv6.
+  const everyAddress = [8, 32].map((bytes) => sequence(der(0x87, Buffer.alloc(bytes))));
+  return {
+    ca: issue(ca, ca, wallMs, [
+      critical('basicConstraints', sequence(der(0x01, [0xff]), der(0x02, [0]))),
+      critical('keyUsage', der(0x03, [1, 0b0000_0110])),
+      extension('subjectKeyId', der(0x04, ca.id)),
+      critical('nameConstraints', sequence(der(0xa0, ...permitted), der(0xa1, ...everyAddress))),
+    ]),
+    cert: issue(server, ca, wallMs, [
+      critical('basicConstraints', sequence()),
+      critical('keyUsage', der(0x03, [7, 0b1000_0000])),
+      extension('extendedKeyUsage', sequence(oid('serverAuth'))),
+      extension('authorityKeyId', sequence(der(0x80, ca.id))),
+      extension('subjectAltName', sequence(...names.map(dnsName))),
+    ]),
+    key: server.key.export({ type: 'pkcs8', format: 'pem' }).toString(),
+  };
+}
+
+function createParty(title: string): Party {
+  const { publicKey, privateKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' });
+  const spki = publicKey.export({ type: 'spki', format: 'der' });
+  const id = createHash('sha256').update(spki).digest().subarray(0, 20);
+  // OpenSSL finds an issuer by its name, so the CAs of two runs in one bundle must not share one.
+  const text = der(0x0c, Buffer.from(`${title} ${id.toString('hex', 0, 6)}`));
+  return { name: sequence(der(0x31, sequence(oid('commonName'), text))), spki, id, key: privateKey };
+}
+
+/** RFC 5280, 4.1. */
+function issue(subject: Party, issuer: Party, wallMs: number, extensions: readonly Buffer[]): string {
+  const algorithm = sequence(oid('ecdsaWithSha256'));
+  const body = sequence(
+    der(0xa0, der(0x02, [2])),
+    der(0x02, [0x40], randomBytes(15)),
+    algorithm,
+    issuer.name,
+    sequence(time(wallMs - DAY_MS), time(wallMs + VALID_DAYS * DAY_MS)),
+    subject.name,
+    subject.spki,
+    der(0xa3, sequence(...extensions)),
+  );
+  const signed = sequence(body, algorithm, der(0x03, [0], sign('sha256', body, issuer.key)));
+  const lines = signed.toString('base64').replaceAll(/.{1,64}/g, '$&\n');
+  return `-----BEGIN CERTIFICATE-----\n${lines}-----END CERTIFICATE-----\n`;
+}
+
+/** UTCTime until 2049, and GeneralizedTime after it. */
+function time(wallMs: number): Buffer {
+  const digits = `${new Date(wallMs).toISOString().replaceAll(/\D/g, '').slice(0, 14)}Z`;
+  return digits < '2050' ? der(0x17, Buffer.from(digits.slice(2))) : der(0x18, Buffer.from(digits));
+}
+
+function extension(name: keyof typeof OIDS, value: Buffer): Buffer {
+  return sequence(oid(name), der(0x04, value));
+}
+
+function critical(name: keyof typeof OIDS, value: Buffer): Buffer {
+  return sequence(oid(name), der(0x01, [0xff]), der(0x04, value));
+}
+
+function oid(name: keyof typeof OIDS): Buffer {
+  return der(0x06, Buffer.from(OIDS[name], 'hex'));
+}
+
+function dnsName(name: string): Buffer {
+  return der(0x82, Buffer.from(name));
+}
+
+function sequence(...parts: readonly Bytes[]): Buffer {
+  return der(0x30, ...parts);
+}
+
+/** One value: its tag, its length and its content (X.690, 8.1). */
+function der(tag: number, ...parts: readonly Bytes[]): Buffer {
+  const content = Buffer.concat(parts.map((part) => Uint8Array.from(part)));
+  const digits: number[] = [];
+  for (let rest = content.length; rest > 0; rest >>= 8) digits.unshift(rest & 0xff);
+  const length = content.length < 0x80 ? [content.length] : [0x80 | digits.length, ...digits];
+  return Buffer.concat([Uint8Array.from([tag, ...length]), content]);
+}

@@ -1,0 +1,89 @@
+// Notices on Linux when a descendant of this process is connected to a model host, and so has escaped the capture.
+
+import { readdir, readFile, readlink } from 'node:fs/promises';
+import type { Clock } from '../../runtime/clock.ts';
+import type { Log } from '../../runtime/log.ts';
+import { clientOfWord } from '../../wire/clients.ts';
+import { AddressMatcher, SYSTEM_NAMES } from '../past/address-matcher.ts';
+import type { Destination } from '../past/destinations.ts';
+import type { TcpEndpoint } from '../past/endpoint.ts';
+import { readSocketTable } from '../past/socket-table.ts';
+
+/** A model's answer takes longer, and clients keep their connection after it. */
+const PAUSE_MS = 1_000;
+
+/** With many processes or sockets, the pause is this many times as long as a scan took. */
+const PAUSE_FACTOR = 100;
+const LONGEST_PAUSE_MS = 10_000;
+
+export type DirectWatchOptions = {
+  readonly destinations: readonly Destination[];
+  /** The constant text of the warning. */
+  readonly warning: string;
+  readonly clock: Clock;
+  readonly log: Pick<Log, 'warn'>;
+};
+
+/** Warns once for each upstream. Returns a function that ends the watch. */
+export function watchDirectCalls({ destinations, warning, clock, log }: DirectWatchOptions): () => void {
+  const matcher = new AddressMatcher(destinations, SYSTEM_NAMES, clock);
+  const ports = new Set(destinations.map(({ port }) => port));
+  const named = new Set<string>();
+  let timer: NodeJS.Timeout | undefined;
+  const warnOf = async (pid: string, remotes: readonly TcpEndpoint[]): Promise<void> => {
+    for (const { upstream, address } of await matcher.judge(remotes)) {
+      const name = (await readFile(`/proc/${pid}/comm`, 'utf8')).trim();
+      if (timer === undefined || named.has(upstream) || clientOfWord(name)?.alsoConnectsTo === upstream)
+        continue;
+      named.add(upstream);
+      log.warn(warning, { name, upstream, address });
+    }
+  };
+  const scan = async (): Promise<void> => {
+    const startMs = clock.nowMs();
+    const connections = await findConnections(ports).catch(() => []);
+    const pauseMs = Math.max(PAUSE_MS, PAUSE_FACTOR * (clock.nowMs() - startMs));
+    // A process may end at any moment.
+    for (const [pid, remotes] of connections) await warnOf(pid, remotes).catch(() => undefined);
+    if (timer !== undefined) timer = setTimeout(scan, Math.min(pauseMs, LONGEST_PAUSE_MS)).unref();
+  };
+  timer = setTimeout(scan, PAUSE_MS).unref();
+  return () => {
+    clearTimeout(timer);
+    timer = undefined;
+  };
+}
+
+/** Each descendant that is connected to one of these ports, with where it is connected. */
+async function findConnections(
+  ports: ReadonlySet<number>,
+): Promise<readonly (readonly [string, TcpEndpoint[]])[]> {
+  const sockets = await readSocketTable('/proc/net', (state, _, port) => state === 'open' && ports.has(port));
+  const found: [string, TcpEndpoint[]][] = [];
+  for (const pid of sockets.length === 0 ? [] : await descendantsOf(String(process.pid))) {
+    const inodes = await socketsOf(pid);
+    const remotes = sockets.filter(({ inode }) => inodes.has(inode)).map(({ remote }) => remote);
+    if (remotes.length > 0) found.push([pid, remotes]);
+  }
+  return found;
+}
+
+async function descendantsOf(pid: string): Promise<readonly string[]> {
+  const found: string[] = [];
+  for (const thread of await readdir(`/proc/${pid}/task`).catch(() => [])) {
+    const children = await readFile(`/proc/${pid}/task/${thread}/children`, 'latin1').catch(() => '');
+    for (const child of children.match(/\d+/g) ?? []) found.push(child, ...(await descendantsOf(child)));
+  }
+  return found;
+}
+
+/** The inodes of a process's sockets. */
+async function socketsOf(pid: string): Promise<ReadonlySet<string>> {
+  const inodes = new Set<string>();
+  for (const fd of await readdir(`/proc/${pid}/fd`).catch(() => [])) {
+    const [, inode] =
+      /^socket:\[(\d+)\]$/.exec(await readlink(`/proc/${pid}/fd/${fd}`).catch(() => '')) ?? [];
+    if (inode !== undefined) inodes.add(inode);
+  }
+  return inodes;
+}

@@ -1,0 +1,87 @@
+// Starts to capture the calls that ignore the base URLs (docs/capture.md).
+
+import type { Clock } from '../../runtime/clock.ts';
+import type { Log } from '../../runtime/log.ts';
+import { hostOf, portOf } from '../forward-proxy/destination.ts';
+import type { HostSources } from '../forward-proxy/host-table.ts';
+import { findAllProxy } from '../forward-proxy/next-hop.ts';
+import type { HttpProxy } from '../http-proxy/http-proxy.ts';
+import { takeOverAfter } from '../http1/socket-reads.ts';
+import { toPodRoutes } from '../past/destinations.ts';
+import type { Captured, CaptureWish } from '../sidecar-parts.ts';
+import { PodCas } from '../upstream/pod-cas.ts';
+import { toProxyUrl } from '../upstream/proxy-dispatcher.ts';
+import { CapturePort, type Others } from './capture-port.ts';
+import { CapturedHosts } from './captured-hosts.ts';
+import { CapturedRequests } from './captured-requests.ts';
+import { createCertificates } from './certificates.ts';
+import { watchDirectCalls } from './direct-watch.ts';
+import { toOwnProxy, toTunnels } from './other-hosts.ts';
+
+type CaptureContext = {
+  readonly table: HostSources;
+  readonly proxy: HttpProxy;
+  /** The HTTP port, if it is the agent's proxy. */
+  readonly forwardPort: number | undefined;
+  readonly clock: Clock;
+  readonly log: Pick<Log, 'warn'>;
+};
+
+const DIRECT = {
+  hooks:
+    'a program is connected to an address of this upstream, past every limit: if it calls models there, give --capture all',
+  all: 'a program is connected to an address of this upstream, past every limit: if it calls models there, give it the base URL',
+} as const;
+
+/** Listens, and resolves to what the agent's hooks need. Close it after the HTTP port. */
+export async function openCapture(
+  { mode, caFiles }: CaptureWish,
+  { table, proxy, forwardPort, clock, log }: CaptureContext,
+): Promise<Captured & { close(): Promise<void> }> {
+  const options = {
+    ...table.options,
+    proxy: table.options.proxy ?? findAllProxy(process.env),
+    podCas: caFiles.length === 0 ? table.options.podCas : new PodCas(caFiles, log),
+  };
+  const hosts = new CapturedHosts({ ...table, options });
+  const certificates = createCertificates(hosts.names, clock.wallMs());
+  const hop =
+    forwardPort === undefined ? toPlainHop(options.proxy) : new URL(`http://127.0.0.1:${forwardPort}`);
+  const uncounted = mode === 'all' ? toTunnels(options, toOwnProxy(hop)) : toOwnProxy(hop);
+  const counted: Others = (socket, { bytes }) => proxy.accept(takeOverAfter(socket, bytes));
+  const server = new CapturePort({
+    hosts,
+    certificates,
+    proxy,
+    requests: {
+      http: new CapturedRequests('http', hosts, table.providers),
+      https: new CapturedRequests('https', hosts, table.providers),
+    },
+    others: forwardPort === undefined ? uncounted : counted,
+    log,
+  });
+  const port = await server.listen();
+  const { destinations } = toPodRoutes([...table.upstreams.values()], table.providers, options.proxy);
+  const endWatch =
+    process.platform === 'linux'
+      ? watchDirectCalls({ destinations, warning: DIRECT[mode], clock, log })
+      : undefined;
+  return {
+    mode,
+    port,
+    ca: certificates.ca,
+    names: hosts.names,
+    addresses: [...hosts.addresses, ...(hop === undefined ? [] : [`${hostOf(hop)}:${portOf(hop)}`])],
+    close: () => {
+      endWatch?.();
+      server.close();
+      return hosts.close();
+    },
+  };
+}
+
+/** The proxy that the agent uses for TLS, if the sidecar can read a CONNECT to it. */
+function toPlainHop(proxy: HostSources['options']['proxy']): URL | undefined {
+  const url = URL.parse(toProxyUrl(proxy?.httpsProxy || proxy?.httpProxy || ''));
+  return url?.protocol === 'http:' ? url : undefined;
+}

@@ -1,0 +1,128 @@
+// Real clients under `flyball run`, in a namespace where the providers' real names lead to mocks that count.
+
+import { execFile } from 'node:child_process';
+import { promisify } from 'node:util';
+import { expect, it } from 'vitest';
+import type { UsageRow } from '../../../sidecar/records/usage-totals.ts';
+import { policyOf } from '../../sidecar/governed.ts';
+import { AGENT_KEYS, REGION, ROLE_KEYS } from '../../sidecar/protocol/bedrock/mock/signature.ts';
+import { folderOf } from '../../temporary-folder.ts';
+import { runWords } from '../flyball.ts';
+
+const HERE = import.meta.dirname;
+const PYTHON = [`${HERE}/../../../.venv/bin/python`, `${HERE}/agents/python-agent.py`];
+const NODE = [process.execPath, `${HERE}/agents/node-agent.ts`];
+const TOKENS = policyOf(['{name: tokens, unit: TotalTokens, budget: {limit: 1M, period: Total}}']);
+const ANSWER = expect.stringContaining('flow gate speed');
+const BODY = '{"model":"gpt-4o-mini","max_tokens":3,"messages":[{"role":"user","content":"hello"}]}';
+const CURL = `curl -sS -H content-type:application/json -d '${BODY}' https://api.openai.com/v1/chat/completions`;
+
+const AT_AWS = {
+  AWS_DEFAULT_REGION: REGION,
+  AWS_ACCESS_KEY_ID: AGENT_KEYS.accessKeyId,
+  AWS_SECRET_ACCESS_KEY: AGENT_KEYS.secretAccessKey,
+  AWS_EC2_METADATA_DISABLED: 'true',
+};
+
+/** In `env`, `$CA` is the file of the hosts' CA, and `$PROXY` the URL of a company's proxy. */
+async function run(command: readonly string[], env: object, flags: readonly string[] = [], policy = TOKENS) {
+  const words = runWords(folderOf({ 'p.yaml': policy }).path, ['--summary', 'json', ...flags], command);
+  const inside = [
+    process.execPath,
+    `${HERE}/run-in-namespace.ts`,
+    JSON.stringify({ words, env: { FLYBALL_CAPTURE: 'hooks', ...env } }),
+  ];
+  const { stdout } = await promisify(execFile)(process.execPath, [`${HERE}/namespace.ts`, ...inside]);
+  const ended = JSON.parse(stdout) as { out: string; err: string; served: number; seen: string[] };
+  const usage: UsageRow[] = JSON.parse(/\{"exitCode".*/.exec(ended.err)?.[0] ?? ended.err).usage;
+  return { ...ended, usage, counted: usage.reduce((sum, { admitted }) => sum + admitted, 0) };
+}
+
+it("no call of Python's SDKs goes past, under a company's CA and the user's own sitecustomize", async () => {
+  const site = folderOf({ 'sitecustomize.py': 'OWNER = "the user"\n' });
+  const clients = ['openai_async', 'foundry', 'bedrock', 'ollama', 'own_roots'];
+  const { out, served, counted, usage } = await run([...PYTHON, ...clients, 'other_host', 'own_site'], {
+    ...AT_AWS,
+    REQUESTS_CA_BUNDLE: '$CA',
+    PYTHONPATH: site.path,
+  });
+  expect(JSON.parse(out)).toEqual([...clients.map(() => ANSWER), 'echo /a', 'the user']);
+  expect([served, counted]).toEqual([5, 5]);
+  expect(usage.filter(({ outputTokens }) => outputTokens === 0)).toEqual([]);
+});
+
+it("behind a company's proxy a model call is captured, and all else passes through unopened", async () => {
+  const { out, served, counted, seen } = await run([...PYTHON, 'post', 'other_host'], {
+    HTTPS_PROXY: '$PROXY',
+    REQUESTS_CA_BUNDLE: '$CA',
+  });
+  expect([JSON.parse(out), served, counted]).toEqual([[ANSWER, 'echo /a'], 1, 1]);
+  expect(seen.filter((line) => line.startsWith('CONNECT'))).toEqual([
+    'CONNECT api.openai.com:443',
+    'CONNECT other.test:443',
+  ]);
+});
+
+it('a call to Bedrock keeps a signature that the sidecar cannot make, and an edited one names the fix', async () => {
+  const env = { ...AT_AWS, NODE_EXTRA_CA_CERTS: '$CA' };
+  const asRole = { ...env, KEYS_IN_CODE: JSON.stringify(ROLE_KEYS) };
+  const lowering = policyOf([
+    '{name: few, unit: OutputTokens, reserve: Strict, budget: {limit: 500, period: Total}}',
+  ]);
+  const call = [...NODE, `bedrock ${REGION}`];
+  const runs = await Promise.all([
+    run(call, asRole),
+    run(call, env, [], lowering),
+    run(call, asRole, [], lowering),
+  ]);
+  expect(runs.map(({ out, served }) => [out, served])).toEqual([
+    [ANSWER, 1],
+    [ANSWER, 1],
+    [expect.stringContaining('--aws-signing any'), 0],
+  ]);
+});
+
+it('--capture all governs a native program, tunnels its other calls, and names one that refuses the certificate', async () => {
+  const script = `${CURL}; curl -sS https://other.test/a; for _ in 1 2; do ${CURL} --cacert "$OWN_CA"; done`;
+  const env = { SSL_CERT_FILE: '$CA', CURL_CA_BUNDLE: '$CA', OWN_CA: '$CA', NO_PROXY: '*' };
+  for (const proxy of [{}, { ALL_PROXY: '$PROXY', NO_PROXY: '' }]) {
+    const { out, err, served, counted, seen } = await run(['sh', '-c', script], { ...env, ...proxy }, [
+      '--capture',
+      'all',
+    ]);
+    expect([out, served, counted]).toEqual([expect.stringMatching(/flow gate speed.*echo \/a$/), 1, 1]);
+    expect(err.match(/api\.openai\.com.*does not trust Flyball's certificate/g)).toHaveLength(1);
+    expect(seen.includes('CONNECT other.test:443')).toBe('ALL_PROXY' in proxy);
+  }
+});
+
+it('the official MCP client signs in at a hosted server, and its tool calls are governed', async () => {
+  const { out, err, seen } = await run(
+    [process.execPath, `${HERE}/agents/mcp-agent.ts`],
+    { NODE_EXTRA_CA_CERTS: '$CA' },
+    ['--upstream', 'crm=https://tools.test/mcp'],
+    policyOf(
+      ['{name: calls, unit: ToolCalls, rates: [{limit: 9, window: 1m}]}'],
+      '  restrictedTools: [delete_all]\n',
+    ),
+  );
+  expect(JSON.parse(out || err)).toEqual([
+    expect.stringContaining('ran search'),
+    expect.stringContaining('TOOL_RESTRICTED'),
+  ]);
+  expect(seen).toContain('POST tools.test/token');
+});
+
+it('a program that escapes the hooks is named while it runs', async () => {
+  const connect =
+    'import socket, sys; s = socket.create_connection(("api.openai.com", 443)); sys.stdin.read()';
+  const untilNamed = 'until grep -q "past every limit" "$SAID"; do sleep 0.1; done';
+  const { err } = await run(['sh', '-c', `(${untilNamed}) | "$0" -I -c '${connect}'`, PYTHON[0] ?? ''], {});
+  expect(err).toMatch(/"name":"python","upstream":"openai".*past every limit.*--capture all/);
+});
+
+it('a hook that cannot load ends no program', async () => {
+  const script = `"$0" --permission -p 1; rm -r "\${PYTHONPATH%%:*}"/capture.json; "$0" -p 2; "$1" -c 'import socket; print(len(socket.getaddrinfo("other.test", 443)) > 0)'`;
+  const { out } = await run(['sh', '-c', script, process.execPath, PYTHON[0] ?? ''], {});
+  expect(out).toBe('1\n2\nTrue\n');
+});

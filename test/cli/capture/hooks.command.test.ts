@@ -1,0 +1,137 @@
+// `flyball run` in front of an agent in Node that ignores the base URLs. The sidecar reaches all hosts by a mock proxy.
+
+import { existsSync } from 'node:fs';
+import { expect, it, onTestFinished } from 'vitest';
+import type { UsageRow } from '../../../sidecar/records/usage-totals.ts';
+import { policyOf } from '../../sidecar/governed.ts';
+import { folderOf } from '../../temporary-folder.ts';
+import { flyball, runWords } from '../flyball.ts';
+import { startInternet } from './internet.ts';
+
+const TOKENS = '{name: tokens, unit: TotalTokens, budget: {limit: 1M, period: Total}}';
+const CHAT = 'https://api.openai.com/v1/chat/completions';
+
+type Run = { readonly flags?: readonly string[]; readonly limits?: readonly string[]; readonly env?: object };
+
+async function runAgent(steps: readonly string[], { flags = [], limits = [TOKENS], env }: Run = {}) {
+  const internet = await startInternet();
+  onTestFinished(internet.close);
+  const agent = [process.execPath, `${import.meta.dirname}/agents/node-agent.ts`, ...steps];
+  const policies = folderOf({ 'p.yaml': policyOf(limits) }).path;
+  const { out, err } = await flyball(
+    runWords(policies, ['--summary', 'json', '--capture', 'hooks', ...flags], agent),
+    {
+      env: { HTTPS_PROXY: internet.proxyUrl, NODE_EXTRA_CA_CERTS: internet.caFile, ...env },
+    },
+  );
+  const usage: UsageRow[] = JSON.parse(/\{"exitCode".*/.exec(err)?.[0] ?? err).usage;
+  const calls: Record<string, number> = {};
+  for (const { upstream, admitted } of usage) calls[upstream] = (calls[upstream] ?? 0) + admitted;
+  return {
+    ...internet,
+    results: JSON.parse(out || err) as string[],
+    usage,
+    calls,
+  };
+}
+
+it('every way of Node to call a model host is counted as the host counts it, and goes to the host that it named', async () => {
+  const urls = [
+    'https://api.anthropic.com/v1/messages',
+    'https://generativelanguage.googleapis.com/v1beta/models/gemini-2.5-flash:generateContent',
+    'https://api.groq.com/openai/v1/chat/completions',
+    'https://acme.openai.azure.com/openai/v1/chat/completions',
+    'https://acme.services.ai.azure.com/anthropic/v1/messages',
+  ];
+  const steps = [
+    ...urls.map((url) => `fetch ${url}`),
+    ...['ownRoots', 'http2', 'worker', 'proxied'].map((client) => `${client} ${CHAT}`),
+  ];
+  const { results, calls, usage, provider, seen } = await runAgent(
+    [...steps, 'socket wss://api.openai.com/v1/responses'],
+    { env: { OPENAI_BASE_URL: 'https://other.test/v1' } },
+  );
+  expect(results).toEqual([
+    ...steps.map(() => expect.stringMatching(/^200/)),
+    expect.stringContaining('completed'),
+  ]);
+  expect(calls).toEqual({ openai: 5, anthropic: 1, gemini: 1, groq: 1, azure: 2 });
+  expect(usage.reduce((sum, row) => sum + row.outputTokens, 0)).toBe(provider.meter.total().outputTokens);
+  expect(seen.filter((line) => line.startsWith('POST'))).toEqual(
+    steps.map((step) => step.replace(/^.*https:\/\//, 'POST ')),
+  );
+});
+
+it('a captured call is denied in the words of its API, and no trick with its host or path gets past', async () => {
+  const { results, seen } = await runAgent(
+    [
+      `fetch ${CHAT}`,
+      `otherHost ${CHAT}`,
+      'dots https://api.anthropic.com',
+      'get https://impostor.openai.azure.com/x/y',
+    ],
+    { limits: ['{name: none, unit: Requests, match: {kinds: [LLM]}, rates: [{limit: 0, window: 1h}]}'] },
+  );
+  expect(results).toEqual([
+    expect.stringMatching(/^403 \{"error":.*test\/none/),
+    expect.stringMatching(/^400 .*names no host that this sidecar captures/),
+    expect.stringMatching(/^400 .*several ways/),
+    expect.stringMatching(/^502 .*another host name/),
+  ]);
+  expect(seen.filter((line) => !line.startsWith('CONNECT'))).toEqual([]);
+});
+
+it('a named upstream is governed at its own URL, and all that calls no model or tool passes uncounted', async () => {
+  const others = [
+    'get https://tools.test/.well-known/oauth-protected-resource',
+    'fetch https://api.anthropic.com/api/event_logging/batch',
+    'fetch https://acme.cognitiveservices.azure.com/speechtotext/transcribe',
+    'proxied https://other.test/v1/chat/completions',
+  ];
+  const { results, calls } = await runAgent(
+    ['fetch https://tools.test/crm/search?q=1', ...others, 'socket wss://tools.test/live'],
+    { flags: ['--upstream', 'crm=https://tools.test/crm'] },
+  );
+  expect(results).toEqual([
+    expect.stringMatching(/^200 echo \/crm\/search\?q=1 \{/),
+    ...others.map((step) => expect.stringContaining(`200 echo ${step.replace(/^.*?\.\w+\//, '/')}`)),
+    expect.stringContaining('Go on.'),
+  ]);
+  expect(calls).toEqual({ crm: 1 });
+});
+
+it('under --forward-proxy a model host is opened, and another host stays a counted tunnel', async () => {
+  const { results, calls } = await runAgent([`proxied ${CHAT}`, 'proxied https://other.test/a'], {
+    flags: ['--forward-proxy'],
+  });
+  expect(results).toEqual([expect.stringMatching(/^200/), expect.stringMatching(/^200 echo/)]);
+  expect(calls).toEqual({ openai: 1, 'other.test': 1 });
+});
+
+it("the user's own variables stay, the hooks go with the run, and --capture off adds nothing", async () => {
+  const env = { NODE_OPTIONS: '--no-warnings', PYTHONPATH: '/app' };
+  const print = (...flags: string[]) =>
+    flyball(
+      [
+        'run',
+        '--port',
+        '0',
+        '--health-port',
+        '0',
+        ...flags,
+        '--',
+        'sh',
+        '-c',
+        'echo "$NODE_OPTIONS $PYTHONPATH"',
+      ],
+      { env },
+    );
+  const [hooked, off] = await Promise.all([print('--capture', 'hooks'), print('--capture', 'off')]);
+  const [, folder = ''] = /^--no-warnings --import=\S+ (\S+):\/app\n$/.exec(hooked.out) ?? [];
+  expect([folder, existsSync(folder), off.out]).toEqual([
+    expect.stringContaining('/'),
+    false,
+    '--no-warnings /app\n',
+  ]);
+  expect([hooked.err.includes('are captured'), off.err.includes('captured')]).toEqual([true, false]);
+});
