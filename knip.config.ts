@@ -7,6 +7,7 @@ export default {
         'cli/main.ts',
         'cli/kube/main.ts',
         'cli/policy-process/main.ts',
+        'sidecar/capture/certificate-process.ts',
         'cli/launcher/main.ts',
         'scripts/bundle/load-all.ts',
         'page/browser/main.tsx',

@@ -1,4 +1,4 @@
-// The entry point that Node runs. The bundle has this file as main.js and as policy-process.js. NAME.js runs NAME.cjs.
+// The entry point that Node runs. The bundle has this file once for each program. NAME.js runs NAME.cjs.
 
 import { basename } from 'node:path';
 import { createBundleLoader } from './bundle-loader.ts';

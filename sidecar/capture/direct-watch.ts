@@ -26,11 +26,13 @@ export type DirectWatchOptions = {
 
 /** Warns once for each upstream. Returns a function that ends the watch. */
 export function watchDirectCalls({ destinations, warning, clock, log }: DirectWatchOptions): () => void {
-  const matcher = new AddressMatcher(destinations, SYSTEM_NAMES, clock);
+  // Most runs never need it, and it takes memory.
+  let matcher: AddressMatcher | undefined;
   const ports = new Set(destinations.map(({ port }) => port));
   const named = new Set<string>();
   let timer: NodeJS.Timeout | undefined;
   const warnOf = async (pid: string, remotes: readonly TcpEndpoint[]): Promise<void> => {
+    matcher ??= new AddressMatcher(destinations, SYSTEM_NAMES, clock);
     for (const { upstream, address } of await matcher.judge(remotes)) {
       const name = (await readFile(`/proc/${pid}/comm`, 'utf8')).trim();
       if (timer === undefined || named.has(upstream) || clientOfWord(name)?.alsoConnectsTo === upstream)

@@ -14,7 +14,7 @@ import { toProxyUrl } from '../upstream/proxy-dispatcher.ts';
 import { CapturePort, type Others } from './capture-port.ts';
 import { CapturedHosts } from './captured-hosts.ts';
 import { CapturedRequests } from './captured-requests.ts';
-import { createCertificates } from './certificates.ts';
+import { certify } from './certify.ts';
 import { watchDirectCalls } from './direct-watch.ts';
 import { toOwnProxy, toTunnels } from './other-hosts.ts';
 
@@ -44,7 +44,7 @@ export async function openCapture(
     podCas: caFiles.length === 0 ? table.options.podCas : new PodCas(caFiles, log),
   };
   const hosts = new CapturedHosts({ ...table, options });
-  const certificates = createCertificates(hosts.names, clock.wallMs());
+  const certificates = await certify(hosts.names, clock.wallMs());
   const hop =
     forwardPort === undefined ? toPlainHop(options.proxy) : new URL(`http://127.0.0.1:${forwardPort}`);
   const uncounted = mode === 'all' ? toTunnels(options, toOwnProxy(hop)) : toOwnProxy(hop);
