@@ -1,15 +1,20 @@
-// The variables that lead a command's connections to the capture port, and the folder with the files that they name.
+// The environment of a command whose calls are captured, and the temporary folder with the files that it names.
 
-import { chmodSync, copyFileSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { chmodSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { delimiter, join } from 'node:path';
+import { writeHookFolder } from '../../sidecar/capture/hook-folder.ts';
 import type { Captured } from '../../sidecar/sidecar-parts.ts';
 import { readCertificates } from '../../sidecar/upstream/pod-cas.ts';
+import {
+  HOOK_FOLDER_PREFIX,
+  hookVariables,
+  type TrustVariable,
+  trustVariables,
+  tunnelVariables,
+} from '../../wire/capture-variables.ts';
 import { withDirectHosts } from '../../wire/forward-proxy.ts';
-import { findSystemRoots, ROOT_VARIABLES } from './capture-setting.ts';
-
-const PREFIX = 'flyball-capture-';
-const HOOKS = ['preload.cjs', 'sitecustomize.py'];
+import { findSystemRoots } from './capture-setting.ts';
 
 export type CaptureEnvironment = {
   readonly env: NodeJS.ProcessEnv;
@@ -17,69 +22,45 @@ export type CaptureEnvironment = {
   remove(): void;
 };
 
-/** Adds to the command's `env`. No file has a secret. Throws the system's error if the files cannot be written. */
+/**
+ * Adds to the command's `env`. The hooks of an outer run are left out: they still capture the calls of this run's
+ * sidecar. Throws the system's error if the files cannot be written.
+ */
 export function withCapture(env: NodeJS.ProcessEnv, captured: Captured): CaptureEnvironment {
-  const folder = mkdtempSync(join(tmpdir(), PREFIX));
+  const folder = mkdtempSync(join(tmpdir(), HOOK_FOLDER_PREFIX));
   const remove = (): void => rmSync(folder, { recursive: true, force: true, maxRetries: 3 });
   try {
-    const { mode, port, ca, names, addresses } = captured;
     // The command may change its user.
     chmodSync(folder, 0o755);
-    writeFileSync(join(folder, 'capture.json'), JSON.stringify({ port, ca, names, addresses }));
-    for (const name of HOOKS) copyFileSync(join(import.meta.dirname, 'hooks', name), join(folder, name));
-    const forOthers = mode === 'all' && { ...toProxyVariables(env, port), ...writeRoots(env, folder, ca) };
-    return { env: { ...env, ...toHookVariables(env, folder), ...forOthers }, remove };
+    const isAll = captured.mode === 'all';
+    const trust = isAll ? [...trustVariables(env, folder)] : [];
+    writeHookFolder(folder, captured, new Map(trust.map(([name]) => [name, readTrusted(env, name)])));
+    const forOthers = isAll && { ...toProxyVariables(env, captured.port), ...Object.fromEntries(trust) };
+    return { env: { ...env, ...hookVariables(env, folder), ...forOthers }, remove };
   } catch (error) {
     remove();
     throw error;
   }
 }
 
-/** The hooks of an outer run are left out. They still capture the calls of this run's sidecar. */
-function toHookVariables(
-  { NODE_OPTIONS = '', PYTHONPATH = '' }: NodeJS.ProcessEnv,
-  folder: string,
-): NodeJS.ProcessEnv {
-  const file = JSON.stringify(join(folder, 'preload.cjs'));
-  // `--require` would end Node if the file is gone, and under `--permission`.
-  const loader = `import{createRequire}from'node:module';try{createRequire(${file})(${file})}catch{}`;
-  const options = NODE_OPTIONS.replaceAll(new RegExp(` ?--import=data:\\S*${PREFIX}\\S*`, 'g'), '');
-  const paths = PYTHONPATH === '' ? [] : PYTHONPATH.split(delimiter).filter((path) => !path.includes(PREFIX));
-  return {
-    NODE_OPTIONS: `${options} --import=data:text/javascript,${encodeURIComponent(loader)}`.trim(),
-    PYTHONPATH: [folder, ...paths].join(delimiter),
-  };
-}
-
 function toProxyVariables(
   { NO_PROXY = '', no_proxy = '' }: NodeJS.ProcessEnv,
   port: number,
 ): NodeJS.ProcessEnv {
-  const url = `http://127.0.0.1:${port}`;
   return {
-    HTTPS_PROXY: url,
-    https_proxy: url,
+    ...tunnelVariables(port),
     NO_PROXY: withDirectHosts(NO_PROXY),
     no_proxy: withDirectHosts(no_proxy),
   };
 }
 
-/** Each variable gets a file of its own, with the certificates that it stood for, and the CA. */
-function writeRoots(env: NodeJS.ProcessEnv, folder: string, ca: string): NodeJS.ProcessEnv {
-  const write = (name: string, earlier: readonly string[]): [string, string] => {
-    const file = join(folder, `${name}.pem`);
-    writeFileSync(file, [...new Set(earlier), ca].join('\n'));
-    return [name, file];
-  };
+/** The certificates that the variable stands for in this environment. */
+function readTrusted(env: NodeJS.ProcessEnv, name: TrustVariable): readonly string[] {
   const read = (...paths: readonly (string | undefined)[]): string[] =>
     paths.flatMap((path) => (path ? readCertificates(path) : []));
+  if (name !== 'SSL_CERT_FILE') return read(env[name]);
   const usual = read(env.SSL_CERT_FILE || findSystemRoots());
   const roots = usual.length > 0 ? usual : process.getBuiltinModule('node:tls').rootCertificates;
-  return Object.fromEntries([
-    // Unless the user has set these, they would override a CA in the settings of pip, boto3 or requests.
-    ...ROOT_VARIABLES.filter((name) => env[name]).map((name) => write(name, read(env[name]))),
-    // curl and httpx ignore SSL_CERT_DIR once SSL_CERT_FILE is set.
-    write('SSL_CERT_FILE', [...roots, ...read(...(env.SSL_CERT_DIR?.split(delimiter) ?? []))]),
-    write('NODE_EXTRA_CA_CERTS', read(env.NODE_EXTRA_CA_CERTS)),
-  ]);
+  // curl and httpx ignore SSL_CERT_DIR once SSL_CERT_FILE is set.
+  return [...roots, ...read(...(env.SSL_CERT_DIR?.split(delimiter) ?? []))];
 }

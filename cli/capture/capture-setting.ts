@@ -4,6 +4,7 @@ import { existsSync } from 'node:fs';
 import { delimiter } from 'node:path';
 import { oneOf } from '../../runtime/setting-parsers.ts';
 import type { CaptureWish } from '../../sidecar/sidecar-parts.ts';
+import { ROOT_VARIABLES } from '../../wire/capture-variables.ts';
 
 export const CAPTURE = {
   flag: '--capture',
@@ -14,14 +15,6 @@ export const CAPTURE = {
 } as const;
 
 export type CaptureMode = 'off' | CaptureWish['mode'];
-
-/** The variables with which clients replace their roots. */
-export const ROOT_VARIABLES = [
-  'SSL_CERT_FILE',
-  'CURL_CA_BUNDLE',
-  'REQUESTS_CA_BUNDLE',
-  'AWS_CA_BUNDLE',
-] as const;
 
 /** Where Debian, Red Hat and macOS keep the system's roots. */
 const SYSTEM_ROOTS = [
