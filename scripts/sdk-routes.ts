@@ -187,6 +187,11 @@ export const SDK_ROUTES: Readonly<Record<string, ProviderRoutes>> = {
     routes: () => posts('/v1', '/chat/completions /responses'),
   },
   'bedrock-anthropic': { source: 'a list of its routes', routes: () => ['POST /v1/messages'] },
+  'aws-anthropic': {
+    source: "a list of its routes. It has [Anthropic's others](#anthropic) too",
+    routes: () => ['POST /v1/messages'],
+  },
+  'azure-anthropic': { source: 'a list of its routes', routes: () => ['POST /v1/messages'] },
   groq: {
     source: 'the package `groq-sdk`, and the route for responses',
     routes: () => [...stainless('groq-sdk/resources'), 'POST /openai/v1/responses'],

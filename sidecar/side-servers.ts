@@ -6,9 +6,11 @@ import type { Lifecycle } from '../runtime/lifecycle.ts';
 import { Problem } from '../runtime/problem.ts';
 import type { Telemetry } from '../runtime/telemetry.ts';
 import type { Governor } from './call/governor.ts';
+import type { Others } from './capture/capture-port.ts';
 import type { ControlPlane } from './control/control-plane.ts';
 import type { GrpcContext } from './grpc-api/grpc-context.ts';
 import type { HttpProxy } from './http-proxy/http-proxy.ts';
+import { takeOverAfter } from './http1/socket-reads.ts';
 import type { CallRecords } from './records/call-records.ts';
 import type { SidecarSettings } from './settings/settings.ts';
 import { type Captured, CLOSE_GRACE_MS, type ProcessContext, type SidecarParts } from './sidecar-parts.ts';
@@ -30,8 +32,9 @@ export async function serveCalls(
   lifecycle.onStop('http proxy', () => proxy.close(settings.grace), settings.grace + CLOSE_GRACE_MS);
   if (capture !== undefined) {
     const { openCapture } = await import('./capture/open-capture.ts');
-    const forwardPort = settings.forwardProxy ? port : undefined;
-    captured = await openCapture(capture, { table, proxy, forwardPort, clock, log });
+    const take: Others = (socket, { bytes }) => proxy.accept(takeOverAfter(socket, bytes));
+    const ownProxy = settings.forwardProxy ? { url: new URL(`http://127.0.0.1:${port}`), take } : undefined;
+    captured = await openCapture(capture, { table, proxy, ownProxy, clock, log });
   }
   return { port, captured };
 }

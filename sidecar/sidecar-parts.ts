@@ -17,11 +17,7 @@ import type { UsageTotals } from './records/usage-totals.ts';
 import type { BudgetFolder } from './usage-store/persistent-usage.ts';
 
 /** Which calls that ignore the base URLs are captured: see docs/capture.md. */
-export type CaptureWish = {
-  readonly mode: 'hooks' | 'all';
-  /** The files and folders of the CAs that the agent trusts. */
-  readonly caFiles: readonly string[];
-};
+export type CaptureWish = { readonly mode: 'hooks' | 'all' };
 
 /** What leads an agent's connections to the sidecar. */
 export type Captured = {
@@ -33,6 +29,8 @@ export type Captured = {
   readonly names: readonly string[];
   /** Each `HOST:PORT` whose connections belong at `port`. */
   readonly addresses: readonly string[];
+  /** Whether the upstream `gemini` is at Google's own host. */
+  readonly isGeminiUsual: boolean;
 };
 
 /** Everything that a sidecar needs besides its settings. */

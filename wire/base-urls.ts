@@ -126,12 +126,15 @@ export function isUsed({ baseUrlVariables, usedIfSet = [] }: ProviderAddress, en
 export type AwsDoubt = 'endpoint' | 'credentials' | 'certificates';
 
 /** Undefined if the variables name the endpoint, and hold an API key or keys with which the sidecar can sign too. */
-export function findAwsDoubt({ baseUrlVariables }: ProviderAddress, env: Variables): AwsDoubt | undefined {
+export function findAwsDoubt(
+  { baseUrlVariables, keyVariable = '' }: ProviderAddress,
+  env: Variables,
+): AwsDoubt | undefined {
   // A region in the agent's code or profile would win over AWS_REGION.
   if (!baseUrlVariables.some((name) => env[name])) return 'endpoint';
   // Some SDKs prefer the profile to the keys.
   const hasKeys = env.AWS_ACCESS_KEY_ID && env.AWS_SECRET_ACCESS_KEY && !env.AWS_PROFILE;
-  if (!hasKeys && !env.AWS_BEARER_TOKEN_BEDROCK) return 'credentials';
+  if (!hasKeys && !env[keyVariable]) return 'credentials';
   const mayUseTls = baseUrlVariables.some((name) => env[name] && !env[name].startsWith('http://'));
   return env.AWS_CA_BUNDLE && mayUseTls ? 'certificates' : undefined;
 }

@@ -20,21 +20,22 @@ export const ROOT_VARIABLES = [
 /** A variable that names a file of certificates. Each has a file of its own in the hook folder. */
 export type TrustVariable = (typeof ROOT_VARIABLES)[number] | 'NODE_EXTRA_CA_CERTS';
 
-/** Extends the agent's own values. Hooks that these already load are left out. */
+/** Extends the agent's own values. Hooks that these already load are left out. A Node before 18.18 `isOld`. */
 export function hookVariables(
   { NODE_OPTIONS = '', PYTHONPATH = '' }: NodeJS.ProcessEnv,
   folder: string,
+  isOld = false,
 ): { readonly NODE_OPTIONS: string; readonly PYTHONPATH: string } {
   const file = JSON.stringify(join(folder, 'preload.cjs'));
-  // `--require` would end Node if the file is gone, and under `--permission`.
   const loader = `import{createRequire}from'node:module';try{createRequire(${file})(${file})}catch{}`;
-  const options = NODE_OPTIONS.replaceAll(
-    new RegExp(` ?--import=data:\\S*${HOOK_FOLDER_PREFIX}\\S*`, 'g'),
-    '',
+  // `--require` ends Node if the file is gone, and under `--permission`.
+  const hook = isOld ? `--require=${file}` : `--import=data:text/javascript,${encodeURIComponent(loader)}`;
+  const options = NODE_OPTIONS.replaceAll(/ ?--(?:import=data:\S*|require="[^"]*")/g, (option) =>
+    option.includes(HOOK_FOLDER_PREFIX) ? '' : option,
   );
   const paths = PYTHONPATH === '' ? [] : PYTHONPATH.split(delimiter);
   return {
-    NODE_OPTIONS: `${options} --import=data:text/javascript,${encodeURIComponent(loader)}`.trim(),
+    NODE_OPTIONS: `${options} ${hook}`.trim(),
     PYTHONPATH: [folder, ...paths.filter((path) => !path.includes(HOOK_FOLDER_PREFIX))].join(delimiter),
   };
 }

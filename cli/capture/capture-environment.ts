@@ -26,7 +26,11 @@ export type CaptureEnvironment = {
  * Adds to the command's `env`. The hooks of an outer run are left out: they still capture the calls of this run's
  * sidecar. Throws the system's error if the files cannot be written.
  */
-export function withCapture(env: NodeJS.ProcessEnv, captured: Captured): CaptureEnvironment {
+export function withCapture(
+  env: NodeJS.ProcessEnv,
+  captured: Captured,
+  isNodeOld: boolean,
+): CaptureEnvironment {
   const folder = mkdtempSync(join(tmpdir(), HOOK_FOLDER_PREFIX));
   const remove = (): void => rmSync(folder, { recursive: true, force: true, maxRetries: 3 });
   try {
@@ -36,7 +40,7 @@ export function withCapture(env: NodeJS.ProcessEnv, captured: Captured): Capture
     const trust = isAll ? [...trustVariables(env, folder)] : [];
     writeHookFolder(folder, captured, new Map(trust.map(([name]) => [name, readTrusted(env, name)])));
     const forOthers = isAll && { ...toProxyVariables(env, captured.port), ...Object.fromEntries(trust) };
-    return { env: { ...env, ...hookVariables(env, folder), ...forOthers }, remove };
+    return { env: { ...env, ...hookVariables(env, folder, isNodeOld), ...forOthers }, remove };
   } catch (error) {
     remove();
     throw error;

@@ -10,8 +10,8 @@ export const CAPTURE = {
   flag: '--capture',
   env: 'FLYBALL_CAPTURE',
   parser: oneOf(['off', 'hooks', 'all'] as const),
-  default: 'off',
-  doc: 'Govern the calls to model hosts and named upstreams that ignore the base URLs: those of Node and Python (hooks), or also those of programs that obey HTTPS_PROXY (all). See docs/capture.md.',
+  default: 'hooks',
+  doc: 'Govern the calls to model hosts and named upstreams that ignore the base URLs: those of Node and Python (hooks), also those of programs that obey HTTPS_PROXY (all), or none (off). See docs/capture.md.',
 } as const;
 
 export type CaptureMode = 'off' | CaptureWish['mode'];
@@ -28,13 +28,12 @@ export function findSystemRoots(): string | undefined {
   return SYSTEM_ROOTS.find(existsSync);
 }
 
-/** Undefined if nothing is captured. The sidecar verifies hosts in the agent's place, so it trusts what that does. */
-export function toCaptureWish(mode: CaptureMode, env: NodeJS.ProcessEnv): CaptureWish | undefined {
-  if (mode === 'off') return undefined;
+/** The files and folders of the CAs that the agent trusts. A sidecar that captures verifies hosts in its place. */
+export function findAgentCas(env: NodeJS.ProcessEnv): readonly string[] {
   const paths = [
     findSystemRoots(),
     ...ROOT_VARIABLES.map((name) => env[name]),
     ...(env.SSL_CERT_DIR?.split(delimiter) ?? []),
   ];
-  return { mode, caFiles: [...new Set(paths)].filter((path) => path !== undefined).filter(existsSync) };
+  return [...new Set(paths)].filter((path) => path !== undefined).filter(existsSync);
 }

@@ -2,10 +2,12 @@
 
 import { randomBytes } from 'node:crypto';
 import type { Policy } from '../../core/policy/policy.ts';
+import { createClock } from '../../runtime/clock.ts';
 import { toProblem } from '../../runtime/problem.ts';
 import type { UsageRow } from '../../sidecar/records/usage-totals.ts';
 import type { SidecarSettings } from '../../sidecar/settings/settings.ts';
 import type { Sidecar } from '../../sidecar/sidecar.ts';
+import type { Captured } from '../../sidecar/sidecar-parts.ts';
 import type { BudgetFolder } from '../../sidecar/usage-store/persistent-usage.ts';
 import { agentUrl, type ProviderAddress, RUN_ID } from '../../wire/base-urls.ts';
 import { CALL_PORT, HEALTH_PORT } from '../../wire/ports.ts';
@@ -16,7 +18,7 @@ import { overriddenProviders } from '../serve/environment.ts';
 import { KeptDecisions } from '../serve/kept-decisions.ts';
 import { LimitNotes } from '../serve/limit-notes.ts';
 import { publishRunAddress } from '../serve/run-address.ts';
-import { podName, type StandaloneOptions, startStandalone } from '../serve/standalone.ts';
+import { logOf, podName, type StandaloneOptions, startStandalone } from '../serve/standalone.ts';
 import type { SummaryForm } from '../serve/summary.ts';
 import type { MemberSettings } from '../team/settings.ts';
 import { join } from './join.ts';
@@ -39,6 +41,8 @@ export type CommandGovernor =
       readonly heading: string;
       /** The policies that this process read from files at its start. */
       readonly policies: readonly Policy[];
+      /** Set if calls are captured. */
+      readonly captured: Captured | undefined;
       /** Set if the sidecar runs in this process. */
       readonly sidecar?: Sidecar;
       /**
@@ -60,7 +64,7 @@ export type GovernorOptions = {
   readonly version: string;
   /** See StandaloneOptions. */
   readonly savesRecords?: boolean;
-  /** See StandaloneOptions. A joined sidecar captures nothing. */
+  /** See StandaloneOptions. */
   readonly capture?: StandaloneOptions['capture'];
 };
 
@@ -87,27 +91,45 @@ export async function findGovernorOf(
 
 async function joinSidecar(
   base: URL,
-  { settings: { forwardProxy }, terminal, version }: GovernorOptions,
+  { settings, terminal, version, capture }: GovernorOptions,
   agent: string,
   server?: URL,
 ): Promise<CommandGovernor> {
+  const { forwardProxy } = settings;
   const result = await join(base, agent, { env: terminal.env, version, needsProxy: forwardProxy, server });
   if (result.kind === 'rejected') return { kind: 'none', problems: result.problems };
   const { usage, providers, warnings, upstreams } = result.joined;
   const hosts = new Set(providers.map(({ name }) => URL.parse(upstreams[name] ?? '')?.host));
   const route = `flyball: prompts, answers and API keys pass through ${server?.origin}, and go on to ${[...hosts].join(', ')}\n`;
   const run = `run-${randomBytes(8).toString('hex')}`;
+  const url = agentUrl(base.origin, agent, run);
+  const joined = { url: new URL(url), upstreams, isLocal: server === undefined };
+  const context = {
+    settings,
+    clock: createClock(),
+    log: logOf(terminal, settings.summary === 'json' ? 'json' : 'text'),
+  };
+  const captured =
+    capture &&
+    (await import('../../sidecar/capture/joined-capture.ts')
+      .then(({ openJoinedCapture }) => openJoinedCapture(capture, joined, context))
+      .catch(toProblem));
+  if (captured instanceof Error) return { kind: 'none', problems: [captured.message] };
   return {
     kind: 'found',
     origin: base.origin,
-    url: agentUrl(base.origin, agent, run),
+    url,
+    captured,
     proxy: forwardProxy ? `http://${agent}:${run}@${base.host}` : undefined,
     grpcTarget: undefined,
     providers,
     warnings: server === undefined ? warnings : route + warnings,
     heading: `what ${agent} spent`,
     policies: [],
-    leave: usage,
+    leave: async () => {
+      await captured?.close();
+      return usage();
+    },
   };
 }
 
@@ -167,7 +189,13 @@ async function joinOrStart(wish: GovernorOptions, agent: string): Promise<Comman
     url: agentUrl(origin, agent, RUN_ID.test(pod) ? pod : undefined),
     ...{ grpcTarget: own.grpcTarget, proxy: settings.forwardProxy ? origin : undefined },
     providers: overriddenProviders(terminal.env, settings.upstreams),
-    ...{ warnings: '', heading: 'who spent what', sidecar: own, policies: started.policies },
+    ...{
+      warnings: '',
+      heading: 'who spent what',
+      sidecar: own,
+      captured: own.captured,
+      policies: started.policies,
+    },
     leave: async () => {
       await own.close();
       kept.end();

@@ -5,17 +5,13 @@ import type { SettingsOf } from '../../runtime/settings.ts';
 import { PROVIDERS } from '../../sidecar/protocol/providers.ts';
 import type { UsageRow } from '../../sidecar/records/usage-totals.ts';
 import { SIDECAR_SETTINGS } from '../../sidecar/settings/settings.ts';
-import { captureCommand } from '../capture/capture-command.ts';
-import { CAPTURE, toCaptureWish } from '../capture/capture-setting.ts';
+import { type CommandCapture, captureCommand } from '../capture/capture-command.ts';
+import { CAPTURE, findAgentCas } from '../capture/capture-setting.ts';
+import { hasOldNode } from '../capture/old-node.ts';
 import { type Command, EXIT, type Invocation } from '../command/command.ts';
 import { errStyle } from '../command/output-style.ts';
 import { CONFIRMATION } from '../confirm/shown-code.ts';
-import {
-  describeUnclearProviders,
-  governedEnvironment,
-  grpcEnvironment,
-  withForwardProxy,
-} from '../serve/environment.ts';
+import { describeUnclearProviders } from '../serve/environment.ts';
 import { OPEN, openPage, pageProblem } from '../serve/local-page.ts';
 import { settingsProblem } from '../serve/settings-problem.ts';
 import { renderSummary, SUMMARY } from '../serve/summary.ts';
@@ -23,9 +19,10 @@ import { MEMBER_SETTINGS, memberProblem } from '../team/settings.ts';
 import { DrawnTerminal } from '../terminal/drawn-terminal.ts';
 import { type ChildEnd, exitCodeOf, runChild } from './child.ts';
 import { redirectClients } from './client-command.ts';
-import { clientLimitsEnvironment, clientLimitsProblem } from './client-limits.ts';
+import { clientLimitsProblem } from './client-limits.ts';
+import { toCommandEnvironment } from './command-environment.ts';
 import { type CommandGovernor, findGovernorOf } from './command-governor.ts';
-import { geminiEnvironment } from './gemini-cli.ts';
+import { withGeminiApiBase } from './gemini-api-base.ts';
 import { describeIdleToolRules } from './idle-tool-rules.ts';
 import { joinUrl } from './join.ts';
 import { describeUngoverned } from './ungoverned.ts';
@@ -94,7 +91,7 @@ export const run: Command<typeof TABLE> = {
   description:
     'Starts a sidecar on this machine, points the SDKs of COMMAND at it (OPENAI_BASE_URL, ANTHROPIC_BASE_URL,\n' +
     'GOOGLE_GEMINI_BASE_URL), runs COMMAND, says which limit holds or denies a call, and prints at the end who spent what.\n' +
-    '--capture also governs calls that go to a model host by another address: docs/capture.md.\n' +
+    'Calls of Node and Python that go to a model host by another address are captured: docs/capture.md.\n' +
     `These providers are governed too if the environment has their variables (docs/providers.md):\n${OPTIONAL_NAMES}.\n` +
     'COMMAND needs no change; its exit code and its signals pass through. A base URL that is already set stays the\n' +
     'upstream. Tools that are called over HTTP are reached at $FLYBALL_URL/upstream/NAME/... once --upstream NAME=URL is\n' +
@@ -124,16 +121,19 @@ export const run: Command<typeof TABLE> = {
   table: TABLE,
   run: async (invocation) => {
     const { terminal } = invocation;
-    const problem =
-      usageProblem(invocation) ??
-      (invocation.settings.clientLimits ? clientLimitsProblem(terminal.env) : undefined);
+    const problem = usageProblem(invocation) ?? limitsProblem(invocation);
     if (problem !== undefined) {
       terminal.err(`flyball run: ${problem}\n`);
       return EXIT.usage;
     }
-    const isShared = invocation.settings.join !== undefined;
-    const client = redirectClients(invocation.rest, terminal, { ...invocation.settings, isShared });
-    const settings = { ...invocation.settings, ...client.settings };
+    const { capture: mode, join } = invocation.settings;
+    const isNodeOld = mode !== 'off' && hasOldNode(invocation.rest, terminal.env);
+    const client = redirectClients(invocation.rest, terminal, {
+      ...invocation.settings,
+      isShared: join !== undefined,
+    });
+    const given = { ...invocation.settings, ...client.settings };
+    const settings = mode === 'off' ? given : withCapturedHosts(given, terminal.env);
     const screen = new DrawnTerminal(terminal.err);
     const beside = {
       ...terminal,
@@ -144,7 +144,7 @@ export const run: Command<typeof TABLE> = {
       ...invocation,
       settings,
       terminal: beside,
-      capture: toCaptureWish(settings.capture, terminal.env),
+      capture: mode === 'off' ? undefined : { mode },
     };
     const governor = await findGovernorOf(wish, invocation.rest);
     if (governor.kind === 'none') {
@@ -153,14 +153,9 @@ export const run: Command<typeof TABLE> = {
       return EXIT.failed;
     }
     if (settings.open && governor.sidecar) await openPage(governor.sidecar, beside);
-    const capture = captureCommand(toEnvironment(wish, governor), terminal.env, governor.sidecar?.captured);
-    terminal.err(
-      (settings.summary === 'text' ? capture.note : '') +
-        describeIdleToolRules(governor.policies, settings, governor.providers, terminal.env) +
-        describeUnclearProviders(terminal.env, settings.upstreams, settings.join !== undefined) +
-        governor.warnings +
-        capture.warnings,
-    );
+    const own = { env: terminal.env, isNodeOld: await isNodeOld };
+    const capture = captureCommand(toCommandEnvironment(wish, governor), own, governor.captured);
+    terminal.err(describeStart(wish, governor, capture));
     const redirected = client.redirect({ words: invocation.rest, env: capture.env }, governor.url);
     const end = await runChild(redirected.words, redirected.env);
     capture.remove();
@@ -171,16 +166,21 @@ export const run: Command<typeof TABLE> = {
   },
 };
 
-/** The command's variables, with its base URLs at the sidecar. */
-function toEnvironment(
-  { settings, rest, terminal }: RunInvocation,
-  { url, providers, proxy, grpcTarget }: Extract<CommandGovernor, { kind: 'found' }>,
-): NodeJS.ProcessEnv {
-  const env = geminiEnvironment(rest, terminal, {
-    ...withForwardProxy(governedEnvironment(terminal.env, url, providers, settings.upstreams), proxy),
-    ...grpcEnvironment(grpcTarget),
-  });
-  return settings.clientLimits ? clientLimitsEnvironment(env) : env;
+/** A sidecar that captures connects in the agent's place, so it must know the agent's further hosts and its CAs. */
+function withCapturedHosts(
+  settings: RunInvocation['settings'],
+  env: NodeJS.ProcessEnv,
+): RunInvocation['settings'] {
+  const cas = [settings.podCas ?? [], findAgentCas(env)].flat();
+  return {
+    ...settings,
+    podCas: cas.join(':') || undefined,
+    upstreams: settings.join === undefined ? withGeminiApiBase(settings.upstreams, env) : undefined,
+  };
+}
+
+function limitsProblem({ settings, terminal }: RunInvocation): string | undefined {
+  return settings.clientLimits ? clientLimitsProblem(terminal.env) : undefined;
 }
 
 function usageProblem({ settings, given, words, rest, terminal }: RunInvocation): string | undefined {
@@ -192,8 +192,8 @@ function usageProblem({ settings, given, words, rest, terminal }: RunInvocation)
   if (problem !== undefined) return problem;
   if (isTeam && settings.forwardProxy)
     return '--forward-proxy: a team server is no proxy for other machines; leave it out';
-  if (settings.join !== undefined && given.has('capture') && settings.capture !== 'off')
-    return `${given.get('capture')}: a joined sidecar captures no calls; leave it out, or run without --join`;
+  if (settings.join !== undefined && settings.forwardProxy && settings.capture === 'all')
+    return `${given.get('capture')}: with --join, all cannot be combined with --forward-proxy; leave one of them out`;
   // An empty variable is more likely a mistake in a script than the wish to run without limits.
   const needsPolicies = terminal.env[TABLE.policies.env] === '';
   if (settings.join === undefined)
@@ -202,6 +202,24 @@ function usageProblem({ settings, given, words, rest, terminal }: RunInvocation)
   if (foreign.length === 0) return undefined;
   const names = foreign.map(([, origin]) => origin).join(', ');
   return `${names}: with --join this is a setting of the joined sidecar; give it to flyball serve, and unset it here`;
+}
+
+function describeStart(
+  { settings, terminal: { env } }: RunInvocation,
+  governor: Extract<CommandGovernor, { kind: 'found' }>,
+  capture: CommandCapture,
+): string {
+  return (
+    (settings.summary === 'text' ? capture.note : '') +
+    describeIdleToolRules(governor.policies, settings, governor.providers, env) +
+    describeUnclearProviders(
+      env,
+      settings.upstreams,
+      settings.join === undefined ? settings.capture : 'joined',
+    ) +
+    governor.warnings +
+    capture.warnings
+  );
 }
 
 function describeEnd(
@@ -224,7 +242,7 @@ function describeEnd(
     env: terminal.env,
     upstreams: settings.upstreams,
     isJoined: settings.join !== undefined,
-    capture: settings.join === undefined ? settings.capture : 'off',
+    capture: settings.capture,
   };
   return settings.summary === 'text' ? summary + describeUngoverned(command, usage) : summary;
 }

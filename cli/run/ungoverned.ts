@@ -40,13 +40,12 @@ export function describeUngoverned(command: EndedCommand, usage: readonly UsageR
   // A wrong path and a WebSocket are denied before an upstream is known, so they do not count.
   if (usage.some(({ admitted, upstream }) => admitted > 0 || upstream !== 'unknown')) return '';
   const { words, env, upstreams, isJoined, capture } = command;
-  if (capture !== 'off')
-    return `flyball: nothing was governed: ${setupHintOf(words) ?? CAPTURE_LEADS[capture]}\n`;
-  const fix = mayCallAws(env) ? findBedrockFix(env, upstreams, isJoined) : undefined;
+  const fix =
+    mayCallAws(env) ? findBedrockFix(env, upstreams, isJoined) : undefined;
   const ofBedrock = fix === undefined ? '' : `flyball: if it makes calls to Amazon Bedrock, ${fix}\n`;
   const lead = setupHintOf(words);
   const ofOllama = lead === undefined && isOllamaLeftOut(command) ? OLLAMA_HINT : '';
-  return `flyball: nothing was governed: ${lead ?? usualLead()}\n${ofOllama}${ofBedrock}`;
+  return `flyball: nothing was governed: ${lead ?? (capture === 'off' ? usualLead() : CAPTURE_LEADS[capture])}\n${ofOllama}${ofBedrock}`;
 }
 
 /** Whether clients of Ollama were left to call its default address. A variable that is set has its own warning. */

@@ -27,6 +27,8 @@ const URL_VARIABLES = PROVIDERS.flatMap(({ baseUrlVariables, derivedUrl }) => [
   ...(derivedUrl?.variables ?? []),
 ]);
 
+const BEDROCK_KEY = 'AWS_BEARER_TOKEN_BEDROCK';
+
 export type OwnUpstreams =
   | { readonly kind: 'found'; readonly urls: ReadonlyMap<string, URL> }
   | { readonly kind: 'invalid'; readonly problems: readonly string[] };
@@ -61,24 +63,26 @@ export function joinedProviders(env: NodeJS.ProcessEnv): ProviderAddress[] {
   return overriddenProviders(withoutAwsKeys(env));
 }
 
+/** How the sidecar of a command comes by the calls that ignore the base URLs. */
+type Reach = 'joined' | 'off' | 'hooks' | 'all';
+
 /** One warning line for each provider that the command uses, but whose calls will not be read. */
 export function describeUnclearProviders(
   env: NodeJS.ProcessEnv,
   named?: NamedUpstreams,
-  isJoined = false,
+  reach: Reach = 'off',
 ): string {
   const unnamed = providersBeside(PROVIDERS, named).filter(({ name }) => !named?.has(name));
   const hasAwsEndpoint = PROVIDERS.some(
-    ({ name, isSigned, baseUrlVariables }) =>
-      isSigned && (named?.has(name) || baseUrlVariables.some((each) => env[each])),
+    ({ name, keyVariable, baseUrlVariables }) =>
+      keyVariable === BEDROCK_KEY && (named?.has(name) || baseUrlVariables.some((each) => env[each])),
   );
   // All endpoints of Bedrock take the same API key, so it shows no use of a further one.
   const shown = unnamed.filter(
-    (provider) =>
-      !(provider.isSigned && hasAwsEndpoint) || isUsed(provider, { ...env, AWS_BEARER_TOKEN_BEDROCK: '' }),
+    (provider) => !(provider.isSigned && hasAwsEndpoint) || isUsed(provider, { ...env, [BEDROCK_KEY]: '' }),
   );
   const lines = shown.flatMap((provider) => {
-    const problem = findProblem(provider, isJoined ? withoutAwsKeys(env) : env, isJoined);
+    const problem = findProblem(provider, reach === 'joined' ? withoutAwsKeys(env) : env, reach);
     return problem === undefined ? [] : `flyball: warning: ${problem}\n`;
   });
   return lines.join('') + describePlainUpstreams(named);
@@ -107,24 +111,24 @@ const AWS_FIXES: Readonly<Record<AwsDoubt, string>> = {
   certificates: ', and give the file in AWS_CA_BUNDLE to --upstream-ca',
 };
 
-function findProblem(
-  provider: ProviderAddress,
-  env: NodeJS.ProcessEnv,
-  isJoined: boolean,
-): string | undefined {
+function findProblem(provider: ProviderAddress, env: NodeJS.ProcessEnv, reach: Reach): string | undefined {
   const { name, isSigned } = provider;
   const found = urlOf(provider, env);
   const url = found.kind === 'valid' ? trimmed(found.url.href) : likelyUrl(provider, env);
   const ungoverned = `calls to ${name} are not governed`;
   if (found.kind === 'invalid') return `${ungoverned}: ${found.problem}; or ${flagFix(name, url)}`;
-  if (!isSigned || !isUsed(provider, env)) return undefined;
+  if (!isSigned || !isUsed(provider, env) || (isCaptured(reach) && !env.AWS_ENDPOINT_URL)) return undefined;
   const doubt = findAwsDoubt(provider, env);
   const isClaudeLeft = name === 'bedrock' && env.CLAUDE_CODE_USE_BEDROCK && !env.ANTHROPIC_BEDROCK_BASE_URL;
   if (doubt === undefined)
     return isClaudeLeft
       ? `calls of Claude Code to ${name} are not governed: set ANTHROPIC_BEDROCK_BASE_URL too`
       : undefined;
-  return `${ungoverned}: ${isJoined ? joinedFix(provider, url) : flagFix(name, url) + AWS_FIXES[doubt]}`;
+  return `${ungoverned}: ${reach === 'joined' ? joinedFix(provider, url) : flagFix(name, url) + AWS_FIXES[doubt]}`;
+}
+
+function isCaptured(reach: Reach): boolean {
+  return reach === 'hooks' || reach === 'all';
 }
 
 function flagFix(name: string, url: string): string {
@@ -141,7 +145,7 @@ export function findBedrockFix(
   named: NamedUpstreams | undefined,
   isJoined: boolean,
 ): string | undefined {
-  const signed = PROVIDERS.filter(({ isSigned }) => isSigned);
+  const signed = PROVIDERS.filter(({ keyVariable }) => keyVariable === BEDROCK_KEY);
   const [runtime] = signed;
   const isNamed = [...(named ?? [])].some(([name, { api }]) =>
     signed.some((each) => each.name === (api ?? name)),

@@ -161,10 +161,7 @@ function toParts(
     version,
     source: settings.control === undefined ? sourceOf(settings) : undefined,
     workload,
-    log:
-      logForm === 'text'
-        ? createTextLog(terminal)
-        : createLog({ process: 'sidecar', level: 'warn', writer: writerOf(terminal) }),
+    log: logOf(terminal, logForm),
     providers: PROVIDERS,
     upstreams,
     limitWarned: ({ standing: { rule, usedPercent } }) => {
@@ -186,6 +183,13 @@ function toParts(
     runawayNoticed: (sentences) => terminal.err(`flyball: ${sentences}\n`, 'warn'),
     policiesChanged,
   };
+}
+
+/** The log of a sidecar in this terminal. */
+export function logOf(terminal: Terminal, form: StandaloneOptions['logForm']): SidecarParts['log'] {
+  return form === 'text'
+    ? createTextLog(terminal)
+    : createLog({ process: 'sidecar', level: 'warn', writer: writerOf(terminal) });
 }
 
 /** Without paths there are no policies, and calls are only measured. */

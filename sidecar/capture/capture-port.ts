@@ -3,7 +3,7 @@
 // | first bytes                   | the connection                                                     |
 // | TLS                           | is opened, and its requests are captured                           |
 // | CONNECT to a captured host    | is accepted, and the next bytes decide again                       |
-// | a request for a captured host | is captured                                                        |
+// | a request for a captured host | is captured, and so is HTTP/2                                      |
 // | anything else                 | was meant for a proxy, and goes to `Others` with its bytes unread |
 
 import { createServer, type Server, type Socket } from 'node:net';
@@ -11,12 +11,11 @@ import type { TLSSocket, Server as TlsServer } from 'node:tls';
 import { listen } from '../../runtime/listen.ts';
 import type { Log } from '../../runtime/log.ts';
 import { toEstablished } from '../forward-proxy/tunnel-head.ts';
-import type { ForwardFrontEnd } from '../http-proxy/forward-front-end.ts';
-import type { HttpProxy } from '../http-proxy/http-proxy.ts';
 import { fieldValue, NO_FIELDS } from '../http1/fields.ts';
 import { parseRequestHead, type RequestHead } from '../http1/head.ts';
-import { takeOverAfter } from '../http1/socket-reads.ts';
+import { type OpenSocket, takeOverAfter } from '../http1/socket-reads.ts';
 import type { CapturedHosts } from './captured-hosts.ts';
+import type { CapturedRequests } from './captured-requests.ts';
 import type { CaptureCertificates } from './certificates.ts';
 
 /** The first bytes of a connection. `request` is set if they begin with its whole head, and `rest` follows that. */
@@ -32,13 +31,14 @@ export type Others = (socket: Socket, opening: Opening) => void;
 export type CapturePortOptions = {
   readonly hosts: CapturedHosts;
   readonly certificates: CaptureCertificates;
-  readonly proxy: Pick<HttpProxy, 'accept'>;
-  readonly requests: Readonly<Record<'http' | 'https', ForwardFrontEnd>>;
+  readonly proxy: { accept(open: OpenSocket, requests: CapturedRequests): void };
+  readonly requests: Readonly<Record<'http' | 'https', CapturedRequests>>;
   readonly others: Others;
   readonly log: Pick<Log, 'warn'>;
 };
 
 const TLS_HANDSHAKE = 0x16;
+const HTTP2_PREFACE = 'PRI * HTTP/2.0';
 
 /** Proxies take Kerberos tickets of up to 48 KiB in a header. */
 const MAX_OPENING_BYTES = 64 * 1_024;
@@ -104,8 +104,8 @@ export class CapturePort {
       socket.write(toEstablished(NO_FIELDS), 'latin1');
       this.#read(socket, rest);
     } else if (
-      request?.target.startsWith('/') &&
-      hosts.find('http', fieldValue(request.fields, 'host') ?? '')
+      bytes.toString('latin1', 0, HTTP2_PREFACE.length) === HTTP2_PREFACE ||
+      (request?.target.startsWith('/') && hosts.find('http', fieldValue(request.fields, 'host') ?? ''))
     )
       proxy.accept(takeOverAfter(socket, bytes), requests.http);
     else others(socket, opening);

@@ -29,7 +29,7 @@ export type UpstreamPlace = { readonly upstream: Upstream; readonly rest: string
 export class CapturedHost {
   /** The whole host, for what is passed on uncounted. */
   readonly whole: Upstream;
-  /** The longest URL first. */
+  /** The user's first, and the longest URL first. */
   readonly #upstreams: readonly Upstream[];
   readonly #otherPaths: RegExp | undefined;
   readonly #options: HostSources['options'];
@@ -54,7 +54,9 @@ export class CapturedHost {
         ? createUpstream(name, new URL(url.origin + path), provider, { ...options, dispatcher })
         : [];
     });
-    this.#upstreams = [...named, ...known].sort((a, b) => prefixOf(b).length - prefixOf(a).length);
+    this.#upstreams = [named, known].flatMap((each) =>
+      each.toSorted((a, b) => prefixOf(b).length - prefixOf(a).length),
+    );
     this.#otherPaths = row?.otherPaths;
     this.#options = options;
   }

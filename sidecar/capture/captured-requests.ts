@@ -8,7 +8,10 @@ import type { Messages } from '../http1/request-handler.ts';
 import { OTHER_SERVICE, type Provider } from '../protocol/providers.ts';
 import { parseTarget } from '../upstream/target.ts';
 import type { CapturedHosts } from './captured-hosts.ts';
-import { passOn } from './passed-request.ts';
+import { type PassingPort, passOn } from './passed-request.ts';
+
+/** Who takes the calls among the requests. */
+export type CapturedCalls = PassingPort & Pick<ForwardPort, 'serve'>;
 
 const NOT_CAPTURED = unknownRoute(
   'The Host header names no host that this sidecar captures: send the name that you connect to, or use --capture off.',
@@ -29,7 +32,7 @@ export class CapturedRequests implements ForwardFrontEnd {
     this.#providers = providers;
   }
 
-  serve(messages: Messages, port: ForwardPort): boolean {
+  serve(messages: Messages, port: CapturedCalls): boolean {
     const { method, target: url, fields } = messages.request;
     const host = this.#hosts.find(this.#scheme, fieldValue(fields, 'host') ?? '');
     if (host === undefined) {

@@ -4,13 +4,14 @@ import { readdir, readFile, readlink } from 'node:fs/promises';
 import type { Clock } from '../../runtime/clock.ts';
 import type { Log } from '../../runtime/log.ts';
 import { clientOfWord } from '../../wire/clients.ts';
+import type { HostSources } from '../forward-proxy/host-table.ts';
 import { AddressMatcher, SYSTEM_NAMES } from '../past/address-matcher.ts';
-import type { Destination } from '../past/destinations.ts';
+import { type Destination, toPodRoutes } from '../past/destinations.ts';
 import type { TcpEndpoint } from '../past/endpoint.ts';
 import { readSocketTable } from '../past/socket-table.ts';
 
-/** A model's answer takes longer, and clients keep their connection after it. */
-const PAUSE_MS = 1_000;
+/** A model's answer takes longer, and most clients keep their connection after it. */
+const PAUSE_MS = 250;
 
 /** With many processes or sockets, the pause is this many times as long as a scan took. */
 const PAUSE_FACTOR = 100;
@@ -23,6 +24,30 @@ export type DirectWatchOptions = {
   readonly clock: Clock;
   readonly log: Pick<Log, 'warn'>;
 };
+
+/** The upstreams, and the model hosts that the environment points to: Ollama's port, and Bedrock in its region. */
+export function toWatched(
+  { upstreams, providers, options }: HostSources,
+  env: NodeJS.ProcessEnv,
+): readonly Destination[] {
+  const { destinations } = toPodRoutes([...upstreams.values()], providers, options.proxy);
+  const region = env.AWS_REGION || env.AWS_DEFAULT_REGION;
+  const others = providers.flatMap(({ name, url, usedIfSet }) =>
+    usedIfSet && url ? [[name, url.hostname, Number(url.port || 443)] as const] : [],
+  );
+  const atAws = region ? [['bedrock', `bedrock-runtime.${region}.amazonaws.com`, 443] as const] : [];
+  const byAddress = new Map([...others, ...atAws].toReversed().map((each) => [each[1], each]));
+  return [
+    ...destinations,
+    ...[...byAddress.values()].map(([upstream, host, port]) => ({
+      upstream,
+      host,
+      port,
+      isAlone: false,
+      networks: [],
+    })),
+  ];
+}
 
 /** Warns once for each upstream. Returns a function that ends the watch. */
 export function watchDirectCalls({ destinations, warning, clock, log }: DirectWatchOptions): () => void {

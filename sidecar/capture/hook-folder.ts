@@ -13,10 +13,10 @@ const HOOKS = ['preload.cjs', 'sitecustomize.py'];
  */
 export function writeHookFolder(
   folder: string,
-  { port, ca, names, addresses }: Captured,
+  { port, ca, names, addresses, isGeminiUsual }: Captured,
   trusted: ReadonlyMap<TrustVariable, readonly string[]>,
 ): void {
-  publish(join(folder, 'capture.json'), JSON.stringify({ port, ca, names, addresses }));
+  publish(join(folder, 'capture.json'), JSON.stringify({ port, ca, names, addresses, isGeminiUsual }));
   for (const name of HOOKS)
     publish(join(folder, name), readFileSync(join(import.meta.dirname, 'hooks', name)));
   for (const [name, certificates] of trusted)

@@ -28,11 +28,16 @@ const GOOGLE_REGIONS =
 const inAws = (service: string, domain: string): string[] =>
   AWS_REGIONS.map((region) => `${service}.${region}.${domain}`);
 
+const AT_AZURE: ModelHosts['apis'] = [
+  ['azure', ''],
+  ['azure-anthropic', '/anthropic'],
+];
+
 export const MODEL_HOSTS: readonly ModelHosts[] = [
   { names: ['api.openai.com', '*.api.openai.com'], apis: [['openai', '/v1']] },
   // Claude Code signs in, and fetches its settings, below /api/.
   { names: ['api.anthropic.com'], apis: [['anthropic', '']], otherPaths: /^\/(?:api|v1\/oauth)\// },
-  { names: inAws('aws-external-anthropic', 'api.aws'), apis: [['anthropic', '']] },
+  { names: inAws('aws-external-anthropic', 'api.aws'), apis: [['aws-anthropic', '']] },
   { names: ['generativelanguage.googleapis.com'], apis: [['gemini', '']] },
   {
     names: [
@@ -58,11 +63,11 @@ export const MODEL_HOSTS: readonly ModelHosts[] = [
       ['bedrock-anthropic', '/anthropic'],
     ],
   },
-  { names: ['*.openai.azure.com', '*.services.ai.azure.com'], apis: [['azure', '']] },
+  { names: ['*.openai.azure.com', '*.services.ai.azure.com'], apis: AT_AZURE },
   // Speech, translation and more are there too.
   {
     names: ['*.cognitiveservices.azure.com', '*.api.cognitive.microsoft.com'],
-    apis: [['azure', '']],
+    apis: AT_AZURE,
     otherPaths: /^\/(?!(?:openai|anthropic|models)\/)/i,
   },
   { names: ['api.groq.com'], apis: [['groq', '/openai/v1']] },

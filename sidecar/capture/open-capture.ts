@@ -2,53 +2,43 @@
 
 import type { Clock } from '../../runtime/clock.ts';
 import type { Log } from '../../runtime/log.ts';
+import { providerOf } from '../../wire/base-urls.ts';
 import { hostOf, portOf } from '../forward-proxy/destination.ts';
 import type { HostSources } from '../forward-proxy/host-table.ts';
 import { findAllProxy } from '../forward-proxy/next-hop.ts';
-import type { HttpProxy } from '../http-proxy/http-proxy.ts';
-import { takeOverAfter } from '../http1/socket-reads.ts';
-import { toPodRoutes } from '../past/destinations.ts';
 import type { Captured, CaptureWish } from '../sidecar-parts.ts';
-import { PodCas } from '../upstream/pod-cas.ts';
 import { toProxyUrl } from '../upstream/proxy-dispatcher.ts';
-import { CapturePort, type Others } from './capture-port.ts';
+import { CapturePort, type CapturePortOptions, type Others } from './capture-port.ts';
 import { CapturedHosts } from './captured-hosts.ts';
 import { CapturedRequests } from './captured-requests.ts';
 import { certify } from './certify.ts';
-import { watchDirectCalls } from './direct-watch.ts';
+import { toWatched, watchDirectCalls } from './direct-watch.ts';
 import { toOwnProxy, toTunnels } from './other-hosts.ts';
 
-type CaptureContext = {
+export type CaptureContext = {
   readonly table: HostSources;
-  readonly proxy: HttpProxy;
-  /** The HTTP port, if it is the agent's proxy. */
-  readonly forwardPort: number | undefined;
+  readonly proxy: CapturePortOptions['proxy'];
+  /** The sidecar, if it is the agent's proxy, and how it gets the connections to other hosts. */
+  readonly ownProxy: { readonly url: URL; readonly take: Others } | undefined;
   readonly clock: Clock;
   readonly log: Pick<Log, 'warn'>;
 };
 
 const DIRECT = {
   hooks:
-    'a program is connected to an address of this upstream, past every limit: if it calls models there, give --capture all',
+    'a program is connected to an address of this upstream, past every limit: if it calls models there, give it the base URL, or give --capture all',
   all: 'a program is connected to an address of this upstream, past every limit: if it calls models there, give it the base URL',
 } as const;
 
 /** Listens, and resolves to what the agent's hooks need. Close it after the HTTP port. */
 export async function openCapture(
-  { mode, caFiles }: CaptureWish,
-  { table, proxy, forwardPort, clock, log }: CaptureContext,
+  { mode }: CaptureWish,
+  { table, proxy, ownProxy, clock, log }: CaptureContext,
 ): Promise<Captured & { close(): Promise<void> }> {
-  const options = {
-    ...table.options,
-    proxy: table.options.proxy ?? findAllProxy(process.env),
-    podCas: caFiles.length === 0 ? table.options.podCas : new PodCas(caFiles, log),
-  };
+  const options = { ...table.options, proxy: table.options.proxy ?? findAllProxy(process.env) };
   const hosts = new CapturedHosts({ ...table, options });
   const certificates = await certify(hosts.names, clock.wallMs());
-  const hop =
-    forwardPort === undefined ? toPlainHop(options.proxy) : new URL(`http://127.0.0.1:${forwardPort}`);
-  const uncounted = mode === 'all' ? toTunnels(options, toOwnProxy(hop)) : toOwnProxy(hop);
-  const counted: Others = (socket, { bytes }) => proxy.accept(takeOverAfter(socket, bytes));
+  const hop = ownProxy?.url ?? toPlainHop(options.proxy);
   const server = new CapturePort({
     hosts,
     certificates,
@@ -57,14 +47,13 @@ export async function openCapture(
       http: new CapturedRequests('http', hosts, table.providers),
       https: new CapturedRequests('https', hosts, table.providers),
     },
-    others: forwardPort === undefined ? uncounted : counted,
+    others: ownProxy?.take ?? (mode === 'all' ? toTunnels(options, toOwnProxy(hop)) : toOwnProxy(hop)),
     log,
   });
   const port = await server.listen();
-  const { destinations } = toPodRoutes([...table.upstreams.values()], table.providers, options.proxy);
   const endWatch =
     process.platform === 'linux'
-      ? watchDirectCalls({ destinations, warning: DIRECT[mode], clock, log })
+      ? watchDirectCalls({ destinations: toWatched(table, process.env), warning: DIRECT[mode], clock, log })
       : undefined;
   return {
     mode,
@@ -72,6 +61,8 @@ export async function openCapture(
     ca: certificates.ca,
     names: hosts.names,
     addresses: [...hosts.addresses, ...(hop === undefined ? [] : [`${hostOf(hop)}:${portOf(hop)}`])],
+    isGeminiUsual:
+      table.upstreams.get('gemini')?.origin === providerOf(table.providers, 'gemini')?.url?.origin,
     close: () => {
       endWatch?.();
       server.close();

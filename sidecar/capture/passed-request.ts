@@ -1,4 +1,4 @@
-// Passes a request on to a captured host, and its response back. It is no call: nothing is decided, counted or read.
+// Passes a request on, and its response back. Nothing is decided, counted or read.
 
 import { pipeline } from 'node:stream';
 import { DEFAULT_IDLE_TIMEOUT_MS } from '../http-proxy/caller.ts';
@@ -6,19 +6,53 @@ import type { ForwardPort } from '../http-proxy/forward-front-end.ts';
 import { readAnswerHeaders, readRequestHeaders } from '../http-proxy/header-pass.ts';
 import { NO_BYTES } from '../http1/body-piece.ts';
 import type { OutgoingRequest, ResponseHandler } from '../http1/dispatcher.ts';
+import { type Fields, fieldValue, withoutFields } from '../http1/fields.ts';
 import type { Messages } from '../http1/request-handler.ts';
+import { ROLES } from '../identity/header-roles.ts';
 import type { Upstream } from '../upstream/upstream.ts';
 import { upstreamFailed } from '../upstream/upstream-error.ts';
 
-/** Also passes a WebSocket on. If the host cannot be reached, the client gets the same answer as for a call. */
-export function passOn(messages: Messages, { dispatcher, timeouts }: Upstream, port: ForwardPort): void {
+/** Who answers if the next hop cannot be reached, and knows the header that must not leave. */
+export type PassingPort = Pick<ForwardPort, 'deny'> & {
+  readonly context: { readonly userTokens: { readonly header: string } };
+};
+
+type Passage = Pick<OutgoingRequest, 'target' | 'fields'> & { readAnswer(fields: Fields): Fields };
+
+const OF_ONE_HOP = [...ROLES].flatMap(([name, role]) => (role === 'hop' ? name : []));
+
+/** To the host that the request named, without Flyball's own headers. */
+export function passOn(messages: Messages, host: Upstream, port: PassingPort): void {
+  const { target, fields } = messages.request;
+  const { forwarded } = readRequestHeaders(fields, ROLES, port.context.userTokens.header);
+  const readAnswer = (answered: Fields): Fields => readAnswerHeaders(answered).forwarded;
+  pass(messages, host, { target, fields: forwarded, readAnswer }, port);
+}
+
+/** To another sidecar, with Flyball's own headers. */
+export function passToSidecar(
+  messages: Messages,
+  sidecar: Upstream,
+  target: string,
+  port: PassingPort,
+): void {
+  const readAnswer = (fields: Fields): Fields => withoutFields(fields, OF_ONE_HOP);
+  pass(messages, sidecar, { target, fields: readAnswer(messages.request.fields), readAnswer }, port);
+}
+
+/** Also passes a WebSocket on. If the next hop cannot be reached, the client gets the same answer as for a call. */
+function pass(
+  messages: Messages,
+  { dispatcher, timeouts }: Upstream,
+  passage: Passage,
+  port: PassingPort,
+): void {
   const { request, body, response, switchProtocols } = messages;
-  const { headerRoles, userTokens } = port.context;
   const isSocket = switchProtocols !== undefined && request.upgrade?.toLowerCase() === 'websocket';
   const outgoing: OutgoingRequest = {
     method: request.method,
-    target: request.target,
-    fields: readRequestHeaders(request.fields, headerRoles, userTokens.header).forwarded,
+    target: passage.target,
+    fields: passage.fields,
     body: request.framing === 0 ? NO_BYTES : body,
     headMs: timeouts.headersMs ?? DEFAULT_IDLE_TIMEOUT_MS,
     idleTimeoutMs: timeouts.bodyMs ?? DEFAULT_IDLE_TIMEOUT_MS,
@@ -31,7 +65,7 @@ export function passOn(messages: Messages, { dispatcher, timeouts }: Upstream, p
     },
     onHead: ({ status, fields }) => {
       if (status < 200) return;
-      const { forwarded, contentLength } = readAnswerHeaders(fields);
+      const [forwarded, contentLength] = [passage.readAnswer(fields), fieldValue(fields, 'content-length')];
       response.begin(
         status,
         contentLength === undefined ? forwarded : [...forwarded, 'content-length', contentLength],

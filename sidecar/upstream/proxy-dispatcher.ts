@@ -4,6 +4,7 @@
 import { BlockList, isIP } from 'node:net';
 import { Problem } from '../../runtime/problem.ts';
 import type { PoolOptions } from '../http1/connection-pool.ts';
+import { secureContextOf } from '../http1/connector.ts';
 import type { Dispatcher } from '../http1/dispatcher.ts';
 import { UndiciTransfer } from './undici-transfer.ts';
 
@@ -27,7 +28,8 @@ export function createProxyDispatcher(
     httpsProxy: toProxyUrl(given.httpsProxy),
     noProxy: isInNetworks(hostname, given.noProxy) ? '*' : given.noProxy,
   };
-  const tls = ca === undefined ? {} : { ca };
+  // Given `ca`, each new connection would parse all certificates.
+  const tls = ca === undefined ? {} : { secureContext: secureContextOf(...ca) };
   const settings = { maxHeaderSize: maxHeadBytes, pipelining: 1, connect: { timeout: connectMs, ...tls } };
   const loading = import('undici').then(
     ({ EnvHttpProxyAgent }) =>

@@ -39,16 +39,7 @@ export function openUpstreams(
 ): UpstreamTable {
   const upstreams = new Map<string, Upstream>();
   const dispatchers = new Map<string, Upstream['dispatcher']>();
-  const options = {
-    timeouts: {
-      connectMs: settings.connectTimeout,
-      headersMs: settings.upstreamTimeout,
-      bodyMs: settings.streamTimeout,
-    },
-    cas: settings.upstreamCa === undefined ? [] : [readCaFile(settings.upstreamCa)],
-    podCas: settings.podCas === undefined ? undefined : new PodCas(settings.podCas.split(':'), log),
-    proxy: findProxy(settings),
-  };
+  const options = toUpstreamOptions(settings, log);
   const providers = providersBeside(known, settings.upstreams);
   const usual = providers.flatMap(({ name, url }) => (url === undefined ? [] : [[name, url] as const]));
   const own = [...builtIn].filter(([name]) => providerOf(known, name) === providerOf(providers, name));
@@ -71,6 +62,20 @@ export function openUpstreams(
     close: async () => {
       await Promise.all([...dispatchers.values()].map((dispatcher) => dispatcher.destroy()));
     },
+  };
+}
+
+/** Throws a Problem (INVALID) if the certificates cannot be read. */
+export function toUpstreamOptions(settings: SidecarSettings, log: Pick<Log, 'warn'>): UpstreamOptions {
+  return {
+    timeouts: {
+      connectMs: settings.connectTimeout,
+      headersMs: settings.upstreamTimeout,
+      bodyMs: settings.streamTimeout,
+    },
+    cas: settings.upstreamCa === undefined ? [] : [readCaFile(settings.upstreamCa)],
+    podCas: settings.podCas === undefined ? undefined : new PodCas(settings.podCas.split(':'), log),
+    proxy: findProxy(settings),
   };
 }
 

@@ -125,5 +125,7 @@ export function trustedBy({ cas, podCas }: UpstreamOptions): string[] | undefine
 /** Adds the system's certificates, so that configuring a private CA does not distrust all others. */
 function trustedWith(certificates: readonly string[]): string[] | undefined {
   if (certificates.length === 0) return undefined;
-  return [...process.getBuiltinModule('node:tls').getCACertificates('default'), ...certificates];
+  const all = [...process.getBuiltinModule('node:tls').getCACertificates('default'), ...certificates];
+  // A bundle repeats most of them, with other line breaks, and each takes time and memory to parse.
+  return [...new Map(all.map((pem) => [pem.replaceAll(/\s/g, ''), pem])).values()];
 }

@@ -3,6 +3,7 @@
 import { X509Certificate } from 'node:crypto';
 import { readTextFileSync } from '../../../runtime/text-file.ts';
 import { toProxyUrl } from '../../../sidecar/upstream/proxy-dispatcher.ts';
+import { CAPTURE, type CaptureMode } from '../../capture/capture-setting.ts';
 import { toShellWord } from '../../command/shell-word.ts';
 import { THIS_MACHINE } from '../../command/view-client.ts';
 import { describeUnclearProviders, overriddenProviders, ownUpstreams } from '../../serve/environment.ts';
@@ -11,7 +12,7 @@ import { fromMessage, type Laptop, type LaptopCheck } from './laptop.ts';
 
 const PROXIES = ['https_proxy', 'HTTPS_PROXY', 'http_proxy', 'HTTP_PROXY'];
 
-/** Python and curl read these. Flyball makes the connection in their place, and does not. */
+/** Python and curl read these. Flyball makes the connection in their place, and does so only if it captures. */
 const CAS_OF_OTHERS = ['SSL_CERT_FILE', 'REQUESTS_CA_BUNDLE', 'CURL_CA_BUNDLE'];
 
 const PEM = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g;
@@ -84,8 +85,15 @@ function findDoubtfulUrls(laptop: Laptop): CheckFinding[] {
 function findUngoverned({ env, settings }: Laptop): CheckFinding[] {
   // An invalid base URL is a finding of its own, and ends the run before these warnings.
   if (ownUpstreams(env).kind === 'invalid') return [];
-  const lines = describeUnclearProviders(env, settings.upstreams).match(/(?<=^flyball: warning: ).+/gm) ?? [];
+  const lines =
+    describeUnclearProviders(env, settings.upstreams, captureOf(env)).match(/(?<=^flyball: warning: ).+/gm) ??
+    [];
   return lines.map((line) => fromMessage('environment', line, 'see docs/providers.md'));
+}
+
+function captureOf(env: NodeJS.ProcessEnv): CaptureMode {
+  const parsed = CAPTURE.parser.parse(env[CAPTURE.env] ?? '');
+  return parsed.kind === 'valid' ? parsed.value : CAPTURE.default;
 }
 
 function isProxy(text: string): boolean {
@@ -134,7 +142,7 @@ function findDoubtfulCas({ env, settings }: Laptop): CheckFinding[] {
   const found: CheckFinding[] = [];
   const files = [settings.upstreamCa, env.NODE_EXTRA_CA_CERTS];
   const where = CAS_OF_OTHERS.find((name) => env[name]);
-  if (where !== undefined && !files.some(Boolean)) {
+  if (where !== undefined && !files.some(Boolean) && captureOf(env) === 'off') {
     const problem = 'Flyball connects to providers in place of the agent, and does not read it';
     found.push({ where, problem, fix: `export FLYBALL_UPSTREAM_CA=${toShellWord(env[where] ?? '')}` });
   }

@@ -10,18 +10,9 @@ import { MAX_SOURCE_LENGTH, textsIn, type WrittenText } from '../when/when.ts';
 
 /** The upstreams that every sidecar has. */
 export const PROVIDER_NAMES: readonly string[] = [
-  ...[
-    'openai',
-    'anthropic',
-    'gemini',
-    'vertex',
-    'vertex-anthropic',
-    'azure',
-    'groq',
-    'mistral',
-    'openrouter',
-  ],
-  ...['xai', 'ollama', 'vllm', 'llamacpp', 'bedrock', 'bedrock-openai', 'bedrock-anthropic'],
+  ...['openai', 'anthropic', 'gemini', 'vertex', 'vertex-anthropic', 'azure', 'azure-anthropic', 'groq'],
+  ...['mistral', 'openrouter', 'xai', 'ollama', 'vllm', 'llamacpp'],
+  ...['bedrock', 'bedrock-openai', 'bedrock-anthropic', 'aws-anthropic'],
 ];
 
 /** Families whose makers write all names in lower case. Others, such as `Qwen/Qwen3-8B`, have capitals. */

@@ -1,9 +1,12 @@
 // Loaded by NODE_OPTIONS into the Node processes of a governed command. A connection to a captured address goes to the
-// sidecar, and only such a connection trusts the sidecar's CA. It must run on Node 18.
+// sidecar, and only such a connection trusts the sidecar's CA. It must run on Node 12.
+// biome-ignore-all lint/style/useNodejsImportProtocol: Node 12 has no such prefix.
 
-const net = require('node:net');
-const tls = require('node:tls');
+const net = require('net');
+const tls = require('tls');
 const { ca, port: sidecarPort, names, addresses } = require('./capture.json');
+
+const OWN_MACHINE = ['localhost', '127.0.0.1', '::1'];
 
 const [secureNames, captured] = [new Set(names), new Set(addresses)];
 const redirected = new WeakSet();
@@ -34,8 +37,21 @@ net.Socket.prototype.connect = function (...args) {
   if (!isCaptured(options)) return connect.apply(this, args);
   redirected.add(this);
   const atSidecar = { host: '127.0.0.1', port: sidecarPort, family: 4, localAddress: undefined };
-  return connect.call(this, { ...options, ...atSidecar }, listener);
+  const isLocal = OWN_MACHINE.includes(options.host || 'localhost');
+  return connect.call(this, { ...options, ...atSidecar, ...(isLocal && onlyIfUp(options)) }, listener);
 };
+
+/** Programs connect to a port of this machine to learn whether its server runs. So that server is tried first. */
+function onlyIfUp({ host, port }) {
+  const lookup = (_name, _options, done) => {
+    const probe = connect.call(new net.Socket(), { host, port }, () => {
+      probe.destroy();
+      done(null, '127.0.0.1', 4);
+    });
+    probe.once('error', done);
+  };
+  return { host: 'localhost', lookup };
+}
 
 /** A `socket` is a tunnel, or is about to connect. */
 function endsAtSidecar(options) {
@@ -53,4 +69,4 @@ tls.connect = function (...args) {
   return connectTls.call(this, { ...options, ca, secureContext: undefined }, listener);
 };
 
-require('node:module').syncBuiltinESMExports();
+require('module').syncBuiltinESMExports();

@@ -1,5 +1,6 @@
 # Loaded by PYTHONPATH into the Python processes of a governed command. A connection to a captured address goes to the
 # sidecar, and trusts its CA whatever roots the client has chosen. Python 2 must be able to parse this file.
+import errno
 import os
 import sys
 
@@ -39,8 +40,28 @@ def marked(host, port, flags):
     return MARK if is_name and not flags & passive and is_captured(host, port) else host
 
 
+def is_down(host, port):
+    """Programs connect to a port of this machine to learn whether its server runs. So that server is tried first."""
+    import _socket
+
+    if host not in ("localhost", "127.0.0.1", "::1"):
+        return False
+    for family, kind, _, _, address in _socket.getaddrinfo(host, port, 0, _socket.SOCK_STREAM):
+        try:
+            probe = _socket.socket(family, kind)
+        except OSError:
+            continue
+        probe.settimeout(1)
+        error = probe.connect_ex(address)
+        probe.close()
+        if error != errno.ECONNREFUSED:
+            return False
+    return True
+
+
 def redirected(host, port):
-    return ("127.0.0.1", setting("port")) if host == MARK or is_captured(host, port) else None
+    is_led = host == MARK or (is_captured(host, port) and not is_down(host, port))
+    return ("127.0.0.1", setting("port")) if is_led else None
 
 
 def hook_socket(socket):
@@ -101,7 +122,19 @@ def hook_aiohttp(resolver):
     resolver.DefaultResolver = resolver.ThreadedResolver
 
 
-HOOKS = {"socket": hook_socket, "ssl": hook_ssl, "uvloop": hook_uvloop, "aiohttp.resolver": hook_aiohttp}
+def hook_litellm(_):
+    """Given a base URL for Gemini, LiteLLM can neither cache contexts nor upload files. Its calls to Google are captured."""
+    if os.environ.get("GEMINI_API_BASE") == os.environ["FLYBALL_URL"] + "/gemini/v1beta" and setting("isGeminiUsual"):
+        del os.environ["GEMINI_API_BASE"]
+
+
+HOOKS = {
+    "socket": hook_socket,
+    "ssl": hook_ssl,
+    "uvloop": hook_uvloop,
+    "aiohttp.resolver": hook_aiohttp,
+    "litellm": hook_litellm,
+}
 
 
 def hook(module):

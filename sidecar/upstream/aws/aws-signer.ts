@@ -26,10 +26,10 @@ export type SigningResult =
   | { readonly kind: 'signed'; readonly upstream: Upstream; readonly accessKeyId: string }
   | { readonly kind: 'refused'; readonly problem: string };
 
-const SERVICES: ReadonlySet<string> = new Set(['bedrock', 'bedrock-mantle']);
+const SERVICES: ReadonlySet<string> = new Set(['bedrock', 'bedrock-mantle', 'aws-external-anthropic']);
 
-/** The region in the name of an endpoint of Bedrock: public, FIPS or in a VPC. */
-const REGION_IN_HOST = /(?:^|\.)bedrock[a-z-]*\.([a-z]{2,4}(?:-[a-z]+)+-\d+)\./;
+/** The region in the name of an endpoint: public, FIPS or in a VPC. */
+const REGION_IN_HOST = /(?:^|\.)(?:bedrock[a-z-]*|aws-external-anthropic)\.([a-z]{2,4}(?:-[a-z]+)+-\d+)\./;
 
 const RUNTIME_HOST = /(?:^|\.)bedrock-runtime(?:-fips)?\./;
 

@@ -8,6 +8,7 @@ import { policyOf } from '../../sidecar/governed.ts';
 import { AGENT_KEYS, REGION, ROLE_KEYS } from '../../sidecar/protocol/bedrock/mock/signature.ts';
 import { folderOf } from '../../temporary-folder.ts';
 import { runWords } from '../flyball.ts';
+import { BEDROCK } from './internet.ts';
 
 const HERE = import.meta.dirname;
 const PYTHON = [`${HERE}/../../../.venv/bin/python`, `${HERE}/agents/python-agent.py`];
@@ -27,11 +28,7 @@ const AT_AWS = {
 /** In `env`, `$CA` is the file of the hosts' CA, and `$PROXY` the URL of a company's proxy. */
 async function run(command: readonly string[], env: object, flags: readonly string[] = [], policy = TOKENS) {
   const words = runWords(folderOf({ 'p.yaml': policy }).path, ['--summary', 'json', ...flags], command);
-  const inside = [
-    process.execPath,
-    `${HERE}/run-in-namespace.ts`,
-    JSON.stringify({ words, env: { FLYBALL_CAPTURE: 'hooks', ...env } }),
-  ];
+  const inside = [process.execPath, `${HERE}/run-in-namespace.ts`, JSON.stringify({ words, env })];
   const { stdout } = await promisify(execFile)(process.execPath, [`${HERE}/namespace.ts`, ...inside]);
   const ended = JSON.parse(stdout) as { out: string; err: string; served: number; seen: string[] };
   const usage: UsageRow[] = JSON.parse(/\{"exitCode".*/.exec(ended.err)?.[0] ?? ended.err).usage;
@@ -41,12 +38,16 @@ async function run(command: readonly string[], env: object, flags: readonly stri
 it("no call of Python's SDKs goes past, under a company's CA and the user's own sitecustomize", async () => {
   const site = folderOf({ 'sitecustomize.py': 'OWNER = "the user"\n' });
   const clients = ['openai_async', 'foundry', 'bedrock', 'ollama', 'own_roots'];
-  const { out, served, counted, usage } = await run([...PYTHON, ...clients, 'other_host', 'own_site'], {
-    ...AT_AWS,
-    REQUESTS_CA_BUNDLE: '$CA',
-    PYTHONPATH: site.path,
-  });
-  expect(JSON.parse(out)).toEqual([...clients.map(() => ANSWER), 'echo /a', 'the user']);
+  const { out, served, counted, usage } = await run(
+    [...PYTHON, ...clients, 'other_host', 'own_site', 'closed_port'],
+    {
+      ...AT_AWS,
+      REQUESTS_CA_BUNDLE: '$CA',
+      PYTHONPATH: site.path,
+      VLLM_BASE_URL: 'http://127.0.0.1:8000/v1',
+    },
+  );
+  expect(JSON.parse(out)).toEqual([...clients.map(() => ANSWER), 'echo /a', 'the user', true]);
   expect([served, counted]).toEqual([5, 5]);
   expect(usage.filter(({ outputTokens }) => outputTokens === 0)).toEqual([]);
 });
@@ -80,6 +81,15 @@ it('a call to Bedrock keeps a signature that the sidecar cannot make, and an edi
     [ANSWER, 1],
     [expect.stringContaining('--aws-signing any'), 0],
   ]);
+});
+
+it('an edited call to Claude on AWS is signed again', async () => {
+  const lowering = policyOf([
+    '{name: few, unit: OutputTokens, reserve: Strict, budget: {limit: 500, period: Total}}',
+  ]);
+  const env = { ...AT_AWS, ANTHROPIC_AWS_BASE_URL: `https://${BEDROCK}/anthropic`, SSL_CERT_FILE: '$CA' };
+  const { out, served, usage } = await run([...PYTHON, 'on_aws'], env, [], lowering);
+  expect([JSON.parse(out), served, usage[0]?.upstream]).toEqual([[ANSWER], 1, 'aws-anthropic']);
 });
 
 it('--capture all governs a native program, tunnels its other calls, and names one that refuses the certificate', async () => {

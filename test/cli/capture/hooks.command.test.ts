@@ -1,6 +1,6 @@
 // `flyball run` in front of an agent in Node that ignores the base URLs. The sidecar reaches all hosts by a mock proxy.
 
-import { existsSync } from 'node:fs';
+import { chmodSync, existsSync } from 'node:fs';
 import { expect, it, onTestFinished } from 'vitest';
 import type { UsageRow } from '../../../sidecar/records/usage-totals.ts';
 import { policyOf } from '../../sidecar/governed.ts';
@@ -18,12 +18,9 @@ async function runAgent(steps: readonly string[], { flags = [], limits = [TOKENS
   onTestFinished(internet.close);
   const agent = [process.execPath, `${import.meta.dirname}/agents/node-agent.ts`, ...steps];
   const policies = folderOf({ 'p.yaml': policyOf(limits) }).path;
-  const { out, err } = await flyball(
-    runWords(policies, ['--summary', 'json', '--capture', 'hooks', ...flags], agent),
-    {
-      env: { HTTPS_PROXY: internet.proxyUrl, NODE_EXTRA_CA_CERTS: internet.caFile, ...env },
-    },
-  );
+  const { out, err } = await flyball(runWords(policies, ['--summary', 'json', ...flags], agent), {
+    env: { HTTPS_PROXY: internet.proxyUrl, NODE_EXTRA_CA_CERTS: internet.caFile, ...env },
+  });
   const usage: UsageRow[] = JSON.parse(/\{"exitCode".*/.exec(err)?.[0] ?? err).usage;
   const calls: Record<string, number> = {};
   for (const { upstream, admitted } of usage) calls[upstream] = (calls[upstream] ?? 0) + admitted;
@@ -55,7 +52,7 @@ it('every way of Node to call a model host is counted as the host counts it, and
     ...steps.map(() => expect.stringMatching(/^200/)),
     expect.stringContaining('completed'),
   ]);
-  expect(calls).toEqual({ openai: 5, anthropic: 1, gemini: 1, groq: 1, azure: 2 });
+  expect(calls).toEqual({ openai: 5, anthropic: 1, gemini: 1, groq: 1, azure: 1, 'azure-anthropic': 1 });
   expect(usage.reduce((sum, row) => sum + row.outputTokens, 0)).toBe(provider.meter.total().outputTokens);
   expect(seen.filter((line) => line.startsWith('POST'))).toEqual(
     steps.map((step) => step.replace(/^.*https:\/\//, 'POST ')),
@@ -108,30 +105,53 @@ it('under --forward-proxy a model host is opened, and another host stays a count
   expect(calls).toEqual({ openai: 1, 'other.test': 1 });
 });
 
+/** Prints these variables of the command. */
+const print = (names: string, env: NodeJS.ProcessEnv, ...flags: string[]) =>
+  flyball(['run', '--port', '0', '--health-port', '0', ...flags, '--', '/bin/sh', '-c', `echo "${names}"`], {
+    env,
+  });
+
 it("the user's own variables stay, the hooks go with the run, and --capture off adds nothing", async () => {
-  const env = { NODE_OPTIONS: '--no-warnings', PYTHONPATH: '/app' };
-  const print = (...flags: string[]) =>
-    flyball(
-      [
-        'run',
-        '--port',
-        '0',
-        '--health-port',
-        '0',
-        ...flags,
-        '--',
-        'sh',
-        '-c',
-        'echo "$NODE_OPTIONS $PYTHONPATH"',
-      ],
-      { env },
-    );
-  const [hooked, off] = await Promise.all([print('--capture', 'hooks'), print('--capture', 'off')]);
-  const [, folder = ''] = /^--no-warnings --import=\S+ (\S+):\/app\n$/.exec(hooked.out) ?? [];
+  const env = {
+    NODE_OPTIONS: '--no-warnings',
+    PYTHONPATH: '/app',
+    ANTHROPIC_FOUNDRY_BASE_URL: 'https://a.test',
+  };
+  const names = '$NODE_OPTIONS $PYTHONPATH $ANTHROPIC_FOUNDRY_BASE_URL $GEMINI_API_BASE';
+  const [hooked, off] = await Promise.all([print(names, env), print(names, env, '--capture', 'off')]);
+  const [, folder = ''] =
+    /^--no-warnings --import=\S+ (\S+):\/app \S+\/azure-anthropic \S+\/gemini\/v1beta\n$/.exec(hooked.out) ??
+    [];
   expect([folder, existsSync(folder), off.out]).toEqual([
     expect.stringContaining('/'),
     false,
-    '--no-warnings /app\n',
+    '--no-warnings /app https://a.test \n',
   ]);
   expect([hooked.err.includes('are captured'), off.err.includes('captured')]).toEqual([true, false]);
+});
+
+it('a Node before 18.18 gets no option that it does not know', async () => {
+  const bin = folderOf({ node: '#!/bin/sh\necho v18.17.1\n' });
+  chmodSync(bin.pathOf('node'), 0o755);
+  expect((await print('$NODE_OPTIONS', { PATH: bin.path })).out).toMatch(/^--require="\S+preload\.cjs"\n$/);
+});
+
+it('Claude Code on a cloud without a base URL is told of --capture all, and a signed client in Node of nothing', async () => {
+  const [claude, signed] = await Promise.all([
+    print('', {
+      CLAUDE_CODE_USE_FOUNDRY: '1',
+      ANTHROPIC_FOUNDRY_RESOURCE: 'acme',
+      CLAUDE_CODE_USE_BEDROCK: '1',
+    }),
+    print('', { AWS_BEARER_TOKEN_BEDROCK: 'key' }),
+  ]);
+  expect(claude.err.match(/\w+(?= are not governed: give --capture all)/g)).toEqual(['Bedrock', 'Foundry']);
+  expect(signed.err).not.toContain('warning');
+});
+
+it('a captured port of this machine is closed while its server is down', async () => {
+  const { results } = await runAgent(['get http://127.0.0.1:2/health'], {
+    flags: ['--upstream', 'mail=http://127.0.0.1:2'],
+  });
+  expect(results).toEqual([expect.stringContaining('ECONNREFUSED')]);
 });

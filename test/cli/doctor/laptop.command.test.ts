@@ -72,7 +72,7 @@ it.each<[string, number, Setup]>([
   ['proxy-doubtful', 0, { env: { HTTP_PROXY: 'http://me:SECRET@proxy.example' } }],
   ['proxy-doubtful', 0, { env: { ALL_PROXY: 'socks5://me:SECRET@proxy.example', NO_PROXY: '127.0.0.1' } }],
   ['ca-invalid', 1, { flags: '--upstream-ca ~/p.yaml' }],
-  ['ca-doubtful', 0, { env: { REQUESTS_CA_BUNDLE: '~/ca.pem' } }],
+  ['ca-doubtful', 0, { env: { REQUESTS_CA_BUNDLE: '~/ca.pem', FLYBALL_CAPTURE: 'off' } }],
   ['join-fails', 1, { flags: '--join http://127.0.0.1:1' }],
   ['client-bypasses', 0, { files: { '.codex/auth.json': '{"auth_mode": "chatgpt", "tokens": "SECRET"}' } }],
   ['client-bypasses', 0, { files: { '.codex/config.toml': 'model_provider = "mine"' } }],

@@ -59,6 +59,19 @@ def other_host():
     return requests.get("https://other.test/a").text
 
 
+def closed_port():
+    import socket
+
+    return socket.socket().connect_ex(("127.0.0.1", 8000)) != 0
+
+
+def on_aws():
+    from anthropic import AnthropicAWS
+
+    client = AnthropicAWS(workspace_id="w", max_retries=0)
+    return client.messages.create(model="claude-sonnet-4-5", max_tokens=999, messages=MESSAGES).content[0].text
+
+
 def own_site():
     import sitecustomize
 

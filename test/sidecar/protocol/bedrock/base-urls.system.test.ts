@@ -172,7 +172,9 @@ it('a command keeps its variables if bedrock is the name of a plain upstream', (
 it('a command that joins a sidecar is led there only with an API key, as that one may lack its keys', () => {
   expect(changed(OWN, joinedProviders(OWN))).toEqual({ AWS_ENDPOINT_URL_BEDROCK_RUNTIME: `${BASE}/bedrock` });
   expect(changed({ ...AT, ...KEYS }, joinedProviders({ ...AT, ...KEYS }))).toEqual({});
-  expect(describeUnclearProviders({ ...AT, ...KEYS }, undefined, true)).toContain(`flyball serve ${FLAG}`);
+  expect(describeUnclearProviders({ ...AT, ...KEYS }, undefined, 'joined')).toContain(
+    `flyball serve ${FLAG}`,
+  );
 });
 
 describe('a pod', () => {

@@ -17,6 +17,8 @@ export const ROLE_KEYS = {
 
 const FORM = /^AWS4-HMAC-SHA256 Credential=(\w+)\/([^,]+), ?SignedHeaders=([^,]+), ?Signature=(\w+)$/;
 
+const SCOPE = new RegExp(`/${REGION}/(?:bedrock|aws-external-anthropic)`);
+
 /** Who calls: the id of a key, or `api-key`. Undefined if the request does not prove it. */
 export function callerOf({ method, url = '', headers }: IncomingMessage, body: Buffer): string | undefined {
   if (headers.authorization === `Bearer ${API_KEY}`) return 'api-key';
@@ -30,8 +32,7 @@ export function callerOf({ method, url = '', headers }: IncomingMessage, body: B
     ...Object.keys(headers).filter((name) => /^x-amz-(date|security-token)$/.test(name)),
   ];
   if (keys === undefined || keys.sessionToken !== headers['x-amz-security-token']) return undefined;
-  if (!mustBeSigned.every((name) => signed.includes(name)) || !scope.includes(`/${REGION}/bedrock`))
-    return undefined;
+  if (!mustBeSigned.every((name) => signed.includes(name)) || !SCOPE.test(scope)) return undefined;
   if ((headers['x-amz-content-sha256'] ?? sha256(body)) !== sha256(body)) return undefined;
   const [path = '', query = ''] = url.split('?');
   const canonical = [

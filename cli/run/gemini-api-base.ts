@@ -1,0 +1,28 @@
+// LiteLLM, and so aider, reads the address of Gemini from a variable of its own, with the version in it.
+
+import { parseUpstreamUrl, type UpstreamUrl } from '../../runtime/name-parsers.ts';
+import { addressOf, type NamedUpstreams } from '../../wire/base-urls.ts';
+
+const VERSION = /\/v1(?:alpha|beta)?\/*$/;
+const SECOND_ADDRESS = addressOf('gemini', 1);
+
+/** The named upstreams, and the user's own GEMINI_API_BASE as a second address of Gemini. */
+export function withGeminiApiBase(
+  named: NamedUpstreams | undefined,
+  env: NodeJS.ProcessEnv,
+): NamedUpstreams | undefined {
+  const parsed = parseUpstreamUrl(env.GEMINI_API_BASE?.replace(VERSION, '') ?? '');
+  if (parsed.kind === 'invalid' || named?.has('gemini') || named?.has(SECOND_ADDRESS)) return named;
+  return new Map<string, UpstreamUrl>([...(named ?? []), [SECOND_ADDRESS, parsed.url]]);
+}
+
+/** The variable for the command, if its calls then reach the host that they did before. `base` is an `agentUrl`. */
+export function geminiApiBase(
+  base: string,
+  named: NamedUpstreams | undefined,
+  { GEMINI_API_BASE: own, GOOGLE_GEMINI_BASE_URL: other }: NodeJS.ProcessEnv,
+): NodeJS.ProcessEnv {
+  if (named?.has('gemini') || !(own || other)) return { GEMINI_API_BASE: `${base}/gemini/v1beta` };
+  if (!own || !named?.has(SECOND_ADDRESS)) return {};
+  return { GEMINI_API_BASE: `${base}/${SECOND_ADDRESS}${VERSION.exec(own)?.[0] ?? ''}` };
+}

@@ -1,0 +1,47 @@
+// `flyball run --join` in front of an agent in Node that ignores the base URLs. All hosts are behind a mock proxy.
+
+import { expect, it, onTestFinished } from 'vitest';
+import { policyOf } from '../../sidecar/governed.ts';
+import { folderOf } from '../../temporary-folder.ts';
+import { flyball, startServe } from '../flyball.ts';
+import { startInternet } from './internet.ts';
+
+const CHAT = 'https://api.openai.com/v1/chat/completions';
+
+it('captured calls reach the joined sidecar as those of the agent, and a host that it lacks is named once', async () => {
+  const internet = await startInternet();
+  onTestFinished(internet.close);
+  const env = { HTTPS_PROXY: internet.proxyUrl, NODE_EXTRA_CA_CERTS: internet.caFile };
+  const limit =
+    '{name: few, unit: Requests, match: {upstreams: [openai]}, budget: {limit: 3, period: Total}}';
+  const policies = folderOf({ 'p.yaml': policyOf([limit]) }).path;
+  const serve = await startServe(['--policies', policies, '--upstream', 'crm=https://tools.test/crm'], env);
+  onTestFinished(() => void serve.process.kill());
+  const azure = 'fetch https://acme.openai.azure.com/openai/v1/chat/completions';
+  const steps = [
+    ...[`fetch ${CHAT}`, `http2 ${CHAT}`, 'socket wss://api.openai.com/v1/responses', `fetch ${CHAT}`],
+    ...['fetch https://api.anthropic.com/v1/messages', 'fetch https://tools.test/crm/search?q=1'],
+    ...['get https://tools.test/sign-in', azure, azure],
+  ];
+  const agent = [process.execPath, `${import.meta.dirname}/agents/node-agent.ts`, ...steps];
+  const { out, err } = await flyball(['run', '--join', serve.url, '--agent', 'claw', '--', ...agent], {
+    env,
+  });
+  expect(JSON.parse(out || err)).toEqual(
+    [
+      /^200/,
+      /^200/,
+      /completed/,
+      /^429 .*test\/few/,
+      /^200/,
+      /^200 echo \/crm\/search\?q=1/,
+      /^200 echo \/sign-in/,
+      /^200/,
+      /^200/,
+    ].map((pattern) => expect.stringMatching(pattern)),
+  );
+  expect(err.match(/(?<=^claw +)\w+/gm)?.toSorted()).toEqual(['anthropic', 'crm', 'openai', 'openai']);
+  expect(
+    err.match(/acme\.openai\.azure\.com.*not governed|not governed.*acme\.openai\.azure\.com/g),
+  ).toHaveLength(1);
+});
