@@ -23,7 +23,7 @@ function writeFiles(): void {
   writeFileSync(at('second'), SECOND_KEY);
   const prices = { extends: 'built-in', date: '2026-12-24', models: { 'gpt-5-mini*': DEAR } };
   writeFileSync(at('prices.json'), JSON.stringify(prices, undefined, 2));
-  const signed = '-CA ca.crt -CAkey ca.key -addext subjectAltName=DNS:private.models.svc';
+  const signed = '-CA ca.crt -CAkey ca.key -addext subjectAltName=DNS:private.models.svc,DNS:api.openai.com';
   for (const [name, more] of [
     ['ca', '-days 2'],
     ['tls', `-days 1 ${signed}`],
@@ -197,6 +197,41 @@ it('agents start in a namespace that enforces', async () => {
   await flyball.kubectl('wait', '--for=condition=Ready', 'pod/private', '-n', 'models', '--timeout=2m');
   await inAgents('wait', '--for=condition=Ready', 'pod/early', '--timeout=2m');
   await inAgents('rollout', 'status', 'deployment/code-review', '--timeout=2m');
+}, 600_000);
+
+it('a pod that captures is counted and denied at a hard-coded URL, also after a restart of its sidecar', async () => {
+  const inCaptured = (...words: readonly string[]) => flyball.kubectl('-n', 'captured', ...words);
+  const address = await flyball.kubectl(
+    'get',
+    'svc/private',
+    '-n',
+    'models',
+    '-o=jsonpath={.spec.clusterIP}',
+  );
+  await flyball.apply('captured.yaml', (text) =>
+    text
+      .replace('PROVIDER_ADDRESS', address)
+      .replace('CA_TEXT', JSON.stringify(readFileSync(at('ca.crt'), 'utf8'))),
+  );
+  await inCaptured('wait', '--for=condition=Ready', 'pod/fixed', '--timeout=2m');
+  await inCaptured('wait', '--for=condition=Enforced', 'frlp/fixed', '--timeout=2m');
+  const inside = (container: string, script: string) =>
+    inCaptured('exec', 'fixed', '-c', container, '--', 'node', '-e', script);
+  const ask = (model: string): Promise<string> =>
+    inside(
+      'agent',
+      `fetch('http://127.0.0.1:8000/${model}').then((answer) => answer.text()).then(console.log)`,
+    );
+  expect(await inCaptured('logs', 'fixed', '-c', 'first')).toBe('own option, hooked\n');
+  // The provider accepts no placeholder, so each 200 has passed the sidecar.
+  await expect.poll(() => ask('gpt-4o-mini'), PATIENCE).toMatch(/^200 /);
+  await expect.poll(() => ask('gpt-5-mini'), PATIENCE).toMatch(/^200 /);
+  expect(await ask('gpt-5-mini')).toMatch(/Budget used up .*one-call/);
+  await inside('flyball', 'process.kill(1)').catch(String);
+  const restarts = () => inCaptured('get', 'pod/fixed', '-o=jsonpath={..restartCount}');
+  await expect.poll(restarts, PATIENCE).toBe('0 1 0');
+  await expect.poll(() => ask('gpt-4o-mini'), PATIENCE).toMatch(/^200 /);
+  await expect.poll(() => ask('gpt-5-mini'), PATIENCE).toMatch(/Budget used up .*one-call/);
 }, 600_000);
 
 describe('a private CA', () => {

@@ -41,6 +41,7 @@ export const SETTINGS_IN_CLUSTER: Readonly<Record<keyof SidecarSettings, WayInCl
   podCas: { annotation: 'upstreamCa' },
   state: { none: '`podState` takes its place' },
   podState: { injected: 'an `emptyDir`' },
+  podCapture: { annotation: 'capture' },
   taskWebhooks: { annotation: 'taskWebhooks' },
   taskWebhookKeys: { annotation: 'taskWebhooks' },
   noticeSlack: NOTICES,

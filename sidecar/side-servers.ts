@@ -28,10 +28,14 @@ export async function serveCalls(
   lifecycle.onStop('capture', async () => captured?.close(), CLOSE_GRACE_MS);
   const port = await proxy.listen('127.0.0.1', settings.port);
   lifecycle.onStop('http proxy', () => proxy.close(settings.grace), settings.grace + CLOSE_GRACE_MS);
-  if (capture !== undefined) {
+  const context = { table, proxy, forwardPort: settings.forwardProxy ? port : undefined, clock, log };
+  const { podState: stateFolder, podCapture: mode } = settings;
+  if (stateFolder !== undefined && mode !== undefined) {
+    const { openPodCapture } = await import('./capture/pod-capture.ts');
+    captured = await openPodCapture({ mode, stateFolder }, context);
+  } else if (stateFolder === undefined && capture !== undefined) {
     const { openCapture } = await import('./capture/open-capture.ts');
-    const forwardPort = settings.forwardProxy ? port : undefined;
-    captured = await openCapture(capture, { table, proxy, forwardPort, clock, log });
+    captured = await openCapture(capture, context);
   }
   return { port, captured };
 }

@@ -1,7 +1,7 @@
 // The variables that lead an agent's connections to the capture port of its sidecar. They name files of the hook
 // folder, which sidecar/capture/hook-folder.ts writes.
 
-import { delimiter, join } from 'node:path';
+import path, { posix } from 'node:path';
 
 /** The name of every hook folder begins with it. */
 export const HOOK_FOLDER_PREFIX = 'flyball-capture-';
@@ -25,6 +25,7 @@ export function hookVariables(
   { NODE_OPTIONS = '', PYTHONPATH = '' }: NodeJS.ProcessEnv,
   folder: string,
 ): { readonly NODE_OPTIONS: string; readonly PYTHONPATH: string } {
+  const { delimiter, join } = pathsOf(folder);
   const file = JSON.stringify(join(folder, 'preload.cjs'));
   // `--require` would end Node if the file is gone, and under `--permission`.
   const loader = `import{createRequire}from'node:module';try{createRequire(${file})(${file})}catch{}`;
@@ -35,7 +36,7 @@ export function hookVariables(
   const paths = PYTHONPATH === '' ? [] : PYTHONPATH.split(delimiter);
   return {
     NODE_OPTIONS: `${options} --import=data:text/javascript,${encodeURIComponent(loader)}`.trim(),
-    PYTHONPATH: [folder, ...paths.filter((path) => !path.includes(HOOK_FOLDER_PREFIX))].join(delimiter),
+    PYTHONPATH: [folder, ...paths.filter((each) => !each.includes(HOOK_FOLDER_PREFIX))].join(delimiter),
   };
 }
 
@@ -54,5 +55,10 @@ export function trustVariables(env: NodeJS.ProcessEnv, folder: string): Readonly
 
 /** The path of the certificates for a trust variable. */
 export function bundleFile(folder: string, name: TrustVariable): string {
-  return join(folder, `${name}.pem`);
+  return pathsOf(folder).join(folder, `${name}.pem`);
+}
+
+/** A pod has Linux's paths, also if it is injected on Windows. */
+function pathsOf(folder: string): typeof posix {
+  return folder === POD_HOOK_FOLDER ? posix : path;
 }

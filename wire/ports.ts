@@ -6,3 +6,5 @@ export const CALL_PORT = 15_580;
 export const GRPC_PORT = 15_581;
 /** Probes and metrics. */
 export const HEALTH_PORT = 15_582;
+/** Captured connections, in a pod that asks for that. */
+export const CAPTURE_PORT = 15_583;

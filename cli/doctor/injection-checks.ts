@@ -154,4 +154,5 @@ const SETTINGS: InjectionSettings = {
   ...{ image: '', imagePullPolicy: 'IfNotPresent' as const, control: [], uid: 1 },
   ...{ cpu: '1', cpuLimit: undefined, memory: '1', memoryLimit: '1', providers: PROVIDERS },
   ...{ otlpEndpoint: undefined, otlpSignals: 'all' as const, traceRatio: undefined },
+  capture: 'off',
 };

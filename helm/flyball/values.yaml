@@ -71,6 +71,9 @@ sidecar:
   memoryLimit: 512Mi
   # User id of the sidecar. No container of an agent should use it. [1..2147483647]
   uid: 15580
+  # What is captured in pods without the annotation flyball.dev/capture: see docs/capture.md. In a file, write 'off'
+  # in quotes. [off|hooks|all]
+  capture: 'off'
   # A price table in JSON. Set it with `--set-file sidecar.prices=prices.json`: see docs/prices.md.
   prices: ''
   # Where one operator fetches new list prices for all sidecars, once a day: see docs/prices.md. By default nothing is

@@ -14,19 +14,28 @@ const API_SERVER = [
 
 /** `governed` has the container's other new variables. A container whose proxy cannot be taken over keeps it. */
 export function forwardProxyVariables(container: Container, governed: Environment['variables']): Environment {
-  const problem = findProblem(container, governed);
+  const problem = findProxyProblem(container, governed);
   if (problem !== undefined) {
     const warning = `calls of the container ${container.name} to other hosts are not governed, because ${problem}`;
     return { variables: new Map(), warnings: [warning] };
   }
-  const direct = ['NO_PROXY', 'no_proxy'].map((name) => {
-    const list = governed.get(name) ?? '';
-    return [name, list === '$(NO_PROXY)' ? list : withDirectHosts(list, API_SERVER)] as const;
-  });
-  return { variables: new Map([...Object.entries(proxyVariables(SIDECAR_ORIGIN)), ...direct]), warnings: [] };
+  const variables = [...Object.entries(proxyVariables(SIDECAR_ORIGIN)), ...directHostVariables(governed)];
+  return { variables: new Map(variables), warnings: [] };
 }
 
-function findProblem(container: Container, governed: Environment['variables']): string | undefined {
+/** NO_PROXY of a container whose proxy is the sidecar. */
+export function directHostVariables(governed: Environment['variables']): [string, string][] {
+  return ['NO_PROXY', 'no_proxy'].map((name) => {
+    const list = governed.get(name) ?? '';
+    return [name, list === '$(NO_PROXY)' ? list : withDirectHosts(list, API_SERVER)];
+  });
+}
+
+/** Why the sidecar cannot become the container's proxy, and the fix; undefined if it can. */
+export function findProxyProblem(
+  container: Container,
+  governed: Environment['variables'],
+): string | undefined {
   const own = ownProxy(container);
   if (own.kind === 'unknown') return `${own.problem}; take it whole from a Secret`;
   if (!governed.has('NO_PROXY')) return 'NO_PROXY cannot be extended; give it as a value';

@@ -61,6 +61,13 @@ export const INJECTION_SETTINGS = {
     default: '512Mi',
     doc: 'The memory limit of an injected sidecar, at which it is killed and restarted.',
   },
+  capture: {
+    flag: '--sidecar-capture',
+    env: 'FLYBALL_SIDECAR_CAPTURE',
+    parser: oneOf(['off', 'hooks', 'all'] as const),
+    default: 'off',
+    doc: 'What is captured in pods without the annotation flyball.dev/capture: docs/capture.md.',
+  },
   otlpEndpoint: {
     ...OTLP_SETTINGS.otlpEndpoint,
     flag: '--sidecar-otlp-endpoint',

@@ -12,6 +12,7 @@ import {
 } from '../../wire/base-urls.ts';
 import { KEY_PLACEHOLDER } from '../../wire/key-placeholder.ts';
 import { agentNameOf } from './agent-name.ts';
+import { type CapturePlan, captureAdditions, nativeVariables, planCapture, withHooks } from './capture.ts';
 import {
   governedVariables,
   SIDECAR_ORIGIN,
@@ -35,7 +36,7 @@ import {
 import type { Container, EnvVariable, Pod } from './pod.ts';
 import { POD_KEYS, type ReadPodKeys, readPodKey, readPodKeys, settingVariables } from './pod-keys.ts';
 import { takeCas } from './private-cas.ts';
-import { joinAdditions } from './sidecar-additions.ts';
+import { joinAdditions, NO_ADDITIONS } from './sidecar-additions.ts';
 import { SIDECAR, sidecarContainer, sidecarVolumes, webhookVariables } from './sidecar-container.ts';
 import { fitSidecar } from './sidecar-resources.ts';
 
@@ -153,26 +154,21 @@ function inject(
 ): Injection {
   const { spec, metadata } = pod;
   const agent = podKeys.values.agent ?? agentNameOf(pod);
+  const { capture: mode = settings.capture, cpuLimit = settings.cpuLimit, upstreamCa } = podKeys.values;
+  const capture = planCapture(mode, spec.volumes ?? [], upstreamCa !== undefined);
   const originals = new ContainerVariables();
   const { led, additions } = patchContainers(
     pod,
     providersBeside(settings.providers, podKeys.values.upstreams),
-    { ...podKeys.values, agent },
+    { ...podKeys.values, agent, capture },
     originals,
   );
-  const { [NAMESPACE_NAME_LABEL]: _, ...otherLabels } = place.namespaceLabels;
-  const upstreams = metadata?.annotations?.[POD_KEYS.upstreams.key];
-  const { cpuLimit = settings.cpuLimit } = podKeys.values;
   const resources = fitSidecar(spec, { ...settings, cpuLimit }, place.bounds ?? NO_BOUNDS);
   if (resources.kind === 'no-room')
     return { kind: 'refused', problem: `${resources.problem}: ${resources.fix}` };
   const volumes = sidecarVolumes((spec.volumes ?? []).map(({ name }) => name));
   const sidecar = sidecarContainer(settings, volumes, [
-    { name: 'FLYBALL_AGENT', value: agent },
-    { name: 'FLYBALL_AGENTS', value: agent },
-    ...labelVariable('FLYBALL_LABELS', metadata?.labels ?? {}),
-    ...labelVariable('FLYBALL_NAMESPACE_LABELS', otherLabels),
-    ...(upstreams === undefined ? [] : [{ name: 'FLYBALL_UPSTREAMS', value: upstreams }]),
+    ...podVariables(pod, place, agent),
     ...webhookVariables(podKeys.values.taskWebhooks),
     ...settingVariables(pod),
     ...additions.env,
@@ -180,7 +176,9 @@ function inject(
   ]);
   const volumeMounts = [...sidecar.volumeMounts, ...additions.mounts];
   const ungoverned = led.flatMap((each) => each.ungoverned);
-  const evictable = [metadata?.annotations?.[EVICTABLE], volumes.state.name].filter(Boolean).join(',');
+  const evictable = [metadata?.annotations?.[EVICTABLE], volumes.state.name, capture?.volume]
+    .filter(Boolean)
+    .join(',');
   return {
     kind: 'injected',
     patch: [
@@ -205,16 +203,36 @@ function inject(
   };
 }
 
+/** Tells the sidecar whose calls it governs, and where they go. */
+function podVariables({ metadata }: Pod, { namespaceLabels }: InjectionPlace, agent: string): EnvVariable[] {
+  const { [NAMESPACE_NAME_LABEL]: _, ...otherLabels } = namespaceLabels;
+  const upstreams = metadata?.annotations?.[POD_KEYS.upstreams.key];
+  return [
+    { name: 'FLYBALL_AGENT', value: agent },
+    { name: 'FLYBALL_AGENTS', value: agent },
+    ...labelVariable('FLYBALL_LABELS', metadata?.labels ?? {}),
+    ...labelVariable('FLYBALL_NAMESPACE_LABELS', otherLabels),
+    ...(upstreams === undefined ? [] : [{ name: 'FLYBALL_UPSTREAMS', value: upstreams }]),
+  ];
+}
+
+/** What the pod's keys say, with the defaults that every container needs. */
+type PodChoices = Omit<ValidPodKeys['values'], 'capture'> & {
+  readonly agent: string;
+  readonly capture: CapturePlan | undefined;
+};
+
 /** The patch of each container, and the keys and CAs that the sidecar takes over from the containers. */
 function patchContainers(
   { spec }: Pod,
   providers: readonly ProviderAddress[],
-  podKeys: ValidPodKeys['values'] & { readonly agent: string },
+  podKeys: PodChoices,
   originals: ContainerVariables,
 ) {
+  const { capture } = podKeys;
   const route = ({ path, container }: ContainerPlace) => ({
     ...{ path, container },
-    ...routeProviders(container, usedBy(container, providers, podKeys), podKeys.upstreams, originals),
+    ...routeProviders(container, usedBy(container, providers, podKeys), podKeys, originals),
   });
   const inits = placesOf('initContainers', spec.initContainers ?? []).map(route);
   const containers = [...placesOf('containers', spec.containers).map(route), ...inits];
@@ -224,6 +242,7 @@ function patchContainers(
     containers.map(({ container }) => container),
     volumes,
     podKeys.upstreamCa,
+    capture !== undefined,
   );
   const led = containers.map((routed) => {
     const { path, container, addresses, warnings } = routed;
@@ -234,17 +253,16 @@ function patchContainers(
     });
     const proxied = podKeys.forwardProxy ? forwardProxyVariables(container, governed.variables) : undefined;
     const placeholders = keys.placeholdersOf(routed).map((name) => [name, KEY_PLACEHOLDER] as const);
+    const native = capture && nativeVariables(container, governed.variables, capture);
+    const variables = [governed, proxied, native].flatMap((each) => [...(each?.variables ?? [])]);
+    const patch = setVariables(path, container, new Map([...variables, ...placeholders]));
     return {
-      patch: setVariables(
-        path,
-        container,
-        new Map([...governed.variables, ...(proxied?.variables ?? []), ...placeholders]),
-      ),
-      ungoverned: [...warnings, ...(proxied?.warnings ?? [])],
+      patch: capture ? withHooks(path, container, capture, patch) : patch,
+      ungoverned: [...warnings, ...[proxied, native].flatMap((each) => each?.warnings ?? [])],
       warnings: [...governed.warnings, ...describeUnnamedAws(container, providers, podKeys)],
     };
   });
-  return { led, additions: joinAdditions(keys, cas) };
+  return { led, additions: joinAdditions(keys, cas, capture ? captureAdditions(capture) : NO_ADDITIONS) };
 }
 
 const SHARED_PROCESSES =
@@ -272,7 +290,7 @@ function placesOf(list: string, containers: readonly Container[]): ContainerPlac
 function usedBy(
   container: Container,
   providers: readonly ProviderAddress[],
-  { upstreams, providerKeys }: ValidPodKeys['values'],
+  { upstreams, providerKeys }: PodChoices,
 ): ProviderAddress[] {
   const env = namedVariables(container);
   const isNamed = ({ name }: ProviderAddress) => upstreams?.has(name) || providerKeys?.has(name);
@@ -288,10 +306,10 @@ function usedBy(
 function describeUnnamedAws(
   container: Container,
   providers: readonly ProviderAddress[],
-  podKeys: ValidPodKeys['values'],
+  podKeys: PodChoices,
 ): string[] {
   const signed = providers.filter(({ isSigned }) => isSigned);
-  if (usedBy(container, signed, podKeys).length > 0) return [];
+  if (podKeys.capture !== undefined || usedBy(container, signed, podKeys).length > 0) return [];
   const { name } = signed.find((provider) => isUsed(provider, namedVariables(container))) ?? {};
   const fix = `say where they go in the annotation ${POD_KEYS.upstreams.key}: ${name}=${name}+URL`;
   return name === undefined
@@ -303,7 +321,7 @@ function describeUnnamedAws(
 function routeProviders(
   container: Container,
   known: readonly ProviderAddress[],
-  upstreams: ReadonlyMap<string, URL> | undefined,
+  { upstreams, capture }: PodChoices,
   originals: ContainerVariables,
 ): Pick<SidecarTarget, 'addresses'> &
   Pick<RoutedContainer, 'routes'> & { readonly warnings: readonly string[] } {
@@ -322,7 +340,7 @@ function routeProviders(
     return { provider: provider.name, own, api: provider.usedIfSet === undefined ? '' : `${provider.name}+` };
   });
   const variables = providers.flatMap(({ own }) => (own.kind === 'known' ? own.variables : []));
-  const awsKeys = known.some(({ isSigned }) => isSigned) ? ownAwsKeys(container) : [];
+  const awsKeys = mayCallAws(known, capture) ? ownAwsKeys(container) : [];
   const all = [...variables, ...proxy.variables, ...awsKeys];
   const number = all.length === 0 ? 0 : originals.numberOf(all);
   const addresses: Record<string, string> = {};
@@ -341,6 +359,11 @@ function routeProviders(
     }
   }
   return { addresses, routes, warnings };
+}
+
+/** A captured call to Bedrock needs no endpoint in the container's variables. */
+function mayCallAws(used: readonly ProviderAddress[], capture: CapturePlan | undefined): boolean {
+  return capture !== undefined || used.some(({ isSigned }) => isSigned);
 }
 
 function notGoverned({ name }: Container, target = 'any provider'): string {

@@ -9,6 +9,7 @@ import type { SettingRow, SettingsOf } from '../../runtime/settings.ts';
 import { describeFix } from '../../runtime/settings.ts';
 import { CALL_SETTINGS, STANDARD_OUTPUT } from '../../wire/call-settings.ts';
 import { configMapEntry, secretEntries } from './entry-reference.ts';
+import { INJECTION_SETTINGS } from './injection-settings.ts';
 import type { EnvVariable, Pod } from './pod.ts';
 import { quantity } from './quantity.ts';
 
@@ -73,6 +74,13 @@ export const POD_KEYS = {
     parser: boolean(),
     otherwise: 'false',
     doc: 'Calls to all other hosts go through the sidecar too, as [a forward proxy](forward-proxy.md).',
+  },
+  capture: {
+    key: `${PREFIX}capture`,
+    kind: 'annotation',
+    parser: INJECTION_SETTINGS.capture.parser,
+    otherwise: 'that of the installation, else off',
+    doc: 'Calls that ignore the base URLs are [captured](capture.md#in-a-pod): those of Node and Python (hooks), or also those of programs that obey HTTPS_PROXY (all).',
   },
   upstreamCa: {
     key: `${PREFIX}upstream-ca`,

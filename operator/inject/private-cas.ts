@@ -17,6 +17,9 @@ const VARIABLES = [
   'CURL_CA_BUNDLE',
 ];
 
+/** A sidecar that captures also connects in the place of AWS's SDKs. */
+const CAPTURED_VARIABLES = [...VARIABLES, 'AWS_CA_BUNDLE'];
+
 /** Where programs look without a variable: Debian and Alpine; Red Hat. */
 const SYSTEM_FOLDERS = ['/etc/ssl/certs', '/etc/pki/tls/certs', '/etc/pki/ca-trust/extracted/pem'];
 
@@ -35,14 +38,15 @@ export function takeCas(
   containers: readonly Container[],
   volumes: readonly Volume[],
   named: EntryReference | undefined,
+  isCaptured: boolean,
 ): SidecarAdditions {
-  const own = containers.map(casOf);
+  const own = containers.map((each) => casOf(each, isCaptured ? CAPTURED_VARIABLES : VARIABLES));
   const added = named === undefined ? [] : [volumeOf(named, volumes)];
   const places = [
     ...added.map(({ name }) => ({ volume: name, path: 'ca.crt' })),
     ...own.flatMap(({ places }) => places),
   ];
-  const warnings = named === undefined ? own.flatMap((each) => each.warnings) : [];
+  const warnings = named === undefined ? own.flatMap(describeLack) : [];
   if (places.length === 0) return { ...NO_ADDITIONS, warnings };
   const paths = places.map(({ volume, path }) =>
     volume === undefined ? path : posix.join(FOLDER, volume, path),
@@ -57,6 +61,11 @@ export function takeCas(
   return { env, mounts, volumes: added, warnings };
 }
 
+/** Why a sidecar that captures cannot find all CAs that the container names; undefined if it can. */
+export function findCaProblem(container: Container): string | undefined {
+  return casOf(container, CAPTURED_VARIABLES).problem;
+}
+
 function volumeOf({ name, entry = 'ca.crt' }: EntryReference, volumes: readonly Volume[]): Volume {
   const taken = volumes.map((volume) => volume.name);
   return {
@@ -65,23 +74,29 @@ function volumeOf({ name, entry = 'ca.crt' }: EntryReference, volumes: readonly 
   };
 }
 
-function casOf({ name, env, volumeMounts }: Container): { places: CaPlace[]; warnings: string[] } {
+type ContainerCas = {
+  readonly name: string;
+  readonly places: CaPlace[];
+  readonly problem: string | undefined;
+};
+
+function casOf({ name, env, volumeMounts }: Container, variables: readonly string[]): ContainerCas {
   const mounts = volumeMounts ?? [];
   const places = SYSTEM_FOLDERS.flatMap((folder) => mountedBelow(folder, mounts));
   const problems: string[] = [];
-  for (const variable of VARIABLES.flatMap((each) => env?.findLast(({ name }) => name === each) ?? [])) {
+  for (const variable of variables.flatMap((each) => env?.findLast(({ name }) => name === each) ?? [])) {
     const found = placesOf(variable, mounts);
     if (typeof found === 'string') problems.push(`${variable.name} ${found}`);
     else places.push(...found);
   }
+  return { name, places, problem: problems[0] };
+}
+
+function describeLack({ name, problem }: ContainerCas): string[] {
   const fix = `if an upstream needs them, name a ConfigMap with them in the annotation ${POD_KEYS.upstreamCa.key}`;
-  const warnings = problems
-    .slice(0, 1)
-    .map(
-      (problem) =>
-        `the sidecar lacks the CA certificates of the container ${name}, because ${problem}; ${fix}`,
-    );
-  return { places, warnings };
+  return problem === undefined
+    ? []
+    : [`the sidecar lacks the CA certificates of the container ${name}, because ${problem}; ${fix}`];
 }
 
 /** The locations that a variable names, or the reason why they cannot be determined. */

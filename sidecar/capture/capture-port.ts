@@ -68,9 +68,9 @@ export class CapturePort {
     });
   }
 
-  /** Resolves to a free port of 127.0.0.1. */
-  listen(): Promise<number> {
-    return listen(this.#server, '127.0.0.1', 0);
+  /** Resolves to the port of 127.0.0.1; 0 picks a free one. */
+  listen(port: number): Promise<number> {
+    return listen(this.#server, '127.0.0.1', port);
   }
 
   /** Ends every connection. Call it after the HTTP port has drained its calls. */

@@ -14,11 +14,11 @@ import { toProxyUrl } from '../upstream/proxy-dispatcher.ts';
 import { CapturePort, type Others } from './capture-port.ts';
 import { CapturedHosts } from './captured-hosts.ts';
 import { CapturedRequests } from './captured-requests.ts';
-import { createCertificates } from './certificates.ts';
+import { type CaptureCertificates, createCertificates } from './certificates.ts';
 import { watchDirectCalls } from './direct-watch.ts';
 import { toOwnProxy, toTunnels } from './other-hosts.ts';
 
-type CaptureContext = {
+export type CaptureContext = {
   readonly table: HostSources;
   readonly proxy: HttpProxy;
   /** The HTTP port, if it is the agent's proxy. */
@@ -26,6 +26,9 @@ type CaptureContext = {
   readonly clock: Clock;
   readonly log: Pick<Log, 'warn'>;
 };
+
+/** What a pod fixes. It also has its own watch for direct calls: sidecar/past/. */
+type InPod = { readonly port: number; certify(names: readonly string[]): Promise<CaptureCertificates> };
 
 const DIRECT = {
   hooks:
@@ -37,6 +40,7 @@ const DIRECT = {
 export async function openCapture(
   { mode, caFiles }: CaptureWish,
   { table, proxy, forwardPort, clock, log }: CaptureContext,
+  pod?: InPod,
 ): Promise<Captured & { close(): Promise<void> }> {
   const options = {
     ...table.options,
@@ -44,7 +48,7 @@ export async function openCapture(
     podCas: caFiles.length === 0 ? table.options.podCas : new PodCas(caFiles, log),
   };
   const hosts = new CapturedHosts({ ...table, options });
-  const certificates = createCertificates(hosts.names, clock.wallMs());
+  const certificates = (await pod?.certify(hosts.names)) ?? createCertificates(hosts.names, clock.wallMs());
   const hop =
     forwardPort === undefined ? toPlainHop(options.proxy) : new URL(`http://127.0.0.1:${forwardPort}`);
   const uncounted = mode === 'all' ? toTunnels(options, toOwnProxy(hop)) : toOwnProxy(hop);
@@ -60,10 +64,10 @@ export async function openCapture(
     others: forwardPort === undefined ? uncounted : counted,
     log,
   });
-  const port = await server.listen();
+  const port = await server.listen(pod?.port ?? 0);
   const { destinations } = toPodRoutes([...table.upstreams.values()], table.providers, options.proxy);
   const endWatch =
-    process.platform === 'linux'
+    process.platform === 'linux' && pod === undefined
       ? watchDirectCalls({ destinations, warning: DIRECT[mode], clock, log })
       : undefined;
   return {

@@ -215,6 +215,11 @@ export const SIDECAR_SETTINGS = {
     parser: string('DIR'),
     doc: 'Set by injection: the --state of a sidecar in a pod.',
   },
+  podCapture: {
+    env: 'FLYBALL_POD_CAPTURE',
+    parser: oneOf(['hooks', 'all'] as const),
+    doc: 'Set by injection: which calls that ignore the base URLs a sidecar in a pod captures. See docs/capture.md.',
+  },
   taskWebhooks: {
     flag: '--task-webhook',
     env: 'FLYBALL_TASK_WEBHOOKS',

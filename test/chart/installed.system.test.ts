@@ -117,7 +117,7 @@ describe('a namespace that enforces', () => {
     ...{ strictCaps: 'keep', maxBody: '64MiB', upstreamTimeout: '1m', streamTimeout: '1m' },
     ...{ connectTimeout: '1m', requestTimeout: '1m', headersTimeout: '1m', grace: '1m' },
     taskWebhooks: 'http://agent.agents:8080/hooks',
-    ...{ websockets: 'off', forwardProxy: 'true', awsSigning: 'any' },
+    ...{ websockets: 'off', forwardProxy: 'true', capture: 'all', awsSigning: 'any' },
     cpuLimit: '1',
   };
   // An annotation that has no value here is not valid, so that none is forgotten.

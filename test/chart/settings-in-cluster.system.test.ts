@@ -20,7 +20,7 @@ import { find, type Manifest, parse, template } from './chart.ts';
 const ANNOTATIONS: Partial<Record<keyof typeof POD_KEYS, string>> = {
   ...{ agent: 'coder', upstreams: 'mail=http://mail', taskWebhooks: 'http://agent/hooks' },
   ...{ providerKeys: 'openai=llm', upstreamCa: 'company', decisionLog: 'true', websockets: 'off' },
-  ...{ awsSigning: 'any', forwardProxy: 'true' },
+  ...{ awsSigning: 'any', forwardProxy: 'true', capture: 'all' },
   ...{ strictCaps: 'keep', maxBody: '64MiB', upstreamTimeout: '1s', streamTimeout: '2s' },
   ...{ connectTimeout: '3s', requestTimeout: '4s', headersTimeout: '6s', grace: '7s' },
 };
@@ -119,6 +119,17 @@ describe('in a cluster', () => {
     const absent = Object.fromEntries(Object.keys(CLUSTER_SETTINGS).map((name) => [name, null]));
     expect(parseClusterSettings(install({ sidecar: absent }, {}).sent)).toEqual(parseClusterSettings(''));
     expect(parseClusterSettings(install({}, {}).sent)).toEqual(parseClusterSettings(''));
+  });
+
+  it("capture is off unless the chart or the pod says otherwise, and the pod's word counts", () => {
+    const modeOf = (sidecar: object, given = {}) =>
+      read(SIDECAR_SETTINGS, install({ sidecar }, given).sidecar).podCapture;
+    expect([
+      modeOf({}),
+      modeOf({ capture: null }),
+      modeOf({ capture: 'hooks' }),
+      modeOf({ capture: 'hooks' }, { capture: 'off' }),
+    ]).toEqual([undefined, undefined, 'hooks', undefined]);
   });
 
   it('prices that no process could be started with are rejected by helm', () => {

@@ -69,6 +69,7 @@ spec:
         - {name: FLYBALL_SIDECAR_CPU_LIMIT, value: {{ .Values.sidecar.cpuLimit | quote }}}
         - {name: FLYBALL_SIDECAR_MEMORY, value: {{ .Values.sidecar.memory | quote }}}
         - {name: FLYBALL_SIDECAR_MEMORY_LIMIT, value: {{ .Values.sidecar.memoryLimit | quote }}}
+        - {name: FLYBALL_SIDECAR_CAPTURE, value: {{ .Values.sidecar.capture | default "off" | quote }}}
         {{- $sent := pick .Values.sidecar "prices" "unpricedModels" "userKeys" "userIssuer" "userAudience" "userClaim" "userTokenHeader" }}
         {{- /* Sidecars of earlier versions would refuse all settings for this word, which is the default anyway. */}}
         {{- if eq (toString $sent.unpricedModels) "newest" }}{{ $sent = omit $sent "unpricedModels" }}{{ end }}

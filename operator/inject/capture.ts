@@ -1,0 +1,134 @@
+// What leads the calls that ignore the base URLs to the sidecar (docs/capture.md#in-a-pod): variables in each
+// container, and a volume that the sidecar fills before they start.
+
+import {
+  hookVariables,
+  POD_HOOK_FOLDER,
+  trustVariables,
+  tunnelVariables,
+} from '../../wire/capture-variables.ts';
+import { CAPTURE_PORT } from '../../wire/ports.ts';
+import type { Environment } from './container-environment.ts';
+import { directHostVariables, findProxyProblem } from './forward-proxy.ts';
+import type { InjectionSettings } from './injection-settings.ts';
+import { type JsonPatchOperation, pointer } from './json-patch.ts';
+import { namedVariables } from './own-variables.ts';
+import type { Container, EnvVariable, Volume } from './pod.ts';
+import { POD_KEYS } from './pod-keys.ts';
+import { findCaProblem } from './private-cas.ts';
+import type { SidecarAdditions } from './sidecar-additions.ts';
+import { freeName } from './sidecar-container.ts';
+
+/** Kubernetes evicts a pod that exceeds this size. Five bundles of the usual roots take 1 MiB. */
+const FOLDER_SIZE = '64Mi';
+
+/** The variables that load the hooks, each with what separates its entries. */
+const SEPARATORS = { NODE_OPTIONS: ' ', PYTHONPATH: ':' } as const;
+
+/** How one pod is captured. */
+export type CapturePlan = {
+  readonly mode: Exclude<InjectionSettings['capture'], 'off'>;
+  readonly volume: string;
+  /** Whether an annotation gives the sidecar the CAs that it cannot find by itself. */
+  readonly hasNamedCas: boolean;
+};
+
+/** Undefined if nothing is captured. */
+export function planCapture(
+  mode: InjectionSettings['capture'],
+  volumes: readonly Volume[],
+  hasNamedCas: boolean,
+): CapturePlan | undefined {
+  const taken = volumes.map(({ name }) => name);
+  return mode === 'off' ? undefined : { mode, volume: freeName('flyball-capture', taken), hasNamedCas };
+}
+
+/** Only the sidecar may write to the volume. */
+export function captureAdditions({ mode, volume: name }: CapturePlan): SidecarAdditions {
+  const volume = { name, emptyDir: { sizeLimit: FOLDER_SIZE } };
+  return {
+    env: [{ name: 'FLYBALL_POD_CAPTURE', value: mode }],
+    mounts: [{ name, mountPath: POD_HOOK_FOLDER }],
+    volumes: [volume],
+    warnings: [],
+  };
+}
+
+/**
+ * The variables for native programs. `governed` has the container's other new variables. A container that would lose
+ * its proxy or its CAs by them gets none.
+ */
+export function nativeVariables(
+  container: Container,
+  governed: Environment['variables'],
+  { mode, hasNamedCas }: CapturePlan,
+): Environment {
+  if (mode === 'hooks') return { variables: new Map(), warnings: [] };
+  const caProblem = hasNamedCas ? undefined : findCaProblem(container);
+  const problem =
+    findProxyProblem(container, governed) ??
+    (caProblem && `${caProblem}; name a ConfigMap with its CAs in the annotation ${POD_KEYS.upstreamCa.key}`);
+  if (problem !== undefined) {
+    const warning = `in the container ${container.name} only calls of Node and Python are captured, because ${problem}`;
+    return { variables: new Map(), warnings: [warning] };
+  }
+  const variables = new Map([
+    ...Object.entries(tunnelVariables(CAPTURE_PORT)),
+    ...directHostVariables(governed),
+    ...trustVariables(namedVariables(container), POD_HOOK_FOLDER),
+  ]);
+  return { variables, warnings: [] };
+}
+
+/** Gives the container at `path` the hooks, around `others`: a patch that leaves it with an `env`, and may shift that. */
+export function withHooks(
+  path: readonly (string | number)[],
+  container: Container,
+  { volume }: CapturePlan,
+  others: readonly JsonPatchOperation[],
+): JsonPatchOperation[] {
+  const extended = (['NODE_OPTIONS', 'PYTHONPATH'] as const).map((name) => extend(container, name));
+  const replaced = extended.flatMap(({ position, variable }): JsonPatchOperation[] =>
+    position < 0 ? [] : [{ op: 'replace', path: pointer(...path, 'env', position), value: variable }],
+  );
+  const added = extended
+    .flatMap(({ position, variable, source }) => (position < 0 ? variable : (source ?? [])))
+    .map((value): JsonPatchOperation => ({ op: 'add', path: pointer(...path, 'env', 0), value }));
+  return [...replaced, ...others, ...added, mountHooks(path, container, volume)];
+}
+
+type Extended = {
+  /** Of the definition that applied; -1 if `env` has none. */
+  readonly position: number;
+  readonly variable: EnvVariable;
+  /** What `variable` refers to. */
+  readonly source?: EnvVariable;
+};
+
+function extend({ env, envFrom }: Container, name: keyof typeof SEPARATORS): Extended {
+  const position = env?.findLastIndex((variable) => variable.name === name) ?? -1;
+  const own = env?.[position];
+  const value = hookVariables({ [name]: own?.value }, POD_HOOK_FOLDER)[name];
+  // Kubelet leaves a reference that it cannot resolve as it is, and Node reads no option after such a word.
+  const before = (other: string): EnvVariable => ({ name, value: `${value}${SEPARATORS[name]}$(${other})` });
+  if (own?.valueFrom != null) {
+    const source = { name: `FLYBALL_OWN_${name}`, valueFrom: own.valueFrom };
+    return { position, variable: before(source.name), source };
+  }
+  const mayBeInSource = own === undefined && envFrom?.some(({ prefix = '' }) => name.startsWith(prefix));
+  return { position, variable: mayBeInSource ? before(name) : { name, value } };
+}
+
+function mountHooks(
+  path: readonly (string | number)[],
+  { volumeMounts }: Container,
+  name: string,
+): JsonPatchOperation {
+  const value = { name, mountPath: POD_HOOK_FOLDER, readOnly: true };
+  if (volumeMounts == null) return { op: 'add', path: pointer(...path, 'volumeMounts'), value: [value] };
+  // A container that was copied from an injected pod has the mount, and a path may be mounted only once.
+  const copied = volumeMounts.findIndex(({ mountPath }) => mountPath === POD_HOOK_FOLDER);
+  return copied < 0
+    ? { op: 'add', path: pointer(...path, 'volumeMounts', 0), value }
+    : { op: 'replace', path: pointer(...path, 'volumeMounts', copied), value };
+}

@@ -1,0 +1,145 @@
+// The annotation flyball.dev/capture.
+
+import { execFileSync } from 'node:child_process';
+import { expect, it } from 'vitest';
+import { injectSidecar, UNGOVERNED } from '../../../operator/inject/injection.ts';
+import type { Container, Pod } from '../../../operator/inject/pod.ts';
+import { hookVariables, POD_HOOK_FOLDER } from '../../../wire/capture-variables.ts';
+import { environmentOf, patched } from './kubelet.ts';
+import { injectionSettings, PLACE } from './settings.ts';
+
+const HOOKS = hookVariables({}, POD_HOOK_FOLDER);
+const MOUNT = { name: 'flyball-capture', mountPath: POD_HOOK_FOLDER, readOnly: true };
+const DATA = { 'configMap/own': { NODE_OPTIONS: '--title=own', PYTHONPATH: '/app' } };
+const CORPORATE = { name: 'HTTPS_PROXY', value: 'http://proxy.corp:3128' };
+const CA_IN_IMAGE = { name: 'REQUESTS_CA_BUNDLE', value: '/opt/company.pem' };
+
+const fromOwn = (key: string) => ({ name: key, valueFrom: { configMapKeyRef: { name: 'own', key } } });
+
+function podOf(mode: string, container: Partial<Container> = {}, annotations = {}): Pod {
+  return {
+    metadata: { name: 'coder', annotations: { 'flyball.dev/capture': mode, ...annotations } },
+    spec: { containers: [{ name: 'agent', ...container }], initContainers: [{ name: 'first' }] },
+  };
+}
+
+function inject(pod: Pod, settings = injectionSettings()) {
+  const injection = injectSidecar(pod, PLACE, settings);
+  if (injection.kind !== 'injected') throw new Error(injection.kind);
+  const { spec, metadata } = patched(pod, injection.patch);
+  const [sidecar, first, agent] = [...(spec.initContainers ?? []), ...spec.containers].map((container) => ({
+    container,
+    env: environmentOf(container, DATA),
+  }));
+  return { spec, annotations: metadata?.annotations, sidecar, first, agent, warnings: injection.warnings };
+}
+
+it('containers and init containers load the hooks from a volume that only the sidecar writes', () => {
+  const { spec, annotations, sidecar, first, agent } = inject(podOf('hooks'));
+  for (const each of [first, agent]) {
+    expect(each?.env).toMatchObject(HOOKS);
+    expect(each?.container.volumeMounts).toEqual([MOUNT]);
+    expect(Object.keys(each?.env ?? {}).join()).not.toMatch(/HTTPS_PROXY|CERT/);
+  }
+  expect(sidecar?.env).toMatchObject({ FLYBALL_POD_CAPTURE: 'hooks' });
+  expect(sidecar?.env).not.toHaveProperty('NODE_OPTIONS');
+  expect(sidecar?.container.volumeMounts).toContainEqual({ name: MOUNT.name, mountPath: POD_HOOK_FOLDER });
+  expect(spec.volumes).toContainEqual({ name: MOUNT.name, emptyDir: expect.anything() });
+  expect(Object.values(annotations ?? {})).toContain('flyball-state,flyball-capture');
+});
+
+it("the installation's mode applies to a pod that names none", () => {
+  const unnamed = { ...podOf(''), metadata: { name: 'coder' } };
+  const capturing = { ...injectionSettings(), capture: 'hooks' as const };
+  expect(inject(unnamed, capturing).spec).toEqual(inject(podOf('hooks')).spec);
+  expect(inject(podOf('off'), capturing).spec).toEqual(inject(unnamed).spec);
+  expect(JSON.stringify(inject(unnamed).spec)).not.toMatch(/capture/i);
+});
+
+it('a pod with another value is rejected, and told the modes', () => {
+  expect(injectSidecar(podOf('true'), PLACE, injectionSettings())).toEqual({
+    kind: 'refused',
+    problem: expect.stringMatching(/flyball.dev\/capture.*"true".*off, hooks, all/),
+  });
+});
+
+it.each<[string, Partial<Container>]>([
+  ['written out', { env: Object.entries(DATA['configMap/own']).map(([name, value]) => ({ name, value })) }],
+  ['in valueFrom', { env: [fromOwn('NODE_OPTIONS'), fromOwn('PYTHONPATH')] }],
+  ['in envFrom', { envFrom: [{ configMapRef: { name: 'own' } }] }],
+  [
+    'defined twice',
+    { env: [fromOwn('NODE_OPTIONS'), fromOwn('PYTHONPATH'), { name: 'PYTHONPATH', value: '$(PYTHONPATH)' }] },
+  ],
+])('own values that are %s stay, also if the container is copied into a new pod', (_, container) => {
+  const { agent } = inject(podOf('hooks', container));
+  for (const each of [agent, inject(podOf('hooks', agent?.container)).agent]) {
+    expect(each?.env.NODE_OPTIONS?.split(' ').sort()).toEqual([HOOKS.NODE_OPTIONS, '--title=own']);
+    expect(each?.env.PYTHONPATH).toBe(`${POD_HOOK_FOLDER}:/app`);
+    expect(each?.container.volumeMounts).toEqual([MOUNT]);
+  }
+});
+
+it('Node starts, and imports the hook, if envFrom has no NODE_OPTIONS', () => {
+  const { agent } = inject(podOf('hooks', { envFrom: [{ secretRef: { name: 'keys' } }] }));
+  const NODE_OPTIONS = agent?.env.NODE_OPTIONS?.replace(/,\S+/, ',process.title=`hooked`');
+  const printed = execFileSync(process.execPath, ['-p', 'process.title'], { env: { NODE_OPTIONS } });
+  expect(String(printed)).toBe('hooked\n');
+});
+
+it("under all the sidecar takes over the container's proxy and CAs", () => {
+  const env = [CORPORATE, { name: 'AWS_CA_BUNDLE', value: '/ca/aws.pem' }];
+  const { agent, sidecar, warnings } = inject(
+    podOf('all', { env, volumeMounts: [{ name: 'ca', mountPath: '/ca' }] }),
+  );
+  expect(agent?.env).toMatchObject({
+    ...HOOKS,
+    HTTPS_PROXY: 'http://127.0.0.1:15583',
+    no_proxy: expect.stringMatching(/169\.254\.169\.254.*\$\(KUBERNETES_SERVICE_HOST\)/),
+    SSL_CERT_FILE: `${POD_HOOK_FOLDER}/SSL_CERT_FILE.pem`,
+    AWS_CA_BUNDLE: `${POD_HOOK_FOLDER}/AWS_CA_BUNDLE.pem`,
+    NODE_EXTRA_CA_CERTS: `${POD_HOOK_FOLDER}/NODE_EXTRA_CA_CERTS.pem`,
+  });
+  expect(agent?.env).not.toHaveProperty('REQUESTS_CA_BUNDLE');
+  expect(sidecar?.env).toMatchObject({
+    FLYBALL_1_HTTPS_PROXY: CORPORATE.value,
+    FLYBALL_POD_CAS: '/var/run/flyball-ca/ca/aws.pem',
+  });
+  expect(warnings).toEqual([]);
+});
+
+it('under all and the forward proxy, HTTPS goes to the capture port, and plain HTTP to the proxy', () => {
+  expect(inject(podOf('all', {}, { 'flyball.dev/forward-proxy': 'true' })).agent?.env).toMatchObject({
+    HTTPS_PROXY: 'http://127.0.0.1:15583',
+    HTTP_PROXY: 'http://127.0.0.1:15580',
+  });
+});
+
+it.each([
+  CA_IN_IMAGE,
+  { name: 'ALL_PROXY', value: 'socks5://proxy.corp' },
+])('under all a container that would lose its $name gets only the hooks, and the status says so', (variable) => {
+  const { agent, annotations } = inject(podOf('all', { env: [CORPORATE, variable] }));
+  expect(agent?.env).toMatchObject({
+    ...HOOKS,
+    HTTPS_PROXY: CORPORATE.value,
+    [variable.name]: variable.value,
+  });
+  expect(annotations?.[UNGOVERNED]).toMatch(new RegExp(`only calls of Node and Python.*${variable.name}`));
+});
+
+it('the annotation for private CAs stands in for those of the image', () => {
+  const { agent, warnings } = inject(
+    podOf('all', { env: [CA_IN_IMAGE] }, { 'flyball.dev/upstream-ca': 'company' }),
+  );
+  expect([agent?.env.REQUESTS_CA_BUNDLE, warnings]).toEqual([
+    `${POD_HOOK_FOLDER}/REQUESTS_CA_BUNDLE.pem`,
+    [],
+  ]);
+});
+
+it("the sidecar gets a container's keys for AWS, to sign an edited call to Bedrock again", () => {
+  const env = ['AWS_ACCESS_KEY_ID', 'AWS_SECRET_ACCESS_KEY'].map((name) => ({ name, value: 'key' }));
+  expect(inject(podOf('hooks', { env })).sidecar?.env).toHaveProperty('FLYBALL_1_AWS_SECRET_ACCESS_KEY');
+  expect(inject(podOf('off', { env })).sidecar?.env).not.toHaveProperty('FLYBALL_1_AWS_SECRET_ACCESS_KEY');
+});
