@@ -63,7 +63,7 @@ describe('calls past the sidecar', { timeout: 600_000 }, () => {
     await expect
       .poll(() => flyball.follow('docs/past-sidecar.md#find-the-pods'), PATIENCE)
       .toMatch(
-        /Warning +CallsPastSidecar .*agents\/code-review-.*openai at [\s\S]*calls go past the sidecar/,
+        /Warning +CallsPastSidecar .*agents\/code-review-.*openai at .*flyball\.dev\/capture[\s\S]*calls go past the sidecar/,
       );
   });
 

@@ -41,7 +41,7 @@ export type Callers = {
 };
 
 const WARNINGS = {
-  sure: 'calls go past the sidecar, and no limit counts them: let the agent take its base URL from the environment (docs/past-sidecar.md)',
+  sure: 'calls go past the sidecar, and no limit counts them: let the agent take its base URL from the environment, or use the annotation flyball.dev/capture (docs/past-sidecar.md)',
   hint: 'calls may go past the sidecar: the pod connects to the address of an upstream, which other sites may share (docs/past-sidecar.md)',
 };
 

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { diagnose } from '../../../cli/doctor/checks.ts';
 import type { PodTraffic } from '../../../wire/pod-traffic.ts';
-import { HEALTHY, NOW_MS, replicaOf } from './healthy-cluster.ts';
+import { agentPod, HEALTHY, NOW_MS, replicaOf } from './healthy-cluster.ts';
 
 const OPENAI = { upstream: 'openai', address: '10.96.0.7:80' };
 const UNUSED = { unusedSinceMs: NOW_MS - 600_000 };
@@ -27,6 +27,20 @@ it.each([
   [{ past: OPENAI, mayGoPast: OPENAI, ...UNUSED }, /^calls-past-sidecar/],
 ])('the doctor says one thing of a pod that reports %j', (report, line) => {
   expect(lines(report)).toEqual([expect.stringMatching(line)]);
+});
+
+it.each([
+  [undefined, /flyball.dev\/capture of its pods to hooks .* or all/],
+  ['hooks', /flyball.dev\/capture of its pods to all/],
+  ['all', /OPENAI_BASE_URL: docs/],
+])('the fix for a pod that captures %s names the modes that are left', (value, fix) => {
+  const pod = agentPod();
+  const env = value === undefined ? [] : [{ name: 'FLYBALL_POD_CAPTURE', value }];
+  const initContainers = (pod.spec.initContainers ?? []).map((sidecar) => ({ ...sidecar, env }));
+  const pods = [{ ...pod, spec: { ...pod.spec, initContainers } }];
+  const replicas = [replicaOf({ store: 'well', traffic: { changedAtMs: 1, past: OPENAI } })];
+  const found = diagnose({ ...HEALTHY, pods, replicas }).find(({ check }) => check === 'calls-past-sidecar');
+  expect(found?.fix).toMatch(fix);
 });
 
 it('a pod has ten minutes for its first call', () => {
