@@ -38,7 +38,7 @@ A pod with an invalid value is rejected, with the reason. An unknown annotation 
   \`GOOGLE_GEMINI_BASE_URL\`, \`FLYBALL_URL\` and \`FLYBALL_GRPC\`. The loopback addresses are added to \`NO_PROXY\` and
   \`no_proxy\`.
 - \`FLYBALL_RUN\` is the name of the pod. The URLs above contain it as the [id of the run](sessions.md#what-a-session-is).
-  No other variable changes, except [keys that the sidecar holds](provider-keys.md).
+  No other variable changes, except [keys that the sidecar holds](provider-keys.md) and those of [capture](capture.md#in-a-pod).
 - The sidecar has a token that is valid only for the control plane. No other container can read it, unless the pod
   has \`shareProcessNamespace\` or \`hostPID\`. Those cause a warning.
 - The volume \`flyball-state\` holds the sidecar's policies. It is an \`emptyDir\` that only the sidecar mounts.
@@ -64,7 +64,8 @@ variables, take the whole address from a Secret instead.
 Injection cannot detect these cases:
 
 - The image sets a base URL (\`ENV\` in its Dockerfile). Set it in \`env\` too, or calls go to the provider instead.
-- The agent's code sets the address itself, or another webhook adds a container later. Their calls bypass the sidecar.
+- The agent's code sets the address itself. Its calls bypass the sidecar, unless they are [captured](capture.md#in-a-pod).
+- Another webhook adds a container later. Its calls bypass the sidecar.
 
 ## Private CAs
 
