@@ -30,11 +30,16 @@ export async function serveCalls(
   lifecycle.onStop('capture', async () => captured?.close(), CLOSE_GRACE_MS);
   const port = await proxy.listen('127.0.0.1', settings.port);
   lifecycle.onStop('http proxy', () => proxy.close(settings.grace), settings.grace + CLOSE_GRACE_MS);
-  if (capture !== undefined) {
+  const take: Others = (socket, { bytes }) => proxy.accept(takeOverAfter(socket, bytes));
+  const ownProxy = settings.forwardProxy ? { url: new URL(`http://127.0.0.1:${port}`), take } : undefined;
+  const context = { table, proxy, ownProxy, clock, log };
+  const { podState: stateFolder, podCapture: mode } = settings;
+  if (stateFolder !== undefined && mode !== undefined) {
+    const { openPodCapture } = await import('./capture/pod-capture.ts');
+    captured = await openPodCapture({ mode, stateFolder }, context);
+  } else if (capture !== undefined) {
     const { openCapture } = await import('./capture/open-capture.ts');
-    const take: Others = (socket, { bytes }) => proxy.accept(takeOverAfter(socket, bytes));
-    const ownProxy = settings.forwardProxy ? { url: new URL(`http://127.0.0.1:${port}`), take } : undefined;
-    captured = await openCapture(capture, { table, proxy, ownProxy, clock, log });
+    captured = await openCapture(capture, context);
   }
   return { port, captured };
 }
