@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { bundleFile, type TrustVariable } from '../../wire/capture-variables.ts';
 import type { Captured } from '../sidecar-parts.ts';
 
-const HOOKS = ['preload.cjs', 'sitecustomize.py'];
+const HOOKS = ['preload.cjs', 'commonjs-entry.cjs', 'sitecustomize.py'];
 
 /**
  * Writes the hooks and their settings, and for each of `trusted` its certificates and the sidecar's CA. A program that

@@ -2,6 +2,7 @@
 // sidecar, and only such a connection trusts the sidecar's CA. It must run on Node 12.
 // biome-ignore-all lint/style/useNodejsImportProtocol: Node 12 has no such prefix.
 
+const Module = require('module');
 const net = require('net');
 const tls = require('tls');
 const { ca, port: sidecarPort, names, addresses } = require('./capture.json');
@@ -69,4 +70,5 @@ tls.connect = function (...args) {
   return connectTls.call(this, { ...options, ca, secureContext: undefined }, listener);
 };
 
-require('module').syncBuiltinESMExports();
+Module.syncBuiltinESMExports();
+if (Module.register || Module.registerHooks) require('./commonjs-entry.cjs');

@@ -131,6 +131,8 @@ def hook_litellm(_):
 HOOKS = {
     "socket": hook_socket,
     "ssl": hook_ssl,
+    "gevent.socket": hook_socket,
+    "gevent.ssl": hook_ssl,
     "uvloop": hook_uvloop,
     "aiohttp.resolver": hook_aiohttp,
     "litellm": hook_litellm,

@@ -130,6 +130,29 @@ it("the user's own variables stay, the hooks go with the run, and --capture off 
   expect([hooked.err.includes('are captured'), off.err.includes('captured')]).toEqual([true, false]);
 });
 
+it('a program with a compiler of its own, or an unknown extension, is still loaded as CommonJS', async () => {
+  const folder = folderOf({
+    'compiler.cjs': `require.extensions['.ts'] = (module, file) => module._compile('console.log(require.main === module)', file)`,
+    'compiled.ts': 'import no from "such";',
+    'program.foo': 'console.log(typeof require)',
+    'module.js': 'console.log(typeof await import.meta.url)',
+  });
+  const script = `cd ${folder.path}; "$0" -r ./compiler.cjs compiled.ts; "$0" program.foo; "$0" -r ./compiler.cjs module.js`;
+  const { out } = await flyball([
+    'run',
+    '--port',
+    '0',
+    '--health-port',
+    '0',
+    '--',
+    'sh',
+    '-c',
+    script,
+    process.execPath,
+  ]);
+  expect(out).toBe('true\nfunction\nstring\n');
+});
+
 it('a Node before 18.18 gets no option that it does not know', async () => {
   const bin = folderOf({ node: '#!/bin/sh\necho v18.17.1\n' });
   chmodSync(bin.pathOf('node'), 0o755);
