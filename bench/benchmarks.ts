@@ -7,6 +7,7 @@ const HTTP = ['proxy', 'tls', 'streams', 'large-prompts', 'start'];
 export const SIDECAR = [
   ...HTTP,
   'apis',
+  'capture',
   'decision',
   'holds',
   'when',

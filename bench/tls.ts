@@ -3,12 +3,12 @@
 // The call of proxy.ts. Every proxy verifies the certificate and keeps its connections. Needs openssl.
 // Run: make bench ONLY=tls
 
-import { execFileSync } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { FreshStarts } from './fresh-starts.ts';
 import { loadInTurn, warmUp } from './load.ts';
+import { writeLocalhostCertificate } from './localhost-certificate.ts';
 import { installedPeers, isBase, type Peer, withPeers } from './peers/peer.ts';
 import { chatRequest } from './prompt.ts';
 
@@ -17,9 +17,6 @@ const WARM_UP_SECONDS = 7;
 const MANY = 32;
 const BODY = chatRequest(1_024, false);
 
-const NEW_CERTIFICATE =
-  'req -x509 -newkey rsa:2048 -nodes -days 1 -subj /CN=localhost -addext subjectAltName=IP:127.0.0.1,DNS:localhost';
-
 async function measure(peers: readonly Peer[]) {
   await warmUp(peers, BODY, MANY, WARM_UP_SECONDS);
   return loadInTurn(peers, BODY, MANY, ROUNDS);
@@ -27,9 +24,7 @@ async function measure(peers: readonly Peer[]) {
 
 const directory = mkdtempSync(join(tmpdir(), 'flyball-bench-'));
 try {
-  const tls = { certificateFile: join(directory, 'certificate.pem'), keyFile: join(directory, 'key.pem') };
-  const files = ['-out', tls.certificateFile, '-keyout', tls.keyFile];
-  execFileSync('openssl', [...NEW_CERTIFICATE.split(' '), ...files], { stdio: 'pipe' });
+  const tls = writeLocalhostCertificate(directory);
   const names = installedPeers(['nginx', 'envoy', 'undici', 'flyball']);
   const starts = await FreshStarts.measure(5, () => withPeers(names, { tls }, measure));
   starts.printTable(`1 KB chat completion, ${MANY} at once`, names, {
