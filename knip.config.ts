@@ -8,6 +8,7 @@ export default {
         'cli/kube/main.ts',
         'cli/policy-process/main.ts',
         'sidecar/capture/certificate-process.ts',
+        'sidecar/capture/hooks/preload.cjs',
         'cli/launcher/main.ts',
         'scripts/bundle/load-all.ts',
         'page/browser/main.tsx',

@@ -8,6 +8,7 @@ import type { Warning } from '../core/view/standing.ts';
 import type { Clock } from '../runtime/clock.ts';
 import type { Lifecycle } from '../runtime/lifecycle.ts';
 import type { Log, LogLevel } from '../runtime/log.ts';
+import type { CaptureCertificates } from './capture/certificates.ts';
 import type { Confirmation } from './identity/confirmation.ts';
 import type { Workload } from './identity/identity.ts';
 import type { UserTokens } from './identity/user-tokens.ts';
@@ -17,7 +18,11 @@ import type { UsageTotals } from './records/usage-totals.ts';
 import type { BudgetFolder } from './usage-store/persistent-usage.ts';
 
 /** Which calls that ignore the base URLs are captured: see docs/capture.md. */
-export type CaptureWish = { readonly mode: 'hooks' | 'all' };
+export type CaptureWish = {
+  readonly mode: 'hooks' | 'all';
+  /** Resolves to the certificates for these DNS names. */
+  certify(names: readonly string[]): Promise<CaptureCertificates>;
+};
 
 /** What leads an agent's connections to the sidecar. */
 export type Captured = {

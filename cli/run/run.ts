@@ -2,6 +2,7 @@
 
 import { boolean } from '../../runtime/setting-parsers.ts';
 import type { SettingsOf } from '../../runtime/settings.ts';
+import { startCertifier } from '../../sidecar/capture/certifier.ts';
 import { PROVIDERS } from '../../sidecar/protocol/providers.ts';
 import type { UsageRow } from '../../sidecar/records/usage-totals.ts';
 import { SIDECAR_SETTINGS } from '../../sidecar/settings/settings.ts';
@@ -127,6 +128,7 @@ export const run: Command<typeof TABLE> = {
       return EXIT.usage;
     }
     const { capture: mode, join } = invocation.settings;
+    const capture = mode === 'off' ? undefined : { mode, ...startCertifier() };
     const isNodeOld = mode !== 'off' && hasOldNode(invocation.rest, terminal.env);
     const client = redirectClients(invocation.rest, terminal, {
       ...invocation.settings,
@@ -144,21 +146,22 @@ export const run: Command<typeof TABLE> = {
       ...invocation,
       settings,
       terminal: beside,
-      capture: mode === 'off' ? undefined : { mode },
+      capture,
     };
     const governor = await findGovernorOf(wish, invocation.rest);
     if (governor.kind === 'none') {
+      capture?.cancel();
       screen.end();
       for (const each of governor.problems) terminal.err(`flyball run: ${each}\n`);
       return EXIT.failed;
     }
     if (settings.open && governor.sidecar) await openPage(governor.sidecar, beside);
     const own = { env: terminal.env, isNodeOld: await isNodeOld };
-    const capture = captureCommand(toCommandEnvironment(wish, governor), own, governor.captured);
-    terminal.err(describeStart(wish, governor, capture));
-    const redirected = client.redirect({ words: invocation.rest, env: capture.env }, governor.url);
+    const hooked = captureCommand(toCommandEnvironment(wish, governor), own, governor.captured);
+    terminal.err(describeStart(wish, governor, hooked));
+    const redirected = client.redirect({ words: invocation.rest, env: hooked.env }, governor.url);
     const end = await runChild(redirected.words, redirected.env);
-    capture.remove();
+    hooked.remove();
     const usage = await governor.leave();
     screen.end();
     terminal.err(describeEnd(invocation, end, { heading: governor.heading, usage }));

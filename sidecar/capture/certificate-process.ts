@@ -1,7 +1,8 @@
-// A short-lived process that makes the certificates for the names in its arguments, and writes them to standard output.
+// A short-lived process that makes certificates. It reads the names as JSON from standard input, and writes the
+// certificates to standard output.
 
-import { writeFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { createCertificates } from './certificates.ts';
 
-const [wallMs, ...names] = process.argv.slice(2);
-writeFileSync(1, JSON.stringify(createCertificates(names, Number(wallMs))));
+const names = JSON.parse(readFileSync(0, 'utf8')) as readonly string[]; // certifier.ts has written them.
+writeFileSync(1, JSON.stringify(createCertificates(names, Date.now())));

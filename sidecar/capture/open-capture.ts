@@ -11,8 +11,6 @@ import { toProxyUrl } from '../upstream/proxy-dispatcher.ts';
 import { CapturePort, type CapturePortOptions, type Others } from './capture-port.ts';
 import { CapturedHosts } from './captured-hosts.ts';
 import { CapturedRequests } from './captured-requests.ts';
-import type { CaptureCertificates } from './certificates.ts';
-import { certify } from './certify.ts';
 import { toWatched, watchDirectCalls } from './direct-watch.ts';
 import { toOwnProxy, toTunnels } from './other-hosts.ts';
 
@@ -25,9 +23,6 @@ export type CaptureContext = {
   readonly log: Pick<Log, 'warn'>;
 };
 
-/** What a pod fixes. It also has its own watch for direct calls: sidecar/past/. */
-type InPod = { readonly port: number; certify(names: readonly string[]): Promise<CaptureCertificates> };
-
 const DIRECT = {
   hooks:
     'a program is connected to an address of this upstream, past every limit: if it calls models there, give it the base URL, or give --capture all',
@@ -36,13 +31,13 @@ const DIRECT = {
 
 /** Listens, and resolves to what the agent's hooks need. Close it after the HTTP port. */
 export async function openCapture(
-  { mode }: CaptureWish,
+  { mode, certify }: CaptureWish,
   { table, proxy, ownProxy, clock, log }: CaptureContext,
-  pod?: InPod,
+  portInPod?: number,
 ): Promise<Captured & { close(): Promise<void> }> {
   const options = { ...table.options, proxy: table.options.proxy ?? findAllProxy(process.env) };
   const hosts = new CapturedHosts({ ...table, options });
-  const certificates = await (pod?.certify(hosts.names) ?? certify(hosts.names, clock.wallMs()));
+  const certificates = await certify(hosts.names);
   const hop = ownProxy?.url ?? toPlainHop(options.proxy);
   const server = new CapturePort({
     hosts,
@@ -55,9 +50,10 @@ export async function openCapture(
     others: ownProxy?.take ?? (mode === 'all' ? toTunnels(options, toOwnProxy(hop)) : toOwnProxy(hop)),
     log,
   });
-  const port = await server.listen(pod?.port ?? 0);
+  const port = await server.listen(portInPod ?? 0);
+  // A pod has a watch of its own: sidecar/past/.
   const endWatch =
-    process.platform === 'linux' && pod === undefined
+    process.platform === 'linux' && portInPod === undefined
       ? watchDirectCalls({ destinations: toWatched(table, process.env), warning: DIRECT[mode], clock, log })
       : undefined;
   return {

@@ -64,7 +64,7 @@ export async function openPodCapture(
     await replaceFile(file, JSON.stringify({ format: 1, names, ...made }));
     return made;
   };
-  const opened = await openCapture({ mode }, context, { port, certify });
+  const opened = await openCapture({ mode, certify }, context, port);
   const captured = saved === undefined ? opened : withNames(opened, saved.names, log);
   try {
     const stop = keepHookFolder(hookFolder, captured, mode === 'all' ? table.options.podCas : undefined, log);
