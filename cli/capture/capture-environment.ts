@@ -1,8 +1,8 @@
 // The environment of a command whose calls are captured, and the temporary folder with the files that it names.
 
-import { chmodSync, mkdtempSync, rmSync } from 'node:fs';
+import { chmodSync, lstatSync, mkdirSync, mkdtempSync, rmSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { delimiter, join } from 'node:path';
+import { delimiter, join, resolve } from 'node:path';
 import { writeHookFolder } from '../../sidecar/capture/hook-folder.ts';
 import type { Captured } from '../../sidecar/sidecar-parts.ts';
 import { readCertificates } from '../../sidecar/upstream/pod-cas.ts';
@@ -16,9 +16,11 @@ import {
 import { withDirectHosts } from '../../wire/forward-proxy.ts';
 import { findSystemRoots } from './capture-setting.ts';
 
+const OTHERS_WRITE = 0o022;
+
 export type CaptureEnvironment = {
   readonly env: NodeJS.ProcessEnv;
-  /** Removes the folder. Programs that start later run without hooks. */
+  /** Removes the folder. Programs that start later run without hooks. Never throws. */
   remove(): void;
 };
 
@@ -31,10 +33,15 @@ export function withCapture(
   captured: Captured,
   isNodeOld: boolean,
 ): CaptureEnvironment {
-  const folder = mkdtempSync(join(tmpdir(), HOOK_FOLDER_PREFIX));
-  const remove = (): void => rmSync(folder, { recursive: true, force: true, maxRetries: 3 });
+  const folder = mkdtempSync(join(findOwnTemporaryFolder(), HOOK_FOLDER_PREFIX));
+  const remove = (): void => {
+    try {
+      rmSync(folder, { recursive: true, force: true, maxRetries: 3 });
+    } catch {
+      // Python may have left compiled files there as another user.
+    }
+  };
   try {
-    // The command may change its user.
     chmodSync(folder, 0o755);
     const isAll = captured.mode === 'all';
     const trust = isAll ? [...trustVariables(env, folder)] : [];
@@ -45,6 +52,19 @@ export function withCapture(
     remove();
     throw error;
   }
+}
+
+/** A process that outlives the run still loads hooks from the folder's path. So no other user may be able to make that. */
+function findOwnTemporaryFolder(): string {
+  const usual = resolve(tmpdir());
+  const uid = process.getuid?.();
+  if (uid === undefined || (statSync(usual).mode & OTHERS_WRITE) === 0) return usual;
+  const own = join(usual, `flyball-hooks-${uid}`);
+  // The command may change its user.
+  if (mkdirSync(own, { recursive: true, mode: 0o711 }) !== undefined) chmodSync(own, 0o711);
+  const stats = lstatSync(own);
+  if (stats.uid !== uid || (stats.mode & OTHERS_WRITE) !== 0) throw new Error(`others can write to ${own}`);
+  return own;
 }
 
 function toProxyVariables(

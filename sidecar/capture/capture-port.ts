@@ -3,7 +3,7 @@
 // | first bytes                   | the connection                                                     |
 // | TLS                           | is opened, and its requests are captured                           |
 // | CONNECT to a captured host    | is accepted, and the next bytes decide again                       |
-// | a request for a captured host | is captured, and so is HTTP/2                                      |
+// | a request for a captured host | is captured, also in the form for a proxy, and in HTTP/2           |
 // | anything else                 | was meant for a proxy, and goes to `Others` with its bytes unread |
 
 import { createServer, type Server, type Socket } from 'node:net';
@@ -15,7 +15,7 @@ import { fieldValue, NO_FIELDS } from '../http1/fields.ts';
 import { parseRequestHead, type RequestHead } from '../http1/head.ts';
 import { type OpenSocket, takeOverAfter } from '../http1/socket-reads.ts';
 import type { CapturedHosts } from './captured-hosts.ts';
-import type { CapturedRequests } from './captured-requests.ts';
+import { type CapturedRequests, FOR_PROXY } from './captured-requests.ts';
 import type { CaptureCertificates } from './certificates.ts';
 
 /** The first bytes of a connection. `request` is set if they begin with its whole head, and `rest` follows that. */
@@ -34,6 +34,8 @@ export type CapturePortOptions = {
   readonly proxy: { accept(open: OpenSocket, requests: CapturedRequests): void };
   readonly requests: Readonly<Record<'http' | 'https', CapturedRequests>>;
   readonly others: Others;
+  /** Whether this Host header names the sidecar itself, whose port is captured if it is the agent's proxy. */
+  isOwnHost(authority: string): boolean;
   readonly log: Pick<Log, 'warn'>;
 };
 
@@ -103,12 +105,17 @@ export class CapturePort {
     ) {
       socket.write(toEstablished(NO_FIELDS), 'latin1');
       this.#read(socket, rest);
-    } else if (
-      bytes.toString('latin1', 0, HTTP2_PREFACE.length) === HTTP2_PREFACE ||
-      (request?.target.startsWith('/') && hosts.find('http', fieldValue(request.fields, 'host') ?? ''))
-    )
-      proxy.accept(takeOverAfter(socket, bytes), requests.http);
-    else others(socket, opening);
+    } else if (this.#isCaptured(opening)) proxy.accept(takeOverAfter(socket, bytes), requests.http);
+    else others(socket, hosts.hasPlainRemote ? closingAfterOne(opening) : opening);
+  }
+
+  #isCaptured({ bytes, request }: Opening): boolean {
+    if (bytes.toString('latin1', 0, HTTP2_PREFACE.length) === HTTP2_PREFACE) return true;
+    if (request === undefined) return false;
+    const { hosts, isOwnHost } = this.#options;
+    // No proxy takes a bare path. If its host is unknown, the client is told so.
+    if (request.target.startsWith('/')) return !isOwnHost(fieldValue(request.fields, 'host') ?? '');
+    return hosts.find('http', FOR_PROXY.exec(request.target)?.[1] ?? '') !== undefined;
   }
 
   #open(socket: Socket, hello: Buffer): void {
@@ -139,6 +146,16 @@ export class CapturePort {
     this.#refusedAt.add(name);
     this.#options.log.warn(REFUSED, { address: name });
   }
+}
+
+/** Keeps a connection to a proxy from carrying a further plain request, which might be for a captured host. */
+function closingAfterOne(opening: Opening): Opening {
+  const { bytes, request, rest } = opening;
+  if (request === undefined || request.upgrade !== undefined || !FOR_PROXY.test(request.target))
+    return opening;
+  const head = bytes.toString('latin1', 0, bytes.length - rest.length - 2);
+  const closing = `${head.replaceAll(/^(?:proxy-)?connection:.*\r\n/gim, '')}connection: close\r\n\r\n`;
+  return { ...opening, bytes: Buffer.concat([Buffer.from(closing, 'latin1'), rest]) };
 }
 
 /** Undefined while the bytes are the start of a request's head, or there are none. */

@@ -101,6 +101,8 @@ export class CapturedHost {
 export class CapturedHosts {
   /** The DNS names whose TLS is opened. */
   readonly names: readonly string[];
+  /** Whether a host on plain HTTP is captured that clients may call through a proxy. */
+  readonly hasPlainRemote: boolean;
   readonly #sources: HostSources;
   /** By `SCHEME//HOST:PORT`. A host that only the user has named has no row. */
   readonly #rows = new Map<string, ModelHosts | undefined>();
@@ -114,6 +116,9 @@ export class CapturedHosts {
     for (const row of MODEL_HOSTS) for (const name of row.names) this.#rows.set(`https://${name}:443`, row);
     const secure = [...this.#rows.keys()].flatMap((key) => /^https:\/\/(.*):/.exec(key)?.[1] ?? []);
     this.names = [...new Set(secure)];
+    this.hasPlainRemote = origins.some(
+      (url) => url.protocol === 'http:' && !OWN_MACHINE.includes(hostOf(url)),
+    );
   }
 
   /** Each `HOST:PORT` to which connections are captured. An IPv6 address has no brackets. */

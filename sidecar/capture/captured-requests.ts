@@ -13,12 +13,15 @@ import { type PassingPort, passOn } from './passed-request.ts';
 /** Who takes the calls among the requests. */
 export type CapturedCalls = PassingPort & Pick<ForwardPort, 'serve'>;
 
+/** The target of a plain request to a proxy: its authority, and the rest. */
+export const FOR_PROXY = /^http:\/\/([^/?]*)(.*)$/i;
+
 const NOT_CAPTURED = unknownRoute(
   'The Host header names no host that this sidecar captures: send the name that you connect to, or use --capture off.',
 );
 
 /** A server might read such a path as another one, which may be a model's or a named upstream's. */
-const AMBIGUOUS = /^[^/]|\/\/|\\|(?:^|\/|%2f)(?:\.|%2e){1,2}(?:$|[/;]|%2f)|%(?:[46][1-9a-f]|[57][\da]|3\d)/i;
+const AMBIGUOUS = /^[^/]|\\|(?:^|\/|%2f)(?:\.|%2e){1,2}(?:$|[/;]|%2f)|%(?:[46][1-9a-f]|[57][\da]|3\d)/i;
 
 /** Serves the connections that clients have made with this scheme. */
 export class CapturedRequests implements ForwardFrontEnd {
@@ -32,13 +35,16 @@ export class CapturedRequests implements ForwardFrontEnd {
     this.#providers = providers;
   }
 
-  serve(messages: Messages, port: CapturedCalls): boolean {
-    const { method, target: url, fields } = messages.request;
-    const host = this.#hosts.find(this.#scheme, fieldValue(fields, 'host') ?? '');
+  serve(given: Messages, port: CapturedCalls): boolean {
+    const [authority, messages] = toOriginForm(given);
+    const host = this.#hosts.find(this.#scheme, authority);
     if (host === undefined) {
       port.deny(messages, NOT_CAPTURED);
       return true;
     }
+    const { method, target, fields } = messages.request;
+    // A base URL that ends in a slash doubles it in some SDKs, and providers accept that.
+    const url = target.replace(/^[^?]*/, (written) => written.replaceAll(/\/+/g, '/'));
     const [path = ''] = url.split('?', 1);
     const place = host.find(method, path);
     if (place === undefined) {
@@ -47,13 +53,13 @@ export class CapturedRequests implements ForwardFrontEnd {
       return true;
     }
     const { upstream, rest } = place;
-    const target = parseTarget(
+    const parsed = parseTarget(
       this.#providers,
       method,
       `/upstream/${upstream.name}${rest}${url.slice(path.length)}`,
     );
-    if (target.kind !== 'upstream') {
-      port.deny(messages, malformed(target.kind === 'invalid' ? target.problem : 'The path is empty.'));
+    if (parsed.kind !== 'upstream') {
+      port.deny(messages, malformed(parsed.kind === 'invalid' ? parsed.problem : 'The path is empty.'));
       return true;
     }
     const sent =
@@ -64,9 +70,19 @@ export class CapturedRequests implements ForwardFrontEnd {
       upstream.service.isSigned && fieldValue(fields, 'authorization')?.includes(':authority');
     port.serve(
       messages,
-      { ...target, ...sent, isAbsolute: true },
+      { ...parsed, ...sent, isAbsolute: true },
       isForHttp2 ? host.overHttp2(upstream) : upstream,
     );
     return true;
   }
+}
+
+/** The authority that a request names, and the request as that host would get it. It may be written for a proxy. */
+function toOriginForm(messages: Messages): readonly [string, Messages] {
+  const { request, response } = messages;
+  const [, authority, rest] = FOR_PROXY.exec(request.target) ?? [];
+  if (authority === undefined) return [fieldValue(request.fields, 'host') ?? '', messages];
+  // The next request to the proxy may be for any host.
+  response.keepsAlive = false;
+  return [authority, { ...messages, request: { ...request, target: rest || '/' } }];
 }

@@ -113,9 +113,8 @@ class JoinedCalls implements CapturedCalls {
       passOn(messages, upstream, this);
       return;
     }
-    const [asked = '', query = ''] = messages.request.target.split(/(?=\?)(.*)/s);
-    const below =
-      service === OTHER_SERVICE ? `/upstream/${name}${asked.slice(paths.base.length)}` : `/${name}${path}`;
+    const query = messages.request.target.replace(/^[^?]*/, '');
+    const below = service === OTHER_SERVICE ? `/upstream/${name}${path}` : `/${name}${path}`;
     passToSidecar(messages, this.#sidecar, this.#sidecar.paths.base + below + query, this);
   }
 

@@ -48,6 +48,7 @@ export async function openCapture(
       https: new CapturedRequests('https', hosts, table.providers),
     },
     others: ownProxy?.take ?? (mode === 'all' ? toTunnels(options, toOwnProxy(hop)) : toOwnProxy(hop)),
+    isOwnHost: (authority) => ownProxy !== undefined && authority.endsWith(`:${ownProxy.url.port}`),
     log,
   });
   const port = await server.listen(portInPod ?? 0);

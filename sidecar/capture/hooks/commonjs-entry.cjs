@@ -8,7 +8,7 @@ const { dirname, extname, join, resolve } = require('node:path');
 /** Whether the nearest package.json has the type `module`. */
 function isInModulePackage(path) {
   const file = join(dirname(path), 'package.json');
-  if (existsSync(file)) return /"type"\s*:\s*"module"/.test(readFileSync(file, 'utf8'));
+  if (existsSync(file)) return JSON.parse(readFileSync(file, 'utf8')).type === 'module';
   return dirname(path) !== path && isInModulePackage(dirname(path));
 }
 
@@ -42,7 +42,7 @@ const toUrl = (source) => `data:text/javascript,${encodeURIComponent(source)}`;
 
 const program = findProgram();
 const starter = toUrl(
-  `import M from 'node:module';setImmediate(M._load,${JSON.stringify(program)},null,true)`,
+  `import M from 'node:module';process.nextTick(M._load,${JSON.stringify(program)},null,true)`,
 );
 const hooks = program && Module.registerHooks?.({ resolve: replacing(starter) });
 if (program && !hooks)

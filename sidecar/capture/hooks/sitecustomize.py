@@ -166,7 +166,9 @@ def run_hidden():
     """Runs the sitecustomize that this file hides, and leaves that one for `import sitecustomize`."""
     from importlib.machinery import PathFinder
 
-    spec = PathFinder.find_spec("sitecustomize", [path for path in sys.path if path != FOLDER])
+    # One that comes earlier has run this file.
+    later = sys.path[sys.path.index(FOLDER) + 1 :] if FOLDER in sys.path else sys.path
+    spec = PathFinder.find_spec("sitecustomize", [path for path in later if path != FOLDER])
     if spec and spec.loader:
         from importlib.util import module_from_spec
 

@@ -64,6 +64,28 @@ it("behind a company's proxy a model call is captured, and all else passes throu
   ]);
 });
 
+it('a plain request to a proxy is captured, also after one for another host', async () => {
+  const none = policyOf(['{name: none, unit: Requests, rates: [{limit: 0, window: 1h}]}']);
+  const flags = ['--upstream', 'gw=openai+http://tools.test/v1'];
+  const { out } = await run([...PYTHON, 'plain_through_proxy'], { HTTP_PROXY: '$PROXY' }, flags, none);
+  expect(JSON.parse(out)).toEqual([['from the proxy', expect.stringContaining('test/none')]]);
+});
+
+it("a launcher's sitecustomize that runs the next one runs once", async () => {
+  const site = folderOf({
+    'sitecustomize.py': `import os, sys
+from importlib.machinery import PathFinder
+from importlib.util import module_from_spec
+print("launcher")
+spec = PathFinder.find_spec("sitecustomize", [path for path in sys.path if path != os.path.dirname(__file__)])
+spec.loader.exec_module(module_from_spec(spec))
+`,
+  });
+  const script = `PYTHONPATH=${site.path}:$PYTHONPATH "$0" "$1" post`;
+  const { out, counted } = await run(['sh', '-c', script, ...PYTHON], { REQUESTS_CA_BUNDLE: '$CA' });
+  expect([out.match(/launcher/g)?.length, counted]).toEqual([1, 1]);
+});
+
 it('a call to Bedrock keeps a signature that the sidecar cannot make, and an edited one names the fix', async () => {
   const env = { ...AT_AWS, NODE_EXTRA_CA_CERTS: '$CA' };
   const asRole = { ...env, KEYS_IN_CODE: JSON.stringify(ROLE_KEYS) };

@@ -1,6 +1,8 @@
 // `flyball run` in front of an agent in Node that ignores the base URLs. The sidecar reaches all hosts by a mock proxy.
 
-import { chmodSync, existsSync } from 'node:fs';
+import { chmodSync, existsSync, mkdirSync, statSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { dirname, relative } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import type { UsageRow } from '../../../sidecar/records/usage-totals.ts';
 import { policyOf } from '../../sidecar/governed.ts';
@@ -37,7 +39,7 @@ it('every way of Node to call a model host is counted as the host counts it, and
     'https://api.anthropic.com/v1/messages',
     'https://generativelanguage.googleapis.com/v1beta/models/gemini-2.5-flash:generateContent',
     'https://api.groq.com/openai/v1/chat/completions',
-    'https://acme.openai.azure.com/openai/v1/chat/completions',
+    'https://acme.openai.azure.com//openai/v1/chat/completions',
     'https://acme.services.ai.azure.com/anthropic/v1/messages',
   ];
   const steps = [
@@ -55,7 +57,7 @@ it('every way of Node to call a model host is counted as the host counts it, and
   expect(calls).toEqual({ openai: 5, anthropic: 1, gemini: 1, groq: 1, azure: 1, 'azure-anthropic': 1 });
   expect(usage.reduce((sum, row) => sum + row.outputTokens, 0)).toBe(provider.meter.total().outputTokens);
   expect(seen.filter((line) => line.startsWith('POST'))).toEqual(
-    steps.map((step) => step.replace(/^.*https:\/\//, 'POST ')),
+    steps.map((step) => step.replace(/^.*https:\/\//, 'POST ').replace('//', '/')),
   );
 });
 
@@ -128,6 +130,22 @@ it("the user's own variables stay, the hooks go with the run, and --capture off 
     '--no-warnings /app https://a.test \n',
   ]);
   expect([hooked.err.includes('are captured'), off.err.includes('captured')]).toEqual([true, false]);
+});
+
+it('in a shared temporary folder, the hooks are below one that only the user can write to', async () => {
+  const [shared, taken] = [folderOf({}), folderOf({})];
+  const foreign = taken.pathOf(`flyball-hooks-${process.getuid?.()}`);
+  mkdirSync(foreign);
+  for (const path of [shared.path, taken.path, foreign]) chmodSync(path, 0o777);
+  const [own, none] = await Promise.all(
+    [shared, taken].map(({ path }) => print('$PYTHONPATH', { TMPDIR: relative(tmpdir(), path) })),
+  );
+  const parent = dirname(own?.out ?? '');
+  expect([dirname(parent), statSync(parent).mode & 0o777]).toEqual([shared.path, 0o711]);
+  expect([none?.out, none?.err]).toEqual([
+    '\n',
+    expect.stringMatching(/not governed.*others can write.*set TMPDIR/),
+  ]);
 });
 
 it('a program with a compiler of its own, or an unknown extension, is still loaded as CommonJS', async () => {

@@ -53,6 +53,13 @@ def post():
     return requests.post(CHAT, json=BODY).text
 
 
+def plain_through_proxy():
+    import requests
+
+    with requests.Session() as session:
+        return [session.post(f"http://{host}/v1/chat/completions", json=BODY).text for host in ("other.test", "tools.test")]
+
+
 def other_host():
     import requests
 
