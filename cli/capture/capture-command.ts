@@ -1,6 +1,5 @@
 // Sets a command up for capture, and tells the user what is captured and what is not.
 
-import { toProblem } from '../../runtime/problem.ts';
 import type { Captured } from '../../sidecar/sidecar-parts.ts';
 import { type CaptureEnvironment, withCapture } from './capture-environment.ts';
 
@@ -37,7 +36,7 @@ export function captureCommand(
       warnings: gaps.map((gap) => `flyball: warning: ${gap}\n`).join(''),
     };
   } catch (error) {
-    const { code = toProblem(error).message } = error as NodeJS.ErrnoException; // Errors of node:fs carry it.
+    const { message, code = message } = error as NodeJS.ErrnoException; // Errors of node:fs carry a code.
     const problem = `calls that ignore the base URLs are not governed, because no temporary folder can be written (${code}): set TMPDIR`;
     return { ...none, warnings: `flyball: warning: ${problem}\n` };
   }
