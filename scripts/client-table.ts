@@ -77,10 +77,13 @@ function holdOf({ holdMs, isHeldFirst }: Client): string {
 
 function denialsOf({ denials = {} }: Client): string {
   if (Object.values(denials).some(({ hasNumericCode }) => hasNumericCode)) return 'the status as `code`';
-  const forms = Object.entries(denials).map(([denyClass, { status = '', type, statusAtBedrock }]) => {
-    if (statusAtBedrock !== undefined) return `${denyClass}: ${statusAtBedrock} at Bedrock`;
-    return `${denyClass}: ${type === undefined ? 'further headers' : `${status} \`${type}\``.trim()}`;
-  });
+  const forms = Object.entries(denials).map(
+    ([denyClass, { status = '', type, statusAtBedrock, lastWords }]) => {
+      if (statusAtBedrock !== undefined) return `${denyClass}: ${statusAtBedrock} at Bedrock`;
+      const parts = [type && `${status} \`${type}\``.trim(), lastWords && `ends in \`${lastWords}\``];
+      return `${denyClass}: ${parts.filter(Boolean).join(', ') || 'further headers'}`;
+    },
+  );
   return forms.length === 0 ? '-' : forms.join('; ');
 }
 

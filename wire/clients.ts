@@ -33,6 +33,10 @@ export type DenialForm = {
   readonly statusAtBedrock?: number;
   /** The `type` of the error. */
   readonly type?: string;
+  /** The `code` of the error, in an API where that is a text. */
+  readonly code?: string;
+  /** A sentence that follows the usual text. */
+  readonly lastWords?: string;
   /** The `code` of the error is the status, as a number. */
   readonly hasNumericCode?: true;
   /** Additional headers. */
@@ -69,6 +73,24 @@ const OWN_LIMIT: DenialForm = {
 const NOT_OF_CREDENTIALS: DenialForm = { statusAtBedrock: 400 };
 
 const STOPS: DenialForm = { status: 403, type: 'insufficient_quota' };
+
+/** After a 429 OpenClaw sleeps for any wait, unless the text has "usage limit". It shows only a text that has "quota". */
+const LONG_WINDOW: DenialForm = { lastWords: 'Usage limit: quota exceeded.' };
+
+/** For `insufficient_quota` it tells its user to top up the provider's account. */
+const NOT_OF_BILLING: DenialForm = { ...LONG_WINDOW, type: 'rate_limit_error', code: 'rate_limit_exceeded' };
+
+/** It is recognized by its instructions. */
+export const OPENCLAW: Client = {
+  name: 'OpenClaw',
+  commands: ['openclaw'],
+  denials: {
+    DEFERRED: NOT_OF_BILLING,
+    EXHAUSTED: NOT_OF_BILLING,
+    // For a 403 it tells its user to sign in again.
+    FORBIDDEN: { status: 400, type: 'invalid_request_error', code: 'invalid_request' },
+  },
+};
 
 /** Codex reads its base URL only from a configuration key, which arguments can set. */
 export const CODEX = {
@@ -134,6 +156,13 @@ export const CLIENTS: readonly Client[] = [
     userAgent: /^QwenCode\//,
     // After a 429 it sleeps for the whole wait, however long, and shows nothing.
     denials: { DEFERRED: STOPS, EXHAUSTED: STOPS },
+  },
+  OPENCLAW,
+  {
+    name: "OpenClaw's calls without its instructions, and other programs on undici",
+    commands: [],
+    userAgent: /^undici$/,
+    denials: { DEFERRED: LONG_WINDOW, EXHAUSTED: LONG_WINDOW },
   },
   {
     name: 'google-genai',

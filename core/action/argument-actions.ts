@@ -36,6 +36,8 @@ export const SHELL_TOOLS = [
 
 export const ARGUMENT_READERS: readonly ArgumentReader[] = [
   { tools: SHELL_TOOLS, actions: ACTIONS, actionsOf: once(actionsOfShell) },
+  // OpenClaw's shell. The `input` of Codex's tool of that name is JavaScript.
+  { tools: ['exec'], actions: ACTIONS, actionsOf: once(({ command }) => actionsOfShell({ command })) },
   {
     tools: ['apply_patch'],
     actions: ['DeleteFiles'],

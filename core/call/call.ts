@@ -79,6 +79,8 @@ export type Call = {
   readonly pathTool?: string | undefined;
   /** True for a tool call in a model's response. The agent or the provider runs it, so only the request is seen. */
   readonly isFromModel?: boolean;
+  /** True for such a call if it only carries other calls, which are decided too. A rule must name it to apply to it. */
+  readonly isWrapper?: boolean;
   readonly model: string;
   /** Name of the upstream: openai, anthropic, or the name given by the user. */
   readonly upstream: string;

@@ -160,7 +160,8 @@ function conditionsOf({ rules }: PolicySet): ReadonlyMap<string, CallCondition> 
 }
 
 function matches(rule: LimitRule, call: Call): boolean {
-  if (call.isFromModel === true && !countsAgentTools(rule, rule.agentTools)) return false;
+  if (call.isFromModel === true && !countsAgentTools(rule, call.isWrapper ? 'Named' : rule.agentTools))
+    return false;
   if (rule.countsTenant?.(call.tenant) === false) return false;
   const { agents, kinds, tools, models, upstreams } = rule.match;
   // A limit applies if the model is unknown. Otherwise an unreadable route would bypass it.

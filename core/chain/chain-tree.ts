@@ -38,6 +38,7 @@ export class ChainTree<Leaf> {
   readonly #root = createBranch<Leaf>();
   /** Tool calls in model responses have other rules. A second root saves every call one more lookup. */
   readonly #fromModel = createBranch<Leaf>();
+  readonly #wrappers = createBranch<Leaf>();
 
   /** The leaf that was added for a call with the same attributes and condition results. */
   find(parts: readonly ChainPart[], call: Call): Leaf | undefined {
@@ -64,8 +65,9 @@ export class ChainTree<Leaf> {
     this.size += 1;
   }
 
-  #rootOf({ isFromModel }: Call): Branch<Leaf> {
-    return isFromModel === true ? this.#fromModel : this.#root;
+  #rootOf({ isFromModel, isWrapper }: Call): Branch<Leaf> {
+    if (isFromModel !== true) return this.#root;
+    return isWrapper === true ? this.#wrappers : this.#fromModel;
   }
 }
 

@@ -18,10 +18,14 @@ export function matchesTool(globs: readonly string[], names: readonly string[]):
   });
 }
 
+/** Whether the call is a tool inside the agent, to which a policy with this setting applies only by name. */
+export function mustBeNamed({ isFromModel, isWrapper }: Call, agentTools: AgentTools): boolean {
+  return isFromModel === true && (agentTools === 'Named' || isWrapper === true);
+}
+
 /** Whether these tool globs of a policy apply to the call. */
 export function coversTool(globs: readonly string[], agentTools: AgentTools, call: Call): boolean {
-  const mustName = call.isFromModel === true && agentTools === 'Named';
-  return matchesTool(mustName ? globs.filter(namesTool) : globs, call.toolNames);
+  return matchesTool(mustBeNamed(call, agentTools) ? globs.filter(namesTool) : globs, call.toolNames);
 }
 
 type Counting = Pick<Limit, 'unit' | 'per' | 'match'>;

@@ -3,7 +3,7 @@
 import { ACTION_SETS, isNameOf, type RestrictedAction } from '../action/actions.ts';
 import { ARGUMENT_READERS } from '../action/argument-actions.ts';
 import { type Call, UNREADABLE_ARGS } from '../call/call.ts';
-import { coversTool, matchesTool } from './agent-tools.ts';
+import { coversTool, matchesTool, mustBeNamed } from './agent-tools.ts';
 import type { ToolRule } from './plan.ts';
 import type { RestrictedCall } from './policy.ts';
 import { type CallCondition, compileWhen, readsAttribute, readWhen } from './when/when.ts';
@@ -13,7 +13,7 @@ export type Restriction = {
   readonly rule: ToolRule;
   /** Completes "does not allow". */
   readonly what: string;
-  /** Reads only `kind`, `tool`, `pathTool`, `toolNames` and `isFromModel`. */
+  /** Reads only `kind`, `tool`, `pathTool`, `toolNames`, `isFromModel` and `isWrapper`. */
   covers(call: Call): boolean;
   /** If absent, all covered calls are forbidden. */
   readonly condition?: CallCondition;
@@ -36,7 +36,7 @@ export function restrictionsOf(rule: ToolRule): Restriction[] {
 
 function isUnlisted({ allowed, agentTools }: ToolRule, call: Call): boolean {
   if (allowed === undefined || call.toolNames.length === 0) return false;
-  if (call.isFromModel === true && agentTools === 'Named') return false;
+  if (mustBeNamed(call, agentTools)) return false;
   return !matchesTool(allowed, ownNamesOf(call));
 }
 

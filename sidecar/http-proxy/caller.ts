@@ -36,6 +36,8 @@ export const NO_CONTENT: RequestContent = {
 export type CalledTarget = {
   readonly agent: string | undefined;
   readonly run?: string | undefined;
+  /** The session that the agent's instructions name. */
+  readonly conversation?: string | undefined;
   readonly delegation?: Call['delegation'];
   readonly upstream: string;
   readonly service: Pick<Service, 'sessionNames'>;
@@ -61,7 +63,7 @@ export type RequestContent = {
 export function identify(
   { workload, families }: { readonly workload: Workload; readonly families: SubagentTree },
   headers: ReadonlyMap<string, string>,
-  { agent, run, delegation, upstream, service, method, path }: CalledTarget,
+  { agent, run, conversation, delegation, upstream, service, method, path }: CalledTarget,
   { facts, isUnreadable, inputTokens, verifiedUser }: RequestContent,
 ): Call {
   const tools = facts.tools.length === 0 ? NO_TOOLS : facts.tools.map(cleanId);
@@ -73,7 +75,7 @@ export function identify(
   // Not the payer's own session, whose slots the payer may fill with its messages.
   const served = delegation && `${delegation.payers[0].session}/${caller.agent}`;
   const said = sessionOf(service.sessionNames, headers, facts.session);
-  const named = cleanId(said ?? served ?? run ?? workload.pod);
+  const named = cleanId(said ?? served ?? conversation ?? run ?? workload.pod);
   const member = families.memberOf(caller.agent, named, headers);
   return {
     kind: facts.kind,

@@ -4,12 +4,13 @@ import type { Call } from '../../core/call/call.ts';
 import { createReportCost, createRequestCost, LEARNED, withComputeTime } from '../../core/call/cost.ts';
 import { UNIT_INDEX } from '../../core/call/unit.ts';
 import { hashString } from '../../core/common/hash-string.ts';
-import { clientOfCall } from '../../wire/clients.ts';
+import { clientOfCall, OPENCLAW } from '../../wire/clients.ts';
 import type { CallTrace } from '../call/call-tracing.ts';
 import type { RepeatableCall } from '../call/denied-callers.ts';
 import type { RecordedDenial } from '../call/deny.ts';
 import type { Messages, ResponseWriter } from '../http1/request-handler.ts';
 import { CLIENT_HEADER } from '../identity/header-roles.ts';
+import { type OpenClawCall, readOpenClawCall } from '../identity/openclaw.ts';
 import type { MeteredModelCall } from '../meter/meter.ts';
 import type { MeteredTool } from '../meter/tool-meter.ts';
 import type { ModelCaller } from '../model-tools/tool-decisions.ts';
@@ -65,6 +66,8 @@ export class ProxiedRequest {
   readonly #context: ProxyContext;
   /** Undefined while the request has its original model. */
   #changed: { readonly model: string; readonly askedTarget: UpstreamTarget } | undefined;
+  /** Set once a body has shown that OpenClaw calls. The later calls on a WebSocket need not show it again. */
+  #openClaw: OpenClawCall | undefined;
 
   constructor(context: ProxyContext, messages: Messages, target: UpstreamTarget, upstream: Upstream) {
     this.#context = context;
@@ -131,6 +134,7 @@ export class ProxiedRequest {
       }),
       hold: holdOf(this.upstream.service, this.headers.single),
       connection: this.messages.connection,
+      openClaw: this.#openClaw,
     };
   }
 
@@ -141,6 +145,7 @@ export class ProxiedRequest {
     const { meter, tools } = this.#context;
     const { service, isRegional, seller } = this.upstream;
     const headers = this.headers.single;
+    this.#recognize(request);
     const [name] = facts.tools;
     const metered =
       facts.kind === 'LLM'
@@ -184,6 +189,11 @@ export class ProxiedRequest {
     return tier === facts.tier ? facts : { ...facts, tier };
   }
 
+  #recognize(request: ReadRequest['facts']): void {
+    const found = readOpenClawCall(this.headers.single.get(CLIENT_HEADER), request);
+    if (found !== undefined) this.#openClaw = { ...found, session: found.session ?? this.#openClaw?.session };
+  }
+
   #ownServerFlag(): string | undefined {
     const { seller, origin, path } = this.upstream;
     return seller === undefined ? ownServerFlag(this.target.upstream, new URL(origin + path)) : undefined;
@@ -212,7 +222,8 @@ export class ProxiedRequest {
     const { agent, run, upstream, path } = this.target;
     const { service } = this.upstream;
     const { method } = this.messages.request;
-    const target = { agent, run, delegation: this.delegation, upstream, service, method, path };
+    const conversation = this.#openClaw?.session;
+    const target = { agent, run, conversation, delegation: this.delegation, upstream, service, method, path };
     const call = identify(this.#context, this.headers.single, target, content);
     return this.trace === undefined ? call : { ...call, trace: this.trace };
   }
@@ -228,7 +239,8 @@ export class ProxiedRequest {
       new A2aCall(this.upstream.a2aEndpoints, this.messages.request, this.target.path, '').claimed;
     if (a2a && service === OTHER_SERVICE)
       return toA2aDenialResponse(a2a, denial, { decisionId, wallClockMs, attempt });
-    const form = clientOfCall(this.headers.single.get(CLIENT_HEADER))?.denials?.[denial.class];
+    const client = this.#openClaw ? OPENCLAW : clientOfCall(this.headers.single.get(CLIENT_HEADER));
+    const form = client?.denials?.[denial.class];
     const { path } = this.target;
     return service.protocol.toDenialResponse(denial, { decisionId, wallClockMs, attempt, form, path });
   }

@@ -15,8 +15,9 @@ import { deny, type RecordedDenial } from '../call/deny.ts';
 import { PendingCalls } from '../call/pending-calls.ts';
 import type { Messages } from '../http1/request-handler.ts';
 import { cleanId } from '../identity/identity.ts';
+import type { OpenClawCall } from '../identity/openclaw.ts';
 import type { Offer, ToolCall } from '../protocol/tool-calls/tool-dialect.ts';
-import { type InnerCall, innerCallsOf } from '../protocol/tool-calls/wrappers.ts';
+import { type NamedCall, unwrap } from '../protocol/tool-calls/wrappers.ts';
 
 /** The sidecar cannot see how long such a tool runs, so it charges no time. */
 const COST = createToolCost({ learnedMs: 0, strictMs: 0 });
@@ -33,7 +34,7 @@ const HANDED_OVER: CallSettlement = {
 };
 
 const UNREADABLE = malformed(
-  'Its arguments are no JSON object, so the tool that it calls cannot be checked.',
+  'The tool that it calls cannot be checked. Send valid JSON, and in a program write the name of each tool where it is called.',
 );
 
 /** The timeout assumed for an unknown client that announces none. All tested clients wait at least this long. */
@@ -44,6 +45,7 @@ export type ModelCaller = {
   readonly call: Call;
   readonly hold: Pick<CallRequest, 'maxHoldMs' | 'isPatient' | 'patienceMs' | 'personWaitMs'>;
   readonly connection: Messages['connection'];
+  readonly openClaw?: OpenClawCall | undefined;
 };
 
 export class ToolDecisions {
@@ -69,23 +71,22 @@ export class ToolDecisions {
    * allowed and counted.
    */
   decide(toolCall: ToolCall, decided: (recorded?: RecordedDenial) => void): void {
-    const { clock } = this.#context;
-    const inner = innerCallsOf(toolCall);
-    if (inner === undefined) {
-      decided(deny(this.#context, { call: this.#toCall(toolCall.names, undefined), denial: UNREADABLE }));
+    const { clock, governor } = this.#context;
+    const { outer, inner } = unwrap(toolCall, this.#caller.openClaw);
+    if (inner === undefined && governor.enforcesTools) {
+      const call = this.#toCall({ names: toolCall.names, args: undefined });
+      decided(deny(this.#context, { call, denial: UNREADABLE }));
       return;
     }
     const startMs = clock.nowMs();
-    const requests = [toolCall, ...inner].map(({ names, args }) =>
-      this.#toHeldRequest(this.#toCall(names, args)),
-    );
+    const requests = [...outer, ...(inner ?? [])].map((call) => this.#toHeldRequest(this.#toCall(call)));
     this.#decided = decided;
     this.#pending = new PendingCalls(this.#context, requests, (result) => {
       this.#heldMs += clock.nowMs() - startMs;
       if (result.kind === 'allowed') for (const allowed of result.allowed) allowed.settle(HANDED_OVER);
       decided(
         result.kind === 'denied'
-          ? { ...result.recorded, denial: withHint(result.recorded.denial, inner) }
+          ? { ...result.recorded, denial: withHint(result.recorded.denial, inner ?? []) }
           : undefined,
       );
     });
@@ -99,9 +100,9 @@ export class ToolDecisions {
   denialOf({ names, isRunByProvider }: Offer): Denial | undefined {
     const { governor } = this.#context;
     if (!isRunByProvider) {
-      const restriction = governor.hidesTools
-        ? governor.restrictionOf(this.#toCall(names, undefined))
-        : undefined;
+      if (!governor.hidesTools) return undefined;
+      const [tool] = unwrap({ names, args: undefined }, this.#caller.openClaw).outer;
+      const restriction = tool && governor.restrictionOf(this.#toCall(tool));
       return restriction?.hides ? restriction.denial : undefined;
     }
     const preview = (this.#context.approvals ?? governor).check(this.#toRequest(names));
@@ -149,7 +150,7 @@ export class ToolDecisions {
 
   #toRequest(names: readonly string[]): DecideRequest {
     return {
-      call: this.#toCall(names, undefined),
+      call: this.#toCall({ names, args: undefined }),
       cost: COST,
       metering: 'complete',
       maxHoldMs: 0,
@@ -157,13 +158,14 @@ export class ToolDecisions {
     };
   }
 
-  #toCall(names: readonly string[], args: Call['args']): Call {
+  #toCall({ names, args, isWrapper = false }: NamedCall): Call {
     const toolNames = names.map(cleanId);
     const tool = toolNames[0] ?? UNKNOWN;
     return {
       ...this.#caller.call,
       kind: 'Tool',
       isFromModel: true,
+      isWrapper,
       tool,
       toolNames,
       args,
@@ -174,7 +176,7 @@ export class ToolDecisions {
   }
 }
 
-function withHint(denial: Denial, inner: readonly InnerCall[]): Denial {
+function withHint(denial: Denial, inner: readonly NamedCall[]): Denial {
   if (denial.class !== 'FORBIDDEN' || inner.every(({ args }) => args !== undefined)) return denial;
   return {
     ...denial,

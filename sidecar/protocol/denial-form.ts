@@ -47,11 +47,28 @@ export function applyForm(
       ...(textHeader === undefined ? [] : [[textHeader, toCause(denial).replace(/\.$/, '')] as const]),
     ],
     toBody: (fitted) => {
-      const body = dialect.toBody(fitted);
-      if (typeof body.error === 'string') return body;
-      // Google's errors repeat the status.
-      const code = (form.hasNumericCode || typeof body.error?.code === 'number') && { code: status };
-      return { ...body, error: { ...body.error, ...code, ...(type !== undefined && { type }), ...reset } };
+      const body = withLastWords(dialect.toBody(fitted), form);
+      if (typeof body.error !== 'object') return body;
+      const code = codeOf(body.error?.code, form, status);
+      return { ...body, error: { ...body.error, code, ...(type !== undefined && { type }), ...reset } };
     },
+  };
+}
+
+function codeOf(usual: unknown, { code, hasNumericCode }: DenialForm, status: number): unknown {
+  // Google's errors repeat the status.
+  if (hasNumericCode || typeof usual === 'number') return status;
+  return usual && (code ?? usual);
+}
+
+/** Adds them wherever the API has the text. */
+function withLastWords(body: DialectBody, { lastWords }: DenialForm): DialectBody {
+  if (lastWords === undefined || body.error === undefined) return body;
+  const extend = (text: unknown) => (typeof text === 'string' ? `${text} ${lastWords}` : undefined);
+  const { error, message } = body;
+  return {
+    ...body,
+    error: typeof error === 'object' ? { ...error, message: extend(error.message) } : `${error} ${lastWords}`,
+    message: extend(message),
   };
 }

@@ -24,6 +24,7 @@ export function toSharedCall({
   toolNames,
   pathTool,
   isFromModel,
+  isWrapper,
   method,
   path,
   inputTokens,

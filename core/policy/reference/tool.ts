@@ -43,7 +43,7 @@ A name is recognized in each spelling (\`send_email\`, \`send-email\`, \`sendEma
 (\`gmail_send_email\`).
 
 Commands are read from the arguments \`command\`, \`cmd\`, \`commands\`, \`script\`, \`input\` and \`chars\` of these tools:
-${codes(SHELL_TOOLS).join(', ')}.
+${codes(SHELL_TOOLS).join(', ')}; and of \`exec\`, its \`command\`.
 Patches are read from \`apply_patch\`. A call of these tools is denied if its arguments cannot be read. It is also
 denied if its commands are nested too deeply or have more than ${MAX_SHELL_LENGTH / 1_024} Ki characters.
 [A shell line can hide what it does](tools.md#what-a-shell-line-can-hide).

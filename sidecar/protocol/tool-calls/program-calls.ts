@@ -12,6 +12,8 @@ export type ProgramCall = {
 
 /** Arguments that are nested deeper count as computed. */
 const MAX_DEPTH = 32;
+/** Later members are not read. */
+const MAX_PATH = 4;
 
 const KEYWORDS: ReadonlyMap<string, boolean | null> = new Map([
   ['true', true],
@@ -24,11 +26,43 @@ const KEYWORDS: ReadonlyMap<string, boolean | null> = new Map([
  * reached in another way, such as `tools[name]`, is not found. Takes linear time, and never throws.
  */
 export function callsOfProgram(source: string): ProgramCall[] {
-  const tokens = tokensOf(source);
-  const constants = constantsOf(tokens);
-  return tokens.flatMap((token, at) =>
-    isCode(token, 'tools') ? (new CallReader(tokens, constants, at + 1).read() ?? []) : [],
-  );
+  return new Program(source).referencesTo('tools').flatMap(({ path: [, name, member], values }) => {
+    if (name === undefined) return [];
+    const [first] = values.length === 0 ? [{}] : values;
+    const args = typeof first === 'string' ? { input: first } : first;
+    return {
+      name,
+      args: member === undefined && isMap(args) && !values.includes(undefined) ? args : undefined,
+    };
+  });
+}
+
+/** A use of a name in a program, such as `tools["read"]({ path: "a" })`. */
+export type Reference = {
+  /** The name, and its members as far as they are spelled out. */
+  readonly path: readonly string[];
+  /** The arguments up to the first that is no literal, which is undefined. `[undefined]` if it is not called. */
+  readonly values: readonly unknown[];
+};
+
+/** A program that is read, and never run. */
+export class Program {
+  readonly tokens: readonly Token[];
+  readonly #constants: ReadonlyMap<string, string>;
+
+  constructor(source: string) {
+    this.tokens = tokensOf(source);
+    this.#constants = constantsOf(this.tokens);
+  }
+
+  referencesTo(name: string): Reference[] {
+    return this.tokens.flatMap((token, at) => (isCode(token, name) ? this.referenceAt(at) : []));
+  }
+
+  /** The reference that begins with the word at this position. */
+  referenceAt(at: number): Reference {
+    return new CallReader(this.tokens, this.#constants, at).read();
+  }
 }
 
 function isCode(token: Token | undefined, text: string): boolean {
@@ -53,7 +87,7 @@ function constantsOf(tokens: readonly Token[]): ReadonlyMap<string, string> {
   return new Map(declared.filter(([name]) => occurrences.get(name) === 2));
 }
 
-/** Parses the code after the word `tools`. Each method returns undefined for anything but a literal. */
+/** Parses one reference. Each method returns undefined for anything but a literal. */
 class CallReader {
   readonly #tokens: readonly Token[];
   readonly #constants: ReadonlyMap<string, string>;
@@ -65,20 +99,32 @@ class CallReader {
     this.#at = at;
   }
 
-  read(): ProgramCall | undefined {
-    const name = this.#readName();
-    if (typeof name !== 'string') return undefined;
-    const values = this.#skip('(') ? this.#readList(')', () => this.#readValue(0)) : undefined;
-    const first = values && (values[0] ?? {});
-    if (typeof first === 'string') return { name, args: { input: first } };
-    return { name, args: isMap(first) ? first : undefined };
+  read(): Reference {
+    const path = [this.#next()?.text ?? ''];
+    while (path.length <= MAX_PATH && !this.#skip('(')) {
+      const member = this.#readMember();
+      if (typeof member !== 'string') return { path, values: [undefined] };
+      path.push(member);
+    }
+    return { path, values: path.length > MAX_PATH ? [undefined] : this.#readArguments() };
   }
 
-  #readName(): unknown {
+  #readMember(): unknown {
     const hasDot = this.#skip('.') || this.#skip('?.');
     if (this.#skip('[')) return this.#readList(']', () => this.#readValue(0))?.at(-1);
     const token = this.#next();
     return hasDot && token?.kind === 'word' ? token.text : undefined;
+  }
+
+  #readArguments(): readonly unknown[] {
+    const values: unknown[] = [];
+    while (!this.#skip(')')) {
+      const value = this.#readValue(0);
+      const isWhole = this.#skip(',') || isCode(this.#tokens[this.#at], ')');
+      if (value === undefined || !isWhole) return [...values, undefined];
+      values.push(value);
+    }
+    return values;
   }
 
   #readValue(depth: number): unknown {

@@ -5,7 +5,8 @@ export type Token = { readonly kind: 'word' | 'number' | 'string' | 'other'; rea
 
 const BLANK = /\s+|\/\/.*|\/\*[\s\S]*?(?:\*\/|$)/y;
 const WORD = /[A-Za-z_$][\w$]*/y;
-const NUMBER = /\d[\d_]*(?:\.\d+)?(?:e[+-]?\d+)?/y;
+const NUMBER = /0[box][\da-f_]+|\d[\d_]*(?:\.\d+)?(?:e[+-]?\d+)?/iy;
+const FLAGS = /[dgimsuvy]+\b/y;
 const PUNCTUATION = /\?\.|\+\+|--|\.\.\.|./sy;
 const ESCAPE =
   /\\(?:x([\da-fA-F]{2})|u([\da-fA-F]{4})|u\{0*((?:10|[\da-fA-F])?[\da-fA-F]{1,4})\}|(\r\n|.))/gs;
@@ -72,6 +73,7 @@ class Tokenizer {
     const before = this.#tokens.at(-1);
     if (before?.kind === 'string' || !BEFORE_PATTERN.test(before?.text ?? ';')) return;
     while (this.#readThrough(['/', '[', '\n']).end === '[') this.#readThrough([']', '\n']);
+    this.#take(FLAGS);
   }
 
   /** Reads up to and including the first unescaped one of `ends`. */

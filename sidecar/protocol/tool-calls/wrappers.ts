@@ -1,75 +1,66 @@
 // The tools through which an agent calls other tools. A call inside one is allowed or withheld together with it.
 
 import { namesOfTool } from '../../../core/call/tool-name.ts';
-import { isMap } from '../../../core/common/plain-value.ts';
-import type { JsonObject } from '../json/json.ts';
+import type { OpenClawCall } from '../../identity/openclaw.ts';
+import { callsOfBridge, callsOfCodeMode, callsOfSelector, namesInOpenClaw } from './openclaw-calls.ts';
 import { callsOfProgram } from './program-calls.ts';
 import type { ToolCall } from './tool-dialect.ts';
 
-export type InnerCall = Pick<ToolCall, 'names' | 'args'>;
+/** A call to decide. See `Call.isWrapper`. */
+export type NamedCall = Pick<ToolCall, 'names' | 'args'> & { readonly isWrapper?: boolean };
 
-/** Finds the calls in a wrapper's arguments. Undefined if it surely makes a call that cannot be read. */
-type Unwrap = (args: ToolCall['args']) => readonly InnerCall[] | undefined;
+type Wrapper = {
+  /** Finds the calls in its arguments. Undefined if it makes a call that cannot be read. */
+  unwrap(args: ToolCall['args']): readonly NamedCall[] | undefined;
+  /** The rules that apply to the wrapper itself. */
+  readonly rules: 'all' | 'named' | 'none';
+};
 
-const WRAPPERS: ReadonlyMap<string, Unwrap> = new Map<string, Unwrap>([
+const WRAPPERS: ReadonlyMap<string, Wrapper> = new Map<string, Wrapper>([
   // Codex: a program in JavaScript.
   [
     'exec',
-    (args) =>
-      callsOfProgram(typeof args?.input === 'string' ? args.input : '').map((call) => ({
-        names: namesOfTool(call.name),
-        args: call.args,
-      })),
+    {
+      unwrap: (args) =>
+        callsOfProgram(textOf(args?.input)).map((call) => ({
+          names: namesOfTool(call.name),
+          args: call.args,
+        })),
+      rules: 'all',
+    },
   ],
-  // OpenClaw: one call by name. It repairs broken JSON, and then runs the call.
-  ['tool_call', (args) => args && callsOfSelector(withSelector(args))],
+  // OpenClaw: one call by name, or a program. It repairs broken JSON, and then runs the call.
+  ['tool_call', { unwrap: (args) => args && callsOfSelector(args), rules: 'named' }],
+  ['tool_search_code', { unwrap: (args) => args && callsOfBridge(textOf(args.code)), rules: 'named' }],
 ]);
 
-/** The calls that this one makes; none unless it is a wrapper's. Undefined if they cannot be read. */
-export function innerCallsOf({ names: [name = ''], args }: InnerCall): readonly InnerCall[] | undefined {
-  const unwrap = WRAPPERS.get(name);
-  return unwrap === undefined ? [] : unwrap(args);
+/** OpenClaw's `exec` in code mode. Rules on that name mean its shell, which a program calls by the same name. */
+const CODE_MODE: Wrapper = {
+  unwrap: (args) => args && callsOfCodeMode(textOf(args.code).trim() || textOf(args.command)),
+  rules: 'none',
+};
+
+/** A tool of a model's answer or request, as its agent understands it. */
+export type Unwrapped = {
+  /** The call itself; empty if no rule applies to it. */
+  readonly outer: readonly NamedCall[];
+  /** The calls that it makes. Undefined if they cannot be read. */
+  readonly inner: readonly NamedCall[] | undefined;
+};
+
+/** `openClaw` is undefined for every other agent. */
+export function unwrap({ names: written, args }: NamedCall, openClaw?: OpenClawCall): Unwrapped {
+  const names = openClaw === undefined ? written : namesInOpenClaw(written);
+  const name = (openClaw && names.find((each) => WRAPPERS.has(each))) ?? names[0] ?? '';
+  const isProgram = openClaw !== undefined && (openClaw.isInCodeMode || typeof args?.code === 'string');
+  const wrapper = name === 'exec' && isProgram ? CODE_MODE : WRAPPERS.get(name);
+  if (wrapper === undefined) return { outer: [{ names, args }], inner: [] };
+  const inner = wrapper.unwrap(args);
+  // Another agent may have a tool of the same name that wraps nothing.
+  const isWrapper = wrapper.rules === 'named' && (openClaw !== undefined || Boolean(inner?.length));
+  return { outer: wrapper.rules === 'none' ? [] : [{ names, args, isWrapper }], inner };
 }
 
-const SELECTORS = ['id', 'toolId', 'name'];
-const DOTTED = 'args.';
-
-/** OpenClaw also takes a call that is wrapped once more. */
-function withSelector(given: JsonObject): JsonObject {
-  const { args, input, ...others } = given;
-  const nested = args ?? input;
-  return isMap(nested) && !SELECTORS.some((key) => Object.hasOwn(given, key))
-    ? { ...others, ...nested }
-    : given;
-}
-
-/**
- * The arguments are below `args` or `input`, or beside the name, or each is written as `args.NAME`. If they are beside
- * it, OpenClaw takes whichever selector names a tool that it has. So each then counts.
- */
-function callsOfSelector(given: JsonObject): readonly InnerCall[] {
-  const { args, input, ...others } = given;
-  const nested = args ?? input;
-  const isNested =
-    nested !== undefined && nested !== null && !(isMap(nested) && Object.keys(nested).length === 0);
-  const entries = Object.entries(others);
-  const dotted = entries.flatMap(([key, value]) =>
-    key.startsWith(DOTTED) ? [[key.slice(DOTTED.length), value]] : [],
-  );
-  const selectors = SELECTORS.filter((key) => typeof given[key] === 'string');
-  return selectors.slice(0, isNested ? 1 : undefined).map((selector) => {
-    const beside = entries.filter(([key]) => key !== selector && !key.startsWith(DOTTED));
-    const own = isNested ? nested : Object.fromEntries(beside);
-    return {
-      names: namesOfSelected(String(given[selector]).trim()),
-      args: isMap(own) ? { ...Object.fromEntries(dotted), ...own } : undefined,
-    };
-  });
-}
-
-/** An id is `SOURCE:GROUP:NAME`, or a name alone. The name of an MCP tool is `SERVER__TOOL`. */
-function namesOfSelected(id: string): readonly string[] {
-  const name = id.slice(id.lastIndexOf(':') + 1);
-  const [, server, tool] = /^(?!mcp_)(.+?)__(.+)$/.exec(name) ?? [];
-  return tool === undefined ? namesOfTool(name) : [...namesOfTool(tool, server), name];
+function textOf(value: unknown): string {
+  return typeof value === 'string' ? value : '';
 }

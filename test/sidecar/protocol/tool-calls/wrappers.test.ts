@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { innerCallsOf } from '../../../../sidecar/protocol/tool-calls/wrappers.ts';
+import { unwrap } from '../../../../sidecar/protocol/tool-calls/wrappers.ts';
 
 const FILE = { path: 'a.txt' };
 const WRITE = [{ names: ['write'], args: FILE }];
@@ -22,10 +22,79 @@ it.each([
   ],
   [undefined, undefined],
 ])("OpenClaw's tool_call with %j calls %j", (args, inner) => {
-  expect(innerCallsOf({ names: ['tool_call'], args })).toEqual(inner);
+  expect(unwrap({ names: ['tool_call'], args }).inner).toEqual(inner);
 });
 
 it('any other tool calls nothing, whatever its arguments are', () => {
-  expect(innerCallsOf({ names: ['cron'], args: { id: 'write' } })).toEqual([]);
-  expect(innerCallsOf({ names: ['exec'], args: { command: 'tools.write()' } })).toEqual([]);
+  expect(unwrap({ names: ['cron'], args: { id: 'write' } }).inner).toEqual([]);
+  expect(unwrap({ names: ['exec'], args: { command: 'tools.write()' } }).inner).toEqual([]);
+});
+
+const DIRECT = { session: 's', isInCodeMode: false };
+const IN_CODE_MODE = { session: 's', isInCodeMode: true };
+const A = '{ path: "a.txt" }';
+
+const callsOf = (args: Record<string, unknown>) =>
+  unwrap({ names: ['exec'], args }, IN_CODE_MODE).inner?.map(({ names, args }) => [names[0], args]);
+
+it.each([
+  [`return await write(${A})`, [['write', FILE]]],
+  [`const { content } = await read(${A}); text(content.replace(/a/gi, 0x1f));`, [['read', FILE]]],
+  [`if (await write(${A})) { json(1) }`, [['write', FILE]]],
+  ['for (const path of ["a"]) await write({ path })', [['write', undefined]]],
+  ['const save = write; await save({})', [['write', undefined]]],
+  ['await Promise.all([1].map(write))', [['write', undefined]]],
+  [`async function save({ a }, b) { return write(${A}) } await save({}, 1)`, [['write', FILE]]],
+  [`await MCP.myFiles.deleteFile(${A})`, [['delete_file', FILE]]],
+  ['await agents.run("go")', [['sessions_spawn', undefined]]],
+  ['await new Promise((done) => setTimeout(done, 1)); const o = { write: "write()" }; o.write()', []],
+  ['const hits = await catalog.search("write"); return hits.map((hit) => hit.callableName)', []],
+  ['const [tool] = await catalog.search("write"); return await tool({})', undefined],
+  ['return (await catalog.search("write"))[0]({})', undefined],
+  ['await globalThis["wr" + "ite"]({})', undefined],
+  ['await MCP.files[name]({})', undefined],
+])("in OpenClaw's code mode, `%s` calls %j", (code, calls) => {
+  expect(callsOf({ code })).toEqual(calls);
+  expect(callsOf({ code: ' ', command: code })).toEqual(calls);
+});
+
+it('a tool of code mode has each name that it may have outside', () => {
+  const code = 'llm_task(); MCP.myFiles.deleteFile()';
+  const [plugin, mcp] = unwrap({ names: ['exec'], args: { code } }, IN_CODE_MODE).inner ?? [];
+  expect(plugin?.names).toContain('llm-task');
+  expect(mcp?.names).toEqual(expect.arrayContaining(['delete-file', 'mcp__my-files__delete_file']));
+});
+
+it("outside of code mode OpenClaw's exec is a shell, and another agent's exec has no program", () => {
+  const shell = { names: ['exec'], args: { command: 'f() { write; }' } };
+  expect(unwrap(shell, DIRECT)).toMatchObject({ outer: [shell], inner: [] });
+  expect(unwrap({ names: ['exec'], args: { code: 'write(1)' } }).inner).toEqual([]);
+});
+
+it.each([
+  [`await openclaw.tools.search("a"); await openclaw.tools.call("openclaw:core:write", ${A})`, WRITE],
+  ['await openclaw.tools.call("write", { path })', [{ names: ['write'], args: undefined }]],
+  ['await openclaw.tools.call("wr" + "ite", {})', undefined],
+  ['await openclaw.tools.call(hits[0].id, {})', undefined],
+  ['const { call } = openclaw.tools', undefined],
+])('tool_search_code with `%s` calls %j', (code, inner) => {
+  expect(unwrap({ names: ['tool_search_code'], args: { code } }).inner).toEqual(inner);
+});
+
+it.each([
+  ['Bash', 'exec'],
+  ['cron', 'automations'],
+  ['functions.write:0', 'write'],
+  ['tools/write', 'write'],
+  ['functions_write_3', 'write'],
+  ['write" path="a', 'write'],
+  ['files__delete_file', 'delete_file'],
+])('OpenClaw takes the name %s for %s, and no other agent does', (written, name) => {
+  const call = { names: [written], args: {} };
+  expect(unwrap(call, DIRECT).outer[0]?.names).toContain(name);
+  expect(unwrap(call).outer[0]?.names).toEqual([written]);
+});
+
+it.each(['(', 'a.', '({a:', '(a)=>', 'MCP[', 'const [a,'])('a long program of `%s` is read', (piece) => {
+  expect(() => callsOf({ code: piece.repeat(10_000) })).not.toThrow();
 });

@@ -1,0 +1,48 @@
+// Recognizes a model call of OpenClaw. Its headers are those of a library, so only its instructions tell.
+
+import type { RequestFacts } from '../protocol/protocol.ts';
+
+export type OpenClawCall = {
+  /** The id of its conversation; undefined if the request does not repeat the system prompt. */
+  readonly session: string | undefined;
+  /** Its tool `exec` runs JavaScript that calls the other tools, instead of a shell command. */
+  readonly isInCodeMode: boolean;
+};
+
+/** The requests of other libraries are not searched. */
+const LIBRARIES = /^(?:undici$|node$|openclaw|(?:OpenAI|AzureOpenAI|Anthropic)\/JS|aws-sdk-js)/i;
+
+/** A part of the line `Runtime: agent=NAME | session=KEY | sessionId=ID | host=...`, which ends the system prompt. */
+const SESSION_FIELD = Buffer.from(' | session=');
+/** A scheduled job has a key and no id. */
+const SESSION = /^ \| session=([^|"]+?)(?: \| sessionId=([^|"]+?))? \| /;
+const MAX_LINE_BYTES = 1_024;
+
+/** In the description of `exec`. */
+const CODE_MODE = Buffer.from('OpenClaw code mode');
+
+/**
+ * Undefined for a call of another client. Results of tools and later messages are not searched, so text that the agent
+ * reads on its way cannot change the result.
+ */
+export function readOpenClawCall(
+  userAgent: string | undefined,
+  { body, itemBounds = [] }: { readonly body: Buffer | undefined } & Pick<RequestFacts, 'itemBounds'>,
+): OpenClawCall | undefined {
+  if (body === undefined || itemBounds.length === 0 || !LIBRARIES.test(userAgent ?? '')) return undefined;
+  const outside = [body.subarray(0, itemBounds[0]), body.subarray(itemBounds.at(-1))];
+  // Some APIs have the system prompt as the first item. In chat completions the line is moved to the second.
+  const firstItems = [0, 2].map((at) => body.subarray(itemBounds[at] ?? 0, itemBounds[at + 1] ?? 0));
+  const session = [...outside, ...firstItems].map(sessionIn).find(Boolean);
+  const isInCodeMode = outside.some((part) => part.includes(CODE_MODE));
+  return session !== undefined || isInCodeMode ? { session, isInCodeMode } : undefined;
+}
+
+function sessionIn(part: Buffer): string | undefined {
+  const at = part.lastIndexOf(SESSION_FIELD);
+  if (at < 0) return undefined;
+  const before = part.toString('utf8', Math.max(0, at - MAX_LINE_BYTES), at);
+  if (!/Runtime: (?:name=[^|]* \| )?agent=[^|]*$/.test(before)) return undefined;
+  const [, key, id = key] = SESSION.exec(part.toString('utf8', at, at + MAX_LINE_BYTES)) ?? [];
+  return id;
+}
