@@ -35,3 +35,12 @@ export function contentText(content: unknown): string {
     .map((part) => stringOf(part.text))
     .join('');
 }
+
+export function toCamelCase(name: string): string {
+  return name.replaceAll(/_([a-z])/g, (_, letter: string) => letter.toUpperCase());
+}
+
+/** The fields of an object of Google's API, which takes their names in snake_case too. Empty for any other value. */
+export function inCamelCase(value: unknown): Fields {
+  return Object.fromEntries(Object.entries(fieldsOf(value)).map(([name, each]) => [toCamelCase(name), each]));
+}

@@ -1,6 +1,7 @@
-// Parses the body of a Gemini request. Like Google's servers, it rejects fields that the API does not have.
+// Parses the body of a Gemini request. Like Google's servers, it takes snake_case too, and rejects fields that the API
+// does not have.
 
-import { type Fields, isFields, parseFields } from './fields.ts';
+import { type Fields, inCamelCase, isFields, parseFields, toCamelCase } from './fields.ts';
 import type { Parsed, Prompt } from './prompt.ts';
 import { countTokens } from './text.ts';
 
@@ -36,17 +37,17 @@ export function parseGeminiPrompt(
   { model, stream }: Pick<Prompt, 'model' | 'stream'>,
 ): Parsed<GeminiPrompt> {
   const fields = parseFields(body);
-  const unknown = fields && Object.keys(fields).find((name) => !REQUEST_FIELDS.has(name));
+  const unknown = fields && Object.keys(fields).find((name) => !REQUEST_FIELDS.has(toCamelCase(name)));
   if (fields === undefined || unknown !== undefined) return unknownField(unknown);
-  const { contents, systemInstruction, tools, generationConfig } = fields;
-  const config = isFields(generationConfig) ? generationConfig : {};
+  const { contents, systemInstruction, tools, generationConfig } = inCamelCase(fields);
+  const config = inCamelCase(generationConfig);
   const problem = contentsProblem(contents) ?? configProblem(config);
   if (problem !== undefined) return { kind: 'invalid', problem };
   const all: readonly unknown[] = [
     ...(systemInstruction === undefined ? [] : [systemInstruction]),
     ...(contents as readonly unknown[]), // Looked at above.
   ];
-  const thinking = isFields(config.thinkingConfig) ? config.thinkingConfig.thinkingBudget : 0;
+  const thinking = inCamelCase(config.thinkingConfig).thinkingBudget;
   return {
     kind: 'parsed',
     value: {

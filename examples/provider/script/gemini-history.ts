@@ -1,6 +1,6 @@
 // Reads the contents of the Gemini API, and checks its rules for function calls and thought signatures.
 
-import { type Fields, fieldsOf, isFields, listOf, stringOf } from '../fields.ts';
+import { type Fields, fieldsOf, inCamelCase, isFields, listOf, stringOf } from '../fields.ts';
 import { type History, mergeTurns, type Origins, type Turn } from './history.ts';
 import { call, type Entry, think } from './script.ts';
 
@@ -9,12 +9,15 @@ const DUMMY_SIGNATURES = ['skip_thought_signature_validator', 'context_engineeri
 
 export function readGeminiHistory(body: Fields, origins: Origins): History {
   const turns = mergeTurns(
-    listOf(body.contents).map(({ role = 'user', parts }) => ({ role, parts: listOf(parts) })),
+    listOf(body.contents).map(({ role = 'user', parts }) => ({
+      role,
+      parts: listOf(parts).map(inCamelCase),
+    })),
   );
   const { mode, allowedFunctionNames: names } = fieldsOf(fieldsOf(body.toolConfig).functionCallingConfig);
   return {
     tools: listOf(body.tools).flatMap((tool) =>
-      listOf(tool.functionDeclarations).map(({ name }) => stringOf(name)),
+      listOf(inCamelCase(tool).functionDeclarations).map(({ name }) => stringOf(name)),
     ),
     forcedTool: mode === 'ANY' && Array.isArray(names) ? stringOf(names[0]) : undefined,
     entries: turns.flatMap(({ role, parts }) => parts.map((part) => toEntry(role, part))),

@@ -72,6 +72,22 @@ test.each(['v1', 'v1beta'])('models can be listed by version %s of the API', asy
   expect((await collect(await models.list())).map(({ name }) => name)).toContain(`models/${MODEL}`);
 });
 
+test('as Google does, the mock takes the names of fields in snake_case', async () => {
+  const parts = [{ text: 'hello' }];
+  const usageOf = async (fields: object) => {
+    const response = await fetch(`${fixture.provider.url}/v1beta/models/${MODEL}:generateContent?key=k`, {
+      method: 'POST',
+      body: JSON.stringify({ contents: [{ parts }], ...fields }),
+    });
+    return JSON.parse(await response.text()).usageMetadata;
+  };
+  const usage = await usageOf({ system_instruction: { parts }, generation_config: { max_output_tokens: 2 } });
+  expect(usage.candidatesTokenCount).toBe(2);
+  expect(usage).toEqual(
+    await usageOf({ systemInstruction: { parts }, generationConfig: { maxOutputTokens: 2 } }),
+  );
+});
+
 describe('as Google does, the mock denies', () => {
   const hello = [{ role: 'user', parts: [{ text: 'hello' }] }];
 
