@@ -37,6 +37,8 @@ const UNREADABLE = malformed(
   'The tool that it calls cannot be checked. Send valid JSON, and in a program write the name of each tool where it is called.',
 );
 
+const COMPUTED = 'Computed arguments cannot be checked: write them as literals.';
+
 /** The timeout assumed for an unknown client that announces none. All tested clients wait at least this long. */
 const USUAL_PATIENCE_MS = 20_000;
 
@@ -86,7 +88,7 @@ export class ToolDecisions {
       if (result.kind === 'allowed') for (const allowed of result.allowed) allowed.settle(HANDED_OVER);
       decided(
         result.kind === 'denied'
-          ? { ...result.recorded, denial: withHint(result.recorded.denial, inner ?? []) }
+          ? { ...result.recorded, denial: this.#withHint(result.recorded.denial, inner ?? []) }
           : undefined,
       );
     });
@@ -132,6 +134,18 @@ export class ToolDecisions {
     this.#pending?.abandon();
   }
 
+  /** The model reads that the wrapper was not run, so it is told what to change inside it. */
+  #withHint(denial: Denial, inner: readonly NamedCall[]): Denial {
+    if (denial.class !== 'FORBIDDEN') return denial;
+    const calls = inner.map((call) => this.#toCall(call));
+    const restricted = calls.find((call) => this.#context.governor.restrictionOf(call) !== undefined);
+    const hints = [
+      ...(restricted === undefined ? [] : [`It calls ${restricted.tool}, which is restricted.`]),
+      ...(calls.some(({ args }) => args === undefined) ? [COMPUTED] : []),
+    ];
+    return { ...denial, detail: [denial.detail, ...hints].join(' ') };
+  }
+
   #toHeldRequest(call: Call): CallRequest {
     const { hold, connection } = this.#caller;
     const patienceMs = hold.patienceMs ?? (hold.isPatient ? hold.maxHoldMs : USUAL_PATIENCE_MS);
@@ -174,14 +188,6 @@ export class ToolDecisions {
       maxOutputTokens: 0,
     };
   }
-}
-
-function withHint(denial: Denial, inner: readonly NamedCall[]): Denial {
-  if (denial.class !== 'FORBIDDEN' || inner.every(({ args }) => args !== undefined)) return denial;
-  return {
-    ...denial,
-    detail: `${denial.detail} Computed arguments cannot be checked: write them as literals.`,
-  };
 }
 
 function digestOf({ agent, user, session, tool }: Call): number {

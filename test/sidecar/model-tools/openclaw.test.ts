@@ -84,6 +84,7 @@ describe('a wrapped call', () => {
     const governed = await answering(policies, ...programs);
     const { text } = await post(governed, PLAIN.anthropic, offering(EXEC));
     expect(text).toContain('await read');
+    expect(text).toContain('It calls exec, which is restricted.');
     expect(text).not.toContain('§');
     expect(governed.provider.exchanges[0]?.conversation.tools).toEqual(['exec']);
     expect(await readUsed(governed)).toEqual({ tools: 1 });
