@@ -172,6 +172,14 @@ export const CLIENTS: readonly Client[] = [
     isHeldFirst: true,
   },
   {
+    // Except at OpenAI, where it calls through the SDK, it never retries. It times out after 600 s.
+    name: 'LiteLLM, and aider on it',
+    commands: [],
+    userAgent: /^litellm\//,
+    holdMs: LONG_HOLD_MS,
+    isHeldFirst: true,
+  },
+  {
     name: 'SDKs of Ollama',
     commands: [],
     userAgent: /^ollama-(js|python)\//,
