@@ -161,19 +161,21 @@ otel-test: build ## test traces and metrics against the OpenTelemetry Collector;
 
 # The clients' packages, which Flyball itself does not need. Biome and knip skip folders that begin with a dot.
 # `npm ci` rejects a lock file that lacks a package for another platform. `install` still uses the locked versions.
-.cache/clients/.installed: test/clients/package-lock.json test/clients/requirements.txt test/clients/constraints.txt
+.cache/clients/.installed: test/clients/package-lock.json test/clients/requirements.txt test/clients/constraints.txt $(wildcard test/clients/capture/*.txt)
 	mkdir -p .cache/clients
 	cp test/clients/package.json test/clients/package-lock.json .npmrc .cache/clients
 	cd .cache/clients && npm install --ignore-scripts --loglevel=error
 	python3 -m venv .cache/clients/.venv
 	.cache/clients/.venv/bin/pip install --quiet --disable-pip-version-check --requirement test/clients/requirements.txt --constraint test/clients/constraints.txt
+	for name in aider litellm; do python3 -m venv .cache/clients/.$$name && \
+	  .cache/clients/.$$name/bin/pip install --quiet --disable-pip-version-check --requirement test/clients/capture/$$name.txt || exit 1; done
 	@touch $@
 
-# CLIENT='Codex' runs only that client. TABLE=limits or TABLE=tools runs only one of the two tables.
+# CLIENT='Codex' runs only that client. TABLE=limits, tools or capture runs only that table.
 .PHONY: clients
-clients: build .cache/clients/.installed ## run real agents (Claude Code, Codex, ...) under limits and tool rules, on loopback only; 2 GB, needs Linux
+clients: build .cache/clients/.installed ## run real agents (Claude Code, Codex, OpenClaw, ...) under limits and tool rules, on loopback only; 4 GB, needs Linux
 	rm -rf .cache/clients/agents && cp -r test/clients/agents .cache/clients
-	unshare --map-root-user --net sh -c 'ip link set lo up && exec $(NODE) test/clients/main.ts'
+	$(NODE) test/cli/capture/namespace.ts $(NODE) test/clients/main.ts
 	$(NODE) scripts/generate-signal-docs.ts
 
 .cache/released/%/.built:

@@ -27,6 +27,17 @@ const TOOL_SITUATIONS = {
 
 export type ToolSituation = keyof typeof TOOL_SITUATIONS;
 
+/** The situations that a client without a base URL is tested in, by column name. */
+const CAPTURE_SITUATIONS = {
+  allowed: 'deleting is allowed',
+  restricted: 'deleting is forbidden',
+  short: 'limit used up for under a minute',
+  long: CLIENT_SITUATIONS.long,
+  budget: CLIENT_SITUATIONS.budget,
+} as const;
+
+export type CaptureSituation = keyof typeof CAPTURE_SITUATIONS;
+
 /** The observed behaviour of one package, written by `make clients`. A situation that was not run is absent. */
 export type SeenClient = {
   readonly name: string;
@@ -35,7 +46,7 @@ export type SeenClient = {
 };
 
 /**
- * The page with its sections `clients`, `seen-clients` and `seen-tools` written again.
+ * The page with its sections `clients`, `seen-clients`, `seen-tools` and `seen-captured` written again.
  *
  * @throws Error when the page lacks one
  */
@@ -43,11 +54,13 @@ export function renderClientSections(
   page: string,
   limits: readonly SeenClient[],
   tools: readonly SeenClient[],
+  captured: readonly SeenClient[],
 ): string {
   const sections = {
     clients: renderClients(),
     'seen-clients': renderSeen(CLIENT_SITUATIONS, limits),
     'seen-tools': renderSeen(TOOL_SITUATIONS, tools),
+    'seen-captured': renderSeen(CAPTURE_SITUATIONS, captured),
   };
   return Object.entries(sections).reduce((text, [name, table]) => replaceSection(text, name, table), page);
 }

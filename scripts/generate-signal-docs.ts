@@ -9,4 +9,7 @@ const page = new URL('../docs/signals.md', import.meta.url);
 const seenIn = (folder: string) =>
   JSON.parse(readFileSync(new URL(`../test/${folder}/results.json`, import.meta.url), 'utf8'));
 const text = renderSdkSection(renderSignalsPage(readFileSync(page, 'utf8')), seenIn('sdk'));
-writeFileSync(page, renderClientSections(text, seenIn('clients'), seenIn('clients/tools')));
+writeFileSync(
+  page,
+  renderClientSections(text, seenIn('clients'), seenIn('clients/tools'), seenIn('clients/capture')),
+);

@@ -27,6 +27,7 @@ describe('the table of clients', () => {
     ['claude-cli/2.1.357 (external, sdk-cli)', 'Claude Code, Claude Agent SDK'],
     ['opencode/1.19.5 (linux; x64) ai-sdk/provider-utils/4.0.40 runtime/bun/1.4.4', 'opencode'],
     ['ai/7.1.5 ai-sdk-provider-utils/5.0.91 node.js/26', 'Vercel AI SDK'],
+    ['litellm/1.108.22', 'LiteLLM, and aider on it'],
     ['OpenAI/Python 3.75.0', undefined],
     ['my-codex/1', undefined],
   ])('knows who calls as %s', (userAgent, name) => {
@@ -44,7 +45,9 @@ describe('the table of clients', () => {
 
   it('stands in docs/signals.md, with what was seen: node scripts/generate-signal-docs.ts writes it', () => {
     const page = read('../../docs/signals.md');
-    const [limits, tools] = ['results.json', 'tools/results.json'].map((file) => JSON.parse(read(file)));
-    expect(renderClientSections(page, limits, tools)).toBe(page);
+    const [limits, tools, captured] = ['.', 'tools', 'capture'].map((at) =>
+      JSON.parse(read(`${at}/results.json`)),
+    );
+    expect(renderClientSections(page, limits, tools, captured)).toBe(page);
   });
 });

@@ -1,13 +1,20 @@
-// `make clients`: real packages under `flyball run`. Writes what was seen into the two results.json, for docs/signals.md. CLIENT runs
-// those whose names begin so, TABLE (limits, tools) one table; the rest stays as it was seen. Exit code 1 when a tool trial fails.
+// `make clients`: real packages under `flyball run`. Writes what was seen into the three results.json, for docs/signals.md. CLIENT runs
+// those whose names begin so, TABLE (limits, tools, capture) one table; the rest stays as it was seen. Exit code 1 when a trial fails.
 
 import { readFileSync, writeFileSync } from 'node:fs';
 import { networkInterfaces } from 'node:os';
 import { createProvider } from '../../examples/provider/provider.ts';
-import type { ClientSituation, SeenClient, ToolSituation } from '../../scripts/client-table.ts';
+import type {
+  CaptureSituation,
+  ClientSituation,
+  SeenClient,
+  ToolSituation,
+} from '../../scripts/client-table.ts';
 import { startBedrock } from '../sidecar/protocol/bedrock/mock/bedrock.ts';
 import { MockSockets } from '../sidecar/websocket/mock-sockets.ts';
-import { type ClientPackage, PACKAGES, PROGRAMS, TOOL_PACKAGES } from './packages.ts';
+import { followGuide } from './capture/guide.ts';
+import { type Outcome, tryCaptured } from './capture/trial.ts';
+import { CAPTURED_PACKAGES, type ClientPackage, PACKAGES, PROGRAMS, TOOL_PACKAGES } from './packages.ts';
 import { tryTools } from './tools/trial.ts';
 import { tryClient } from './trial.ts';
 
@@ -22,6 +29,15 @@ const TOOL_PAIRS: readonly ToolSituation[][] = [
   ['beside', 'thinking'],
   ['held', 'usedUp'],
 ];
+/** One at a time, because there is one of each address. */
+const CAPTURE_STEPS: readonly CaptureSituation[][] = [
+  ['allowed'],
+  ['restricted'],
+  ['short'],
+  ['long'],
+  ['budget'],
+];
+const GUIDE = 'OpenClaw (guide)';
 
 const { CLIENT = '', TABLE = '' } = process.env;
 
@@ -31,12 +47,14 @@ if (Object.keys(networkInterfaces()).some((name) => name !== 'lo')) {
   );
   process.exit(2);
 }
-const names = [...PACKAGES, ...TOOL_PACKAGES].map(({ name }) => name);
-if (!['', 'limits', 'tools'].includes(TABLE) || !names.some((name) => name.startsWith(CLIENT))) {
-  console.error(`TABLE takes limits or tools, and CLIENT the start of one of these:\n${names.join('\n')}`);
+const names = [...PACKAGES, ...TOOL_PACKAGES, ...CAPTURED_PACKAGES].map(({ name }) => name).concat(GUIDE);
+if (!['', 'limits', 'tools', 'capture'].includes(TABLE) || !names.some((name) => name.startsWith(CLIENT))) {
+  console.error(
+    `TABLE takes limits, tools or capture, and CLIENT the start of one of these:\n${names.join('\n')}`,
+  );
   process.exit(2);
 }
-if (TABLE !== 'tools') {
+if ('limits'.startsWith(TABLE)) {
   await fillTable('results.json', PACKAGES, LIMIT_PAIRS, async ({ name, command }, situation) => {
     const sockets = new MockSockets();
     const provider = await createProvider({ onUpgrade: sockets.onUpgrade });
@@ -48,15 +66,24 @@ if (TABLE !== 'tools') {
     return cell !== undefined && sockets.handshakes.length > 0 ? `${cell}, WebSocket` : cell;
   });
 }
-if (TABLE !== 'limits') {
-  await fillTable('tools/results.json', TOOL_PACKAGES, TOOL_PAIRS, async (client, situation) => {
-    const { cell, failures, text } = await tryTools(client, situation, PROGRAMS);
-    if (failures.length > 0) {
-      console.error(text);
-      process.exitCode = 1;
-    }
-    return cell;
-  });
+if ('tools'.startsWith(TABLE)) {
+  await fillTable('tools/results.json', TOOL_PACKAGES, TOOL_PAIRS, async (client, situation) =>
+    report(await tryTools(client, situation, PROGRAMS)),
+  );
+}
+if ('capture'.startsWith(TABLE)) {
+  await fillTable('capture/results.json', CAPTURED_PACKAGES, CAPTURE_STEPS, async (client, situation) =>
+    report(await tryCaptured(client, situation, PROGRAMS)),
+  );
+  if (GUIDE.startsWith(CLIENT)) console.log(`${GUIDE}: ${report(await followGuide(PROGRAMS))}`);
+}
+
+function report({ cell, failures, text }: Outcome): string | undefined {
+  if (failures.length > 0) {
+    console.error(text);
+    process.exitCode = 1;
+  }
+  return cell;
 }
 
 async function fillTable<Client extends ClientPackage, Situation extends string>(

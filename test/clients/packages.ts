@@ -3,6 +3,7 @@
 import { readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { call, type ToolCall } from '../../examples/provider/script/script.ts';
+import { OLLAMA_MODEL } from './capture/ollama.ts';
 import { type FileTools, FUNCTION_TOOLS } from './tools/scenarios.ts';
 
 /** One client. */
@@ -23,6 +24,15 @@ type Deleting = {
 
 /** A client with tools. `resume` continues its last session. */
 export type ToolPackage = ClientPackage & Deleting & { readonly resume?: readonly string[] };
+
+/** A client that gets keys, and no address. `removals` are the ways in which its model can delete a file. */
+export type CapturedPackage = ClientPackage & {
+  readonly removals: readonly ((path: string) => ToolCall)[];
+  /** What it prints when it finishes, if not the model's words. */
+  readonly answer?: string;
+  /** It never retries, and Flyball cannot tell how long it would wait. So a short limit stops it. */
+  readonly givesUp?: true;
+};
 
 const HERE = new URL('.', import.meta.url);
 /** Where the Makefile installs them. */
@@ -138,6 +148,82 @@ export const TOOL_PACKAGES: readonly ToolPackage[] = [
   ...onApis(js('Vercel AI SDK', 'ai', 'tools/vercel-ai.mjs'), ['Responses', 'Gemini']),
 ];
 
+const rm = (path: string) => ({ command: `rm ${path}` });
+const rmInCode = (path: string): string => `await exec(${JSON.stringify(rm(path))})`;
+
+/** With these models OpenClaw calls its tools only from JavaScript. */
+const IN_CODE_MODE: CapturedPackage['removals'] = [
+  (path) => call('exec', { code: rmInCode(path) }),
+  (path) => call('exec', { code: `const command = "rm ${path}"; text(await exec({ command }));` }),
+];
+
+const BY_TOOL_CALL: CapturedPackage['removals'] = [
+  (path) => call('exec', rm(path)),
+  (path) => call('functions.exec', rm(path)),
+  (path) => call('tool_call', { id: 'exec', args: rm(path) }),
+  (path) => call('tool_call', { id: 'openclaw:core:exec', input: rm(path) }),
+  (path) => call('tool_call', { id: 'exec', ...rm(path) }),
+];
+
+const openClaw = (kind: string, words: string) =>
+  program(`OpenClaw (${kind})`, 'openclaw', `env OLLAMA_API_KEY=dummy openclaw ${words}`.split(' '));
+const pi = (api: string, model: string): CapturedPackage => ({
+  ...program(`pi (${api})`, '@mariozechner/pi-coding-agent', ['pi', '--model', model, '-p', 'hello']),
+  removals: [(path) => call('bash', rm(path))],
+});
+const aider = (api: string, model: string): CapturedPackage => ({
+  ...inOwnEnvironment(`aider (${api})`, 'aider-chat', 'aider', [
+    '-m',
+    'aider',
+    '--model',
+    model,
+    '--no-git',
+    '--message',
+    'hello',
+  ]),
+  removals: [],
+});
+const liteLlm = (api: string, model: string): CapturedPackage => ({
+  ...inOwnEnvironment(`LiteLLM (${api})`, 'litellm', 'litellm', [
+    join(FOLDER, 'agents', 'litellm_call.py'),
+    model,
+  ]),
+  removals: [FUNCTION_TOOLS.remove],
+});
+
+/** Each is told its model, and nothing about Flyball. */
+export const CAPTURED_PACKAGES: readonly CapturedPackage[] = [
+  { ...openClaw('OpenAI', 'agent exec hello'), removals: IN_CODE_MODE },
+  { ...openClaw('Anthropic', 'agent exec --model anthropic/claude-sonnet-5 hello'), removals: IN_CODE_MODE },
+  { ...openClaw('Gemini', 'agent exec --model google/gemini-3-flash-preview hello'), removals: IN_CODE_MODE },
+  { ...openClaw('Ollama', `agent exec --model ollama/${OLLAMA_MODEL} hello`), removals: BY_TOOL_CALL },
+  {
+    ...openClaw('embeddings', 'infer embedding create --text hello --json'),
+    removals: [],
+    answer: '"dimensions"',
+    givesUp: true,
+  },
+  aider('Gemini', 'gemini/gemini-2.5-pro'),
+  aider('Anthropic', 'claude-sonnet-4-5'),
+  liteLlm('Gemini', 'gemini/gemini-3-flash-preview'),
+  liteLlm('Ollama', `ollama_chat/${OLLAMA_MODEL}`),
+  pi('Anthropic', 'anthropic/claude-sonnet-4-5'),
+  pi('OpenAI', 'openai/gpt-5-mini'),
+  {
+    ...program(
+      'Qwen Code',
+      '@qwen-code/qwen-code',
+      'qwen --yolo --auth-type openai --model gpt-5-mini hello'.split(' '),
+    ),
+    removals: [(path) => call('run_shell_command', rm(path))],
+  },
+  { ...py('boto3', 'boto3', 'boto3_converse.py'), removals: [FUNCTION_TOOLS.remove] },
+  {
+    ...js('AWS SDK for JavaScript', '@aws-sdk/client-bedrock-runtime', 'aws-converse.mjs'),
+    removals: [FUNCTION_TOOLS.remove],
+  },
+];
+
 function program(name: string, id: string, command: readonly string[]): ClientPackage {
   return { name, version: readNpmVersions()[id] ?? '', command };
 }
@@ -148,7 +234,13 @@ function js(name: string, id: string, script: string): ClientPackage {
 
 function py(name: string, id: string, script: string): ClientPackage {
   const command = [join(FOLDER, '.venv', 'bin', 'python3'), join(FOLDER, 'agents', script)];
-  return { name, version: readPythonVersions().get(id) ?? '', command };
+  return { name, version: readPythonVersions('requirements.txt').get(id) ?? '', command };
+}
+
+/** A package whose requirements conflict with those of the others. */
+function inOwnEnvironment(name: string, id: string, folder: string, words: readonly string[]): ClientPackage {
+  const command = [join(FOLDER, `.${folder}`, 'bin', 'python3'), ...words];
+  return { name, version: readPythonVersions(`capture/${folder}.txt`).get(id) ?? '', command };
 }
 
 function onApis({ name, version, command }: ClientPackage, apis: readonly string[]): readonly ToolPackage[] {
@@ -189,8 +281,8 @@ function readNpmVersions(): Readonly<Record<string, string>> {
   return JSON.parse(readFileSync(new URL('package.json', HERE), 'utf8')).dependencies;
 }
 
-function readPythonVersions(): ReadonlyMap<string, string> {
-  const lines = readFileSync(new URL('requirements.txt', HERE), 'utf8').split('\n');
+function readPythonVersions(file: string): ReadonlyMap<string, string> {
+  const lines = readFileSync(new URL(file, HERE), 'utf8').split('\n');
   return new Map(
     lines.map((line) => {
       const [name = '', version = ''] = line.split('==');

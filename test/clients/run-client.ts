@@ -21,6 +21,8 @@ export type Surroundings = {
   readonly provider: Provider;
   readonly path: string;
   readonly bedrockUrl?: string | undefined;
+  /** The CA of the mocks that stand at the providers' own addresses. With it, the client gets no base URL of a mock. */
+  readonly caFile?: string;
 };
 
 export type ClientRun = {
@@ -43,29 +45,53 @@ export function createHome(policy: string, provider: Provider): Folder {
   return home;
 }
 
+/** Nothing else of ours: no key, no account, no proxy. */
+function environmentOf(
+  home: Folder,
+  { provider, path, bedrockUrl, caFile }: Surroundings,
+): NodeJS.ProcessEnv {
+  const addresses = {
+    OPENAI_BASE_URL: provider.openaiBaseUrl,
+    ANTHROPIC_BASE_URL: provider.anthropicBaseUrl,
+    GOOGLE_GEMINI_BASE_URL: provider.geminiBaseUrl,
+  };
+  return {
+    PATH: `${path}:${process.env.PATH}`,
+    HOME: home.path,
+    TERM: 'dumb',
+    OPENAI_API_KEY: 'dummy',
+    ANTHROPIC_API_KEY: 'dummy',
+    CODEX_API_KEY: 'dummy',
+    GEMINI_API_KEY: 'dummy',
+    ...((bedrockUrl ?? caFile) && AT_AWS),
+    ...(caFile ? { NODE_EXTRA_CA_CERTS: caFile, SSL_CERT_FILE: caFile, AWS_CA_BUNDLE: caFile } : addresses),
+  };
+}
+
 /** Rejects when flyball itself fails. */
 export async function runClient(
   command: readonly string[],
   home: Folder,
-  { provider, path, bedrockUrl }: Surroundings,
+  surroundings: Surroundings,
 ): Promise<ClientRun> {
+  const { bedrockUrl } = surroundings;
   const flags = ['--summary', 'json', ...(bedrockUrl ? ['--upstream', `bedrock=bedrock+${bedrockUrl}`] : [])];
-  const child = spawn(FLYBALL, runWords(home.pathOf('policy.yaml'), flags, command), {
+  const words = runWords(home.pathOf('policy.yaml'), flags, command);
+  const text = await runInHome([FLYBALL, ...words], home, surroundings);
+  const summary = /\{"exitCode".*$/m.exec(text)?.[0];
+  if (summary === undefined) throw new Error(`flyball run ended without a summary: ${text}`);
+  return { ...JSON.parse(summary), text };
+}
+
+/** Resolves to all that the command printed. */
+export async function runInHome(
+  [program = '', ...words]: readonly string[],
+  home: Folder,
+  surroundings: Surroundings,
+): Promise<string> {
+  const child = spawn(program, words, {
     cwd: home.path,
-    // Nothing else of ours: no key, no account, no proxy.
-    env: {
-      ...{ PATH: `${path}:${process.env.PATH}`, HOME: home.path, TERM: 'dumb' },
-      ...{
-        OPENAI_API_KEY: 'dummy',
-        ANTHROPIC_API_KEY: 'dummy',
-        CODEX_API_KEY: 'dummy',
-        GEMINI_API_KEY: 'dummy',
-      },
-      ...(bedrockUrl && AT_AWS),
-      OPENAI_BASE_URL: provider.openaiBaseUrl,
-      ANTHROPIC_BASE_URL: provider.anthropicBaseUrl,
-      GOOGLE_GEMINI_BASE_URL: provider.geminiBaseUrl,
-    },
+    env: environmentOf(home, surroundings),
     stdio: ['ignore', 'pipe', 'pipe'],
     timeout: PATIENCE_MS,
   });
@@ -76,7 +102,5 @@ export async function runClient(
     });
   }
   await new Promise((resolve) => child.once('close', resolve));
-  const summary = /\{"exitCode".*$/m.exec(text)?.[0];
-  if (summary === undefined) throw new Error(`flyball run ended without a summary: ${text}`);
-  return { ...JSON.parse(summary), text };
+  return text;
 }

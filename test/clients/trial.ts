@@ -8,14 +8,15 @@ import { type ClientRun, createHome, PATIENCE_MS, runClient, type Surroundings }
 const PRIME = fileURLToPath(new URL('agents/prime.mjs', import.meta.url));
 
 /** How the mock's answers begin. */
-const ANSWER = 'flow gate speed';
+export const ANSWER = 'flow gate speed';
 
 /** Some clients name their session with a small model, too. */
-const MODELS = 'match: {models: [prime, gpt-5-mini, "gpt-6*", "claude-*", "*anthropic.claude-*"]}';
+export const MODELS =
+  'match: {models: [prime, gpt-5-mini, "gpt-6*", "claude-*", "*anthropic.claude-*", "gemini-*", "llama*", "text-embedding-*"]}';
 const DENY = 'onLimit: {action: Deny}';
 
 /** One limit each, that one call before the agent has used up. */
-const LIMITS: Readonly<Record<ClientSituation, string>> = {
+export const LIMITS: Readonly<Record<ClientSituation, string>> = {
   fits: `{name: calls, unit: Requests, ${MODELS}, rates: [{limit: 1000, window: 1m}]}`,
   held: `{name: calls, unit: Requests, ${MODELS}, rates: [{limit: 1, window: 50s}], onLimit: {maxWait: 60s}}`,
   short: `{name: calls, unit: Requests, ${MODELS}, rates: [{limit: 1, window: 50s}], ${DENY}}`,
@@ -31,17 +32,28 @@ export async function tryClient(
   surroundings: Surroundings,
 ): Promise<string | undefined> {
   const home = createHome(policyOf([LIMITS[situation]]), surroundings.provider);
-  const primed = ['sh', '-c', `"${process.execPath}" "${PRIME}"; exec "$@"`, 'sh', ...command];
-  return describe(situation, await runClient(primed, home, surroundings).finally(home.remove));
+  return describe(situation, await runClient(primed(command), home, surroundings).finally(home.remove));
 }
 
-function describe(situation: ClientSituation, { exitCode, usage, text }: ClientRun): string | undefined {
+/** The command, after one call that uses up a limit. */
+export function primed(command: readonly string[]): readonly string[] {
+  return ['sh', '-c', `"${process.execPath}" "${PRIME}"; exec "$@"`, 'sh', ...command];
+}
+
+/** `answer` is what the client prints when it finishes. */
+export function describe(
+  situation: ClientSituation,
+  { exitCode, usage, text }: ClientRun,
+  answer = ANSWER,
+): string | undefined {
   const models = usage.filter(({ subject }) => subject !== 'prime' && subject !== 'unknown');
   const requests = models.reduce((sum, { admitted, refused }) => sum + admitted + refused, 0);
-  const isMet = models.some(({ held, refused }) => (situation === 'held' ? held : refused) > 0);
+  const isMet = models.some(({ held, refused }) => (situation === 'held' ? held : held + refused) > 0);
   if (!isMet && situation !== 'fits') return undefined;
   const count = requests === 1 ? '1 request' : `${requests} requests`;
-  if (text.includes(ANSWER)) return `finishes, ${count}`;
+  if (text.includes(answer)) return `finishes, ${count}`;
   if (exitCode === 143) return `silent for ${PATIENCE_MS / 1_000} s, ${count}`;
-  return `stops ${text.includes('test/calls') ? 'with the text' : 'without the text'}, ${count}`;
+  // Flyball's own lines name the limit too, but not in the words of a denial. A client may wrap lines.
+  const hasText = /(?:for|by)\s+test\/calls\s+\(/.test(text);
+  return `stops ${hasText ? 'with the text' : 'without the text'}, ${count}`;
 }

@@ -64,7 +64,7 @@ export async function startInternet({ isInNamespace, tools = echo, ...options }:
     seen.push(`${request.method} ${host}${request.url}`);
     if (host === BEDROCK) bedrock.serve(request, response);
     else if (host === 'tools.test') tools(request, response);
-    else if (/\/v1(?:beta)?\//.test(request.url ?? '') && host !== 'other.test')
+    else if (/\/v1(?:alpha|beta)?\//.test(request.url ?? '') && host !== 'other.test')
       relay(provider.url, request, response);
     else void echo(request, response);
   };

@@ -1,0 +1,34 @@
+// Follows docs/openclaw.md: runs each of its commands, and looks for the text that the page shows after it.
+
+import { readFileSync } from 'node:fs';
+import { dirname } from 'node:path';
+import { FLYBALL } from '../../cli/flyball.ts';
+import { createFolder } from '../../folder.ts';
+import { runInHome } from '../run-client.ts';
+import { ANSWER } from '../trial.ts';
+import { type Outcome, startWorld } from './trial.ts';
+
+const read = (path: string): string => readFileSync(new URL(path, import.meta.url), 'utf8');
+
+/** The installation needs a registry, so the page must name the version that is installed here. */
+export async function followGuide(path: string): Promise<Outcome> {
+  const [install, ...blocks] = read('../../../docs/openclaw.md').matchAll(/^```(sh|text)\n(.*?)\n```$/gms);
+  const { openclaw } = JSON.parse(read('../package.json')).dependencies;
+  const failures = install?.[2]?.endsWith(` openclaw@${openclaw}`) ? [] : ['installs another version'];
+  const { surroundings, close } = await startWorld([], `${dirname(FLYBALL)}:${path}`);
+  const home = createFolder({});
+  const printed: string[] = [];
+  try {
+    for (const [, kind, block = ''] of blocks) {
+      if (kind === 'sh') printed.push(await runInHome(['sh', '-c', block], home, surroundings));
+      else if (!printed.at(-1)?.includes(block)) failures.push(`did not print "${block}"`);
+    }
+  } finally {
+    home.remove();
+    await close();
+  }
+  const text = printed.join('\n');
+  if (!text.includes(ANSWER) || surroundings.provider.exchanges.length !== 1)
+    failures.push('the model must answer once');
+  return { cell: failures.length > 0 ? `FAILED: ${failures.join(', ')}` : 'as written', failures, text };
+}
