@@ -6,9 +6,11 @@ import type { Lifecycle } from '../runtime/lifecycle.ts';
 import { Problem } from '../runtime/problem.ts';
 import type { Telemetry } from '../runtime/telemetry.ts';
 import type { Governor } from './call/governor.ts';
+import type { Others } from './capture/capture-port.ts';
 import type { ControlPlane } from './control/control-plane.ts';
 import type { GrpcContext } from './grpc-api/grpc-context.ts';
 import type { HttpProxy } from './http-proxy/http-proxy.ts';
+import { takeOverAfter } from './http1/socket-reads.ts';
 import type { CallRecords } from './records/call-records.ts';
 import type { SidecarSettings } from './settings/settings.ts';
 import { type Captured, CLOSE_GRACE_MS, type ProcessContext, type SidecarParts } from './sidecar-parts.ts';
@@ -28,10 +30,16 @@ export async function serveCalls(
   lifecycle.onStop('capture', async () => captured?.close(), CLOSE_GRACE_MS);
   const port = await proxy.listen('127.0.0.1', settings.port);
   lifecycle.onStop('http proxy', () => proxy.close(settings.grace), settings.grace + CLOSE_GRACE_MS);
-  if (capture !== undefined) {
+  const take: Others = (socket, { bytes }) => proxy.accept(takeOverAfter(socket, bytes));
+  const ownProxy = settings.forwardProxy ? { url: new URL(`http://127.0.0.1:${port}`), take } : undefined;
+  const context = { table, proxy, ownProxy, clock, log };
+  const { podState: stateFolder, podCapture: mode } = settings;
+  if (stateFolder !== undefined && mode !== undefined) {
+    const { openPodCapture } = await import('./capture/pod-capture.ts');
+    captured = await openPodCapture({ mode, stateFolder }, context);
+  } else if (capture !== undefined) {
     const { openCapture } = await import('./capture/open-capture.ts');
-    const forwardPort = settings.forwardProxy ? port : undefined;
-    captured = await openCapture(capture, { table, proxy, forwardPort, clock, log });
+    captured = await openCapture(capture, context);
   }
   return { port, captured };
 }
