@@ -91,9 +91,9 @@ function holdOf({ holdMs, isHeldFirst }: Client): string {
 function denialsOf({ denials = {} }: Client): string {
   if (Object.values(denials).some(({ hasNumericCode }) => hasNumericCode)) return 'the status as `code`';
   const forms = Object.entries(denials).map(
-    ([denyClass, { status = '', type, statusAtBedrock, lastWords }]) => {
+    ([denyClass, { status = '', type, statusAtBedrock, firstWords }]) => {
       if (statusAtBedrock !== undefined) return `${denyClass}: ${statusAtBedrock} at Bedrock`;
-      const parts = [type && `${status} \`${type}\``.trim(), lastWords && `ends in \`${lastWords}\``];
+      const parts = [type && `${status} \`${type}\``.trim(), firstWords && `begins with \`${firstWords}\``];
       return `${denyClass}: ${parts.filter(Boolean).join(', ') || 'further headers'}`;
     },
   );

@@ -35,8 +35,8 @@ export type DenialForm = {
   readonly type?: string;
   /** The `code` of the error, in an API where that is a text. */
   readonly code?: string;
-  /** A sentence that follows the usual text. */
-  readonly lastWords?: string;
+  /** A sentence before the usual text. */
+  readonly firstWords?: string;
   /** The `code` of the error is the status, as a number. */
   readonly hasNumericCode?: true;
   /** Additional headers. */
@@ -74,8 +74,11 @@ const NOT_OF_CREDENTIALS: DenialForm = { statusAtBedrock: 400 };
 
 const STOPS: DenialForm = { status: 403, type: 'insufficient_quota' };
 
-/** After a 429 OpenClaw sleeps for any wait, unless the text has "usage limit". It shows only a text that has "quota". */
-const LONG_WINDOW: DenialForm = { lastWords: 'Usage limit: quota exceeded.' };
+/**
+ * After a 429 OpenClaw sleeps for any wait, unless the text has "usage limit". It shows a text that has "quota". At
+ * Gemini it reads only the first 220 characters.
+ */
+const LONG_WINDOW: DenialForm = { firstWords: 'Usage limit: quota exceeded.' };
 
 /** For `insufficient_quota` it tells its user to top up the provider's account. */
 const NOT_OF_BILLING: DenialForm = { ...LONG_WINDOW, type: 'rate_limit_error', code: 'rate_limit_exceeded' };

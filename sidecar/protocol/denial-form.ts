@@ -47,7 +47,7 @@ export function applyForm(
       ...(textHeader === undefined ? [] : [[textHeader, toCause(denial).replace(/\.$/, '')] as const]),
     ],
     toBody: (fitted) => {
-      const body = withLastWords(dialect.toBody(fitted), form);
+      const body = withFirstWords(dialect.toBody(fitted), form);
       if (typeof body.error !== 'object') return body;
       const code = codeOf(body.error?.code, form, status);
       return { ...body, error: { ...body.error, code, ...(type !== undefined && { type }), ...reset } };
@@ -62,13 +62,13 @@ function codeOf(usual: unknown, { code, hasNumericCode }: DenialForm, status: nu
 }
 
 /** Adds them wherever the API has the text. */
-function withLastWords(body: DialectBody, { lastWords }: DenialForm): DialectBody {
-  if (lastWords === undefined || body.error === undefined) return body;
-  const extend = (text: unknown) => (typeof text === 'string' ? `${text} ${lastWords}` : undefined);
+function withFirstWords(body: DialectBody, { firstWords }: DenialForm): DialectBody {
+  if (firstWords === undefined || body.error === undefined) return body;
+  const extend = (text: unknown) => (typeof text === 'string' ? `${firstWords} ${text}` : undefined);
   const { error, message } = body;
   return {
     ...body,
-    error: typeof error === 'object' ? { ...error, message: extend(error.message) } : `${error} ${lastWords}`,
+    error: typeof error === 'object' ? { ...error, message: extend(error.message) } : `${firstWords} ${error}`,
     message: extend(message),
   };
 }

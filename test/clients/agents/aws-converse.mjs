@@ -19,5 +19,5 @@ async function ask(messages) {
   return ask([...messages, message, { role: 'user', content }]);
 }
 
-const [{ text }] = await ask([{ role: 'user', content: [{ text: 'hello' }] }]);
-process.stdout.write(`${text}\n`);
+const content = await ask([{ role: 'user', content: [{ text: 'hello' }] }]);
+process.stdout.write(`${content.map(({ text }) => text).join('')}\n`);

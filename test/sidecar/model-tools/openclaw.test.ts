@@ -55,7 +55,7 @@ describe.each(Object.values(PLAIN))('$name', (form) => {
     const governed = await start({ policies: policyOf([`{name: calls, unit: Requests, ${rule}}`]) });
     await ask(governed, 'a');
     const { text } = await ask(governed, 'a');
-    expect(JSON.parse(text).error.message).toMatch(/test\/calls.*\. Usage limit: quota exceeded\.$/);
+    expect(JSON.parse(text).error.message).toMatch(/^Usage limit: quota exceeded\. .*test\/calls/);
     expect(text).not.toContain('insufficient_quota');
     expect((await post(governed, form, {}, { 'user-agent': 'node' })).text).not.toContain('Usage limit');
   });
