@@ -87,12 +87,7 @@ const NOT_OF_BILLING: DenialForm = { ...LONG_WINDOW, type: 'rate_limit_error', c
 export const OPENCLAW: Client = {
   name: 'OpenClaw',
   commands: ['openclaw'],
-  denials: {
-    DEFERRED: NOT_OF_BILLING,
-    EXHAUSTED: NOT_OF_BILLING,
-    // For a 403 it tells its user to sign in again.
-    FORBIDDEN: { status: 400, type: 'invalid_request_error', code: 'invalid_request' },
-  },
+  denials: { DEFERRED: NOT_OF_BILLING, EXHAUSTED: NOT_OF_BILLING },
 };
 
 /** Codex reads its base URL only from a configuration key, which arguments can set. */

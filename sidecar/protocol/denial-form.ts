@@ -68,7 +68,8 @@ function withFirstWords(body: DialectBody, { firstWords }: DenialForm): DialectB
   const { error, message } = body;
   return {
     ...body,
-    error: typeof error === 'object' ? { ...error, message: extend(error.message) } : `${firstWords} ${error}`,
+    error:
+      typeof error === 'object' ? { ...error, message: extend(error.message) } : `${firstWords} ${error}`,
     message: extend(message),
   };
 }

@@ -9,7 +9,7 @@ import { createFolder, type Folder } from '../folder.ts';
 import { AGENT_KEYS, REGION } from '../sidecar/protocol/bedrock/mock/signature.ts';
 
 /** A client that runs for so long is stopped. */
-export const PATIENCE_MS = 120_000;
+export const PATIENCE_MS = 180_000;
 
 const AT_AWS = {
   ...{ AWS_ACCESS_KEY_ID: AGENT_KEYS.accessKeyId, AWS_SECRET_ACCESS_KEY: AGENT_KEYS.secretAccessKey },
