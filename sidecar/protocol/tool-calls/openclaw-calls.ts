@@ -4,7 +4,7 @@ import { namesOfTool } from '../../../core/call/tool-name.ts';
 import { isMap } from '../../../core/common/plain-value.ts';
 import type { JsonObject } from '../json/json.ts';
 import { namesIn } from './free-names.ts';
-import { Program, type Reference } from './program-calls.ts';
+import { ModelProgram, type Reference } from './program-calls.ts';
 import type { ToolCall } from './tool-dialect.ts';
 
 type InnerCall = Pick<ToolCall, 'names' | 'args'>;
@@ -83,7 +83,7 @@ function namesOfSelected(id: string): readonly string[] {
 
 /** The calls of `tool_search_code`, each `openclaw.tools.call(ID, ARGS)`. Undefined if a tool is not named by a literal. */
 export function callsOfBridge(source: string): readonly InnerCall[] | undefined {
-  const program = new Program(source);
+  const program = new ModelProgram(source);
   const calls = program.referencesTo('openclaw').map(({ path, values }): readonly InnerCall[] | undefined => {
     if (/^openclaw\.tools\.(?:search|describe)$/.test(path.join('.'))) return [];
     const [id] = values;
@@ -104,7 +104,7 @@ const HELPERS: ReadonlySet<string> = new Set(
  * calls a tool that it does not name, such as a result of `catalog.search`.
  */
 export function callsOfCodeMode(source: string): readonly InnerCall[] | undefined {
-  const program = new Program(source);
+  const program = new ModelProgram(source);
   const { free, values } = namesIn(program.tokens);
   const usesCatalog = program.referencesTo('catalog').length > 0;
   if (hidesNames(program) || (usesCatalog && callsValue(program, values))) return undefined;
@@ -137,7 +137,7 @@ function mcpNames(server: string, tool: string): readonly string[] {
 }
 
 /** Whether it calls a variable, or the result of an expression. */
-function callsValue({ tokens }: Program, values: ReadonlySet<string>): boolean {
+function callsValue({ tokens }: ModelProgram, values: ReadonlySet<string>): boolean {
   return tokens.some(({ kind, text }, at) => {
     if (kind === 'string' || tokens[at + 1]?.text !== '(') return false;
     const isMember = tokens[at - 1]?.text === '.';
@@ -146,7 +146,7 @@ function callsValue({ tokens }: Program, values: ReadonlySet<string>): boolean {
 }
 
 /** Whether it can reach a global without spelling its name. */
-function hidesNames({ tokens }: Program): boolean {
+function hidesNames({ tokens }: ModelProgram): boolean {
   return tokens.some(({ kind, text }) => kind !== 'string' && /^(?:globalThis|eval|Function|\\)$/.test(text));
 }
 

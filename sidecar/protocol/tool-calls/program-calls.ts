@@ -26,7 +26,7 @@ const KEYWORDS: ReadonlyMap<string, boolean | null> = new Map([
  * reached in another way, such as `tools[name]`, is not found. Takes linear time, and never throws.
  */
 export function callsOfProgram(source: string): ProgramCall[] {
-  return new Program(source).referencesTo('tools').flatMap(({ path: [, name, member], values }) => {
+  return new ModelProgram(source).referencesTo('tools').flatMap(({ path: [, name, member], values }) => {
     if (name === undefined) return [];
     const [first] = values.length === 0 ? [{}] : values;
     const args = typeof first === 'string' ? { input: first } : first;
@@ -46,7 +46,7 @@ export type Reference = {
 };
 
 /** A program that is read, and never run. */
-export class Program {
+export class ModelProgram {
   readonly tokens: readonly Token[];
   readonly #constants: ReadonlyMap<string, string>;
 

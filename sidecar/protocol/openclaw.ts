@@ -1,6 +1,6 @@
 // Recognizes a model call of OpenClaw. Its headers are those of a library, so only its instructions tell.
 
-import type { RequestFacts } from '../protocol/protocol.ts';
+import type { RequestFacts } from './protocol.ts';
 
 export type OpenClawCall = {
   /** The id of its conversation; undefined if the request does not repeat the system prompt. */
