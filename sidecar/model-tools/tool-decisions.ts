@@ -15,7 +15,7 @@ import { deny, type RecordedDenial } from '../call/deny.ts';
 import { PendingCalls } from '../call/pending-calls.ts';
 import type { Messages } from '../http1/request-handler.ts';
 import { cleanId } from '../identity/identity.ts';
-import type { OpenClawCall } from '../protocol/openclaw.ts';
+import type { OpenClawCall } from '../protocol/tool-calls/openclaw-request.ts';
 import type { Offer, ToolCall } from '../protocol/tool-calls/tool-dialect.ts';
 import { type NamedCall, unwrap } from '../protocol/tool-calls/wrappers.ts';
 

@@ -1,8 +1,8 @@
 // The tools through which an agent calls other tools. A call inside one is allowed or withheld together with it.
 
 import { namesOfTool } from '../../../core/call/tool-name.ts';
-import type { OpenClawCall } from '../openclaw.ts';
 import { callsOfBridge, callsOfCodeMode, callsOfSelector, namesInOpenClaw } from './openclaw-calls.ts';
+import type { OpenClawCall } from './openclaw-request.ts';
 import { callsOfProgram } from './program-calls.ts';
 import type { ToolCall } from './tool-dialect.ts';
 

@@ -1,7 +1,5 @@
 // Recognizes a model call of OpenClaw. Its headers are those of a library, so only its instructions tell.
 
-import type { RequestFacts } from './protocol.ts';
-
 export type OpenClawCall = {
   /** The id of its conversation; undefined if the request does not repeat the system prompt. */
   readonly session: string | undefined;
@@ -23,11 +21,11 @@ const CODE_MODE = Buffer.from('OpenClaw code mode');
 
 /**
  * Undefined for a call of another client. Results of tools and later messages are not searched, so text that the agent
- * reads on its way cannot change the result.
+ * reads on its way cannot change the result. For `itemBounds`, see `RequestFacts`.
  */
 export function readOpenClawCall(
   userAgent: string | undefined,
-  { body, itemBounds = [] }: { readonly body: Buffer | undefined } & Pick<RequestFacts, 'itemBounds'>,
+  { body, itemBounds = [] }: { readonly body: Buffer | undefined; readonly itemBounds?: readonly number[] },
 ): OpenClawCall | undefined {
   if (body === undefined || itemBounds.length === 0 || !LIBRARIES.test(userAgent ?? '')) return undefined;
   const outside = [body.subarray(0, itemBounds[0]), body.subarray(itemBounds.at(-1))];
