@@ -33,6 +33,10 @@ export type DenialForm = {
   readonly statusAtBedrock?: number;
   /** The `type` of the error. */
   readonly type?: string;
+  /** The `code` of the error, in an API where that is a text. */
+  readonly code?: string;
+  /** A sentence before the usual text. */
+  readonly firstWords?: string;
   /** The `code` of the error is the status, as a number. */
   readonly hasNumericCode?: true;
   /** Additional headers. */
@@ -69,6 +73,22 @@ const OWN_LIMIT: DenialForm = {
 const NOT_OF_CREDENTIALS: DenialForm = { statusAtBedrock: 400 };
 
 const STOPS: DenialForm = { status: 403, type: 'insufficient_quota' };
+
+/**
+ * After a 429 OpenClaw sleeps for any wait, unless the text has "usage limit". It shows a text that has "quota". At
+ * Gemini it reads only the first 220 characters.
+ */
+const LONG_WINDOW: DenialForm = { firstWords: 'Usage limit: quota exceeded.' };
+
+/** For `insufficient_quota` it tells its user to top up the provider's account. */
+const NOT_OF_BILLING: DenialForm = { ...LONG_WINDOW, type: 'rate_limit_error', code: 'rate_limit_exceeded' };
+
+/** It is recognized by its instructions. */
+export const OPENCLAW: Client = {
+  name: 'OpenClaw',
+  commands: ['openclaw'],
+  denials: { DEFERRED: NOT_OF_BILLING, EXHAUSTED: NOT_OF_BILLING },
+};
 
 /** Codex reads its base URL only from a configuration key, which arguments can set. */
 export const CODEX = {
@@ -135,10 +155,25 @@ export const CLIENTS: readonly Client[] = [
     // After a 429 it sleeps for the whole wait, however long, and shows nothing.
     denials: { DEFERRED: STOPS, EXHAUSTED: STOPS },
   },
+  OPENCLAW,
+  {
+    name: "OpenClaw's calls without its instructions, and other programs on undici",
+    commands: [],
+    userAgent: /^undici$/,
+    denials: { DEFERRED: LONG_WINDOW, EXHAUSTED: LONG_WINDOW },
+  },
   {
     name: 'google-genai',
     commands: [],
     userAgent: /^google-genai-sdk\//,
+    holdMs: LONG_HOLD_MS,
+    isHeldFirst: true,
+  },
+  {
+    // Except at OpenAI, where it calls through the SDK, it never retries. It times out after 600 s.
+    name: 'LiteLLM, and aider on it',
+    commands: [],
+    userAgent: /^litellm\//,
     holdMs: LONG_HOLD_MS,
     isHeldFirst: true,
   },
