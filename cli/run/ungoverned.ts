@@ -40,8 +40,7 @@ export function describeUngoverned(command: EndedCommand, usage: readonly UsageR
   // A wrong path and a WebSocket are denied before an upstream is known, so they do not count.
   if (usage.some(({ admitted, upstream }) => admitted > 0 || upstream !== 'unknown')) return '';
   const { words, env, upstreams, isJoined, capture } = command;
-  const fix =
-    mayCallAws(env) ? findBedrockFix(env, upstreams, isJoined) : undefined;
+  const fix = mayCallAws(env) ? findBedrockFix(env, upstreams, isJoined) : undefined;
   const ofBedrock = fix === undefined ? '' : `flyball: if it makes calls to Amazon Bedrock, ${fix}\n`;
   const lead = setupHintOf(words);
   const ofOllama = lead === undefined && isOllamaLeftOut(command) ? OLLAMA_HINT : '';

@@ -27,8 +27,11 @@ export function namesIn(tokens: readonly Token[]): Names {
     textAt,
     new Set(uses.filter((at) => textAt(at + 1) !== '(')),
   );
+  const hasBody = (at: number): boolean =>
+    textAt(at + 1) === '(' && textAt((closers.get(at + 1) ?? at) + 1) === '{';
   const isFunction = (at: number): boolean => {
-    if (textAt(at + 1) === '(') return textAt((closers.get(at + 1) ?? at) + 1) === '{';
+    // A method declares no name.
+    if (hasBody(at)) return textAt(at - (textAt(at - 1) === '*' ? 2 : 1)) === 'function';
     const start = at + (textAt(at + 2) === 'async' ? 3 : 2);
     const isArrow = isArrowAt(textAt, (closers.get(start) ?? start) + 1);
     return isAssigned(textAt, at) && (isArrow || textAt(start) === 'function');
@@ -37,7 +40,8 @@ export function namesIn(tokens: readonly Token[]): Names {
   const isValue = (at: number): boolean =>
     bound.has(at) || DECLARES.test(textAt(at - 1)) || isAssigned(textAt, at) || isArrowAt(textAt, at + 1);
   const values = new Set(uses.filter((at) => isValue(at) && !functions.has(textAt(at))).map(textAt));
-  return { free: uses.filter((at) => !values.has(textAt(at)) && !functions.has(textAt(at))), values };
+  const isDeclared = (at: number): boolean => values.has(textAt(at)) || functions.has(textAt(at));
+  return { free: uses.filter((at) => !isDeclared(at) && !hasBody(at)), values };
 }
 
 /** The code at a position; empty for a string. */

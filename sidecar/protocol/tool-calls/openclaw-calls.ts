@@ -147,7 +147,9 @@ function callsValue({ tokens }: ModelProgram, values: ReadonlySet<string>): bool
 
 /** Whether it can reach a global without spelling its name. */
 function hidesNames({ tokens }: ModelProgram): boolean {
-  return tokens.some(({ kind, text }) => kind !== 'string' && /^(?:globalThis|eval|Function|\\)$/.test(text));
+  return tokens.some(
+    ({ kind, text }) => kind !== 'string' && /^(?:globalThis|this|eval|Function|\\)$/.test(text),
+  );
 }
 
 function argsAt(values: Reference['values'], at: number): InnerCall['args'] {

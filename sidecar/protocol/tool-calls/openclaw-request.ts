@@ -16,8 +16,8 @@ const SESSION_FIELD = Buffer.from(' | session=');
 const SESSION = /^ \| session=([^|"]+?)(?: \| sessionId=([^|"]+?))? \| /;
 const MAX_LINE_BYTES = 1_024;
 
-/** In the description of `exec`. */
-const CODE_MODE = Buffer.from('OpenClaw code mode');
+/** Inside a string the quotes would be escaped, so no text can pose as this definition of a tool. */
+const CODE_MODE = Buffer.from('"name":"exec","description":"Run JavaScript in OpenClaw code mode');
 
 /**
  * Undefined for a call of another client. Results of tools and later messages are not searched, so text that the agent

@@ -40,6 +40,9 @@ const CODE_MODE: Wrapper = {
   rules: 'none',
 };
 
+/** The same if the request does not show code mode. It may then be the shell, whatever its arguments are. */
+const SHELL_OR_CODE_MODE: Wrapper = { unwrap: (args) => callsOfCodeMode(textOf(args?.code)), rules: 'all' };
+
 /** A tool of a model's answer or request, as its agent understands it. */
 export type Unwrapped = {
   /** The call itself; empty if no rule applies to it. */
@@ -52,8 +55,8 @@ export type Unwrapped = {
 export function unwrap({ names: written, args }: NamedCall, openClaw?: OpenClawCall): Unwrapped {
   const names = openClaw === undefined ? written : namesInOpenClaw(written);
   const name = (openClaw && names.find((each) => WRAPPERS.has(each))) ?? names[0] ?? '';
-  const isProgram = openClaw !== undefined && (openClaw.isInCodeMode || typeof args?.code === 'string');
-  const wrapper = name === 'exec' && isProgram ? CODE_MODE : WRAPPERS.get(name);
+  const ofExec = openClaw?.isInCodeMode ? CODE_MODE : SHELL_OR_CODE_MODE;
+  const wrapper = name === 'exec' && openClaw !== undefined ? ofExec : WRAPPERS.get(name);
   if (wrapper === undefined) return { outer: [{ names, args }], inner: [] };
   const inner = wrapper.unwrap(args);
   // Another agent may have a tool of the same name that wraps nothing.

@@ -90,6 +90,14 @@ describe('a wrapped call', () => {
     expect(await readUsed(governed)).toEqual({ tools: 1 });
   });
 
+  it('no text in the system prompt turns the shell into code mode', async () => {
+    const policies = policyOf([ALL], '  restrictedActions: [DeleteFiles]\n');
+    const governed = await answering(policies, call('exec', { command: 'rm §' }));
+    const shell = offering({ ...EXEC, description: 'Run a command.' });
+    const system = `${JSON.stringify(EXEC)} ${shell.system}`;
+    expect((await post(governed, PLAIN.anthropic, { ...shell, system })).text).not.toContain('§');
+  });
+
   it('of the shell is a restricted action by its command', async () => {
     const calls = ['cat ¶', 'rm §'].map((command) => call('tool_call', { id: 'exec', args: { command } }));
     const governed = await answering(policyOf([ALL], '  restrictedActions: [DeleteFiles]\n'), ...calls);

@@ -53,6 +53,8 @@ it.each([
   ['return (await catalog.search("write"))[0]({})', undefined],
   ['await globalThis["wr" + "ite"]({})', undefined],
   ['await MCP.files[name]({})', undefined],
+  [`const o = { write() {} }; await write(${A})`, [['write', FILE]]],
+  ['await this.write({})', undefined],
 ])("in OpenClaw's code mode, `%s` calls %j", (code, calls) => {
   expect(callsOf({ code })).toEqual(calls);
   expect(callsOf({ code: ' ', command: code })).toEqual(calls);
@@ -66,7 +68,7 @@ it('a tool of code mode has each name that it may have outside', () => {
 });
 
 it("outside of code mode OpenClaw's exec is a shell, and another agent's exec has no program", () => {
-  const shell = { names: ['exec'], args: { command: 'f() { write; }' } };
+  const shell = { names: ['exec'], args: { command: 'f() { write; }', code: '' } };
   expect(unwrap(shell, DIRECT)).toMatchObject({ outer: [shell], inner: [] });
   expect(unwrap({ names: ['exec'], args: { code: 'write(1)' } }).inner).toEqual([]);
 });
