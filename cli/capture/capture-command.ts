@@ -24,10 +24,12 @@ const CLOUDS_OF_CLAUDE_CODE = [
 export function captureCommand(
   env: NodeJS.ProcessEnv,
   own: OwnSetup,
-  captured: Captured | undefined,
+  opened: Captured | undefined,
 ): CommandCapture {
   const none = { env, remove: () => undefined, note: '', warnings: '' };
-  if (captured === undefined) return none;
+  if (opened === undefined) return none;
+  // No tunnel goes through a SOCKS proxy, so under `all` every other host would be out of reach.
+  const captured = /^socks/i.test(proxyOf(own.env)) ? ({ ...opened, mode: 'hooks' } as const) : opened;
   try {
     const gaps = captured.mode === 'all' ? findExemptHost(own.env, captured) : findUnhooked(own.env, env);
     return {
@@ -42,12 +44,15 @@ export function captureCommand(
   }
 }
 
+function proxyOf(env: NodeJS.ProcessEnv): string {
+  return env.https_proxy || env.HTTPS_PROXY || env.all_proxy || env.ALL_PROXY || '';
+}
+
 /** The user's settings by which model calls go past the hooks. */
 function findUnhooked(own: NodeJS.ProcessEnv, governed: NodeJS.ProcessEnv): readonly string[] {
-  const proxy = own.https_proxy || own.HTTPS_PROXY || own.all_proxy || own.ALL_PROXY || '';
   const clouds = CLOUDS_OF_CLAUDE_CODE.filter(([, choice, url]) => own[choice] && governed[url] === own[url]);
   return [
-    ...(/^(?!http:)\w+:\/\//i.test(proxy)
+    ...(/^(?!http:)\w+:\/\//i.test(proxyOf(own))
       ? ['calls through your proxy are not captured, because its URL does not begin with http://']
       : []),
     ...clouds.map(([name]) => `calls of Claude Code to ${name} are not governed: give --capture all`),

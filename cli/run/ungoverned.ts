@@ -14,11 +14,14 @@ const VARIABLES = standardProviders(PROVIDERS).flatMap(({ baseUrlVariables }) =>
   baseUrlVariables.slice(0, 1),
 );
 
-const OLLAMA_HINT =
-  'flyball: if it calls Ollama, set OLLAMA_HOST=127.0.0.1:11434 (for LiteLLM, OLLAMA_API_BASE=http://127.0.0.1:11434)\n';
+const OLLAMA_HINTS = {
+  off: 'flyball: if it calls Ollama, set OLLAMA_HOST=127.0.0.1:11434 (for LiteLLM, OLLAMA_API_BASE=http://127.0.0.1:11434)\n',
+  on: 'flyball: if a native program calls Ollama, set OLLAMA_HOST=127.0.0.1:11434\n',
+} as const;
 
 const CAPTURE_LEADS = {
-  hooks: 'if the agent is written neither in Node nor in Python, give --capture all',
+  hooks:
+    'a native program needs --capture all, and a host that is not in docs/capture.md needs --upstream NAME=API+URL',
   all: 'if it calls a host that is not in docs/capture.md, name that with --upstream NAME=API+URL',
 } as const;
 
@@ -43,7 +46,8 @@ export function describeUngoverned(command: EndedCommand, usage: readonly UsageR
   const fix = mayCallAws(env) ? findBedrockFix(env, upstreams, isJoined) : undefined;
   const ofBedrock = fix === undefined ? '' : `flyball: if it makes calls to Amazon Bedrock, ${fix}\n`;
   const lead = setupHintOf(words);
-  const ofOllama = lead === undefined && isOllamaLeftOut(command) ? OLLAMA_HINT : '';
+  const ofOllama =
+    lead === undefined && isOllamaLeftOut(command) ? OLLAMA_HINTS[capture === 'off' ? 'off' : 'on'] : '';
   return `flyball: nothing was governed: ${lead ?? (capture === 'off' ? usualLead() : CAPTURE_LEADS[capture])}\n${ofOllama}${ofBedrock}`;
 }
 

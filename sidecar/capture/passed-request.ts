@@ -21,6 +21,9 @@ type Passage = Pick<OutgoingRequest, 'target' | 'fields'> & { readAnswer(fields:
 
 const OF_ONE_HOP = [...ROLES].flatMap(([name, role]) => (role === 'hop' ? name : []));
 
+/** A sidecar takes a request with these for one of a web page, which cannot reach the capture port. */
+const OF_PAGES = ['origin', 'sec-fetch-site'];
+
 /** To the host that the request named, without Flyball's own headers. */
 export function passOn(messages: Messages, host: Upstream, port: PassingPort): void {
   const { target, fields } = messages.request;
@@ -37,7 +40,12 @@ export function passToSidecar(
   port: PassingPort,
 ): void {
   const readAnswer = (fields: Fields): Fields => withoutFields(fields, OF_ONE_HOP);
-  pass(messages, sidecar, { target, fields: readAnswer(messages.request.fields), readAnswer }, port);
+  pass(
+    messages,
+    sidecar,
+    { target, fields: withoutFields(messages.request.fields, [...OF_ONE_HOP, ...OF_PAGES]), readAnswer },
+    port,
+  );
 }
 
 /** Also passes a WebSocket on. If the next hop cannot be reached, the client gets the same answer as for a call. */

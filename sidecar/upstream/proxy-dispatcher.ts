@@ -31,9 +31,12 @@ export function createProxyDispatcher(
   // Given `ca`, each new connection would parse all certificates.
   const tls = ca === undefined ? {} : { secureContext: secureContextOf(...ca) };
   const settings = { maxHeaderSize: maxHeadBytes, pipelining: 1, connect: { timeout: connectMs, ...tls } };
+  // With these options undici would speak TLS to a SOCKS proxy too.
+  const atProxy = [proxy.httpProxy, proxy.httpsProxy].some((url) => /^https:/i.test(url)) && {
+    proxyTls: tls,
+  };
   const loading = import('undici').then(
-    ({ EnvHttpProxyAgent }) =>
-      new EnvHttpProxyAgent({ ...settings, ...proxy, requestTls: tls, proxyTls: tls }),
+    ({ EnvHttpProxyAgent }) => new EnvHttpProxyAgent({ ...settings, ...proxy, requestTls: tls, ...atProxy }),
   );
   // A failure is reported to each call.
   const loaded = loading.catch(() => undefined);

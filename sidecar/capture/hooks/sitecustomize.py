@@ -10,16 +10,23 @@ MARK = "127.70.66.1"
 settings = {}
 
 
+def read_settings():
+    """Now, because the run may end before the first connection. They are parsed only then."""
+    try:
+        with open(os.path.join(FOLDER, "capture.json"), "rb") as file:
+            return file.read()
+    except EnvironmentError:
+        return b'{"names": [], "addresses": []}'
+
+
+SETTINGS_TEXT = read_settings()
+
+
 def setting(name):
     if not settings:
         import json
 
-        try:
-            with open(os.path.join(FOLDER, "capture.json")) as file:
-                settings.update(json.load(file))
-        except (OSError, ValueError):
-            # The run has ended.
-            settings.update(names=(), addresses=())
+        settings.update(json.loads(SETTINGS_TEXT))
     return settings[name]
 
 
@@ -128,7 +135,28 @@ def hook_litellm(_):
         del os.environ["GEMINI_API_BASE"]
 
 
+def hook_os(os):
+    """A launcher, such as opentelemetry-instrument, puts a sitecustomize of its own first, and replaces itself."""
+    execv, execve = os.execv, os.execve
+
+    def lead(env):
+        paths = env.get("PYTHONPATH", "").split(os.pathsep)
+        if FOLDER in paths:
+            env["PYTHONPATH"] = os.pathsep.join([FOLDER] + [path for path in paths if path != FOLDER])
+        return env
+
+    def leading_execv(path, argv):
+        lead(os.environ)
+        execv(path, argv)
+
+    def leading_execve(path, argv, env):
+        execve(path, argv, lead(dict(env)))
+
+    os.execv, os.execve = leading_execv, leading_execve
+
+
 HOOKS = {
+    "os": hook_os,
     "socket": hook_socket,
     "ssl": hook_ssl,
     "gevent.socket": hook_socket,

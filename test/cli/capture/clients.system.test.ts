@@ -86,6 +86,15 @@ spec.loader.exec_module(module_from_spec(spec))
   expect([out.match(/launcher/g)?.length, counted]).toEqual([1, 1]);
 });
 
+it('a launcher that puts a sitecustomize of its own first does not hide the hooks', async () => {
+  const site = folderOf({ 'sitecustomize.py': 'OWNER = "the launcher"\n' });
+  const launcher = `import os, sys; os.environ["PYTHONPATH"] = "${site.path}:" + os.environ["PYTHONPATH"]; os.execl(sys.argv[1], *sys.argv[1:])`;
+  const { out, counted } = await run([PYTHON[0] ?? '', '-c', launcher, ...PYTHON, 'post', 'own_site'], {
+    REQUESTS_CA_BUNDLE: '$CA',
+  });
+  expect([JSON.parse(out), counted]).toEqual([[ANSWER, 'the launcher'], 1]);
+});
+
 it('a call to Bedrock keeps a signature that the sidecar cannot make, and an edited one names the fix', async () => {
   const env = { ...AT_AWS, NODE_EXTRA_CA_CERTS: '$CA' };
   const asRole = { ...env, KEYS_IN_CODE: JSON.stringify(ROLE_KEYS) };

@@ -1,9 +1,11 @@
 // `flyball run` in front of an agent in Node that ignores the base URLs. The sidecar reaches all hosts by a mock proxy.
 
 import { chmodSync, existsSync, mkdirSync, statSync } from 'node:fs';
+import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { dirname, relative } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
+import { listen } from '../../../runtime/listen.ts';
 import type { UsageRow } from '../../../sidecar/records/usage-totals.ts';
 import { policyOf } from '../../sidecar/governed.ts';
 import { folderOf } from '../../temporary-folder.ts';
@@ -188,6 +190,21 @@ it('Claude Code on a cloud without a base URL is told of --capture all, and a si
   ]);
   expect(claude.err.match(/\w+(?= are not governed: give --capture all)/g)).toEqual(['Bedrock', 'Foundry']);
   expect(signed.err).not.toContain('warning');
+});
+
+it('behind a SOCKS proxy a captured call goes through that, and --capture all leaves other hosts to it', async () => {
+  const greetings: (number | undefined)[] = [];
+  const socks = createServer((socket) =>
+    socket.once('data', (bytes: Buffer) => socket.destroy(void greetings.push(bytes[0]))),
+  );
+  onTestFinished(() => void socks.close());
+  const env = { HTTPS_PROXY: `socks5h://127.0.0.1:${await listen(socks, '127.0.0.1', 0)}` };
+  const [all] = await Promise.all([
+    print('$HTTPS_PROXY', env, '--capture', 'all'),
+    runAgent([`fetch ${CHAT}`], { env }),
+  ]);
+  expect([new Set(greetings), all.out.trim()]).toEqual([new Set([5]), env.HTTPS_PROXY]);
+  expect(all.err).toContain('calls through your proxy are not captured');
 });
 
 it('a captured port of this machine is closed while its server is down', async () => {
