@@ -162,6 +162,30 @@ it('a program that escapes the hooks is named while it runs', async () => {
   expect(err).toMatch(/"name":"python","upstream":"openai".*past every limit.*--capture all/);
 });
 
+it.each([
+  'hooks',
+  'all',
+])("under %s git, npm, pip and curl reach other hosts by a company's proxy and CA", async (mode) => {
+  const script = `git -c http.proxyAuthMethod=basic ls-remote https://other.test/git; curl https://other.test/curl
+    npm view a --registry https://other.test/npm --fetch-retries 0 --no-update-notifier --cache "$CACHE"
+    "$0" -m pip download a --isolated --retries 0 --disable-pip-version-check --index-url https://other.test/pip --no-cache-dir`;
+  const env = {
+    HTTPS_PROXY: '$PROXY',
+    NO_PROXY: '',
+    GIT_SSL_CAINFO: '$CA',
+    REQUESTS_CA_BUNDLE: '$CA',
+    CURL_CA_BUNDLE: '$CA',
+    npm_config_cafile: '$CA',
+  };
+  const { seen, counted } = await run(
+    ['sh', '-c', script, PYTHON[0] ?? ''],
+    { ...env, CACHE: folderOf({}).path },
+    ['--capture', mode],
+  );
+  const asked = seen.flatMap((line) => /(?<=^GET other\.test\/)\w+/.exec(line) ?? []);
+  expect([[...new Set(asked)], counted]).toEqual([['git', 'curl', 'npm', 'pip'], 0]);
+});
+
 it('a hook that cannot load ends no program', async () => {
   const script = `"$0" --permission -p 1; rm -r "\${PYTHONPATH%%:*}"/capture.json; "$0" -p 2; "$1" -c 'import socket; print(len(socket.getaddrinfo("other.test", 443)) > 0)'`;
   const { out } = await run(['sh', '-c', script, process.execPath, PYTHON[0] ?? ''], {});
