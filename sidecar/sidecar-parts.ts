@@ -8,7 +8,6 @@ import type { Warning } from '../core/view/standing.ts';
 import type { Clock } from '../runtime/clock.ts';
 import type { Lifecycle } from '../runtime/lifecycle.ts';
 import type { Log, LogLevel } from '../runtime/log.ts';
-import type { CaptureCertificates } from './capture/certificates.ts';
 import type { Confirmation } from './identity/confirmation.ts';
 import type { Workload } from './identity/identity.ts';
 import type { UserTokens } from './identity/user-tokens.ts';
@@ -16,6 +15,9 @@ import type { Provider } from './protocol/providers.ts';
 import type { LimitedCall } from './records/call-recorder.ts';
 import type { UsageTotals } from './records/usage-totals.ts';
 import type { BudgetFolder } from './usage-store/persistent-usage.ts';
+
+/** In PEM. `key` is that of `cert`. */
+export type CaptureCertificates = { readonly ca: string; readonly cert: string; readonly key: string };
 
 /** Which calls that ignore the base URLs are captured: see docs/capture.md. */
 export type CaptureWish = {

@@ -2,9 +2,7 @@
 // add 300 ms and 24 MiB to each run. The profile is what Python, Go, rustls, Java, Node and curl all accept.
 
 import { createHash, generateKeyPairSync, type KeyObject, randomBytes, sign } from 'node:crypto';
-
-/** In PEM. `key` is that of `cert`. */
-export type CaptureCertificates = { readonly ca: string; readonly cert: string; readonly key: string };
+import type { CaptureCertificates } from '../sidecar-parts.ts';
 
 const DAY_MS = 86_400_000;
 
