@@ -190,13 +190,9 @@ it('the span of a held call covers its hold, and one whose caller leaves has a s
     '{name: slots, unit: Concurrency, max: 1, onLimit: {action: Hold, maxWait: 60s}}',
   ]);
   const traced = await startTraced({ policies });
-  const [first, leaving] = [new AbortController(), new AbortController()];
-  await post(
-    traced,
-    STREAMED.chat,
-    {},
-    { signal: first.signal, headers: { 'x-provider-event-delay-ms': '60000' } },
-  );
+  const leaving = new AbortController();
+  // fetch ends a response that is collected as garbage, and that would free the slot.
+  const first = await post(traced, STREAMED.chat, {}, { headers: { 'x-provider-event-delay-ms': '60000' } });
   const left = ask(traced, PLAIN.chat, {}, { signal: leaving.signal }).catch(() => undefined);
   await untilHeld(traced, 1);
   leaving.abort();
@@ -208,7 +204,7 @@ it('the span of a held call covers its hold, and one whose caller leaves has a s
     () => performance.now(),
     (nowMs) => nowMs > heldAtMs + 5,
   );
-  first.abort();
+  await first.body?.cancel();
   await held;
   const { spans } = await traced.finish();
   const spanOf = (outcome: string) =>
