@@ -5,8 +5,8 @@ import { createFolder, type Folder } from '../../folder.ts';
 import { policyOf } from '../../sidecar/governed.ts';
 import { type Finished, flyball, runWords } from '../flyball.ts';
 
-/** Reads its address as Codex does, makes one call, and prints its other arguments. */
-const CODEX = `#!${process.execPath}
+/** Reads its address as Codex does, makes one call, and prints its other arguments. Like Codex, it loads no hook. */
+const CODEX = `#!/usr/bin/env -S NODE_OPTIONS= ${process.execPath}
 const { readFileSync } = require('node:fs');
 const words = process.argv.slice(2);
 if (words.join(' ') === 'login status') {
@@ -125,7 +125,8 @@ describe('a program that starts packages', () => {
 
 describe('a command that makes no governed call', () => {
   it('gets a hint on where agents find the address', async () => {
-    const end = await run(['true']);
+    expect((await run(['true'])).err).toContain('a native program needs --capture all');
+    const end = await run(['true'], { FLYBALL_CAPTURE: 'off' });
     expect(end.err).toContain(
       'an agent must read its address from OPENAI_BASE_URL, ANTHROPIC_BASE_URL or GOOGLE_GEMINI_BASE_URL\n',
     );

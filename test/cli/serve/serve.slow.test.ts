@@ -249,7 +249,7 @@ describe('flyball run --join', () => {
     await stop();
     run.process.kill('SIGTERM');
     const { code, err } = await run.finished;
-    expect([code, err]).toEqual([
+    expect([code, err.replace(/^.* are captured .*\n/, '')]).toEqual([
       4,
       'flyball run: the sidecar does not answer any more; its own summary says who spent what\n',
     ]);
