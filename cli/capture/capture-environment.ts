@@ -54,7 +54,7 @@ export function withCapture(
   }
 }
 
-/** A process that outlives the run still loads hooks from the folder's path. So no other user may be able to make that. */
+/** A process that goes on after the run still loads hooks from the folder's path. So no other user may be able to make that. */
 function findOwnTemporaryFolder(): string {
   const usual = resolve(tmpdir());
   const uid = process.getuid?.();

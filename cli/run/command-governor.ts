@@ -187,15 +187,14 @@ async function joinOrStart(wish: GovernorOptions, agent: string): Promise<Comman
     origin,
     // The run id is the pod name, so that calls over gRPC belong to the same session.
     url: agentUrl(origin, agent, RUN_ID.test(pod) ? pod : undefined),
-    ...{ grpcTarget: own.grpcTarget, proxy: settings.forwardProxy ? origin : undefined },
+    grpcTarget: own.grpcTarget,
+    proxy: settings.forwardProxy ? origin : undefined,
     providers: overriddenProviders(terminal.env, settings.upstreams),
-    ...{
-      warnings: '',
-      heading: 'who spent what',
-      sidecar: own,
-      captured: own.captured,
-      policies: started.policies,
-    },
+    warnings: '',
+    heading: 'who spent what',
+    sidecar: own,
+    captured: own.captured,
+    policies: started.policies,
     leave: async () => {
       await own.close();
       kept.end();

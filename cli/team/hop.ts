@@ -7,7 +7,7 @@
 import { type ClientRequest, type IncomingMessage, type Server, ServerResponse } from 'node:http';
 import type { Duplex } from 'node:stream';
 import type { Denial } from '../../core/denial/denial.ts';
-import { denialFormatOf } from '../../sidecar/http-proxy/denial-format.ts';
+import { toRelayDenial } from '../../sidecar/http-proxy/denial-format.ts';
 import { type Fields, toFieldLines, withoutFields } from '../../sidecar/http1/fields.ts';
 import type { HttpResponse } from '../../sidecar/protocol/protocol.ts';
 import { PROVIDERS } from '../../sidecar/protocol/providers.ts';
@@ -110,7 +110,5 @@ export function respond({ request, response }: Hop, answer: HttpResponse, more: 
 
 /** Denies in the error format of the API that was called. No sidecar has decided, so there is no decision id. */
 export function denyHop(hop: Hop, denial: Denial, more?: Fields): void {
-  const render = denialFormatOf(SERVICES, hop.request.method ?? '', hop.request.url ?? '');
-  const answer = render(denial, { decisionId: 'none', wallClockMs: Date.now(), attempt: 1 });
-  respond(hop, { ...answer, headers: answer.headers.filter(([name]) => name !== 'flyball-decision') }, more);
+  respond(hop, toRelayDenial(SERVICES, hop.request.method ?? '', hop.request.url ?? '', denial), more);
 }

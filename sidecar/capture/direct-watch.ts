@@ -4,6 +4,7 @@ import { readdir, readFile, readlink } from 'node:fs/promises';
 import type { Clock } from '../../runtime/clock.ts';
 import type { Log } from '../../runtime/log.ts';
 import { clientOfWord } from '../../wire/clients.ts';
+import { hostOf, portOf } from '../forward-proxy/destination.ts';
 import type { HostSources } from '../forward-proxy/host-table.ts';
 import { AddressMatcher, SYSTEM_NAMES } from '../past/address-matcher.ts';
 import { type Destination, toPodRoutes } from '../past/destinations.ts';
@@ -32,21 +33,20 @@ export function toWatched(
 ): readonly Destination[] {
   const { destinations } = toPodRoutes([...upstreams.values()], providers, options.proxy);
   const region = env.AWS_REGION || env.AWS_DEFAULT_REGION;
-  const others = providers.flatMap(({ name, url, usedIfSet }) =>
-    usedIfSet && url ? [[name, url.hostname, Number(url.port || 443)] as const] : [],
+  const at = (upstream: string, host: string, port: number): Destination => ({
+    upstream,
+    host,
+    port,
+    isAlone: false,
+    networks: [],
+  });
+  const optional = providers.flatMap(({ name, url, usedIfSet }) =>
+    usedIfSet && url ? at(name, hostOf(url), portOf(url)) : [],
   );
-  const atAws = region ? [['bedrock', `bedrock-runtime.${region}.amazonaws.com`, 443] as const] : [];
-  const byAddress = new Map([...others, ...atAws].toReversed().map((each) => [each[1], each]));
-  return [
-    ...destinations,
-    ...[...byAddress.values()].map(([upstream, host, port]) => ({
-      upstream,
-      host,
-      port,
-      isAlone: false,
-      networks: [],
-    })),
-  ];
+  const atAws = region ? [at('bedrock', `bedrock-runtime.${region}.amazonaws.com`, 443)] : [];
+  // Of the providers at one host, the first is named.
+  const byHost = new Map([...optional, ...atAws].toReversed().map((each) => [each.host, each]));
+  return [...destinations, ...byHost.values()];
 }
 
 /** Warns once for each upstream. Returns a function that ends the watch. */

@@ -9,7 +9,7 @@ import { isLoopback } from '../../runtime/loopback.ts';
 import { providerOf } from '../../wire/base-urls.ts';
 import { malformed } from '../call/denials.ts';
 import { hostOf } from '../forward-proxy/destination.ts';
-import { denialFormatOf } from '../http-proxy/denial-format.ts';
+import { toRelayDenial } from '../http-proxy/denial-format.ts';
 import { isSigned } from '../http-proxy/signed-requests.ts';
 import { HttpServer } from '../http1/http-server.ts';
 import type { Messages, RequestHandler } from '../http1/request-handler.ts';
@@ -108,8 +108,9 @@ class JoinedCalls implements CapturedCalls {
     const { name, origin, service, paths } = upstream;
     const there = this.upstreams.get(name);
     const isServed = there?.origin === origin && there.paths.root === paths.root;
-    if (!isServed || isSigned(messages.request, service)) {
-      this.#warn(isSigned(messages.request, service) ? SIGNED : NOT_SERVED, upstream);
+    const hasSignature = isSigned(messages.request, service);
+    if (!isServed || hasSignature) {
+      this.#warn(hasSignature ? SIGNED : NOT_SERVED, upstream);
       passOn(messages, upstream, this);
       return;
     }
@@ -127,9 +128,7 @@ class JoinedCalls implements CapturedCalls {
   }
 
   #render(denial: Denial, request: Messages['request'] | undefined): HttpResponse {
-    const render = denialFormatOf(this.upstreams, request?.method ?? '', request?.target ?? '');
-    const answer = render(denial, { decisionId: 'none', wallClockMs: Date.now(), attempt: 1 });
-    return { ...answer, headers: answer.headers.filter(([name]) => name !== 'flyball-decision') };
+    return toRelayDenial(this.upstreams, request?.method ?? '', request?.target ?? '', denial);
   }
 
   #warn(warning: string, { name, origin }: Upstream): void {

@@ -1,8 +1,9 @@
 // Chooses the error format for a request that is denied before its upstream is known: an incomplete base URL, a wrong
 // Host, a shutdown. SDKs display an error only if it has their own API's format.
 
+import type { Denial } from '../../core/denial/denial.ts';
 import * as http from '../protocol/http/denial-response.ts';
-import type { Protocol } from '../protocol/protocol.ts';
+import type { HttpResponse, Protocol } from '../protocol/protocol.ts';
 import { routeOf } from '../protocol/route.ts';
 import type { Upstream } from '../upstream/upstream.ts';
 
@@ -29,4 +30,16 @@ export function denialFormatOf(
       return (denial, context) => service.protocol.toDenialResponse(denial, { ...context, path });
   }
   return http.toDenialResponse;
+}
+
+/** The same for a relay in front of a sidecar. It records no decision, so its response has no id of one. */
+export function toRelayDenial(
+  upstreams: ReadonlyMap<string, Pick<Upstream, 'service'>>,
+  method: string,
+  url: string,
+  denial: Denial,
+): HttpResponse {
+  const render = denialFormatOf(upstreams, method, url);
+  const answer = render(denial, { decisionId: 'none', wallClockMs: Date.now(), attempt: 1 });
+  return { ...answer, headers: answer.headers.filter(([name]) => name !== 'flyball-decision') };
 }
