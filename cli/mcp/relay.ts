@@ -4,10 +4,10 @@
 import type { Readable, Writable } from 'node:stream';
 import { setTimeout as pause } from 'node:timers/promises';
 import { isMap } from '../../core/common/plain-value.ts';
+import { idOf, isFree, readMcp } from '../../sidecar/mcp/message.ts';
+import { DENIED, takesToolResult, toErrorResult } from '../../sidecar/mcp/own-responses.ts';
 import { readJson } from '../../sidecar/protocol/http/json-body.ts';
 import { parseJson } from '../../sidecar/protocol/json/json.ts';
-import { idOf, isFree, readMcp } from '../../sidecar/protocol/mcp/message.ts';
-import { DENIED, takesToolResult, toErrorResult } from '../../sidecar/protocol/mcp/own-responses.ts';
 import { readLines, withoutInnerReturns } from './lines.ts';
 import type { MessageDecision, SidecarClient } from './sidecar-client.ts';
 

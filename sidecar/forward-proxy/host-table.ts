@@ -7,7 +7,7 @@ import { providerOf } from '../../wire/base-urls.ts';
 import { denial } from '../call/denials.ts';
 import { DEFAULT_IDLE_TIMEOUT_MS } from '../http-proxy/caller.ts';
 import { unknownRoute } from '../http-proxy/http-denials.ts';
-import { McpEndpoints } from '../protocol/mcp/endpoints.ts';
+import { McpEndpoints } from '../mcp/endpoints.ts';
 import { OTHER_SERVICE, type Provider } from '../protocol/providers.ts';
 import { createUpstream, type Upstream, type UpstreamOptions } from '../upstream/upstream.ts';
 import { CLOSED_HOST, createGuardedLookup, isClosedHost } from './address-guard.ts';

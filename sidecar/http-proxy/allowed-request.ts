@@ -2,12 +2,12 @@
 // reader of the answer.
 
 import { METERED_UNITS } from '../../core/call/unit.ts';
+import { toRelay } from '../a2a/agent-relay.ts';
 import type { AllowedCall } from '../call/allowed-call.ts';
 import { NO_FIELDS } from '../http1/fields.ts';
 import { CLIENT_LIMITS } from '../identity/header-roles.ts';
 import { readServedHeaders } from '../protocol/served-usage.ts';
 import type { Upstream } from '../upstream/upstream.ts';
-import { toRelay } from './agent-relay.ts';
 import { idleTimeoutMs } from './caller.ts';
 import { planCapEdits } from './cap-edits.ts';
 import { restoreKey } from './client-limits.ts';

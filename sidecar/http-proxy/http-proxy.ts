@@ -2,20 +2,20 @@
 // and drains them. request-router.ts finds out what each request is for.
 
 import type { Log } from '../../runtime/log.ts';
+import { AgentCards } from '../a2a/agent-cards.ts';
 import { DeniedCallers } from '../call/denied-callers.ts';
 import { OpenCalls, type OpenCount } from '../call/open-calls.ts';
 import { HttpServer } from '../http1/http-server.ts';
 import type { OpenSocket } from '../http1/socket-reads.ts';
 import { createHeaderRoles } from '../identity/header-roles.ts';
 import { SubagentTree } from '../identity/subagent-tree.ts';
+import type { Cancellation } from '../mcp/cancellation.ts';
 import { OTHER_SERVICE } from '../protocol/providers.ts';
 import type { Upstream } from '../upstream/upstream.ts';
-import { AgentCards } from './a2a/agent-cards.ts';
 import { BackgroundJobs } from './background-jobs.ts';
 import { SecondCapRejections } from './cap-edits.ts';
 import type { ForwardFrontEnd, TrackedRequest } from './forward-front-end.ts';
 import { HeldBodies, maxHeldBytes } from './held-bodies.ts';
-import type { Cancellation } from './mcp-cancellation.ts';
 import type { ProxyContext } from './proxy-context.ts';
 import { Redirects } from './redirects.ts';
 import { MAX_HEADER_BYTES, RequestRouter, type RouterOptions } from './request-router.ts';

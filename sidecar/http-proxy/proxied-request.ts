@@ -5,18 +5,20 @@ import { createReportCost, createRequestCost, LEARNED, withComputeTime } from '.
 import { UNIT_INDEX } from '../../core/call/unit.ts';
 import { hashString } from '../../core/common/hash-string.ts';
 import { clientOfCall, OPENCLAW } from '../../wire/clients.ts';
+import { toA2aDenialResponse } from '../a2a/denial-response.ts';
+import { A2aCall, toA2aCost } from '../a2a/protocol.ts';
+import type { A2aRequest } from '../a2a/request.ts';
 import type { CallTrace } from '../call/call-tracing.ts';
 import type { RepeatableCall } from '../call/denied-callers.ts';
 import type { RecordedDenial } from '../call/deny.ts';
 import type { Messages, ResponseWriter } from '../http1/request-handler.ts';
 import { CLIENT_HEADER } from '../identity/header-roles.ts';
+import type { McpBody } from '../mcp/message.ts';
+import { toMcpDenialResponse } from '../mcp/own-responses.ts';
+import { type ToolRequest, ToolRequestReader } from '../mcp/protocol.ts';
 import type { MeteredModelCall } from '../meter/meter.ts';
 import type { MeteredTool } from '../meter/tool-meter.ts';
 import type { ModelCaller } from '../model-tools/tool-decisions.ts';
-import { toA2aDenialResponse } from '../protocol/a2a/denial-response.ts';
-import type { A2aRequest } from '../protocol/a2a/request.ts';
-import type { McpBody } from '../protocol/mcp/message.ts';
-import { toMcpDenialResponse } from '../protocol/mcp/own-responses.ts';
 import { ownServerFlag } from '../protocol/own-server.ts';
 import type { CallFacts, HttpResponse } from '../protocol/protocol.ts';
 import { OTHER_SERVICE } from '../protocol/providers.ts';
@@ -26,7 +28,6 @@ import { unmeteredRouteAt } from '../protocol/unmetered-routes.ts';
 import { EditedResponse } from '../response/edited-response.ts';
 import type { UpstreamTarget } from '../upstream/target.ts';
 import type { Upstream } from '../upstream/upstream.ts';
-import { A2aCall, toA2aCost } from './a2a/a2a-call.ts';
 import {
   holdOf,
   identify,
@@ -40,7 +41,6 @@ import { type RequestHeaders, readRequestHeaders } from './header-pass.ts';
 import type { ProxyContext } from './proxy-context.ts';
 import type { MeteredRequest, ReadRequest } from './read-request.ts';
 import { toolCostOf } from './tool-report.ts';
-import { type ToolRequest, ToolRequestReader } from './tool-request.ts';
 import { askUncompressed, toMcpTarget } from './upstream-request.ts';
 
 const REQUEST_COST = createRequestCost();

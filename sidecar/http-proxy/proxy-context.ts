@@ -1,9 +1,11 @@
 // The dependencies that all requests through the HTTP proxy share.
 
+import type { AgentCards } from '../a2a/agent-cards.ts';
 import type { CallContext } from '../call/call-context.ts';
 import type { HeaderRoles } from '../identity/header-roles.ts';
 import type { SubagentTree } from '../identity/subagent-tree.ts';
 import type { UserTokens } from '../identity/user-tokens.ts';
+import type { Cancellation } from '../mcp/cancellation.ts';
 import type { Meter } from '../meter/meter.ts';
 import type { Prices } from '../meter/prices.ts';
 import type { RecordStore } from '../model-tools/record-store.ts';
@@ -11,11 +13,9 @@ import type { RunawayWatch } from '../runaways/runaway-watch.ts';
 import type { OpenedTasks } from '../tasks/open-tasks.ts';
 import type { Upstream } from '../upstream/upstream.ts';
 import type { OwnRoutes } from '../views/own-views.ts';
-import type { AgentCards } from './a2a/agent-cards.ts';
 import type { BackgroundJobs } from './background-jobs.ts';
 import type { SecondCapRejections } from './cap-edits.ts';
 import type { HeldBodies } from './held-bodies.ts';
-import type { Cancellation } from './mcp-cancellation.ts';
 import type { PersonRoutes } from './person-routes.ts';
 import type { Redirects } from './redirects.ts';
 

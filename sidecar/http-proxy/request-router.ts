@@ -20,6 +20,7 @@ import type {
   WholeResponse,
 } from '../http1/request-handler.ts';
 import type { AgentRoster } from '../identity/agent-roster.ts';
+import { stdioRouteOf } from '../mcp/stdio-route.ts';
 import type { HttpResponse } from '../protocol/protocol.ts';
 import { OTHER_SERVICE, PROVIDERS, type Provider } from '../protocol/providers.ts';
 import { type SocketKind, socketKindOf } from '../protocol/socket-kind.ts';
@@ -41,7 +42,6 @@ import type { ProxyContext } from './proxy-context.ts';
 import { RESERVATIONS_PATH, ReservationRoutes } from './reservation-routes.ts';
 import { isSigned, SignedRequests } from './signed-requests.ts';
 import type { OpenSockets, SocketFrontEnd, SocketRequest } from './socket-front-end.ts';
-import { stdioRouteOf } from './stdio-route.ts';
 
 export type RouterOptions = TaskRouterOptions &
   Pick<ProxyContext, 'own'> & {

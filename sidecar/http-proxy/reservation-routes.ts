@@ -15,6 +15,7 @@ import type { Dispatcher, ResponseHandler } from '../http1/dispatcher.ts';
 import { NO_FIELDS } from '../http1/fields.ts';
 import { IncomingBody } from '../http1/incoming-body.ts';
 import type { Messages } from '../http1/request-handler.ts';
+import { STAND_IN } from '../mcp/stdio-route.ts';
 import { toDenialResponse } from '../protocol/http/denial-response.ts';
 import type { CallFacts, Service } from '../protocol/protocol.ts';
 import { IN_BODY } from '../protocol/providers.ts';
@@ -23,7 +24,6 @@ import type { OwnTarget, UpstreamTarget } from '../upstream/target.ts';
 import type { Upstream } from '../upstream/upstream.ts';
 import { NO_FACTS } from './caller.ts';
 import { unknownRoute } from './http-denials.ts';
-import { STAND_IN } from './stdio-route.ts';
 import { isAmount, parseToolReport, type ToolReport, toReportedCharge } from './tool-report.ts';
 
 export const RESERVATIONS_PATH = '/v1/reservations';

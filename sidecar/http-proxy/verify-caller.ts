@@ -3,9 +3,9 @@
 
 import type { Delegation } from '../../core/call/delegation.ts';
 import type { Denial } from '../../core/denial/denial.ts';
+import { findDelegation } from '../a2a/find-delegation.ts';
 import { identityInvalid, malformed } from '../call/denials.ts';
 import { proveUser } from '../identity/prove-user.ts';
-import { findDelegation } from './a2a/find-delegation.ts';
 import type { RequestHeaders } from './header-pass.ts';
 import type { ProxyContext } from './proxy-context.ts';
 

@@ -7,7 +7,7 @@ import { isMap } from '../../core/common/plain-value.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import type { CallTrace, CallTracing } from '../call/call-tracing.ts';
 import { detached, type Fields, fieldValue, withoutFields } from '../http1/fields.ts';
-import type { McpBody } from '../protocol/mcp/message.ts';
+import type { McpBody } from '../mcp/message.ts';
 import type { Upstream } from '../upstream/upstream.ts';
 import type { Sampler } from './sampler.ts';
 

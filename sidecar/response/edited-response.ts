@@ -4,7 +4,7 @@ import { type Fields, fieldValue } from '../http1/fields.ts';
 import type { ResponseHead } from '../http1/head.ts';
 import type { ResponseWriter } from '../http1/request-handler.ts';
 import { toCoding } from '../protocol/content-encoding.ts';
-import { type MessageEdit, MessageStream } from '../protocol/mcp/message-stream.ts';
+import { type MessageEdit, MessageStream } from './message-stream.ts';
 
 /**
  * Errors, the sidecar's own denials, compressed bodies and messages over `maxBytes` pass unchanged. Field names are in

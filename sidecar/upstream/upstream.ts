@@ -1,10 +1,10 @@
 // An upstream is a service behind the sidecar: its name, its address and its protocol.
 
 import type { LookupFunction } from 'node:net';
+import { A2aEndpoints } from '../a2a/endpoints.ts';
 import { ConnectionPool } from '../http1/connection-pool.ts';
 import type { Dispatcher } from '../http1/dispatcher.ts';
-import { A2aEndpoints } from '../protocol/a2a/endpoints.ts';
-import { McpEndpoints } from '../protocol/mcp/endpoints.ts';
+import { McpEndpoints } from '../mcp/endpoints.ts';
 import type { CallFacts, Seller, Service } from '../protocol/protocol.ts';
 import type { PodCas } from './pod-cas.ts';
 import { createProxyDispatcher, type UpstreamProxy } from './proxy-dispatcher.ts';

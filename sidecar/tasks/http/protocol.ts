@@ -7,8 +7,8 @@ import { Problem } from '../../../runtime/problem.ts';
 import { fieldValue } from '../../http1/fields.ts';
 import type { WholeResponse } from '../../http1/request-handler.ts';
 import { cleanId } from '../../identity/identity.ts';
+import { hasMcpHeader } from '../../mcp/headers.ts';
 import { toolNamesOf } from '../../protocol/http/tool-names.ts';
-import { hasMcpHeader } from '../../protocol/mcp/headers.ts';
 import type { HttpResponse } from '../../protocol/protocol.ts';
 import { toJsonResponse } from '../../response/send-response.ts';
 import {

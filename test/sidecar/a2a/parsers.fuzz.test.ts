@@ -1,13 +1,13 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { CLEAN_ID } from '../../../core/call/call.ts';
+import { type A2aNews, readNews } from '../../../sidecar/a2a/answer.ts';
+import { routeCard } from '../../../sidecar/a2a/card.ts';
+import { toA2aDenialResponse } from '../../../sidecar/a2a/denial-response.ts';
+import { NewsReader } from '../../../sidecar/a2a/news-reader.ts';
+import { readRestRequest, readRpcRequest } from '../../../sidecar/a2a/request.ts';
+import { parseDelegation } from '../../../sidecar/a2a/stored-delegation.ts';
 import { malformed } from '../../../sidecar/call/denials.ts';
-import { type A2aNews, readNews } from '../../../sidecar/protocol/a2a/answer.ts';
-import { routeCard } from '../../../sidecar/protocol/a2a/card.ts';
-import { toA2aDenialResponse } from '../../../sidecar/protocol/a2a/denial-response.ts';
-import { readRestRequest, readRpcRequest } from '../../../sidecar/protocol/a2a/request.ts';
-import { NewsReader } from '../../../sidecar/tasks/a2a/news-reader.ts';
-import { parseDelegation } from '../../../sidecar/tasks/a2a/stored-delegation.ts';
 
 const anyText = fc.string({
   unit: fc.constantFrom('a', '"', '\n', '\ud800', 'é', '/', '%'),

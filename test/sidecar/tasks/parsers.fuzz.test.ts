@@ -2,10 +2,10 @@ import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { parseTask } from '../../../core/task/parse-task.ts';
 import { toStatusMessage } from '../../../core/task/task-text.ts';
+import { markLongTools, offerTasks, withoutTask } from '../../../sidecar/mcp/capabilities.ts';
+import { EventCursor } from '../../../sidecar/mcp/event-cursor.ts';
+import { toOutcome } from '../../../sidecar/mcp/outcome.ts';
 import { parsePrefer } from '../../../sidecar/tasks/http/prefer.ts';
-import { markLongTools, offerTasks, withoutTask } from '../../../sidecar/tasks/mcp/capabilities.ts';
-import { EventCursor } from '../../../sidecar/tasks/mcp/event-cursor.ts';
-import { toOutcome } from '../../../sidecar/tasks/mcp/outcome.ts';
 import { sampleTask } from '../../core/task/sample-task.ts';
 
 const textOf = (...pieces: string[]) =>

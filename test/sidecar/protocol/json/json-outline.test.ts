@@ -1,9 +1,9 @@
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { atOnce, type Steps } from '../../../../runtime/slices.ts';
+import { findToolCall } from '../../../../sidecar/mcp/message.ts';
 import { readJsonInSteps } from '../../../../sidecar/protocol/http/json-body.ts';
 import { outlineOf, STEP_BYTES } from '../../../../sidecar/protocol/json/json-outline.ts';
 import { takeValue } from '../../../../sidecar/protocol/json/json-value.ts';
-import { findToolCall } from '../../../../sidecar/protocol/mcp/message.ts';
 import { ENDPOINTS, outlined, parseOutlined } from '../outlined.ts';
 
 const STEPS = 12;

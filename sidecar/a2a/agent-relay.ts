@@ -1,0 +1,194 @@
+// Stands between an allowed A2A request and its agent. It adds the delegation to a message, reads what the response
+// says about tasks, and keeps the call of a message open while its task is active. No byte of a body is changed.
+
+import type { Call } from '../../core/call/call.ts';
+import type { Delegation, Payer } from '../../core/call/delegation.ts';
+import { hashString } from '../../core/common/hash-string.ts';
+import { unavailable } from '../../core/decide/deny.ts';
+import type { Denial } from '../../core/denial/denial.ts';
+import { NO_CONTENT } from '../http-proxy/caller.ts';
+import type { CallEnd, ForwardedCall } from '../http-proxy/forwarded-call.ts';
+import type { CallRelay } from '../http-proxy/forwarding.ts';
+import type { ProxiedRequest } from '../http-proxy/proxied-request.ts';
+import type { ProxyContext } from '../http-proxy/proxy-context.ts';
+import type { OutgoingRequest, ResponseHandler, Transfer } from '../http1/dispatcher.ts';
+import { fieldValue, withoutFields } from '../http1/fields.ts';
+import { taskCallerOf } from '../tasks/task-caller.ts';
+import type { Upstream } from '../upstream/upstream.ts';
+import { type A2aNews, isActive, isTerminal } from './answer.ts';
+import type { OpenDelegation } from './delegations.ts';
+import { NewsReader } from './news-reader.ts';
+import { RemoteAgent } from './remote-agent.ts';
+import type { A2aRequest } from './request.ts';
+
+const NOT_STORED =
+  'The control plane cannot store who pays for this message, and the called agent must not spend without that.';
+
+/** An allowed request. */
+type RelayedRequest = {
+  readonly a2a: A2aRequest;
+  readonly upstream: Upstream;
+  /** For a message: its caller as the caller's model calls see it, and as the call of the message does. */
+  readonly callers: readonly [Call, Call] | undefined;
+};
+
+/** Undefined unless the request is a message, or is about one task. `call` is its allowed call, if it makes one. */
+export function toRelay(
+  context: ProxyContext,
+  request: ProxiedRequest,
+  call: Call | undefined,
+): CallRelay | undefined {
+  const { a2a, upstream, verifiedUser } = request;
+  if (a2a?.operation === 'task') return new AgentRelay(context, { a2a, upstream, callers: undefined });
+  if (a2a?.operation !== 'send' || call === undefined) return undefined;
+  const own = request.identify({ ...NO_CONTENT, verifiedUser });
+  return new AgentRelay(context, { a2a, upstream, callers: [own, call] });
+}
+
+class AgentRelay implements CallRelay {
+  denial: Denial | undefined;
+  readonly #context: ProxyContext;
+  readonly #request: RelayedRequest;
+  #delegation: OpenDelegation | undefined;
+  #sent: Pick<OutgoingRequest, 'target' | 'fields'> | undefined;
+  /** The last state of the task that the response has shown. */
+  #task: Extract<A2aNews, { kind: 'task' }> | undefined;
+  #isAnswered = false;
+
+  constructor(context: ProxyContext, request: RelayedRequest) {
+    this.#context = context;
+    this.#request = request;
+  }
+
+  dispatch(request: OutgoingRequest, handler: ResponseHandler): Transfer {
+    const { delegations, governor } = this.#context;
+    const { upstream, callers } = this.#request;
+    const send = (sent: OutgoingRequest): Transfer =>
+      upstream.dispatcher.dispatch(sent, this.#watch(handler));
+    if (callers === undefined) return send(request);
+    this.#sent = { target: request.target, fields: request.fields };
+    const delegation = delegations.open(toDelegation(...callers), () => [...governor.policies.keys()]);
+    this.#delegation = delegation;
+    const delegated = withBaggage(request, delegation.member);
+    if (delegation.stored === undefined) return send(delegated);
+    return sendAfter(delegation.stored, (isStored) => {
+      if (isStored) return send(delegated);
+      if (!this.#failsClosed(callers[0])) return send(request);
+      this.denial = unavailable('OWNER_MISSING', hashString(delegation.member), NOT_STORED);
+      handler.onError(undefined);
+      return undefined;
+    });
+  }
+
+  keep(call: ForwardedCall, end: CallEnd): boolean {
+    const { remoteTasks, governor } = this.#context;
+    const { a2a, upstream } = this.#request;
+    const [task, delegation, sent] = [this.#task, this.#delegation, this.#sent];
+    if (delegation === undefined || sent === undefined) return false;
+    if (task === undefined || !isActive(task.state)) {
+      const isRefused = !end.wasSent || (end.status >= 300 && end.status < 500);
+      delegation.close(task === undefined ? this.#isAnswered || isRefused : isTerminal(task.state));
+      return false;
+    }
+    const { allowed } = call;
+    remoteTasks.follow(this.#endpoint, {
+      ...{ caller: taskCallerOf(allowed.call), upstream: upstream.name, tool: allowed.call.tool },
+      remoteId: task.id,
+      agent: new RemoteAgent(upstream.dispatcher, a2a, sent),
+      isStopped: () => governor.stops.find(allowed.call) !== undefined,
+      renew: () => call.renew(),
+      settle: (isOver) => {
+        delegation.close(isOver);
+        call.settle(end);
+      },
+    });
+    return true;
+  }
+
+  /** Only the endpoint that began a task is believed about it. */
+  get #endpoint(): string {
+    return `${this.#request.upstream.name}${this.#request.a2a.base}`;
+  }
+
+  /** Whether the caller, or one that it works for, may have a limit that must hold without the control plane. */
+  #failsClosed({ delegation }: Call): boolean {
+    const { rules } = this.#context.governor;
+    return (
+      delegation !== undefined ||
+      rules.some(({ shared, shadow, failureMode }) => shared && !shadow && failureMode === 'Closed')
+    );
+  }
+
+  /** The news is taken before the client gets it. */
+  #watch(handler: ResponseHandler): ResponseHandler {
+    let reader: NewsReader | undefined;
+    return {
+      onSent: () => handler.onSent(),
+      onHead: (head) => {
+        if (head.status === 200 || head.status === 201 || head.status === 202)
+          reader = new NewsReader(head, (news) => this.#see(news));
+        handler.onHead(head);
+      },
+      onData: (data) => {
+        reader?.push(data);
+        handler.onData(data);
+      },
+      onEnd: (data, trailers) => {
+        reader?.end(data);
+        handler.onEnd(data, trailers);
+      },
+      onError: (error) => handler.onError(error),
+    };
+  }
+
+  #see(news: A2aNews): void {
+    const { a2a, upstream } = this.#request;
+    this.#isAnswered = true;
+    // Other services have tasks with a state, but no answers to messages.
+    if (news.kind !== 'error' && this.#task === undefined && a2a.operation === 'send')
+      upstream.a2aEndpoints.confirm(a2a.base);
+    if (news.kind !== 'task') return;
+    this.#task = news;
+    this.#context.remoteTasks.see(this.#endpoint, news.id, news.state);
+  }
+}
+
+/**
+ * A caller's model calls do not have the `contextId` of its messages. If they are in another session, that one pays too.
+ */
+function toDelegation(own: Call, ofMessage: Call): Delegation {
+  const { delegation, subagent } = own;
+  const inContext = ofMessage.session === own.session ? [] : [toPayer(ofMessage)];
+  return {
+    payers: [toPayer(own), ...inContext, ...(delegation?.payers ?? [])],
+    depth: 1 + (delegation?.depth ?? 0) + (subagent?.depth ?? 0),
+  };
+}
+
+function toPayer({ agent, agentListed, user, userVerified, session, pod }: Call): Payer {
+  return { agent, agentListed, user, userVerified, session, podSession: session === pod };
+}
+
+/** The member comes first and all share one header, because readers drop the last members of a long one. */
+function withBaggage(request: OutgoingRequest, member: string): OutgoingRequest {
+  const others = fieldValue(request.fields, 'baggage');
+  const baggage = others === undefined ? member : `${member},${others}`;
+  return { ...request, fields: [...withoutFields(request.fields, ['baggage']), 'baggage', baggage] };
+}
+
+/** A transfer that `send` starts when `ready` resolves, unless it was aborted before. */
+function sendAfter<T>(ready: Promise<T>, send: (value: T) => Transfer | undefined): Transfer {
+  let transfer: Transfer | undefined;
+  let isAborted = false;
+  void ready.then((value) => {
+    if (!isAborted) transfer = send(value);
+  });
+  return {
+    pause: () => transfer?.pause(),
+    resume: () => transfer?.resume(),
+    abort: () => {
+      isAborted = true;
+      transfer?.abort();
+    },
+  };
+}

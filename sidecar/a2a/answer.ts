@@ -1,0 +1,64 @@
+// Reads what an A2A answer, or one event of a stream, says about a task.
+
+import { parseJsonText } from '../../core/common/json-text.ts';
+import { isMap } from '../../core/common/plain-value.ts';
+import { toId } from './request.ts';
+
+/** The states in the spelling of 0.3. */
+const STATES = [
+  'submitted',
+  'working',
+  'input-required',
+  'auth-required',
+  'completed',
+  'failed',
+  'canceled',
+  'rejected',
+] as const;
+export type RemoteState = (typeof STATES)[number];
+
+export type A2aNews =
+  | { readonly kind: 'task'; readonly id: string; readonly state: RemoteState }
+  /** The agent has replied with a message instead of a task. */
+  | { readonly kind: 'message' }
+  /** `isTaskUnknown`: the error is TaskNotFound of the JSON-RPC binding. */
+  | { readonly kind: 'error'; readonly isTaskUnknown: boolean };
+
+const TASK_NOT_FOUND = -32_001;
+
+/** Whether the agent is working on a task in this state. In all others it is done, or waits for its caller. */
+export function isActive(state: RemoteState): boolean {
+  return state === 'submitted' || state === 'working';
+}
+
+/** Whether the task can never continue. */
+export function isTerminal(state: RemoteState): boolean {
+  return !isActive(state) && state !== 'input-required' && state !== 'auth-required';
+}
+
+/** Undefined for an artifact, and for bytes that are not A2A. Never throws. */
+export function readNews(bytes: Buffer): A2aNews | undefined {
+  const value = parseJsonText(bytes.toString());
+  if (!isMap(value)) return undefined;
+  if (isMap(value.error)) return { kind: 'error', isTaskUnknown: value.error.code === TASK_NOT_FOUND };
+  const result = isMap(value.result) ? value.result : value;
+  const payload = [result.task, result.statusUpdate, result.status_update, result.message, result.msg].find(
+    isMap,
+  );
+  return toNews(payload ?? result);
+}
+
+function toNews(payload: Readonly<Record<string, unknown>>): A2aNews | undefined {
+  if (!isMap(payload.status))
+    return typeof (payload.messageId ?? payload.message_id) === 'string' ? { kind: 'message' } : undefined;
+  const id = toId(payload.taskId ?? payload.task_id ?? payload.id);
+  const state = toState(payload.status.state);
+  return id === undefined || state === undefined ? undefined : { kind: 'task', id, state };
+}
+
+/** Takes `input-required` and `TASK_STATE_INPUT_REQUIRED`. HTTP+JSON of 0.3 writes CANCELLED. */
+function toState(value: unknown): RemoteState | undefined {
+  if (typeof value !== 'string') return undefined;
+  const name = value.replace('TASK_STATE_', '').replace('LLED', 'LED').replace('_', '-').toLowerCase();
+  return STATES.find((state) => state === name);
+}

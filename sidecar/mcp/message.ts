@@ -1,0 +1,140 @@
+// The JSON-RPC messages that an MCP client sends, in any revision and over any transport.
+
+import { UNREADABLE_ARGS } from '../../core/call/call.ts';
+import { isMap } from '../../core/common/plain-value.ts';
+import type { Steps } from '../../runtime/slices.ts';
+import { foldKey, type JsonBody } from '../protocol/http/json-body.ts';
+import { STEP_BYTES } from '../protocol/json/json-outline.ts';
+
+type JsonMap = Readonly<Record<string, unknown>>;
+
+export type McpId = string | number;
+
+export type McpMessage = {
+  /** The id of a request; undefined for notifications and responses, which get no reply. */
+  readonly id: McpId | undefined;
+  /** '' for a response. */
+  readonly method: string;
+  /** Empty if the message has none. */
+  readonly params: JsonMap;
+  /** Both undefined unless it calls a tool. */
+  readonly tool: string | undefined;
+  readonly args: JsonMap | undefined;
+};
+
+/** One message, or a batch of them (revision 2025-03-26). */
+export type McpBody = { readonly isBatch: boolean; readonly messages: readonly McpMessage[] };
+
+export type ReadMcp =
+  | { readonly kind: 'mcp'; readonly body: McpBody }
+  /** JSON in which no server finds a message. */
+  | { readonly kind: 'other' }
+  /** A server might parse other messages from it than the sidecar does. */
+  | { readonly kind: 'unreadable' };
+
+/** Each message in a batch costs a decision, and may get a reply of several kilobytes. */
+export const MAX_BATCH = 100;
+
+const MESSAGE_KEYS: ReadonlySet<string> = new Set(['jsonrpc', 'method', 'params']);
+const RPC_KEYS: ReadonlySet<string> = new Set([...MESSAGE_KEYS, 'id', 'result', 'error']);
+const CALL_KEYS: ReadonlySet<string> = new Set(['name', 'arguments']);
+const EMPTY: JsonMap = {};
+
+/** Methods for discovery, for maintaining the connection, and for tracking a call that was already counted. */
+const FREE_METHOD =
+  /^(?:|initialize|ping|server\/discover|logging\/setLevel|(?:tools|prompts|resources|resources\/templates)\/list|resources\/(?:un)?subscribe|subscriptions\/listen|(?:notifications|tasks)\/.+)$/;
+
+/** The string `tools/call` in any letter case and JSON escape. */
+const CALL_METHOD = new RegExp(
+  Array.from('"tools/call"', (letter) => {
+    const codes = [letter, letter.toUpperCase()].map((each) => each.charCodeAt(0).toString(16));
+    return `(?:\\\\?${letter}|\\\\u00(?:${codes.join('|')}))`;
+  }).join(''),
+  'i',
+);
+/** The length of that string if every character is escaped. */
+const MAX_CALL_METHOD_LENGTH = 6 * '"tools/call"'.length;
+
+/**
+ * Reads the messages in a body. `json` is undefined if the body could not be parsed. Unknown methods and fields are
+ * accepted.
+ */
+export function readMcp(json: JsonBody | undefined): ReadMcp {
+  if (json === undefined) return { kind: 'unreadable' };
+  const { value, repeatDepth } = json;
+  const isBatch = Array.isArray(value);
+  const items: readonly unknown[] = isBatch ? value : [value];
+  if (!items.some(mayBeMessage)) return { kind: 'other' };
+  const paramsDepth = isBatch ? 3 : 2;
+  if (items.length > MAX_BATCH || repeatDepth <= paramsDepth) return { kind: 'unreadable' };
+  const messages = items.map((item) => toMessage(item, Number.isFinite(repeatDepth)));
+  return messages.every((message) => message !== undefined)
+    ? { kind: 'mcp', body: { isBatch, messages } }
+    : { kind: 'unreadable' };
+}
+
+/** Whether the message counts against no limit. */
+export function isFree({ method }: McpMessage): boolean {
+  return FREE_METHOD.test(method);
+}
+
+/** Whether a message or batch has only JSON-RPC 2.0 fields, so that none could be an argument of a plain tool. */
+export function isOnlyRpc(value: unknown): boolean {
+  return [value]
+    .flat()
+    .every(
+      (item) =>
+        isMap(item) &&
+        item.jsonrpc === '2.0' &&
+        ('method' in item || 'id' in item) &&
+        Object.keys(item).every((key) => RPC_KEYS.has(key)),
+    );
+}
+
+/** Whether a body that cannot be parsed contains the method name `tools/call`. */
+export function* findToolCall(bytes: Buffer): Steps<boolean> {
+  let text = '';
+  for (let at = 0; at < bytes.length; at += STEP_BYTES) {
+    // With the zero bytes removed, ASCII is the same in every Unicode encoding.
+    text =
+      text.slice(-MAX_CALL_METHOD_LENGTH) +
+      withoutZeros(bytes.subarray(at, at + STEP_BYTES)).toString('latin1');
+    if (CALL_METHOD.test(text)) return true;
+    yield;
+  }
+  return false;
+}
+
+/** The id of a request or response; undefined for anything else. */
+export function idOf(message: unknown): McpId | undefined {
+  const id = isMap(message) ? message.id : undefined;
+  return typeof id === 'string' || typeof id === 'number' ? id : undefined;
+}
+
+function withoutZeros(bytes: Buffer): Buffer {
+  if (!bytes.includes(0)) return bytes;
+  const kept = Buffer.allocUnsafe(bytes.length);
+  let length = 0;
+  for (let at = 0; at < bytes.length; at++) if (bytes[at] !== 0) kept[length++] = bytes[at] ?? 0;
+  return kept.subarray(0, length);
+}
+
+function mayBeMessage(item: unknown): boolean {
+  return isMap(item) && ('jsonrpc' in item || Object.keys(item).some((key) => foldKey(key) === 'method'));
+}
+
+function toMessage(item: unknown, hasRepeats: boolean): McpMessage | undefined {
+  if (!isMap(item) || hasLookAlike(item, MESSAGE_KEYS)) return undefined;
+  const { method = '' } = item;
+  if (typeof method !== 'string') return undefined;
+  const id = method === '' ? undefined : idOf(item);
+  const params = isMap(item.params) ? item.params : EMPTY;
+  if (foldKey(method) !== 'tools/call') return { id, method, params, tool: undefined, args: undefined };
+  if (typeof params.name !== 'string' || hasLookAlike(params, CALL_KEYS)) return undefined;
+  const args = params.arguments ?? EMPTY;
+  return { id, method, params, tool: params.name, args: isMap(args) && !hasRepeats ? args : UNREADABLE_ARGS };
+}
+
+function hasLookAlike(map: JsonMap, names: ReadonlySet<string>): boolean {
+  return Object.keys(map).some((key) => !names.has(key) && names.has(foldKey(key)));
+}

@@ -1,0 +1,182 @@
+// The readers of tool bodies and MCP messages, against JSON.parse.
+
+import fc from 'fast-check';
+import { describe, expect, it } from 'vitest';
+import { atOnce } from '../../../runtime/slices.ts';
+import { contradictsBody } from '../../../sidecar/mcp/headers.ts';
+import { findToolCall, readMcp } from '../../../sidecar/mcp/message.ts';
+import { editLists } from '../../../sidecar/mcp/results.ts';
+import { MAX_KEYS, readJson } from '../../../sidecar/protocol/http/json-body.ts';
+import { parseJson } from '../../../sidecar/protocol/json/json.ts';
+import { MessageStream } from '../../../sidecar/response/message-stream.ts';
+import { damaged } from '../../damaged-text.ts';
+import { rpcResult, toolCall } from '../../mcp/messages.ts';
+import { inPieces } from '../protocol/cuts.ts';
+
+const anyValue = fc.jsonValue({ maxDepth: 3 });
+const toolLists = fc.array(fc.record({ name: fc.constantFrom('hidden', 'shown'), schema: anyValue }));
+const pieceBytes = fc.integer({ min: 1, max: 80 });
+const hide = (message: Buffer): Buffer => editLists(message, (name) => name === 'hidden');
+
+function pass(stream: MessageStream, text: string, bytes: number): string {
+  return Buffer.concat([
+    ...inPieces(Buffer.from(text), bytes).map((piece) => stream.push(piece)),
+    stream.flush(),
+  ]).toString();
+}
+
+describe('readJson', () => {
+  it('reads what JSON.parse reads, and nothing else', () => {
+    fc.assert(
+      fc.property(damaged(fc.json({ maxDepth: 5 })), (text) => {
+        expect(readJson(Buffer.from(text))?.value).toEqual(parseJson(Buffer.from(text)));
+      }),
+    );
+  });
+
+  it('builds no document with more keys than its bound', () => {
+    const withKeys = (count: number): Buffer => Buffer.from(`[${'{"a":1},'.repeat(count)}0]`);
+    expect(readJson(withKeys(MAX_KEYS))).toBeDefined();
+    expect(readJson(withKeys(MAX_KEYS + 1))).toBeUndefined();
+  });
+
+  it('finds a key that stands twice, at any depth and in any spelling', () => {
+    fc.assert(
+      fc.property(
+        fc.constantFrom('ks', 'KS', '\\u006bs', '\u212a\u017f'),
+        anyValue,
+        fc.nat(9),
+        (key, value, depth) => {
+          const text = `${'['.repeat(depth)}{"ks":${JSON.stringify(value)},"${key}":1}${']'.repeat(depth)}`;
+          expect(readJson(Buffer.from(text))?.repeatDepth).toBe(depth + 1);
+        },
+      ),
+    );
+  });
+});
+
+describe('readMcp', () => {
+  it('finds the tool that a server would call, or says that it cannot read the body', () => {
+    const calls = fc.tuple(fc.string(), anyValue).map(([name, value]) => toolCall(name, { value }));
+    fc.assert(
+      fc.property(damaged(fc.oneof(calls, fc.json())), (text) => {
+        const read = readMcp(readJson(Buffer.from(text)));
+        if (read.kind === 'unreadable' || JSON.parse(text)?.method !== 'tools/call') return;
+        expect(read).toMatchObject({ body: { messages: [{ tool: JSON.parse(text).params.name }] } });
+      }),
+    );
+  });
+});
+
+describe('findToolCall', () => {
+  it('finds the method in any letter case, escape and encoding', () => {
+    const spellingsOf = (letter: string) =>
+      fc.constantFrom(
+        ...[letter, letter.toUpperCase()].flatMap((each) => [
+          each,
+          `\\u00${each.charCodeAt(0).toString(16)}`,
+        ]),
+      );
+    const methods = fc.tuple(...[...'tools/call'].map(spellingsOf)).map((letters) => letters.join(''));
+    fc.assert(
+      fc.property(methods, fc.constantFrom('utf8', 'utf16le'), fc.string(), (method, encoding, before) => {
+        expect(atOnce(findToolCall(Buffer.from(`${before}"${method}"`, encoding)))).toBe(true);
+      }),
+    );
+  });
+});
+
+describe('contradictsBody', () => {
+  it('reads any name of a tool from base64', () => {
+    const names = fc.oneof(fc.string({ unit: 'binary' }), fc.constantFrom('a', '$&', '=?base64?YQ==?='));
+    fc.assert(
+      fc.property(names, names, (inHeader, tool) => {
+        const fields = ['mcp-name', `=?base64?${Buffer.from(inHeader).toString('base64')}?=`];
+        const message = { id: 1, method: 'tools/call', params: {}, tool, args: {} };
+        expect(contradictsBody(fields, { isBatch: false, messages: [message] })).toBe(inHeader !== tool);
+      }),
+    );
+  });
+});
+
+describe('editLists', () => {
+  it('leaves JSON valid', () => {
+    const lists = fc
+      .tuple(fc.constantFrom('tools', 'resources'), toolLists)
+      .map(([key, items]) => `[${rpcResult({ [key]: items })}]`);
+    fc.assert(
+      fc.property(damaged(lists), (text) => {
+        const edited = hide(Buffer.from(text));
+        if (parseJson(Buffer.from(text)) !== undefined) expect(parseJson(edited)).toBeDefined();
+      }),
+    );
+  });
+
+  it('hides the tools in each message of a batch', () => {
+    fc.assert(
+      fc.property(fc.array(toolLists), fc.nat(1), (lists, indent) => {
+        const toText = (all: typeof lists): string =>
+          JSON.stringify(
+            all.map((tools) => ({ result: { tools } })),
+            null,
+            indent,
+          );
+        const shown = lists.map((tools) => tools.filter(({ name }) => name === 'shown'));
+        expect(parseJson(hide(Buffer.from(toText(lists))))).toEqual(JSON.parse(toText(shown)));
+      }),
+    );
+  });
+
+  it('lists the limits once, on the last page', () => {
+    const first = Buffer.from(rpcResult({ resources: [], nextCursor: 'a' }));
+    const last = hide(Buffer.from(rpcResult({ resources: [], nextCursor: null })));
+    expect(hide(first)).toBe(first);
+    expect(parseJson(hide(last))).toMatchObject({ result: { resources: [{ uri: 'flyball://limits' }] } });
+  });
+});
+
+describe('MessageStream', () => {
+  it('passes any bytes that are not edited, however they are cut and whatever its bound', () => {
+    const texts = fc.string({
+      unit: fc.constantFrom('data:', 'id: 1', ':', '\r', '\n', '{}', 'é', '\ufeff'),
+      size: 'medium',
+    });
+    fc.assert(
+      fc.property(
+        fc.constantFrom('json', 'events'),
+        texts,
+        pieceBytes,
+        fc.nat(99),
+        (form, text, bytes, bound) => {
+          expect(pass(new MessageStream(form, hide, bound), text, bytes)).toBe(text);
+        },
+      ),
+    );
+  });
+
+  it('hides exactly the hidden tools in events of any form, and holds no event that is whole', () => {
+    fc.assert(
+      fc.property(
+        toolLists,
+        fc.constantFrom('\n', '\r', '\r\n'),
+        fc.nat(1),
+        pieceBytes,
+        (tools, end, indent, bytes) => {
+          const lines = JSON.stringify({ result: { tools } }, null, indent).split('\n');
+          const event = ['id: 1', ...lines.map((line) => `data: ${line}`), '', ''].join(end);
+          const stream = new MessageStream('events', hide, 1_000_000);
+          const out = pass(stream, event + event, bytes);
+          const data = out
+            .split('id: 1')
+            .slice(1)
+            .map((each) => JSON.parse(each.replaceAll(/^data: /gm, '')));
+          const expected = JSON.stringify({
+            result: { tools: tools.filter(({ name }) => name === 'shown') },
+          });
+          expect(data.map((each) => JSON.stringify(each))).toEqual([expected, expected]);
+          expect(stream.push(Buffer.from(event + event)).toString()).toBe(out);
+        },
+      ),
+    );
+  });
+});
