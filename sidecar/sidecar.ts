@@ -31,7 +31,7 @@ import { watchClusterSettings } from './settings/cluster-settings.ts';
 import type { SidecarSettings } from './settings/settings.ts';
 import { serveCalls, serveGrpc, serveHealth, servePage } from './side-servers.ts';
 import { type Captured, CLOSE_GRACE_MS, type ProcessContext, type SidecarParts } from './sidecar-parts.ts';
-import { openTasks } from './tasks/open-tasks.ts';
+import { openTools } from './tool-protocols.ts';
 import { openUpstreams } from './upstream/upstream-table.ts';
 import { openPersistentUsage } from './usage-store/persistent-usage.ts';
 import type { LimitsView, ViewQuery } from './views/limits-view.ts';
@@ -101,7 +101,7 @@ async function start(
   const { table, forward } = await openDestinations(settings, parts, lifecycle);
   const { upstreams, providers } = table;
   const shared = await shareForCalls(settings, parts, { ...governed, clock, lifecycle, telemetry, records });
-  const views = createOwnViews({
+  const own = createOwnViews({
     ...{ version: parts.version, governor, workload: parts.workload, clock, upstreams },
     ...{ usage: records.usage, decision: records.decision, isForwardProxy: settings.forwardProxy },
     ...{ hasHistory: (governed.person && records.history) !== undefined, namesAgent: parts.namesAgent },
@@ -110,13 +110,13 @@ async function start(
   const proxy = new HttpProxy({
     ...shared,
     meter: createModelMeter(kept.estimator, prices, settings.strictCaps),
-    ...{ prices, upstreams, providers, forward, log, own: views },
+    ...{ prices, upstreams, providers, forward, log, own },
     userTokens: parts.team?.extendTokens(userTokens) ?? userTokens,
     ...{ maxBodyBytes: settings.maxBody, signing: settings },
     ...{ runaways: governed.runaways, clientSeen: past?.clientSeen },
     person: withHistory(governed.person, records.history),
     withheld: new RecordStore(withheldFolder(settings, parts), clock, log),
-    ...openTasks(settings, control?.tasks, { clock, lifecycle, metrics, log }),
+    ...openTools(settings, control?.tasks, { ...shared, lifecycle, metrics, log, upstreams, own }),
     ...{ headersTimeoutMs: settings.headersTimeout, requestTimeoutMs: settings.requestTimeout },
     openSockets: settings.websockets === 'on' ? openSockets : undefined,
   });
@@ -129,14 +129,14 @@ async function start(
   await past?.start({ upstreams, control, ownPort: healthPort, hasCalled: () => activity().length > 0 });
   const { port, captured } = await serveCalls(settings, parts, { clock, lifecycle }, { proxy, table });
   forward?.checkNextHop(port);
-  const { standings } = views;
+  const { standings } = own;
   const grpc = await serveGrpc(settings, lifecycle, { ...shared, prices, upstreams, standings });
   return {
     ...{ port, captured, healthPort, grpcTarget: grpc?.target, reopenLog: records.reopenLog },
     get openCalls() {
       return proxy.openCalls + (grpc?.openCalls() ?? 0);
     },
-    ...{ usage: records.usage, limits: views.limits, decision: records.decision },
+    ...{ usage: records.usage, limits: own.limits, decision: records.decision },
     servePage: (options) => servePage(options, lifecycle, { ...governed, parts, clock, records, proxy }),
     close: () => stop(settings, parts, lifecycle),
   };

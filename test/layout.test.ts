@@ -65,6 +65,12 @@ it.each([
   expect(upwards.map(({ text }) => text)).toEqual([]);
 });
 
+it('the proxy, the life of a call and the upstreams name no tool protocol', () => {
+  const neutral = SOURCES.filter((file) => /^sidecar\/(?:http-proxy|call|upstream)\//.test(file));
+  expect(neutral).toContain('sidecar/http-proxy/exchange.ts');
+  expect(neutral.filter((file) => /mcp|a2a/i.test(file + read(file)))).toEqual([]);
+});
+
 it('the name of an exported type or class has one meaning', () => {
   const exported = SOURCES.flatMap((file) =>
     [...read(file).matchAll(/^export (?:abstract )?(?:type|interface|class) (\w+)/gm)].map(([, name]) => ({

@@ -1,5 +1,5 @@
 // Sends the messages of a stdio server to a sidecar for a decision. The server side is
-// sidecar/http-proxy/stdio-route.ts.
+// sidecar/mcp/stdio-route.ts.
 
 import { type IncomingMessage, request } from 'node:http';
 import { buffer } from 'node:stream/consumers';

@@ -1,7 +1,8 @@
 // How long simulated calls may be held. A decision log does not record the client of a call or its timeout.
 
 import type { Call } from '../../core/call/call.ts';
-import { holdOf, MCP_HOLD } from '../../sidecar/http-proxy/caller.ts';
+import { holdOf } from '../../sidecar/http-proxy/caller.ts';
+import { MCP_HOLD } from '../../sidecar/mcp/protocol.ts';
 import type { Caller } from './simulated-sidecar.ts';
 
 /** The default timeout that the SDKs of OpenAI and Anthropic announce. */

@@ -6,23 +6,27 @@ import type { Delegation, Payer } from '../../core/call/delegation.ts';
 import { hashString } from '../../core/common/hash-string.ts';
 import { unavailable } from '../../core/decide/deny.ts';
 import type { Denial } from '../../core/denial/denial.ts';
-import { NO_CONTENT } from '../http-proxy/caller.ts';
-import type { CallEnd, ForwardedCall } from '../http-proxy/forwarded-call.ts';
-import type { CallRelay } from '../http-proxy/forwarding.ts';
-import type { ProxiedRequest } from '../http-proxy/proxied-request.ts';
-import type { ProxyContext } from '../http-proxy/proxy-context.ts';
+import type { Governor } from '../call/governor.ts';
+import { NO_FACTS } from '../http-proxy/caller.ts';
+import type { CallEnd, CallRelay, ForwardedCall } from '../http-proxy/forwarded-call.ts';
+import type { ToolHead } from '../http-proxy/tool-protocol.ts';
 import type { OutgoingRequest, ResponseHandler, Transfer } from '../http1/dispatcher.ts';
 import { fieldValue, withoutFields } from '../http1/fields.ts';
 import { taskCallerOf } from '../tasks/task-caller.ts';
 import type { Upstream } from '../upstream/upstream.ts';
-import { type A2aNews, isActive, isTerminal } from './answer.ts';
-import type { OpenDelegation } from './delegations.ts';
-import { NewsReader } from './news-reader.ts';
-import { RemoteAgent } from './remote-agent.ts';
-import type { A2aRequest } from './request.ts';
+import { type A2aNews, isActive, isTerminal, NewsReader } from './answer.ts';
+import type { Delegations, OpenDelegation } from './delegations.ts';
+import { RemoteAgent, type RemoteTasks } from './remote-task.ts';
+import { type A2aRequest, ENDPOINTS, toEndpoint } from './request.ts';
 
 const NOT_STORED =
   'The control plane cannot store who pays for this message, and the called agent must not spend without that.';
+
+export type RelayContext = {
+  readonly governor: Governor;
+  readonly delegations: Delegations;
+  readonly remoteTasks: RemoteTasks;
+};
 
 /** An allowed request. */
 type RelayedRequest = {
@@ -34,20 +38,20 @@ type RelayedRequest = {
 
 /** Undefined unless the request is a message, or is about one task. `call` is its allowed call, if it makes one. */
 export function toRelay(
-  context: ProxyContext,
-  request: ProxiedRequest,
+  context: RelayContext,
+  head: ToolHead,
+  a2a: A2aRequest,
   call: Call | undefined,
 ): CallRelay | undefined {
-  const { a2a, upstream, verifiedUser } = request;
-  if (a2a?.operation === 'task') return new AgentRelay(context, { a2a, upstream, callers: undefined });
-  if (a2a?.operation !== 'send' || call === undefined) return undefined;
-  const own = request.identify({ ...NO_CONTENT, verifiedUser });
-  return new AgentRelay(context, { a2a, upstream, callers: [own, call] });
+  const { upstream } = head;
+  if (a2a.operation === 'task') return new AgentRelay(context, { a2a, upstream, callers: undefined });
+  if (a2a.operation !== 'send' || call === undefined) return undefined;
+  return new AgentRelay(context, { a2a, upstream, callers: [head.identify(NO_FACTS), call] });
 }
 
 class AgentRelay implements CallRelay {
   denial: Denial | undefined;
-  readonly #context: ProxyContext;
+  readonly #context: RelayContext;
   readonly #request: RelayedRequest;
   #delegation: OpenDelegation | undefined;
   #sent: Pick<OutgoingRequest, 'target' | 'fields'> | undefined;
@@ -55,7 +59,7 @@ class AgentRelay implements CallRelay {
   #task: Extract<A2aNews, { kind: 'task' }> | undefined;
   #isAnswered = false;
 
-  constructor(context: ProxyContext, request: RelayedRequest) {
+  constructor(context: RelayContext, request: RelayedRequest) {
     this.#context = context;
     this.#request = request;
   }
@@ -146,7 +150,7 @@ class AgentRelay implements CallRelay {
     this.#isAnswered = true;
     // Other services have tasks with a state, but no answers to messages.
     if (news.kind !== 'error' && this.#task === undefined && a2a.operation === 'send')
-      upstream.a2aEndpoints.confirm(a2a.base);
+      ENDPOINTS.confirm(upstream, toEndpoint(a2a.base));
     if (news.kind !== 'task') return;
     this.#task = news;
     this.#context.remoteTasks.see(this.#endpoint, news.id, news.state);

@@ -1,8 +1,17 @@
-// Rewrites an agent card, so that its URLs lead the client back through the sidecar.
+// Rewrites an agent card, so that its URLs lead the client back through the sidecar. A URL is changed only if it leads to
+// the same server afterwards, so no message goes to another host than the card says.
 
 import { parseJsonText } from '../../core/common/json-text.ts';
 import { isMap } from '../../core/common/plain-value.ts';
-import { toId } from './request.ts';
+import type { Log } from '../../runtime/log.ts';
+import { isLoopback } from '../../runtime/loopback.ts';
+import { RUN_PREFIX } from '../../wire/base-urls.ts';
+import type { ToolHead } from '../http-proxy/tool-protocol.ts';
+import { fieldValue } from '../http1/fields.ts';
+import { OTHER_SERVICE } from '../protocol/providers.ts';
+import type { MessageEdit } from '../response/edited-response.ts';
+import type { Upstream } from '../upstream/upstream.ts';
+import { ENDPOINTS, toEndpoint, toId } from './request.ts';
 
 type Fields = Readonly<Record<string, unknown>>;
 
@@ -64,4 +73,62 @@ function routeAll(interfaces: unknown, bindingField: string, route: CardRoute): 
     const url = route(each.url, toId(each.tenant));
     return url === undefined ? [] : [{ ...each, url }];
   });
+}
+
+const UNROUTED =
+  'no URL of an agent card is below an upstream, so its clients call the agent directly, where no limit applies: give the URL of the card to --upstream';
+
+export type CardParts = {
+  readonly upstreams: ReadonlyMap<string, Upstream>;
+  readonly log: Pick<Log, 'warn'>;
+};
+
+const WARNED = new WeakSet<Upstream>();
+
+/** The edit for the card that this request reads. Undefined if the client asks for the original. */
+export function toCardEdit({ upstreams, log }: CardParts, head: ToolHead): MessageEdit | undefined {
+  const { request, upstream, target } = head;
+  const host = fieldValue(request.fields, 'host');
+  if (host === undefined || fieldValue(request.fields, 'flyball-card') === 'original') return undefined;
+  const { run, agent, isAbsolute } = target;
+  const caller = `${run === undefined ? '' : RUN_PREFIX + run}${agent === undefined ? '' : `/@${agent}`}`;
+  return (bytes) => {
+    const card = routeCard(bytes, (url, tenant) => {
+      const path = pathTo(URL.parse(url), tenant, upstream, upstreams.values());
+      return path && `http://${host}${caller}${path}`;
+    });
+    // A client of the forward proxy reaches every URL through the sidecar. The card has only confirmed its endpoints.
+    if (isAbsolute) return bytes;
+    if (card.kind === 'unrouted' && !WARNED.has(upstream)) {
+      WARNED.add(upstream);
+      log.warn(UNROUTED, { upstream: upstream.name });
+    }
+    return card.kind === 'routed' ? card.bytes : bytes;
+  };
+}
+
+/** The path at the sidecar. The upstream that served the card is tried first. */
+function pathTo(url: URL | null, tenant: string | undefined, served: Upstream, all: Iterable<Upstream>) {
+  const upstream = url && [served, ...all].find((each) => isBelow(url, each));
+  if (!upstream) return undefined;
+  const below = url.pathname.slice(upstream.paths.base.length);
+  // The card of one server is no evidence about another.
+  if (upstream.origin === served.origin) {
+    ENDPOINTS.confirm(upstream, toEndpoint(below + url.search));
+    if (tenant !== undefined)
+      ENDPOINTS.confirm(upstream, toEndpoint(`${below.replace(/\/$/, '')}/${encodeURIComponent(tenant)}`));
+  }
+  return `/upstream/${upstream.name}${below}${url.search}`;
+}
+
+function isBelow(url: URL, { service, origin, paths }: Upstream): boolean {
+  if (service !== OTHER_SERVICE || !`${url.pathname}/`.startsWith(`${paths.base}/`)) return false;
+  if (url.origin === origin) return true;
+  const server = new URL(origin);
+  return url.protocol === server.protocol && url.port === server.port && isHere(url) && isHere(server);
+}
+
+/** Servers write the address that they listen at into their cards. */
+function isHere({ hostname }: URL): boolean {
+  return hostname === '0.0.0.0' || isLoopback(hostname.replace(/^\[(.*)\]$/, '$1'));
 }

@@ -1,96 +1,120 @@
-// Recognizes A2A among the requests to a tool server. A message stays the plain call of its path that it would be
-// without A2A, so policies on that path keep their meaning. Reads are free (ADR 60).
+// A2A as a protocol of tool servers. A message stays the plain call of its path that it would be without A2A, so
+// policies on that path keep their meaning. Reads are free (ADR 60).
 
-import type { Call } from '../../core/call/call.ts';
-import { type CallCost, createRequestCost, STRENGTHS } from '../../core/call/cost.ts';
+import { type CallCost, STRENGTHS } from '../../core/call/cost.ts';
 import { UNIT_INDEX } from '../../core/call/unit.ts';
 import { isMap } from '../../core/common/plain-value.ts';
-import type { Governor } from '../call/governor.ts';
-import { fieldValue } from '../http1/fields.ts';
-import type { RequestHead } from '../http1/head.ts';
+import type {
+  ToolBody,
+  ToolHead,
+  ToolMessage,
+  ToolProtocol,
+  ToolRequest,
+} from '../http-proxy/tool-protocol.ts';
 import type { JsonBody } from '../protocol/http/json-body.ts';
-import type { A2aEndpoints } from './endpoints.ts';
+import type { CallFacts } from '../protocol/protocol.ts';
+import type { TaskStorage } from '../tasks/store/task-records.ts';
+import type { Tasks } from '../tasks/tasks.ts';
+import { type RelayContext, toRelay } from './agent-relay.ts';
+import { type CardParts, toCardEdit } from './card.ts';
+import { Delegations } from './delegations.ts';
+import { RemoteTasks } from './remote-task.ts';
 import {
-  type A2aHead,
   type A2aRequest,
+  ENDPOINTS,
   readRestRequest,
   readRpcRequest,
+  toA2aDenialResponse,
+  toA2aHead,
+  toEndpoint,
   toUnreadMessage,
   withParams,
 } from './request.ts';
 
+/** `sharedTasks` is the task storage of the control plane, if there is one. */
+export type A2aParts = CardParts &
+  Pick<RelayContext, 'governor'> & { readonly tasks: Tasks; readonly sharedTasks: TaskStorage | undefined };
+
+const WORD = /(?<![a-z])a2a(?![a-z])/i;
 const PUBLIC_CARD = /\/\.well-known\/[^/]+$/;
 
-const REQUEST = {
-  cost: createRequestCost(),
-  metering: 'complete',
-  maxHoldMs: 0,
-  callerHash: () => 0,
-} as const;
+export function createA2a(parts: A2aParts): ToolProtocol {
+  const delegations = new Delegations(parts.sharedTasks, parts.tasks.clock);
+  const context = { ...parts, delegations, remoteTasks: new RemoteTasks(parts.tasks) };
+  return {
+    needsBody: mayBeMessage,
+    read: (head, body) => read(context, head, body),
+    denialFormatOf: (request, path) => {
+      const head = toA2aHead(request, path, '');
+      if (head.version === undefined) return undefined;
+      return (...denied) => toA2aDenialResponse(readRestRequest(head) ?? toUnreadMessage(head), ...denied);
+    },
+    findDelegation: (baggage, found) => delegations.verify(baggage, found),
+  };
+}
 
-/** One request to a tool server, seen as A2A. */
-export class A2aCall {
-  readonly #endpoints: A2aEndpoints;
-  readonly #head: A2aHead;
-  readonly #rest: A2aRequest | undefined;
+/** A POST to any path may be a message if the upstream's name or URL contains "a2a", or it has an endpoint. */
+function mayBeMessage({ request, upstream, target, query }: ToolHead): boolean {
+  if (request.method !== 'POST') return false;
+  const head = toA2aHead(request, target.path, query);
+  const isAgent = ENDPOINTS.has(upstream) || WORD.test(upstream.description || upstream.name);
+  return isAgent || head.version !== undefined || readRestRequest(head)?.operation === 'send';
+}
 
-  constructor(endpoints: A2aEndpoints, { method, fields }: RequestHead, path: string, query: string) {
-    this.#endpoints = endpoints;
-    this.#head = { method, path, query, version: fieldValue(fields, 'a2a-version') };
-    this.#rest = readRestRequest(this.#head);
-  }
+/** A call of the path that has a session, or a read that may be free. */
+function read(context: RelayContext & CardParts, head: ToolHead, body?: ToolBody): ToolRequest | undefined {
+  const request = parse(head, body?.json);
+  if (request === undefined) return undefined;
+  const facts = head.toPlain(body);
+  const message: ToolMessage = {
+    toDenialResponse: (...denied) => toA2aDenialResponse(request, ...denied),
+    toCost: (cost) => toCost(request, cost),
+    toRelay: (call) => toRelay(context, head, request, call),
+  };
+  const calls = isFree(head, request, facts) ? [] : [{ ...facts, session: request.contextId }];
+  return { calls, message, edit: request.operation === 'card' ? toCardEdit(context, head) : undefined };
+}
 
-  /** The request as far as its head shows it, for the format of a denial. Undefined if it does not claim to be A2A. */
-  get claimed(): A2aRequest | undefined {
-    return this.#head.version === undefined ? undefined : (this.#rest ?? toUnreadMessage(this.#head));
-  }
+/** The request, if it is A2A. `json` is undefined if there is no body, or it was not read or cannot be parsed. */
+function parse(
+  { request, upstream, target: { path }, query }: ToolHead,
+  json?: JsonBody,
+): A2aRequest | undefined {
+  const head = toA2aHead(request, path, query);
+  const rest = readRestRequest(head);
+  if (rest?.operation === 'send') return withParams(rest, json?.value);
+  const isPost = request.method === 'POST';
+  const rpc = isPost && json !== undefined ? readRpcRequest(head, json) : undefined;
+  if (rpc?.operation === 'send') return rpc;
+  const isAmbiguous = json === undefined || !isMap(json.value) || json.repeatDepth <= 2;
+  if (isPost && isAmbiguous && ENDPOINTS.has(upstream, toEndpoint(path + query)))
+    return toUnreadMessage(head);
+  const found = rest ?? (isAmbiguous ? undefined : rpc);
+  if (found === undefined) return undefined;
+  const isOfEndpoint = ENDPOINTS.has(upstream, toEndpoint(found.base));
+  // Other services have `/tasks` too.
+  return isOfEndpoint || head.version !== undefined || PUBLIC_CARD.test(path)
+    ? { ...found, isOfEndpoint }
+    : undefined;
+}
 
-  /** Whether the body must be read, because it may be a message. */
-  get needsBody(): boolean {
-    const { method, version } = this.#head;
-    return (
-      method === 'POST' &&
-      (version !== undefined || this.#endpoints.isAgent || this.#rest?.operation === 'send')
-    );
-  }
-
-  /** The request, if it is A2A. `json` is undefined if there is no body, or it was not read or cannot be parsed. */
-  read(json: JsonBody | undefined): A2aRequest | undefined {
-    const { method, path, query, version } = this.#head;
-    if (this.#rest?.operation === 'send') return withParams(this.#rest, json?.value);
-    const rpc = method === 'POST' && json !== undefined ? readRpcRequest(this.#head, json) : undefined;
-    if (rpc?.operation === 'send') return rpc;
-    const isAmbiguous = json === undefined || !isMap(json.value) || json.repeatDepth <= 2;
-    if (method === 'POST' && isAmbiguous && this.#endpoints.has(path + query))
-      return toUnreadMessage(this.#head);
-    const read = this.#rest ?? (isAmbiguous ? undefined : rpc);
-    if (read === undefined) return undefined;
-    const isOfEndpoint = this.#endpoints.has(read.base);
-    // Other services have `/tasks` too.
-    return isOfEndpoint || version !== undefined || PUBLIC_CARD.test(path)
-      ? { ...read, isOfEndpoint }
-      : undefined;
-  }
-
-  /**
-   * Whether the request makes no call. That needs the server's word that it speaks A2A there, and no policy that names
-   * the path or forbids it. A stop forbids no such read: the client must be able to see its task end. The public card
-   * is free without that word, and so not under a stop: any server can be asked for one.
-   */
-  isFree(request: A2aRequest, governor: Governor, toCall: () => Call): boolean {
-    const { path, query } = this.#head;
-    const isOwnCard = request.base === '' && query === '' && PUBLIC_CARD.test(path);
-    if (request.operation === 'send' || !(isOwnCard || request.isOfEndpoint)) return false;
-    const call = toCall();
-    if (!request.isOfEndpoint && governor.stops.find(call) !== undefined) return false;
-    const { chain } = governor.check({ ...REQUEST, call });
-    return chain !== undefined && chain.forbiddenBy === undefined && chain.zeros.length === 0;
-  }
+/**
+ * Whether the request makes no call. That needs the server's word that it speaks A2A there, and no policy that names
+ * the path or forbids it. A stop forbids no such read: the client must be able to see its task end. The public card is
+ * free without that word, and so not under a stop: any server can be asked for one.
+ */
+function isFree(head: ToolHead, { operation, base, isOfEndpoint }: A2aRequest, facts: CallFacts): boolean {
+  const isOwnCard = base === '' && head.query === '' && PUBLIC_CARD.test(head.target.path);
+  if (operation === 'send' || !(isOwnCard || isOfEndpoint) || head.isPathNamed) return false;
+  const call = head.identify(facts);
+  if (!isOfEndpoint && head.governor.stops.find(call) !== undefined) return false;
+  const chain = head.chainOf(call);
+  return chain !== undefined && chain.forbiddenBy === undefined && chain.zeros.length === 0;
 }
 
 /** A read that counts as a call takes no slot, because the task that it reads may have the last one. */
-export function toA2aCost(request: A2aRequest | undefined, cost: CallCost): CallCost {
-  if (request?.isOfEndpoint !== true || request.operation === 'send') return cost;
+function toCost({ isOfEndpoint, operation }: A2aRequest, cost: CallCost): CallCost {
+  if (!isOfEndpoint || operation === 'send') return cost;
   const less = Array.from(cost);
   for (const block of STRENGTHS) less[block + UNIT_INDEX.Concurrency] = 0;
   return less;

@@ -15,9 +15,12 @@ import {
 } from '../../core/task/task.ts';
 import type { StoredTask } from '../../core/task/task-store.ts';
 import { pollIntervalMs } from '../../core/task/task-text.ts';
+import { NO_BYTES } from '../http1/body-piece.ts';
+import type { Dispatcher, OutgoingRequest } from '../http1/dispatcher.ts';
+import { withoutFields } from '../http1/fields.ts';
 import type { OpenTask, Tasks } from '../tasks/tasks.ts';
-import { type A2aNews, isTerminal, type RemoteState } from './answer.ts';
-import type { RemoteAgent } from './remote-agent.ts';
+import { type A2aNews, isTerminal, NewsReader, type RemoteState } from './answer.ts';
+import type { A2aRequest } from './request.ts';
 
 /** The call of the message. */
 export type RemoteCall = Pick<TaskPlan, 'caller' | 'upstream' | 'tool'> & {
@@ -53,7 +56,7 @@ const TOO_OLD: TaskEnding = { state: 'failed', executed: null, reason: 'UPSTREAM
  * Our task may end before the call does. After a cancellation the call stays open until the agent has obeyed, so that
  * cancelling gains no slot.
  */
-export class RemoteTask implements OpenTask {
+class RemoteTask implements OpenTask {
   readonly unstoredEnd = undefined;
   readonly #tasks: Tasks;
   readonly #call: RemoteCall;
@@ -206,5 +209,125 @@ export class RemoteTask implements OpenTask {
     this.#done();
     this.#done = undefined;
     if (this.#stored.revision > 0) this.#ended(this.#stored);
+  }
+}
+
+/** The most ended tasks that this process leaves in the store. No caller has asked for them, and others need the room. */
+const MAX_ENDED = 250;
+
+/** The tasks of other agents that this process follows. */
+export class RemoteTasks {
+  readonly #tasks: Tasks;
+  /** By endpoint and remote id. Each message to a task is a call of its own. */
+  readonly #followed = new Map<string, Set<RemoteTask>>();
+  /** Oldest first. */
+  readonly #ended: StoredTask[] = [];
+
+  constructor(tasks: Tasks) {
+    this.#tasks = tasks;
+  }
+
+  /** Keeps the call open while the task is active. If this process can take no more tasks, it is settled at once. */
+  follow(endpoint: string, call: RemoteCall): void {
+    const key = `${endpoint}\n${call.remoteId}`;
+    const same = this.#followed.get(key) ?? new Set();
+    const settle = (isOver: boolean): void => {
+      same.delete(task);
+      if (same.size === 0) this.#followed.delete(key);
+      call.settle(isOver);
+    };
+    const task = new RemoteTask(this.#tasks, { ...call, settle }, (stored) => this.#keep(stored));
+    this.#followed.set(key, same.add(task));
+    if (!task.start()) settle(false);
+  }
+
+  /** Takes a state that an agent reports to a client. So the slot is free when the client learns of the end. */
+  see(endpoint: string, remoteId: string, state: RemoteState): void {
+    for (const task of [...(this.#followed.get(`${endpoint}\n${remoteId}`) ?? [])]) task.see(state);
+  }
+
+  #keep(ended: StoredTask): void {
+    const oldest = this.#ended.push(ended) > MAX_ENDED ? this.#ended.shift() : undefined;
+    // A record that cannot be removed expires.
+    if (oldest !== undefined) this.#tasks.records.write('remove', oldest).catch(() => undefined);
+  }
+}
+
+const TIMEOUT_MS = 10_000;
+
+/** The headers that describe the message, not its sender. */
+const OF_MESSAGE = [
+  ...['accept', 'content-type', 'content-encoding', 'content-md5', 'content-digest', 'digest'],
+  ...['idempotency-key', 'baggage', 'traceparent', 'tracestate'],
+];
+
+const METHODS = {
+  get: { current: 'GetTask', legacy: 'tasks/get' },
+  cancel: { current: 'CancelTask', legacy: 'tasks/cancel' },
+} as const;
+
+/**
+ * The sidecar as the client of an agent: it reads and cancels a task, in the binding and with the credentials of the
+ * message that began it. These requests are under no limit.
+ */
+export class RemoteAgent {
+  readonly #dispatcher: Dispatcher;
+  readonly #message: A2aRequest;
+  readonly #target: string;
+  readonly #fields: readonly string[];
+
+  /** `sent` is the message as the agent got it. Its body is not kept. */
+  constructor(dispatcher: Dispatcher, message: A2aRequest, sent: Pick<OutgoingRequest, 'target' | 'fields'>) {
+    this.#dispatcher = dispatcher;
+    this.#message = message;
+    this.#target = sent.target;
+    const json = ['accept', 'application/json', 'content-type', 'application/json'];
+    this.#fields = [...withoutFields(sent.fields, OF_MESSAGE), ...json];
+  }
+
+  /** Resolves to what the agent says; undefined if it gives no answer that can be read. Never rejects. */
+  ask(verb: keyof typeof METHODS, taskId: string): Promise<A2aNews | undefined> {
+    const request = { fields: this.#fields, headMs: TIMEOUT_MS, idleTimeoutMs: TIMEOUT_MS };
+    return new Promise((resolve) => {
+      let reader: NewsReader | undefined;
+      const end = (news?: A2aNews): void => {
+        clearTimeout(deadline);
+        resolve(news);
+        transfer.abort();
+      };
+      // The timeouts of a transfer do not end an answer that trickles.
+      const deadline = setTimeout(end, 2 * TIMEOUT_MS).unref();
+      const later = (news?: A2aNews): void => queueMicrotask(() => end(news));
+      const transfer = this.#dispatcher.dispatch(
+        { ...request, ...this.#toRequest(verb, taskId) },
+        {
+          onSent: () => undefined,
+          onHead: (head) => {
+            if (head.status === 404) later({ kind: 'error', isTaskUnknown: true });
+            else reader = new NewsReader(head, later);
+          },
+          onData: (data) => reader?.push(data),
+          onEnd: (data) => {
+            reader?.end(data);
+            later();
+          },
+          onError: () => later(),
+        },
+      );
+    });
+  }
+
+  #toRequest(verb: keyof typeof METHODS, id: string): Pick<OutgoingRequest, 'method' | 'target' | 'body'> {
+    const { binding, isLegacy, tenant } = this.#message;
+    if (binding === 'JSONRPC') {
+      const params = { id, tenant, ...(verb === 'get' && { historyLength: 0 }) };
+      const rpc = { jsonrpc: '2.0', id: 1, method: METHODS[verb][isLegacy ? 'legacy' : 'current'], params };
+      return { method: 'POST', target: this.#target, body: Buffer.from(JSON.stringify(rpc)) };
+    }
+    const [path = '', ...query] = this.#target.split('?');
+    const task = `${path.replace(/\/[^/]+\/?$/, '')}/tasks/${encodeURIComponent(id)}`;
+    if (verb === 'cancel')
+      return { method: 'POST', target: [`${task}:cancel`, ...query].join('?'), body: Buffer.from('{}') };
+    return { method: 'GET', target: `${task}?${[...query, 'historyLength=0'].join('&')}`, body: NO_BYTES };
   }
 }

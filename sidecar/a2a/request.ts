@@ -1,7 +1,16 @@
-// Reads an A2A request: protocol 1.0 and 0.3, in the bindings JSON-RPC and HTTP+JSON.
+// Reads an A2A request and denies it: protocol 1.0 and 0.3, in the bindings JSON-RPC and HTTP+JSON.
 
 import { isMap } from '../../core/common/plain-value.ts';
+import { toBackpressure } from '../../core/denial/backpressure.ts';
+import type { Denial } from '../../core/denial/denial.ts';
+import { DENY_CLASS_RULES, httpStatusOf } from '../../core/denial/deny-class.ts';
+import { toMessage } from '../../core/denial/message.ts';
+import { ToolEndpoints } from '../http-proxy/tool-protocol.ts';
+import { fieldValue } from '../http1/fields.ts';
+import type { RequestHead } from '../http1/head.ts';
 import type { JsonBody } from '../protocol/http/json-body.ts';
+import type { DenialContext, HttpResponse } from '../protocol/protocol.ts';
+import { renderDenial } from '../protocol/render-denial.ts';
 
 /**
  * - send: a message, with or without a stream. Only this makes the agent work.
@@ -27,7 +36,7 @@ export type A2aRequest = {
 };
 
 /** The request line, and the header `A2A-Version`. A query is '' or starts with `?`. */
-export type A2aHead = {
+type A2aHead = {
   readonly method: string;
   readonly path: string;
   readonly query: string;
@@ -68,6 +77,10 @@ const ROUTES: readonly (readonly [method: string, end: RegExp, operation: A2aOpe
 
 /** Short, and without control characters or half of a surrogate pair. */
 const ID = /^[^\p{Cc}\p{Cs}]{1,256}$/u;
+
+export function toA2aHead({ method, fields }: RequestHead, path: string, query: string): A2aHead {
+  return { method, path, query, version: fieldValue(fields, 'a2a-version') };
+}
 
 /** The request in the binding HTTP+JSON; undefined if its path is none of A2A. Other services have such paths too. */
 export function readRestRequest({ method, path, version }: A2aHead): A2aRequest | undefined {
@@ -120,4 +133,68 @@ export function toId(value: unknown): string | undefined {
 /** A request without a version is one of 0.3. */
 function isLegacy(version: string | undefined): boolean {
   return !version || version.startsWith('0');
+}
+
+/** Where servers have listed an endpoint in their card, or have responded in A2A. */
+export const ENDPOINTS = new ToolEndpoints();
+
+/** The endpoint of a `base`. Clients of 0.3 add `/v1` to the URL in the card. */
+export function toEndpoint(base: string): string {
+  return base.replace(/(?:\/v1)?\/?$/, '');
+}
+
+const INTERNAL_ERROR = -32_603;
+const TYPE = 'type.googleapis.com/google.rpc.';
+
+/**
+ * A2A has no error for limits, and counts them among its internal errors. The Python SDK drops the message and the data
+ * of any error that A2A does not name. The status is that of the deny class. The body is JSON of at most 2 KiB, and
+ * quotes only the request's id.
+ */
+export function toA2aDenialResponse(
+  request: A2aRequest,
+  denial: Denial,
+  context: DenialContext,
+): HttpResponse {
+  return renderDenial(denial, context, {
+    status: httpStatusOf(denial),
+    contentType: 'application/json',
+    headers: [],
+    toBody: (fitted) => toBody(request, fitted, context),
+  });
+}
+
+function toBody(
+  { binding, isLegacy, id }: A2aRequest,
+  denial: Denial,
+  context: DenialContext,
+): Record<string, unknown> {
+  const message = toMessage(denial);
+  const flyball = toBackpressure(denial, context);
+  if (isLegacy) {
+    const error = { code: INTERNAL_ERROR, message, data: { flyball } };
+    // In HTTP+JSON, the JavaScript SDK reads `code` and the Python SDK reads `type`.
+    return binding === 'JSONRPC' ? { jsonrpc: '2.0', id, error } : { ...error, type: 'InternalError' };
+  }
+  const details = toDetails(flyball);
+  if (binding === 'JSONRPC')
+    return { jsonrpc: '2.0', id, error: { code: INTERNAL_ERROR, message, data: details, flyball } };
+  const status = DENY_CLASS_RULES[denial.class].grpcCode;
+  return { error: { code: httpStatusOf(denial), status, message, details, flyball } };
+}
+
+function toDetails(backpressure: ReturnType<typeof toBackpressure>): object[] {
+  const { decisionId, reason, action, retryable, retryAfterMs } = backpressure;
+  const metadata = {
+    ...{ decisionId, reason, action, class: backpressure.class, retryable: String(retryable) },
+    ...(retryAfterMs !== null && { retryAfterMs: String(retryAfterMs) }),
+  };
+  const info = {
+    '@type': `${TYPE}ErrorInfo`,
+    reason: 'INTERNAL_ERROR',
+    domain: 'a2a-protocol.org',
+    metadata,
+  };
+  if (retryAfterMs === null) return [info];
+  return [info, { '@type': `${TYPE}RetryInfo`, retryDelay: `${retryAfterMs / 1_000}s` }];
 }

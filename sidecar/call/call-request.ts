@@ -14,6 +14,8 @@ export type CallRequest = Omit<DecideRequest, 'callerHash' | 'countedBy' | 'term
   readonly review?: ModelReview;
   /** Path and query of a plain HTTP call. A person's approval covers them too. */
   readonly target?: string | undefined;
+  /** See `CallFacts.whyAlsoPlain`. */
+  readonly whyAlsoPlain?: string | undefined;
   /**
    * The longest total wait for a person and for limits, in milliseconds. Omitted if the client's timeout is unknown.
    */

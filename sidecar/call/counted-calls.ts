@@ -1,5 +1,5 @@
 // Remembers tool calls that were counted in a model's response, so that they are not counted again when they arrive
-// over MCP, HTTP or gRPC.
+// over HTTP or gRPC.
 
 import { type Call, UNKNOWN, UNREADABLE_ARGS } from '../../core/call/call.ts';
 import type { LimitRule } from '../../core/policy/plan.ts';

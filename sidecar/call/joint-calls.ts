@@ -23,22 +23,18 @@ export type JointPlan =
 /** A bucket of an enforced limit. `id` is the same for all calls that spend from it. */
 type Bucket = { readonly id: string; readonly rule: LimitRule };
 
-/**
- * The calls' total demand on one bucket. `call` is the first of them. `isByPath`: it includes an `isPathOfMcp` call.
- */
+/** The calls' total demand on one bucket. `call` is the first of them. `whyAlsoPlain` is that of one that adds to it. */
 type JointDemand = {
   readonly rule: LimitRule;
   readonly call: Call;
   readonly units: number;
-  readonly isByPath: boolean;
+  readonly whyAlsoPlain: string | undefined;
 };
 
 /** Units whose cost is known before the call. */
 const COUNTED: ReadonlySet<Unit> = new Set(['Requests', 'ToolCalls', 'Concurrency']);
 
 const ONE_AT_A_TIME = 'The request makes several calls at once: send them one at a time.';
-const CONNECT_AGAIN =
-  'Until the server has answered in MCP, a call also counts as one of its path: connect again, or put "mcp" into the name of the upstream.';
 
 /** Charges nothing. If one call is forbidden, the calls are decided as they are, which gives the better reason. */
 export function planJointCalls(governor: Governor, requests: readonly CallRequest[]): JointPlan {
@@ -48,11 +44,16 @@ export function planJointCalls(governor: Governor, requests: readonly CallReques
   const demands = new Map<string, JointDemand>();
   const planned = requests.map((given, at) => {
     const buckets = bucketsOf(given.call, previews[at]?.chain?.rules ?? []);
-    const request = isPathOfMcp(given.call, requests) ? withoutCharged(given, buckets, demands) : given;
+    const request = given.whyAlsoPlain ? withoutCharged(given, buckets, demands) : given;
     for (const { id, rule } of buckets) {
       const more = request.cost[chargeAtOf(rule)] ?? 0;
       const { units = 0, call = request.call } = demands.get(id) ?? {};
-      demands.set(id, { rule, call, units: units + more, isByPath: more > 0 && request !== given });
+      demands.set(id, {
+        rule,
+        call,
+        units: units + more,
+        whyAlsoPlain: more > 0 ? given.whyAlsoPlain : undefined,
+      });
     }
     return request;
   });
@@ -65,9 +66,9 @@ export function planJointCalls(governor: Governor, requests: readonly CallReques
     : { kind: 'too-many', call: excess.call, denial: denyTooMany(excess) };
 }
 
-function denyTooMany({ rule, units, isByPath }: JointDemand): Denial {
+function denyTooMany({ rule, units, whyAlsoPlain }: JointDemand): Denial {
   const { capacity } = rule.shape;
-  const detail = isByPath && units === capacity + 1 ? CONNECT_AGAIN : ONE_AT_A_TIME;
+  const detail = whyAlsoPlain && units === capacity + 1 ? whyAlsoPlain : ONE_AT_A_TIME;
   return {
     ...denial('TOO_LARGE', 'REQUEST_EXCEEDS_LIMIT', detail),
     violations: [toViolation(rule, capacity, units)],
@@ -78,12 +79,6 @@ function bucketsOf(call: Call, rules: readonly LimitRule[]): Bucket[] {
   return rules
     .filter(({ shadow }) => !shadow)
     .map((rule) => ({ id: `${rule.id}\n${keyText(keyOf(rule, call))}`, rule }));
-}
-
-/** True if the call repeats an MCP request as a plain tool call, in case its server does not speak MCP (ADR 25). */
-function isPathOfMcp({ kind, pathTool, toolNames }: Call, requests: readonly CallRequest[]): boolean {
-  const isPlain = kind === 'HTTP' && pathTool === undefined && toolNames.length > 0;
-  return isPlain && requests.some(({ call }) => call.pathTool !== undefined);
 }
 
 /** The request with a cost of 0 in each unit whose buckets are all charged by earlier calls of the request. */

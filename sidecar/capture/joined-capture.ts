@@ -90,7 +90,7 @@ class JoinedCalls implements CapturedCalls {
         : [];
     });
     this.upstreams = new Map(reached);
-    this.context = { userTokens: { header } };
+    this.context = { callers: { userTokens: { header } } };
     this.#log = log;
   }
 

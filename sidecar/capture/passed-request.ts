@@ -14,7 +14,7 @@ import { upstreamFailed } from '../upstream/upstream-error.ts';
 
 /** Who answers if the next hop cannot be reached, and knows the header that must not leave. */
 export type PassingPort = Pick<ForwardPort, 'deny'> & {
-  readonly context: { readonly userTokens: { readonly header: string } };
+  readonly context: { readonly callers: { readonly userTokens: { readonly header: string } } };
 };
 
 type Passage = Pick<OutgoingRequest, 'target' | 'fields'> & { readAnswer(fields: Fields): Fields };
@@ -27,7 +27,7 @@ const OF_PAGES = ['origin', 'sec-fetch-site'];
 /** To the host that the request named, without Flyball's own headers. */
 export function passOn(messages: Messages, host: Upstream, port: PassingPort): void {
   const { target, fields } = messages.request;
-  const { forwarded } = readRequestHeaders(fields, ROLES, port.context.userTokens.header);
+  const { forwarded } = readRequestHeaders(fields, ROLES, port.context.callers.userTokens.header);
   const readAnswer = (answered: Fields): Fields => readAnswerHeaders(answered).forwarded;
   pass(messages, host, { target, fields: forwarded, readAnswer }, port);
 }

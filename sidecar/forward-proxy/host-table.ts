@@ -7,7 +7,6 @@ import { providerOf } from '../../wire/base-urls.ts';
 import { denial } from '../call/denials.ts';
 import { DEFAULT_IDLE_TIMEOUT_MS } from '../http-proxy/caller.ts';
 import { unknownRoute } from '../http-proxy/http-denials.ts';
-import { McpEndpoints } from '../mcp/endpoints.ts';
 import { OTHER_SERVICE, type Provider } from '../protocol/providers.ts';
 import { createUpstream, type Upstream, type UpstreamOptions } from '../upstream/upstream.ts';
 import { CLOSED_HOST, createGuardedLookup, isClosedHost } from './address-guard.ts';
@@ -102,7 +101,7 @@ export class ProxiedHost {
       proxy: hasHop && proxy ? { ...proxy, noProxy: '' } : undefined,
     });
     // The client chose this name. If "mcp" in it made messages free, they would reach a host that a policy denies.
-    this.#upstream = { ...upstream, mcpEndpoints: new McpEndpoints(''), whyUnmetered: this.whyUnmetered };
+    this.#upstream = { ...upstream, description: '', whyUnmetered: this.whyUnmetered };
     return this.#upstream;
   }
 

@@ -15,12 +15,10 @@ import type { CallOutcome } from '../call/call-observer.ts';
 import { stopping } from '../call/denials.ts';
 import { deny, type RecordedDenial } from '../call/deny.ts';
 import { PendingCall } from '../call/pending-call.ts';
-import { holdOf, identify, NO_CONTENT, NO_FACTS } from '../http-proxy/caller.ts';
+import { holdOf, NO_FACTS, RequestCaller } from '../http-proxy/caller.ts';
 import type { TrackedRequest } from '../http-proxy/forward-front-end.ts';
-import { type RequestHeaders, readRequestHeaders } from '../http-proxy/header-pass.ts';
 import { appendLimitHeaders } from '../http-proxy/limit-headers.ts';
 import type { ProxyContext } from '../http-proxy/proxy-context.ts';
-import { type VerifiedCaller, verifyCaller } from '../http-proxy/verify-caller.ts';
 import { uptimeMs } from '../http1/connection-set.ts';
 import { toFieldLines } from '../http1/fields.ts';
 import type { Messages } from '../http1/request-handler.ts';
@@ -50,7 +48,7 @@ export class Tunnel implements TrackedRequest {
   place = 0;
   readonly #context: ProxyContext;
   readonly #given: TunnelRequest;
-  readonly #headers: RequestHeaders;
+  readonly #caller: RequestCaller;
   readonly #dialling = new AbortController();
   #pending: PendingCall | undefined;
   #allowed: AllowedCall | undefined;
@@ -63,12 +61,11 @@ export class Tunnel implements TrackedRequest {
   constructor(context: ProxyContext, given: TunnelRequest) {
     this.#context = context;
     this.#given = given;
-    const { fields } = given.messages.request;
-    this.#headers = readRequestHeaders(fields, context.headerRoles, context.userTokens.header);
+    this.#caller = new RequestCaller(context, given.messages.request, given.caller);
   }
 
   get agent(): string {
-    return this.#given.caller.agent ?? this.#context.workload.agent;
+    return this.#caller.agent;
   }
 
   get isHeld(): boolean {
@@ -80,14 +77,13 @@ export class Tunnel implements TrackedRequest {
     const { response } = this.#given.messages;
     response.keepsAlive = false;
     response.on('close', () => this.#end(this.#sides ? 'complete' : 'client-abort'));
-    verifyCaller(this.#context, this.#headers, (verified) => this.#decide(verified));
+    this.#caller.verify((denial) => this.#decide(denial ?? this.#given.host.denial));
   }
 
-  #decide(verified: VerifiedCaller): void {
+  #decide(denial: Denial | undefined): void {
     if (this.#ended === undefined) return;
     const { host, messages, pathAndQuery } = this.#given;
-    const call = this.#identify(verified);
-    const denial = verified.denial ?? host.denial;
+    const call = this.#identify();
     if (denial !== undefined) {
       this.#sendDenial(deny(this.#context, { call, denial }));
       return;
@@ -97,11 +93,11 @@ export class Tunnel implements TrackedRequest {
       connection: messages.connection,
       repeats: undefined,
     });
-    const hold = holdOf(OTHER_SERVICE, this.#headers.single);
+    const hold = holdOf(OTHER_SERVICE, this.#caller.headers.single);
     const target = host.authority + (pathAndQuery ?? '');
     const why = host.whyUnmetered;
     // Clients do not show the reason of a denied CONNECT.
-    if (why !== undefined) this.#context.warnOfUnreadModel(host);
+    if (why !== undefined) this.#context.toolServers.warnOfUnreadModel(host);
     const metering = why === undefined ? 'complete' : 'unreadable';
     this.#pending = new PendingCall(
       this.#context,
@@ -112,15 +108,13 @@ export class Tunnel implements TrackedRequest {
   }
 
   /** The tool of a CONNECT is its host. A WebSocket has a path, like any other request. */
-  #identify({ verifiedUser, delegation }: VerifiedCaller): Call {
-    const { host, caller, messages, pathAndQuery } = this.#given;
+  #identify(): Call {
+    const { host, messages, pathAndQuery } = this.#given;
     const path = pathAndQuery?.split('?', 1)[0] ?? '';
     const tools = (path === '' ? undefined : toolNamesOf(path)) ?? [host.name];
     const { method } = messages.request;
-    const target = { agent: caller.agent, run: caller.run, upstream: host.name, service: OTHER_SERVICE };
-    const isUnreadable = host.whyUnmetered !== undefined;
-    const content = { ...NO_CONTENT, facts: { ...NO_FACTS, tools }, isUnreadable, verifiedUser };
-    return identify(this.#context, this.#headers.single, { ...target, delegation, method, path }, content);
+    const content = { facts: { ...NO_FACTS, tools }, isUnreadable: host.whyUnmetered !== undefined };
+    return this.#caller.identify({ upstream: host.name, service: OTHER_SERVICE, method, path }, content);
   }
 
   #dial(allowed: AllowedCall): void {
@@ -151,7 +145,7 @@ export class Tunnel implements TrackedRequest {
     } else {
       const fields = ['host', host.authority, 'connection', 'Upgrade', 'upgrade', 'websocket'];
       far.write(
-        `GET ${pathAndQuery} HTTP/1.1\r\n${toFieldLines([...fields, ...this.#headers.forwarded])}\r\n`,
+        `GET ${pathAndQuery} HTTP/1.1\r\n${toFieldLines([...fields, ...this.#caller.headers.forwarded])}\r\n`,
         'latin1',
       );
     }
@@ -222,7 +216,7 @@ export class Tunnel implements TrackedRequest {
     else if (uptimeMs() - this.#activity.atMs > this.#given.host.idleMs) this.#cut('complete');
   }
 
-  /** An MCP cancellation cannot name a tunnel. */
+  /** A cancellation cannot name a tunnel. */
   cancelIf(): void {}
 
   interruptIfStopped(): void {

@@ -2,7 +2,6 @@
 // reader of the answer.
 
 import { METERED_UNITS } from '../../core/call/unit.ts';
-import { toRelay } from '../a2a/agent-relay.ts';
 import type { AllowedCall } from '../call/allowed-call.ts';
 import { NO_FIELDS } from '../http1/fields.ts';
 import { CLIENT_LIMITS } from '../identity/header-roles.ts';
@@ -25,10 +24,16 @@ export function createForwarding(
   proxied: ProxiedRequest,
   { read, calls, result, toDenialResponse }: AllowedRequest,
 ): Forwarding {
-  const { messages, upstream, target, headers, trace } = proxied;
+  const {
+    messages,
+    upstream,
+    target,
+    headers,
+    caller: { trace },
+  } = proxied;
   const { facts, endpoint, job } = read;
   const { allowed, decisionId } = result;
-  const cap = planCapEdits(facts, allowed, upstream, context.secondCapRejections);
+  const cap = planCapEdits(facts, allowed, upstream, context.rejectedEdits);
   const keyPlace = headers.single.get(CLIENT_LIMITS);
   if (keyPlace !== undefined) restoreKey(headers.forwarded, keyPlace);
   const isTraced = trace !== undefined && allowed.length > 0;
@@ -52,7 +57,7 @@ export function createForwarding(
         withSplices(plain, sent, asksForUsage && splice ? [trial.splice, splice] : [trial.splice]),
       onRejected: trial.onRejected,
     },
-    relay: toRelay(context, proxied, allowed[0]?.call),
+    relay: proxied.toolMessage?.toRelay?.(allowed[0]?.call),
     decisionId,
     // `allowed` and `calls` have the same order.
     calls: allowed.map(
@@ -82,7 +87,7 @@ export function needsUsage(
   upstream: Upstream,
   allowed: readonly AllowedCall[],
 ): boolean {
-  if (context.usageRejectedBy.has(upstream.paths)) return false;
+  if (context.rejectedEdits.usageOption.has(upstream.paths)) return false;
   if (upstream.seller?.billing === 'time') return true;
   return allowed.some(
     ({ chain, call }) =>

@@ -28,7 +28,7 @@ export function planCapEdits(
   facts: KnownFacts,
   allowed: readonly AllowedCall[],
   upstream: Upstream,
-  rejections: SecondCapRejections,
+  rejections: RejectedEdits,
 ): CapEdits {
   const { output, calls } = facts;
   const unedited = statedCapOf(facts, allowed);
@@ -37,7 +37,7 @@ export function planCapEdits(
   // A cap of 0 has no equivalent that every server obeys.
   if (output === undefined || !tokens) return unedited;
   const model = calls[0]?.model ?? '';
-  const need = secondCapNeed(upstream, model, rejections.has(upstream, model, tokens));
+  const need = secondCapNeed(upstream, model, rejections.hasSecondCap(upstream, model, tokens));
   const second = need === 'none' ? undefined : output.toSecondCap?.(tokens);
   const mayBeIgnored = second !== undefined || output.hasOpenField;
   if (imposed === undefined && !allowed.some(isUnderStrictLimit))
@@ -45,7 +45,7 @@ export function planCapEdits(
   const splices = output.toSplices(tokens);
   if (second === undefined) return { ...unedited, splices };
   if (need === 'certain') return { ...unedited, splices: [...splices, second] };
-  const onRejected = (): void => rejections.add(upstream, model, tokens);
+  const onRejected = (): void => rejections.addSecondCap(upstream, model, tokens);
   return { ...unedited, splices, trial: { splice: second, onRejected } };
 }
 
@@ -85,18 +85,21 @@ function secondCapNeed(
 /** The most models that are remembered for one upstream. It is bounded because callers choose the names. */
 const MAX_MODELS = 1_000;
 
-/**
- * The smallest cap with which each model has rejected a `trial`. A gateway may serve models of both kinds. A smaller cap
- * is tried again, because the server may have rejected only the size.
- */
-export class SecondCapRejections {
+/** The edits of a body that upstreams have rejected. Each is known by its `paths`, which the copy for a signed call shares. */
+export class RejectedEdits {
+  /** Upstreams that reject the option to report usage in a stream. */
+  readonly usageOption = new WeakSet<Upstream['paths']>();
+  /**
+   * The smallest cap with which each model has rejected a `trial`. A gateway may serve models of both kinds. A smaller
+   * cap is tried again, because the server may have rejected only the size.
+   */
   readonly #leastTokens = new WeakMap<Upstream['paths'], Map<string, number>>();
 
-  has({ paths }: Upstream, model: string, tokens: number): boolean {
+  hasSecondCap({ paths }: Upstream, model: string, tokens: number): boolean {
     return tokens >= (this.#leastTokens.get(paths)?.get(model) ?? Number.POSITIVE_INFINITY);
   }
 
-  add({ paths }: Upstream, model: string, tokens: number): void {
+  addSecondCap({ paths }: Upstream, model: string, tokens: number): void {
     const byModel = this.#leastTokens.get(paths) ?? new Map<string, number>();
     if (byModel.size >= MAX_MODELS) byModel.clear();
     this.#leastTokens.set(paths, byModel.set(model, Math.min(tokens, byModel.get(model) ?? tokens)));

@@ -1,7 +1,7 @@
 // One request on its way through the sidecar. Start here to follow a call.
 //
 // The methods of `Exchange` are in the order in which a request passes them:
-// 1. Identify and route: `start` verifies the caller (verify-caller.ts), and `#route` finds out what the path means.
+// 1. Identify and route: `start` verifies the caller (caller.ts), and `#route` finds out what the path means.
 // 2. Read the body: `#readToolCall` or `#readModelCall`. A model call then passes `#checkConversation`, which detects
 //    runaways, and `#applyToolRules`. Other routes go straight to step 3.
 // 3. Decide: `#decide` estimates the cost and detects repeated calls, `#chooseModel` may switch to a cheaper model, and
@@ -23,7 +23,6 @@ import type { OpenCall } from '../call/open-calls.ts';
 import { PendingCalls } from '../call/pending-calls.ts';
 import { NO_BYTES } from '../http1/body-piece.ts';
 import type { Messages } from '../http1/request-handler.ts';
-import { type Cancellation, cancelledBy, isListening, NO_EVENTS } from '../mcp/cancellation.ts';
 import { ModelTurn } from '../model-tools/model-turn.ts';
 import type { CallFacts, Endpoint, HttpResponse, RequestFacts, Route } from '../protocol/protocol.ts';
 import { routeOf } from '../protocol/route.ts';
@@ -34,7 +33,7 @@ import { RepeatedCall } from '../runaways/repeated-call.ts';
 import type { UpstreamTarget } from '../upstream/target.ts';
 import type { Upstream } from '../upstream/upstream.ts';
 import { createForwarding, needsUsage } from './allowed-request.ts';
-import { holdOf, NO_CONTENT, NO_FACTS } from './caller.ts';
+import { holdOf, NO_FACTS } from './caller.ts';
 import { chooseModel } from './cheaper-models/model-choice.ts';
 import type { Forwarding } from './forwarding.ts';
 import { forOtherBody } from './header-pass.ts';
@@ -44,7 +43,7 @@ import { ProxiedRequest } from './proxied-request.ts';
 import type { ProxyContext } from './proxy-context.ts';
 import { type AllowedRequest, type MeteredRequest, NOT_READ, type ReadRequest } from './read-request.ts';
 import type { RedirectedCall, RedirectTarget } from './redirects.ts';
-import { verifyCaller } from './verify-caller.ts';
+import { type Cancellation, NO_EVENTS } from './tool-servers.ts';
 
 /** How many cancellations are kept for a request that is still being read. The oldest are dropped. */
 const MAX_EARLY_CANCELLATIONS = 64;
@@ -84,7 +83,7 @@ export class Exchange implements OpenCall {
 
   /** The agent that makes the request. */
   get agent(): string {
-    return this.#request.agent;
+    return this.#request.caller.agent;
   }
 
   get isHeld(): boolean {
@@ -104,10 +103,8 @@ export class Exchange implements OpenCall {
   start(ended: () => void): void {
     this.#ended = ended;
     this.#request.messages.response.on('close', () => this.#end('client-abort'));
-    verifyCaller(this.#context, this.#request.headers, ({ verifiedUser, delegation, denial }) => {
+    this.#request.caller.verify((denial) => {
       if (this.#ended === undefined) return;
-      this.#request.verifiedUser = verifiedUser;
-      this.#request.delegation = delegation;
       if (denial === undefined) this.#route();
       else this.#deny(denial);
     });
@@ -147,19 +144,20 @@ export class Exchange implements OpenCall {
 
   /** Reads a request to a tool server, and finds the tool calls in it. */
   #readToolCall(pathNames: readonly string[], isUnreadable: boolean): void {
-    if (isUnreadable && this.#context.governor.seesModelTools)
-      this.#context.warnOfUnreadModel(this.#request.upstream);
+    const { governor, toolServers } = this.#context;
+    const { upstream } = this.#request;
+    if (isUnreadable && governor.seesModelTools) toolServers.warnOfUnreadModel(upstream);
     const early: Cancellation[] = [];
     this.#earlyCancellations = early;
-    this.#request.readTool(pathNames, ({ calls, body, denial, answer }) => {
+    this.#request.readTool(pathNames, ({ calls, message, denial, answer }, body) => {
       this.#earlyCancellations = undefined;
       if (this.#ended === undefined) return;
-      if (early.some((isCancelled) => isCancelled(this.#request))) {
+      if (early.some((cancellation) => this.#isNamedBy(cancellation))) {
         sendResponse(this.#request.messages.response, NO_EVENTS);
         return;
       }
-      const isCancelled = cancelledBy(this.#request);
-      if (isCancelled !== undefined) this.#context.cancel(isCancelled);
+      const names = message?.cancels;
+      if (names?.length) toolServers.cancel({ agent: this.agent, upstream, names });
       if (denial !== undefined) this.#deny(denial);
       else if (answer !== undefined) sendResponse(this.#request.messages.response, answer);
       else this.#decide({ facts: { ...NOT_READ, calls, body }, isUnreadable });
@@ -198,8 +196,8 @@ export class Exchange implements OpenCall {
       this.#applyToolRules(parsed, endpoint, parsed.decoded);
       return;
     }
-    const { upstream, headers, verifiedUser } = this.#request;
-    const call = this.#request.identify({ ...NO_CONTENT, facts, verifiedUser });
+    const { upstream, headers } = this.#request;
+    const call = this.#request.identify(facts);
     const judged = new JudgedCall(this.#context, runaways, {
       call,
       hold: holdOf(upstream.service, headers.single),
@@ -308,7 +306,7 @@ export class Exchange implements OpenCall {
     const calls = read.facts.calls.map((facts) => this.#request.meter(facts, read));
     const context = this.#judged?.context ?? this.#context;
     const { runaways } = this.#context;
-    const { messages, mcp } = this.#request;
+    const { messages, toolMessage } = this.#request;
     const { body } = read.facts;
     const request = calls.length === 1 ? calls[0]?.request : undefined;
     // Repeats cannot be recognized if the body was not read.
@@ -329,7 +327,7 @@ export class Exchange implements OpenCall {
     this.#repeated.start(() => ({
       digest: request.toRepeatable().digest,
       target: messages.request.target,
-      body: mcp === undefined ? body : undefined,
+      body: toolMessage?.hasOwnId ? undefined : body,
     }));
     this.#countBody(request.call, body);
   }
@@ -405,7 +403,7 @@ export class Exchange implements OpenCall {
 
   /** Records and sends a denial that does not come from the governor. */
   #deny(denial: Denial): void {
-    this.#sendDenial(deny(this.#context, { call: this.#request.identify(NO_CONTENT), denial }));
+    this.#sendDenial(deny(this.#context, { call: this.#request.identify(), denial }));
   }
 
   /** Responds with a recorded denial, in the client's protocol. */
@@ -444,10 +442,16 @@ export class Exchange implements OpenCall {
   }
 
   /** Ends the exchange as if the client had disconnected, if the cancellation matches its request. */
-  cancelIf(isCancelled: Cancellation): void {
+  cancelIf(cancellation: Cancellation): void {
     const early = this.#earlyCancellations;
-    if (early !== undefined && early.push(isCancelled) > MAX_EARLY_CANCELLATIONS) early.shift();
-    if (isCancelled(this.#request)) this.#endEarly('client-abort');
+    if (early !== undefined && early.push(cancellation) > MAX_EARLY_CANCELLATIONS) early.shift();
+    if (this.#isNamedBy(cancellation)) this.#endEarly('client-abort');
+  }
+
+  #isNamedBy({ agent, upstream, names }: Cancellation): boolean {
+    const name =
+      upstream === this.#request.upstream && agent === this.agent && this.#request.toolMessage?.name;
+    return typeof name === 'string' && names.includes(name);
   }
 
   /** Interrupts a call in flight if a stop matches it. A call that the client runs cannot be interrupted. */
@@ -469,7 +473,7 @@ export class Exchange implements OpenCall {
   stopIfHeld(): void {
     this.#turn?.stop(stopping(this.#request.messages.connection.id));
     const recorded = this.#denyIfHeld(stopping(this.#request.messages.connection.id));
-    if (recorded === undefined && isListening(this.#request)) this.#endEarly('shutdown');
+    if (recorded === undefined && this.#request.toolMessage?.isListening) this.#endEarly('shutdown');
   }
 
   /** Ends the call at once and settles what it used. */

@@ -2,7 +2,9 @@
 // so it can be kept after its exchange has ended.
 
 import { actualOf, timedActualOf } from '../../core/decide/settlement.ts';
+import type { Denial } from '../../core/denial/denial.ts';
 import type { AllowedCall } from '../call/allowed-call.ts';
+import type { Dispatcher } from '../http1/dispatcher.ts';
 import type { MeteredModelCall } from '../meter/meter.ts';
 import type { MeteredTool } from '../meter/tool-meter.ts';
 import type { CallFacts } from '../protocol/protocol.ts';
@@ -23,6 +25,14 @@ export type CallMeters = {
   readonly isRefunded?: (() => boolean) | undefined;
   readonly reported?: CallFacts['reported'];
 };
+
+/** Sends a request in place of the upstream's dispatcher, for a protocol whose calls may outlast their responses. */
+export interface CallRelay extends Pick<Dispatcher, 'dispatch'> {
+  /** Why it did not send the request. Set before `onError` is called. */
+  readonly denial: Denial | undefined;
+  /** Called when the response has ended. True: the relay settles the call later. */
+  keep(call: ForwardedCall, end: CallEnd): boolean;
+}
 
 export class ForwardedCall {
   readonly allowed: AllowedCall;

@@ -5,7 +5,7 @@ import type { Denial } from '../../core/denial/denial.ts';
 import { WatchedAnswer } from '../adaptive/watched-answer.ts';
 import type { CallOutcome } from '../call/call-observer.ts';
 import type { RecordedDenial } from '../call/deny.ts';
-import type { Dispatcher, OutgoingRequest, ResponseHandler, Transfer } from '../http1/dispatcher.ts';
+import type { OutgoingRequest, ResponseHandler, Transfer } from '../http1/dispatcher.ts';
 import type { Fields } from '../http1/fields.ts';
 import type { ResponseHead } from '../http1/head.ts';
 import type { Messages } from '../http1/request-handler.ts';
@@ -20,7 +20,7 @@ import type { Upstream } from '../upstream/upstream.ts';
 import { upstreamFailed } from '../upstream/upstream-error.ts';
 import { isRedirect, type UpstreamFailure } from './call-charge.ts';
 import { showLimits } from './client-limits.ts';
-import type { CallEnd, ForwardedCall } from './forwarded-call.ts';
+import type { CallRelay, ForwardedCall } from './forwarded-call.ts';
 import { readAnswerHeaders } from './header-pass.ts';
 import { appendLimitHeaders } from './limit-headers.ts';
 import type { ProxyContext } from './proxy-context.ts';
@@ -31,14 +31,6 @@ import type { SentModelCall } from './redirects.ts';
  * memory.
  */
 const MAX_INFORMATIONAL = 16;
-
-/** Sends a request in place of the upstream's dispatcher, for a protocol whose calls may outlast their responses. */
-export interface CallRelay extends Pick<Dispatcher, 'dispatch'> {
-  /** Why it did not send the request. Set before `onError` is called. */
-  readonly denial: Denial | undefined;
-  /** Called when the response has ended. True: the relay settles the call later. */
-  keep(call: ForwardedCall, end: CallEnd): boolean;
-}
 
 /** An edit of the body that is tried first, and left out if the upstream rejects it. */
 type TrialEdit = {
@@ -197,7 +189,7 @@ export class Forwarding implements ResponseHandler {
     this.#status = status;
     this.#watched?.head(this.#forwarded.request, status, fields);
     if (toAskingRequest !== undefined && !this.#asksForUsage && status < 400)
-      this.#context.usageRejectedBy.add(upstream.paths);
+      this.#context.rejectedEdits.usageOption.add(upstream.paths);
     this.#reader = createReader({ status, contentType, contentEncoding, fields }, this.#asksForUsage);
     this.#served = this.#reader && readServedHeaders(fields);
     if (isRedirect(status)) this.#rewriteLocation(out);

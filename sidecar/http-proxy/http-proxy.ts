@@ -1,45 +1,34 @@
 // The sidecar's HTTP port, where every HTTP call enters. It keeps the calls in progress: tops them up, interrupts them
 // and drains them. request-router.ts finds out what each request is for.
 
-import type { Log } from '../../runtime/log.ts';
-import { AgentCards } from '../a2a/agent-cards.ts';
 import { DeniedCallers } from '../call/denied-callers.ts';
 import { OpenCalls, type OpenCount } from '../call/open-calls.ts';
 import { HttpServer } from '../http1/http-server.ts';
 import type { OpenSocket } from '../http1/socket-reads.ts';
 import { createHeaderRoles } from '../identity/header-roles.ts';
 import { SubagentTree } from '../identity/subagent-tree.ts';
-import type { Cancellation } from '../mcp/cancellation.ts';
 import { OTHER_SERVICE } from '../protocol/providers.ts';
-import type { Upstream } from '../upstream/upstream.ts';
 import { BackgroundJobs } from './background-jobs.ts';
-import { SecondCapRejections } from './cap-edits.ts';
+import type { CallerSources } from './caller.ts';
+import { RejectedEdits } from './cap-edits.ts';
 import type { ForwardFrontEnd, TrackedRequest } from './forward-front-end.ts';
 import { HeldBodies, maxHeldBytes } from './held-bodies.ts';
 import type { ProxyContext } from './proxy-context.ts';
 import { Redirects } from './redirects.ts';
 import { MAX_HEADER_BYTES, RequestRouter, type RouterOptions } from './request-router.ts';
 import { RESERVATION_SERVICE } from './reservation-routes.ts';
+import { ToolServers, type ToolServersOptions } from './tool-servers.ts';
 
 export type HttpProxyOptions = Omit<
   ProxyContext,
-  | 'deniedCallers'
-  | 'jobs'
-  | 'headerRoles'
-  | 'redirects'
-  | 'cards'
-  | 'families'
-  | 'usageRejectedBy'
-  | 'secondCapRejections'
-  | 'warnOfUnreadModel'
-  | 'cancel'
-  | 'heldBodies'
+  'deniedCallers' | 'callers' | 'toolServers' | 'jobs' | 'heldBodies' | 'redirects' | 'rejectedEdits'
 > & {
-  readonly log: Pick<Log, 'warn'>;
   /** Timeouts for the head of a request, and for the whole request. */
   readonly headersTimeoutMs: number;
   readonly requestTimeoutMs: number;
-} & RouterOptions;
+} & Pick<CallerSources, 'clientSeen'> &
+  RouterOptions &
+  ToolServersOptions;
 
 /**
  * At shutdown, the time to finish reading large answers so that their calls are settled. It usually takes milliseconds.
@@ -55,9 +44,6 @@ const KEEP_ALIVE_MS = 65_000;
 /** How often the reservations of open calls are topped up. */
 const TOP_UP_INTERVAL_MS = 1_000;
 
-/** The most upstreams that UNREAD_MODEL names. It is bounded because clients of the forward proxy choose them. */
-const MAX_UNREAD_MODELS = 100;
-
 /** Serves one sidecar's HTTP port. */
 export class HttpProxy {
   readonly #options: HttpProxyOptions;
@@ -66,7 +52,6 @@ export class HttpProxy {
   readonly #server: HttpServer;
   readonly #open = new OpenCalls<TrackedRequest>();
   readonly #toppingUp: NodeJS.Timeout;
-  readonly #unreadModels = new Set<string>();
   #onIdle: (() => void) | undefined;
 
   constructor(options: HttpProxyOptions) {
@@ -77,13 +62,15 @@ export class HttpProxy {
       jobs: new BackgroundJobs(options.clock),
       heldBodies: new HeldBodies(maxHeldBytes(options.maxBodyBytes)),
       redirects: new Redirects(options.log),
-      cards: new AgentCards(options.upstreams, options.log),
-      families: new SubagentTree(),
-      usageRejectedBy: new WeakSet(),
-      secondCapRejections: new SecondCapRejections(),
-      warnOfUnreadModel: (upstream) => this.#warnOfUnreadModel(upstream),
-      cancel: (isCancelled) => this.#cancel(isCancelled),
-      headerRoles: createHeaderRoles([...options.providers, OTHER_SERVICE, RESERVATION_SERVICE]),
+      rejectedEdits: new RejectedEdits(),
+      toolServers: new ToolServers(options, this.#open),
+      callers: {
+        userTokens: options.userTokens,
+        headerRoles: createHeaderRoles([...options.providers, OTHER_SERVICE, RESERVATION_SERVICE]),
+        families: new SubagentTree(),
+        findDelegation: options.toolProtocols.find((protocol) => protocol.findDelegation)?.findDelegation,
+        clientSeen: options.clientSeen,
+      },
     };
     this.#router = new RequestRouter(options, this.#context, {
       isTakingCalls: () => this.isTakingCalls,
@@ -174,23 +161,8 @@ export class HttpProxy {
     request.start(() => this.#ended(request));
   }
 
-  #warnOfUnreadModel({ name, whyUnmetered }: Pick<Upstream, 'name' | 'whyUnmetered'>): void {
-    if (this.#unreadModels.has(name) || this.#unreadModels.size >= MAX_UNREAD_MODELS) return;
-    this.#unreadModels.add(name);
-    this.#options.log.warn(whyUnmetered ?? UNREAD_MODEL, { upstream: name });
-  }
-
-  #cancel(isCancelled: Cancellation): void {
-    // Cancel held calls first. Otherwise a cancelled running call would give them its slot.
-    const open = this.#open.all();
-    for (const exchange of [...open.filter(({ isHeld }) => isHeld), ...open]) exchange.cancelIf(isCancelled);
-  }
-
   #ended(exchange: TrackedRequest): void {
     this.#open.remove(exchange);
     if (this.#open.size === 0) this.#onIdle?.();
   }
 }
-
-const UNREAD_MODEL =
-  'rules on tools do not apply to the answers of this upstream: if it serves models, name it openai, anthropic or gemini, or write NAME=API+URL';

@@ -20,7 +20,6 @@ import type {
   WholeResponse,
 } from '../http1/request-handler.ts';
 import type { AgentRoster } from '../identity/agent-roster.ts';
-import { stdioRouteOf } from '../mcp/stdio-route.ts';
 import type { HttpResponse } from '../protocol/protocol.ts';
 import { OTHER_SERVICE, PROVIDERS, type Provider } from '../protocol/providers.ts';
 import { type SocketKind, socketKindOf } from '../protocol/socket-kind.ts';
@@ -31,30 +30,32 @@ import type { SigningSettings } from '../upstream/aws/aws-signer.ts';
 import { withDetour } from '../upstream/detour.ts';
 import { type OwnTarget, parseTarget, type UpstreamTarget } from '../upstream/target.ts';
 import type { Upstream } from '../upstream/upstream.ts';
-import { identify, NO_CONTENT } from './caller.ts';
+import type { OwnRoutes } from '../views/own-views.ts';
+import { NO_FACTS, RequestCaller } from './caller.ts';
 import { denialFormatOf } from './denial-format.ts';
 import { Exchange } from './exchange.ts';
 import type { ForwardFrontEnd, ForwardPort, TrackedRequest } from './forward-front-end.ts';
 import { SOCKETS_NOT_LOADED, unknownRoute, upgradeNotForwarded } from './http-denials.ts';
 import { serveOwnRoute } from './own-routes.ts';
-import { servePersonRoute } from './person-routes.ts';
+import { type PersonRoutes, servePersonRoute } from './person-routes.ts';
 import type { ProxyContext } from './proxy-context.ts';
 import { RESERVATIONS_PATH, ReservationRoutes } from './reservation-routes.ts';
 import { isSigned, SignedRequests } from './signed-requests.ts';
 import type { OpenSockets, SocketFrontEnd, SocketRequest } from './socket-front-end.ts';
 
-export type RouterOptions = TaskRouterOptions &
-  Pick<ProxyContext, 'own'> & {
-    readonly providers: readonly Provider[];
-    readonly upstreams: ReadonlyMap<string, Upstream>;
-    readonly signing: SigningSettings;
-    /** The agent names that are accepted in a path. */
-    readonly roster: AgentRoster;
-    /** Called for the first WebSocket. Undefined if WebSockets are turned off. */
-    readonly openSockets?: OpenSockets | undefined;
-    /** Undefined unless the forward proxy is turned on. */
-    readonly forward?: ForwardFrontEnd | undefined;
-  };
+export type RouterOptions = TaskRouterOptions & {
+  readonly own: OwnRoutes;
+  readonly person?: PersonRoutes | undefined;
+  readonly providers: readonly Provider[];
+  readonly upstreams: ReadonlyMap<string, Upstream>;
+  readonly signing: SigningSettings;
+  /** The agent names that are accepted in a path. */
+  readonly roster: AgentRoster;
+  /** Called for the first WebSocket. Undefined if WebSockets are turned off. */
+  readonly openSockets?: OpenSockets | undefined;
+  /** Undefined unless the forward proxy is turned on. */
+  readonly forward?: ForwardFrontEnd | undefined;
+};
 
 /** What the HTTP port does for its router. */
 type RoutedPort = {
@@ -83,7 +84,7 @@ export class RequestRouter implements RequestHandler {
     this.#options = options;
     this.#context = context;
     this.#port = port;
-    this.#taskRouter = new TaskRouter(options);
+    this.#taskRouter = new TaskRouter(options, context.toolServers.protocols);
     this.#signed = new SignedRequests(options.signing, context.maxBodyBytes);
     this.#forwardPort = {
       context,
@@ -143,8 +144,8 @@ export class RequestRouter implements RequestHandler {
   #route(messages: Messages): void {
     const { method, target: url } = messages.request;
     const parsed = this.#context.redirects.find(url) ?? this.#parseTarget(method, url);
-    const stdio = stdioRouteOf(method, parsed);
-    const target = stdio?.target ?? parsed;
+    const standIn = parsed.kind === 'own' ? this.#standInFor(method, parsed) : undefined;
+    const target = standIn?.target ?? parsed;
     if (target.kind === 'invalid') {
       this.#deny(messages, malformed(target.problem));
       return;
@@ -159,13 +160,17 @@ export class RequestRouter implements RequestHandler {
       this.#serveOwn(messages, target);
       return;
     }
-    const upstream = stdio?.upstream ?? this.#options.upstreams.get(target.address);
+    const upstream = standIn?.upstream ?? this.#options.upstreams.get(target.address);
     if (upstream === undefined) {
       this.#deny(messages, unknownRoute(describeMissing(target.address)), agent);
       return;
     }
     if (agent !== undefined) this.#options.roster.take(agent);
     this.#serveUpstream(messages, target, upstream);
+  }
+
+  #standInFor(method: string, target: OwnTarget) {
+    return this.#context.toolServers.protocols.map((each) => each.standInFor?.(method, target)).find(Boolean);
   }
 
   #serveUpstream(messages: Messages, target: UpstreamTarget, upstream: Upstream): void {
@@ -206,7 +211,7 @@ export class RequestRouter implements RequestHandler {
   }
 
   #serveOwn(messages: Messages, target: OwnTarget): void {
-    const { person } = this.#context;
+    const { person } = this.#options;
     if (person !== undefined && servePersonRoute(person, messages)) return;
     const deny = (reason: Denial): void => this.#deny(messages, reason, target.agent);
     const start = (to: UpstreamTarget, upstream: Upstream): void => {
@@ -256,7 +261,9 @@ export class RequestRouter implements RequestHandler {
    */
   #toDenialResponse(reason: Denial, request: RequestHead | undefined, agent?: string): HttpResponse {
     const { clock } = this.#context;
-    const call = identify(this.#context, NO_HEADERS, { ...NO_TARGET, agent }, NO_CONTENT);
+    const call = new RequestCaller(this.#context, { fields: [] }, { agent }).identify(NO_TARGET, {
+      facts: NO_FACTS,
+    });
     const { decisionId } = deny(this.#context, { call, denial: reason });
     const toDenialResponse = denialFormatOf(
       this.#options.upstreams,
@@ -268,7 +275,6 @@ export class RequestRouter implements RequestHandler {
   }
 }
 
-const NO_HEADERS: ReadonlyMap<string, string> = new Map();
 const NO_TARGET = { upstream: UNKNOWN, service: OTHER_SERVICE, method: '', path: '' };
 
 /** An offer of HTTP/2 may be ignored (RFC 9110, 7.8), and some clients always make it. */

@@ -11,15 +11,14 @@ import { toToolResultText } from '../../core/denial/tool-result.ts';
 import { NAME } from '../../runtime/name-parsers.ts';
 import { malformed } from '../call/denials.ts';
 import { NO_BYTES } from '../http1/body-piece.ts';
-import type { Dispatcher, ResponseHandler } from '../http1/dispatcher.ts';
+import type { ResponseHandler } from '../http1/dispatcher.ts';
 import { NO_FIELDS } from '../http1/fields.ts';
-import { IncomingBody } from '../http1/incoming-body.ts';
 import type { Messages } from '../http1/request-handler.ts';
-import { STAND_IN } from '../mcp/stdio-route.ts';
 import { toDenialResponse } from '../protocol/http/denial-response.ts';
 import type { CallFacts, Service } from '../protocol/protocol.ts';
 import { IN_BODY } from '../protocol/providers.ts';
 import { sendResponse, toJsonResponse } from '../response/send-response.ts';
+import { createStandIn, STAND_IN, toStandInTarget } from '../upstream/stand-in.ts';
 import type { OwnTarget, UpstreamTarget } from '../upstream/target.ts';
 import type { Upstream } from '../upstream/upstream.ts';
 import { NO_FACTS } from './caller.ts';
@@ -53,9 +52,6 @@ export type ReservationActions = {
   deny(reason: Denial): void;
 };
 
-/** Ends the call of a reservation. */
-type Ending = (report: ToolReport, handler: ResponseHandler) => void;
-
 /** Serves both routes, and knows the open reservations. */
 export class ReservationRoutes {
   readonly #open = new Map<string, (report: ToolReport) => void>();
@@ -67,7 +63,7 @@ export class ReservationRoutes {
     else this.#settle(messages, target.path.slice(RESERVATIONS_PATH.length + 1), actions);
   }
 
-  #reserve({ request, response }: Messages, { agent, run }: OwnTarget, actions: ReservationActions): void {
+  #reserve({ request, response }: Messages, target: OwnTarget, actions: ReservationActions): void {
     const query = parseQuery(new URLSearchParams(/\?.*/.exec(request.target)?.[0]));
     if (typeof query === 'string') {
       actions.deny(malformed(query));
@@ -79,42 +75,21 @@ export class ReservationRoutes {
       ...facts,
       reported: (ranMs) => toReportedCharge({ costUsd: facts.costUsd, ...report }, ranMs),
     };
-    const dispatcher = this.#createDispatcher((given, handler) => {
-      report = given;
-      if (given.outcome === 'complete') handler.onEnd(NO_BYTES, NO_FIELDS);
-      else if (given.outcome === 'failed') handler.onError(new Error('the tool has failed'));
-      else response.destroy();
-    });
-    const location = { path: '/', below: 'base', pathAndQuery: '/' } as const;
-    actions.start(
-      { kind: 'upstream', agent, run, upstream: name, address: name, ...location },
-      { ...STAND_IN, service: RESERVATION_SERVICE, isStdio: false, name, dispatcher, declared },
-    );
-  }
-
-  /** A dispatcher that opens a reservation in place of sending a request. */
-  #createDispatcher(end: Ending): Dispatcher {
-    const nothing = (): void => undefined;
-    return {
-      dispatch: ({ body }, handler) => {
-        const id = crypto.randomUUID();
-        const answering = setImmediate(() => {
-          this.#open.set(id, (report) => end(report, handler));
-          // Keep reading a body that was too large to parse. Otherwise a disconnect could go unnoticed.
-          if (body instanceof IncomingBody) body.watch(() => body.take());
-          handler.onSent();
-          // Only the head of an event stream is sent before its first bytes.
-          const fields = ['content-type', 'text/event-stream', 'reservation-id', id];
-          handler.onHead({ status: 201, reason: 'Created', fields });
-        });
-        const abort = (): void => {
-          clearImmediate(answering);
-          this.#open.delete(id);
-        };
-        return { pause: nothing, resume: nothing, abort };
-      },
-      destroy: () => Promise.resolve(),
+    const id = crypto.randomUUID();
+    const open = (handler: ResponseHandler): void => {
+      this.#open.set(id, (given) => {
+        report = given;
+        if (given.outcome === 'complete') handler.onEnd(NO_BYTES, NO_FIELDS);
+        else if (given.outcome === 'failed') handler.onError(new Error('the tool has failed'));
+        else response.destroy();
+      });
+      // Only the head of an event stream is sent before its first bytes.
+      const fields = ['content-type', 'text/event-stream', 'reservation-id', id];
+      handler.onHead({ status: 201, reason: 'Created', fields });
     };
+    const dispatcher = createStandIn(open, () => this.#open.delete(id));
+    const upstream = { ...STAND_IN, service: RESERVATION_SERVICE, name, dispatcher, declared };
+    actions.start(toStandInTarget(target, name), upstream);
   }
 
   #settle({ body, response }: Messages, id: string, { deny }: ReservationActions): void {

@@ -41,10 +41,10 @@ export function toUpstreamRequest(
 }
 
 /**
- * Sends an MCP request for `/upstream/NAME` to the upstream's URL exactly as configured. Many servers distinguish
- * `/mcp` from `/mcp/`.
+ * Sends a request for `/upstream/NAME` to the upstream's URL exactly as configured. Many servers distinguish `/rpc`
+ * from `/rpc/`.
  */
-export function toMcpTarget(
+export function toExactTarget(
   { request }: Messages,
   { path }: Upstream,
   target: UpstreamTarget,

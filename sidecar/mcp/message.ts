@@ -1,12 +1,12 @@
-// The JSON-RPC messages that an MCP client sends, in any revision and over any transport.
+// The JSON-RPC messages that an MCP client sends, in any revision and over any transport, and the headers of Streamable
+// HTTP. The decision to allow a call never relies on those.
 
 import { UNREADABLE_ARGS } from '../../core/call/call.ts';
 import { isMap } from '../../core/common/plain-value.ts';
 import type { Steps } from '../../runtime/slices.ts';
-import { foldKey, type JsonBody } from '../protocol/http/json-body.ts';
+import { type Fields, fieldValue } from '../http1/fields.ts';
+import { foldKey, type JsonBody, readJson } from '../protocol/http/json-body.ts';
 import { STEP_BYTES } from '../protocol/json/json-outline.ts';
-
-type JsonMap = Readonly<Record<string, unknown>>;
 
 export type McpId = string | number;
 
@@ -137,4 +137,75 @@ function toMessage(item: unknown, hasRepeats: boolean): McpMessage | undefined {
 
 function hasLookAlike(map: JsonMap, names: ReadonlySet<string>): boolean {
   return Object.keys(map).some((key) => !names.has(key) && names.has(foldKey(key)));
+}
+
+const OWN_HEADERS = ['mcp-protocol-version', 'mcp-session-id', 'mcp-method'];
+
+/** Whether a request has a header that is specific to MCP. The first request of a session has none. */
+export function hasMcpHeader(fields: Fields): boolean {
+  return OWN_HEADERS.some((name) => fieldValue(fields, name) !== undefined);
+}
+
+/** Whether the request accepts an event stream. Every MCP client does, and so do some other clients. */
+export function acceptsEvents(fields: Fields): boolean {
+  return fieldValue(fields, 'accept')?.includes('text/event-stream') === true;
+}
+
+/** Whether the request resumes a stream, which may deliver the result of a call. */
+export function resumesStream(fields: Fields): boolean {
+  return fieldValue(fields, 'last-event-id') !== undefined;
+}
+
+/**
+ * Whether Mcp-Method or Mcp-Name names another method or tool than the body. A gateway upstream might route by the
+ * headers.
+ */
+export function contradictsBody(fields: Fields, { messages }: McpBody): boolean {
+  const method = fieldValue(fields, 'mcp-method');
+  const name = fieldValue(fields, 'mcp-name')?.replace(/^=\?base64\?(.*)\?=$/, (_, encoded: string) =>
+    Buffer.from(encoded, 'base64').toString(),
+  );
+  return messages.some((message) => differs(method, message.method) || differs(name, message.tool));
+}
+
+function differs(inHeader: string | undefined, inBody: string | undefined): boolean {
+  return inHeader !== undefined && inBody !== undefined && inHeader !== inBody;
+}
+
+export type JsonMap = Record<string, unknown>;
+
+/** Ids and amounts may have more digits than a double. Node has these functions; the types of ES2023 do not. */
+const ExactJson = JSON as unknown as {
+  parse(text: string, revive: (key: string, value: unknown, context: { source: string }) => unknown): unknown;
+  rawJSON(text: string): unknown;
+  isRawJSON(value: unknown): boolean;
+};
+
+/** Undefined unless the bytes are a JSON object within the bounds of `readJson`. */
+export function parseExact(bytes: Buffer): JsonMap | undefined {
+  // A reviver overflows the stack on deeply nested lists.
+  if (readJson(bytes) === undefined) return undefined;
+  return mapAt(
+    ExactJson.parse(new TextDecoder().decode(bytes), (_, value, { source }) =>
+      typeof value === 'number' && String(value) !== source ? ExactJson.rawJSON(source) : value,
+    ),
+  );
+}
+
+/** The object at this path of keys; undefined if there is none. */
+export function mapAt(value: unknown, ...[key, ...rest]: readonly string[]): JsonMap | undefined {
+  if (!isMap(value) || ExactJson.isRawJSON(value)) return undefined;
+  return key === undefined ? value : mapAt(value[key], ...rest);
+}
+
+/**
+ * Applies `edit` to a JSON object. Returns the same bytes if they are not an object or nothing changed. Never throws.
+ */
+export function editJson(bytes: Buffer, edit: (json: JsonMap) => void): Buffer {
+  const json = parseExact(bytes);
+  if (json === undefined) return bytes;
+  const before = JSON.stringify(json);
+  edit(json);
+  const after = JSON.stringify(json);
+  return after === before ? bytes : Buffer.from(after);
 }

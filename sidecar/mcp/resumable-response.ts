@@ -1,15 +1,19 @@
 // In a task Flyball is the MCP server's client, and handles its event stream as a client must (Streamable HTTP,
 // revision 2025-11-25). It resumes a stream that ends before the result, replies to the server's requests, and closes a
-// stream that stays open.
+// stream that stays open. Only the message that answers the call is kept.
 
 import { NO_BYTES } from '../http1/body-piece.ts';
-import { type Fields, withoutFields } from '../http1/fields.ts';
+import { type Fields, fieldValue, withoutFields } from '../http1/fields.ts';
 import type { RequestHead } from '../http1/head.ts';
-import type { ResponseWriter } from '../http1/request-handler.ts';
-import type { BufferedResponse } from '../tasks/buffered-response.ts';
-import type { SendRequest } from '../tasks/task-request.ts';
-import { EventCursor, isEventStream } from './event-cursor.ts';
-import type { McpId } from './message.ts';
+import type { ResponseWriter, WholeResponse } from '../http1/request-handler.ts';
+import { decodeAnswer, toCoding } from '../protocol/content-encoding.ts';
+import { readJson } from '../protocol/http/json-body.ts';
+import { parseJson } from '../protocol/json/json.ts';
+import { MessageStream } from '../response/edited-response.ts';
+import { type BufferedResponse, MAX_RESULT_BYTES } from '../tasks/buffered-response.ts';
+import { toNotTaken } from '../tasks/task-protocol.ts';
+import type { SendRequest, TaskOutcome } from '../tasks/task-request.ts';
+import { idOf, type JsonMap, type McpId, mapAt } from './message.ts';
 
 /** The call whose response may have to be resumed. */
 export type ResumableCall = { readonly id: McpId; readonly head: RequestHead; readonly send: SendRequest };
@@ -121,4 +125,118 @@ export class ResumableResponse implements ResponseWriter {
     this.#onClose = undefined;
     onClose?.();
   }
+}
+
+/** An event ends with a line break followed by an empty line. */
+const EVENT_ENDS = ['\n\n', '\n\r', '\r\r'];
+
+const ID_LINE = /^id: ?(.{0,1024})$/gm;
+const RETRY_LINE = /^retry: ?(\d{1,7})$/gm;
+
+/** Tracks the progress of a call's event stream. It reads the buffered bytes in place, so no event is stored twice. */
+export class EventCursor {
+  /** The id of the last complete event that had one; '' for none. */
+  lastId = '';
+  /** How long the server wants a client to wait before it resumes. */
+  retryMs = 1_000;
+  hasResult = false;
+  readonly #callId: McpId;
+  readonly #asked: (id: McpId, method: string) => void;
+  /** Where the next event begins, and how far its end has been searched for. */
+  #from = 0;
+  #searched = 0;
+
+  /** `asked` gets each request of the server. */
+  constructor(callId: McpId, asked: (id: McpId, method: string) => void) {
+    this.#callId = callId;
+    this.#asked = asked;
+  }
+
+  /** `body` is all of the stream so far. Reads the events that are whole by now, and returns `hasResult`. Never throws. */
+  advance(body: Buffer): boolean {
+    const start = Math.max(this.#from, this.#searched - 1);
+    const at = Math.max(...EVENT_ENDS.map((end) => body.subarray(start).lastIndexOf(end)));
+    this.#searched = body.length;
+    if (at < 0) return this.hasResult;
+    const events = body.subarray(this.#from, start + at + 2);
+    this.#from += events.length;
+    const text = events.toString('latin1');
+    for (const [, id = ''] of text.matchAll(ID_LINE)) this.lastId = id;
+    for (const [, ms] of text.matchAll(RETRY_LINE)) this.retryMs = Number(ms);
+    readMessages('events', events, (message) => this.#take(message));
+    return this.hasResult;
+  }
+
+  /** Leaves the rest of `body` unread. */
+  skip(body: Buffer): void {
+    this.#from = body.length;
+  }
+
+  #take(message: JsonMap): void {
+    const id = idOf(message);
+    this.hasResult ||= isResponseTo(this.#callId, message);
+    if (id !== undefined && typeof message.method === 'string') this.#asked(id, message.method);
+  }
+}
+
+function isEventStream(fields: Fields): boolean {
+  return /^text\/event-stream/i.test(fieldValue(fields, 'content-type') ?? '');
+}
+
+/** Whether it is the result of the request with this id, or its error. */
+function isResponseTo(id: McpId, message: JsonMap): boolean {
+  return message.id === id && (mapAt(message, 'result') ?? message.error) !== undefined;
+}
+
+/** Calls `take` with each message that is a JSON object, and its bytes. */
+function readMessages(
+  form: 'json' | 'events',
+  body: Buffer,
+  take: (message: JsonMap, bytes: Buffer) => void,
+): void {
+  const read = (bytes: Buffer): Buffer => {
+    const message = mapAt(parseJson(bytes));
+    if (message !== undefined) take(message, bytes);
+    return bytes;
+  };
+  const messages = new MessageStream(form, read, body.length);
+  messages.push(body);
+  messages.flush();
+}
+
+/** After these statuses a client renews its token, its scopes or its session, and sends the call again. */
+const DENYING = [401, 403, 404];
+
+/** The outcome of a task, from the response of its server. Never throws. */
+export function toOutcome(id: McpId, { status, fields, body }: WholeResponse): TaskOutcome {
+  const kept = [
+    'content-type',
+    'application/json',
+    'flyball-decision',
+    fieldValue(fields, 'flyball-decision') ?? '',
+  ];
+  // Some gateways compress responses regardless of Accept-Encoding.
+  const plain = decodeAnswer(toCoding(fieldValue(fields, 'content-encoding') ?? ''), body, MAX_RESULT_BYTES);
+  let outcome: TaskOutcome | undefined;
+  readMessages(isEventStream(fields) ? 'events' : 'json', plain ?? body, (message, bytes) => {
+    if (isResponseTo(id, message)) outcome ??= ofMessage(message, { status, fields: kept, body: bytes });
+  });
+  if (outcome !== undefined) return outcome;
+  if (status < 300) return { state: 'failed', executed: null, reason: 'UPSTREAM_BROKEN' };
+  const response = { status, fields, body };
+  return toNotTaken(response, DENYING) ?? { state: 'tool_failed', executed: null, response };
+}
+
+function ofMessage(message: JsonMap, response: WholeResponse): TaskOutcome {
+  const result = mapAt(message, 'result');
+  if (readJson(response.body) === undefined)
+    return { state: 'failed', executed: true, reason: 'RESULT_TOO_LARGE' };
+  // The client is to send the call again with that input, under the same idempotency key.
+  if (result?.resultType === 'input_required')
+    return { state: 'failed', executed: false, reason: 'INPUT_REQUIRED' };
+  return {
+    state: result === undefined || result.isError === true ? 'tool_failed' : 'succeeded',
+    executed: true,
+    response,
+  };
 }

@@ -6,38 +6,19 @@
 // - POST /v1/mcp/NAME/response takes a server message, and returns it as the client should get it.
 
 import { NAME } from '../../runtime/name-parsers.ts';
-import { A2aEndpoints } from '../a2a/endpoints.ts';
 import { NO_BYTES } from '../http1/body-piece.ts';
-import type { Dispatcher, OutgoingRequest, ResponseHandler } from '../http1/dispatcher.ts';
 import { NO_FIELDS } from '../http1/fields.ts';
-import { IncomingBody } from '../http1/incoming-body.ts';
-import { OTHER_SERVICE } from '../protocol/providers.ts';
-import type { RequestTarget, UpstreamTarget } from '../upstream/target.ts';
+import { createStandIn, STAND_IN, toStandInTarget } from '../upstream/stand-in.ts';
+import type { OwnTarget, UpstreamTarget } from '../upstream/target.ts';
 import type { Upstream } from '../upstream/upstream.ts';
-import { McpEndpoints } from './endpoints.ts';
 
 const ROUTE = /^\/v1\/mcp\/([^/]+)\/(request|response)$/;
 
-/** An upstream that exists only in the sidecar. */
-export const STAND_IN: Omit<Upstream, 'name' | 'dispatcher'> = {
-  service: OTHER_SERVICE,
-  origin: '',
-  path: '/',
-  paths: { base: '', root: '', origin: '' },
-  timeouts: { headersMs: undefined, bodyMs: undefined },
-  isRegional: false,
-  isStdio: true,
-  a2aEndpoints: new A2aEndpoints(''),
-  mcpEndpoints: new McpEndpoints('mcp'),
-};
-
-const KEEP_OPEN = createDispatcher((body, handler) => {
-  // Keep reading the body. Otherwise a disconnect could go unnoticed.
-  if (body instanceof IncomingBody) body.watch(() => body.take());
+const KEEP_OPEN = createStandIn((handler) => {
   handler.onHead({ status: 202, reason: 'Accepted', fields: ['content-type', 'text/event-stream'] });
 });
 
-const ECHO = createDispatcher((body, handler) => {
+const ECHO = createStandIn((handler, body) => {
   const isRead = Buffer.isBuffer(body);
   handler.onHead({ status: isRead ? 200 : 413, reason: '', fields: ['content-type', 'application/json'] });
   handler.onEnd(isRead ? body : NO_BYTES, NO_FIELDS);
@@ -46,39 +27,19 @@ const ECHO = createDispatcher((body, handler) => {
 /** The target and upstream of a request to one of these routes; undefined for any other request. */
 export function stdioRouteOf(
   method: string,
-  target: RequestTarget,
+  target: OwnTarget,
 ): { readonly target: UpstreamTarget; readonly upstream: Upstream } | undefined {
-  if (target.kind !== 'own' || method !== 'POST') return undefined;
+  if (method !== 'POST') return undefined;
   const [, name = '', side] = ROUTE.exec(target.path) ?? [];
   if (!NAME.test(name)) return undefined;
-  const { agent, run } = target;
   return {
-    target: {
-      kind: 'upstream',
-      agent,
-      run,
-      upstream: name,
-      address: name,
-      path: '/',
-      below: 'base',
-      pathAndQuery: '/',
+    target: toStandInTarget(target, name),
+    upstream: {
+      ...STAND_IN,
+      isStdio: true,
+      name,
+      description: 'mcp',
+      dispatcher: side === 'request' ? KEEP_OPEN : ECHO,
     },
-    upstream: { ...STAND_IN, name, dispatcher: side === 'request' ? KEEP_OPEN : ECHO },
-  };
-}
-
-function createDispatcher(
-  answer: (body: OutgoingRequest['body'], handler: ResponseHandler) => void,
-): Dispatcher {
-  const nothing = (): void => undefined;
-  return {
-    dispatch: ({ body }, handler) => {
-      const answering = setImmediate(() => {
-        handler.onSent();
-        answer(body, handler);
-      });
-      return { pause: nothing, resume: nothing, abort: () => clearImmediate(answering) };
-    },
-    destroy: () => Promise.resolve(),
   };
 }

@@ -1,13 +1,17 @@
-// The MCP requests that concern tasks: calls of long tools, methods on tasks of ours, and discovery.
+// Tasks as MCP shows them: calls of long tools, the methods `tasks/...`, and how clients and servers declare support.
+// Flyball declares it for the server, which never sees the task.
 
 import { namesOfTool } from '../../core/call/tool-name.ts';
-import { TASK_ID } from '../../core/task/task.ts';
-import type { Problem } from '../../runtime/problem.ts';
+import { isOpen, TASK_ID, type Task, type TaskKey } from '../../core/task/task.ts';
+import { pollIntervalMs, toAcceptedText, toStatusMessage } from '../../core/task/task-text.ts';
+import { Problem } from '../../runtime/problem.ts';
 import { fieldValue } from '../http1/fields.ts';
+import type { Messages } from '../http1/request-handler.ts';
 import { cleanId } from '../identity/identity.ts';
 import { readJson } from '../protocol/http/json-body.ts';
 import type { HttpResponse } from '../protocol/protocol.ts';
 import { toJsonResponse } from '../response/send-response.ts';
+import { TaskProblem } from '../tasks/task-problem.ts';
 import {
   type IncomingCall,
   type TaskIntent,
@@ -16,26 +20,19 @@ import {
   toIdempotency,
 } from '../tasks/task-protocol.ts';
 import type { TaskRequest } from '../tasks/task-request.ts';
+import type { Tasks } from '../tasks/tasks.ts';
 import {
-  asksForTask,
-  CORE_REVISION,
-  dialectOf,
-  markLongTools,
-  offerTasks,
-  withoutTask,
-} from './capabilities.ts';
-import { mapAt, parseExact } from './exact-json.ts';
-import { acceptsEvents, hasMcpHeader } from './headers.ts';
-import { type McpId, type McpMessage, readMcp } from './message.ts';
-import { toOutcome } from './outcome.ts';
-import { ResumableResponse } from './resumable-response.ts';
-import {
-  callMethod,
-  type JsonRpcReply,
-  type MethodContext,
-  toCreated,
-  toErrorReply,
-} from './task-methods.ts';
+  acceptsEvents,
+  editJson,
+  hasMcpHeader,
+  type JsonMap,
+  type McpId,
+  type McpMessage,
+  mapAt,
+  parseExact,
+  readMcp,
+} from './message.ts';
+import { ResumableResponse, toOutcome } from './resumable-response.ts';
 
 type McpRequest = McpMessage & { readonly id: McpId; readonly body: Buffer };
 
@@ -45,18 +42,22 @@ const WORDS = ['task', 'initialize', 'discover', '/list'];
 /** Clients give up after a minute. */
 const MAX_WAIT_MS = 30_000;
 
-export const mcpTasks: TaskProtocol = (call) => {
-  const { method, fields, framing } = call.messages.request;
-  // `initialize` has no header of MCP yet.
-  const mayBeMcp = hasMcpHeader(fields) || (framing !== 'chunked' && acceptsEvents(fields));
-  if (method !== 'POST' || !mayBeMcp) return undefined;
-  return (body) => {
-    if (body === undefined || !WORDS.some((word) => body.includes(word))) return undefined;
-    const read = readMcp(readJson(body));
-    const message = read.kind === 'mcp' && !read.body.isBatch ? read.body.messages[0] : undefined;
-    return message?.id === undefined ? undefined : toIntent(call, { ...message, id: message.id, body });
+/** A request with a header of MCP is never left to `others`. `initialize` has no such header yet. */
+export function withMcpTasks(others: TaskProtocol): TaskProtocol {
+  return (call) => {
+    const { method, fields, framing } = call.messages.request;
+    const read = method === 'POST' ? (body: Buffer | undefined) => readIntent(call, body) : undefined;
+    if (hasMcpHeader(fields)) return read;
+    return others(call) ?? (framing !== 'chunked' && acceptsEvents(fields) ? read : undefined);
   };
-};
+}
+
+function readIntent(call: IncomingCall, body: Buffer | undefined): TaskIntent | undefined {
+  if (body === undefined || !WORDS.some((word) => body.includes(word))) return undefined;
+  const read = readMcp(readJson(body));
+  const message = read.kind === 'mcp' && !read.body.isBatch ? read.body.messages[0] : undefined;
+  return message?.id === undefined ? undefined : toIntent(call, { ...message, id: message.id, body });
+}
 
 function toIntent(call: IncomingCall, request: McpRequest): TaskIntent | undefined {
   const { tasks, messages } = call;
@@ -120,4 +121,168 @@ function toTaskRequest(
 
 function toAnswer(id: McpId, reply: JsonRpcReply): HttpResponse {
   return toJsonResponse(200, { jsonrpc: '2.0', id, ...reply });
+}
+
+type MethodContext = {
+  readonly tasks: Tasks;
+  readonly dialect: TaskDialect;
+  readonly connection: Messages['connection'];
+};
+
+/** A JSON-RPC response without its envelope. */
+type JsonRpcReply = { readonly result: JsonMap } | { readonly error: JsonMap };
+
+const INVALID_PARAMS = -32_602;
+const INTERNAL_ERROR = -32_603;
+
+const COMPLETE = { resultType: 'complete' };
+
+/**
+ * The result of a `tools/call` that became this task. Its status is always `working`, even for a repeat; `tasks/get`
+ * returns the real one.
+ */
+function toCreated(context: MethodContext, task: Task): JsonRpcReply {
+  const view = toView(context, task, undefined);
+  if (context.dialect === 'extension') return { result: { resultType: 'task', ...view } };
+  const text = toAcceptedText(task, context.tasks.clock.wallMs());
+  return { result: { task: view, _meta: { 'io.modelcontextprotocol/model-immediate-response': text } } };
+}
+
+/** Rejects with a Problem for the caller. */
+async function callMethod(context: MethodContext, method: string, key: TaskKey): Promise<JsonRpcReply> {
+  const { tasks, dialect, connection } = context;
+  switch (`${dialect} ${method}`) {
+    case 'core tasks/get':
+    case 'extension tasks/get':
+      return describe(context, await tasks.get(key));
+    case 'core tasks/result': {
+      const reply = await replyOf(tasks, await tasks.watch(key, connection, Number.POSITIVE_INFINITY));
+      if ('error' in reply) return reply;
+      const _meta = {
+        ...mapAt(reply.result._meta),
+        'io.modelcontextprotocol/related-task': { taskId: key.id },
+      };
+      return { result: { ...reply.result, _meta } };
+    }
+    case 'core tasks/cancel':
+      if (!isOpen(await tasks.get(key)))
+        throw new Problem('INVALID', 'the task has ended, so it cannot be cancelled');
+      return describe(context, await tasks.cancel(key));
+    case 'extension tasks/cancel':
+      await tasks.cancel(key);
+      return { result: COMPLETE };
+    case 'extension tasks/update':
+      // Flyball never requests input, and unrequested input is to be ignored.
+      await tasks.get(key);
+      return { result: COMPLETE };
+    default:
+      throw new Problem('INVALID', 'tasks have no such method in this revision of MCP; use tasks/get');
+  }
+}
+
+function toErrorReply({ code, message }: Problem): JsonRpcReply {
+  return { error: { code: code === 'INVALID' ? INVALID_PARAMS : INTERNAL_ERROR, message } };
+}
+
+async function describe(context: MethodContext, task: Task): Promise<JsonRpcReply> {
+  const reply = isOpen(task) ? undefined : await replyOf(context.tasks, task);
+  const view = toView(context, task, reply);
+  if (context.dialect === 'core') return { result: view };
+  return { result: { ...COMPLETE, ...view, ...(task.state !== 'cancelled' && reply) } };
+}
+
+/** The JSON-RPC reply to the call of an ended task. */
+async function replyOf({ records }: Tasks, task: Task): Promise<JsonRpcReply> {
+  const { reason, executed, result: head } = task;
+  const toError = (message: string): JsonRpcReply => ({
+    error: { code: INTERNAL_ERROR, message, data: { reason, executed, status: head?.status } },
+  });
+  const body = await records.body(task);
+  if (head !== undefined && body === undefined) return toError(new TaskProblem('result-lost').message);
+  const message = body && parseExact(body);
+  const [result, error] = [mapAt(message, 'result'), mapAt(message, 'error')];
+  if (result !== undefined) return { result };
+  return typeof error?.code === 'number'
+    ? { error }
+    : toError(toStatusMessage(task, records.storage.isDurable));
+}
+
+function toView({ tasks, dialect }: MethodContext, task: Task, reply: JsonRpcReply | undefined): JsonMap {
+  const nowMs = tasks.clock.wallMs();
+  // MCP counts from the creation.
+  const ttl = Math.max(0, (isOpen(task) ? nowMs : task.updatedMs) - task.createdMs) + task.ttlMs;
+  const pollInterval = pollIntervalMs(task, nowMs);
+  return {
+    taskId: task.id,
+    status: statusOf(task, reply),
+    statusMessage: tasks.statusMessageOf(task),
+    createdAt: new Date(task.createdMs).toISOString(),
+    lastUpdatedAt: new Date(task.updatedMs).toISOString(),
+    ...(dialect === 'core' ? { ttl, pollInterval } : { ttlMs: ttl, pollIntervalMs: pollInterval }),
+  };
+}
+
+/**
+ * A result with `isError` is `completed` in both dialects, because the official SDK fetches no result of a `failed`
+ * task.
+ */
+function statusOf({ state }: Task, reply: JsonRpcReply | undefined): string {
+  if (reply === undefined) return 'working';
+  if (state === 'cancelled') return state;
+  return 'result' in reply ? 'completed' : 'failed';
+}
+
+/** core: the tasks of revision 2025-11-25. extension: those of later revisions. */
+type TaskDialect = 'core' | 'extension';
+
+const CORE_REVISION = '2025-11-25';
+
+const EXTENSION = 'io.modelcontextprotocol/tasks';
+const CLIENT_EXTENSIONS = ['_meta', 'io.modelcontextprotocol/clientCapabilities', 'extensions'];
+
+/** The dialect for the header MCP-Protocol-Version. Revisions are dates. */
+function dialectOf(revision = ''): TaskDialect {
+  return revision > CORE_REVISION ? 'extension' : 'core';
+}
+
+function asksForTask({ params }: McpMessage, dialect: TaskDialect): boolean {
+  return mapAt(params, ...(dialect === 'core' ? ['task'] : [...CLIENT_EXTENSIONS, EXTENSION])) !== undefined;
+}
+
+/** Rewrites a call as if its client did not support tasks. */
+export function withoutTask(request: Buffer): Buffer {
+  return editJson(request, ({ params }) => {
+    delete mapAt(params)?.task;
+    delete mapAt(params, ...CLIENT_EXTENSIONS)?.[EXTENSION];
+  });
+}
+
+/** Adds tasks to the result of `initialize` or `server/discover`. */
+export function offerTasks(response: Buffer): Buffer {
+  return editJson(response, ({ result }) => {
+    const capabilities = mapAt(result, 'capabilities');
+    const revision = mapAt(result)?.protocolVersion;
+    if (capabilities === undefined) return;
+    if (revision === undefined) addPath(capabilities, ['extensions', EXTENSION]);
+    if (revision !== CORE_REVISION) return;
+    addPath(capabilities, ['tasks', 'cancel']);
+    addPath(capabilities, ['tasks', 'requests', 'tools', 'call']);
+  });
+}
+
+/** Marks the long tools in the result of `tools/list`. */
+export function markLongTools(response: Buffer, isLong: (tool: string) => boolean): Buffer {
+  return editJson(response, ({ result }) => {
+    const tools = mapAt(result)?.tools;
+    for (const tool of Array.isArray(tools) ? tools.map((each) => mapAt(each)) : [])
+      if (typeof tool?.name === 'string' && isLong(tool.name))
+        tool.execution = { ...mapAt(tool.execution), taskSupport: 'optional' };
+  });
+}
+
+function addPath(map: JsonMap, [key, ...rest]: readonly string[]): void {
+  if (key === undefined) return;
+  const inner = mapAt(map, key) ?? {};
+  map[key] = inner;
+  addPath(inner, rest);
 }

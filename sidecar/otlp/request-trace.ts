@@ -5,9 +5,8 @@ import { parseTraceParent, TraceState } from '@opentelemetry/core';
 import { RandomIdGenerator } from '@opentelemetry/sdk-trace';
 import { isMap } from '../../core/common/plain-value.ts';
 import type { Clock } from '../../runtime/clock.ts';
-import type { CallTrace, CallTracing } from '../call/call-tracing.ts';
+import type { CallTrace, CallTracing, TracedMessage } from '../call/call-tracing.ts';
 import { detached, type Fields, fieldValue, withoutFields } from '../http1/fields.ts';
-import type { McpBody } from '../mcp/message.ts';
 import type { Upstream } from '../upstream/upstream.ts';
 import type { Sampler } from './sampler.ts';
 
@@ -112,16 +111,16 @@ export function createTracing(isSampled: Sampler, clock: Clock): CallTracing {
     return new RequestTrace(traceId, { ...caller, keepsState }, transport, clock.wallMs());
   };
   return {
-    ofRequest: (fields, { origin, isStdio }, mcp) => {
+    ofRequest: (fields, { origin, isStdio }, message) => {
       const upstream = { origin, isStdio };
       const header = readCaller((name) => {
         const value = fieldValue(fields, name);
         // A copy, because a span may wait long for its collector and must not keep the request in memory.
         return value && detached(value);
       });
-      const message = mcp?.messages.length === 1 ? mcp.messages[0] : undefined;
       if (message === undefined) return begin(header, { upstream, mcpMethod: undefined });
-      const mcpMethod = MCP_METHOD.test(message.method) ? message.method : '_OTHER';
+      const method = MCP_METHOD.test(message.method) ? message.method : '_OTHER';
+      const mcpMethod = message.protocol === 'mcp' ? method : undefined;
       return begin(header, { upstream, mcpMethod }, readMeta(message));
     },
     ofReserve: (metadata) => begin(readCaller(metadata), { upstream: undefined, mcpMethod: undefined }),
@@ -135,7 +134,7 @@ function readCaller(textOf: (name: string) => string | undefined): Caller {
   return { parent, state: parent && textOf(STATE) };
 }
 
-function readMeta({ params: { _meta: meta } }: McpBody['messages'][number]): Caller {
+function readMeta({ meta }: TracedMessage): Caller {
   return readCaller((name) => {
     const value = isMap(meta) ? meta[name] : undefined;
     return typeof value === 'string' ? value : undefined;

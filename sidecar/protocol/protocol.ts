@@ -54,6 +54,8 @@ export type CallFacts = {
    * Called when the call ends. True if the answer showed that this was not a call of this tool, so it costs nothing.
    */
   readonly isRefunded?: (() => boolean) | undefined;
+  /** Set if the call repeats the others of its request as plain HTTP, in case the server takes it so. It tells the client why. */
+  readonly whyAlsoPlain?: string;
   /** The price of a tool call, if its client declares one. */
   readonly costUsd?: number | undefined;
   /** Set if the client reports what the call used. Called when the call ends, with its run time. */

@@ -5,8 +5,6 @@ import type { WorkerId } from '../../core/task/task.ts';
 import { SWEEP_MS, type TaskStore } from '../../core/task/task-store.ts';
 import type { Lifecycle } from '../../runtime/lifecycle.ts';
 import { Problem } from '../../runtime/problem.ts';
-import { Delegations } from '../a2a/delegations.ts';
-import { RemoteTasks } from '../a2a/remote-tasks.ts';
 import type { SidecarSettings } from '../settings/settings.ts';
 import { SqliteTaskStore } from './store/sqlite-task-store.ts';
 import { TaskRecords, type TaskRecordsContext, type TaskStorage } from './store/task-records.ts';
@@ -15,8 +13,6 @@ import { Webhooks } from './webhooks.ts';
 
 export type OpenedTasks = {
   readonly tasks: Tasks;
-  readonly remoteTasks: RemoteTasks;
-  readonly delegations: Delegations;
   /** The URLs that a caller may name. */
   readonly callbacks: readonly string[];
 };
@@ -57,12 +53,7 @@ export function openTasks(
     await webhooks?.close();
   };
   lifecycle.onStop('tasks', close, CLOSE_GRACE_MS);
-  return {
-    tasks,
-    callbacks,
-    remoteTasks: new RemoteTasks(tasks),
-    delegations: new Delegations(shared, clock),
-  };
+  return { tasks, callbacks };
 }
 
 /** The worker gets its id when that is first read, so that a sidecar starts without node:crypto. */

@@ -6,7 +6,7 @@ import { fieldValue, withoutFields } from '../http1/fields.ts';
 import type { RequestHead } from '../http1/head.ts';
 import type { Messages, WholeResponse } from '../http1/request-handler.ts';
 import type { HttpResponse } from '../protocol/protocol.ts';
-import type { MessageEdit } from '../response/message-stream.ts';
+import type { MessageEdit } from '../response/edited-response.ts';
 import type { UpstreamTarget } from '../upstream/target.ts';
 import type { TaskOutcome, TaskRequest } from './task-request.ts';
 import type { Tasks } from './tasks.ts';

@@ -8,7 +8,6 @@ import type { Messages } from '../http1/request-handler.ts';
 import { agentOf, userOf } from '../identity/identity.ts';
 import { proveUser, type UserProof } from '../identity/prove-user.ts';
 import type { UserTokens } from '../identity/user-tokens.ts';
-import { mcpTasks } from '../mcp/tasks.ts';
 import { EditedResponse } from '../response/edited-response.ts';
 import { sendResponse } from '../response/send-response.ts';
 import type { OwnTarget, UpstreamTarget } from '../upstream/target.ts';
@@ -18,7 +17,7 @@ import { toProblemAnswer } from './http/task-answers.ts';
 import { answerTaskRoute } from './http/task-routes.ts';
 import type { OpenedTasks } from './open-tasks.ts';
 import { taskCallerOf } from './task-caller.ts';
-import { MAX_REQUEST_BYTES, type ServedIntent, toCallHead } from './task-protocol.ts';
+import { MAX_REQUEST_BYTES, type ServedIntent, type TaskProtocol, toCallHead } from './task-protocol.ts';
 import type { StartCall } from './task-request.ts';
 import type { Submission } from './tasks.ts';
 
@@ -27,11 +26,16 @@ export type TaskRouterOptions = OpenedTasks &
 
 export class TaskRouter {
   readonly #options: TaskRouterOptions;
+  readonly #protocol: TaskProtocol;
   /** Set once any policy has named long-running tools. It stays set, so that their tasks can still be queried later. */
   #isOn = false;
 
-  constructor(options: TaskRouterOptions) {
+  constructor(
+    options: TaskRouterOptions,
+    protocols: readonly { withTasks?(others: TaskProtocol): TaskProtocol }[],
+  ) {
     this.#options = options;
+    this.#protocol = protocols.reduceRight((others, each) => each.withTasks?.(others) ?? others, httpTasks);
   }
 
   /** Answers a request below /v1/tasks. */
@@ -46,7 +50,7 @@ export class TaskRouter {
     const { tasks, governor } = this.#options;
     this.#isOn ||= governor.hasLongRunning;
     const call = { tasks, governor, messages, target };
-    const toIntent = this.#isOn ? (httpTasks(call) ?? mcpTasks(call)) : undefined;
+    const toIntent = this.#isOn ? this.#protocol(call) : undefined;
     if (toIntent === undefined) {
       startCall(messages);
       return;

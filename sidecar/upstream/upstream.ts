@@ -1,10 +1,8 @@
 // An upstream is a service behind the sidecar: its name, its address and its protocol.
 
 import type { LookupFunction } from 'node:net';
-import { A2aEndpoints } from '../a2a/endpoints.ts';
 import { ConnectionPool } from '../http1/connection-pool.ts';
 import type { Dispatcher } from '../http1/dispatcher.ts';
-import { McpEndpoints } from '../mcp/endpoints.ts';
 import type { CallFacts, Seller, Service } from '../protocol/protocol.ts';
 import type { PodCas } from './pod-cas.ts';
 import { createProxyDispatcher, type UpstreamProxy } from './proxy-dispatcher.ts';
@@ -25,14 +23,14 @@ export type Upstream = {
   readonly isRegional: boolean;
   /** How its models are priced; undefined if by their names alone. Each upstream has its own object. */
   readonly seller?: Seller | undefined;
-  /** The upstream is a stand-in for a stdio server that the client runs (http-proxy/stdio-route.ts). */
+  /** The upstream is a stand-in for a stdio server that the client runs. */
   readonly isStdio: boolean;
   /** Set if the upstream is a stand-in for this one call, which the client runs (http-proxy/reservation-routes.ts). */
   readonly declared?: CallFacts;
   /** Set for a host of the forward proxy that serves models. It says why the cost of its calls cannot be read. */
   readonly whyUnmetered?: string | undefined;
-  readonly mcpEndpoints: McpEndpoints;
-  readonly a2aEndpoints: A2aEndpoints;
+  /** Its configured name and URL, which may say which protocol it speaks. '' if a client has chosen them. */
+  readonly description: string;
   readonly dispatcher: Dispatcher;
 };
 
@@ -88,8 +86,7 @@ export function createUpstream(name: string, url: URL, service: Service, options
     isRegional: service.regionalHosts?.test(url.hostname) ?? false,
     seller: service.sellerAt?.(url),
     isStdio: false,
-    mcpEndpoints: new McpEndpoints(`${name} ${url.href}`),
-    a2aEndpoints: new A2aEndpoints(`${name} ${url.href}`),
+    description: `${name} ${url.href}`,
   };
 }
 

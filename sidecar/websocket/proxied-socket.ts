@@ -4,7 +4,6 @@ import type { Duplex } from 'node:stream';
 import type { Call } from '../../core/call/call.ts';
 import type { Denial } from '../../core/denial/denial.ts';
 import { deny } from '../call/deny.ts';
-import { NO_CONTENT } from '../http-proxy/caller.ts';
 import type { ProxiedRequest } from '../http-proxy/proxied-request.ts';
 import type { ProxyContext } from '../http-proxy/proxy-context.ts';
 import type { SocketRequest, StartExchange } from '../http-proxy/socket-front-end.ts';
@@ -127,7 +126,7 @@ export class ProxiedSocket implements CallSocket {
 
   /** Records a denial that no call has, and renders it. `next` is the call that it would hit, if that is known. */
   record(denial: Denial, next?: Call): HttpResponse {
-    const call = next ?? this.caller.identify({ ...NO_CONTENT, verifiedUser: this.caller.verifiedUser });
+    const call = next ?? this.caller.identify();
     return this.caller.toDenialResponse(deny(this.context, { call, denial }));
   }
 

@@ -8,13 +8,11 @@ import { UNKNOWN } from '../../core/call/call.ts';
 import type { Denial } from '../../core/denial/denial.ts';
 import { denial, stopping } from '../call/denials.ts';
 import { deny } from '../call/deny.ts';
-import { NO_CONTENT } from '../http-proxy/caller.ts';
 import { readAnswerHeaders } from '../http-proxy/header-pass.ts';
 import { maxHeldBytes } from '../http-proxy/held-bodies.ts';
 import { ProxiedRequest } from '../http-proxy/proxied-request.ts';
 import type { ProxyContext } from '../http-proxy/proxy-context.ts';
 import type { SocketFrontEnd, SocketRequest, StartExchange } from '../http-proxy/socket-front-end.ts';
-import { verifyCaller } from '../http-proxy/verify-caller.ts';
 import type { Switched } from '../http1/dispatcher.ts';
 import { sendResponse } from '../response/send-response.ts';
 import type { Upstream } from '../upstream/upstream.ts';
@@ -59,13 +57,11 @@ export class Sockets implements SocketFrontEnd {
 
   serve(request: SocketRequest): void {
     const context = this.#context;
-    const caller = new ProxiedRequest(context, request.messages, request.target, request.upstream);
-    verifyCaller(context, caller.headers, (verified) => {
+    const proxied = new ProxiedRequest(context, request.messages, request.target, request.upstream);
+    proxied.caller.verify((denial) => {
       if (!request.messages.connection.isOpen) return;
-      caller.verifiedUser = verified.verifiedUser;
-      caller.delegation = verified.delegation;
-      const handshake = { context, start: this.#start, request, caller };
-      const reason = verified.denial ?? this.#denialOf(handshake);
+      const handshake = { context, start: this.#start, request, caller: proxied };
+      const reason = denial ?? this.#denialOf(handshake);
       if (reason === undefined) this.#connect(handshake);
       else refuse(handshake, reason);
     });
@@ -84,9 +80,7 @@ export class Sockets implements SocketFrontEnd {
     if (request.kind !== 'responses') return voiceDenialOf(handshake);
     const declined = this.#declined.get(request.upstream);
     if (declined !== undefined && declined.untilMs > context.clock.nowMs()) return declined.denial;
-    return context.governor.stops.denialOf(
-      caller.identify({ ...NO_CONTENT, verifiedUser: caller.verifiedUser }),
-    );
+    return context.governor.stops.denialOf(caller.identify());
   }
 
   #connect(handshake: Handshake): void {
@@ -145,7 +139,7 @@ function useHttp(cause: string): Denial {
 
 function refuse({ context, request, caller }: Handshake, reason: Denial): void {
   const { response } = request.messages;
-  const identified = caller.identify({ ...NO_CONTENT, verifiedUser: caller.verifiedUser });
+  const identified = caller.identify();
   // A socket that goes on over HTTP is not a denied call of its upstream.
   const call = reason.reason === 'UPGRADE_NOT_FORWARDED' ? { ...identified, upstream: UNKNOWN } : identified;
   response.keepsAlive = false;

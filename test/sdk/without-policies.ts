@@ -10,6 +10,7 @@ import { createTelemetry } from '../../runtime/telemetry.ts';
 import { createDecisionIds } from '../../sidecar/call/decision-id.ts';
 import { Governor } from '../../sidecar/call/governor.ts';
 import { HttpProxy } from '../../sidecar/http-proxy/http-proxy.ts';
+import type { ToolProtocol } from '../../sidecar/http-proxy/tool-protocol.ts';
 import { AgentRoster } from '../../sidecar/identity/agent-roster.ts';
 import { openUserTokens } from '../../sidecar/identity/user-tokens.ts';
 import { createModelMeter } from '../../sidecar/meter/model-meter.ts';
@@ -25,13 +26,11 @@ import { SILENT } from '../silent-log.ts';
 import type { Dialect } from './sdks.ts';
 import { reachedBy, type World } from './world.ts';
 
-/** The real proxy with a governor that gets its first policies after the first answer. */
-export async function startWithoutPolicies(dialect: Dialect): Promise<World> {
-  const provider = await createProvider();
+/** The real proxy in front of one upstream. Its governor has no policies yet. */
+export async function startProxy(dialect: string, url: URL, toolProtocols: readonly ToolProtocol[] = []) {
   const clock = createClock();
   const governor = new Governor({ maxBuckets: 100, maxKeysPerAgent: 100, maxChains: 100 }, clock);
   const service = PROVIDERS.find(({ name }) => name === dialect) ?? OTHER_SERVICE;
-  const url = new URL(dialect === 'openai' ? provider.openaiBaseUrl : provider.anthropicBaseUrl);
   const upstream = createUpstream(dialect, url, service, {
     timeouts: { connectMs: 1_000, headersMs: 10_000, bodyMs: 10_000 },
     cas: [],
@@ -43,6 +42,7 @@ export async function startWithoutPolicies(dialect: Dialect): Promise<World> {
   const proxy = new HttpProxy({
     withheld: new RecordStore(undefined, clock, SILENT),
     ...openTasks(defaultSettings(), undefined, { clock, lifecycle, metrics, log: SILENT }),
+    toolProtocols,
     governor,
     clock,
     meter: createModelMeter(new Estimator(), prices),
@@ -69,6 +69,20 @@ export async function startWithoutPolicies(dialect: Dialect): Promise<World> {
     requestTimeoutMs: 10_000,
   });
   const port = await proxy.listen('127.0.0.1', 0);
+  const close = async (): Promise<void> => {
+    await proxy.close(0);
+    await lifecycle.stop(0);
+    governor.close();
+    await upstream.dispatcher.destroy();
+  };
+  return { port, governor, close };
+}
+
+/** The real proxy with a governor that gets its first policies after the first answer. */
+export async function startWithoutPolicies(dialect: Dialect): Promise<World> {
+  const provider = await createProvider();
+  const url = new URL(dialect === 'openai' ? provider.openaiBaseUrl : provider.anthropicBaseUrl);
+  const { port, governor, close } = await startProxy(dialect, url);
   return {
     port,
     reached: () => reachedBy(provider.meter.report()),
@@ -77,10 +91,7 @@ export async function startWithoutPolicies(dialect: Dialect): Promise<World> {
       governor.apply(planPolicySet([], { labels: {}, namespaceLabels: {} }, 1));
     },
     close: async () => {
-      await proxy.close(0);
-      await lifecycle.stop(0);
-      governor.close();
-      await upstream.dispatcher.destroy();
+      await close();
       await provider.close();
     },
   };

@@ -19,7 +19,7 @@ import type { CallRequest, ModelReview } from '../../call/call-request.ts';
 import type { Waited } from '../../call/waited.ts';
 import type { UpstreamTarget } from '../../upstream/target.ts';
 import { forOtherBody } from '../header-pass.ts';
-import type { ProxiedRequest } from '../proxied-request.ts';
+import { type ProxiedRequest, withTier } from '../proxied-request.ts';
 import type { ProxyContext } from '../proxy-context.ts';
 import type { MeteredRequest, ReadRequest } from '../read-request.ts';
 import { forOtherModel, type ModelRequest } from './other-model.ts';
@@ -164,7 +164,7 @@ class ModelChoice implements ModelReview {
     const needs = {
       inputTokens: own.metered.request.cost[STRICT + WITH_CACHE_READS.InputTokens] as number,
       leastOutputTokens: facts.output?.least ?? 1,
-      tier: this.#request.withTier(call).tier,
+      tier: withTier(this.#request, call).tier,
     };
     if (!canTake(price, ownPrice, needs)) return undefined;
     const read = { facts, endpoint };

@@ -7,7 +7,6 @@ import { Problem } from '../../../runtime/problem.ts';
 import { fieldValue } from '../../http1/fields.ts';
 import type { WholeResponse } from '../../http1/request-handler.ts';
 import { cleanId } from '../../identity/identity.ts';
-import { hasMcpHeader } from '../../mcp/headers.ts';
 import { toolNamesOf } from '../../protocol/http/tool-names.ts';
 import type { HttpResponse } from '../../protocol/protocol.ts';
 import { toJsonResponse } from '../../response/send-response.ts';
@@ -26,8 +25,7 @@ const TOO_LARGE = `the body of a task may have ${MAX_REQUEST_BYTES} bytes; send 
 
 export const httpTasks: TaskProtocol = ({ tasks, governor, messages: { request }, target }) => {
   const { isAsync, waitMs, others } = parsePrefer(fieldValue(request.fields, 'prefer'));
-  if ((!isAsync && waitMs === undefined) || hasMcpHeader(request.fields) || target.isAbsolute)
-    return undefined;
+  if ((!isAsync && waitMs === undefined) || target.isAbsolute) return undefined;
   const names = toolNamesOf(target.path) ?? [];
   const terms = governor.longRunningOf(names);
   if (terms === undefined) return undefined;

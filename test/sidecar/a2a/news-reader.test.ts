@@ -1,8 +1,7 @@
 // The news in messages that are too long to be searched in place.
 
 import { describe, expect, it } from 'vitest';
-import type { A2aNews } from '../../../sidecar/a2a/answer.ts';
-import { NewsReader } from '../../../sidecar/a2a/news-reader.ts';
+import { type A2aNews, NewsReader } from '../../../sidecar/a2a/answer.ts';
 import { MAX_RESULT_BYTES } from '../../../sidecar/tasks/buffered-response.ts';
 
 const PIECE_BYTES = 10_000;

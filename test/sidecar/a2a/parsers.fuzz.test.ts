@@ -1,12 +1,10 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { CLEAN_ID } from '../../../core/call/call.ts';
-import { type A2aNews, readNews } from '../../../sidecar/a2a/answer.ts';
+import { type A2aNews, NewsReader, readNews } from '../../../sidecar/a2a/answer.ts';
 import { routeCard } from '../../../sidecar/a2a/card.ts';
-import { toA2aDenialResponse } from '../../../sidecar/a2a/denial-response.ts';
-import { NewsReader } from '../../../sidecar/a2a/news-reader.ts';
-import { readRestRequest, readRpcRequest } from '../../../sidecar/a2a/request.ts';
-import { parseDelegation } from '../../../sidecar/a2a/stored-delegation.ts';
+import { parseDelegation } from '../../../sidecar/a2a/delegations.ts';
+import { readRestRequest, readRpcRequest, toA2aDenialResponse } from '../../../sidecar/a2a/request.ts';
 import { malformed } from '../../../sidecar/call/denials.ts';
 
 const anyText = fc.string({

@@ -3,7 +3,7 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { readParsedBody } from '../../../sidecar/http-proxy/parsed-body.ts';
-import { readToolBody } from '../../../sidecar/http-proxy/tool-body.ts';
+import { readToolBody } from '../../../sidecar/http-proxy/tool-servers.ts';
 import { IncomingBody } from '../../../sidecar/http1/incoming-body.ts';
 import type { Messages } from '../../../sidecar/http1/request-handler.ts';
 import { chat } from '../../../sidecar/protocol/openai/chat/endpoint.ts';

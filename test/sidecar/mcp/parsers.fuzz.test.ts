@@ -3,12 +3,11 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { atOnce } from '../../../runtime/slices.ts';
-import { contradictsBody } from '../../../sidecar/mcp/headers.ts';
-import { findToolCall, readMcp } from '../../../sidecar/mcp/message.ts';
-import { editLists } from '../../../sidecar/mcp/results.ts';
+import { contradictsBody, findToolCall, readMcp } from '../../../sidecar/mcp/message.ts';
+import { editLists } from '../../../sidecar/mcp/own-responses.ts';
 import { MAX_KEYS, readJson } from '../../../sidecar/protocol/http/json-body.ts';
 import { parseJson } from '../../../sidecar/protocol/json/json.ts';
-import { MessageStream } from '../../../sidecar/response/message-stream.ts';
+import { MessageStream } from '../../../sidecar/response/edited-response.ts';
 import { damaged } from '../../damaged-text.ts';
 import { rpcResult, toolCall } from '../../mcp/messages.ts';
 import { inPieces } from '../protocol/cuts.ts';

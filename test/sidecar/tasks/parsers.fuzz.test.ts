@@ -2,9 +2,8 @@ import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { parseTask } from '../../../core/task/parse-task.ts';
 import { toStatusMessage } from '../../../core/task/task-text.ts';
-import { markLongTools, offerTasks, withoutTask } from '../../../sidecar/mcp/capabilities.ts';
-import { EventCursor } from '../../../sidecar/mcp/event-cursor.ts';
-import { toOutcome } from '../../../sidecar/mcp/outcome.ts';
+import { EventCursor, toOutcome } from '../../../sidecar/mcp/resumable-response.ts';
+import { markLongTools, offerTasks, withoutTask } from '../../../sidecar/mcp/tasks.ts';
 import { parsePrefer } from '../../../sidecar/tasks/http/prefer.ts';
 import { sampleTask } from '../../core/task/sample-task.ts';
 

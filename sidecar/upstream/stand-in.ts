@@ -1,0 +1,48 @@
+// Upstreams that exist only in the sidecar. They stand in for a tool or a server that the client runs itself.
+
+import type { Dispatcher, OutgoingRequest, ResponseHandler } from '../http1/dispatcher.ts';
+import { IncomingBody } from '../http1/incoming-body.ts';
+import { OTHER_SERVICE } from '../protocol/providers.ts';
+import type { OwnTarget, UpstreamTarget } from './target.ts';
+import type { Upstream } from './upstream.ts';
+
+export const STAND_IN: Omit<Upstream, 'name' | 'dispatcher'> = {
+  service: OTHER_SERVICE,
+  origin: '',
+  path: '/',
+  paths: { base: '', root: '', origin: '' },
+  timeouts: { headersMs: undefined, bodyMs: undefined },
+  isRegional: false,
+  isStdio: false,
+  description: '',
+};
+
+const ROOT = { kind: 'upstream', path: '/', below: 'base', pathAndQuery: '/' } as const;
+
+export function toStandInTarget({ agent, run }: OwnTarget, name: string): UpstreamTarget {
+  return { ...ROOT, agent, run, upstream: name, address: name };
+}
+
+/** Calls `answer` in a later turn of the event loop, unless the transfer was aborted. */
+export function createStandIn(
+  answer: (handler: ResponseHandler, body: OutgoingRequest['body']) => void,
+  onAbort?: () => void,
+): Dispatcher {
+  const nothing = (): void => undefined;
+  return {
+    dispatch: ({ body }, handler) => {
+      const answering = setImmediate(() => {
+        // Keep reading a body that was too large to parse. Otherwise a disconnect could go unnoticed.
+        if (body instanceof IncomingBody) body.watch(() => body.take());
+        handler.onSent();
+        answer(handler, body);
+      });
+      const abort = (): void => {
+        clearImmediate(answering);
+        onAbort?.();
+      };
+      return { pause: nothing, resume: nothing, abort };
+    },
+    destroy: () => Promise.resolve(),
+  };
+}
