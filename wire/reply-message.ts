@@ -2,6 +2,7 @@
 
 import { create, type MessageInitShape } from '@bufbuild/protobuf';
 import { DENY_CLASSES, type DenyClass, REASONS, type Reason } from '../core/denial/denial.ts';
+import { waitCausesOf } from '../core/denial/violation.ts';
 import type { OwnerReply, ReserveReply, SharedDenial } from '../core/lease/protocol/reserve-messages.ts';
 import {
   type AskAnswer,
@@ -95,7 +96,12 @@ function readDenial({
   return {
     ...readCause(refusedClass, reason),
     waitMs: readWhole('answers.wait_ms', waitMs),
-    shorts: limits.map(({ rule, remaining, requested }) => ({ rule, remaining, requested })),
+    shorts: limits.map((limit) => ({
+      rule: limit.rule,
+      remaining: limit.remaining,
+      requested: limit.requested,
+      ...waitCausesOf(limit),
+    })),
     isOverflow: overflow,
   };
 }

@@ -7,6 +7,8 @@ import { UNITS } from '../../core/call/unit.ts';
 import { toUsd } from '../../core/call/usd.ts';
 import { PERIODS, periodWords } from '../../core/common/calendar.ts';
 import { policyLabel } from '../../core/denial/denial.ts';
+import { explainNumbers } from '../../core/denial/message.ts';
+import { PAUSED } from '../../core/denial/violation.ts';
 import { WEIGHTS } from '../../core/policy/priority.ts';
 import { toAmountOf } from '../../core/policy/value/amount.ts';
 import { GUESS_FIX } from '../../core/price/guess-words.ts';
@@ -181,7 +183,8 @@ export function describeDecision(entry: LogEntry, { paint } = PLAIN): string {
       decision.detail ??
         `policy ${decision.policy} does not allow this call: it restricts the tool, or some calls of it`,
     );
-  for (const limit of decision.limits) lines.push(describeLimit(limit, decision));
+  for (const limit of decision.limits)
+    lines.push(describeLimit(limit, decision), ...describeCauses(limit, decision));
   lines.push(...describeTrouble(decision), describeEnd(entry), ...describeGuess(entry));
   return `${lines.join('\n')}\n`;
 }
@@ -231,12 +234,21 @@ function describeLimit(limit: LimitLine, { priceGuessed }: DecisionLine): string
     `${unit === undefined ? steps : toAmountOf(unit, steps)} ${limit.unit}`;
   const key = limit.per === '' ? 'one bucket for all' : `per ${limit.per}`;
   const policy = policyLabel({ namespace: limit.namespace, name: limit.policy });
+  if (limit.limit.endsWith(PAUSED)) return `limit ${policy} ${limit.limit}: calls to the upstream are paused`;
   const bound = `limit ${policy} ${limit.limit}: ${amount(limit.quota)} ${windowWords(limit)} (${key})`;
   if (unit === 'ArgumentSum') return `${bound}; arguments and their sums are not recorded`;
   // The limit counts a unit that is unknown for this call, so its remaining amount was not read.
   return limit.requested === 0 && limit.remaining === 0
     ? bound
     : `${bound}, left ${amount(limit.remaining)}, requested ${priceGuessed && unit === 'USD' ? '~' : ''}${amount(limit.requested)}`;
+}
+
+/** The sentences with which the denial explained the numbers of this limit. */
+function describeCauses(limit: LimitLine, decision: DecisionLine): string[] {
+  const unit = UNITS.find((known) => known === limit.unit);
+  const isShort = decision.waitMs > 0 || decision.class === 'EXHAUSTED';
+  if (unit === undefined || !isShort) return [];
+  return explainNumbers({ ...limit, unit }).map((sentence) => `  ${sentence}`);
 }
 
 function windowWords({ windowSeconds, period }: LimitLine): string {

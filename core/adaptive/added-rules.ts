@@ -2,11 +2,8 @@
 // applies as usual, even if sidecars share it.
 
 import { UNIT_INDEX } from '../call/unit.ts';
+import { PAUSED, SHRUNK } from '../denial/violation.ts';
 import type { LimitRule } from '../policy/plan.ts';
-
-/** Suffixes of the names of added limits. No written name has a colon. */
-const SHRUNK = ':shrunk';
-const PAUSED = ':paused';
 
 /** The window of a shrunk rate. It bounds the wait that callers are given, and allows a pace of 0.1 calls a second. */
 const WINDOW_MS = 10_000;

@@ -22,7 +22,7 @@ import { type DueUse, DurableUse, type FindUse, type UseRecord } from '../key/du
 import type { Trust } from '../key/key.ts';
 import { type KeyBounds, KeyTable, type Past, type SlotUse } from '../key/key-table.ts';
 import type { LimitRule, PolicySet } from '../policy/plan.ts';
-import { AdmissionQueue, type Attempt, type HeldAttempt } from '../queue/admission-queue.ts';
+import { AdmissionQueue, type Attempt, type HeldAttempt, type Shortage } from '../queue/admission-queue.ts';
 import type { HeldCall } from '../queue/hold-queue.ts';
 import { type KeyStanding, type Standing, Standings, type Warning } from '../view/standing.ts';
 import { withSums } from './argument-sum.ts';
@@ -172,6 +172,7 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
     if (atOnce !== NOT_RESERVED) {
       if (chain.sessions.length > 0)
         addSession(chain, request.call.session, this.#buckets, { nowMs, shadowed: [] });
+      this.#queue.allowed(chain, request, nowMs);
       return this.#allow(request, chain, atOnce, undefined);
     }
 
@@ -186,6 +187,7 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
       case 'allowed': {
         addSession(chain, request.call.session, this.#buckets, { nowMs, shadowed: result.shadowed });
         const shadow = this.#denyShadowed(request, chain, result.shadowed, nowMs);
+        this.#queue.allowed(chain, request, nowMs);
         return this.#allow(fitted, chain, result.reservation, shadow);
       }
     }
@@ -203,7 +205,6 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
     reservation: ReservationId,
     shadow: Denial | undefined,
   ): Attempt<FinalDecision> {
-    this.#queue.allowed(chain, request);
     this.#durable?.touch(chain.slots);
     const final = {
       kind: 'allow',
@@ -215,10 +216,14 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
     return { kind: 'final', final };
   }
 
-  #denyUntil(chain: Chain, shortages: readonly Demand[], waitMs: number): Denial {
+  #denyUntil(chain: Chain, shortages: readonly Shortage[], waitMs: number): Denial {
     const [binding] = shortages;
     const isOverflow = binding !== undefined && this.#keys.isOverflow(binding.slot);
-    const denial = denyUntil(chain, shortages, waitMs, isOverflow);
+    const explained = shortages.map((each) => ({
+      ...each,
+      ...this.#standings.debtAndReserved(chain.rules[each.at] as LimitRule, each.slot),
+    }));
+    const denial = denyUntil(chain, explained, waitMs, isOverflow);
     if (binding && denial.reason === 'BUDGET_EXHAUSTED') this.#standings.denied(binding.slot, binding.amount);
     return denial;
   }

@@ -7,8 +7,9 @@ import { METERED_UNITS, type Unit } from '../call/unit.ts';
 import type { Chain } from '../chain/chain.ts';
 import type { DecideRequest } from '../chain/decide-request.ts';
 import type { Demand } from '../chain/demand-calculator.ts';
-import { type Denial, policyLabel, type Reason, type Violation } from '../denial/denial.ts';
+import { type Denial, policyLabel, type Reason, type Violation, type WaitCauses } from '../denial/denial.ts';
 import { classOfWait } from '../denial/retry-after.ts';
+import { waitCausesOf } from '../denial/violation.ts';
 import { type LimitRule, policyOf } from '../policy/plan.ts';
 import type { Mode } from '../policy/policy.ts';
 import type { Restriction } from '../policy/restriction.ts';
@@ -39,7 +40,7 @@ export const OVERFLOW_DETAIL =
  */
 export function denyUntil(
   chain: Chain,
-  shortages: readonly Demand[],
+  shortages: readonly (Demand & WaitCauses)[],
   waitMs: number,
   isOverflow: boolean,
 ): Denial {
@@ -208,10 +209,13 @@ function isUsedUp({ rules }: Chain, binding: Demand | undefined): boolean {
   );
 }
 
-function toViolations(chain: Chain, shortages: readonly Demand[]): Violation[] {
-  return shortages.flatMap(({ at, amount, missing }) => {
+function toViolations(chain: Chain, shortages: readonly (Demand & WaitCauses)[]): Violation[] {
+  return shortages.flatMap((shortage) => {
+    const { at, amount, missing } = shortage;
     const rule = chain.rules[at];
-    return rule === undefined ? [] : [toViolation(rule, amount - missing, amount)];
+    return rule === undefined
+      ? []
+      : [{ ...toViolation(rule, amount - missing, amount), ...waitCausesOf(shortage) }];
   });
 }
 

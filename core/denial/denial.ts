@@ -90,8 +90,18 @@ export function policyLabel({ namespace = '', name }: Pick<PolicyName, 'namespac
   return `${namespace}/${name}`;
 }
 
+/** What makes a call wait beyond what is left and what it requests. A cause that does not apply is absent or 0. */
+export type WaitCauses = {
+  /** The calls that go first under this limit: held calls, and denied calls that are expected to retry. */
+  readonly ahead?: number;
+  /** The units that earlier calls used beyond what was left. */
+  readonly debt?: number;
+  /** The units that running calls have reserved and may still refund. */
+  readonly reserved?: number;
+};
+
 /** One limit that the call did not fit. Amounts are in the unit's smallest step (USD: micro-dollars). */
-export type Violation = {
+export type Violation = WaitCauses & {
   readonly policy: PolicyName;
   readonly limit: string;
   readonly unit: Unit;

@@ -7,15 +7,28 @@
 import type { Unit } from '../call/unit.ts';
 import { periodWords } from '../common/calendar.ts';
 import { toTenths, toWhole, toWords } from './amount.ts';
-import type { Denial, DenyClass, Reason, Violation } from './denial.ts';
+import type { Denial, DenyClass, Reason, Violation, WaitCauses } from './denial.ts';
 import { executedOf, REASON_RULES } from './deny-class.ts';
 import { announcedWait } from './retry-after.ts';
 import { UNIT_LABELS } from './unit-label.ts';
-import { countedViolations, limitName, maxPerCallOf } from './violation.ts';
+import {
+  burstOf,
+  countedViolations,
+  ESTIMATED_UNITS,
+  limitName,
+  maxPerCallOf,
+  PAUSED,
+  SHRUNK,
+} from './violation.ts';
 
 const NOT_EXECUTED = 'The call was not executed.';
 const MAY_BE_EXECUTED = 'The upstream may have executed the call.';
 const PACE = 'That is the pace of the limit: it is spread over its period, and more is left for later.';
+const PAUSE = 'the upstream is failing or has asked for a pause, so calls to it are paused';
+const LOWERED = 'The upstream is slow, failing or near its own limit, so this limit is lowered for now.';
+
+/** The most limits that a text names. */
+const MAX_NAMED = 3;
 
 /** Words that make a framework give up. A name that contains one is omitted if waiting helps. */
 const STOP_WORDS = /billing|quota|credit|reset at/i;
@@ -34,14 +47,55 @@ export function toMessage(denial: Denial): string {
   ].join(' ');
 }
 
-/** The first sentence or two of the text: what happened. */
+/** The first sentences of the text: what happened. */
 export function toCause(denial: Denial): string {
-  const binding = countedViolations(denial)[0];
+  const [binding, ...others] = countedViolations(denial).slice(0, MAX_NAMED);
   if (binding === undefined) return toPlainCause(denial);
-  const pace = denial.reason === 'PACE_EXCEEDED' ? ` ${PACE}` : '';
-  const cause = toLimitCause(denial.class, binding) + pace;
-  const omitsDetail = denial.detail === '' || STOP_WORDS.test(denial.detail);
-  return omitsDetail ? cause : `${cause} ${toSentence(denial.detail)}`;
+  const sentences = [toLimitCause(denial.class, binding)];
+  if (denial.reason === 'PACE_EXCEEDED') sentences.push(PACE);
+  if (denial.class !== 'TOO_LARGE' && denial.class !== 'FORBIDDEN')
+    sentences.push(...explainNumbers({ ...binding, burst: burstOf(binding) }));
+  if (denial.detail !== '' && !STOP_WORDS.test(denial.detail)) sentences.push(toSentence(denial.detail));
+  if (denial.waitMs > 0) sentences.push(...others.map((other) => toOtherCause(denial.class, other)));
+  return sentences.join(' ');
+}
+
+/** The numbers of a limit that a call did not fit, from a denial or from its line in the decision log. */
+export type ShortLimit = Pick<Violation, 'limit' | 'unit' | 'remaining' | 'requested'> &
+  WaitCauses & { readonly burst?: number | undefined };
+
+/** One sentence for each cause that "limit, left, requested" does not show. `flyball explain` prints the same ones. */
+export function explainNumbers(short: ShortLimit): string[] {
+  const { limit, unit, remaining, requested, burst, ahead = 0, debt = 0, reserved = 0 } = short;
+  if (limit.endsWith(PAUSED)) return [];
+  const isShort = remaining < requested;
+  const sentences: readonly (readonly [applies: boolean, text: string])[] = [
+    [limit.endsWith(SHRUNK), LOWERED],
+    [burst !== undefined, `Its burst allows at most ${toWords(unit, burst ?? 0)} at once.`],
+    [debt > 0, `Earlier calls used ${toWords(unit, debt)} more than was left, and that debt is paid first.`],
+    [isShort && reserved > 0, `Running calls have reserved ${toWords(unit, reserved)}, and may use less.`],
+    [
+      isShort && remaining > 0 && ESTIMATED_UNITS.has(unit),
+      'The requested amount is a reservation: the real use may be less.',
+    ],
+    [ahead > 0, `${toAheadWords(ahead)}.`],
+  ];
+  return sentences.filter(([applies]) => applies).map(([, text]) => text);
+}
+
+/** A further limit that the call waits for. Its wait may be the one that is announced. */
+function toOtherCause(denyClass: DenyClass, violation: Violation): string {
+  const { limit, remaining, requested, ahead = 0, policy } = violation;
+  const name = limitName(policy.name, limit);
+  const named = denyClass === 'THROTTLED' && STOP_WORDS.test(name) ? 'another limit' : name;
+  if (limit.endsWith(PAUSED)) return `Under ${named}, ${PAUSE}.`;
+  const subject = `${named} (${toRateWords(violation)})`;
+  if (ahead === 0) return `Too little is also left of ${subject}.`;
+  return `${toAheadWords(ahead)} under ${subject}${remaining < requested ? ', where too little is left too' : ''}.`;
+}
+
+function toAheadWords(ahead: number): string {
+  return `${ahead === 1 ? '1 other call is' : `${toWhole(ahead)} other calls are`} ahead of this one`;
 }
 
 /** The cause of a denial that the numbers of a limit do not explain. */
@@ -60,13 +114,16 @@ function toLimitCause(denyClass: DenyClass, violation: Violation): string {
   const { unit } = violation;
   const name = limitName(violation.policy.name, violation.limit);
   const asked = `requested ${unit === 'ArgumentSum' ? 'more' : toWords(unit, Math.ceil(violation.requested))}`;
-  const subject = `${name} (${toRateWords(violation)})`;
-  const numbers = `limit ${toWords(unit, violation.quota)}, left ${toWords(unit, violation.remaining)}, ${asked}`;
+  // The numbers of a pause are milliseconds that no policy has written.
+  const isPause = violation.limit.endsWith(PAUSED);
+  const rate = isPause ? '' : ` (${toRateWords(violation)})`;
+  const subject = name + rate;
+  const numbers = isPause
+    ? PAUSE
+    : `limit ${toWords(unit, violation.quota)}, left ${toWords(unit, violation.remaining)}, ${asked}`;
   switch (denyClass) {
     case 'THROTTLED':
-      return STOP_WORDS.test(name)
-        ? `Rate limit reached for this call (${toRateWords(violation)}): ${numbers}.`
-        : `Rate limit reached for ${subject}: ${numbers}.`;
+      return `Rate limit reached for ${STOP_WORDS.test(name) ? `this call${rate}` : subject}: ${numbers}.`;
     case 'EXHAUSTED':
       return `Budget used up for ${subject}: ${numbers}.`;
     case 'TOO_LARGE':

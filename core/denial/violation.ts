@@ -1,9 +1,37 @@
 // Helpers that all renderings of a violated limit share.
 
+import type { Unit } from '../call/unit.ts';
 import { toWhole } from './amount.ts';
-import type { Denial, Violation } from './denial.ts';
+import type { Denial, Violation, WaitCauses } from './denial.ts';
 import { REASON_RULES } from './deny-class.ts';
 import { UNIT_LABELS } from './unit-label.ts';
+
+/** Suffixes of the names of limits that `adaptive` adds. No written name has a colon. */
+export const SHRUNK = ':shrunk';
+export const PAUSED = ':paused';
+
+/** The units in which a call reserves an estimate, and is charged its actual use when it ends. */
+export const ESTIMATED_UNITS: ReadonlySet<Unit> = new Set<Unit>([
+  'InputTokens',
+  'OutputTokens',
+  'TotalTokens',
+  'ComputeSeconds',
+  'USD',
+]);
+
+/** Only the causes that apply, as whole numbers. */
+export function waitCausesOf({ ahead = 0, debt = 0, reserved = 0 }: WaitCauses): WaitCauses {
+  return {
+    ...(ahead >= 1 && { ahead: toWhole(ahead) }),
+    ...(debt >= 1 && { debt: toWhole(debt) }),
+    ...(reserved >= 1 && { reserved: toWhole(reserved) }),
+  };
+}
+
+/** The burst of a rate, if it differs from the rate's limit. What is left is a part of the burst. */
+export function burstOf({ quota, maxPerCall = quota, windowSeconds, period }: Violation): number | undefined {
+  return period === undefined && windowSeconds > 0 && maxPerCall !== quota ? maxPerCall : undefined;
+}
 
 /** The violations whose numbers are the cause; empty if the reason is not about numbers. */
 export function countedViolations(denial: Denial): readonly Violation[] {

@@ -13,10 +13,13 @@ import { type HeldCall, HoldQueue } from './hold-queue.ts';
 import { NewCallWait, spreadMs } from './new-call-wait.ts';
 import { RetryQueue } from './retry-queue.ts';
 
+/** A bucket that a denied call must wait for, and how many calls are ahead of it there: held, or expected to retry. */
+export type Shortage = Demand & { readonly ahead?: number };
+
 /** The call is held, or must retry after `waitMs`. `shortages` has the binding limit first. */
 export type Waiting =
   | { readonly kind: 'hold'; readonly held: HeldCall }
-  | { readonly kind: 'retry'; readonly shortages: readonly Demand[]; readonly waitMs: number };
+  | { readonly kind: 'retry'; readonly shortages: readonly Shortage[]; readonly waitMs: number };
 
 /** The result of a dry run of `wait`. */
 export type WaitPreview =
@@ -123,7 +126,7 @@ export class AdmissionQueue {
     const plan = this.#plan(request, chain, demands, nowMs);
     if (plan.isHeld) return { kind: 'hold', held: this.#hold(request, chain, plan, nowMs) };
     const hash = request.callerHash();
-    return toRetry(plan.waiting, nowMs, (demand) =>
+    return this.#toRetry(plan.waiting, hash, nowMs, (demand) =>
       this.#newCalls.dueMs(hash, demand, nowMs, (slot, wanted) =>
         this.#retries.promise(slot, { ...wanted, latestMs: latestMs(chain, demand, hash, nowMs) }, nowMs),
       ),
@@ -135,7 +138,7 @@ export class AdmissionQueue {
     const { waiting, waitMs, isHeld } = this.#plan(request, chain, demands, nowMs);
     if (isHeld) return { kind: 'hold', waitMs };
     const hash = request.callerHash();
-    return toRetry(waiting, nowMs, (demand) =>
+    return this.#toRetry(waiting, hash, nowMs, (demand) =>
       this.#newCalls.dueMs(hash, demand, nowMs, (slot, wanted) =>
         this.#retries.preview(slot, { ...wanted, latestMs: latestMs(chain, demand, hash, nowMs) }, nowMs),
       ),
@@ -148,10 +151,10 @@ export class AdmissionQueue {
   }
 
   /** A call was allowed. This fulfils the promises to its caller. */
-  allowed(chain: Chain, request: Pick<DecideRequest, 'callerHash'>): void {
+  allowed(chain: Chain, request: Pick<DecideRequest, 'callerHash'>, nowMs: number): void {
     if (this.#retries.size === 0) return;
     for (const slot of chain.slots)
-      if (this.#retries.has(slot)) this.#retries.keep(slot, request.callerHash());
+      if (this.#retries.has(slot)) this.#retries.keep(slot, request.callerHash(), nowMs);
   }
 
   /** A call under this chain has ended. Calls that wait for its buckets are tried at the next `wake`. */
@@ -232,7 +235,7 @@ export class AdmissionQueue {
 
   #hold(
     request: DecideRequest,
-    { rules }: Chain,
+    { rules, slots }: Chain,
     { binding, maxHoldMs, isReturning }: WaitPlan,
     nowMs: number,
   ): HeldCall {
@@ -254,6 +257,7 @@ export class AdmissionQueue {
       joinedAtMs: nowMs,
       deadlineMs: nowMs + maxHoldMs,
     };
+    if (this.#retries.size > 0) for (const slot of slots) this.#retries.noteHeld(slot, held.callerHash);
     this.#holds.join(binding.slot, held, binding.amount, weightOf(held, rules[binding.at] as LimitRule));
     this.#tryHeadAt(held, binding, nowMs);
     return held;
@@ -304,6 +308,31 @@ export class AdmissionQueue {
     this.#holds.tryAt(slot, nowMs + waitMs);
   }
 
+  /**
+   * Computes a retry time for each bucket, and announces the latest. The binding bucket is the one with the longest wait
+   * among those that are short. A bucket that only has calls ahead is binding only if none is short.
+   */
+  #toRetry(
+    waiting: readonly Demand[],
+    callerHash: number,
+    nowMs: number,
+    dueMsOf: (demand: Demand) => number,
+  ): Extract<Waiting, { kind: 'retry' }> {
+    const dues = waiting.map((demand) => ({ demand, dueMs: dueMsOf(demand) }));
+    dues.sort((a, b) => Number(b.demand.missing > 0) - Number(a.demand.missing > 0) || b.dueMs - a.dueMs);
+    // A queue whose only call has jumped to another queue is still blocked by it.
+    const heldAt = (slot: Slot): number =>
+      Math.max(this.#holds.length(slot), Number(this.#holds.hasQueue(slot)));
+    return {
+      kind: 'retry',
+      shortages: dues.map(({ demand }) => ({
+        ...demand,
+        ahead: heldAt(demand.slot) + this.#retries.aheadOf(demand.slot, callerHash),
+      })),
+      waitMs: Math.max(1, ...dues.map(({ dueMs }) => dueMs - nowMs)),
+    };
+  }
+
   /** Chooses between holding and denying. Changes nothing. */
   #plan(request: DecideRequest, chain: Chain, demands: readonly Demand[], nowMs: number): WaitPlan {
     const waiting = demands.filter(({ slot, missing }) => missing > 0 || this.#holds.hasQueue(slot));
@@ -352,19 +381,4 @@ function latestMs(
   const { maxWaitMs, shape } = rules[at] as LimitRule;
   if (maxWaitMs === 0 || shape.windowMs === 0 || shape.side !== undefined) return undefined;
   return nowMs + Math.max(waitMs, shape.windowMs - spreadMs(callerHash, shape.windowMs));
-}
-
-/** Computes a retry time for each bucket. The latest one is binding. */
-function toRetry(
-  waiting: readonly Demand[],
-  nowMs: number,
-  dueMsOf: (demand: Demand) => number,
-): Extract<Waiting, { kind: 'retry' }> {
-  const dues = waiting.map((demand) => ({ demand, dueMs: dueMsOf(demand) }));
-  dues.sort((a, b) => b.dueMs - a.dueMs);
-  return {
-    kind: 'retry',
-    shortages: dues.map(({ demand }) => demand),
-    waitMs: Math.max(1, (dues[0]?.dueMs ?? nowMs) - nowMs),
-  };
 }

@@ -1,5 +1,9 @@
 // Assigns retry times to denied callers. Each gets the next position in the queue of its bucket, so callers that obey
 // Retry-After do not collide. An assigned time is a promise. retry-time.ts computes the times.
+//
+// Many callers never retry, such as the users of a web service. Their positions would lengthen every later wait without
+// bound. So each queue counts how many of its promises expire. While many do, a caller gets a position only when it has
+// come back once. Until then its promise is tentative: it has a time, but delays nobody.
 
 import type { Slot } from '../bucket/bucket-shape.ts';
 import { isKept, nextDueMs, type PromiseList, type RetryPromise, type RetryRequest } from './retry-time.ts';
@@ -16,10 +20,11 @@ export const FEW_PROMISES = 8;
 /** A retry that is later than this counts as a new call. */
 export const PROMISE_EXPIRY_MS = 5_000;
 
-type BucketQueue = PromiseList & {
-  readonly promises: RetryPromise[];
-  readonly byCaller: Map<number, RetryPromise>;
-};
+/** New promises are tentative while more than one of the recent callers, and more than this share, stayed away. */
+const MAX_ABSENT_SHARE = 0.25;
+
+/** The weight that earlier callers keep at each new one: about the last 64 count. */
+const DECAY = 63 / 64;
 
 /** The retry times promised to denied callers, by bucket. */
 export class RetryQueue {
@@ -34,33 +39,46 @@ export class RetryQueue {
    * it enough.
    */
   promise(slot: Slot, wanted: RetryRequest, nowMs: number): number {
-    const queue = this.#queueOf(slot, nowMs);
+    const queue = this.#queues.get(slot) ?? new BucketQueue();
+    this.#queues.set(slot, queue);
+    this.#counted(queue, () => queue.dropExpired(nowMs));
     const { callerHash, amount } = wanted;
     const promised = queue.byCaller.get(callerHash);
     if (promised !== undefined && isKept(promised, wanted, nowMs)) {
+      promised.hasCome ||= nowMs >= promised.announcedMs;
       promised.announcedMs = announcedMs(promised, wanted, nowMs);
       return promised.announcedMs;
     }
-    if (promised !== undefined) this.#counted(queue, () => take(queue, promised));
-    const wasDelayed = promised !== undefined;
-    const dueMs = nextDueMs(queue, wanted, wasDelayed, nowMs);
+    if (promised !== undefined) this.#counted(queue, () => queue.redeem(promised));
+    const isReturning = promised !== undefined;
+    const dueMs = nextDueMs(queue, wanted, isReturning, nowMs);
     const announced = Math.min(dueMs, wanted.latestMs ?? dueMs);
+    if (!this.#hasRoom(queue)) this.#counted(queue, () => queue.dropTentative(nowMs));
     if (this.#hasRoom(queue))
       this.#counted(queue, () =>
-        add(queue, { callerHash, amount, dueMs, isReturning: wasDelayed, announcedMs: announced }),
+        queue.add({ callerHash, amount, dueMs, isReturning, announcedMs: announced, hasCome: false }),
       );
     return announced;
   }
 
   /** A dry run of `promise`. */
   preview(slot: Slot, wanted: RetryRequest, nowMs: number): number {
-    const promises = (this.#queues.get(slot)?.promises ?? []).filter((each) => !isExpired(each, nowMs));
-    const promised = promises.find(({ callerHash }) => callerHash === wanted.callerHash);
+    const queue = this.#queues.get(slot);
+    const known = queue?.byCaller.get(wanted.callerHash);
+    const promised = known === undefined || isExpired(known, nowMs) ? undefined : known;
     if (promised !== undefined && isKept(promised, wanted, nowMs))
       return announcedMs(promised, wanted, nowMs);
-    const others = promises.filter((each) => each !== promised);
+    const others = (queue?.promises ?? []).filter((each) => each !== promised && !isExpired(each, nowMs));
     const dueMs = nextDueMs({ promises: others, end: undefined }, wanted, promised !== undefined, nowMs);
     return Math.min(dueMs, wanted.latestMs ?? dueMs);
+  }
+
+  /** The number of positions before this caller's promise, or all of them if it has none. */
+  aheadOf(slot: Slot, callerHash: number): number {
+    const queue = this.#queues.get(slot);
+    if (queue === undefined) return 0;
+    const ownMs = queue.byCaller.get(callerHash)?.dueMs ?? Number.POSITIVE_INFINITY;
+    return 1 + queue.promises.findLastIndex(({ dueMs }) => dueMs < ownMs);
   }
 
   /** True if this caller has a promise that is due and has not expired. */
@@ -84,48 +102,127 @@ export class RetryQueue {
     return this.#queues.has(slot);
   }
 
+  /** The caller has come back and is held. If its promise expires meanwhile, it has not stayed away. */
+  noteHeld(slot: Slot, callerHash: number): void {
+    const promised = this.#queues.get(slot)?.byCaller.get(callerHash);
+    if (promised !== undefined) promised.hasCome = true;
+  }
+
   /** Fulfils the caller's promise. Its next call is a new call. */
-  keep(slot: Slot, callerHash: number): void {
+  keep(slot: Slot, callerHash: number, nowMs: number): void {
     const queue = this.#queues.get(slot);
     const promised = queue?.byCaller.get(callerHash);
     if (queue === undefined || promised === undefined) return;
-    this.#counted(queue, () => take(queue, promised));
-    if (queue.promises.length === 0) this.#queues.delete(slot);
+    this.#counted(queue, () => {
+      queue.redeem(promised);
+      // Left to the next sweep, the callers that stayed away would be counted in a row, and seem many.
+      queue.dropExpired(nowMs);
+    });
+    if (queue.size === 0) this.#queues.delete(slot);
   }
 
   /** Drops the promises of a bucket that was evicted, or whose limit has changed. */
   forget(slot: Slot): void {
-    this.#promises -= this.#queues.get(slot)?.promises.length ?? 0;
+    this.#promises -= this.#queues.get(slot)?.size ?? 0;
     this.#queues.delete(slot);
   }
 
   /** Drops promises that have expired. */
   sweep(nowMs: number): void {
     for (const [slot, queue] of this.#queues) {
-      this.#counted(queue, () => dropExpired(queue, nowMs));
-      if (queue.promises.length === 0) this.#queues.delete(slot);
+      this.#counted(queue, () => queue.dropExpired(nowMs));
+      if (queue.size === 0) this.#queues.delete(slot);
     }
   }
 
-  #hasRoom({ promises: { length } }: BucketQueue): boolean {
-    return length < FEW_PROMISES || (length < MAX_PROMISES && this.#promises < MAX_ALL_PROMISES);
+  #hasRoom({ size }: BucketQueue): boolean {
+    return size < FEW_PROMISES || (size < MAX_PROMISES && this.#promises < MAX_ALL_PROMISES);
   }
 
   #counted(queue: BucketQueue, change: () => void): void {
-    this.#promises -= queue.promises.length;
+    this.#promises -= queue.size;
     change();
-    this.#promises += queue.promises.length;
+    this.#promises += queue.size;
+  }
+}
+
+/** The promises for one bucket. Each is in `byCaller`, and in either `promises` or `#tentative`, ascending by time. */
+class BucketQueue implements PromiseList {
+  /** The promises that hold a position. */
+  promises: RetryPromise[] = [];
+  end: PromiseList['end'] = undefined;
+  readonly byCaller = new Map<number, RetryPromise>();
+  readonly #tentative: RetryPromise[] = [];
+  /** Decaying counts of the promises that have ended, and of those whose caller stayed away. */
+  #ended = 0;
+  #absent = 0;
+
+  get size(): number {
+    return this.byCaller.size;
   }
 
-  #queueOf(slot: Slot, nowMs: number): BucketQueue {
-    const queue = this.#queues.get(slot);
-    if (queue !== undefined) {
-      this.#counted(queue, () => dropExpired(queue, nowMs));
-      return queue;
+  add(promised: RetryPromise): void {
+    this.byCaller.set(promised.callerHash, promised);
+    if (this.#areManyAbsent && !isProven(promised)) this.#addTentative(promised);
+    else {
+      insert(this.promises, promised);
+      this.end = undefined;
     }
-    const created: BucketQueue = { promises: [], byCaller: new Map(), end: undefined };
-    this.#queues.set(slot, created);
-    return created;
+  }
+
+  /** Removes the promise of a caller that has come back. */
+  redeem(promised: RetryPromise): void {
+    const list = this.promises.includes(promised) ? this.promises : this.#tentative;
+    list.splice(list.indexOf(promised), 1);
+    this.end = undefined;
+    this.byCaller.delete(promised.callerHash);
+    this.#count(false);
+  }
+
+  dropExpired(nowMs: number): void {
+    this.#dropFirst(this.#tentative, countExpired(this.#tentative, nowMs));
+    const expired = countExpired(this.promises, nowMs);
+    if (expired === 0) return;
+    this.#dropFirst(this.promises, expired);
+    this.end = undefined;
+  }
+
+  /** Makes room for one promise, if any is tentative: drops an overdue one, or else the latest. */
+  dropTentative(nowMs: number): void {
+    if ((this.#tentative[0]?.dueMs ?? nowMs) < nowMs) this.#dropFirst(this.#tentative, 1);
+    else {
+      const latest = this.#tentative.pop();
+      if (latest !== undefined) this.byCaller.delete(latest.callerHash);
+    }
+  }
+
+  get #areManyAbsent(): boolean {
+    return this.#absent > Math.max(1, MAX_ABSENT_SHARE * this.#ended);
+  }
+
+  /** Drops overdue promises. If too many callers have stayed away by then, the unproven ones lose their positions. */
+  #dropFirst(list: RetryPromise[], count: number): void {
+    if (count === 0) return;
+    const wereManyAbsent = this.#areManyAbsent;
+    for (const { callerHash, hasCome } of list.splice(0, count)) {
+      this.byCaller.delete(callerHash);
+      this.#count(!hasCome);
+    }
+    if (wereManyAbsent || !this.#areManyAbsent) return;
+    for (const promised of this.promises) if (!isProven(promised)) this.#addTentative(promised);
+    this.promises = this.promises.filter(isProven);
+    this.end = undefined;
+  }
+
+  /** Without a position, only the announced time is left of a promise. */
+  #addTentative(promised: RetryPromise): void {
+    promised.dueMs = promised.announcedMs;
+    insert(this.#tentative, promised);
+  }
+
+  #count(isAbsent: boolean): void {
+    this.#ended = DECAY * this.#ended + 1;
+    this.#absent = DECAY * this.#absent + Number(isAbsent);
   }
 }
 
@@ -140,32 +237,20 @@ function announcedMs(
   return nowMs < promised.announcedMs ? promised.announcedMs : Math.min(promised.dueMs, latestMs);
 }
 
-function add(queue: BucketQueue, promised: RetryPromise): void {
-  let at = queue.promises.length;
-  while (at > 0 && (queue.promises[at - 1] as RetryPromise).dueMs > promised.dueMs) at--;
-  queue.promises.splice(at, 0, promised);
-  queue.end = undefined;
-  queue.byCaller.set(promised.callerHash, promised);
+/** True if the caller has shown that it retries. */
+function isProven({ isReturning, hasCome }: RetryPromise): boolean {
+  return isReturning || hasCome;
 }
 
-function take(queue: BucketQueue, promised: RetryPromise): void {
-  queue.promises.splice(queue.promises.indexOf(promised), 1);
-  queue.end = undefined;
-  queue.byCaller.delete(promised.callerHash);
+function insert(list: RetryPromise[], promised: RetryPromise): void {
+  list.splice(1 + list.findLastIndex(({ dueMs }) => dueMs <= promised.dueMs), 0, promised);
 }
 
 function isExpired({ dueMs }: RetryPromise, nowMs: number): boolean {
   return dueMs + PROMISE_EXPIRY_MS < nowMs;
 }
 
-function dropExpired(queue: BucketQueue, nowMs: number): void {
-  let expired = 0;
-  for (const promised of queue.promises) {
-    if (!isExpired(promised, nowMs)) break;
-    queue.byCaller.delete(promised.callerHash);
-    expired += 1;
-  }
-  if (expired === 0) return;
-  queue.promises.splice(0, expired);
-  queue.end = undefined;
+function countExpired(list: readonly RetryPromise[], nowMs: number): number {
+  const at = list.findIndex((promised) => !isExpired(promised, nowMs));
+  return at === -1 ? list.length : at;
 }

@@ -55,12 +55,16 @@ export type RetryRequest = (EvenBucket | WindowBucket) & {
 type PlannedCharge = { readonly amount: number; readonly dueMs: number };
 
 /** A promise to one caller. */
-export type RetryPromise = PlannedCharge & {
+export type RetryPromise = {
   readonly callerHash: number;
+  readonly amount: number;
+  dueMs: number;
   /** True if the caller has retried on time and was denied anyway. */
   readonly isReturning: boolean;
   /** The retry time that was announced: `dueMs`, or earlier while the position is far back. */
   announcedMs: number;
+  /** True if the caller has come back for this promise, and still waits: it is held, or its position is further back. */
+  hasCome: boolean;
 };
 
 /** The promises for one bucket. */

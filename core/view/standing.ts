@@ -3,6 +3,8 @@
 import type { Slot } from '../bucket/bucket-shape.ts';
 import type { BucketTable } from '../bucket/bucket-table.ts';
 import type { Chain } from '../chain/chain.ts';
+import type { WaitCauses } from '../denial/denial.ts';
+import { ESTIMATED_UNITS } from '../denial/violation.ts';
 import type { KeyEntry } from '../key/key-pool.ts';
 import type { LimitRule } from '../policy/plan.ts';
 import { UseRateMeter } from './use-rate.ts';
@@ -129,6 +131,13 @@ export class Standings {
   /** Records that this budget has denied a call of this amount as used up. */
   denied(slot: Slot, amount: number): void {
     this.#denied.set(slot, { amount, endMs: this.#buckets.periodEndMs(slot) });
+  }
+
+  /** Why a bucket has little left. Nothing for concurrency and sessions, nor for a sum, whose arguments are private. */
+  debtAndReserved({ unit }: LimitRule, slot: Slot): WaitCauses {
+    if (unit === 'Concurrency' || unit === 'Sessions' || unit === 'ArgumentSum') return {};
+    const reserved = ESTIMATED_UNITS.has(unit) ? this.#returnableOf(slot) : 0;
+    return { reserved, debt: -(this.#buckets.levelOf(slot) + this.elsewhereOf(slot) + reserved) };
   }
 
   /** The budget details of a bucket with this status; undefined unless it is a budget that this process keeps. */

@@ -14,7 +14,8 @@ export interface Tally {
 }
 
 const DENIALS: readonly unknown[] = [403, 413, 429, 503, 529];
-const MAX_LINE_CHARS = 160;
+/** Enough for the whole text of a denial. */
+const MAX_LINE_CHARS = 500;
 
 export function createTally(agent: string): Tally {
   const used = { agent, ok: 0, refused: 0, failed: 0, inputTokens: 0, outputTokens: 0 };

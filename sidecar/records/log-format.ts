@@ -3,6 +3,7 @@
 
 import { rememberLast } from '../../core/common/remember-last.ts';
 import { policyLabel, type Violation } from '../../core/denial/denial.ts';
+import { burstOf, waitCausesOf } from '../../core/denial/violation.ts';
 import { toPrintable } from '../../runtime/printable.ts';
 import type { DecisionRecord, SettlementRecord } from './log-line.ts';
 
@@ -118,19 +119,19 @@ export class LogFormat {
     if (violations === undefined) return tightest === undefined ? '' : this.#limitLine(tightest);
     let limits = '';
     for (const violation of violations.slice(0, MAX_LIMITS)) {
-      limits += limits === '' ? this.#limitLine(violation) : `,${this.#limitLine(violation)}`;
+      limits += (limits === '' ? '' : ',') + this.#limitLine(violation, causes(violation));
     }
     return limits;
   }
 
-  #limitLine(violation: Violation): string {
+  #limitLine(violation: Violation, more = ''): string {
     const { policy } = violation;
     // The remainder of a sum is hidden, because the difference between two lines would reveal an argument.
     const remaining = violation.unit === 'ArgumentSum' ? 0 : violation.remaining;
     return (
       this.#namePart(policy.revision, policy.namespace ?? '', policy.name, violation.limit) +
       this.#shapePart(violation.unit, violation.per, violation.quota, violation.windowSeconds) +
-      `,"period":"${violation.period ?? ''}","remaining":${number(remaining)},"requested":${number(violation.requested)}}`
+      `,"period":"${violation.period ?? ''}","remaining":${number(remaining)},"requested":${number(violation.requested)}${more}}`
     );
   }
 
@@ -155,6 +156,12 @@ export class LogFormat {
 function priorities({ priorities: given }: DecisionRecord): string {
   if (given === undefined || (given.namespace === 'Normal' && given.cluster === 'Normal')) return '';
   return `,"priorities":{"namespace":"${given.namespace}","cluster":"${given.cluster}"}`;
+}
+
+/** The fields that only a limit of a denial has, and only if they apply. */
+function causes(violation: Violation): string {
+  const fields = JSON.stringify({ burst: burstOf(violation), ...waitCausesOf(violation) }).slice(1, -1);
+  return fields === '' ? '' : `,${fields}`;
 }
 
 /** Each concatenation costs time, and for most calls all of these fields are 0. */

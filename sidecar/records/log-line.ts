@@ -7,7 +7,7 @@ import type { PeriodName } from '../../core/common/calendar.ts';
 import { parseJsonText } from '../../core/common/json-text.ts';
 import { isMap } from '../../core/common/plain-value.ts';
 import type { ModelChange } from '../../core/decide/cheaper-models.ts';
-import type { Denial, DenyClass, Reason, Violation } from '../../core/denial/denial.ts';
+import type { Denial, DenyClass, Reason, Violation, WaitCauses } from '../../core/denial/denial.ts';
 import { isPriority, type Priorities } from '../../core/policy/priority.ts';
 import { toPrintable } from '../../runtime/printable.ts';
 import { isDecisionId } from '../call/decision-id.ts';
@@ -61,8 +61,8 @@ export type SettlementRecord = {
   readonly origin: 'upstream' | 'flyball';
 };
 
-/** A limit with its numbers, as a line holds it. */
-export type LimitLine = {
+/** A limit with its numbers, as a line holds it. Only the limits of a denial have causes. */
+export type LimitLine = WaitCauses & {
   readonly revision: number;
   /** '' for a ClusterRateLimitPolicy. */
   readonly namespace: string;
@@ -77,6 +77,8 @@ export type LimitLine = {
   readonly period: PeriodName | '';
   readonly remaining: number;
   readonly requested: number;
+  /** In a denial: the burst of a rate, if it differs from `quota`. */
+  readonly burst?: number;
 };
 
 export type DecisionLine = {
@@ -150,7 +152,9 @@ const MAX_TEXT = 256;
 
 type FieldType = 'string' | 'number' | 'boolean';
 
-const LIMIT_FIELDS: Readonly<Record<keyof LimitLine, FieldType>> = {
+const CAUSE_FIELDS = ['burst', 'ahead', 'debt', 'reserved'] as const;
+
+const LIMIT_FIELDS: Readonly<Record<Exclude<keyof LimitLine, (typeof CAUSE_FIELDS)[number]>, FieldType>> = {
   revision: 'number',
   namespace: 'string',
   policy: 'string',
@@ -248,7 +252,7 @@ function toDecisionLine(raw: Readonly<Record<string, unknown>>): DecisionLine | 
   if (raw.event !== 'decision' || !Array.isArray(raw.limits)) return undefined;
   // Lines of earlier versions lack these fields.
   const decision = pick({ askedMs: 0, outputCap: 0, ...raw }, DECISION_FIELDS);
-  const limits = raw.limits.map((limit: unknown) => (isMap(limit) ? pick(limit, LIMIT_FIELDS) : undefined));
+  const limits = raw.limits.map(readLimit);
   if (decision === undefined || limits.includes(undefined)) return undefined;
   // The cast is safe for the same reason as for a settlement.
   return {
@@ -259,6 +263,12 @@ function toDecisionLine(raw: Readonly<Record<string, unknown>>): DecisionLine | 
     ...readModelChange(raw.modelChange),
     limits,
   } as unknown as DecisionLine;
+}
+
+function readLimit(raw: unknown): object | undefined {
+  if (!isMap(raw)) return undefined;
+  const limit = pick(raw, LIMIT_FIELDS);
+  return limit && Object.assign(limit, ...CAUSE_FIELDS.map((name) => pick(raw, { [name]: 'number' })));
 }
 
 function readPriorities(raw: unknown): Pick<DecisionLine, 'priorities'> {

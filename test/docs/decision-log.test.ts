@@ -3,6 +3,7 @@
 import { readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
 import type { ModelChange } from '../../core/decide/cheaper-models.ts';
+import type { WaitCauses } from '../../core/denial/denial.ts';
 import { DECISION_OUTCOMES, SETTLE_OUTCOMES } from '../../sidecar/outcomes.ts';
 import { LogFormat } from '../../sidecar/records/log-format.ts';
 import { type DecisionRecord, parseLogLine, type SettlementRecord } from '../../sidecar/records/log-line.ts';
@@ -21,10 +22,11 @@ const MODEL_CHANGE: Required<ModelChange> = {
   spentPercent: 72,
   isShadow: false,
 };
+const CAUSES: Required<WaitCauses> = { ahead: 2, debt: 3, reserved: 4 };
 const DECISION: Required<DecisionRecord> = {
   ...decisionOf(ID),
   call: { ...CALL, isFromModel: true, isPriceGuessed: true },
-  denial: { ...DENIAL, policy: VIOLATION.policy },
+  denial: { ...DENIAL, policy: VIOLATION.policy, violations: [{ ...VIOLATION, ...CAUSES, maxPerCall: 7 }] },
   outputCap: 100,
   modelChange: MODEL_CHANGE,
   priorities: { namespace: 'High', cluster: 'Normal' },

@@ -6,7 +6,7 @@
 import type { CallCost, Metering, OutputCap } from '../../call/cost.ts';
 import type { CostVector } from '../../call/unit.ts';
 import type { Sums } from '../../chain/decide-request.ts';
-import type { DenyClass, Reason } from '../../denial/denial.ts';
+import type { DenyClass, Reason, WaitCauses } from '../../denial/denial.ts';
 import type { Priorities } from '../../policy/priority.ts';
 import type { LeaseReport } from './old-lease-messages.ts';
 import type { ShareAnswers, ShareReports } from './share-messages.ts';
@@ -109,7 +109,11 @@ export type SidecarReport = ShareReports & {
 export type RemainingUnits = { readonly rule: string; readonly remaining: number };
 
 /** A limit that a call did not fit. The sidecar looks up the other details by `rule`. */
-export type Shortfall = { readonly rule: string; readonly remaining: number; readonly requested: number };
+export type Shortfall = WaitCauses & {
+  readonly rule: string;
+  readonly remaining: number;
+  readonly requested: number;
+};
 
 /** A denial as the owner sends it. */
 export type SharedDenial = {

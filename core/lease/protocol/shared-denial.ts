@@ -3,6 +3,7 @@
 import { windowSecondsOf } from '../../bucket/bucket-shape.ts';
 import { OVERFLOW_DETAIL, toViolation } from '../../decide/deny.ts';
 import type { Denial, Violation } from '../../denial/denial.ts';
+import { waitCausesOf } from '../../denial/violation.ts';
 import type { LimitRule } from '../../policy/plan.ts';
 import type { SharedDenial } from './reserve-messages.ts';
 
@@ -13,6 +14,7 @@ export function toSharedDenial(denial: Denial, rules: readonly LimitRule[]): Sha
     rule: rules.find((rule) => isOf(rule, violation))?.id ?? '',
     remaining: violation.remaining,
     requested: violation.requested,
+    ...waitCausesOf(violation),
   }));
   return { class: denyClass, reason, waitMs, shorts, isOverflow: denial.detail.includes(OVERFLOW_DETAIL) };
 }
@@ -20,9 +22,9 @@ export function toSharedDenial(denial: Denial, rules: readonly LimitRule[]): Sha
 /** Rebuilds the denial at the sidecar. `rules` are those of the reserve request. */
 export function toWholeDenial(shared: SharedDenial, rules: readonly LimitRule[]): Denial {
   const { class: denyClass, reason, waitMs, shorts } = shared;
-  const violations = shorts.flatMap(({ rule: id, remaining, requested }) => {
+  const violations = shorts.flatMap(({ rule: id, remaining, requested, ...causes }) => {
     const rule = rules.find((each) => each.id === id);
-    return rule === undefined ? [] : [toViolation(rule, remaining, requested)];
+    return rule === undefined ? [] : [{ ...toViolation(rule, remaining, requested), ...causes }];
   });
   return { class: denyClass, reason, waitMs, violations, detail: shared.isOverflow ? OVERFLOW_DETAIL : '' };
 }

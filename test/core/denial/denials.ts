@@ -162,6 +162,9 @@ export const anyViolation: fc.Arbitrary<Violation> = fc.record(
     remaining: anyAmount,
     requested: anyAmount,
     maxPerCall: anyAmount,
+    ahead: anyAmount,
+    debt: anyAmount,
+    reserved: anyAmount,
     period: fc.constantFrom(...PERIODS),
   },
   {

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { Unit } from '../../../core/call/unit.ts';
-import type { DenyClass, Reason } from '../../../core/denial/denial.ts';
+import type { DenyClass, Reason, Violation } from '../../../core/denial/denial.ts';
 import { executedOf } from '../../../core/denial/deny-class.ts';
 import { toMessage } from '../../../core/denial/message.ts';
 import { announcedWait } from '../../../core/denial/retry-after.ts';
@@ -17,7 +17,7 @@ describe('toMessage', () => {
     [
       'THROTTLED',
       'TOKEN_RATE_EXCEEDED',
-      'Rate limit reached for code-review/output (output tokens per 60 s): limit 50000, left 200, requested 900. The call was not executed. Please try again in 3.2s.',
+      'Rate limit reached for code-review/output (output tokens per 60 s): limit 50000, left 200, requested 900. The requested amount is a reservation: the real use may be less. The call was not executed. Please try again in 3.2s.',
     ],
     [
       'THROTTLED',
@@ -27,7 +27,7 @@ describe('toMessage', () => {
     [
       'DEFERRED',
       'SPEND_RATE_EXCEEDED',
-      'Limit reached for code-review/dollars (dollars per 86400 s): limit 25.00, left 0.12, requested 0.4515. The call was not executed. It fits again in 7413 s (2.1 h): do not repeat it before that; do other work, or stop and report when it can go on.',
+      'Limit reached for code-review/dollars (dollars per 86400 s): limit 25.00, left 0.12, requested 0.4515. The requested amount is a reservation: the real use may be less. The call was not executed. It fits again in 7413 s (2.1 h): do not repeat it before that; do other work, or stop and report when it can go on.',
     ],
     [
       'EXHAUSTED',
@@ -89,6 +89,33 @@ describe('toMessage', () => {
     expect(toMessage(sampleDenial({ class: 'DEFERRED', violations: [budget] }))).toContain(
       `code-review/budget (${words}): `,
     );
+  });
+
+  it.each<[string, Partial<Violation>, string]>([
+    ['a burst', { maxPerCall: 3_000 }, 'requested 900. Its burst allows at most 3000 at once.'],
+    [
+      'a debt',
+      { remaining: 0, debt: 70 },
+      'Earlier calls used 70 more than was left, and that debt is paid first.',
+    ],
+    ['running calls', { reserved: 4_000 }, 'Running calls have reserved 4000, and may use less.'],
+    [
+      'calls ahead',
+      { remaining: 950, reserved: 9, ahead: 3 },
+      'requested 900. 3 other calls are ahead of this one.',
+    ],
+    [
+      'a slow upstream',
+      { limit: 'q:shrunk' },
+      'requested 900. The upstream is slow, failing or near its own limit',
+    ],
+    [
+      'a pause',
+      { limit: 'q:paused', quota: 0, debt: 5 },
+      'for code-review/q:paused: the upstream is failing or has asked for a pause, so calls to it are paused. The call was',
+    ],
+  ])('says so if the reason is %s', (_, changes, words) => {
+    expect(toMessage(sampleDenial({ violations: [sampleViolation(changes)] }))).toContain(words);
   });
 
   it('says the detail, as a sentence, where numbers are not the cause', () => {

@@ -1,6 +1,7 @@
 // Sidecars, the owner of one limit and a network between them, in virtual time. Every call is written down as its sidecar decides it.
 
 import { type Call, UNKNOWN } from '../../../core/call/call.ts';
+import type { Denial } from '../../../core/denial/denial.ts';
 import type { BudgetAct, BudgetResult } from '../../../core/extra/budget-act.ts';
 import type { BucketName, DueUse, UseRecord } from '../../../core/key/durable-use.ts';
 import type { HeldShare, LostShare, SidecarDeath } from '../../../core/lease/owner/held-share.ts';
@@ -51,6 +52,7 @@ export type DecidedCall = {
   readonly cameMs: number;
   readonly atMs: number;
   readonly reason: string;
+  readonly denial?: Denial | undefined;
   readonly hasAsked: boolean;
 };
 
@@ -133,8 +135,8 @@ export class SharedWorld {
       isHeldFirst,
       callerHash: () => hash,
     } as const;
-    sidecar.call(request, ({ reason, hasAsked, end }) => {
-      this.calls.push({ sidecar: at, user, used, cameMs, atMs: this.nowMs, reason, hasAsked });
+    sidecar.call(request, ({ reason, denial, hasAsked, end }) => {
+      this.calls.push({ sidecar: at, user, used, cameMs, atMs: this.nowMs, reason, denial, hasAsked });
       if (end !== undefined) this.agenda.at(this.nowMs + lastsMs, () => end(amounts({ [unit]: used })));
     });
   }

@@ -5,6 +5,7 @@ import type { CostVector } from '../../../core/call/unit.ts';
 import type { DecideRequest } from '../../../core/chain/decide-request.ts';
 import type { Decider } from '../../../core/decide/decider.ts';
 import type { Decision } from '../../../core/decide/decision.ts';
+import type { Denial } from '../../../core/denial/denial.ts';
 import type { OwnerReply, SidecarReport } from '../../../core/lease/protocol/reserve-messages.ts';
 import { shardOf } from '../../../core/lease/protocol/shard.ts';
 import { type KeptShares, type ShareHolder, TICK_MS } from '../../../core/lease/sidecar/share-holder.ts';
@@ -41,6 +42,7 @@ export type SidecarStart = {
 /** `end`: of one that is allowed. */
 export type Outcome = {
   readonly reason: string;
+  readonly denial?: Denial;
   readonly hasAsked: boolean;
   readonly end?: (used: CostVector) => void;
 };
@@ -126,7 +128,8 @@ export class SimulatedSidecar {
     const { waiting, decided, hasAsked } = call;
     if (decision.kind === 'needs-owner') this.#ask(call, decision.rules);
     else if (decision.kind === 'hold') this.#held.set(decision.held, call);
-    else if (decision.kind === 'deny') decided({ reason: decision.denial.reason, hasAsked });
+    else if (decision.kind === 'deny')
+      decided({ reason: decision.denial.reason, denial: decision.denial, hasAsked });
     else {
       const warn = (): void => {
         this.warnings.push(...this.#decider.warnings(decision.chain, this.#nowMs).map(({ band }) => band));

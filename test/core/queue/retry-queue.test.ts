@@ -98,7 +98,7 @@ describe('a queue of promises', () => {
     const line = new RetryQueue();
     line.promise(0, want(A, 5, 0), 0);
     line.promise(0, want(B, 5, 0), 0);
-    line.keep(0, A);
+    line.keep(0, A, 0);
     expect(line.promise(0, want(C, 1, 0), 0)).toBe(5_500 + 1_100);
     line.sweep(10_500 + PROMISE_EXPIRY_MS);
     expect(line.has(0)).toBe(true);
@@ -143,7 +143,7 @@ describe('a queue of promises at a bucket whose units come back one by one', () 
       ],
     };
     expect(line.promise(0, { ...wantOne(A, 14_000), room: taken }, 10_000)).toBe(14_000);
-    line.keep(0, A);
+    line.keep(0, A, 14_000);
     // B was to come then too. It is put off once, behind A, and goes before C.
     const later = {
       ...taken,
@@ -212,7 +212,7 @@ describe('a flood of denied callers', () => {
       line.promise(slots, caller, 0),
     );
     expect(second).toBeGreaterThan(first ?? 0);
-    line.keep(slots, -(2 ** 32));
+    line.keep(slots, -(2 ** 32), 0);
     expect(line.promises).toBe(MAX_ALL_PROMISES + 10 * FEW_PROMISES + 1);
     for (let slot = 0; slot < slots; slot += 2) line.forget(slot);
     line.sweep(10_000_000);

@@ -56,7 +56,9 @@ describe('a provider that says Retry-After', () => {
     const names = { policy: 'default/test', limit: 'calls', upstream: 'openai' };
     expect(governed.lines).toEqual([['a limit shrinks', { ...names, reason: 'paused' }]]);
     const entry = governed.sidecar.decision(headers.get('flyball-decision') ?? '');
-    expect(entry && describeDecision(entry)).toMatch(/calls:paused: 0 Requests.*\nopenai was unhealthy/);
+    expect(entry && describeDecision(entry)).toMatch(
+      /calls:paused: calls to the upstream are paused\nopenai was unhealthy/,
+    );
   });
 
   it('gets every call in Shadow, where the pause is only reported', async () => {

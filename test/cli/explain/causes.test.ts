@@ -1,0 +1,18 @@
+import { expect, it } from 'vitest';
+import { describeDecision } from '../../../cli/explain/explain.ts';
+import { toCause } from '../../../core/denial/message.ts';
+import { LogFormat } from '../../../sidecar/records/log-format.ts';
+import { parseLogLine } from '../../../sidecar/records/log-line.ts';
+import { DENIAL, decisionOf, VIOLATION } from '../../sidecar/records/log-samples.ts';
+
+it('explain gives the causes of a denial in the words of the denial', () => {
+  const violation = { ...VIOLATION, maxPerCall: 3_000, ahead: 2, debt: 70, reserved: 400, remaining: 0 };
+  const denial = { ...DENIAL, detail: '', violations: [violation] };
+  const decision = parseLogLine(
+    new LogFormat().decision({ ...decisionOf('01MASJDKQXPNC96JYJ00000000'), denial }),
+  );
+  if (decision?.event !== 'decision') throw new Error('the line of a decision was not parsed');
+  const causes = describeDecision({ decision, settle: undefined }).match(/(?<=^ {2}).+/gm) ?? [];
+  expect(causes).toHaveLength(4);
+  expect(toCause(denial)).toContain(causes.join(' '));
+});
