@@ -3,7 +3,7 @@
 import type { Approval, PersonAnswer } from '../../core/approval/approval.ts';
 import { parseApprovals } from '../../core/approval/parse-approval.ts';
 import { Problem } from '../../runtime/problem.ts';
-import { readAnswers } from '../../sidecar/approvals/local-approval-store.ts';
+import { readAnswers } from '../../sidecar/steps/approvals/local-approval-store.ts';
 import { toAnswerPath } from '../../wire/approvals/approval-routes.ts';
 import type { Terminal } from '../command/command.ts';
 import { replicaBody } from '../command/replica-answer.ts';

@@ -23,7 +23,7 @@ import {
 } from '../../core/simulate/simulated-call.ts';
 import { NO_LABELS, SimulationPlan, toJudged } from '../../core/simulate/simulation-plan.ts';
 import type { Prices } from '../../sidecar/meter/prices.ts';
-import { longestHoldMs } from '../../sidecar/runaways/runaway-hold.ts';
+import { longestHoldMs } from '../../sidecar/steps/runaways/runaway-hold.ts';
 import { createClientHolds } from './client-holds.ts';
 import { type Caller, SimulatedSidecar } from './simulated-sidecar.ts';
 
@@ -215,7 +215,7 @@ class RunawayAgent {
     return { ...cause, afterMs, calls: this.#calls, costMicros: this.#costMicros };
   }
 
-  /** See sidecar/runaways/judged-call.ts. */
+  /** See sidecar/steps/runaways/judged-call.ts. */
   #call(): void {
     const { sidecar, caller, anomaly } = this.#world;
     const turn = { length: 1 + 2 * this.#calls, news: this.#calls === 0 ? [] : SAME_RESULT };

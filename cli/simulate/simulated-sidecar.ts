@@ -278,7 +278,7 @@ export class SimulatedSidecar {
     });
   }
 
-  /** See sidecar/http-proxy/cheaper-models/model-choice.ts. */
+  /** See sidecar/steps/cheaper-models.ts. */
   #findOffers(attempt: Attempt): void {
     const preview = this.#decider.check(this.#toRequest(attempt, attempt.metered), this.#nowMs);
     const { chain } = preview;

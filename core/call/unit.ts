@@ -13,7 +13,7 @@
 // 6. Add it to the sets that fit. Only model calls cost it: METERED_UNITS here, and check `countsOutput`
 //    (core/chain/chain.ts). Only tools cost it: TOOL_UNITS (core/policy/rules/effect-rules.ts) and
 //    core/policy/agent-tools.ts. Every call costs exactly one: COUNTED in effect-rules.ts,
-//    core/call/cost.ts, core/policy/strict.ts and sidecar/call/joint-calls.ts.
+//    core/call/cost.ts, core/policy/strict.ts and sidecar/steps/joint-calls.ts.
 // 7. Describe it: `unit` in core/policy/description.ts, proto/flyball/v1/limit_standing.proto and the list of units in
 //    docs/signals.md. Then run `make generate`.
 //

@@ -1,11 +1,11 @@
 // The calls of one request: all of them are allowed, or none.
 
 import type { Denial } from '../../core/denial/denial.ts';
+import { planJointCalls } from '../steps/joint-calls.ts';
 import type { AllowedCall } from './allowed-call.ts';
 import type { CallContext } from './call-context.ts';
 import type { CallRequest } from './call-request.ts';
 import { deny, type RecordedDenial } from './deny.ts';
-import { planJointCalls } from './joint-calls.ts';
 import { PendingCall } from './pending-call.ts';
 
 /** The result of a request's calls. */

@@ -25,9 +25,9 @@ import {
   WatchResponseSchema,
 } from '../../proto/gen/flyball/v1/limits_service_pb.ts';
 import type { Handlers, Received } from '../../wire/service-definition.ts';
+import { MAX_HOLD_MS } from '../call/deadline.ts';
 import { identityInvalid, stopping } from '../call/denials.ts';
 import { deny } from '../call/deny.ts';
-import { MAX_HOLD_MS } from '../call/hold-bound.ts';
 import { toBackpressureMessage } from './backpressure-message.ts';
 import { agentProblemOf, readCall, readQuery, unreadCall } from './call-request.ts';
 import type { Connections } from './connections.ts';

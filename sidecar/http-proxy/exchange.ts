@@ -28,13 +28,13 @@ import type { CallFacts, Endpoint, HttpResponse, RequestFacts, Route } from '../
 import { routeOf } from '../protocol/route.ts';
 import { InterruptibleResponse } from '../response/interruptible-response.ts';
 import { sendResponse } from '../response/send-response.ts';
-import { JudgedCall } from '../runaways/judged-call.ts';
-import { RepeatedCall } from '../runaways/repeated-call.ts';
+import { chooseModel } from '../steps/cheaper-models.ts';
+import { JudgedCall } from '../steps/runaways/judged-call.ts';
+import { RepeatedCall } from '../steps/runaways/repeated-call.ts';
 import type { UpstreamTarget } from '../upstream/target.ts';
 import type { Upstream } from '../upstream/upstream.ts';
 import { createForwarding, needsUsage } from './allowed-request.ts';
 import { holdOf, NO_FACTS } from './caller.ts';
-import { chooseModel } from './cheaper-models/model-choice.ts';
 import type { Forwarding } from './forwarding.ts';
 import { forOtherBody } from './header-pass.ts';
 import { bodyTooLarge, tooMuchHeld } from './http-denials.ts';

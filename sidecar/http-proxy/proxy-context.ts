@@ -4,7 +4,7 @@ import type { CallContext } from '../call/call-context.ts';
 import type { Meter } from '../meter/meter.ts';
 import type { Prices } from '../meter/prices.ts';
 import type { RecordStore } from '../model-tools/record-store.ts';
-import type { RunawayWatch } from '../runaways/runaway-watch.ts';
+import type { RunawayWatch } from '../steps/runaways/runaway-watch.ts';
 import type { BackgroundJobs } from './background-jobs.ts';
 import type { CallerSources } from './caller.ts';
 import type { RejectedEdits } from './cap-edits.ts';

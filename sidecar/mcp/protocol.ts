@@ -4,8 +4,8 @@ import { UNKNOWN } from '../../core/call/call.ts';
 import { namesOfTool } from '../../core/call/tool-name.ts';
 import type { LimitRule } from '../../core/policy/plan.ts';
 import type { Steps } from '../../runtime/slices.ts';
+import { holdBoundMs, personWaitBoundMs } from '../call/deadline.ts';
 import { malformed } from '../call/denials.ts';
-import { holdBoundMs, personWaitBoundMs } from '../call/hold-bound.ts';
 import { type HoldTerms, NO_FACTS } from '../http-proxy/caller.ts';
 import {
   type ToolBody,

@@ -13,10 +13,10 @@ import type {
   RateLimitService,
 } from '../../../proto/gen/envoy/service/ratelimit/v3/rls_pb.ts';
 import type { Handlers, Received } from '../../../wire/service-definition.ts';
+import { holdBoundMs } from '../../call/deadline.ts';
 import { stopping } from '../../call/denials.ts';
 import type { CallerConnection } from '../../call/denied-callers.ts';
 import { deny, type RecordedDenial } from '../../call/deny.ts';
-import { holdBoundMs } from '../../call/hold-bound.ts';
 import { type CallResult, PendingCall } from '../../call/pending-call.ts';
 import { http } from '../../protocol/http/protocol.ts';
 import { unreadCall } from '../call-request.ts';

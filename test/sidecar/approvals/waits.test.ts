@@ -2,12 +2,12 @@
 
 import { expect, it, onTestFinished, vi } from 'vitest';
 import type { Call } from '../../../core/call/call.ts';
-import { ApprovalGate } from '../../../sidecar/approvals/approval-gate.ts';
-import { LocalApprovalStore } from '../../../sidecar/approvals/local-approval-store.ts';
 import { Governor } from '../../../sidecar/call/governor.ts';
 import { holdOf } from '../../../sidecar/http-proxy/caller.ts';
 import { MCP_HOLD } from '../../../sidecar/mcp/protocol.ts';
 import { OTHER_SERVICE } from '../../../sidecar/protocol/providers.ts';
+import { ApprovalGate } from '../../../sidecar/steps/approvals/approval-gate.ts';
+import { LocalApprovalStore } from '../../../sidecar/steps/approvals/local-approval-store.ts';
 import { ApprovalKeeper } from '../../../wire/approvals/approval-keeper.ts';
 import { arriving, BOUNDS, planOf, requestOf } from '../../core/action/tool-calls.ts';
 import { createFakeClock } from '../../runtime/fake-clock.ts';

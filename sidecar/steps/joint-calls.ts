@@ -10,9 +10,9 @@ import { toViolation } from '../../core/decide/deny.ts';
 import type { Denial } from '../../core/denial/denial.ts';
 import { keyOf, keyText } from '../../core/key/key.ts';
 import type { LimitRule } from '../../core/policy/plan.ts';
-import type { CallRequest } from './call-request.ts';
-import { denial } from './denials.ts';
-import type { Governor } from './governor.ts';
+import type { CallRequest } from '../call/call-request.ts';
+import { denial } from '../call/denials.ts';
+import type { Governor } from '../call/governor.ts';
 
 export type JointPlan =
   /** Decide the calls in this order. */

@@ -1,9 +1,9 @@
 // Applies the ladder for ignored waits to one call: it is held or denied if it repeats a denied call too early.
 
 import { crc32 } from 'node:zlib';
-import type { Call } from '../../core/call/call.ts';
-import type { CallContext } from '../call/call-context.ts';
-import type { DecidedCall } from '../call/call-observer.ts';
+import type { Call } from '../../../core/call/call.ts';
+import type { CallContext } from '../../call/call-context.ts';
+import type { DecidedCall } from '../../call/call-observer.ts';
 import { type ClientHoldBounds, type HoldHost, longestHoldMs, RunawayHold } from './runaway-hold.ts';
 
 type RepeatHost = HoldHost & {

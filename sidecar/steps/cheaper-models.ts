@@ -1,7 +1,7 @@
 // Chooses the model for a call under budgets with `cheaperModels`. The rules are in core/decide/cheaper-models.ts.
 
-import { STRICT } from '../../../core/call/cost.ts';
-import { WITH_CACHE_READS } from '../../../core/call/unit.ts';
+import { STRICT } from '../../core/call/cost.ts';
+import { WITH_CACHE_READS } from '../../core/call/unit.ts';
 import {
   canTake,
   isCheaper,
@@ -10,19 +10,19 @@ import {
   type ModelOffer,
   offersFor,
   offersInsteadOf,
-} from '../../../core/decide/cheaper-models.ts';
-import type { FinalDecision, Preview } from '../../../core/decide/decision.ts';
-import { UNSENT } from '../../../core/decide/settlement.ts';
-import { type Denial, policyLabel } from '../../../core/denial/denial.ts';
-import { type LimitRule, policyOf } from '../../../core/policy/plan.ts';
-import type { CallRequest, ModelReview } from '../../call/call-request.ts';
-import type { Waited } from '../../call/waited.ts';
-import type { UpstreamTarget } from '../../upstream/target.ts';
-import { forOtherBody } from '../header-pass.ts';
-import { type ProxiedRequest, withTier } from '../proxied-request.ts';
-import type { ProxyContext } from '../proxy-context.ts';
-import type { MeteredRequest, ReadRequest } from '../read-request.ts';
-import { forOtherModel, type ModelRequest } from './other-model.ts';
+} from '../../core/decide/cheaper-models.ts';
+import type { FinalDecision, Preview } from '../../core/decide/decision.ts';
+import { UNSENT } from '../../core/decide/settlement.ts';
+import { type Denial, policyLabel } from '../../core/denial/denial.ts';
+import { type LimitRule, policyOf } from '../../core/policy/plan.ts';
+import type { CallRequest, ModelReview } from '../call/call-request.ts';
+import type { Waited } from '../call/waited.ts';
+import { forOtherModel, type ModelRequest } from '../http-proxy/editable-call.ts';
+import { forOtherBody } from '../http-proxy/header-pass.ts';
+import { type ProxiedRequest, withTier } from '../http-proxy/proxied-request.ts';
+import type { ProxyContext } from '../http-proxy/proxy-context.ts';
+import type { MeteredRequest, ReadRequest } from '../http-proxy/read-request.ts';
+import type { UpstreamTarget } from '../upstream/target.ts';
 
 /** A request with its one call, ready to be decided. */
 export type ModelAttempt = { readonly read: ReadRequest; readonly metered: MeteredRequest };

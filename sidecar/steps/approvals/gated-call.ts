@@ -1,25 +1,25 @@
 // Decides one call under rules that may ask a person. The person is asked about the tool before any limit is checked,
 // and about a budget after it has denied the call.
 
-import type { ApprovalVerdict, Question } from '../../core/approval/approval.ts';
+import type { ApprovalVerdict, Question } from '../../../core/approval/approval.ts';
 import {
   type ApprovalRequirement,
   denyRejected,
   denyUnasked,
   denyUnseen,
   denyWaiting,
-} from '../../core/approval/approval-denials.ts';
-import type { ApprovalRule } from '../../core/approval/approval-rules.ts';
-import { toBudgetQuestion } from '../../core/approval/budget-question.ts';
-import type { Call } from '../../core/call/call.ts';
-import type { FinalDecision } from '../../core/decide/decision.ts';
-import type { Denial } from '../../core/denial/denial.ts';
-import type { Clock } from '../../runtime/clock.ts';
-import type { GatedDecision, GatedRequest } from '../call/approval-port.ts';
-import type { CountedCalls } from '../call/counted-calls.ts';
-import type { Governor } from '../call/governor.ts';
-import { AT_ONCE, type HoldCause, type Waited } from '../call/waited.ts';
-import type { Hold } from '../call/waiting-calls.ts';
+} from '../../../core/approval/approval-denials.ts';
+import type { ApprovalRule } from '../../../core/approval/approval-rules.ts';
+import { toBudgetQuestion } from '../../../core/approval/budget-question.ts';
+import type { Call } from '../../../core/call/call.ts';
+import type { FinalDecision } from '../../../core/decide/decision.ts';
+import type { Denial } from '../../../core/denial/denial.ts';
+import type { Clock } from '../../../runtime/clock.ts';
+import type { GatedDecision, GatedRequest } from '../../call/approval-port.ts';
+import type { CountedCalls } from '../../call/counted-calls.ts';
+import type { Governor } from '../../call/governor.ts';
+import { AT_ONCE, type HoldCause, type Waited } from '../../call/waited.ts';
+import type { Hold } from '../../call/waiting-calls.ts';
 import { toCallQuestion } from './call-question.ts';
 import type { ParkedCall, ParkedCalls } from './parked-calls.ts';
 

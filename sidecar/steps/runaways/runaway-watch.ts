@@ -1,24 +1,24 @@
 // Watches the calls of a sidecar for runaways, and applies the action that its policies set.
 
-import type { Call } from '../../core/call/call.ts';
-import { type Denial, policyLabel } from '../../core/denial/denial.ts';
-import { classOfWait } from '../../core/denial/retry-after.ts';
-import type { RunawayReport } from '../../core/notice/runaway-notices.ts';
-import type { AnomalyPlan } from '../../core/runaway/anomaly-plan.ts';
-import { CreepWatch, targetOf } from '../../core/runaway/creep-watch.ts';
-import { Ladder } from '../../core/runaway/ladder.ts';
-import { toRunawayId } from '../../core/runaway/quarantine.ts';
-import { type HashedCall, RunawayRules, type RunawayVerdict } from '../../core/runaway/runaway-rules.ts';
-import { toCreepSentences, toFinding, toNote, toSentences } from '../../core/runaway/runaway-words.ts';
-import { denyStopped } from '../../core/stop/stop.ts';
-import type { Clock } from '../../runtime/clock.ts';
-import { retryAfterMs } from '../adaptive/target-answer.ts';
-import type { Governor } from '../call/governor.ts';
-import type { HoldCause } from '../call/waited.ts';
-import type { Fields } from '../http1/fields.ts';
-import type { Metrics } from '../metrics.ts';
-import { toPlainName } from '../protocol/tool-calls/notice.ts';
-import type { StopSources } from '../stops/stop-sources.ts';
+import type { Call } from '../../../core/call/call.ts';
+import { type Denial, policyLabel } from '../../../core/denial/denial.ts';
+import { classOfWait } from '../../../core/denial/retry-after.ts';
+import type { RunawayReport } from '../../../core/notice/runaway-notices.ts';
+import type { AnomalyPlan } from '../../../core/runaway/anomaly-plan.ts';
+import { CreepWatch, targetOf } from '../../../core/runaway/creep-watch.ts';
+import { Ladder } from '../../../core/runaway/ladder.ts';
+import { toRunawayId } from '../../../core/runaway/quarantine.ts';
+import { type HashedCall, RunawayRules, type RunawayVerdict } from '../../../core/runaway/runaway-rules.ts';
+import { toCreepSentences, toFinding, toNote, toSentences } from '../../../core/runaway/runaway-words.ts';
+import { denyStopped } from '../../../core/stop/stop.ts';
+import type { Clock } from '../../../runtime/clock.ts';
+import { retryAfterMs } from '../../adaptive/target-answer.ts';
+import type { Governor } from '../../call/governor.ts';
+import type { HoldCause } from '../../call/waited.ts';
+import type { Fields } from '../../http1/fields.ts';
+import type { Metrics } from '../../metrics.ts';
+import { toPlainName } from '../../protocol/tool-calls/notice.ts';
+import type { StopSources } from '../../stops/stop-sources.ts';
 
 export type WatchParts = {
   readonly clock: Clock;

@@ -1,11 +1,11 @@
 // Rewrites a model request for another model.
 
-import { applySplices } from '../../protocol/json/body-splice.ts';
-import type { CallFacts, Endpoint, RequestFacts } from '../../protocol/protocol.ts';
-import { bodyWithModel, pathWithModel } from '../../protocol/read-request/model-field.ts';
-import { routeOf } from '../../protocol/route.ts';
-import type { UpstreamTarget } from '../../upstream/target.ts';
-import type { Upstream } from '../../upstream/upstream.ts';
+import { applySplices } from '../protocol/json/body-splice.ts';
+import type { CallFacts, Endpoint, RequestFacts } from '../protocol/protocol.ts';
+import { bodyWithModel, pathWithModel } from '../protocol/read-request/model-field.ts';
+import { routeOf } from '../protocol/route.ts';
+import type { UpstreamTarget } from '../upstream/target.ts';
+import type { Upstream } from '../upstream/upstream.ts';
 
 /** A request to a model. `body` is not compressed. */
 export type ModelRequest = {

@@ -1,9 +1,9 @@
 // A model call as the runaway rules see it: hashes of the caller and of its client-supplied subagent ids.
 
-import type { Call } from '../../core/call/call.ts';
-import { hashString, mix } from '../../core/common/hash-string.ts';
-import type { HashedCall, Lineage } from '../../core/runaway/runaway-rules.ts';
-import type { ReadTurn } from '../protocol/turns/turn-reader.ts';
+import type { Call } from '../../../core/call/call.ts';
+import { hashString, mix } from '../../../core/common/hash-string.ts';
+import type { HashedCall, Lineage } from '../../../core/runaway/runaway-rules.ts';
+import type { ReadTurn } from '../../protocol/turns/turn-reader.ts';
 
 /** Client-supplied ids group calls only within one agent and user, never across them. */
 export function toSeenCall(call: Call, turn: ReadTurn | undefined): HashedCall {

@@ -1,12 +1,12 @@
 // The base class for a call that a runaway rule may hold or deny before any limit is checked.
 
-import type { Call } from '../../core/call/call.ts';
-import type { Denial } from '../../core/denial/denial.ts';
-import type { CallContext } from '../call/call-context.ts';
-import type { AbandonedCall, CallObserver, DecidedCall, SettledCall } from '../call/call-observer.ts';
-import type { CallRequest } from '../call/call-request.ts';
-import { deny, type RecordedDenial } from '../call/deny.ts';
-import { AT_ONCE, type HoldCause, type Waited } from '../call/waited.ts';
+import type { Call } from '../../../core/call/call.ts';
+import type { Denial } from '../../../core/denial/denial.ts';
+import type { CallContext } from '../../call/call-context.ts';
+import type { AbandonedCall, CallObserver, DecidedCall, SettledCall } from '../../call/call-observer.ts';
+import type { CallRequest } from '../../call/call-request.ts';
+import { deny, type RecordedDenial } from '../../call/deny.ts';
+import { AT_ONCE, type HoldCause, type Waited } from '../../call/waited.ts';
 import type { RunawayWatch } from './runaway-watch.ts';
 
 /** The exchange that the call belongs to. At most one of its methods is called, once. */

@@ -1,12 +1,12 @@
 // Builds the approval question for one tool call.
 
-import type { Question } from '../../core/approval/approval.ts';
-import type { ApprovalRule } from '../../core/approval/approval-rules.ts';
-import { showCall } from '../../core/approval/shown-call.ts';
-import { type Call, UNKNOWN, UNREADABLE_ARGS } from '../../core/call/call.ts';
-import { policyLabel } from '../../core/denial/denial.ts';
-import { digestArguments } from '../call/argument-digest.ts';
-import { toPlainName } from '../protocol/tool-calls/notice.ts';
+import type { Question } from '../../../core/approval/approval.ts';
+import type { ApprovalRule } from '../../../core/approval/approval-rules.ts';
+import { showCall } from '../../../core/approval/shown-call.ts';
+import { type Call, UNKNOWN, UNREADABLE_ARGS } from '../../../core/call/call.ts';
+import { policyLabel } from '../../../core/denial/denial.ts';
+import { digestArguments } from '../../call/argument-digest.ts';
+import { toPlainName } from '../../protocol/tool-calls/notice.ts';
 
 /** Undefined if the call's arguments cannot be shown. `target` is the path and query of a plain HTTP call. */
 export function toCallQuestion(

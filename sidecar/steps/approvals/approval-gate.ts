@@ -1,19 +1,19 @@
 // The gate that calls pass before the governor while any policy may ask a person for approval.
 
-import type { Question } from '../../core/approval/approval.ts';
-import { denyUnseen } from '../../core/approval/approval-denials.ts';
-import { type ApprovalRule, approvalRulesOf } from '../../core/approval/approval-rules.ts';
-import type { Call } from '../../core/call/call.ts';
-import type { DecideRequest } from '../../core/chain/decide-request.ts';
-import type { Preview } from '../../core/decide/decision.ts';
-import type { PolicySet } from '../../core/policy/plan.ts';
-import type { Clock } from '../../runtime/clock.ts';
-import type { ApprovalService } from '../../wire/approvals/approval-keeper.ts';
-import type { ApprovalPort, GatedDecision, GatedRequest } from '../call/approval-port.ts';
-import { CountedCalls } from '../call/counted-calls.ts';
-import type { Governor } from '../call/governor.ts';
-import type { Waited } from '../call/waited.ts';
-import type { Hold } from '../call/waiting-calls.ts';
+import type { Question } from '../../../core/approval/approval.ts';
+import { denyUnseen } from '../../../core/approval/approval-denials.ts';
+import { type ApprovalRule, approvalRulesOf } from '../../../core/approval/approval-rules.ts';
+import type { Call } from '../../../core/call/call.ts';
+import type { DecideRequest } from '../../../core/chain/decide-request.ts';
+import type { Preview } from '../../../core/decide/decision.ts';
+import type { PolicySet } from '../../../core/policy/plan.ts';
+import type { Clock } from '../../../runtime/clock.ts';
+import type { ApprovalService } from '../../../wire/approvals/approval-keeper.ts';
+import type { ApprovalPort, GatedDecision, GatedRequest } from '../../call/approval-port.ts';
+import { CountedCalls } from '../../call/counted-calls.ts';
+import type { Governor } from '../../call/governor.ts';
+import type { Waited } from '../../call/waited.ts';
+import type { Hold } from '../../call/waiting-calls.ts';
 import { toCallQuestion } from './call-question.ts';
 import { type Gate, GatedCall, longestWaitMs } from './gated-call.ts';
 import { ParkedCalls } from './parked-calls.ts';

@@ -1,11 +1,11 @@
 // Applies the runaway rules to one model call: judges it before any limit, may hold it, and tracks it to its end.
 
-import type { Call } from '../../core/call/call.ts';
-import type { Denial } from '../../core/denial/denial.ts';
-import type { HashedCall } from '../../core/runaway/runaway-rules.ts';
-import type { SettledCall } from '../call/call-observer.ts';
-import type { Fields } from '../http1/fields.ts';
-import type { ReadTurn } from '../protocol/turns/turn-reader.ts';
+import type { Call } from '../../../core/call/call.ts';
+import type { Denial } from '../../../core/denial/denial.ts';
+import type { HashedCall } from '../../../core/runaway/runaway-rules.ts';
+import type { SettledCall } from '../../call/call-observer.ts';
+import type { Fields } from '../../http1/fields.ts';
+import type { ReadTurn } from '../../protocol/turns/turn-reader.ts';
 import { type ClientHoldBounds, type HoldHost, longestHoldMs, RunawayHold } from './runaway-hold.ts';
 import { toSeenCall } from './seen-call.ts';
 

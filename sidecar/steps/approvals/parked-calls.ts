@@ -1,9 +1,9 @@
 // The calls that wait for a person's approval. Calls with the same question form a group, which polls the keeper once.
 
 import { randomUUID } from 'node:crypto';
-import type { ApprovalVerdict, Question } from '../../core/approval/approval.ts';
-import { MAX_OPEN } from '../../core/approval/approval-list.ts';
-import { type ApprovalService, subjectOf } from '../../wire/approvals/approval-keeper.ts';
+import type { ApprovalVerdict, Question } from '../../../core/approval/approval.ts';
+import { MAX_OPEN } from '../../../core/approval/approval-list.ts';
+import { type ApprovalService, subjectOf } from '../../../wire/approvals/approval-keeper.ts';
 
 /** The interval for checking stops, deadlines and answers. */
 const POLL_MS = 250;
