@@ -72,7 +72,7 @@ export class FleetSidecar {
       ...{ settings, version: '0.0.0', clock, log: SILENT },
       metrics: createMetrics(createTelemetry(clock)),
       stopsChanged: (stops) => {
-        this.#governor.applyStops('control', stops);
+        this.#governor.active.setStops('control', stops);
         this.stoppedAtMs = stops.length > 0 ? performance.now() : undefined;
       },
     });
@@ -85,7 +85,8 @@ export class FleetSidecar {
     await this.#plane.start(governor, function* (load, revision) {
       governor.apply(yield* planPolicies(load, revision));
     });
-    if (this.#governor.revision === 0) throw new Error(`${this.#name} has heard of no policies`);
+    if (this.#governor.active.policies.revision === 0)
+      throw new Error(`${this.#name} has heard of no policies`);
   }
 
   /** Makes a call that lasts `lastsMs`. Resolves when the call is decided. */

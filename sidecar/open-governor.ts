@@ -1,13 +1,15 @@
-// Sets up the part of a sidecar that decides: the governor, stops, runaway detection, approvals and the policy watch.
+// Sets up the part of a sidecar that decides: the governor, the admission steps and the policy watch.
 
 import { planPayerPolicies } from '../core/policy/delegated-rules.ts';
 import { planStops } from '../core/policy/plan.ts';
 import { planInSteps } from '../core/policy/plan-in-steps.ts';
 import type { PolicyLoad } from '../core/policy/policy-source.ts';
+import type { Priorities } from '../core/policy/priority.ts';
 import { planAnomaly } from '../core/runaway/anomaly-plan.ts';
 import type { StopAct } from '../core/stop/stop-act.ts';
 import { joinRoutes } from '../runtime/health-server.ts';
 import type { Lifecycle } from '../runtime/lifecycle.ts';
+import type { Log } from '../runtime/log.ts';
 import { Problem } from '../runtime/problem.ts';
 import type { Steps } from '../runtime/slices.ts';
 import { StepQueue } from '../runtime/step-queue.ts';
@@ -15,7 +17,6 @@ import { reportAdaptations } from './adaptive/adaptation-report.ts';
 import { DECIDER_BOUNDS } from './bounds.ts';
 import { Governor } from './call/governor.ts';
 import { observeGovernor } from './call/governor-metrics.ts';
-import { logPriorities } from './call/log-priorities.ts';
 import type { ControlPlane, ControlPlaneOptions } from './control/control-plane.ts';
 import { lockState } from './control/state/state-lock.ts';
 import type { Metrics } from './metrics.ts';
@@ -23,9 +24,9 @@ import { openNotices } from './notices/open-notices.ts';
 import { agentLabels } from './settings/agent-labels.ts';
 import type { SidecarSettings } from './settings/settings.ts';
 import { CLOSE_GRACE_MS, type ProcessContext, type SidecarParts } from './sidecar-parts.ts';
-import type { ApprovalGate } from './steps/approvals/approval-gate.ts';
 import { openApprovals } from './steps/approvals/open-approvals.ts';
 import { RunawayWatch } from './steps/runaways/runaway-watch.ts';
+import { createSteps } from './steps/steps.ts';
 import { StopSources } from './stops/stop-sources.ts';
 import { OwnBudgets } from './usage-store/own-budgets.ts';
 import type { PersistentUsage } from './usage-store/persistent-usage.ts';
@@ -47,24 +48,25 @@ export async function openGovernor(
   const governor = new Governor(DECIDER_BOUNDS, clock, { ...kept, shared: control?.limits });
   lifecycle.onStop('governor', () => governor.close(), 0);
   reportAdaptations(governor, metrics, parts.log);
-  const stops = new StopSources(governor, clock, parts, control);
+  const stops = new StopSources(governor.active, clock, parts, control);
   await stops.watchMachine(lifecycle);
   const reported = openNotices(settings, parts, { clock, lifecycle, metrics, governor, stops, control });
   const runaways = new RunawayWatch({
     clock,
     metrics,
-    governor,
+    active: governor.active,
     stops,
     reported,
-    noticed: parts.runawayNoticed,
+    onEvent: parts.onEvent,
   });
   observeGovernor(metrics, governor, runaways.held);
   const budgets = new OwnBudgets({ ...parts, governor, kept, metrics });
-  const approvals = openApprovals(parts, { governor, clock, metrics, budgets }, control?.approvals);
+  const approvals = openApprovals(parts, { clock, metrics, budgets }, control?.approvals);
   const routes = joinRoutes(stops.routes, approvals.routes, budgets.routes);
   const person = parts.confirmation && { confirmation: parts.confirmation, ...routes };
   const edits = new PolicyEdits(clock);
-  return { governor, control, stops, runaways, approvals, person, metrics, budgets, edits };
+  const steps = createSteps({ governor, clock, runaways, parked: approvals.parked });
+  return { governor, control, stops, steps, runaways, approvals, person, metrics, budgets, edits };
 }
 
 /** Creates the control plane client without connecting it. Undefined for a standalone sidecar. */
@@ -87,42 +89,35 @@ async function openControl(
 /** Activates the first policies, and then every later valid version of them. */
 export async function watchPolicies(
   settings: SidecarSettings,
-  { source, policiesChanged, log }: SidecarParts,
+  { source, onEvent, log }: SidecarParts,
   targets: {
     readonly governor: Governor;
     readonly metrics: Metrics;
     readonly lifecycle: Lifecycle;
     readonly control: ControlPlane | undefined;
     readonly kept: PersistentUsage;
-    readonly stops: StopSources;
-    readonly runaways: RunawayWatch;
-    readonly approvals: ApprovalGate;
     readonly edits: PolicyEdits;
   },
 ): Promise<void> {
-  const { governor, metrics, lifecycle, control, kept, stops } = targets;
+  const { governor, metrics, lifecycle, control, kept } = targets;
   const agent = agentLabels(settings);
   const reach = control === undefined ? 'process' : 'cluster';
   /** Calls are decided under the old policies until the last step. A change of files is the next revision. */
   function* take(load: PolicyLoad, published?: number): Steps {
-    const revision = published ?? governor.revision + 1;
+    const before = governor.active.policies;
+    const revision = published ?? before.revision + 1;
     if (load.kind === 'loaded') {
       const payerPolicies = control && planPayerPolicies(load.policies, agent, revision);
-      const stopped = planStops(load.policies, agent, revision, reach);
+      const stops = planStops(load.policies, agent, revision, reach);
       const anomaly = planAnomaly(load.policies, agent, revision, reach);
       const planned = yield* planInSteps(load.policies, agent, revision, reach);
-      kept.prepare(planned.rules, governor.revision === 0);
-      // Stops are applied first, because the new limits may allow a held call.
-      stops.set('policies', stopped);
-      const before = governor.priorities;
-      targets.approvals.apply(planned);
-      governor.apply(planned, payerPolicies);
-      targets.runaways.apply(anomaly);
+      kept.prepare(planned.rules, before.revision === 0);
+      governor.apply({ ...planned, stops, anomaly, payerPolicies });
       targets.edits.take(load, revision);
-      logPriorities(log, before, governor.priorities);
+      logPriorities(log, before.priorities, governor.active.policies.priorities);
     }
     if (load.kind === 'broken' || load.unread !== undefined) metrics.policyLoadFailures.at({}).add(1);
-    policiesChanged(load, governor.revision);
+    onEvent({ kind: 'policies-changed', load, revision: governor.active.policies.revision });
   }
   if (control !== undefined) {
     await control.start(governor, take);
@@ -136,4 +131,9 @@ export async function watchPolicies(
   source.watch((load) => void changes.run(take(load)));
   lifecycle.onStop('policy changes', () => changes.close(), 0);
   lifecycle.onStop('policy source', () => source.close(), 0);
+}
+
+function logPriorities(log: Log, before: Priorities, { namespace, cluster }: Priorities): void {
+  if (namespace === before.namespace && cluster === before.cluster) return;
+  log.info('priority changed', { priority: namespace, clusterPriority: cluster });
 }

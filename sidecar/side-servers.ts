@@ -110,8 +110,8 @@ export async function serveHealth(
       proxy.isTakingCalls
         ? { name: 'calls', ok: true, detail: 'Calls are taken.' }
         : { name: 'calls', ok: false, detail: lifecycle.stopping ? 'Stopping.' : 'Starting.' },
-      governor.revision > 0
-        ? { name: 'policies', ok: true, detail: `Revision ${governor.revision} is active.` }
+      governor.active.policies.revision > 0
+        ? { name: 'policies', ok: true, detail: `Revision ${governor.active.policies.revision} is active.` }
         : { name: 'policies', ok: false, detail: 'No policies have been received yet.' },
       ...kept.checks,
       ...(control?.checks ?? []),

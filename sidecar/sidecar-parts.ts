@@ -1,18 +1,14 @@
 // The dependencies and callbacks that a sidecar is started with.
 
-import type { Approval, Question } from '../core/approval/approval.ts';
-import type { BudgetAct, BudgetDone } from '../core/extra/budget-act.ts';
-import type { PolicyLoad, PolicySource } from '../core/policy/policy-source.ts';
-import type { StopAct } from '../core/stop/stop-act.ts';
-import type { Warning } from '../core/view/standing.ts';
+import type { PolicySource } from '../core/policy/policy-source.ts';
 import type { Clock } from '../runtime/clock.ts';
 import type { Lifecycle } from '../runtime/lifecycle.ts';
-import type { Log, LogLevel } from '../runtime/log.ts';
+import type { Log } from '../runtime/log.ts';
+import type { OnEvent } from './events.ts';
 import type { Confirmation } from './identity/confirmation.ts';
 import type { Workload } from './identity/identity.ts';
 import type { UserTokens } from './identity/user-tokens.ts';
 import type { Provider } from './protocol/providers.ts';
-import type { LimitedCall } from './records/call-recorder.ts';
 import type { UsageTotals } from './records/usage-totals.ts';
 import type { BudgetFolder } from './usage-store/persistent-usage.ts';
 
@@ -62,10 +58,6 @@ export type SidecarParts = {
   readonly capture?: CaptureWish | undefined;
   /** Set in a team server, whose gate proves users in its own way, and shows each of them their own totals. */
   readonly team?: { readonly totals: UsageTotals; extendTokens(tokens: UserTokens): UserTokens } | undefined;
-  /** Called when a bucket reaches a band of `warnAt`, once per band. */
-  limitWarned(warning: Warning): void;
-  /** Called for each call that was not allowed at once, or that a Shadow policy would have limited. */
-  callLimited?(call: LimitedCall): void;
   /** The user's state folder, to which `flyball stop` writes. Undefined: no stops are read from disk. */
   readonly stopFolder?: string | undefined;
   /**
@@ -75,20 +67,7 @@ export type SidecarParts = {
   readonly recordFolder?: string | undefined;
   /** How a person proves their presence to lift a stop or allow more. Undefined: those routes are not served. */
   readonly confirmation?: Confirmation | undefined;
-  /** Called for each stop that a command makes or lifts, and at startup for each active stop. */
-  stopChanged?(stop: StopAct, isLifted: boolean): void;
-  /** Called for each extra amount, reset and undo that this process applies. */
-  budgetChanged?(act: BudgetAct, done: BudgetDone): void;
-  /** Called when a file cannot be written any more, and when budgets are saved again, with a sentence for people. */
-  savingChanged?(sentence: string, level: LogLevel): void;
-  /** Called once for each runaway, and again when it is stopped, with a message for people. */
-  runawayNoticed?(sentences: string): void;
-  /** Called once for each approval request that a call waits for. The call's arguments are left out. */
-  approvalAsked?(asked: Question & { readonly id: string }): void;
-  /** Called for each approval request that is answered at this sidecar. */
-  approvalAnswered?(approval: Approval): void;
-  /** Called after every change of policies, including a rejected one. */
-  policiesChanged(load: PolicyLoad, revision: number): void;
+  readonly onEvent: OnEvent;
 };
 
 /** The clock and lifecycle that all components share. Components stop in the reverse order of their start. */

@@ -30,7 +30,6 @@ import { watchClusterSettings } from './settings/cluster-settings.ts';
 import type { SidecarSettings } from './settings/settings.ts';
 import { serveCalls, serveGrpc, serveHealth, servePage } from './side-servers.ts';
 import { type Captured, CLOSE_GRACE_MS, type ProcessContext, type SidecarParts } from './sidecar-parts.ts';
-import type { ApprovalGate } from './steps/approvals/approval-gate.ts';
 import { openTools } from './tool-protocols.ts';
 import { openUpstreams } from './upstream/upstream-table.ts';
 import { openPersistentUsage } from './usage-store/persistent-usage.ts';
@@ -90,7 +89,7 @@ async function start(
   const past = openPastWatch(settings, parts, { clock, lifecycle, metrics });
   const kept = openPersistentUsage(usageFolder(settings, parts), { ...parts, clock, lifecycle, metrics });
   const governed = await openGovernor(settings, parts, { clock, lifecycle, metrics, kept });
-  const { governor, control, stops } = governed;
+  const { governor, control } = governed;
   const { prices, userTokens } = await watchClusterSettings(settings, parts, control, { clock, lifecycle });
   const records = openCallRecords({
     ...{ clock, lifecycle, governor, metrics, closeGraceMs: CLOSE_GRACE_MS },
@@ -113,14 +112,14 @@ async function start(
     ...{ prices, upstreams, providers, forward, log, own },
     userTokens: parts.team?.extendTokens(userTokens) ?? userTokens,
     ...{ maxBodyBytes: settings.maxBody, signing: settings },
-    ...{ runaways: governed.runaways, clientSeen: past?.clientSeen },
+    clientSeen: past?.clientSeen,
     person: withHistory(governed.person, records.history),
     withheld: new RecordStore(withheldFolder(settings, parts), clock, log),
     ...openTools(settings, control?.tasks, { ...shared, lifecycle, metrics, log, upstreams, own }),
     ...{ headersTimeoutMs: settings.headersTimeout, requestTimeoutMs: settings.requestTimeout },
     openSockets: settings.websockets === 'on' ? openSockets : undefined,
   });
-  stops.onChange(() => proxy.interruptStopped());
+  governor.active.onChange(() => proxy.interruptStopped());
   const activity = () => records.activity(proxy.openByAgent());
   control?.usage.start({ sums: records.sums, activity });
   // Started first and so stopped last: while calls drain, probes and scrapes are still answered.
@@ -177,7 +176,7 @@ function usageFolder(
 function toRecordOptions({ decisionLog, control, state }: SidecarSettings, parts: SidecarParts) {
   const historyStorage = control === undefined ? { folder: state ?? parts.budgets?.path } : undefined;
   const totals = parts.team?.totals;
-  return { decisionLog, historyStorage, totals, namespace: parts.workload.tenant, listeners: parts };
+  return { decisionLog, historyStorage, totals, namespace: parts.workload.tenant, onEvent: parts.onEvent };
 }
 
 /**
@@ -191,20 +190,22 @@ function withheldFolder({ state }: SidecarSettings, { budgets }: SidecarParts): 
 /** The dependencies that the HTTP proxy and the gRPC API share. */
 type SharedForCalls = Pick<
   GrpcContext,
-  'governor' | 'clock' | 'observer' | 'workload' | 'tools' | 'roster' | 'nextDecisionId' | 'approvals'
+  'governor' | 'clock' | 'observer' | 'workload' | 'tools' | 'roster' | 'nextDecisionId' | 'steps'
 > &
   CallObservation;
 
 async function shareForCalls(
   settings: SidecarSettings,
   parts: SidecarParts,
-  given: OtlpContext & { readonly approvals: ApprovalGate },
+  given: OtlpContext & Pick<GrpcContext, 'steps'>,
 ): Promise<SharedForCalls> {
-  const { governor, clock, approvals } = given;
+  const { governor, clock, steps } = given;
   const { workload } = parts;
   const ids = createDecisionIds(clock.wallMs());
   return {
-    ...{ governor, clock, approvals },
+    governor,
+    clock,
+    steps,
     ...(await openOtlp(settings, parts, given)),
     workload,
     tools: new ToolMeter(),

@@ -8,7 +8,6 @@ import { holdsFor, type LabelSet, type Selector, toSelectorText } from '../../co
 import { toPrintable } from '../../runtime/printable.ts';
 import { agentLabels } from '../../sidecar/settings/agent-labels.ts';
 import type { SidecarSettings } from '../../sidecar/settings/settings.ts';
-import type { SidecarParts } from '../../sidecar/sidecar-parts.ts';
 import type { BudgetFolder } from '../../sidecar/usage-store/persistent-usage.ts';
 import type { Terminal } from '../command/command.ts';
 import { describeProblems } from '../policy/check.ts';
@@ -28,7 +27,7 @@ export function announcePolicies({
   settings,
   terminal,
   budgets,
-}: PolicyNotesOptions): SidecarParts['policiesChanged'] {
+}: PolicyNotesOptions): (load: PolicyLoad, revision: number) => void {
   let isFirstReported = false;
   let reportedRevision = 0;
   let said: ReadonlySet<string> = new Set();

@@ -6,8 +6,9 @@ import { namesAgent } from '../../core/policy/named-agent.ts';
 import { policyOf } from '../../core/policy/plan.ts';
 import type { Policy } from '../../core/policy/policy.ts';
 import type { PolicySource } from '../../core/policy/policy-source.ts';
-import { createLog } from '../../runtime/log.ts';
+import { createLog, type LogLevel } from '../../runtime/log.ts';
 import { Problem } from '../../runtime/problem.ts';
+import type { OnEvent, SidecarEvent } from '../../sidecar/events.ts';
 import type { Confirmation } from '../../sidecar/identity/confirmation.ts';
 import type { Workload } from '../../sidecar/identity/identity.ts';
 import { PROVIDERS } from '../../sidecar/protocol/providers.ts';
@@ -59,7 +60,7 @@ export type StandaloneOptions = {
   readonly team?: SidecarParts['team'];
   /** See SidecarParts. */
   readonly capture?: SidecarParts['capture'];
-  /** See SidecarParts. */
+  /** Takes the event `call-limited`. */
   callLimited?(call: LimitedCall): void;
 };
 
@@ -91,17 +92,21 @@ async function startOnFreePorts(
 ): Promise<StandaloneStart> {
   const announce = announcePolicies(standalone);
   let policies: readonly Policy[] = [];
-  const policiesChanged: typeof announce = (load, revision) => {
+  const confirmation = confirmationOf(standalone);
+  const onEvent: OnEvent = (event) => {
+    if (event.kind !== 'policies-changed') {
+      report(event, standalone, confirmation);
+      return;
+    }
+    const { load, revision } = event;
     if (load.kind === 'loaded' && standalone.settings.control === undefined) policies = load.policies;
     announce(load, revision);
   };
-  const confirmation = confirmationOf(standalone);
-  const alert = standalone.terminal.alert ?? standalone.terminal.err;
   let failure: unknown;
   for (const ports of standalone.ports) {
     try {
       const parts: SidecarParts = {
-        ...toParts(standalone, upstreams, policiesChanged),
+        ...toParts(standalone, upstreams, onEvent),
         budgets: standalone.budgets,
         team: standalone.team,
         capture: standalone.capture,
@@ -109,8 +114,6 @@ async function startOnFreePorts(
         namesAgent: standalone.settings.control
           ? undefined
           : (agent) => policies.some((policy) => namesAgent(policy, agent)),
-        approvalAsked: (asked) =>
-          alert(`flyball: ${describeWaiting(asked, standalone.settings, confirmation)}\n`, 'warn'),
       };
       const sidecar = await startSidecar({ ...standalone.settings, ...ports, state }, parts);
       const offered = confirmation ? offer(sidecar, confirmation, standalone) : sidecar;
@@ -153,9 +156,9 @@ function savesRecords(standalone: StandaloneOptions): boolean {
 function toParts(
   standalone: StandaloneOptions,
   upstreams: SidecarParts['upstreams'],
-  policiesChanged: SidecarParts['policiesChanged'],
+  onEvent: OnEvent,
 ): SidecarParts {
-  const { settings, workload, version, terminal, logForm, callLimited } = standalone;
+  const { settings, workload, version, terminal, logForm } = standalone;
   const stopFolder = settings.podState === undefined ? userStateFolder(terminal.env) : undefined;
   return {
     version,
@@ -164,25 +167,52 @@ function toParts(
     log: logOf(terminal, logForm),
     providers: PROVIDERS,
     upstreams,
-    limitWarned: ({ standing: { rule, usedPercent } }) => {
-      if (rule.shadow) return;
-      const name = `${policyLabel(policyOf(rule))} ${rule.limit}`;
-      terminal.err(`flyball: ${usedPercent} % of the limit ${name} is used\n`, 'warn');
-    },
-    ...(callLimited && { callLimited }),
     stopFolder,
     recordFolder: savesRecords(standalone) ? stopFolder : undefined,
-    stopChanged: (stop, isLifted) =>
-      terminal.err(
-        `flyball: ${isLifted ? `the stop of ${describeTarget(stop.target)} is lifted` : describeStop(stop)}\n`,
-        'warn',
-      ),
-    approvalAnswered: (approval) => terminal.err(`flyball: ${describeAnswer(approval)}\n`),
-    budgetChanged: (act, done) => terminal.err(`flyball: ${describeChange(act, done)}\n`),
-    savingChanged: (sentence, level) => terminal.err(`flyball: ${sentence}\n`, level),
-    runawayNoticed: (sentences) => terminal.err(`flyball: ${sentences}\n`, 'warn'),
-    policiesChanged,
+    onEvent,
   };
+}
+
+/** Tells the person at the terminal. */
+function report(
+  event: Exclude<SidecarEvent, { kind: 'policies-changed' }>,
+  { terminal, settings, callLimited }: StandaloneOptions,
+  confirmation: Confirmation | undefined,
+): void {
+  const say = (text: string, level?: LogLevel): void => terminal.err(`flyball: ${text}\n`, level);
+  switch (event.kind) {
+    case 'call-limited':
+      callLimited?.(event.call);
+      return;
+    case 'limit-warning': {
+      const { rule, usedPercent } = event.warning.standing;
+      if (!rule.shadow)
+        say(`${usedPercent} % of the limit ${policyLabel(policyOf(rule))} ${rule.limit} is used`, 'warn');
+      return;
+    }
+    case 'stop-changed': {
+      const { stop, isLifted } = event;
+      say(isLifted ? `the stop of ${describeTarget(stop.target)} is lifted` : describeStop(stop), 'warn');
+      return;
+    }
+    case 'approval-asked':
+      (terminal.alert ?? terminal.err)(
+        `flyball: ${describeWaiting(event.asked, settings, confirmation)}\n`,
+        'warn',
+      );
+      return;
+    case 'approval-answered':
+      say(describeAnswer(event.approval));
+      return;
+    case 'budget-changed':
+      say(describeChange(event.act, event.done));
+      return;
+    case 'saving-changed':
+      say(event.sentence, event.level);
+      return;
+    case 'runaway':
+      say(event.sentences, 'warn');
+  }
 }
 
 /** The log of a sidecar in this terminal. */

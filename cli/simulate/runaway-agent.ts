@@ -22,8 +22,8 @@ import {
   type SimulatedOutcome,
 } from '../../core/simulate/simulated-call.ts';
 import { NO_LABELS, SimulationPlan, toJudged } from '../../core/simulate/simulation-plan.ts';
+import { longestHoldMs } from '../../sidecar/call/deadline.ts';
 import type { Prices } from '../../sidecar/meter/prices.ts';
-import { longestHoldMs } from '../../sidecar/steps/runaways/runaway-hold.ts';
 import { createClientHolds } from './client-holds.ts';
 import { type Caller, SimulatedSidecar } from './simulated-sidecar.ts';
 

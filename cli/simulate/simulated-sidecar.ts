@@ -165,11 +165,11 @@ export class SimulatedSidecar {
     if (nowMs <= this.#nowMs) return;
     const decider = this.#decider;
     this.#nowMs = nowMs;
-    if (this.wallMs >= decider.nextResetWallMs) decider.setWallClock(nowMs, this.wallMs);
+    if (this.wallMs >= decider.wallClock.nextResetWallMs) decider.setWallClock(nowMs, this.wallMs);
     if (nowMs < this.#sweepAtMs) return;
     this.#sweepAtMs = nowMs + (decider.idle.isOn ? SWEEP_MS.withIdle : SWEEP_MS.usual);
     // A sidecar renews the reservations of its open calls.
-    for (const reservation of this.#running.keys()) decider.renew(reservation, 1, nowMs);
+    for (const reservation of this.#running.keys()) decider.reservations.renew(reservation, 1, nowMs);
     decider.sweep(nowMs);
     this.#counted.sweep();
   }
@@ -284,7 +284,7 @@ export class SimulatedSidecar {
     const { chain } = preview;
     if (chain === undefined || (preview.kind === 'deny' && preview.denial.class === 'FORBIDDEN')) return;
     attempt.offers = offersFor(attempt.given.call.model, chain.rules, (at) =>
-      this.#decider.spentPercent(chain, at),
+      this.#decider.standings.spentPercent(chain, at),
     );
     this.#takeOffer(attempt, attempt.offers.filter(isDue));
   }

@@ -135,7 +135,7 @@ export class AdaptiveLimits {
     } as const;
     const { reservation, chain } = this.#decider.resume(request, nowMs);
     const debt = createCostVector();
-    debt[UNIT_INDEX.Requests] = ms + (this.#decider.standings(chain, nowMs)[0]?.remaining ?? 0);
+    debt[UNIT_INDEX.Requests] = ms + (this.#decider.standings.ofChain(chain, nowMs)[0]?.remaining ?? 0);
     this.#decider.settle(reservation, debt, nowMs);
   }
 }

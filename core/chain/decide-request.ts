@@ -50,6 +50,8 @@ export type DecideRequest = {
    * `maxEndWaitMs` is the bound.
    */
   readonly patienceMs?: number | undefined;
+  /** How long the call's request has been held already. That counts against the `maxWait` of each limit. */
+  readonly heldMs?: number | undefined;
   /** Identifies the caller in the retry queue: the same caller has the same 32-bit number. */
   callerHash(): number;
   /** Ids of the rules that counted this call in a model's response. They are not checked or charged again. */
@@ -67,10 +69,11 @@ export function weightOf({ weightUnder }: Pick<DecideRequest, 'weightUnder'>, ru
   return weightUnder?.(rule) ?? 1;
 }
 
-/** The longest hold under this limit for a patient or held-first client. Never below the limit's own `maxWaitMs`. */
-export function patientWaitMs(
+/** How long this limit may still hold the call. `isLong`: its client waits that long, which is never below `maxWaitMs`. */
+export function longestWaitMs(
   { maxWaitMs, maxEndWaitMs }: Pick<LimitRule, 'maxWaitMs' | 'maxEndWaitMs'>,
-  { patienceMs = Number.POSITIVE_INFINITY }: Pick<DecideRequest, 'patienceMs'>,
+  { patienceMs = Number.POSITIVE_INFINITY, heldMs = 0 }: Pick<DecideRequest, 'patienceMs' | 'heldMs'>,
+  isLong: boolean,
 ): number {
-  return Math.max(maxWaitMs, Math.min(maxEndWaitMs, patienceMs));
+  return Math.max(0, maxWaitMs - heldMs, isLong ? Math.min(maxEndWaitMs - heldMs, patienceMs) : 0);
 }

@@ -18,13 +18,13 @@ import { IdleBudgets } from '../chain/idle-budgets.ts';
 import { addSession } from '../chain/session-chain.ts';
 import type { Denial } from '../denial/denial.ts';
 import { BudgetEditor } from '../extra/budget-editor.ts';
-import { type DueUse, DurableUse, type FindUse, type UseRecord } from '../key/durable-use.ts';
+import { DurableUse, type FindUse, type UseRecord } from '../key/durable-use.ts';
 import type { Trust } from '../key/key.ts';
 import { type KeyBounds, KeyTable, type Past, type SlotUse } from '../key/key-table.ts';
 import type { LimitRule, PolicySet } from '../policy/plan.ts';
 import { AdmissionQueue, type Attempt, type HeldAttempt, type Shortage } from '../queue/admission-queue.ts';
 import type { HeldCall } from '../queue/hold-queue.ts';
-import { type KeyStanding, type Standing, Standings, type Warning } from '../view/standing.ts';
+import { type KeyStanding, Standings } from '../view/standing.ts';
 import { withSums } from './argument-sum.ts';
 import { ChainSelector, ungrantedRulesOf } from './chain-selector.ts';
 import type { Decision, FinalDecision, Preview, Woken } from './decision.ts';
@@ -65,29 +65,34 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
   readonly budgets: BudgetEditor;
   /** Resets and evicts keys under `resetAfterIdle`. */
   readonly idle: IdleBudgets;
-  readonly #standings = new Standings(this.#buckets, (slot) => this.#engine.returnableOf(slot));
+  /** Open calls. Release a withheld one before it is settled. */
+  readonly reservations: Pick<Engine, 'renew' | 'withhold' | 'release'> = this.#engine;
+  /** As of the last `setWallClock`. */
+  readonly wallClock: Pick<BucketTable, 'wallMs' | 'nextResetWallMs'> = this.#buckets;
+  readonly standings = new Standings(this.#buckets, (slot) => this.#engine.returnableOf(slot));
   /** The shares leased to this process. If undefined, every call under a shared limit reserves at the limit's owner. */
   readonly shared: Shared | undefined;
-  readonly #durable: DurableUse | undefined;
+  /** Undefined if no use is saved. What is `due` must be saved, atomically, before an allowed call is sent. */
+  readonly durable: DurableUse | undefined;
   #policySet: PolicySet | undefined;
 
   /**
    * `past.saved` is the use that the previous run saved, empty on the first run. If it is set, the use of budgets and
-   * slow buckets persists across restarts, provided that the caller saves `dueUse`.
+   * slow buckets persists across restarts, provided that the caller saves what is due.
    */
   constructor(bounds: DeciderBounds, past: Past = {}, Shared?: new (tables: LimitTables) => Shared) {
     const sharing = past.isShared === true ? this.#engine : undefined;
-    this.#durable = past.saved && new DurableUse(this.#buckets, sharing);
+    this.durable = past.saved && new DurableUse(this.#buckets, sharing);
     const isInUse = (slot: number): boolean => this.#queue.isPinned(slot) || this.ownerBuckets.isLeased(slot);
-    this.idle = new IdleBudgets(this.#buckets, this.#durable, isInUse);
+    this.idle = new IdleBudgets(this.#buckets, this.durable, isInUse);
     this.#keys = new KeyTable(this.#buckets, bounds, this.#createSlotUse(), past);
     this.#chains = new ChainCache(this.#keys, bounds.maxChains);
-    const tables = { buckets: this.#buckets, keys: this.#keys, standings: this.#standings };
+    const tables = { buckets: this.#buckets, keys: this.#keys, standings: this.standings };
     this.shared = Shared && new Shared(tables);
     this.#selector = new ChainSelector(this.#buckets, this.#chains, this.idle, this.shared);
     this.budgets = new BudgetEditor({
       ...tables,
-      durable: this.#durable,
+      durable: this.durable,
       returnableOf: (slot) => this.#engine.returnableOf(slot),
       changed: (slot, nowMs) => {
         this.#queue.reshaped(slot);
@@ -97,8 +102,8 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
     this.ownerBuckets = new OwnerBuckets({
       ...tables,
       isAwaited: (slot) => this.#queue.isPinned(slot),
-      touch: (slot) => this.#durable?.touch([slot]),
-      isUnsaved: (slot) => this.#durable?.isUnsaved([slot]) === true,
+      touch: (slot) => this.durable?.touch([slot]),
+      isUnsaved: (slot) => this.durable?.isUnsaved([slot]) === true,
     });
   }
 
@@ -143,7 +148,7 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
   /** Charges a call that is already running, into debt if necessary. Settle it like an allowed call. */
   resume(request: DecideRequest, nowMs: number): Extract<FinalDecision, { kind: 'allow' }> {
     const chain = this.#selector.localChainOf(request, false, nowMs);
-    this.#durable?.touch(chain.slots);
+    this.durable?.touch(chain.slots);
     return {
       kind: 'allow',
       reservation: this.#engine.resume(chain, withSums(request, chain).cost, nowMs),
@@ -205,7 +210,7 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
     reservation: ReservationId,
     shadow: Denial | undefined,
   ): Attempt<FinalDecision> {
-    this.#durable?.touch(chain.slots);
+    this.durable?.touch(chain.slots);
     const final = {
       kind: 'allow',
       reservation,
@@ -221,10 +226,10 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
     const isOverflow = binding !== undefined && this.#keys.isOverflow(binding.slot);
     const explained = shortages.map((each) => ({
       ...each,
-      ...this.#standings.debtAndReserved(chain.rules[each.at] as LimitRule, each.slot),
+      ...this.standings.debtAndReserved(chain.rules[each.at] as LimitRule, each.slot),
     }));
     const denial = denyUntil(chain, explained, waitMs, isOverflow);
-    if (binding && denial.reason === 'BUDGET_EXHAUSTED') this.#standings.denied(binding.slot, binding.amount);
+    if (binding && denial.reason === 'BUDGET_EXHAUSTED') this.standings.denied(binding.slot, binding.amount);
     return denial;
   }
 
@@ -316,38 +321,20 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
     this.#engine.settle(reservation, actual, nowMs);
     shares?.afterSettling(chain.slots, startedAtMs, nowMs);
     this.#queue.ended(chain, nowMs - startedAtMs, nowMs);
-    this.#durable?.touch(chain.slots);
+    this.durable?.touch(chain.slots);
     return true;
   }
 
   /** Reports the progress of an open call. See `Engine.topUp`. */
   topUp(reservation: ReservationId, usedSoFar: CostVector, nowMs: number, held?: CostVector): boolean {
     const chain = this.#engine.chainOf(reservation);
-    if (chain !== undefined) this.#durable?.touch(chain.slots);
+    if (chain !== undefined) this.durable?.touch(chain.slots);
     return this.#engine.topUp(reservation, usedSoFar, nowMs, held);
-  }
-
-  /** Moves the deadline of an open reservation to `ttlMs` from now. False if it had already ended. */
-  renew(reservation: ReservationId, ttlMs: number, nowMs: number): boolean {
-    return this.#engine.renew(reservation, ttlMs, nowMs);
-  }
-
-  /**
-   * Call this right after allowing a sidecar's call, which may start later. Until `release`, the call's token buckets
-   * refill only up to their capacity minus the reserved amount. A late start then cannot add to a full burst.
-   */
-  withhold(reservation: ReservationId, nowMs: number): void {
-    this.#engine.withhold(reservation, nowMs);
-  }
-
-  /** Ends `withhold`: the call has started, or never will. Call it before `settle`. */
-  release(reservation: ReservationId, nowMs: number): void {
-    this.#engine.release(reservation, nowMs);
   }
 
   /** Charges running tool calls for their elapsed time. Call it every second. */
   chargeRunning(nowMs: number): void {
-    for (const chain of this.#engine.chargeRunning(nowMs)) this.#durable?.touch(chain.slots);
+    for (const chain of this.#engine.chargeRunning(nowMs)) this.durable?.touch(chain.slots);
   }
 
   // Policies and time
@@ -374,18 +361,8 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
   setWallClock(nowMs: number, wallMs: number): void {
     const isNewPeriod = wallMs >= this.#buckets.nextResetWallMs;
     const moved = this.#buckets.setWallClock(nowMs, wallMs);
-    this.#durable?.touch(moved);
+    this.durable?.touch(moved);
     if (isNewPeriod || moved.length > 0) this.#queue.tryAll(nowMs);
-  }
-
-  /** The wall clock at a monotonic time, by the last `setWallClock`. */
-  wallMs(nowMs: number): number {
-    return this.#buckets.wallMs(nowMs);
-  }
-
-  /** When the next period of a budget ends, by the wall clock; Infinity without budgets. */
-  get nextResetWallMs(): number {
-    return this.#buckets.nextResetWallMs;
   }
 
   /**
@@ -408,17 +385,17 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
         this.#queue.isPinned(slot) ||
         this.shared?.isPinned(slot) === true ||
         this.ownerBuckets.isLeased(slot) ||
-        this.#durable?.isPinned(slot) === true,
+        this.durable?.isPinned(slot) === true,
       reshaped: (slot) => {
         this.#queue.reshaped(slot);
-        this.#durable?.reshaped(slot);
+        this.durable?.reshaped(slot);
       },
-      made: (slot, name, from) => this.#durable?.track(slot, name, from),
+      made: (slot, name, from) => this.durable?.track(slot, name, from),
       forget: (slot) => {
         this.#queue.forget(slot);
-        this.#standings.forget(slot);
+        this.standings.forget(slot);
         this.idle.forget(slot);
-        this.#durable?.forget(slot);
+        this.durable?.forget(slot);
       },
     };
   }
@@ -433,45 +410,12 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
   }
 
   /**
-   * The use that must be saved, atomically, before an allowed call is sent; undefined if there is none. Call `useSaved`
-   * after the write.
-   */
-  dueUse(nowMs: number): DueUse | undefined {
-    return this.#durable?.due(nowMs);
-  }
-
-  /** Records that the result of `dueUse` was saved. */
-  useSaved(due: DueUse): void {
-    this.#durable?.written(due);
-  }
-
-  /**
    * Loads the saved use of budgets that other processes spend too: of all budgets if `isAll`, and of each budget
-   * created before the next `dueUse`. No other process may change them until that use is saved.
+   * created before the next `durable.due`. No other process may change them until that use is saved.
    */
   adoptUse(find: FindUse, isAll: boolean, nowMs: number): void {
     // Held calls also wait for refunds from calls of other processes.
-    if (this.#durable?.adopt(find, isAll, nowMs)) this.#queue.tryAll(nowMs);
-  }
-
-  /** True if a bucket of the chain had unsaved use at the last `dueUse`. */
-  isUnsaved(chain: Chain): boolean {
-    return this.#durable?.isUnsaved(chain.slots) ?? false;
-  }
-
-  /** True if a budget of the chain has unsaved use. The call must not be sent then. */
-  isBudgetUnsaved(chain: Chain): boolean {
-    return this.#durable?.isBudgetUnsaved(chain.slots) ?? false;
-  }
-
-  /** The exact use of budgets and slow buckets, to be saved at a graceful shutdown. */
-  exactUse(nowMs: number): DueUse | undefined {
-    return this.#durable?.exact(nowMs);
-  }
-
-  /** The use of all other buckets that refill. It helps only a successor that starts at once. */
-  exactFastUse(nowMs: number): readonly UseRecord[] {
-    return this.#durable?.exactOfFast(nowMs) ?? [];
+    if (this.durable?.adopt(find, isAll, nowMs)) this.#queue.tryAll(nowMs);
   }
 
   // The status of limits
@@ -500,29 +444,9 @@ export class Decider<Shared extends SharedBuckets = SharedBuckets> {
     }
   }
 
-  /** The status of each limit of the chain. */
-  standings(chain: Chain, nowMs: number): Standing[] {
-    return chain.rules.map((rule, i) => this.#standings.of(rule, chain.slots[i] as number, nowMs));
-  }
-
-  /** The limit of the chain with the highest usage in percent, and its position; undefined if no limit applies. */
-  tightest(chain: Chain, nowMs: number): { readonly at: number; readonly standing: Standing } | undefined {
-    return this.#standings.tightest(chain, nowMs);
-  }
-
-  /** How much is spent of the budget at position `at`. See `Standings.spentPercent`. */
-  spentPercent({ rules, slots }: Chain, at: number, granted?: number): number | undefined {
-    return this.#standings.spentPercent(rules[at] as LimitRule, slots[at] as number, granted);
-  }
-
-  /** The limits of an allowed call that have just reached a band of their `warnAt`. Each band is reported once. */
-  warnings(chain: Chain, nowMs: number): Warning[] {
-    return this.#standings.warnings(chain, nowMs);
-  }
-
   /** The status of every bucket of a rule, or only of those that `call` could use. Charges nothing. */
   *standingsByKey(rule: LimitRule, nowMs: number, call?: Call): Iterable<KeyStanding> {
-    for (const entry of this.#keys.entriesOf(rule, call)) yield this.#standings.ofKey(rule, entry, nowMs);
+    for (const entry of this.#keys.entriesOf(rule, call)) yield this.standings.ofKey(rule, entry, nowMs);
   }
 }
 

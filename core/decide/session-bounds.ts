@@ -9,20 +9,9 @@ import { RecentTable } from '../runaway/recent-table.ts';
 /** The start time is kept for at least this many sessions: those that called last, whether denied or not. */
 export const REMEMBERED_SESSIONS = 10_000;
 
-/** The bounds on the sessions of one process. Uses the wall clock, which keeps running while a laptop sleeps. */
+/** The ages of the sessions of one process. Uses the wall clock, which keeps running while a laptop sleeps. */
 export class SessionBounds {
   readonly #beganAtMs = new RecentTable<number, string>(REMEMBERED_SESSIONS);
-  #rules: readonly SessionRule[] = [];
-
-  /** True if any policy bounds sessions. */
-  get isOn(): boolean {
-    return this.#rules.length > 0;
-  }
-
-  /** Activates new rules. Sessions keep their age. */
-  apply(rules: readonly SessionRule[]): void {
-    this.#rules = rules;
-  }
 
   /** Call this for every call. The first call starts its session, whatever the decision is. */
   begin(call: Call, wallMs: number): void {
@@ -31,11 +20,11 @@ export class SessionBounds {
   }
 
   /** The denial by a rule of this mode, if any. Tool calls in a model's response pass: their model call was allowed. */
-  denialOf(call: Call, mode: Mode, wallMs: number): Denial | undefined {
+  denialOf(call: Call, rules: readonly SessionRule[], mode: Mode, wallMs: number): Denial | undefined {
     if (call.isFromModel === true) return undefined;
     const depth = (call.subagent?.depth ?? 0) + (call.delegation?.depth ?? 0);
     const ageMs = wallMs - (this.#beganAtMs.get(keyOf(call)) ?? wallMs);
-    for (const { policy, mode: own, maxSubagentDepth = depth, maxAgeMs } of this.#rules) {
+    for (const { policy, mode: own, maxSubagentDepth = depth, maxAgeMs } of rules) {
       if (own !== mode) continue;
       if (depth > maxSubagentDepth) {
         const numbers = `subagents to a depth of ${maxSubagentDepth}, and this one is at depth ${depth}`;

@@ -109,7 +109,8 @@ function restrictsAgentTools(rule: ToolRule): boolean {
   return rule.agentTools === 'All' && (globs.length > 0 || rule.allowed !== undefined);
 }
 
-function isAboutTools(rule: LimitRule): boolean {
+/** Whether the limit tells tools from each other, or from other calls. */
+export function isAboutTools(rule: LimitRule): boolean {
   const { when } = rule.match;
   return (
     speaksOfTools(rule) ||

@@ -6,7 +6,7 @@ import type { BucketTable } from '../bucket/bucket-table.ts';
 import type { CallCost } from '../call/cost.ts';
 import { subjectOf } from '../call/subject.ts';
 import type { Chain } from '../chain/chain.ts';
-import { type DecideRequest, patientWaitMs, weightOf } from '../chain/decide-request.ts';
+import { type DecideRequest, longestWaitMs, weightOf } from '../chain/decide-request.ts';
 import type { Demand } from '../chain/demand-calculator.ts';
 import type { LimitRule } from '../policy/plan.ts';
 import { type HeldCall, HoldQueue } from './hold-queue.ts';
@@ -363,7 +363,7 @@ export class AdmissionQueue {
     // A retry that arrives on time goes first, so it does not wait for held calls.
     const ownMs = isReturning ? Math.min(waitMs, demand.waitMs) : waitMs;
     const isLong = isHeldFirst === true || (isPatient === true && (isForEnds || isReturning));
-    const maxHoldMs = isLong ? patientWaitMs(rule, request) : rule.maxWaitMs;
+    const maxHoldMs = longestWaitMs(rule, request, isLong);
     return { demand, waitMs, knownMs: isUnknown ? 0 : ownMs, share, maxHoldMs };
   }
 }

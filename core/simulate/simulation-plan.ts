@@ -4,7 +4,14 @@ import type { Call } from '../call/call.ts';
 import { denyRestricted } from '../decide/deny.ts';
 import { SessionBounds } from '../decide/session-bounds.ts';
 import type { Denial } from '../denial/denial.ts';
-import { type PolicySet, planPolicySet, planStops, type Reach, selects } from '../policy/plan.ts';
+import {
+  type PolicySet,
+  planPolicySet,
+  planStops,
+  type Reach,
+  type SessionRule,
+  selects,
+} from '../policy/plan.ts';
 import type { Limit, Policy } from '../policy/policy.ts';
 import { type Restriction, restrictionsOf } from '../policy/restriction.ts';
 import type { Stop } from '../policy/stop-rule.ts';
@@ -53,7 +60,8 @@ export function holdsIn(policy: Policy, tenant: string, reach: Reach): boolean {
 type Bans = {
   readonly isFor: (tenant: string) => boolean;
   readonly stops: readonly Stop[];
-  readonly sessions: SessionBounds;
+  readonly sessions: readonly SessionRule[];
+  readonly bounds: SessionBounds;
   readonly restrictions: readonly Restriction[];
 };
 
@@ -67,21 +75,20 @@ export class SimulationPlan {
   constructor(policies: readonly Policy[], reach: Reach) {
     const plans = policies.map(toJudged).map((policy) => {
       const forAll = [{ ...policy, namespaceSelector: EVERYTHING }];
-      const { rules, tools, sessions: sessionRules = [] } = planPolicySet(forAll, NO_LABELS, 1);
+      const { rules, tools, sessions = [] } = planPolicySet(forAll, NO_LABELS, 1);
       const isFor = (tenant: string): boolean => holdsIn(policy, tenant, reach);
-      const sessions = new SessionBounds();
-      sessions.apply(sessionRules);
       return {
         rules: rules.map((rule) => ({ ...rule, countsTenant: isFor })),
         isFor,
         stops: planStops(forAll, NO_LABELS, 1, 'process'),
         sessions,
+        bounds: new SessionBounds(),
         restrictions: tools.flatMap(restrictionsOf).filter(({ readsArgs }) => readsArgs !== true),
       };
     });
     this.limits = { revision: 1, rules: plans.flatMap(({ rules }) => rules), tools: [] };
     this.#bans = plans.filter(
-      ({ stops, sessions, restrictions }) => stops.length + restrictions.length > 0 || sessions.isOn,
+      ({ stops, sessions, restrictions }) => stops.length + restrictions.length + sessions.length > 0,
     );
   }
 
@@ -90,18 +97,24 @@ export class SimulationPlan {
     let denial: Denial | undefined;
     for (const bans of this.#bans) {
       if (!bans.isFor(call.tenant)) continue;
-      if (bans.sessions.isOn) bans.sessions.begin(call, wallMs);
+      if (bans.sessions.length > 0) bans.bounds.begin(call, wallMs);
       denial ??= denialBy(bans, call, wallMs);
     }
     return denial;
   }
 }
 
-function denialBy({ stops, sessions, restrictions }: Bans, call: Call, wallMs: number): Denial | undefined {
+function denialBy(
+  { stops, sessions, bounds, restrictions }: Bans,
+  call: Call,
+  wallMs: number,
+): Denial | undefined {
   const stop = findStop(stops, call, wallMs);
   if (stop !== undefined) return denyStopped(stop, 'STOPPED');
   const restriction = restrictions.find(
     ({ covers, condition }) => covers(call) && condition?.(call) !== false,
   );
-  return sessions.denialOf(call, 'Enforce', wallMs) ?? (restriction && denyRestricted(restriction, call));
+  return (
+    bounds.denialOf(call, sessions, 'Enforce', wallMs) ?? (restriction && denyRestricted(restriction, call))
+  );
 }

@@ -109,6 +109,11 @@ export class Standings {
     };
   }
 
+  /** The status of each limit of the chain. */
+  ofChain({ rules, slots }: Chain, nowMs: number): Standing[] {
+    return rules.map((rule, at) => this.of(rule, slots[at] as Slot, nowMs));
+  }
+
   /** The status of the rule for one key, with its rate of use and its budget details. */
   ofKey(
     rule: LimitRule,
@@ -185,7 +190,8 @@ export class Standings {
    * The whole percentage of a budget that is spent, less what open calls on this machine may refund. Undefined if only
    * the owner knows. `granted`: the units that the owner reserved for the call before it reported the level just now.
    */
-  spentPercent(rule: LimitRule, slot: Slot, granted?: number): number | undefined {
+  spentPercent({ rules, slots }: Chain, at: number, granted?: number): number | undefined {
+    const [rule, slot] = [rules[at] as LimitRule, slots[at] as Slot];
     const isLeased = this.#buckets.isShare(slot);
     // A level from the owner is not copied into a bucket with open calls.
     const isKnown = isLeased

@@ -71,7 +71,7 @@ class AgentRelay implements CallRelay {
       upstream.dispatcher.dispatch(sent, this.#watch(handler));
     if (callers === undefined) return send(request);
     this.#sent = { target: request.target, fields: request.fields };
-    const delegation = delegations.open(toDelegation(...callers), () => [...governor.policies.keys()]);
+    const delegation = delegations.open(toDelegation(...callers), () => [...governor.views.revisions.keys()]);
     this.#delegation = delegation;
     const delegated = withBaggage(request, delegation.member);
     if (delegation.stored === undefined) return send(delegated);
@@ -99,7 +99,7 @@ class AgentRelay implements CallRelay {
       ...{ caller: taskCallerOf(allowed.call), upstream: upstream.name, tool: allowed.call.tool },
       remoteId: task.id,
       agent: new RemoteAgent(upstream.dispatcher, a2a, sent),
-      isStopped: () => governor.stops.find(allowed.call) !== undefined,
+      isStopped: () => governor.active.stopOf(allowed.call) !== undefined,
       renew: () => call.renew(),
       settle: (isOver) => {
         delegation.close(isOver);
@@ -116,7 +116,7 @@ class AgentRelay implements CallRelay {
 
   /** Whether the caller, or one that it works for, may have a limit that must hold without the control plane. */
   #failsClosed({ delegation }: Call): boolean {
-    const { rules } = this.#context.governor;
+    const { rules } = this.#context.governor.views;
     return (
       delegation !== undefined ||
       rules.some(({ shared, shadow, failureMode }) => shared && !shadow && failureMode === 'Closed')

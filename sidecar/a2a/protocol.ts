@@ -107,7 +107,7 @@ function isFree(head: ToolHead, { operation, base, isOfEndpoint }: A2aRequest, f
   const isOwnCard = base === '' && head.query === '' && PUBLIC_CARD.test(head.target.path);
   if (operation === 'send' || !(isOwnCard || isOfEndpoint) || head.isPathNamed) return false;
   const call = head.identify(facts);
-  if (!isOfEndpoint && head.governor.stops.find(call) !== undefined) return false;
+  if (!isOfEndpoint && head.governor.active.stopOf(call) !== undefined) return false;
   const chain = head.chainOf(call);
   return chain !== undefined && chain.forbiddenBy === undefined && chain.zeros.length === 0;
 }

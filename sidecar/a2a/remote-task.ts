@@ -98,7 +98,7 @@ class RemoteTask implements OpenTask {
     if (this.#done === undefined) return false;
     this.#ticker = setInterval(() => this.#tick(), TICK_MS).unref();
     void this.#save();
-    this.interruptIfStopped();
+    this.interrupt();
     return true;
   }
 
@@ -116,7 +116,7 @@ class RemoteTask implements OpenTask {
     return this.#save();
   }
 
-  interruptIfStopped(): void {
+  interrupt(): void {
     if (this.#ending === undefined && this.#call.isStopped())
       void this.abort({ state: 'failed', reason: 'INTERRUPTED' });
   }

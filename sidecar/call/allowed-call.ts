@@ -1,21 +1,15 @@
 // An allowed call until it is settled: recorded once, topped up while it runs, settled once.
 
 import type { TargetEnding, WatchedCall } from '../../core/adaptive/watched-call.ts';
+import type { Call } from '../../core/call/call.ts';
 import { type CostVector, UNIT_INDEX } from '../../core/call/unit.ts';
 import type { Chain } from '../../core/chain/chain.ts';
+import type { ReservationId } from '../../core/chain/reservation-table.ts';
 import { actualOf, UNSENT } from '../../core/decide/settlement.ts';
-import type { GatedDecision } from './approval-port.ts';
+import type { Denial } from '../../core/denial/denial.ts';
+import type { PendingCall } from './admission-step.ts';
 import type { CallContext } from './call-context.ts';
 import type { CallOutcome, DecidedCall, SettledCall } from './call-observer.ts';
-import type { UndoMatch } from './counted-calls.ts';
-
-/** What is known about a call when it is allowed. */
-export type AllowedCallFacts = Pick<DecidedCall, 'id' | 'call' | 'waited' | 'decidingMs' | 'modelChange'> & {
-  readonly cost: NonNullable<DecidedCall['charged']>['cost'];
-  readonly decision: Extract<GatedDecision, { kind: 'allow' }>;
-  /** Called if the call ends without having been sent. */
-  readonly undo?: UndoMatch | undefined;
-};
 
 /** How a call ended, and what it used. */
 export type CallSettlement = Omit<SettledCall, 'id' | 'call' | 'chain' | 'durationMs'> & {
@@ -33,49 +27,54 @@ const TARGET_ENDINGS: Readonly<Record<CallOutcome, TargetEnding>> = {
   shutdown: 'left',
 };
 
-/** The reservation of one call. It refers to neither request nor response, so it may live longer than they do. */
+/** The reservations of one call. It refers to neither request nor response, so it may live longer than they do. */
 export class AllowedCall {
+  /** The decision id. */
+  readonly id: string;
+  /** Without its arguments, because a call may stay open for a day. */
+  readonly call: Call;
+  /** The limits of the agent that the call was charged to. */
+  readonly chain: Chain;
   /** Set if a limit of the call adapts to its target. `settle` and `abandon` end it. */
   readonly watched: WatchedCall | undefined;
-  readonly #context: Pick<CallContext, 'governor' | 'observer' | 'clock'>;
-  readonly #facts: AllowedCallFacts;
+  /** The decision, as it is recorded. */
+  readonly decided: DecidedCall;
+  readonly #context: CallContext;
+  readonly #reservations: readonly ReservationId[];
+  readonly #hooks: Pick<PendingCall, 'undo' | 'giveBack' | 'onSettled'>;
   readonly #allowedAtMs: number;
   #isRecorded = false;
 
-  constructor(context: Pick<CallContext, 'governor' | 'observer' | 'clock'>, facts: AllowedCallFacts) {
+  /** `pending` must have its reservations. */
+  constructor(context: CallContext, pending: PendingCall, decidingMs: number) {
+    const { request, reservations, waited, modelChange, undo, giveBack, onSettled } = pending;
+    const [own] = reservations;
+    if (own === undefined) throw new Error('a call was allowed without a reservation');
+    const { governor, clock } = context;
+    const { chain } = own.decision;
+    // Each cap is at most the one before it.
+    const cap = reservations.findLast(({ decision }) => decision.cap !== undefined)?.decision.cap;
+    const cost = cap?.cost ?? request.cost;
+    this.id = context.nextDecisionId();
+    this.call = request.call.args === undefined ? request.call : { ...request.call, args: undefined };
+    this.chain = chain;
+    this.decided = {
+      id: this.id,
+      call: this.call,
+      revision: own.revision,
+      denial: undefined,
+      charged: { chain, cost },
+      shadow: pending.shadow ?? limitShadowOf(pending),
+      waited,
+      decidingMs,
+      outputCap: cap?.tokens,
+      modelChange,
+    };
     this.#context = context;
-    this.#facts = facts;
-    this.#allowedAtMs = context.clock.nowMs();
-    const { call, decision, cost } = facts;
-    this.watched = context.governor.adaptive.watch(call, decision.chain, cost, this.#allowedAtMs);
-  }
-
-  /** The decision id. */
-  get id(): string {
-    return this.#facts.id;
-  }
-
-  get call(): DecidedCall['call'] {
-    return this.#facts.call;
-  }
-
-  /** How long the call was held, in milliseconds. */
-  get heldMs(): number {
-    return this.#facts.waited.heldMs;
-  }
-
-  /** The output cap in tokens that must be sent with the call; undefined if the call may go out unchanged. */
-  get outputCap(): number | undefined {
-    return this.#facts.decision.cap?.tokens;
-  }
-
-  get modelChange(): DecidedCall['modelChange'] {
-    return this.#facts.modelChange;
-  }
-
-  /** The limits that the call was charged to. */
-  get chain(): Chain {
-    return this.#facts.decision.chain;
+    this.#reservations = reservations.map(({ decision }) => decision.reservation);
+    this.#hooks = { undo, giveBack, onSettled };
+    this.#allowedAtMs = clock.nowMs();
+    this.watched = governor.adaptive.watch(this.call, chain, cost, this.#allowedAtMs);
   }
 
   /** The time since the call was allowed. */
@@ -87,27 +86,12 @@ export class AllowedCall {
   record(): void {
     if (this.#isRecorded) return;
     this.#isRecorded = true;
-    const { observer, governor } = this.#context;
-    const { id, call, cost, waited, decidingMs, decision } = this.#facts;
-    const charged = { chain: decision.chain, cost };
-    const { revision } = governor;
-    observer.decided({
-      id,
-      call,
-      revision,
-      denial: undefined,
-      charged,
-      shadow: decision.shadow,
-      waited,
-      decidingMs,
-      outputCap: this.outputCap,
-      modelChange: this.modelChange,
-    });
+    this.#context.observer.decided(this.decided);
   }
 
   /** Reports the use so far, and the amounts to hold under learned limits. Renews the reservation. */
   topUp(usedSoFar: CostVector, held?: CostVector): void {
-    this.#context.governor.topUp(this.#facts.decision.reservation, usedSoFar, held);
+    for (const each of this.#reservations) this.#context.governor.topUp(each, usedSoFar, held);
   }
 
   /** Renews the reservation without changing its amounts. */
@@ -117,30 +101,33 @@ export class AllowedCall {
 
   /** Settles the reservation as reserved after `ttlMs`, unless it is topped up or renewed before. */
   expireAfter(ttlMs: number): void {
-    this.#context.governor.renew(this.#facts.decision.reservation, ttlMs);
+    for (const each of this.#reservations) this.#context.governor.renew(each, ttlMs);
   }
 
   /** Ends the call. Call either this or `abandon`, once. The call is recorded even if its reservation has expired. */
   settle(use: CallSettlement): void {
     this.record();
-    const { governor, observer } = this.#context;
-    const { id, call, decision } = this.#facts;
     const durationMs = this.ranMs;
     const ending = use.isUnseen ? 'left' : TARGET_ENDINGS[use.outcome];
     this.watched?.end(ending, use.actual, this.#allowedAtMs + durationMs);
-    governor.settle(decision.reservation, use.actual);
-    if (use.actual?.[UNIT_INDEX.Requests] === 0) this.#facts.undo?.();
-    observer.settled({ ...use, id, call, chain: decision.chain, durationMs });
+    for (const each of this.#reservations) this.#context.governor.settle(each, use.actual);
+    if (use.actual?.[UNIT_INDEX.Requests] === 0) this.#hooks.undo?.();
+    const settled = { ...use, id: this.id, call: this.call, chain: this.chain, durationMs };
+    this.#hooks.onSettled?.(settled);
+    this.#context.observer.settled(settled);
   }
 
   /** Ends a call that was never made, and whose caller never learned that it was allowed. Charges nothing. */
   abandon(): void {
-    const { governor, observer } = this.#context;
-    const { id, call, waited, decision } = this.#facts;
     this.watched?.end('left', undefined, this.#context.clock.nowMs());
-    governor.settle(decision.reservation, UNSENT);
-    this.#facts.undo?.();
-    decision.giveBack?.();
-    observer.abandoned({ id, call, revision: governor.revision, waited });
+    for (const each of this.#reservations) this.#context.governor.settle(each, UNSENT);
+    this.#hooks.undo?.();
+    this.#hooks.giveBack?.();
+    this.#context.observer.abandoned(this.decided);
   }
+}
+
+/** The denial that Shadow limits would have caused for a call that has its reservations. */
+export function limitShadowOf({ reservations }: PendingCall): Denial | undefined {
+  return reservations.find(({ decision }) => decision.shadow !== undefined)?.decision.shadow;
 }

@@ -20,8 +20,8 @@ export class DeciderClock {
     const nowMs = this.#clock.nowMs();
     const wallMs = this.#clock.wallMs();
     const decider = this.#decider;
-    const hasJumped = Math.abs(wallMs - decider.wallMs(nowMs)) > JUMP_MS;
-    if (hasJumped || wallMs >= decider.nextResetWallMs) decider.setWallClock(nowMs, wallMs);
+    const hasJumped = Math.abs(wallMs - decider.wallClock.wallMs(nowMs)) > JUMP_MS;
+    if (hasJumped || wallMs >= decider.wallClock.nextResetWallMs) decider.setWallClock(nowMs, wallMs);
     return nowMs;
   }
 }

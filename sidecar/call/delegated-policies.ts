@@ -2,40 +2,33 @@
 // made for an agent that it selects, and stays so while it exists.
 
 import type { Delegation } from '../../core/call/delegation.ts';
-import type { PayerPolicies } from '../../core/policy/delegated-rules.ts';
-import type { LimitRule, PolicySet } from '../../core/policy/plan.ts';
+import type { PlannedPolicies } from './active-rules.ts';
 
 export class DelegatedPolicies {
-  #own: PolicySet | undefined;
-  #payerPolicies: PayerPolicies = new Map();
+  #own: PlannedPolicies | undefined;
   /** By label. */
   #active: ReadonlySet<string> = new Set();
 
-  /** Takes new policies, and returns the set to enforce. */
-  apply(own: PolicySet, payerPolicies: PayerPolicies = new Map()): PolicySet {
+  /** Takes new policies, and returns those to enforce. */
+  apply(own: PlannedPolicies): PlannedPolicies {
     this.#own = own;
-    this.#payerPolicies = payerPolicies;
-    this.#active = new Set([...this.#active].filter((label) => payerPolicies.has(label)));
+    this.#active = new Set([...this.#active].filter((label) => own.payerPolicies?.has(label)));
     return this.#withDelegated(own);
   }
 
-  /** Activates the policies of these payers. Returns the set to enforce; undefined if it has not changed. */
-  add({ payers }: Delegation): PolicySet | undefined {
+  /** Activates the policies of these payers. Returns the policies to enforce; undefined if they have not changed. */
+  add({ payers }: Delegation): PlannedPolicies | undefined {
+    const own = this.#own;
     const added = payers
       .flatMap(({ policies = [] }) => policies)
-      .filter((label) => this.#payerPolicies.has(label) && !this.#active.has(label));
-    if (added.length === 0 || this.#own === undefined) return undefined;
+      .filter((label) => own?.payerPolicies?.has(label) && !this.#active.has(label));
+    if (added.length === 0 || own === undefined) return undefined;
     this.#active = new Set([...this.#active, ...added]);
-    return this.#withDelegated(this.#own);
+    return this.#withDelegated(own);
   }
 
-  /** These rules without the delegated ones. */
-  without(rules: readonly LimitRule[]): readonly LimitRule[] {
-    return this.#active.size === 0 ? rules : rules.filter(({ isDelegated }) => isDelegated !== true);
-  }
-
-  #withDelegated(own: PolicySet): PolicySet {
-    const rules = [...this.#active].flatMap((label) => this.#payerPolicies.get(label)?.() ?? []);
+  #withDelegated(own: PlannedPolicies): PlannedPolicies {
+    const rules = [...this.#active].flatMap((label) => own.payerPolicies?.get(label)?.() ?? []);
     return rules.length === 0 ? own : { ...own, rules: [...own.rules, ...rules] };
   }
 }

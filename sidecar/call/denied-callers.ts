@@ -3,6 +3,7 @@
 // denial counts as its retry.
 
 import { hashString } from '../../core/common/hash-string.ts';
+import type { Clock } from '../../runtime/clock.ts';
 
 /** Most calls that are remembered. Beyond it all are dropped, and their retries count as new calls. */
 const MAX_REMEMBERED = 4_096;
@@ -93,6 +94,36 @@ export class DeniedCallers {
     this.#expectedByDigest.clear();
     this.#remembered = 0;
   }
+}
+
+/** The caller of one call. Lazy, because most callers are never denied: nothing is looked up until `number` is called. */
+export type ReturningCaller = {
+  /** A 32-bit number that is the same for a call and its retries. */
+  number(): number;
+  /** Records that the call may retry after `waitMs`, 0 for never. Does nothing unless `number` was called. */
+  denied(waitMs: number): void;
+};
+
+/** `describe` is called at most once. */
+export function toReturningCaller(
+  denied: DeniedCallers,
+  clock: Clock,
+  describe: () => RepeatableCall,
+): ReturningCaller {
+  let call: RepeatableCall | undefined;
+  let number: number | undefined;
+  return {
+    number: () => {
+      call ??= describe();
+      number ??= denied.numberOf(call, clock.nowMs());
+      return number;
+    },
+    denied: (waitMs) => {
+      const nowMs = clock.nowMs();
+      if (call && number !== undefined && waitMs > 0)
+        denied.expect(call, number, { nowMs, dueMs: nowMs + waitMs });
+    },
+  };
 }
 
 /** When a caller is denied, and when it may retry. */

@@ -28,7 +28,15 @@ export function deny(
   { call, denial, id = nextDecisionId(), waited = AT_ONCE, decidingMs = 0, modelChange }: DenialToRecord,
 ): RecordedDenial {
   const rest = { charged: undefined, shadow: undefined, modelChange };
-  observer.decided({ id, call, revision: governor.revision, denial, waited, decidingMs, ...rest });
+  observer.decided({
+    id,
+    call,
+    revision: governor.active.policies.revision,
+    denial,
+    waited,
+    decidingMs,
+    ...rest,
+  });
   return { denial: withGuessSaid(denial, call), decisionId: id };
 }
 

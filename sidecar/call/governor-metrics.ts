@@ -13,27 +13,27 @@ export function observeGovernor(
   governor: Governor,
   runaways: { readonly size: number },
 ): void {
-  metrics.openReservations.observe((set) => set({}, governor.counts.reservations));
+  metrics.openReservations.observe((set) => set({}, governor.views.counts.reservations));
   metrics.buckets.observe((set) => {
-    for (const trust of TRUSTS) set({ trust }, governor.counts.keys[trust]);
+    for (const trust of TRUSTS) set({ trust }, governor.views.counts.keys[trust]);
   });
   metrics.overflowBuckets.observe((set) => {
-    for (const trust of TRUSTS) set({ trust }, governor.counts.overflow[trust]);
+    for (const trust of TRUSTS) set({ trust }, governor.views.counts.overflow[trust]);
   });
   metrics.priorityWeight.observe((set) => {
     for (const limits of ['namespace', 'cluster'] as const)
-      set({ limits }, WEIGHTS[governor.priorities[limits]]);
+      set({ limits }, WEIGHTS[governor.active.policies.priorities[limits]]);
   });
-  metrics.heldCalls.observe((set) => set({}, governor.counts.held + runaways.size));
-  metrics.stops.observe((set) => set({}, governor.stops.active.length));
+  metrics.heldCalls.observe((set) => set({}, governor.views.counts.held + runaways.size));
+  metrics.stops.observe((set) => set({}, governor.active.stops.length));
   metrics.policyRevision.observe((set) => {
-    for (const [policy, revision] of governor.policies) set({ policy }, revision);
+    for (const [policy, revision] of governor.views.revisions) set({ policy }, revision);
   });
   metrics.concurrencyInUse.observe((set) => {
-    for (const rule of governor.rules) {
+    for (const rule of governor.views.rules) {
       if (rule.unit !== 'Concurrency') continue;
       let inUse = 0;
-      for (const { standing } of governor.standingsByKey(rule))
+      for (const { standing } of governor.views.standingsByKey(rule))
         inUse += rule.shape.capacity - standing.remaining;
       set({ policy: policyLabel(policyOf(rule)), limit: rule.limit }, inUse);
     }

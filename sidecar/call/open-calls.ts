@@ -4,6 +4,12 @@
 // table is in the old generation, it keeps all later tables and their calls alive until a full collection. That cost a
 // tenth of a call's CPU time, and 50 MiB.
 
+import type { Call } from '../../core/call/call.ts';
+import type { Denial } from '../../core/denial/denial.ts';
+
+/** The reason to interrupt a call in flight; undefined if it may go on. */
+export type DenialOf = (call: Call) => Denial | undefined;
+
 /** A member of OpenCalls. Only OpenCalls may write `place`, the member's index. */
 export interface OpenCall {
   place: number;

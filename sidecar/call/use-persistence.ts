@@ -83,35 +83,35 @@ export class UsePersistence {
     let due: DueUse | undefined;
     try {
       const result = step();
-      due = this.#decider.dueUse(this.#clock.nowMs());
+      due = this.#decider.durable?.due(this.#clock.nowMs());
       return result;
     } finally {
-      if (spending.end(due) && due !== undefined) this.#decider.useSaved(due);
+      if (spending.end(due) && due !== undefined) this.#decider.durable?.written(due);
     }
   }
 
   /** Saves the use that is due. False if some of it stays unsaved. */
   save(): boolean {
     // `locked` has saved each step. Use that was charged without the lock must not be saved later.
-    if (this.#spending?.isOn) return this.#decider.dueUse(this.#clock.nowMs()) === undefined;
-    const due = this.#saving && this.#decider.dueUse(this.#clock.nowMs());
+    if (this.#spending?.isOn) return this.#decider.durable?.due(this.#clock.nowMs()) === undefined;
+    const due = this.#saving && this.#decider.durable?.due(this.#clock.nowMs());
     if (due === undefined) return true;
     if (this.#saving?.save(due) !== true) return false;
-    this.#decider.useSaved(due);
+    this.#decider.durable?.written(due);
     return true;
   }
 
   /** Saves an allowed call's use. Denies the call if its use of a budget cannot be saved; other limits go on unsaved. */
   onceSaved(decision: FinalDecision, callerHash: () => number): FinalDecision {
     if (decision.kind !== 'allow' || this.save()) return decision;
-    if (!this.#decider.isBudgetUnsaved(decision.chain)) return decision;
+    if (!this.#decider.durable?.isBudgetUnsaved(decision.chain.slots)) return decision;
     this.locked(() => this.#decider.settle(decision.reservation, UNSENT, this.#deciderClock.nowMs()));
     return { kind: 'deny', denial: denyUnsaved(callerHash()) };
   }
 
   /** Saves the exact use, without a chunk ahead, for a graceful shutdown. */
   saveExactly(): void {
-    const exact = this.#saving && this.#decider.exactUse(this.#deciderClock.nowMs());
+    const exact = this.#saving && this.#decider.durable?.exact(this.#deciderClock.nowMs());
     if (exact !== undefined) this.#saving?.save(exact);
   }
 }

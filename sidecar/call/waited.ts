@@ -14,9 +14,20 @@ export type Waited = {
   readonly askedMs: number;
   /** The limit that first held the call, if it was held in this process. */
   readonly heldBy?: LimitRule | undefined;
-  /** Set if the call was held as a runaway. */
+  /** Set if the call was held as a runaway, or approved by a person. */
   readonly heldFor?: HoldCause;
 };
 
 /** The call did not wait. */
 export const AT_ONCE: Waited = { heldMs: 0, askedMs: 0 };
+
+/** Both waits together. The causes of the first one stay. */
+export function addWaits(first: Waited, second: Waited): Waited {
+  return {
+    ...second,
+    ...first,
+    heldMs: first.heldMs + second.heldMs,
+    askedMs: first.askedMs + second.askedMs,
+    heldBy: first.heldBy ?? second.heldBy,
+  };
+}

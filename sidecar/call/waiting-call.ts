@@ -6,13 +6,11 @@ import { lowerOutput } from '../../core/decide/output-cap.ts';
 import { UNSENT } from '../../core/decide/settlement.ts';
 import type { Denial } from '../../core/denial/denial.ts';
 import type { LimitRule } from '../../core/policy/plan.ts';
-import type { OpenCall } from './open-calls.ts';
 import type { SharedAnswer, SharedGrant } from './shared-limits.ts';
 import type { Waited } from './waited.ts';
 
 /** Times are whole monotonic milliseconds. */
-export class WaitingCall implements OpenCall {
-  place = -1;
+export class WaitingCall {
   readonly decided: (decision: FinalDecision, waited: Waited) => void;
   #grants: SharedGrant[] = [];
   /** The rules that `grants` cover. */
@@ -26,7 +24,7 @@ export class WaitingCall implements OpenCall {
   #request: DecideRequest;
   #ownerWaitMs = 0;
   #sentAtMs: number | undefined;
-  #stop: () => boolean = () => false;
+  #stop: (() => void) | undefined;
 
   constructor(request: DecideRequest, decided: WaitingCall['decided'], nowMs: number) {
     this.#request = request;
@@ -50,8 +48,8 @@ export class WaitingCall implements OpenCall {
     return { ...decision, shadow: decision.shadow ?? this.#shadow };
   }
 
-  /** Starts a new wait. `stop` cancels it, and returns false if it was already over. */
-  waitsFor(stop: () => boolean): void {
+  /** Starts a new wait. `stop` cancels it. */
+  waitsFor(stop: () => void): void {
     this.#stop = stop;
   }
 
@@ -107,11 +105,9 @@ export class WaitingCall implements OpenCall {
     return rules;
   }
 
-  /** Cancels the wait and returns how long it was; undefined if the call was already decided. */
-  giveUp(nowMs: number): Waited | undefined {
-    const wasWaiting = this.#stop();
-    this.#stop = () => false;
-    if (!wasWaiting) return undefined;
+  /** Cancels the wait and returns how long it was. */
+  giveUp(nowMs: number): Waited {
+    this.#stop?.();
     this.release();
     return this.waited(nowMs);
   }

@@ -2,7 +2,6 @@
 //
 // A call may need both. While it is held here it returns what owners had granted, and it reserves again after the hold.
 
-import type { Call } from '../../core/call/call.ts';
 import type { CostVector } from '../../core/call/unit.ts';
 import type { DecideRequest } from '../../core/chain/decide-request.ts';
 import type { ReservationId } from '../../core/chain/engine.ts';
@@ -10,12 +9,10 @@ import type { Decider } from '../../core/decide/decider.ts';
 import { type Decision, type FinalDecision, isFinal } from '../../core/decide/decision.ts';
 import { sentCapOf } from '../../core/decide/output-cap.ts';
 import { UNSENT } from '../../core/decide/settlement.ts';
-import type { Denial } from '../../core/denial/denial.ts';
 import type { LimitRule } from '../../core/policy/plan.ts';
 import type { HeldCall } from '../../core/queue/hold-queue.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import type { ClockedDecider, DeciderClock } from './decider-clock.ts';
-import { OpenCalls } from './open-calls.ts';
 import type { SharedGrant, SharedLimits } from './shared-limits.ts';
 import type { UsePersistence } from './use-persistence.ts';
 import type { Waited } from './waited.ts';
@@ -23,8 +20,8 @@ import { WaitingCall } from './waiting-call.ts';
 
 /** A call that waits for its decision. */
 export type Hold = {
-  /** Cancels the wait, because the caller has gone. Returns how long it waited; undefined if it was already decided. */
-  giveUp(): Waited | undefined;
+  /** Cancels the wait, and returns how long it waited. Call it only before the decision. */
+  giveUp(): Waited;
 };
 
 /** A decision that makes a call wait. */
@@ -43,13 +40,11 @@ export class WaitingCalls {
   readonly #deciderClock: DeciderClock;
   readonly #persistence: UsePersistence;
   readonly #owners: SharedLimits | undefined;
-  /** Calls that are held here, or that wait for an owner's reply. */
-  readonly #all = new OpenCalls<WaitingCall>();
   readonly #held = new Map<HeldCall, WaitingCall>();
   /** What owners have reserved for open calls. */
   readonly #grants = new Map<ReservationId, readonly SharedGrant[]>();
   #wakeTimer: NodeJS.Timeout | undefined;
-  #isWakePaused = false;
+  #wakeState: 'idle' | 'waking' | 'due' = 'idle';
 
   constructor(
     { decider, clock, deciderClock }: ClockedDecider,
@@ -66,41 +61,42 @@ export class WaitingCalls {
   /** Starts the wait that `decision` requires. Calls `decided` once, later, unless the hold is given up. */
   add(request: DecideRequest, decision: WaitDecision, decided: WaitingCall['decided'], nowMs: number): Hold {
     const waiting = new WaitingCall(request, decided, nowMs);
-    this.#all.add(waiting);
     this.#wait(waiting, decision, nowMs);
-    return { giveUp: () => this.#giveUp(waiting) };
+    return { giveUp: () => waiting.giveUp(this.#clock.nowMs()) };
   }
 
   /** Decides the held calls that fit now or have reached their deadline, and sets the timer for the rest. */
   wake(): void {
-    if (this.#isWakePaused) return;
+    const isWaking = this.#wakeState !== 'idle';
+    this.#wakeState = 'due';
+    // A woken call may give its units back at once. A loop, because recursion could be as deep as the queue is long.
+    if (isWaking) return;
+    try {
+      while (this.#wakeState === 'due') this.#wakeDue();
+    } finally {
+      this.#wakeState = 'idle';
+    }
+    this.#scheduleWake();
+  }
+
+  #wakeDue(): void {
+    this.#wakeState = 'waking';
     const nowMs = this.#deciderClock.nowMs();
     for (const { held, decision } of this.#persistence.locked(() => this.#decider.wake(nowMs))) {
       const waiting = this.#held.get(held);
       this.#held.delete(held);
-      if (waiting === undefined) throw new Error('the decider woke a call that is not held');
-      this.#advance(waiting, decision, nowMs);
+      if (waiting !== undefined) this.#advance(waiting, decision, nowMs);
+      else if (decision.kind === 'allow') {
+        // The decision on an earlier call of this loop has ended this call's wait.
+        this.#persistence.locked(() => this.#decider.settle(decision.reservation, UNSENT, nowMs));
+        this.#wakeState = 'due';
+      }
     }
-    this.#scheduleWake();
   }
 
   /** Like `wake`, but free if no call is held. Call it after anything that may have freed units. */
   wakeIfHeld(): void {
     if (this.#held.size > 0) this.wake();
-  }
-
-  /** Denies every waiting call for which `denialOf` returns a denial. */
-  denyAll(denialOf: (call: Call) => Denial | undefined): void {
-    // Removing one call from the queue must not let through the next one, which may have to be denied too.
-    this.#isWakePaused = true;
-    const denials = this.#all.all().flatMap((waiting) => {
-      const denial = denialOf(waiting.request.call);
-      const waited = denial && this.#giveUp(waiting);
-      return denial && waited ? [() => waiting.decided({ kind: 'deny', denial }, waited)] : [];
-    });
-    this.#isWakePaused = false;
-    for (const deny of denials) deny();
-    this.wakeIfHeld();
   }
 
   /** Reports the progress of an open call to the owners that granted it, if any. */
@@ -135,8 +131,6 @@ export class WaitingCalls {
         return;
       }
     }
-    waiting.waitsFor(() => false);
-    if (this.#all.has(waiting)) this.#all.remove(waiting);
     const final = this.#persistence.onceSaved(waiting.withShadow(decision), waiting.request.callerHash);
     if (final.kind === 'deny') waiting.release();
     else if (waiting.grants.length > 0) this.#grants.set(final.reservation, waiting.grants);
@@ -154,9 +148,8 @@ export class WaitingCalls {
     this.#held.set(held, waiting);
     waiting.waitsFor(() => {
       this.#held.delete(held);
-      const wasWaiting = this.#decider.giveUp(held);
+      this.#decider.giveUp(held);
       this.wakeIfHeld();
-      return wasWaiting;
     });
     this.#scheduleWake();
   }
@@ -169,6 +162,7 @@ export class WaitingCalls {
     const releaseLocal = (): void => {
       if (local !== undefined) this.#decider.settle(local.reservation, UNSENT, this.#deciderClock.nowMs());
     };
+    const { revision } = this.#decider.policySet ?? {};
     const cancel = this.#owners.reserve(waiting.request, rules, (answer) => {
       const nowMs = this.#deciderClock.nowMs();
       waiting.answered(answer, rules, nowMs);
@@ -177,12 +171,13 @@ export class WaitingCalls {
         this.#advance(waiting, { kind: 'deny', denial: answer.denial }, nowMs);
       } else {
         this.#decider.noteShared(waiting.request.call, answer.remaining, nowMs);
-        // Rules without an owner join the local chain, so the call must be decided again.
-        if (answer.alone.length > 0) releaseLocal();
-        const keepsLocal = local !== undefined && answer.alone.length === 0;
-        const decision = keepsLocal
-          ? { ...local, cap: sentCapOf(waiting.request, local.chain) }
-          : this.#decider.decide(waiting.request, nowMs);
+        // Rules without an owner, and new rules, join the local chain. So the call must be decided again.
+        const isSameChain = answer.alone.length === 0 && revision === this.#decider.policySet?.revision;
+        if (!isSameChain) releaseLocal();
+        const decision =
+          local !== undefined && isSameChain
+            ? { ...local, cap: sentCapOf(waiting.request, local.chain) }
+            : this.#decider.decide(waiting.request, nowMs);
         this.#advance(waiting, decision, nowMs);
       }
       if (local !== undefined) this.wake();
@@ -191,13 +186,7 @@ export class WaitingCalls {
       cancel();
       releaseLocal();
       if (local !== undefined) this.wake();
-      return true;
     });
-  }
-
-  #giveUp(waiting: WaitingCall): Waited | undefined {
-    if (this.#all.has(waiting)) this.#all.remove(waiting);
-    return waiting.giveUp(this.#clock.nowMs());
   }
 
   #scheduleWake(): void {

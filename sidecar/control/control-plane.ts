@@ -55,7 +55,7 @@ export type ControlPlaneOptions = {
 };
 
 /** What this client needs from the governor. */
-type PolicyConsumer = Pick<Governor, 'revision' | 'priorities' | 'rules' | 'sharesOf'>;
+type PolicyConsumer = Pick<Governor, 'active' | 'views' | 'sharesOf'>;
 
 /** How long a start waits for the first policies if none were saved. Until they arrive, every call is denied. */
 const START_TIMEOUT_MS = 5_000;
@@ -106,7 +106,7 @@ export class ControlPlane {
     this.#owners = new OwnerClient({
       clock: options.clock,
       revision: () => this.#wholeRevision,
-      priorities: () => this.#governor?.priorities ?? NORMAL,
+      priorities: () => this.#governor?.active.policies.priorities ?? NORMAL,
       sharesOf: (shard) => this.#sharesOf(shard),
       streamOf: (shard) => this.#link?.streamOf(shard),
       ended: (outcome, tookMs) => this.#recordOutcome(outcome, tookMs),
@@ -155,7 +155,7 @@ export class ControlPlane {
     await new Promise<void>((resolve) => {
       const policies = new ControlPolicies(function* (load, revision) {
         yield* changed(load, revision);
-        owners.expect(governor.rules);
+        owners.expect(governor.views.rules);
         resolve();
       });
       this.#policies = policies;
@@ -165,7 +165,7 @@ export class ControlPlane {
         resolve();
       }, START_TIMEOUT_MS).unref();
     });
-    if (governor.revision === 0)
+    if (governor.active.policies.revision === 0)
       this.#options.log.error('no policies of the control plane are active: every call is denied');
   }
 
@@ -211,14 +211,14 @@ export class ControlPlane {
 
   /** The active limits whose owner is unavailable. */
   get #ownerless(): readonly OwnerlessLimit[] {
-    return this.#owners.ownerless(this.#governor?.rules ?? []).map((rule) => {
+    return this.#owners.ownerless(this.#governor?.views.rules ?? []).map((rule) => {
       const hasShares = this.#sharesOf(shardOf(rule))?.isOn === true;
       return { rule, effect: effectWithoutOwner(rule, hasShares) };
     });
   }
 
   get #revision(): number {
-    return this.#governor?.revision ?? 0;
+    return this.#governor?.active.policies.revision ?? 0;
   }
 
   /**

@@ -9,12 +9,11 @@ import { hashString } from '../../core/common/hash-string.ts';
 import { actualOf, UNSENT } from '../../core/decide/settlement.ts';
 import type { Denial } from '../../core/denial/denial.ts';
 import { httpStatusOf } from '../../core/denial/deny-class.ts';
-import { denyStopped } from '../../core/stop/stop.ts';
+import { Admission } from '../call/admission.ts';
 import type { AllowedCall } from '../call/allowed-call.ts';
 import type { CallOutcome } from '../call/call-observer.ts';
-import { stopping } from '../call/denials.ts';
 import { deny, type RecordedDenial } from '../call/deny.ts';
-import { PendingCall } from '../call/pending-call.ts';
+import type { DenialOf } from '../call/open-calls.ts';
 import { holdOf, NO_FACTS, RequestCaller } from '../http-proxy/caller.ts';
 import type { TrackedRequest } from '../http-proxy/forward-front-end.ts';
 import { appendLimitHeaders } from '../http-proxy/limit-headers.ts';
@@ -50,7 +49,7 @@ export class Tunnel implements TrackedRequest {
   readonly #given: TunnelRequest;
   readonly #caller: RequestCaller;
   readonly #dialling = new AbortController();
-  #pending: PendingCall | undefined;
+  readonly #admission: Admission;
   #allowed: AllowedCall | undefined;
   #sides: { readonly near: Duplex; readonly far: Socket } | undefined;
   /** How many bytes had passed when that number last changed. */
@@ -61,6 +60,7 @@ export class Tunnel implements TrackedRequest {
   constructor(context: ProxyContext, given: TunnelRequest) {
     this.#context = context;
     this.#given = given;
+    this.#admission = new Admission(context);
     this.#caller = new RequestCaller(context, given.messages.request, given.caller);
   }
 
@@ -69,7 +69,7 @@ export class Tunnel implements TrackedRequest {
   }
 
   get isHeld(): boolean {
-    return this.#pending?.isHeld === true;
+    return this.#admission.isHeld;
   }
 
   start(ended: () => void): void {
@@ -99,12 +99,13 @@ export class Tunnel implements TrackedRequest {
     // Clients do not show the reason of a denied CONNECT.
     if (why !== undefined) this.#context.toolServers.warnOfUnreadModel(host);
     const metering = why === undefined ? 'complete' : 'unreadable';
-    this.#pending = new PendingCall(
-      this.#context,
-      { call, cost: COST, metering, why, toRepeatable, target, ...hold },
-      (result) => (result.kind === 'denied' ? this.#sendDenial(result.recorded) : this.#dial(result.allowed)),
-    );
-    this.#pending.start();
+    this.#admission.submit({
+      requests: [{ call, cost: COST, metering, why, toRepeatable, target, ...hold }],
+      decided: (result) => {
+        if (result.kind === 'denied') this.#sendDenial(result.recorded);
+        else for (const allowed of result.allowed) this.#dial(allowed);
+      },
+    });
   }
 
   /** The tool of a CONNECT is its host. A WebSocket has a path, like any other request. */
@@ -140,7 +141,7 @@ export class Tunnel implements TrackedRequest {
     allowed.watched?.served(this.#context.clock.nowMs());
     if (pathAndQuery === undefined) {
       const fields = ['flyball-decision', allowed.id];
-      appendLimitHeaders(fields, this.#context.governor.standings(allowed.chain));
+      appendLimitHeaders(fields, this.#context.governor.views.standings(allowed.chain));
       near.write(toEstablished(fields), 'latin1');
     } else {
       const fields = ['host', host.authority, 'connection', 'Upgrade', 'upgrade', 'websocket'];
@@ -191,7 +192,7 @@ export class Tunnel implements TrackedRequest {
     const ended = this.#ended;
     this.#ended = undefined;
     if (ended === undefined) return;
-    this.#pending?.abandon();
+    this.#admission.abandon();
     this.#settle(outcome);
     if (this.#sides?.far.writable) {
       // The host still gets what the client sent before it closed.
@@ -219,16 +220,11 @@ export class Tunnel implements TrackedRequest {
   /** A cancellation cannot name a tunnel. */
   cancelIf(): void {}
 
-  interruptIfStopped(): void {
-    const stop = this.#allowed && this.#context.governor.stops.find(this.#allowed.call);
-    if (stop === undefined) return;
-    if (this.#sides === undefined) this.#fail(denyStopped(stop, 'INTERRUPTED'), 'shutdown');
+  interrupt(denialOf: DenialOf): void {
+    const denial = this.#allowed && denialOf(this.#allowed.call);
+    if (denial === undefined) return;
+    if (this.#sides === undefined) this.#fail(denial, 'shutdown');
     else this.#cut('shutdown');
-  }
-
-  stopIfHeld(): void {
-    const recorded = this.#pending?.stop(stopping(this.#given.messages.connection.id));
-    if (recorded !== undefined) this.#sendDenial(recorded);
   }
 
   stop(): void {

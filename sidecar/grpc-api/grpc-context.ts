@@ -1,12 +1,14 @@
 // The dependencies that all parts of the gRPC API share.
 
+import type { AdmissionStep } from '../call/admission-step.ts';
 import type { CallContext } from '../call/call-context.ts';
 import type { AgentRoster } from '../identity/agent-roster.ts';
 import type { Prices } from '../meter/prices.ts';
 import type { Upstream } from '../upstream/upstream.ts';
 import type { OwnStanding, ViewQuery } from '../views/limits-view.ts';
 
-export type GrpcContext = Omit<CallContext, 'deniedCallers'> & {
+export type GrpcContext = CallContext & {
+  readonly steps: readonly AdmissionStep[];
   readonly prices: Prices;
   readonly roster: AgentRoster;
   readonly upstreams: ReadonlyMap<string, Upstream>;

@@ -11,15 +11,13 @@ import { LimitsService } from '../../proto/gen/flyball/v1/limits_service_pb.ts';
 import { Health } from '../../proto/gen/grpc/health/v1/health_pb.ts';
 import { listen } from '../../runtime/listen.ts';
 import { addService } from '../../wire/service-definition.ts';
-import { DeniedCallers } from '../call/denied-callers.ts';
-import { OpenCalls } from '../call/open-calls.ts';
+import { Admissions } from '../call/admission.ts';
 import { Connections } from './connections.ts';
 import { createRateLimitService } from './envoy/rate-limit-service.ts';
 import type { GrpcContext } from './grpc-context.ts';
 import { createHealthService } from './health-service.ts';
 import { createLimitsService } from './limits-service.ts';
 import { ReservationRegistry } from './reservation-registry.ts';
-import type { HeldRpc } from './reserve-call.ts';
 import { listenOnUnixSocket } from './unix-socket.ts';
 import { Watchers } from './watchers.ts';
 
@@ -62,9 +60,8 @@ export class GrpcServer {
   readonly #listeners: NetServer[] = [];
   readonly #reservations: ReservationRegistry;
   readonly #connections: Connections;
-  readonly #held = new OpenCalls<HeldRpc>();
+  readonly #admissions: Admissions;
   readonly #watchers = new Watchers();
-  #stopping = false;
   #onIdle: () => void = () => undefined;
 
   constructor(context: GrpcContext) {
@@ -73,18 +70,18 @@ export class GrpcServer {
       this.#reservations.connectionClosed(connection);
       this.#onIdle();
     });
+    this.#admissions = new Admissions(context.governor, context.steps);
     const forCalls = {
       ...context,
       reservations: this.#reservations,
       connections: this.#connections,
-      deniedCallers: new DeniedCallers(),
-      held: this.#held,
+      admissions: this.#admissions,
       watchers: this.#watchers,
-      isStopping: () => this.#stopping,
     };
     addService(this.#server, LimitsService, createLimitsService(forCalls));
     addService(this.#server, RateLimitService, createRateLimitService(forCalls));
-    const isServing = (): boolean => context.governor.revision > 0 && !this.#stopping;
+    const isServing = (): boolean =>
+      context.governor.active.policies.revision > 0 && !this.#admissions.isDraining;
     addService(
       this.#server,
       Health,
@@ -108,9 +105,8 @@ export class GrpcServer {
    * reservations. The remaining ones are charged as reserved. Resolves when every connection is closed.
    */
   async close(graceMs: number): Promise<void> {
-    this.#stopping = true;
     const closed = this.#listeners.map((listener) => new Promise((resolve) => listener.close(resolve)));
-    for (const call of this.#held.all()) call.stop();
+    this.#admissions.drain();
     this.#watchers.sendChanges();
     if (this.#reservations.claims > 0 && this.#connections.size > 0) await this.#idle(graceMs);
     this.#watchers.close();

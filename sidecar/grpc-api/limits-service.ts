@@ -51,8 +51,6 @@ import type { Watchers } from './watchers.ts';
 /** The dependencies of the service. */
 export type LimitsContext = ReserveContext & {
   readonly connections: Connections;
-  /** True once the process has begun to shut down. */
-  readonly isStopping: () => boolean;
   readonly watchers: Watchers;
 };
 
@@ -76,8 +74,9 @@ function reserve(
   const connection = context.connections.find(rpc.getPeer());
   // The caller has disconnected.
   if (connection === undefined) return;
-  if (context.isStopping() || request === undefined) {
-    reply(denyEarly(context, context.isStopping() ? stopping(connection.id) : NO_MESSAGE));
+  const { isDraining } = context.admissions;
+  if (isDraining || request === undefined) {
+    reply(denyEarly(context, isDraining ? stopping(connection.id) : NO_MESSAGE));
     return;
   }
   const problems = new FieldProblems();
@@ -170,14 +169,14 @@ function check(
     reply(rejected(denialOf(read), problems.found));
     return;
   }
-  const { governor, deniedCallers, clock, connections } = context;
+  const { governor, admissions, clock, connections } = context;
   const { call, cost, metering } = read.requested;
   // Called only if the call would be denied.
   const callerHash = (): number => {
     const connection = connections.find(rpc.getPeer()) ?? NO_CONNECTION;
-    return deniedCallers.preview(repeatableOf(call, connection, undefined), clock.nowMs()) ?? 0;
+    return admissions.deniedCallers.preview(repeatableOf(call, connection, undefined), clock.nowMs()) ?? 0;
   };
-  const preview = (context.approvals ?? governor).check({
+  const preview = admissions.preview({
     call,
     cost,
     metering,
@@ -204,7 +203,7 @@ function watch(
   }
   watchers.add(WatchResponseSchema, stream, () =>
     create(WatchResponseSchema, {
-      revision: BigInt(governor.revision),
+      revision: BigInt(governor.active.policies.revision),
       limits: standings(query).map(({ standing, key }) => toStandingMessage(standing, key)),
     }),
   );
@@ -218,8 +217,10 @@ function toCheckResponse(preview: Preview, governor: LimitsContext['governor']):
     verdict: VERDICTS[preview.kind],
     waitMs: BigInt(Math.ceil(preview.kind === 'hold' ? preview.waitMs : (denial?.waitMs ?? 0))),
     limits:
-      chain === undefined ? [] : governor.standings(chain).map((standing) => toStandingMessage(standing)),
-    revision: BigInt(governor.revision),
+      chain === undefined
+        ? []
+        : governor.views.standings(chain).map((standing) => toStandingMessage(standing)),
+    revision: BigInt(governor.active.policies.revision),
   };
   if (denial !== undefined)
     response.refusal = toBackpressureMessage(toBackpressure(denial, { decisionId: '', attempt: 1 }));

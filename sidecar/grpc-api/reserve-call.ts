@@ -4,14 +4,11 @@ import type { sendUnaryData } from '@grpc/grpc-js';
 import type { Call } from '../../core/call/call.ts';
 import { hashString } from '../../core/common/hash-string.ts';
 import type { ReserveRequest, ReserveResponse } from '../../proto/gen/flyball/v1/limits_service_pb.ts';
+import { Admission, type AdmissionContext } from '../call/admission.ts';
 import type { AllowedCall } from '../call/allowed-call.ts';
-import type { CallContext } from '../call/call-context.ts';
 import { holdBoundMs, personWaitBoundMs } from '../call/deadline.ts';
-import { stopping } from '../call/denials.ts';
 import type { CallerConnection, RepeatableCall } from '../call/denied-callers.ts';
 import type { RecordedDenial } from '../call/deny.ts';
-import type { OpenCall, OpenCalls } from '../call/open-calls.ts';
-import { PendingCall } from '../call/pending-call.ts';
 import type { RequestedCall } from './call-request.ts';
 import type { GrpcContext } from './grpc-context.ts';
 import { toGrpcDenial } from './grpc-denial.ts';
@@ -20,15 +17,7 @@ import type { ReservationRegistry } from './reservation-registry.ts';
 import { toStandingMessage } from './standing-message.ts';
 
 /** The dependencies of a Reserve. */
-export type ReserveContext = GrpcContext &
-  CallContext & {
-    readonly reservations: ReservationRegistry;
-    /** The calls that are held. */
-    readonly held: OpenCalls<HeldRpc>;
-  };
-
-/** An RPC whose call is held. `stop` denies it, because the process is shutting down. */
-export type HeldRpc = OpenCall & { stop(): void };
+export type ReserveContext = GrpcContext & AdmissionContext & { readonly reservations: ReservationRegistry };
 
 /** A parsed request, and the callback for its response. */
 export type ReserveArguments = {
@@ -43,68 +32,46 @@ export type ReserveArguments = {
 };
 
 /** A call that has claimed room for a reservation. */
-export class ReserveCall implements HeldRpc {
-  place = 0;
+export class ReserveCall {
   readonly #context: ReserveContext;
   readonly #given: ReserveArguments;
-  readonly #pending: PendingCall;
-  #isWaiting = false;
+  readonly #admission: Admission;
 
   constructor(context: ReserveContext, given: ReserveArguments) {
     this.#context = context;
     this.#given = given;
-    const { requested, connection, request, deadlineMs } = given;
-    const { call, cost, metering } = requested;
-    const toRepeatable = (): RepeatableCall => repeatableOf(call, connection, request.attempt);
-    this.#pending = new PendingCall(
-      context,
-      {
-        call,
-        cost,
-        metering,
-        toRepeatable,
-        maxHoldMs: this.#waitMs(holdBoundMs),
-        personWaitMs: deadlineMs < Number.POSITIVE_INFINITY ? this.#waitMs(personWaitBoundMs) : undefined,
-        isPatient: deadlineMs < Number.POSITIVE_INFINITY,
-        isHeldFirst: deadlineMs < Number.POSITIVE_INFINITY,
-      },
-      (result) => {
-        this.#stopWaiting();
-        if (result.kind === 'allowed') this.#allow(result.allowed);
-        else this.#deny(result.recorded);
-      },
-    );
+    this.#admission = new Admission(context);
   }
 
   /** Decides the call or starts to hold it. Returns true if it is held; then call `cancelled` if the caller leaves. */
   start(): boolean {
-    this.#pending.start();
-    if (!this.#pending.isHeld) return false;
-    this.#isWaiting = true;
-    this.#context.held.add(this);
-    return true;
+    const { requested, connection, request, deadlineMs } = this.#given;
+    const { call, cost, metering } = requested;
+    const hasDeadline = deadlineMs < Number.POSITIVE_INFINITY;
+    const wanted = {
+      call,
+      cost,
+      metering,
+      toRepeatable: () => repeatableOf(call, connection, request.attempt),
+      maxHoldMs: this.#waitMs(holdBoundMs),
+      personWaitMs: hasDeadline ? this.#waitMs(personWaitBoundMs) : undefined,
+      isPatient: hasDeadline,
+      isHeldFirst: hasDeadline,
+    };
+    this.#admission.submit({
+      requests: [wanted],
+      decided: (result) => {
+        if (result.kind === 'denied') this.#deny(result.recorded);
+        else for (const allowed of result.allowed) this.#allow(allowed);
+      },
+    });
+    return this.#admission.isHeld;
   }
 
   /** The caller has cancelled or disconnected. Does nothing if the call was already answered. */
   cancelled(): void {
-    if (!this.#stopWaiting()) return;
-    this.#pending.abandon();
-    this.#context.reservations.release(this.#given.connection);
-  }
-
-  /** Denies the held call, because the process is shutting down. */
-  stop(): void {
-    this.#stopWaiting();
-    const recorded = this.#pending.stop(stopping(this.#given.connection.id));
-    if (recorded !== undefined) this.#deny(recorded);
-  }
-
-  /** False if it was not waiting. */
-  #stopWaiting(): boolean {
-    const wasWaiting = this.#isWaiting;
-    this.#isWaiting = false;
-    if (wasWaiting) this.#context.held.remove(this);
-    return wasWaiting;
+    if (this.#admission.isHeld) this.#context.reservations.release(this.#given.connection);
+    this.#admission.abandon();
   }
 
   #allow(allowed: AllowedCall): void {
@@ -117,12 +84,12 @@ export class ReserveCall implements HeldRpc {
     }
     const { reserved, tool } = requested;
     const reservationId = reservations.open({ allowed, reserved, tool, connection, ttlMs: request.ttlMs });
-    const tightest = governor.tightest(allowed.chain);
+    const tightest = governor.views.tightest(allowed.chain);
     const response: ReserveResponse = {
       $typeName: 'flyball.v1.ReserveResponse',
       reservationId,
       decisionId: allowed.id,
-      heldMs: allowed.heldMs,
+      heldMs: allowed.decided.waited.heldMs,
     };
     if (tightest !== undefined) response.tightest = toStandingMessage(tightest.standing);
     reply(null, response);

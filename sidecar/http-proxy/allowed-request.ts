@@ -22,7 +22,7 @@ import { askingForUsage, toUpstreamRequest, withSplices } from './upstream-reque
 export function createForwarding(
   context: ProxyContext,
   proxied: ProxiedRequest,
-  { read, calls, result, toDenialResponse }: AllowedRequest,
+  { read, calls, result, begin, toDenialResponse }: AllowedRequest,
 ): Forwarding {
   const {
     messages,
@@ -74,6 +74,7 @@ export function createForwarding(
       if (reader === undefined || job === undefined) return reader;
       return context.jobs.watch(job, reader, readServedHeaders(head.fields ?? NO_FIELDS));
     },
+    begin,
     toDenialResponse,
   });
 }

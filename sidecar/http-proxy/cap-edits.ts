@@ -61,7 +61,7 @@ function isUnderStrictLimit({ chain }: AllowedCall): boolean {
 }
 
 function imposedCapOf(output: OutputField | undefined, allowed: readonly AllowedCall[]): CapEdits['imposed'] {
-  const cap = allowed.find(({ outputCap }) => outputCap !== undefined)?.outputCap;
+  const cap = allowed.find(({ decided }) => decided.outputCap !== undefined)?.decided.outputCap;
   if (output === undefined || cap === undefined) return undefined;
   const each = Math.floor(cap / output.answers);
   return { each, all: each * output.answers };

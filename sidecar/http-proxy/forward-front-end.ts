@@ -11,8 +11,9 @@ import type { ProxyContext } from './proxy-context.ts';
 /** A request in progress, which the HTTP port tops up, interrupts and drains. */
 export type TrackedRequest = Pick<
   Exchange,
-  'place' | 'agent' | 'isHeld' | 'start' | 'topUp' | 'cancelIf' | 'interruptIfStopped' | 'stopIfHeld' | 'stop'
->;
+  'place' | 'agent' | 'isHeld' | 'start' | 'topUp' | 'cancelIf' | 'interrupt' | 'stop'
+> &
+  Partial<Pick<Exchange, 'drain'>>;
 
 /** What the HTTP port does for such a front end. */
 export type ForwardPort = {

@@ -4,7 +4,6 @@
 import type { Denial } from '../../core/denial/denial.ts';
 import { WatchedAnswer } from '../adaptive/watched-answer.ts';
 import type { CallOutcome } from '../call/call-observer.ts';
-import type { RecordedDenial } from '../call/deny.ts';
 import type { OutgoingRequest, ResponseHandler, Transfer } from '../http1/dispatcher.ts';
 import type { Fields } from '../http1/fields.ts';
 import type { ResponseHead } from '../http1/head.ts';
@@ -24,6 +23,7 @@ import type { CallRelay, ForwardedCall } from './forwarded-call.ts';
 import { readAnswerHeaders } from './header-pass.ts';
 import { appendLimitHeaders } from './limit-headers.ts';
 import type { ProxyContext } from './proxy-context.ts';
+import type { AllowedRequest } from './read-request.ts';
 import type { SentModelCall } from './redirects.ts';
 
 /**
@@ -40,7 +40,7 @@ type TrialEdit = {
 };
 
 /** Everything that is needed to forward one request. */
-export type ForwardedRequest = {
+export type ForwardedRequest = Pick<AllowedRequest, 'begin' | 'toDenialResponse'> & {
   readonly messages: Messages;
   readonly upstream: Upstream;
   readonly target: UpstreamTarget;
@@ -64,13 +64,12 @@ export type ForwardedRequest = {
   readonly showsLimits: boolean;
   /** `usageSpliced` is true if the reader must remove the usage event from the answer. */
   createReader(head: AnswerHead, usageSpliced: boolean): UsageReader | undefined;
-  toDenialResponse(recorded: RecordedDenial): HttpResponse;
 };
 
 export class Forwarding implements ResponseHandler {
   readonly #context: ProxyContext;
   readonly #forwarded: ForwardedRequest;
-  readonly #response: Messages['response'];
+  #response: Messages['response'];
   #state: 'sent' | 'answering' | 'done' = 'sent';
   #transfer: Transfer | undefined;
   #wasSent = false;
@@ -197,7 +196,7 @@ export class Forwarding implements ResponseHandler {
     this.#appendOwn(out, status);
     // The upstream responded before the request ended, so the rest of the request cannot be delivered.
     if (!messages.body.isComplete) this.#response.keepsAlive = false;
-    this.#response.begin(status, out, reason);
+    this.#response = this.#forwarded.begin(status, out, reason);
     // The head of a stream is flushed at once. The head of a plain answer is sent with its first bytes.
     if (!isStreamType(contentType)) return;
     this.#isOpenStream = contentLength === undefined && contentType.startsWith('text/event-stream');
@@ -212,13 +211,13 @@ export class Forwarding implements ResponseHandler {
     if (status === 429 || status === 529) headers.push('flyball-origin', 'upstream');
     const { governor, clock } = this.#context;
     const [first] = calls;
-    const change = first?.allowed.modelChange;
+    const change = first?.allowed.decided.modelChange;
     if (change?.isShadow === false) headers.push('flyball-model', change.to);
     // Nearly every request makes one call, and `flatMap` is slower than everything else here.
     const standings =
       first !== undefined && calls.length === 1
-        ? governor.standings(first.allowed.chain)
-        : calls.flatMap(({ allowed }) => governor.standings(allowed.chain));
+        ? governor.views.standings(first.allowed.chain)
+        : calls.flatMap(({ allowed }) => governor.views.standings(allowed.chain));
     appendLimitHeaders(headers, standings);
     if (showsLimits) showLimits(headers, standings, clock.wallMs());
   }

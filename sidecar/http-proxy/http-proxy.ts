@@ -1,8 +1,10 @@
 // The sidecar's HTTP port, where every HTTP call enters. It keeps the calls in progress: tops them up, interrupts them
 // and drains them. request-router.ts finds out what each request is for.
 
-import { DeniedCallers } from '../call/denied-callers.ts';
-import { OpenCalls, type OpenCount } from '../call/open-calls.ts';
+import { denyStopped } from '../../core/stop/stop.ts';
+import { Admissions } from '../call/admission.ts';
+import type { AdmissionStep } from '../call/admission-step.ts';
+import { type DenialOf, OpenCalls, type OpenCount } from '../call/open-calls.ts';
 import { HttpServer } from '../http1/http-server.ts';
 import type { OpenSocket } from '../http1/socket-reads.ts';
 import { createHeaderRoles } from '../identity/header-roles.ts';
@@ -21,8 +23,9 @@ import { ToolServers, type ToolServersOptions } from './tool-servers.ts';
 
 export type HttpProxyOptions = Omit<
   ProxyContext,
-  'deniedCallers' | 'callers' | 'toolServers' | 'jobs' | 'heldBodies' | 'redirects' | 'rejectedEdits'
+  'admissions' | 'callers' | 'toolServers' | 'jobs' | 'heldBodies' | 'redirects' | 'rejectedEdits'
 > & {
+  readonly steps: readonly AdmissionStep[];
   /** Timeouts for the head of a request, and for the whole request. */
   readonly headersTimeoutMs: number;
   readonly requestTimeoutMs: number;
@@ -58,7 +61,7 @@ export class HttpProxy {
     this.#options = options;
     this.#context = {
       ...options,
-      deniedCallers: new DeniedCallers(),
+      admissions: new Admissions(options.governor, options.steps),
       jobs: new BackgroundJobs(options.clock),
       heldBodies: new HeldBodies(maxHeldBytes(options.maxBodyBytes)),
       redirects: new Redirects(options.log),
@@ -104,8 +107,13 @@ export class HttpProxy {
 
   /** Interrupts the calls in flight that a stop matches. */
   interruptStopped(): void {
-    for (const exchange of this.#open.all()) exchange.interruptIfStopped();
-    this.#options.tasks.interruptStopped();
+    const { governor, tasks } = this.#options;
+    const denialOf: DenialOf = (call) => {
+      const stop = governor.active.stopOf(call);
+      return stop && denyStopped(stop, 'INTERRUPTED');
+    };
+    for (const exchange of this.#open.all()) exchange.interrupt(denialOf);
+    tasks.interrupt(denialOf);
   }
 
   /** True from `listen` until `close`. */
@@ -131,7 +139,8 @@ export class HttpProxy {
     const closed = this.#server.close();
     this.#options.tasks.drain();
     this.#router.drain();
-    for (const exchange of this.#open.all()) exchange.stopIfHeld();
+    this.#context.admissions.drain();
+    for (const exchange of this.#open.all()) exchange.drain?.();
     if (this.#open.size > 0) await this.#idle(graceMs);
     // Stop tasks first, so that they record the true reason. The code that opened the tasks awaits their writes.
     void this.#options.tasks.stop();

@@ -20,10 +20,10 @@ import { EditedResponse } from '../response/edited-response.ts';
 import type { UpstreamTarget } from '../upstream/target.ts';
 import type { Upstream } from '../upstream/upstream.ts';
 import { holdOf, NO_FACTS, RequestCaller, retryCountOf } from './caller.ts';
-import type { RequestHeaders } from './header-pass.ts';
+import { forOtherBody, type RequestHeaders } from './header-pass.ts';
 import type { ProxyContext } from './proxy-context.ts';
 import type { MeteredRequest, ReadRequest } from './read-request.ts';
-import type { ToolMessage } from './tool-protocol.ts';
+import type { ToolBody, ToolMessage } from './tool-protocol.ts';
 import { toolCostOf } from './tool-report.ts';
 import type { ToolRead } from './tool-servers.ts';
 import { askUncompressed, toExactTarget } from './upstream-request.ts';
@@ -44,13 +44,16 @@ export class ProxiedRequest {
   /** Set by `readTool` if the request is in a protocol of tool servers. */
   toolMessage: ToolMessage | undefined;
   readonly #context: ProxyContext;
+  /** As the client has sent them. */
+  readonly #given: Pick<ProxiedRequest, 'messages' | 'target'>;
   /** Undefined while the request has its original model. */
-  #changed: { readonly model: string; readonly askedTarget: UpstreamTarget } | undefined;
+  #model: string | undefined;
 
   constructor(context: ProxyContext, messages: Messages, target: UpstreamTarget, upstream: Upstream) {
     this.#context = context;
     this.messages = messages;
     this.target = target;
+    this.#given = { messages, target };
     this.upstream = upstream;
     this.caller = new RequestCaller(context, messages.request, target);
     this.headers = this.caller.headers;
@@ -64,24 +67,27 @@ export class ProxiedRequest {
     askUncompressed(this.headers);
   }
 
-  /** Switches the request to another model, with this target and these headers. */
-  changeModel(model: string, target: UpstreamTarget, headers: RequestHeaders): void {
-    this.#changed = { model, askedTarget: this.#changed?.askedTarget ?? this.target };
+  /** Switches the request to another model, at this target. */
+  changeModel(model: string, target: UpstreamTarget): void {
+    this.#model = model;
     this.target = target;
-    this.headers = headers;
+    this.headers = forOtherBody(this.headers);
   }
 
-  /** Switches back to the original model, before the request is made again. */
-  restoreModel(): void {
-    this.target = this.#changed?.askedTarget ?? this.target;
-    this.#changed = undefined;
+  /** Switches back to the client's model, target and headers, before the request is prepared again. */
+  restore(): void {
+    this.#model = undefined;
+    this.target = this.#given.target;
+    this.headers = this.caller.headers;
   }
 
-  /** Reads the body as a request to a tool server. See `ToolServers.read`. */
-  readTool(pathNames: readonly string[], done: ToolRead): void {
+  /** Reads the body as a request to a tool server, and replaces an earlier reading. See `ToolServers.read`. */
+  readTool(pathNames: readonly string[], earlier: ToolBody | undefined, done: ToolRead): void {
     const { toolServers, tracing, maxBodyBytes } = this.#context;
+    this.restore();
+    this.messages = this.#given.messages;
     const { messages, upstream, target } = this;
-    toolServers.read(this, pathNames, (read, body) => {
+    toolServers.read(this, pathNames, earlier, (read, body) => {
       const { message, edit } = read;
       this.toolMessage = message;
       if (message !== undefined) this.target = toExactTarget(messages, upstream, target);
@@ -102,7 +108,7 @@ export class ProxiedRequest {
 
   /** The caller to whom the tool calls in this model call's answer are attributed. */
   toModelCaller(facts: CallFacts): ModelCaller {
-    const sent = this.#changed === undefined ? facts : { ...facts, model: this.#changed.model };
+    const sent = this.#model === undefined ? facts : { ...facts, model: this.#model };
     return {
       call: this.identify(sent, facts === NO_FACTS),
       hold: holdOf(this.upstream.service, this.headers.single),
@@ -165,7 +171,7 @@ export class ProxiedRequest {
     const why = this.upstream.whyUnmetered;
     if (why !== undefined) return { why };
     if (isUnreadable) return unmeteredRouteAt(this.target.path) ?? {};
-    return facts.hasUnreadTools && this.#context.governor.seesModelTools ? UNREAD_TOOLS : undefined;
+    return facts.hasUnreadTools && this.#context.governor.active.seesModelTools ? UNREAD_TOOLS : undefined;
   }
 
   /** Renders a denial in the client's protocol. */

@@ -1,10 +1,9 @@
 // The dependencies that all requests through the HTTP proxy share.
 
-import type { CallContext } from '../call/call-context.ts';
+import type { AdmissionContext } from '../call/admission.ts';
 import type { Meter } from '../meter/meter.ts';
 import type { Prices } from '../meter/prices.ts';
 import type { RecordStore } from '../model-tools/record-store.ts';
-import type { RunawayWatch } from '../steps/runaways/runaway-watch.ts';
 import type { BackgroundJobs } from './background-jobs.ts';
 import type { CallerSources } from './caller.ts';
 import type { RejectedEdits } from './cap-edits.ts';
@@ -13,13 +12,12 @@ import type { Redirects } from './redirects.ts';
 import type { ToolServers } from './tool-servers.ts';
 
 /** What every exchange needs. */
-export type ProxyContext = CallContext & {
+export type ProxyContext = AdmissionContext & {
   readonly meter: Meter;
   readonly prices: Prices;
   readonly maxBodyBytes: number;
   /** Tool calls that were withheld from models' answers. */
   readonly withheld: RecordStore;
-  readonly runaways?: RunawayWatch;
   readonly callers: CallerSources;
   readonly toolServers: ToolServers;
   readonly jobs: BackgroundJobs;

@@ -1,8 +1,10 @@
 // The stages of a request, as types: read, metered, allowed.
 
+import type { CallsResult } from '../call/admission.ts';
 import type { CallRequest } from '../call/call-request.ts';
 import type { RecordedDenial } from '../call/deny.ts';
-import type { CallsResult } from '../call/pending-calls.ts';
+import type { Fields } from '../http1/fields.ts';
+import type { ResponseWriter } from '../http1/request-handler.ts';
 import type { Endpoint, HttpResponse, RequestFacts } from '../protocol/protocol.ts';
 import type { JobKey } from './background-jobs.ts';
 import { NO_FACTS } from './caller.ts';
@@ -26,8 +28,6 @@ export type ReadRequest = {
   readonly isUnreadable?: boolean;
   /** Undefined if the answer is not parsed. */
   readonly endpoint?: Endpoint;
-  /** The decoded body, kept if the model may be changed. */
-  readonly decoded?: Buffer | undefined;
   /** The background job that this request polls. */
   readonly job?: JobKey;
 };
@@ -35,9 +35,11 @@ export type ReadRequest = {
 /** One call of a request, with the meters that learn from its usage. */
 export type MeteredRequest = { readonly request: CallRequest; readonly meters: CallMeters };
 
-export type AllowedRequest = {
-  readonly read: ReadRequest;
-  readonly calls: readonly MeteredRequest[];
+export type MeteredCalls = { readonly read: ReadRequest; readonly calls: readonly MeteredRequest[] };
+
+export type AllowedRequest = MeteredCalls & {
   readonly result: Extract<CallsResult, { kind: 'allowed' }>;
+  /** Begins the client's response with the head of the upstream's. Returns the writer for the rest. */
+  begin(status: number, fields: Fields, reason: string): ResponseWriter;
   toDenialResponse(recorded: RecordedDenial): HttpResponse;
 };

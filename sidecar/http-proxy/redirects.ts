@@ -91,7 +91,7 @@ function toFollowed({ read, result }: SentModelCall): RedirectedCall | undefined
   const { stream, background, usageSplice, body } = facts;
   const calls = facts.calls.map((call, at) => ({
     ...call,
-    maxOutputTokens: result.allowed[at]?.outputCap ?? call.maxOutputTokens,
+    maxOutputTokens: result.allowed[at]?.decided.outputCap ?? call.maxOutputTokens,
     features: call.features ?? { ...UNSCANNED, codeBytes: body?.length ?? 0 },
   }));
   return endpoint && { endpoint, facts: { calls, stream, background, usageSplice, body: undefined } };

@@ -122,11 +122,13 @@ export class ToolHead {
 
   /** Whether a policy names the path as a tool. It then applies to every request to that path. */
   get isPathNamed(): boolean {
-    return this.plain.tools.some((name) => name !== UNKNOWN && this.governor.namesTool(name));
+    return this.plain.tools.some(
+      (name) => name !== UNKNOWN && this.governor.active.policies.toolPolicies.namesTool(name),
+    );
   }
 
   isRestricted(facts: CallFacts): boolean {
-    return this.governor.restrictionOf(this.identify(facts)) !== undefined;
+    return this.governor.active.policies.toolPolicies.restrictionOf(this.identify(facts)) !== undefined;
   }
 
   /** The limits that match a call. Undefined if it is denied before they are looked up. */

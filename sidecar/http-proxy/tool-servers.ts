@@ -21,8 +21,8 @@ import {
   type ToolRequest,
 } from './tool-protocol.ts';
 
-/** `body` is undefined if it must still be streamed from the request. */
-export type ToolRead = (request: ToolRequest, body: Buffer | undefined) => void;
+/** `body` is undefined if it was not looked at. */
+export type ToolRead = (request: ToolRequest, body: ToolBody | undefined) => void;
 
 /** The requests of one agent to one upstream that have one of these names. See `ToolMessage.cancels`. */
 export type Cancellation = {
@@ -72,16 +72,21 @@ export class ToolServers {
 
   /**
    * Calls `done` at most once, possibly after the client has disconnected. A plain HTTP body is read only if a policy
-   * limits tools. While the body is untouched, the request may be read again.
+   * limits tools. To read a request again, pass the body of the last reading as `earlier`.
    */
-  read(request: IdentifiedRequest, tools: readonly string[], done: ToolRead): void {
+  read(
+    request: IdentifiedRequest,
+    tools: readonly string[],
+    earlier: ToolBody | undefined,
+    done: ToolRead,
+  ): void {
     const { governor, maxBodyBytes: maxBytes } = this.#options;
     const { messages, upstream } = request;
     const { framing } = messages.request;
     const head = new ToolHead(governor, request, upstream.declared ?? { ...NO_FACTS, tools });
     const protocols = upstream.declared ? DECLARED : this.protocols;
     const read = (body?: ToolBody): void =>
-      inSlices(toRequest(protocols, head, body), messages.connection, (found) => done(found, body?.sent));
+      inSlices(toRequest(protocols, head, body), messages.connection, (found) => done(found, body));
     const needsBody = (): boolean => protocols.some((protocol) => protocol.needsBody(head));
     const needsWhole = (): boolean => protocols.some((protocol) => protocol.needsWholeBody?.(head));
     // If the body cannot change the decision, a client that waits for 100 Continue is denied without sending it.
@@ -89,10 +94,10 @@ export class ToolServers {
       !needsBody() &&
       !needsWhole() &&
       ((framing !== 'chunked' && framing > maxBytes) || head.isRestricted(head.plain));
-    if (framing === 0) read();
+    if (framing === 0 || earlier?.sent !== undefined) read(earlier);
     else if (messages.body.isWithheld && isDecidedByHead())
       done({ calls: [{ ...head.plain, args: UNREADABLE_ARGS }] }, undefined);
-    else if (governor.limitsTools || needsBody())
+    else if (governor.active.limitsTools || needsBody())
       readToolBody(messages, { maxBytes, mayBeDuplex: framing === 'chunked' && !needsWhole() }, read);
     else done({ calls: [head.plain] }, undefined);
   }

@@ -108,7 +108,7 @@ function* read(parts: McpParts, head: ToolHead, body?: ToolBody): Steps<ToolRequ
   const mcp = readMcp(body.json);
   if (mcp.kind === 'mcp' && (expectsMcp(head) || hasMcpHeader(fields) || mcp.body.messages.some(isOnlyMcp)))
     return toRequest(parts, head, mcp.body, body);
-  if (mcp.kind !== 'unreadable' || !head.governor.enforcesTools || !(yield* mayHideCall(head, body)))
+  if (mcp.kind !== 'unreadable' || !head.governor.active.enforcesTools || !(yield* mayHideCall(head, body)))
     return undefined;
   const denial = malformed(
     'The MCP message cannot be read, and a policy limits tools: send JSON-RPC in UTF-8 with each field once, ' +
@@ -191,7 +191,7 @@ function callsOf(head: ToolHead, { messages }: McpBody): CallFacts[] {
 /** Without policies the list of tools cannot be filtered. So a free request is decided, and denied. */
 function confirmedCallsOf(head: ToolHead, mcp: McpBody): CallFacts[] {
   const calls = callsOf(head, mcp);
-  return calls.length === 0 && head.governor.revision === 0 ? [NO_FACTS] : calls;
+  return calls.length === 0 && head.governor.active.policies.revision === 0 ? [NO_FACTS] : calls;
 }
 
 /** Until the server has responded in MCP, the request may be a call of a plain HTTP tool. So it is never free. */

@@ -90,7 +90,7 @@ function toIntent(call: IncomingCall, request: McpRequest): TaskIntent | undefin
 function termsOf({ governor, target }: IncomingCall, tool: string | undefined) {
   return tool === undefined
     ? undefined
-    : governor.longRunningOf(namesOfTool(tool, target.upstream).map(cleanId));
+    : governor.active.policies.toolPolicies.longRunningOf(namesOfTool(tool, target.upstream).map(cleanId));
 }
 
 function toTaskRequest(

@@ -11,8 +11,8 @@ import { RewrittenAnswer } from './rewritten-answer.ts';
 export type Withholding = { readonly notice: ToolNotice | undefined };
 
 export interface ToolJudge {
-  /** Calls `decided` once, synchronously or later. It passes no withholding if the call is allowed. */
-  decide(call: ToolCall, decided: (withholding?: Withholding) => void): void;
+  /** Calls `decided` once, synchronously or later, with the withholding of each call that is not allowed. */
+  decide(calls: readonly ToolCall[], decided: (withholdings: (Withholding | undefined)[]) => void): void;
 }
 
 /** Text is latin1. Until a call is withheld, the output equals the input. */
@@ -24,7 +24,7 @@ export class AnswerFilter {
   readonly #passages: Passage[] = [];
   #incoming: IncomingAnswer;
   #rewritten: RewrittenAnswer | undefined;
-  /** The verdicts so far on the calls of the first passage. */
+  /** The verdicts on the calls of the first passage. */
   #verdicts: (Withholding | undefined)[] = [];
   #isHeld = false;
   #waitingBytes = 0;
@@ -111,22 +111,17 @@ export class AnswerFilter {
     return this.#rewritten?.end(this.#allowedCalls > 0) ?? '';
   }
 
-  /** Decides the calls of a passage in order. True when all are decided. */
+  /** True when the calls of the passage are decided. */
   #decide({ calls }: Passage): boolean {
-    for (
-      let call = calls[this.#verdicts.length];
-      call && !this.#isHeld;
-      call = calls[this.#verdicts.length]
-    ) {
-      let isLater = false;
-      this.#isHeld = true;
-      this.#judge.decide(call, (withholding) => {
-        this.#verdicts.push(withholding);
-        this.#isHeld = false;
-        if (isLater) this.#onDecided();
-      });
-      isLater = true;
-    }
+    if (this.#isHeld || this.#verdicts.length === calls.length) return !this.#isHeld;
+    let isLater = false;
+    this.#isHeld = true;
+    this.#judge.decide(calls, (withholdings) => {
+      this.#verdicts = withholdings;
+      this.#isHeld = false;
+      if (isLater) this.#onDecided();
+    });
+    isLater = true;
     return !this.#isHeld;
   }
 

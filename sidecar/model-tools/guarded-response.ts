@@ -57,7 +57,6 @@ export class GuardedResponse implements ResponseWriter {
   constructor(out: ResponseWriter, guard: ResponseGuard) {
     this.#out = out;
     this.#guard = guard;
-    this.#unsent = guard.isWatching ? '' : undefined;
     // Deferred, because the governor is in the middle of waking other calls.
     this.#filter = new AnswerFilter(guard.dialect, guard, guard.maxBytes, () =>
       queueMicrotask(() => this.#goOn()),
@@ -96,6 +95,7 @@ export class GuardedResponse implements ResponseWriter {
       this.#out.begin(status, [...fields, ...this.#guard.fields], reason);
     } else if (this.#state === 'waiting') {
       this.#head = { status, fields, reason };
+      this.#unsent = this.#guard.isWatching ? '' : undefined;
       this.#beginAnswer(fields);
     } else if (this.#state === 'asking' && isAnswer) {
       this.#filter.goOn();

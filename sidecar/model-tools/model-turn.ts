@@ -2,9 +2,11 @@
 // answer. If all of them are withheld, it asks the model again.
 
 import type { Denial } from '../../core/denial/denial.ts';
-import type { CallContext } from '../call/call-context.ts';
+import type { AdmissionContext } from '../call/admission.ts';
 import { denial, malformed } from '../call/denials.ts';
 import type { RecordedDenial } from '../call/deny.ts';
+import { NO_BYTES } from '../http1/body-piece.ts';
+import { type Fields, NO_FIELDS } from '../http1/fields.ts';
 import type { ResponseWriter } from '../http1/request-handler.ts';
 import type { CallFacts } from '../protocol/protocol.ts';
 import { createNotice, NOTICE_MARKER, toErrorText, toPlainName } from '../protocol/tool-calls/notice.ts';
@@ -22,7 +24,10 @@ const MAX_ASKED_AGAIN = 3;
 /** The most tools that the `flyball-tools-removed` header lists. */
 const MAX_NAMED = 32;
 
-export type TurnContext = CallContext & { readonly withheld: RecordStore; readonly maxBodyBytes: number };
+export type TurnContext = AdmissionContext & {
+  readonly withheld: RecordStore;
+  readonly maxBodyBytes: number;
+};
 
 /** The exchange that a turn belongs to. */
 export type TurnHost = {
@@ -32,7 +37,7 @@ export type TurnHost = {
   readonly isFetched: boolean;
   toCaller(): ModelCaller;
   /** Decides and sends a follow-up model call. Its response is written to the turn's response. */
-  ask(body: Buffer): void;
+  ask(toBody: () => Buffer | Denial): void;
   /** Responds with the denial, or destroys the response if it has started. */
   fail(denial: Denial): void;
 };
@@ -40,19 +45,19 @@ export type TurnHost = {
 export class ModelTurn implements ResponseGuard {
   readonly dialect: ToolDialect;
   readonly maxBytes: number;
-  readonly fields: string[] = [];
-  readonly isWatching: boolean;
   /** The writer for the provider's responses. */
   readonly response: GuardedResponse;
   readonly #context: TurnContext;
   readonly #host: TurnHost;
   readonly #memory: WithheldMemory;
   /** The names of each tool that the provider runs for every answer. */
-  readonly #alwaysRun: (readonly string[])[] = [];
+  #alwaysRun: (readonly string[])[] = [];
+  /** The tools that were removed from the request. */
+  readonly #removed = new Set<string>();
   #decisions: ToolDecisions | undefined;
   #body: Buffer | undefined;
   #document: RequestDocument | undefined;
-  #conversation: string | undefined;
+  #facts: CallFacts | undefined;
   /** The request carries tool results that the provider's stored conversation was waiting for. */
   #settlesConversation = false;
   #firstId: string | undefined;
@@ -70,8 +75,16 @@ export class ModelTurn implements ResponseGuard {
     this.#memory = new WithheldMemory(context.withheld, dialect, host.agent);
     this.dialect = dialect;
     this.maxBytes = context.maxBodyBytes;
-    this.isWatching = !context.governor.enforcesTools;
     this.response = new GuardedResponse(host.response, this);
+  }
+
+  get isWatching(): boolean {
+    return !this.#context.governor.active.enforcesTools;
+  }
+
+  get fields(): Fields {
+    const removed = [...this.#removed].slice(0, MAX_NAMED);
+    return removed.length === 0 ? NO_FIELDS : ['flyball-tools-removed', removed.join(', ')];
   }
 
   /** A tool call is waiting for its limits. */
@@ -81,7 +94,7 @@ export class ModelTurn implements ResponseGuard {
 
   /** The answer must pass through `response`. */
   get isGuarded(): boolean {
-    return this.#context.governor.seesModelTools || this.#settlesConversation;
+    return this.#context.governor.active.seesModelTools || this.#settlesConversation;
   }
 
   /**
@@ -90,27 +103,37 @@ export class ModelTurn implements ResponseGuard {
    */
   prepare(body: Buffer, facts: CallFacts, isBackground: boolean): Buffer | Denial {
     this.#body = body;
-    this.#conversation = facts.conversation;
+    this.#facts = facts;
     this.#asksLeft = isBackground ? 0 : MAX_ASKED_AGAIN;
     this.#isPolled = isBackground;
+    return this.#toBody(body, () => this.#restore(body, facts.previousAnswer ?? facts.conversation));
+  }
+
+  /** The request after `edit`, without the tools that may not be offered now. */
+  #toBody(body: Buffer, edit?: () => void): Buffer | Denial {
     try {
-      this.#restore(body, facts.previousAnswer ?? facts.conversation);
-      return this.#filterOffers(body, facts) ?? this.#document?.toBytes() ?? body;
+      edit?.();
+      return this.#filterOffers(body) ?? this.#document?.toBytes() ?? body;
     } catch (error) {
       if (!(error instanceof RangeError)) throw error;
       return malformed('The history has too many parts to be checked for tool calls: shorten it.');
     }
   }
 
-  decide(call: ToolCall, decided: (withholding?: Withholding) => void): void {
-    const callsBefore = this.#calls++;
-    if (this.#host.isFetched && this.#memory.wasAllowed(call.part)) {
-      decided();
-      return;
-    }
-    this.#decider.decide(call, (recorded) => {
-      if (this.#isPolled && recorded === undefined) this.#memory.keepAllowed(call.part);
-      decided(recorded && this.#withhold(call, callsBefore, recorded));
+  decide(calls: readonly ToolCall[], decided: (withholdings: (Withholding | undefined)[]) => void): void {
+    const callsBefore = this.#calls;
+    this.#calls += calls.length;
+    const due = this.#host.isFetched ? calls.filter(({ part }) => !this.#memory.wasAllowed(part)) : calls;
+    this.#decider.decide(due, (denials) => {
+      const denialOf = new Map(due.map((call, at) => [call, denials[at]]));
+      for (const [{ part }, recorded] of denialOf)
+        if (this.#isPolled && recorded === undefined) this.#memory.keepAllowed(part);
+      decided(
+        calls.map((call, at) => {
+          const recorded = denialOf.get(call);
+          return recorded && this.#withhold(call, callsBefore + at, recorded);
+        }),
+      );
     });
   }
 
@@ -123,7 +146,8 @@ export class ModelTurn implements ResponseGuard {
     if (denied.length === 0 && this.#firstId === undefined && !this.#settlesConversation) return false;
     try {
       const answer = latest.assemble();
-      const asksAgain = isWhole && isNoneLeft && answer.canGoOn && this.#asksLeft > 0;
+      const asksAgain =
+        isWhole && isNoneLeft && answer.canGoOn && this.#asksLeft > 0 && !this.#context.admissions.isDraining;
       this.#remember(answer, denied, asksAgain);
       if (asksAgain) this.#askAgain(answer, denied);
       return asksAgain;
@@ -138,12 +162,6 @@ export class ModelTurn implements ResponseGuard {
     this.#decisions?.abandon();
     const detail = `The answer cannot be checked for tool calls: ${cause}.`;
     this.#host.fail(denial('UPSTREAM_FAILED', 'UPSTREAM_BROKEN', detail));
-  }
-
-  /** Called at shutdown. Withholds any call that is or would be held, and sends no follow-up request. */
-  stop(recorded: Denial): void {
-    this.#asksLeft = 0;
-    this.#decider.stop(recorded);
   }
 
   /** Called when the response has ended or the client has disconnected. */
@@ -169,30 +187,30 @@ export class ModelTurn implements ResponseGuard {
     const continuation = keptId === undefined ? undefined : this.#memory.continuationOf(keptId);
     if (continuation === undefined) return;
     this.dialect.resume?.(this.#request, continuation);
-    this.#settlesConversation = keptId === this.#conversation && continuation.results.length > 0;
+    this.#settlesConversation = keptId === this.#facts?.conversation && continuation.results.length > 0;
   }
 
-  #filterOffers(body: Buffer, { isUnbounded }: CallFacts): Denial | undefined {
-    const { seesModelTools, hidesTools } = this.#context.governor;
+  #filterOffers(body: Buffer): Denial | undefined {
+    const { seesModelTools, policies } = this.#context.governor.active;
+    const { hidesTools } = policies.toolPolicies;
+    const isUnbounded = this.#facts?.isUnbounded;
     const { offerMarker } = this.dialect;
     if (!seesModelTools || !(hidesTools || isUnbounded || (offerMarker && body.includes(offerMarker))))
       return undefined;
     // Not stored in `#decisions`, because the model that makes the calls is chosen later.
     const offers = new ToolDecisions(this.#context, this.#host.toCaller());
-    const removed = new Set<string>();
+    this.#alwaysRun = [];
     let ofFirst: Denial | undefined;
     let ofForced: Denial | undefined;
     const isNoChoiceLeft = this.dialect.filterOffers(this.#request, (offer, isForced) => {
       if (offer.isAlwaysRun) this.#alwaysRun.push(offer.names);
       const offerDenial = offers.denialOf(offer);
       if (offerDenial === undefined) return true;
-      removed.add(toPlainName(offer.names[0] ?? ''));
+      this.#removed.add(toPlainName(offer.names[0] ?? ''));
       ofFirst ??= offerDenial;
       if (isForced) ofForced ??= offerDenial;
       return false;
     });
-    if (removed.size > 0)
-      this.fields.push('flyball-tools-removed', [...removed].slice(0, MAX_NAMED).join(', '));
     const recorded = ofForced ?? (isNoChoiceLeft ? ofFirst : undefined);
     const advice = 'The request forces this tool: let the model choose.';
     return recorded && { ...recorded, detail: `${recorded.detail} ${advice}`.trim() };
@@ -227,7 +245,7 @@ export class ModelTurn implements ResponseGuard {
     const kept = this.#host.isFetched ? this.#memory.continuationOf(answer.id) : undefined;
     if (kept !== undefined && kept.answerId !== answer.id) return;
     const continuation = { answerId: answer.id, results: denied.map(({ result }) => result) };
-    this.#memory.keepContinuation(this.#conversation ?? this.#firstId, continuation);
+    this.#memory.keepContinuation(this.#facts?.conversation ?? this.#firstId, continuation);
   }
 
   #askAgain(answer: ModelAnswer, denied: readonly DeniedToolCall[]): void {
@@ -237,8 +255,7 @@ export class ModelTurn implements ResponseGuard {
       answer,
       denied.map(({ result }) => result),
     );
-    const body = this.#request.toBytes();
     // Let the finished call settle first, because it may hold the only slot.
-    queueMicrotask(() => this.#host.ask(body));
+    queueMicrotask(() => this.#host.ask(() => this.#toBody(this.#body ?? NO_BYTES)));
   }
 }

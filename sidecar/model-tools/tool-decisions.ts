@@ -7,12 +7,12 @@ import type { DecideRequest } from '../../core/chain/decide-request.ts';
 import { hashString } from '../../core/common/hash-string.ts';
 import { actualOf } from '../../core/decide/settlement.ts';
 import type { Denial } from '../../core/denial/denial.ts';
-import type { CallSettlement } from '../call/allowed-call.ts';
-import type { CallContext } from '../call/call-context.ts';
+import { Admission, type AdmissionContext } from '../call/admission.ts';
+import type { AllowedCall, CallSettlement } from '../call/allowed-call.ts';
 import type { CallRequest } from '../call/call-request.ts';
+import { USUAL_PATIENCE_MS } from '../call/deadline.ts';
 import { malformed } from '../call/denials.ts';
 import { deny, type RecordedDenial } from '../call/deny.ts';
-import { PendingCalls } from '../call/pending-calls.ts';
 import type { Messages } from '../http1/request-handler.ts';
 import { cleanId } from '../identity/identity.ts';
 import type { OpenClawCall } from '../protocol/tool-calls/openclaw-request.ts';
@@ -39,9 +39,6 @@ const UNREADABLE = malformed(
 
 const COMPUTED = 'Computed arguments cannot be checked: write them as literals.';
 
-/** The timeout assumed for an unknown client that announces none. All tested clients wait at least this long. */
-const USUAL_PATIENCE_MS = 20_000;
-
 /** Who calls the model. */
 export type ModelCaller = {
   readonly call: Call;
@@ -50,49 +47,85 @@ export type ModelCaller = {
   readonly openClaw?: OpenClawCall | undefined;
 };
 
-export class ToolDecisions {
-  readonly #context: CallContext;
-  readonly #caller: ModelCaller;
-  /** The time held so far. All calls in a response share the client's timeout. */
-  #heldMs = 0;
-  #isStopping = false;
-  #pending: PendingCalls | undefined;
-  #decided: ((recorded?: RecordedDenial) => void) | undefined;
+/** One tool call of an answer. A wrapper stands for itself and for the calls inside it. */
+type AnsweredCall = {
+  readonly toolCall: ToolCall;
+  denied?: RecordedDenial | undefined;
+  /** Set once it is allowed: its calls, each with the limits that have counted it. */
+  counted?: readonly CallRequest[];
+  wasApproved?: boolean;
+};
 
-  constructor(context: CallContext, caller: ModelCaller) {
+export class ToolDecisions {
+  readonly #context: AdmissionContext;
+  readonly #caller: ModelCaller;
+  /** One for all calls, because they share the client's timeout. */
+  readonly #admission: Admission;
+
+  constructor(context: AdmissionContext, caller: ModelCaller) {
     this.#context = context;
     this.#caller = caller;
+    this.#admission = new Admission(context);
   }
 
   get isHeld(): boolean {
-    return this.#pending?.isHeld === true;
+    return this.#admission.isHeld;
   }
 
   /**
-   * Decides one call at a time. Calls `decided` once, synchronously or later. It passes no denial if the call is
-   * allowed and counted.
+   * Decides calls that reach the agent together, each on its own. Calls `decided` once, synchronously or later, with the
+   * denial of each call; a call without one is allowed and counted. Rules that arrive while one call is held apply to
+   * the calls before it too.
    */
-  decide(toolCall: ToolCall, decided: (recorded?: RecordedDenial) => void): void {
-    const { clock, governor } = this.#context;
+  decide(toolCalls: readonly ToolCall[], decided: (denials: (RecordedDenial | undefined)[]) => void): void {
+    const calls: AnsweredCall[] = toolCalls.map((toolCall) => ({ toolCall }));
+    const decideAll = (due: AnsweredCall[], hasWaited: boolean): void => {
+      for (let call = due.shift(); call !== undefined; call = due.shift())
+        if (!this.#decideOne(call, () => decideAll(due, true))) return;
+      const outdated = hasWaited ? calls.filter((call) => this.#isOutdated(call)) : [];
+      if (outdated.length > 0) decideAll(outdated, false);
+      else decided(calls.map(({ denied }) => denied));
+    };
+    decideAll([...calls], false);
+  }
+
+  /** False if the call waits. `next` is then called when it is decided. */
+  #decideOne(answered: AnsweredCall, next: () => void): boolean {
+    const { toolCall } = answered;
     const { outer, inner } = unwrap(toolCall, this.#caller.openClaw);
-    if (inner === undefined && governor.enforcesTools) {
+    if (inner === undefined && this.#context.governor.active.enforcesTools) {
       const call = this.#toCall({ names: toolCall.names, args: undefined });
-      decided(deny(this.#context, { call, denial: UNREADABLE }));
-      return;
+      answered.denied = deny(this.#context, { call, denial: UNREADABLE });
+      return true;
     }
-    const startMs = clock.nowMs();
-    const requests = [...outer, ...(inner ?? [])].map((call) => this.#toHeldRequest(this.#toCall(call)));
-    this.#decided = decided;
-    this.#pending = new PendingCalls(this.#context, requests, (result) => {
-      this.#heldMs += clock.nowMs() - startMs;
-      if (result.kind === 'allowed') for (const allowed of result.allowed) allowed.settle(HANDED_OVER);
-      decided(
-        result.kind === 'denied'
-          ? { ...result.recorded, denial: this.#withHint(result.recorded.denial, inner ?? []) }
-          : undefined,
-      );
+    const requests =
+      answered.counted ?? [...outer, ...(inner ?? [])].map((call) => this.#toHeldRequest(call));
+    let isLater = false;
+    this.#admission.submit({
+      requests,
+      decided: (result) => {
+        if (result.kind === 'allowed') handOver(answered, requests, result.allowed);
+        else
+          answered.denied = {
+            ...result.recorded,
+            denial: this.#withHint(result.recorded.denial, inner ?? []),
+          };
+        if (isLater) next();
+      },
     });
-    this.#pending.start();
+    isLater = this.#admission.isHeld;
+    return !isLater;
+  }
+
+  /** Whether an allowed call would not be allowed at once under the rules that are active now. */
+  #isOutdated({ denied, counted = [], wasApproved }: AnsweredCall): boolean {
+    const previews = counted.map((request) =>
+      this.#context.admissions.preview({ ...request, callerHash: () => 0 }),
+    );
+    return (
+      denied === undefined &&
+      previews.some(({ kind }) => kind === 'deny' || (kind === 'hold' && !wasApproved))
+    );
   }
 
   /**
@@ -102,12 +135,12 @@ export class ToolDecisions {
   denialOf({ names, isRunByProvider }: Offer): Denial | undefined {
     const { governor } = this.#context;
     if (!isRunByProvider) {
-      if (!governor.hidesTools) return undefined;
+      if (!governor.active.policies.toolPolicies.hidesTools) return undefined;
       const [tool] = unwrap({ names, args: undefined }, this.#caller.openClaw).outer;
-      const restriction = tool && governor.restrictionOf(this.#toCall(tool));
+      const restriction = tool && governor.active.policies.toolPolicies.restrictionOf(this.#toCall(tool));
       return restriction?.hides ? restriction.denial : undefined;
     }
-    const preview = (this.#context.approvals ?? governor).check(this.#toRequest(names));
+    const preview = this.#context.admissions.preview(this.#toRequest(names));
     return preview.kind === 'deny' ? preview.denial : undefined;
   }
 
@@ -122,23 +155,18 @@ export class ToolDecisions {
       this.#context.governor.charge(this.#toRequest(names), count);
   }
 
-  /** Denies the held call, and holds no later one. */
-  stop(denial: Denial): void {
-    this.#isStopping = true;
-    const recorded = this.#pending?.stop(denial);
-    if (recorded !== undefined) this.#decided?.(recorded);
-  }
-
   /** Called when the client has disconnected. */
   abandon(): void {
-    this.#pending?.abandon();
+    this.#admission.abandon();
   }
 
   /** The model reads that the wrapper was not run, so it is told what to change inside it. */
   #withHint(denial: Denial, inner: readonly NamedCall[]): Denial {
     if (denial.class !== 'FORBIDDEN') return denial;
     const calls = inner.map((call) => this.#toCall(call));
-    const restricted = calls.find((call) => this.#context.governor.restrictionOf(call) !== undefined);
+    const restricted = calls.find(
+      (call) => this.#context.governor.active.policies.toolPolicies.restrictionOf(call) !== undefined,
+    );
     const hints = [
       ...(restricted === undefined ? [] : [`It calls ${restricted.tool}, which is restricted.`]),
       ...(calls.some(({ args }) => args === undefined) ? [COMPUTED] : []),
@@ -146,7 +174,8 @@ export class ToolDecisions {
     return { ...denial, detail: [denial.detail, ...hints].join(' ') };
   }
 
-  #toHeldRequest(call: Call): CallRequest {
+  #toHeldRequest(named: NamedCall): CallRequest {
+    const call = this.#toCall(named);
     const { hold, connection } = this.#caller;
     const patienceMs = hold.patienceMs ?? (hold.isPatient ? hold.maxHoldMs : USUAL_PATIENCE_MS);
     return {
@@ -155,9 +184,9 @@ export class ToolDecisions {
       metering: 'complete',
       isPatient: true,
       isHeldFirst: true,
-      maxHoldMs: this.#isStopping ? 0 : Math.max(0, hold.maxHoldMs - this.#heldMs),
-      patienceMs: Math.max(0, patienceMs - this.#heldMs),
-      personWaitMs: this.#isStopping ? 0 : Math.max(0, (hold.personWaitMs ?? patienceMs) - this.#heldMs),
+      maxHoldMs: hold.maxHoldMs,
+      patienceMs,
+      personWaitMs: hold.personWaitMs ?? patienceMs,
       toRepeatable: () => ({ digest: digestOf(call), connection, repeats: undefined }),
     };
   }
@@ -188,6 +217,19 @@ export class ToolDecisions {
       maxOutputTokens: 0,
     };
   }
+}
+
+function handOver(
+  answered: AnsweredCall,
+  requests: readonly CallRequest[],
+  allowed: readonly AllowedCall[],
+): void {
+  answered.wasApproved ||= allowed.some(({ decided }) => decided.waited.heldFor !== undefined);
+  answered.counted = requests.map((request, at) => ({
+    ...request,
+    countedBy: [...(request.countedBy ?? []), ...(allowed[at]?.chain.rules ?? []).map(({ id }) => id)],
+  }));
+  for (const call of allowed) call.settle(HANDED_OVER);
 }
 
 function digestOf({ agent, user, session, tool }: Call): number {

@@ -33,13 +33,13 @@ export function openNotices(
   { budgets, recordFolder, workload, log }: SidecarParts,
   { clock, lifecycle, metrics, governor, stops, control }: Context,
 ): ((report: RunawayReport) => void) | undefined {
-  observeBudgetUse(metrics, governor, ({ shared }) => control === undefined || !shared);
+  observeBudgetUse(metrics, governor.views, ({ shared }) => control === undefined || !shared);
   if (control !== undefined) return (report) => control.reportRunaway(report);
   if (!hasReceivers(settings)) return undefined;
   const place = settings.state ?? budgets?.path;
   const folder = recordFolder ?? place;
   const sender = new NoticeSender(settings, {
-    ...{ clock, log, metrics, limits: governor, source: hostname() },
+    ...{ clock, log, metrics, limits: governor.views, source: hostname() },
     // Unsaved budgets start from zero in each process, so each process gets its own id.
     keeper: place === undefined ? randomUUID() : resolve(place),
     sent: folder === undefined ? new SentInMemory() : new SentFiles(resolve(folder, 'notices'), clock),

@@ -19,7 +19,7 @@ const UNSET = { code: SpanStatusCode.UNSET };
 
 export type SpansContext = {
   readonly providers: readonly Provider[];
-  readonly governor: Pick<Governor, 'tightest'>;
+  readonly governor: Pick<Governor, 'views'>;
   readonly resource: Resource;
   readonly queue: SpanQueue<ReadableSpan>;
 };
@@ -35,7 +35,7 @@ export class CallSpans implements CallObserver {
     const { id, call, charged } = decided;
     if (!(call.trace instanceof RequestTrace)) return;
     const span = this.#begin(call.trace, decided);
-    addDecision(span.attributes, decided, charged && toTightest(this.#context.governor, charged));
+    addDecision(span.attributes, decided, charged && toTightest(this.#context.governor.views, charged));
     if (decided.denial === undefined) call.trace.open.set(id, span);
     else this.#end(call.trace, call, span);
   }

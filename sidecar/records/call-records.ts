@@ -23,6 +23,14 @@ import { type UsageRow, UsageTotals } from './usage-totals.ts';
 const REMEMBERED_DECISIONS = 10_000;
 const DECISION_LOG_FLUSH_MS = 200;
 
+export type RecordsEvent =
+  /** A bucket has reached a band of `warnAt`. Once per band. */
+  | { readonly kind: 'limit-warning'; readonly warning: Warning }
+  /** A call was not allowed at once, or a Shadow policy would have limited it. */
+  | { readonly kind: 'call-limited'; readonly call: LimitedCall }
+  /** A file cannot be written any more, or budgets are saved again. */
+  | { readonly kind: 'saving-changed'; readonly sentence: string; readonly level: LogLevel };
+
 /** The recorder, and read access to its records. Reads include events that were still pending. */
 export type CallRecords = {
   readonly recorder: CallRecorder;
@@ -55,20 +63,13 @@ export type CallRecordsContext = {
   /** The time allowed for flushing at shutdown. */
   readonly closeGraceMs: number;
   readonly allowed: RecorderContext['allowed'];
-  readonly listeners: {
-    /** Called when a bucket reaches a band of `warnAt`, once per band. */
-    limitWarned(warning: Warning): void;
-    /** Called for each call that was not allowed at once, or that a Shadow policy would have limited. */
-    callLimited?(call: LimitedCall): void;
-    /** Called when the history or the decision log cannot be written any more. */
-    savingChanged?(sentence: string, level: LogLevel): void;
-  };
+  readonly onEvent: (event: RecordsEvent) => void;
 };
 
 /** Opens the records. The lifecycle flushes and closes them. */
 export function openCallRecords(context: CallRecordsContext): CallRecords {
-  const { clock, governor, metrics, lifecycle } = context;
-  const failed = (sentence: string): void => context.listeners.savingChanged?.(sentence, 'warn');
+  const { clock, governor, metrics, lifecycle, onEvent } = context;
+  const failed = (sentence: string): void => onEvent({ kind: 'saving-changed', sentence, level: 'warn' });
   const { decisionLogger, reopenLog } = openDecisionLogger(context, failed);
   const totals = context.totals ?? new UsageTotals();
   const calls = new CallHistory(context.namespace);
@@ -82,12 +83,12 @@ export function openCallRecords(context: CallRecordsContext): CallRecords {
     totals,
     history: calls,
     clock,
-    priorities: () => governor.priorities,
-    tightest: (chain) => governor.tightest(chain),
-    warnings: (chain) => governor.warnings(chain),
-    warned: (warning) => context.listeners.limitWarned(warning),
+    priorities: () => governor.active.policies.priorities,
+    tightest: (chain) => governor.views.tightest(chain),
+    warnings: (chain) => governor.views.warnings(chain),
+    warned: (warning) => onEvent({ kind: 'limit-warning', warning }),
     allowed: context.allowed,
-    limited: (call) => context.listeners.callLimited?.(call),
+    limited: (call) => onEvent({ kind: 'call-limited', call }),
   });
   lifecycle.onStop('call recorder', () => recorder.flush(), 0);
   return {

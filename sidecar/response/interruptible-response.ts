@@ -29,8 +29,6 @@ type Closing = { readonly event: Buffer; readonly timer: NodeJS.Timeout; ended()
 
 /** Passes everything through unchanged until `interrupt` is called. Field names are in lower case. */
 export class InterruptibleResponse implements ResponseWriter {
-  /** Receives the head, and returns the fields to send. */
-  onHead: ((status: number, fields: Fields) => Fields) | undefined;
   readonly #out: ResponseWriter;
   /** Undefined before the head. */
   #fields: Fields | undefined;
@@ -92,7 +90,7 @@ export class InterruptibleResponse implements ResponseWriter {
     if (this.#isOver) return;
     this.#fields = fields;
     if (fieldValue(fields, 'content-type') === EVENT_STREAM_TYPE) this.#frames = new FrameCursor();
-    this.#out.begin(status, this.onHead?.(status, fields) ?? fields, reason);
+    this.#out.begin(status, fields, reason);
   }
 
   write(data: Buffer): void {

@@ -1,4 +1,5 @@
-// Chooses the model for a call under budgets with `cheaperModels`. The rules are in core/decide/cheaper-models.ts.
+// The step that chooses the model for a call under budgets with `cheaperModels`. The rules are in
+// core/decide/cheaper-models.ts. A decision for a model that is then replaced is neither recorded nor charged.
 
 import { STRICT } from '../../core/call/cost.ts';
 import { WITH_CACHE_READS } from '../../core/call/unit.ts';
@@ -11,121 +12,101 @@ import {
   offersFor,
   offersInsteadOf,
 } from '../../core/decide/cheaper-models.ts';
-import type { FinalDecision, Preview } from '../../core/decide/decision.ts';
-import { UNSENT } from '../../core/decide/settlement.ts';
+import type { Preview } from '../../core/decide/decision.ts';
 import { type Denial, policyLabel } from '../../core/denial/denial.ts';
 import { type LimitRule, policyOf } from '../../core/policy/plan.ts';
-import type { CallRequest, ModelReview } from '../call/call-request.ts';
-import type { Waited } from '../call/waited.ts';
-import { forOtherModel, type ModelRequest } from '../http-proxy/editable-call.ts';
-import { forOtherBody } from '../http-proxy/header-pass.ts';
-import { type ProxiedRequest, withTier } from '../http-proxy/proxied-request.ts';
-import type { ProxyContext } from '../http-proxy/proxy-context.ts';
-import type { MeteredRequest, ReadRequest } from '../http-proxy/read-request.ts';
-import type { UpstreamTarget } from '../upstream/target.ts';
+import type {
+  AdmissionStep,
+  EditableModelCall,
+  ModelVariant,
+  PendingCall,
+  Verdict,
+} from '../call/admission-step.ts';
+import type { CallRequest } from '../call/call-request.ts';
+import type { Governor } from '../call/governor.ts';
 
-/** A request with its one call, ready to be decided. */
-export type ModelAttempt = { readonly read: ReadRequest; readonly metered: MeteredRequest };
+/** The call for a cheaper model that a budget offers. */
+type Offered = ModelVariant & { readonly offer: ModelOffer };
 
-/** An attempt with a cheaper model that a budget offers. */
-type Offered = ModelAttempt & { readonly offer: ModelOffer; readonly target: UpstreamTarget };
-
-/** `isChanged` is true if the attempt differs from the client's request. */
-type Decide = (attempt: ModelAttempt, isChanged: boolean) => void;
-
-type Context = Pick<ProxyContext, 'governor' | 'prices'>;
-
-/**
- * Calls `decide` with the request for the model that applies now. If the decision shows that another model applies,
- * calls `decide` again; the replaced decision is neither recorded nor charged. Afterwards `request` has the target and
- * headers of the last attempt.
- */
-export function chooseModel(
-  context: Context,
-  request: ProxiedRequest,
-  own: ModelAttempt,
-  decide: Decide,
-): void {
-  const { endpoint, decoded, facts } = own.read;
-  const body = decoded ?? facts.body;
-  const { call } = own.metered.request;
-  if (endpoint === undefined || body === undefined || call.kind !== 'LLM' || facts.isTiedToModel) {
-    decide(own, false);
-    return;
-  }
-  const asked = { model: call.model, target: request.target, endpoint, body };
-  new ModelChoice(context, request, { own, asked, decide }).start();
+export function cheaperModels(governor: Governor): AdmissionStep {
+  return {
+    begin: (admission) => {
+      if (!governor.active.policies.hasCheaperModels || admission.content.model === undefined)
+        return undefined;
+      let choice: ModelChoice | undefined;
+      const judge = (): Verdict | undefined => {
+        const { calls, content } = admission;
+        const [call] = calls;
+        if (call === choice?.call) return undefined;
+        const mayChange = call?.request.call.kind === 'LLM' && calls.length === 1;
+        choice = mayChange && content.model ? new ModelChoice(governor, call, content.model) : undefined;
+        return choice?.start();
+      };
+      const decided = (): void => {
+        choice = undefined;
+      };
+      return {
+        judge,
+        decided,
+        confirm: () => choice?.afterGrant(),
+        review: (_, denial) => choice?.insteadOf(denial),
+      };
+    },
+  };
 }
 
-type ModelChoiceOptions = {
-  readonly own: ModelAttempt;
-  readonly asked: ModelRequest;
-  readonly decide: Decide;
-};
-
-class ModelChoice implements ModelReview {
-  change: ModelChange | undefined;
-  readonly #context: Context;
-  readonly #request: ProxiedRequest;
-  readonly #options: ModelChoiceOptions;
+class ModelChoice {
+  readonly call: PendingCall;
+  readonly #governor: Governor;
+  readonly #model: EditableModelCall;
+  /** The call as the client has made it. */
+  readonly #own: CallRequest;
   /** The limits that match the original call. */
   #ownRules: readonly LimitRule[] = [];
   #offers: readonly ModelOffer[] = [];
   /** Undefined while the call has its original model. */
-  #taken: Offered | undefined;
-  #heldMs = 0;
+  #taken: ModelOffer | undefined;
 
-  constructor(context: Context, request: ProxiedRequest, options: ModelChoiceOptions) {
-    this.#context = context;
-    this.#request = request;
-    this.#options = options;
+  constructor(governor: Governor, call: PendingCall, model: EditableModelCall) {
+    this.call = call;
+    this.#governor = governor;
+    this.#model = model;
+    this.#own = call.request;
   }
 
-  start(): void {
-    const { own, asked } = this.#options;
-    const preview = this.#preview(own.metered.request);
+  start(): Verdict | undefined {
+    const preview = this.#preview(this.#own);
     const { chain } = preview;
     // Changing the model must not bypass a rule that forbids the call.
-    if (chain !== undefined && (preview.kind !== 'deny' || preview.denial.class !== 'FORBIDDEN')) {
-      this.#ownRules = chain.rules;
-      this.#offers = offersFor(asked.model, chain.rules, (at) =>
-        this.#context.governor.spentPercent(chain, at),
-      );
-    }
-    this.#decide(this.#findDue());
+    if (chain === undefined || (preview.kind === 'deny' && preview.denial.class === 'FORBIDDEN'))
+      return undefined;
+    this.#ownRules = chain.rules;
+    this.#offers = offersFor(this.#own.call.model, chain.rules, (at) =>
+      this.#governor.views.spentPercent(chain, at),
+    );
+    return this.#take(this.#findDue());
   }
 
-  hasOtherFor(denial: Denial): boolean {
-    return this.#find(offersInsteadOf(denial, this.#offers)) !== undefined;
+  insteadOf(denial: Denial): Verdict | undefined {
+    return this.#take(this.#find(offersInsteadOf(denial, this.#offers)));
   }
 
-  isReplaced(decision: FinalDecision, { heldMs }: Waited): boolean {
-    const next =
-      decision.kind === 'allow'
-        ? this.#recheck(decision)
-        : this.#find(offersInsteadOf(decision.denial, this.#offers));
-    if (next === undefined) return false;
-    if (decision.kind === 'allow') this.#context.governor.settle(decision.reservation, UNSENT);
-    this.#heldMs += heldMs;
-    this.#decide(next);
-    return true;
-  }
-
-  /**
-   * Checks the offers again after a grant, in which owners report the spend of budgets that this sidecar did not know.
-   */
-  #recheck({ chain, cap }: Extract<FinalDecision, { kind: 'allow' }>): Offered | undefined {
-    if (this.#offers.every(({ spentPercent }) => spentPercent !== undefined)) return undefined;
-    const cost = cap?.cost ?? (this.#taken ?? this.#options.own).metered.request.cost;
+  /** Checks the offers again: with a grant, owners report the spend of budgets that this sidecar did not know. */
+  afterGrant(): Verdict | undefined {
+    const [own] = this.call.reservations;
+    if (own === undefined || this.#offers.every(({ spentPercent }) => spentPercent !== undefined))
+      return undefined;
+    const { chain, cap } = own.decision;
+    const cost = cap?.cost ?? own.request.cost;
     this.#offers = this.#offers.map((offer) => {
       const { id, per } = offer.rule;
       const at = chain.rules.findIndex((rule) => rule.id === id);
       const isOtherBucket = at < 0 || (this.#taken !== undefined && per.includes('model'));
       if (offer.spentPercent !== undefined || isOtherBucket) return offer;
       const granted = cost[chain.chargeAt[at] as number] as number;
-      return { ...offer, spentPercent: this.#context.governor.spentPercent(chain, at, granted) };
+      return { ...offer, spentPercent: this.#governor.views.spentPercent(chain, at, granted) };
     });
-    return this.#findDue();
+    return this.#take(this.#findDue());
   }
 
   /** Finds the offer that applies now. An offer of a Shadow policy is only recorded, and changes nothing. */
@@ -134,43 +115,27 @@ class ModelChoice implements ModelReview {
     const enforced = this.#find(due.filter(({ rule }) => !rule.shadow));
     if (enforced !== undefined || this.#taken !== undefined) return enforced;
     const shadow = this.#find(due.filter(({ rule }) => rule.shadow));
-    this.change = shadow && this.#toChange(shadow.offer);
+    this.call.modelChange = shadow && this.#toChange(shadow.offer);
     return undefined;
   }
 
   #find(offers: readonly ModelOffer[]): Offered | undefined {
     for (const offer of offers) {
-      const offered = this.#toAttempt(offer);
-      if (offered !== undefined && !this.#isBarred(offered.metered.request)) return offered;
+      const variant = this.#toVariant(offer);
+      if (variant !== undefined && !this.#isBarred(variant.request)) return { ...variant, offer };
     }
     return undefined;
   }
 
-  /**
-   * Undefined unless the offered model can serve the call and is cheaper than the last one. So the attempts always end.
-   */
-  #toAttempt(offer: ModelOffer): Offered | undefined {
-    const { prices } = this.#context;
-    const { own, asked } = this.#options;
-    const [price, ownPrice, lastPrice] = [
-      offer.with,
-      asked.model,
-      this.#taken?.offer.with ?? asked.model,
-    ].map((model) => prices.of(model, { seller: this.#request.upstream.seller }));
+  /** Undefined unless the offered model can serve the call and is cheaper than the last one. So the changes end. */
+  #toVariant(offer: ModelOffer): ModelVariant | undefined {
+    const { call, cost } = this.#own;
+    const models = [offer.with, call.model, this.#taken?.with ?? call.model];
+    const [price, ownPrice, lastPrice] = models.map((model) => this.#model.priceOf(model));
     if (!price || !ownPrice || !lastPrice || !isCheaper(price, lastPrice)) return undefined;
-    const changed = forOtherModel(asked, this.#request.upstream, offer.with, price.maxOutputTokens);
-    if (changed === undefined) return undefined;
-    const { target, endpoint, facts, call } = changed;
-    const needs = {
-      inputTokens: own.metered.request.cost[STRICT + WITH_CACHE_READS.InputTokens] as number,
-      leastOutputTokens: facts.output?.least ?? 1,
-      tier: withTier(this.#request, call).tier,
-    };
-    if (!canTake(price, ownPrice, needs)) return undefined;
-    const read = { facts, endpoint };
-    const metered = this.#request.meter(call, read);
-    const request = { ...metered.request, call: { ...metered.request.call, path: target.path } };
-    return { offer, target, read, metered: { ...metered, request } };
+    const variant = this.#model.withModel(call.model, offer.with, price.maxOutputTokens);
+    const inputTokens = cost[STRICT + WITH_CACHE_READS.InputTokens] as number;
+    return variant && canTake(price, ownPrice, { ...variant, inputTokens }) ? variant : undefined;
   }
 
   /**
@@ -191,28 +156,27 @@ class ModelChoice implements ModelReview {
   }
 
   #preview(request: CallRequest): Preview {
-    return this.#context.governor.check({ ...request, callerHash: () => 0 });
+    return this.#governor.check({ ...request, callerHash: () => 0 });
   }
 
-  #decide(offered: Offered | undefined): void {
-    const { own, decide } = this.#options;
-    if (offered !== undefined) {
-      this.#taken = offered;
-      this.change = this.#toChange(offered.offer);
-      this.#request.changeModel(offered.offer.with, offered.target, forOtherBody(this.#request.headers));
-    }
-    const { read, metered } = offered ?? own;
-    const maxHoldMs = Math.max(0, metered.request.maxHoldMs - this.#heldMs);
-    const { personWaitMs: wholeMs } = metered.request;
-    const personWaitMs = wholeMs && Math.max(0, wholeMs - this.#heldMs);
-    const request = { ...metered.request, maxHoldMs, personWaitMs, review: this };
-    decide({ read, metered: { ...metered, request } }, offered !== undefined);
+  #take(offered: Offered | undefined): Verdict | undefined {
+    if (offered === undefined) return undefined;
+    offered.use();
+    this.#taken = offered.offer;
+    // The client's retry repeats its own request.
+    this.call.request = { ...offered.request, toRepeatable: this.#own.toRepeatable };
+    this.call.modelChange = this.#toChange(offered.offer);
+    return { kind: 'changed' };
   }
 
   #toChange({ with: to, rule, fromSpentPercent, spentPercent }: ModelOffer): ModelChange {
     return {
-      ...{ from: this.#options.asked.model, to, policy: policyLabel(policyOf(rule)), limit: rule.limit },
-      ...{ fromSpentPercent, isShadow: rule.shadow },
+      from: this.#own.call.model,
+      to,
+      policy: policyLabel(policyOf(rule)),
+      limit: rule.limit,
+      fromSpentPercent,
+      isShadow: rule.shadow,
       ...(spentPercent !== undefined && { spentPercent }),
     };
   }

@@ -1,5 +1,5 @@
-// Checks that the calls of one request fit their limits together. Each call keeps its reservation while the next one is
-// decided, so without this check they could deadlock.
+// The step that checks that the calls of one request fit their limits together. Each call keeps its reservation while
+// the next one is decided, so without this check they could deadlock.
 
 import { isAdded } from '../../core/adaptive/added-rules.ts';
 import type { Call } from '../../core/call/call.ts';
@@ -10,15 +10,10 @@ import { toViolation } from '../../core/decide/deny.ts';
 import type { Denial } from '../../core/denial/denial.ts';
 import { keyOf, keyText } from '../../core/key/key.ts';
 import type { LimitRule } from '../../core/policy/plan.ts';
+import type { AdmissionStep, PendingCall, Verdict } from '../call/admission-step.ts';
 import type { CallRequest } from '../call/call-request.ts';
 import { denial } from '../call/denials.ts';
 import type { Governor } from '../call/governor.ts';
-
-export type JointPlan =
-  /** Decide the calls in this order. */
-  | { readonly kind: 'decide'; readonly requests: readonly CallRequest[] }
-  /** Together the calls exceed a bucket's capacity. `call` is the first that uses the bucket. */
-  | { readonly kind: 'too-many'; readonly call: Call; readonly denial: Denial };
 
 /** A bucket of an enforced limit. `id` is the same for all calls that spend from it. */
 type Bucket = { readonly id: string; readonly rule: LimitRule };
@@ -26,7 +21,7 @@ type Bucket = { readonly id: string; readonly rule: LimitRule };
 /** The calls' total demand on one bucket. `call` is the first of them. `whyAlsoPlain` is that of one that adds to it. */
 type JointDemand = {
   readonly rule: LimitRule;
-  readonly call: Call;
+  readonly call: PendingCall;
   readonly units: number;
   readonly whyAlsoPlain: string | undefined;
 };
@@ -36,34 +31,49 @@ const COUNTED: ReadonlySet<Unit> = new Set(['Requests', 'ToolCalls', 'Concurrenc
 
 const ONE_AT_A_TIME = 'The request makes several calls at once: send them one at a time.';
 
-/** Charges nothing. If one call is forbidden, the calls are decided as they are, which gives the better reason. */
-export function planJointCalls(governor: Governor, requests: readonly CallRequest[]): JointPlan {
-  const previews = requests.map((request) => governor.check({ ...request, callerHash: () => 0 }));
-  if (previews.some((preview) => preview.kind === 'deny' && preview.denial.class === 'FORBIDDEN'))
-    return { kind: 'decide', requests };
+export function jointCalls(governor: Governor): AdmissionStep {
+  return {
+    begin: (admission) => {
+      if (admission.calls.length < 2) return undefined;
+      let planned: readonly PendingCall[] | undefined;
+      const judge = (): Verdict | undefined => {
+        if (planned === admission.calls) return undefined;
+        planned = admission.calls;
+        return planned.length < 2 ? undefined : plan(governor, planned);
+      };
+      return { judge };
+    },
+  };
+}
+
+/** Charges nothing. A forbidden call is denied first, which gives the better reason and asks no person in vain. */
+function plan(governor: Governor, calls: readonly PendingCall[]): Verdict | undefined {
   const demands = new Map<string, JointDemand>();
-  const planned = requests.map((given, at) => {
-    const buckets = bucketsOf(given.call, previews[at]?.chain?.rules ?? []);
-    const request = given.whyAlsoPlain ? withoutCharged(given, buckets, demands) : given;
-    for (const { id, rule } of buckets) {
-      const more = request.cost[chargeAtOf(rule)] ?? 0;
-      const { units = 0, call = request.call } = demands.get(id) ?? {};
-      demands.set(id, {
-        rule,
-        call,
-        units: units + more,
-        whyAlsoPlain: more > 0 ? given.whyAlsoPlain : undefined,
-      });
-    }
-    return request;
-  });
+  for (const pending of calls) {
+    const preview = governor.check({ ...pending.request, callerHash: () => 0 });
+    if (preview.kind === 'deny' && preview.denial.class === 'FORBIDDEN')
+      return { kind: 'deny', call: pending, denial: preview.denial };
+    addDemands(demands, pending, bucketsOf(pending.request.call, preview.chain?.rules ?? []));
+  }
   // An adaptive limit that has shrunk grows back, so waiting helps there.
   const excess = [...demands.values()].find(
     ({ rule, units }) => COUNTED.has(rule.unit) && units > rule.shape.capacity && !isAdded(rule.limit),
   );
-  return excess === undefined
-    ? { kind: 'decide', requests: planned }
-    : { kind: 'too-many', call: excess.call, denial: denyTooMany(excess) };
+  return excess && { kind: 'deny', call: excess.call, denial: denyTooMany(excess) };
+}
+
+function addDemands(
+  demands: Map<string, JointDemand>,
+  pending: PendingCall,
+  buckets: readonly Bucket[],
+): void {
+  const { whyAlsoPlain } = pending.request;
+  if (whyAlsoPlain) pending.request = withoutCharged(pending.request, buckets, demands);
+  for (const { id, rule } of buckets) {
+    const more = pending.request.cost[chargeAtOf(rule)] ?? 0;
+    const { units = 0, call = pending } = demands.get(id) ?? {};
+    demands.set(id, { rule, call, units: units + more, whyAlsoPlain: more > 0 ? whyAlsoPlain : undefined });
+  }
 }
 
 function denyTooMany({ rule, units, whyAlsoPlain }: JointDemand): Denial {

@@ -1,4 +1,4 @@
-// Collects stops from policies, this machine and the control plane, and applies them to a sidecar's governor.
+// Collects the stops from this machine and from the control plane, and makes them active in a sidecar.
 
 import { isDeepStrictEqual } from 'node:util';
 import type { Stop } from '../../core/policy/stop-rule.ts';
@@ -18,15 +18,14 @@ import type { Clock } from '../../runtime/clock.ts';
 import type { PrivateRoutes } from '../../runtime/health-server.ts';
 import type { Lifecycle } from '../../runtime/lifecycle.ts';
 import { Problem } from '../../runtime/problem.ts';
-import type { StopSource } from '../call/active-stops.ts';
-import type { Governor } from '../call/governor.ts';
+import type { ActiveRules, StopSource } from '../call/active-rules.ts';
 import { parseJson } from '../protocol/json/json.ts';
 import type { SidecarParts } from '../sidecar-parts.ts';
 import { replay, StopFile } from './stop-file.ts';
 
 type StopParts = Pick<
   SidecarParts,
-  'workload' | 'log' | 'stopFolder' | 'recordFolder' | 'stopChanged' | 'confirmation'
+  'workload' | 'log' | 'stopFolder' | 'recordFolder' | 'onEvent' | 'confirmation'
 >;
 
 /** Sends a quarantine to the control plane, if that is reachable. */
@@ -36,7 +35,7 @@ type Control = { quarantine(quarantine: Quarantine): void; toResume(flags: strin
 const MAX_QUARANTINES = 64;
 
 export class StopSources {
-  readonly #governor: Pick<Governor, 'applyStops'>;
+  readonly #active: Pick<ActiveRules, 'setStops'>;
   readonly #clock: Clock;
   readonly #parts: StopParts;
   readonly #control: Control | undefined;
@@ -48,10 +47,9 @@ export class StopSources {
   #inFile: readonly StopAct[] = [];
   /** This machine's stops, if lifting one needs the confirmation code. */
   #guarded: GuardedStops | undefined;
-  #changed: (() => void) | undefined;
 
-  constructor(governor: Pick<Governor, 'applyStops'>, clock: Clock, parts: StopParts, control?: Control) {
-    this.#governor = governor;
+  constructor(active: Pick<ActiveRules, 'setStops'>, clock: Clock, parts: StopParts, control?: Control) {
+    this.#active = active;
     this.#clock = clock;
     this.#parts = parts;
     this.#control = control;
@@ -77,7 +75,7 @@ export class StopSources {
     const act = toQuarantineAct(quarantine, this.#control && workload.tenant, this.#clock.wallMs());
     this.#quarantines = [...activeAt(this.#quarantines, act.atMs), act];
     this.#unconfirmed = [...activeAt(this.#unconfirmed, act.atMs), act];
-    this.set('runaways', this.#unconfirmed);
+    this.#active.setStops('runaways', this.#unconfirmed);
     if (this.#control !== undefined) this.#control.quarantine(quarantine);
     else if (recordFolder === undefined) this.#applyUnsaved(act);
     else
@@ -94,11 +92,6 @@ export class StopSources {
       this.#control?.toResume(`--namespace ${this.#parts.workload.tenant} ${flags}`) ??
       `flyball resume ${flags}`
     );
-  }
-
-  /** Sets the callback for changes of the governor's stops. */
-  onChange(changed: () => void): void {
-    this.#changed = changed;
   }
 
   /** Watches this machine's stop file. Resolves once its stops are active. */
@@ -193,28 +186,24 @@ export class StopSources {
     );
   }
 
-  /** Replaces all stops of one source. */
-  set(source: StopSource, stops: readonly Stop[]): void {
-    this.#governor.applyStops(source, stops);
-    this.#changed?.();
-  }
-
-  /** Like `set`, for stops from commands: also reports each change. Stops for other namespaces are ignored. */
+  /** Replaces all stops of one source, and reports each change. Stops for other namespaces are ignored. */
   setActs(source: StopSource, all: readonly StopAct[]): void {
-    const { workload, stopChanged } = this.#parts;
+    const { workload, onEvent } = this.#parts;
     const wallMs = this.#clock.wallMs();
     const before = activeAt(this.#acts.get(source) ?? [], wallMs);
     const now = activeAt(all, wallMs).filter(({ target }) =>
       matchesGlob(target.namespace ?? '*', workload.tenant),
     );
     this.#acts.set(source, now);
-    this.set(source, now);
+    this.#active.setStops(source, now);
     const find = (stops: readonly StopAct[], { target }: StopAct): StopAct | undefined =>
       stops.find((other) => isSameTarget(other.target, target));
     const isOwn = (stop: StopAct): boolean => find(this.#unconfirmed, stop) !== undefined;
-    for (const stop of before) if (find(now, stop) === undefined) stopChanged?.(stop, true);
+    for (const stop of before)
+      if (find(now, stop) === undefined) onEvent({ kind: 'stop-changed', stop, isLifted: true });
     for (const stop of now)
-      if (!isOwn(stop) && !isDeepStrictEqual(find(before, stop), stop)) stopChanged?.(stop, false);
+      if (!isOwn(stop) && !isDeepStrictEqual(find(before, stop), stop))
+        onEvent({ kind: 'stop-changed', stop, isLifted: false });
     this.#confirm((own) => find(now, own) !== undefined);
   }
 
@@ -224,6 +213,6 @@ export class StopSources {
   #confirm(isKept: (own: StopAct) => boolean): void {
     if (!this.#unconfirmed.some(isKept)) return;
     this.#unconfirmed = this.#unconfirmed.filter((own) => !isKept(own));
-    this.set('runaways', this.#unconfirmed);
+    this.#active.setStops('runaways', this.#unconfirmed);
   }
 }

@@ -3,6 +3,7 @@
 
 import { end, isOpen, type ResultHead, renew, type Task } from '../../core/task/task.ts';
 import type { StoredTask } from '../../core/task/task-store.ts';
+import type { DenialOf } from '../call/open-calls.ts';
 import { fieldValue } from '../http1/fields.ts';
 import type { Messages, ResponseWriter, WholeResponse } from '../http1/request-handler.ts';
 import { sendResponse } from '../response/send-response.ts';
@@ -88,8 +89,8 @@ export class RunningTask {
   }
 
   /** Fails the task if a stop has left its call without a response. */
-  interruptIfStopped(): void {
-    if (this.#call.isInterrupted) void this.abort({ state: 'failed', reason: 'INTERRUPTED' });
+  interrupt(denialOf: DenialOf): void {
+    if (this.#call.isInterrupted(denialOf)) void this.abort({ state: 'failed', reason: 'INTERRUPTED' });
   }
 
   /** See `TaskCall.drain`. */

@@ -4,6 +4,7 @@ import type { Denial } from '../../core/denial/denial.ts';
 import { executedOf } from '../../core/denial/deny-class.ts';
 import type { OpenState } from '../../core/task/task.ts';
 import type { Clock } from '../../runtime/clock.ts';
+import type { DenialOf } from '../call/open-calls.ts';
 import { IncomingBody } from '../http1/incoming-body.ts';
 import type { Messages } from '../http1/request-handler.ts';
 import { BufferedResponse, type MemoryBudget, type ResponseListener } from './buffered-response.ts';
@@ -65,8 +66,8 @@ export class TaskCall {
   /**
    * A stop matches the call, and its response is incomplete: it broke off, or is being resumed by ungoverned requests.
    */
-  get isInterrupted(): boolean {
-    return !this.#hasEnded && this.#response?.isWhole === false && this.#call?.stoppedBy !== undefined;
+  isInterrupted(denialOf: DenialOf): boolean {
+    return !this.#hasEnded && this.#response?.isWhole === false && this.#call?.sent.some(denialOf) === true;
   }
 
   start(): void {

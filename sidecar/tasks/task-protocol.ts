@@ -13,7 +13,7 @@ import type { Tasks } from './tasks.ts';
 
 export type IncomingCall = {
   readonly tasks: Tasks;
-  readonly governor: Pick<Governor, 'longRunningOf'>;
+  readonly governor: Pick<Governor, 'active'>;
   readonly messages: Messages;
   readonly target: UpstreamTarget;
 };

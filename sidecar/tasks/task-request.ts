@@ -1,7 +1,7 @@
 // A call whose caller understands tasks, whichever protocol it speaks.
 
+import type { Call } from '../../core/call/call.ts';
 import type { Denial } from '../../core/denial/denial.ts';
-import type { Stop } from '../../core/policy/stop-rule.ts';
 import type { Task, TaskEnding, TaskPlan } from '../../core/task/task.ts';
 import type { RequestHead } from '../http1/head.ts';
 import type { Messages, ResponseWriter, WholeResponse } from '../http1/request-handler.ts';
@@ -15,7 +15,7 @@ export type TaskOutcome = Omit<TaskEnding, 'result'> & { readonly response?: Who
 export type StartedCall = {
   readonly isHeld: boolean;
   readonly denial: Denial | undefined;
-  readonly stoppedBy: Stop | undefined;
+  readonly sent: readonly Call[];
 };
 
 /** Decides and forwards a request to the upstream that its caller named. */

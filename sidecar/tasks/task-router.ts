@@ -48,7 +48,7 @@ export class TaskRouter {
   /** Takes a request to a tool server. One that is not about a task goes to `startCall` as it came. */
   route(messages: Messages, target: UpstreamTarget, startCall: StartCall): void {
     const { tasks, governor } = this.#options;
-    this.#isOn ||= governor.hasLongRunning;
+    this.#isOn ||= governor.active.policies.toolPolicies.hasLongRunning;
     const call = { tasks, governor, messages, target };
     const toIntent = this.#isOn ? this.#protocol(call) : undefined;
     if (toIntent === undefined) {

@@ -18,6 +18,7 @@ import { toStatusMessage } from '../../core/task/task-text.ts';
 import type { Clock } from '../../runtime/clock.ts';
 import type { Log } from '../../runtime/log.ts';
 import { Problem } from '../../runtime/problem.ts';
+import type { DenialOf } from '../call/open-calls.ts';
 import type { Messages } from '../http1/request-handler.ts';
 import { sendResponse } from '../response/send-response.ts';
 import type { MemoryBudget } from './buffered-response.ts';
@@ -35,7 +36,7 @@ export type Submission = Pick<TaskPlan, 'caller' | 'upstream' | 'callback'> & {
 };
 
 /** A task that this process keeps open. */
-export type OpenTask = Pick<RunningTask, 'task' | 'unstoredEnd' | 'abort' | 'drain' | 'interruptIfStopped'>;
+export type OpenTask = Pick<RunningTask, 'task' | 'unstoredEnd' | 'abort' | 'drain' | 'interrupt'>;
 
 const MAX_OPEN = 1_000;
 const MAX_WATCHERS = 1_000;
@@ -172,8 +173,8 @@ export class Tasks {
   }
 
   /** Ends the running tasks that a stop matches. Call it after the proxy has answered or aborted their open calls. */
-  interruptStopped(): void {
-    for (const running of this.#running.values()) running.interruptIfStopped();
+  interrupt(denialOf: DenialOf): void {
+    for (const running of this.#running.values()) running.interrupt(denialOf);
   }
 
   /** Ends every task of this process, and tries once to store that. Never rejects. */

@@ -1,12 +1,7 @@
 // Applies extra amounts and resets at a sidecar that stores its own budgets, alone or shared with the user's other
 // runs.
 
-import {
-  type BudgetAct,
-  type BudgetDone,
-  type BudgetResult,
-  parseBudgetAct,
-} from '../../core/extra/budget-act.ts';
+import { type BudgetAct, type BudgetResult, parseBudgetAct } from '../../core/extra/budget-act.ts';
 import {
   type BudgetSearch,
   type FoundBudgets,
@@ -16,19 +11,20 @@ import {
 import type { PrivateRoutes } from '../../runtime/health-server.ts';
 import type { Log } from '../../runtime/log.ts';
 import type { Governor } from '../call/governor.ts';
+import type { OnEvent } from '../events.ts';
 import type { Metrics } from '../metrics.ts';
 import { parseJson } from '../protocol/json/json.ts';
 import { appendBudgetHistory } from './budget-history.ts';
 import type { PersistentUsage } from './persistent-usage.ts';
 
 export type OwnBudgetsOptions = {
-  readonly governor: Pick<Governor, 'changeBudget' | 'rules' | 'bucketNamesOf'>;
+  readonly governor: Pick<Governor, 'changeBudget' | 'views'>;
   readonly kept: Pick<PersistentUsage, 'folder' | 'spending'>;
   readonly metrics: Pick<Metrics, 'budgetActs'>;
   readonly log: Log;
   /** The user's state folder, which holds the history. Undefined: no history is written. */
   readonly recordFolder?: string | undefined;
-  budgetChanged?(act: BudgetAct, done: BudgetDone): void;
+  readonly onEvent: OnEvent;
 };
 
 /** Each act that is done is counted, reported and recorded. */
@@ -45,7 +41,7 @@ export class OwnBudgets {
     const result = governor.changeBudget(act);
     if (result.outcome !== 'done') return result;
     metrics.budgetActs.at({ act: act.kind }).add(1);
-    this.#options.budgetChanged?.(act, result);
+    this.#options.onEvent({ kind: 'budget-changed', act, done: result });
     try {
       if (recordFolder !== undefined) appendBudgetHistory(recordFolder, [{ act, result }]);
     } catch (error) {
@@ -78,9 +74,9 @@ export class OwnBudgets {
 
   find(search: BudgetSearch): FoundBudgets {
     const { governor, kept } = this.#options;
-    const rules = governor.rules.filter(({ shape, shared }) => shape.calendar !== undefined && !shared);
+    const rules = governor.views.rules.filter(({ shape, shared }) => shape.calendar !== undefined && !shared);
     // Other runs may have keys that this one has never seen.
-    const known = (id: string) => [...governor.bucketNamesOf(id), ...(kept.spending?.load() ?? [])];
+    const known = (id: string) => [...governor.views.bucketNamesOf(id), ...(kept.spending?.load() ?? [])];
     const ids = rules.map(({ id }) => id);
     return findBudgets(ids, known, search);
   }

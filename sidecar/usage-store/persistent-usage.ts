@@ -9,8 +9,9 @@ import type { Clock } from '../../runtime/clock.ts';
 import { warnOfLaterUse } from '../../runtime/clock-watch.ts';
 import type { ReadinessCheck } from '../../runtime/health-server.ts';
 import type { Lifecycle } from '../../runtime/lifecycle.ts';
-import type { Log, LogLevel } from '../../runtime/log.ts';
+import type { Log } from '../../runtime/log.ts';
 import { Problem, toProblem } from '../../runtime/problem.ts';
+import type { OnEvent } from '../events.ts';
 import type { Metrics } from '../metrics.ts';
 import { readLearned, writeLearned } from './learned-file.ts';
 import { SharedBudgets } from './shared-budgets.ts';
@@ -45,7 +46,7 @@ type Context = {
   readonly lifecycle: Lifecycle;
   readonly metrics: Metrics;
   readonly log: Log;
-  savingChanged?(sentence: string, level: LogLevel): void;
+  readonly onEvent: OnEvent;
 };
 
 const UNSAVED = 'usage cannot be saved, so budgets deny calls until it can';
@@ -53,14 +54,19 @@ const UNSAVED = 'usage cannot be saved, so budgets deny calls until it can';
 /** `place` is the process's own directory or the user's folder. Throws a Problem if an own directory cannot be used. */
 export function openPersistentUsage(
   place: string | BudgetFolder | undefined,
-  { clock, lifecycle, metrics, log, savingChanged }: Context,
+  { clock, lifecycle, metrics, log, onEvent }: Context,
 ): PersistentUsage {
   const observer: SaverObserver = {
     failed: (error, isFirst) => {
       metrics.useWriteFailures.at({}).add(1);
-      if (isFirst) savingChanged?.(`${UNSAVED}: ${toProblem(error).message}`, 'error');
+      if (isFirst)
+        onEvent({
+          kind: 'saving-changed',
+          sentence: `${UNSAVED}: ${toProblem(error).message}`,
+          level: 'error',
+        });
     },
-    recovered: () => savingChanged?.('usage is saved again', 'warn'),
+    recovered: () => onEvent({ kind: 'saving-changed', sentence: 'usage is saved again', level: 'warn' }),
   };
   const store = typeof place === 'string' ? openSqliteUseStore(place) : undefined;
   const saving = store && new UseSaver(store, observer);

@@ -56,13 +56,13 @@ function toSource(page: OwnPageParts): PageSource {
   return {
     history,
     state: async () => {
-      const { active } = governor.stops;
+      const active = governor.active.stops;
       // The history includes the agents of all of this user's runs, so the page also shows their stops.
       const ofOthers = replay(stops.machineActs).filter(
         ({ target }) => !active.some((own) => isSameTarget(own.target, target)),
       );
       return {
-        ...{ ...toAllLimits(governor), revision: governor.revision },
+        ...{ ...toAllLimits(governor.views), revision: governor.active.policies.revision },
         ...{ sidecars: { connected: 1, silent: 0, behind: 0 }, stops: [...active, ...ofOthers] },
         agents: page.activity(),
         approvals: (await keeper.list()).filter(({ state }) => state === 'open'),

@@ -110,8 +110,8 @@ export function createOwnViews(sources: ViewSources): OwnViews {
         service === OTHER_SERVICE ? [] : name,
       ),
     }),
-    limits: (query) => toLimitsView(governor, workload, query, namesOf(query.agent)),
-    standings: (query) => ownStandings(governor, workload, query, namesOf(query.agent)),
+    limits: (query) => toLimitsView(governor.views, workload, query, namesOf(query.agent)),
+    standings: (query) => ownStandings(governor.views, workload, query, namesOf(query.agent)),
     usage: (agent = workload.agent): UsageView => ({
       agent,
       pod: workload.pod,
@@ -135,9 +135,9 @@ function toTop(sources: ViewSources, atMs: number): TopView {
   return {
     flyball: version,
     namespace: workload.tenant,
-    revision: governor.revision,
+    revision: governor.active.policies.revision,
     atMs,
-    ...toAllLimits(governor),
+    ...toAllLimits(governor.views),
     agents: toAgentViews(usage(), openByAgent()).map((view) => ({
       ...view,
       ...sources.lastMinute(view.agent),

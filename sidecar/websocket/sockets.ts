@@ -80,7 +80,7 @@ export class Sockets implements SocketFrontEnd {
     if (request.kind !== 'responses') return voiceDenialOf(handshake);
     const declined = this.#declined.get(request.upstream);
     if (declined !== undefined && declined.untilMs > context.clock.nowMs()) return declined.denial;
-    return context.governor.stops.denialOf(caller.identify());
+    return context.governor.active.stopDenialOf(caller.identify());
   }
 
   #connect(handshake: Handshake): void {

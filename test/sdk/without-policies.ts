@@ -18,6 +18,7 @@ import { ToolMeter } from '../../sidecar/meter/tool-meter.ts';
 import { createMetrics } from '../../sidecar/metrics.ts';
 import { RecordStore } from '../../sidecar/model-tools/record-store.ts';
 import { OTHER_SERVICE, PROVIDERS } from '../../sidecar/protocol/providers.ts';
+import { ownLimits } from '../../sidecar/steps/limits.ts';
 import { openTasks } from '../../sidecar/tasks/open-tasks.ts';
 import { createUpstream } from '../../sidecar/upstream/upstream.ts';
 import { startPrices } from '../prices.ts';
@@ -44,6 +45,7 @@ export async function startProxy(dialect: string, url: URL, toolProtocols: reado
     ...openTasks(defaultSettings(), undefined, { clock, lifecycle, metrics, log: SILENT }),
     toolProtocols,
     governor,
+    steps: [ownLimits(governor)],
     clock,
     meter: createModelMeter(new Estimator(), prices),
     prices,

@@ -1,6 +1,6 @@
 // A real sidecar in front of a mock provider, both in this process and on free ports.
 
-import type { PolicySource } from '../../core/policy/policy-source.ts';
+import type { PolicyLoad, PolicySource } from '../../core/policy/policy-source.ts';
 import type { Warning } from '../../core/view/standing.ts';
 import { createProvider, type Provider, type ProviderOptions } from '../../examples/provider/provider.ts';
 import type { Log } from '../../runtime/log.ts';
@@ -16,8 +16,8 @@ import { defaultSettings, WORKLOAD } from './defaults.ts';
 export type GovernedOptions = {
   /** Policies as YAML documents, see `policyOf`; or where they come from; undefined for a sidecar with `settings.control`. */
   readonly policies: string | PolicySource | undefined;
-  /** The same callbacks as in the parts of a sidecar. */
-  readonly policiesChanged?: SidecarParts['policiesChanged'];
+  readonly policiesChanged?: (load: PolicyLoad, revision: number) => void;
+  readonly onEvent?: SidecarParts['onEvent'];
   /** In place of the usual ones. */
   readonly parts?: Partial<SidecarParts>;
   /** Logs nothing by default. */
@@ -83,9 +83,12 @@ export async function startGoverned(options: GovernedOptions): Promise<Governed>
         ['gemini', new URL(provider.geminiBaseUrl)],
         ...named,
       ]),
-      limitWarned: (warning) => warnings.push(warning),
-      runawayNoticed: (sentences) => runaways.push(sentences),
-      policiesChanged: options.policiesChanged ?? (() => undefined),
+      onEvent: (event) => {
+        if (event.kind === 'limit-warning') warnings.push(event.warning);
+        if (event.kind === 'runaway') runaways.push(event.sentences);
+        if (event.kind === 'policies-changed') options.policiesChanged?.(event.load, event.revision);
+        options.onEvent?.(event);
+      },
       ...options.parts,
     },
   ).catch(async (error: unknown) => {

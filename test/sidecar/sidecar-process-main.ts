@@ -26,8 +26,7 @@ const sidecar = await startSidecar(
     }),
     providers: PROVIDERS,
     upstreams: new Map(Object.entries(plan.upstreams).map(([name, url]) => [name, new URL(url)])),
-    policiesChanged: () => undefined,
-    limitWarned: () => undefined,
+    onEvent: () => undefined,
   },
 );
 

@@ -34,10 +34,10 @@ export class ReserveGrants {
   add(open: OpenRequest, decision: Extract<FinalDecision, { kind: 'allow' }>, nowMs: number): void {
     const { reservation, chain, cap } = decision;
     const shadow = decision.shadow && toSharedDenial(decision.shadow, chain.rules);
-    this.#decider.withhold(reservation, nowMs);
+    this.#decider.reservations.withhold(reservation, nowMs);
     open.isWithheld = true;
-    const limits = this.#decider
-      .standings(chain, nowMs)
+    const limits = this.#decider.standings
+      .ofChain(chain, nowMs)
       .map(({ rule, remaining }) => ({ rule: rule.id, remaining }));
     const given = { id: open.request.id, heldMs: heldMsOf(open, nowMs) };
     open.state = {
@@ -58,7 +58,7 @@ export class ReserveGrants {
   release(open: OpenRequest | undefined, nowMs: number): void {
     if (open?.isWithheld !== true || open.state.kind !== 'granted') return;
     open.isWithheld = false;
-    this.#decider.release(open.state.reservation, nowMs);
+    this.#decider.reservations.release(open.state.reservation, nowMs);
   }
 
   /** Frees the room of grants that have expired. */
@@ -70,7 +70,11 @@ export class ReserveGrants {
   /** Extends the reservation of a long call, counted from when its sidecar was last seen. */
   renew({ state }: OpenRequest, lastSeenMs: number, nowMs: number): void {
     if (state.kind === 'granted')
-      this.#decider.renew(state.reservation, lastSeenMs + RESERVATION_DEADLINE_MS - nowMs, nowMs);
+      this.#decider.reservations.renew(
+        state.reservation,
+        lastSeenMs + RESERVATION_DEADLINE_MS - nowMs,
+        nowMs,
+      );
   }
 
   /** Settles a request that has ended. If `used` is undefined, the call is charged as reserved. */
@@ -86,12 +90,12 @@ export class ReserveGrants {
   /** Returns the grants whose use is now saved, each once. `seqOf` gives the number of a sidecar's newest report. */
   takeSaved(seqOf: (sidecar: string) => number, nowMs: number): readonly OpenRequest[] {
     const isLongSave = this.#isSaving && (this.#due?.records.length ?? 0) > MANY_RECORDS;
-    if (!isLongSave) this.#due = this.#decider.dueUse(nowMs);
+    if (!isLongSave) this.#due = this.#decider.durable?.due(nowMs);
     const saved: OpenRequest[] = [];
     for (const open of this.#unsaved) {
       const { state } = open;
       if (state.kind !== 'granted') throw new Error('only what is granted waits to be saved');
-      if (this.#due !== undefined && this.#decider.isUnsaved(state.chain)) continue;
+      if (this.#due !== undefined && this.#decider.durable?.isUnsaved(state.chain.slots)) continue;
       this.#unsaved.delete(open);
       open.state = { ...state, answer: { ...state.answer, asOf: seqOf(open.sidecar) } };
       this.#inFlight.push({ open, untilMs: nowMs + GRANT_MEMORY_MS });
@@ -110,7 +114,7 @@ export class ReserveGrants {
   /** Call this after the write has succeeded. */
   useSaved(due: DueUse): void {
     this.#isSaving = false;
-    this.#decider.useSaved(due);
+    this.#decider.durable?.written(due);
   }
 
   /** Call this after the write has failed. Returns the waiting grants that must end: all but those of running calls. */

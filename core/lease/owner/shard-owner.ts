@@ -240,7 +240,7 @@ export class ShardOwner {
 
   /** Does the work that is due. Call it at `nextWakeMs`. */
   wake(nowMs: number, wallMs: number): void {
-    const isNewPeriod = wallMs >= this.#decider.nextResetWallMs;
+    const isNewPeriod = wallMs >= this.#decider.wallClock.nextResetWallMs;
     this.#decider.setWallClock(nowMs, wallMs);
     this.#wokenAtMs = nowMs;
     if (isNewPeriod) this.#sweepShares(nowMs);
@@ -304,14 +304,14 @@ export class ShardOwner {
 
   /** The exact use of slow limits and budgets, to save when the ownership ends gracefully. */
   exactUse(nowMs: number): DueUse | undefined {
-    return this.#decider.exactUse(nowMs);
+    return this.#decider.durable?.exact(nowMs);
   }
 
   /** The use of all other buckets, for the next owner only. Undefined while this owner does not know all of it. */
   handover(nowMs: number): readonly UseRecord[] | undefined {
     return nowMs < this.#takeover.knowsAllFromMs
       ? undefined
-      : [...this.#decider.exactFastUse(nowMs), ...this.#takeover.unclaimed(nowMs)];
+      : [...(this.#decider.durable?.exactOfFast(nowMs) ?? []), ...this.#takeover.unclaimed(nowMs)];
   }
 
   #takeShares(sidecar: string, report: SidecarReport, nowMs: number): void {
@@ -365,7 +365,8 @@ export class ShardOwner {
   #answer(nowMs: number): void {
     const seqOf = (sidecar: string): number => this.#sessions.get(sidecar)?.seq ?? 0;
     const saved = this.#grants.takeSaved(seqOf, nowMs);
-    for (const session of this.#listeners) session.acknowledge((spent) => this.#decider.isUnsaved(spent));
+    for (const session of this.#listeners)
+      session.acknowledge((spent) => this.#decider.durable?.isUnsaved(spent.slots) === true);
     for (const { sidecar, state } of saved)
       if (state.kind === 'granted') this.#sessions.get(sidecar)?.answer(state.answer);
   }

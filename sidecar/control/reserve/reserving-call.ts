@@ -2,7 +2,7 @@
 // of the others are returned.
 
 import type { CostVector } from '../../../core/call/unit.ts';
-import { type DecideRequest, patientWaitMs } from '../../../core/chain/decide-request.ts';
+import { type DecideRequest, longestWaitMs } from '../../../core/chain/decide-request.ts';
 import { sumsOf } from '../../../core/decide/argument-sum.ts';
 import { denyOwnerless } from '../../../core/decide/deny.ts';
 import { UNSENT } from '../../../core/decide/settlement.ts';
@@ -62,7 +62,7 @@ export class ReservingCall implements SharedGrant {
     this.#undecided = options;
     this.#sinceMs = clock.nowMs();
     const maxWaitMs = parts.flatMap(({ rules }) =>
-      rules.map((rule) => (request.isPatient ? patientWaitMs(rule, request) : rule.maxWaitMs)),
+      rules.map((rule) => longestWaitMs(rule, request, request.isPatient === true)),
     );
     this.#holdMs = Math.min(request.maxHoldMs, Math.max(...maxWaitMs));
     this.#parts = parts.map((part) => this.#start(part));

@@ -13,15 +13,16 @@ import type {
   RateLimitService,
 } from '../../../proto/gen/envoy/service/ratelimit/v3/rls_pb.ts';
 import type { Handlers, Received } from '../../../wire/service-definition.ts';
+import { Admission } from '../../call/admission.ts';
+import type { AllowedCall } from '../../call/allowed-call.ts';
 import { holdBoundMs } from '../../call/deadline.ts';
 import { stopping } from '../../call/denials.ts';
 import type { CallerConnection } from '../../call/denied-callers.ts';
 import { deny, type RecordedDenial } from '../../call/deny.ts';
-import { type CallResult, PendingCall } from '../../call/pending-call.ts';
 import { http } from '../../protocol/http/protocol.ts';
 import { unreadCall } from '../call-request.ts';
 import type { LimitsContext } from '../limits-service.ts';
-import { type HeldRpc, repeatableOf } from '../reserve-call.ts';
+import { repeatableOf } from '../reserve-call.ts';
 import { type EnvoyCall, readEnvoyCall } from './envoy-call.ts';
 import { toAllowedResponse, toDeniedResponse } from './envoy-response.ts';
 
@@ -71,15 +72,13 @@ function callerOf({ agent, user }: Call): string {
 }
 
 /** One RPC, from its request to its response. */
-class RateLimitRpc implements HeldRpc {
-  place = 0;
+class RateLimitRpc {
   readonly #context: LimitsContext;
   readonly #due: DueReports;
   readonly #rpc: Rpc;
   readonly #connection: CallerConnection;
   readonly #reply: (response: RateLimitResponse) => void;
   #call: Call | undefined;
-  #pending: PendingCall | undefined;
 
   constructor(
     { context, due }: { readonly context: LimitsContext; readonly due: DueReports },
@@ -103,46 +102,29 @@ class RateLimitRpc implements HeldRpc {
     this.#call = read.wanted.call;
     this.#context.roster.take(this.#call.agent);
     if (read.kind !== 'request') this.#checkAndCharge(read);
-    else if (this.#context.isStopping()) this.#deny(stopping(this.#connection.id));
+    else if (this.#context.admissions.isDraining) this.#deny(stopping(this.#connection.id));
     else this.#decide(read);
   }
 
-  stop(): void {
-    this.#endHold();
-    const recorded = this.#pending?.stop(stopping(this.#connection.id));
-    if (recorded !== undefined) this.#sendDenial(recorded);
-  }
-
   #decide({ wanted, use }: EnvoyCall): void {
-    const { clock, held } = this.#context;
-    const timeoutMs = Number(this.#rpc.getDeadline()) - clock.wallMs();
+    const timeoutMs = Number(this.#rpc.getDeadline()) - this.#context.clock.wallMs();
     const toRepeatable = () => repeatableOf(wanted.call, this.#connection, undefined);
-    const pending = new PendingCall(
-      this.#context,
-      { ...wanted, toRepeatable, maxHoldMs: holdBoundMs(timeoutMs) },
-      (result) => this.#conclude(result, wanted.call, use),
-    );
-    this.#pending = pending;
-    pending.start();
-    if (!pending.isHeld) return;
-    held.add(this);
-    this.#rpc.on('cancelled', () => {
-      this.#endHold();
-      pending.abandon();
+    const admission = new Admission(this.#context);
+    admission.submit({
+      requests: [{ ...wanted, toRepeatable, maxHoldMs: holdBoundMs(timeoutMs) }],
+      decided: (result) => {
+        if (result.kind === 'denied') this.#sendDenial(result.recorded);
+        else for (const allowed of result.allowed) this.#allow(allowed, use);
+      },
     });
+    if (admission.isHeld) this.#rpc.on('cancelled', () => admission.abandon());
   }
 
-  #conclude(result: CallResult, call: Call, use: EnvoyCall['use']): void {
-    this.#endHold();
-    if (result.kind === 'denied') {
-      this.#sendDenial(result.recorded);
-      return;
-    }
+  #allow(allowed: AllowedCall, use: EnvoyCall['use']): void {
     const { governor } = this.#context;
-    const { allowed } = result;
     allowed.settle(use);
-    if (use.usage !== undefined) this.#due.expect(call);
-    this.#reply(toAllowedResponse(this.#descriptors, governor.standings(allowed.chain), allowed.id));
+    if (use.usage !== undefined) this.#due.expect(allowed.call);
+    this.#reply(toAllowedResponse(this.#descriptors, governor.views.standings(allowed.chain), allowed.id));
   }
 
   /**
@@ -150,9 +132,9 @@ class RateLimitRpc implements HeldRpc {
    * an estimate only if it would.
    */
   #checkAndCharge({ kind, wanted, use }: EnvoyCall): void {
-    const { governor } = this.#context;
+    const { governor, admissions } = this.#context;
     const request = { ...wanted, maxHoldMs: 0, callerHash: () => 0 };
-    const preview = governor.check(request);
+    const preview = admissions.preview(request);
     const hasTokens = use.usage !== undefined;
     const wasDue = kind !== 'check' && hasTokens && this.#due.take(wanted.call);
     const isReport = kind === 'report' || wasDue;
@@ -164,7 +146,7 @@ class RateLimitRpc implements HeldRpc {
     if (!isReport && hasTokens) this.#due.expect(wanted.call);
     if (kind !== 'check') this.#charge(request, use, preview.chain);
     if (preview.kind === 'deny') this.#sendDenial({ denial: preview.denial, decisionId: '' });
-    else this.#reply(toAllowedResponse(this.#descriptors, governor.standings(preview.chain)));
+    else this.#reply(toAllowedResponse(this.#descriptors, governor.views.standings(preview.chain)));
   }
 
   #charge(request: DecideRequest, use: EnvoyCall['use'], chain: Chain | undefined): void {
@@ -190,10 +172,6 @@ class RateLimitRpc implements HeldRpc {
       attempt: 1,
     });
     this.#reply(toDeniedResponse(this.#descriptors, denial, response));
-  }
-
-  #endHold(): void {
-    if (this.#context.held.has(this)) this.#context.held.remove(this);
   }
 
   get #descriptors(): number {

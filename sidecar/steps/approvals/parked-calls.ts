@@ -3,19 +3,14 @@
 import { randomUUID } from 'node:crypto';
 import type { ApprovalVerdict, Question } from '../../../core/approval/approval.ts';
 import { MAX_OPEN } from '../../../core/approval/approval-list.ts';
+import type { Clock } from '../../../runtime/clock.ts';
 import { type ApprovalService, subjectOf } from '../../../wire/approvals/approval-keeper.ts';
 
-/** The interval for checking stops, deadlines and answers. */
+/** The interval for looking up answers. */
 const POLL_MS = 250;
 
-export type ParkedCall = {
-  recheck(): void;
-  /**
-   * `verdict` is undefined if the keeper did not respond. `giveBack` returns a tool approval, which only this call
-   * gets.
-   */
-  receive(verdict: ApprovalVerdict | undefined, giveBack?: () => void): void;
-};
+/** `verdict` is undefined if the lookup failed. `giveBack` returns a tool approval, which only this call gets. */
+type ParkedCall = (verdict: ApprovalVerdict | undefined, giveBack?: () => void) => void;
 
 type Group = {
   /** The question of the newest call, because the period of a budget may have changed. */
@@ -28,7 +23,8 @@ type Group = {
 };
 
 export class ParkedCalls {
-  readonly #desk: ApprovalService;
+  readonly #service: ApprovalService;
+  readonly #clock: Clock;
   readonly #opened: (question: Question, id: string) => void;
   readonly #groups = new Map<string, Group>();
   /** The newest request ids for which `opened` was called. */
@@ -38,8 +34,9 @@ export class ParkedCalls {
   #timer: NodeJS.Timeout | undefined;
 
   /** `opened` is called once for each open approval request that a call here waits for. */
-  constructor(desk: ApprovalService, opened: (question: Question, id: string) => void) {
-    this.#desk = desk;
+  constructor(service: ApprovalService, clock: Clock, opened: (question: Question, id: string) => void) {
+    this.#service = service;
+    this.#clock = clock;
     this.#opened = opened;
   }
 
@@ -59,14 +56,13 @@ export class ParkedCalls {
     this.#groups.set(subject, group);
     group.question = question;
     group.calls.add(call);
-    this.#timer ??= setInterval(() => this.#recheck(), POLL_MS).unref();
+    this.#timer ??= setInterval(() => this.#poll(), POLL_MS).unref();
     if (known === undefined) void this.#consult(subject, group);
     return () => group.calls.delete(call);
   }
 
-  #recheck(): void {
+  #poll(): void {
     for (const [subject, group] of this.#groups) {
-      forEach(group.calls, (call) => call.recheck());
       if (group.isConsulting) continue;
       if (group.calls.size === 0) this.#groups.delete(subject);
       else void this.#consult(subject, group);
@@ -79,14 +75,16 @@ export class ParkedCalls {
   async #consult(subject: string, group: Group): Promise<void> {
     const { question, claim, calls } = group;
     group.isConsulting = true;
+    // The calls will ask again, about the new period.
+    const isOver = this.#clock.wallMs() >= (question.budget?.endMs ?? Number.POSITIVE_INFINITY);
     const verdict = await this.#givingBack
-      .then(() => this.#desk.consult(question, claim))
+      .then(() => (isOver ? undefined : this.#service.consult(question, claim)))
       .catch(() => undefined);
     group.isConsulting = false;
     if (verdict?.kind === 'open') this.#announce(question, verdict.id);
     const isRaised = verdict?.kind === 'yes' && question.budget !== undefined;
     if (verdict?.kind === 'yes' && !isRaised) this.#handOver(group, verdict);
-    else forEach(calls, (call) => call.receive(verdict));
+    else tellAll(group, verdict);
     // After a budget approval, its calls may be parked again at once. Keeping the group prevents a busy loop of
     // lookups.
     if (calls.size === 0 && !isRaised) this.#groups.delete(subject);
@@ -97,12 +95,12 @@ export class ParkedCalls {
     group.claim = randomUUID();
     // If this fails, the person is asked again.
     const giveBack = (): void => {
-      const given = this.#desk.giveBack(question.namespace, claim).catch(() => undefined);
+      const given = this.#service.giveBack(question.namespace, claim).catch(() => undefined);
       this.#givingBack = this.#givingBack.then(() => given);
     };
     const [first] = calls;
     if (first === undefined) giveBack();
-    else first.receive(yes, giveBack);
+    else first(yes, giveBack);
   }
 
   #announce(question: Question, id: string): void {
@@ -114,7 +112,7 @@ export class ParkedCalls {
   }
 }
 
-/** Visits each call once, even if calls leave and are added again meanwhile. */
-function forEach(calls: ReadonlySet<ParkedCall>, visit: (call: ParkedCall) => void): void {
-  for (const call of [...calls]) if (calls.has(call)) visit(call);
+/** Calls may leave and join the group meanwhile. */
+function tellAll({ calls }: Group, verdict: ApprovalVerdict | undefined): void {
+  for (const call of [...calls]) if (calls.has(call)) call(verdict);
 }

@@ -13,8 +13,9 @@ import { toCreepSentences, toFinding, toNote, toSentences } from '../../../core/
 import { denyStopped } from '../../../core/stop/stop.ts';
 import type { Clock } from '../../../runtime/clock.ts';
 import { retryAfterMs } from '../../adaptive/target-answer.ts';
-import type { Governor } from '../../call/governor.ts';
+import type { ActiveRules } from '../../call/active-rules.ts';
 import type { HoldCause } from '../../call/waited.ts';
+import type { OnEvent } from '../../events.ts';
 import type { Fields } from '../../http1/fields.ts';
 import type { Metrics } from '../../metrics.ts';
 import { toPlainName } from '../../protocol/tool-calls/notice.ts';
@@ -23,10 +24,9 @@ import type { StopSources } from '../../stops/stop-sources.ts';
 export type WatchParts = {
   readonly clock: Clock;
   readonly metrics: Pick<Metrics, 'runawayCalls' | 'creeps'>;
-  readonly governor: Pick<Governor, 'stops'>;
+  readonly active: ActiveRules;
   readonly stops: Pick<StopSources, 'mayQuarantine' | 'quarantine' | 'toResume'>;
-  /** Receives the message for people. */
-  readonly noticed: ((sentences: string) => void) | undefined;
+  readonly onEvent: OnEvent;
   /** Receives reports for notices. Quarantined runaways are left out, because their stop already causes a notice. */
   readonly reported: ((report: RunawayReport) => void) | undefined;
 };
@@ -43,10 +43,9 @@ export type Treatment =
   | { readonly kind: 'deny'; readonly denial: Denial };
 
 export class RunawayWatch {
-  /** One function per held call, which releases it. */
-  readonly held = new Set<() => void>();
+  /** One entry for each held call. */
+  readonly held = new Set<object>();
   readonly ladder = new Ladder();
-  #plan: AnomalyPlan | undefined;
   readonly #parts: WatchParts;
   readonly #rules = new RunawayRules();
   readonly #creeps = new CreepWatch();
@@ -57,25 +56,19 @@ export class RunawayWatch {
 
   /** Undefined while no policy enables runaway detection. */
   get plan(): AnomalyPlan | undefined {
-    return this.#plan;
+    return this.#parts.active.policies.anomaly;
   }
 
-  /** Activates a plan. If the plan is not enforced, all held calls are released. */
-  apply(plan: AnomalyPlan | undefined): void {
-    this.#plan = plan;
-    if (!this.#isEnforced) for (const release of this.held) release();
+  /** True if runaways are held and denied, not only reported. */
+  get isEnforced(): boolean {
+    return this.plan !== undefined && this.plan.action !== 'Alert';
   }
 
-  get #isEnforced(): boolean {
-    return this.#plan !== undefined && this.#plan.action !== 'Alert';
-  }
-
-  /** The denial of a call that matches a quarantine or any other stop. */
+  /** The denial of a call that matches a quarantine. */
   stopOf(call: Call, seen: HashedCall): Denial | undefined {
-    const { stops } = this.#parts.governor;
-    if (stops.active.length === 0) return undefined;
-    const stop = stops.find(call, this.#isEnforced ? this.#rules.subjectsOf(seen).map(toRunawayId) : []);
-    return stop && denyStopped(stop, 'STOPPED');
+    const { active } = this.#parts;
+    if (active.stops.length === 0 || !this.isEnforced) return undefined;
+    return active.stopDenialOf(call, this.#rules.subjectsOf(seen).map(toRunawayId));
   }
 
   /** Counts a call and returns its treatment; undefined if it proceeds unchanged. For `tool`, see `toNote`. */
@@ -83,8 +76,6 @@ export class RunawayWatch {
     const { plan } = this;
     const { clock, stops } = this.#parts;
     if (plan === undefined) return undefined;
-    const denial = this.stopOf(call, seen);
-    if (denial !== undefined) return { kind: 'deny', denial };
     const verdict = this.#rules.judge(
       seen,
       clock.nowMs(),
@@ -110,7 +101,7 @@ export class RunawayWatch {
   }
 
   /**
-   * Counts a call of any kind on the ladder. Undefined if it proceeds at once, including a call that a stop will deny.
+   * Counts a call of any kind on the ladder. Undefined if it proceeds at once.
    */
   judgeRepeat(
     call: Call,
@@ -118,29 +109,27 @@ export class RunawayWatch {
     longestMs: number,
   ): { readonly denial: Denial } | { readonly forMs: number; readonly cause: HoldCause } | undefined {
     const { plan, ladder } = this;
-    const { clock, governor } = this.#parts;
-    const nowMs = clock.nowMs();
-    if (plan === undefined || ladder.isIdle(nowMs) || governor.stops.find(call) !== undefined)
-      return undefined;
-    const verdict = ladder.judge(toHash(), nowMs, longestMs, this.#isEnforced);
+    const nowMs = this.#parts.clock.nowMs();
+    if (plan === undefined || ladder.isIdle(nowMs)) return undefined;
+    const verdict = ladder.judge(toHash(), nowMs, longestMs, this.isEnforced);
     if (verdict === undefined) return undefined;
     const { act, forMs } = verdict;
     const cause = { policy: plan.policy, detail: this.#report(call, verdict, plan) };
-    if (!this.#isEnforced) return undefined;
+    if (!this.isEnforced) return undefined;
     return act === 'hold' ? { forMs, cause } : { denial: denyFor('LOOPING', forMs, cause) };
   }
 
   /** Counts an allowed call of any kind to detect low and slow use. That is only reported, never enforced. */
   allowed(call: Call): void {
     const { plan } = this;
-    const { clock, metrics, noticed, reported } = this.#parts;
+    const { clock, metrics, onEvent, reported } = this.#parts;
     const creep = plan && this.#creeps.count(call, clock.nowMs());
     if (plan === undefined || creep === undefined) return;
     const { kind, upstream } = call;
     metrics.creeps.at({ policy: policyLabel(plan.policy), upstream, kind }).add(1);
     const target = `the ${kind === 'LLM' ? 'model' : 'tool'} ${toPlainName(targetOf(call))} at ${toPlainName(upstream)}`;
     const sentences = toCreepSentences(creep, target);
-    noticed?.(sentences);
+    onEvent({ kind: 'runaway', sentences });
     reported?.({ rule: 'creep', agent: '', sentences });
   }
 
@@ -158,7 +147,7 @@ export class RunawayWatch {
 
   /** Counts and reports a verdict. Returns the message for people, or '' for a note. */
   #report({ agent }: Call, verdict: RunawayVerdict, { action, policy }: AnomalyPlan): string {
-    const { metrics, clock, stops, noticed, reported } = this.#parts;
+    const { metrics, clock, stops, onEvent, reported } = this.#parts;
     const { rule, act } = verdict;
     metrics.runawayCalls.at({ policy: policyLabel(policy), action, rule, act }).add(1);
     if (act === 'note') return '';
@@ -171,7 +160,7 @@ export class RunawayWatch {
     });
     if (!verdict.isFirst) return sentences;
     const named = rule === 'hammering' ? `${agent}: ${sentences}` : sentences;
-    noticed?.(named);
+    onEvent({ kind: 'runaway', sentences: named });
     if (act !== 'stop') reported?.({ rule, agent, sentences: named });
     return sentences;
   }

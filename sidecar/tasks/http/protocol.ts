@@ -27,14 +27,16 @@ export const httpTasks: TaskProtocol = ({ tasks, governor, messages: { request }
   const { isAsync, waitMs, others } = parsePrefer(fieldValue(request.fields, 'prefer'));
   if ((!isAsync && waitMs === undefined) || target.isAbsolute) return undefined;
   const names = toolNamesOf(target.path) ?? [];
-  const terms = governor.longRunningOf(names);
+  const terms = governor.active.policies.toolPolicies.longRunningOf(names);
   if (terms === undefined) return undefined;
   const key = fieldValue(request.fields, 'idempotency-key')?.replace(/^"(.*)"$/, '$1');
   const toRequest = (body: Buffer | undefined): TaskRequest => {
     if (body === undefined) throw new Problem('TOO_LARGE', TOO_LARGE);
     return {
       // The other segments of its path may be arguments.
-      tool: cleanId(names.find((name) => governor.longRunningOf([name]) !== undefined)),
+      tool: cleanId(
+        names.find((name) => governor.active.policies.toolPolicies.longRunningOf([name]) !== undefined),
+      ),
       ttlMs: terms.resultTtlMs,
       waitMs: waitMs ?? terms.afterMs,
       head: toCallHead(request, others),

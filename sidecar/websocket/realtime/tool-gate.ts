@@ -41,7 +41,7 @@ export class ToolGate {
   /** Passes an event of the upstream on to the agent, now or later. */
   pass(type: string, message: Message): void {
     const socket = this.#socket;
-    const isGuarded = socket.context.governor.seesModelTools || this.#waiting.length > 0;
+    const isGuarded = socket.context.governor.active.seesModelTools || this.#waiting.length > 0;
     if (isGuarded && MAY_HAVE_CALL.test(type)) this.#read(type, mapOf(parseJson(message.data)));
     if (this.#calls.size === 0) {
       if (type === 'response.done') this.#askedAgain = 0;
@@ -74,27 +74,26 @@ export class ToolGate {
       this.#isCompleted = response.status === 'completed';
   }
 
-  /** Decides the calls one after the other. Later events of the upstream wait. */
+  /** Decides the calls. Later events of the upstream wait. */
   #decide(): void {
     const { context, caller, upstream } = this.#socket;
     const decisions = new ToolDecisions(context, caller.toModelCaller({ ...NO_FACTS, model: this.#model }));
-    const undecided = [...this.#calls.values()];
-    const results = new Map<unknown, JsonObject>();
-    const next = (): void => {
-      const item = undecided.shift();
-      if (!this.#socket.agent.isOpen) return;
-      if (item === undefined) this.#release(results);
-      else
-        decisions.decide(toCall(item, 0), (denied) => {
-          if (denied !== undefined)
-            results.set(item.id, toResult(item, toErrorText(textOf(item.name), denied.denial)));
-          // Deferred, because the governor may be waking other calls.
-          queueMicrotask(next);
-        });
-    };
+    const items = [...this.#calls.values()];
     this.#decisions = decisions;
     upstream.hold(this);
-    next();
+    decisions.decide(
+      items.map((item) => toCall(item, 0)),
+      (denials) => {
+        const results = new Map<unknown, JsonObject>();
+        for (const [at, item] of items.entries()) {
+          const denial = denials[at]?.denial;
+          if (denial !== undefined)
+            results.set(item.id, toResult(item, toErrorText(textOf(item.name), denial)));
+        }
+        // Deferred, because the governor may be waking other calls.
+        queueMicrotask(() => this.#socket.agent.isOpen && this.#release(results));
+      },
+    );
   }
 
   /** `results` has the error result of each denied call, by the id of its item. */

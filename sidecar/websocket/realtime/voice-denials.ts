@@ -19,7 +19,7 @@ const TOOLS_UNGOVERNED = denial(
 
 /** Undefined unless tool calls that the sidecar cannot withhold would escape a rule. */
 export function toolDenialOf({ governor }: Handshake['context']): Denial | undefined {
-  return governor.seesModelTools && governor.enforcesTools ? TOOLS_UNGOVERNED : undefined;
+  return governor.active.seesModelTools && governor.active.enforcesTools ? TOOLS_UNGOVERNED : undefined;
 }
 
 /** Why this call would be denied now. Charges nothing. */
@@ -27,7 +27,7 @@ export function previewDenialOf(
   socket: Pick<Handshake, 'context' | 'caller'>,
   call: RealtimeCall,
 ): Denial | undefined {
-  const preview = socket.context.governor.check({ ...call.toRequest(socket), callerHash: () => 0 });
+  const preview = socket.context.admissions.preview({ ...call.toRequest(socket), callerHash: () => 0 });
   return preview.kind === 'deny' ? preview.denial : undefined;
 }
 

@@ -30,8 +30,8 @@ function start(rule = RULE): void {
 }
 
 function save(): void {
-  const due = decider.dueUse(nowMs);
-  if (due !== undefined && disk.save(due)) decider.useSaved(due);
+  const due = decider.durable?.due(nowMs);
+  if (due !== undefined && disk.save(due)) decider.durable?.written(due);
 }
 
 /** With a sweep after a second, and one at the end. */

@@ -165,7 +165,7 @@ describe('a budget with a pace', () => {
   it('shows percentages of the whole budget', () => {
     const process = new Process(pacedOf());
     const decision = process.open(600);
-    const standings = decision.kind === 'allow' ? process.decider.standings(decision.chain, 0) : [];
+    const standings = decision.kind === 'allow' ? process.decider.standings.ofChain(decision.chain, 0) : [];
     expect(standings).toMatchObject([{ usedPercent: 10, remaining: 5_400 }]);
   });
 
@@ -178,7 +178,7 @@ describe('a budget with a pace', () => {
     const { headStartPercent: _, ...unpaced } = pacedOf();
     const before = new Process(unpaced);
     before.spend(2_000);
-    const after = new Process(pacedOf(), 10 * MINUTE_MS, before.decider.exactUse(0)?.records);
+    const after = new Process(pacedOf(), 10 * MINUTE_MS, before.decider.durable?.exact(0)?.records);
     expect(after.denialOf(100).waitMs).toBe(5 * MINUTE_MS);
   });
 });

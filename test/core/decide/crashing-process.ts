@@ -82,7 +82,7 @@ export class CrashingProcess {
       this.#nowMs,
     );
     if (decision.kind !== 'allow') return false;
-    if (!this.#save() && this.#decider.isBudgetUnsaved(decision.chain)) {
+    if (!this.#save() && this.#decider.durable?.isBudgetUnsaved(decision.chain.slots)) {
       this.#decider.settle(decision.reservation, amounts({}), this.#nowMs);
       return false;
     }
@@ -121,7 +121,7 @@ export class CrashingProcess {
   stop(): { readonly before: Map<string, Standing>; readonly after: Map<string, Standing> } {
     while (this.#open.length > 0) this.settle(0, 1);
     const before = this.standings();
-    const exact = this.#decider.exactUse(this.#nowMs);
+    const exact = this.#decider.durable?.exact(this.#nowMs);
     if (exact !== undefined) this.disk.save(exact);
     this.#restart();
     return { before, after: this.standings() };
@@ -154,10 +154,10 @@ export class CrashingProcess {
   }
 
   #save(): boolean {
-    const due = this.#decider.dueUse(this.#nowMs);
+    const due = this.#decider.durable?.due(this.#nowMs);
     if (due === undefined) return true;
     if (!this.disk.save(due)) return false;
-    this.#decider.useSaved(due);
+    this.#decider.durable?.written(due);
     return true;
   }
 

@@ -181,8 +181,8 @@ describe('a reservation', () => {
     const [short, long, plain] = [1, 2, 3].map(
       (hash) => allowedOf(decider.decide(tokenRequest(0, hash, slot), 0)).reservation,
     );
-    expect(decider.renew(short ?? -1, 2_000, 0)).toBe(true);
-    expect(decider.renew(long ?? -1, 2 * RESERVATION_DEADLINE_MS, 0)).toBe(true);
+    expect(decider.reservations.renew(short ?? -1, 2_000, 0)).toBe(true);
+    expect(decider.reservations.renew(long ?? -1, 2 * RESERVATION_DEADLINE_MS, 0)).toBe(true);
     const openAt = (nowMs: number): number => {
       decider.sweep(nowMs);
       return decider.counts.reservations;
@@ -190,7 +190,7 @@ describe('a reservation', () => {
     expect([1_999, 2_000, RESERVATION_DEADLINE_MS, 2 * RESERVATION_DEADLINE_MS].map(openAt)).toEqual([
       3, 2, 1, 0,
     ]);
-    expect([short, long, plain].map((one) => decider.renew(one ?? -1, 1_000, 0))).toEqual([
+    expect([short, long, plain].map((one) => decider.reservations.renew(one ?? -1, 1_000, 0))).toEqual([
       false,
       false,
       false,

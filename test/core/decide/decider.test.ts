@@ -205,7 +205,7 @@ describe('standings', () => {
   it('say what is left, how much is used and when it is full again', () => {
     const decider = createDecider([rule]);
     const decision = allowedOf(decider.decide(tokenRequest(4, 0), 0));
-    expect(decider.standings(decision.chain, 6_000)).toEqual([
+    expect(decider.standings.ofChain(decision.chain, 6_000)).toEqual([
       { rule, remaining: 7, usedPercent: 30, resetMs: 18_000 },
     ]);
     decider.settle(decision.reservation, amounts({ TotalTokens: 16 }), 6_000);
@@ -227,7 +227,7 @@ describe('standings', () => {
       createRule({ limit: 'tight', unit: 'TotalTokens', shape: MINUTE }),
     ]);
     const decision = allowedOf(decider.decide(tokenRequest(5, 0), 0));
-    expect(decider.tightest(decision.chain, 0)).toMatchObject({
+    expect(decider.standings.tightest(decision.chain, 0)).toMatchObject({
       at: 1,
       standing: { remaining: 5, usedPercent: 50 },
     });
@@ -238,7 +238,7 @@ describe('standings', () => {
     const warned = (amount: number, nowMs: number, user: string): number[] => {
       const asked = tokenRequest(amount, 0, { call: createCall({ user }) });
       const decision = allowedOf(decider.decide(asked, nowMs));
-      const bands = decider.warnings(decision.chain, nowMs).map(({ band }) => band);
+      const bands = decider.standings.warnings(decision.chain, nowMs).map(({ band }) => band);
       decider.settle(decision.reservation, undefined, nowMs);
       return bands;
     };

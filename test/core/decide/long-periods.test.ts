@@ -50,7 +50,7 @@ function start(rule: LimitRule, startMs: number, saved: readonly UseRecord[] = [
       ),
     /** What it does not write again stays as it was saved. */
     save: (wallMs: number): readonly UseRecord[] => {
-      const { records = [], forgotten = [] } = decider.exactUse(at(wallMs)) ?? {};
+      const { records = [], forgotten = [] } = decider.durable?.exact(at(wallMs)) ?? {};
       return records.length + forgotten.length > 0 ? records : saved;
     },
   };

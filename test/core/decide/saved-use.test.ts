@@ -127,9 +127,9 @@ describe('use that persists across restarts', () => {
       });
     decider.apply({ revision: 1, rules: [ruleWith(100)], tools: [] }, 0);
     expect(decider.decide(ALL_OF_100, 0).kind).toBe('allow');
-    expect(decider.dueUse(0)).toBeUndefined();
+    expect(decider.durable?.due(0)).toBeUndefined();
     decider.apply({ revision: 2, rules: [ruleWith(1_000)], tools: [] }, 0);
-    expect(decider.dueUse(0)?.records).toMatchObject([{ ruleId: 'r', used: 108 }]);
+    expect(decider.durable?.due(0)?.records).toMatchObject([{ ruleId: 'r', used: 108 }]);
   });
 
   it.each([
@@ -140,7 +140,7 @@ describe('use that persists across restarts', () => {
     const limitTo = (decider: Decider, capacity: number): number => {
       const rule = ruleOf('day', { capacity, limit: capacity, windowMs: 24 * HOUR_MS });
       decider.apply({ revision: 1, rules: [rule], tools: [] }, 0);
-      disk.save(decider.dueUse(0) ?? { forgotten: [], records: [], slots: [] });
+      disk.save(decider.durable?.due(0) ?? { forgotten: [], records: [], slots: [] });
       return [...decider.standingsByKey(rule, 0)][0]?.standing.remaining ?? capacity;
     };
     const first = new Decider(BOUNDS, { saved: [] });
@@ -158,10 +158,10 @@ describe('use that persists across restarts', () => {
     const ruleWith = (limit: number): LimitRule => ruleOf('r', { capacity: 1_000, limit, windowMs: HOUR_MS });
     decider.apply({ revision: 1, rules: [ruleWith(1)], tools: [] }, 0);
     decider.decide(ALL_OF_100, 0);
-    decider.useSaved(decider.dueUse(0) as DueUse);
-    expect(decider.dueUse(0)).toBeUndefined();
+    decider.durable?.written(decider.durable?.due(0) as DueUse);
+    expect(decider.durable?.due(0)).toBeUndefined();
     decider.apply({ revision: 2, rules: [ruleWith(500)], tools: [] }, HOUR_MS);
-    expect(decider.dueUse(HOUR_MS)?.records).toMatchObject([{ used: 107 }]);
+    expect(decider.durable?.due(HOUR_MS)?.records).toMatchObject([{ used: 107 }]);
   });
 
   it('is saved once for many calls', () => {
@@ -193,7 +193,7 @@ describe('use that persists across restarts', () => {
     };
     const first = start(8 * HOUR_MS);
     expect(first.decide(ALL_OF_100, 0).kind).toBe('allow');
-    disk.save(first.dueUse(0) as DueUse);
+    disk.save(first.durable?.due(0) as DueUse);
     const second = start(7 * HOUR_MS);
     expect(second.decide(ALL_OF_100, 0).kind).toBe('deny');
     second.setWallClock(HOUR_MS, 8 * HOUR_MS);
@@ -216,7 +216,7 @@ describe('use that persists across restarts', () => {
     };
     const first = start('UTC', []);
     expect(first.decide(ALL_OF_100, 0).kind).toBe('allow');
-    const second = start(timeZone, first.exactUse(0)?.records ?? []);
+    const second = start(timeZone, first.durable?.exact(0)?.records ?? []);
     expect(second.decide(ALL_OF_100, 0).kind).toBe('deny');
     second.setWallClock(HOUR_MS, wallMs + HOUR_MS);
     expect(second.decide(ALL_OF_100, HOUR_MS).kind).toBe('deny');
@@ -239,9 +239,9 @@ describe('use that persists across restarts', () => {
       decider.decide({ ...ALL_OF_100, call: createCall({ agentListed }) }, 0).kind;
     const first = start([]);
     expect(ask(first, wasListed)).toBe('allow');
-    const second = start(first.exactUse(0)?.records ?? []);
+    const second = start(first.durable?.exact(0)?.records ?? []);
     expect(ask(second, !wasListed)).toBe('deny');
-    const third = start(second.exactUse(0)?.records ?? []);
+    const third = start(second.durable?.exact(0)?.records ?? []);
     expect([ask(third, wasListed), ask(third, !wasListed)]).toEqual(['deny', 'deny']);
     third.setWallClock(HOUR_MS, 8 * HOUR_MS);
     expect(ask(third, !wasListed)).toBe('allow');

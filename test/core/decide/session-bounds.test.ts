@@ -1,6 +1,7 @@
 import { expect, it } from 'vitest';
 import type { Call } from '../../../core/call/call.ts';
 import { REMEMBERED_SESSIONS, SessionBounds } from '../../../core/decide/session-bounds.ts';
+import type { SessionRule } from '../../../core/policy/plan.ts';
 import { createCall } from '../sample-rules.ts';
 import { planned } from './planned-sessions.ts';
 
@@ -8,11 +9,14 @@ const HOUR_MS = 3_600_000;
 
 function boundsOf(sessions: string) {
   const bounds = new SessionBounds();
-  const apply = (given: string): void => bounds.apply(planned(`{sessions: ${given}}`).sessions ?? []);
+  let rules: readonly SessionRule[] = [];
+  const apply = (given: string): void => {
+    rules = planned(`{sessions: ${given}}`).sessions ?? [];
+  };
   apply(sessions);
   const call = (wallMs: number, given: Partial<Call> = {}): string | undefined => {
     bounds.begin(createCall(given), wallMs);
-    return bounds.denialOf(createCall(given), 'Enforce', wallMs)?.reason;
+    return bounds.denialOf(createCall(given), rules, 'Enforce', wallMs)?.reason;
   };
   return { apply, call };
 }

@@ -28,7 +28,7 @@ function start(policySet: PolicySet, saved: readonly UseRecord[] = []) {
       return decision.kind === 'allow' && decider.settle(decision.reservation, undefined, 0);
     }).length;
   };
-  return { spend, save: () => decider.exactUse(0)?.records ?? [] };
+  return { spend, save: () => decider.durable?.exact(0)?.records ?? [] };
 }
 
 it.each([

@@ -42,7 +42,7 @@ class Process {
   }
 
   #save(): void {
-    const exact = this.#decider.exactUse(0);
+    const exact = this.#decider.durable?.exact(0);
     if (exact !== undefined) this.#disk.save(exact);
   }
 }

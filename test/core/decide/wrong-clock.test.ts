@@ -44,8 +44,8 @@ class Machine {
     this.#decider.sweep(this.#nowMs);
     let passed = 0;
     while (passed < most && this.#call()) passed += 1;
-    const due = this.#decider.dueUse(this.#nowMs);
-    if (due !== undefined && this.#disk.save(due)) this.#decider.useSaved(due);
+    const due = this.#decider.durable?.due(this.#nowMs);
+    if (due !== undefined && this.#disk.save(due)) this.#decider.durable?.written(due);
     return passed;
   }
 

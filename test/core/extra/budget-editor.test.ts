@@ -29,8 +29,8 @@ function start(rule: LimitRule = RULE): void {
 }
 
 function save(): void {
-  const due = decider.dueUse(nowMs);
-  if (due !== undefined && disk.save(due)) decider.useSaved(due);
+  const due = decider.durable?.due(nowMs);
+  if (due !== undefined && disk.save(due)) decider.durable?.written(due);
 }
 
 function pass(ms: number): void {
@@ -96,7 +96,7 @@ describe('an extra amount', () => {
 
   it('persists across an end in order, also where nothing was spent', () => {
     add(50);
-    disk.save(decider.exactUse(nowMs) ?? expect.unreachable());
+    disk.save(decider.durable?.exact(nowMs) ?? expect.unreachable());
     start();
     expect(standing()?.remaining).toBe(150);
   });

@@ -132,7 +132,9 @@ export class SimulatedSidecar {
       decided({ reason: decision.denial.reason, denial: decision.denial, hasAsked });
     else {
       const warn = (): void => {
-        this.warnings.push(...this.#decider.warnings(decision.chain, this.#nowMs).map(({ band }) => band));
+        this.warnings.push(
+          ...this.#decider.standings.warnings(decision.chain, this.#nowMs).map(({ band }) => band),
+        );
       };
       const end = (used: CostVector): void => {
         this.#decider.settle(decision.reservation, used, this.#nowMs);

@@ -2,16 +2,16 @@
 
 import { expect, it, onTestFinished, vi } from 'vitest';
 import type { Call } from '../../../core/call/call.ts';
-import { Governor } from '../../../sidecar/call/governor.ts';
 import { holdOf } from '../../../sidecar/http-proxy/caller.ts';
 import { MCP_HOLD } from '../../../sidecar/mcp/protocol.ts';
 import { OTHER_SERVICE } from '../../../sidecar/protocol/providers.ts';
-import { ApprovalGate } from '../../../sidecar/steps/approvals/approval-gate.ts';
 import { LocalApprovalStore } from '../../../sidecar/steps/approvals/local-approval-store.ts';
+import { ParkedCalls } from '../../../sidecar/steps/approvals/parked-calls.ts';
 import { ApprovalKeeper } from '../../../wire/approvals/approval-keeper.ts';
-import { arriving, BOUNDS, planOf, requestOf } from '../../core/action/tool-calls.ts';
+import { arriving, planOf, requestOf } from '../../core/action/tool-calls.ts';
 import { createFakeClock } from '../../runtime/fake-clock.ts';
 import { SILENT } from '../../silent-log.ts';
+import { REPEATABLE, startAdmitting } from '../admitting.ts';
 
 const STEP_MS = 250;
 const PAYMENTS = { requireApproval: [{ tools: ['pay'] }] };
@@ -24,26 +24,23 @@ function holdWith(headers: Record<string, string>) {
 function startGate(spec: object) {
   vi.useFakeTimers();
   const clock = createFakeClock();
-  const governor = new Governor(BOUNDS, clock);
-  onTestFinished(() => {
-    governor.close();
-    vi.useRealTimers();
-  });
-  const keeper = new ApprovalKeeper({
+  onTestFinished(() => void vi.useRealTimers());
+  const keeper: ApprovalKeeper = new ApprovalKeeper({
     ...{ clock, books: new LocalApprovalStore(undefined, SILENT), answered: () => undefined },
     budgets: { act: (act) => governor.changeBudget(act) },
   });
   const opened: string[] = [];
-  const gate = new ApprovalGate({ governor, clock, desk: keeper, opened: (_, id) => opened.push(id) });
-  gate.apply(planOf(spec));
+  const parked = new ParkedCalls(keeper, clock, (_, id) => opened.push(id));
+  const { governor, submit } = startAdmitting(clock, { parked });
   governor.apply(planOf(spec));
   const results: [string, number][] = [];
-  const send = (hold = holdWith({ 'x-stainless-timeout': '600' }), call: Call = arriving('pay')): void => {
-    const decided: Parameters<ApprovalGate['decide']>[1] = (decision) =>
-      results.push([decision.kind === 'allow' ? 'allowed' : decision.denial.reason, clock.nowMs() / 1_000]);
-    const atOnce = gate.decide({ ...requestOf(call), ...hold }, decided);
-    if ('kind' in atOnce) decided(atOnce, { heldMs: 0, askedMs: 0 });
-  };
+  const send = (hold = holdWith({ 'x-stainless-timeout': '600' }), call: Call = arriving('pay')) =>
+    submit([{ ...requestOf(call), ...hold, ...REPEATABLE }], (result) =>
+      results.push([
+        result.kind === 'allowed' ? 'allowed' : result.recorded.denial.reason,
+        clock.nowMs() / 1_000,
+      ]),
+    );
   const pass = async (seconds: number): Promise<void> => {
     await vi.advanceTimersByTimeAsync(0);
     for (let ms = 0; ms < seconds * 1_000; ms += STEP_MS) {

@@ -56,7 +56,8 @@ export async function startAsking(options: Partial<GovernedOptions> = {}) {
     policies: payments(),
     ...options,
     settings: { upstreams: new Map([['bank', bank.url]]), ...options.settings },
-    parts: { ...PERSON, approvalAsked: (asked) => told.push(asked) },
+    parts: PERSON,
+    onEvent: (event) => event.kind === 'approval-asked' && told.push(event.asked),
   });
   return { ...governed, bank, told, person: personAt(governed.url) };
 }

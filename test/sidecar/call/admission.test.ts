@@ -1,18 +1,14 @@
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { beforeEach, describe, expect, it } from 'vitest';
 import { toShrunkRule } from '../../../core/adaptive/added-rules.ts';
 import type { Call } from '../../../core/call/call.ts';
 import { createToolCost } from '../../../core/call/cost.ts';
 import { actualOf } from '../../../core/decide/settlement.ts';
+import type { CallsResult } from '../../../sidecar/call/admission.ts';
 import type { AllowedCall, CallSettlement } from '../../../sidecar/call/allowed-call.ts';
-import type { CallContext } from '../../../sidecar/call/call-context.ts';
 import type { CallObserver } from '../../../sidecar/call/call-observer.ts';
-import { DeniedCallers } from '../../../sidecar/call/denied-callers.ts';
-import { Governor } from '../../../sidecar/call/governor.ts';
-import { type CallsResult, PendingCalls } from '../../../sidecar/call/pending-calls.ts';
-import { ToolMeter } from '../../../sidecar/meter/tool-meter.ts';
 import { createCall, createRule } from '../../core/sample-rules.ts';
 import { createFakeClock } from '../../runtime/fake-clock.ts';
-import { WORKLOAD } from '../defaults.ts';
+import { REPEATABLE, startAdmitting } from '../admitting.ts';
 
 /** Two calls of each tool a year. */
 const TWO_OF_EACH = createRule({
@@ -23,7 +19,7 @@ const TWO_OF_EACH = createRule({
 });
 
 const clock = createFakeClock();
-let context: CallContext;
+let context: ReturnType<typeof startAdmitting>;
 /** What was recorded, as `what tool`. */
 let records: string[];
 let recorded: Call[];
@@ -39,29 +35,22 @@ beforeEach(() => {
     abandoned: ({ call }) => void records.push(`abandoned ${call.tool}`),
     settled: ({ call, outcome }) => void records.push(`${outcome} ${call.tool}`),
   };
-  let ids = 0;
-  context = {
-    ...{ observer, clock, workload: WORKLOAD, tools: new ToolMeter(), deniedCallers: new DeniedCallers() },
-    governor: new Governor({ maxBuckets: 10, maxKeysPerAgent: 10, maxChains: 10 }, clock),
-    nextDecisionId: () => `id-${++ids}`,
-  };
+  context = startAdmitting(clock, { observer });
   context.governor.apply({ revision: 1, rules: [TWO_OF_EACH], tools: [] });
 });
-afterEach(() => context.governor.close());
 
 /** One request that calls these tools. */
-function request(...tools: string[]): { readonly results: CallsResult[]; readonly calls: PendingCalls } {
+function request(...tools: string[]): { readonly results: CallsResult[] } {
   const results: CallsResult[] = [];
   const requests = tools.map((tool) => ({
     call: createCall({ kind: 'Tool', tool, toolNames: [tool], args: { secret: 1 } }),
     cost: createToolCost({ learnedMs: 0, strictMs: 0 }),
     metering: 'complete' as const,
     maxHoldMs: 0,
-    toRepeatable: () => ({ digest: 1, connection: { id: 1, isOpen: true }, repeats: undefined }),
+    ...REPEATABLE,
   }));
-  const calls = new PendingCalls(context, requests, (result) => results.push(result));
-  calls.start();
-  return { results, calls };
+  context.submit(requests, (result) => results.push(result));
+  return { results };
 }
 
 function allowedOf({ results }: ReturnType<typeof request>): readonly AllowedCall[] {

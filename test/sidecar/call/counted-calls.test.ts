@@ -1,16 +1,12 @@
-import { describe, expect, it, onTestFinished } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { type Call, UNKNOWN, UNREADABLE_ARGS } from '../../../core/call/call.ts';
 import { UNSENT } from '../../../core/decide/settlement.ts';
 import type { AllowedCall } from '../../../sidecar/call/allowed-call.ts';
 import { digestArguments } from '../../../sidecar/call/argument-digest.ts';
 import { MATCH_MS, MAX_COUNTED_CALLS } from '../../../sidecar/call/counted-calls.ts';
-import { DeniedCallers } from '../../../sidecar/call/denied-callers.ts';
-import { Governor } from '../../../sidecar/call/governor.ts';
-import { PendingCall } from '../../../sidecar/call/pending-call.ts';
-import { ToolMeter } from '../../../sidecar/meter/tool-meter.ts';
-import { arriving, BOUNDS, fromModel, planOf, requestOf } from '../../core/action/tool-calls.ts';
+import { arriving, fromModel, planOf, requestOf } from '../../core/action/tool-calls.ts';
 import { createFakeClock } from '../../runtime/fake-clock.ts';
-import { WORKLOAD } from '../defaults.ts';
+import { REPEATABLE, startAdmitting } from '../admitting.ts';
 
 const ONE = {
   name: 'one',
@@ -25,24 +21,14 @@ const SAME = arriving('send', { body: { y: [2], x: 1 }, to: 'a' });
 /** A governor with these limits that has allowed ASKED. */
 function afterAsking(limits: readonly object[] = [ONE, ALONE]) {
   const clock = createFakeClock();
-  const governor = new Governor(BOUNDS, clock);
-  onTestFinished(() => governor.close());
+  const { governor, submit } = startAdmitting(clock);
   governor.apply(planOf({ limits }));
-  const ignore = (): void => undefined;
-  const context = {
-    ...{ governor, clock, workload: WORKLOAD, tools: new ToolMeter(), deniedCallers: new DeniedCallers() },
-    observer: { decided: ignore, abandoned: ignore, settled: ignore },
-    nextDecisionId: () => 'id',
-  };
-  const toRepeatable = () => ({ digest: 1, connection: { id: 1, isOpen: true }, repeats: undefined });
   const start = (call: Call, maxHoldMs = 0) => {
-    const state: { allowed?: AllowedCall; pending: PendingCall } = {
-      pending: new PendingCall(context, { ...requestOf(call), maxHoldMs, toRepeatable }, (result) => {
-        if (result.kind === 'allowed') state.allowed = result.allowed;
-      }),
-    };
-    state.pending.start();
-    return state;
+    const state: { allowed?: AllowedCall | undefined } = {};
+    const pending = submit([{ ...requestOf(call), maxHoldMs, ...REPEATABLE }], (result) => {
+      if (result.kind === 'allowed') [state.allowed] = result.allowed;
+    });
+    return Object.assign(state, { pending });
   };
   const allows = (call: Call): boolean => start(call).allowed !== undefined;
   return { clock, governor, start, allows, asked: start(ASKED).allowed };
@@ -97,7 +83,7 @@ describe('a call that was counted in the answer of a model', () => {
   it('is forgotten when too many have come since', () => {
     const { governor, allows } = afterAsking();
     for (let n = 0; n < MAX_COUNTED_CALLS; n++)
-      governor.countedCalls.remember(fromModel('send', { n }), governor.rules);
+      governor.countedCalls.remember(fromModel('send', { n }), governor.views.rules);
     expect(allows(SAME)).toBe(false);
   });
 

@@ -71,7 +71,7 @@ describe('tool calls that have happened', () => {
     expect(await search(governor)).toBe('TOOL_RATE_EXCEEDED');
     clock.advance(HOUR_MS);
     expect(await search(governor)).toBe('allowed');
-    expect(governor.counts.reservations).toBe(0);
+    expect(governor.views.counts.reservations).toBe(0);
   });
 
   it.each([

@@ -1,5 +1,5 @@
 import { afterEach, describe, expect, it } from 'vitest';
-import { patientWaitMs } from '../../../core/chain/decide-request.ts';
+import { longestWaitMs } from '../../../core/chain/decide-request.ts';
 import { holdOf } from '../../../sidecar/http-proxy/caller.ts';
 import { type Governed, policyOf, startGoverned } from '../governed.ts';
 import { untilHeld } from './books.ts';
@@ -26,7 +26,7 @@ describe('how long a call may be held', () => {
     ['the limit says, where that is not at all', { maxWaitMs: 0, maxEndWaitMs: 0 }, 0],
   ])('is for a library as long as %s', (_, rule, waitMs) => {
     const library = holdOf(service, new Map([['user-agent', 'OpenAI/JS 7.79.0']]));
-    expect(patientWaitMs(rule, library)).toBe(waitMs);
+    expect(longestWaitMs(rule, library, true)).toBe(waitMs);
     expect(library.maxHoldMs).toBe(60_000);
   });
 

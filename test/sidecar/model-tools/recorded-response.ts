@@ -1,9 +1,9 @@
 // A guarded response that has its head, and records what it writes.
 
 import type { ResponseWriter } from '../../../sidecar/http1/request-handler.ts';
-import type { ToolJudge } from '../../../sidecar/model-tools/answer-filter.ts';
+import type { ToolJudge, Withholding } from '../../../sidecar/model-tools/answer-filter.ts';
 import { GuardedResponse } from '../../../sidecar/model-tools/guarded-response.ts';
-import type { ToolDialect } from '../../../sidecar/protocol/tool-calls/tool-dialect.ts';
+import type { ToolCall, ToolDialect } from '../../../sidecar/protocol/tool-calls/tool-dialect.ts';
 
 export function recordWrites() {
   const writes: Buffer[] = [];
@@ -16,7 +16,13 @@ export function recordWrites() {
   return { out, writes };
 }
 
-export function openGuarded(dialect: ToolDialect, decide: ToolJudge['decide'], isWatching = false) {
+type DecideOne = (call: ToolCall, decided: (withholding?: Withholding) => void) => void;
+
+export function openGuarded(dialect: ToolDialect, decideOne: DecideOne, isWatching = false) {
+  const decide: ToolJudge['decide'] = ([first, ...rest], decided) => {
+    if (first === undefined) decided([]);
+    else decideOne(first, (withholding) => decide(rest, (others) => decided([withholding, ...others])));
+  };
   const { out, writes } = recordWrites();
   const failures: string[] = [];
   const fail = (cause: string): void => void failures.push(cause);

@@ -12,10 +12,11 @@ import { WORKLOAD } from '../defaults.ts';
 
 it('people are notified of each change of a stop once, also of two in one second', () => {
   const reported: string[] = [];
-  const sources = new StopSources({ applyStops: () => undefined }, createClock(), {
+  const sources = new StopSources({ setStops: () => undefined }, createClock(), {
     workload: { tenant: 'a', agent: 'coder', agents: undefined, user: undefined, pod: 'p' },
     log: SILENT,
-    stopChanged: ({ reason }, isLifted) => reported.push(isLifted ? 'lifted' : reason),
+    onEvent: (event) =>
+      event.kind === 'stop-changed' && reported.push(event.isLifted ? 'lifted' : event.stop.reason),
   });
   for (const reason of ['first', 'first', 'second']) sources.setActs('machine', [actOf({}, { reason })]);
   sources.setActs('machine', []);
@@ -29,8 +30,8 @@ it('a quarantine holds until it is lifted, also where it was stored and lifted b
   onTestFinished(() => folder.remove());
   const clock = { nowMs: () => 0, wallMs: () => 1_500 };
   const held = new Map<string, readonly Stop[]>();
-  const parts = { workload: WORKLOAD, log: SILENT, stopFolder: folder.path };
-  const sources = new StopSources({ applyStops: (...set) => held.set(...set) }, clock, parts, {
+  const parts = { workload: WORKLOAD, log: SILENT, onEvent: () => undefined, stopFolder: folder.path };
+  const sources = new StopSources({ setStops: (...set) => held.set(...set) }, clock, parts, {
     quarantine: () => undefined,
     toResume: () => '',
   });
@@ -47,8 +48,9 @@ it('a quarantine holds until it is lifted, also where it was stored and lifted b
 it('a process begins at most 64 quarantines in ten minutes', () => {
   let wallMs = 0;
   const clock = { nowMs: () => 0, wallMs: () => wallMs };
-  const sources = new StopSources({ applyStops: () => undefined }, clock, {
+  const sources = new StopSources({ setStops: () => undefined }, clock, {
     workload: WORKLOAD,
+    onEvent: () => undefined,
     log: SILENT,
   });
   let begun = 0;
@@ -63,8 +65,8 @@ it('a process that saves nothing writes for its page only to lift a saved stop',
   const file = new StopFile(folder.path);
   const held = new Map<string, readonly Stop[]>();
   const clock = { nowMs: () => 0, wallMs: () => 0 };
-  const parts = { workload: WORKLOAD, log: SILENT, stopFolder: folder.path };
-  const sources = new StopSources({ applyStops: (...set) => held.set(...set) }, clock, parts);
+  const parts = { workload: WORKLOAD, log: SILENT, onEvent: () => undefined, stopFolder: folder.path };
+  const sources = new StopSources({ setStops: (...set) => held.set(...set) }, clock, parts);
   const stopped = () => [...held.values()].flat().map(({ target }) => target.agent);
   const [saved, unsaved] = [actOf({ agent: 'saved' }), actOf({ agent: 'unsaved' })];
   await file.append(saved);

@@ -46,7 +46,7 @@ async function run(denials: readonly Denial[], { freeBytes = 1_000, isOpen = tru
   let attempts = 0;
   const startCall = ({ response }: Messages) => {
     sendResponse(response, toJsonResponse(200, {}));
-    return { isHeld: false, denial: denials[attempts++], stoppedBy: undefined };
+    return { isHeld: false, denial: denials[attempts++], sent: [] };
   };
   const task = sampleTask(1, clock.wallMs());
   const connection = { id: 1, isOpen };

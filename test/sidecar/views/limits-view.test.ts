@@ -16,7 +16,7 @@ it('a key without a bucket of its own is shown what the keys that share one have
   }
   const shown = (session: string): LimitsView['limits'] => {
     const query = { agent: undefined, verifiedUser: undefined, user: undefined, session };
-    return toLimitsView(governor, WORKLOAD, query, new Set(['m'])).limits;
+    return toLimitsView(governor.views, WORKLOAD, query, new Set(['m'])).limits;
   };
   expect(shown('s-4')).toMatchObject([{ key: { session: 's-4', model: '(overflow)' }, remaining: 19_998 }]);
   expect(shown('s-1').map(({ remaining }) => remaining)).toEqual([19_999, 19_998]);

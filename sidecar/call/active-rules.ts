@@ -1,0 +1,144 @@
+// The rules that are active in this process: one immutable value for the policies, and the stops beside it.
+
+import { type ApprovalRule, approvalRulesOf } from '../../core/approval/approval-rules.ts';
+import type { Call } from '../../core/call/call.ts';
+import { isAboutTools, ToolPolicies } from '../../core/decide/tool-policies.ts';
+import type { Denial } from '../../core/denial/denial.ts';
+import type { PayerPolicies } from '../../core/policy/delegated-rules.ts';
+import type { PolicySet } from '../../core/policy/plan.ts';
+import { NORMAL, type Priorities } from '../../core/policy/priority.ts';
+import type { Stop } from '../../core/policy/stop-rule.ts';
+import type { AnomalyPlan } from '../../core/runaway/anomaly-plan.ts';
+import { denyStopped, findStop } from '../../core/stop/stop.ts';
+import { activeAt } from '../../core/stop/stop-act.ts';
+import type { Clock } from '../../runtime/clock.ts';
+
+/** What the policies of one revision say about the agents of this process. */
+export type PlannedPolicies = PolicySet & {
+  readonly stops?: readonly Stop[];
+  /** Undefined unless a policy detects runaways. */
+  readonly anomaly?: AnomalyPlan | undefined;
+  /** The policies of agents that may call this one. */
+  readonly payerPolicies?: PayerPolicies | undefined;
+};
+
+/** The planned policies, with the answers that calls need from them. Built once for each activation. */
+export type ActivePolicies = PlannedPolicies & {
+  readonly priorities: Priorities;
+  readonly toolPolicies: ToolPolicies;
+  readonly approvals: readonly ApprovalRule[];
+  /** Some enforced budget asks a person when it is used up. */
+  readonly asksForBudgets: boolean;
+  /** Some budget, enforced or Shadow, names cheaper models. */
+  readonly hasCheaperModels: boolean;
+};
+
+function toActivePolicies(planned: PlannedPolicies): ActivePolicies {
+  return {
+    ...planned,
+    priorities: planned.priorities ?? NORMAL,
+    toolPolicies: new ToolPolicies(planned),
+    approvals: approvalRulesOf(planned.tools),
+    asksForBudgets: planned.rules.some(({ needsApproval, shadow }) => needsApproval && !shadow),
+    hasCheaperModels: planned.rules.some(({ cheaperModels }) => cheaperModels !== undefined),
+  };
+}
+
+/**
+ * Where a stop comes from, other than from a policy.
+ *
+ * - machine: `flyball stop`, run by this user.
+ * - control: `flyball stop` at the control plane.
+ * - runaways: quarantines of this process that neither `machine` nor `control` has yet.
+ * - unsaved: quarantines, and stops from the page, of a process that saves nothing.
+ */
+export type StopSource = 'machine' | 'control' | 'runaways' | 'unsaved';
+
+/** Answers what applies now. Before the first policies, the revision is 0 and there are no rules. */
+export class ActiveRules {
+  readonly #clock: Pick<Clock, 'wallMs'>;
+  readonly #bySource = new Map<StopSource, readonly Stop[]>();
+  readonly #listeners: (() => void)[] = [];
+  #policies = toActivePolicies({ revision: 0, rules: [], tools: [] });
+  #stops: readonly Stop[] = [];
+  #readingKey = '';
+
+  constructor(clock: Pick<Clock, 'wallMs'>) {
+    this.#clock = clock;
+  }
+
+  get policies(): ActivePolicies {
+    return this.#policies;
+  }
+
+  /** The stops that have not expired. */
+  get stops(): readonly Stop[] {
+    return this.#stops.length === 0 ? this.#stops : activeAt(this.#stops, this.#clock.wallMs());
+  }
+
+  /** Changes whenever the rules change by which front ends read and rewrite requests: those on tools and models. */
+  get readingKey(): string {
+    return this.#readingKey;
+  }
+
+  /** Some rule, enforced or Shadow, or a stop can apply to a tool call in a model's response. */
+  get seesModelTools(): boolean {
+    return this.#policies.toolPolicies.seesModelTools || this.#stopsTools;
+  }
+
+  /** Some rule, enforced or Shadow, or a stop distinguishes tools from each other or from other calls. */
+  get limitsTools(): boolean {
+    return this.#policies.toolPolicies.limitsTools || this.#stopsTools;
+  }
+
+  /** Like `limitsTools`, without Shadow rules. */
+  get enforcesTools(): boolean {
+    return this.#policies.toolPolicies.enforcesTools || this.#stopsTools;
+  }
+
+  get #stopsTools(): boolean {
+    return this.#stops.length > 0 && this.stops.some(({ target }) => target.tool !== undefined);
+  }
+
+  /** The stop that applies to this call now, if any. `runaways`: see `findStop`. */
+  stopOf(call: Call, runaways?: readonly string[]): Stop | undefined {
+    return this.#stops.length === 0 ? undefined : findStop(this.#stops, call, this.#clock.wallMs(), runaways);
+  }
+
+  /** The denial of a call that has not been sent, if a stop applies to it now. */
+  stopDenialOf(call: Call, runaways?: readonly string[]): Denial | undefined {
+    const stop = this.stopOf(call, runaways);
+    return stop && denyStopped(stop, 'STOPPED');
+  }
+
+  /** Calls `listener` after each change of policies or stops. */
+  onChange(listener: () => void): void {
+    this.#listeners.push(listener);
+  }
+
+  /** Swaps the policies. Only the governor calls this, in the same step in which it swaps the limits. */
+  setPolicies(planned: PlannedPolicies): void {
+    this.#policies = toActivePolicies(planned);
+    this.#changed();
+  }
+
+  /** Replaces all stops of one source. */
+  setStops(source: StopSource, stops: readonly Stop[]): void {
+    this.#bySource.set(source, stops);
+    this.#changed();
+  }
+
+  #changed(): void {
+    const { stops = [], tools, rules } = this.#policies;
+    this.#stops = [stops, ...this.#bySource.values()].flat();
+    const read = [
+      tools,
+      rules.filter((rule) => isAboutTools(rule) || rule.cheaperModels !== undefined),
+      this.stops.filter(({ target }) => target.tool !== undefined),
+    ];
+    const key = JSON.stringify(read, (name, value) => (name === 'revision' ? undefined : value));
+    // An equal key keeps its identity, so that a call compares it in constant time.
+    if (key !== this.#readingKey) this.#readingKey = key;
+    for (const listener of this.#listeners) listener();
+  }
+}

@@ -1,0 +1,336 @@
+// The driver that takes the calls of one request through the admission steps: all of them are allowed, or none.
+//
+// Invariant: calls are allowed only by a pass in which every step agreed without waiting. After any wait, and after any
+// change of the rules, a new pass starts at the first step. So a call is judged by the rules that are active when it
+// leaves, and no step needs to know what another one waits for.
+
+import type { DecideRequest } from '../../core/chain/decide-request.ts';
+import type { Preview } from '../../core/decide/decision.ts';
+import { UNSENT } from '../../core/decide/settlement.ts';
+import type { Denial } from '../../core/denial/denial.ts';
+import type { Fields } from '../http1/fields.ts';
+import type {
+  AdmissionStep,
+  AdmittedContent,
+  OpenAdmission,
+  PendingCall,
+  StepRun,
+  Verdict,
+} from './admission-step.ts';
+import { AllowedCall } from './allowed-call.ts';
+import type { CallContext } from './call-context.ts';
+import type { CallRequest } from './call-request.ts';
+import { Deadline } from './deadline.ts';
+import { stopping } from './denials.ts';
+import { DeniedCallers, toReturningCaller } from './denied-callers.ts';
+import { deny, type RecordedDenial } from './deny.ts';
+import type { Governor } from './governor.ts';
+import { AT_ONCE, addWaits, type Waited } from './waited.ts';
+
+export type AdmissionContext = CallContext & { readonly admissions: Admissions };
+
+export type CallsResult =
+  /** In the order of the calls. Each must be settled. `decisionId` is the first call's, and identifies the request. */
+  | { readonly kind: 'allowed'; readonly allowed: readonly AllowedCall[]; readonly decisionId: string }
+  | { readonly kind: 'denied'; readonly recorded: RecordedDenial };
+
+/** The calls of a request, as its front end has read them. One of the two callbacks is called, unless it is abandoned. */
+export type SubmittedCalls = AdmittedContent & {
+  readonly requests: readonly CallRequest[];
+  decided(result: CallsResult): void;
+  /** The request must be read and submitted again. Left out if reading does not depend on the rules. */
+  readonly readAgain?: (() => void) | undefined;
+};
+
+/** The one open wait of a request. */
+type Wait = Extract<Verdict, { kind: 'wait' }> & {
+  readonly run: StepRun;
+  readonly timer: NodeJS.Timeout | undefined;
+  sinceMs: number;
+};
+
+const NO_CALLS: readonly PendingCall[] = [];
+
+/** The requests of one front end, which numbers its own connections. */
+export class Admissions {
+  readonly steps: readonly AdmissionStep[];
+  readonly deniedCallers = new DeniedCallers();
+  /** The requests that wait, oldest first. */
+  readonly held = new Set<Admission>();
+  isDraining = false;
+  readonly #governor: Governor;
+
+  constructor(governor: Governor, steps: readonly AdmissionStep[]) {
+    this.#governor = governor;
+    this.steps = steps;
+    governor.active.onChange(() => {
+      const held = [...this.held];
+      // Requests that must be read again leave their queues first, and then join them in their old order.
+      for (const admission of held.toReversed()) admission.withdrawIfOutdated();
+      for (const admission of held) admission.wake();
+    });
+  }
+
+  /** A dry run of all steps: charges nothing, holds nothing and asks nobody. */
+  preview(request: DecideRequest): Preview {
+    const byLimits = this.#governor.check(request);
+    return this.steps.reduceRight((later, step) => step.preview?.(request, later) ?? later, byLimits);
+  }
+
+  /** Denies the requests that wait, because the process is shutting down. Later ones are not held. */
+  drain(): void {
+    this.isDraining = true;
+    for (const admission of [...this.held].toReversed())
+      admission.deny(({ toRepeatable }) => stopping(toRepeatable().connection.id));
+  }
+}
+
+/** One request. It may submit calls several times, one submission after the other, and they share its deadline. */
+export class Admission implements OpenAdmission {
+  calls = NO_CALLS;
+  readonly deadline: Deadline;
+  readonly #context: AdmissionContext;
+  /** By the position of their steps. */
+  readonly #runs: (StepRun | undefined)[] = [];
+  #submission: SubmittedCalls | undefined;
+  #wait: Wait | undefined;
+  #passState: 'idle' | 'passing' | 'due' = 'idle';
+  /** The rules under which the front end began to read the request. */
+  #readingKey: string;
+  /** The waits of a submission that is being read again. */
+  #carried = AT_ONCE;
+  #startedMs = 0;
+  #isAbandoned = false;
+
+  constructor(context: AdmissionContext) {
+    this.#context = context;
+    this.deadline = new Deadline(context.admissions);
+    this.#readingKey = context.governor.active.readingKey;
+  }
+
+  get isHeld(): boolean {
+    return this.#wait !== undefined;
+  }
+
+  get content(): AdmittedContent {
+    return this.#submission ?? {};
+  }
+
+  submit(submission: SubmittedCalls): void {
+    this.#submission = submission;
+    this.#startedMs = performance.now() - this.#carried.heldMs;
+    this.calls = submission.requests.map((request, at) =>
+      toPending(this.#context, request, at === 0 ? this.#carried : AT_ONCE),
+    );
+    this.#carried = AT_ONCE;
+    this.wake();
+  }
+
+  wake(): void {
+    const isPassing = this.#passState !== 'idle';
+    this.#passState = 'due';
+    if (isPassing) return;
+    let ended: (() => void) | undefined;
+    while (this.#passState === 'due' && this.#submission !== undefined) ended = this.#pass(this.#submission);
+    this.#passState = 'idle';
+    ended?.();
+  }
+
+  /** Lets the steps see the head of the upstream's response. Returns the fields for the client. */
+  answered(status: number, given: Fields): Fields {
+    let fields = given;
+    for (const run of this.#runs) fields = run?.answered?.(status, fields) ?? fields;
+    return fields;
+  }
+
+  /** Denies the request if it waits. */
+  deny(toDenial: (request: CallRequest) => Denial): void {
+    const call = this.#wait?.call;
+    if (call !== undefined && this.#submission !== undefined)
+      this.#deny(this.#submission, call, toDenial(call.request))();
+  }
+
+  /** The caller has gone. Undecided calls give back what they have taken, and get no decision. */
+  abandon(): void {
+    this.#isAbandoned = true;
+    this.wake();
+  }
+
+  /** Ends the wait of a request that was read under other rules. `wake` then has it read again. */
+  withdrawIfOutdated(): void {
+    if (this.#isOutdated) this.#endWait();
+  }
+
+  get #isOutdated(): boolean {
+    const { readingKey } = this.#context.governor.active;
+    return this.#readingKey !== readingKey && this.#submission?.readAgain !== undefined;
+  }
+
+  /** Asks the steps once. If that ends the submission, returns the function that tells the front end. */
+  #pass(submission: SubmittedCalls): (() => void) | undefined {
+    this.#passState = 'passing';
+    this.#countWait();
+    if (this.#isAbandoned) return this.#leave();
+    if (this.#isOutdated) return this.#readAgain(submission);
+    const objection = this.#findObjection();
+    if (objection === undefined) return this.#allow(submission);
+    const [run, verdict] = objection;
+    if (verdict.kind === 'deny') return this.#deny(submission, verdict.call, verdict.denial);
+    if (verdict.kind === 'rewritten') return this.#readAgain(submission);
+    if (verdict.kind === 'wait') this.#hold(run, verdict);
+    else {
+      this.#endWait();
+      this.#release();
+      this.#passState = 'due';
+    }
+    return undefined;
+  }
+
+  #findObjection(): [StepRun, Verdict] | undefined {
+    const { steps } = this.#context.admissions;
+    const runs = this.#runs;
+    for (let at = 0; at < steps.length; at++) {
+      runs[at] ??= steps[at]?.begin(this);
+      const run = runs[at];
+      const verdict = run?.judge?.();
+      if (run !== undefined && verdict !== undefined) return this.#review(at, verdict) ?? [run, verdict];
+    }
+    for (const run of runs) {
+      const verdict = run?.confirm?.();
+      if (run !== undefined && verdict !== undefined) return [run, verdict];
+    }
+    return undefined;
+  }
+
+  /** Lets the steps before position `at` replace a denial. */
+  #review(at: number, verdict: Verdict): [StepRun, Verdict] | undefined {
+    if (verdict.kind !== 'deny') return undefined;
+    for (const run of this.#runs.slice(0, at)) {
+      const instead = run?.review?.(verdict.call, verdict.denial);
+      if (run !== undefined && instead !== undefined) return [run, instead];
+    }
+    return undefined;
+  }
+
+  #hold(run: StepRun, wait: Extract<Verdict, { kind: 'wait' }>): void {
+    const { clock, admissions } = this.#context;
+    if (this.#wait?.run === run) clearTimeout(this.#wait.timer);
+    else this.#endWait();
+    const timer = wait.forMs === undefined ? undefined : setTimeout(() => this.wake(), wait.forMs);
+    this.#wait = { ...wait, run, timer, sinceMs: clock.nowMs() };
+    admissions.held.add(this);
+    if (wait.waitsFor !== 'lookup') this.#release(wait.waitsFor === 'limit');
+  }
+
+  #countWait(): void {
+    const wait = this.#wait;
+    if (wait === undefined) return;
+    const { call, waitsFor, sinceMs } = wait;
+    wait.sinceMs = this.#context.clock.nowMs();
+    const ms = wait.sinceMs - sinceMs;
+    this.deadline.add(waitsFor, ms);
+    // Only the governor knows how much of its wait was a hold, and how much a round trip to an owner.
+    if (waitsFor !== 'limit') call.waited = { ...call.waited, heldMs: Math.max(1, call.waited.heldMs + ms) };
+  }
+
+  #endWait(): void {
+    const wait = this.#wait;
+    if (wait === undefined) return;
+    this.#countWait();
+    this.#wait = undefined;
+    this.#context.admissions.held.delete(this);
+    clearTimeout(wait.timer);
+    wait.run.cancel?.();
+  }
+
+  /** Gives back what the calls have taken, because they do not leave now. */
+  #release(keepsReservations = false): void {
+    for (const run of this.#runs) run?.release?.();
+    if (keepsReservations) return;
+    for (const call of this.calls) {
+      call.undo?.();
+      call.undo = undefined;
+      for (const { decision } of call.reservations.splice(0))
+        this.#context.governor.settle(decision.reservation, UNSENT);
+    }
+  }
+
+  #readAgain({ readAgain }: SubmittedCalls): (() => void) | undefined {
+    this.#endWait();
+    this.#release();
+    this.#carried = this.calls.map(({ waited }) => waited).reduce(addWaits, AT_ONCE);
+    this.#readingKey = this.#context.governor.active.readingKey;
+    this.#close();
+    return readAgain;
+  }
+
+  #allow(submission: SubmittedCalls): () => void {
+    this.#endWait();
+    for (const run of this.#runs) run?.decided?.(undefined);
+    const decidingMs = this.#decidingMs;
+    const allowed = this.calls.map((call) => new AllowedCall(this.#context, call, decidingMs));
+    const decisionId = allowed[0]?.id ?? this.#context.nextDecisionId();
+    this.#close();
+    return () => submission.decided({ kind: 'allowed', allowed, decisionId });
+  }
+
+  #deny(submission: SubmittedCalls, denied: PendingCall, denial: Denial): () => void {
+    const decidingMs = this.#decidingMs;
+    for (const run of this.#runs) run?.decided?.(denial);
+    const others = this.#giveUp(denied);
+    denied.caller.denied(denial.waitMs);
+    const { request, waited, modelChange } = denied;
+    const recorded = deny(this.#context, { call: request.call, denial, waited, decidingMs, modelChange });
+    for (const call of others) this.#recordAbandoned(call);
+    return () => submission.decided({ kind: 'denied', recorded });
+  }
+
+  #leave(): undefined {
+    const cause = this.#wait?.call ?? this.calls[0];
+    if (cause === undefined) this.#close();
+    else for (const call of [cause, ...this.#giveUp(cause)]) this.#recordAbandoned(call);
+  }
+
+  /** Ends the submission because of one call. Returns the other calls that had their reservations. */
+  #giveUp(cause: PendingCall): PendingCall[] {
+    const others = this.calls.filter((call) => call !== cause && call.reservations.length > 0);
+    this.#endWait();
+    this.#release();
+    this.#close();
+    return others;
+  }
+
+  #recordAbandoned({ request: { call }, waited }: PendingCall): void {
+    const { observer, governor, nextDecisionId } = this.#context;
+    observer.abandoned({ id: nextDecisionId(), call, revision: governor.active.policies.revision, waited });
+  }
+
+  /** The calls refer to the request's body, which must not stay in memory while its answer streams. */
+  #close(): void {
+    this.#submission = undefined;
+    this.calls = NO_CALLS;
+  }
+
+  get #decidingMs(): number {
+    const heldMs = this.calls.reduce((sum, { waited }) => sum + waited.heldMs, 0);
+    return Math.max(0, performance.now() - this.#startedMs - heldMs);
+  }
+}
+
+function toPending(
+  { admissions, clock }: AdmissionContext,
+  request: CallRequest,
+  waited: Waited,
+): PendingCall {
+  return {
+    request,
+    caller: toReturningCaller(admissions.deniedCallers, clock, request.toRepeatable),
+    reservations: [],
+    waited,
+    shadow: undefined,
+    modelChange: undefined,
+    undo: undefined,
+    giveBack: undefined,
+    onSettled: undefined,
+  };
+}

@@ -1,0 +1,71 @@
+// The status of this process's limits, for people, metrics and response headers. Nothing here charges a bucket.
+
+import type { Call } from '../../core/call/call.ts';
+import type { Chain } from '../../core/chain/chain.ts';
+import type { Decider, DeciderCounts } from '../../core/decide/decider.ts';
+import { policyLabel } from '../../core/denial/denial.ts';
+import type { BucketName } from '../../core/key/durable-use.ts';
+import { type LimitRule, policyOf } from '../../core/policy/plan.ts';
+import type { Standing, Standings, Warning } from '../../core/view/standing.ts';
+import type { ClockedDecider, DeciderClock } from './decider-clock.ts';
+
+export class LimitViews {
+  readonly #decider: Decider;
+  readonly #clock: DeciderClock;
+
+  constructor({ decider, deciderClock }: ClockedDecider) {
+    this.#decider = decider;
+    this.#clock = deciderClock;
+  }
+
+  get revision(): number {
+    return this.#decider.policySet?.revision ?? 0;
+  }
+
+  /** The limits of this process's agents as they are enforced, with those that adaptive limits add. */
+  get rules(): readonly LimitRule[] {
+    return this.#decider.policySet?.rules.filter(({ isDelegated }) => isDelegated !== true) ?? [];
+  }
+
+  /** The active policies by label, each with the revision since which it is active. */
+  get revisions(): ReadonlyMap<string, number> {
+    const { tools = [], sessions = [] } = this.#decider.policySet ?? {};
+    const names = [...[...this.rules, ...tools].map(policyOf), ...sessions.map(({ policy }) => policy)];
+    return new Map(names.map((name) => [policyLabel(name), name.revision]));
+  }
+
+  /** Counts for metrics. */
+  get counts(): DeciderCounts {
+    return this.#decider.counts;
+  }
+
+  /** The current status of each limit of an allowed call. */
+  standings(chain: Chain): Standing[] {
+    return this.#decider.standings.ofChain(chain, this.#clock.nowMs());
+  }
+
+  /** The limit of an allowed call with the highest usage in percent. */
+  tightest(chain: Chain): ReturnType<Standings['tightest']> {
+    return this.#decider.standings.tightest(chain, this.#clock.nowMs());
+  }
+
+  /** See `Standings.spentPercent`. */
+  spentPercent(chain: Chain, at: number, granted?: number): number | undefined {
+    return this.#decider.standings.spentPercent(chain, at, granted);
+  }
+
+  /** The limits of an allowed call that have just reached a band of their `warnAt`. */
+  warnings(chain: Chain): Warning[] {
+    return this.#decider.standings.warnings(chain, this.#clock.nowMs());
+  }
+
+  /** The status of every bucket of a rule. */
+  standingsByKey(rule: LimitRule, call?: Call): ReturnType<Decider['standingsByKey']> {
+    return this.#decider.standingsByKey(rule, this.#clock.nowMs(), call);
+  }
+
+  /** The keys that have a bucket of their own under this rule. */
+  bucketNamesOf(ruleId: string): Iterable<BucketName> {
+    return this.#decider.budgets.namesOf(ruleId);
+  }
+}

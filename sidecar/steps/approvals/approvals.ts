@@ -1,0 +1,263 @@
+// The step that asks a person: about a tool call before any limit, and about a budget after it has denied a call.
+import { subjectOf } from '../../../wire/approvals/approval-keeper.ts';
+//
+// Invariant: a call holds an approval only in the pass that allows it, or during a lookup before that pass. While it is
+// held for anything else it gives the approval back, so that a person can still withdraw it. It takes the approval
+// again when it has its reservations.
+
+import type { ApprovalVerdict, Question } from '../../../core/approval/approval.ts';
+import {
+  type ApprovalRequirement,
+  denyRejected,
+  denyUnasked,
+  denyUnseen,
+  denyWaiting,
+} from '../../../core/approval/approval-denials.ts';
+import type { ApprovalRule } from '../../../core/approval/approval-rules.ts';
+import { toBudgetQuestion } from '../../../core/approval/budget-question.ts';
+import { showCall } from '../../../core/approval/shown-call.ts';
+import { type Call, UNKNOWN, UNREADABLE_ARGS } from '../../../core/call/call.ts';
+import { type Denial, type PolicyName, policyLabel } from '../../../core/denial/denial.ts';
+import type { Clock } from '../../../runtime/clock.ts';
+import type {
+  AdmissionStep,
+  OpenAdmission,
+  PendingCall,
+  StepRun,
+  Verdict,
+} from '../../call/admission-step.ts';
+import { limitShadowOf } from '../../call/allowed-call.ts';
+import { digestArguments } from '../../call/argument-digest.ts';
+import { CountedCalls } from '../../call/counted-calls.ts';
+import { longestPersonWaitMs } from '../../call/deadline.ts';
+import type { Governor } from '../../call/governor.ts';
+import { toPlainName } from '../../protocol/tool-calls/notice.ts';
+import type { ParkedCalls } from './parked-calls.ts';
+
+/** How often a budget is tried again. It may get room by a new period, a policy change or a top-up. */
+const RETRY_MS = 1_000;
+
+type ApprovalParts = {
+  readonly governor: Governor;
+  readonly clock: Clock;
+  readonly parked: ParkedCalls;
+  /** Tool calls that a person approved in a model's response, and that the agent may still make. */
+  readonly approvedInAnswers: CountedCalls;
+};
+
+/** The question that a request waits for. */
+type Asked = {
+  readonly call: PendingCall;
+  readonly subject: string;
+  /** Undefined until the first lookup has ended. Even a call that may not be held waits for that. */
+  reply: { readonly verdict: ApprovalVerdict | undefined } | undefined;
+  leave: (() => void) | undefined;
+};
+
+export function approvals(governor: Governor, clock: Clock, parked: ParkedCalls): AdmissionStep {
+  const parts = { governor, clock, parked, approvedInAnswers: new CountedCalls(clock) };
+  return {
+    begin: (admission) => {
+      const { policies } = governor.active;
+      return policies.approvals.length > 0 || policies.asksForBudgets
+        ? new Asking(parts, admission)
+        : undefined;
+    },
+    preview: (request, later) => {
+      const rule = ruleOf(governor, request.call);
+      if (later.kind === 'deny' || rule === undefined || rule.isShadow) return later;
+      const { chain } = later;
+      return toCallQuestion(request.call, undefined, rule) === undefined
+        ? { kind: 'deny', chain, denial: denyUnseen(rule.policy) }
+        : { kind: 'hold', chain, waitMs: longestPersonWaitMs(request) };
+    },
+  };
+}
+
+function ruleOf({ active }: Governor, call: Call): ApprovalRule | undefined {
+  return active.policies.approvals.find((rule) => rule.holdsFor(call));
+}
+
+class Asking implements StepRun {
+  readonly #parts: ApprovalParts;
+  readonly #admission: OpenAdmission;
+  /** The calls that a person has approved, each with the function that gives its approval back while it holds it. */
+  readonly #approved = new Map<PendingCall, (() => void) | undefined>();
+  #asked: Asked | undefined;
+
+  constructor(parts: ApprovalParts, admission: OpenAdmission) {
+    this.#parts = parts;
+    this.#admission = admission;
+  }
+
+  judge(): Verdict | undefined {
+    return this.#askAbout(this.#admission.calls.filter((call) => !this.#approved.has(call)));
+  }
+
+  confirm(): Verdict | undefined {
+    return this.#askAbout(this.#admission.calls.filter((call) => this.#approved.get(call) === undefined));
+  }
+
+  review(call: PendingCall, denial: Denial): Verdict | undefined {
+    const { governor, clock } = this.#parts;
+    const question = toBudgetQuestion(
+      governor.active.policies.rules,
+      call.request.call,
+      denial,
+      clock.wallMs(),
+    );
+    const [binding] = denial.violations;
+    return (
+      question &&
+      binding &&
+      this.#waitFor(call, question, { policy: binding.policy, violations: [binding] }, denial)
+    );
+  }
+
+  cancel(): void {
+    const asked = this.#asked;
+    asked?.leave?.();
+    if (asked !== undefined) asked.leave = undefined;
+  }
+
+  release(): void {
+    for (const [call, giveBack] of this.#approved) {
+      this.#approved.set(call, undefined);
+      giveBack?.();
+    }
+  }
+
+  decided(denial: Denial | undefined): void {
+    this.cancel();
+    this.#asked = undefined;
+    if (denial === undefined) for (const call of this.#admission.calls) this.#use(call);
+    else this.release();
+    this.#approved.clear();
+  }
+
+  /** Remembers the approval of a model's tool call, so that the agent's call needs no second one. */
+  #use(pending: PendingCall): void {
+    const { call } = pending.request;
+    const rule = ruleOf(this.#parts.governor, call);
+    if (rule?.isShadow) pending.shadow ??= limitShadowOf(pending) ?? denyUnasked(rule.policy);
+    const giveBack = this.#approved.get(pending);
+    if (giveBack === undefined) return;
+    const id = pending.waited.heldFor?.detail ?? '';
+    const forget = this.#parts.approvedInAnswers.remember(call, [{ id, per: ['user'] }]);
+    pending.giveBack = () => {
+      forget?.();
+      giveBack();
+    };
+  }
+
+  /** Requests approval for the first of these calls that needs it, unless it would be denied even with it. */
+  #askAbout(calls: readonly PendingCall[]): Verdict | undefined {
+    const { governor } = this.#parts;
+    for (const call of calls) {
+      const { request } = call;
+      const rule = ruleOf(governor, request.call);
+      if (rule === undefined || rule.isShadow || this.#takeFromAnswer(call, rule)) continue;
+      const preview = governor.check({ ...request, callerHash: () => 0 });
+      if (preview.kind === 'deny' && ['FORBIDDEN', 'TOO_LARGE'].includes(preview.denial.class))
+        return { kind: 'deny', call, denial: preview.denial };
+      const question = toCallQuestion(request.call, request.target, rule);
+      return question === undefined
+        ? { kind: 'deny', call, denial: denyUnseen(rule.policy) }
+        : this.#waitFor(call, question, { policy: rule.policy, violations: [] });
+    }
+    return undefined;
+  }
+
+  /** An approval in a model's response covers only those arguments, so not a call with a query or without arguments. */
+  #takeFromAnswer(pending: PendingCall, { policy }: ApprovalRule): boolean {
+    const { call, target } = pending.request;
+    if (call.args === undefined || target?.includes('?')) return false;
+    const match = this.#parts.approvedInAnswers.take(call);
+    const [detail] = match?.rules ?? [];
+    if (detail === undefined) match?.undo();
+    else {
+      this.#approved.set(pending, match?.undo);
+      pending.waited = { ...pending.waited, heldFor: { policy, detail } };
+    }
+    return detail !== undefined;
+  }
+
+  /** `ofBudget`: the denial by the budget that the question is about. */
+  #waitFor(
+    call: PendingCall,
+    question: Question,
+    requirement: ApprovalRequirement,
+    ofBudget?: Denial,
+  ): Verdict {
+    const { reply } = this.#park(call, question, requirement.policy);
+    if (reply === undefined) return { kind: 'wait', call, waitsFor: 'lookup' };
+    const { verdict } = reply;
+    const leftMs = this.#admission.deadline.leftForPerson(call.request);
+    if (verdict?.kind === 'no')
+      return { kind: 'deny', call, denial: denyRejected(requirement.policy, verdict.id, ofBudget) };
+    if (verdict?.kind === 'full' || leftMs === 0)
+      return { kind: 'deny', call, denial: denyWaiting(requirement, verdict) };
+    return { kind: 'wait', call, waitsFor: 'person', forMs: ofBudget ? Math.min(leftMs, RETRY_MS) : leftMs };
+  }
+
+  #park(call: PendingCall, question: Question, policy: PolicyName): Asked {
+    const subject = subjectOf(question);
+    const isNew = this.#asked?.call !== call || this.#asked.subject !== subject;
+    // The question about a budget changes with its period.
+    if (isNew || question.budget !== undefined) this.cancel();
+    if (isNew || this.#asked === undefined)
+      this.#asked = { call, subject, reply: undefined, leave: undefined };
+    const asked = this.#asked;
+    asked.leave ??= this.#parts.parked.park(question, (verdict, giveBack) => {
+      if (this.#receive(asked, policy, verdict, giveBack)) this.#admission.wake();
+    });
+    if (asked.leave === undefined) asked.reply = { verdict: { kind: 'full', id: '', by: '' } };
+    return asked;
+  }
+
+  /** True if the verdict is news. */
+  #receive(
+    asked: Asked,
+    policy: PolicyName,
+    verdict: ApprovalVerdict | undefined,
+    giveBack?: () => void,
+  ): boolean {
+    const { call, reply } = asked;
+    asked.reply = { verdict: verdict ?? reply?.verdict };
+    if (verdict?.kind !== 'yes') {
+      this.#approved.delete(call);
+      return reply === undefined || (verdict !== undefined && verdict.kind !== 'open');
+    }
+    const detail = `allowed by ${verdict.by} in the approval request ${verdict.id}`;
+    call.waited = { ...call.waited, heldFor: { policy, detail } };
+    this.cancel();
+    if (giveBack !== undefined) {
+      this.#approved.set(call, giveBack);
+      this.#asked = undefined;
+    }
+    return true;
+  }
+}
+
+/** Undefined if the call's arguments cannot be shown. `target` is the path and query of a plain HTTP call. */
+function toCallQuestion(
+  call: Call,
+  target: string | undefined,
+  { policy, when }: ApprovalRule,
+): Question | undefined {
+  const { args = call.isFromModel === true ? UNREADABLE_ARGS : {} } = call;
+  const line = target === undefined ? '' : `${call.method} ${target}`;
+  const shown = args === UNREADABLE_ARGS ? undefined : showCall(line, args, when);
+  if (shown === undefined) return undefined;
+  const place =
+    call.isFromModel === true || call.upstream === UNKNOWN ? '' : ` at ${toPlainName(call.upstream)}`;
+  return {
+    namespace: call.tenant,
+    agent: call.agent,
+    user: call.user,
+    policy: policyLabel(policy),
+    what: `the tool ${toPlainName(call.tool)}${place}`,
+    digest: digestArguments([call.toolNames, call.userVerified, line, args]),
+    shown,
+  };
+}

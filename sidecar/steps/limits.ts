@@ -1,0 +1,133 @@
+// The steps that reserve each call's cost: under the agent's own limits, and then under those of each agent that called
+// it and pays (ADR 60). A call keeps its reservations while the next one waits for a limit.
+
+import type { DecideRequest } from '../../core/chain/decide-request.ts';
+import type { FinalDecision } from '../../core/decide/decision.ts';
+import { lowerOutput } from '../../core/decide/output-cap.ts';
+import { bucketIdOf, toPayerCall, toPayerDenial } from '../../core/decide/payer-call.ts';
+import type { Denial } from '../../core/denial/denial.ts';
+import type { AdmissionStep, OpenAdmission, PendingCall, StepRun, Verdict } from '../call/admission-step.ts';
+import type { CallRequest } from '../call/call-request.ts';
+import type { Governor } from '../call/governor.ts';
+import { addWaits } from '../call/waited.ts';
+import type { Hold } from '../call/waiting-calls.ts';
+
+/** The request for the next reservation that a call needs; undefined if it has them all. */
+type NextRequest = (call: PendingCall) => CallRequest | undefined;
+
+export function ownLimits(governor: Governor): AdmissionStep {
+  const { countedCalls } = governor;
+  const next: NextRequest = (call) => {
+    const { request } = call;
+    if (call.reservations.length > 0) return undefined;
+    const match = countedCalls.take(request.call);
+    call.undo = match?.undo;
+    return match === undefined ? request : { ...request, countedBy: match.rules };
+  };
+  return { begin: (admission) => new OwnReserving(governor, admission, next) };
+}
+
+/** No bucket is charged twice for one call. */
+export function payerLimits(governor: Governor): AdmissionStep {
+  const next: NextRequest = ({ request, reservations }) => {
+    const payer = request.call.delegation?.payers[reservations.length - 1];
+    const last = reservations.at(-1);
+    if (payer === undefined || last === undefined) return undefined;
+    const charged = reservations.flatMap(({ decision, request: { call } }) =>
+      decision.chain.rules.map((rule) => bucketIdOf(rule, call)),
+    );
+    const call = toPayerCall(request.call, payer, governor.active.policies.rules, new Set(charged));
+    const { cost, output, countedBy } = lowerOutput(last.request, last.decision.cap?.tokens ?? Infinity);
+    return { ...request, call, cost, output, countedBy };
+  };
+  const isDelegated = ({ request }: PendingCall): boolean => request.call.delegation !== undefined;
+  return {
+    begin: (admission) =>
+      admission.calls.some(isDelegated) ? new Reserving(governor, admission, next) : undefined,
+  };
+}
+
+class Reserving implements StepRun {
+  protected readonly governor: Governor;
+  protected readonly admission: OpenAdmission;
+  readonly #next: NextRequest;
+  #held: { readonly call: PendingCall; readonly hold: Hold } | undefined;
+  /** The denial that has ended a hold, until the next pass takes it. */
+  #denied: Verdict | undefined;
+
+  constructor(governor: Governor, admission: OpenAdmission, next: NextRequest) {
+    this.governor = governor;
+    this.admission = admission;
+    this.#next = next;
+  }
+
+  judge(): Verdict | undefined {
+    const { revision } = this.governor.active.policies;
+    const { calls } = this.admission;
+    // The governor judges a held call by new limits, but not one that it has allowed.
+    for (const { reservations } of calls)
+      if ((reservations[0]?.revision ?? revision) !== revision) return { kind: 'changed' };
+    for (const call of calls) this.#reserveAll(call);
+    const denied = this.#denied;
+    this.#denied = undefined;
+    return this.#held === undefined ? denied : { kind: 'wait', call: this.#held.call, waitsFor: 'limit' };
+  }
+
+  cancel(): void {
+    const held = this.#held;
+    this.#held = undefined;
+    this.#denied = undefined;
+    if (held !== undefined) held.call.waited = addWaits(held.call.waited, held.hold.giveUp());
+  }
+
+  #reserveAll(call: PendingCall): void {
+    while (this.#held === undefined && this.#denied === undefined) {
+      const next = this.#next(call);
+      if (next === undefined) return;
+      const request = this.#toDecideRequest(next, call);
+      const decision = this.governor.decide(request, (later, waited) => {
+        this.#held = undefined;
+        call.waited = addWaits(call.waited, waited);
+        this.#take(call, request, later);
+        this.admission.wake();
+      });
+      if ('kind' in decision) this.#take(call, request, decision);
+      else this.#held = { call, hold: decision };
+    }
+  }
+
+  #toDecideRequest(request: CallRequest, { caller }: PendingCall): DecideRequest {
+    const { deadline } = this.admission;
+    return {
+      ...request,
+      maxHoldMs: deadline.leftOf(request.maxHoldMs, request),
+      patienceMs: request.patienceMs && deadline.leftOf(request.patienceMs, request),
+      heldMs: deadline.heldMs,
+      callerHash: () => caller.number(),
+    };
+  }
+
+  #take(call: PendingCall, request: DecideRequest, decision: FinalDecision): void {
+    if (decision.kind === 'allow') {
+      call.reservations.push({ decision, request, revision: this.governor.active.policies.revision });
+      return;
+    }
+    const isOfPayer = call.reservations.length > 0;
+    this.#denied = {
+      kind: 'deny',
+      call,
+      denial: isOfPayer ? toPayerDenial(decision.denial) : decision.denial,
+    };
+  }
+}
+
+class OwnReserving extends Reserving {
+  /** A tool call in a model's answer is not counted again when the agent makes it. */
+  decided(denial: Denial | undefined): void {
+    if (denial !== undefined) return;
+    for (const call of this.admission.calls) {
+      const rules = call.reservations[0]?.decision.chain.rules ?? [];
+      call.undo ??= this.governor.countedCalls.remember(call.request.call, rules);
+    }
+  }
+}

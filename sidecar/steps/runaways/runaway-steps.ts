@@ -1,0 +1,227 @@
+// The steps that slow runaways down before any limit is checked. Each judges a request once, and may hold it for a time.
+
+import { crc32 } from 'node:zlib';
+import type { Call } from '../../../core/call/call.ts';
+import { hashString, mix } from '../../../core/common/hash-string.ts';
+import type { Denial } from '../../../core/denial/denial.ts';
+import type { HashedCall, Lineage } from '../../../core/runaway/runaway-rules.ts';
+import type { Clock } from '../../../runtime/clock.ts';
+import type {
+  AdmissionStep,
+  OpenAdmission,
+  PendingCall,
+  StepRun,
+  Verdict,
+} from '../../call/admission-step.ts';
+import type { SettledCall } from '../../call/call-observer.ts';
+import type { HoldCause } from '../../call/waited.ts';
+import type { Fields } from '../../http1/fields.ts';
+import type { ReadTurn } from '../../protocol/turns/turn-reader.ts';
+import type { RunawayWatch } from './runaway-watch.ts';
+
+/** Applies the runaway rules to a model call: it may get a note, a hold or a denial. */
+export function conversations(watch: RunawayWatch, clock: Clock): AdmissionStep {
+  return {
+    begin: (admission) => {
+      const [pending] = admission.calls;
+      const { model } = admission.content;
+      if (watch.plan === undefined || model === undefined || pending?.request.call.kind !== 'LLM')
+        return undefined;
+      return new JudgedConversation(
+        watch,
+        admission,
+        new TimedHold(watch, clock),
+        toHashed(pending, model.turn),
+      );
+    },
+  };
+}
+
+/** Holds or denies a call that repeats a denied call before its wait is over. */
+export function earlyRetries(watch: RunawayWatch, clock: Clock): AdmissionStep {
+  return {
+    begin: (admission) =>
+      watch.plan &&
+      admission.content.sent &&
+      new JudgedRetry(watch, admission, new TimedHold(watch, clock), clock),
+  };
+}
+
+/** A hold that ends after its time, or when no policy holds runaways any more. */
+class TimedHold {
+  readonly #watch: RunawayWatch;
+  readonly #clock: Clock;
+  #untilMs = 0;
+
+  constructor(watch: RunawayWatch, clock: Clock) {
+    this.#watch = watch;
+    this.#clock = clock;
+  }
+
+  start(call: PendingCall, forMs: number, heldFor: HoldCause): void {
+    if (forMs <= 0) return;
+    this.#untilMs = this.#clock.nowMs() + forMs;
+    call.waited = { ...call.waited, heldFor };
+  }
+
+  /** Undefined once the hold is over. */
+  verdictOn(call: PendingCall): Verdict | undefined {
+    const forMs = this.#untilMs - this.#clock.nowMs();
+    if (forMs <= 0 || !this.#watch.isEnforced) {
+      this.#untilMs = 0;
+      return undefined;
+    }
+    this.#watch.held.add(this);
+    return { kind: 'wait', call, waitsFor: 'rule', forMs };
+  }
+
+  pause(): void {
+    this.#watch.held.delete(this);
+  }
+}
+
+class JudgedConversation implements StepRun {
+  readonly #watch: RunawayWatch;
+  readonly #admission: OpenAdmission;
+  readonly #hold: TimedHold;
+  readonly #seen: HashedCall;
+  #isJudged = false;
+  /** The note for the model, until it is added. */
+  #note: string | undefined;
+  /** The text for the response header `flyball-runaway`. */
+  #headerText: string | undefined;
+
+  constructor(watch: RunawayWatch, admission: OpenAdmission, hold: TimedHold, seen: HashedCall) {
+    this.#watch = watch;
+    this.#admission = admission;
+    this.#hold = hold;
+    this.#seen = seen;
+  }
+
+  judge(): Verdict | undefined {
+    const { calls, content } = this.#admission;
+    const [call] = calls;
+    if (call === undefined) return undefined;
+    const denial = this.#watch.stopOf(call.request.call, this.#seen) ?? this.#judgeOnce(call);
+    if (denial !== undefined) return { kind: 'deny', call, denial };
+    const wait = this.#hold.verdictOn(call);
+    if (wait !== undefined) return wait;
+    const note = this.#note;
+    this.#note = undefined;
+    if (!this.#watch.isEnforced) this.#headerText = undefined;
+    if (note === undefined || !this.#watch.isEnforced) return undefined;
+    content.model?.addNote(`[Flyball] ${note}`);
+    return { kind: 'rewritten' };
+  }
+
+  cancel(): void {
+    this.#hold.pause();
+  }
+
+  decided(): void {
+    const [call] = this.#admission.calls;
+    if (call !== undefined) call.onSettled = toSpendCounter(this.#watch, this.#seen);
+  }
+
+  answered(status: number, fields: Fields): Fields {
+    this.#watch.answered(this.#seen, status, fields);
+    return this.#headerText === undefined ? fields : [...fields, 'flyball-runaway', this.#headerText];
+  }
+
+  #judgeOnce(call: PendingCall): Denial | undefined {
+    if (this.#isJudged) return undefined;
+    this.#isJudged = true;
+    const { content, deadline } = this.#admission;
+    const treatment = this.#watch.judge(call.request.call, this.#seen, content.model?.turn?.tool);
+    if (treatment === undefined || treatment.kind === 'deny') return treatment?.denial;
+    this.#note = treatment.note;
+    this.#headerText = treatment.note;
+    if (treatment.kind === 'note') return undefined;
+    this.#headerText ??= treatment.cause.detail;
+    // Earlier holds count. Otherwise a client that times out and retries would never get through.
+    this.#hold.start(call, deadline.leftForRule(call.request) - treatment.waitedMs, treatment.cause);
+    return undefined;
+  }
+}
+
+/** A function of its own, so that the callback refers to nothing of the request. */
+function toSpendCounter(watch: RunawayWatch, seen: HashedCall): (call: SettledCall) => void {
+  return ({ spendMicros = 0 }) => watch.spent(seen, spendMicros);
+}
+
+class JudgedRetry implements StepRun {
+  readonly #watch: RunawayWatch;
+  readonly #admission: OpenAdmission;
+  readonly #hold: TimedHold;
+  readonly #clock: Clock;
+  #state: 'new' | 'held' | 'passed' = 'new';
+  /** Computed only if some caller has been given a wait, or if this call is denied. */
+  #hash: number | undefined;
+
+  constructor(watch: RunawayWatch, admission: OpenAdmission, hold: TimedHold, clock: Clock) {
+    this.#watch = watch;
+    this.#admission = admission;
+    this.#hold = hold;
+    this.#clock = clock;
+  }
+
+  judge(): Verdict | undefined {
+    const [call] = this.#admission.calls;
+    if (call === undefined || this.#state === 'passed') return undefined;
+    if (this.#state === 'new') {
+      const longestMs = this.#admission.deadline.leftForRule(call.request);
+      const treatment = this.#watch.judgeRepeat(call.request.call, () => this.#hashOf(call), longestMs);
+      this.#state = treatment === undefined ? 'passed' : 'held';
+      if (treatment === undefined) return undefined;
+      if ('denial' in treatment) return { kind: 'deny', call, denial: treatment.denial };
+      this.#hold.start(call, treatment.forMs, treatment.cause);
+    }
+    const wait = this.#hold.verdictOn(call);
+    if (wait !== undefined) return wait;
+    this.#state = 'passed';
+    this.#watch.ladder.released(this.#hashOf(call));
+    return undefined;
+  }
+
+  cancel(): void {
+    this.#hold.pause();
+  }
+
+  decided(denial: Denial | undefined): void {
+    const { calls, content } = this.#admission;
+    const [call] = calls;
+    if (call === undefined || content.sent === undefined || denial?.class !== 'THROTTLED') return;
+    if (denial.reason !== 'LOOPING' && denial.reason !== 'APPROVAL_PENDING')
+      this.#watch.ladder.denied(this.#hashOf(call), denial.waitMs, this.#clock.nowMs());
+  }
+
+  #hashOf({ request: { call, toRepeatable } }: PendingCall): number {
+    const { target, body = JSON.stringify(call.args ?? null) } = this.#admission.content.sent ?? {};
+    this.#hash ??= crc32(body, crc32(`${call.method} ${target}`, toRepeatable().digest)) | 0;
+    return this.#hash;
+  }
+}
+
+/** A model call as the runaway rules see it. Client-supplied ids group calls only within one agent and user. */
+function toHashed({ request: { call } }: PendingCall, turn: ReadTurn | undefined): HashedCall {
+  const lineage = lineageOf(call);
+  const caller = lineage?.agent ?? hashOfSession(call);
+  return {
+    conversation: mix(caller, turn?.opening ?? 0),
+    target: hashString(`${call.upstream}\n${call.model}`),
+    // A copy, because the parsed turn holds the body.
+    turn: turn && { length: turn.length, news: turn.news },
+    lineage,
+  };
+}
+
+function lineageOf(call: Call): Lineage | undefined {
+  if (call.subagent === undefined) return undefined;
+  const family = hashOfSession(call);
+  const { id, parent } = call.subagent;
+  return { family, agent: mix(family, hashString(id)), parent: mix(family, hashString(parent)) };
+}
+
+function hashOfSession({ tenant, agent, user, session }: Call): number {
+  return hashString(`${tenant}\n${agent}\n${user}\n${session}`) | 0;
+}

@@ -1,0 +1,33 @@
+// The admission steps, in the order in which they judge a call. A new step is a file and a row.
+
+import type { Clock } from '../../runtime/clock.ts';
+import type { AdmissionStep } from '../call/admission-step.ts';
+import type { Governor } from '../call/governor.ts';
+import { approvals } from './approvals/approvals.ts';
+import type { ParkedCalls } from './approvals/parked-calls.ts';
+import { cheaperModels } from './cheaper-models.ts';
+import { jointCalls } from './joint-calls.ts';
+import { ownLimits, payerLimits } from './limits.ts';
+import { conversations, earlyRetries } from './runaways/runaway-steps.ts';
+import type { RunawayWatch } from './runaways/runaway-watch.ts';
+import { sessionsAndStops } from './stops.ts';
+
+export type StepParts = {
+  readonly governor: Governor;
+  readonly clock: Clock;
+  readonly runaways: RunawayWatch;
+  readonly parked: ParkedCalls;
+};
+
+export function createSteps({ governor, clock, runaways, parked }: StepParts): AdmissionStep[] {
+  return [
+    sessionsAndStops(governor.active, clock),
+    conversations(runaways, clock),
+    earlyRetries(runaways, clock),
+    jointCalls(governor),
+    cheaperModels(governor),
+    approvals(governor, clock, parked),
+    ownLimits(governor),
+    payerLimits(governor),
+  ];
+}

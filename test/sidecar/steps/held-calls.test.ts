@@ -1,0 +1,116 @@
+// A call is judged by the rules that are active when it leaves, and an answer by those that are active when it begins.
+
+import { gzipSync } from 'node:zlib';
+import { describe, expect, it } from 'vitest';
+import { PATIENT, PERSON, personAt } from '../approvals/world.ts';
+import { policyOf } from '../governed.ts';
+import { ask, HEADERS, PLAIN, post, startScripted } from '../model-tools/forms.ts';
+import { until } from '../until.ts';
+
+const ALONE = '{name: alone, unit: Concurrency, max: 1}';
+const DELETES = {
+  content: [{ type: 'tool_use', id: 't', name: 'delete_file', input: {} }],
+  stop_reason: 'tool_use',
+};
+const DONE = { content: [{ type: 'text', text: 'Done.' }] };
+const ASKS = '  requireApproval: [{tools: [make_payment]}]\n';
+
+/** A sidecar whose only slot is taken until `free` is called. `rule` replaces the policy's other fields. */
+async function startBusy(rest = '') {
+  const governed = await startScripted(policyOf([ALONE], rest), PERSON);
+  const first = fetch(`${governed.url}/upstream/raw/first`);
+  await until(() => governed.upstream.calls, Boolean);
+  const untilHeld = () => until(governed.metrics, (text) => /\nflyball_held_calls(\{.*\})? 1\n/.test(text));
+  const rule = async (fields: string, limits: string[] = []): Promise<void> => {
+    governed.change(policyOf([ALONE, ...limits], fields));
+  };
+  const free = async (): Promise<void> => {
+    await governed.answer({});
+    await (await first).text();
+  };
+  const payment = async (args: object): Promise<string> => {
+    const init = { method: 'POST', headers: PATIENT, body: JSON.stringify(args) };
+    const response = await fetch(`${governed.url}/upstream/raw/make_payment`, init);
+    return response.headers.get('flyball-reason') ?? 'paid';
+  };
+  return { ...governed, person: personAt(governed.url), untilHeld, rule, free, payment };
+}
+
+describe('a rule that arrives while a model call is held', () => {
+  it.each([
+    ['a restriction', '  restrictedTools: [delete_file]\n'],
+    ['a stop', '  stops: [{tool: delete_file}]\n'],
+  ])('withholds the tool call in its answer: %s', async (_, fields) => {
+    const busy = await startBusy();
+    const answering = ask(busy, PLAIN.anthropic, {}, { headers: PATIENT });
+    await busy.untilHeld();
+    await busy.rule(fields);
+    await busy.free();
+    await busy.answer(DELETES);
+    expect((await busy.answer(DONE)).text).toContain('was not executed');
+    expect(await answering).not.toContain('"tool_use"');
+  });
+
+  it('hides a tool from its compressed request, and one that is lifted leaves the request as it came', async () => {
+    const HIDES = '  restrictedTools: [delete_file]\n  hideRestrictedTools: true\n';
+    const tools = ['delete_file', 'read_file'].map((name) => ({ name, input_schema: {} }));
+    const body = gzipSync(JSON.stringify({ ...PLAIN.anthropic.body, tools }));
+    const sentAfter = async (before: string, after: string): Promise<Buffer> => {
+      const busy = await startBusy(before);
+      const headers = { ...HEADERS, ...PATIENT, 'content-encoding': 'gzip' };
+      void post(busy, PLAIN.anthropic, {}, { body, headers }).catch(() => undefined);
+      await busy.untilHeld();
+      await busy.rule(after);
+      await busy.free();
+      const call = await busy.upstream.next();
+      const sent = await call.body;
+      expect(call.headers.some(([name]) => name === 'content-encoding')).toBe(sent.equals(body));
+      call.socket.destroy();
+      return sent;
+    };
+    expect(JSON.parse(String(await sentAfter('', HIDES))).tools).toEqual([tools[1]]);
+    expect(await sentAfter(HIDES, '')).toEqual(body);
+  });
+});
+
+it('a rule that arrives before the answer of a call in flight withholds its tool call', async () => {
+  const governed = await startScripted(policyOf([ALONE]));
+  const answering = ask(governed, PLAIN.anthropic);
+  await until(() => governed.upstream.calls, Boolean);
+  governed.change(policyOf([ALONE], '  restrictedTools: [delete_file]\n'));
+  await governed.answer(DELETES);
+  expect(JSON.parse(await answering).content).toMatchObject([
+    { text: expect.stringContaining('was not run') },
+  ]);
+});
+
+describe('a held tool call', () => {
+  it('waits for a person under a new requireApproval', async () => {
+    const busy = await startBusy();
+    const paying = busy.payment({ amount: 500 });
+    await busy.untilHeld();
+    await busy.rule(ASKS);
+    await busy.free();
+    expect((await busy.person.answerNext(false)).shown).toContain('"amount":500');
+    expect([await paying, busy.upstream.calls]).toEqual(['APPROVAL_DENIED', 1]);
+  });
+
+  it('is judged by its arguments under a new rule that reads them', async () => {
+    const busy = await startBusy();
+    const paying = busy.payment({ amount: 500 });
+    await busy.untilHeld();
+    await busy.rule("  restrictedCalls: [{tools: [make_payment], when: 'call.args.amount > 1000'}]\n");
+    await busy.free();
+    expect([await busy.answer({}), await paying]).toMatchObject([{ amount: 500 }, 'paid']);
+  });
+
+  it('is not sent if its approval is withdrawn', async () => {
+    const busy = await startBusy(ASKS);
+    const paying = busy.payment({ amount: 500 });
+    const { id } = await busy.person.answerNext(true);
+    await busy.untilHeld();
+    expect((await busy.person.answer(id, false)).status).toBe(200);
+    await busy.free();
+    expect([await paying, busy.upstream.calls]).toEqual(['APPROVAL_DENIED', 1]);
+  });
+});

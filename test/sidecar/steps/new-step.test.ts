@@ -1,0 +1,83 @@
+// A new admission step is this much code, and a row in sidecar/steps/steps.ts.
+
+import { expect, it, onTestFinished, vi } from 'vitest';
+import type { AdmissionStep } from '../../../sidecar/call/admission-step.ts';
+import { denial } from '../../../sidecar/call/denials.ts';
+import { arriving, planOf, requestOf } from '../../core/action/tool-calls.ts';
+import { createFakeClock } from '../../runtime/fake-clock.ts';
+import { REPEATABLE, startAdmitting } from '../admitting.ts';
+
+const CLOSED = denial('FORBIDDEN', 'TOOL_RESTRICTED', 'Deploys wait for the window.');
+
+/** Holds deploys until a time, and denies those that cannot wait so long. */
+function deployWindow(nowMs: () => number, opensMs: number): AdmissionStep {
+  return {
+    begin: (admission) => ({
+      judge: () => {
+        const call = admission.calls.find(({ request }) => request.call.tool === 'deploy');
+        const forMs = opensMs - nowMs();
+        if (call === undefined || forMs <= 0) return undefined;
+        return forMs > admission.deadline.leftForRule(call.request)
+          ? { kind: 'deny', call, denial: CLOSED }
+          : { kind: 'wait', call, waitsFor: 'rule', forMs };
+      },
+    }),
+  };
+}
+
+function startWindow(spec: object = { restrictedTools: ['other'] }) {
+  vi.useFakeTimers();
+  onTestFinished(() => void vi.useRealTimers());
+  const clock = createFakeClock();
+  const { governor, submit } = startAdmitting(clock, { steps: [deployWindow(clock.nowMs, 10_000)] });
+  governor.apply(planOf(spec));
+  const results: string[] = [];
+  const send = (tools: string[], maxHoldMs = 15_000) =>
+    submit(
+      tools.map((tool) => ({ ...requestOf(arriving(tool)), ...REPEATABLE, maxHoldMs, isHeldFirst: true })),
+      (result) => {
+        const what = result.kind === 'allowed' ? 'allowed' : result.recorded.denial.reason;
+        results.push(`${what} at ${Math.round(clock.nowMs() / 1_000)}`);
+      },
+    );
+  const pass = (seconds: number): void => {
+    for (let ms = 0; ms < seconds * 1_000; ms += 100) {
+      clock.advance(100);
+      vi.advanceTimersByTime(100);
+    }
+  };
+  return { governor, results, send, pass };
+}
+
+it('a new step holds and denies, and other calls pass at once', () => {
+  const { results, send, pass } = startWindow();
+  send(['deploy']);
+  send(['deploy'], 5_000);
+  send(['search']);
+  pass(11);
+  expect(results).toEqual(['TOOL_RESTRICTED at 0', 'allowed at 0', 'allowed at 10']);
+});
+
+it('its hold ends when the caller leaves, and is followed by the rules that are active then', () => {
+  const { governor, results, send, pass } = startWindow();
+  const timers = vi.getTimerCount();
+  send(['deploy']).abandon();
+  expect(vi.getTimerCount()).toBe(timers);
+  send(['deploy']);
+  governor.apply({ ...planOf({ restrictedTools: ['deploy'] }), revision: 2 });
+  pass(11);
+  expect(results).toEqual(['TOOL_RESTRICTED at 10']);
+});
+
+it('its hold and the holds of all calls of a request share one deadline', () => {
+  const { results, send, pass } = startWindow({
+    limits: [{ name: 'slow', unit: 'ToolCalls', per: ['tool'], rates: [{ limit: 1, window: '10s' }] }],
+  });
+  pass(9);
+  send(['mail']);
+  pass(0.5);
+  send(['deploy', 'mail'], 5_000);
+  send(['deploy', 'mail'], 9_600);
+  pass(20);
+  expect(results).toEqual(['allowed at 9', 'TOOL_RATE_EXCEEDED at 10', 'allowed at 19']);
+});
