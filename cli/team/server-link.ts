@@ -51,7 +51,8 @@ export async function openServerLink(
         method,
         path,
         headers: [...fields, ...token.current],
-      }),
+        // Node writes a head with Expect in the socket's encoding, and UTF-8 would change the bytes of its values.
+      }).once('socket', (socket) => socket.setDefaultEncoding('latin1')),
     close: () => agent.current.destroy(),
   };
   const problem = await probe(link).catch((error: Error) => `cannot be used: ${describeFailure(error)}`);

@@ -1,13 +1,16 @@
 // Reads the headers of a message in one pass: selects those to forward, and extracts those that the sidecar needs.
 
-import { detached, type Fields, fieldValue, withoutFields } from '../http1/fields.ts';
+import { detached, type Fields, fieldValue, toFieldText, withoutFields } from '../http1/fields.ts';
 import { type HeaderRoles, ROLES, type Role } from '../identity/header-roles.ts';
 
 /** The result of reading a request's headers. */
 export type RequestHeaders = {
   /** Alternating names and values for the upstream. */
   readonly forwarded: string[];
-  /** By lower-case name: the headers that may occur only once, those of the client, and Flyball's baggage. */
+  /**
+   * By lower-case name: the headers that may occur only once, those of the client, and Flyball's baggage. Those that
+   * name a caller are text, as in a body.
+   */
   readonly single: ReadonlyMap<string, string>;
   /** The first header that occurred twice although it may occur only once; undefined if there is none. */
   readonly repeated: { readonly name: string; readonly role: 'identity' | 'reading' } | undefined;
@@ -64,9 +67,9 @@ class RequestPass implements RequestHeaders {
     const role = isToken ? 'identity' : this.#roles.get(lower);
     if (role === 'identity' || role === 'reading') {
       if (this.single.has(lower)) this.repeated ??= { name: lower, role };
-      this.single.set(lower, role === 'identity' ? detached(value) : value);
+      this.single.set(lower, role === 'identity' ? toFieldText(detached(value)) : value);
     }
-    if (role === 'client') this.single.set(lower, detached(value));
+    if (role === 'client') this.single.set(lower, toFieldText(detached(value)));
     if (role === 'baggage') this.#noteBaggage(value);
     if (!isToken && !isNotForwarded(lower, role, this.#named)) this.#forward(name, value, role);
   }

@@ -3,7 +3,7 @@
 import type { Denial } from '../../core/denial/denial.ts';
 import { type ProviderAddress, providerOf, standardProviders } from '../../wire/base-urls.ts';
 import { identityInvalid } from '../call/denials.ts';
-import { fieldValue } from '../http1/fields.ts';
+import { fieldText } from '../http1/fields.ts';
 import type { Messages, ResponseWriter } from '../http1/request-handler.ts';
 import { proveUser, type UserProof } from '../identity/prove-user.ts';
 import type { UserTokens } from '../identity/user-tokens.ts';
@@ -42,7 +42,7 @@ export function serveOwnRoute(
     return;
   }
   if (isRead && target.path === '/v1/limits') {
-    const header = (name: string): string | undefined => fieldValue(request.fields, name);
+    const header = (name: string): string | undefined => fieldText(request.fields, name);
     proveUser(userTokens, { get: header }, (proof) => {
       if (proof.kind === 'refused') deny(identityInvalid(proof.detail));
       else sendJson(response, 200, own.limits(limitsQuery(target, proof, header)));

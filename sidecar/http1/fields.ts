@@ -1,5 +1,7 @@
 // Header and trailer lines (RFC 9112, 5). Text is latin1, one character for each byte, so that it is forwarded as it came.
 
+import { isUtf8 } from 'node:buffer';
+
 /** Alternating names and values, in their original order and case. */
 export type Fields = readonly string[];
 
@@ -39,6 +41,21 @@ function withoutSpaces(text: string, from: number, to: number): string {
 /** Copies a string. In V8 a slice retains its source, so a user name kept as a key would retain a whole head. */
 export function detached(slice: string): string {
   return ` ${slice}`.slice(1);
+}
+
+const NOT_ASCII = /[\x80-\xff]/;
+
+/** A value as the text that its sender meant: UTF-8 if its bytes are valid as that, and otherwise Latin-1. */
+export function toFieldText(value: string): string {
+  if (!NOT_ASCII.test(value)) return value;
+  const bytes = Buffer.from(value, 'latin1');
+  return isUtf8(bytes) ? bytes.toString() : value;
+}
+
+/** Like `fieldValue`, for a field that holds a name. See `toFieldText`. */
+export function fieldText(fields: Fields, name: string): string | undefined {
+  const value = fieldValue(fields, name);
+  return value && toFieldText(value);
 }
 
 /** The value of a field. Repeated fields are joined with commas (RFC 9110, 5.3). `name` is in lower case. */

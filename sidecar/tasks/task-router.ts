@@ -2,7 +2,7 @@
 
 import { Problem, toProblem } from '../../runtime/problem.ts';
 import type { CallContext } from '../call/call-context.ts';
-import { fieldValue } from '../http1/fields.ts';
+import { fieldText, fieldValue } from '../http1/fields.ts';
 import type { IncomingBody } from '../http1/incoming-body.ts';
 import type { Messages } from '../http1/request-handler.ts';
 import { agentOf, userOf } from '../identity/identity.ts';
@@ -105,7 +105,7 @@ export class TaskRouter {
 
   async #callerOf({ request }: Messages, named: string | undefined): Promise<string> {
     const { workload, userTokens } = this.#options;
-    const get = (name: string): string | undefined => fieldValue(request.fields, name);
+    const get = (name: string): string | undefined => fieldText(request.fields, name);
     const proof = await new Promise<UserProof>((resolve) => proveUser(userTokens, { get }, resolve));
     if (proof.kind === 'refused') throw new Problem('UNAUTHENTICATED', proof.detail);
     const verifiedUser = proof.kind === 'verified' ? proof.user : undefined;

@@ -44,6 +44,20 @@ describe('a member', () => {
     expect([await statusOf(chat(ben.base)), await statusOf(chat(ben.base))]).toEqual([200, 200]);
   });
 
+  it.each([
+    'utf8',
+    'latin1',
+  ] as const)('keeps its name and its session if it sends them in %s', async (encoding) => {
+    const { base } = await relayOf('José');
+    const [user = '', session = ''] = ['José', 'voilà'].map((name) =>
+      Buffer.from(name, encoding).toString('latin1'),
+    );
+    const answer = await chat(base, { 'flyball-user': user, 'flyball-session': session });
+    expect(answer.status).toBe(200);
+    const found = await fetch(`${base}/v1/decisions/${answer.headers.get('flyball-decision')}`);
+    expect(await found.json()).toMatchObject({ decision: { user: 'José', session: 'voilà' } });
+  });
+
   it('is the common name of its certificate, until its serial number is revoked', async () => {
     const { certFile, keyFile } = await team.authority.issue('cleo');
     const { base } = await team.relay({ cert: certFile, key: keyFile });
