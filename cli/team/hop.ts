@@ -82,6 +82,8 @@ export function abortWithClient({ request, response }: Hop, sent: ClientRequest)
 /** Streams the answer to the client, at the client's pace. An answer that breaks off breaks off for the client too. */
 export function passAnswer({ response }: Hop, answer: IncomingMessage, more: Fields = []): void {
   const fields = withoutFields(answer.rawHeaders, [...HOP_HEADERS, 'transfer-encoding', 'trailer']);
+  // Node flushes a head in the socket's encoding, and UTF-8 would change the bytes of its values.
+  response.socket?.setDefaultEncoding('latin1');
   response.writeHead(answer.statusCode ?? 502, [...fields, ...more]).flushHeaders();
   answer.once('error', () => response.socket?.destroySoon());
   answer.once('end', () => {
