@@ -5,6 +5,7 @@ import type { Clock } from '../runtime/clock.ts';
 import type { Lifecycle } from '../runtime/lifecycle.ts';
 import type { Log } from '../runtime/log.ts';
 import type { OnEvent } from './events.ts';
+import type { AgentRoster } from './identity/agent-roster.ts';
 import type { Confirmation } from './identity/confirmation.ts';
 import type { Workload } from './identity/identity.ts';
 import type { UserTokens } from './identity/user-tokens.ts';
@@ -56,8 +57,14 @@ export type SidecarParts = {
   readonly budgets?: BudgetFolder | undefined;
   /** Undefined: nothing is captured. */
   readonly capture?: CaptureWish | undefined;
-  /** Set in a team server, whose gate proves users in its own way, and shows each of them their own totals. */
-  readonly team?: { readonly totals: UsageTotals; extendTokens(tokens: UserTokens): UserTokens } | undefined;
+  /** Set in a team server. Its gate proves users in its own way, and keeps their totals and agent names apart. */
+  readonly team?:
+    | {
+        readonly totals: UsageTotals;
+        readonly roster: AgentRoster;
+        extendTokens(tokens: UserTokens): UserTokens;
+      }
+    | undefined;
   /** The user's state folder, to which `flyball stop` writes. Undefined: no stops are read from disk. */
   readonly stopFolder?: string | undefined;
   /**

@@ -84,11 +84,11 @@ async function start(
   parts: SidecarParts,
   { clock, lifecycle }: ProcessContext,
 ): Promise<Sidecar> {
-  const { log } = parts;
   const { metrics, telemetry } = createMetricsFor(clock);
-  const past = openPastWatch(settings, parts, { clock, lifecycle, metrics });
-  const kept = openPersistentUsage(usageFolder(settings, parts), { ...parts, clock, lifecycle, metrics });
-  const governed = await openGovernor(settings, parts, { clock, lifecycle, metrics, kept });
+  const context = { clock, lifecycle, metrics, log: parts.log };
+  const past = openPastWatch(settings, parts, context);
+  const kept = openPersistentUsage(usageFolder(settings, parts), { ...parts, ...context });
+  const governed = await openGovernor(settings, parts, { ...context, kept });
   const { governor, control } = governed;
   const { prices, userTokens } = await watchClusterSettings(settings, parts, control, { clock, lifecycle });
   const records = openCallRecords({
@@ -109,13 +109,13 @@ async function start(
   const proxy = new HttpProxy({
     ...shared,
     meter: createModelMeter(kept.estimator, prices, settings.strictCaps),
-    ...{ prices, upstreams, providers, forward, log, own },
+    ...{ prices, upstreams, providers, forward, log: parts.log, own },
     userTokens: parts.team?.extendTokens(userTokens) ?? userTokens,
     ...{ maxBodyBytes: settings.maxBody, signing: settings },
     clientSeen: past?.clientSeen,
     person: withHistory(governed.person, records.history),
-    withheld: new RecordStore(withheldFolder(settings, parts), clock, log),
-    ...openTools(settings, control?.tasks, { ...shared, lifecycle, metrics, log, upstreams, own }),
+    withheld: new RecordStore(withheldFolder(settings, parts), clock, parts.log),
+    ...openTools(settings, control?.tasks, { ...shared, ...context, upstreams, own, isTeam: !!parts.team }),
     ...{ headersTimeoutMs: settings.headersTimeout, requestTimeoutMs: settings.requestTimeout },
     openSockets: settings.websockets === 'on' ? openSockets : undefined,
   });
@@ -209,7 +209,7 @@ async function shareForCalls(
     ...(await openOtlp(settings, parts, given)),
     workload,
     tools: new ToolMeter(),
-    roster: new AgentRoster(workload.agents),
+    roster: parts.team?.roster ?? new AgentRoster(workload.agents),
     nextDecisionId: () => ids.next(),
   };
 }

@@ -18,7 +18,7 @@ export function describeWaiting(
   { control, podState }: Pick<SidecarSettings, 'control' | 'podState'>,
   confirmation: Confirmation | undefined,
 ): string {
-  const waits = toLine(`${asked.agent} waits for approval of ${describeWhat(asked)}`);
+  const waits = toLine(`${describeAsker(asked)} waits for approval of ${describeWhat(asked)}`);
   if (control === undefined && (confirmation?.kind ?? 'unseen') === 'unseen')
     return `${waits}\n  ${CANNOT_ANSWER}`;
   const program = podState === undefined ? 'flyball' : 'kubectl flyball';
@@ -30,9 +30,9 @@ export function describeWaiting(
 
 /** Says who approved or denied the request. */
 export function describeAnswer(approval: Approval): string {
-  const { id, by, state, agent } = approval;
+  const { id, by, state } = approval;
   return toLine(
-    `${by} has ${state === 'denied' ? 'denied' : 'approved'} ${id} of ${agent}: ${describeWhat(approval)}`,
+    `${by} has ${state === 'denied' ? 'denied' : 'approved'} ${id} of ${describeAsker(approval)}: ${describeWhat(approval)}`,
   );
 }
 
@@ -48,6 +48,10 @@ export function describeApproval(approval: Approval): string {
   ]
     .map(toLine)
     .join('\n');
+}
+
+function describeAsker({ agent, user, isOfMember }: Question): string {
+  return isOfMember ? `${agent} of ${user}` : agent;
 }
 
 function describeWhat({ what, policy, budget }: Question): string {

@@ -87,15 +87,17 @@ async function start({
   terminal,
 }: Pick<Invocation<typeof TABLE>, 'settings' | 'version' | 'terminal'>): Promise<Start> {
   const { listen, agent = UNKNOWN } = settings;
+  const agents = settings.agents && new Set([agent, ...settings.agents]);
   const team =
-    listen && (await (await import('../team/team-server.ts')).prepareTeamServer(listen, settings, terminal));
+    listen &&
+    (await (await import('../team/team-server.ts')).prepareTeamServer(listen, settings, agents, terminal));
   const started = await startStandalone({
     name: 'flyball serve',
     settings,
     workload: {
       tenant: settings.namespace,
       agent,
-      agents: settings.agents && new Set([agent, ...settings.agents]),
+      agents,
       user: settings.user,
       pod: podName(settings),
     },

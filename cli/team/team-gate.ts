@@ -9,6 +9,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { listen } from '../../runtime/listen.ts';
 import type { HostPort } from '../../runtime/setting-parsers.ts';
 import { identityInvalid, stopping } from '../../sidecar/call/denials.ts';
+import type { AgentRoster } from '../../sidecar/identity/agent-roster.ts';
 import {
   abortWithClient,
   denyHop,
@@ -41,6 +42,7 @@ const RESEND = [RESEND_HEADER, 'true'];
 
 export type TeamGateParts = {
   readonly sidecarPort: number;
+  readonly roster: AgentRoster;
   readonly access: MemberAccess;
   readonly passes: UserPasses;
   readonly views: MemberViews;
@@ -119,8 +121,14 @@ export class TeamGate {
     }
     const route = memberRouteOf(request.method ?? '', request.url ?? '');
     if (route.kind === 'denied') return denyHop(hop, route.denial);
-    if (route.kind !== 'passed') return this.#show(hop, member, route);
-    this.#track(hop, { member, agent: route.agent, socket: request.socket });
+    return route.kind === 'passed' ? this.#admit(hop, member, route.agent) : this.#show(hop, member, route);
+  }
+
+  async #admit(hop: Hop, member: Member, agent: string | undefined): Promise<void> {
+    const { request, response } = hop;
+    const nameProblem = agent && this.#parts.roster.takeFor(member.user, agent);
+    if (nameProblem) return denyHop(hop, identityInvalid(nameProblem));
+    this.#track(hop, { member, agent, socket: request.socket });
     if (request.headers.expect !== undefined && !hop.isSocket) {
       response.writeContinue();
       await once(request, 'readable');

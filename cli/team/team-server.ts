@@ -4,6 +4,8 @@ import { hostname } from 'node:os';
 import { UNKNOWN } from '../../core/call/call.ts';
 import { Problem } from '../../runtime/problem.ts';
 import { type HostPort, writeHostPort } from '../../runtime/setting-parsers.ts';
+import { AgentRoster } from '../../sidecar/identity/agent-roster.ts';
+import type { Workload } from '../../sidecar/identity/identity.ts';
 import type { SidecarSettings } from '../../sidecar/settings/settings.ts';
 import type { Sidecar } from '../../sidecar/sidecar.ts';
 import type { SidecarParts } from '../../sidecar/sidecar-parts.ts';
@@ -35,6 +37,7 @@ export type TeamServer = {
 export async function prepareTeamServer(
   address: HostPort,
   settings: Settings,
+  agents: Workload['agents'],
   terminal: Terminal,
 ): Promise<TeamServer> {
   let running: { readonly gate: TeamGate; readonly sidecar: Sidecar } | undefined;
@@ -55,9 +58,10 @@ export async function prepareTeamServer(
   };
   const pems = await watchFiles(files, renew, watching);
   const [passes, totals] = [new UserPasses(), new MemberTotals()];
+  const roster = new AgentRoster(agents);
   const open: TeamServer['open'] = async (sidecar) => {
     const views = createMemberViews(sidecar, totals, settings.agent ?? UNKNOWN);
-    const gate = new TeamGate({ sidecarPort: sidecar.port, access, passes, views }, pems.current);
+    const gate = new TeamGate({ sidecarPort: sidecar.port, roster, access, passes, views }, pems.current);
     running = { gate, sidecar };
     const closeSidecar = sidecar.close;
     const close = (): Promise<void> => gate.close(closeSidecar).finally(() => stopped.abort());
@@ -72,7 +76,7 @@ export async function prepareTeamServer(
     const lines = await describe({ ...address, port }, settings, sidecar);
     return { sidecar: Object.assign(sidecar, { close }), lines };
   };
-  return { parts: { totals, extendTokens: (tokens) => passes.extend(tokens) }, open };
+  return { parts: { totals, roster, extendTokens: (tokens) => passes.extend(tokens) }, open };
 }
 
 async function describe({ host, port }: HostPort, settings: Settings, sidecar: Sidecar): Promise<string> {

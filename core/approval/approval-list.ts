@@ -1,6 +1,7 @@
 // The state changes of approval requests, as pure functions over the list of one namespace's requests, oldest first.
 // The caller applies one step at a time, and stores the new list before it returns the result.
 
+import { freeForMember } from '../common/member-share.ts';
 import { parseAmount } from '../policy/value/amount.ts';
 import {
   type Approval,
@@ -79,20 +80,29 @@ function openRequest(
   { question, subject, id }: Consultation,
   wallMs: number,
 ): ApprovalStep<ApprovalVerdict> {
-  const open = book.filter(({ state }) => state === 'open');
-  // Cluster budgets have one list for all namespaces, and each namespace can name many agents. So count by namespace.
-  const isOfCluster = question.budget !== undefined && question.policy.startsWith('/');
-  const ofAgent = open.filter(
-    ({ namespace, agent }) => namespace === question.namespace && (isOfCluster || agent === question.agent),
-  );
-  if (open.length >= MAX_OPEN || ofAgent.length >= MAX_OPEN_OF_AGENT)
-    return { book, result: { kind: 'full', id: '', by: '' } };
+  if (!hasRoom(book, question)) return { book, result: { kind: 'full', id: '', by: '' } };
   const untilMs = Math.min(wallMs + REQUEST_MS, question.budget?.endMs ?? Number.POSITIVE_INFINITY);
   const opened: Approval = {
     ...{ ...question, id, subject, state: 'open', askedMs: wallMs, untilMs },
     ...{ by: '', answeredMs: 0, claim: '', isNotified: false },
   };
   return toStep([...book, opened], 'open', opened);
+}
+
+function hasRoom(book: ApprovalList, question: Question): boolean {
+  const open = book.filter(({ state }) => state === 'open');
+  const ofNamespace = open.filter(({ namespace }) => namespace === question.namespace);
+  const countSame = (part: 'agent' | 'user'): number =>
+    ofNamespace.filter((each) => each[part] === question[part]).length;
+  // Cluster budgets have one list for all namespaces, and each namespace can name many agents. So count by namespace.
+  const isOfCluster = question.budget !== undefined && question.policy.startsWith('/');
+  const free = Math.min(
+    MAX_OPEN - open.length,
+    isOfCluster ? MAX_OPEN_OF_AGENT - ofNamespace.length : MAX_OPEN,
+  );
+  // Members choose their agent names, and many have the same.
+  if (question.isOfMember) return freeForMember(free, countSame('user')) > 0;
+  return free > 0 && countSame('agent') < MAX_OPEN_OF_AGENT;
 }
 
 /** Returns an approval whose call was never made, so that a retry can use it. */

@@ -27,6 +27,8 @@ export type Question = {
   readonly namespace: string;
   readonly agent: string;
   readonly user: string;
+  /** True if a team server asks. Its users are its members, who share the open requests. */
+  readonly isOfMember?: boolean | undefined;
   /** See `policyLabel`. */
   readonly policy: string;
   /** For people: the tool and its upstream, or the limit and its key. */

@@ -31,6 +31,7 @@ const QUESTION: Checks<Omit<Question, 'budget'>> = {
   namespace: text(256),
   agent: text(256),
   user: text(256),
+  isOfMember: (value) => value === undefined || typeof value === 'boolean',
   policy: text(512),
   what: text(MAX_WHAT),
   digest: text(64),

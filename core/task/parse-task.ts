@@ -14,6 +14,7 @@ const isText = (value: unknown): value is string => typeof value === 'string';
 const CHECKS: Readonly<Record<keyof Task, Check>> = {
   id: (value) => isText(value) && TASK_ID.test(value),
   caller: (value) => isText(value) && CALLER_ID.test(value),
+  member: optional(isText),
   state: oneOf(TASK_STATES),
   executed: oneOf([true, false, null]),
   reason: optional(isText),

@@ -1,5 +1,6 @@
 // The port for storing the tasks of one namespace. Its contract is test/sidecar/tasks/task-store.test.ts.
 
+import { freeForMember } from '../common/member-share.ts';
 import { isAbandoned, retentionOf, type Task, type TaskKey, type WorkerId } from './task.ts';
 
 /** `revision` changes with each write, and is never 0. */
@@ -47,6 +48,13 @@ const MAX_LISTED = 1_000;
  */
 export function fits(used: StoreSize, added: StoreSize, bounds: StoreSize): boolean {
   return (['tasks', 'bytes'] as const).every((of) => added[of] <= 0 || used[of] + added[of] <= bounds[of]);
+}
+
+/** Like `fits`, for a member of a team who has `held` of what is used. */
+export function fitsShare(used: StoreSize, held: StoreSize, added: StoreSize): boolean {
+  return (['tasks', 'bytes'] as const).every(
+    (of) => added[of] <= freeForMember(NAMESPACE_BOUNDS[of] - used[of], held[of]),
+  );
 }
 
 /** The newest tasks, as many as one response lists, newest first. */

@@ -51,6 +51,8 @@ export type TaskEnding = {
 export type Task = TaskKey &
   Omit<TaskEnding, 'state'> & {
     readonly state: OpenState | FinalState;
+    /** On a team server, a digest of the user. The task counts against that member's share. */
+    readonly member?: string | undefined;
     readonly upstream: string;
     readonly tool: string;
     /** The id of the task at the agent that runs it, if it is an A2A task. */
@@ -72,7 +74,8 @@ export type Task = TaskKey &
   };
 
 /** The fields of a task that come from its request. */
-export type TaskPlan = TaskKey & Pick<Task, 'upstream' | 'tool' | 'fingerprint' | 'callback' | 'ttlMs'>;
+export type TaskPlan = TaskKey &
+  Pick<Task, 'member' | 'upstream' | 'tool' | 'fingerprint' | 'callback' | 'ttlMs'>;
 
 export const MAX_TTL_MS = 24 * 3_600_000;
 

@@ -85,7 +85,7 @@ export class SharedTasks {
         'INVALID',
         'the clock of the sidecar is an hour ahead of the control plane; set both',
       );
-    const hasRoom = (): boolean => this.#hasRoom(key, revision === 0 ? 1 : 0, body?.length ?? 0);
+    const hasRoom = (): boolean => this.#hasRoom(key, task, revision === 0 ? 1 : 0, body?.length ?? 0);
     // A new task needs only one request to the store. If the store is full, read first: a retry must find its task.
     const before =
       revision === 0 && hasRoom() ? undefined : (this.#known(key, revision) ?? (await this.#read(key))[0]);
@@ -98,9 +98,9 @@ export class SharedTasks {
     return this.#write({ key, task, revision, bodyBytes: body?.length ?? before?.bodyBytes ?? 0 }, body);
   }
 
-  #hasRoom(key: string, tasks: number, bytes: number): boolean {
+  #hasRoom(key: string, { member }: Task, tasks: number, bytes: number): boolean {
     const added = { tasks, bytes: bytes === 0 ? 0 : bytes + this.#pendingBytes };
-    return bytes <= MAX_SHARED_BODY_BYTES && this.#index.hasRoom(key, added);
+    return bytes <= MAX_SHARED_BODY_BYTES && this.#index.hasRoom(key, added, member);
   }
 
   async #write(entry: TaskEntry, body: Uint8Array | undefined): Promise<number | undefined> {

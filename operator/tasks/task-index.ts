@@ -1,7 +1,7 @@
 // A replica's cache of tasks: those of its last sweep, plus its own writes since. Size bounds are checked against it,
 // so between two sweeps each replica can fill the remaining room.
 
-import { fits, NAMESPACE_BOUNDS, type StoreSize } from '../../core/task/task-store.ts';
+import { fits, fitsShare, NAMESPACE_BOUNDS, type StoreSize } from '../../core/task/task-store.ts';
 import { prefixOfKey, type TaskEntry } from './task-layout.ts';
 
 /** The bounds for all namespaces together. etcd has 2 GiB by default, and budgets need room too. */
@@ -23,10 +23,14 @@ export class TaskIndex {
     return [...(this.#namespaces.get(prefix)?.entries.values() ?? [])];
   }
 
-  hasRoom(key: string, added: StoreSize): boolean {
+  hasRoom(key: string, added: StoreSize, member: string | undefined): boolean {
     const namespace = this.#namespaces.get(prefixOfKey(key));
     const used = { tasks: namespace?.entries.size ?? 0, bytes: namespace?.bytes ?? 0 };
-    return fits(used, added, NAMESPACE_BOUNDS) && fits(this.#size, added, CLUSTER_BOUNDS);
+    if (!fits(used, added, NAMESPACE_BOUNDS) || !fits(this.#size, added, CLUSTER_BOUNDS)) return false;
+    if (member === undefined) return true;
+    const own = this.below(prefixOfKey(key)).filter(({ task }) => task.member === member);
+    const bytes = own.reduce((sum, { bodyBytes }) => sum + Math.abs(bodyBytes), 0);
+    return fitsShare(used, { tasks: own.length, bytes }, added);
   }
 
   /** Stores an entry; undefined deletes it. */

@@ -97,6 +97,7 @@ class AgentRelay implements CallRelay {
     const { allowed } = call;
     remoteTasks.follow(this.#endpoint, {
       ...{ caller: taskCallerOf(allowed.call), upstream: upstream.name, tool: allowed.call.tool },
+      user: allowed.call.user,
       remoteId: task.id,
       agent: new RemoteAgent(upstream.dispatcher, a2a, sent),
       isStopped: () => governor.active.stopOf(allowed.call) !== undefined,

@@ -24,6 +24,7 @@ import type { A2aRequest } from './request.ts';
 
 /** The call of the message. */
 export type RemoteCall = Pick<TaskPlan, 'caller' | 'upstream' | 'tool'> & {
+  readonly user: string;
   readonly remoteId: string;
   readonly agent: Pick<RemoteAgent, 'ask'>;
   isStopped(): boolean;
@@ -79,7 +80,12 @@ class RemoteTask implements OpenTask {
   constructor(tasks: Tasks, call: RemoteCall, ended: (stored: StoredTask) => void) {
     const { caller, upstream, tool, remoteId } = call;
     const plan = { id: `fbt_${randomUUID().replaceAll('-', '')}`, caller, upstream, tool, ttlMs: TTL_MS };
-    const task = { ...createTask(plan, tasks.records.storage.worker, tasks.clock.wallMs()), remoteId };
+    const member = tasks.memberOf(call.user);
+    const task = {
+      ...createTask(plan, tasks.records.storage.worker, tasks.clock.wallMs()),
+      remoteId,
+      member,
+    };
     this.#tasks = tasks;
     this.#call = call;
     this.#ended = ended;

@@ -1,16 +1,21 @@
 // Which agents a sidecar governs. Each name has its own buckets, so a caller with unlimited names would have unlimited
 // quota. Names are therefore listed, or their number is bounded.
 
+import { SharedCapacity } from '../../core/common/member-share.ts';
+
 /** The most unlisted names that one process accepts in its lifetime. */
 export const MAX_UNLISTED_AGENTS = 256;
 
 const UNLISTED = 'This agent is not governed here; name further agents with --agents.';
 const FULL = `This sidecar governs ${MAX_UNLISTED_AGENTS} agents already; list the names that may call with --agents.`;
+const SHARE_USED =
+  'You have used your share of the agent names of this team server: use a name that has called before, or ask the owner to list the names with --agents.';
 
 /** The agents of one sidecar: the listed ones, or else the first ones that call. */
 export class AgentRoster {
   readonly #listed: ReadonlySet<string> | undefined;
   readonly #taken = new Set<string>();
+  readonly #names = new SharedCapacity(MAX_UNLISTED_AGENTS);
 
   /** `listed`: the only names that are governed; undefined = any, up to MAX_UNLISTED_AGENTS. */
   constructor(listed: ReadonlySet<string> | undefined) {
@@ -20,11 +25,31 @@ export class AgentRoster {
   /** Why this name may not call, as a sentence for the caller; undefined if it may. It does not register the name. */
   problemOf(agent: string): string | undefined {
     if (this.#listed !== undefined) return this.#listed.has(agent) ? undefined : UNLISTED;
-    return this.#taken.has(agent) || this.#taken.size < MAX_UNLISTED_AGENTS ? undefined : FULL;
+    return this.#taken.has(agent) || this.#names.used < MAX_UNLISTED_AGENTS ? undefined : FULL;
   }
 
   /** Registers the name of a calling agent. Call it only for a name without a problem. */
   take(agent: string): void {
-    if (this.#listed === undefined) this.#taken.add(agent);
+    if (this.#isNew(agent)) this.#add(agent, undefined);
+  }
+
+  /**
+   * Registers a name for the member of a team who uses it first. Returns a sentence for the caller instead, if that
+   * member's share of the names is used up. It says nothing of what `problemOf` reports.
+   */
+  takeFor(member: string, agent: string): string | undefined {
+    if (!this.#isNew(agent) || this.problemOf(agent) !== undefined) return undefined;
+    if (this.#names.shareOf(member).free === 0) return SHARE_USED;
+    this.#add(agent, member);
+    return undefined;
+  }
+
+  #isNew(agent: string): boolean {
+    return this.#listed === undefined && !this.#taken.has(agent);
+  }
+
+  #add(agent: string, member: string | undefined): void {
+    this.#taken.add(agent);
+    this.#names.shareOf(member).take(1);
   }
 }

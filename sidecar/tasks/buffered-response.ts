@@ -1,5 +1,6 @@
 // A response that is written to memory, so that its call needs no connection.
 
+import type { CapacityShare } from '../../core/common/member-share.ts';
 import { NO_BYTES } from '../http1/body-piece.ts';
 import { type Fields, NO_FIELDS } from '../http1/fields.ts';
 import type { ResponseWriter } from '../http1/request-handler.ts';
@@ -8,9 +9,6 @@ export const MAX_RESULT_BYTES = 8 * 2 ** 20;
 
 /** This much is buffered whatever the budget, so that a denial is never mistaken for an oversized result. */
 const MIN_ROOM_BYTES = 32 * 1_024;
-
-/** What the requests and responses of all open tasks may still take. */
-export type MemoryBudget = { freeBytes: number };
 
 /** The callbacks of the code that makes the call. */
 export type ResponseListener = {
@@ -24,7 +22,7 @@ export class BufferedResponse implements ResponseWriter {
   keepsAlive = true;
   status = 0;
   fields = NO_FIELDS;
-  readonly #budget: MemoryBudget;
+  readonly #budget: CapacityShare;
   readonly #listener: ResponseListener;
   readonly #listeners = new Map<'close' | 'drain', () => void>();
   #reason: string | undefined;
@@ -35,7 +33,8 @@ export class BufferedResponse implements ResponseWriter {
   #state: 'keeping' | 'too-large' | 'ended' = 'keeping';
   #isWhole = false;
 
-  constructor(budget: MemoryBudget, listener: ResponseListener) {
+  /** `budget` is the memory of open tasks, in bytes. */
+  constructor(budget: CapacityShare, listener: ResponseListener) {
     this.#budget = budget;
     this.#listener = listener;
   }
@@ -109,16 +108,16 @@ export class BufferedResponse implements ResponseWriter {
 
   /** Returns its bytes to the budget. Call it once, after the response has ended. */
   release(): void {
-    this.#budget.freeBytes += this.#buffer.length;
+    this.#budget.take(-this.#buffer.length);
   }
 
   #makeRoom(length: number): boolean {
     const before = this.#buffer.length;
     if (length <= before) return true;
-    const room = Math.max(before + this.#budget.freeBytes, MIN_ROOM_BYTES);
+    const room = Math.max(before + this.#budget.free, MIN_ROOM_BYTES);
     const size = Math.min(Math.max(length, 2 * before), MAX_RESULT_BYTES, room);
     if (size < length) return false;
-    this.#budget.freeBytes -= size - before;
+    this.#budget.take(size - before);
     this.#buffer = Buffer.concat([this.body], size);
     return true;
   }

@@ -7,8 +7,8 @@ import type { Lifecycle } from '../../runtime/lifecycle.ts';
 import { Problem } from '../../runtime/problem.ts';
 import type { SidecarSettings } from '../settings/settings.ts';
 import { SqliteTaskStore } from './store/sqlite-task-store.ts';
-import { TaskRecords, type TaskRecordsContext, type TaskStorage } from './store/task-records.ts';
-import { Tasks } from './tasks.ts';
+import { TaskRecords, type TaskStorage } from './store/task-records.ts';
+import { Tasks, type TasksContext } from './tasks.ts';
 import { Webhooks } from './webhooks.ts';
 
 export type OpenedTasks = {
@@ -29,7 +29,7 @@ const MAX_URL_LENGTH = 512;
 export function openTasks(
   { state, namespace, taskWebhooks = [], taskWebhookKeys: keys }: SidecarSettings,
   shared: TaskStorage | undefined,
-  context: TaskRecordsContext & { readonly lifecycle: Lifecycle },
+  context: TasksContext & { readonly lifecycle: Lifecycle },
 ): OpenedTasks {
   const { clock, lifecycle, metrics } = context;
   const callbacks = taskWebhooks.map(({ href }) => href);

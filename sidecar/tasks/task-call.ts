@@ -1,5 +1,6 @@
 // The call of a task: an ordinary call whose response is buffered. After a denial with a wait, it is retried.
 
+import { type CapacityShare, SharedCapacity } from '../../core/common/member-share.ts';
 import type { Denial } from '../../core/denial/denial.ts';
 import { executedOf } from '../../core/denial/deny-class.ts';
 import type { OpenState } from '../../core/task/task.ts';
@@ -7,7 +8,7 @@ import type { Clock } from '../../runtime/clock.ts';
 import type { DenialOf } from '../call/open-calls.ts';
 import { IncomingBody } from '../http1/incoming-body.ts';
 import type { Messages } from '../http1/request-handler.ts';
-import { BufferedResponse, type MemoryBudget, type ResponseListener } from './buffered-response.ts';
+import { BufferedResponse, type ResponseListener } from './buffered-response.ts';
 import type { SendRequest, StartCall, StartedCall, TaskOutcome, TaskRequest } from './task-request.ts';
 
 export type TaskCallContext = {
@@ -15,7 +16,7 @@ export type TaskCallContext = {
   readonly startCall: StartCall;
   /** Identifies the call to its limits across retries, so that it keeps its position in their queue. */
   readonly connection: Messages['connection'];
-  readonly budget: MemoryBudget;
+  readonly budget: CapacityShare;
   readonly clock: Clock;
 };
 
@@ -113,7 +114,7 @@ export class TaskCall {
   readonly #send: SendRequest = (
     head,
     bytes,
-    response = new BufferedResponse({ freeBytes: 0 }, NO_LISTENER),
+    response = new BufferedResponse(new SharedCapacity(0).shareOf(undefined), NO_LISTENER),
   ) => {
     const { startCall, connection } = this.#context;
     const request = { ...head, framing: bytes.length, expectation: undefined };

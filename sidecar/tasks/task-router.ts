@@ -41,7 +41,7 @@ export class TaskRouter {
   /** Answers a request below /v1/tasks. */
   answer(messages: Messages, { agent, path }: OwnTarget): void {
     this.#callerOf(messages, agent)
-      .then((caller) => answerTaskRoute({ tasks: this.#options.tasks, agent }, messages, path, caller))
+      .then(({ caller }) => answerTaskRoute({ tasks: this.#options.tasks, agent }, messages, path, caller))
       .catch((error: unknown) => this.#fail(messages, error, { toProblemAnswer }));
   }
 
@@ -74,7 +74,7 @@ export class TaskRouter {
     target: UpstreamTarget,
     startCall: StartCall,
   ): Promise<void> {
-    const caller = await this.#callerOf(messages, target.agent);
+    const { caller, user } = await this.#callerOf(messages, target.agent);
     if (intent.kind === 'query') {
       sendResponse(messages.response, await intent.answer(caller));
       return;
@@ -82,6 +82,7 @@ export class TaskRouter {
     const callback = this.#callbackOf(messages);
     await this.#submit({
       caller,
+      member: this.#options.tasks.memberOf(user),
       upstream: target.upstream,
       callback,
       request: intent.toRequest(),
@@ -103,7 +104,10 @@ export class TaskRouter {
     }
   }
 
-  async #callerOf({ request }: Messages, named: string | undefined): Promise<string> {
+  async #callerOf(
+    { request }: Messages,
+    named: string | undefined,
+  ): Promise<{ caller: string; user: string }> {
     const { workload, userTokens } = this.#options;
     const get = (name: string): string | undefined => fieldText(request.fields, name);
     const proof = await new Promise<UserProof>((resolve) => proveUser(userTokens, { get }, resolve));
@@ -111,7 +115,7 @@ export class TaskRouter {
     const verifiedUser = proof.kind === 'verified' ? proof.user : undefined;
     const { user, userVerified } = userOf(workload, { verifiedUser, said: get('flyball-user') });
     const { agent } = agentOf(workload, named);
-    return taskCallerOf({ tenant: workload.tenant, agent, user, userVerified });
+    return { caller: taskCallerOf({ tenant: workload.tenant, agent, user, userVerified }), user };
   }
 
   #callbackOf({ request }: Messages): string | undefined {

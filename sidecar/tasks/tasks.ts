@@ -1,6 +1,7 @@
 // What a caller can do with tasks, in any protocol: submit, read, list, watch and cancel.
 
 import { createHmac, hash, randomUUID } from 'node:crypto';
+import { SharedCapacity } from '../../core/common/member-share.ts';
 import {
   createTask,
   end,
@@ -21,7 +22,6 @@ import { Problem } from '../../runtime/problem.ts';
 import type { DenialOf } from '../call/open-calls.ts';
 import type { Messages } from '../http1/request-handler.ts';
 import { sendResponse } from '../response/send-response.ts';
-import type { MemoryBudget } from './buffered-response.ts';
 import { RunningTask, type UnstoredEnd } from './running-task.ts';
 import type { TaskRecords, TaskRecordsContext } from './store/task-records.ts';
 import { SHUTTING_DOWN } from './task-call.ts';
@@ -29,7 +29,7 @@ import { TaskProblem } from './task-problem.ts';
 import type { StartCall, TaskRequest } from './task-request.ts';
 
 /** A request for a task, and who makes it. */
-export type Submission = Pick<TaskPlan, 'caller' | 'upstream' | 'callback'> & {
+export type Submission = Pick<TaskPlan, 'caller' | 'member' | 'upstream' | 'callback'> & {
   readonly request: TaskRequest;
   readonly messages: Messages;
   readonly startCall: StartCall;
@@ -37,6 +37,11 @@ export type Submission = Pick<TaskPlan, 'caller' | 'upstream' | 'callback'> & {
 
 /** A task that this process keeps open. */
 export type OpenTask = Pick<RunningTask, 'task' | 'unstoredEnd' | 'abort' | 'drain' | 'interrupt'>;
+
+export type TasksContext = TaskRecordsContext & {
+  /** True in a team server, whose users each get a share of the bounds. */
+  readonly isTeam?: boolean;
+};
 
 const MAX_OPEN = 1_000;
 const MAX_WATCHERS = 1_000;
@@ -59,14 +64,16 @@ export class Tasks {
   readonly clock: Clock;
   readonly #log: Log;
   readonly #running = new Map<string, OpenTask>();
-  readonly #budget: MemoryBudget = { freeBytes: MEMORY_BYTES };
+  readonly #isTeam: boolean;
+  readonly #memory = new SharedCapacity(MEMORY_BYTES);
   /** Open tasks, including those whose first write is under way. */
-  #open = 0;
+  readonly #open = new SharedCapacity(MAX_OPEN);
+  readonly #watchers = new SharedCapacity(MAX_WATCHERS);
   #started = 0;
-  #watchers = 0;
   #isStopping = false;
 
-  constructor(records: TaskRecords, { clock, log }: TaskRecordsContext) {
+  constructor(records: TaskRecords, { clock, log, isTeam = false }: TasksContext) {
+    this.#isTeam = isTeam;
     this.#log = log;
     this.records = records;
     this.clock = clock;
@@ -74,7 +81,12 @@ export class Tasks {
 
   /** Tasks that this process runs. */
   get open(): number {
-    return this.#open;
+    return this.#open.used;
+  }
+
+  /** The `member` of this user's tasks. */
+  memberOf(user: string): string | undefined {
+    return this.#isTeam ? hash('sha256', user).slice(0, 32) : undefined;
   }
 
   /** Stores the task and then makes its call. A repeat gets the earlier task. If this rejects, no call was made. */
@@ -94,12 +106,13 @@ export class Tasks {
 
   /** Counts a task that runs elsewhere among the open ones, until the result is called. Undefined if there is no room. */
   adopt(open: OpenTask): (() => void) | undefined {
-    if (this.#isStopping || this.#open >= MAX_OPEN) return undefined;
-    const { id } = open.task;
-    this.#open += 1;
+    const { id, member } = open.task;
+    const share = this.#open.shareOf(member);
+    if (this.#isStopping || share.free === 0) return undefined;
+    share.take(1);
     this.#running.set(id, open);
     return () => {
-      this.#open -= 1;
+      share.take(-1);
       this.#running.delete(id);
     };
   }
@@ -144,20 +157,22 @@ export class Tasks {
     waitMs: number,
     seen?: (task: Task) => void,
   ): Promise<Task> {
-    if (this.#watchers >= MAX_WATCHERS)
-      throw new Problem('EXHAUSTED', `${MAX_WATCHERS} requests wait for tasks; poll without waiting`);
+    let task = await this.get(key);
+    const share = this.#watchers.shareOf(task.member);
+    if (share.free === 0)
+      throw new Problem('EXHAUSTED', 'too many requests wait for tasks; poll without waiting');
     const endMs = this.clock.nowMs() + waitMs;
-    this.#watchers += 1;
+    share.take(1);
     try {
       for (;;) {
-        const task = await this.get(key);
         seen?.(task);
         const leftMs = endMs - this.clock.nowMs();
         if (!isOpen(task) || leftMs <= 0 || !connection.isOpen) return task;
         await this.#changed(key.id, Math.min(leftMs, POLL_MS));
+        task = await this.get(key);
       }
     } finally {
-      this.#watchers -= 1;
+      share.take(-1);
     }
   }
 
@@ -185,7 +200,7 @@ export class Tasks {
   /** Creates and starts a task. False if a task with this id already exists. */
   async #start(plan: TaskPlan, { request, messages, startCall }: Submission): Promise<boolean> {
     const { records, clock } = this;
-    const release = this.#reserve(request.body.length);
+    const release = this.#reserve(plan.member, request.body.length);
     let stored: StoredTask | undefined;
     try {
       const task = createTask(plan, records.storage.worker, clock.wallMs());
@@ -200,7 +215,8 @@ export class Tasks {
       this.#running.delete(plan.id);
       release();
     };
-    const context = { request, startCall, connection, records, clock, budget: this.#budget, done };
+    const budget = this.#memory.shareOf(plan.member);
+    const context = { request, startCall, connection, records, clock, budget, done };
     const running = new RunningTask(context, stored);
     this.#running.set(plan.id, running);
     if (!this.#isStopping) {
@@ -212,17 +228,18 @@ export class Tasks {
   }
 
   /** Reserves room for one more task, and returns a function that releases it. */
-  #reserve(bytes: number): () => void {
-    if (this.#open >= MAX_OPEN || this.#budget.freeBytes - bytes < MEMORY_BYTES / 2)
+  #reserve(member: string | undefined, bytes: number): () => void {
+    const [open, memory] = [this.#open.shareOf(member), this.#memory.shareOf(member)];
+    if (open.free === 0 || memory.free - bytes < MEMORY_BYTES / 2)
       throw new Problem(
         'EXHAUSTED',
-        'this sidecar runs as many tasks as it can; wait until one ends, or cancel one',
+        `this sidecar runs as many tasks as it can${member === undefined ? '' : ' for you'}; wait until one ends, or cancel one`,
       );
-    this.#open += 1;
-    this.#budget.freeBytes -= bytes;
+    open.take(1);
+    memory.take(bytes);
     return () => {
-      this.#open -= 1;
-      this.#budget.freeBytes += bytes;
+      open.take(-1);
+      memory.take(-bytes);
     };
   }
 
@@ -263,10 +280,10 @@ export class Tasks {
 }
 
 /** An idempotency key names its task, so that creating the task and taking the key are one write. */
-function toPlan({ caller, upstream, callback, request }: Submission): TaskPlan {
+function toPlan({ caller, member, upstream, callback, request }: Submission): TaskPlan {
   const { tool, ttlMs, idempotency } = request;
   const id = `fbt_${hash('sha256', `${caller}\n${upstream}\n${idempotency?.key ?? randomUUID()}`).slice(0, 32)}`;
   const fingerprint =
     idempotency && createHmac('sha256', idempotency.key).update(idempotency.content).digest('base64url');
-  return { id, caller, upstream, tool, ttlMs, callback, fingerprint };
+  return { id, caller, member, upstream, tool, ttlMs, callback, fingerprint };
 }

@@ -1,5 +1,6 @@
 // Sets up approvals in a sidecar. The control plane stores the requests if there is one, otherwise the sidecar does.
 
+import type { Question } from '../../../core/approval/approval.ts';
 import type { Clock } from '../../../runtime/clock.ts';
 import type { PrivateRoutes } from '../../../runtime/health-server.ts';
 import {
@@ -20,7 +21,7 @@ type ApprovalsContext = Pick<KeeperParts, 'budgets'> & {
 
 /** Under a control plane `routes` is empty, because requests are not answered at a sidecar. */
 export function openApprovals(
-  parts: Pick<SidecarParts, 'log' | 'recordFolder' | 'onEvent'>,
+  parts: Pick<SidecarParts, 'log' | 'recordFolder' | 'onEvent' | 'team'>,
   { clock, metrics, budgets }: ApprovalsContext,
   control: ApprovalService | undefined,
 ): { readonly parked: ParkedCalls; readonly routes: PrivateRoutes; readonly keeper: ApprovalKeeper } {
@@ -30,9 +31,16 @@ export function openApprovals(
     budgets,
     answered: (approval) => parts.onEvent({ kind: 'approval-answered', approval }),
   });
-  const parked = new ParkedCalls(control ?? own, clock, (question, id) => {
+  const store = control ?? own;
+  const toAsked = (question: Question): Question =>
+    parts.team ? { ...question, isOfMember: true } : question;
+  const service: ApprovalService = {
+    consult: (question, claim) => store.consult(toAsked(question), claim),
+    giveBack: (namespace, claim) => store.giveBack(namespace, claim),
+  };
+  const parked = new ParkedCalls(service, clock, (question, id) => {
     metrics.approvalRequests.at({ policy: question.policy }).add(1);
-    parts.onEvent({ kind: 'approval-asked', asked: { ...question, shown: '', id } });
+    parts.onEvent({ kind: 'approval-asked', asked: { ...toAsked(question), shown: '', id } });
   });
   metrics.parkedCalls.observe((set) => set({}, parked.size));
   return { parked, keeper: own, routes: control === undefined ? approvalRoutes(own) : {} };

@@ -9,10 +9,12 @@ import { retentionOf, type Task, type TaskKey } from '../../../core/task/task.ts
 import {
   type DueQuery,
   fits,
+  fitsShare,
   isDue,
   NAMESPACE_BOUNDS,
   newest,
   type StoredTask,
+  type StoreSize,
   type TaskStore,
 } from '../../../core/task/task-store.ts';
 import type { Clock } from '../../../runtime/clock.ts';
@@ -84,13 +86,7 @@ export class SqliteTaskStore implements TaskStore {
     const { caller, id } = task;
     const [stored] = this.#run(`SELECT revision FROM task WHERE ${OF_KEY}`, caller, id);
     if ((stored?.revision ?? 0) !== revision) return undefined;
-    const [size] = this.#run('SELECT count(*) AS tasks, total(length(body)) AS bytes FROM task');
-    const used = { tasks: Number(size?.tasks), bytes: Number(size?.bytes) };
-    if (!fits(used, { tasks: revision === 0 ? 1 : 0, bytes: body?.length ?? 0 }, NAMESPACE_BOUNDS))
-      throw new Problem(
-        'EXHAUSTED',
-        'the store of tasks is full; wait until some expire, or lower resultTTL',
-      );
+    this.#checkRoom(task.member, { tasks: revision === 0 ? 1 : 0, bytes: body?.length ?? 0 });
     return Number(this.#run(REPLACE, caller, id, JSON.stringify(task), body ?? null, revision)[0]?.revision);
   }
 
@@ -114,6 +110,26 @@ export class SqliteTaskStore implements TaskStore {
 
   close(): void {
     this.#database?.close();
+  }
+
+  #checkRoom(member: string | undefined, added: StoreSize): void {
+    if (added.tasks === 0 && added.bytes === 0) return;
+    const fix = 'wait until some expire, or lower resultTTL';
+    const used = this.#sizeOf('true');
+    if (!fits(used, added, NAMESPACE_BOUNDS))
+      throw new Problem('EXHAUSTED', `the store of tasks is full; ${fix}`);
+    // Finding a member's tasks parses all tasks. It is not needed while the member could hold all that is used.
+    if (member === undefined || fitsShare(used, used, added)) return;
+    if (!fitsShare(used, this.#sizeOf(`json ->> 'member' = ?`, member), added))
+      throw new Problem('EXHAUSTED', `your share of the store of tasks is full; ${fix}`);
+  }
+
+  #sizeOf(condition: string, ...values: SQLInputValue[]): StoreSize {
+    const [size] = this.#run(
+      `SELECT count(*) AS tasks, total(length(body)) AS bytes FROM task WHERE ${condition}`,
+      ...values,
+    );
+    return { tasks: Number(size?.tasks), bytes: Number(size?.bytes) };
   }
 
   #select(condition: string, ...values: SQLInputValue[]): StoredTask[] {

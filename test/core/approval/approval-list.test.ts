@@ -170,6 +170,19 @@ it('one agent cannot take the room of all, and a book is bounded', () => {
   expect(keeper.book).toHaveLength(MAX_ANSWERED);
 });
 
+it.each([
+  ['tool calls', CALL, [16, 12, 9, 7, 5]],
+  ['budgets of the cluster', { ...budgetUntil(undefined), policy: '/all' }, [4, 3, 3, 2, 1]],
+])('members of a team leave each other room for %s, also in a stored list', (_, question, counts) => {
+  const keeper = new Keeper();
+  const fill = (user: string): number =>
+    Array.from({ length: 20 }, (_, at) =>
+      keeper.consult('c', { ...question, user, agent: `${at % 2}`, isOfMember: true }, user + at),
+    ).filter((verdict) => verdict.startsWith('open')).length;
+  expect([...'abcde'].map(fill)).toEqual(counts);
+  expect(parseApprovals(JSON.parse(JSON.stringify(keeper.book)))).toEqual(keeper.book);
+});
+
 it('one namespace cannot take the room of all under a budget of the cluster', () => {
   const keeper = new Keeper();
   const ask = (namespace: string, agent: string): string =>

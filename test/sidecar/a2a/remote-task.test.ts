@@ -37,11 +37,42 @@ function follow(answer: A2aNews | undefined) {
     return answer;
   };
   new RemoteTasks(tasks).follow('/rpc', {
+    user: 'ann',
     ...{ caller: CALLER, upstream: 'researcher', tool: 'rpc', remoteId: 't', agent: { ask } },
     ...{ isStopped: () => false, renew: () => undefined, settle: () => ++seen.settled },
   });
   return { tasks, seen };
 }
+
+it('a member of a team gets a quarter of the open tasks and of the requests that wait for them', async () => {
+  const context = { clock, log: SILENT, metrics: createMetrics(createTelemetry(clock)), isTeam: true };
+  const tasks = new Tasks(new TaskRecords(createStorage(), context), context);
+  const remote = new RemoteTasks(tasks);
+  const followFor = (user: string, caller: string): void =>
+    remote.follow('/rpc', {
+      user,
+      caller,
+      upstream: 'researcher',
+      tool: 'rpc',
+      remoteId: 't',
+      agent: { ask: async () => undefined },
+      isStopped: () => false,
+      renew: () => undefined,
+      settle: () => undefined,
+    });
+  const BENS = 'b'.repeat(32);
+  for (let count = 0; count < 300; count++) followFor('ann', CALLER);
+  followFor('ben', BENS);
+  expect(tasks.open).toBe(250 + 1);
+  await vi.advanceTimersByTimeAsync(0);
+  const [anns, bens] = [await tasks.list(CALLER), await tasks.list(BENS)];
+  for (const task of anns) void tasks.watch(task, { id: 1, isOpen: true }, 60_000);
+  const watches = [...anns.slice(0, 1), ...bens].map((task) => tasks.watch(task, { id: 1, isOpen: true }, 0));
+  expect(await Promise.allSettled(watches)).toMatchObject([
+    { reason: { code: 'EXHAUSTED' } },
+    { status: 'fulfilled' },
+  ]);
+});
 
 it('a task whose agent is silent keeps its slot for a minute, and no longer', async () => {
   const { tasks, seen } = follow(undefined);

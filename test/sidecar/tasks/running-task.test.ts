@@ -1,6 +1,7 @@
 // Moments that a whole sidecar cannot be brought to: the test plays the exchange, and moves the time.
 
 import { expect, onTestFinished, test, vi } from 'vitest';
+import { SharedCapacity } from '../../../core/common/member-share.ts';
 import type { Denial } from '../../../core/denial/denial.ts';
 import { LEASE_MS } from '../../../core/task/task.ts';
 import { createTelemetry } from '../../../runtime/telemetry.ts';
@@ -49,15 +50,13 @@ async function run(denials: readonly Denial[], { freeBytes = 1_000, isOpen = tru
     return { isHeld: false, denial: denials[attempts++], sent: [] };
   };
   const task = sampleTask(1, clock.wallMs());
+  const budget = () => new SharedCapacity(freeBytes).shareOf(undefined);
   const connection = { id: 1, isOpen };
   const running = new RunningTask(
-    { request: REQUEST, startCall, connection, records, clock, budget: { freeBytes }, done: () => undefined },
+    { request: REQUEST, startCall, connection, records, clock, budget: budget(), done: () => undefined },
     { task, revision: (await store.put(task, 0)) ?? 0 },
   );
-  const response = new BufferedResponse(
-    { freeBytes },
-    { overflowed: () => undefined, ended: () => undefined },
-  );
+  const response = new BufferedResponse(budget(), { overflowed: () => undefined, ended: () => undefined });
   running.start({ response, connection });
   await vi.advanceTimersByTimeAsync(0);
   return { running, clock, store, attempts: () => attempts };

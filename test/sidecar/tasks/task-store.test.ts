@@ -52,6 +52,19 @@ describe.each(Object.entries(STORES))('tasks in %s', (_, open) => {
     expect([await due('a'), await due('b')]).toEqual([1, 0]);
   });
 
+  test('a member of a team gets a quarter of the tasks and of the bytes, and the others the rest', async () => {
+    const store = open(clock);
+    const body = Buffer.alloc(MAX_SHARED_BODY_BYTES);
+    const put = (at: number, member: string, result?: Buffer) =>
+      store.put({ ...ended(at), member }, 0, result);
+    const results = NAMESPACE_BOUNDS.bytes / 4 / body.length;
+    for (let at = 0; at < results; at++) await put(at, 'ann', body);
+    await expect(put(results, 'ann', body)).rejects.toMatchObject({ code: 'EXHAUSTED' });
+    for (let at = results; at < NAMESPACE_BOUNDS.tasks / 4; at++) await put(at, 'ann');
+    await expect(put(9_998, 'ann')).rejects.toMatchObject({ code: 'EXHAUSTED' });
+    expect(await put(9_999, 'ben', body)).toBeGreaterThan(0);
+  });
+
   test('a full store takes no task and no result, but knows repeats and lets tasks end', async () => {
     const store = open(clock);
     const body = Buffer.alloc(MAX_SHARED_BODY_BYTES);

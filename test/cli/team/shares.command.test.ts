@@ -1,0 +1,80 @@
+// One member of a team cannot use up what the server has for all.
+
+import { createServer } from 'node:http';
+import { afterAll, beforeAll, expect, it } from 'vitest';
+import { listen } from '../../../runtime/listen.ts';
+import { HASTY, personAt } from '../../sidecar/approvals/world.ts';
+import { policyOf } from '../../sidecar/governed.ts';
+import { callerAt } from '../../sidecar/tasks/world.ts';
+import { startTeam, statusOf, type Team } from './team.ts';
+
+const POLICY = policyOf(
+  ['{name: calls, unit: Requests, rates: [{limit: 1M, window: 1s}]}'],
+  '  requireApproval: [{tools: [pay]}]\n  longRunning: [{tools: [report], after: 0s}]\n',
+);
+
+/** It never answers a report. */
+const bank = createServer(({ url, headers }, response) => {
+  if (url !== '/report')
+    response.writeHead(200, { 'x-name': headers['x-name'] ?? '' }).end(Buffer.from('{}'));
+});
+
+let team: Team;
+beforeAll(async () => {
+  const upstream = `bank=http://127.0.0.1:${await listen(bank, '127.0.0.1', 0)}`;
+  team = await startTeam(POLICY, ['--confirmation', 'none', '--upstream', upstream]);
+});
+afterAll(async () => {
+  await team.close();
+  bank.close().closeAllConnections();
+});
+
+const originOf = async (user: string) => (await team.relay({ token: await team.tokenFile(user) })).origin;
+
+/** How many attempts have this result, before the first that has another. */
+async function countWhile<Result>(wanted: Result, attempt: (at: number) => Promise<Result>): Promise<number> {
+  let count = 0;
+  while (count < 300 && (await attempt(count)) === wanted) count += 1;
+  return count;
+}
+
+it('a member who leaves approval requests open, under any agent names, leaves room for the others', async () => {
+  const ask = async (origin: string, at: number) => {
+    const init = { method: 'POST', headers: HASTY, body: JSON.stringify({ at }) };
+    const answer = await callerAt(origin).send(`/@coder-${at % 5}/upstream/bank/pay`, init);
+    return answer.headers.get('flyball-reason');
+  };
+  const [ann, ben] = [await originOf('ann'), await originOf('ben')];
+  const reasons = await Promise.all(Array.from({ length: 70 }, (_, at) => ask(ann, at)));
+  expect(reasons.filter((reason) => reason === 'APPROVAL_PENDING')).toHaveLength(16);
+  expect(await ask(ben, 0)).toBe('APPROVAL_PENDING');
+  expect((await personAt(team.server.url).list()).at(-1)).toMatchObject({ user: 'ben', agent: 'coder-0' });
+  await team.server.said('coder-0 of ben waits for approval');
+});
+
+it('a member whose tasks take much memory, under any agent names, leaves room for the others', async () => {
+  const submit = async (origin: string, at: number) => {
+    const headers = { prefer: 'respond-async', 'idempotency-key': `${at}` };
+    const init = { method: 'POST', headers, body: 'x'.repeat(4_000_000) };
+    return (await callerAt(origin).send(`/@coder-${at % 5}/upstream/bank/report`, init)).status;
+  };
+  const [ann, ben] = [await originOf('ann'), await originOf('ben')];
+  expect(await countWhile(202, (at) => submit(ann, at))).toBe(2);
+  expect(await submit(ben, 0)).toBe(202);
+});
+
+it('a member who invents agent names leaves names for the others', async () => {
+  const call = (origin: string, agent: string) =>
+    statusOf(fetch(`${origin}/@${agent}/upstream/bank/balance`));
+  const [cleo, dora] = [await originOf('cleo'), await originOf('dora')];
+  expect(await countWhile(200, (at) => call(cleo, `script-${at}`))).toBeLessThanOrEqual(64);
+  expect([await call(dora, 'new'), await call(cleo, 'new'), await call(cleo, 'script-0')]).toEqual([
+    200, 200, 200,
+  ]);
+});
+
+it('the bytes of a header pass the relay and the gate unchanged, in both directions', async () => {
+  const headers = { 'x-name': Buffer.from('José').toString('latin1') };
+  const answer = await callerAt(await originOf('emil')).get('/@coder-0/upstream/bank/balance', headers);
+  expect(answer.headers.get('x-name')).toBe(headers['x-name']);
+});
