@@ -10,7 +10,7 @@ import type { Governor } from '../call/governor.ts';
 import { NO_FACTS } from '../http-proxy/caller.ts';
 import type { CallEnd, CallRelay, ForwardedCall } from '../http-proxy/forwarded-call.ts';
 import type { ToolHead } from '../http-proxy/tool-protocol.ts';
-import type { OutgoingRequest, ResponseHandler, Transfer } from '../http1/dispatcher.ts';
+import { type OutgoingRequest, type ResponseHandler, sendAfter, type Transfer } from '../http1/dispatcher.ts';
 import { fieldValue, withoutFields } from '../http1/fields.ts';
 import { taskCallerOf } from '../tasks/task-caller.ts';
 import type { Upstream } from '../upstream/upstream.ts';
@@ -179,21 +179,4 @@ function withBaggage(request: OutgoingRequest, member: string): OutgoingRequest 
   const others = fieldValue(request.fields, 'baggage');
   const baggage = others === undefined ? member : `${member},${others}`;
   return { ...request, fields: [...withoutFields(request.fields, ['baggage']), 'baggage', baggage] };
-}
-
-/** A transfer that `send` starts when `ready` resolves, unless it was aborted before. */
-function sendAfter<T>(ready: Promise<T>, send: (value: T) => Transfer | undefined): Transfer {
-  let transfer: Transfer | undefined;
-  let isAborted = false;
-  void ready.then((value) => {
-    if (!isAborted) transfer = send(value);
-  });
-  return {
-    pause: () => transfer?.pause(),
-    resume: () => transfer?.resume(),
-    abort: () => {
-      isAborted = true;
-      transfer?.abort();
-    },
-  };
 }

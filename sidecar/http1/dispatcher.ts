@@ -61,3 +61,20 @@ export interface Dispatcher {
   /** Closes every connection; open transfers fail. */
   destroy(): Promise<void>;
 }
+
+/** A transfer that `send` starts when `ready` resolves, unless it was aborted before. `ready` must not reject. */
+export function sendAfter<T>(ready: Promise<T>, send: (value: T) => Transfer | undefined): Transfer {
+  let transfer: Transfer | undefined;
+  let isAborted = false;
+  void ready.then((value) => {
+    if (!isAborted) transfer = send(value);
+  });
+  return {
+    pause: () => transfer?.pause(),
+    resume: () => transfer?.resume(),
+    abort: () => {
+      isAborted = true;
+      transfer?.abort();
+    },
+  };
+}

@@ -1,6 +1,12 @@
 // A dispatcher that signs each request for the upstream's host, after all edits of its path and body.
 
-import type { Dispatcher, OutgoingRequest, ResponseHandler, Transfer } from '../../http1/dispatcher.ts';
+import {
+  type Dispatcher,
+  type OutgoingRequest,
+  type ResponseHandler,
+  sendAfter,
+  type Transfer,
+} from '../../http1/dispatcher.ts';
 import { fieldValue, withoutFields } from '../../http1/fields.ts';
 import { IncomingBody } from '../../http1/incoming-body.ts';
 import { UnsentError } from '../upstream-error.ts';
@@ -41,23 +47,14 @@ export class SigningDispatcher implements Dispatcher {
   }
 
   dispatch(request: OutgoingRequest, handler: ResponseHandler): Transfer {
-    let transfer: Transfer | undefined;
-    let isAborted = false;
-    this.#sign(request).then(
-      (signed) => {
-        if (!isAborted) transfer = this.#inner.dispatch(signed, handler);
-      },
-      (error: unknown) =>
-        isAborted || handler.onError(error instanceof UnsentError ? error : new UnsentError(LOST_KEYS)),
+    const signing = this.#sign(request).catch((error: unknown) =>
+      error instanceof UnsentError ? error : new UnsentError(LOST_KEYS),
     );
-    return {
-      pause: () => transfer?.pause(),
-      resume: () => transfer?.resume(),
-      abort: () => {
-        isAborted = true;
-        transfer?.abort();
-      },
-    };
+    return sendAfter(signing, (signed) => {
+      if (!(signed instanceof UnsentError)) return this.#inner.dispatch(signed, handler);
+      handler.onError(signed);
+      return undefined;
+    });
   }
 
   destroy(): Promise<void> {
