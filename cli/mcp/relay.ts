@@ -4,10 +4,12 @@
 import type { Readable, Writable } from 'node:stream';
 import { setTimeout as pause } from 'node:timers/promises';
 import { isMap } from '../../core/common/plain-value.ts';
-import { idOf, isFree, readMcp } from '../../sidecar/mcp/message.ts';
+import { isFree, readMcp } from '../../sidecar/mcp/message.ts';
 import { DENIED, takesToolResult, toErrorResult } from '../../sidecar/mcp/own-responses.ts';
 import { readJson } from '../../sidecar/protocol/http/json-body.ts';
-import { parseJson } from '../../sidecar/protocol/json/json.ts';
+import { exactKeyOf, type RpcId, readIds, roundedKeyOf } from '../../sidecar/protocol/http/json-rpc.ts';
+import { type JsonObject, parseJson } from '../../sidecar/protocol/json/json.ts';
+import { JsonScan } from '../../sidecar/protocol/json/json-scan.ts';
 import { readLines, withoutInnerReturns } from './lines.ts';
 import type { MessageDecision, SidecarClient } from './sidecar-client.ts';
 
@@ -34,7 +36,12 @@ export type RelayParts = {
 };
 
 /** A line that is being decided or executed, with the ids of its requests that have no response yet. */
-type OpenLine = { readonly ids: Set<string | undefined>; readonly ending: AbortController };
+type OpenLine = { ids: readonly RpcId[]; readonly ending: AbortController };
+
+/** A request or a response. */
+type IdentifiedMessage = JsonObject & { readonly id: RpcId };
+
+type AskedLine = { readonly requests: readonly IdentifiedMessage[]; readonly isBatch: boolean };
 
 export class Relay {
   readonly #parts: RelayParts;
@@ -74,32 +81,32 @@ export class Relay {
     const json = readJson(line);
     const read = readMcp(json);
     const messages = read.kind === 'mcp' ? read.body.messages : [];
-    for (const { method, params } of messages)
-      if (method === 'notifications/cancelled') this.#end(keyOf({ id: params.requestId }));
+    for (const { cancels } of messages) if (cancels !== undefined) this.#end(cancels, exactKeyOf);
     const isCounted =
       read.kind === 'unreadable' ? /\S/.test(line.toString('latin1')) : !messages.every(isFree);
     if (!isCounted) return send(this.#parts.server, line);
     const value = json?.value ?? parseJson(line);
+    const asked = { requests: messagesIn(line, value).filter(isRequest), isBatch: Array.isArray(value) };
     if (this.#open.size >= MAX_OPEN)
       return this.#fail(
-        value,
+        asked,
         `${MAX_OPEN} calls are open. The call was not executed. Repeat it when some have ended.`,
       );
-    const deciding = this.#decide(line, value).finally(() => this.#deciding.delete(deciding));
+    const deciding = this.#decide(line, asked).finally(() => this.#deciding.delete(deciding));
     this.#deciding.add(deciding);
     await Promise.race([deciding, pause(IN_ORDER_MS / this.#deciding.size, undefined, { ref: false })]);
   }
 
-  async #decide(line: Buffer, value: unknown): Promise<void> {
+  async #decide(line: Buffer, asked: AskedLine): Promise<void> {
     const { client, server } = this.#parts;
-    const open = { ids: new Set(requestsIn(value).map(keyOf)), ending: new AbortController() };
+    const open = { ids: asked.requests.map(({ id }) => id), ending: new AbortController() };
     this.#open.add(open);
     const decision = await this.#askAll(line, open.ending.signal);
     if (open.ending.signal.aborted) return;
     if (decision.kind === 'allowed') await send(server, line);
     else if (decision.kind === 'answered') await send(client, `${decision.response}\n`);
-    else await this.#fail(value, decision.problem);
-    if (decision.kind !== 'allowed' || open.ids.size === 0) this.#close(open);
+    else await this.#fail(asked, decision.problem);
+    if (decision.kind !== 'allowed' || open.ids.length === 0) this.#close(open);
   }
 
   async #askAll(line: Buffer, ended: AbortSignal): Promise<MessageDecision> {
@@ -110,15 +117,15 @@ export class Relay {
     return { kind: 'allowed' };
   }
 
-  async #fail(value: unknown, problem: string): Promise<void> {
+  async #fail({ requests, isBatch }: AskedLine, problem: string): Promise<void> {
     this.#parts.warn(problem);
-    const responses = requestsIn(value).map(({ id, method, params }) =>
+    const responses = requests.map(({ id, method, params }) =>
       method === 'tools/call' && takesToolResult(params)
         ? { jsonrpc: '2.0', id, result: toErrorResult(problem) }
         : { jsonrpc: '2.0', id, error: { code: DENIED, message: problem } },
     );
     if (responses.length > 0)
-      await send(this.#parts.client, `${JSON.stringify(Array.isArray(value) ? responses : responses[0])}\n`);
+      await send(this.#parts.client, `${JSON.stringify(isBatch ? responses : responses[0])}\n`);
   }
 
   async #readServer(): Promise<void> {
@@ -132,8 +139,8 @@ export class Relay {
   async #fromServer(line: Buffer): Promise<void> {
     const { client, sidecars } = this.#parts;
     // The server numbers its own requests independently, so only responses are matched with the client's ids.
-    const responses = messagesIn(parseJson(line)).filter(({ method }) => method === undefined);
-    for (const response of responses) this.#end(keyOf(response));
+    const responses = messagesIn(line, parseJson(line)).filter((message) => !isRequest(message));
+    for (const { id } of responses) this.#end(id, exactKeyOf) ?? this.#end(id, roundedKeyOf);
     const hasList = responses.some(
       ({ result }) => isMap(result) && ('tools' in result || 'resources' in result),
     );
@@ -142,13 +149,17 @@ export class Relay {
     await send(client, edited);
   }
 
-  /** Ends the oldest request with this id, because it was answered or cancelled. */
-  #end(id: string | undefined): void {
+  /** Ends the oldest request whose id has the same key, because it was answered or cancelled. Returns its line. */
+  #end(id: RpcId, keyOf: (id: RpcId) => string): OpenLine | undefined {
+    const key = keyOf(id);
     for (const open of this.#open) {
-      if (!open.ids.delete(id)) continue;
-      if (open.ids.size === 0) this.#close(open);
-      return;
+      const others = open.ids.filter((each) => keyOf(each) !== key);
+      if (others.length === open.ids.length) continue;
+      open.ids = others;
+      if (others.length === 0) this.#close(open);
+      return open;
     }
+    return undefined;
   }
 
   #close(open: OpenLine): void {
@@ -157,17 +168,17 @@ export class Relay {
   }
 }
 
-/** Some servers answer the id 1 with "1", and the TypeScript SDK accepts that. */
-function keyOf(message: unknown): string | undefined {
-  return idOf(message)?.toString();
+/** `value` is the parsed line. */
+function messagesIn(line: Buffer, value: unknown): IdentifiedMessage[] {
+  const ids = readIds({ value, scan: new JsonScan(line) });
+  return [value].flat().flatMap((message, at) => {
+    const id = ids[at];
+    return isMap(message) && id !== undefined ? [{ ...message, id }] : [];
+  });
 }
 
-function messagesIn(value: unknown): Readonly<Record<string, unknown>>[] {
-  return [value].flat().filter(isMap);
-}
-
-function requestsIn(value: unknown): ReturnType<typeof messagesIn> {
-  return messagesIn(value).filter((message) => 'method' in message && idOf(message) !== undefined);
+function isRequest({ method }: IdentifiedMessage): boolean {
+  return method !== undefined;
 }
 
 /** Resolves when the bytes are flushed, or the peer has closed. */

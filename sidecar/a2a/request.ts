@@ -9,6 +9,7 @@ import { ToolEndpoints } from '../http-proxy/tool-protocol.ts';
 import { fieldValue } from '../http1/fields.ts';
 import type { RequestHead } from '../http1/head.ts';
 import type { JsonBody } from '../protocol/http/json-body.ts';
+import { type RpcId, readIds } from '../protocol/http/json-rpc.ts';
 import type { DenialContext, HttpResponse } from '../protocol/protocol.ts';
 import { renderDenial } from '../protocol/render-denial.ts';
 
@@ -30,7 +31,7 @@ export type A2aRequest = {
   /** For a read: the server is known to speak A2A at `base`. */
   readonly isOfEndpoint?: boolean;
   /** The id of a JSON-RPC request. */
-  readonly id: string | number | null;
+  readonly id: RpcId | null;
   readonly contextId?: string | undefined;
   readonly tenant?: string | undefined;
 };
@@ -99,11 +100,13 @@ export function readRestRequest({ method, path, version }: A2aHead): A2aRequest 
 }
 
 /** The request in the binding JSON-RPC; undefined if the body is not one of A2A. */
-export function readRpcRequest({ path, query }: A2aHead, { value }: JsonBody): A2aRequest | undefined {
+export function readRpcRequest({ path, query }: A2aHead, json: JsonBody): A2aRequest | undefined {
+  const { value } = json;
   if (!isMap(value)) return undefined;
   const operation = OPERATIONS.get(value.method);
   if (operation === undefined) return undefined;
-  const id = typeof value.id === 'number' ? value.id : (toId(value.id) ?? null);
+  const [given = ''] = readIds(json);
+  const id = toId(typeof given === 'string' ? given : JSON.stringify(given)) === undefined ? null : given;
   const isLegacy = String(value.method).includes('/');
   return withParams({ operation, binding: 'JSONRPC', isLegacy, base: path + query, id }, value.params);
 }

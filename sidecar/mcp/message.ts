@@ -6,13 +6,15 @@ import { isMap } from '../../core/common/plain-value.ts';
 import type { Steps } from '../../runtime/slices.ts';
 import { type Fields, fieldValue } from '../http1/fields.ts';
 import { foldKey, type JsonBody, readJson } from '../protocol/http/json-body.ts';
+import { type RpcId, readIds } from '../protocol/http/json-rpc.ts';
+import { rawJSON } from '../protocol/json/json.ts';
 import { STEP_BYTES } from '../protocol/json/json-outline.ts';
-
-export type McpId = string | number;
 
 export type McpMessage = {
   /** The id of a request; undefined for notifications and responses, which get no reply. */
-  readonly id: McpId | undefined;
+  readonly id: RpcId | undefined;
+  /** The id of the request that a `notifications/cancelled` names. */
+  readonly cancels?: RpcId | undefined;
   /** '' for a response. */
   readonly method: string;
   /** Empty if the message has none. */
@@ -67,7 +69,8 @@ export function readMcp(json: JsonBody | undefined): ReadMcp {
   if (!items.some(mayBeMessage)) return { kind: 'other' };
   const paramsDepth = isBatch ? 3 : 2;
   if (items.length > MAX_BATCH || repeatDepth <= paramsDepth) return { kind: 'unreadable' };
-  const messages = items.map((item) => toMessage(item, Number.isFinite(repeatDepth)));
+  const [ids, named] = [readIds(json), readIds(json, ['params', 'requestId'])];
+  const messages = items.map((item, at) => toMessage(item, ids[at], named[at], Number.isFinite(repeatDepth)));
   return messages.every((message) => message !== undefined)
     ? { kind: 'mcp', body: { isBatch, messages } }
     : { kind: 'unreadable' };
@@ -105,12 +108,6 @@ export function* findToolCall(bytes: Buffer): Steps<boolean> {
   return false;
 }
 
-/** The id of a request or response; undefined for anything else. */
-export function idOf(message: unknown): McpId | undefined {
-  const id = isMap(message) ? message.id : undefined;
-  return typeof id === 'string' || typeof id === 'number' ? id : undefined;
-}
-
 function withoutZeros(bytes: Buffer): Buffer {
   if (!bytes.includes(0)) return bytes;
   const kept = Buffer.allocUnsafe(bytes.length);
@@ -123,13 +120,20 @@ function mayBeMessage(item: unknown): boolean {
   return isMap(item) && ('jsonrpc' in item || Object.keys(item).some((key) => foldKey(key) === 'method'));
 }
 
-function toMessage(item: unknown, hasRepeats: boolean): McpMessage | undefined {
+function toMessage(
+  item: unknown,
+  given: RpcId | undefined,
+  named: RpcId | undefined,
+  hasRepeats: boolean,
+): McpMessage | undefined {
   if (!isMap(item) || hasLookAlike(item, MESSAGE_KEYS)) return undefined;
   const { method = '' } = item;
   if (typeof method !== 'string') return undefined;
-  const id = method === '' ? undefined : idOf(item);
+  const id = method === '' ? undefined : given;
   const params = isMap(item.params) ? item.params : EMPTY;
-  if (foldKey(method) !== 'tools/call') return { id, method, params, tool: undefined, args: undefined };
+  const cancels = method === 'notifications/cancelled' ? named : undefined;
+  if (foldKey(method) !== 'tools/call')
+    return { id, cancels, method, params, tool: undefined, args: undefined };
   if (typeof params.name !== 'string' || hasLookAlike(params, CALL_KEYS)) return undefined;
   const args = params.arguments ?? EMPTY;
   return { id, method, params, tool: params.name, args: isMap(args) && !hasRepeats ? args : UNREADABLE_ARGS };
@@ -157,19 +161,25 @@ export function resumesStream(fields: Fields): boolean {
 }
 
 /**
- * Whether Mcp-Method or Mcp-Name names another method or tool than the body. A gateway upstream might route by the
- * headers.
+ * Whether Mcp-Method or Mcp-Name names something else than the body. A gateway upstream might route by the headers.
  */
 export function contradictsBody(fields: Fields, { messages }: McpBody): boolean {
   const method = fieldValue(fields, 'mcp-method');
   const name = fieldValue(fields, 'mcp-name')?.replace(/^=\?base64\?(.*)\?=$/, (_, encoded: string) =>
     Buffer.from(encoded, 'base64').toString(),
   );
-  return messages.some((message) => differs(method, message.method) || differs(name, message.tool));
+  return messages.some((message) => differs(method, message.method) || differs(name, nameOf(message)));
 }
 
-function differs(inHeader: string | undefined, inBody: string | undefined): boolean {
-  return inHeader !== undefined && inBody !== undefined && inHeader !== inBody;
+/** What Mcp-Name repeats. */
+function nameOf({ method, params, tool }: McpMessage): unknown {
+  if (method.startsWith('tasks/')) return params.taskId;
+  if (method === 'resources/read') return params.uri;
+  return method === 'prompts/get' ? params.name : tool;
+}
+
+function differs(inHeader: string | undefined, inBody: unknown): boolean {
+  return inHeader !== undefined && typeof inBody === 'string' && inHeader !== inBody;
 }
 
 export type JsonMap = Record<string, unknown>;
@@ -177,7 +187,6 @@ export type JsonMap = Record<string, unknown>;
 /** Ids and amounts may have more digits than a double. Node has these functions; the types of ES2023 do not. */
 const ExactJson = JSON as unknown as {
   parse(text: string, revive: (key: string, value: unknown, context: { source: string }) => unknown): unknown;
-  rawJSON(text: string): unknown;
   isRawJSON(value: unknown): boolean;
 };
 
@@ -187,7 +196,7 @@ export function parseExact(bytes: Buffer): JsonMap | undefined {
   if (readJson(bytes) === undefined) return undefined;
   return mapAt(
     ExactJson.parse(new TextDecoder().decode(bytes), (_, value, { source }) =>
-      typeof value === 'number' && String(value) !== source ? ExactJson.rawJSON(source) : value,
+      typeof value === 'number' && String(value) !== source ? rawJSON(source) : value,
     ),
   );
 }

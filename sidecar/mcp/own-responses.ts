@@ -7,12 +7,13 @@ import type { Denial } from '../../core/denial/denial.ts';
 import { toMessage } from '../../core/denial/message.ts';
 import { toToolResultText } from '../../core/denial/tool-result.ts';
 import { toDenialResponse as toHttpAnswer } from '../protocol/http/denial-response.ts';
+import type { RpcId } from '../protocol/http/json-rpc.ts';
 import { applySplices, type Splice } from '../protocol/json/body-splice.ts';
 import { parseJson } from '../protocol/json/json.ts';
 import { JsonKeyTable } from '../protocol/json/json-keys.ts';
 import { JsonScan } from '../protocol/json/json-scan.ts';
 import type { DenialContext, HttpResponse } from '../protocol/protocol.ts';
-import type { McpBody, McpId } from './message.ts';
+import type { McpBody } from './message.ts';
 
 /**
  * JSON-RPC error codes: Flyball's for a denial, and that of revision 2026-07-28 for headers that contradict the body.
@@ -30,7 +31,8 @@ export const HEADERS_DIFFER: Denial = {
   reason: 'MALFORMED_REQUEST',
   waitMs: 0,
   violations: [],
-  detail: 'The headers Mcp-Method and Mcp-Name must name the method and the tool of the body.',
+  detail:
+    'The headers Mcp-Method and Mcp-Name must name the method of the body, and its tool, task, prompt or resource.',
 };
 
 /** Replaces a stream that only listens. It ends at once, and the client reconnects a second later. */
@@ -84,7 +86,7 @@ export function toErrorResult(text: string): object {
 }
 
 /** Answers one request with this result. */
-function toResultResponse(id: McpId, result: object): HttpResponse {
+function toResultResponse(id: RpcId, result: object): HttpResponse {
   return {
     status: 200,
     headers: [JSON_TYPE, ['cache-control', 'no-store']],

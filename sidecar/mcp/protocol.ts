@@ -17,6 +17,7 @@ import {
 } from '../http-proxy/tool-protocol.ts';
 import { fieldValue } from '../http1/fields.ts';
 import { MAX_KEYS, mayBeJson } from '../protocol/http/json-body.ts';
+import { exactKeyOf, type RpcId } from '../protocol/http/json-rpc.ts';
 import type { CallFacts } from '../protocol/protocol.ts';
 import type { OwnRoutes } from '../views/own-views.ts';
 import {
@@ -24,12 +25,10 @@ import {
   contradictsBody,
   findToolCall,
   hasMcpHeader,
-  idOf,
   isFree,
   isOnlyRpc,
   MAX_BATCH,
   type McpBody,
-  type McpId,
   type McpMessage,
   readMcp,
   resumesStream,
@@ -162,9 +161,8 @@ function toMessage({ request: { method, fields } }: ToolHead, mcp: McpBody): Too
   const only = messages.length === 1 ? messages[0] : undefined;
   const session = fieldValue(fields, 'mcp-session-id');
   // Outside a session a request has no name, because all clients use the same ids.
-  const nameOf = (id: McpId | undefined): string | undefined =>
-    id === undefined || session === undefined ? undefined : `${JSON.stringify(id)} ${session}`;
-  const notices = messages.filter((message) => message.method === 'notifications/cancelled');
+  const nameOf = (id: RpcId | undefined): string | undefined =>
+    id === undefined || session === undefined ? undefined : `${exactKeyOf(id)} ${session}`;
   return {
     toDenialResponse: (denial, context) => toMcpDenialResponse(mcp, denial, context),
     toErrorEvent: (body) => `event: message\ndata: ${body}\n\n`,
@@ -173,7 +171,7 @@ function toMessage({ request: { method, fields } }: ToolHead, mcp: McpBody): Too
     hasOwnId: true,
     // The requests in a batch are never cancelled, because they share one response.
     name: isBatch ? undefined : nameOf(only?.id),
-    cancels: notices.flatMap(({ params }) => nameOf(idOf({ id: params.requestId })) ?? []),
+    cancels: messages.flatMap(({ cancels }) => nameOf(cancels) ?? []),
     // A resumed stream may deliver a call's result.
     isListening:
       !isBatch && (method === 'GET' ? !resumesStream(fields) : only?.method === 'subscriptions/listen'),

@@ -8,15 +8,17 @@ import type { RequestHead } from '../http1/head.ts';
 import type { ResponseWriter, WholeResponse } from '../http1/request-handler.ts';
 import { decodeAnswer, toCoding } from '../protocol/content-encoding.ts';
 import { readJson } from '../protocol/http/json-body.ts';
+import { answersTo, type RpcId, readIds } from '../protocol/http/json-rpc.ts';
 import { parseJson } from '../protocol/json/json.ts';
+import { JsonScan } from '../protocol/json/json-scan.ts';
 import { MessageStream } from '../response/edited-response.ts';
 import { type BufferedResponse, MAX_RESULT_BYTES } from '../tasks/buffered-response.ts';
 import { toNotTaken } from '../tasks/task-protocol.ts';
 import type { SendRequest, TaskOutcome } from '../tasks/task-request.ts';
-import { idOf, type JsonMap, type McpId, mapAt } from './message.ts';
+import { type JsonMap, mapAt } from './message.ts';
 
 /** The call whose response may have to be resumed. */
-export type ResumableCall = { readonly id: McpId; readonly head: RequestHead; readonly send: SendRequest };
+export type ResumableCall = { readonly id: RpcId; readonly head: RequestHead; readonly send: SendRequest };
 
 /** How long a server has to end the stream after its result. If it does, the connection can be reused. */
 const LINGER_MS = 500;
@@ -114,7 +116,7 @@ export class ResumableResponse implements ResponseWriter {
     return true;
   }
 
-  #reply(id: McpId, method: string): void {
+  #reply(id: RpcId, method: string): void {
     if (++this.#replies > MAX_REPLIES) return;
     const reply = { jsonrpc: '2.0', id, ...(method === 'ping' ? { result: {} } : { error: NO_CLIENT }) };
     this.#call.send(this.#call.head, Buffer.from(JSON.stringify(reply)));
@@ -140,14 +142,14 @@ export class EventCursor {
   /** How long the server wants a client to wait before it resumes. */
   retryMs = 1_000;
   hasResult = false;
-  readonly #callId: McpId;
-  readonly #asked: (id: McpId, method: string) => void;
+  readonly #callId: RpcId;
+  readonly #asked: (id: RpcId, method: string) => void;
   /** Where the next event begins, and how far its end has been searched for. */
   #from = 0;
   #searched = 0;
 
   /** `asked` gets each request of the server. */
-  constructor(callId: McpId, asked: (id: McpId, method: string) => void) {
+  constructor(callId: RpcId, asked: (id: RpcId, method: string) => void) {
     this.#callId = callId;
     this.#asked = asked;
   }
@@ -163,7 +165,7 @@ export class EventCursor {
     const text = events.toString('latin1');
     for (const [, id = ''] of text.matchAll(ID_LINE)) this.lastId = id;
     for (const [, ms] of text.matchAll(RETRY_LINE)) this.retryMs = Number(ms);
-    readMessages('events', events, (message) => this.#take(message));
+    readMessages('events', events, (message, bytes) => this.#take(message, bytes));
     return this.hasResult;
   }
 
@@ -172,10 +174,11 @@ export class EventCursor {
     this.#from = body.length;
   }
 
-  #take(message: JsonMap): void {
-    const id = idOf(message);
+  #take(message: JsonMap, bytes: Buffer): void {
     this.hasResult ||= isResponseTo(this.#callId, message);
-    if (id !== undefined && typeof message.method === 'string') this.#asked(id, message.method);
+    if (typeof message.method !== 'string') return;
+    const [id] = readIds({ value: message, scan: new JsonScan(bytes) });
+    if (id !== undefined) this.#asked(id, message.method);
   }
 }
 
@@ -184,8 +187,8 @@ function isEventStream(fields: Fields): boolean {
 }
 
 /** Whether it is the result of the request with this id, or its error. */
-function isResponseTo(id: McpId, message: JsonMap): boolean {
-  return message.id === id && (mapAt(message, 'result') ?? message.error) !== undefined;
+function isResponseTo(id: RpcId, message: JsonMap): boolean {
+  return answersTo(id, message) && (mapAt(message, 'result') ?? message.error) !== undefined;
 }
 
 /** Calls `take` with each message that is a JSON object, and its bytes. */
@@ -208,7 +211,7 @@ function readMessages(
 const DENYING = [401, 403, 404];
 
 /** The outcome of a task, from the response of its server. Never throws. */
-export function toOutcome(id: McpId, { status, fields, body }: WholeResponse): TaskOutcome {
+export function toOutcome(id: RpcId, { status, fields, body }: WholeResponse): TaskOutcome {
   const kept = [
     'content-type',
     'application/json',

@@ -2,6 +2,7 @@
 // Flyball declares it for the server, which never sees the task.
 
 import { namesOfTool } from '../../core/call/tool-name.ts';
+import { listOf } from '../../core/common/plain-value.ts';
 import { isOpen, TASK_ID, type Task, type TaskKey } from '../../core/task/task.ts';
 import { pollIntervalMs, toAcceptedText, toStatusMessage } from '../../core/task/task-text.ts';
 import { Problem } from '../../runtime/problem.ts';
@@ -9,6 +10,7 @@ import { fieldValue } from '../http1/fields.ts';
 import type { Messages } from '../http1/request-handler.ts';
 import { cleanId } from '../identity/identity.ts';
 import { readJson } from '../protocol/http/json-body.ts';
+import type { RpcId } from '../protocol/http/json-rpc.ts';
 import type { HttpResponse } from '../protocol/protocol.ts';
 import { toJsonResponse } from '../response/send-response.ts';
 import { TaskProblem } from '../tasks/task-problem.ts';
@@ -23,10 +25,10 @@ import type { TaskRequest } from '../tasks/task-request.ts';
 import type { Tasks } from '../tasks/tasks.ts';
 import {
   acceptsEvents,
+  contradictsBody,
   editJson,
   hasMcpHeader,
   type JsonMap,
-  type McpId,
   type McpMessage,
   mapAt,
   parseExact,
@@ -34,7 +36,7 @@ import {
 } from './message.ts';
 import { ResumableResponse, toOutcome } from './resumable-response.ts';
 
-type McpRequest = McpMessage & { readonly id: McpId; readonly body: Buffer };
+type McpRequest = McpMessage & { readonly id: RpcId; readonly body: Buffer };
 
 /** A body without any of these is not parsed here. */
 const WORDS = ['task', 'initialize', 'discover', '/list'];
@@ -55,36 +57,60 @@ export function withMcpTasks(others: TaskProtocol): TaskProtocol {
 function readIntent(call: IncomingCall, body: Buffer | undefined): TaskIntent | undefined {
   if (body === undefined || !WORDS.some((word) => body.includes(word))) return undefined;
   const read = readMcp(readJson(body));
-  const message = read.kind === 'mcp' && !read.body.isBatch ? read.body.messages[0] : undefined;
+  // The proxy denies a request whose headers contradict its body.
+  if (read.kind !== 'mcp' || read.body.isBatch || contradictsBody(call.messages.request.fields, read.body))
+    return undefined;
+  const [message] = read.body.messages;
   return message?.id === undefined ? undefined : toIntent(call, { ...message, id: message.id, body });
 }
 
 function toIntent(call: IncomingCall, request: McpRequest): TaskIntent | undefined {
   const { tasks, messages } = call;
-  const {
-    id,
-    method,
-    params: { taskId },
-  } = request;
+  const { id, method } = request;
   const revision = fieldValue(messages.request.fields, 'mcp-protocol-version');
   if (method === 'initialize' || method === 'server/discover') return { kind: 'edit', edit: offerTasks };
   if (method === 'tools/list' && revision === CORE_REVISION)
     return { kind: 'edit', edit: (list) => markLongTools(list, (tool) => termsOf(call, tool) !== undefined) };
   const context = { tasks, dialect: dialectOf(revision), connection: messages.connection };
-  const toProblemAnswer = (problem: Problem): HttpResponse => toAnswer(id, toErrorReply(problem));
-  if (method.startsWith('tasks/') && typeof taskId === 'string' && TASK_ID.test(taskId)) {
-    const answer = async (caller: string): Promise<HttpResponse> =>
-      toAnswer(id, await callMethod(context, method, { caller, id: taskId }));
-    return { kind: 'query', answer, toProblemAnswer };
-  }
+  if (request.tool === undefined) return toQueryIntent(context, request, revision);
   const terms = asksForTask(request, context.dialect) ? termsOf(call, request.tool) : undefined;
   return (
     terms && {
       kind: 'submit',
       toRequest: () => toTaskRequest(call, context, request, terms),
-      toProblemAnswer,
+      toProblemAnswer: (problem) => toAnswer(id, toErrorReply(problem)),
     }
   );
+}
+
+/** Undefined unless the request is about a task. The id of a task tells whether it is Flyball's. */
+function toQueryIntent(context: MethodContext, request: McpRequest, revision = ''): TaskIntent | undefined {
+  const { id, method, params } = request;
+  const { taskId } = params;
+  const toQuery = (status: number, reply: (caller: string) => Promise<JsonRpcReply>): TaskIntent => ({
+    kind: 'query',
+    answer: async (caller) => toAnswer(id, await reply(caller), status),
+    toProblemAnswer: (problem) => toAnswer(id, toErrorReply(problem)),
+  });
+  const isOffered = METHODS[context.dialect].includes(method);
+  if (context.dialect === 'extension' && lacksExtension(request))
+    return toQuery(400, async () => NOT_DECLARED);
+  if (method.startsWith('tasks/') && typeof taskId === 'string' && TASK_ID.test(taskId))
+    return toQuery(isOffered || context.dialect === 'core' ? 200 : 404, (caller) =>
+      callMethod(context, method, { caller, id: taskId }),
+    );
+  // Only the server knows whether it has tasks of its own. Revision 2026-07-28 sends an unknown method with a 404.
+  return isOffered && revision >= CORE_REVISION
+    ? { kind: 'edit', edit: toUnknownTask, mends: 404 }
+    : undefined;
+}
+
+/** The client was offered the methods of tasks. So a server that lacks them lacks only the task. */
+function toUnknownTask(response: Buffer): Buffer {
+  return editJson(response, (message) => {
+    if (mapAt(message.error)?.code === METHOD_NOT_FOUND)
+      Object.assign(message, toErrorReply(new TaskProblem('unknown')));
+  });
 }
 
 function termsOf({ governor, target }: IncomingCall, tool: string | undefined) {
@@ -119,8 +145,8 @@ function toTaskRequest(
   };
 }
 
-function toAnswer(id: McpId, reply: JsonRpcReply): HttpResponse {
-  return toJsonResponse(200, { jsonrpc: '2.0', id, ...reply });
+function toAnswer(id: RpcId, reply: JsonRpcReply, status = 200): HttpResponse {
+  return toJsonResponse(status, { jsonrpc: '2.0', id, ...reply });
 }
 
 type MethodContext = {
@@ -132,10 +158,18 @@ type MethodContext = {
 /** A JSON-RPC response without its envelope. */
 type JsonRpcReply = { readonly result: JsonMap } | { readonly error: JsonMap };
 
+const METHOD_NOT_FOUND = -32_601;
 const INVALID_PARAMS = -32_602;
 const INTERNAL_ERROR = -32_603;
 
 const COMPLETE = { resultType: 'complete' };
+
+const NO_METHOD = {
+  error: {
+    code: METHOD_NOT_FOUND,
+    message: 'tasks have no such method in this revision of MCP; use tasks/get',
+  },
+};
 
 /**
  * The result of a `tools/call` that became this task. Its status is always `working`, even for a repeat; `tasks/get`
@@ -176,7 +210,7 @@ async function callMethod(context: MethodContext, method: string, key: TaskKey):
       await tasks.get(key);
       return { result: COMPLETE };
     default:
-      throw new Problem('INVALID', 'tasks have no such method in this revision of MCP; use tasks/get');
+      return NO_METHOD;
   }
 }
 
@@ -240,6 +274,19 @@ const CORE_REVISION = '2025-11-25';
 const EXTENSION = 'io.modelcontextprotocol/tasks';
 const CLIENT_EXTENSIONS = ['_meta', 'io.modelcontextprotocol/clientCapabilities', 'extensions'];
 
+const METHODS: Readonly<Record<TaskDialect, readonly string[]>> = {
+  core: ['tasks/get', 'tasks/result', 'tasks/cancel'],
+  extension: ['tasks/get', 'tasks/update', 'tasks/cancel'],
+};
+
+const NOT_DECLARED = {
+  error: {
+    code: -32_021,
+    message: `the request must declare the extension ${EXTENSION} in the capabilities of its client`,
+    data: { requiredCapabilities: { extensions: { [EXTENSION]: {} } } },
+  },
+};
+
 /** The dialect for the header MCP-Protocol-Version. Revisions are dates. */
 function dialectOf(revision = ''): TaskDialect {
   return revision > CORE_REVISION ? 'extension' : 'core';
@@ -247,6 +294,14 @@ function dialectOf(revision = ''): TaskDialect {
 
 function asksForTask({ params }: McpMessage, dialect: TaskDialect): boolean {
   return mapAt(params, ...(dialect === 'core' ? ['task'] : [...CLIENT_EXTENSIONS, EXTENSION])) !== undefined;
+}
+
+/** Whether the request needs the extension, and does not declare it. */
+function lacksExtension(request: McpMessage): boolean {
+  const { method, params } = request;
+  const listens =
+    method === 'subscriptions/listen' && listOf(mapAt(params.notifications)?.taskIds).length > 0;
+  return (listens || METHODS.extension.includes(method)) && !asksForTask(request, 'extension');
 }
 
 /** Rewrites a call as if its client did not support tasks. */

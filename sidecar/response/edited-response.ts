@@ -13,13 +13,21 @@ export class EditedResponse implements ResponseWriter {
   readonly #response: ResponseWriter;
   readonly #edit: MessageEdit;
   readonly #maxBytes: number;
+  readonly #mends: number | undefined;
   #stream: MessageStream | undefined;
   /** The head of a JSON body waits until its length is known. */
   #head: (Omit<ResponseHead, 'reason'> & { readonly reason: string | undefined }) | undefined;
 
-  constructor(response: ResponseWriter, edit: MessageEdit, maxBytes: number) {
+  /** An error with the status `mends` is edited too. If that changes its JSON body, its status becomes 200. */
+  constructor(response: ResponseWriter, edit: MessageEdit, maxBytes: number, mends?: number) {
     this.#response = response;
-    this.#edit = edit;
+    this.#edit = (message) => {
+      const edited = edit(message);
+      if (edited !== message && this.#head !== undefined && this.#head.status === mends)
+        this.#head = { ...this.#head, status: 200, reason: undefined };
+      return edited;
+    };
+    this.#mends = mends;
     this.#maxBytes = maxBytes;
   }
 
@@ -41,7 +49,8 @@ export class EditedResponse implements ResponseWriter {
 
   begin(status: number, fields: Fields, reason?: string): void {
     const isOurs = fieldValue(fields, 'flyball-origin') === 'flyball';
-    if (status !== 200 || isOurs || toCoding(fieldValue(fields, 'content-encoding') ?? '') !== 'identity') {
+    const isEdited = status === 200 || status === this.#mends;
+    if (!isEdited || isOurs || toCoding(fieldValue(fields, 'content-encoding') ?? '') !== 'identity') {
       this.#response.begin(status, fields, reason);
       return;
     }

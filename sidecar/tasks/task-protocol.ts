@@ -27,8 +27,10 @@ export type ServedIntent = { toProblemAnswer(problem: Problem): HttpResponse } &
   | { readonly kind: 'query'; answer(caller: string): Promise<HttpResponse> }
 );
 
-/** `edit`: an ordinary call whose response must advertise support for tasks. */
-export type TaskIntent = ServedIntent | { readonly kind: 'edit'; readonly edit: MessageEdit };
+/** `edit`: an ordinary call whose response must show support for tasks. For `mends`, see `EditedResponse`. */
+export type TaskIntent =
+  | ServedIntent
+  | { readonly kind: 'edit'; readonly edit: MessageEdit; readonly mends?: number };
 
 /**
  * Recognises a task request in two steps, so that the body is read only if the head is not enough. Either step returns

@@ -59,7 +59,7 @@ export class TaskRouter {
       const intent = toIntent(body);
       if (intent === undefined) startCall(messages);
       else if (intent.kind === 'edit') {
-        const response = new EditedResponse(messages.response, intent.edit, MAX_RESULT_BYTES);
+        const response = new EditedResponse(messages.response, intent.edit, MAX_RESULT_BYTES, intent.mends);
         startCall({ ...messages, request: toCallHead(messages.request), response });
       } else
         this.#serve(intent, messages, target, startCall).catch((error: unknown) =>

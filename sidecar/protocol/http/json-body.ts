@@ -13,6 +13,8 @@ export type JsonBody = {
    * none.
    */
   readonly repeatDepth: number;
+  /** For what `value` has lost, such as the digits of a long number. Read with `scan.again()`. */
+  readonly scan: JsonScan;
 };
 
 /** Each key takes microseconds to compare and build, and blocks all other calls meanwhile. */
@@ -31,7 +33,7 @@ export function* readJsonInSteps(scan: JsonScan): Steps<JsonBody | undefined> {
   yield* scan.walkInSteps(keys);
   if (!scan.atEnd() || keys.count > MAX_KEYS) return undefined;
   try {
-    return { value: yield* takeValue(scan.again()), repeatDepth: keys.depth };
+    return { value: yield* takeValue(scan.again()), repeatDepth: keys.depth, scan };
   } catch {
     return undefined;
   }

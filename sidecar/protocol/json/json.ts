@@ -9,8 +9,11 @@ export type JsonObject = Readonly<Record<string, unknown>>;
 /** A number that a double may not hold, such as the id of a message. */
 const LONG_NUMBER = /[:,[]\s*-?\d{16}/;
 
+/** A number that `JSON.stringify` writes as this text. */
+export type RawNumber = { readonly rawJSON: string };
+
 // Node has it since version 21.
-const { rawJSON } = JSON as unknown as { rawJSON(source: string): unknown };
+export const { rawJSON } = JSON as unknown as { rawJSON(source: string): RawNumber };
 
 /** Parses JSON, or returns undefined. Large integers stay opaque, so `JSON.stringify` writes them back unchanged. */
 export function parseExactly(text: string): unknown {

@@ -5,7 +5,7 @@ import { describe, expect, it, onTestFinished } from 'vitest';
 import { Relay } from '../../../cli/mcp/relay.ts';
 import { SidecarClient } from '../../../cli/mcp/sidecar-client.ts';
 import { call, inTurn } from '../../../examples/provider/script/script.ts';
-import { MAIL_POLICY, OURS, rpc, rpcResult, toolCall } from '../../mcp/messages.ts';
+import { MAIL_POLICY, ODD_IDS, OURS, rpc, rpcResult, toolCall, withId } from '../../mcp/messages.ts';
 import { type GovernedOptions, policyOf, startGoverned } from '../../sidecar/governed.ts';
 import {
   readGauges,
@@ -123,6 +123,27 @@ describe('the stdio relay', () => {
     const { client, server } = await start(`${ONE_SLOT}  allowedTools: ["mcp__office__s*"]\n`);
     server.say(rpcResult({ tools: [{ name: 'search' }, { name: 'deploy' }] }));
     expect(await client.until('tools')).toBe(`${rpcResult({ tools: [{ name: 'search' }] })}\n`);
+  });
+
+  it('repeats each id exactly, with a sidecar and without', async () => {
+    const { governed, client } = await start(MAIL_POLICY);
+    const batch = `[${ODD_IDS.map((id) => withId(toolCall('delete_file'), id))}]`;
+    client.say(batch);
+    await client.until('\n');
+    await governed.sidecar.close();
+    client.say(batch);
+    const ids = (await client.until('unavailable')).matchAll(/"id":(.+?),"result"/g);
+    expect(Array.from(ids, ([, id]) => id)).toEqual([...ODD_IDS, ...ODD_IDS]);
+  });
+
+  it('tells long ids apart, and frees a slot where the server rounds one', async () => {
+    const { governed, client, server } = await start(ONE_SLOT);
+    const [kept, cancelled] = ['9007199254740995', '9007199254740997'];
+    client.say(toolCall('first'), withId(toolCall('kept'), kept), withId(toolCall('cancelled'), cancelled));
+    client.say(withId(cancel(1), cancelled), cancel(1));
+    expect(await server.until('"name":"kept"')).not.toContain('"name":"cancelled"');
+    server.say(rpcResult({ content: [] }, Number(kept)));
+    await untilNothingOpen(governed);
   });
 
   it('denies calls once the sidecar has gone', async () => {

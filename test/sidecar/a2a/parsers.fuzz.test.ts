@@ -6,6 +6,7 @@ import { routeCard } from '../../../sidecar/a2a/card.ts';
 import { parseDelegation } from '../../../sidecar/a2a/delegations.ts';
 import { readRestRequest, readRpcRequest, toA2aDenialResponse } from '../../../sidecar/a2a/request.ts';
 import { malformed } from '../../../sidecar/call/denials.ts';
+import { readJson } from '../../../sidecar/protocol/http/json-body.ts';
 
 const anyText = fc.string({
   unit: fc.constantFrom('a', '"', '\n', '\ud800', 'é', '/', '%'),
@@ -28,7 +29,8 @@ test('any JSON-RPC request that is read as A2A can be denied in valid JSON of at
   fc.assert(
     fc.property(body, (value) => {
       const head = { method: 'POST', path: '/', query: '', version: undefined };
-      const request = readRpcRequest(head, { value, repeatDepth: Number.POSITIVE_INFINITY });
+      const json = readJson(Buffer.from(JSON.stringify(value)));
+      const request = json && readRpcRequest(head, json);
       if (request === undefined) return;
       const context = { decisionId: 'd', wallClockMs: 0, attempt: 1 };
       const { body: text } = toA2aDenialResponse(request, malformed('No.'), context);

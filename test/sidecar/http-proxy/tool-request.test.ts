@@ -6,7 +6,7 @@ import type { AddressInfo } from 'node:net';
 import { gzipSync } from 'node:zlib';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { call, inTurn } from '../../../examples/provider/script/script.ts';
-import { FOREIGN, MAIL_POLICY, OURS, rpc, rpcResult, toolCall } from '../../mcp/messages.ts';
+import { FOREIGN, MAIL_POLICY, ODD_IDS, OURS, rpc, rpcResult, toolCall, withId } from '../../mcp/messages.ts';
 import { ABORTS } from '../../storm.ts';
 import { type Governed, policyOf, startGoverned } from '../governed.ts';
 import { ask, STREAMED } from '../model-tools/forms.ts';
@@ -146,6 +146,17 @@ describe('MCP over HTTP', () => {
     expect(await readUsed(governed)).toMatchObject({ mails: 2, calls: 2 });
   });
 
+  it('repeats each id exactly in its own answers', async () => {
+    await start();
+    const idsOf = ({ body }: RawAnswer): unknown[] =>
+      Array.from(String(body).matchAll(/"id":(.+?),"(?:result|error)"/g), ([, id]) => id);
+    const limits = rpc('resources/read', { uri: 'flyball://limits' });
+    for (const id of ODD_IDS)
+      for (const body of [DELETE, limits]) expect(idsOf(await send('/mcp', withId(body, id)))).toEqual([id]);
+    const batch = ODD_IDS.map((id) => withId(toolCall('delete_file', { id: 2.5 }), ` ${id} `));
+    expect(idsOf(await send('/mcp', `[${DONE},${batch}]`))).toEqual(ODD_IDS);
+  });
+
   it('denies a call that asks for a task by an error, with the text for the model', async () => {
     await start();
     expect(jsonOf(await send('/mcp', rpc('tools/call', { name: 'delete_file', task: {} })))).toMatchObject({
@@ -159,6 +170,8 @@ describe('MCP over HTTP', () => {
       [DELETE, 'Mcp-Name: search'],
       [DELETE, 'Mcp-Method: ping'],
       [toolCall('search'), 'Mcp-Name: delete_file'],
+      [rpc('resources/read', { uri: 'flyball://limits' }), 'Mcp-Name: file:///a'],
+      [rpc('prompts/get', { name: 'a' }), 'Mcp-Name: b'],
     ] as const)
       expect(jsonOf(await send('/mcp', body, [line]))).toMatchObject({ error: { code: -32_020 } });
     expect(received).toEqual([]);
@@ -265,6 +278,17 @@ describe('an MCP request that its client cancels, and whose connection stays', (
     await untilNothingOpen(governed);
     expect([await client.answer(), await held]).toMatchObject([EMPTY, EMPTY]);
     expect(received.map(({ body }) => String(body))).toEqual([toolCall('first'), both]);
+  });
+
+  it('is told from one whose long id rounds alike', async () => {
+    await startCall();
+    const [kept, cancelled] = ['9007199254740992', '9007199254740993'];
+    void send('/mcp', withId(toolCall('kept'), kept), SESSION).catch(() => undefined);
+    const held = send('/mcp', withId(toolCall('cancelled'), cancelled), SESSION);
+    await untilHeld(governed, 2);
+    await send('/mcp', withId(cancel(1), cancelled), SESSION);
+    expect(await held).toMatchObject(EMPTY);
+    expect(await readGauges(governed)).toEqual([1, 1, 1]);
   });
 
   it('is never sent where it was still being read', async () => {

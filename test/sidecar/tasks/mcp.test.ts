@@ -20,6 +20,7 @@ import {
 } from '@modelcontextprotocol/sdk/types.js';
 import { createMcpHandler, McpServer } from '@modelcontextprotocol/server';
 import { describe, expect, onTestFinished, test } from 'vitest';
+import { rpc, rpcResult, withId } from '../../mcp/messages.ts';
 import type { GovernedOptions } from '../governed.ts';
 import { until } from '../until.ts';
 import { createState, serve, startTaskSidecar, startWorld, taskPolicy } from './world.ts';
@@ -189,6 +190,70 @@ describe('the tasks extension', () => {
     await sidecar.close();
     const error = { message: expect.stringContaining('may have run') };
     expect(await (await connect({ settings })).tasks.get(id)).toMatchObject({ status: 'failed', error });
+  });
+});
+
+describe('a request in the tasks extension', () => {
+  const EXTENSIONS = { extensions: { 'io.modelcontextprotocol/tasks': {} } };
+  const DECLARED = { _meta: { 'io.modelcontextprotocol/clientCapabilities': EXTENSIONS } };
+  const LONG_ID = '9007199254740993';
+
+  /** A task whose call has reached its server. Every request has `LONG_ID`. */
+  async function start() {
+    const { tool, send, idle } = await startWorld();
+    const ask = async (method: string, params: object, more = {}) => {
+      const headers = { 'mcp-protocol-version': '2026-07-28', ...more };
+      const init = { method: 'POST', headers, body: withId(rpc(method, params), LONG_ID) };
+      const { status, body } = await send('/upstream/tools/mcp', init);
+      return { status, body, ...JSON.parse(body) };
+    };
+    const created = await ask('tools/call', { ...REPORT, ...DECLARED });
+    const task = { taskId: created.result.taskId, ...DECLARED };
+    return { tool, idle, ask, created, task, response: (await tool.call()).response };
+  }
+
+  test('keeps its id exactly, and so does a request of the server', async () => {
+    const { tool, idle, ask, created, task, response } = await start();
+    response.writeHead(200, { 'content-type': 'text/event-stream' });
+    response.write(`data: ${withId(rpc('ping'), '2.0')}\n\n`);
+    expect((await tool.call(1)).body).toContain('"id":2.0,');
+    (await tool.call(1)).response.end();
+    response.end(`data: ${withId(rpcResult(DONE), LONG_ID)}\n\n`);
+    await idle();
+    const ended = await ask('tasks/get', task);
+    expect(ended.result).toMatchObject({ status: 'completed', result: DONE });
+    for (const { body } of [created, ended]) expect(body).toContain(`"id":${LONG_ID},`);
+  });
+
+  test('does nothing if its headers contradict it, or it lacks the extension', async () => {
+    const { tool, ask, task } = await start();
+    for (const answer of [
+      await ask('tasks/cancel', task, { 'mcp-name': 'other' }),
+      await ask('tasks/cancel', task, { 'mcp-method': 'tasks/get' }),
+      await ask('tools/call', { ...REPORT, ...DECLARED }, { 'mcp-name': 'other' }),
+    ])
+      expect(answer).toMatchObject({ status: 400, error: { code: -32_020 } });
+    const error = { code: -32_021, data: { requiredCapabilities: EXTENSIONS } };
+    const { taskId } = task;
+    for (const method of ['tasks/get', 'tasks/update', 'tasks/cancel', 'subscriptions/listen'])
+      expect(await ask(method, { taskId, notifications: { taskIds: [taskId] } })).toMatchObject({
+        status: 400,
+        error,
+      });
+    expect(await ask('tasks/result', task)).toMatchObject({ status: 404, error: { code: -32_601 } });
+    expect((await ask('tasks/get', task, { 'mcp-name': taskId })).result.status).toBe('working');
+    expect(tool.calls).toHaveLength(1);
+  });
+
+  test.each([
+    ['has no tasks', 404, { error: { code: -32_601 } }, { status: 200, error: { code: -32_602 } }],
+    ['has lost the session', 404, { error: { code: -32_001 } }, { status: 404, error: { code: -32_001 } }],
+    ['has that task', 200, { result: { taskId: 'own' } }, { status: 200, result: { taskId: 'own' } }],
+  ])('with a foreign task id is answered for a server that %s', async (_, status, reply, expected) => {
+    const { tool, ask } = await start();
+    const answer = ask('tasks/get', { taskId: 'own', ...DECLARED });
+    (await tool.call(1)).response.writeHead(status).end(withId(JSON.stringify({ id: 1, ...reply }), LONG_ID));
+    expect(await answer).toMatchObject({ ...expected, body: expect.stringContaining(LONG_ID) });
   });
 });
 
