@@ -5,11 +5,12 @@ import type { Readable, Writable } from 'node:stream';
 import { setTimeout as pause } from 'node:timers/promises';
 import { isMap } from '../../core/common/plain-value.ts';
 import { isFree, readMcp } from '../../sidecar/mcp/message.ts';
-import { DENIED, takesToolResult, toErrorResult } from '../../sidecar/mcp/own-responses.ts';
+import { DENIED, MCP_UNRUN_CODES, takesToolResult, toErrorResult } from '../../sidecar/mcp/own-responses.ts';
 import { readJson } from '../../sidecar/protocol/http/json-body.ts';
 import { exactKeyOf, type RpcId, readIds, roundedKeyOf } from '../../sidecar/protocol/http/json-rpc.ts';
 import { type JsonObject, parseJson } from '../../sidecar/protocol/json/json.ts';
 import { JsonScan } from '../../sidecar/protocol/json/json-scan.ts';
+import { saysUnrun } from '../../sidecar/response/unrun-requests.ts';
 import { readLines, withoutInnerReturns } from './lines.ts';
 import type { MessageDecision, SidecarClient } from './sidecar-client.ts';
 
@@ -24,6 +25,9 @@ const MAX_OPEN = 512;
  */
 const IN_ORDER_MS = 250;
 
+/** The most ids of unanswered requests that are remembered. A cancelled request may never be answered. */
+const MAX_UNANSWERED = 10_000;
+
 /** The client or the server. */
 export type Peer = { readonly from: Readable; readonly to: Writable };
 
@@ -36,7 +40,16 @@ export type RelayParts = {
 };
 
 /** A line that is being decided or executed, with the ids of its requests that have no response yet. */
-type OpenLine = { ids: readonly RpcId[]; readonly ending: AbortController };
+type OpenLine = {
+  ids: readonly RpcId[];
+  /** The ids of its requests that did not run. */
+  readonly unrun: RpcId[];
+  /** The decisions of the sidecars that have allowed it. */
+  readonly allowed: Extract<MessageDecision, { kind: 'allowed' }>[];
+  readonly ending: AbortController;
+};
+
+type OpenRequest = { readonly open: OpenLine; readonly id: RpcId };
 
 /** A request or a response. */
 type IdentifiedMessage = JsonObject & { readonly id: RpcId };
@@ -47,6 +60,11 @@ export class Relay {
   readonly #parts: RelayParts;
   readonly #open = new Set<OpenLine>();
   readonly #deciding = new Set<Promise<void>>();
+  /**
+   * The requests that the server has not answered, by `roundedKeyOf`. Undefined once two of them may have had one id:
+   * from then on an error does not show which request did not run.
+   */
+  #unanswered: Set<string> | undefined = new Set();
 
   constructor(parts: RelayParts) {
     this.#parts = parts;
@@ -64,7 +82,7 @@ export class Relay {
       .then(() => server.to.end());
     await this.#readServer().catch(ignore);
     client.from.destroy();
-    for (const open of this.#open) this.#close(open);
+    await Promise.all(Array.from(this.#open, (open) => this.#close(open)));
   }
 
   async #readClient(): Promise<void> {
@@ -81,12 +99,13 @@ export class Relay {
     const json = readJson(line);
     const read = readMcp(json);
     const messages = read.kind === 'mcp' ? read.body.messages : [];
-    for (const { cancels } of messages) if (cancels !== undefined) this.#end(cancels, exactKeyOf);
+    for (const { cancels } of messages)
+      if (cancels !== undefined) await this.#end(this.#find(cancels, exactKeyOf), false);
     const isCounted =
       read.kind === 'unreadable' ? /\S/.test(line.toString('latin1')) : !messages.every(isFree);
-    if (!isCounted) return send(this.#parts.server, line);
     const value = json?.value ?? parseJson(line);
     const asked = { requests: messagesIn(line, value).filter(isRequest), isBatch: Array.isArray(value) };
+    if (!isCounted) return this.#toServer(line, asked);
     if (this.#open.size >= MAX_OPEN)
       return this.#fail(
         asked,
@@ -98,23 +117,38 @@ export class Relay {
   }
 
   async #decide(line: Buffer, asked: AskedLine): Promise<void> {
-    const { client, server } = this.#parts;
-    const open = { ids: asked.requests.map(({ id }) => id), ending: new AbortController() };
+    const ids = asked.requests.map(({ id }) => id);
+    const open: OpenLine = { ids, unrun: [], allowed: [], ending: new AbortController() };
     this.#open.add(open);
-    const decision = await this.#askAll(line, open.ending.signal);
+    const denial = await this.#askAll(line, open);
     if (open.ending.signal.aborted) return;
-    if (decision.kind === 'allowed') await send(server, line);
-    else if (decision.kind === 'answered') await send(client, `${decision.response}\n`);
-    else await this.#fail(asked, decision.problem);
-    if (decision.kind !== 'allowed' || open.ids.length === 0) this.#close(open);
+    if (denial === undefined) await this.#toServer(line, asked);
+    else open.unrun.push(...ids);
+    if (denial !== undefined || ids.length === 0) await this.#close(open);
+    if (denial?.kind === 'answered') await send(this.#parts.client, `${denial.response}\n`);
+    if (denial?.kind === 'failed') await this.#fail(asked, denial.problem);
   }
 
-  async #askAll(line: Buffer, ended: AbortSignal): Promise<MessageDecision> {
+  /** Undefined if every sidecar allows the line. */
+  async #askAll(
+    line: Buffer,
+    open: OpenLine,
+  ): Promise<Exclude<MessageDecision, { kind: 'allowed' }> | undefined> {
     for (const sidecar of this.#parts.sidecars) {
-      const decision = await sidecar.decide(line, ended);
+      const decision = await sidecar.decide(line, open.ending.signal);
       if (decision.kind !== 'allowed') return decision;
+      open.allowed.push(decision);
     }
-    return { kind: 'allowed' };
+    return undefined;
+  }
+
+  #toServer(line: Buffer, { requests }: AskedLine): Promise<void> {
+    for (const key of requests.map(({ id }) => roundedKeyOf(id))) {
+      if (this.#unanswered?.has(key) || this.#unanswered?.size === MAX_UNANSWERED)
+        this.#unanswered = undefined;
+      this.#unanswered?.add(key);
+    }
+    return send(this.#parts.server, line);
   }
 
   async #fail({ requests, isBatch }: AskedLine, problem: string): Promise<void> {
@@ -140,7 +174,12 @@ export class Relay {
     const { client, sidecars } = this.#parts;
     // The server numbers its own requests independently, so only responses are matched with the client's ids.
     const responses = messagesIn(line, parseJson(line)).filter((message) => !isRequest(message));
-    for (const { id } of responses) this.#end(id, exactKeyOf) ?? this.#end(id, roundedKeyOf);
+    for (const response of responses) {
+      const { id } = response;
+      const isCertain = this.#unanswered?.delete(roundedKeyOf(id)) === true;
+      const request = this.#find(id, exactKeyOf) ?? this.#find(id, roundedKeyOf);
+      await this.#end(request, isCertain && saysUnrun(response, MCP_UNRUN_CODES));
+    }
     const hasList = responses.some(
       ({ result }) => isMap(result) && ('tools' in result || 'resources' in result),
     );
@@ -149,22 +188,32 @@ export class Relay {
     await send(client, edited);
   }
 
-  /** Ends the oldest request whose id has the same key, because it was answered or cancelled. Returns its line. */
-  #end(id: RpcId, keyOf: (id: RpcId) => string): OpenLine | undefined {
-    const key = keyOf(id);
+  /** The oldest open request whose id has the same key. */
+  #find(wanted: RpcId, keyOf: (id: RpcId) => string): OpenRequest | undefined {
+    const key = keyOf(wanted);
     for (const open of this.#open) {
-      const others = open.ids.filter((each) => keyOf(each) !== key);
-      if (others.length === open.ids.length) continue;
-      open.ids = others;
-      if (others.length === 0) this.#close(open);
-      return open;
+      const id = open.ids.find((each) => keyOf(each) === key);
+      if (id !== undefined) return { open, id };
     }
     return undefined;
   }
 
-  #close(open: OpenLine): void {
+  /** Ends a request that was answered or cancelled. */
+  async #end(request: OpenRequest | undefined, isUnrun: boolean): Promise<void> {
+    if (request === undefined) return;
+    const { open, id } = request;
+    open.ids = open.ids.filter((each) => each !== id);
+    // The error of a line that is still held is that of an earlier request with its id.
+    if (isUnrun && open.allowed.length === this.#parts.sidecars.length) open.unrun.push(id);
+    if (open.ids.length === 0) await this.#close(open);
+  }
+
+  /** Resolves when calls that did not run are refunded, so that the client can repeat them at once. */
+  async #close(open: OpenLine): Promise<void> {
+    const { unrun, allowed, ending } = open;
     this.#open.delete(open);
-    open.ending.abort();
+    if (unrun.length > 0) await Promise.all(allowed.map((decision) => decision.endUnrun(unrun)));
+    ending.abort();
   }
 }
 

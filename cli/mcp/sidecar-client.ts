@@ -4,13 +4,16 @@
 import { type IncomingMessage, request } from 'node:http';
 import { buffer } from 'node:stream/consumers';
 import { isMap } from '../../core/common/plain-value.ts';
+import { DENIED } from '../../sidecar/mcp/own-responses.ts';
+import type { RpcId } from '../../sidecar/protocol/http/json-rpc.ts';
 import { parseJson } from '../../sidecar/protocol/json/json.ts';
 
 /** A sidecar holds a call for 15 s at most. */
 const TIMEOUT_MS = 45_000;
 
 export type MessageDecision =
-  | { readonly kind: 'allowed' }
+  /** `endUnrun` ends the calls, and says which of them did not run. It never rejects. */
+  | { readonly kind: 'allowed'; endUnrun(ids: readonly RpcId[]): Promise<unknown> }
   /** The message must not reach the server. `response` goes to the client. */
   | { readonly kind: 'answered'; readonly response: Buffer }
   /** The message must not reach the server, and there is no response. `problem` says why. */
@@ -28,7 +31,10 @@ export class SidecarClient {
   async decide(message: Buffer, ended: AbortSignal): Promise<MessageDecision> {
     try {
       const response = await this.#post('request', message, ended);
-      if (response.statusCode === 202) return { kind: 'allowed' };
+      if (response.statusCode === 202) {
+        const route = `response/${response.headers['reservation-id']}`;
+        return { kind: 'allowed', endUnrun: (ids) => this.#pass(route, toErrors(ids)) };
+      }
       const body = await buffer(response);
       if (response.statusCode === 200) return { kind: 'answered', response: body };
       const problem = parseJson(body);
@@ -45,9 +51,13 @@ export class SidecarClient {
    * Has the sidecar filter a list response of the server. If the sidecar is unavailable, the list is unchanged, but no
    * tool can be called.
    */
-  async edit(message: Buffer): Promise<Buffer> {
+  edit(message: Buffer): Promise<Buffer> {
+    return this.#pass('response', message);
+  }
+
+  async #pass(route: string, message: Buffer): Promise<Buffer> {
     try {
-      const response = await this.#post('response', message, undefined);
+      const response = await this.#post(route, message, undefined);
       const body = await buffer(response);
       return response.statusCode === 200 ? body : message;
     } catch {
@@ -55,21 +65,26 @@ export class SidecarClient {
     }
   }
 
-  #post(
-    side: 'request' | 'response',
-    body: Buffer,
-    signal: AbortSignal | undefined,
-  ): Promise<IncomingMessage> {
+  #post(route: string, body: Buffer, signal: AbortSignal | undefined): Promise<IncomingMessage> {
     return new Promise((resolve, reject) => {
       // No HTTP agent: the arguments must not reach a proxy of the environment, and the connection must end with the
       // call.
-      const sent = request(new URL(side, this.#url), { method: 'POST', agent: false, signal }, (response) => {
-        clearTimeout(timer);
-        resolve(response);
-      });
+      const sent = request(
+        new URL(route, this.#url),
+        { method: 'POST', agent: false, signal },
+        (response) => {
+          clearTimeout(timer);
+          resolve(response);
+        },
+      );
       const timer = setTimeout(() => sent.destroy(), TIMEOUT_MS).unref();
       sent.on('error', reject).on('close', () => clearTimeout(timer));
       sent.end(body);
     });
   }
+}
+
+/** The server's own errors may be long, and may quote arguments. */
+function toErrors(ids: readonly RpcId[]): Buffer {
+  return Buffer.from(JSON.stringify(ids.map((id) => ({ jsonrpc: '2.0', id, error: { code: DENIED } }))));
 }

@@ -253,8 +253,8 @@ function optionsOf({ argument, headStartPercent, cheaperModels, bound }: Limit):
 }
 
 function positionOf({ unit, countsCacheReads }: Limit): number {
-  // A sum is refunded exactly when the request is: if the call was never made.
-  if (unit === 'ArgumentSum') return UNIT_INDEX.Requests;
+  // A sum is refunded exactly when the tool call is: if the tool did not run.
+  if (unit === 'ArgumentSum') return UNIT_INDEX.ToolCalls;
   const isCounted = countsCacheReads && (unit === 'InputTokens' || unit === 'TotalTokens');
   return isCounted ? WITH_CACHE_READS[unit] : UNIT_INDEX[unit];
 }

@@ -13,6 +13,7 @@ import type {
 } from '../http-proxy/tool-protocol.ts';
 import type { JsonBody } from '../protocol/http/json-body.ts';
 import type { CallFacts } from '../protocol/protocol.ts';
+import { RPC_UNRUN_CODES, UnrunRequests } from '../response/unrun-requests.ts';
 import type { TaskStorage } from '../tasks/store/task-records.ts';
 import type { Tasks } from '../tasks/tasks.ts';
 import { type RelayContext, toRelay } from './agent-relay.ts';
@@ -37,6 +38,12 @@ export type A2aParts = CardParts &
 
 const WORD = /(?<![a-z])a2a(?![a-z])/i;
 const PUBLIC_CARD = /\/\.well-known\/[^/]+$/;
+
+/**
+ * The errors that say that the agent did not take a message. A2A adds an unknown task, and an unsupported notification,
+ * operation, content type, extension or version.
+ */
+const A2A_UNRUN_CODES = [...RPC_UNRUN_CODES, -32_001, -32_003, -32_004, -32_005, -32_008, -32_009];
 
 export function createA2a(parts: A2aParts): ToolProtocol {
   const delegations = new Delegations(parts.sharedTasks, parts.tasks.clock);
@@ -66,12 +73,20 @@ function read(context: RelayContext & CardParts, head: ToolHead, body?: ToolBody
   const request = parse(head, body?.json);
   if (request === undefined) return undefined;
   const facts = head.toPlain(body);
+  const id = request.id ?? undefined;
+  const unrun = new UnrunRequests([id], A2A_UNRUN_CODES);
+  // Elsewhere the request may be a plain call in disguise, and the status the answer of a tool that ran.
+  const isUnrun = (status: number): boolean =>
+    request.operation === 'send' &&
+    ENDPOINTS.has(head.upstream, toEndpoint(request.base)) &&
+    unrun.has(id, status);
   const message: ToolMessage = {
+    onData: (data) => unrun.push(data),
     toDenialResponse: (...denied) => toA2aDenialResponse(request, ...denied),
     toCost: (cost) => toCost(request, cost),
     toRelay: (call) => toRelay(context, head, request, call),
   };
-  const calls = isFree(head, request, facts) ? [] : [{ ...facts, session: request.contextId }];
+  const calls = isFree(head, request, facts) ? [] : [{ ...facts, session: request.contextId, isUnrun }];
   return { calls, message, edit: request.operation === 'card' ? toCardEdit(context, head) : undefined };
 }
 

@@ -111,7 +111,7 @@ export class AllowedCall {
     const ending = use.isUnseen ? 'left' : TARGET_ENDINGS[use.outcome];
     this.watched?.end(ending, use.actual, this.#allowedAtMs + durationMs);
     for (const each of this.#reservations) this.#context.governor.settle(each, use.actual);
-    if (use.actual?.[UNIT_INDEX.Requests] === 0) this.#hooks.undo?.();
+    if (use.actual?.[UNIT_INDEX.ToolCalls] === 0) this.#hooks.undo?.();
     const settled = { ...use, id: this.id, call: this.call, chain: this.chain, durationMs };
     this.#hooks.onSettled?.(settled);
     this.#context.observer.settled(settled);

@@ -58,6 +58,7 @@ export function createForwarding(
       onRejected: trial.onRejected,
     },
     relay: proxied.toolMessage?.toRelay?.(allowed[0]?.call),
+    onData: proxied.toolMessage?.onData,
     decisionId,
     // `allowed` and `calls` have the same order.
     calls: allowed.map(

@@ -21,7 +21,7 @@ export type EndedCall = {
   readonly status: number;
   /** Undefined for calls that are only counted. */
   readonly metered: MeteredModelCall | undefined;
-  /** How long the tool ran; undefined if this is not a tool call. */
+  /** How long the tool ran; undefined if this is not a tool call, or its server did not run it. */
   readonly ranMs: number | undefined;
   /** Undefined if there was no answer, or the answer is not parsed. */
   readonly reader: UsageReader | undefined;

@@ -23,6 +23,7 @@ export type CallMeters = {
   readonly timed?: MeteredTool | undefined;
   /** See `CallFacts.isRefunded`. */
   readonly isRefunded?: (() => boolean) | undefined;
+  readonly isUnrun?: CallFacts['isUnrun'];
   readonly reported?: CallFacts['reported'];
 };
 
@@ -71,8 +72,9 @@ export class ForwardedCall {
 
   /** Settles the call. Call this once. */
   settle(end: CallEnd): void {
-    const { metered, tool, timed, isRefunded } = this.#meters;
+    const { metered, timed, isRefunded, isUnrun } = this.#meters;
     const { outcome, status, failure } = end;
+    const tool = isUnrun?.(status) ? undefined : this.#meters.tool;
     const { ranMs } = this.allowed;
     if (status > 0 && status < 400) (tool ?? timed)?.ran(ranMs);
     const wasSent = end.wasSent && isRefunded?.() !== true;

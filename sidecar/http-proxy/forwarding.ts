@@ -52,6 +52,8 @@ export type ForwardedRequest = Pick<AllowedRequest, 'begin' | 'toDenialResponse'
   readonly toAskingRequest: (() => OutgoingRequest) | undefined;
   readonly trial: TrialEdit | undefined;
   readonly relay?: CallRelay | undefined;
+  /** See `ToolMessage.onData`. */
+  readonly onData?: ((data: Buffer) => void) | undefined;
   readonly decisionId: string;
   readonly calls: readonly ForwardedCall[];
   /** Undefined if this is not a model call. */
@@ -236,6 +238,7 @@ export class Forwarding implements ResponseHandler {
 
   onData(data: Buffer): void {
     const reader = this.#reader;
+    this.#forwarded.onData?.(data);
     // If the reader does not change the bytes, write them first, so that the client does not wait for it.
     this.#response.write((this.#asksForUsage ? reader?.push(data) : undefined) ?? data);
     if (!this.#asksForUsage) reader?.push(data);
@@ -260,6 +263,7 @@ export class Forwarding implements ResponseHandler {
     this.#response.end(this.#asksForUsage ? this.#readLast(data) : data, forwarded);
     // The response has ended, so the rest adds no latency.
     if (!this.#asksForUsage) this.#readLast(data);
+    this.#forwarded.onData?.(data);
     this.#settle('complete');
   }
 

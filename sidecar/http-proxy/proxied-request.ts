@@ -156,7 +156,14 @@ export class ProxiedRequest {
         whyAlsoPlain: facts.whyAlsoPlain,
         toRepeatable: () => toRepeatable(this, call, request.body),
       },
-      meters: { metered, tool, timed, isRefunded: facts.isRefunded, reported: facts.reported },
+      meters: {
+        metered,
+        tool,
+        timed,
+        isRefunded: facts.isRefunded,
+        isUnrun: facts.isUnrun,
+        reported: facts.reported,
+      },
     };
   }
 

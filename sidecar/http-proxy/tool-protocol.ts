@@ -76,6 +76,8 @@ export interface ToolMessage {
   toCost?(plain: CallCost): CallCost;
   /** `call` is the first allowed call, if the request makes one. If this is set, the response is not compressed. */
   toRelay?(call: Call | undefined): CallRelay | undefined;
+  /** Gets each piece of the response's body as the server sent it, before the calls are settled. */
+  onData?(data: Buffer): void;
   /** The name by which the same agent can cancel the request at the same upstream. */
   readonly name?: string | undefined;
   /** The names of the requests that this one cancels. They end with an empty event stream. */

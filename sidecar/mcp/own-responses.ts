@@ -13,6 +13,7 @@ import { parseJson } from '../protocol/json/json.ts';
 import { JsonKeyTable } from '../protocol/json/json-keys.ts';
 import { JsonScan } from '../protocol/json/json-scan.ts';
 import type { DenialContext, HttpResponse } from '../protocol/protocol.ts';
+import { RPC_UNRUN_CODES } from '../response/unrun-requests.ts';
 import type { McpBody } from './message.ts';
 
 /**
@@ -20,6 +21,12 @@ import type { McpBody } from './message.ts';
  */
 export const DENIED = 42_901;
 const HEADER_MISMATCH = -32_020;
+
+/**
+ * The errors that say that no tool ran. MCP adds a wrong header, a missing capability and an unknown revision to those of
+ * JSON-RPC.
+ */
+export const MCP_UNRUN_CODES = [...RPC_UNRUN_CODES, HEADER_MISMATCH, -32_021, -32_022, DENIED];
 
 const JSON_TYPE = ['content-type', 'application/json'] as const;
 

@@ -19,6 +19,7 @@ import { fieldValue } from '../http1/fields.ts';
 import { MAX_KEYS, mayBeJson } from '../protocol/http/json-body.ts';
 import { exactKeyOf, type RpcId } from '../protocol/http/json-rpc.ts';
 import type { CallFacts } from '../protocol/protocol.ts';
+import { UnrunRequests } from '../response/unrun-requests.ts';
 import type { OwnRoutes } from '../views/own-views.ts';
 import {
   acceptsEvents,
@@ -38,6 +39,7 @@ import {
   HEADERS_DIFFER,
   isMcpResult,
   LISTEN_LATER,
+  MCP_UNRUN_CODES,
   toLimitsResponse,
   toMcpDenialResponse,
 } from './own-responses.ts';
@@ -149,9 +151,14 @@ function toRequest({ own }: McpParts, head: ToolHead, mcp: McpBody, body?: ToolB
   if (!callsTool(mcp) && head.isPathNamed) return { calls: [head.toPlain(body)], message, edit };
   if (!isKnown && message.isListening && mustListenLater(head))
     return { calls: [], message, answer: LISTEN_LATER };
+  const unrun = new UnrunRequests(
+    mcp.messages.map(({ id }) => id),
+    MCP_UNRUN_CODES,
+  );
+  const calls = callsOf(head, mcp, unrun);
   return {
-    calls: isKnown ? confirmedCallsOf(head, mcp) : unconfirmedCallsOf(head, mcp, body),
-    message,
+    calls: isKnown ? confirmedCallsOf(head, calls) : unconfirmedCallsOf(head, mcp, calls, body),
+    message: callsTool(mcp) ? watchedBy(unrun, message) : message,
     edit,
   };
 }
@@ -178,23 +185,31 @@ function toMessage({ request: { method, fields } }: ToolHead, mcp: McpBody): Too
   };
 }
 
+function watchedBy(unrun: UnrunRequests, message: ToolMessage): ToolMessage {
+  return { ...message, onData: (data) => unrun.push(data) };
+}
+
 function callsTool({ messages }: McpBody): boolean {
   return messages.some(({ tool }) => tool !== undefined);
 }
 
-function callsOf(head: ToolHead, { messages }: McpBody): CallFacts[] {
-  return messages.filter((message) => !isFree(message)).map(({ tool, args }) => factsOf(head, tool, args));
+function callsOf(head: ToolHead, { messages }: McpBody, unrun: UnrunRequests): CallFacts[] {
+  return messages
+    .filter((message) => !isFree(message))
+    .map(({ id, tool, args }) =>
+      tool === undefined
+        ? NO_FACTS
+        : { ...factsOf(head, tool, args), isUnrun: (status) => unrun.has(id, status) },
+    );
 }
 
 /** Without policies the list of tools cannot be filtered. So a free request is decided, and denied. */
-function confirmedCallsOf(head: ToolHead, mcp: McpBody): CallFacts[] {
-  const calls = callsOf(head, mcp);
+function confirmedCallsOf(head: ToolHead, calls: CallFacts[]): CallFacts[] {
   return calls.length === 0 && head.governor.active.policies.revision === 0 ? [NO_FACTS] : calls;
 }
 
 /** Until the server has responded in MCP, the request may be a call of a plain HTTP tool. So it is never free. */
-function unconfirmedCallsOf(head: ToolHead, mcp: McpBody, body: ToolBody | undefined): CallFacts[] {
-  const calls = callsOf(head, mcp);
+function unconfirmedCallsOf(head: ToolHead, mcp: McpBody, calls: CallFacts[], body?: ToolBody): CallFacts[] {
   const isUsual = isUsualRequest(head, body);
   const isRefunded = (): boolean => isEndpoint(head);
   if (callsTool(mcp))
@@ -222,8 +237,7 @@ function countsRunning({ unit, shadow }: LimitRule): boolean {
   return !shadow && (unit === 'Concurrency' || unit === 'ComputeSeconds');
 }
 
-function factsOf({ upstream, plain }: ToolHead, tool?: string, args?: McpMessage['args']): CallFacts {
-  if (tool === undefined) return NO_FACTS;
+function factsOf({ upstream, plain }: ToolHead, tool: string, args?: McpMessage['args']): CallFacts {
   const tools = namesOfTool(tool, upstream.name);
   if (upstream.isStdio) return { ...NO_FACTS, kind: 'Tool', tools, args };
   // Many servers also respond below their URL, so a client could append the name of an allowed tool to the path.

@@ -4,25 +4,44 @@
 // - POST /v1/mcp/NAME/request takes a client message. 202 allows it, and its calls run until the wrapper closes the
 //   response. Any other response is the reply for the client.
 // - POST /v1/mcp/NAME/response takes a server message, and returns it as the client should get it.
+// - POST /v1/mcp/NAME/response/ID takes the errors of calls that did not run, and ends the 202 that has this
+//   `reservation-id` with them.
 
 import { NAME } from '../../runtime/name-parsers.ts';
 import { NO_BYTES } from '../http1/body-piece.ts';
+import type { Dispatcher, ResponseHandler } from '../http1/dispatcher.ts';
 import { NO_FIELDS } from '../http1/fields.ts';
 import { createStandIn, STAND_IN, toStandInTarget } from '../upstream/stand-in.ts';
 import type { OwnTarget, UpstreamTarget } from '../upstream/target.ts';
 import type { Upstream } from '../upstream/upstream.ts';
 
-const ROUTE = /^\/v1\/mcp\/([^/]+)\/(request|response)$/;
+const ROUTE = /^\/v1\/mcp\/([^/]+)\/(request|response)(?:\/([\w-]+))?$/;
 
-const KEEP_OPEN = createStandIn((handler) => {
-  handler.onHead({ status: 202, reason: 'Accepted', fields: ['content-type', 'text/event-stream'] });
-});
+/** The open 202s. Their ids are random, so only its wrapper can end one. */
+const OPEN = new Map<string, ResponseHandler>();
 
-const ECHO = createStandIn((handler, body) => {
-  const isRead = Buffer.isBuffer(body);
-  handler.onHead({ status: isRead ? 200 : 413, reason: '', fields: ['content-type', 'application/json'] });
-  handler.onEnd(isRead ? body : NO_BYTES, NO_FIELDS);
-});
+function keepOpen(): Dispatcher {
+  const id = crypto.randomUUID();
+  const open = (handler: ResponseHandler): void => {
+    OPEN.set(id, handler);
+    const fields = ['content-type', 'text/event-stream', 'reservation-id', id];
+    handler.onHead({ status: 202, reason: 'Accepted', fields });
+  };
+  return createStandIn(open, () => OPEN.delete(id));
+}
+
+/** The message also ends the 202 with this id, if there is one. */
+function echo(id: string): Dispatcher {
+  return createStandIn((handler, body) => {
+    const isRead = Buffer.isBuffer(body);
+    const message = isRead ? body : NO_BYTES;
+    const open = OPEN.get(id);
+    OPEN.delete(id);
+    open?.onEnd(message, NO_FIELDS);
+    handler.onHead({ status: isRead ? 200 : 413, reason: '', fields: ['content-type', 'application/json'] });
+    handler.onEnd(message, NO_FIELDS);
+  });
+}
 
 /** The target and upstream of a request to one of these routes; undefined for any other request. */
 export function stdioRouteOf(
@@ -30,7 +49,7 @@ export function stdioRouteOf(
   target: OwnTarget,
 ): { readonly target: UpstreamTarget; readonly upstream: Upstream } | undefined {
   if (method !== 'POST') return undefined;
-  const [, name = '', side] = ROUTE.exec(target.path) ?? [];
+  const [, name = '', side, id = ''] = ROUTE.exec(target.path) ?? [];
   if (!NAME.test(name)) return undefined;
   return {
     target: toStandInTarget(target, name),
@@ -39,7 +58,7 @@ export function stdioRouteOf(
       isStdio: true,
       name,
       description: 'mcp',
-      dispatcher: side === 'request' ? KEEP_OPEN : ECHO,
+      dispatcher: side === 'request' ? keepOpen() : echo(id),
     },
   };
 }

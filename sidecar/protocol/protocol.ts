@@ -54,6 +54,11 @@ export type CallFacts = {
    * Called when the call ends. True if the answer showed that this was not a call of this tool, so it costs nothing.
    */
   readonly isRefunded?: (() => boolean) | undefined;
+  /**
+   * Called when the call ends, with the status of its response. True if its server says that it did not run the tool, so
+   * it costs only a request.
+   */
+  readonly isUnrun?: ((status: number) => boolean) | undefined;
   /** Set if the call repeats the others of its request as plain HTTP, in case the server takes it so. It tells the client why. */
   readonly whyAlsoPlain?: string;
   /** The price of a tool call, if its client declares one. */

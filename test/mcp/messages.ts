@@ -31,6 +31,10 @@ export function withId(message: string, id: string): string {
 /** Ids that `JSON.parse` and `JSON.stringify` would change, and strings that a careless writer would. */
 export const ODD_IDS = ['9007199254740993', '1.0', '-0', '1E400', '"\\ud800\\n"', '""'];
 
+export function rpcError(code: number, id: number | string = 1): string {
+  return JSON.stringify({ jsonrpc: '2.0', id, error: { code, message: 'no' } });
+}
+
 export function rpcResult(result: object, id: number | string = 1): string {
   return JSON.stringify({ jsonrpc: '2.0', id, result });
 }

@@ -5,7 +5,16 @@ import { describe, expect, it, onTestFinished } from 'vitest';
 import { Relay } from '../../../cli/mcp/relay.ts';
 import { SidecarClient } from '../../../cli/mcp/sidecar-client.ts';
 import { call, inTurn } from '../../../examples/provider/script/script.ts';
-import { MAIL_POLICY, ODD_IDS, OURS, rpc, rpcResult, toolCall, withId } from '../../mcp/messages.ts';
+import {
+  MAIL_POLICY,
+  ODD_IDS,
+  OURS,
+  rpc,
+  rpcError,
+  rpcResult,
+  toolCall,
+  withId,
+} from '../../mcp/messages.ts';
 import { type GovernedOptions, policyOf, startGoverned } from '../../sidecar/governed.ts';
 import {
   readGauges,
@@ -39,10 +48,14 @@ class RecordingPeer {
   }
 }
 
-async function start(policies: string, options: Pick<GovernedOptions, 'provider'> = {}) {
+async function start(
+  policies: string,
+  options: Pick<GovernedOptions, 'provider'> = {},
+  later: readonly string[] = [],
+) {
   const governed = await startGoverned({ policies, ...options });
   const [client, server] = [new RecordingPeer(), new RecordingPeer()];
-  const sidecars = [new SidecarClient(new URL(governed.url), 'office')];
+  const sidecars = [governed.url, ...later].map((url) => new SidecarClient(new URL(url), 'office'));
   const ended = new Relay({ client, server, sidecars, warn: () => undefined }).run();
   onTestFinished(async () => {
     server.from.end();
@@ -159,6 +172,29 @@ describe('the stdio relay', () => {
     await governed.sidecar.close();
     client.say(rpc('tools/call', { name: 'search', task: {} }));
     expect(JSON.parse(await client.until('unavailable'))).toMatchObject({ id: 1, error: { code: 42_901 } });
+  });
+
+  it('counts no call that the server did not run, unless its id was in use', async () => {
+    const { governed, client, server } = await start(MAIL_POLICY);
+    client.say(`[${toolCall('send_email', OURS, 'a')},${toolCall('send_email', OURS, 'b')}]`);
+    await server.until('"b"');
+    server.say(rpcError(-32_602, 'a'), rpcError(-32_603, 'b'));
+    await client.until('"b"');
+    expect(await readUsed(governed)).toMatchObject({ mails: 1 });
+    client.say(rpc('tools/list', {}, 'c'), toolCall('send_email', { ...OURS, last: true }, 'c'));
+    await server.until('last');
+    server.say(rpcError(-32_602, 'c'));
+    await untilNothingOpen(governed);
+    expect(await readUsed(governed)).toMatchObject({ mails: 2 });
+  });
+
+  it('counts no call that a later sidecar denies', async () => {
+    const later = await startGoverned({ policies: `${ONE_SLOT}  restrictedTools: [send_email]\n` });
+    onTestFinished(() => later.close());
+    const { governed, client } = await start(MAIL_POLICY, {}, [later.url]);
+    client.say(toolCall('send_email', OURS));
+    await client.until('TOOL_RESTRICTED');
+    expect(await readUsed(governed)).toMatchObject({ mails: 0 });
   });
 
   it('counts a call once that the model asked for', async () => {

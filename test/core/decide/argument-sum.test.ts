@@ -73,10 +73,10 @@ it('sums two arguments of one call apart, and charges neither where one does not
   ]);
 });
 
-it('keeps what a call added that was sent, however it went, and gives back that of one that was not', () => {
+it('keeps what a call added that ran, however it went, and gives back that of one that did not', () => {
   const { decider, refund } = start(sum('amount', total(10)));
   decider.settle(allowedOf(refund({ amount: 10 })).reservation, UNSENT, 0);
-  decider.settle(allowedOf(refund({ amount: 6 })).reservation, actualOf({ kind: 'failed' }), 0);
+  decider.settle(allowedOf(refund({ amount: 6 })).reservation, actualOf({ kind: 'ran', ranMs: 0 }), 0);
   decider.topUp(allowedOf(refund({ amount: 0 })).reservation, actualOf({ kind: 'counted' }), 0);
   expect([4.000001, 4].map((amount) => refund({ amount }).kind)).toEqual(['deny', 'allow']);
 });

@@ -45,6 +45,13 @@ describe.each(DIALECTS)('in %s %s', (binding, version) => {
     expect(agent.jobs).toHaveLength(1);
   });
 
+  it('a message that the agent does not take is no tool call', async () => {
+    const calls = '{name: calls, unit: ToolCalls, rates: [{limit: 100, window: 744h}]}';
+    const { agent, governed, client } = await start({ version }, binding, [calls]);
+    await expect(begin(client, { taskId: 'unknown' })).rejects.toThrow();
+    expect([agent.jobs, await readUsed(governed)]).toEqual([[], { calls: 0 }]);
+  });
+
   it(':cancel cancels the task at the agent', async () => {
     const { agent, governed, client } = await start({ version }, binding);
     await begin(client);

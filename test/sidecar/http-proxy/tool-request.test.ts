@@ -6,7 +6,17 @@ import type { AddressInfo } from 'node:net';
 import { gzipSync } from 'node:zlib';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { call, inTurn } from '../../../examples/provider/script/script.ts';
-import { FOREIGN, MAIL_POLICY, ODD_IDS, OURS, rpc, rpcResult, toolCall, withId } from '../../mcp/messages.ts';
+import {
+  FOREIGN,
+  MAIL_POLICY,
+  ODD_IDS,
+  OURS,
+  rpc,
+  rpcError,
+  rpcResult,
+  toolCall,
+  withId,
+} from '../../mcp/messages.ts';
 import { ABORTS } from '../../storm.ts';
 import { type Governed, policyOf, startGoverned } from '../governed.ts';
 import { ask, STREAMED } from '../model-tools/forms.ts';
@@ -283,12 +293,13 @@ describe('an MCP request that its client cancels, and whose connection stays', (
   it('is told from one whose long id rounds alike', async () => {
     await startCall();
     const [kept, cancelled] = ['9007199254740992', '9007199254740993'];
-    void send('/mcp', withId(toolCall('kept'), kept), SESSION).catch(() => undefined);
+    const first = send('/mcp', withId(toolCall('kept'), kept), SESSION);
     const held = send('/mcp', withId(toolCall('cancelled'), cancelled), SESSION);
     await untilHeld(governed, 2);
     await send('/mcp', withId(cancel(1), cancelled), SESSION);
     expect(await held).toMatchObject(EMPTY);
-    expect(await readGauges(governed)).toEqual([1, 1, 1]);
+    await send('/mcp', cancel(1), SESSION);
+    expect((await first).status).toBe(202);
   });
 
   it('is never sent where it was still being read', async () => {
@@ -358,6 +369,66 @@ it.each([
     expect(reasonOf(await send(path, body))).toBe('allowed');
     expect(await readUsed(governed)).toMatchObject({ mails, calls: mails });
   }
+});
+
+describe('an MCP call that its server did not run', () => {
+  const POLICY = policyOf([
+    REQUESTS,
+    '{name: calls, unit: ToolCalls, rates: [{limit: 100, window: 744h}]}',
+    '{name: sum, match: {tools: [pay]}, unit: ArgumentSum, argument: amount, budget: {limit: 100, period: Total}}',
+  ]);
+  const pay = (id: number | string = 1): string => toolCall('pay', { amount: 5 }, id);
+
+  it.each([
+    { name: 'a lost session', status: 404, ran: 0 },
+    { name: 'an old token', status: 401, ran: 0 },
+    { name: 'invalid arguments', answer: rpcError(-32_602), ran: 0 },
+    { name: 'an error in a stream', answer: `id: 1\ndata:\n\ndata: ${rpcError(-32_601)}\n\n`, ran: 0 },
+    {
+      name: 'one error in a batch',
+      body: `[${pay()},${pay(2)}]`,
+      status: 400,
+      answer: `[${DONE},${rpcError(-32_602, 2)}]`,
+      ran: 1,
+    },
+    { name: 'an internal error', status: 500, answer: rpcError(-32_603), ran: 1 },
+    { name: 'a tool that fails', answer: rpcResult({ isError: true, error: { code: -32_602 } }), ran: 1 },
+    { name: 'the error of another id', answer: rpcError(-32_602, 2), ran: 1 },
+    {
+      name: 'an id that two messages have',
+      body: `[${rpc('ping', {}, '1')},${pay()}]`,
+      answer: `[${rpcError(-32_602, '1')},${DONE}]`,
+      ran: 1,
+    },
+  ])('is only a request if the server says so: $name', async ({
+    body = pay(),
+    status = 200,
+    answer = '',
+    ran,
+  }) => {
+    await start(POLICY, '/mcp');
+    respond = (response) => response.writeHead(status).end(answer);
+    await send('', body);
+    const requests = body.split('tools/call').length - 1;
+    expect(await readUsed(governed)).toEqual({ requests, calls: ran, sum: 5 * ran });
+  });
+
+  it('still counts once with its repeat, if a model asked for it', async () => {
+    await start(MAIL_POLICY, '/mcp');
+    await ask(governed, STREAMED.anthropic);
+    for (const status of [404, 200]) {
+      respond = (response) => response.writeHead(status).end();
+      await send('', toolCall('send_email', OURS));
+    }
+    expect(await readUsed(governed)).toMatchObject({ mails: 1 });
+  });
+
+  it('counts as a call of its path where no server has answered in MCP', async () => {
+    await start(POLICY);
+    respond = (response) => response.writeHead(404).end();
+    await send('/search', toolCall('search'));
+    expect(await readUsed(governed)).toMatchObject({ calls: 1 });
+  });
 });
 
 describe('the names of an MCP call', () => {
