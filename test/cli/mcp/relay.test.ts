@@ -5,16 +5,8 @@ import { describe, expect, it, onTestFinished } from 'vitest';
 import { Relay } from '../../../cli/mcp/relay.ts';
 import { SidecarClient } from '../../../cli/mcp/sidecar-client.ts';
 import { call, inTurn } from '../../../examples/provider/script/script.ts';
-import {
-  MAIL_POLICY,
-  ODD_IDS,
-  OURS,
-  rpc,
-  rpcError,
-  rpcResult,
-  toolCall,
-  withId,
-} from '../../mcp/messages.ts';
+import { MAIL_POLICY, OURS, rpc, rpcError, rpcResult, toolCall } from '../../mcp/messages.ts';
+import { ODD_IDS, withId } from '../../mcp/odd-ids.ts';
 import { type GovernedOptions, policyOf, startGoverned } from '../../sidecar/governed.ts';
 import {
   readGauges,

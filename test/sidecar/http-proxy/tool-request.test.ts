@@ -6,17 +6,8 @@ import type { AddressInfo } from 'node:net';
 import { gzipSync } from 'node:zlib';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { call, inTurn } from '../../../examples/provider/script/script.ts';
-import {
-  FOREIGN,
-  MAIL_POLICY,
-  ODD_IDS,
-  OURS,
-  rpc,
-  rpcError,
-  rpcResult,
-  toolCall,
-  withId,
-} from '../../mcp/messages.ts';
+import { FOREIGN, MAIL_POLICY, OURS, rpc, rpcError, rpcResult, toolCall } from '../../mcp/messages.ts';
+import { ODD_IDS, withId } from '../../mcp/odd-ids.ts';
 import { ABORTS } from '../../storm.ts';
 import { type Governed, policyOf, startGoverned } from '../governed.ts';
 import { ask, STREAMED } from '../model-tools/forms.ts';

@@ -20,7 +20,8 @@ import {
 } from '@modelcontextprotocol/sdk/types.js';
 import { createMcpHandler, McpServer } from '@modelcontextprotocol/server';
 import { describe, expect, onTestFinished, test } from 'vitest';
-import { rpc, rpcResult, withId } from '../../mcp/messages.ts';
+import { rpc, rpcResult } from '../../mcp/messages.ts';
+import { withId } from '../../mcp/odd-ids.ts';
 import type { GovernedOptions } from '../governed.ts';
 import { until } from '../until.ts';
 import { createState, serve, startTaskSidecar, startWorld, taskPolicy } from './world.ts';
