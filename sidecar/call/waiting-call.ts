@@ -105,10 +105,18 @@ export class WaitingCall {
     return rules;
   }
 
-  /** Cancels the wait and returns how long it was. */
+  /** Ends the wait with this decision. */
+  conclude(decision: FinalDecision, nowMs: number): void {
+    this.#stop = undefined;
+    this.decided(decision, this.waited(nowMs));
+  }
+
+  /** Cancels the wait, unless it has ended. Returns how long it was. */
   giveUp(nowMs: number): Waited {
-    this.#stop?.();
-    this.release();
+    const stop = this.#stop;
+    this.#stop = undefined;
+    stop?.();
+    if (stop !== undefined) this.release();
     return this.waited(nowMs);
   }
 

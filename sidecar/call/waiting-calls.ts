@@ -20,7 +20,7 @@ import { WaitingCall } from './waiting-call.ts';
 
 /** A call that waits for its decision. */
 export type Hold = {
-  /** Cancels the wait, and returns how long it waited. Call it only before the decision. */
+  /** Cancels the wait unless it has ended, and returns how long it was. */
   giveUp(): Waited;
 };
 
@@ -134,7 +134,7 @@ export class WaitingCalls {
     const final = this.#persistence.onceSaved(waiting.withShadow(decision), waiting.request.callerHash);
     if (final.kind === 'deny') waiting.release();
     else if (waiting.grants.length > 0) this.#grants.set(final.reservation, waiting.grants);
-    waiting.decided(final, waiting.waited(nowMs));
+    waiting.conclude(final, nowMs);
   }
 
   #wait(waiting: WaitingCall, decision: WaitDecision, nowMs: number): void {
