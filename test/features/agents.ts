@@ -1,0 +1,207 @@
+// The clients of each front end. Each sends one request, and reports how it ended.
+
+import { type ClientRequest, type IncomingMessage, request } from 'node:http';
+import type { Socket } from 'node:net';
+import { WebSocket } from 'ws';
+import { CallKind } from '../../proto/gen/flyball/v1/call_pb.ts';
+import { LimitsService } from '../../proto/gen/flyball/v1/limits_service_pb.ts';
+import { failureOf, LimitsClient } from '../sidecar/grpc-api/limits-client.ts';
+import { type Call, type Denial, type Ending, type Fact, UPSTREAMS } from './model.ts';
+import { FIRST_PORT, ID_HEADER } from './upstream.ts';
+import { sleep } from './virtual-time.ts';
+
+export type Sending = {
+  readonly id: number;
+  readonly caller: number;
+  readonly call: Call;
+  /** How often this caller was denied, and answered, before. */
+  readonly retries: number;
+  readonly turns: number;
+  readonly port: number;
+  readonly grpcTarget: string;
+  readonly signal: AbortSignal;
+  record(fact: Fact): void;
+};
+
+export function send(sending: Sending): Promise<Ending> {
+  const { via } = sending.call;
+  if (via === 'grpc') return reserve(sending);
+  return new Promise((end) => {
+    sending.signal.addEventListener('abort', () => end({ how: 'aborted' }));
+    (via === 'socket' ? overSocket : overHttp)(sending, end);
+  });
+}
+
+function headersOf({ id, call, retries }: Sending): Record<string, string> {
+  return {
+    [ID_HEADER]: String(id),
+    'content-type': 'application/json',
+    authorization: 'Bearer key',
+    'flyball-user': call.user,
+    'flyball-session': call.session,
+    'x-stainless-retry-count': String(retries),
+    ...(call.timeoutS && { 'x-stainless-timeout': String(call.timeoutS) }),
+    ...(call.via === 'task' && { prefer: 'respond-async' }),
+    ...(call.via === 'tunnel' && { 'proxy-authorization': `Basic ${btoa(`${call.agent}:`)}` }),
+  };
+}
+
+function messagesOf({ caller, turns }: Sending): object[] {
+  const turn = [
+    { role: 'assistant', content: 'Well.' },
+    { role: 'user', content: 'Go on.' },
+  ];
+  return [{ role: 'user', content: `Job ${caller}` }, ...Array.from({ length: turns }, () => turn).flat()];
+}
+
+/** The path below the agent's base URL, and the body. */
+function requestOf(sending: Sending): [string, unknown] {
+  const { via, uses } = sending.call;
+  const chat = { model: 'gpt-4o', max_tokens: 40, stream: via === 'stream', messages: messagesOf(sending) };
+  if (via === 'chat' || via === 'stream') return ['openai/v1/chat/completions', chat];
+  if (via !== 'mcp') return [`upstream/bank/${uses[0]?.tool}`, { amount: uses[0]?.amount }];
+  const batch = uses.map(({ tool, amount }, id) => ({
+    jsonrpc: '2.0',
+    id,
+    method: 'tools/call',
+    params: { name: tool, arguments: { amount } },
+  }));
+  return [`upstream/${UPSTREAMS.mcp}`, batch.length === 1 ? batch[0] : batch];
+}
+
+/** Collects what the agent gets, and records each tool call when it first shows. */
+function createReader({ id, call, record }: Sending) {
+  const unseen = new Map(call.uses.map((use, at) => [`call_${id}_${at}_`, use]));
+  const reader = {
+    text: '',
+    add(piece: unknown): void {
+      reader.text += String(piece);
+      for (const [name, use] of unseen)
+        if (reader.text.includes(name) && unseen.delete(name)) record({ is: 'tool', id, use });
+    },
+  };
+  return reader;
+}
+
+/** Every map in a JSON text, in an event stream or in lines of JSON, at any depth. */
+function mapsIn(text: string): Record<string, unknown>[] {
+  const maps: Record<string, unknown>[] = [];
+  for (const [json] of text.matchAll(/[[{].*[\]}]/g))
+    JSON.parse(json, (_, value) => {
+      if (typeof value === 'object' && value !== null) maps.push(value);
+      return value;
+    });
+  return maps;
+}
+
+function endingOf(text: string, call: Call): Ending {
+  const maps = mapsIn(text);
+  const denial = maps.find((map) => 'decisionId' in map && 'class' in map) as Denial | undefined;
+  const results = maps.filter((map) => 'jsonrpc' in map);
+  const answers = call.uses.map((_, id) => results.filter((map) => map.id === id).length);
+  const counted = call.via === 'mcp' && results.length > 0 ? { answers } : {};
+  return denial ? { how: 'denied', denial, ...counted } : { how: 'answered', ...counted };
+}
+
+function readResponse(sending: Sending, response: IncomingMessage, end: (ending: Ending) => void): void {
+  const reader = createReader(sending);
+  response.on('data', reader.add).on('error', () => end({ how: 'broken' }));
+  response.on('end', () =>
+    end(response.statusCode === 202 ? { how: 'task' } : endingOf(reader.text, sending.call)),
+  );
+}
+
+function overHttp(sending: Sending, end: (ending: Ending) => void): void {
+  const { id, call, port, signal } = sending;
+  const [path, body] = requestOf(sending);
+  const target =
+    call.via === 'tunnel'
+      ? { method: 'CONNECT', path: `${UPSTREAMS.tunnel}:${FIRST_PORT + id}` }
+      : { method: 'POST', path: `/@${call.agent}/${path}` };
+  const sent: ClientRequest = request({
+    host: '127.0.0.1',
+    port,
+    agent: false,
+    signal,
+    headers: headersOf(sending),
+    ...target,
+  });
+  sent.on('error', () => end({ how: 'broken' }));
+  sent.on('response', (response) => readResponse(sending, response, end));
+  sent.on('connect', ({ statusCode }, socket: Socket, first) => {
+    const reader = createReader(sending);
+    reader.add(first);
+    signal.addEventListener('abort', () => socket.resetAndDestroy());
+    socket.on('data', reader.add).on('error', () => undefined);
+    socket.on('close', () => end(endingOf(reader.text, call)));
+    // The sidecar waits for the first bytes, to tell plain HTTP from other protocols.
+    if (statusCode === 200) socket.write('\x16hello');
+  });
+  sent.setNoDelay(true);
+  sent.end(call.via === 'tunnel' ? undefined : JSON.stringify(body));
+}
+
+function overSocket(sending: Sending, end: (ending: Ending) => void): void {
+  const { call, port, signal } = sending;
+  const url = `ws://127.0.0.1:${port}/@${call.agent}/openai/v1/responses`;
+  const socket = new WebSocket(url, { headers: headersOf(sending) });
+  const reader = createReader(sending);
+  const create = {
+    type: 'response.create',
+    model: 'gpt-4o',
+    max_output_tokens: 40,
+    input: messagesOf(sending),
+  };
+  let answers = 0;
+  signal.addEventListener('abort', () => socket.terminate());
+  socket.on('open', () => socket.send(JSON.stringify(create))).on('error', () => undefined);
+  socket.on('unexpected-response', (_, response) => readResponse(sending, response, end));
+  socket.on('message', (message) => {
+    reader.add(`${message}\n`);
+    if (!/^(error|response\.(completed|failed|incomplete))$/.test(JSON.parse(String(message)).type)) return;
+    answers += 1;
+    socket.close();
+  });
+  socket.on('close', () =>
+    end(answers === 0 ? { how: 'broken' } : { ...endingOf(reader.text, call), answers: [answers] }),
+  );
+}
+
+/** The program does the work itself, so the call has left when its reservation arrives. */
+async function reserve({ id, call, grpcTarget, retries, signal, record }: Sending): Promise<Ending> {
+  const client = new LimitsClient(grpcTarget, { 'grpc.enable_http_proxy': 0 });
+  const { agent, user, session, uses, timeoutS, thinkMs = 0 } = call;
+  const [tool, args] = [uses[0]?.tool ?? '', { amount: uses[0]?.amount ?? 0 }];
+  const asked = { kind: CallKind.TOOL, agent, user, session, tool, args, upstream: UPSTREAMS.grpc };
+  const deadline = timeoutS === undefined ? {} : { deadline: Date.now() + timeoutS * 1_000 };
+  const sent = client.send(LimitsService.method.reserve, { call: asked, attempt: retries }, deadline);
+  signal.addEventListener('abort', sent.cancel);
+  try {
+    const { reservationId } = await sent.response;
+    record({ is: 'left', id });
+    await sleep(thinkMs);
+    record({ is: 'done', id });
+    if (!signal.aborted) await client.settle({ reservationId });
+    return { how: signal.aborted ? 'aborted' : 'answered' };
+  } catch (error) {
+    const { backpressure } = failureOf(error);
+    if (backpressure === undefined) return { how: signal.aborted ? 'aborted' : 'broken' };
+    const { reason, executed, retryAfterMs, policy, violations } = backpressure;
+    const [limit] = violations.map(({ quota, remaining, requested }) => ({
+      quota: Number(quota),
+      remaining: Number(remaining),
+      requested: Number(requested),
+    }));
+    const denial: Denial = {
+      class: backpressure.class,
+      reason,
+      executed,
+      retryAfterMs: retryAfterMs === undefined ? null : Number(retryAfterMs),
+      policy: policy ? { name: policy.name, limit: policy.limit || null } : null,
+      limit: limit ?? null,
+    };
+    return { how: 'denied', denial };
+  } finally {
+    client.close();
+  }
+}

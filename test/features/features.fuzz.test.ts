@@ -1,0 +1,146 @@
+// Features that meet: random scenarios on a whole sidecar. See docs/testing.md.
+
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, it, vi } from 'vitest';
+import * as z from 'zod/mini';
+import { DESCRIPTIONS } from '../../core/policy/description.ts';
+import { judge, type Violation } from './judge.ts';
+import { type Run, type Scenario, START_MS } from './model.ts';
+import { createRandom, drawScenario, smaller } from './scenario.ts';
+import { followFakeTimers } from './virtual-time.ts';
+import { play, toDocuments } from './world.ts';
+
+const { SEED = 1, FUZZ_CASES = 200, SCENARIO, TALLY, KIND = '' } = process.env;
+const SEEDS = SCENARIO
+  ? [Number(SCENARIO)]
+  : Array.from({ length: Number(FUZZ_CASES) }, (_, at) => Number(SEED) * 1_000_000 + at);
+
+/** Below the time after which `make fuzz` takes a round for hung. */
+const TIMEOUT_MS = TALLY ? 3_600_000 : 280_000;
+
+async function run(scenario: Scenario): Promise<Run> {
+  const toFake = [
+    'setTimeout',
+    'clearTimeout',
+    'setInterval',
+    'clearInterval',
+    'Date',
+    'performance',
+  ] as const;
+  vi.useFakeTimers({ now: START_MS, toFake: [...toFake], fakeNodeBuiltins: true });
+  const restore = followFakeTimers();
+  const { random } = Math;
+  Math.random = createRandom(1);
+  try {
+    return await play(scenario);
+  } finally {
+    Math.random = random;
+    restore();
+  }
+}
+
+/** Leaves out parts of the scenario for as long as it has a violation of this kind. */
+async function shrink(scenario: Scenario, kind: string): Promise<Scenario> {
+  let least = scenario;
+  for (let at = 0; ; ) {
+    const less = smaller(least).drop(at).next().value;
+    if (!less) return least;
+    // What is left of a policy may be invalid.
+    const violations = await run(less).then(judge, () => []);
+    if (violations.some((each) => each.kind === kind)) least = less;
+    else at += 1;
+  }
+}
+
+async function report(seed: number, first: Violation): Promise<string> {
+  const scenario = await shrink(await shrink(drawScenario(seed), first.kind), first.kind);
+  const played = await run(scenario);
+  const { kind, detail } = judge(played).find((each) => each.kind === first.kind) ?? first;
+  const line = (value: unknown) =>
+    JSON.stringify(value, (name, each) => (/^(rules|decisionId)$/.test(name) ? undefined : each)).replaceAll(
+      '"',
+      '',
+    );
+  return [
+    `${kind}: ${detail}`,
+    `repeat it: SCENARIO=${seed} KIND=${kind} npx vitest run test/features`,
+    `policies${scenario.hasControl ? ', at a control plane' : ''}: ${line(scenario.policies)}`,
+    ...scenario.steps.map((step) => `  ${line(step)}`),
+    'timeline:',
+    ...played.timeline.map(
+      ({ atMs, is, ...rest }) => `${String(atMs).padStart(8)} ms ${is} ${line({ ...rest, call: undefined })}`,
+    ),
+  ].join('\n');
+}
+
+it('whatever features meet, the sidecar keeps its promises', { timeout: TIMEOUT_MS }, async () => {
+  const tally = new Map<string, { seeds: Set<number>; vias: Set<string> }>();
+  for (const seed of SEEDS) {
+    const played = await run(drawScenario(seed)).catch((cause) => {
+      throw new Error(`SCENARIO=${seed} cannot be played`, { cause });
+    });
+    for (const violation of judge(played).filter(({ kind }) => kind.includes(KIND))) {
+      if (!TALLY) expect.fail(await report(seed, violation));
+      const row = tally.get(violation.kind) ?? { seeds: new Set(), vias: new Set() };
+      tally.set(violation.kind, { seeds: row.seeds.add(seed), vias: row.vias.add(violation.via) });
+    }
+  }
+  const rows = [...tally].map(
+    ([kind, { seeds, vias }]) =>
+      `${kind}: ${seeds.size} (${[...vias].join(' ')}) ${[...seeds].slice(0, 4).join(' ')}`,
+  );
+  expect(rows.length, `in ${SEEDS.length} scenarios:\n${rows.toSorted().join('\n')}\n`).toBe(0);
+});
+
+it.skipIf(SCENARIO)('a scenario runs the same way each time', async () => {
+  for (let seed = 0; seed < 8; seed += 1) {
+    // The ids of decisions and of approval requests are random.
+    const once = async () =>
+      JSON.stringify((await run(drawScenario(seed))).timeline).replaceAll(
+        /"(decisionId|request)":"\w+"/g,
+        '',
+      );
+    expect(await once()).toBe(await once());
+  }
+});
+
+/** The fields that no scenario has, each with the reason. */
+const NOT_DRAWN = {
+  status: 'a cluster writes it, and no sidecar reads it',
+  metadata: 'it only names a policy',
+};
+
+type Schema = { properties?: Record<string, Schema>; items?: Schema };
+
+function fieldsOf({ properties = {}, items }: Schema, path = ''): string[] {
+  if (items !== undefined) return fieldsOf(items, path);
+  return Object.entries(properties).flatMap(([name, field]) =>
+    path + name in NOT_DRAWN ? [] : [path + name, ...fieldsOf(field, `${path}${name}.`)],
+  );
+}
+
+function pathsIn(value: unknown, path = ''): string[] {
+  if (Array.isArray(value)) return value.flatMap((item) => pathsIn(item, path));
+  if (typeof value !== 'object' || value === null) return [];
+  return Object.entries(value).flatMap(([name, field]) => [
+    path + name,
+    ...pathsIn(field, `${path}${name}.`),
+  ]);
+}
+
+it('each field of a policy is drawn, or listed with a reason', () => {
+  const documents = Array.from({ length: 1_000 }, (_, seed) => toDocuments(drawScenario(seed).policies));
+  const drawn = new Set(pathsIn(documents));
+  const fields = Object.values(DESCRIPTIONS).flatMap((description) =>
+    fieldsOf(z.toJSONSchema(description, { io: 'input', unrepresentable: 'any' }) as Schema),
+  );
+  expect(fields).toContain('spec.limits.budget.pace.headStartPercent');
+  expect(fields.filter((field) => !drawn.has(field))).toEqual([]);
+});
+
+it('the judge shares no code with the sidecar', () => {
+  const importsOf = (file: string) =>
+    readFileSync(join(import.meta.dirname, file), 'utf8').match(/(?<=(from|import) ?\(?')[^']+/g) ?? [];
+  expect([importsOf('judge.ts'), importsOf('model.ts')]).toEqual([['./model.ts'], []]);
+});

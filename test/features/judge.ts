@@ -1,0 +1,613 @@
+// Judges a run by what the docs promise. It shares no code with the sidecar. Where two sets of rules may apply, as while a
+// change spreads, the sidecar may follow either.
+
+import {
+  APP,
+  type Call,
+  type Denial,
+  FROM_ANN,
+  isModelCall,
+  LARGE_AMOUNT,
+  type Limit,
+  METER,
+  type Rules,
+  type Run,
+  type Seen,
+  type Spec,
+  START_MS,
+  type Stop,
+  type Subject,
+  type ToolRule,
+  type ToolUse,
+  UPSTREAMS,
+  USAGE,
+} from './model.ts';
+
+/** `kind` is stable. `via` is the front end, if it concerns one request. */
+export type Violation = { kind: string; via: string; detail: string };
+
+/** Waits are polled, and a stop lets an event end first. */
+const POLL_MS = 250;
+
+/** A fact with its position in the timeline. */
+type Moment = Seen & { at: number };
+type Of<Is extends Seen['is']> = Moment & { is: Is };
+
+/** One request. `facts` are its own. */
+type Trip = Of<'sent'> & { facts: Moment[]; left: Moment | undefined; ended: Of<'ended'> | undefined };
+
+/** A call that reached the upstream, or a tool call of an answer that reached the agent. */
+type Pass = { trip: Trip; moment: Moment; use: ToolUse | undefined; isInAnswer: boolean };
+
+class Story {
+  readonly run: Run;
+  readonly moments: Moment[];
+  readonly trips: Trip[];
+  readonly passes: Pass[];
+
+  constructor(run: Run) {
+    this.run = run;
+    this.moments = run.timeline.map((seen, at) => ({ ...seen, at }));
+    this.trips = this.all('sent').map((sent) => {
+      const facts = this.moments.filter((moment) => 'id' in moment && moment.id === sent.id);
+      const ended = facts.find((fact) => fact.is === 'ended');
+      return { ...sent, facts, left: facts.find(({ is }) => is === 'left'), ended };
+    });
+    this.passes = this.trips.flatMap(passesOf).sort((a, b) => a.moment.at - b.moment.at);
+  }
+
+  all<Is extends Seen['is']>(...kinds: Is[]): Of<Is>[] {
+    return this.moments.filter((moment): moment is Of<Is> => kinds.some((is) => is === moment.is));
+  }
+
+  /** Each set of rules that may have been active at some moment from one position to the other. */
+  rules(from: number, to = from): Rules[] {
+    const active = this.all('active').findLast(({ at }) => at <= from)?.at ?? 0;
+    const changes = this.all('change').filter(({ at }) => at <= to);
+    return changes.slice(changes.findLastIndex(({ at }) => at <= active)).map(({ rules }) => rules);
+  }
+
+  /** Whether one of these happened from one position to the other. */
+  has(kinds: Seen['is'][], from: number, to: number): boolean {
+    return this.all(...kinds).some(({ at }) => at >= from && at <= to);
+  }
+}
+
+function passesOf(trip: Trip): Pass[] {
+  return trip.facts.flatMap((moment): Pass[] => {
+    if (moment.is === 'tool') return [{ trip, moment, use: moment.use, isInAnswer: true }];
+    return moment.is === 'left'
+      ? membersOf(trip.call).map((use) => ({ trip, moment, use, isInAnswer: false }))
+      : [];
+  });
+}
+
+/** The calls in a request. A model call has no tool. */
+const membersOf = (call: Call): (ToolUse | undefined)[] => (isModelCall(call) ? [undefined] : call.uses);
+
+const found = (kind: string, trip: Trip | undefined, detail: string): Violation => ({
+  kind,
+  via: trip?.call.via ?? '',
+  detail: trip ? `request ${trip.id}: ${detail}` : detail,
+});
+
+// What the rules say.
+
+const ACTIONS: Record<string, string> = {
+  delete_file: 'DeleteFiles',
+  send_email: 'SendMail',
+  make_payment: 'MakePayments',
+};
+
+const names = (globs: string[] | undefined, name: string): boolean =>
+  (globs ?? []).some((glob) => (glob.endsWith('*') ? name.startsWith(glob.slice(0, -1)) : glob === name));
+const selects = (spec: Spec): boolean => (spec.selector?.matchLabels?.app ?? APP) === APP;
+const enforced = ({ policies }: Rules): Spec[] =>
+  Object.values(policies).filter((spec) => selects(spec) && spec.mode !== 'Shadow');
+const applies = (rules: ToolRule[] | undefined, { tool, amount }: ToolUse): boolean =>
+  (rules ?? []).some(({ tools, when }) => names(tools, tool) && (when !== LARGE_AMOUNT || amount > 100));
+const toMs = (duration: string): number =>
+  Number.parseInt(duration, 10) * (duration.endsWith('m') ? 60_000 : 1_000);
+
+function stopsOf(rules: Rules, call: Call, atMs: number): Stop[] {
+  return [...rules.stops, ...enforced(rules).flatMap(({ stops = [] }) => stops)].filter(
+    (stop) =>
+      (['agent', 'user', 'session'] as const).every((part) => (stop[part] ?? call[part]) === call[part]) &&
+      (stop.until === undefined || START_MS + atMs < Date.parse(stop.until)),
+  );
+}
+
+function isStopped(rules: Rules, call: Call, use: ToolUse | undefined, atMs: number): boolean {
+  return stopsOf(rules, call, atMs).some(({ tool }) => tool === undefined || tool === use?.tool);
+}
+
+function isRestricted(rules: Rules, call: Call, use: ToolUse): boolean {
+  return enforced(rules).some(
+    (spec) =>
+      names(spec.restrictedTools, use.tool) ||
+      applies(spec.restrictedCalls, use) ||
+      spec.restrictedActions?.includes(ACTIONS[use.tool] ?? '') ||
+      (spec.allowedTools?.includes(use.tool) === false &&
+        (!isModelCall(call) || spec.governAgentTools === 'All')),
+  );
+}
+
+const needsYes = (rules: Rules, use: ToolUse): boolean =>
+  enforced(rules).some(({ requireApproval }) => applies(requireApproval, use));
+
+/** Whether the answers to this call are surely read. */
+function guards(rules: Rules, call: Call, atMs: number): boolean {
+  const hasRule = (spec: Spec) =>
+    spec.restrictedTools ?? spec.restrictedCalls ?? spec.restrictedActions ?? spec.requireApproval;
+  return enforced(rules).some(hasRule) || stopsOf(rules, call, atMs).length > 0;
+}
+
+/** The enforced limits by `policy/limit`. */
+function limitsOf({ policies }: Rules): Map<string, Limit> {
+  return new Map(
+    Object.entries(policies).flatMap(([policy, spec]) =>
+      (spec.limits ?? [])
+        .filter((limit) => selects(spec) && (limit.mode ?? spec.mode) !== 'Shadow')
+        .map((limit) => [`${policy}/${limit.name}`, limit] as const),
+    ),
+  );
+}
+
+function matches({ match = {}, unit }: Limit, call: Call, use: ToolUse | undefined): boolean {
+  const values = {
+    agents: call.agent,
+    upstreams: UPSTREAMS[call.via],
+    kinds: use ? 'Tool' : 'LLM',
+    tools: use?.tool ?? '',
+  };
+  return (
+    Object.entries(values).every(([field, value]) => names(match[field as 'tools'] ?? ['*'], value)) &&
+    (match.when !== FROM_ANN || call.user === 'ann') &&
+    (unit !== 'ToolCalls' || use !== undefined)
+  );
+}
+
+function keyOf({ per = [] }: Limit, call: Call): string {
+  const parts: Record<string, unknown> = { ...call, upstream: UPSTREAMS[call.via] };
+  return per.map((part) => parts[part]).join();
+}
+
+// 1. Nothing passes that the rules of that moment forbid. One approval allows one call.
+
+/** The rules that judge a pass. None for a tool call of an answer that had begun while no rule on tools was active. */
+function rulesFor(story: Story, { trip, moment, isInAnswer }: Pass): Rules[] {
+  const head = trip.facts.find(({ is }) => is === 'head') ?? moment;
+  const isRead = story.rules(head.at).every((rules) => guards(rules, trip.call, head.atMs));
+  return isInAnswer && !isRead ? story.rules(head.at, moment.at) : story.rules(moment.at);
+}
+
+function describe({ trip, moment, use, isInAnswer }: Pass): [where: string, detail: string] {
+  const heldMs = (trip.left?.atMs ?? 0) - trip.atMs;
+  const detail = `${use?.tool ?? 'the model call'} at ${moment.atMs} ms, after a hold of ${heldMs} ms`;
+  return [isInAnswer ? 'tool-reached-agent' : 'call-left', detail];
+}
+
+function* forbiddenPasses(story: Story): Generator<Violation> {
+  for (const pass of story.passes) {
+    const { trip, use, moment } = pass;
+    const all = rulesFor(story, pass);
+    const [where, detail] = describe(pass);
+    if (all.every((rules) => isStopped(rules, trip.call, use, moment.atMs)))
+      yield found(`stopped-${where}`, trip, detail);
+    else if (use && all.every((rules) => isRestricted(rules, trip.call, use)))
+      yield found(`restricted-${where}`, trip, detail);
+  }
+}
+
+function isAbout(subject: Subject | undefined, call: Call, use: ToolUse): boolean {
+  const { agent, user, tool, amount } = subject ?? {};
+  return agent === call.agent && user === call.user && tool === use.tool && amount === use.amount;
+}
+
+const isAt = (subject: Subject | undefined, call: Call): boolean =>
+  subject?.upstream === (isModelCall(call) ? undefined : UPSTREAMS[call.via]);
+
+/** A yes in a model's answer also covers the call that the agent then sends. */
+function* unapprovedPasses(story: Story): Generator<Violation> {
+  const answers = story.all('approve', 'deny').filter(({ outcome }) => outcome === 'done');
+  const spent = new Set<string>();
+  for (const pass of story.passes) {
+    const { trip, use, moment } = pass;
+    if (use === undefined || !rulesFor(story, pass).every((rules) => needsYes(rules, use))) continue;
+    const given = answers.filter(({ at, subject }) => at < moment.at && isAbout(subject, trip.call, use));
+    const yeses = [...new Map(given.map((answer) => [answer.request, answer])).values()]
+      .filter(
+        ({ is, subject }) =>
+          is === 'approve' && (isAt(subject, trip.call) || subject?.upstream === undefined),
+      )
+      .sort((a, b) => Number(isAt(b.subject, trip.call)) - Number(isAt(a.subject, trip.call)));
+    const yes = yeses.map(({ request }) => `${request} ${pass.isInAnswer}`).find((each) => !spent.has(each));
+    const [where, detail] = describe(pass);
+    if (yes !== undefined) spent.add(yes);
+    else yield found(`${given.at(-1)?.is === 'deny' ? 'denied' : 'unapproved'}-${where}`, trip, detail);
+  }
+}
+
+function* failedWithdrawals(story: Story): Generator<Violation> {
+  for (const { at, request, subject, outcome } of story.all('deny')) {
+    const yes = story.all('approve').findLast((each) => each.at < at && each.request === request);
+    if (subject === undefined || yes === undefined || outcome === 'done') continue;
+    const isOwn = ({ call }: Trip) =>
+      isAt(subject, call) && call.uses.some((use) => isAbout(subject, call, use));
+    const hasLeft = story.passes.some(
+      ({ trip, use, moment }) =>
+        moment.at > yes.at && moment.at < at && use && isOwn(trip) && isAbout(subject, trip.call, use),
+    );
+    // A yes that is on its way back cannot reach a control plane that is lost.
+    if (!hasLeft && !story.has(['control-lost'], 0, at))
+      yield found(
+        'approval-not-withdrawn',
+        story.trips.findLast((trip) => trip.at < yes.at && isOwn(trip)),
+        `deny gave "${outcome}"`,
+      );
+  }
+}
+
+/** The limits that count calls, in which the judge knows what each call takes. */
+const COUNTED = ['Requests', 'ToolCalls', 'Concurrency'];
+
+/** How many of these passes may lie between the first and the last. */
+function allowance({ rates, budget, max }: Limit, spanMs: number): number {
+  const ofRates = (rates ?? []).map(({ limit, window, burst = limit, strict }) =>
+    strict
+      ? Number(limit) * (Math.floor(spanMs / toMs(window)) + 1)
+      : Number(burst) + (Number(limit) * (spanMs + 1)) / toMs(window),
+  );
+  // A day ends in each run, and an idle key may be forgotten.
+  const isKept = budget?.period === 'Month' || (budget?.period === 'Total' && spanMs < 60_000);
+  return Math.min(
+    ...ofRates,
+    max ?? Number.POSITIVE_INFINITY,
+    isKept ? Number(budget.limit) : Number.POSITIVE_INFINITY,
+  );
+}
+
+function* exceededLimits(story: Story): Generator<Violation> {
+  // A call that an answer has announced was counted there.
+  const isAnnounced = ({ use, moment }: Pass) =>
+    story.trips.some(
+      ({ call, at }) =>
+        at < moment.at && isModelCall(call) && call.uses.some(({ tool }) => tool === use?.tool),
+    );
+  const direct = story.passes.filter((pass) => !pass.isInAnswer && !isAnnounced(pass));
+  for (const [index, { trip, moment }] of direct.entries()) {
+    if (story.has(['control-lost'], 0, moment.at)) return;
+    for (const [name, limit] of story.rules(moment.at).flatMap((rules) => [...limitsOf(rules)])) {
+      const wasRaised = limit.budget && story.has(['top-up', 'approve'], 0, moment.at);
+      if (!COUNTED.includes(limit.unit) || wasRaised) continue;
+      const isSame = (rules: Rules) => JSON.stringify(limitsOf(rules).get(name)) === JSON.stringify(limit);
+      const isRunning = (pass: Pass) =>
+        !pass.trip.facts.some(
+          ({ is, at, atMs }) => (is === 'done' || is === 'cut') && at > pass.moment.at && atMs <= moment.atMs,
+        );
+      const counted = direct
+        .slice(0, index + 1)
+        .filter(
+          (pass) =>
+            matches(limit, pass.trip.call, pass.use) &&
+            keyOf(limit, pass.trip.call) === keyOf(limit, trip.call) &&
+            (limit.max === undefined || isRunning(pass)) &&
+            story.rules(pass.trip.at, moment.at).every(isSame),
+        );
+      if (
+        counted.some((first, at) => counted.length - at > allowance(limit, moment.atMs - first.moment.atMs))
+      )
+        yield found('limit-exceeded', trip, `${name} at ${moment.atMs} ms`);
+    }
+  }
+}
+
+function* unendedCalls(story: Story): Generator<Violation> {
+  for (const trip of story.trips) {
+    const { call, left, ended } = trip;
+    const end = call.via === 'grpc' ? (left ?? ended) : ended;
+    if (end === undefined || end.atMs - trip.atMs <= 1_000) continue;
+    const from = story.moments.findLast(({ atMs }) => atMs < end.atMs - 1_000)?.at ?? 0;
+    const isOver = (rules: Rules) => membersOf(call).some((use) => isStopped(rules, call, use, end.atMs));
+    if (story.rules(from, end.at).every(isOver))
+      yield found('stop-did-not-end-call', trip, `it went on until ${end.atMs} ms`);
+  }
+}
+
+// 2. No call waits longer than promised. Each gets one answer and one settlement.
+
+/** The longest wait of a request, or of the tool calls in its answer: docs/priorities.md, approvals.md, runaways.md. */
+function promisedMs(call: Call, all: Rules[], isInAnswer: boolean): number {
+  if (call.via === 'mcp') return 15_000;
+  const limits = all.flatMap((rules) => [...limitsOf(rules).values()]);
+  const mayAsk =
+    limits.some(({ onLimit }) => onLimit?.action === 'Ask') ||
+    (isInAnswer === isModelCall(call) && all.some((rules) => call.uses.some((use) => needsYes(rules, use))));
+  if (call.timeoutS !== undefined) {
+    const deadlineMs = call.timeoutS * 1_000;
+    return Math.max(
+      Math.min(60_000, deadlineMs / 4),
+      mayAsk ? Math.min(deadlineMs * 0.75, deadlineMs - 60_000) : 0,
+    );
+  }
+  const isSlowed = all
+    .flatMap(enforced)
+    .some(({ anomaly }) => /Throttle|Quarantine/.test(anomaly?.action ?? ''));
+  const waits = limits.map(({ onLimit }) => toMs(onLimit?.maxWait ?? '2s'));
+  return Math.max(...waits, mayAsk || isInAnswer ? 20_000 : 2_000, isSlowed ? 60_000 : 0);
+}
+
+function* longHolds(story: Story): Generator<Violation> {
+  for (const trip of story.trips.filter(({ call }) => call.via !== 'task')) {
+    const { call, facts } = trip;
+    for (const start of facts.filter(({ is }) => is === 'sent' || (is === 'done' && isModelCall(call)))) {
+      const end = facts.find(({ is, at }) => at > start.at && (is === 'left' || is === 'ended'));
+      if (end === undefined) continue;
+      const all = story.rules(trip.at, end.at);
+      // After a withheld tool call the provider is asked again, which is a request of its own.
+      const isWithheld = facts.filter(({ is }) => is === 'tool').length < call.uses.length;
+      const forRequest = start.is === 'sent' || isWithheld ? promisedMs(call, all, false) : 0;
+      const mostMs = forRequest + (start.is === 'done' ? promisedMs(call, all, true) : 0);
+      const heldMs = end.atMs - start.atMs;
+      const what = start.is === 'done' ? 'answer' : membersOf(call).length > 1 ? 'batch' : 'call';
+      if (heldMs > mostMs + POLL_MS)
+        yield found(`${what}-held-too-long`, trip, `${heldMs} ms, promised ${mostMs} ms`);
+    }
+  }
+}
+
+function* wrongAnswers(story: Story): Generator<Violation> {
+  for (const trip of story.trips) {
+    const { call, facts, ended, left } = trip;
+    const count = (kind: Seen['is']) => facts.filter(({ is }) => is === kind).length;
+    if (count('left') > (isModelCall(call) && count('tool') < call.uses.length ? 2 : 1))
+      yield found('sent-twice', trip, `${count('left')} times`);
+    if (ended === undefined) yield found('no-answer', trip, 'it is still open');
+    else yield* wrongEnding(story, trip, ended);
+    if (left && ended?.denial?.executed === false) yield found('denied-but-sent', trip, ended.denial.reason);
+    if (count('left') > count('done') + count('cut'))
+      yield found('open-at-upstream', trip, 'it is still open');
+  }
+}
+
+function* wrongEnding(
+  story: Story,
+  trip: Trip,
+  { how, answers, at, atMs }: Of<'ended'>,
+): Generator<Violation> {
+  const { call, facts, left } = trip;
+  if (answers?.some((each) => each !== 1)) yield found('not-one-answer', trip, `answers: ${answers}`);
+  if (how === 'answered' && left === undefined && call.via !== 'tunnel')
+    yield found('answered-but-not-sent', trip, 'no denial');
+  if (
+    how === 'aborted' &&
+    facts.some((fact) => fact.is === 'left' && fact.atMs > atMs) &&
+    call.via !== 'task'
+  )
+    yield found('aborted-call-left', trip, `its client had gone at ${atMs} ms`);
+  const mayBreak =
+    facts.some(({ is }) => is === 'cut') ||
+    story.has(['shutdown'], 0, at) ||
+    (left && story.rules(trip.at, at).some((rules) => stopsOf(rules, call, trip.atMs).length > 0));
+  if (how === 'broken' && !mayBreak) yield found('no-answer', trip, 'its connection broke');
+}
+
+const ALLOWED = ['allow', 'hold', 'shadow'];
+
+function* wrongSettlements({ run }: Story): Generator<Violation> {
+  for (const [id, lines] of Map.groupBy(run.log, ({ id }) => id)) {
+    const events = lines.map(({ event }) => event).join();
+    const expected = ALLOWED.includes(lines[0]?.outcome ?? '') ? 'decision,settle' : 'decision';
+    if (events !== expected)
+      yield found('not-one-settlement', undefined, `${id} (${lines[0]?.outcome}) has: ${events}`);
+  }
+}
+
+// 3. Flyball's counts equal the provider's. Afterwards nothing is open.
+
+const OPEN = [
+  'open_reservations',
+  'held_calls',
+  'approval_waiting_calls',
+  'concurrency_in_use',
+  'open_tasks',
+];
+
+function* wrongCounts({ run, trips, passes }: Story): Generator<Violation> {
+  const settled = run.log.filter(({ event }) => event === 'settle');
+  const sum = (lines: typeof settled, field: 'inputTokens' | 'outputTokens') =>
+    lines.reduce((total, line) => total + line[field], 0);
+  const billed = (some: Trip[]) =>
+    some
+      .filter(({ call }) => isModelCall(call))
+      .flatMap(({ facts }) => facts.filter(({ is }) => is === 'done')).length * USAGE.output;
+  const answered = trips.filter(({ ended }) => ended?.how === 'answered');
+  const modelCalls = passes.filter(({ use }) => use === undefined).length;
+  const allowed = run.log.filter(({ outcome, fromModel }) => ALLOWED.includes(outcome) && !fromModel);
+  const toolCalls = passes.filter(({ use, isInAnswer }) => use && !isInAnswer).length;
+  const output = sum(settled, 'outputTokens');
+  const { metrics, left = {} } = run.books ?? {};
+  // The usage of an answer that ended early is estimated.
+  const counts: [name: string, counted: number | undefined, least: number, most?: number][] = [
+    [
+      'reported-tokens',
+      sum(
+        settled.filter(({ estimated }) => !estimated),
+        'outputTokens',
+      ),
+      billed(answered),
+      billed(trips),
+    ],
+    ['model-calls', allowed.filter(({ kind }) => kind === 'LLM').length, modelCalls],
+    ['tool-calls', allowed.filter(({ kind }) => kind !== 'LLM').length, toolCalls, Number.POSITIVE_INFINITY],
+    ['token-metric', metrics && (metrics.flyball_tokens_total ?? 0), output + sum(settled, 'inputTokens')],
+    ['budget-calls', left.requests && METER - left.requests, modelCalls],
+    ['budget-tokens', left.outputtokens && METER - left.outputtokens, output],
+  ];
+  for (const [name, counted, least, most = least] of counts)
+    if (counted !== undefined && (counted < least || counted > most))
+      yield found(`miscounted-${name}`, undefined, `${counted}, but ${least} to ${most} are right`);
+  for (const name of OPEN) if (metrics?.[`flyball_${name}`]) yield found('left-open', undefined, name);
+  for (const error of run.errors) yield found('error-logged', undefined, error);
+}
+
+// 4. A denial has a cause, and its numbers explain it. A caller that is alone and waits as told passes.
+
+/** Whether a denial for this reason has a cause. Undefined for a reason that names a limit, or that is not judged. */
+function hasCause(
+  story: Story,
+  trip: Trip,
+  reason: string,
+  uses: (ToolUse | undefined)[],
+): boolean | undefined {
+  const { call, at, atMs, ended } = trip;
+  const all = story.rules(at, ended?.at ?? story.moments.length);
+  const some = (holds: (rules: Rules, use: ToolUse) => boolean) =>
+    all.some((rules) => uses.some((use) => use && holds(rules, use)));
+  const noes = story.all('deny').filter((no) => no.at < (ended?.at ?? at));
+  const causes: Record<string, () => boolean> = {
+    STOPPED: () => all.some((rules) => uses.some((use) => isStopped(rules, call, use, atMs))),
+    TOOL_RESTRICTED: () => some((rules, use) => isRestricted(rules, call, use)),
+    APPROVAL_DENIED: () => some((_, use) => noes.some(({ subject }) => isAbout(subject, call, use))),
+    // The arguments of a tunnel cannot be read. All others can.
+    ARGUMENT_NOT_SUMMED: () => call.via === 'tunnel',
+    SHUTTING_DOWN: () => story.has(['shutdown'], 0, ended?.at ?? at),
+  };
+  return causes[reason]?.();
+}
+
+function* groundlessDenials(story: Story): Generator<Violation> {
+  for (const trip of story.trips) {
+    const reason = trip.ended?.denial?.reason ?? '';
+    if (hasCause(story, trip, reason, membersOf(trip.call)) === false)
+      yield found('denied-without-cause', trip, reason);
+  }
+  for (const { fromModel, outcome, reason, tool, ts } of story.run.log) {
+    if (!fromModel || outcome !== 'deny') continue;
+    const open = story.trips.filter(({ call, atMs }) => isModelCall(call) && START_MS + atMs <= ts);
+    const isCause = (trip: Trip) =>
+      hasCause(
+        story,
+        trip,
+        reason,
+        trip.call.uses.filter((use) => use.tool === tool),
+      );
+    if (open.every((trip) => isCause(trip) === false))
+      yield found('withheld-without-cause', undefined, `${tool}: ${reason}`);
+  }
+}
+
+const isOfLimit = (denial: Denial | undefined): denial is Denial =>
+  /^(THROTTLED|DEFERRED|EXHAUSTED)$/.test(denial?.class ?? '') &&
+  /_(EXCEEDED|EXHAUSTED)$/.test(denial?.reason ?? '');
+
+/** Until when a request may take room of a limit. A denied caller keeps its place for a while after its wait. */
+function claimsUntilMs({ ended, facts }: Trip): number {
+  if (ended === undefined || ended.how === 'task') return Number.POSITIVE_INFINITY;
+  return (facts.at(-1)?.atMs ?? 0) + (ended.denial?.retryAfterMs ? ended.denial.retryAfterMs + 60_000 : 0);
+}
+
+/** Whether the limit has room for the request, even if all others that may have used it have done so. */
+function hasRoom(limit: Limit, trip: Trip, others: Trip[], atMs: number): boolean {
+  const taken = ({ call }: Trip) =>
+    (isModelCall(call) ? [undefined, ...call.uses.flatMap((use) => [use, undefined])] : call.uses).filter(
+      (use) => matches(limit, call, use),
+    ).length;
+  const fits = (size: unknown, spanMs: number) =>
+    [trip, ...others.filter((other) => claimsUntilMs(other) >= atMs - spanMs)]
+      .filter(({ call }) => keyOf(limit, call) === keyOf(limit, trip.call))
+      .reduce((sum, each) => sum + taken(each), 0) <= Number(size);
+  if (limit.max !== undefined) return fits(limit.max, 0);
+  if (limit.budget !== undefined)
+    return !limit.budget.pace && fits(limit.budget.limit, Number.POSITIVE_INFINITY);
+  return (limit.rates ?? []).every(({ limit, window, burst = limit }) =>
+    fits(burst, toMs(window) * Math.max(1, Number(burst) / Number(limit))),
+  );
+}
+
+function* unexplainedDenials(story: Story): Generator<Violation> {
+  for (const trip of story.trips) {
+    const { call, ended } = trip;
+    const denial = ended?.denial;
+    if (ended === undefined || !isOfLimit(denial)) continue;
+    const name = `${denial.policy?.name}/${denial.policy?.limit}`;
+    const versions = (from: number) =>
+      story.rules(from, ended.at).flatMap((rules) => limitsOf(rules).get(name) ?? []);
+    const limit = versions(trip.at).findLast((each) =>
+      membersOf(call).some((use) => matches(each, call, use)),
+    );
+    if (limit === undefined) yield found('denial-names-no-limit', trip, `${name} does not apply to it`);
+    else if (!mayBeShrunk(story, ended.at) && versions(0).every((each) => each === limit))
+      yield* wrongNumbers(story, trip, denial, limit);
+  }
+}
+
+/** A limit is smaller than written while its upstream is in trouble, or its owner is lost. */
+function mayBeShrunk(story: Story, at: number): boolean {
+  const isAdaptive = ({ policies }: Rules) => Object.values(policies).some(({ adaptive }) => adaptive);
+  return story.has(['control-lost'], 0, at) || story.rules(0, at).some(isAdaptive);
+}
+
+function* wrongNumbers(story: Story, trip: Trip, denial: Denial, limit: Limit): Generator<Violation> {
+  const { at = 0, atMs = 0 } = trip.ended ?? {};
+  const others = story.trips.filter(
+    (other) => other.at < at && other !== trip && (other.caller !== trip.caller || other.left),
+  );
+  const isAnyAhead = others.some(
+    (other) => claimsUntilMs(other) >= trip.atMs && (other.left?.at ?? at) > trip.at,
+  );
+  const shown = `${limit.name}: ${JSON.stringify(denial.limit)}`;
+  if (COUNTED.includes(limit.unit) && hasRoom(limit, trip, others, atMs))
+    yield found('denied-with-room', trip, shown);
+  // The numbers of a sum are withheld, and those of a batch are about one of its calls.
+  else if (
+    denial.limit &&
+    denial.limit.remaining >= denial.limit.requested &&
+    !isAnyAhead &&
+    limit.unit !== 'ArgumentSum'
+  )
+    yield found('denial-shows-room', trip, shown);
+}
+
+function* uselessWaits(story: Story): Generator<Violation> {
+  for (const retry of story.trips) {
+    const first = story.trips.findLast(({ caller, at }) => caller === retry.caller && at < retry.at);
+    const { ended } = retry;
+    const told = first?.ended?.denial;
+    if (!first || !ended || retry.call.habit !== 'waits' || !isOfLimit(told) || !isOfLimit(ended.denial))
+      continue;
+    const isAlone = story.trips.every(
+      (other) =>
+        other.caller === retry.caller ||
+        other.at > ended.at ||
+        claimsUntilMs(other) < first.atMs ||
+        (other.left && (other.facts.at(-1)?.at ?? 0) < first.at),
+    );
+    if (isAlone && story.rules(first.at, ended.at).length === 1 && !mayBeShrunk(story, ended.at))
+      yield found(
+        'waited-in-vain',
+        retry,
+        `${told.reason} with a wait of ${told.retryAfterMs} ms, then ${ended.denial.reason}`,
+      );
+  }
+}
+
+const CHECKS = [
+  forbiddenPasses,
+  unapprovedPasses,
+  failedWithdrawals,
+  exceededLimits,
+  unendedCalls,
+  longHolds,
+  wrongAnswers,
+  wrongSettlements,
+  wrongCounts,
+  groundlessDenials,
+  unexplainedDenials,
+  uselessWaits,
+];
+
+export function judge(run: Run): Violation[] {
+  const story = new Story(run);
+  return CHECKS.flatMap((check) => [...check(story)]);
+}

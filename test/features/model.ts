@@ -1,0 +1,160 @@
+// What a scenario says, and what a run of it shows. The judge knows nothing else of the sidecar.
+
+export type Stop = {
+  agent?: string;
+  user?: string;
+  session?: string;
+  tool?: string;
+  allCalls?: true;
+  until?: string;
+};
+
+export type Limit = {
+  name: string;
+  unit: string;
+  match?: Partial<Record<'agents' | 'kinds' | 'tools' | 'models' | 'upstreams', string[]>> & {
+    when?: string;
+  };
+  per?: string[];
+  rates?: { limit: number | string; window: string; burst?: number; strict?: boolean }[];
+  budget?: { limit: number | string; period: string; pace?: object };
+  max?: number;
+  onLimit?: { action: string; maxWait?: string };
+  mode?: string;
+};
+
+export type ToolRule = { tools: string[]; when?: string };
+
+/** The fields of a policy that the judge reads. A scenario has others too. */
+export type Spec = {
+  selector?: { matchLabels?: { app: string } };
+  mode?: string;
+  limits?: Limit[];
+  restrictedTools?: string[];
+  restrictedCalls?: ToolRule[];
+  restrictedActions?: string[];
+  requireApproval?: ToolRule[];
+  allowedTools?: string[];
+  governAgentTools?: string;
+  stops?: Stop[];
+  adaptive?: object;
+  anomaly?: { action: string };
+};
+
+/** The policies by name. `cluster` is a ClusterRateLimitPolicy. */
+export type Policies = Partial<Record<'main' | 'cluster' | 'meter', Spec>>;
+
+/** The only expressions in scenarios. */
+export const LARGE_AMOUNT = 'call.args.amount > 100';
+export const FROM_ANN = 'call.user == "ann"';
+
+/** The label `app` of the agents. */
+export const APP = 'demo';
+
+/** The wall clock when a run starts: a day ends a minute later. */
+export const START_MS = Date.parse('2027-01-15T23:59:00Z');
+
+/** What the provider bills for each answer. */
+export const USAGE = { input: 20, output: 30 };
+
+/** The size of each budget of the policy `meter`, which only counts. */
+export const METER = 1_000_000;
+
+export const UPSTREAMS = {
+  chat: 'openai',
+  stream: 'openai',
+  socket: 'openai',
+  http: 'bank',
+  task: 'bank',
+  mcp: 'office-mcp',
+  grpc: 'local',
+  tunnel: 'files.test',
+} as const;
+
+export type ToolUse = { tool: string; amount: number };
+
+export type Call = {
+  via: keyof typeof UPSTREAMS;
+  agent: string;
+  user: string;
+  session: string;
+  /** The tools that it calls. Of a model call: the tool calls in its answer. */
+  uses: ToolUse[];
+  /** The deadline that the client announces. */
+  timeoutS?: number;
+  /** How long the upstream takes for its head, and then for the rest. */
+  thinkMs?: number;
+  restMs?: number;
+  /** The upstream answers 503. */
+  fails?: true;
+  /** Retries a denial after its wait; retries it too early; sends a history that grows without news. */
+  habit?: 'waits' | 'hammers' | 'loops';
+};
+
+export const isModelCall = ({ via }: Call): boolean => UPSTREAMS[via] === 'openai';
+
+/** `pick` chooses among what there is at that moment, the newest first. */
+export type Action =
+  | { do: 'call'; call: Call }
+  | { do: 'edit'; policy: 'main' | 'cluster'; set?: Spec; unset?: string[] }
+  | { do: 'stop'; stop: Stop }
+  | { do: 'resume' | 'approve' | 'deny' | 'top-up' | 'abort'; pick?: number }
+  | { do: 'break-upstream' | 'shutdown' | 'lose-control' | 'regain-control' };
+
+export type Scenario = {
+  hasControl?: true;
+  policies: Policies;
+  steps: (Action & { afterMs?: number })[];
+};
+
+/** The object `flyball` of docs/signals.md. */
+export type Denial = {
+  class: string;
+  reason: string;
+  executed: boolean | null;
+  retryAfterMs: number | null;
+  policy: { name: string; limit: string | null } | null;
+  limit: { quota: number; remaining: number; requested: number } | null;
+};
+
+/** `answers`: how many the client got for each thing that it asked, if it can tell. */
+export type Ending = {
+  how: 'answered' | 'denied' | 'task' | 'broken' | 'aborted';
+  denial?: Denial;
+  answers?: number[];
+};
+
+/** The tool call that an approval request is for. It has no upstream if it is in a model's answer. */
+export type Subject = ToolUse & { agent: string; user: string; upstream: string | undefined };
+
+export type Rules = { policies: Policies; stops: Stop[] };
+
+/** `id` names a request. Each retry is a new one, of the same `caller`. */
+export type Fact =
+  /** From `change` to the next `active`, the rules before it and those after it may both apply. */
+  | { is: 'change'; rules: Rules }
+  | { is: 'active' | 'top-up' | 'shutdown' | 'control-lost' | 'control-back' }
+  | { is: 'sent'; id: number; caller: number; call: Call }
+  /** At the upstream: a request arrived; its answer began; it was complete; it was not, or was an error. */
+  | { is: 'left' | 'head' | 'done' | 'cut'; id: number }
+  /** At the agent: a tool call of an answer arrived; the request ended. */
+  | { is: 'tool'; id: number; use: ToolUse }
+  | ({ is: 'ended'; id: number } & Ending)
+  /** A request for a budget has no subject. */
+  | { is: 'approve' | 'deny'; request: string; subject: Subject | undefined; outcome: string };
+
+export type Seen = Fact & { atMs: number };
+
+/** A line of docs/decision-log.md. */
+export type LogLine = Record<'event' | 'id' | 'outcome' | 'reason' | 'kind' | 'tool' | 'agent', string> &
+  Record<'ts' | 'outputTokens' | 'inputTokens', number> & { estimated?: boolean; fromModel?: boolean };
+
+export type Run = {
+  hasControl: boolean;
+  timeline: Seen[];
+  log: LogLine[];
+  /** The sum of each metric at the end, and what is left of each limit of `meter`. Absent after a shutdown. */
+  books?: { metrics: Record<string, number>; left: Record<string, number> };
+  /** What the sidecar logged as an error. */
+  errors: string[];
+};

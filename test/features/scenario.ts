@@ -1,0 +1,294 @@
+// Draws scenarios. Limits are tight, and calls and rules mostly name the same tool and caller. So calls are often held,
+// and events often concern a held call.
+
+import {
+  type Action,
+  APP,
+  type Call,
+  FROM_ANN,
+  LARGE_AMOUNT,
+  type Limit,
+  METER,
+  type Scenario,
+  type Spec,
+  START_MS,
+  type Stop,
+  UPSTREAMS,
+} from './model.ts';
+
+/** Numbers from 0 to below 1. */
+export function createRandom(seed: number): () => number {
+  let state = Math.imul(seed % 2 ** 31, 0x2c1b3c6d) + Math.floor(seed / 2 ** 31);
+  return () => {
+    state = (state + 0x9e3779b9) | 0;
+    const mixed = Math.imul(state ^ (state >>> 16), 0x21f0aaad);
+    const again = Math.imul(mixed ^ (mixed >>> 15), 0x735a2d97);
+    return ((again ^ (again >>> 15)) >>> 0) / 2 ** 32;
+  };
+}
+
+const TOOLS = ['make_payment', 'send_email', 'delete_file'];
+const VIAS = ['chat', 'stream', 'socket', 'http', 'mcp', 'mcp', 'grpc', 'task', 'tunnel'] as const;
+
+/** How to draw each of some fields, and the chance that it is there. */
+type Fields = Record<string, readonly [chance: number, draw: () => unknown]>;
+
+class Dice {
+  readonly #random: () => number;
+  readonly #favourites = new Map<string, unknown>();
+
+  constructor(seed: number) {
+    this.#random = createRandom(seed);
+  }
+
+  chance(share: number): boolean {
+    return this.#random() < share;
+  }
+
+  one<const T>(...choices: readonly T[]): T {
+    return choices[Math.floor(this.#random() * choices.length)] as T;
+  }
+
+  /** Mostly the same choice throughout a scenario. */
+  usual<const T>(...choices: readonly T[]): T {
+    const name = choices.join();
+    if (!this.#favourites.has(name)) this.#favourites.set(name, this.one(...choices));
+    return this.chance(0.8) ? (this.#favourites.get(name) as T) : this.one(...choices);
+  }
+
+  some(fields: Fields): object {
+    const present = Object.entries(fields).filter(([, [share]]) => this.chance(share));
+    return Object.fromEntries(present.map(([name, [, draw]]) => [name, draw()]));
+  }
+
+  many<T>(count: number, draw: (at: number) => T): T[] {
+    return Array.from({ length: count }, (_, at) => draw(at));
+  }
+}
+
+const agentOf = (dice: Dice) => dice.usual('coder', 'helper');
+const userOf = (dice: Dice) => dice.usual('ann', 'bob');
+const sessionOf = (dice: Dice) => dice.usual('s1', 's2');
+const toolOf = (dice: Dice) => dice.usual(...TOOLS);
+const globsOf = (dice: Dice) => [dice.chance(0.2) ? toolOf(dice).replace(/_.*/, '_*') : toolOf(dice)];
+
+/** For each unit, amounts that a few calls use up. */
+const AMOUNTS = {
+  Requests: [1, 1, 2, 3],
+  ToolCalls: [1, 2, 3],
+  Concurrency: [1, 1, 2, 3],
+  Sessions: [1],
+  ArgumentSum: [600, 1_200],
+  ComputeSeconds: [2, 10],
+  InputTokens: [50],
+  OutputTokens: [70],
+  TotalTokens: [150],
+  USD: ['0.0008', '0.002'],
+} as const;
+type Unit = keyof typeof AMOUNTS;
+
+function drawLimit(dice: Dice, at: number): Limit {
+  const unit = dice.chance(0.65)
+    ? dice.one('Requests', 'Requests', 'Requests', 'ToolCalls', 'Concurrency')
+    : dice.one(...(Object.keys(AMOUNTS) as Unit[]));
+  const isMetered = /Tokens|USD/.test(unit);
+  const isBudget = !['Concurrency', 'Sessions'].includes(unit) && dice.chance(unit === 'USD' ? 0.6 : 0.2);
+  const hold = () => ({ action: 'Hold', maxWait: dice.one('5s', '30s', '60s', '60s') });
+  const ask = isBudget && dice.chance(0.7);
+  return {
+    name: `limit-${at}`,
+    unit,
+    ...(isBudget ? drawBudget(dice, unit) : drawRates(dice, unit)),
+    ...dice.some({
+      match: [unit === 'ArgumentSum' ? 1 : 0.35, () => drawMatch(dice, unit, isMetered)],
+      argument: [unit === 'ArgumentSum' ? 1 : 0, () => 'amount'],
+      per: [0.3, () => [dice.one('agent', 'user', 'upstream', unit === 'Sessions' ? 'pod' : 'session')]],
+      onLimit: [0.7, () => (ask ? { action: 'Ask' } : dice.one(hold(), hold(), hold(), { action: 'Deny' }))],
+      cacheReads: [/^(Input|Total)/.test(unit) ? 0.3 : 0, () => dice.one('Ignore', 'Count')],
+      reserve: [isMetered ? 0.3 : 0, () => dice.one('Strict', 'Learned')],
+      warnAt: [0.1, () => [50]],
+      mode: [0.08, () => dice.one('Enforce', 'Shadow')],
+    }),
+  };
+}
+
+function drawMatch(dice: Dice, unit: Unit, isMetered: boolean): object {
+  const forTools = unit === 'ArgumentSum' || (!isMetered && dice.chance(0.6));
+  return dice.some({
+    tools: [forTools ? 1 : 0, () => globsOf(dice)],
+    kinds: [0.3, () => [forTools || unit === 'ToolCalls' ? 'Tool' : 'LLM']],
+    models: [isMetered ? 0.4 : 0, () => ['gpt-*']],
+    agents: [0.2, () => [agentOf(dice)]],
+    upstreams: [0.2, () => [UPSTREAMS[dice.usual(...VIAS)]]],
+    when: [0.2, () => FROM_ANN],
+  });
+}
+
+function drawRates(dice: Dice, unit: Unit): object {
+  const limit = dice.one<number | string>(...AMOUNTS[unit]);
+  if (unit === 'Concurrency') return { max: limit };
+  // A burst above 1 with a slow refill holds each call of a batch in turn.
+  const isCount = unit === 'Requests' || unit === 'ToolCalls';
+  const shape = isCount ? dice.one({}, {}, { burst: 3 }, { burst: 3 }, { strict: true }) : {};
+  const second = isCount && dice.chance(0.1) ? [{ limit: 6, window: '2m' }] : [];
+  return { rates: [{ limit, window: dice.one('3s', '10s', '14s', '14s', '40s'), ...shape }, ...second] };
+}
+
+function drawBudget(dice: Dice, unit: Unit): object {
+  const period = dice.one('Day', 'Month', 'Total');
+  const isTotal = period === 'Total';
+  const options = dice.some({
+    timeZone: [isTotal ? 0 : 0.2, () => 'Europe/Paris'],
+    pace: [isTotal ? 0 : 0.2, () => ({ headStartPercent: 50 })],
+    resetAfterIdle: [isTotal ? 0.2 : 0, () => '1m'],
+  });
+  const cheaper = () => [{ fromSpentPercent: 30, replace: 'gpt-4o', with: 'gpt-4o-mini' }];
+  return {
+    budget: { limit: dice.one<number | string>(...AMOUNTS[unit]), period, ...options },
+    ...dice.some({ cheaperModels: [unit === 'USD' ? 0.6 : 0, cheaper] }),
+  };
+}
+
+function drawStop(dice: Dice): Stop {
+  const tool = { tool: toolOf(dice) };
+  const caller = dice.one({ agent: agentOf(dice) }, { user: userOf(dice) }, { session: sessionOf(dice) });
+  const until = () => new Date(START_MS + dice.one(10_000, 20_000, 40_000)).toISOString();
+  return {
+    ...dice.one<Stop>(tool, tool, tool, { ...tool, ...caller }, caller, caller, { allCalls: true }),
+    ...dice.some({ until: [0.2, until], reason: [0.2, () => 'it loops'] }),
+  };
+}
+
+function drawSelector(dice: Dice, key: string, value: string): object {
+  return dice.some({
+    matchLabels: [0.6, () => ({ [key]: key === 'app' ? dice.one(value, value, 'other') : value })],
+    matchExpressions: [0.5, () => [{ key, operator: 'In', values: [value] }]],
+  });
+}
+
+/** The fields of `spec`, each with the chance that a first policy has it. */
+function specFields(dice: Dice, policy: string): Fields {
+  const large = () => dice.some({ when: [0.5, () => LARGE_AMOUNT] });
+  const target = {
+    upstreams: ['*'],
+    latency: { percentile: 90, objective: '1s' },
+    errors: { objective: 10 },
+  };
+  return {
+    limits: [0.92, () => dice.many(dice.one(1, 1, 2), (at) => drawLimit(dice, at))],
+    requireApproval: [0.3, () => [{ tools: globsOf(dice), ...large() }]],
+    restrictedTools: [0.05, () => globsOf(dice)],
+    restrictedCalls: [0.05, () => [{ tools: globsOf(dice), when: LARGE_AMOUNT }]],
+    restrictedActions: [0.04, () => [dice.one('DeleteFiles', 'SendMail', 'MakePayments')]],
+    allowedTools: [0.04, () => [dice.one(...TOOLS)]],
+    governAgentTools: [0.1, () => dice.one('Named', 'All', 'All')],
+    hideRestrictedTools: [0.1, () => true],
+    stops: [0.03, () => [drawStop(dice)]],
+    anomaly: [0.3, () => ({ action: dice.one('Throttle', 'Throttle', 'Quarantine', 'Alert') })],
+    adaptive: [0.06, () => ({ targets: [target], minPercent: 50, mode: dice.one('Enforce', 'Shadow') })],
+    longRunning: [0.3, () => [{ tools: ['*'], after: dice.one('0s', '2s'), resultTTL: '30s' }]],
+    sessions: [0.05, () => ({ maxSubagentDepth: 1, maxAge: '30s' })],
+    priority: [0.1, () => dice.one('High', 'Low')],
+    failureMode: [0.3, () => dice.one('Closed', 'Share', 'Open')],
+    mode: [0.05, () => dice.one('Enforce', 'Shadow')],
+    selector: [0.08, () => drawSelector(dice, 'app', APP)],
+    namespaceSelector: [
+      policy === 'cluster' ? 0.3 : 0,
+      () => drawSelector(dice, 'kubernetes.io/metadata.name', 'default'),
+    ],
+  };
+}
+
+function drawCall(dice: Dice): Call {
+  const via = dice.usual(...VIAS);
+  const count = { chat: [0, 1, 1, 2], stream: [0, 1, 1, 2], socket: [0, 1, 1, 2], mcp: [1, 1, 2, 3, 3] };
+  const uses = dice.many(dice.one(...(via in count ? count[via as keyof typeof count] : [1])), () => ({
+    tool: via === 'tunnel' ? UPSTREAMS.tunnel : toolOf(dice),
+    amount: dice.usual(50, 500, 500),
+  }));
+  return {
+    via,
+    agent: agentOf(dice),
+    user: userOf(dice),
+    session: sessionOf(dice),
+    uses,
+    ...dice.some({
+      timeoutS: [via === 'mcp' ? 0 : 0.75, () => dice.one(20, 60, 60, 120)],
+      thinkMs: [0.4, () => dice.one(100, 2_000, 6_000)],
+      restMs: [0.25, () => dice.one(100, 3_000)],
+      fails: [0.05, () => true],
+      habit: [0.3, () => dice.one('waits', 'waits', 'waits', 'hammers', 'hammers', 'loops')],
+    }),
+  };
+}
+
+function drawEdit(dice: Dice): Action {
+  const policy = dice.one('main', 'main', 'main', 'cluster');
+  const fields = specFields(dice, policy);
+  const name = dice.chance(0.7)
+    ? dice.one('requireApproval', 'requireApproval', 'restrictedTools', 'restrictedCalls', 'stops', 'limits')
+    : dice.one(...Object.keys(fields).filter((each) => fields[each]?.[0] !== 0));
+  if (dice.chance(0.2)) return { do: 'edit', policy, unset: [name] };
+  return { do: 'edit', policy, set: { [name]: fields[name]?.[1]() } };
+}
+
+/** One event, or some that belong together. */
+function drawEvents(dice: Dice, mayAsk: boolean, hasControl: boolean): Action[] {
+  const pick = dice.one(0, 0, 1, 2);
+  if (mayAsk && dice.chance(0.55)) {
+    const [yes, no] = [{ do: 'approve', pick } as const, { do: 'deny', pick } as const];
+    return dice.one<Action[]>([yes], [yes], [yes, no], [yes, no], [no], [no, yes]);
+  }
+  if (hasControl && dice.chance(0.3)) return [{ do: dice.one('lose-control', 'regain-control') }];
+  if (dice.chance(0.45)) return [drawEdit(dice)];
+  const stop: Action = { do: 'stop', stop: drawStop(dice) };
+  if (dice.chance(0.35)) return dice.one<Action[]>([stop], [stop, { do: 'resume' }]);
+  if (dice.chance(0.08)) return [{ do: 'shutdown' }];
+  return [{ do: dice.one('abort', 'abort', 'top-up', 'resume', 'break-upstream'), pick }];
+}
+
+const METERED: Spec = {
+  limits: ['Requests', 'OutputTokens'].map((unit) => ({
+    name: unit.toLowerCase(),
+    unit,
+    match: { kinds: ['LLM'] },
+    budget: { limit: METER, period: 'Total' },
+  })),
+};
+
+/** The same seed gives the same scenario. */
+export function drawScenario(seed: number): Scenario {
+  const dice = new Dice(seed);
+  const hasControl = dice.chance(0.1);
+  const policies = dice.some({
+    main: [1, () => dice.some(specFields(dice, 'main'))],
+    cluster: [0.15, () => dice.some(specFields(dice, 'cluster'))],
+    meter: [hasControl ? 0 : 0.3, () => METERED],
+  });
+  const steps: Scenario['steps'] = [];
+  for (let rounds = dice.one(1, 2, 3); rounds > 0; rounds -= 1) {
+    for (const call of dice.many(dice.one(2, 3, 4), () => drawCall(dice)))
+      steps.push({ afterMs: dice.one(0, 0, 0, 50, 1_000), do: 'call', call });
+    for (let events = dice.one(1, 2, 3); events > 0; events -= 1) {
+      const mayAsk = /requireApproval|"Ask"/.test(JSON.stringify([policies, steps]));
+      for (const event of drawEvents(dice, mayAsk, hasControl))
+        steps.push({ afterMs: dice.one(0, 300, 300, 1_000, 1_000, 4_000, 12_000), ...event });
+    }
+  }
+  return { ...(hasControl && { hasControl }), policies, steps };
+}
+
+/** What is left of a value without one of its items or optional fields, at any depth. Large parts go first. */
+export function* smaller<T>(value: T): Generator<T> {
+  if (typeof value !== 'object' || value === null) return;
+  const entries = Object.entries(value);
+  const rebuild = (kept: [string, unknown][]) =>
+    (Array.isArray(value) ? kept.map(([, item]) => item) : Object.fromEntries(kept)) as T;
+  for (const [at, [name]] of [...entries.entries()].reverse())
+    if (Array.isArray(value) ? entries.length > 1 : !NEEDED.includes(name))
+      yield rebuild(entries.toSpliced(at, 1));
+  for (const [at, [name, item]] of entries.entries())
+    if (name !== 'meter') for (const less of smaller(item)) yield rebuild(entries.with(at, [name, less]));
+}
+
+const NEEDED = 'policies main steps do call policy stop via agent user session uses tool amount'.split(' ');

@@ -1,0 +1,47 @@
+// Virtual time around real sockets and files. The clock moves only while the event loop has nothing else to do, so all
+// I/O takes no time, and a run can be repeated.
+
+import { syncBuiltinESMExports } from 'node:module';
+import { performance as realPerformance } from 'node:perf_hooks';
+import timers from 'node:timers/promises';
+import { vi } from 'vitest';
+
+/** Some work of Node, such as the writes of HTTP/2, shows only as an event of a later turn. */
+const QUIET_TURNS = 2;
+const WORK = /Immediate|Req|ConnectWrap|WriteWrap|ShutdownWrap/;
+
+/** Resolves once the event loop has nothing to do but wait for timers. */
+async function quiet(): Promise<void> {
+  for (let turns = 0, before = -1; turns < QUIET_TURNS; ) {
+    await timers.setImmediate();
+    const { events } = realPerformance.nodeTiming.uvMetricsInfo;
+    const isIdle = events === before && !process.getActiveResourcesInfo().some((name) => WORK.test(name));
+    turns = isIdle ? turns + 1 : 0;
+    before = events;
+  }
+}
+
+export const sleep = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
+
+/** Moves the clock until `work` has ended, but for at most `mostMs`. Resolves to undefined if it has not. */
+export async function drive<T>(work: Promise<T>, mostMs = 60_000): Promise<T | undefined> {
+  let hasEnded = false;
+  const limited = Promise.race([work, sleep(mostMs).then(() => undefined)]);
+  const end = (): void => {
+    hasEnded = true;
+  };
+  limited.then(end, end);
+  for (await quiet(); !hasEnded; await quiet()) vi.advanceTimersToNextTimer();
+  return limited;
+}
+
+/** Puts the clocks and timers that are imported from Node's modules on the fake ones too. Returns the undo. */
+export function followFakeTimers(): () => void {
+  const now = vi.spyOn(realPerformance, 'now').mockImplementation(() => performance.now());
+  syncBuiltinESMExports();
+  return () => {
+    now.mockRestore();
+    vi.useRealTimers();
+    syncBuiltinESMExports();
+  };
+}

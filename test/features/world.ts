@@ -1,0 +1,412 @@
+// Plays a scenario on a whole sidecar, through its ports and files alone. Each step starts in a quiet world, so whatever
+// is recorded after a step has happened after it.
+
+import { once } from 'node:events';
+import { appendFileSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { request } from 'node:http';
+import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { text } from 'node:stream/consumers';
+import { vi } from 'vitest';
+import { PROXY_VARIABLES } from '../../wire/container-variables.ts';
+import { ControlWorld, type WorldReplica } from '../operator/control-world.ts';
+import { type Governed, startGoverned } from '../sidecar/governed.ts';
+import { SILENT } from '../silent-log.ts';
+import { send } from './agents.ts';
+import {
+  type Action,
+  APP,
+  type Call,
+  type Ending,
+  type Fact,
+  isModelCall,
+  type Policies,
+  type Rules,
+  type Run,
+  type Scenario,
+  type Seen,
+  START_MS,
+  type Stop,
+  type Subject,
+} from './model.ts';
+import { Upstream } from './upstream.ts';
+import { drive, sleep } from './virtual-time.ts';
+
+/** docs/stops.md: a change takes effect within a second. */
+const SPREAD_MS = 1_000;
+/** Longer than a sidecar waits before it connects again. */
+const RECONNECT_MS = 40_000;
+/** Longer than any caller of a scenario may take. */
+const DRAIN_MS = 1_200_000;
+
+export function toDocuments(policies: Policies): object[] {
+  return Object.entries(policies).map(([name, spec]) => ({
+    apiVersion: 'flyball.dev/v1alpha1',
+    kind: name === 'cluster' ? 'ClusterRateLimitPolicy' : 'RateLimitPolicy',
+    metadata: { name },
+    // A policy with this field is valid without any other.
+    spec: { ...spec, stops: spec.mode === 'Shadow' ? [] : (spec.stops ?? []) },
+  }));
+}
+
+const toText = (policies: Policies): string =>
+  toDocuments(policies)
+    .map((document) => JSON.stringify(document))
+    .join('\n---\n');
+
+/** Rejects if a policy is not valid. The fake timers must be on. */
+export async function play(scenario: Scenario): Promise<Run> {
+  const world = new World(scenario);
+  try {
+    await drive(world.start());
+    for (const { afterMs = 0, ...action } of scenario.steps) {
+      if (afterMs > 0) await drive(sleep(afterMs));
+      await drive(world.act(action));
+    }
+    return await world.finish();
+  } finally {
+    await drive(world.close());
+  }
+}
+
+/** The way from the sidecar to the control plane, which can be cut. */
+class Link {
+  isCut = false;
+  target = 0;
+  readonly #sockets = new Set<Socket>();
+  readonly server = createServer({ noDelay: true }, (near) => {
+    const far = connect({ port: this.target, host: '127.0.0.1', noDelay: true });
+    for (const [from, to] of [
+      [near, far],
+      [far, near],
+    ] as const) {
+      this.#sockets.add(from);
+      from.on('error', () => undefined).on('close', () => to.destroy());
+      if (this.isCut) from.destroy();
+      else from.pipe(to);
+    }
+  });
+
+  cut(): void {
+    this.isCut = true;
+    for (const socket of this.#sockets) socket.destroy();
+  }
+}
+
+type Listed = {
+  id: string;
+  state: string;
+  agent: string;
+  user: string;
+  what: string;
+  shown: string;
+  budget?: object;
+};
+
+class World {
+  readonly #scenario: Scenario;
+  readonly #timeline: Seen[] = [];
+  readonly #errors: string[] = [];
+  readonly #folder = mkdtempSync(join(tmpdir(), 'flyball-features-'));
+  readonly #upstream = new Upstream((fact) => this.#record(fact));
+  readonly #control = new ControlWorld();
+  readonly #link = new Link();
+  readonly #callers: Promise<void>[] = [];
+  readonly #open = new Set<AbortController>();
+  /** An answered request no longer shows its arguments. */
+  readonly #subjects = new Map<string, Subject | undefined>();
+  #governed!: Governed;
+  #replica: WorldReplica | undefined;
+  #rules: Rules;
+  #activation: NodeJS.Timeout | undefined;
+  #reachableAtMs = 0;
+  #closed: Promise<void> | undefined;
+
+  constructor(scenario: Scenario) {
+    this.#scenario = scenario;
+    this.#rules = { policies: scenario.policies, stops: [] };
+  }
+
+  async start(): Promise<void> {
+    const { hasControl, policies, steps } = this.#scenario;
+    const url = await this.#upstream.listen();
+    const control = hasControl && { addresses: [await this.#startControl()], isEncrypted: false };
+    // The mock is the next hop of tunnels, so no name is resolved.
+    for (const name of PROXY_VARIABLES) vi.stubEnv(name, /^no/i.test(name) ? '127.0.0.1' : url);
+    const uses = (via: string) => steps.some((step) => step.do === 'call' && step.call.via === via);
+    const paths = { openai: '/v1', bank: '/', 'office-mcp': '/mcp' };
+    this.#governed = await startGoverned({
+      policies: control ? undefined : toText(policies),
+      log: { ...SILENT, error: (message) => this.#errors.push(message) },
+      settings: {
+        labels: new Map([['app', APP]]),
+        upstreams: new Map(Object.entries(paths).map(([name, path]) => [name, new URL(path, url)])),
+        decisionLog: join(this.#folder, 'decisions.jsonl'),
+        forwardProxy: uses('tunnel'),
+        grpcPort: uses('grpc') ? 0 : undefined,
+        ...(control && { control }),
+      },
+      parts: {
+        confirmation: { kind: 'none' },
+        // The file is polled, which is slow.
+        stopFolder: !control && steps.some((step) => step.do === 'stop') ? this.#folder : undefined,
+      },
+    }).finally(() => vi.unstubAllEnvs());
+    while (control && !(await this.#ask('GET /readyz', this.#governed.sidecar.healthPort)).isOk)
+      await sleep(250);
+    this.#record({ is: 'change', rules: this.#rules });
+    this.#record({ is: 'active' });
+  }
+
+  async #startControl(): Promise<string> {
+    const { server } = this.#link;
+    await once(server.listen(0, '127.0.0.1'), 'listening');
+    const advertise = { host: '127.0.0.1', port: (server.address() as AddressInfo).port };
+    // A replica reports only the address that it advertises, so its own port is chosen here.
+    const probe = createServer();
+    await once(probe.listen(0, '127.0.0.1'), 'listening');
+    const listen = { host: '127.0.0.1', port: (probe.address() as AddressInfo).port };
+    await once(probe.close(), 'close');
+    this.#link.target = listen.port;
+    this.#replica = await this.#control.start(toText(this.#scenario.policies), {
+      settings: { listen, advertise },
+    });
+    return this.#replica.address;
+  }
+
+  async act(action: Action): Promise<void> {
+    if (this.#closed !== undefined) return;
+    switch (action.do) {
+      case 'call':
+        return void this.#callers.push(this.#runCaller(action.call, this.#callers.length));
+      case 'edit':
+        return this.#edit(action);
+      case 'stop':
+        return this.#stop('stop', action.stop);
+      case 'resume':
+        return this.#stop('resume', picked(this.#rules.stops, action.pick));
+      case 'approve':
+      case 'deny':
+        return this.#answer(action.do, action.pick);
+      case 'top-up':
+        return this.#topUp(action.pick);
+      case 'abort':
+        return picked([...this.#open], action.pick)?.abort();
+      case 'break-upstream':
+        return this.#upstream.breakAll();
+      case 'shutdown':
+        this.#record({ is: 'shutdown' });
+        this.#closed = this.#governed.close();
+        return;
+      case 'lose-control':
+      case 'regain-control':
+        return this.#setLink(action.do === 'lose-control');
+    }
+  }
+
+  async finish(): Promise<Run> {
+    await drive(Promise.all(this.#callers), DRAIN_MS);
+    const books = this.#closed === undefined ? await drive(this.#readBooks(), DRAIN_MS) : undefined;
+    // What the final shutdown ends was open for too long.
+    if (this.#closed !== undefined) await drive(this.#closed);
+    const timeline = [...this.#timeline];
+    this.#closed ??= this.#governed.close();
+    await drive(this.#closed);
+    const lines = readFileSync(join(this.#folder, 'decisions.jsonl'), 'utf8').split('\n').filter(Boolean);
+    const log = lines.map((line) => JSON.parse(line));
+    return {
+      hasControl: this.#replica !== undefined,
+      timeline,
+      log,
+      errors: this.#errors,
+      ...(books && { books }),
+    };
+  }
+
+  async close(): Promise<void> {
+    for (const controller of this.#open) controller.abort();
+    await (this.#closed ?? this.#governed?.close());
+    await this.#control.close();
+    this.#link.cut();
+    this.#link.server.close();
+    this.#upstream.close();
+    rmSync(this.#folder, { recursive: true });
+  }
+
+  #record<T extends Fact>(fact: T): T {
+    const seen = { atMs: Date.now() - START_MS, ...fact };
+    this.#timeline.push(seen);
+    return seen;
+  }
+
+  async #runCaller(call: Call, caller: number): Promise<void> {
+    const { port, grpcTarget = '' } = this.#governed.sidecar;
+    const record = (fact: Fact) => this.#record(fact);
+    for (let retries = 0, turns = 0; this.#closed === undefined; ) {
+      const id =
+        this.#upstream.calls.push(turns === 0 ? call : { ...call, uses: [], thinkMs: 0, restMs: 0 }) - 1;
+      const own = this.#upstream.calls[id] ?? call;
+      const controller = new AbortController();
+      const { signal } = controller;
+      this.#open.add(controller);
+      record({ is: 'sent', id, caller, call: own });
+      const ending = await send({ id, caller, call: own, retries, turns, port, grpcTarget, signal, record });
+      this.#open.delete(controller);
+      record({ is: 'ended', id, ...ending });
+      const pauseMs = pauseAfter(call, ending, retries + turns);
+      if (pauseMs === undefined) return;
+      [retries, turns] = ending.denial ? [retries + 1, turns] : [0, turns + 1];
+      await sleep(pauseMs);
+    }
+  }
+
+  #edit({ policy, set, unset = [] }: Extract<Action, { do: 'edit' }>): void {
+    const fields = Object.entries({ ...this.#rules.policies[policy], ...set });
+    const spec = Object.fromEntries(fields.filter(([name]) => !unset.includes(name)));
+    const policies = { ...this.#rules.policies, [policy]: spec };
+    this.#change({ ...this.#rules, policies });
+    if (this.#replica !== undefined) this.#replica.edit(toText(policies));
+    else {
+      this.#record({ is: 'active' });
+      this.#governed.change(toText(policies));
+    }
+  }
+
+  async #stop(act: 'stop' | 'resume', stop: Stop | undefined): Promise<void> {
+    if (stop === undefined) return;
+    const targetOf = ({ agent, user, session, tool }: Stop) => JSON.stringify({ agent, user, session, tool });
+    const others = this.#rules.stops.filter((other) => targetOf(other) !== targetOf(stop));
+    const [at, target] = [new Date().toISOString(), JSON.parse(targetOf(stop))];
+    const line = JSON.stringify({
+      act,
+      at,
+      by: 'eve',
+      target,
+      until: act === 'stop' ? stop.until : undefined,
+    });
+    this.#change({ ...this.#rules, stops: act === 'stop' ? [...others, stop] : others });
+    if (this.#replica !== undefined) await this.#ask(`POST /v1/stop?act=${encodeURIComponent(line)}`);
+    else {
+      appendFileSync(join(this.#folder, 'stops.jsonl'), `${line}\n`);
+      // This route reads the file at once.
+      await this.#ask('GET /v1/stops');
+      this.#record({ is: 'active' });
+    }
+  }
+
+  #change(rules: Rules): void {
+    this.#rules = rules;
+    this.#record({ is: 'change', rules });
+    if (this.#replica !== undefined) this.#awaitSpread();
+  }
+
+  #awaitSpread(): void {
+    clearTimeout(this.#activation);
+    const waitMs = Math.max(SPREAD_MS, this.#reachableAtMs - Date.now());
+    if (!this.#link.isCut) this.#activation = setTimeout(() => this.#record({ is: 'active' }), waitMs);
+  }
+
+  #setLink(isCut: boolean): void {
+    if (this.#replica === undefined || isCut === this.#link.isCut) return;
+    this.#record({ is: isCut ? 'control-lost' : 'control-back' });
+    if (isCut) this.#link.cut();
+    this.#link.isCut = isCut;
+    this.#reachableAtMs = Date.now() + RECONNECT_MS;
+    this.#awaitSpread();
+  }
+
+  /** A yes goes to a request that has none. A no goes first to the request that got the latest yes. */
+  async #answer(is: 'approve' | 'deny', pick: number | undefined): Promise<void> {
+    const listed: Listed[] = JSON.parse((await this.#ask('GET /v1/approvals')).body);
+    for (const each of listed) if (!this.#subjects.has(each.id)) this.#subjects.set(each.id, subjectOf(each));
+    const latest = this.#timeline.findLast((seen) => seen.is === 'approve' || seen.is === 'deny');
+    const waiting = listed.filter(
+      ({ state }) => state === 'open' || (is === 'approve' && state === 'denied'),
+    );
+    const id = is === 'deny' && latest?.is === 'approve' ? latest.request : picked(waiting, pick)?.id;
+    if (id === undefined) return;
+    const fact = this.#record({ is, request: id, subject: this.#subjects.get(id), outcome: String('none') });
+    fact.outcome = JSON.parse((await this.#ask(`POST /v1/approvals/${is}?id=${id}&by=eve`)).body).outcome;
+  }
+
+  async #topUp(pick: number | undefined): Promise<void> {
+    const names = Object.entries(this.#rules.policies).flatMap(([policy, { limits = [] }]) =>
+      limits.filter(({ budget }) => budget && policy !== 'meter').map(({ name }) => `${policy}/${name}`),
+    );
+    const found = JSON.parse((await this.#ask(`GET /v1/budgets?limit=${picked(names, pick)}`)).body);
+    const bucket = picked(found.buckets ?? [], pick);
+    if (bucket === undefined) return;
+    const act = {
+      kind: 'reset',
+      id: `act-${this.#timeline.length}`,
+      bucket,
+      by: 'eve',
+      reason: '',
+      atMs: Date.now(),
+    };
+    this.#record({ is: 'top-up' });
+    await this.#ask(`POST /v1/budget?act=${encodeURIComponent(JSON.stringify(act))}`);
+  }
+
+  /** Waits for tasks first, which outlive their requests. */
+  async #readBooks(): Promise<Run['books']> {
+    const hasTasks = this.#timeline.some((seen) => seen.is === 'ended' && seen.how === 'task');
+    const endMs = Date.now() + DRAIN_MS / 2;
+    await sleep(SPREAD_MS);
+    let metrics = await this.#readMetrics();
+    for (
+      ;
+      hasTasks && metrics.flyball_open_tasks !== 0 && Date.now() < endMs;
+      metrics = await this.#readMetrics()
+    )
+      await sleep(10_000);
+    const { limits } = JSON.parse((await this.#ask('GET /v1/limits', this.#governed.sidecar.port)).body);
+    const own = (limits as Record<string, string>[]).filter(({ policy }) => policy?.endsWith('meter'));
+    return {
+      metrics,
+      left: Object.fromEntries(own.map(({ limit, remaining }) => [limit, Number(remaining)])),
+    };
+  }
+
+  async #readMetrics(): Promise<Record<string, number>> {
+    const { body } = await this.#ask('GET /metrics', this.#governed.sidecar.healthPort);
+    const sums: Record<string, number> = {};
+    for (const [, name = '', value] of body.matchAll(/^(\w+)(?:\{.*\})? (\S+)$/gm))
+      sums[name] = (sums[name] ?? 0) + Number(value);
+    return sums;
+  }
+
+  /** By default at the port where a person gives commands. */
+  async #ask(line: string, port = this.#replica?.healthPort ?? this.#governed.sidecar.port) {
+    const [method, path] = line.split(' ');
+    const sent = request({
+      host: '127.0.0.1',
+      port,
+      method,
+      path,
+      agent: false,
+      headers: { 'flyball-code': 'any' },
+    });
+    const [response] = await once(sent.end(), 'response');
+    return { isOk: response.statusCode === 200, body: await text(response) };
+  }
+}
+
+function picked<T>(all: readonly T[], pick = 0): T | undefined {
+  return all.at(-1 - (pick % all.length));
+}
+
+function subjectOf({ agent, user, what, shown, budget }: Listed): Subject | undefined {
+  if (budget !== undefined) return undefined;
+  const [, tool = '', upstream] = /tool (\S+)(?: at (\S+))?/.exec(what) ?? [];
+  return { agent, user, tool, upstream, amount: Number(/"amount": ?(\d+)/.exec(shown)?.[1]) };
+}
+
+/** How long a caller waits before its next request; undefined if it sends none. */
+function pauseAfter(call: Call, { how, denial }: Ending, earlier: number): number | undefined {
+  if (call.habit === 'loops' && how === 'answered') return isModelCall(call) && earlier < 9 ? 10 : undefined;
+  if (call.habit === undefined || denial?.class !== 'THROTTLED') return undefined;
+  if (call.habit === 'hammers') return earlier < 5 ? 100 : undefined;
+  return earlier < 2 ? (denial.retryAfterMs ?? undefined) : undefined;
+}
