@@ -86,7 +86,7 @@ function createReader({ id, call, record }: Sending) {
 /** Every map in a JSON text, in an event stream or in lines of JSON, at any depth. */
 function mapsIn(text: string): Record<string, unknown>[] {
   const maps: Record<string, unknown>[] = [];
-  for (const [json] of text.matchAll(/[[{].*[\]}]/g))
+  for (const [json] of text.matchAll(/\[?\{.*\}\]?/g))
     JSON.parse(json, (_, value) => {
       if (typeof value === 'object' && value !== null) maps.push(value);
       return value;

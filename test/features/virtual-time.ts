@@ -38,9 +38,11 @@ export async function drive<T>(work: Promise<T>, mostMs = 60_000): Promise<T | u
 /** Puts the clocks and timers that are imported from Node's modules on the fake ones too. Returns the undo. */
 export function followFakeTimers(): () => void {
   const now = vi.spyOn(realPerformance, 'now').mockImplementation(() => performance.now());
+  const uptime = vi.spyOn(process, 'uptime').mockImplementation(() => performance.now() / 1_000);
   syncBuiltinESMExports();
   return () => {
     now.mockRestore();
+    uptime.mockRestore();
     vi.useRealTimers();
     syncBuiltinESMExports();
   };
