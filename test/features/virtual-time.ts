@@ -1,6 +1,7 @@
 // Virtual time around real sockets and files. The clock moves only while the event loop has nothing else to do, so all
 // I/O takes no time, and a run can be repeated.
 
+import { createHook } from 'node:async_hooks';
 import { syncBuiltinESMExports } from 'node:module';
 import { performance as realPerformance } from 'node:perf_hooks';
 import timers from 'node:timers/promises';
@@ -10,13 +11,21 @@ import { vi } from 'vitest';
 const QUIET_TURNS = 2;
 const WORK = /Immediate|Req|ConnectWrap|WriteWrap|ShutdownWrap/;
 
+/** Node does not list `readFile` and `writeFile` among its active resources. */
+const fileJobs = new Set<number>();
+const fileHook = createHook({
+  trackPromises: false,
+  init: (id, type) => type === 'FSREQCALLBACK' && fileJobs.add(id),
+  after: (id) => fileJobs.delete(id),
+});
+
 /** Resolves once the event loop has nothing to do but wait for timers. */
 async function quiet(): Promise<void> {
   for (let turns = 0, before = -1; turns < QUIET_TURNS; ) {
     await timers.setImmediate();
     const { events } = realPerformance.nodeTiming.uvMetricsInfo;
-    const isIdle = events === before && !process.getActiveResourcesInfo().some((name) => WORK.test(name));
-    turns = isIdle ? turns + 1 : 0;
+    const isBusy = fileJobs.size > 0 || process.getActiveResourcesInfo().some((name) => WORK.test(name));
+    turns = events === before && !isBusy ? turns + 1 : 0;
     before = events;
   }
 }
@@ -37,12 +46,15 @@ export async function drive<T>(work: Promise<T>, mostMs = 60_000): Promise<T | u
 
 /** Puts the clocks and timers that are imported from Node's modules on the fake ones too. Returns the undo. */
 export function followFakeTimers(): () => void {
-  const now = vi.spyOn(realPerformance, 'now').mockImplementation(() => performance.now());
-  const uptime = vi.spyOn(process, 'uptime').mockImplementation(() => performance.now() / 1_000);
+  const [{ now }, { uptime }] = [realPerformance, process];
+  realPerformance.now = () => performance.now();
+  process.uptime = () => performance.now() / 1_000;
   syncBuiltinESMExports();
+  fileHook.enable();
   return () => {
-    now.mockRestore();
-    uptime.mockRestore();
+    fileHook.disable();
+    fileJobs.clear();
+    [realPerformance.now, process.uptime] = [now, uptime];
     vi.useRealTimers();
     syncBuiltinESMExports();
   };
