@@ -11,21 +11,29 @@ import { vi } from 'vitest';
 const QUIET_TURNS = 2;
 const WORK = /Immediate|Req|ConnectWrap|WriteWrap|ShutdownWrap/;
 
-/** Node does not list `readFile` and `writeFile` among its active resources. */
+// Node does not list `readFile`, `writeFile` and zlib among its active resources. A handle of zlib has a buffer while it works.
 const fileJobs = new Set<number>();
-const fileHook = createHook({
+const zlibHandles = new Set<{ buffer?: Buffer | null }>();
+const threadHook = createHook({
   trackPromises: false,
-  init: (id, type) => type === 'FSREQCALLBACK' && fileJobs.add(id),
+  init(id, type, _, resource) {
+    if (type === 'FSREQCALLBACK') fileJobs.add(id);
+    if (type === 'ZLIB') zlibHandles.add(resource);
+  },
   after: (id) => fileJobs.delete(id),
 });
+
+const isBusy = (): boolean =>
+  fileJobs.size > 0 ||
+  zlibHandles.values().some(({ buffer }) => buffer) ||
+  process.getActiveResourcesInfo().some((name) => WORK.test(name));
 
 /** Resolves once the event loop has nothing to do but wait for timers. */
 async function quiet(): Promise<void> {
   for (let turns = 0, before = -1; turns < QUIET_TURNS; ) {
     await timers.setImmediate();
     const { events } = realPerformance.nodeTiming.uvMetricsInfo;
-    const isBusy = fileJobs.size > 0 || process.getActiveResourcesInfo().some((name) => WORK.test(name));
-    turns = events === before && !isBusy ? turns + 1 : 0;
+    turns = events === before && !isBusy() ? turns + 1 : 0;
     before = events;
   }
 }
@@ -50,10 +58,11 @@ export function followFakeTimers(): () => void {
   realPerformance.now = () => performance.now();
   process.uptime = () => performance.now() / 1_000;
   syncBuiltinESMExports();
-  fileHook.enable();
+  threadHook.enable();
   return () => {
-    fileHook.disable();
+    threadHook.disable();
     fileJobs.clear();
+    zlibHandles.clear();
     [realPerformance.now, process.uptime] = [now, uptime];
     vi.useRealTimers();
     syncBuiltinESMExports();
