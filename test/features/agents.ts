@@ -100,7 +100,7 @@ function endingOf(text: string, call: Call): Ending {
   const results = maps.filter((map) => 'jsonrpc' in map);
   const answers = call.uses.map((_, id) => results.filter((map) => map.id === id).length);
   const counted = call.via === 'mcp' && results.length > 0 ? { answers } : {};
-  return denial ? { how: 'denied', denial, ...counted } : { how: 'answered', ...counted };
+  return denial ? { how: 'denied', denial, text, ...counted } : { how: 'answered', ...counted };
 }
 
 function readResponse(sending: Sending, response: IncomingMessage, end: (ending: Ending) => void): void {
@@ -184,7 +184,7 @@ async function reserve({ id, call, grpcTarget, retries, signal, record }: Sendin
     if (!signal.aborted) await client.settle({ reservationId });
     return { how: signal.aborted ? 'aborted' : 'answered' };
   } catch (error) {
-    const { backpressure } = failureOf(error);
+    const { backpressure, details } = failureOf(error);
     if (backpressure === undefined) return { how: signal.aborted ? 'aborted' : 'broken' };
     const { reason, executed, retryAfterMs, policy, violations } = backpressure;
     const [limit] = violations.map(({ quota, remaining, requested }) => ({
@@ -200,7 +200,7 @@ async function reserve({ id, call, grpcTarget, retries, signal, record }: Sendin
       policy: policy ? { name: policy.name, limit: policy.limit || null } : null,
       limit: limit ?? null,
     };
-    return { how: 'denied', denial };
+    return { how: 'denied', denial, text: details };
   } finally {
     client.close();
   }

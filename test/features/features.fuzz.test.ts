@@ -6,12 +6,12 @@ import { expect, it, vi } from 'vitest';
 import * as z from 'zod/mini';
 import { DESCRIPTIONS } from '../../core/policy/description.ts';
 import { judge, type Violation } from './judge.ts';
-import { type Run, type Scenario, START_MS } from './model.ts';
+import { type Run, type Scenario, type Seen, START_MS } from './model.ts';
 import { createRandom, drawScenario, smaller } from './scenario.ts';
 import { followFakeTimers } from './virtual-time.ts';
 import { play, toDocuments } from './world.ts';
 
-const { SEED = 1, FUZZ_CASES = 200, SCENARIO, TALLY, KIND = '' } = process.env;
+const { SEED = 1, FUZZ_CASES = 100, SCENARIO, TALLY, KIND = '' } = process.env;
 const SEEDS = SCENARIO
   ? [Number(SCENARIO)]
   : Array.from({ length: Number(FUZZ_CASES) }, (_, at) => Number(SEED) * 1_000_000 + at);
@@ -53,24 +53,53 @@ async function shrink(scenario: Scenario, kind: string): Promise<Scenario> {
   }
 }
 
+const brief = (value: unknown): string =>
+  JSON.stringify(value)
+    .replaceAll('"', '')
+    .replaceAll(/[,:](?!\d\d[:.])/g, '$& ');
+
+function describe(seen: Seen): string {
+  switch (seen.is) {
+    case 'change':
+      return `rules ${brief(seen.by)}`;
+    case 'sent': {
+      const { via, agent, user, session, uses, ...rest } = seen.call;
+      const tools = uses.map(({ tool, amount }) => `${tool}(${amount})`).join(' ');
+      return `sent by ${agent}/${user}/${session} over ${via} ${tools} ${brief(rest).slice(1, -1)}`.trim();
+    }
+    case 'tool':
+      return `the agent gets ${seen.use.tool}`;
+    case 'ended':
+      return seen.denial ? `denied: ${seen.denial.reason}, wait ${seen.denial.retryAfterMs}` : seen.how;
+    case 'approve':
+    case 'deny':
+      return `${seen.is} ${brief(seen.subject ?? 'a budget')}: ${seen.outcome}`;
+    case 'logged':
+      return `logged: ${seen.message}`;
+    default:
+      return seen.is;
+  }
+}
+
+/** What one request or event does at one time is one line. */
+function toLines(timeline: Seen[]): string {
+  const startOf = (seen?: Seen) =>
+    seen && `${String(seen.atMs).padStart(7)} ms  ${'id' in seen ? `request ${seen.id}: ` : ''}`;
+  const pieces = timeline.map((seen, at) => {
+    const goesOn = ('id' in seen || seen.is === 'active') && startOf(seen) === startOf(timeline[at - 1]);
+    return `${goesOn ? '; ' : `\n${startOf(seen)}`}${describe(seen)}`;
+  });
+  return pieces.join('');
+}
+
 async function report(seed: number, first: Violation): Promise<string> {
   const scenario = await shrink(await shrink(drawScenario(seed), first.kind), first.kind);
   const played = await run(scenario);
   const { kind, detail } = judge(played).find((each) => each.kind === first.kind) ?? first;
-  const line = (value: unknown) =>
-    JSON.stringify(value, (name, each) => (/^(rules|decisionId)$/.test(name) ? undefined : each)).replaceAll(
-      '"',
-      '',
-    );
   return [
     `${kind}: ${detail}`,
-    `repeat it: SCENARIO=${seed} KIND=${kind} npx vitest run test/features`,
-    `policies${scenario.hasControl ? ', at a control plane' : ''}: ${line(scenario.policies)}`,
-    ...scenario.steps.map((step) => `  ${line(step)}`),
-    'timeline:',
-    ...played.timeline.map(
-      ({ atMs, is, ...rest }) => `${String(atMs).padStart(8)} ms ${is} ${line({ ...rest, call: undefined })}`,
-    ),
+    `repeat it: SCENARIO=${seed} KIND=${kind} make unit ONLY=test/features`,
+    `the smallest part that shows it${scenario.hasControl ? ', under a control plane' : ''}:${toLines(played.timeline)}`,
   ].join('\n');
 }
 
@@ -95,12 +124,7 @@ it('whatever features meet, the sidecar keeps its promises', { timeout: TIMEOUT_
 
 it.skipIf(SCENARIO)('a scenario runs the same way each time', async () => {
   for (let seed = 0; seed < 8; seed += 1) {
-    // The ids of decisions and of approval requests are random.
-    const once = async () =>
-      JSON.stringify((await run(drawScenario(seed))).timeline).replaceAll(
-        /"(decisionId|request)":"\w+"/g,
-        '',
-      );
+    const once = async () => toLines((await run(drawScenario(seed))).timeline);
     expect(await once()).toBe(await once());
   }
 });

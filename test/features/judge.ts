@@ -442,13 +442,19 @@ function* wrongCounts({ run, trips, passes }: Story): Generator<Violation> {
     ['tool-calls', allowed.filter(({ kind }) => kind !== 'LLM').length, toolCalls, Number.POSITIVE_INFINITY],
     ['token-metric', metrics && (metrics.flyball_tokens_total ?? 0), output + sum(settled, 'inputTokens')],
     ['budget-calls', left.requests && METER - left.requests, modelCalls],
+    ['budget-tools', left.toolcalls && METER - left.toolcalls, toolCalls],
     ['budget-tokens', left.outputtokens && METER - left.outputtokens, output],
   ];
   for (const [name, counted, least, most = least] of counts)
     if (counted !== undefined && (counted < least || counted > most))
       yield found(`miscounted-${name}`, undefined, `${counted}, but ${least} to ${most} are right`);
   for (const name of OPEN) if (metrics?.[`flyball_${name}`]) yield found('left-open', undefined, name);
-  for (const error of run.errors) yield found('error-logged', undefined, error);
+}
+
+function* loggedErrors(story: Story): Generator<Violation> {
+  for (const { message, at } of story.all('logged'))
+    if (!(/no owner|not connected/.test(message) && story.has(['control-lost'], 0, at)))
+      yield found('error-logged', undefined, message);
 }
 
 // 4. A denial has a cause, and its numbers explain it. A caller that is alone and waits as told passes.
@@ -549,24 +555,19 @@ function mayBeShrunk(story: Story, at: number): boolean {
 }
 
 function* wrongNumbers(story: Story, trip: Trip, denial: Denial, limit: Limit): Generator<Violation> {
-  const { at = 0, atMs = 0 } = trip.ended ?? {};
+  const { at = 0, atMs = 0, text = '' } = trip.ended ?? {};
   const others = story.trips.filter(
     (other) => other.at < at && other !== trip && (other.caller !== trip.caller || other.left),
   );
-  const isAnyAhead = others.some(
-    (other) => claimsUntilMs(other) >= trip.atMs && (other.left?.at ?? at) > trip.at,
-  );
   const shown = `${limit.name}: ${JSON.stringify(denial.limit)}`;
+  const isBehind = text.includes('ahead of this one');
+  // The numbers of a sum are withheld.
+  const showsRoom =
+    denial.limit && denial.limit.remaining >= denial.limit.requested && limit.unit !== 'ArgumentSum';
   if (COUNTED.includes(limit.unit) && hasRoom(limit, trip, others, atMs))
     yield found('denied-with-room', trip, shown);
-  // The numbers of a sum are withheld, and those of a batch are about one of its calls.
-  else if (
-    denial.limit &&
-    denial.limit.remaining >= denial.limit.requested &&
-    !isAnyAhead &&
-    limit.unit !== 'ArgumentSum'
-  )
-    yield found('denial-shows-room', trip, shown);
+  else if (showsRoom && !isBehind) yield found('denial-shows-room', trip, shown);
+  else if (isBehind && others.length === 0) yield found('denial-invents-queue', trip, shown);
 }
 
 function* uselessWaits(story: Story): Generator<Violation> {
@@ -602,6 +603,7 @@ const CHECKS = [
   wrongAnswers,
   wrongSettlements,
   wrongCounts,
+  loggedErrors,
   groundlessDenials,
   unexplainedDenials,
   uselessWaits,

@@ -117,10 +117,11 @@ export type Denial = {
   limit: { quota: number; remaining: number; requested: number } | null;
 };
 
-/** `answers`: how many the client got for each thing that it asked, if it can tell. */
+/** `text` explains the denial. `answers`: how many the client got for each thing that it asked, if it can tell. */
 export type Ending = {
   how: 'answered' | 'denied' | 'task' | 'broken' | 'aborted';
   denial?: Denial;
+  text?: string;
   answers?: number[];
 };
 
@@ -132,7 +133,7 @@ export type Rules = { policies: Policies; stops: Stop[] };
 /** `id` names a request. Each retry is a new one, of the same `caller`. */
 export type Fact =
   /** From `change` to the next `active`, the rules before it and those after it may both apply. */
-  | { is: 'change'; rules: Rules }
+  | { is: 'change'; rules: Rules; by: object }
   | { is: 'active' | 'top-up' | 'shutdown' | 'control-lost' | 'control-back' }
   | { is: 'sent'; id: number; caller: number; call: Call }
   /** At the upstream: a request arrived; its answer began; it was complete; it was not, or was an error. */
@@ -140,6 +141,8 @@ export type Fact =
   /** At the agent: a tool call of an answer arrived; the request ended. */
   | { is: 'tool'; id: number; use: ToolUse }
   | ({ is: 'ended'; id: number } & Ending)
+  /** The sidecar logged an error, or that it has lost the control plane. */
+  | { is: 'logged'; message: string }
   /** A request for a budget has no subject. */
   | { is: 'approve' | 'deny'; request: string; subject: Subject | undefined; outcome: string };
 
@@ -150,11 +153,8 @@ export type LogLine = Record<'event' | 'id' | 'outcome' | 'reason' | 'kind' | 't
   Record<'ts' | 'outputTokens' | 'inputTokens', number> & { estimated?: boolean; fromModel?: boolean };
 
 export type Run = {
-  hasControl: boolean;
   timeline: Seen[];
   log: LogLine[];
   /** The sum of each metric at the end, and what is left of each limit of `meter`. Absent after a shutdown. */
   books?: { metrics: Record<string, number>; left: Record<string, number> };
-  /** What the sidecar logged as an error. */
-  errors: string[];
 };

@@ -248,10 +248,10 @@ function drawEvents(dice: Dice, mayAsk: boolean, hasControl: boolean): Action[] 
 }
 
 const METERED: Spec = {
-  limits: ['Requests', 'OutputTokens'].map((unit) => ({
+  limits: ['Requests', 'OutputTokens', 'ToolCalls'].map((unit) => ({
     name: unit.toLowerCase(),
     unit,
-    match: { kinds: ['LLM'] },
+    match: { kinds: [unit === 'ToolCalls' ? 'Tool' : 'LLM'] },
     budget: { limit: METER, period: 'Total' },
   })),
 };

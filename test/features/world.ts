@@ -9,6 +9,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { vi } from 'vitest';
+import type { SharesView } from '../../operator/shares-view.ts';
 import { PROXY_VARIABLES } from '../../wire/container-variables.ts';
 import { ControlWorld, type WorldReplica } from '../operator/control-world.ts';
 import { type Governed, startGoverned } from '../sidecar/governed.ts';
@@ -107,7 +108,6 @@ type Listed = {
 class World {
   readonly #scenario: Scenario;
   readonly #timeline: Seen[] = [];
-  readonly #errors: string[] = [];
   readonly #folder = mkdtempSync(join(tmpdir(), 'flyball-features-'));
   readonly #upstream = new Upstream((fact) => this.#record(fact));
   readonly #control = new ControlWorld();
@@ -138,7 +138,14 @@ class World {
     const paths = { openai: '/v1', bank: '/', 'office-mcp': '/mcp' };
     this.#governed = await startGoverned({
       policies: control ? undefined : toText(policies),
-      log: { ...SILENT, error: (message) => this.#errors.push(message) },
+      log: {
+        ...SILENT,
+        error: (message) => this.#record({ is: 'logged', message }),
+        warn: (message, fields) => {
+          if (message.includes('not connected'))
+            this.#record({ is: 'logged', message: `${message}: ${fields?.problem}` });
+        },
+      },
       settings: {
         labels: new Map([['app', APP]]),
         upstreams: new Map(Object.entries(paths).map(([name, path]) => [name, new URL(path, url)])),
@@ -152,10 +159,10 @@ class World {
         // The file is polled, which is slow.
         stopFolder: !control && steps.some((step) => step.do === 'stop') ? this.#folder : undefined,
       },
-    }).finally(() => vi.unstubAllEnvs());
+    });
     while (control && !(await this.#ask('GET /readyz', this.#governed.sidecar.healthPort)).isOk)
       await sleep(250);
-    this.#record({ is: 'change', rules: this.#rules });
+    this.#record({ is: 'change', rules: this.#rules, by: policies });
     this.#record({ is: 'active' });
   }
 
@@ -215,13 +222,7 @@ class World {
     await drive(this.#closed);
     const lines = readFileSync(join(this.#folder, 'decisions.jsonl'), 'utf8').split('\n').filter(Boolean);
     const log = lines.map((line) => JSON.parse(line));
-    return {
-      hasControl: this.#replica !== undefined,
-      timeline,
-      log,
-      errors: this.#errors,
-      ...(books && { books }),
-    };
+    return { timeline, log, ...(books && { books }) };
   }
 
   async close(): Promise<void> {
@@ -231,6 +232,7 @@ class World {
     this.#link.cut();
     this.#link.server.close();
     this.#upstream.close();
+    vi.unstubAllEnvs();
     rmSync(this.#folder, { recursive: true });
   }
 
@@ -265,7 +267,7 @@ class World {
     const fields = Object.entries({ ...this.#rules.policies[policy], ...set });
     const spec = Object.fromEntries(fields.filter(([name]) => !unset.includes(name)));
     const policies = { ...this.#rules.policies, [policy]: spec };
-    this.#change({ ...this.#rules, policies });
+    this.#change({ ...this.#rules, policies }, { [policy]: spec });
     if (this.#replica !== undefined) this.#replica.edit(toText(policies));
     else {
       this.#record({ is: 'active' });
@@ -285,7 +287,7 @@ class World {
       target,
       until: act === 'stop' ? stop.until : undefined,
     });
-    this.#change({ ...this.#rules, stops: act === 'stop' ? [...others, stop] : others });
+    this.#change({ ...this.#rules, stops: act === 'stop' ? [...others, stop] : others }, { [act]: stop });
     if (this.#replica !== undefined) await this.#ask(`POST /v1/stop?act=${encodeURIComponent(line)}`);
     else {
       appendFileSync(join(this.#folder, 'stops.jsonl'), `${line}\n`);
@@ -295,9 +297,9 @@ class World {
     }
   }
 
-  #change(rules: Rules): void {
+  #change(rules: Rules, by: object): void {
     this.#rules = rules;
-    this.#record({ is: 'change', rules });
+    this.#record({ is: 'change', rules, by });
     if (this.#replica !== undefined) this.#awaitSpread();
   }
 
@@ -349,18 +351,18 @@ class World {
     await this.#ask(`POST /v1/budget?act=${encodeURIComponent(JSON.stringify(act))}`);
   }
 
-  /** Waits for tasks first, which outlive their requests. */
+  /** Waits first for the control plane, and for tasks, which outlive their requests. */
   async #readBooks(): Promise<Run['books']> {
-    const hasTasks = this.#timeline.some((seen) => seen.is === 'ended' && seen.how === 'task');
+    this.#setLink(false);
+    await sleep(Math.max(SPREAD_MS, this.#reachableAtMs - Date.now()));
     const endMs = Date.now() + DRAIN_MS / 2;
-    await sleep(SPREAD_MS);
-    let metrics = await this.#readMetrics();
-    for (
-      ;
-      hasTasks && metrics.flyball_open_tasks !== 0 && Date.now() < endMs;
-      metrics = await this.#readMetrics()
-    )
-      await sleep(10_000);
+    while ((await this.#readMetrics()).flyball_open_tasks && Date.now() < endMs) await sleep(10_000);
+    const metrics = await this.#readMetrics();
+    // Of a shared limit, a sidecar shows only what the owner said at its last call.
+    if (this.#replica !== undefined) {
+      const { shares }: SharesView = JSON.parse((await this.#ask('GET /v1/shares')).body);
+      metrics.flyball_concurrency_in_use = shares.reduce((sum, each) => sum + each.running + each.waiting, 0);
+    }
     const { limits } = JSON.parse((await this.#ask('GET /v1/limits', this.#governed.sidecar.port)).body);
     const own = (limits as Record<string, string>[]).filter(({ policy }) => policy?.endsWith('meter'));
     return {
